@@ -48,7 +48,7 @@ static bool get_text(const uint8_t *p, size_t len, size_t *at, struct tsm_str *s
     return true;
 }
 
-bool tsm_tail_get(const uint8_t *p, size_t len, struct tsm_tail *t)
+bool tsm_tail_get_head(const uint8_t *p, size_t len, struct tsm_tail *t)
 {
     size_t at = FIXED;
     if (len < FIXED || memcmp(p, TSM_TAIL_MAGIC, 8) != 0)
@@ -61,7 +61,12 @@ bool tsm_tail_get(const uint8_t *p, size_t len, struct tsm_tail *t)
         len - at < 8 || tsm_get_be64(p + at) != XXH3_64bits(p, at))
         return false;
     t->head = at + 8;
-    return t->from <= t->object.size && len - t->head == t->object.size - t->from;
+    return t->from <= t->object.size;
+}
+
+bool tsm_tail_get(const uint8_t *p, size_t len, struct tsm_tail *t)
+{
+    return tsm_tail_get_head(p, len, t) && len - t->head == t->object.size - t->from;
 }
 
 bool tsm_tail_find(const uint8_t *index, size_t len, uint64_t *from)

@@ -35,6 +35,8 @@ struct tsm_tail {
 void tsm_tail_put(struct tsm_buf *out, const struct tsm_tail *t);
 /* Texts borrow from p. False: it is no tail, or a damaged one. */
 bool tsm_tail_get(const uint8_t *p, size_t len, struct tsm_tail *t);
+/* The same, but only the head has to be sound: the tail may be cut short or too long. */
+bool tsm_tail_get_head(const uint8_t *p, size_t len, struct tsm_tail *t);
 
 /* Where the tail of a file begins, from its index alone. False: the index is damaged. */
 bool tsm_tail_find(const uint8_t *index, size_t len, uint64_t *from);

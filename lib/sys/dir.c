@@ -223,6 +223,24 @@ void tsm_names_release(struct tsm_names *l)
     *l = (struct tsm_names){0};
 }
 
+bool tsm_fs_is_foreign(const char *name)
+{
+    static const char *const names[] = {
+        "lost+found",
+        ".zfs",
+        ".snapshot",
+        ".snapshots",
+        "aquota.user",
+        "aquota.group",
+        "System Volume Information",
+        "$RECYCLE.BIN",
+    };
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (strcmp(name, names[i]) == 0)
+            return true;
+    return false;
+}
+
 static void read_holder(const struct tsm_fs *fs, int fd, char holder[TSM_HOLDER_MAX])
 {
     ssize_t n = fs->pread(fs->ctx, fd, holder, TSM_HOLDER_MAX - 1, 0);

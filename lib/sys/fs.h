@@ -186,6 +186,9 @@ struct tsm_names {
 int tsm_fs_list(const struct tsm_fs *fs, const char *dir, struct tsm_names *out,
                 struct tsm_err *err);
 void tsm_names_release(struct tsm_names *l);
+/* Whether the file system itself puts this name into folders, as ext4 does with lost+found. Such an
+ * entry is never read or removed, and a folder that has no others counts as empty. */
+bool tsm_fs_is_foreign(const char *name);
 
 /* A lock between processes: a file that is locked, and never removed. It contains the name of the
  * lock's holder, for others to read. */

@@ -2,8 +2,35 @@
 #include "store/disk/evict.h"
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "format/tsm_reader.h"
+#include "pool/pool.h"
 #include "base/banned.h"
+
+enum { FIRST_READ = 256 << 10 }; /* bytes from the end of an object: most tails are shorter */
+
+static bool is_worth_it(uint64_t size, uint64_t blocks_end)
+{
+    return size - blocks_end < size / 2;
+}
+
+static int check_tail(const struct tsm_fs *fs, const char *tail_path, struct tsm_err *err)
+{
+    struct tsm_reader *r;
+    int rc = tsm_reader_open_bare(fs, tail_path, &r, err);
+    if (rc == TSM_OK)
+        rc = tsm_reader_check_sections(r, err);
+    tsm_reader_close(r);
+    return rc;
+}
+
+bool tsm_evict_is_damaged(const struct tsm_fs *fs, const char *path)
+{
+    char *tail = tsm_tail_path(path);
+    int rc = check_tail(fs, tail, NULL);
+    tsm_free(tail);
+    return rc == TSM_ECORRUPT;
+}
 
 int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct tsm_tail *tail,
                          struct tsm_str bytes, struct tsm_err *err)
@@ -18,6 +45,10 @@ int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct
         rc = tsm_file_write(&file, head.data, head.len, err);
     if (rc == TSM_OK)
         rc = tsm_file_write(&file, bytes.p, bytes.n, err);
+    if (rc == TSM_OK)
+        rc = tsm_file_sync(&file, err);
+    if (rc == TSM_OK)
+        rc = check_tail(fs, file.path, err);
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, to, err);
     tsm_file_abandon(&file);
@@ -36,7 +67,7 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
     if (rc != TSM_OK)
         return rc;
     uint64_t size = r->size, left = size - r->blocks_end;
-    bool is_worth = !r->away && left < size / 2;
+    bool is_worth = !r->away && is_worth_it(size, r->blocks_end);
     if (is_worth && (size != object->size || tsm_map_digest(&r->map) != object->digest))
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is not the same as in the pool", path);
     if (rc == TSM_OK && is_worth) {
@@ -62,5 +93,79 @@ int tsm_evict_undo(const struct tsm_fs *fs, const char *path, struct tsm_err *er
     if (rc == TSM_OK && both)
         rc = tsm_fs_sync_parent(fs, path, err);
     tsm_free(tail);
+    return rc;
+}
+
+/* ---- a tail from its object ------------------------------------------------------------------ */
+
+struct object_end {
+    struct tsm_pool *pool;
+    char *name;
+    uint64_t from; /* offset of `bytes` in the object */
+    struct tsm_buf bytes;
+};
+
+static int take_bytes(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    (void)err;
+    tsm_buf_add(ctx, p, n);
+    return TSM_OK;
+}
+
+static int read_back_to(struct object_end *e, uint64_t from, struct tsm_err *err)
+{
+    struct tsm_buf more = {0};
+    if (from >= e->from)
+        return TSM_OK;
+    int rc = e->pool->get(e->pool, e->name, from, e->from - from, take_bytes, &more, err);
+    tsm_buf_str(&more, tsm_buf_view(&e->bytes));
+    tsm_buf_release(&e->bytes);
+    e->bytes = more;
+    e->from = from;
+    return rc;
+}
+
+static int no_index(const struct object_end *e, struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_ECORRUPT, "%s: %s: its index is damaged", e->pool->url, e->name);
+}
+
+/* Reads footer and index. They say where the blocks end. */
+static int find_blocks_end(struct object_end *e, uint64_t size, uint64_t *end, struct tsm_err *err)
+{
+    if (size < TSM_HEADER_SIZE + TSM_FOOTER_SIZE)
+        return no_index(e, err);
+    int rc = read_back_to(e, size > FIRST_READ ? size - FIRST_READ : 0, err);
+    if (rc != TSM_OK)
+        return rc;
+    uint64_t footer = size - TSM_FOOTER_SIZE;
+    uint64_t index = tsm_get_be64(e->bytes.data + (footer - e->from));
+    if (index >= footer || footer - index > INT32_MAX)
+        return no_index(e, err);
+    rc = read_back_to(e, index, err);
+    if (rc != TSM_OK)
+        return rc;
+    bool found = tsm_tail_find(e->bytes.data + (index - e->from), footer - index, end);
+    return found && *end <= index ? TSM_OK : no_index(e, err);
+}
+
+int tsm_evict_make_tail(const struct tsm_fs *fs, struct tsm_pool *pool, const char *path,
+                        const struct tsm_remote_object *object, bool *made, struct tsm_err *err)
+{
+    struct tsm_tail tail = {.object = *object};
+    struct object_end e = {
+        .pool = pool, .name = tsm_strndup(object->name.p, object->name.n), .from = object->size};
+    *made = false;
+    int rc = find_blocks_end(&e, object->size, &tail.from, err);
+    if (rc == TSM_OK && is_worth_it(object->size, tail.from)) {
+        rc = read_back_to(&e, tail.from, err);
+        if (rc == TSM_OK) {
+            const char *p = (const char *)e.bytes.data + (tail.from - e.from);
+            rc = tsm_evict_write_tail(fs, path, &tail, tsm_str(p, object->size - tail.from), err);
+        }
+        *made = rc == TSM_OK;
+    }
+    tsm_buf_release(&e.bytes);
+    tsm_free(e.name);
     return rc;
 }

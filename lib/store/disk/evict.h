@@ -22,4 +22,18 @@ int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct
 /* Removes the tail of a file that is here as a whole, if there is one. The caller has the locks. */
 int tsm_evict_undo(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
 
+struct tsm_pool;
+/* Writes or replaces the tail of `path` from the end of its object, with the same bytes as
+ * tsm_evict(). *made is false, and nothing is written, when tsm_evict() would leave the file whole.
+ * TSM_ECORRUPT: the end of the object is damaged; an earlier tail stays. */
+int tsm_evict_make_tail(const struct tsm_fs *fs, struct tsm_pool *pool, const char *path,
+                        const struct tsm_remote_object *object, bool *made, struct tsm_err *err);
+/* Whether any checksum in the tail of `path` is wrong. False when there is no tail. */
+bool tsm_evict_is_damaged(const struct tsm_fs *fs, const char *path);
+/* Puts a shard in order after a killed eviction or fetch, and after influxd has run on it.
+ * Afterwards no name has both a tail and a whole file. Takes the locks of the shard, but only if
+ * there is something to do. A missing folder is success. */
+int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
+                     struct tsm_err *err);
+
 #endif
