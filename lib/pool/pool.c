@@ -91,7 +91,8 @@ void tsm_pool_add_entry(struct tsm_pool_entries *e, struct tsm_str name, uint64_
                         int64_t time)
 {
     TSM_GROW(e->items, e->n + 1, e->cap);
-    e->items[e->n++] = (struct tsm_pool_entry){tsm_strndup(name.p, name.n), size, time, false};
+    e->items[e->n++] = (struct tsm_pool_entry){
+        .name = tsm_strndup(name.p, name.n), .size = size, .time = time};
 }
 
 static int compare(const void *a, const void *b)

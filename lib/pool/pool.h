@@ -28,6 +28,7 @@ struct tsm_pool_entry {
     uint64_t size; /* bytes */
     int64_t time;  /* when it was written, nanoseconds since 1970 by the store's clock */
     bool few;      /* it has fewer copies than it should, as when an upload was interrupted */
+    bool archived; /* its storage class allows no get() until the store has restored it */
 };
 
 struct tsm_pool_entries {

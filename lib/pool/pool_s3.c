@@ -189,6 +189,10 @@ static int refused(const struct request *r, struct tsm_err *err)
     else if (strcmp(name, "NoSuchBucket") == 0)
         rc = tsm_err_set(err, TSM_EIO,
                          "there is no such bucket"); /* is more than a missing object */
+    else if (strcmp(name, "InvalidObjectState") == 0)
+        tsm_err_set(
+            err, rc,
+            "is in an archive storage class: restore it with the store's tools before it is read");
     else if (strcmp(name, "InvalidAccessKeyId") == 0)
         tsm_err_set(err, rc, "refused: the store does not know the access key '%s'",
                     r->s3->account.key);

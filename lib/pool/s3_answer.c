@@ -61,6 +61,13 @@ bool tsm_s3_element(struct tsm_str xml, const char *name, struct tsm_buf *text)
     return true;
 }
 
+/* GLACIER_IR is read at once, in spite of its name. */
+static bool is_archive(struct tsm_str storage_class)
+{
+    return tsm_str_eq(storage_class, TSM_STR("GLACIER")) ||
+           tsm_str_eq(storage_class, TSM_STR("DEEP_ARCHIVE"));
+}
+
 int tsm_s3_read_list(struct tsm_str xml, struct tsm_pool_entries *out, struct tsm_buf *more,
                      struct tsm_err *err)
 {
@@ -74,8 +81,11 @@ int tsm_s3_read_list(struct tsm_str xml, struct tsm_pool_entries *out, struct ts
                tsm_parse_uint(tsm_buf_view(&text), &size) &&
                tsm_s3_element(object, "LastModified", &text) &&
                tsm_parse_time(tsm_buf_view(&text), &time);
-        if (good)
-            tsm_pool_add_entry(out, tsm_buf_view(&name), size, time);
+        if (!good)
+            break;
+        tsm_pool_add_entry(out, tsm_buf_view(&name), size, time);
+        out->items[out->n - 1].archived = tsm_s3_element(object, "StorageClass", &text) &&
+                                          is_archive(tsm_buf_view(&text));
     }
     tsm_buf_reset(more);
     if (good && tsm_s3_element(xml, "IsTruncated", &text) &&
