@@ -53,6 +53,7 @@ struct tsm_remote *tsm_remote_new(const struct tsm_remote_options *opt)
     r->opt = *opt;
     r->opt.cache = opt->cache ? tsm_strdup(opt->cache) : NULL;
     r->opt.profile = opt->profile ? tsm_strdup(opt->profile) : NULL;
+    r->opt.pool = opt->pool ? tsm_strdup(opt->pool) : NULL;
     pthread_mutex_init(&r->mutex, NULL);
     pthread_cond_init(&r->landed, NULL);
     return r;
@@ -72,6 +73,7 @@ void tsm_remote_free(struct tsm_remote *r)
     pthread_cond_destroy(&r->landed);
     tsm_free((char *)r->opt.cache);
     tsm_free((char *)r->opt.profile);
+    tsm_free((char *)r->opt.pool);
     tsm_free(r);
 }
 
@@ -169,6 +171,12 @@ static uint64_t trim_cache(const struct tsm_remote *r)
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
+/* The URL to use for an object whose tail names `pool`. */
+static struct tsm_str url_of(const struct tsm_remote *r, struct tsm_str pool)
+{
+    return r && r->opt.pool ? tsm_str_of(r->opt.pool) : pool;
+}
+
 static int connect_pool(struct tsm_remote *r, struct tsm_str url, struct connection **out,
                         struct tsm_err *err)
 {
@@ -244,7 +252,7 @@ static int transfer(struct transfer *t, const struct tsm_range *range, struct ts
 {
     const struct tsm_remote_object *o = t->wish->object;
     struct connection *c;
-    int rc = connect_pool(t->r, o->pool, &c, err);
+    int rc = connect_pool(t->r, url_of(t->r, o->pool), &c, err);
     if (rc != TSM_OK)
         return rc;
     char *name = tsm_strndup(o->name.p, o->name.n);
@@ -414,17 +422,17 @@ static void note_silence(struct tsm_remote *r, const struct tsm_remote_object *o
 }
 
 /* The URL without its parameters, for messages. */
-static struct tsm_str short_url(const struct tsm_remote_object *o)
+static struct tsm_str short_url(struct tsm_str url)
 {
-    const char *end = memchr(o->pool.p, '?', o->pool.n);
-    return tsm_str(o->pool.p, end ? (size_t)(end - o->pool.p) : o->pool.n);
+    const char *end = memchr(url.p, '?', url.n);
+    return tsm_str(url.p, end ? (size_t)(end - url.p) : url.n);
 }
 
 int tsm_remote_read(struct tsm_remote *r, const struct tsm_remote_wish *w, uint8_t *to,
                     struct tsm_err *err)
 {
     const struct tsm_remote_object *o = w->object;
-    struct tsm_str url = short_url(o);
+    struct tsm_str url = short_url(url_of(r, o->pool));
     struct tsm_err local;
     if (!r)
         return tsm_err_set(err, TSM_EAWAY, "is in %.*s, and this program reads no pool", (int)url.n,
@@ -452,7 +460,7 @@ int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_p
 {
     struct connection *c;
     size_t before = answer->len;
-    int rc = connect_pool(r, pool, &c, err);
+    int rc = connect_pool(r, url_of(r, pool), &c, err);
     if (rc != TSM_OK)
         return rc;
     rc = c->pool->ask ? c->pool->ask(c->pool, q, answer, err)

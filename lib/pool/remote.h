@@ -33,6 +33,7 @@ struct tsm_remote_options {
     const char *cache;   /* its folder, which is made when it is needed; NULL: no cache */
     uint64_t cache_size; /* bytes */
     const char *profile; /* of ~/.aws/credentials; NULL: see pool/s3_account.h */
+    const char *pool;    /* URL from which all objects are read; NULL: each from its own pool */
 };
 
 /* Reads nothing yet. The texts are copied. */
