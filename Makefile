@@ -75,7 +75,7 @@ LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	deb test-deb clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
+	releases deb test-deb clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -130,22 +130,26 @@ $(BUILD)/torture/next-raftd: $(BUILD)/cmd/tsm-raftd.o $(BUILD)/tests/torture/nex
 	@mkdir -p $(@D)
 	$(CC) $(LDFLAGS) -Wl,--wrap=tsm_entry_level_known -o $@ $^ $(LDLIBS)
 
-# The daemon of the last release, to run beside this one. A clone without its commit has none, and tests say so.
-LAST_RELEASE = $(shell sed -n 's/^Commit: //p' CHANGELOG.md | head -n 1)
-$(BUILD)/torture/last-raftd: CHANGELOG.md
-	@if git cat-file -e $(LAST_RELEASE)^{commit} 2>/dev/null; then \
-	    $(MAKE) --no-print-directory $(BUILD)/torture/raftd-$(LAST_RELEASE) && ln -sf raftd-$(LAST_RELEASE) $@ && touch $@; \
+# The programs of the last two releases, for upgrades: $(BUILD)/torture/last and before-last.
+# A clone without their commits has none, and tests say so.
+RELEASES = $(shell sed -n 's/^Commit: //p' CHANGELOG.md)
+releases: $(BUILD)/torture/last $(BUILD)/torture/before-last
+$(BUILD)/torture/last: COMMIT = $(word 1,$(RELEASES))
+$(BUILD)/torture/before-last: COMMIT = $(word 2,$(RELEASES))
+$(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(LIBRAFT)
+	@if git cat-file -e $(COMMIT)^{commit} 2>/dev/null; then \
+	    $(MAKE) --no-print-directory $(@D)/release-$(COMMIT) && ln -sfn release-$(COMMIT) $@ && touch $@; \
 	else \
-	    echo "the last release is not built: this clone does not have its commit $(LAST_RELEASE)"; \
+	    echo "$@ is not built: this clone does not have the commit $(COMMIT)"; \
 	fi
 
-RELEASE = $(BUILD)-release
-$(BUILD)/torture/raftd-%: | $(LIBRAFT)
-	@rm -rf $(RELEASE) && mkdir -p $(RELEASE) $(@D)
+RELEASE = $(BUILD)-release-$*
+$(BUILD)/torture/release-%: | $(LIBRAFT)
+	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
 	git archive $* | tar -x -C $(RELEASE)
 	$(if $(LIBRAFT),@cp -r $(LIBRAFT) $(RELEASE))
-	@$(MAKE) --no-print-directory -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= build/tsm-raftd
-	mv $(RELEASE)/build/tsm-raftd $@
+	@$(MAKE) --no-print-directory -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= all
+	mv $(RELEASE)/build/tsm-* $(RELEASE)/programs && mv $(RELEASE)/programs $@
 	@rm -rf $(RELEASE)
 
 $(BUILD)/tests/torture/%.o: override CPPFLAGS += -Itests/unit -Itests/fuzz
@@ -246,7 +250,7 @@ demo: deps-build
 	@BUILD=$(BUILD) sh examples/demo.sh
 
 test: deps-test
-	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs $(BUILD)/torture/last-raftd $(if $(SANITIZER),,fuzz-programs)
+	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs releases $(if $(SANITIZER),,fuzz-programs)
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh
 
 # One suite, without installing anything.
@@ -257,7 +261,7 @@ test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTERO
 	$(BUILD)/bench/load torture-programs
 
 torture: deps-test
-	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world $(BUILD)/torture/last-raftd
+	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world releases
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) TORTURE_CUTS=$(TORTURE_CUTS) TORTURE_SECONDS=$(TORTURE_SECONDS) \
 	    TORTURE_REQUESTS=$(TORTURE_REQUESTS) bash tests/torture/run.sh
 

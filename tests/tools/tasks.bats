@@ -13,6 +13,11 @@ setup() {
 }
 
 @test "a group of the last release is upgraded under writers, one member after the other" {
-    [ -x "$BUILD/torture/last-raftd" ] || skip "this clone does not have the commit of the last release"
-    ONLY="upgrade lead backup restore" OLD=$BUILD/torture/last-raftd python3 "$root/tests/torture/tasks.py"
+    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip "this clone does not have the commit of the last release"
+    ONLY="upgrade lead backup restore" OLD=$BUILD/torture/last/tsm-raftd python3 "$root/tests/torture/tasks.py"
+}
+
+@test "a group of the release before the last is upgraded under writers, one member after the other" {
+    [ -x "$BUILD/torture/before-last/tsm-raftd" ] || skip "this clone does not have the commit of the release before the last"
+    ONLY="upgrade lead backup restore" OLD=$BUILD/torture/before-last/tsm-raftd python3 "$root/tests/torture/tasks.py"
 }

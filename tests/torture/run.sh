@@ -22,7 +22,10 @@ step "kill -9 of the daemon" python3 tests/torture/raftd.py "$TORTURE_SECONDS"
 step "a simulated group" env SEED=1000 RUNS="$TORTURE_CUTS" "$BUILD/unit/test_raft_group"
 step "a simulated group with its engine" env SEED=1000 RUNS="$TORTURE_CUTS" "$BUILD/unit/test_world"
 step "a group under writers" python3 tests/torture/group.py "$TORTURE_SECONDS"
-step "a group that is upgraded from the last release" env OLD="$BUILD/torture/last-raftd" python3 tests/torture/group.py "$TORTURE_SECONDS"
+for release in last before-last; do
+    step "a group that is upgraded from the $release release" \
+        env OLD="$BUILD/torture/$release/tsm-raftd" python3 tests/torture/group.py "$TORTURE_SECONDS"
+done
 step "random queries to a follower" python3 tests/interop/differential.py --group 4000 1 100
 step "stores that die" python3 tests/torture/stores.py
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
