@@ -50,9 +50,9 @@ layers() {
         function folder(path) { sub("/[^/]*$", "", path); return path }
         BEGIN {
             n = split("base sys pool raft net/http net/page codec format influxql " \
-                "store/memory store/disk store/read store/compact store/engine store/inspect " \
+                "store/memory store/disk store/read store/compact store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
-                "result net/api net/client net/objects net/backup net/inlet proxy cluster cli", order, " ")
+                "result net/api net/client net/objects net/backup net/inlet proxy cluster ship cli", order, " ")
             for (i = 1; i <= n; i++) rank[order[i]] = i
         }
         {
@@ -66,7 +66,7 @@ layers() {
 no_circles() {
     local folder source
     [ -d "${BUILD:=build}/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    for folder in base codec result net cli query; do
+    for folder in base codec backup result net ship cli query; do
         for source in $(git ls-files "lib/$folder/*.c"); do
             nm "$BUILD/${source%.c}.o" | awk -v file="$source" 'NF > 1 {print file, $(NF - 1), $NF}'
         done | awk '

@@ -5,7 +5,7 @@
  *   DB/RP/SHARD/000000007-000000002-DIGEST.tsm   a file as it is; DIGEST: its XXH3-64, in hex
  *                                                Tombstones are there, too.
  *   ~list/NAME                                   a backup: meta.db and the list of its files, as in
- *                                                cluster/snapshot.h; then their XXH3-64, 8 bytes
+ *                                                backup/snapshot.h; then their XXH3-64, 8 bytes
  *   ~list/finished                               the backup of the files that need not stay in the
  *                                                directory: what is merged, and what was evicted
  *   ~owner                                       the directory that has the backup `finished`
@@ -29,7 +29,7 @@
 #include "cli/options.h"
 #include "cli/progress.h"
 #include "base/map.h"
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 #include "pool/pool.h"
 #include "sys/output.h"
 

@@ -1,7 +1,7 @@
 /*
  * cluster/backup.h: a backup: an ordinary data directory, with a list of its files.
  *
- *   DIR/backup         the list (cluster/snapshot.h), with all digests
+ *   DIR/backup         the list (backup/snapshot.h), with all digests
  *   DIR/backup.new/N   files on their way, until all are there
  *
  * A later backup into the same directory takes only what is new. On one disk a file is a hard link.
@@ -10,7 +10,7 @@
 #ifndef TSM_CLUSTER_BACKUP_H
 #define TSM_CLUSTER_BACKUP_H
 
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 #include "sys/fs.h"
 
 struct tsm_backup_run {

@@ -9,7 +9,7 @@
 #include "cluster/data_node.h"
 #include "cluster/entry.h"
 #include "cluster/senders.h"
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 #include "raft/node.h"
 
 /* The cause for points of the future (struct tsm_data_node_options, future_limit). */

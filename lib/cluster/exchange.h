@@ -9,7 +9,7 @@
 #ifndef TSM_CLUSTER_EXCHANGE_H
 #define TSM_CLUSTER_EXCHANGE_H
 
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 
 struct tsm_exchange {
     const struct tsm_fs *fs;

@@ -11,7 +11,7 @@
  * waits for one in vain, as after a restart, names the shard in a new entry `flush`.
  *
  * Entry `files`: 8 bytes index of the flush, big-endian; then for each shard: uvarint length; a
- * snapshot of this shard alone (cluster/snapshot.h), without index, meta.db and times.
+ * snapshot of this shard alone (backup/snapshot.h), without index, meta.db and times.
  *
  * Another member may ask (raft/peers.h):
  *

@@ -11,7 +11,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/sort.h"
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 

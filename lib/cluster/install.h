@@ -5,13 +5,13 @@
  * go, and what was fetched comes in their place. The folder stays until the log has a checkpoint of
  * its own for this data: an installation that was interrupted begins anew.
  *
- *   DIR/raft/incoming/list   the snapshot (cluster/snapshot.h); it is there when everything is
+ *   DIR/raft/incoming/list   the snapshot (backup/snapshot.h); it is there when everything is
  *   DIR/raft/incoming/ID     a file, named after what the snapshot says of it
  */
 #ifndef TSM_CLUSTER_INSTALL_H
 #define TSM_CLUSTER_INSTALL_H
 
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 #include "raft/node.h"
 #include "store/engine/engine.h"
 

@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "cluster/entry.h"
-#include "cluster/snapshot.h"
+#include "backup/snapshot.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"
 #include "base/banned.h"

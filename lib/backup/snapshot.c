@@ -1,5 +1,5 @@
-/* cluster/snapshot.c: meta.db and the list of files. */
-#include "cluster/snapshot.h"
+/* backup/snapshot.c: meta.db and the list of files. */
+#include "backup/snapshot.h"
 
 #include "base/alloc.h"
 #include "base/pack.h"
