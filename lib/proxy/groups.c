@@ -456,7 +456,8 @@ static int renew(void *ctx, bool strong, const struct tsm_meta **m, struct tsm_e
 {
     struct tsm_proxy_groups *g = ctx;
     int rc = strong ? tsm_catalog_refresh(g->catalog, err) : TSM_OK;
-    return rc == TSM_OK ? tsm_catalog_get(g->catalog, m, err) : rc;
+    return rc == TSM_OK ? tsm_catalog_get(g->catalog, m, err)
+                        : tsm_err_wrap(err, rc, "the first group does not answer");
 }
 
 struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struct tsm_str database,

@@ -177,18 +177,33 @@ static bool has_source(const struct scope *s, const struct tsm_source *list, siz
     return false;
 }
 
-/* Whether the map may lack something that the SELECT reads. */
-static bool is_open(const struct scope *scope, const struct tsm_select *s)
+/* Whether the map may lack something of these sources. None stands for all measurements. */
+static bool is_open(const struct scope *scope, const struct tsm_source *list, size_t n,
+                    struct tsm_str database)
 {
-    for (size_t i = 0; i < s->nsources; i++) {
-        const struct tsm_source *from = &s->sources[i];
+    for (size_t i = 0; i < n; i++) {
+        const struct tsm_source *from = &list[i];
         const struct tsm_database *db = tsm_meta_database(
-            scope->meta, from->database.n ? from->database : scope->database);
-        if (from->subquery ? is_open(scope, from->subquery)
-                           : from->regex || !db || !tsm_placement_find(db, from->name))
+            scope->meta, from->database.n ? from->database : database);
+        if (from->subquery
+                ? is_open(scope, from->subquery->sources, from->subquery->nsources, database)
+                : from->regex || !db || !tsm_placement_find(db, from->name))
             return true;
     }
-    return false;
+    return n == 0;
+}
+
+/* Takes the newest map. While the first group is down the known one will do, if it has all of these
+ * sources: a group refuses a map by which it is asked for something that has moved. */
+static int renew_for(struct scope *s, const struct tsm_source *list, size_t n,
+                     struct tsm_str database, struct tsm_err *err)
+{
+    struct tsm_err cause = {0};
+    int rc = renew(s, true, &cause);
+    if (rc == TSM_OK || (renew(s, false, NULL) == TSM_OK && !is_open(s, list, n, database)))
+        return TSM_OK;
+    *err = cause;
+    return rc;
 }
 
 /* All SELECTs of a statement go by the same map. */
@@ -198,7 +213,10 @@ static int begin(void *ctx, const struct tsm_select *outermost, struct tsm_err *
     bool again = scope->moved;
     int rc = renew(scope, again, err);
     scope->moved = false;
-    return rc == TSM_OK && !again && is_open(scope, outermost) ? renew(scope, true, err) : rc;
+    if (rc == TSM_OK && !again &&
+        is_open(scope, outermost->sources, outermost->nsources, scope->database))
+        rc = renew(scope, true, err);
+    return rc;
 }
 
 static bool may_have(void *ctx, size_t machine, const struct tsm_select *s)
@@ -241,16 +259,20 @@ static int show(void *ctx, const struct tsm_statement *st, struct tsm_sink *sink
     if (st->kind == TSM_STATEMENT_EXPLAIN)
         return explain(ctx, st, sink, err);
     struct scope *s = ctx;
+    const struct tsm_show *what = &st->u.show;
+    int rc = renew_for(s, what->sources, what->nsources,
+                       what->database.n ? what->database : s->database, err);
+    if (rc != TSM_OK)
+        return rc;
     struct tsm_show_merge *merge = tsm_show_merge_new(st);
     struct tsm_buf statement = {0};
     bool any = false;
-    int rc = renew(s, true, err);
     tsm_show_merge_question(merge, &statement);
     for (size_t i = 0; i < s->machines.n; i++)
-        any = any || shows(s, &st->u.show, s->list[i].group.number);
+        any = any || shows(s, what, s->list[i].group.number);
     for (size_t i = 0; i < s->machines.n && rc == TSM_OK; i++) {
         /* When no group has anything, those with points know what is wrong with the statement. */
-        if (any && !shows(s, &st->u.show, s->list[i].group.number))
+        if (any && !shows(s, what, s->list[i].group.number))
             continue;
         rc = show_group(&s->list[i], tsm_buf_view(&statement), tsm_show_merge_sink(merge), err);
         if (!any && s->list[i].silent)
@@ -320,7 +342,7 @@ static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_s
         .to = sink};
     struct tsm_buf text = {0};
     size_t asked = 0;
-    int rc = renew(s, true, err);
+    int rc = renew_for(s, st->u.select->sources, st->u.select->nsources, s->database, err);
     tsm_statement_print_again(&text, st);
     for (size_t i = 0; i < s->machines.n && rc == TSM_OK; i++) {
         bool last = i + 1 == s->machines.n && !asked; /* it knows what is wrong */
