@@ -288,7 +288,7 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/remove", CHANGE, post_remove},
         {"POST", "/cluster/copy", CHANGE, post_copy},
         {"POST", "/cluster/compact", CHANGE, post_compact},
-        {"POST", "/cluster/map", CHANGE, tsm_cluster_post_map},
+        {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
         {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},

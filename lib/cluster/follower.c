@@ -114,6 +114,19 @@ static int ask(struct tsm_follower *f, struct tsm_buf *answer, struct tsm_err *e
     return rc;
 }
 
+/* TSM_EBUSY: this node knows no admin. */
+static int need_admin(const struct tsm_data_node *n, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (!tsm_meta_has_admin(m))
+        rc = tsm_err_set(err, TSM_EBUSY, "this node does not know the users of the cluster yet");
+    tsm_meta_unref(m);
+    return rc;
+}
+
 /* Proposes what the first group has. Its shards, and places in its log, are of no use here. */
 static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struct tsm_err *err)
 {
@@ -127,6 +140,7 @@ static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struc
         for (size_t k = 0; k < m.databases[i].nrps; k++)
             m.databases[i].rps[k].ngroups = 0;
     m.map.nfences = 0;
+    bool has_admin = tsm_meta_has_admin(&m);
     tsm_meta_encode(&m, &meta);
     tsm_meta_release(&m);
     tsm_map_edit_encode(&(struct tsm_map_edit){.kind = TSM_MAP_FOLLOW, .meta = tsm_buf_view(&meta)},
@@ -137,8 +151,8 @@ static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struc
         rc = tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
     else
         rc = tsm_node_propose_change(n, &c, &cause);
-    if (rc == TSM_EQUERY) /* another member was faster */
-        rc = TSM_OK;
+    if (rc == TSM_EQUERY) /* another member was faster, or this group has a later map */
+        rc = has_admin ? need_admin(n, err) : TSM_OK;
     else if (cause.code)
         *err = cause;
     tsm_buf_release(&meta);
@@ -170,11 +184,31 @@ int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err)
     return tsm_follower_is_elsewhere(f) ? look(f, true, err) : TSM_OK;
 }
 
+/* A change goes on with the rights of --map. The admins that a group had before it came to the
+ * cluster must not get those. */
+static int check_users(struct tsm_follower *f, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(f->node->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    bool own_users = !m->map.version && tsm_meta_has_admin(m);
+    tsm_meta_unref(m);
+    if (own_users)
+        rc = tsm_follower_catch_up(f, err);
+    if (rc == TSM_OK && own_users && tsm_follower_is_elsewhere(f))
+        rc = tsm_err_set(err, TSM_EBUSY,
+                         "this node has just got the users of the cluster: try again");
+    return rc;
+}
+
 int tsm_follower_change(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err)
 {
     struct tsm_buf body = {0}, answer = {0};
     tsm_change_encode(c, &body);
-    int rc = post(f, "/cluster/change", tsm_buf_view(&body), NULL, 0, &answer, err);
+    int rc = check_users(f, err);
+    if (rc == TSM_OK)
+        rc = post(f, "/cluster/change", tsm_buf_view(&body), NULL, 0, &answer, err);
     tsm_buf_release(&body);
     tsm_buf_release(&answer);
     return rc == TSM_OK ? tsm_follower_catch_up(f, err) : rc;

@@ -64,20 +64,23 @@ static void edit_map(struct tsm_request *r)
     struct tsm_map_edit e;
     struct tsm_err err = {0};
     struct tsm_raft_status st;
-    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
-        tsm_request_done(r);
-        return;
-    }
     int rc = tsm_map_edit_decode(tsm_buf_view(&r->body), &r->arena, &e, &err);
     if (rc == TSM_OK && e.kind == TSM_MAP_FOLLOW)
         rc = tsm_err_set(&err, TSM_EQUERY, "a group follows by itself");
     tsm_raft_status(n->raft, &st);
     bool own = rc == TSM_OK && e.kind == TSM_MAP_MEMBER && e.group == st.cluster;
+    /* Only the first group creates the first admin. So its members are told before then that they
+     * are its members, and nothing is changed. */
+    bool only_told = own && tsm_call_asks_rights(r) && !r->user.n;
+    if (!tsm_request_may_change(r) || (!only_told && !tsm_cluster_is_admin(r))) {
+        tsm_request_done(r);
+        return;
+    }
     if (rc == TSM_OK && !own && tsm_follower_is_elsewhere(n->follower))
         rc = tsm_err_set(&err, TSM_EBUSY, "this node is not of the first group");
     if (rc == TSM_OK && !own && e.kind == TSM_MAP_MEMBER)
         rc = check_first(n, st.cluster, &err);
-    if (rc == TSM_OK && !(own && n->map_only))
+    if (rc == TSM_OK && !only_told && !(own && n->map_only))
         rc = tsm_node_edit_map(n, &e, &err);
     if (own) { /* also when there is no majority now: the member asks again */
         tsm_request_status(r, MHD_HTTP_OK);

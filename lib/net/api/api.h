@@ -38,6 +38,9 @@ enum {
     TSM_API_PING = TSM_ROUTE_APPLICATION << 1,    /* the same if ping_auth is set, too */
     TSM_API_METRICS = TSM_ROUTE_APPLICATION << 2, /* the same if metrics_auth is set, too */
     TSM_API_QUIET = TSM_ROUTE_APPLICATION << 3,   /* requests are not logged */
+    /* Nodes learn the users by this route. Its login must not wait for that: it may be this node
+     * that asks. */
+    TSM_API_GIVES_USERS = TSM_ROUTE_APPLICATION << 4,
 };
 
 struct tsm_api;

@@ -247,9 +247,27 @@ static bool check_password(struct tsm_request *r, const struct credentials *c, b
         tsm_password_cache_add(known, u, c->password);
         return true;
     }
-    if (tsm_call_catch_up(r))
+    if (tsm_call_catch_up(r) && call->meta->nusers)
         return check_password(r, c, NULL);
     return r->status ? false : refuse(r, "authorization failed");
+}
+
+/* True: the call's meta.db tells whether there is an admin. A copy without one may just be new or
+ * behind, so the group and the first group are asked. slow: as in tsm_api_log_in(). */
+static bool know_users(struct tsm_request *r, bool *slow)
+{
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    if (!tsm_call_need_meta(r))
+        return false;
+    if (tsm_access_has_admin(tsm_call(r)->meta) || (!s->enter && !s->learn) ||
+        (r->route->needs & TSM_API_GIVES_USERS))
+        return true;
+    if (slow) {
+        *slow = true;
+        return false;
+    }
+    (void)tsm_call_catch_up(r); /* a failure sets the answer */
+    return !r->status;
 }
 
 bool tsm_api_log_in(struct tsm_request *r, bool *slow)
@@ -257,7 +275,7 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
     struct credentials c;
     if (!needs_login(r))
         return true;
-    if (!tsm_call_need_meta(r))
+    if (!know_users(r, slow))
         return false;
     if (!tsm_access_has_admin(tsm_call(r)->meta))
         return true; /* everybody may create the first admin */

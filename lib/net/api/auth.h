@@ -6,7 +6,7 @@
 
 struct tsm_request;
 
-/* For struct tsm_application.log_in: slow if a password has to be hashed. */
+/* For struct tsm_application.log_in: slow if a password has to be hashed, or other nodes asked. */
 bool tsm_api_log_in(struct tsm_request *r, bool *slow);
 
 #endif

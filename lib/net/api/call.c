@@ -210,7 +210,8 @@ bool tsm_call_catch_up(struct tsm_request *r)
     if ((!s->enter && !s->learn) || call->caught_up)
         return false;
     call->caught_up = true;
-    int rc = s->learn ? s->learn(s->ctx, &err) : TSM_OK;
+    bool learns = s->learn && !(r->route->needs & TSM_API_GIVES_USERS);
+    int rc = learns ? s->learn(s->ctx, &err) : TSM_OK;
     if (rc == TSM_OK && s->enter)
         rc = s->enter(s->ctx, TSM_STR(""), true, &err);
     if (rc == TSM_OK)
