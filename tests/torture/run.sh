@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # tests/torture/run.sh: everything that must not lose a point, at length. Exits 1 when something was lost, or went wrong.
 # Environment: BUILD (absolute), SANITIZER, TORTURE_CUTS, TORTURE_REQUESTS, TORTURE_SECONDS (of each of the loops with
-# real programs).
+# real programs), TORTURE_RUNS (of the lifecycle test).
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 : "${TORTURE_CUTS:=10000}" "${TORTURE_SECONDS:=120}" "${TORTURE_REQUESTS:=1000000}" "${SANITIZER:=}"
@@ -28,6 +28,7 @@ for release in last before-last; do
 done
 step "random queries to a follower" python3 tests/interop/differential.py --group 4000 1 100
 step "stores that die" python3 tests/torture/stores.py
+step "operations and mistakes" python3 tests/lifecycle/run.py --seed 2 --runs "${TORTURE_RUNS:-300}"
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 # A sanitizer has an allocator of its own.
 [ -n "$SANITIZER" ] || step "no memory" python3 tests/torture/alloc.py 1 "$TORTURE_SECONDS"

@@ -5,10 +5,7 @@
 # MinIO is the one that is installed, or comes from conda-forge once per build, where there is micromamba.
 install_store() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    local to=${BUILD:-$root/build}/minio
-    if ! command -v minio >/dev/null && [ ! -x "$to/bin/minio" ] && command -v micromamba >/dev/null; then
-        timeout 300 micromamba create -q -y -p "$to" -c conda-forge minio-server </dev/null >&2 || true
-    fi
+    bash "$root/tests/find_tool.sh" minio minio-server >/dev/null || true
 }
 
 prepare() {

@@ -1,0 +1,136 @@
+"""The folders, ports and processes of one run. Leaving the `with` block removes all of them."""
+
+import contextlib
+import http.client
+import itertools
+import os
+import random
+import shlex
+import socket
+import subprocess
+import tempfile
+import time
+from pathlib import Path
+
+from model import Difference, expect
+
+PATIENCE = 60  # seconds; only a failing run waits so long
+MEMORY = "/dev/shm"
+
+
+def wait_for(what, condition):
+    """Returns the first true result. A Difference counts as "not yet" until the time is up."""
+    deadline, pause = time.monotonic() + PATIENCE, 0.004
+    while True:
+        cause = ""
+        try:
+            if result := condition():
+                return result
+        except (Difference, ConnectionError, FileNotFoundError) as error:
+            cause = error
+        expect(time.monotonic() < deadline, f"waited in vain for {what}", cause)
+        time.sleep(pause)
+        pause = min(pause * 1.3, 0.2)
+
+
+def request(port, method, path, body=None, headers=None):
+    """Returns the response of a server on this machine, with its bytes as `body`."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, PATIENCE)) as connection:
+        connection.request(method, path, body, headers or {})
+        response = connection.getresponse()
+        response.body = response.read()
+        return response
+
+
+def fast_disk():
+    """A file system in memory if there is a large one. Other tests are about fsync."""
+    if not os.access(MEMORY, os.W_OK):
+        return None
+    space = os.statvfs(MEMORY)
+    return MEMORY if space.f_bavail * space.f_frsize > 2 << 30 else None
+
+
+class Machine(contextlib.ExitStack):
+    def __init__(self, programs=None):
+        super().__init__()
+        self.programs = programs
+        self.root, self.other_disk = (
+            Path(self.enter_context(tempfile.TemporaryDirectory(prefix="lifecycle-", dir=disk)))
+            for disk in (fast_disk(), None)
+        )
+        self.env = {k: v for k, v in os.environ.items() if k == "PATH" or "SAN_OPTIONS" in k}
+        self.env["HOME"] = str(self.root)
+        self.numbers = itertools.count(1)
+        self.log = []
+
+    def path(self, stem):
+        """Returns a path that has not been used."""
+        return self.root / f"{stem}{next(self.numbers)}"
+
+    def note(self, text):
+        self.log += text.replace(f"{self.root}/", "").splitlines()
+
+    def port(self):
+        """Returns a port that stays reserved while its server is down.
+
+        The UDP port of that number is held, which other runs and tests/free_ports.py respect.
+        """
+        for port in random.SystemRandom().sample(range(10000, 15000), 200):
+            with contextlib.suppress(OSError), socket.socket() as probe:
+                self.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))
+                probe.bind(("127.0.0.1", port))
+                return port
+        raise OSError("no free port")
+
+    def start(self, program, *args, env=None, output=subprocess.PIPE):
+        args = [str(arg) for arg in args]
+        self.note("$ " + shlex.join([program, *args]))
+        process = subprocess.Popen(
+            [self.programs / program if program.startswith("tsm-") else program, *args],
+            cwd=self.root,
+            env=self.env | (env or {}),
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            encoding="utf-8",
+            errors="replace",
+        )
+        self.callback(process.wait)
+        self.callback(process.kill)
+        return process
+
+    def finish(self, process, ok=(0,)):
+        """Waits for an exit status in `ok`. Returns the process, with `out` and `err`."""
+        name = Path(process.args[0]).name
+        try:
+            process.out, process.err = process.communicate(timeout=2 * PATIENCE)
+        except subprocess.TimeoutExpired:
+            raise Difference(f"{name} does not end") from None
+        status = process.returncode
+        self.note((process.err or "")[-1000:] + (f"(exit status {status})" if status else ""))
+        expect(status in ok, f"{name} exits with {status}, expected {ok}", process.err)
+        return process
+
+    def run(self, *command, ok=(0,)):
+        return self.finish(self.start(*command), ok)
+
+    def serve(self, port, *command, env=None):
+        """Starts a server, and returns its process once it answers."""
+        log = self.root / f"{command[0]}-{port}.log"
+        with log.open("a") as output:
+            process = self.start(*command, env=env, output=output)
+        wait_for(command[0], lambda: process.poll() is not None or request(port, "GET", "/ping"))
+        expect(process.poll() is None, f"{command[0]} does not start", log.read_text()[-500:])
+        return process
+
+    def pause(self, library, calls, *command):
+        """Runs a command up to its n-th change (torture/pause.c). None: it has ended before."""
+        env = {"LD_PRELOAD": str(library), "PAUSE_AT": str(calls)}
+        process = self.start(*command, env=env | {"ASAN_OPTIONS": "verify_asan_link_order=0"})
+        flags = os.WEXITED | os.WSTOPPED | os.WNOWAIT | os.WNOHANG
+        event = wait_for(command[0], lambda: os.waitid(os.P_PID, process.pid, flags))
+        if event.si_code != os.CLD_STOPPED:
+            self.finish(process)
+            return None
+        self.note(f"(paused at call {calls})")
+        return process

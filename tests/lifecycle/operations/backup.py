@@ -1,0 +1,101 @@
+"""Making, restoring and forgetting backups."""
+
+import signal
+
+from backups import FolderBackup, InfluxdBackup, PoolBackup
+from registry import BACKUP, FOLDER_BACKUP, POINTS, POOL_BACKUP, SERVERS, TAILS, operation
+
+
+def in_pool(w, rng):
+    """There are two names in each pool, so backups are often renewed."""
+    return PoolBackup(w, f"{rng.choice(('mon', 'tue'))}{w.pools.index(w.pool)}", w.pool)
+
+
+def can_use_folders(w):
+    return w.modern or w.scene.site in SERVERS
+
+
+def in_folder(w, rng, pool=None):
+    backup = FolderBackup(w, rng.choice(("nightly", "weekly")), pool)
+    if not w.outdated and not backup.path.exists() and rng.random() < 0.2:
+        (backup.path / "lost+found").mkdir(parents=True)
+    return backup
+
+
+def renewable(w, rng):
+    return rng.choice((in_pool, in_folder) if can_use_folders(w) else (in_pool,))(w, rng)
+
+
+@operation(POINTS, early=True)
+def backup_to_pool(w, rng):
+    return in_pool(w, rng).make()
+
+
+@operation(POINTS)
+def backup_to_second_pool(w, rng):
+    w.second_pool = w.second_pool or w.new_pool(rng.choice(("folder", w.scene.pool)))
+    return PoolBackup(w, rng.choice(("far", "farther")), w.second_pool).make()
+
+
+@operation(POINTS, early=True)
+def backup_to_folder(w, rng):
+    if not can_use_folders(w):
+        return False
+    backup = in_folder(w, rng).make()
+    if w.outdated and not w.modern and w.tails():
+        # Release 0.3.0 keeps tails and pins nothing. That must open while the objects last.
+        w.machine.programs = w.setup.programs
+        backup.check()
+        w.machine.programs = w.setup.last
+        del w.backups[backup.name]
+    return True
+
+
+@operation(TAILS, modern=True)
+def backup_references(w, rng):
+    return in_folder(w, rng, w.pool).make()
+
+
+@operation(POINTS, sites=SERVERS)
+def backup_by_influxd(w, _rng):
+    return InfluxdBackup(w, w.machine.path("portable").name).make()
+
+
+@operation(BACKUP, early=True)
+def restore(w, rng):
+    backup = rng.choice(w.kept())
+    if w.modern:
+        backup.verify()
+    backup.check()
+    return True
+
+
+@operation(BACKUP)
+def go_back(w, rng):
+    """The site is lost. One that is made from a backup takes its place and its pool."""
+    backup, directory = rng.choice(w.kept()), w.machine.path("site")
+    w.site.stop(signal.SIGKILL)
+    backup.check(directory)
+    w.model = backup.model.copy()
+    w.open_site(directory)
+    if w.pool.used:
+        w.ship(ok=(75,))
+        w.ship("--take-over")
+    return True
+
+
+@operation(FOLDER_BACKUP, sites=SERVERS)
+def restore_database(w, rng):
+    backup = rng.choice([b for b in w.kept(FolderBackup) if b.model.points])
+    db, new = rng.choice(sorted(backup.model.points)).db, w.machine.path("again").name
+    options = ["-H", f"http://127.0.0.1:{w.site.next_node().port}", *backup.pool_options()]
+    w.machine.run("tsm-cluster", *options, "restore", backup.path, db, new)
+    w.model.policies |= {(new, rp) for name, rp in backup.model.policies if name == db}
+    w.model.points |= {k._replace(db=new): v for k, v in backup.model.points.items() if k.db == db}
+    return True
+
+
+@operation(POOL_BACKUP, early=True)
+def forget(w, rng):
+    rng.choice(w.kept(PoolBackup)).forget()
+    return True

@@ -1,0 +1,143 @@
+"""Damaged tails, lists, objects and backups, and a pool that misbehaves."""
+
+import shutil
+
+import s3
+from backups import InfluxdBackup, PoolBackup
+from checks import export
+from model import compare, expect
+from registry import POINTS, POOL_BACKUP, SERVERS, TAILS, operation
+
+from . import backup, data, tiering
+
+
+def damaged(content, rng):
+    at = rng.randrange(len(content))
+    if rng.random() < 0.3:
+        return content[:at]
+    return content[:at] + bytes([content[at] ^ 1]) + content[at + 1 :]
+
+
+def damage_file(w, path, rng):
+    """Replaces the file, so that its hard links in backups stay sound."""
+    new = path.with_name("damaged")
+    new.write_bytes(damaged(path.read_bytes(), rng))
+    w.machine.note(f"(damaged: {path}, {new.stat().st_size} of {path.stat().st_size} bytes)")
+    new.rename(path)
+
+
+def damage_in_pool(w, pool, name, rng):
+    """Returns the sound bytes."""
+    w.machine.note(f"(damaged: {name})")
+    content = pool.get(name)
+    pool.put(name, damaged(content, rng))
+    return content
+
+
+@operation(TAILS)
+def damage_tail(w, rng):
+    tiering.members_follow(w)
+    damage_file(w, w.site.dir / rng.choice(sorted(w.tails())), rng)
+    w.ship(*rng.choice(([], ["--fetch"])))
+    return True
+
+
+@operation(POOL_BACKUP)
+def damage_list(w, rng):
+    victim = rng.choice(w.kept(PoolBackup))
+    damage_in_pool(w, victim.pool, f"~list/{victim.name}", rng)
+    listed = w.machine.run("tsm-ship", "--to", victim.pool.url(), "--list", ok=(5,)).out.split()
+    for other in w.kept(PoolBackup):
+        if other.pool is victim.pool and other is not victim:
+            expect(other.name in listed, "a damaged list hides another backup", other.name)
+    w.machine.run(*victim.restore_command(w.machine.path("restored")), ok=(5,))
+    rng.choice((victim.make, victim.forget))()
+    return True
+
+
+@operation()
+def damage_uploaded(w, rng):
+    """An object rots between its upload and the eviction of its file."""
+    w.age()
+    w.ship()
+    before = set(w.pool.objects())
+    data.write(w, rng)
+    w.age()
+    w.ship()
+    new = [n for n in w.pool.objects() if n not in before and len(w.pool.get(n)) > 15000]
+    if new:
+        damage_in_pool(w, w.pool, rng.choice(new), rng)
+        w.ship("--check", "--read", ok=(5,))
+        w.ship("--evict")
+    return new
+
+
+@operation(TAILS)
+def damage_evicted(w, rng):
+    """The only copy is damaged. It must stay, so that it can be mended."""
+    tiering.members_follow(w)
+    tail = (w.site.dir / rng.choice(sorted(w.tails()))).read_bytes()
+    name = next(name for name in w.pool.objects() if name.encode() in tail)
+    sound = damage_in_pool(w, w.pool, name, rng)
+    w.ship(*w.no_grace(), ok=(0, 5))
+    expect(name in w.pool.objects(), "the damaged only copy is deleted", name)
+    w.ship("--check", "--read", ok=(5,))
+    w.pool.put(name, sound)
+    return True
+
+
+@operation(POINTS)
+def damage_backup(w, rng):
+    """A file of a backup is lost or damaged in copying. A restore says so, or has all points."""
+    if not backup.can_use_folders(w):
+        return False
+    makers = [backup.in_folder(w, rng)]
+    if w.scene.site in SERVERS:
+        makers.append(InfluxdBackup(w, w.machine.path("portable").name))
+    original = rng.choice(makers).make()
+    copy, target = type(original)(w, w.machine.path("copy").name), w.machine.path("restored")
+    shutil.copytree(original.path, copy.path)
+    patterns = ("backup", "meta.db", "*.tsm", "*.tombstone", "*.tar.gz")
+    victim = rng.choice(sorted(path for pattern in patterns for path in copy.path.rglob(pattern)))
+    if victim.name != "backup" and rng.random() < 0.5:
+        w.machine.note(f"(lost: {victim})")
+        victim.unlink()
+    else:
+        damage_file(w, victim, rng)
+    refused = w.machine.run(*copy.restore_command(target), ok=(0, 1, 5)).returncode
+    if not refused:
+        compare("a damaged backup", export(w.machine, target), original.model.points)
+    elif w.modern:
+        w.machine.run("tsm-inspect", "verify", copy.path, ok=(5,))
+    return refused
+
+
+@operation(TAILS)
+def short_listing(w, _rng):
+    tiering.members_follow(w)
+    with w.pool.short_listing():
+        w.ship(*w.no_grace(), ok=(0, 5))
+    return True
+
+
+@operation(pools=("bucket",))
+def archived_objects(w, rng):
+    data.write(w, rng)
+    w.age()
+    w.ship()
+    tiering.members_follow(w)
+    before = w.tails()
+    with w.pool.endpoint.behaving(s3.archived):
+        w.ship("--evict", ok=(1,))
+    expect(w.tails() <= before, "a file is evicted to an archived object")
+    return True
+
+
+@operation(pools=("bucket",))
+def passing_error(w, rng):
+    tiering.something_to_evict(w, rng)
+    error = rng.choice(((400, "RequestTimeout"), (500, "InternalError"), (503, "SlowDown")))
+    answers = [s3.refusal(*error), *[None] * rng.randrange(10)]
+    with w.pool.endpoint.behaving(lambda _m, _t, forward: (answers and answers.pop()) or forward()):
+        w.ship("--evict")
+    return not answers

@@ -1,0 +1,157 @@
+"""Writes, deletes, policies and compaction."""
+
+import time
+from datetime import datetime
+
+from machine import wait_for
+from model import parse, split_series
+from points import DATABASES, DAY, POLICIES, SECOND, batch
+from registry import POINTS, operation
+from sites import files
+
+
+def ensure(w, db, rp):
+    """Creates what is missing, also after a DROP."""
+    if (db, "autogen") not in w.model.policies:
+        w.site.query(f'CREATE DATABASE "{db}"')
+        w.model.policies.add((db, "autogen"))
+    if (db, rp) not in w.model.policies:
+        w.site.query(f'CREATE RETENTION POLICY "{rp}" ON "{db}" DURATION INF REPLICATION 1')
+        w.model.policies.add((db, rp))
+
+
+def some_key(w, rng):
+    return rng.choice(sorted(w.model.points))
+
+
+def shards(w):
+    """Maps the id of each shard to a function that tells whether a key is in it."""
+
+    def holder(db, rp, _group, *times):
+        start, end = (int(datetime.fromisoformat(t).timestamp()) * SECOND for t in times)
+        return lambda key: key[:2] == (db, rp) and start <= key.time < end
+
+    rows = (row for series in w.site.query("SHOW SHARDS")[0] for row in series.get("values", ()))
+    return {row[0]: holder(*row[1:6]) for row in rows}
+
+
+def store(w, db, rp, lines):
+    w.site.write(db, rp, lines)
+    w.model.points |= parse(lines, db, rp)
+    return True
+
+
+@operation(early=True)
+def write(w, rng):
+    db, rp = (rng.choices(names, (3, 1))[0] for names in (DATABASES, POLICIES))
+    ensure(w, db, rp)
+    return store(w, db, rp, batch(rng))
+
+
+@operation(POINTS, early=True)
+def overwrite(w, rng):
+    """One late point, in a file that is too small to be evicted."""
+    key = some_key(w, rng)
+    return store(w, key.db, key.rp, f'{key.series} s="late",i={rng.randrange(99)}i {key.time}\n')
+
+
+@operation(POINTS, early=True)
+def delete(w, rng):
+    key = some_key(w, rng)
+    name, tags = split_series(key.series)
+    end = key.time + rng.choice((1, 3 * SECOND, 40 * DAY))
+    source, condition, matches = rng.choice(
+        (
+            ("", "", lambda *_: True),
+            (f'FROM "{name}"', "", lambda n, _: n == name),
+            ("FROM /./", f"AND host = '{tags['host']}'", lambda _, t: t["host"] == tags["host"]),
+        )
+    )
+    w.site.query(f"DELETE {source} WHERE time >= {key.time} AND time < {end} {condition}", key.db)
+    return w.model.remove(
+        lambda k: k.db == key.db and key.time <= k.time < end and matches(*split_series(k.series))
+    )
+
+
+@operation(POINTS, early=True)
+def drop_series(w, rng):
+    key = some_key(w, rng)
+    host = split_series(key.series)[1]["host"]
+    w.site.query(f"DROP SERIES WHERE host = '{host}'", key.db)
+    return w.model.remove(lambda k: k.db == key.db and split_series(k.series)[1]["host"] == host)
+
+
+@operation(POINTS, early=True)
+def drop_measurement(w, rng):
+    key = some_key(w, rng)
+    name = split_series(key.series)[0]
+    w.site.query(f'DROP MEASUREMENT "{name}"', key.db)
+    return w.model.remove(lambda k: k.db == key.db and split_series(k.series)[0] == name)
+
+
+@operation(POINTS, early=True)
+def drop_shard(w, rng):
+    key = some_key(w, rng)
+    number, holds = next(shard for shard in shards(w).items() if shard[1](key))
+    w.site.query(f"DROP SHARD {number}")
+    return w.model.remove(holds)
+
+
+@operation(POINTS, early=True)
+def drop_policy(w, rng):
+    db, rp = some_key(w, rng)[:2]
+    w.site.query(f'DROP RETENTION POLICY "{rp}" ON "{db}"')
+    if rp == "autogen":
+        w.site.query(f'CREATE RETENTION POLICY {rp} ON "{db}" DURATION INF REPLICATION 1 DEFAULT')
+    else:
+        w.model.policies.remove((db, rp))
+    return w.model.remove(lambda k: k[:2] == (db, rp))
+
+
+@operation(POINTS, early=True)
+def drop_database(w, rng):
+    db = some_key(w, rng).db
+    w.site.query(f'DROP DATABASE "{db}"')
+    w.model.policies = {policy for policy in w.model.policies if policy[0] != db}
+    return w.model.remove(lambda k: k.db == db)
+
+
+@operation(POINTS, early=True)
+def alter_policy(w, rng):
+    db, rp = some_key(w, rng)[:2]
+    change = f"SHARD DURATION {rng.choice(('1h', '1d', '7d'))} {rng.choice(('', 'DEFAULT'))}"
+    w.site.query(f'ALTER RETENTION POLICY "{rp}" ON "{db}" {change}')
+    return store(w, db, rp, batch(rng))
+
+
+@operation(POINTS, early=True)
+def expire(w, rng):
+    key = some_key(w, rng)
+    limit = key.time + 14 * DAY
+    expired = {k for k in w.model.points if k[:2] == key[:2] and k.time < limit}
+    numbers = {number for number, holds in shards(w).items() if any(map(holds, expired))}
+
+    def gone():
+        left = {int(path.parent.name) for d in w.site.dirs for path in files(d, "*.tsm*")}
+        return not numbers & left and not numbers & shards(w).keys()
+
+    alter = f'ALTER RETENTION POLICY "{key.rp}" ON "{key.db}" DURATION'
+    w.site.query(f"{alter} {(time.time_ns() - limit) // DAY}d")
+    w.site.expire()
+    wait_for("shards to expire", gone)
+    w.site.query(f"{alter} INF")
+    return w.model.remove(expired.__contains__)
+
+
+@operation(POINTS, early=True)
+def compact(w, rng):
+    """If nothing is to be merged, more points come first."""
+    db, rp = some_key(w, rng)[:2]
+    for _ in range(4):
+        w.age()
+        before = w.local_files()
+        w.machine.run("tsm-compact", "-d", w.site.dir, "--cold", "0")
+        if before - w.local_files():
+            return True
+        store(w, db, rp, batch(rng))
+    return False

@@ -1,0 +1,26 @@
+"""The end of every run: all backups are restored, and the pool gives its space back."""
+
+import random
+
+from checks import check_site
+from model import expect
+
+
+def end(w):
+    check_site(w, random.Random(0), w.site.dirs)
+    for waiting in w.waiting:
+        waiting.check()
+    if w.pool.used:  # no backup may live on what the site keeps in the pool
+        for db in sorted({db for db, _ in w.model.policies}):
+            w.site.query(f'DROP DATABASE "{db}"')
+        w.site.settle()
+        w.ship(*w.no_grace())
+    for backup in w.kept():
+        backup.check()
+    if w.pool.used:
+        for name, *_ in w.table("--list"):
+            if name != "finished":
+                w.ship("--forget", name)
+        w.ship(*w.no_grace())
+        left = [name for name in w.pool.names() if ".tsm" in name]
+        expect(not left, "objects stay in the pool for ever", left)

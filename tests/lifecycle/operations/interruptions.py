@@ -1,0 +1,123 @@
+"""Commands that are killed, started twice, or overtaken by another operation."""
+
+import contextlib
+import signal
+import threading
+
+from model import compare
+from registry import BACKUP, POINTS, TAILS, operation
+
+from . import backup, data, tiering
+
+CHANGES = (data.write, data.overwrite, data.delete, data.drop_shard, data.drop_database)
+
+
+def pause(w, rng, command, most=12):
+    """Returns the process, stopped at a drawn call, or None if it has ended before."""
+    if command[0] == "tsm-ship" and w.scene.pool != "folder":
+        most *= 3
+    return w.machine.pause(w.setup.pause, rng.randint(1, most), *command)
+
+
+def kill(w, rng, command, most=12):
+    if process := pause(w, rng, command, most):
+        process.kill()
+        w.machine.finish(process, (-signal.SIGKILL,))
+    return process
+
+
+@contextlib.contextmanager
+def beside(process):
+    """The paused process goes on after the block, or earlier if the block waits for its locks."""
+    timer = threading.Timer(0.3, process.send_signal, [signal.SIGCONT])
+    timer.start()
+    try:
+        yield
+    finally:
+        timer.cancel()
+        process.send_signal(signal.SIGCONT)
+
+
+@operation()
+def kill_evict(w, rng):
+    tiering.something_to_evict(w, rng)
+    return kill(w, rng, w.ship_command("--evict"), 16)
+
+
+@operation(TAILS)
+def kill_fetch(w, rng):
+    return kill(w, rng, w.ship_command("--fetch"), 4)
+
+
+@operation(POINTS, sites=("directory", "daemon"))
+def kill_compaction(w, rng):
+    for _ in range(2):
+        data.write(w, rng)
+        w.age()
+    return kill(w, rng, ("tsm-compact", "-d", w.site.dir, "--cold", "0"), 4)
+
+
+@operation(POINTS)
+def kill_backup(w, rng):
+    """Afterwards the earlier backup is there, or the new one."""
+    renewed = backup.renewable(w, rng).make()
+    rng.choice(CHANGES)(w, rng)
+    w.site.settle()
+    killed = kill(w, rng, renewed.command(), 8)
+    found = renewed.restore()
+    if not killed or found == w.model.points:
+        renewed.keep()
+    compare("a backup whose renewal was killed", found, renewed.model.points)
+    return killed
+
+
+@operation(BACKUP)
+def kill_restore(w, rng):
+    chosen, target = rng.choice(w.kept()), w.machine.path("restored")
+    if killed := kill(w, rng, chosen.restore_command(target), 3):
+        chosen.check(target)
+    return killed
+
+
+@operation()
+def start_twice(w, rng):
+    tiering.something_to_evict(w, rng)
+    made = backup.renewable(w, rng)
+    commands = rng.choices(
+        (w.ship_command("--evict"), w.ship_command("--fetch"), made.command()), k=2
+    )
+    first = pause(w, rng, commands[0], 6)
+    statuses = [0]
+    if first:
+        with beside(first):
+            second = w.machine.run(*commands[1], ok=(0, 75))
+        statuses = [w.machine.finish(first, (0, 75)).returncode, second.returncode]
+    if (made.command(), 0) in zip(commands, statuses, strict=False):
+        made.keep().check()
+    return first
+
+
+@operation(POINTS)
+def change_during_evict(w, rng):
+    tiering.something_to_evict(w, rng)
+    option = "--fetch" if w.tails() and rng.random() < 0.3 else "--evict"
+    if process := pause(w, rng, w.ship_command(option)):
+        with beside(process):
+            rng.choice(CHANGES)(w, rng)
+        w.machine.finish(process, (0, 75))
+    return process
+
+
+@operation(POINTS)
+def change_during_backup(w, rng):
+    """The backup has every point that the change has not touched."""
+    made, before = backup.renewable(w, rng), w.model.copy().points.items()
+    if process := pause(w, rng, made.command(), 6):
+        with beside(process):
+            rng.choice(CHANGES)(w, rng)
+        after = w.model.points.items()
+        if w.machine.finish(process, (0, 75)).returncode == 0:
+            compare("an overtaken backup", made.restore(), dict(before & after), before | after)
+        w.site.settle()
+    made.make()
+    return process

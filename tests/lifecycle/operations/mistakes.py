@@ -1,0 +1,96 @@
+"""Disks that are not mounted, copied directories, changed keys, and the wrong node."""
+
+import shutil
+
+from checks import export
+from model import compare, expect
+from registry import POINTS, SINGLE, TAILS, operation
+from sites import Directory
+
+from . import backup, data, tiering
+
+
+@operation(TAILS)
+def pool_not_mounted(w, rng):
+    tiering.something_to_evict(w, rng)
+    tiering.members_follow(w)
+    before = w.tails()
+    command, ok = rng.choice(
+        (
+            (w.ship_command("--evict"), (75,)),
+            (("tsm-ship", "-d", w.site.dir, "--fetch"), (5, 75)),
+            (backup.in_pool(w, rng).command(), (5, 75)),
+        )
+    )
+    with w.pool.unmounted():
+        w.machine.run(*command, ok=ok)
+    expect(w.tails() == before, "tails change without their pool")
+    return True
+
+
+@operation(POINTS, sites=SINGLE)
+def link_to_other_disk(w, rng):
+    db = data.some_key(w, rng).db
+    with w.site.stopped():
+        top = w.site.dir / "data" / db
+        folders = [p for p in (top, *sorted(top.glob("*/[0-9]*"))) if p.parent.name != "_series"]
+        folder, target = rng.choice(folders), w.machine.other_disk / w.machine.path("disk").name
+        w.machine.note(f"({folder} becomes a link to {target})")
+        shutil.move(folder.resolve(), target)
+        folder.unlink(missing_ok=True)
+        folder.symlink_to(target)
+    return True
+
+
+@operation(TAILS, sites=SINGLE)
+def data_not_mounted(w, rng):
+    """The nightly commands run while a folder with evicted files is missing."""
+    earlier = (backup.renewable if w.modern else backup.in_pool)(w, rng).make()
+    with w.site.stopped():
+        folder = (w.site.dir / rng.choice(sorted(w.tails())).parents[rng.randrange(3)]).resolve()
+        w.machine.note(f"({folder} is not mounted)")
+        disk = w.machine.root if folder.is_relative_to(w.machine.root) else w.machine.other_disk
+        away = folder.rename(disk / "away")
+        w.ship(*w.no_grace(), ok=(0, 75))
+        w.machine.run(*earlier.command(), ok=(75,))
+        away.rename(folder)
+    return True
+
+
+@operation(TAILS, sites=SINGLE)
+def copy_directory(w, rng):
+    """A clone for a trial drops a database, and runs the crontab of the original."""
+    clone = Directory(w.machine, w.machine.path("clone"))
+    with w.site.stopped():
+        shutil.copytree(w.site.dir, clone.dir, ignore_dangling_symlinks=True)
+    compare("a copied directory", export(w.machine, clone.dir), w.model.points)
+    taken = rng.random() < 0.4
+    if taken:
+        w.ship("--take-over", directory=clone.dir)
+    clone.query(f'DROP DATABASE "{rng.choice(sorted(w.tails())).parts[1]}"')
+    if taken:
+        w.ship(*w.no_grace(), directory=clone.dir)
+        compare("the former owner", export(w.machine, w.site.dir), w.model.points)
+        w.ship(ok=(75,))
+        w.ship("--take-over")
+    elif rng.random() < 0.5:
+        w.ship("--evict", directory=clone.dir, ok=(75,))
+    else:
+        w.ship("--backup", "finished", directory=clone.dir, ok=(2, 75))
+    return True
+
+
+@operation(TAILS, pools=("bucket",))
+def change_keys(w, _rng):
+    w.change_key()
+    for directory in w.site.dirs:
+        shutil.rmtree(directory / "cache", ignore_errors=True)
+    return True
+
+
+@operation(sites=("group",))
+def wrong_node(w, rng):
+    w.age()
+    follower = rng.choice(w.site.followers())
+    w.ship(rng.choice(("--evict", "--fetch")), directory=follower.dir, ok=(75,))
+    return True

@@ -1,0 +1,75 @@
+"""Coverage of pairs of operations, and the draw that steers toward uncovered ones.
+
+(A, B) is covered when both had their effect in one run, B at most WINDOW steps after A. The steps
+between them leave room for what B needs, such as a write and an eviction after a DROP.
+"""
+
+from collections import Counter
+
+from registry import OPERATIONS
+
+WINDOW = 3
+
+
+def impossible(first, second, scenes):
+    """Returns why no run can have this pair, or None."""
+    if not any(first.fits(scene) and second.fits(scene) for scene in scenes):
+        return "no site has both"
+    if second.name == "upgrade" and first is second:
+        return "a run upgrades once"
+    if second.name == "upgrade" and not first.early:
+        return "the last release lacks the first, or gets it wrong"
+    return None
+
+
+def classify(operations, scenes):
+    """Maps each pair of names to the reason why it is impossible, or to None."""
+    return {(a.name, b.name): impossible(a, b, scenes) for a in operations for b in operations}
+
+
+def covered(effects):
+    """`effects` has a name for each step, or None where the step had no effect."""
+    return {
+        (first, second)
+        for n, second in enumerate(effects)
+        for first in effects[max(0, n - WINDOW) : n]
+        if first and second
+    }
+
+
+def draw(world, rng, names, uncovered, effects, length):
+    """Yields the steps of a run. The caller appends to `effects` after each."""
+    goal = None
+    in_vain = Counter()
+    upgrade_at = rng.randint(3, 8)
+    for number in range(length):
+        allowed = {name for name in names if OPERATIONS[name].allowed(world)}
+        wanted = {pair for pair in uncovered - covered(effects) if allowed.issuperset(pair)}
+        if world.outdated and number >= upgrade_at:
+            goal = "upgrade"
+        elif not goal:
+            goal = best(rng, sorted(allowed - {"upgrade"}), wanted, effects[-WINDOW:], in_vain)
+        step = OPERATIONS[goal]
+        while provider := step.lacks(world):
+            step = provider
+        yield step.name, rng.randrange(1000)
+        if not effects[-1]:
+            in_vain[goal] += 1
+        if step.name == goal or not effects[-1]:
+            goal = None
+
+
+def best(rng, names, wanted, recent, in_vain):
+    """Prefers what completes wanted pairs, then what begins some. Rare scenes count more."""
+    begins = Counter(first for first, _ in wanted)
+
+    def score(name):
+        op = OPERATIONS[name]
+        gain = sum((first, name) in wanted for first in set(recent))
+        gain += 2 * ((name, "upgrade") in wanted and name not in recent)
+        if begins[name] and name not in recent:
+            gain += 0.5 + begins[name] / len(names)
+        rarity = 1 + 1 / (len(op.sites) * len(op.pools))
+        return gain * rarity / (1 + in_vain[name]) + rng.random() / 2
+
+    return max(names, key=score)

@@ -1,0 +1,66 @@
+"""How an operation is declared.
+
+An operation is a function of (world, rng). It runs commands, changes the model, and returns
+whether it had its effect: an eviction that frees no file covers nothing.
+"""
+
+from collections import namedtuple
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from backups import FolderBackup, PoolBackup
+from pools import POOLS
+from sites import SITES
+
+# Where a run takes place. Its release is "last" if it begins with the programs of that one.
+Scene = namedtuple("Scene", "site pool release")
+# A precondition, and the operation that establishes it.
+Need = namedtuple("Need", "holds provider")
+
+POINTS = Need(lambda w: w.model.points, "write")
+TAILS = Need(lambda w: w.tails(), "evict")
+BACKUP = Need(lambda w: w.backups, "backup_to_pool")
+POOL_BACKUP = Need(lambda w: w.kept(PoolBackup), "backup_to_pool")
+FOLDER_BACKUP = Need(
+    lambda w: any(b.model.points for b in w.kept(FolderBackup)), "backup_to_folder"
+)
+
+SERVERS = ("daemon", "group")
+SINGLE = ("directory", "daemon")
+OPERATIONS = {}
+
+
+@dataclass
+class Operation:
+    run: Callable
+    needs: tuple
+    sites: tuple = tuple(SITES)
+    pools: tuple = tuple(POOLS)
+    modern: bool = False  # needs options that release 0.3.0 lacks
+    early: bool = False  # the last release does it right, so it may come before the upgrade
+
+    @property
+    def name(self):
+        return self.run.__name__
+
+    def fits(self, scene):
+        if self.name == "upgrade":
+            return scene.release == "last"
+        return scene.site in self.sites and scene.pool in self.pools
+
+    def allowed(self, world):
+        if not self.fits(world.scene) or (self.modern and not world.modern):
+            return False
+        return self.early if world.outdated else self.name != "upgrade"
+
+    def lacks(self, world):
+        """Returns the operation that has to come first, or None."""
+        return next((OPERATIONS[n.provider] for n in self.needs if not n.holds(world)), None)
+
+
+def operation(*needs, **limits):
+    def register(function):
+        OPERATIONS[function.__name__] = Operation(function, needs, **limits)
+        return function
+
+    return register

@@ -1,0 +1,151 @@
+"""The lifecycle test: real programs under drawn operations and mistakes, against a model.
+
+Prints TAP, with a result for each run. docs/decisions.md (Tests) describes the design.
+"""
+
+import argparse
+import itertools
+import os
+import random
+import subprocess
+import sys
+from collections import Counter, deque
+from concurrent.futures import ProcessPoolExecutor
+from pathlib import Path
+
+import pairs
+import s3
+import script
+from machine import Machine
+from pools import POOLS
+from registry import OPERATIONS, Scene
+from sites import SITES
+from world import Setup, knows_grace
+
+BUILD = Path(os.environ.get("BUILD", Path(__file__).parents[2] / "build")).resolve()
+# A run is steered by the runs at least so far before it, so --jobs does not change the draw.
+LAG = 16
+
+
+def arguments():
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("programs", type=Path, nargs="?", default=BUILD, help="folder of the programs to test")
+    add("--last", type=Path, default=BUILD / "torture/last", help="those of the last release")
+    add("--runs", type=int, default=27)
+    add("--steps", type=int, default=16, help="of each run")
+    add("--seed", type=int, default=1)
+    add("--jobs", type=int, default=min(LAG, 3 * os.cpu_count()), help="runs at a time")
+    add("--sites", nargs="+", choices=SITES, default=list(SITES))
+    add("--pools", nargs="+", choices=POOLS, default=list(POOLS))
+    add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
+    add("--shrink", type=int, default=60, metavar="SECONDS", help="for each kind of failure")
+    add("--all-pairs", action="store_true", help="fail if a possible pair is not covered")
+    add("--replay", metavar="SCRIPT", help="play this script, and print its commands")
+    return parser.parse_args()
+
+
+class Tap:
+    count = failed = 0
+
+    def result(self, ok, text):
+        self.count += 1
+        self.failed += not ok
+        print("ok" if ok else "not ok", self.count, "-", text, flush=True)
+
+    def comment(self, *lines):
+        for line in lines:
+            print("#", line, flush=True)
+
+
+def prepare(args, machine, tap):
+    last, port = args.last.resolve(), None
+    if not last.is_dir():
+        last = None
+        tap.result(True, "upgrades # SKIP the last release is not built")
+    if "bucket" in args.pools:
+        find = ["bash", Path(__file__).parents[1] / "find_tool.sh", "minio", "minio-server"]
+        if minio := subprocess.run(find, stdout=subprocess.PIPE, text=True, check=False).stdout:
+            port = s3.start_minio(machine, Path(minio.strip()))
+        else:
+            args.pools.remove("bucket")
+            tap.result(True, "buckets # SKIP there is no MinIO")
+    pause = (BUILD / "torture/pause.so").resolve(strict=True)
+    return Setup(args.programs.resolve(), last, pause, port)
+
+
+def drawn_run(setup, scene, seed, names, uncovered, length):
+    def steps(world, effects):
+        return pairs.draw(world, random.Random(seed), names, uncovered, effects, length)
+
+    return script.play(setup, scene, steps)
+
+
+def outcomes(args, setup, workers, scenes, uncovered):
+    """Yields the runs in order, and removes what they cover from `uncovered`."""
+    names = {first for first, _ in uncovered}
+    running = deque()
+    for number in range(args.runs + LAG):
+        if number >= LAG:
+            outcome = running.popleft().result()
+            uncovered -= pairs.covered(outcome.effects)
+            yield outcome
+        if number < args.runs:
+            run = scenes[number % len(scenes)], f"{args.seed}/{number}", names, set(uncovered)
+            running.append(workers.submit(drawn_run, setup, *run, args.steps))
+
+
+def report(tap, done, reasons, uncovered):
+    drawn = Counter(name for outcome in done for name, _ in outcome.steps)
+    effects = Counter(name for outcome in done for name in outcome.effects)
+    seconds = sum((outcome.seconds for outcome in done), Counter())
+    for name in sorted(drawn):
+        tap.comment(f"{name}: {effects[name]} of {drawn[name]} had effect, {seconds[name]:.0f} s")
+    for first, group in itertools.groupby(sorted(uncovered), lambda pair: pair[0]):
+        tap.comment(f"uncovered after {first}: " + " ".join(second for _, second in group))
+    counts = Counter(reasons.values())
+    tap.comment(*(f"impossible pairs, as {why}: {n}" for why, n in counts.items() if why))
+    tap.comment(f"{len(uncovered)} of {counts[None]} possible pairs are uncovered")
+
+
+def explore(args, setup, tap):
+    releases = ("present", "last", "present") if setup.last else ("present",)
+    scenes = [Scene(s, p, r) for r in releases for p in args.pools for s in args.sites]
+    usable = [op for op in OPERATIONS.values() if knows_grace(setup.programs) or not op.modern]
+    reasons = pairs.classify([op for op in usable if op.name not in args.without], scenes)
+    uncovered = {pair for pair, reason in reasons.items() if not reason}
+    done, shrinking = [], {}
+    with ProcessPoolExecutor(args.jobs) as workers:
+        for outcome in outcomes(args, setup, workers, scenes, uncovered):
+            done.append(outcome)
+            tap.result(not outcome.failure, f"{' '.join(outcome.scene)} {outcome.failure}".strip())
+            if outcome.failure:
+                tap.comment(f"--replay '{outcome.script()}'", *outcome.log[-20:])
+            if outcome.failure and args.shrink and outcome.failure not in shrinking:
+                task = workers.submit(script.shrink, setup, outcome, args.shrink)
+                shrinking[outcome.failure] = task
+        for short in (task.result() for task in shrinking.values()):
+            tap.result(False, f"shrunk: {short.failure}")
+            tap.comment(f"--replay '{short.script()}'", *short.log[-20:])
+    report(tap, done, reasons, uncovered)
+    if args.all_pairs:
+        tap.result(not uncovered, "all possible pairs are covered")
+
+
+def main():
+    args, tap = arguments(), Tap()
+    with Machine() as machine:
+        if args.replay:
+            scene, steps = script.read(args.replay)
+            args.pools = [scene.pool]
+            outcome = script.replay(prepare(args, machine, tap), scene, steps)
+            tap.comment(*outcome.log)
+            tap.result(not outcome.failure, outcome.failure or args.replay)
+        else:
+            explore(args, prepare(args, machine, tap), tap)
+    print(f"1..{tap.count}")
+    return tap.failed > 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

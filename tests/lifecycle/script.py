@@ -1,0 +1,106 @@
+"""Plays a run, and shrinks one that fails.
+
+A script is a scene and steps, each with its own seed: `daemon bucket present write:3 evict:41`.
+"""
+
+import random
+import time
+import traceback
+from collections import Counter
+from dataclasses import dataclass, field
+
+from checks import check_site
+from machine import Machine
+from model import Difference
+from operations import data, ending
+from registry import OPERATIONS, Scene
+from world import World
+
+
+@dataclass
+class Outcome:
+    scene: Scene
+    steps: list = field(default_factory=list)
+    effects: list = field(default_factory=list)
+    seconds: Counter = field(default_factory=Counter)
+    failure: str = ""  # the step, and the kind of difference
+    log: list = field(default_factory=list)
+
+    def script(self):
+        return " ".join([*self.scene, *(f"{name}:{seed}" for name, seed in self.steps)])
+
+
+def read(text):
+    words = text.split()
+    return Scene(*words[:3]), [
+        (name, int(seed)) for name, seed in (w.split(":") for w in words[3:])
+    ]
+
+
+def step(world, name, seed):
+    """Returns whether the step had its effect. Shrinking may have taken what the step needs."""
+    op, rng = OPERATIONS[name], random.Random(f"{name}{seed}")
+    if not op.allowed(world) or op.lacks(world):
+        return False
+    effect = op.run(world, rng)
+    check_site(world, rng, [rng.choice(world.site.dirs)])
+    return effect
+
+
+def play(setup, scene, steps):
+    """Runs what steps(world, effects) yields, then the checks of the end."""
+    outcome, name = Outcome(scene), "the start"
+    with Machine() as machine:
+        try:
+            world = World(setup, scene, machine)
+            data.ensure(world, "plant", "autogen")
+            for name, seed in steps(world, outcome.effects):
+                machine.note(f"== {name}:{seed}")
+                outcome.steps.append((name, seed))
+                start = time.monotonic()
+                outcome.effects.append(name if step(world, name, seed) else None)
+                outcome.seconds[name] += time.monotonic() - start
+            name = "the end"
+            machine.note("== the end")
+            ending.end(world)
+        except Difference as difference:
+            outcome.failure = f"{name}: {difference.kind}"
+            machine.note(f"FAILED: {difference}")
+        except Exception as error:  # a dead server, say; it gets a script, too
+            outcome.failure = f"{name}: {type(error).__name__}"
+            machine.note(traceback.format_exc(-3))
+        if outcome.failure:
+            for path in sorted(machine.root.glob("tsm-*.log")):
+                for line in path.read_text(errors="replace").splitlines()[-3:]:
+                    machine.note(f"{path.stem}: {line}")
+        outcome.log = machine.log
+    return outcome
+
+
+def replay(setup, scene, steps):
+    return play(setup, scene, lambda *_: steps)
+
+
+def shrink(setup, outcome, seconds):
+    """Returns a run that fails in the same way, in a simpler scene and with fewer steps."""
+    deadline = time.monotonic() + seconds
+
+    def attempt(scene, steps):
+        nonlocal outcome
+        if time.monotonic() > deadline or (scene, steps) == (outcome.scene, outcome.steps):
+            return False
+        other = replay(setup, scene, steps)
+        if other.failure == outcome.failure:
+            outcome = other
+        return outcome is other
+
+    for change in ({"release": "present"}, {"pool": "folder"}, {"site": "directory"}):
+        attempt(outcome.scene._replace(**change), outcome.steps)
+    if outcome.scene.site == "group":
+        attempt(outcome.scene._replace(site="daemon"), outcome.steps)
+    size = len(outcome.steps)
+    while size > 1:
+        size = (size + 1) // 2
+        for end in range(len(outcome.steps), 0, -size):
+            attempt(outcome.scene, outcome.steps[: max(0, end - size)] + outcome.steps[end:])
+    return outcome

@@ -1,0 +1,164 @@
+"""Where the data live: a directory, a daemon, a group of three.
+
+A site has `dir`, on which the tools run, and `dirs`, each of which must hold all points.
+"""
+
+import contextlib
+import json
+import signal
+from urllib.parse import urlencode
+
+from machine import request, wait_for
+from model import expect
+
+
+def results(text):
+    """Returns a list of series for each statement of a JSON answer."""
+    answer = json.loads(text)
+    errors = [part["error"] for part in (answer, *answer.get("results", ())) if "error" in part]
+    expect(not errors, "a statement fails", errors)
+    return [result.get("series", []) for result in answer["results"]]
+
+
+def http_query(port, text, db=""):
+    parameters = urlencode({"q": text, "db": db, "epoch": "ns", "consistency": "strong"})
+    return results(request(port, "POST", "/query?" + parameters).body)
+
+
+def http_write(port, db, rp, lines):
+    response = request(port, "POST", "/write?" + urlencode({"db": db, "rp": rp}), lines.encode())
+    expect(response.status == 204, "a write fails", response.body)
+
+
+def files(directory, pattern):
+    """Returns the files of all shards that match, relative to the directory."""
+    while True:
+        with contextlib.suppress(FileNotFoundError):  # a daemon has just removed a shard
+            return {p.relative_to(directory) for p in directory.glob(f"data/*/*/*/{pattern}")}
+
+
+class Directory:
+    def __init__(self, machine, directory):
+        self.machine, self.dir, self.dirs = machine, directory, [directory]
+
+    def start(self):
+        pass
+
+    def stop(self, how=signal.SIGTERM):
+        pass
+
+    def settle(self):
+        """Waits until all of `dirs` have what was done so far."""
+
+    def upgrade(self):
+        self.stop()
+        self.start()
+
+    @contextlib.contextmanager
+    def stopped(self):
+        self.stop()
+        yield
+        self.start()
+
+    def query(self, text, db=""):
+        options = ["-d", self.dir, "-f", "json", "--precision", "ns", *(["-b", db] if db else [])]
+        return results(self.machine.run("tsm-query", *options, text).out)
+
+    def write(self, db, rp, lines):
+        path = self.machine.path("lines")
+        path.write_text(lines, "utf-8")
+        self.machine.run("tsm-ingest", "-q", "-d", self.dir, "-b", db, "-p", rp, path)
+
+    def expire(self):
+        self.machine.run("tsm-compact", "-d", self.dir)
+
+
+class Node:
+    def __init__(self, machine, directory):
+        self.machine, self.dir, self.process = machine, directory, None
+        self.port = machine.port()
+        self.backup, self.raft = (f"127.0.0.1:{machine.port()}" for _ in range(2))
+        self.options = ["--bind", f"127.0.0.1:{self.port}", "--backup-bind", self.backup]
+        self.options += ["--retention-interval", "200ms", "--reserve", "1M"]
+
+    def start(self):
+        self.process = self.machine.serve(self.port, "tsm-raftd", "-d", self.dir, *self.options)
+
+    def stop(self, how=signal.SIGTERM):
+        self.machine.note(f"({how.name} for the daemon of {self.dir})")
+        self.process.send_signal(how)
+        self.machine.finish(self.process, (0,) if how == signal.SIGTERM else (-how,))
+
+
+class Daemon(Directory):
+    def __init__(self, machine, directory):
+        super().__init__(machine, directory)
+        self.leader = Node(machine, directory)
+        self.nodes = [self.leader]
+        self.turn = 0
+
+    def start(self):
+        for node in self.nodes:
+            node.start()
+        self.settle()
+
+    def stop(self, how=signal.SIGTERM):
+        for node in self.nodes:
+            node.stop(how)
+
+    def upgrade(self):
+        for node in self.nodes:
+            node.stop()
+            node.start()
+            self.settle()
+
+    def next_node(self):
+        """Clients use all members in turn."""
+        self.turn += 1
+        return self.nodes[self.turn % len(self.nodes)]
+
+    def query(self, text, db=""):
+        node = self.next_node()
+        self.machine.note(f"{node.dir} {db}> {text}")
+        return http_query(node.port, text, db)
+
+    def write(self, db, rp, lines):
+        node = self.next_node()
+        self.machine.note(f"{node.dir} {db}> (points for {rp})")
+        http_write(node.port, db, rp, lines)
+
+    def expire(self):
+        """The daemon does it by itself."""
+
+
+class Group(Daemon):
+    def __init__(self, machine, directory):
+        super().__init__(machine, directory)
+        self.nodes += [Node(machine, machine.path("member")) for _ in range(2)]
+        self.dirs = [node.dir for node in self.nodes]
+        key = machine.path("key")
+        key.touch(0o600)
+        key.write_text("0123456789abcdef" * 4)
+        for node in self.nodes:
+            node.options += ["--raft-address", node.raft, "--cluster-key", key]
+        for node in self.followers():
+            node.options += ["--join", self.leader.raft]
+
+    def followers(self):
+        return [node for node in self.nodes if node is not self.leader]
+
+    def find_leader(self):
+        status = json.loads(request(self.leader.port, "GET", "/cluster/status").body)
+        voters = [m for m in status.get("members", ()) if m["role"] == "voter"]
+        expect(len(voters) == 3 and status["state"] == "healthy", "not healthy", status)
+        leaders = [m["address"] for m in voters if m["leader"]]
+        return next((node for node in self.nodes if node.raft in leaders), None)
+
+    def settle(self):
+        self.leader = wait_for("a healthy group", self.find_leader)
+        self.dir = self.leader.dir
+        for node in self.nodes:
+            wait_for("a member to catch up", lambda n=node: http_query(n.port, "SHOW DATABASES"))
+
+
+SITES = {"directory": Directory, "daemon": Daemon, "group": Group}

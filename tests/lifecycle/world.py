@@ -1,0 +1,88 @@
+"""The state of one run: a site, its pools and backups, and the model."""
+
+import functools
+import os
+import subprocess
+import time
+from collections import namedtuple
+
+from model import Model
+from pools import POOLS
+from sites import SITES, files
+
+# What all runs share: folders of programs, pause.so, MinIO's port. `last` and `minio` may be None.
+Setup = namedtuple("Setup", "programs last pause minio")
+
+
+@functools.cache
+def knows_grace(programs):
+    """False for release 0.3.0, which also lacks --references, and backups without a daemon."""
+    return b"--grace" in subprocess.check_output([programs / "tsm-ship", "--help"])
+
+
+class World:
+    def __init__(self, setup, scene, machine):
+        self.setup, self.scene, self.machine = setup, scene, machine
+        self.outdated = scene.release == "last"
+        machine.programs = setup.last if self.outdated else setup.programs
+        self.model = Model()
+        self.backups = {}  # by name
+        self.waiting = []
+        machine.env["AWS_SHARED_CREDENTIALS_FILE"] = str(machine.root / "credentials")
+        self.change_key()
+        self.pools = []
+        self.pool, self.second_pool = self.new_pool(), None
+        self.open_site(machine.path("site"))
+
+    @property
+    def modern(self):
+        return knows_grace(self.machine.programs)
+
+    def open_site(self, directory):
+        self.site = SITES[self.scene.site](self.machine, directory)
+        self.site.start()
+
+    def new_pool(self, kind=None):
+        self.pools.append(POOLS[kind or self.scene.pool](self))
+        return self.pools[-1]
+
+    def change_key(self):
+        path = self.machine.path("key")
+        self.key = path.name
+        path.write_text(f"[default]\naws_access_key_id={self.key}\naws_secret_access_key=secret\n")
+        path.rename(self.machine.env["AWS_SHARED_CREDENTIALS_FILE"])
+
+    def tails(self):
+        return files(self.site.dir, "*.tsm.tail")
+
+    def local_files(self):
+        return files(self.site.dir, "*.tsm")
+
+    def kept(self, kind=object):
+        return [backup for backup in self.backups.values() if isinstance(backup, kind)]
+
+    def ship_command(self, *options, directory=None):
+        return "tsm-ship", "-d", directory or self.site.dir, "--to", self.pool.url(), *options
+
+    def ship(self, *options, directory=None, ok=(0,)):
+        return self.machine.run(*self.ship_command(*options, directory=directory), ok=ok)
+
+    def table(self, option):
+        """Returns the rows of --list or --waiting."""
+        text = self.machine.run("tsm-ship", "--to", self.pool.url(), option).out
+        return [line.split("\t") for line in text.splitlines()]
+
+    def age(self):
+        """Days pass: all points are in files, and these count as finished."""
+        if self.scene.site != "directory" or not self.pool.used:
+            self.ship()  # makes a daemon write its files
+        self.pool.used = True
+        then = time.time() - 3 * 86400
+        for path in (self.site.dir / name for name in self.local_files()):
+            if path.stat().st_mtime > then + 86400:
+                os.utime(path, (then, then))
+
+    def no_grace(self):
+        """Returns the options of an upload run that frees all that waits."""
+        self.waiting = [waiting for waiting in self.waiting if waiting.pool is not self.pool]
+        return ["--grace", "0"] if self.modern else []
