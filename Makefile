@@ -2,13 +2,13 @@
 #
 #   make              build the programs
 #   make demo         install what is missing, build, run the main job on generated data
-#   make test         install what the tests need, run all of them
-#   make unit     one suite of them; also: make tools, make interop, make page
+#   make test         install what the tests need, run all of them; LINT=yes: and make lint
+#   make unit     one suite of them; also: make tools, make interop, make page, make lifecycle
 #   make torture  loss of power, kill -9, full disks, no memory, random requests: TORTURE_CUTS, TORTURE_SECONDS,
-#                 TORTURE_REQUESTS (long)
+#                 TORTURE_REQUESTS; runs of the lifecycle test: TORTURE_RUNS (long)
 #   make bench        compare with influxd, VictoriaMetrics and DuckDB (long)
 #   make fuzz         fuzz every format for FUZZ_SECONDS each (default 600)
-#   make lint         clang-format, cppcheck, shellcheck, includes and options
+#   make lint         clang-format, cppcheck, shellcheck, ruff or pyflakes, includes and options
 #   make install      DESTDIR, PREFIX, SYSCONFDIR; make uninstall
 #   make deb          Debian packages, for the Debian that this runs on
 #   make test-deb     builds, installs and removes them in bare roots of Debian 12 and 13 (long, as root)
@@ -21,9 +21,11 @@ PREFIX ?= /usr/local
 DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc
 SANITIZER ?=
+LINT =
 FUZZ_SECONDS ?= 600
 TORTURE_CUTS ?= 10000
 TORTURE_SECONDS ?= 120
+TORTURE_RUNS ?= 300
 TORTURE_REQUESTS ?= 1000000
 
 comma := ,
@@ -75,7 +77,7 @@ LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	releases deb test-deb clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
+	releases lifecycle deb test-deb clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -118,7 +120,7 @@ $(BUILD)/interop/%: $(BUILD)/tests/interop/%.o $(LIB)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 torture-programs: $(BUILD)/torture/cuts $(BUILD)/torture/requests $(BUILD)/torture/allocfail.so $(BUILD)/torture/hang.so \
-	$(BUILD)/torture/odd-raftd $(BUILD)/torture/next-raftd
+	$(BUILD)/torture/pause.so $(BUILD)/torture/odd-raftd $(BUILD)/torture/next-raftd
 
 # A member whose files have other bytes than those of the others.
 $(BUILD)/torture/odd-raftd: $(BUILD)/cmd/tsm-raftd.o $(BUILD)/tests/torture/odd_snappy.o $(LIB)
@@ -194,7 +196,7 @@ DEBIAN_BUILD = gcc libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev 
 	$(if $(LIBRAFT),,libraft-dev)
 DEBIAN_TEST = $(DEBIAN_BUILD) clang libclang-rt-14-dev libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-influxdb python3-msgpack prometheus chromium fonts-dejavu-core $(DEBIAN_NPM)
-DEBIAN_LINT = $(DEBIAN_BUILD) clang-format cppcheck shellcheck groff-base binutils git
+DEBIAN_LINT = $(DEBIAN_BUILD) clang-format cppcheck shellcheck pyflakes3 groff-base binutils git
 DEBIAN_DEB = $(DEBIAN_BUILD) build-essential debhelper dpkg-dev lintian
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
@@ -249,12 +251,13 @@ demo: deps-build
 	@$(MAKE) --no-print-directory $(PARALLEL) all $(BUILD)/bench/generate
 	@BUILD=$(BUILD) sh examples/demo.sh
 
-test: deps-test
+test: deps-test $(if $(LINT),deps-lint)
 	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs releases $(if $(SANITIZER),,fuzz-programs)
-	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh
+	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) LINT=$(LINT) bash tests/run.sh
 
 # One suite, without installing anything.
-unit tools interop page: all test-programs
+lifecycle: releases
+unit tools interop page lifecycle: all test-programs
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh $@
 
 test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTEROP_TOOLS:%=$(BUILD)/interop/%) $(BUILD)/bench/generate \
@@ -263,7 +266,7 @@ test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTERO
 torture: deps-test
 	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world releases
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) TORTURE_CUTS=$(TORTURE_CUTS) TORTURE_SECONDS=$(TORTURE_SECONDS) \
-	    TORTURE_REQUESTS=$(TORTURE_REQUESTS) bash tests/torture/run.sh
+	    TORTURE_REQUESTS=$(TORTURE_REQUESTS) TORTURE_RUNS=$(TORTURE_RUNS) bash tests/torture/run.sh
 
 bench: deps-bench
 	@$(MAKE) --no-print-directory $(PARALLEL) all $(BENCH_TOOLS:%=$(BUILD)/bench/%)

@@ -43,6 +43,18 @@ scripts() {
     shellcheck -x -e SC1091 "${shell_files[@]}"
 }
 
+# Python files that release 0.3.0 did not have; in a clone without its commit, the lifecycle test.
+python_scripts() {
+    local ruff files
+    mapfile -t files < <(git diff --name-only --diff-filter=A f4489fb7 -- '*.py' ||
+        git ls-files 'tests/lifecycle/*.py')
+    if ruff=$(bash tests/find_tool.sh ruff ruff); then
+        "$ruff" check --no-cache "${files[@]}"
+    else
+        pyflakes3 "${files[@]}"
+    fi
+}
+
 # Includes run one way: from a folder to itself and to those before it in this list. A folder that has sub-folders stands
 # after them: its own files are their front door. net/http stands early, as it knows nothing of what it serves.
 layers() {
@@ -141,6 +153,7 @@ tour() {
 check "clang-format has nothing to change" form
 check "cppcheck finds nothing" analysis
 check "shellcheck finds nothing" scripts
+check "the Python linter finds nothing" python_scripts
 check "includes run one way through the layers" layers
 check "calls between files run one way" no_circles
 check "base/banned.h is included last" banned_last

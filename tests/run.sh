@@ -1,23 +1,30 @@
 #!/usr/bin/env bash
 # tests/run.sh: runs every test and counts. Each program speaks TAP; one that dies, or gives fewer results than
-# it planned, counts as failed; one that is skipped counts as neither. The last line is "N passed, N failed".
-# Environment: BUILD (absolute), SANITIZER. Arguments: names of suites (default: all).
+# it planned, counts as failed. The last line is "N passed, N failed, N skipped".
+# Environment: BUILD (absolute), SANITIZER, LINT (not empty: the suite lint is among all).
+# Arguments: names of suites (default: all).
 set -u
 cd "$(dirname "$0")/.." || exit 1
 : "${BUILD:=$PWD/build}" "${SANITIZER:=}"
 export BUILD SANITIZER
-passed=0 failed=0
+passed=0 failed=0 skips=0
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
 # Without arguments: all suites, in two lanes side by side, as many tests wait more than they work.
 if [ $# -eq 0 ]; then
-    bash tests/run.sh unit interop page | tee "$work/first" &
+    bash tests/run.sh unit interop page ${LINT:+lint} | tee "$work/first" &
     bash tests/run.sh tools fuzz | tee "$work/second"
     wait
     tail -qn 1 "$work/first" "$work/second" | awk '
-        /^[0-9]+ passed, [0-9]+ failed$/ {lanes++; passed += $1; failed += $3}
-        END {failed += 2 - lanes; print passed + 0 " passed, " failed " failed"; exit failed > 0}'
+        /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ {
+            lanes++; passed += $1; failed += $3; skips += $5
+        }
+        END {
+            failed += 2 - lanes
+            printf "%d passed, %d failed, %d skipped\n", passed, failed, skips
+            exit failed > 0
+        }'
     exit
 fi
 
@@ -35,7 +42,7 @@ run() {
         bad=$((bad + 1))
         echo "not ok - $name: exit status $status after $((ok + bad - 1)) of $planned results"
     fi
-    passed=$((passed + ok - skipped)) failed=$((failed + bad))
+    passed=$((passed + ok - skipped)) failed=$((failed + bad)) skips=$((skips + skipped))
     printf '%-40s %5d passed %3d failed  %4ds\n' "$name" $((ok - skipped)) "$bad" $((SECONDS - start))
     [ "$skipped" -eq 0 ] || printf '%40s %5d skipped\n' "" "$skipped"
     if [ "$bad" -gt 0 ]; then
@@ -65,6 +72,12 @@ for suite; do
     page)
         run "page/page.test" timeout 600 tests/page/page.test
         ;;
+    lifecycle)
+        run lifecycle timeout 1800 python3 tests/lifecycle/run.py
+        ;;
+    lint)
+        run lint timeout 900 bash tests/lint.sh
+        ;;
     fuzz)
         [ -n "$SANITIZER" ] || run growth timeout 600 build-fuzz/growth
         [ -n "$SANITIZER" ] || run fuzz bash tests/fuzz/short.sh
@@ -72,5 +85,5 @@ for suite; do
     *) echo "tests/run.sh: no suite named '$suite'" >&2 && exit 2 ;;
     esac
 done
-echo "$passed passed, $failed failed"
+echo "$passed passed, $failed failed, $skips skipped"
 [ "$failed" -eq 0 ]
