@@ -84,14 +84,17 @@ def drawn_run(setup, scene, seed, names, uncovered, length):
 def outcomes(args, setup, workers, scenes, uncovered):
     """Yields the runs in order, and removes what they cover from `uncovered`."""
     names = {first for first, _ in uncovered}
-    running = deque()
+    running, failures = deque(), Counter()
     for number in range(args.runs + LAG):
         if number >= LAG:
             outcome = running.popleft().result()
             uncovered -= pairs.covered(outcome.effects)
+            failures[outcome.failure.partition(":")[0]] += 1
             yield outcome
         if number < args.runs:
-            run = scenes[number % len(scenes)], f"{args.seed}/{number}", names, set(uncovered)
+            # Pairs of an operation that keeps failing stay uncovered, and would attract all runs.
+            wanted = {pair for pair in uncovered if all(failures[name] < 4 for name in pair)}
+            run = scenes[number % len(scenes)], f"{args.seed}/{number}", names, wanted
             running.append(workers.submit(drawn_run, setup, *run, args.steps))
 
 
