@@ -11,6 +11,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_DATA(&cluster.common),
     TSM_OPT_HOST(&cluster.common),
     TSM_OPT_USER(&cluster.common),
+    TSM_OPT_CA_FILE(&cluster.common),
     TSM_OPT_INSECURE(&cluster.common),
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "only say what would be done", NULL, NULL,
      &cluster.dry_run},

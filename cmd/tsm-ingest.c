@@ -59,6 +59,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_RP(&opt.common),
     TSM_OPT_HOST(&opt.common),
     TSM_OPT_USER(&opt.common),
+    TSM_OPT_CA_FILE(&opt.common),
     TSM_OPT_INSECURE(&opt.common),
     {'f', "format", TSM_OPT_CHOICE, "NAME", "input format (default line)", "line csv", NULL,
      &opt.format},

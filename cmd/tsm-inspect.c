@@ -14,6 +14,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_DATA(&in.common),
     TSM_OPT_DB(&in.common),
     TSM_OPT_USER(&in.common),
+    TSM_OPT_CA_FILE(&in.common),
     TSM_OPT_INSECURE(&in.common),
     {'p', "rp", TSM_OPT_STRING, "NAME", "retention policy (default: all)", NULL, NULL,
      &in.common.rp},

@@ -22,8 +22,8 @@ enum {
 
 struct values {
     struct tsm_common common;
-    const char *cluster, *backends, *peers, *bind, *tls_certificate, *tls_key, *ca_file,
-        *jwt_secret, *allow_origins, *page;
+    const char *cluster, *backends, *peers, *bind, *tls_certificate, *tls_key, *jwt_secret,
+        *allow_origins, *page;
     bool auth, ping_auth, metrics_auth, log_requests;
     int64_t query_timeout, log_queries_after;
     uint64_t threads, max_connections, max_body, max_queries, query_memory, spool_size, drain_limit;
@@ -69,9 +69,7 @@ static const struct tsm_option options[] = {
     {0, "jwt-secret", TSM_OPT_STRING, "TEXT",
      "accept JSON web tokens that are signed with this, and sign those for the servers", NULL,
      "TSM_JWT_SECRET", &opt.jwt_secret},
-    {0, "ca-file", TSM_OPT_STRING, "FILE",
-     "certificates of the authorities that sign for the servers (PEM; default: the system's)", NULL,
-     NULL, &opt.ca_file},
+    TSM_OPT_CA_FILE(&opt.common),
     TSM_OPT_INSECURE(&opt.common),
     {0, "tls-certificate", TSM_OPT_STRING, "FILE", "serve HTTPS with this certificate (PEM)", NULL,
      NULL, &opt.tls_certificate},
@@ -200,7 +198,6 @@ static struct tsm_proxy_options proxy_options(struct tsm_tasks *tasks)
         .peers = tsm_given(opt.peers),
         .client = {.user = tsm_given(opt.common.user),
                    .password = tsm_given(opt.common.user) ? getenv("TSM_PASSWORD") : NULL,
-                   .ca_file = tsm_given(opt.ca_file),
                    .insecure = opt.common.insecure},
         .jwt_secret = tsm_given(opt.jwt_secret),
         .spool_size = opt.spool_size,

@@ -37,6 +37,7 @@ static const struct tsm_option options[] = {
     TSM_OPT_RP(&common),
     TSM_OPT_HOST(&common),
     TSM_OPT_USER(&common),
+    TSM_OPT_CA_FILE(&common),
     TSM_OPT_INSECURE(&common),
     {'f', "format", TSM_OPT_CHOICE, "NAME",
      "output format (default: table on a terminal, else csv)",

@@ -107,6 +107,7 @@ static const struct tsm_option options[] = {
      NULL, &opt.tls_certificate},
     {0, "tls-key", TSM_OPT_STRING, "FILE", "the certificate's private key (PEM)", NULL, NULL,
      &opt.tls_key},
+    TSM_OPT_CA_FILE(&opt.common),
     {0, "auth", TSM_OPT_FLAG, NULL, "requests over TCP need a user name and a password", NULL, NULL,
      &opt.auth},
     {0, "ping-auth", TSM_OPT_FLAG, NULL, "with --auth: /ping and /health need them, too", NULL,

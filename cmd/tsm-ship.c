@@ -60,6 +60,7 @@ static const struct tsm_option options[] = {
      NULL, NULL, &ship.profile},
     {0, "io-limit", TSM_OPT_SIZE, "SIZE", "send or receive at most so much per second", "0, 1K..",
      NULL, &ship.io_limit},
+    TSM_OPT_CA_FILE(&ship.common),
     TSM_OPT_INSECURE(&ship.common),
     TSM_OPT_CONFIG(&ship.common),
     TSM_OPT_SUMMARY(&ship.common),

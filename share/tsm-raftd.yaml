@@ -13,6 +13,7 @@ udp-database: udp
 page: "yes"
 tls-certificate: ""
 tls-key: ""
+ca-file: ""
 threads: 0
 max-connections: 2500
 max-body-size: 25000000

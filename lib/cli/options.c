@@ -21,6 +21,7 @@
 #include "cli/config.h"
 #include "cli/option_hint.h"
 #include "cli/option_value.h"
+#include "sys/curl_library.h"
 #include "base/banned.h"
 
 enum { MOST_JOBS = 1024, MESSAGE_MAX = 8192 };
@@ -301,6 +302,8 @@ int tsm_options_parse(const struct tsm_program *p, int argc, char **argv)
     struct tsm_err err;
     bool any;
     if (read_all(p, argc, argv, &any, &err) != TSM_OK)
+        tsm_usage(p, "%s", err.msg);
+    if (tsm_given(p->common->ca_file) && tsm_curl_trust(p->common->ca_file, &err) != TSM_OK)
         tsm_usage(p, "%s", err.msg);
     return optind;
 }

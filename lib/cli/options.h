@@ -48,6 +48,7 @@ struct tsm_common {
     const char *data, *database, *rp, *config, *summary;
     const char *host, *user; /* a server; the password is in $TSM_PASSWORD or in the URL */
     bool insecure;
+    const char *ca_file; /* tsm_options_parse() gives it to tsm_curl_trust() */
     uint64_t jobs, memory;
     uint64_t pool_cache; /* bytes; see cli/away.h */
     bool quiet, verbose;
@@ -84,6 +85,12 @@ struct tsm_common {
     {                                                                                   \
         0, "insecure", TSM_OPT_FLAG, NULL, "https: accept any certificate", NULL, NULL, \
             &(c)->insecure                                                              \
+    }
+#define TSM_OPT_CA_FILE(c)                                                                     \
+    {                                                                                          \
+        0, "ca-file", TSM_OPT_STRING, "FILE",                                                  \
+            "https: trust these certificate authorities (PEM; default: $SSL_CERT_FILE)", NULL, \
+            NULL, &(c)->ca_file                                                                \
     }
 #define TSM_OPT_CONFIG(c)                                                                          \
     {                                                                                              \

@@ -22,7 +22,6 @@ int tsm_server_client(const struct tsm_common *common, const struct tsm_client_o
         o.advice = ": use option -u and TSM_PASSWORD";
         o.password = common->user ? getenv("TSM_PASSWORD") : NULL;
         o.insecure = common->insecure;
-        o.ca_file = getenv("SSL_CERT_FILE");
     } else if (lives) {
         o.url = tsm_buf_cstr(&url);
     } else {

@@ -222,6 +222,7 @@ static int run(struct request *r, struct tsm_err *err)
     t->connect_seconds = patience && s->opt.patience < CONNECT_SECONDS ? s->opt.patience
                                                                        : CONNECT_SECONDS;
     t->silent_seconds = patience ? s->opt.patience : SILENT_SECONDS;
+    t->bucket = true;
     t->pace = pace;
     t->header = on_header;
     t->ctx = r;

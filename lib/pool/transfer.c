@@ -98,6 +98,7 @@ void tsm_transfer_begin(struct tsm_transfer *t, char why[CURL_ERROR_SIZE])
                                       .progress = on_progress,
                                       .ctx = t,
                                       .insecure = t->opt->insecure,
+                                      .bucket = t->bucket,
                                       .why = why};
     t->status = 0;
     t->sent = 0;

@@ -22,6 +22,7 @@ struct tsm_transfer {
     CURL *handle;
     const struct tsm_pool_options *opt;   /* io_limit, insecure, stop */
     long connect_seconds, silent_seconds; /* silent: without a byte; 0: for ever */
+    bool bucket;                          /* as in struct tsm_curl_request */
     /* Called after n bytes have moved; not TSM_OK: the request ends. */
     int (*pace)(void *ctx, size_t n, struct tsm_err *err);
     /* Gets each header line of the answer. */

@@ -1,6 +1,9 @@
 /* sys/curl_library.c: finding libcurl and its functions. */
 #include "sys/curl_library.h"
 
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "sys/dlopen_note.h"
@@ -19,6 +22,56 @@ int tsm_curl_load(struct tsm_curl *curl, struct tsm_err *err)
                               "a server cannot be asked without libcurl", err);
 }
 
+int tsm_curl_trust(const char *ca_file, struct tsm_err *err)
+{
+    if (setenv("SSL_CERT_FILE", ca_file, 1) != 0 || unsetenv("AWS_CA_BUNDLE") != 0)
+        return tsm_err_sys(err, errno, "set SSL_CERT_FILE");
+    return TSM_OK;
+}
+
+static void set_authorities(const struct tsm_curl *curl, CURL *handle, bool bucket)
+{
+    const char *file = bucket ? getenv("AWS_CA_BUNDLE") : NULL;
+    if (!file || !*file)
+        file = getenv("SSL_CERT_FILE");
+    if (!file || !*file)
+        return;
+    curl->easy_setopt(handle, CURLOPT_CAINFO, file);
+    curl->easy_setopt(handle, CURLOPT_PROXY_CAINFO, file);
+#if CURL_AT_LEAST_VERSION(7, 87, 0)
+    curl->easy_setopt(handle, CURLOPT_CA_CACHE_TIMEOUT, 0L); /* the file may be renewed */
+#endif
+}
+
+/* host: as in a URL; it is changed. A connection to 0.0.0.0 or [::] goes to loopback, too. */
+static bool is_loopback(char *host)
+{
+    struct in_addr v4;
+    struct in6_addr v6;
+    size_t n = strlen(host);
+    if (n && (host[n - 1] == ']' || host[n - 1] == '.'))
+        host[n - 1] = '\0';
+    if (host[0] == '[' && inet_pton(AF_INET6, host + 1, &v6) == 1)
+        return IN6_IS_ADDR_LOOPBACK(&v6) || IN6_IS_ADDR_UNSPECIFIED(&v6) ||
+               (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == IN_LOOPBACKNET);
+    if (inet_pton(AF_INET, host, &v4) == 1)
+        return ntohl(v4.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET || v4.s_addr == INADDR_ANY;
+    const char *dot = strrchr(host, '.');
+    return strcasecmp(dot ? dot + 1 : host, "localhost") == 0;
+}
+
+/* Requests over a Unix socket have the host "localhost". */
+static bool is_local(const struct tsm_curl *curl, const char *url)
+{
+    CURLU *u = curl->url();
+    char *host = NULL;
+    bool local = curl->url_set(u, CURLUPART_URL, url, 0) == CURLUE_OK &&
+                 curl->url_get(u, CURLUPART_HOST, &host, 0) == CURLUE_OK && is_loopback(host);
+    curl->free(host);
+    curl->url_cleanup(u);
+    return local;
+}
+
 void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_curl_request *r)
 {
     curl->easy_reset(handle);
@@ -35,6 +88,9 @@ void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_
     curl->easy_setopt(handle, CURLOPT_XFERINFOFUNCTION, r->progress);
     curl->easy_setopt(handle, CURLOPT_XFERINFODATA, r->ctx);
     curl->easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
+    set_authorities(curl, handle, r->bucket);
+    if (is_local(curl, r->url))
+        curl->easy_setopt(handle, CURLOPT_PROXY, "");
     if (r->insecure) {
         curl->easy_setopt(handle, CURLOPT_SSL_VERIFYPEER, 0L);
         curl->easy_setopt(handle, CURLOPT_SSL_VERIFYHOST, 0L);

@@ -42,6 +42,10 @@ struct tsm_curl {
  * is too old. */
 int tsm_curl_load(struct tsm_curl *curl, struct tsm_err *err);
 
+/* Makes all requests of this process and of its children trust the authorities in a PEM file. It
+ * sets SSL_CERT_FILE and takes AWS_CA_BUNDLE away, so call it before threads start. */
+int tsm_curl_trust(const char *ca_file, struct tsm_err *err);
+
 /* What all requests have. The functions are those of libcurl's options, and get ctx. */
 struct tsm_curl_request {
     const char *url;
@@ -50,10 +54,12 @@ struct tsm_curl_request {
     int (*progress)(void *ctx, curl_off_t, curl_off_t, curl_off_t, curl_off_t);
     void *ctx;
     bool insecure; /* https: any certificate */
+    bool bucket;   /* https: AWS_CA_BUNDLE comes before SSL_CERT_FILE */
     char *why;     /* CURL_ERROR_SIZE bytes, for the message of an error */
 };
 
-/* Forgets the options of the last request, but keeps the connection. */
+/* Forgets the options of the last request, but keeps the connection. Authorities and the web proxy
+ * come from the environment. A request to this machine never goes through the web proxy. */
 void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_curl_request *r);
 
 /* Whether a line of n bytes is the header with this name. *value borrows from the line. */

@@ -308,8 +308,6 @@ static void set_options(struct tsm_client *c, const struct tsm_client_request *r
         c->curl.easy_setopt(h, CURLOPT_USERNAME, c->opt.user);
     if (c->opt.password && basic)
         c->curl.easy_setopt(h, CURLOPT_PASSWORD, c->opt.password);
-    if (c->opt.ca_file)
-        c->curl.easy_setopt(h, CURLOPT_CAINFO, c->opt.ca_file);
     if (!r->get) {
         c->curl.easy_setopt(h, CURLOPT_POST, 1L);
         c->curl.easy_setopt(h, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)body.n);

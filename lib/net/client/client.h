@@ -23,7 +23,6 @@ struct tsm_client_options {
     const char *user, *password; /* NULL: those of the URL, if any */
     bool insecure;               /* https: any certificate */
     const char *advice;          /* is added to the text of status 401; or NULL */
-    const char *ca_file;         /* https: PEM file of trusted authorities; NULL: the system's */
     const atomic_bool *stop;     /* ends a request that is under way, and waiting; may be NULL */
     int64_t timeout;             /* nanoseconds for a whole request; 0: no limit */
     int64_t connect_timeout;     /* nanoseconds; 0: 10 s */
