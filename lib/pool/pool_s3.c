@@ -20,12 +20,14 @@
 
 #include <libdeflate.h>
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
 #include "pool/pool_impl.h"
 #include "pool/s3_account.h"
 #include "pool/s3_answer.h"
+#include "pool/s3_redirect.h"
 #include "pool/transfer.h"
 #include "sys/crypto_library.h"
 #include "base/banned.h"
@@ -39,6 +41,7 @@ enum {
     CONNECT_SECONDS = 10,
     SILENT_SECONDS = 60,  /* without a byte: the store counts as gone */
     TRIES = 5,            /* in a row, without a byte in between */
+    DETOURS = 5,          /* redirects and changes of keys, for one request */
     FIRST_PAUSE_MS = 200, /* before the second try; then it doubles */
 };
 #define CLOCK_DIFFERENCE (10 * TSM_MINUTE) /* stores refuse 15 minutes */
@@ -50,11 +53,10 @@ struct s3 {
     struct tsm_curl curl;
     struct tsm_crypto crypto;
     CURL *handle;
-    char *bucket;    /* its URL, without a slash at the end */
-    char *prefix;    /* "a/b/" or "" */
-    char *signature; /* for CURLOPT_AWS_SIGV4 */
-    char *place;     /* what was given as URL, cut into pieces; the options may point there */
-    int64_t due;     /* for tsm_pool_keep_pace() */
+    struct tsm_s3_site site;
+    char *prefix; /* "a/b/" or "" */
+    char *place;  /* what was given as URL, cut into pieces; the options may point there */
+    int64_t due;  /* for tsm_pool_keep_pace() */
     enum { CRC_UNKNOWN, CRC_CHECKED, CRC_IGNORED } crc;
 };
 
@@ -63,10 +65,16 @@ struct request {
     struct tsm_transfer transfer;
     const char *md5, *crc; /* of the body, in base64; NULL: not sent */
     struct tsm_store_range range;
+    const char *target;      /* what follows the bucket's URL: "/KEY" or "?QUERY" */
+    struct tsm_buf *listing; /* what range.take() has got of a listing; NULL: this is none */
+    struct tsm_s3_site site;
+    bool temporary; /* the site is for this request alone */
+    unsigned detours;
 
     /* the answer */
     uint64_t length; /* of the whole object */
     char etag[64];   /* without quotes */
+    char region[64]; /* of the bucket; empty: not told */
     bool crc_fits;   /* the store has told the same */
     bool encrypted;  /* by the store: the ETag is no MD5 then */
     int64_t date;    /* of the store's clock, seconds; 0: unknown */
@@ -86,6 +94,8 @@ static void on_header(void *ctx, const char *line, size_t n)
     if (tsm_curl_header(line, n, "ETag", &value)) {
         bool quoted = value.n > 1 && value.p[0] == '"';
         snprintf(r->etag, sizeof r->etag, "%.*s", (int)value.n - 2 * quoted, value.p + quoted);
+    } else if (tsm_curl_header(line, n, "x-amz-bucket-region", &value)) {
+        snprintf(r->region, sizeof r->region, "%.*s", (int)value.n, value.p);
     } else if (tsm_curl_header(line, n, "Date", &value)) {
         snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
         r->date = r->s3->curl.getdate(text, NULL);
@@ -132,25 +142,41 @@ static int perform(struct request *r, struct tsm_err *err)
     const struct s3 *s = r->s3;
     struct curl_slist *headers = headers_of(r);
     char why[CURL_ERROR_SIZE];
+    struct tsm_buf url = {0}, signature = {0};
+    tsm_buf_printf(&url, "%s%s", r->site.bucket, r->target);
+    tsm_buf_printf(&signature, "aws:amz:%s:s3", r->site.region);
+    r->transfer.url = tsm_buf_cstr(&url);
+    if (r->listing) { /* it cannot be continued */
+        tsm_buf_reset(r->listing);
+        r->range.offset = 0;
+    }
+    r->region[0] = '\0';
     r->encrypted = false;
     r->crc_fits = false;
     r->etag[0] = '\0';
     r->length = 0;
     r->date = 0;
     tsm_transfer_begin(&r->transfer, why);
-    s->curl.easy_setopt(s->handle, CURLOPT_AWS_SIGV4, s->signature);
+    s->curl.easy_setopt(s->handle, CURLOPT_AWS_SIGV4, tsm_buf_cstr(&signature));
     s->curl.easy_setopt(s->handle, CURLOPT_USERNAME, s->account.key);
     s->curl.easy_setopt(s->handle, CURLOPT_PASSWORD, s->account.secret);
     s->curl.easy_setopt(s->handle, CURLOPT_HTTPHEADER, headers);
     int rc = tsm_transfer_run(&r->transfer, why, err);
     s->curl.slist_free_all(headers);
+    tsm_buf_release(&url);
+    tsm_buf_release(&signature);
+    if (rc == TSM_OK && r->listing && r->transfer.status / 100 == 2 &&
+        tsm_s3_list_is_cut(tsm_buf_view(r->listing)))
+        rc = tsm_err_set(err, TSM_EBUSY, "the store sends an incomplete list of objects");
     return rc;
 }
 
 /* Whether the same request may succeed in a moment. */
-static bool is_passing(long status)
+static bool is_passing(const struct tsm_transfer *t)
 {
-    return status == 429 || status == 408 || (status / 100 == 5 && status != 501);
+    long status = t->status;
+    return status == 429 || status == 408 || (status / 100 == 5 && status != 501) ||
+           tsm_s3_error_is_passing(tsm_buf_view(&t->text));
 }
 
 /* Waits before another try. False: stopped. */
@@ -166,13 +192,13 @@ static bool pause_for(const struct s3 *s, unsigned ms)
 /* The code and the message for an answer that is no success. */
 static int refused(const struct request *r, struct tsm_err *err)
 {
-    struct tsm_buf code = {0}, message = {0};
+    struct tsm_buf code = {0}, message = {0}, endpoint = {0};
     struct tsm_str xml = tsm_buf_view(&r->transfer.text);
     int64_t ahead = r->date ? tsm_now() - r->date * TSM_SEC : 0;
     char text[TSM_TIME_TEXT_MAX];
-    int rc = r->transfer.status == 404                                ? TSM_ENOTFOUND
+    int rc = is_passing(&r->transfer)                                 ? TSM_EBUSY
+             : r->transfer.status == 404                              ? TSM_ENOTFOUND
              : r->transfer.status == 403 || r->transfer.status == 401 ? TSM_EACCESS
-             : is_passing(r->transfer.status)                         ? TSM_EBUSY
                                                                       : TSM_EIO;
     tsm_s3_element(xml, "Code", &code);
     tsm_s3_element(xml, "Message", &message);
@@ -199,6 +225,8 @@ static int refused(const struct request *r, struct tsm_err *err)
     else if (strcmp(name, "SignatureDoesNotMatch") == 0)
         tsm_err_set(err, rc, "refused: the secret key does not belong to the access key '%s'",
                     r->s3->account.key);
+    else if (r->transfer.status / 100 == 3 && tsm_s3_element(xml, "Endpoint", &endpoint))
+        tsm_err_set(err, rc, "the bucket has another endpoint: '%s'", tsm_buf_cstr(&endpoint));
     else if (r->transfer.text.len && code.len)
         tsm_err_set(err, rc, "%s: %s", name, tsm_buf_cstr(&message));
     else
@@ -206,11 +234,31 @@ static int refused(const struct request *r, struct tsm_err *err)
                     r->transfer.status == 403 ? ": the keys give no right to do this" : "");
     tsm_buf_release(&code);
     tsm_buf_release(&message);
+    tsm_buf_release(&endpoint);
+    return rc;
+}
+
+/* After a refusal. *again: the request has another site or other keys now. */
+static int find_detour(struct request *r, bool *again, struct tsm_err *err)
+{
+    struct s3 *s = r->s3;
+    long status = r->transfer.status;
+    struct tsm_s3_refusal refusal = {.target = r->target,
+                                     .status = status,
+                                     .region = r->region,
+                                     .body = tsm_buf_view(&r->transfer.text)};
+    s->curl.easy_getinfo(s->handle, CURLINFO_REDIRECT_URL, &refusal.location);
+    int rc = tsm_s3_redirect(&r->site, &refusal, again, err);
+    r->temporary = r->temporary || status == 302 || status == 307;
+    if (*again && ++r->detours > DETOURS)
+        return tsm_err_set(err, TSM_EIO, "the store redirects more than %d times", DETOURS);
+    if (!*again && (status == 400 || status == 401 || status == 403)) /* 400: an expired token */
+        *again = tsm_s3_account_renew(&s->account, true) && ++r->detours <= DETOURS;
     return rc;
 }
 
 /* Does a request, again if needed. An answer that was cut is continued where it ended. */
-static int run(struct request *r, struct tsm_err *err)
+static int repeat(struct request *r, struct tsm_err *err)
 {
     struct s3 *s = r->s3;
     struct tsm_transfer *t = &r->transfer;
@@ -232,21 +280,42 @@ static int run(struct request *r, struct tsm_err *err)
         if (tsm_pool_must_stop(&s->opt, err))
             return TSM_ESTOP;
         uint64_t from = r->range.offset;
+        bool again = false;
+        tsm_s3_account_renew(&s->account, false);
         int rc = perform(r, err);
-        if (rc == TSM_OK && t->status / 100 == 2)
+        if (rc == TSM_OK && t->status / 100 == 2 && !tsm_s3_is_error(tsm_buf_view(&t->text)))
             return rc;
-        if (r->range.offset > from) {
+        if (rc == TSM_OK)
+            rc = find_detour(r, &again, err);
+        if (rc == TSM_OK && again)
+            continue;
+        if (!r->listing && r->range.offset > from) {
             tries = 0;
             ms = FIRST_PAUSE_MS;
             heard = tsm_monotonic();
         }
         if (patience && tsm_monotonic() - heard >= patience)
             tries = TRIES;
-        bool passing = !t->code && (rc == TSM_EBUSY || (rc == TSM_OK && is_passing(t->status)));
+        bool passing = !t->code && (rc == TSM_EBUSY || (rc == TSM_OK && is_passing(t)));
         if (!passing || ++tries >= TRIES || !pause_for(s, ms))
             return rc == TSM_OK ? refused(r, err) : rc;
         ms *= 2;
     }
+}
+
+/* repeat(), at the site of the bucket. A permanent redirect counts from when it has worked. */
+static int run(struct request *r, struct tsm_err *err)
+{
+    struct s3 *s = r->s3;
+    tsm_s3_site_set(&r->site, s->site.bucket, s->site.region);
+    int rc = repeat(r, err);
+    if (rc == TSM_OK && r->detours && !r->temporary) {
+        struct tsm_account *account = tsm_account_enter(NULL); /* the pool outlives a query */
+        tsm_s3_site_set(&s->site, r->site.bucket, r->site.region);
+        tsm_account_enter(account);
+    }
+    tsm_s3_site_release(&r->site);
+    return rc;
 }
 
 static int finish(struct request *r, const char *name, int rc, struct tsm_err *err)
@@ -255,10 +324,10 @@ static int finish(struct request *r, const char *name, int rc, struct tsm_err *e
     return rc == TSM_OK || rc == TSM_ESTOP ? rc : tsm_err_wrap(err, rc, "%s", name);
 }
 
-static char *url_of(const struct s3 *s, const char *name)
+static char *target_of(const struct s3 *s, const char *name)
 {
     struct tsm_buf url = {0};
-    tsm_buf_printf(&url, "%s/%s%s", s->bucket, s->prefix, name);
+    tsm_buf_printf(&url, "/%s%s", s->prefix, name);
     return tsm_buf_detach(&url, NULL);
 }
 
@@ -306,9 +375,10 @@ static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m
     int rc = sums_of(s, m, &sums, err);
     if (rc != TSM_OK)
         return rc;
-    char *url = url_of(s, name);
+    char *target = target_of(s, name);
     struct request r = {.s3 = s,
-                        .transfer = {.method = "PUT", .url = url, .body = m},
+                        .target = target,
+                        .transfer = {.method = "PUT", .body = m},
                         .md5 = s->crc == CRC_CHECKED ? NULL : sums.md5,
                         .crc = s->crc == CRC_IGNORED ? NULL : sums.crc};
     rc = run(&r, err);
@@ -325,7 +395,7 @@ static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m
         s->pool.remove(&s->pool, name, NULL);
         rc = tsm_err_set(err, TSM_EIO, "the store has got other bytes than were sent");
     }
-    tsm_free(url);
+    tsm_free(target);
     return finish(&r, name, rc, err);
 }
 
@@ -343,33 +413,34 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
     struct s3 *s = (struct s3 *)p;
     if (size == 0)
         return TSM_OK;
-    char *url = url_of(s, name);
+    char *target = target_of(s, name);
     struct request r = {.s3 = s,
-                        .transfer = {.method = "GET", .url = url},
+                        .target = target,
+                        .transfer = {.method = "GET"},
                         .range = {.offset = offset, .size = size, .take = take, .ctx = ctx}};
     int rc = run(&r, err);
     if ((rc == TSM_OK && size != TSM_POOL_TO_END && r.range.size) || r.transfer.status == 416)
         rc = tsm_err_set(err, TSM_ECORRUPT, "is too short");
-    tsm_free(url);
+    tsm_free(target);
     return finish(&r, name, rc, err);
 }
 
 static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm_err *err)
 {
-    char *url = url_of((struct s3 *)p, name);
-    struct request r = {.s3 = (struct s3 *)p, .transfer = {.method = "HEAD", .url = url}};
+    char *target = target_of((struct s3 *)p, name);
+    struct request r = {.s3 = (struct s3 *)p, .target = target, .transfer = {.method = "HEAD"}};
     int rc = run(&r, err);
     *size = r.length;
-    tsm_free(url);
+    tsm_free(target);
     return finish(&r, name, rc, err);
 }
 
 static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *err)
 {
-    char *url = url_of((struct s3 *)p, name);
-    struct request r = {.s3 = (struct s3 *)p, .transfer = {.method = "DELETE", .url = url}};
+    char *target = target_of((struct s3 *)p, name);
+    struct request r = {.s3 = (struct s3 *)p, .target = target, .transfer = {.method = "DELETE"}};
     int rc = run(&r, err);
-    tsm_free(url);
+    tsm_free(target);
     return finish(&r, name, rc == TSM_ENOTFOUND ? TSM_OK : rc, err);
 }
 
@@ -401,8 +472,7 @@ static int list(struct tsm_pool *p, const char *prefix, struct tsm_pool_entries 
     tsm_buf_printf(&full, "%s%s", s->prefix, prefix);
     do {
         tsm_buf_reset(&url);
-        tsm_buf_reset(&text);
-        tsm_buf_printf(&url, "%s?", s->bucket); /* signatures fail with a slash before it */
+        tsm_buf_byte(&url, '?'); /* signatures fail with a slash before it */
         if (more.len) {
             add_parameter(s, &url, "continuation-token", tsm_buf_view(&more));
             tsm_buf_byte(&url, '&');
@@ -411,9 +481,13 @@ static int list(struct tsm_pool *p, const char *prefix, struct tsm_pool_entries 
         if (full.len)
             add_parameter(s, &url, "&prefix", tsm_buf_view(&full));
         struct request r = {.s3 = s,
-                            .transfer = {.method = "GET", .url = tsm_buf_cstr(&url)},
+                            .target = tsm_buf_cstr(&url),
+                            .listing = &text,
+                            .transfer = {.method = "GET"},
                             .range = {.size = TSM_POOL_TO_END, .take = take_list, .ctx = &text}};
         rc = run(&r, err);
+        if (rc == TSM_ENOTFOUND) /* does not say that there are no objects */
+            rc = tsm_err_wrap(err, TSM_EIO, "list the objects");
         if (rc == TSM_OK)
             rc = tsm_s3_read_list(tsm_buf_view(&text), out, &more, err);
         rc = finish(&r, s->opt.url, rc, err);
@@ -445,9 +519,8 @@ static void free_s3(struct tsm_pool *p)
     if (s->handle)
         s->curl.easy_cleanup(s->handle);
     tsm_s3_account_release(&s->account);
-    tsm_free(s->bucket);
+    tsm_s3_site_release(&s->site);
     tsm_free(s->prefix);
-    tsm_free(s->signature);
     tsm_free(s->place);
     tsm_free(s);
 }
@@ -506,12 +579,10 @@ static int split_place(struct s3 *s, const char *place, struct tsm_err *err)
     else
         tsm_buf_printf(&url, "%.*s%.*s.%s", (int)(host - all), all, n, place, host);
     tsm_buf_cstr(&url);
-    s->bucket = tsm_buf_detach(&url, NULL);
+    s->site = (struct tsm_s3_site){tsm_buf_detach(&url, NULL), tsm_strdup(s->account.region)};
     tsm_buf_reset(&text);
     tsm_buf_printf(&text, "%s%s", prefix, *prefix && prefix[strlen(prefix) - 1] != '/' ? "/" : "");
     s->prefix = tsm_buf_detach(&text, NULL);
-    tsm_buf_printf(&text, "aws:amz:%s:s3", s->account.region);
-    s->signature = tsm_buf_detach(&text, NULL);
     return TSM_OK;
 }
 

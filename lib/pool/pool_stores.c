@@ -11,6 +11,7 @@
  * they may have objects that the others do not have yet. A store that was taken out is not asked:
  * it may have objects that were removed since.
  */
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,7 +36,6 @@ enum {
     SILENT_SECONDS = 60, /* without a byte: the store counts as gone */
     ROUNDS = 5,          /* through all stores, without success */
     FIRST_PAUSE_MS = 200,
-    SECRETS_MAX = 64 << 10,
 };
 /* A store that did not answer is asked after the others for so long. */
 #define AVOID (10 * TSM_SEC)
@@ -130,7 +130,7 @@ static int take_urls(struct stores *s, char *text, const char *separators, struc
 static int add_bytes(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
 {
     struct tsm_buf *b = ctx;
-    if (b->len + n > SECRETS_MAX)
+    if (b->len + n > TSM_STORE_SECRETS_MAX)
         return tsm_err_set(err, TSM_ELIMIT, "the list of stores is too long");
     tsm_buf_add(b, p, n);
     return TSM_OK;
@@ -598,25 +598,42 @@ static int take_parameters(struct stores *s, struct tsm_err *err)
     s->replicas = replicas ? (unsigned)replicas : REPLICAS;
     const char *secret = getenv("TSM_JWT_SECRET");
     if (s->opt.key_file)
-        return tsm_fs_read_file(s->opt.fs, s->opt.key_file, SECRETS_MAX, &s->secrets, err);
+        return tsm_fs_read_file(s->opt.fs, s->opt.key_file, TSM_STORE_SECRETS_MAX, &s->secrets,
+                                err);
     if (secret)
         tsm_buf_puts(&s->secrets, secret);
     return TSM_OK;
 }
 
+/* Appends the absolute path. The file may be a link that leads to another key later: it stays. */
+static int add_key_path(struct tsm_buf *url, const char *path, struct tsm_err *err)
+{
+    const char *slash = strrchr(path, '/');
+    char *given = slash ? tsm_strndup(path, (size_t)(slash - path) + 1) : tsm_strdup(".");
+    char *folder = realpath(given, NULL);
+    int rc = folder ? TSM_OK : tsm_err_sys(err, errno, "find '%s'", path);
+    if (folder)
+        tsm_buf_printf(url, "%s/%s", folder[1] ? folder : "", slash ? slash + 1 : path);
+    free(folder);
+    tsm_free(given);
+    return rc;
+}
+
 /* With what another process needs to find the objects. */
-static char *full_url(const struct stores *s)
+static int set_url(struct stores *s, struct tsm_err *err)
 {
     struct tsm_buf url = {0};
-    char *key = s->opt.key_file ? realpath(s->opt.key_file, NULL) : NULL;
+    int rc = TSM_OK;
     tsm_buf_puts(&url, s->place);
     if (s->opt.replicas)
         tsm_buf_printf(&url, "?replicas=%u", s->opt.replicas);
-    if (key)
-        tsm_buf_printf(&url, "%ckey=%s", s->opt.replicas ? '&' : '?', key);
-    free(key);
+    if (s->opt.key_file) {
+        tsm_buf_printf(&url, "%ckey=", s->opt.replicas ? '&' : '?');
+        rc = add_key_path(&url, s->opt.key_file, err);
+    }
     tsm_buf_cstr(&url);
-    return tsm_buf_detach(&url, NULL);
+    s->pool.url = tsm_buf_detach(&url, NULL);
+    return rc;
 }
 
 int tsm_pool_open_stores(const struct tsm_pool_options *opt, struct tsm_pool **p,
@@ -629,7 +646,8 @@ int tsm_pool_open_stores(const struct tsm_pool_options *opt, struct tsm_pool **p
     s->place = tsm_strdup(opt->url);
     pthread_mutex_init(&s->pace, NULL);
     int rc = take_parameters(s, err);
-    s->pool.url = full_url(s);
+    if (rc == TSM_OK)
+        rc = set_url(s, err);
     unsigned patience = opt->patience;
     s->settings = (struct tsm_store_settings){
         .opt = &s->opt,

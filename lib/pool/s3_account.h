@@ -11,17 +11,26 @@
 #ifndef TSM_POOL_S3_ACCOUNT_H
 #define TSM_POOL_S3_ACCOUNT_H
 
+#include "sys/changed.h"
 #include "sys/fs.h"
 
 struct tsm_s3_account {
     char *key, *secret;
     char *token; /* NULL: none */
     char *region;
+
+    /* where the keys are from */
+    const struct tsm_fs *fs;
+    char *path, *profile; /* NULL: the environment */
+    struct tsm_changed changed;
 };
 
 /* profile and region may be NULL. TSM_EUSAGE: there are no keys. */
 int tsm_s3_account_find(const struct tsm_fs *fs, const char *profile, const char *region,
                         struct tsm_s3_account *a, struct tsm_err *err);
+/* Reads the keys again when their file has changed, or the store has refused them. True: they are
+ * others now. They stay when the file has none, as somebody may be writing it. So does the region. */
+bool tsm_s3_account_renew(struct tsm_s3_account *a, bool refused);
 void tsm_s3_account_release(struct tsm_s3_account *a);
 
 #endif

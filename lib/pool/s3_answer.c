@@ -61,6 +61,50 @@ bool tsm_s3_element(struct tsm_str xml, const char *name, struct tsm_buf *text)
     return true;
 }
 
+static bool has(struct tsm_str xml, const char *text)
+{
+    return xml.n && memmem(xml.p, xml.n, text, strlen(text));
+}
+
+bool tsm_s3_is_error(struct tsm_str xml)
+{
+    return has(xml, "<Error>") || has(xml, "<Error ");
+}
+
+bool tsm_s3_error_is_passing(struct tsm_str xml)
+{
+    static const char *const codes[] = {"ConditionalRequestConflict",
+                                        "IncompleteBody",
+                                        "InternalError",
+                                        "OperationAborted",
+                                        "RequestLimitExceeded",
+                                        "RequestTimeout",
+                                        "ServiceUnavailable",
+                                        "SlowDown",
+                                        "Throttling"};
+    struct tsm_str code;
+    if (!next_element(&xml, "Code", &code))
+        return false;
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+        if (tsm_str_starts(code, tsm_str_of(codes[i]))) /* as SlowDownWrite */
+            return true;
+    return false;
+}
+
+bool tsm_s3_list_is_cut(struct tsm_str xml)
+{
+    struct tsm_str rest = xml, content;
+    uint64_t objects = 0, promised;
+    if (tsm_s3_is_error(xml))
+        return tsm_s3_error_is_passing(xml);
+    if (!has(xml, "</ListBucketResult>")) /* other documents are wrong, not cut */
+        return has(xml, "<ListBucketResult") || !has(xml, "</");
+    while (next_element(&rest, "Contents", &content))
+        objects++;
+    return has(rest, "<Contents>") || (next_element(&xml, "KeyCount", &content) &&
+                                       tsm_parse_uint(content, &promised) && objects < promised);
+}
+
 /* GLACIER_IR is read at once, in spite of its name. */
 static bool is_archive(struct tsm_str storage_class)
 {
@@ -73,7 +117,7 @@ int tsm_s3_read_list(struct tsm_str xml, struct tsm_pool_entries *out, struct ts
 {
     struct tsm_str rest = xml, object;
     struct tsm_buf text = {0}, name = {0};
-    bool good = xml.n && memmem(xml.p, xml.n, "<ListBucketResult", 17);
+    bool good = has(xml, "<ListBucketResult") && !tsm_s3_is_error(xml) && !tsm_s3_list_is_cut(xml);
     while (good && next_element(&rest, "Contents", &object)) {
         uint64_t size = 0;
         int64_t time = 0;
@@ -87,10 +131,15 @@ int tsm_s3_read_list(struct tsm_str xml, struct tsm_pool_entries *out, struct ts
         out->items[out->n - 1].archived = tsm_s3_element(object, "StorageClass", &text) &&
                                           is_archive(tsm_buf_view(&text));
     }
+    /* A listing ends only where it says so. */
+    tsm_s3_element(xml, "IsTruncated", &text);
+    if (tsm_str_eq(tsm_buf_view(&text), TSM_STR("false")))
+        tsm_buf_reset(&text);
+    else
+        good = good && tsm_s3_element(xml, "NextContinuationToken", &text) && text.len &&
+               !tsm_str_eq(tsm_buf_view(&text), tsm_buf_view(more));
     tsm_buf_reset(more);
-    if (good && tsm_s3_element(xml, "IsTruncated", &text) &&
-        tsm_str_eq(tsm_buf_view(&text), TSM_STR("true")))
-        good = tsm_s3_element(xml, "NextContinuationToken", more) && more->len;
+    tsm_buf_str(more, tsm_buf_view(&text));
     tsm_buf_release(&text);
     tsm_buf_release(&name);
     return good ? TSM_OK : tsm_err_set(err, TSM_ECORRUPT, "the answer is no list of objects");

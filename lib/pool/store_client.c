@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
@@ -21,7 +22,7 @@ struct tsm_store_client {
     char *url; /* without a slash at the end */
     struct tsm_curl curl;
     CURL *handle;
-    struct tsm_str secret; /* that the store has taken last */
+    struct tsm_buf secret; /* that the store has taken last */
 };
 
 struct request {
@@ -76,9 +77,9 @@ static struct curl_slist *headers_of(const struct request *r)
 {
     const struct tsm_store_client *c = r->c;
     struct curl_slist *headers = NULL;
-    if (c->secret.n) {
+    if (c->secret.len) {
         struct tsm_buf token = {0};
-        tsm_store_token_make(c->secret, tsm_now() + TOKEN_LIFE, &token);
+        tsm_store_token_make(tsm_buf_view(&c->secret), tsm_now() + TOKEN_LIFE, &token);
         headers = add_header(c, headers, "Authorization: Bearer %s", tsm_buf_cstr(&token));
         tsm_buf_release(&token);
     }
@@ -149,6 +150,33 @@ static struct tsm_str next_secret(struct tsm_str all, struct tsm_str last)
     return tsm_str(all.p + at, end ? (size_t)(end - all.p) - at : all.n - at);
 }
 
+/* After a refusal: tries the other secrets, as the key file has them now. */
+static int try_other_secrets(struct request *r, struct tsm_err *err)
+{
+    struct tsm_store_client *c = r->c;
+    const struct tsm_pool_options *opt = c->s->opt;
+    struct tsm_buf file = {0}, tried = {0};
+    struct tsm_str all = c->s->secrets;
+    int rc = TSM_EACCESS;
+    if (opt->key_file &&
+        tsm_fs_read_file(opt->fs, opt->key_file, TSM_STORE_SECRETS_MAX, &file, NULL) == TSM_OK)
+        all = tsm_buf_view(&file);
+    tsm_buf_str(&tried, tsm_buf_view(&c->secret));
+    for (struct tsm_str next = next_secret(all, TSM_STR("")); next.n && rc == TSM_EACCESS;
+         next = next_secret(all, next)) {
+        if (tsm_str_eq(next, tsm_buf_view(&tried)))
+            continue;
+        struct tsm_account *account = tsm_account_enter(NULL); /* the client outlives a query */
+        tsm_buf_reset(&c->secret);
+        tsm_buf_str(&c->secret, next);
+        tsm_account_enter(account);
+        rc = perform(r, err);
+    }
+    tsm_buf_release(&file);
+    tsm_buf_release(&tried);
+    return rc;
+}
+
 /* Does the request, with another secret when the store does not know the first one. */
 static int run(struct request *r, struct tsm_err *err)
 {
@@ -156,13 +184,8 @@ static int run(struct request *r, struct tsm_err *err)
     bool known = r->text_max; /* the caller wants the text */
     r->text_max = known ? r->text_max : TEXT_MAX;
     int rc = perform(r, err);
-    for (size_t left = c->s->secrets.n; rc == TSM_EACCESS && left; left--) {
-        struct tsm_str next = next_secret(c->s->secrets, c->secret);
-        c->secret = next.n ? next : next_secret(c->s->secrets, TSM_STR(""));
-        if (!next.n)
-            break;
-        rc = perform(r, err);
-    }
+    if (rc == TSM_EACCESS && r->status / 100 == 4)
+        rc = try_other_secrets(r, err);
     if (!known)
         tsm_buf_release(&r->text);
     return rc == TSM_OK || rc == TSM_ESTOP || (r->range && r->range->refused)
@@ -370,7 +393,7 @@ int tsm_store_client_new(const struct tsm_store_settings *s, const char *url,
     struct tsm_store_client *c = tsm_calloc(1, sizeof *c);
     c->s = s;
     c->url = tsm_strndup(url, n);
-    c->secret = next_secret(s->secrets, TSM_STR(""));
+    tsm_buf_str(&c->secret, next_secret(s->secrets, TSM_STR("")));
     int rc = tsm_curl_load(&c->curl, err);
     if (rc == TSM_OK && !(c->handle = c->curl.easy_init()))
         rc = tsm_err_set(err, TSM_EIO, "libcurl cannot be initialised");
@@ -387,6 +410,7 @@ void tsm_store_client_free(struct tsm_store_client *c)
         return;
     if (c->handle)
         c->curl.easy_cleanup(c->handle);
+    tsm_buf_release(&c->secret);
     tsm_free(c->url);
     tsm_free(c);
 }

@@ -16,10 +16,12 @@
  * stores that are just leaving follow behind an empty line. */
 #define TSM_STORE_LIST "~stores"
 
+enum { TSM_STORE_SECRETS_MAX = 64 << 10 }; /* bytes of a key file */
+
 struct tsm_store_client;
 
 struct tsm_store_settings {
-    const struct tsm_pool_options *opt; /* fs, insecure, stop */
+    const struct tsm_pool_options *opt; /* fs, insecure, stop; key_file, read after a refusal */
     struct tsm_str secrets; /* one a line; the first one that the store takes signs; may be empty */
     unsigned connect_seconds, silent_seconds; /* after which the store counts as gone */
     /* Called after n bytes have moved; not TSM_OK: the request ends. May be NULL. */

@@ -127,7 +127,7 @@ void tsm_transfer_begin(struct tsm_transfer *t, char why[CURL_ERROR_SIZE])
 }
 
 /* Whether the same request may succeed in a moment. */
-static bool is_passing(CURLcode done)
+static bool is_passing(CURLcode done, const char *why)
 {
     switch (done) {
     case CURLE_COULDNT_RESOLVE_HOST:
@@ -137,7 +137,13 @@ static bool is_passing(CURLcode done)
     case CURLE_SEND_ERROR:
     case CURLE_RECV_ERROR:
     case CURLE_PARTIAL_FILE:
+    case CURLE_COULDNT_RESOLVE_PROXY:
+    case CURLE_HTTP2:
+    case CURLE_HTTP2_STREAM:
         return true;
+    case CURLE_SSL_CONNECT_ERROR: /* only the text tells a broken connection from a wrong setup */
+        return strstr(why, "reset by peer") || strstr(why, "SSL_ERROR_SYSCALL") ||
+               strstr(why, "unexpected eof");
     default:
         return false;
     }
@@ -156,6 +162,6 @@ int tsm_transfer_run(struct tsm_transfer *t, const char *why, struct tsm_err *er
      * does a range that is complete. */
     if (done == CURLE_OK || t->status / 100 > 2 || (t->range && t->range->size == 0))
         return TSM_OK;
-    return tsm_err_set(err, is_passing(done) ? TSM_EBUSY : TSM_EIO, "%s",
+    return tsm_err_set(err, is_passing(done, why) ? TSM_EBUSY : TSM_EIO, "%s",
                        *why ? why : t->curl->easy_strerror(done));
 }

@@ -10,6 +10,7 @@
 
 #include "pool/pool.h"
 #include "pool/s3_answer.h"
+#include "pool/s3_redirect.h"
 #include "temp_dir.h"
 
 static void names(void **state)
@@ -130,8 +131,59 @@ static void lists_of_a_bucket(void **state)
     assert_int_equal(list.items[0].time, 1600000000000000000);
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         assert_int_equal(tsm_s3_read_list(tsm_str_of(wrong[i]), &list, &more, NULL), TSM_ECORRUPT);
+    for (size_t n = 0; n < strlen(answer); n++) {
+        tsm_buf_reset(&more);
+        assert_true(tsm_s3_list_is_cut(tsm_str(answer, n)));
+        assert_int_equal(tsm_s3_read_list(tsm_str(answer, n), &list, &more, NULL), TSM_ECORRUPT);
+    }
     tsm_pool_entries_release(&list);
     tsm_buf_release(&more);
+}
+
+static void storage_classes(void **state)
+{
+    (void)state;
+    static const char *const classes[] = {"GLACIER", "DEEP_ARCHIVE", "GLACIER_IR", "STANDARD"};
+    struct tsm_pool_entries list = {0};
+    struct tsm_buf xml = {0}, more = {0};
+    tsm_buf_puts(&xml, "<ListBucketResult><IsTruncated>false</IsTruncated>");
+    for (size_t i = 0; i < sizeof classes / sizeof *classes; i++)
+        tsm_buf_printf(&xml,
+                       "<Contents><Key>%zu</Key><Size>1</Size><StorageClass>%s</StorageClass>"
+                       "<LastModified>2020-09-13T12:26:41Z</LastModified></Contents>",
+                       i, classes[i]);
+    tsm_buf_puts(&xml, "</ListBucketResult>");
+    assert_int_equal(tsm_s3_read_list(tsm_buf_view(&xml), &list, &more, NULL), TSM_OK);
+    assert_int_equal(list.n, 4);
+    for (size_t i = 0; i < list.n; i++)
+        assert_int_equal(list.items[i].archived, i < 2);
+    tsm_pool_entries_release(&list);
+    tsm_buf_release(&xml);
+    tsm_buf_release(&more);
+}
+
+static void hosts_of_regions(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"https://b.s3.us-east-1.amazonaws.com", "https://b.s3.eu-west-3.amazonaws.com"},
+        {"https://s3.amazonaws.com/us-east-1", "https://s3.eu-west-3.amazonaws.com/us-east-1"},
+        {"http://store:9000/s3.amazonaws.com", "http://store:9000/s3.amazonaws.com"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct tsm_s3_site site = {0};
+        struct tsm_s3_refusal r = {.target = "/k", .status = 301, .region = "eu-west-3"};
+        bool moved;
+        tsm_s3_site_set(&site, cases[i][0], "us-east-1");
+        assert_int_equal(tsm_s3_redirect(&site, &r, &moved, NULL), TSM_OK);
+        assert_true(moved);
+        assert_string_equal(site.bucket, cases[i][1]);
+        assert_string_equal(site.region, "eu-west-3");
+        r.region = "other.example/";
+        assert_int_equal(tsm_s3_redirect(&site, &r, &moved, NULL), TSM_OK);
+        assert_false(moved);
+        tsm_s3_site_release(&site);
+    }
 }
 
 int main(void)
@@ -141,6 +193,8 @@ int main(void)
         cmocka_unit_test(urls_of_stores),
         cmocka_unit_test_setup_teardown(a_folder, make_temp, remove_temp),
         cmocka_unit_test(lists_of_a_bucket),
+        cmocka_unit_test(storage_classes),
+        cmocka_unit_test(hosts_of_regions),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
