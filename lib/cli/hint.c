@@ -45,7 +45,8 @@ void tsm_hint_error(struct tsm_asker *a, struct tsm_err *err)
     else if (strstr(old.msg, "no user provided"))
         tsm_buf_puts(&text, "; use -u NAME and TSM_PASSWORD. If nobody is an administrator yet: "
                             "CREATE USER NAME WITH PASSWORD '...' WITH ALL PRIVILEGES");
-    else if (old.code == TSM_ECORRUPT)
+    else if (old.code == TSM_ECORRUPT && !strstr(old.msg, "tsm-inspect repair") &&
+             !strstr(old.msg, "tsm-ship -d"))
         tsm_buf_puts(&text,
                      "; --skip-corrupt leaves it out, tsm-inspect repair saves what is sound");
     if (text.len)

@@ -33,6 +33,7 @@ static void stand_back(void)
 
 struct finding {
     struct tsm_data_node *node;
+    const char *cure;
     bool damaged;
 };
 
@@ -43,15 +44,20 @@ static int on_finding(void *ctx, enum tsm_finding kind, const char *line, struct
     if (kind == TSM_FINDING_NOTE)
         return TSM_OK;
     if (!f->damaged)
-        tsm_node_say(f->node, "damage: %s", line);
+        tsm_node_say(f->node, "damage: %s%s", line, f->cure);
     f->damaged = true;
     return TSM_OK;
 }
 
 bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path)
 {
-    struct finding found = {.node = n};
-    struct tsm_verify v = {.fs = n->fs, .jobs = 1, .report = on_finding, .ctx = &found};
+    bool is_tail = strstr(path, ".tsm" TSM_TAIL_SUFFIX) != NULL;
+    struct finding found = {
+        .node = n,
+        .cure = is_tail ? "; tsm-inspect repair makes a tail again from its object" : ""};
+    struct tsm_fs local = *n->fs;
+    local.remote = NULL; /* a damaged object must not count against this node's disk */
+    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = &found};
     /* One that has gone meanwhile is no damage. */
     if (tsm_fs_exists(n->fs, path))
         (void)tsm_verify_path(&v, path, NULL);

@@ -13,8 +13,8 @@
  * All integers are big-endian.
  *
  * A tail counts as the file: tsm_tail_list() lists it under the file's name, and tsm_reader_open()
- * opens it by this name. When both are there, the whole file counts. This happens when somebody was
- * killed while he evicted the file or brought it back.
+ * opens it by this name. When both are there, it opens the whole file. That is right after a killed
+ * eviction or fetch, but not when influxd has taken the name: see store/disk/evict.h.
  */
 #ifndef TSM_FORMAT_TAIL_H
 #define TSM_FORMAT_TAIL_H
@@ -24,6 +24,8 @@
 
 #define TSM_TAIL_SUFFIX ".tail" /* behind the name of the file */
 #define TSM_TAIL_MAGIC "TSMTAIL1"
+/* For messages. Works also when the head is damaged. */
+#define TSM_TAIL_CURE "\"tsm-ship -d DIR --to URL\" makes the tail again from the pool"
 
 struct tsm_tail {
     struct tsm_remote_object object; /* the whole file */
@@ -35,7 +37,8 @@ struct tsm_tail {
 void tsm_tail_put(struct tsm_buf *out, const struct tsm_tail *t);
 /* Texts borrow from p. False: it is no tail, or a damaged one. */
 bool tsm_tail_get(const uint8_t *p, size_t len, struct tsm_tail *t);
-/* The same, but only the head has to be sound: the tail may be cut short or too long. */
+/* The same, but only the head has to be sound: the tail may be cut short or too long. Size and
+ * digest are also set when the checksum of the head is wrong. */
 bool tsm_tail_get_head(const uint8_t *p, size_t len, struct tsm_tail *t);
 
 /* Where the tail of a file begins, from its index alone. False: the index is damaged. */
@@ -47,6 +50,8 @@ char *tsm_tail_path(const char *tsm_path);
 /* As tsm_fs_list(), but "X.tsm.tail" is listed as "X.tsm", once. */
 int tsm_tail_list(const struct tsm_fs *fs, const char *dir, struct tsm_names *out,
                   struct tsm_err *err);
+/* The same for a listing that tsm_fs_list() has made. */
+void tsm_tail_fold(struct tsm_names *l);
 /* As fs->stat() for a TSM file, or for the tail of one. */
 int tsm_tail_stat(const struct tsm_fs *fs, const char *tsm_path, struct tsm_fs_stat *st);
 /* As tsm_map_open(); *is_tail: the whole file is not here. */

@@ -386,13 +386,16 @@ static bool is_loose_tail(const struct tsm_reader *r)
     return r->map.size > 8 && memcmp(r->map.data, TSM_TAIL_MAGIC, 8) == 0;
 }
 
-static int take_tail(struct tsm_reader *r, struct tsm_err *err)
+static int take_tail(struct tsm_reader *r, const char *suffix, struct tsm_err *err)
 {
     struct tsm_tail *tail = tsm_calloc(1, sizeof *tail);
     r->away = tail;
+    if (!tsm_tail_get_head(r->map.data, r->map.size, tail))
+        return tsm_err_set(err, TSM_ECORRUPT, "%s%s: its head is damaged; " TSM_TAIL_CURE, r->path,
+                           suffix);
     if (!tsm_tail_get(r->map.data, r->map.size, tail))
-        return tsm_err_set(err, TSM_ECORRUPT, "%s%s: its head is damaged", r->path,
-                           TSM_TAIL_SUFFIX);
+        return tsm_err_set(err, TSM_ECORRUPT, "%s%s: its size is not what its head says", r->path,
+                           suffix);
     r->size = tail->object.size;
     return TSM_OK;
 }
@@ -407,7 +410,7 @@ static int open_file(const struct tsm_fs *fs, const char *path, bool all, struct
     int e = tsm_tail_map(fs, path, &r->map, &is_tail, err);
     r->size = r->map.size;
     if (e == TSM_OK && (is_tail || is_loose_tail(r)))
-        e = take_tail(r, err);
+        e = take_tail(r, is_tail ? TSM_TAIL_SUFFIX : "", err);
     if (e == TSM_OK)
         e = check_frame(r, err);
     if (e == TSM_OK && (all || !use_key_list(r))) {

@@ -14,6 +14,7 @@
 #include "base/alloc.h"
 #include "store/compact/compaction_files.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/compact/file_set.h"
 #include "base/banned.h"
 
@@ -55,7 +56,7 @@ enum origin { GONE, THERE, DOUBTFUL };
 /* Sets *what to THERE when the file at path is the input that `origin` describes: it has the same
  * size and the same index, and it is not newer than the output. Any other file of that name is
  * DOUBTFUL. It may be damaged or repaired, and its values may be older than those of later
- * inputs. */
+ * inputs. An evicted file is DOUBTFUL, too: no compaction removes a tail. */
 static int look_at_origin(const struct tsm_fs *fs, const char *path,
                           const struct tsm_origin *origin, int64_t output_mtime, enum origin *what,
                           struct tsm_err *err)
@@ -76,7 +77,7 @@ static int look_at_origin(const struct tsm_fs *fs, const char *path,
         *what = GONE;
     if (rc != TSM_OK)
         return rc == TSM_ECORRUPT || rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    if (r->size == origin->size && tsm_reader_digest(r) == origin->digest)
+    if (!r->away && r->size == origin->size && tsm_reader_digest(r) == origin->digest)
         *what = THERE;
     tsm_reader_close(r);
     return TSM_OK;
@@ -190,7 +191,7 @@ static int clean_behind(const struct cleaning *c, const char *text, struct tsm_e
             rc = remove_origins(c, &o, err);
         else if (rc == TSM_OK)
             rc = all_origins_are_there(c, &o, &redundant, err);
-        if (rc == TSM_OK && redundant)
+        if (rc == TSM_OK && redundant && !r->away)
             rc = remove_file(c, path, err);
     }
     tsm_reader_close(r);
@@ -234,6 +235,8 @@ int tsm_compaction_clean(struct tsm_compaction_run *run, struct tsm_err *err)
     if (!err)
         err = &local;
     int rc = tsm_compaction_lock_deletes(run, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_settle_locked(run->fs, run->dir, err);
     if (rc == TSM_OK)
         rc = tsm_tail_list(run->fs, run->dir, &c.names, err);
     /* Whoever was killed may have got no further than to make its last change visible. */

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
@@ -33,6 +34,17 @@ static int remove_beside(const struct tsm_fs *fs, const char *path, struct tsm_e
     return rc;
 }
 
+/* A tail would stay without its tombstones. */
+static int refuse_evicted(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    bool there;
+    char *tail = tsm_tail_path(path);
+    int rc = tsm_fs_look(fs, tail, &st, &there, err);
+    tsm_free(tail);
+    return there ? tsm_err_set(err, TSM_EAWAY, "%s: was evicted", path) : rc;
+}
+
 int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *const *paths,
                                 size_t n, bool disjoint, struct tsm_err *err)
 {
@@ -40,7 +52,7 @@ int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *
     for (size_t from = 0, to; from < n && rc == TSM_OK; from = to) {
         to = disjoint ? n : from + 1;
         for (size_t i = from; i < to && rc == TSM_OK; i++)
-            rc = tsm_tail_remove(fs, paths[i], err);
+            rc = refuse_evicted(fs, paths[i], err);
         for (size_t i = from; i < to && rc == TSM_OK; i++)
             rc = tsm_fs_remove(fs, paths[i], err);
         if (rc == TSM_OK)
@@ -48,5 +60,7 @@ int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *
         for (size_t i = from; i < to && rc == TSM_OK; i++)
             rc = remove_beside(fs, paths[i], err);
     }
-    return rc == TSM_OK ? tsm_fs_sync_dir(fs, dir, err) : rc;
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_dir(fs, dir, err);
+    return rc == TSM_OK ? tsm_evict_settle_locked(fs, dir, err) : rc;
 }

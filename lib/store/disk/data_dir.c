@@ -173,6 +173,22 @@ int tsm_data_make_shard(const struct tsm_fs *fs, const char *path, struct tsm_er
     return rc;
 }
 
+int tsm_data_remove_fields(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err)
+{
+    static const char *const names[] = {"fields.idx", "fields.idxl"};
+    bool any = false;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < sizeof names / sizeof *names && rc == TSM_OK; i++) {
+        char *path = tsm_path_join(shard_dir, names[i]);
+        if (tsm_fs_exists(fs, path)) {
+            rc = tsm_fs_remove(fs, path, err);
+            any = true;
+        }
+        tsm_free(path);
+    }
+    return rc == TSM_OK && any ? tsm_fs_sync_dir(fs, shard_dir, err) : rc;
+}
+
 static const char *const tops[] = {"data", "wal"};
 
 static int compare_names(const void *a, const void *b)

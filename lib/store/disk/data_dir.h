@@ -68,5 +68,8 @@ int tsm_data_find_shard(const struct tsm_fs *fs, const char *dir, uint64_t shard
 /* Removes data and log of one shard. If there are none, this is a success. */
 int tsm_data_remove_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                           struct tsm_str rp, uint64_t shard, struct tsm_err *err);
+/* Removes influxd's list of the fields of a shard, durably. influxd trusts that list over the
+ * files; without it, it reads the files. */
+int tsm_data_remove_fields(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
 
 #endif

@@ -1,6 +1,8 @@
 /* store/disk/evict.c: the tail comes, the file goes. */
 #include "store/disk/evict.h"
 
+#include <string.h>
+
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "format/tsm_reader.h"
@@ -32,6 +34,35 @@ bool tsm_evict_is_damaged(const struct tsm_fs *fs, const char *path)
     return rc == TSM_ECORRUPT;
 }
 
+static bool is_equal(void *ctx, const uint8_t *p)
+{
+    const struct tsm_str *own = ctx;
+    return memcmp(own->p, p, own->n) == 0;
+}
+
+int tsm_evict_compare(const struct tsm_reader *r, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    if (!r->away || r->sealed)
+        return TSM_OK;
+    for (size_t at = r->away->head, n; at < r->map.size && rc == TSM_OK; at += n) {
+        n = r->map.size - at < TSM_REMOTE_MOST ? r->map.size - at : TSM_REMOTE_MOST;
+        struct tsm_str own = tsm_str((const char *)r->map.data + at, n);
+        struct tsm_remote_wish wish = {.object = &r->away->object,
+                                       .range = {r->away->from + (at - r->away->head), n},
+                                       .is_sound = is_equal,
+                                       .ctx = &own};
+        uint8_t *bytes = tsm_alloc(n);
+        rc = tsm_remote_read(r->map.fs->remote, &wish, bytes, err);
+        tsm_free(bytes);
+    }
+    if (rc == TSM_ECORRUPT)
+        return tsm_err_set(err, rc, "%s: the tail differs from the end of its object", r->path);
+    if (rc != TSM_OK)
+        tsm_err_wrap(err, rc, "%s: the tail has no seal and cannot be compared", r->path);
+    return rc;
+}
+
 int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct tsm_tail *tail,
                          struct tsm_str bytes, struct tsm_err *err)
 {
@@ -58,12 +89,23 @@ int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct
     return rc;
 }
 
+static int settle_around(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
+{
+    const char *slash = strrchr(path, '/');
+    char *dir = slash ? tsm_strndup(path, (size_t)(slash - path)) : tsm_strdup(".");
+    int rc = tsm_evict_settle_locked(fs, dir, err);
+    tsm_free(dir);
+    return rc;
+}
+
 int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote_object *object,
               uint64_t *freed, struct tsm_err *err)
 {
     struct tsm_reader *r;
     *freed = 0;
-    int rc = tsm_reader_open_bare(fs, path, &r, err);
+    int rc = settle_around(fs, path, err);
+    if (rc == TSM_OK)
+        rc = tsm_reader_open_bare(fs, path, &r, err);
     if (rc != TSM_OK)
         return rc;
     uint64_t size = r->size, left = size - r->blocks_end;
@@ -82,18 +124,12 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
     if (rc == TSM_OK)
         rc = tsm_fs_sync_parent(fs, path, err);
     *freed = rc == TSM_OK ? size - left : 0;
-    return rc;
+    return rc == TSM_OK ? settle_around(fs, path, err) : rc;
 }
 
 int tsm_evict_undo(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
 {
-    char *tail = tsm_tail_path(path);
-    bool both = tsm_fs_exists(fs, path) && tsm_fs_exists(fs, tail);
-    int rc = both ? tsm_fs_remove(fs, tail, err) : TSM_OK;
-    if (rc == TSM_OK && both)
-        rc = tsm_fs_sync_parent(fs, path, err);
-    tsm_free(tail);
-    return rc;
+    return settle_around(fs, path, err);
 }
 
 /* ---- a tail from its object ------------------------------------------------------------------ */

@@ -2,8 +2,12 @@
  * store/disk/evict.h: replaces a TSM file by its tail, when a pool has the file, and back.
  *
  * Both are two durable steps: first the new one is put into place, then the old one is removed. Who
- * is killed in between leaves both. Then the whole file counts, and the next compaction or eviction
- * removes the tail. Deletes stay beside the file, in its tombstones.
+ * is killed in between leaves both. A whole file counts as the tail's file only if size and digest
+ * agree: influxd does not see tails, and gives their names to files of its own. So whoever changes
+ * the files of a shard calls tsm_evict_settle() first, and readers use tsm_evict_list().
+ *
+ * Deletes stay beside the file, in its tombstones. Neither a delete nor a compaction removes an
+ * evicted file.
  */
 #ifndef TSM_STORE_EVICT_H
 #define TSM_STORE_EVICT_H
@@ -19,7 +23,8 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
 /* Writes the tail of a file beside `path`. bytes: the file from offset `from` on. */
 int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct tsm_tail *tail,
                          struct tsm_str bytes, struct tsm_err *err);
-/* Removes the tail of a file that is here as a whole, if there is one. The caller has the locks. */
+/* Removes the tail of a file that is here as a whole, if there is one, and settles the shard.
+ * The tail stays unless its size and digest are those of the file. The caller has the locks. */
 int tsm_evict_undo(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
 
 struct tsm_pool;
@@ -30,10 +35,25 @@ int tsm_evict_make_tail(const struct tsm_fs *fs, struct tsm_pool *pool, const ch
                         const struct tsm_remote_object *object, bool *made, struct tsm_err *err);
 /* Whether any checksum in the tail of `path` is wrong. False when there is no tail. */
 bool tsm_evict_is_damaged(const struct tsm_fs *fs, const char *path);
+struct tsm_reader;
+/* The tail of a file that influxd wrote has no checksum but that of its head. This compares such a
+ * tail with its object, and does nothing for other files. TSM_ECORRUPT: they differ. TSM_EAWAY: the
+ * object cannot be read. */
+int tsm_evict_compare(const struct tsm_reader *r, struct tsm_err *err);
+
 /* Puts a shard in order after a killed eviction or fetch, and after influxd has run on it.
  * Afterwards no name has both a tail and a whole file. Takes the locks of the shard, but only if
- * there is something to do. A missing folder is success. */
+ * there is something to do. A missing folder is success. TSM_ELOCKED: influxd still runs. */
 int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                      struct tsm_err *err);
+/* The same for a caller that has the locks; delete.lock is enough if the shard was settled before.
+ * Also call it after a change of files or tombstones: it renews the notes (evict_impl.h). */
+int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
+/* Only renews the notes, for a caller that has replaced all files of a shard. */
+int tsm_evict_note(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
+/* As tsm_tail_list(). TSM_ECORRUPT: answers would be wrong until the shard is settled; `out` has
+ * the names all the same. Release `out` also after an error. */
+int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, struct tsm_names *out,
+                   struct tsm_err *err);
 
 #endif

@@ -1,44 +1,411 @@
-/* store/disk/evict_settle.c: names that have both a tail and a whole file. */
-#include "store/disk/evict.h"
+/*
+ * store/disk/evict_settle.c: a shard with tails after influxd has run on it, or after a kill.
+ *
+ * Tails keep their names. The files that influxd has added are renamed to generations above all
+ * others, the last one first, so their order holds at every moment. What shows influxd's visit is
+ * removed last: after a kill the next call finds the rest.
+ */
+#include "store/disk/evict_impl.h"
+
+#include <string.h>
 
 #include "base/alloc.h"
+#include "format/influx_wal.h"
+#include "format/tombstone_impl.h"
+#include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
-static int remove_own_tail(const struct tsm_fs *fs, const char *path, const char *tail_path,
+#define TAIL ".tsm" TSM_TAIL_SUFFIX
+
+struct findings {
+    size_t first;                      /* whole files from this name on are renamed; n: none */
+    const struct tsm_evict_name *bare; /* a tail whose tombstones are gone, or NULL */
+    bool twins;                        /* some name has a tail and a whole file */
+};
+
+static int stat_of(const struct tsm_evict_shard *s, const char *path, struct tsm_fs_stat *st,
+                   struct tsm_err *err)
+{
+    int e = s->fs->stat(s->fs->ctx, path, st);
+    return e < 0 ? tsm_err_sys(err, -e, "stat %s", path) : TSM_OK;
+}
+
+/* The length of the shard's path without its last components. */
+static int length_above(const struct tsm_evict_shard *s, int levels)
+{
+    size_t n = strlen(s->dir);
+    for (int i = 0; i < levels; i++) {
+        while (n > 0 && s->dir[n - 1] == '/')
+            n--;
+        while (n > 0 && s->dir[n - 1] != '/')
+            n--;
+    }
+    return (int)n;
+}
+
+/* DIR of DIR/data/DB/RP/SHARD. */
+static const char *data_dir_of(struct tsm_evict_shard *s)
+{
+    int n = length_above(s, 4);
+    return n ? tsm_arena_printf(&s->arena, "%.*s", n > 1 ? n - 1 : n, s->dir) : ".";
+}
+
+/* ---- a whole file with the name of a tail ---------------------------------------------------- */
+
+static bool has_damage(const struct tsm_fs *fs, const char *path)
+{
+    struct tsm_reader *r;
+    int rc = tsm_reader_open_bare(fs, path, &r, NULL);
+    if (rc == TSM_OK)
+        rc = tsm_reader_check_sections(r, NULL);
+    for (size_t i = 0; rc == TSM_OK && i < r->nkeys; i++)
+        for (size_t j = 0; rc == TSM_OK && j < tsm_reader_entries(r, i); j++) {
+            struct tsm_entry e = tsm_reader_entry(r, i, j);
+            const uint8_t *p;
+            size_t len;
+            rc = tsm_reader_block(r, &e, &p, &len, NULL);
+        }
+    tsm_reader_close(r);
+    return rc == TSM_ECORRUPT;
+}
+
+static int compare_twins(struct tsm_evict_shard *s, struct tsm_evict_name *f, struct tsm_err *err)
+{
+    struct tsm_map_file whole = {0}, tail = {0};
+    struct tsm_tail t = {0};
+    const char *path = tsm_evict_path(s, f, ".tsm");
+    int rc = tsm_map_open(s->fs, path, &whole, err);
+    if (rc == TSM_OK)
+        rc = tsm_map_open(s->fs, tsm_evict_path(s, f, TAIL), &tail, err);
+    if (rc == TSM_OK) {
+        /* Size and digest that agree are proof enough, also in a head that is damaged elsewhere. */
+        bool sound = tsm_tail_get_head(tail.data, tail.size, &t);
+        bool as_large = whole.size > 0 && t.object.size == whole.size;
+        if (as_large && t.object.digest == tsm_map_digest(&whole))
+            f->twin = TSM_TWIN_SAME;
+        else if (sound && as_large && has_damage(s->fs, path))
+            f->twin = TSM_TWIN_DAMAGED;
+        else
+            f->twin = TSM_TWIN_STRANGER;
+    }
+    tsm_map_close(&tail);
+    tsm_map_close(&whole);
+    return rc;
+}
+
+/* Whether the name has a whole file that is no copy of an evicted one. */
+static bool has_own_file(const struct tsm_evict_name *f)
+{
+    return f->whole && (!f->tail || f->twin == TSM_TWIN_STRANGER);
+}
+
+/* ---- the files that influxd has added -------------------------------------------------------- */
+
+/* A damaged file counts as one without a seal. */
+static int is_sealed(const struct tsm_fs *fs, const char *path, bool *sealed, struct tsm_err *err)
+{
+    struct tsm_reader *r;
+    int rc = tsm_reader_open_bare(fs, path, &r, err);
+    *sealed = rc == TSM_OK && r->sealed;
+    tsm_reader_close(r);
+    return rc == TSM_ECORRUPT ? TSM_OK : rc;
+}
+
+static bool is_younger(struct tsm_evict_shard *s, const char *dir, const char *name, int64_t than)
+{
+    struct tsm_fs_stat st;
+    const char *path = tsm_arena_printf(&s->arena, "%s/%s", dir, name);
+    return stat_of(s, path, &st, NULL) == TSM_OK && st.mtime > than;
+}
+
+/* With tsi1, influxd leaves an old fields.idx as it is. Then its log shows that it has run. */
+static bool has_run_since(struct tsm_evict_shard *s, int64_t time)
+{
+    struct tsm_names log;
+    const char *wal = tsm_arena_printf(&s->arena, "%s/wal/%s", data_dir_of(s),
+                                       s->dir + length_above(s, 3));
+    bool has = is_younger(s, s->dir, "fields.idx", time);
+    if (has || tsm_fs_list(s->fs, wal, &log, NULL) != TSM_OK)
+        return has;
+    for (size_t i = 0; i < log.n && !has; i++)
+        has = tsm_influx_wal_name(tsm_str_of(log.names[i]), NULL) &&
+              is_younger(s, wal, log.names[i], time);
+    tsm_names_release(&log);
+    return has;
+}
+
+/* influxd's new files are the last ones among the whole files. Without a note (release 0.3.0 wrote
+ * none) they are those that are younger than the last tail. */
+static int find_added(struct tsm_evict_shard *s, struct findings *found, struct tsm_err *err)
+{
+    struct tsm_buf note = {0};
+    struct tsm_fs_stat tail = {0}, st = {0};
+    bool noted;
+    int rc = tsm_evict_read_note(s, &note, &noted, err);
+    if (rc == TSM_OK)
+        rc = stat_of(s, tsm_evict_path(s, s->last_tail, TAIL), &tail, err);
+    bool added = rc == TSM_OK && (noted || found->first < s->n || has_run_since(s, tail.mtime));
+    for (size_t i = found->first; added && i-- > 0;) {
+        const struct tsm_evict_name *f = &s->names[i];
+        if (!has_own_file(f))
+            continue;
+        const char *path = tsm_evict_path(s, f, ".tsm");
+        bool sealed = false;
+        rc = stat_of(s, path, &st, err);
+        if (rc == TSM_OK)
+            rc = is_sealed(s->fs, path, &sealed, err);
+        added = rc == TSM_OK && !sealed &&
+                (noted ? !tsm_evict_is_noted(&note, f->name, st.size) : st.mtime > tail.mtime);
+        if (added && f < s->last_tail)
+            found->first = i;
+    }
+    tsm_buf_release(&note);
+    return rc;
+}
+
+/* TSM_ENOTFOUND: the folder has changed since it was listed. */
+static int examine(struct tsm_evict_shard *s, struct findings *found, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    *found = (struct findings){.first = s->n};
+    for (size_t i = s->n; rc == TSM_OK && i-- > 0;) {
+        struct tsm_evict_name *f = &s->names[i];
+        struct tsm_buf deletes = {0};
+        if (f->whole && f->tail)
+            rc = compare_twins(s, f, err);
+        found->twins |= f->twin != TSM_TWIN_NONE;
+        if (f->twin == TSM_TWIN_STRANGER)
+            found->first = i;
+        if (rc == TSM_OK && !f->tombstones)
+            rc = tsm_evict_read_deletes(s, f, &deletes, err);
+        if (deletes.len)
+            found->bare = f;
+        tsm_buf_release(&deletes);
+    }
+    return rc == TSM_OK && s->last_tail && s->has_fields ? find_added(s, found, err) : rc;
+}
+
+int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, struct tsm_names *out,
+                   struct tsm_err *err)
+{
+    struct tsm_evict_shard s;
+    struct findings found;
+    int rc = tsm_fs_list(fs, shard_dir, out, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_evict_shard_init(&s, fs, shard_dir, out);
+    rc = examine(&s, &found, err);
+    if (rc == TSM_OK && found.first < s.n)
+        rc = tsm_err_set(err, TSM_ECORRUPT,
+                         "%s.tsm: influxd wrote it without seeing the evicted files of the shard; "
+                         "tsm-inspect repair keeps the points of both",
+                         s.names[found.first].stem);
+    else if (rc == TSM_OK && found.bare)
+        rc = tsm_err_set(err, TSM_ECORRUPT,
+                         "%s.tombstone: the deletes of an evicted file were removed; tsm-inspect "
+                         "repair brings them back",
+                         found.bare->stem);
+    tsm_evict_shard_release(&s);
+    tsm_tail_fold(out);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* whoever changes a shard has settled it before */
+}
+
+/* ---- tombstones ------------------------------------------------------------------------------ */
+
+static bool begins_with(const struct tsm_buf *b, const struct tsm_buf *start)
+{
+    return start->len > 0 && b->len >= start->len && memcmp(b->data, start->data, start->len) == 0;
+}
+
+/* Takes the tail's deletes out of the tombstone file that a stranger has shared with it. influxd
+ * appends its own. Without a note, the whole tombstone file is the tail's if it is the older. */
+static int drop_deletes_of_tail(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+                                struct tsm_buf *bytes, struct tsm_err *err)
+{
+    struct tsm_buf noted = {0};
+    struct tsm_fs_stat file = {0}, tombstones = {0};
+    bool sealed = false;
+    int rc = is_sealed(s->fs, tsm_evict_path(s, f, ".tsm"), &sealed, err);
+    if (rc != TSM_OK || sealed) /* not influxd's: it may be a repaired copy of the evicted file */
+        return rc;
+    rc = tsm_evict_read_deletes(s, f, &noted, err);
+    if (rc == TSM_OK)
+        rc = stat_of(s, tsm_evict_path(s, f, ".tsm"), &file, err);
+    if (rc == TSM_OK)
+        rc = stat_of(s, tsm_evict_path(s, f, ".tombstone"), &tombstones, err);
+    if (noted.len >= TSM_TOMBSTONE_HEADER && begins_with(bytes, &noted)) {
+        size_t added = bytes->len - noted.len;
+        memmove(bytes->data + TSM_TOMBSTONE_HEADER, bytes->data + noted.len, added);
+        bytes->len = added ? TSM_TOMBSTONE_HEADER + added : 0;
+    } else if (!s->has_note && tombstones.mtime < file.mtime) {
+        bytes->len = 0;
+    }
+    tsm_buf_release(&noted);
+    return rc;
+}
+
+/* Deletes in one file only ever grow, so the noted ones can always be added. */
+static int unite_deletes(const struct tsm_fs *fs, const char *path, const struct tsm_buf *noted,
+                         struct tsm_err *err)
+{
+    struct tsm_tombstones all = {0}, old = {0};
+    bool any = false;
+    int rc = tsm_tombstones_read(fs, path, &all, err);
+    if (rc == TSM_OK)
+        rc = tsm_tombstones_decode(path, noted->data, noted->len, NULL, &old, err);
+    for (size_t i = 0, at, to; i < old.n && !any; i++) {
+        const struct tsm_tombstone *t = &old.items[i];
+        tsm_tombstones_find(&all, t->key, &at, &to);
+        while (at < to && (all.items[at].tmin > t->tmin || all.items[at].tmax < t->tmax))
+            at++;
+        any = at == to;
+    }
+    if (rc == TSM_OK && any) {
+        for (size_t i = 0; i < old.n; i++)
+            tsm_tombstones_add(&all, old.items[i].key, old.items[i].tmin, old.items[i].tmax);
+        tsm_tombstones_sort(&all);
+        rc = tsm_tombstones_write(fs, path, &all, err);
+    }
+    tsm_tombstones_release(&old);
+    tsm_tombstones_release(&all);
+    /* Readers report damaged tombstones, and a damaged note is written again. */
+    return rc == TSM_ECORRUPT ? TSM_OK : rc;
+}
+
+static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
                            struct tsm_err *err)
 {
-    struct tsm_map_file whole = {0}, m = {0};
-    struct tsm_tail t;
-    int rc = tsm_map_open(fs, path, &whole, err);
+    struct tsm_buf noted = {0}, now = {0};
+    const char *path = tsm_evict_path(s, f, ".tombstone");
+    int rc = tsm_evict_read_deletes(s, f, &noted, err);
+    if (rc == TSM_OK && noted.len && f->tombstones)
+        rc = tsm_tombstones_bytes(s->fs, path, &now, err);
+    if (rc == TSM_OK && noted.len && !begins_with(&now, &noted))
+        rc = f->tombstones ? unite_deletes(s->fs, path, &noted, err)
+                           : tsm_fs_write_file(s->fs, path, tsm_buf_view(&noted), err);
+    tsm_buf_release(&now);
+    tsm_buf_release(&noted);
+    return rc;
+}
+
+/* ---- settling -------------------------------------------------------------------------------- */
+
+static int rename_file(struct tsm_evict_shard *s, const struct tsm_evict_name *f, const char *to,
+                       struct tsm_err *err)
+{
+    const char *from = tsm_evict_path(s, f, ".tsm");
+    int e = s->fs->rename(s->fs->ctx, from, to);
+    return e < 0 ? tsm_err_sys(err, -e, "rename %s to %s", from, to)
+                 : tsm_fs_sync_dir(s->fs, s->dir, err);
+}
+
+/* The tombstones are under the new name before the file is. */
+static int raise_file(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+                      uint32_t generation, struct tsm_err *err)
+{
+    char text[TSM_NAME_MAX];
+    struct tsm_buf bytes = {0};
+    tsm_file_name_format(text, (struct tsm_file_name){generation, f->name.level}, "");
+    struct tsm_evict_name to = {.stem = tsm_arena_printf(&s->arena, "%s/%s", s->dir, text)};
+    const char *beside = tsm_evict_path(s, f, ".tombstone");
+    int rc = f->tombstones ? tsm_tombstones_bytes(s->fs, beside, &bytes, err) : TSM_OK;
+    if (rc == TSM_OK && f->tombstones && f->tail)
+        rc = drop_deletes_of_tail(s, f, &bytes, err);
+    if (rc == TSM_OK && bytes.len)
+        rc = tsm_fs_write_file(s->fs, tsm_evict_path(s, &to, ".tombstone"), tsm_buf_view(&bytes),
+                               err);
     if (rc == TSM_OK)
-        rc = tsm_map_open(fs, tail_path, &m, err);
-    if (rc == TSM_OK && (!tsm_tail_get_head(m.data, m.size, &t) || t.object.size != whole.size ||
-                         t.object.digest != tsm_map_digest(&whole)))
-        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: has the name of an evicted file", path);
-    tsm_map_close(&m);
-    tsm_map_close(&whole);
-    return rc == TSM_OK ? tsm_evict_undo(fs, path, err) : rc == TSM_ENOTFOUND ? TSM_OK : rc;
+        rc = rename_file(s, f, tsm_evict_path(s, &to, ".tsm"), err);
+    if (rc == TSM_OK && !f->tail)
+        rc = tsm_fs_remove(s->fs, beside, err);
+    tsm_buf_release(&bytes);
+    return rc;
+}
+
+static int raise_files(struct tsm_evict_shard *s, size_t first, struct tsm_err *err)
+{
+    enum { LAST_GENERATION = 999999999 };
+    uint64_t generation = s->names[s->n - 1].name.generation;
+    if (generation < TSM_FIRST_LATE_GENERATION)
+        generation = TSM_FIRST_LATE_GENERATION - 1;
+    for (size_t i = first; i < s->n; i++)
+        generation += has_own_file(&s->names[i]);
+    if (generation > LAST_GENERATION)
+        return tsm_err_set(err, TSM_ELIMIT, "%s: no generation is left for a file", s->dir);
+    int rc = TSM_OK;
+    for (size_t i = s->n; rc == TSM_OK && i-- > first;)
+        if (has_own_file(&s->names[i]))
+            rc = raise_file(s, &s->names[i], (uint32_t)generation--, err);
+    return rc;
+}
+
+static int part_twins(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+                      struct tsm_err *err)
+{
+    if (f->twin == TSM_TWIN_DAMAGED)
+        return rename_file(s, f, tsm_evict_path(s, f, ".tsm.copy.bad"), err);
+    if (f->twin != TSM_TWIN_SAME)
+        return TSM_OK;
+    int rc = tsm_fs_sync_dir(s->fs, s->dir, err); /* a killed fetch may not have got that far */
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(s->fs, tsm_evict_path(s, f, TAIL), err);
+    return rc == TSM_OK ? tsm_fs_sync_dir(s->fs, s->dir, err) : rc;
+}
+
+static int settle(struct tsm_evict_shard *s, struct tsm_err *err)
+{
+    struct findings found;
+    bool visited = s->last_tail && s->has_fields;
+    int rc = examine(s, &found, err);
+    if (rc == TSM_OK && (visited || found.first < s->n))
+        rc = tsm_neighbour_check(s->fs, data_dir_of(s), err);
+    if (rc == TSM_OK && found.first < s->n)
+        rc = raise_files(s, found.first, err);
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++)
+        rc = restore_deletes(s, &s->names[i], err);
+    /* Before the last tail goes: influxd's list lacks the fields of evicted files. */
+    if (rc == TSM_OK && visited)
+        rc = tsm_data_remove_fields(s->fs, s->dir, err);
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++)
+        rc = part_twins(s, &s->names[i], err);
+    return rc == TSM_OK ? tsm_evict_note(s->fs, s->dir, err) : rc;
+}
+
+int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err)
+{
+    struct tsm_evict_shard s;
+    int rc = tsm_evict_shard_list(&s, fs, shard_dir, err);
+    if (rc == TSM_OK && (s.n || s.has_note))
+        rc = settle(&s, err);
+    tsm_evict_shard_release(&s);
+    return rc;
 }
 
 int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                      struct tsm_err *err)
 {
-    struct tsm_names names;
-    int rc = tsm_fs_list(fs, shard_dir, &names, err);
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        struct tsm_shard_lock lock = {0};
-        char *path = tsm_path_join(shard_dir, names.names[i]), *tail = tsm_tail_path(path);
-        if (tsm_fs_exists(fs, tail)) {
-            rc = tsm_shard_lock_take(fs, shard_dir, holder, TSM_DELETE_LOCK_MS, &lock, err);
-            if (rc == TSM_OK)
-                rc = remove_own_tail(fs, path, tail, err);
-        }
-        tsm_shard_lock_release(&lock);
-        tsm_free(tail);
-        tsm_free(path);
-    }
-    tsm_names_release(&names);
-    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+    struct tsm_evict_shard s;
+    struct tsm_shard_lock lock = {0};
+    struct findings found = {0};
+    bool due = false;
+    int rc = tsm_evict_shard_list(&s, fs, shard_dir, err);
+    if (rc == TSM_OK)
+        rc = examine(&s, &found, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_note_is_due(&s, &due, err);
+    bool renames = found.first < s.n;
+    due = rc == TSM_ENOTFOUND || (rc == TSM_OK && (due || renames || found.twins));
+    tsm_evict_shard_release(&s);
+    if (!due)
+        return rc;
+    /* A compaction settles its shard first. So nothing waits for a long one here. */
+    rc = renames ? tsm_shard_lock_take(fs, shard_dir, holder, TSM_DELETE_LOCK_MS, &lock, err)
+                 : tsm_delete_lock_take(fs, shard_dir, holder, &lock.deletes, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_settle_locked(fs, shard_dir, err);
+    tsm_shard_lock_release(&lock);
+    return rc == TSM_ENOTFOUND && !tsm_fs_exists(fs, shard_dir) ? TSM_OK : rc;
 }

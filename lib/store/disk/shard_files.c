@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 /* A file that vanishes between listing and opening was compacted away: then the listing is made
@@ -148,14 +149,13 @@ int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
 {
     for (int listing = 0; listing < MAX_LISTINGS; listing++) {
         struct tsm_names names;
-        int rc = tsm_tail_list(fs, s->dir, &names, err);
+        int rc = tsm_evict_list(fs, s->dir, &names, err);
         if (rc == TSM_ENOTFOUND) {
             drop_vanished(s, &names);
             return TSM_OK;
         }
-        if (rc != TSM_OK)
-            return rc;
-        drop_vanished(s, &names);
+        if (rc == TSM_OK)
+            drop_vanished(s, &names);
         for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
             struct tsm_file_name name;
             if (parse_name(names.names[i], &name) && !known(s, name))

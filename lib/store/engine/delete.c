@@ -10,6 +10,7 @@
 #include "format/tsm_file.h"
 #include "store/compact/compaction.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/engine/delete_file.h"
 #include "store/compact/file_set.h"
 #include "store/disk/log.h"
@@ -272,6 +273,8 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         if (rc == TSM_OK)
             rc = tsm_fs_sync_dir(d->fs, d->dir, err);
         if (rc == TSM_OK)
+            rc = tsm_evict_settle_locked(d->fs, d->dir, err);
+        if (rc == TSM_OK)
             rc = prepare_files(d, &steps, alone, err);
         if (rc == TSM_ENOTFOUND && !tsm_fs_exists(d->fs, d->dir))
             rc = TSM_ESTOP; /* the shard was removed while its locks were waited for */
@@ -287,6 +290,8 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         rc = delete_from_log(d, &guard, err);
     release_steps(d, &steps);
     tsm_wal_guard_release(&guard);
+    if (rc == TSM_OK && exists)
+        rc = tsm_evict_settle_locked(d->fs, d->dir, err);
     tsm_shard_lock_release(&lock);
     return rc;
 }

@@ -255,7 +255,7 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
     if (d->tmin <= r->tmax && d->tmax >= r->tmin) {
         mark_keys(&w);
         step->keys = w.nmarks;
-        step->remove = may_remove && !w.remains && r->nkeys > 0;
+        step->remove = may_remove && !r->away && !w.remains && r->nkeys > 0;
     }
     if (w.nmarks > 0 && !step->remove) {
         char *beside = tsm_tombstone_path(path);
@@ -273,9 +273,7 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
 static int remove_both(const struct tsm_fs *fs, const char *path, const char *beside,
                        struct tsm_err *err)
 {
-    int rc = tsm_tail_remove(fs, path, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_remove(fs, path, err);
+    int rc = tsm_fs_remove(fs, path, err);
     if (rc == TSM_OK)
         rc = tsm_fs_sync_parent(fs, path, err);
     if (rc != TSM_OK || !tsm_fs_exists(fs, beside))

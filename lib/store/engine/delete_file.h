@@ -14,8 +14,8 @@ struct tsm_delete_step {
 };
 
 /* The caller holds the lock of deletes from here to the commit, so nobody else changes tombstones.
- * may_remove: a file that has nothing left may be removed. path is copied. Release step also after
- * an error. */
+ * may_remove: a file that has nothing left may be removed, unless it is evicted. path is copied.
+ * Release step also after an error. */
 int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
                        struct tsm_delete_step *step, struct tsm_err *err);
 /* Durable when it returns. */

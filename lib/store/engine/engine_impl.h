@@ -198,6 +198,9 @@ int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
 int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
                           const struct tsm_shard_group *g, struct tsm_engine_shard **s,
                           struct tsm_err *err);
+/* tsm_evict_settle() for the shards of a policy, at the start of an engine with readers. A shard
+ * that fails is reported, and is neither read nor written until it is settled. */
+void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm_rp *rp);
 /* Finds the shard for time t. Opens it when needed, and writes what influxd left in its log to
  * files. */
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,

@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "format/influx_wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
@@ -87,7 +88,7 @@ int tsm_engine_apply_removals(struct tsm_engine *e, struct tsm_engine_shard *s,
     for (size_t i = 0; i < s->files.n && rc == TSM_OK; i++)
         rc = remove_from_file(e, s, removed, s->files.files[i].name, err);
     tsm_tombstones_release(removed);
-    return rc;
+    return rc == TSM_OK ? tsm_evict_settle_locked(e->fs, s->files.dir, err) : rc;
 }
 
 /* ---- the log --------------------------------------------------------------------------------- */

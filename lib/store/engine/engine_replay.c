@@ -316,8 +316,10 @@ int tsm_engine_replay(struct tsm_engine *e, struct tsm_err *err)
     int rc = TSM_OK;
     for (size_t i = 0; i < e->meta.ndatabases && rc == TSM_OK; i++) {
         const struct tsm_database *db = &e->meta.databases[i];
-        for (size_t k = 0; k < db->nrps && rc == TSM_OK; k++)
+        for (size_t k = 0; k < db->nrps && rc == TSM_OK; k++) {
+            tsm_engine_settle(e, db->name, &db->rps[k]);
             rc = replay_policy(e, tsm_engine_take_policy(e, db->name, &db->rps[k]), err);
+        }
     }
     return rc;
 }

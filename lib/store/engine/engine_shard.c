@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 struct opening {
@@ -130,6 +131,24 @@ static bool add_shard(struct tsm_engine *e, struct tsm_engine_shard *s, uint64_t
     return same;
 }
 
+static int settle(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
+                  struct tsm_err *err)
+{
+    char *dir = tsm_path_shard(e->dir, db, rp, shard);
+    int rc = tsm_evict_settle(e->fs, dir, e->holder, err);
+    tsm_free(dir);
+    return rc;
+}
+
+void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm_rp *rp)
+{
+    struct tsm_err err;
+    for (size_t i = 0; i < rp->ngroups; i++)
+        for (size_t j = 0; j < rp->groups[i].nshards; j++)
+            if (settle(e, db, rp->name, rp->groups[i].shards[j], &err) != TSM_OK)
+                tsm_engine_warn(e, err.msg);
+}
+
 int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
                           const struct tsm_shard_group *g, struct tsm_engine_shard **out,
                           struct tsm_err *err)
@@ -138,6 +157,9 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
     if (g->nshards == 0)
         return tsm_err_set(err, TSM_ECORRUPT, "meta.db: shard group %llu has no shard",
                            (unsigned long long)g->id);
+    int settled = e->read || e->dry_run ? TSM_OK : settle(e, p->db, p->rp, g->shards[0], err);
+    if (settled != TSM_OK)
+        return settled;
     struct tsm_engine_shard *s = tsm_calloc(1, sizeof *s);
     s->policy = p;
     s->id = g->shards[0];

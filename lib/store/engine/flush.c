@@ -353,24 +353,11 @@ static int emit(void *ctx, size_t task, void *slot, struct tsm_err *err)
     return rc;
 }
 
-/* influxd trusts its list of fields over the files; without it, it reads the files. */
 static int remove_derived(struct tsm_shard_flush *s, struct tsm_err *err)
 {
-    static const char *const names[] = {"fields.idx", "fields.idxl"};
-    const char *dir = s->shard->files->dir;
-    bool any = false;
-    int rc = TSM_OK;
-    for (size_t i = 0;
-         i < sizeof names / sizeof *names && rc == TSM_OK && !s->shard->derived_removed; i++) {
-        char *path = tsm_path_join(dir, names[i]);
-        if (tsm_fs_exists(s->f->fs, path)) {
-            rc = tsm_fs_remove(s->f->fs, path, err);
-            any = true;
-        }
-        tsm_free(path);
-    }
-    if (rc == TSM_OK && any)
-        rc = tsm_fs_sync_dir(s->f->fs, dir, err);
+    if (s->shard->derived_removed)
+        return TSM_OK;
+    int rc = tsm_data_remove_fields(s->f->fs, s->shard->files->dir, err);
     s->shard->derived_removed |= rc == TSM_OK;
     return rc;
 }

@@ -10,6 +10,7 @@
 #include "format/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/disk/neighbour.h"
 #include "store/inspect/repair_impl.h"
 #include "store/disk/shard_lock.h"
@@ -132,6 +133,8 @@ static int repair_under(struct tsm_repair *r, repair_fn *repair, const char *pat
         rc = tsm_lock_take(r->fs, lock_path, r->holder, &lock, err);
     if (!r->dry_run && shard)
         rc = tsm_shard_lock_take(r->fs, shard, r->holder, 0, &locks, err);
+    if (rc == TSM_OK && !r->dry_run && shard)
+        rc = tsm_evict_settle_locked(r->fs, shard, err);
     if (rc == TSM_OK)
         rc = repair(r, path, true, &damaged, err);
     tsm_shard_lock_release(&locks);
@@ -216,6 +219,8 @@ static int repair_file(struct tsm_repair *r, const char *path, struct tsm_err *e
         rc = repair_under(r, tsm_repair_tombstone, path, NULL, dir, err);
     else if (ends_with(path, ".tsm"))
         rc = repair_under(r, tsm_repair_tsm, path, NULL, dir, err);
+    else if (ends_with(path, ".tsm" TSM_TAIL_SUFFIX))
+        rc = repair_under(r, tsm_repair_tail, path, NULL, dir, err);
     else /* any file can be taken for a damaged one */
         rc = tsm_err_set(
             err, TSM_EUSAGE,
@@ -225,28 +230,64 @@ static int repair_file(struct tsm_repair *r, const char *path, struct tsm_err *e
     return rc;
 }
 
+/* Only a shard that readers refuse is changed. */
+static int settle_folder(struct tsm_repair *r, const char *dir, struct tsm_err *err)
+{
+    struct tsm_names l;
+    struct tsm_repaired what = {
+        .path = dir,
+        .cause = "influxd has run beside evicted files",
+        .lost_tmin = INT64_MAX,
+        .lost_tmax = INT64_MIN,
+    };
+    int rc = tsm_evict_list(r->fs, dir, &l, err);
+    tsm_names_release(&l);
+    if (rc != TSM_ECORRUPT)
+        return rc;
+    rc = r->dry_run ? TSM_OK : tsm_evict_settle(r->fs, dir, r->holder, err);
+    return rc == TSM_OK ? tsm_repair_tell(r, &what, err) : rc;
+}
+
+/* influxd may give a field of an evicted file another type. Which one is right is for the user. */
+static int check_types(struct tsm_repair *r, const char *dir, struct tsm_err *err)
+{
+    struct tsm_shard *shard = NULL;
+    struct tsm_err failure;
+    int rc = tsm_shard_open(r->fs, dir, NULL, NULL, &shard, &failure);
+    tsm_shard_close(shard);
+    if (rc == TSM_ECORRUPT)
+        return impossible(r, dir, &failure, err);
+    return rc == TSM_OK || rc == TSM_ENOTFOUND ? TSM_OK : tsm_err_set(err, rc, "%s", failure.msg);
+}
+
 /* All files of a folder, a shard's or one of logs, in it and not below. */
 static int repair_folder(struct tsm_repair *r, const char *dir, struct tsm_err *err)
 {
     struct tsm_names l;
-    bool log = false;
-    int rc = tsm_fs_list(r->fs, dir, &l, err);
+    bool log = false, evicted = false;
+    uint64_t lossy = r->lossy, damaged = r->damaged;
+    int rc = settle_folder(r, dir, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_list(r->fs, dir, &l, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
         struct tsm_str name = tsm_str_of(l.names[i]);
         bool ours = tsm_wal_name_parse(name, NULL);
         bool other = ends_with(l.names[i], ".tsm") || ends_with(l.names[i], ".tombstone") ||
+                     ends_with(l.names[i], ".tsm" TSM_TAIL_SUFFIX) ||
                      tsm_influx_wal_name(name, NULL) || tsm_str_eq(name, TSM_STR("meta.db"));
         if (!other && (!ours || log))
             continue;
+        evicted |= ends_with(l.names[i], TSM_TAIL_SUFFIX);
         log |= ours; /* all of them at once */
         char *path = tsm_path_join(dir, l.names[i]);
         rc = repair_file(r, path, err);
         tsm_free(path);
     }
     tsm_names_release(&l);
-    return rc;
+    bool sound = r->dry_run ? r->damaged == damaged : r->lossy == lossy;
+    return rc == TSM_OK && evicted && sound ? check_types(r, dir, err) : rc;
 }
 
 static int repair_source(struct tsm_repair *r, const struct tsm_source *s, struct tsm_err *err)

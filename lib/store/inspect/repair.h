@@ -8,6 +8,8 @@
  *
  * - TSM files: keeps the sound blocks that belong to a key (store/inspect/salvage.h), in a file
  *   with a seal.
+ * - Tails of evicted files: made again from their objects, without a NAME.bad. A tail is never
+ *   removed. A shard in which influxd has written beside tails is settled (store/disk/evict.h).
  * - Tombstone files: keeps the sound gzip members. Deleted values may come back when the others are
  *   lost.
  * - Segments of tsmkit's log: keeps the sound records. Empty records take the place of lost ones,

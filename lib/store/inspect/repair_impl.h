@@ -16,6 +16,8 @@ int tsm_repair_replace(const struct tsm_repair *r, const char *path, struct tsm_
  * changed or reported unless `act`. */
 int tsm_repair_tsm(struct tsm_repair *r, const char *path, bool act, bool *damaged,
                    struct tsm_err *err);
+int tsm_repair_tail(struct tsm_repair *r, const char *path, bool act, bool *damaged,
+                    struct tsm_err *err);
 int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool *damaged,
                          struct tsm_err *err);
 int tsm_repair_influx_segment(struct tsm_repair *r, const char *path, bool act, bool *damaged,

@@ -12,6 +12,7 @@
 #include "format/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/read/sources.h"
 #include "store/inspect/verify_log.h"
 #include "store/inspect/verify_tsm.h"
@@ -264,6 +265,25 @@ static int verify_other(struct tsm_verify *v, const struct tsm_names *l, const c
     return TSM_OK;
 }
 
+/* What influxd may have done beside evicted files: taken their names, removed their tombstones, or
+ * given one of their fields another type. A reader of the shard finds each of these. */
+static int verify_evicted(struct tsm_verify *v, const char *dir, const struct file_set *s,
+                          struct tsm_err *err)
+{
+    struct tsm_names l;
+    struct tsm_shard *shard = NULL;
+    struct tsm_err failure;
+    bool any = false;
+    for (size_t i = 0; i < s->nfiles; i++)
+        any |= s->files[i]->away != NULL;
+    int r = tsm_evict_list(v->fs, dir, &l, &failure);
+    tsm_names_release(&l);
+    if (r == TSM_OK && any && s->nfiles > 1 && s->nfailures == 0)
+        r = tsm_shard_open(v->fs, dir, NULL, NULL, &shard, &failure);
+    tsm_shard_close(shard);
+    return r == TSM_OK || r == TSM_ENOTFOUND ? TSM_OK : tsm_verify_failure(v, &failure, err);
+}
+
 static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner *o, unsigned depth,
                       struct tsm_err *err)
 {
@@ -281,6 +301,8 @@ static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner 
         open_all(v, dir, &l, &set);
     }
     int r = verify_set(v, &set, true, o, err);
+    if (r == TSM_OK)
+        r = verify_evicted(v, dir, &set, err);
     bool has_log = false;
     release_set(&set);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
@@ -336,7 +358,7 @@ static bool has_points(const struct tsm_verify *v, const char *dir)
         char *path = tsm_path_join(dir, l.names[i]);
         has = (ends_with(l.names[i], ".tsm") || is_segment(l.names[i]) ||
                is_own_segment(l.names[i])) &&
-              v->fs->stat(v->fs->ctx, path, &st) == 0 && st.size > 0;
+              tsm_tail_stat(v->fs, path, &st) == 0 && st.size > 0;
         tsm_free(path);
     }
     tsm_names_release(&l);

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "codec/block.h"
 #include "format/series_key.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 void tsm_add_printable(struct tsm_buf *out, struct tsm_str text)
@@ -274,6 +275,10 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
         struct tsm_err damage;
         if (r == TSM_OK && tsm_reader_check_sections(files[i], &damage) != TSM_OK)
             r = tsm_verify_failure(v, &damage, err);
+        if (r == TSM_OK && v->fs->remote && tsm_evict_compare(files[i], &damage) != TSM_OK)
+            r = damage.code == TSM_EAWAY
+                    ? tsm_verify_report(v, TSM_FINDING_NOTE, err, "%s", damage.msg)
+                    : tsm_verify_failure(v, &damage, err);
     }
     unsigned jobs = v->jobs ? v->jobs : 1;
     run.columns = tsm_calloc(jobs, sizeof *run.columns);
@@ -401,7 +406,7 @@ static const struct tsm_reader *made_from(const struct tsm_reader *r,
         for (size_t k = 0; k < files[i]->norigins; k++) {
             const struct tsm_origin *o = &files[i]->origins[k];
             if (o->name.generation == name.generation && o->name.level == name.level &&
-                o->size == r->map.size && o->digest == tsm_reader_digest(r))
+                o->size == r->size && o->digest == tsm_reader_digest(r))
                 return files[i];
         }
     return NULL;

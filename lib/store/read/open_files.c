@@ -16,6 +16,7 @@
 #include "format/tombstone.h"
 
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/read/open_files_impl.h"
 #include "store/read/shard_keys.h"
 #include "base/banned.h"
@@ -168,9 +169,11 @@ static int open_listed(const struct tsm_fs *fs, const char *dir, const struct ts
     if (e == 0 && !st.is_dir)
         return tsm_err_set(err, TSM_ECORRUPT, "%s: not a directory", dir);
     o->mtime = e == 0 ? st.mtime : INT64_MAX;
-    int rc = tsm_tail_list(fs, dir, &names, err);
-    if (rc != TSM_OK)
+    int rc = tsm_evict_list(fs, dir, &names, err);
+    if (rc != TSM_OK) {
+        tsm_names_release(&names);
         return rc;
+    }
     struct listed *files = tsm_calloc(names.n, sizeof *files);
     for (size_t i = 0; i < names.n; i++)
         if (tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &files[o->nopened].name))

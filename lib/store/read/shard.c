@@ -8,6 +8,7 @@
 #include "store/disk/log.h"
 #include "store/read/measurement.h"
 #include "store/read/shard_keys.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
@@ -87,9 +88,13 @@ static int open_listed(struct tsm_shard *s, const struct tsm_fs *fs, const char 
 {
     struct tsm_names names;
     *vanished = false;
-    int rc = tsm_tail_list(fs, dir, &names, err);
-    if (rc)
+    int rc = tsm_evict_list(fs, dir, &names, err);
+    if (rc == TSM_ECORRUPT && names.n)
+        rc = tsm_damage_pass(s->damage, err);
+    if (rc) {
+        tsm_names_release(&names);
         return rc;
+    }
     struct listed *files = tsm_calloc(names.n, sizeof *files);
     size_t n = 0;
     for (size_t i = 0; i < names.n; i++)
