@@ -776,11 +776,13 @@ static bool is_sound(void *ctx, const uint8_t *p)
 }
 
 /* For callers that read block after block. */
-static size_t read_on(void *ctx, struct tsm_range ranges[TSM_REMOTE_RANGES])
+static size_t read_on(void *ctx, struct tsm_remote_room room,
+                      struct tsm_range ranges[TSM_REMOTE_RANGES])
 {
     enum { AHEAD = 1 << 20 }; /* bytes */
     const struct wanted *w = ctx;
     uint64_t left = w->r->blocks_end - w->e->offset, size = left < AHEAD ? left : AHEAD;
+    size = size < room.bytes ? size : room.bytes;
     ranges[0] = (struct tsm_range){w->e->offset, size > w->e->size ? size : w->e->size};
     return 1;
 }

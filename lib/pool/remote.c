@@ -1,11 +1,9 @@
-/* pool/remote.c: the cache on disk, the connections to pools, and who fetches what at the moment.
- * */
+/* pool/remote.c: the cache on disk, the connections to pools, and the requests of a fetch. */
 #include "pool/remote.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -13,36 +11,36 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "pool/pool.h"
+#include "pool/spill.h"
 #include "base/banned.h"
 
 enum {
-    FREE_SHARE = 20, /* when less than 1/20 of the disk is free, nothing is cached */
-    AT_ONCE = 8,     /* ranges of a fetch */
+    FREE_SHARE = 20,                /* when less than 1/20 of the disk is free, nothing is cached */
+    AT_ONCE = 16,                   /* requests of a fetch */
+    CONNECTIONS = 64,               /* requests of all fetches at a time */
+    CLAIMS = 2 * TSM_REMOTE_RANGES, /* of a fetch: bytes that are there already split its ranges */
+    PROBE_PATIENCE = 1,             /* seconds, for a pool that was silent */
 };
 
 struct connection {
     struct tsm_pool *pool;
-    char *url; /* as in the object */
+    char *url;  /* as in the object */
+    bool probe; /* has PROBE_PATIENCE, and serves one request */
     struct connection *next;
-};
-
-/* A range that somebody fetches now. */
-struct flight {
-    uint64_t digest;
-    struct tsm_range range;
-    struct flight *next;
 };
 
 struct tsm_remote {
     struct tsm_remote_options opt;
+    struct tsm_spill *spill;
     pthread_mutex_t mutex;   /* guards what follows */
-    pthread_cond_t landed;   /* a flight has ended */
+    pthread_cond_t ended;    /* a request has ended */
     struct connection *idle; /* between two requests */
-    struct flight *flights;
-    uint64_t cached; /* bytes in the cache, if `counted` */
+    unsigned requests;       /* under way */
+    uint64_t cached;         /* bytes in the cache, if `counted` */
     bool counted;
     int64_t silent_until; /* monotonic; a pool did not answer: others need not wait again */
-    char silent_url[256];
+    char *silent_url;
+    bool may_probe, probing; /* whether that pool is back */
     struct tsm_err silence;
     struct tsm_remote_figures figures;
 };
@@ -55,26 +53,47 @@ struct tsm_remote *tsm_remote_new(const struct tsm_remote_options *opt)
     r->opt.profile = opt->profile ? tsm_strdup(opt->profile) : NULL;
     r->opt.pool = opt->pool ? tsm_strdup(opt->pool) : NULL;
     pthread_mutex_init(&r->mutex, NULL);
-    pthread_cond_init(&r->landed, NULL);
+    pthread_cond_init(&r->ended, NULL);
+    r->spill = tsm_spill_new(opt->fs, r->opt.cache);
     return r;
+}
+
+/* Closes a list of connections. */
+static void disconnect(struct connection *c)
+{
+    for (struct connection *next; c; c = next) {
+        next = c->next;
+        tsm_pool_free(c->pool);
+        tsm_free(c->url);
+        tsm_free(c);
+    }
 }
 
 void tsm_remote_free(struct tsm_remote *r)
 {
     if (!r)
         return;
-    for (struct connection *c = r->idle, *next; c; c = next) {
-        next = c->next;
-        tsm_pool_free(c->pool);
-        tsm_free(c->url);
-        tsm_free(c);
-    }
+    disconnect(r->idle);
     pthread_mutex_destroy(&r->mutex);
-    pthread_cond_destroy(&r->landed);
+    pthread_cond_destroy(&r->ended);
+    tsm_spill_free(r->spill);
+    tsm_free(r->silent_url);
     tsm_free((char *)r->opt.cache);
     tsm_free((char *)r->opt.profile);
     tsm_free((char *)r->opt.pool);
     tsm_free(r);
+}
+
+void tsm_remote_hold(struct tsm_remote *r)
+{
+    if (r)
+        tsm_spill_hold(r->spill);
+}
+
+void tsm_remote_release(struct tsm_remote *r)
+{
+    if (r)
+        tsm_spill_release(r->spill);
 }
 
 struct tsm_remote_figures tsm_remote_figures(struct tsm_remote *r)
@@ -177,14 +196,14 @@ static struct tsm_str url_of(const struct tsm_remote *r, struct tsm_str pool)
     return r && r->opt.pool ? tsm_str_of(r->opt.pool) : pool;
 }
 
-static int connect_pool(struct tsm_remote *r, struct tsm_str url, struct connection **out,
-                        struct tsm_err *err)
+static int connect_pool(struct tsm_remote *r, struct tsm_str url, bool probe,
+                        struct connection **out, struct tsm_err *err)
 {
     pthread_mutex_lock(&r->mutex);
     struct connection **at = &r->idle;
     while (*at && !tsm_str_eq(tsm_str_of((*at)->url), url))
         at = &(*at)->next;
-    struct connection *c = *at;
+    struct connection *c = probe ? NULL : *at;
     if (c)
         *at = c->next;
     pthread_mutex_unlock(&r->mutex);
@@ -193,8 +212,11 @@ static int connect_pool(struct tsm_remote *r, struct tsm_str url, struct connect
         return TSM_OK;
     c = tsm_calloc(1, sizeof *c);
     c->url = tsm_strndup(url.p, url.n);
-    struct tsm_pool_options opt = {
-        .fs = r->opt.fs, .url = c->url, .profile = r->opt.profile, .patience = TSM_REMOTE_PATIENCE};
+    c->probe = probe;
+    struct tsm_pool_options opt = {.fs = r->opt.fs,
+                                   .url = c->url,
+                                   .profile = r->opt.profile,
+                                   .patience = probe ? PROBE_PATIENCE : TSM_REMOTE_PATIENCE};
     int rc = tsm_pool_open(&opt, &c->pool, err);
     if (rc != TSM_OK) {
         tsm_free(c->url);
@@ -205,11 +227,83 @@ static int connect_pool(struct tsm_remote *r, struct tsm_str url, struct connect
     return TSM_OK;
 }
 
-static void give_back(struct tsm_remote *r, struct connection *c)
+/* After a failure all idle connections to the pool are closed: their sockets may be dead, and they
+ * may remember old keys or addresses. */
+static void give_back(struct tsm_remote *r, struct connection *c, bool failed)
 {
+    struct connection *closed = NULL;
+    bool close_all = failed || c->probe;
     pthread_mutex_lock(&r->mutex);
     c->next = r->idle;
     r->idle = c;
+    for (struct connection **at = &r->idle; close_all && *at;) {
+        struct connection *idle = *at;
+        if (strcmp(idle->url, c->url) != 0) {
+            at = &idle->next;
+            continue;
+        }
+        *at = idle->next;
+        idle->next = closed;
+        closed = idle;
+    }
+    pthread_mutex_unlock(&r->mutex);
+    disconnect(closed);
+}
+
+/* ---- admission of requests ------------------------------------------------------------------- */
+
+void tsm_remote_retry(struct tsm_remote *r)
+{
+    pthread_mutex_lock(&r->mutex);
+    r->may_probe = true;
+    pthread_mutex_unlock(&r->mutex);
+}
+
+/* The caller has the mutex. */
+static bool is_silent(const struct tsm_remote *r, struct tsm_str url)
+{
+    return tsm_monotonic() < r->silent_until && tsm_str_eq(url, tsm_str_of(r->silent_url));
+}
+
+/* Waits until a request may begin. TSM_EBUSY: the pool is silent. *probe: this request finds out
+ * whether it still is, and the others wait for the result. */
+static int begin_request(struct tsm_remote *r, struct tsm_str url, bool *probe, struct tsm_err *err)
+{
+    pthread_mutex_lock(&r->mutex);
+    while (is_silent(r, url) ? r->probing : r->requests >= CONNECTIONS)
+        pthread_cond_wait(&r->ended, &r->mutex);
+    bool silent = is_silent(r, url), refused = silent && !r->may_probe;
+    *probe = silent && r->may_probe;
+    if (*probe) {
+        r->probing = true;
+        r->may_probe = false;
+    }
+    if (refused)
+        *err = r->silence;
+    else
+        r->requests++;
+    pthread_mutex_unlock(&r->mutex);
+    return refused ? TSM_EBUSY : TSM_OK;
+}
+
+/* silence: why the pool has not answered; NULL: it has. A failed probe does not prolong the
+ * silence, so a slow pool gets the whole patience again. */
+static void end_request(struct tsm_remote *r, struct tsm_str url, bool probe,
+                        const struct tsm_err *silence)
+{
+    pthread_mutex_lock(&r->mutex);
+    if (silence && !probe) {
+        r->silent_until = tsm_monotonic() + TSM_REMOTE_PATIENCE * TSM_SEC;
+        tsm_free(r->silent_url);
+        r->silent_url = tsm_strndup(url.p, url.n);
+        r->silence = *silence;
+    } else if (!silence && is_silent(r, url)) {
+        r->silent_until = 0;
+    }
+    if (probe)
+        r->probing = false;
+    r->requests--;
+    pthread_cond_broadcast(&r->ended);
     pthread_mutex_unlock(&r->mutex);
 }
 
@@ -218,10 +312,11 @@ static void give_back(struct tsm_remote *r, struct connection *c)
 struct transfer {
     struct tsm_remote *r;
     const struct tsm_remote_wish *wish;
-    uint8_t *to;       /* of the wish; NULL: for the cache alone */
-    uint64_t at;       /* offset of the next byte */
-    int fd;            /* of the cache, or negative */
-    uint64_t received; /* bytes */
+    const struct tsm_spill_claim *claim; /* NULL: the bytes are not for the spill */
+    uint8_t *to;                         /* of the wish; NULL: the bytes are for later */
+    uint64_t at;                         /* offset of the next byte */
+    int fd;                              /* of the cache, or negative */
+    uint64_t received;                   /* bytes */
 };
 
 static int take(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
@@ -234,6 +329,8 @@ static int take(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
     (void)err;
     if (t->to && from < end)
         memcpy(t->to + (from - w->offset), p + (from - t->at), end - from);
+    if (t->claim)
+        tsm_spill_write(t->r->spill, t->claim, t->at, p, n);
     for (size_t done = 0; t->fd >= 0 && done < n;) {
         ssize_t written = fs->pwrite(fs->ctx, t->fd, p + done, n - done, (off_t)(t->at + done));
         if (written <= 0) { /* the disk is full: then it is not cached */
@@ -248,177 +345,131 @@ static int take(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int transfer(struct transfer *t, const struct tsm_range *range, struct tsm_err *err)
+static int get(struct transfer *t, struct tsm_pool *pool, struct tsm_range range,
+               struct tsm_err *err)
 {
     const struct tsm_remote_object *o = t->wish->object;
+    char *name = tsm_strndup(o->name.p, o->name.n);
+    t->at = range.offset;
+    int rc = pool->get(pool, name, range.offset, range.size, take, t, err);
+    if (rc == TSM_OK && t->to && !t->wish->is_sound(t->wish->ctx, t->to)) { /* once more */
+        if (pool->distrust)
+            pool->distrust(pool, name);
+        t->at = range.offset;
+        rc = pool->get(pool, name, range.offset, range.size, take, t, err);
+    }
+    tsm_free(name);
+    return rc;
+}
+
+/* Closes the file in the cache, counts the bytes, and trims the cache. */
+static void finish(const struct transfer *t)
+{
+    struct tsm_remote *r = t->r;
+    if (t->fd >= 0)
+        r->opt.fs->close(r->opt.fs->ctx, t->fd);
+    pthread_mutex_lock(&r->mutex);
+    r->figures.requests++;
+    r->figures.bytes += t->received;
+    r->cached += t->received;
+    if (t->fd >= 0 && (!r->counted || r->cached > r->opt.cache_size)) {
+        r->cached = trim_cache(r);
+        r->counted = true;
+    }
+    pthread_mutex_unlock(&r->mutex);
+}
+
+static int transfer(struct transfer *t, struct tsm_range range, struct tsm_err *err)
+{
+    struct tsm_remote *r = t->r;
+    struct tsm_str url = url_of(r, t->wish->object->pool);
     struct connection *c;
-    int rc = connect_pool(t->r, url_of(t->r, o->pool), &c, err);
+    bool probe;
+    int rc = begin_request(r, url, &probe, err);
     if (rc != TSM_OK)
         return rc;
-    char *name = tsm_strndup(o->name.p, o->name.n);
-    t->at = range->offset;
-    rc = c->pool->get(c->pool, name, range->offset, range->size, take, t, err);
-    if (rc == TSM_OK && t->to && !t->wish->is_sound(t->wish->ctx, t->to)) { /* once more */
-        if (c->pool->distrust)
-            c->pool->distrust(c->pool, name);
-        t->at = range->offset;
-        rc = c->pool->get(c->pool, name, range->offset, range->size, take, t, err);
+    rc = connect_pool(r, url, probe, &c, err);
+    if (rc == TSM_OK) {
+        t->fd = open_cache(r, t->wish->object);
+        rc = get(t, c->pool, range, err);
+        give_back(r, c, rc != TSM_OK);
+        finish(t);
     }
-    give_back(t->r, c);
-    tsm_free(name);
+    end_request(r, url, probe, rc == TSM_EBUSY ? err : NULL);
     return rc;
 }
 
 struct fetching {
     struct tsm_remote *r;
     const struct tsm_remote_wish *wish;
-    struct tsm_range ranges[TSM_REMOTE_RANGES];
-    struct flight flights[TSM_REMOTE_RANGES];
+    struct tsm_spill_claim claims[CLAIMS];
     size_t n;
     uint8_t *to;
-    int code; /* of the first range, which is the one that is wanted now */
-    struct tsm_err err;
+    /* The first claim had the wanted bytes. Its request has set code and *err. */
+    bool served;
+    int code;
+    struct tsm_err *err;
 };
 
-static int fetch_one(void *ctx, size_t i, unsigned thread, void **slot, struct tsm_err *err)
+static int fetch_claim(void *ctx, size_t i, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct fetching *f = ctx;
-    struct tsm_remote *r = f->r;
-    struct transfer t = {.r = r, .wish = f->wish, .to = i == 0 ? f->to : NULL};
-    struct tsm_err local;
-    (void)thread, (void)slot, (void)err;
-    t.fd = open_cache(r, f->wish->object);
-    int rc = t.fd < 0 && i > 0 ? TSM_OK : transfer(&t, &f->ranges[i], i == 0 ? &f->err : &local);
-    if (t.fd >= 0)
-        r->opt.fs->close(r->opt.fs->ctx, t.fd);
-    if (i == 0)
+    struct tsm_range range = f->claims[i].range, w = f->wish->range;
+    bool wanted = i == 0 && range.offset <= w.offset &&
+                  w.offset + w.size <= range.offset + range.size;
+    struct transfer t = {
+        .r = f->r, .wish = f->wish, .claim = &f->claims[i], .to = wanted ? f->to : NULL};
+    (void)thread, (void)slot;
+    int rc = transfer(&t, range, wanted ? f->err : err);
+    tsm_spill_land(f->r->spill, t.claim, rc == TSM_OK);
+    if (wanted) {
+        f->served = true;
         f->code = rc;
-    pthread_mutex_lock(&r->mutex);
-    r->figures.requests++;
-    r->figures.bytes += t.received;
-    r->cached += t.received;
-    if (t.fd >= 0 && (!r->counted || r->cached > r->opt.cache_size)) {
-        r->cached = trim_cache(r);
-        r->counted = true;
     }
-    pthread_mutex_unlock(&r->mutex);
     return TSM_OK; /* what was only for later may fail */
 }
 
-/* The caller has the mutex. */
-static bool is_in_flight(const struct tsm_remote *r, const struct tsm_remote_object *o,
-                         const struct tsm_range *range)
+/* Claims the ranges of the plan. Leaves out what is only for later and seems to be in the cache:
+ * what was never read is zeros. When that is wrong, it is fetched later. */
+static void claim_ranges(struct fetching *f)
 {
-    for (const struct flight *f = r->flights; f; f = f->next)
-        if (f->digest == o->digest && f->range.offset <= range->offset &&
-            range->offset + range->size <= f->range.offset + f->range.size)
-            return true;
-    return false;
-}
-
-/* Waits while somebody fetches the wanted bytes. False: nobody does. */
-static bool wait_for_others(struct tsm_remote *r, const struct tsm_remote_wish *w)
-{
-    pthread_mutex_lock(&r->mutex);
-    bool waited = is_in_flight(r, w->object, &w->range);
-    while (is_in_flight(r, w->object, &w->range))
-        pthread_cond_wait(&r->landed, &r->mutex);
-    pthread_mutex_unlock(&r->mutex);
-    return waited;
-}
-
-/* Leaves out what is only for later and seems to be there: what was never read is zeros. When that
- * is wrong, it is fetched later. */
-static void leave_out_cached(struct fetching *f)
-{
+    const struct tsm_remote_wish *w = f->wish;
     const struct tsm_fs *fs = f->r->opt.fs;
-    char *path = f->n > 1 ? path_of(f->r, f->wish->object) : NULL;
+    struct tsm_spill *spill = f->r->spill;
+    struct tsm_range ranges[TSM_REMOTE_RANGES] = {w->range};
+    size_t n = w->plan ? w->plan->ranges(w->plan->ctx, tsm_spill_room(spill), ranges) : 1;
+    char *path = n > 1 && f->r->opt.cache ? path_of(f->r, w->object) : NULL;
     int fd = path ? fs->open(fs->ctx, path, O_RDONLY, 0) : -1;
-    size_t n = 1;
-    for (size_t i = 1; i < f->n; i++) {
+    for (size_t i = 0; i < n; i++) {
         uint32_t first = 0;
-        if (fd >= 0)
-            (void)fs->pread(fs->ctx, fd, &first, sizeof first, (off_t)f->ranges[i].offset);
+        if (i > 0 && fd >= 0)
+            (void)fs->pread(fs->ctx, fd, &first, sizeof first, (off_t)ranges[i].offset);
         if (!first)
-            f->ranges[n++] = f->ranges[i];
+            f->n += tsm_spill_claim(spill, w->object, ranges[i], f->claims + f->n, CLAIMS - f->n);
     }
-    f->n = n;
     if (fd >= 0)
         fs->close(fs->ctx, fd);
     tsm_free(path);
 }
 
-/* Other threads read the same file: what one of them fetches just now is left out, too. */
-static void take_off(struct fetching *f)
+static bool look_into_spill(struct tsm_remote *r, const struct tsm_remote_wish *w, uint8_t *to)
 {
-    struct tsm_remote *r = f->r;
-    size_t n = 1;
-    pthread_mutex_lock(&r->mutex);
-    for (size_t i = 1; i < f->n; i++)
-        if (!is_in_flight(r, f->wish->object, &f->ranges[i]))
-            f->ranges[n++] = f->ranges[i];
-    f->n = n;
-    for (size_t i = 0; i < f->n; i++) {
-        f->flights[i] = (struct flight){f->wish->object->digest, f->ranges[i], r->flights};
-        r->flights = &f->flights[i];
-    }
-    pthread_mutex_unlock(&r->mutex);
-}
-
-static void land(struct fetching *f)
-{
-    struct tsm_remote *r = f->r;
-    pthread_mutex_lock(&r->mutex);
-    for (struct flight **at = &r->flights; *at;)
-        if (*at >= f->flights && *at < f->flights + f->n)
-            *at = (*at)->next;
-        else
-            at = &(*at)->next;
-    pthread_cond_broadcast(&r->landed);
-    pthread_mutex_unlock(&r->mutex);
+    return tsm_spill_read(r->spill, w->object, w->range, to) && w->is_sound(w->ctx, to);
 }
 
 static int fetch(struct tsm_remote *r, const struct tsm_remote_wish *w, uint8_t *to,
                  struct tsm_err *err)
 {
-    struct fetching f = {.r = r, .wish = w, .n = 1, .to = to};
-    f.ranges[0] = w->range;
-    if (w->plan && r->opt.cache && r->opt.cache_size)
-        f.n = w->plan->ranges(w->plan->ctx, f.ranges);
-    leave_out_cached(&f);
-    take_off(&f);
-    struct tsm_parallel p = {.jobs = f.n < AT_ONCE ? (unsigned)f.n : AT_ONCE,
-                             .tasks = f.n,
-                             .ctx = &f,
-                             .work = fetch_one};
+    struct fetching f = {.r = r, .wish = w, .to = to, .err = err};
+    claim_ranges(&f);
+    struct tsm_parallel p = {.jobs = AT_ONCE, .tasks = f.n, .ctx = &f, .work = fetch_claim};
     tsm_parallel_run(&p, NULL);
-    land(&f);
-    if (f.code != TSM_OK && err)
-        *err = f.err;
-    return f.code;
-}
-
-/* ---- silence --------------------------------------------------------------------------------- */
-
-static bool is_silent(struct tsm_remote *r, const struct tsm_remote_object *o, struct tsm_err *err)
-{
-    pthread_mutex_lock(&r->mutex);
-    bool silent = tsm_monotonic() < r->silent_until &&
-                  tsm_str_eq(o->pool, tsm_str_of(r->silent_url));
-    if (silent && err)
-        *err = r->silence;
-    pthread_mutex_unlock(&r->mutex);
-    return silent;
-}
-
-static void note_silence(struct tsm_remote *r, const struct tsm_remote_object *o,
-                         const struct tsm_err *err)
-{
-    pthread_mutex_lock(&r->mutex);
-    r->silent_until = tsm_monotonic() + TSM_REMOTE_PATIENCE * TSM_SEC;
-    snprintf(r->silent_url, sizeof r->silent_url, "%.*s", (int)o->pool.n, o->pool.p);
-    r->silence = *err;
-    pthread_mutex_unlock(&r->mutex);
+    if (f.served)
+        return f.code;
+    if (look_into_spill(r, w, to)) /* another thread has claimed the bytes, or a part of them */
+        return TSM_OK;
+    struct transfer alone = {.r = r, .wish = w, .to = to};
+    return transfer(&alone, w->range, err);
 }
 
 /* The URL without its parameters, for messages. */
@@ -437,19 +488,14 @@ int tsm_remote_read(struct tsm_remote *r, const struct tsm_remote_wish *w, uint8
     if (!r)
         return tsm_err_set(err, TSM_EAWAY, "is in %.*s, and this program reads no pool", (int)url.n,
                            url.p);
-    if (look_into_cache(r, w, to) || (wait_for_others(r, w) && look_into_cache(r, w, to)))
+    if (look_into_cache(r, w, to) || look_into_spill(r, w, to))
         return TSM_OK;
-    if (is_silent(r, o, err))
-        return TSM_EAWAY;
     int rc = fetch(r, w, to, &local);
     if (rc == TSM_OK)
         return w->is_sound(w->ctx, to)
                    ? TSM_OK
                    : tsm_err_set(err, TSM_ECORRUPT, "%.*s: wrong bytes", (int)o->name.n, o->name.p);
-    bool silent = rc == TSM_EBUSY;
     tsm_err_wrap(&local, TSM_EAWAY, "cannot be read from %.*s", (int)url.n, url.p);
-    if (silent)
-        note_silence(r, o, &local);
     if (err)
         *err = local;
     return TSM_EAWAY;
@@ -460,7 +506,7 @@ int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_p
 {
     struct connection *c;
     size_t before = answer->len;
-    int rc = connect_pool(r, url_of(r, pool), &c, err);
+    int rc = connect_pool(r, url_of(r, pool), false, &c, err);
     if (rc != TSM_OK)
         return rc;
     rc = c->pool->ask ? c->pool->ask(c->pool, q, answer, err)
@@ -469,6 +515,6 @@ int tsm_remote_ask(struct tsm_remote *r, struct tsm_str pool, const struct tsm_p
     r->figures.requests += c->pool->ask != NULL;
     r->figures.bytes += answer->len - before;
     pthread_mutex_unlock(&r->mutex);
-    give_back(r, c);
+    give_back(r, c, rc == TSM_EBUSY || rc == TSM_EACCESS);
     return rc;
 }

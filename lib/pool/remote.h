@@ -5,7 +5,7 @@
  * object. Nobody notes which bytes are there. The caller has a checksum, and where that is wrong
  * the bytes are fetched. So a cache may be shared by processes, cut off by a crash and deleted at
  * any time. When it is larger than it may be, the files that were written to longest ago are
- * removed.
+ * removed. Running queries do not depend on the cache: see pool/spill.h.
  *
  * All functions may be called by several threads.
  */
@@ -40,6 +40,15 @@ struct tsm_remote_options {
 struct tsm_remote *tsm_remote_new(const struct tsm_remote_options *opt);
 void tsm_remote_free(struct tsm_remote *r); /* NULL is allowed */
 
+/* Between these two calls, fetched bytes are kept whatever the size of the cache, within the limits
+ * of pool/spill.h. The calls may nest. r may be NULL. */
+void tsm_remote_hold(struct tsm_remote *r);
+void tsm_remote_release(struct tsm_remote *r);
+
+/* When a pool has not answered, reads fail at once for TSM_REMOTE_PATIENCE seconds. After this call
+ * the next read briefly tries the pool again. For the start of a query. */
+void tsm_remote_retry(struct tsm_remote *r);
+
 struct tsm_remote_object {
     struct tsm_str pool; /* URL */
     struct tsm_str name;
@@ -50,10 +59,16 @@ struct tsm_range {
     uint64_t offset, size;
 };
 
+struct tsm_remote_room {
+    uint64_t bytes; /* that one fetch may read ahead */
+    bool scarce;    /* bytes that are not read soon may be dropped */
+};
+
 /* Says what to fetch when bytes are missing. The first range must have the bytes that are wanted
  * now; the others are for later. Returns their number, 1 to TSM_REMOTE_RANGES. */
 struct tsm_remote_plan {
-    size_t (*ranges)(void *ctx, struct tsm_range ranges[TSM_REMOTE_RANGES]);
+    size_t (*ranges)(void *ctx, struct tsm_remote_room room,
+                     struct tsm_range ranges[TSM_REMOTE_RANGES]);
     void *ctx;
 };
 

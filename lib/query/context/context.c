@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "query/context/access.h"
+#include "store/read/ahead.h"
 
 #include "base/banned.h"
 
@@ -25,6 +26,8 @@ static void close_shards(struct tsm_query_ctx *q)
         else
             q->backend->close_shard(q->backend->ctx, q->open[i]);
     q->nopen = 0;
+    tsm_remote_release(q->remote);
+    q->remote = NULL;
     tsm_finder_release(&q->open_finder);
 }
 
@@ -131,6 +134,10 @@ static void remember(struct tsm_query_ctx *q, struct tsm_shard *s)
     TSM_GROW(q->open, q->nopen + 1, q->capopen);
     tsm_finder_add(&q->open_finder, s->id, (uint32_t)q->nopen);
     q->open[q->nopen++] = s;
+    if (!q->remote && (q->remote = tsm_shard_remote(s))) {
+        tsm_remote_hold(q->remote);
+        tsm_remote_retry(q->remote);
+    }
 }
 
 static struct tsm_shard *find_open(const struct tsm_query_ctx *q, uint64_t id)

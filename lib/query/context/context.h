@@ -20,6 +20,7 @@ struct tsm_query_ctx {
     struct tsm_shard **open; /* all shards that have been opened */
     size_t nopen, capopen;
     struct tsm_finder open_finder; /* of those, by their id */
+    struct tsm_remote *remote;     /* held while one of them has evicted files; else NULL */
     /* For EXPLAIN ANALYZE: the monotonic time when planning ended and reading began. The first
      * SELECT that finds 0 here sets it. */
     int64_t planned;

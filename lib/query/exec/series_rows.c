@@ -73,6 +73,17 @@ static bool mark_read(void *ctx, const struct tsm_expr *e)
     return true;
 }
 
+bool tsm_filter_reads(const struct tsm_plan *p, uint32_t filter, size_t field)
+{
+    if (filter == TSM_NO_FILTER)
+        return false;
+    struct mark m = {p, tsm_calloc(p->nfields, sizeof *m.reads)};
+    tsm_expr_walk(p->filters[filter], mark_read, &m);
+    bool reads = m.reads[field];
+    tsm_free(m.reads);
+    return reads;
+}
+
 /* ---- the reader ------------------------------------------------------------------------------ */
 
 struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,

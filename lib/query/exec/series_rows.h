@@ -34,5 +34,7 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
 
 /* Compiles all filters of the plan. The programs are in the plan's arena. */
 const struct tsm_program **tsm_filter_programs(struct tsm_plan *p);
+/* Whether a filter of the plan, or TSM_NO_FILTER, reads this field. */
+bool tsm_filter_reads(const struct tsm_plan *p, uint32_t filter, size_t field);
 
 #endif

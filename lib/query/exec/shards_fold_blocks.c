@@ -12,6 +12,7 @@
  * does.
  */
 #include "query/exec/top_bottom.h"
+#include "query/exec/prefetch.h"
 #include "query/exec/shards_fold.h"
 #include "query/expr/value_sort.h"
 #include "store/read/key_facts.h"
@@ -538,6 +539,7 @@ static int count_only(struct worker *k, const struct tsm_unit *u, size_t s, size
     int code = tsm_control_check(a->r->plan->control, 0, k->err);
     if (code)
         return code;
+    tsm_scan_expect(k->cursor->scan, tsm_unit_expected(u, a->r->plan->nfields, s, field));
     code = tsm_scan_count(k->cursor->scan, u->shard, u->keys[s * a->r->plan->nfields + field],
                           a->r->c->tmin, a->r->c->tmax, &n, k->err);
     for (uint32_t c = k->first; c != UINT32_MAX && !code && n; c = k->w->next[c])
@@ -719,6 +721,47 @@ static void join_calls(struct tsm_agg_wave *w)
     tsm_free(all);
 }
 
+/* Fetches the blocks that read_series() will read. The first series that has the field stands for
+ * all. first() and last() read too little for this. */
+static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_t field,
+                          const struct tsm_ahead *ahead, struct tsm_err *err)
+{
+    struct tsm_agg_wave *w = ctx;
+    const struct tsm_plan *p = w->a->r->plan;
+    const struct tsm_unit *u = span->unit;
+    int code = TSM_OK;
+    for (uint32_t c = 0; c < w->a->ncalls && !code; c++) {
+        const struct tsm_agg_call *call = &w->a->calls[c];
+        if (!w->leads[c] || !needs_batches(w, c))
+            continue;
+        size_t s = span->from;
+        while (s < span->to && u->keys[s * p->nfields + call->field] == TSM_NO_KEY)
+            s++;
+        if (s == span->to ||
+            (call->field != field && !tsm_filter_reads(p, u->series[s].filter, field)))
+            continue;
+        struct worker k = {.w = w, .first = c};
+        struct tsm_ahead a = *ahead;
+        a.tmin = call->tmin;
+        a.tmax = call->tmax;
+        a.is_enough = only_counts(w, u, s, c) || may_skim(w, u, s, c) ? is_summary_enough : NULL;
+        a.ctx = &k;
+        code = tsm_ahead_fetch(&a, err);
+    }
+    return code;
+}
+
+static int prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
+{
+    struct tsm_prefetch p = {.plan = w->a->r->plan, .fetch = prefetch_field, .ctx = w};
+    for (size_t i = 0; i < w->nmembers; i++) {
+        const struct tsm_agg_member *m = &w->members[i];
+        tsm_prefetch_add(
+            &p, (struct tsm_prefetch_span){m->unit, m->from, m->from + m->n, INT64_MIN, INT64_MAX});
+    }
+    return tsm_prefetch_run(&p, err);
+}
+
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     find_windows(w);
@@ -734,7 +777,8 @@ int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
                              .ahead = w->ntasks + 1,
                              .ctx = w,
                              .work = run_task};
-    return tsm_parallel_run(&p, err);
+    int code = prefetch(w, err);
+    return code ? code : tsm_parallel_run(&p, err);
 }
 
 void tsm_agg_level_release(struct tsm_agg_level *l)

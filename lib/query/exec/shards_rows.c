@@ -388,6 +388,7 @@ static int estimate_rows(struct raw *k, const struct part *part, double *rows, s
             uint32_t key = part->unit->keys[(size_t)s * p->nfields + f];
             if (key == TSM_NO_KEY || !k->loader.wanted[f])
                 continue;
+            tsm_scan_expect(k->scan, tsm_unit_expected(part->unit, p->nfields, s, f));
             int code = tsm_scan_count(k->scan, part->unit->shard, key, c->tmin, c->tmax, &count,
                                       err);
             if (code)
@@ -541,6 +542,24 @@ static int run_parts(struct raw *k, uint32_t group, const struct part *parts, si
     return TSM_OK;
 }
 
+/* Reads the parts one after the other, until LIMIT is satisfied. That shows only when a wave has
+ * run. Evicted shards are costly, so the wave is run before part 1, 4, 16 and so on of those. */
+static int run_each_part(struct raw *k, uint32_t group, const struct part *parts, size_t nparts,
+                         struct tsm_err *err)
+{
+    bool limited = k->r->c->stmt->limit && !k->per_series;
+    int code = TSM_OK;
+    for (size_t i = 0, check = 1; i < nparts && !code && !satisfied(k, group); i++) {
+        if (limited && i >= check && parts[i].unit->evicted) {
+            check = 4 * i;
+            code = flush_wave(k, err);
+        }
+        if (!code && !satisfied(k, group))
+            code = run_parts(k, group, &parts[i], 1, err);
+    }
+    return code;
+}
+
 static int run_group(struct raw *k, uint32_t number, struct tsm_err *err)
 {
     const struct tsm_plan *p = k->r->plan;
@@ -553,12 +572,8 @@ static int run_group(struct raw *k, uint32_t number, struct tsm_err *err)
         parts[i] = (struct part){u, &u->sets[p->members[m].set]};
         several = several || u->source != parts[0].unit->source;
     }
-    int code = TSM_OK;
-    if (several)
-        code = run_parts(k, number, parts, g->nsets, err);
-    else
-        for (size_t i = 0; i < g->nsets && !code && !satisfied(k, number); i++)
-            code = run_parts(k, number, &parts[i], 1, err);
+    int code = several ? run_parts(k, number, parts, g->nsets, err)
+                       : run_each_part(k, number, parts, g->nsets, err);
     tsm_free(parts);
     return code;
 }

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/parallel.h"
+#include "query/exec/prefetch.h"
 #include "query/exec/ties.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
@@ -521,6 +522,32 @@ static size_t make_tasks(struct loading *g, size_t n)
     return count;
 }
 
+static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_t field,
+                          const struct tsm_ahead *a, struct tsm_err *err)
+{
+    const struct tsm_raw_loader *l = ctx;
+    bool read = l->wanted[field] ||
+                tsm_filter_reads(l->r->plan, span->unit->series[span->from].filter, field);
+    return read ? tsm_ahead_fetch(a, err) : TSM_OK;
+}
+
+static int prefetch(struct tsm_raw_loader *l, const struct tsm_raw_segment *segments, size_t n,
+                    struct tsm_err *err)
+{
+    struct tsm_prefetch p = {.plan = l->r->plan, .fetch = prefetch_field, .ctx = l};
+    if (!l->r->q->remote || l->most) /* with `most`, each series ends early */
+        return TSM_OK;
+    for (size_t i = 0; i < n; i++) {
+        const struct tsm_raw_segment *seg = &segments[i];
+        for (size_t k = 0; k < seg->ninputs; k++) {
+            const struct tsm_raw_input *in = &seg->inputs[k];
+            tsm_prefetch_add(&p, (struct tsm_prefetch_span){in->unit, in->series, in->series + 1,
+                                                            seg->tmin, seg->tmax});
+        }
+    }
+    return tsm_prefetch_run(&p, err);
+}
+
 int tsm_raw_load(struct tsm_raw_loader *l, struct tsm_raw_segment *segments, size_t n, size_t most,
                  struct tsm_raw_load *load, struct tsm_err *err)
 {
@@ -533,7 +560,9 @@ int tsm_raw_load(struct tsm_raw_loader *l, struct tsm_raw_segment *segments, siz
     struct tsm_parallel p = {
         .jobs = l->r->jobs, .tasks = load->nstores, .ahead = load->nstores + 1, .ctx = &g};
     p.work = load_task;
-    int code = tsm_parallel_run(&p, err);
+    int code = prefetch(l, segments, n, err);
+    if (!code)
+        code = tsm_parallel_run(&p, err);
     if (!code) {
         p.tasks = n;
         p.ahead = n + 1;

@@ -184,6 +184,7 @@ static int add_unit(struct tsm_plan *p, const struct tsm_shard *shard, unsigned 
     *u = (struct tsm_unit){.shard = shard,
                            .name = name,
                            .source = source,
+                           .evicted = tsm_shard_remote(shard) != NULL,
                            .nfields = m->nfields,
                            .tags = m->tags,
                            .ntags = m->ntags,

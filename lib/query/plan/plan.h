@@ -56,6 +56,7 @@ struct tsm_unit {
     struct tsm_str name;           /* measurement, unescaped */
     unsigned source;               /* number of the source in the statement */
     unsigned machine;              /* which one has it, if several are asked */
+    bool evicted;                  /* some files of the shard are in a pool */
     struct tsm_unit_field *fields; /* ascending by name */
     size_t nfields;
     const struct tsm_str *tags; /* names of all tags, ascending */

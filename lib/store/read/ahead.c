@@ -22,12 +22,24 @@ struct walk {
     size_t n, first;        /* of those; the first one behind the wanted key */
     size_t passed;
     size_t looks;
+    bool scarce;    /* see struct tsm_remote_room */
+    bool scattered; /* the keys are walked as they will be read, which is not as in the file */
 };
 
 static bool is_read(const struct walk *w, const struct tsm_entry *e)
 {
     const struct tsm_ahead *a = w->a;
+    const struct tsm_tombstones *dead = &w->file->tombstones;
     struct tsm_summary s;
+    size_t from = 0, to = 0;
+    if (dead->n)
+        tsm_tombstones_find(dead, tsm_reader_key(w->file, w->position), &from, &to);
+    for (; from < to && dead->items[from].tmin <= e->tmax; from++) {
+        const struct tsm_tombstone *t = &dead->items[from];
+        if (t->tmax >= e->tmin) /* no summary helps: it is read unless all of it is deleted */
+            return (t->tmin > e->tmin && t->tmin > a->tmin) ||
+                   (t->tmax < e->tmax && t->tmax < a->tmax);
+    }
     return !a->is_enough || e->tmin < a->tmin || e->tmax > a->tmax ||
            !tsm_reader_summary(w->file, w->position, w->entry, &s) ||
            !a->is_enough(a->ctx, e->tmin, e->tmax, &s);
@@ -39,23 +51,40 @@ static int compare_positions(const void *x, const void *y)
     return (a > b) - (a < b);
 }
 
+/* Where a key of the shard is in the file a->at.file. False: it is not there. */
+static bool find_position(const struct tsm_ahead *a, size_t key, uint32_t *position)
+{
+    struct tsm_place single;
+    size_t n;
+    if (key >= a->shard->nkeys)
+        return false;
+    const struct tsm_place *p = tsm_shard_places(a->shard, key, &single, &n);
+    for (size_t i = 0; i < n; i++) {
+        if (p[i].file == a->at.file) {
+            *position = p[i].position;
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Where the expected keys are in the file, ascending. A query reads them group by group, but in the
- * order of the file their blocks can be joined. */
+ * order of the file their blocks can be joined. When room is scarce they stay in the order of the
+ * query: blocks of later groups would be dropped before their turn. */
 static void find_positions(struct walk *w)
 {
     const struct tsm_ahead *a = w->a;
     size_t n = a->next.n < LOOKS ? a->next.n : LOOKS;
     w->positions = tsm_realloc_array(NULL, n + 1, sizeof *w->positions);
     for (size_t i = 0; i < n; i++) {
-        struct tsm_place single;
-        size_t nplaces, key = a->next.keys ? a->next.keys[i * a->next.step] : a->key + 1 + i;
-        if (key >= a->shard->nkeys)
-            continue;
-        const struct tsm_place *p = tsm_shard_places(a->shard, key, &single, &nplaces);
-        for (size_t k = 0; k < nplaces; k++)
-            if (p[k].file == a->at.file)
-                w->positions[w->n++] = p[k].position;
+        size_t key = a->next.keys ? a->next.keys[i * a->next.step] : a->key + 1 + i;
+        if (find_position(a, key, &w->positions[w->n]))
+            w->n++;
     }
+    for (size_t i = 1; i < w->n && w->scarce && !w->scattered; i++)
+        w->scattered = w->positions[i] < w->positions[i - 1];
+    if (w->scattered)
+        return;
     tsm_sort(w->positions, w->n, sizeof *w->positions, compare_positions);
     while (w->first < w->n && w->positions[w->first] <= a->at.position)
         w->first++;
@@ -73,38 +102,48 @@ static bool next_key(struct walk *w)
     return true;
 }
 
-/* Moves on to the next block that will be read. */
-static bool next_block(struct walk *w, struct tsm_entry *e)
+/* Finds the key's first block from w->entry on that will be read. */
+static bool find_block(struct walk *w, struct tsm_entry *e)
 {
-    const struct tsm_ahead *a = w->a;
-    w->entry++;
-    do {
-        size_t n = tsm_reader_entries(w->file, w->position);
-        for (; w->entry < n && w->looks++ < LOOKS; w->entry++) {
-            *e = tsm_reader_entry(w->file, w->position, w->entry);
-            if (e->tmin > a->tmax)
-                break;
-            if (is_read(w, e))
-                return true;
-        }
-    } while (next_key(w));
+    size_t n = tsm_reader_entries(w->file, w->position);
+    for (; w->entry < n && w->looks++ < LOOKS; w->entry++) {
+        *e = tsm_reader_entry(w->file, w->position, w->entry);
+        if (e->tmin > w->a->tmax)
+            break;
+        if (is_read(w, e))
+            return true;
+    }
     return false;
 }
 
-size_t tsm_ahead_ranges(void *ctx, struct tsm_range ranges[TSM_REMOTE_RANGES])
+/* Moves on to the next block that will be read. */
+static bool next_block(struct walk *w, struct tsm_entry *e)
+{
+    w->entry++;
+    while (!find_block(w, e))
+        if (!next_key(w))
+            return false;
+    return true;
+}
+
+size_t tsm_ahead_ranges(void *ctx, struct tsm_remote_room room,
+                        struct tsm_range ranges[TSM_REMOTE_RANGES])
 {
     struct tsm_ahead *a = ctx;
     struct walk w = {.a = a, .file = a->shard->files[a->at.file], .position = a->at.position};
     w.entry = a->entry;
+    w.scarce = room.scarce;
     struct tsm_entry e = tsm_reader_entry(w.file, w.position, w.entry);
     size_t n = 1;
     a->reach = !a->reach ? FIRST : a->reach * GROWTH < MOST ? a->reach * GROWTH : MOST;
+    a->reach = a->reach < room.bytes ? a->reach : room.bytes;
     ranges[0] = (struct tsm_range){e.offset, e.size};
     uint64_t sum = e.size;
     while (next_block(&w, &e)) {
         struct tsm_range *last = &ranges[n - 1];
         uint64_t end = last->offset + last->size, more = e.offset + e.size - end;
-        bool join = e.offset >= end && e.offset - end < GAP && last->size + more <= TSM_REMOTE_MOST;
+        uint64_t gap = w.scattered ? e.size / 4 : GAP;
+        bool join = e.offset >= end && e.offset - end < gap && last->size + more <= TSM_REMOTE_MOST;
         sum += join ? more : e.size;
         if (sum > a->reach || (!join && n == TSM_REMOTE_RANGES))
             break;
@@ -115,4 +154,55 @@ size_t tsm_ahead_ranges(void *ctx, struct tsm_range ranges[TSM_REMOTE_RANGES])
     }
     tsm_free(w.positions);
     return n;
+}
+
+/* Makes the first block that will be read from the file a->at.file the wanted one. Takes the keys
+ * up to its own off a->next. False: there is no such block. */
+static bool find_first(struct tsm_ahead *a, struct tsm_entry *e)
+{
+    struct walk w = {.a = a, .file = a->shard->files[a->at.file]};
+    while (a->next.n && w.looks++ < LOOKS) {
+        a->key = *a->next.keys;
+        if (--a->next.n)
+            a->next.keys += a->next.step;
+        if (!find_position(a, a->key, &a->at.position))
+            continue;
+        w.position = a->at.position;
+        w.entry = tsm_reader_entry_at(w.file, w.position, 0, a->tmin);
+        if (find_block(&w, e)) {
+            a->entry = w.entry;
+            return true;
+        }
+    }
+    return false;
+}
+
+int tsm_ahead_fetch(const struct tsm_ahead *a, struct tsm_err *err)
+{
+    const struct tsm_shard *s = a->shard;
+    int rc = TSM_OK;
+    struct tsm_buf block = {0};
+    for (uint32_t i = 0; i < s->nfiles && rc == TSM_OK; i++) {
+        struct tsm_ahead own = *a;
+        struct tsm_remote_plan plan = {tsm_ahead_ranges, &own};
+        struct tsm_entry e;
+        const uint8_t *p;
+        size_t len;
+        own.at.file = i;
+        own.reach = MOST;
+        if (s->files[i]->away && find_first(&own, &e))
+            rc = tsm_reader_load(s->files[i], &e, &plan, &block, &p, &len, err);
+        if (s->damage && (rc == TSM_EAWAY ? s->damage->skip_missing : s->damage->skip))
+            rc = TSM_OK;
+    }
+    tsm_buf_release(&block);
+    return rc;
+}
+
+struct tsm_remote *tsm_shard_remote(const struct tsm_shard *s)
+{
+    for (size_t i = 0; i < s->nfiles; i++)
+        if (s->files[i]->away)
+            return s->files[i]->map.fs->remote;
+    return NULL;
 }

@@ -36,6 +36,15 @@ struct tsm_ahead {
 };
 
 /* For struct tsm_remote_plan, with a struct tsm_ahead as ctx. */
-size_t tsm_ahead_ranges(void *ctx, struct tsm_range ranges[TSM_REMOTE_RANGES]);
+size_t tsm_ahead_ranges(void *ctx, struct tsm_remote_room room,
+                        struct tsm_range ranges[TSM_REMOTE_RANGES]);
+
+/* Fetches the blocks of the keys a->next before they are scanned: one fetch of the largest size for
+ * each evicted file. The caller sets neither key, at nor entry, and holds the remote. Errors are
+ * those of tsm_reader_load(). Damage that the shard skips is left for the scans to report. */
+int tsm_ahead_fetch(const struct tsm_ahead *a, struct tsm_err *err);
+
+/* What reads the shard's evicted files. NULL: it has none, or they cannot be read. */
+struct tsm_remote *tsm_shard_remote(const struct tsm_shard *s);
 
 #endif

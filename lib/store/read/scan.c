@@ -63,6 +63,7 @@ struct tsm_scan {
     size_t nactive;
     struct tsm_scan_figures figures;
     struct tsm_ahead ahead;       /* for files that were evicted */
+    struct tsm_remote *remote;    /* held since the first block of one */
     struct tsm_expected expected; /* after the next start */
     struct tsm_buf room;          /* a block of one */
     struct run pending;           /* c not NULL: to be handed out next */
@@ -87,6 +88,7 @@ void tsm_scan_free(struct tsm_scan *sc)
     tsm_free(sc->active);
     tsm_values_release(&sc->out);
     tsm_buf_release(&sc->room);
+    tsm_remote_release(sc->remote);
     tsm_free(sc);
 }
 
@@ -276,6 +278,10 @@ static int load(struct tsm_scan *sc, const struct cursor *c, const uint8_t **p, 
     struct tsm_remote_plan plan = {tsm_ahead_ranges, &sc->ahead};
     if (!c->r->away)
         return tsm_reader_block(c->r, &c->e, p, len, err);
+    if (!sc->remote) {
+        sc->remote = c->r->map.fs->remote;
+        tsm_remote_hold(sc->remote);
+    }
     sc->ahead.shard = sc->shard;
     sc->ahead.at = (struct tsm_place){c->file, (uint32_t)c->key};
     sc->ahead.entry = c->entry;

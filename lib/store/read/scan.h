@@ -18,7 +18,8 @@
 struct tsm_scan; /* reusable: keeps its buffers between keys; one per thread */
 
 struct tsm_scan *tsm_scan_new(void);
-void tsm_scan_free(struct tsm_scan *sc); /* NULL is allowed */
+/* NULL is allowed. A scan that has read evicted files is freed before their tsm_remote. */
+void tsm_scan_free(struct tsm_scan *sc);
 
 /* Starts reading a key, by its number in the shard, in [tmin, tmax]. Blocks outside are not read.
  * The shard must stay open until the scan has ended or starts on something else. */
