@@ -50,8 +50,9 @@ def downstream(server, client):
         if len(data) > LARGE and take("cut"):
             client.sendall(data[:LARGE])
             break
-        if len(data) > LARGE and take("lie"):
-            data = data[:LARGE] + bytes([data[LARGE] ^ 1]) + data[LARGE + 1:]
+        at = LARGE // 2 if data.startswith(b"HTTP/1.1 206") else LARGE  # one block is small
+        if len(data) > at and take("lie"):
+            data = data[:at] + bytes([data[at] ^ 1]) + data[at + 1:]
         client.sendall(data)
 
 
