@@ -23,8 +23,8 @@ static char *copy(const char *text)
     return text ? tsm_strdup(text) : NULL;
 }
 
-/* Bytes of the blank at one end of s; 0: there is none. A byte order mark counts as one, and so does
- * the no-break space that comes with text from a web page. */
+/* Bytes of the blank at one end of s; 0: there is none. A byte order mark counts as one, and so
+ * does the no-break space that comes with text from a web page. */
 static size_t blank_at(struct tsm_str s, bool end)
 {
     static const char *const blanks[] = {" ", "\t", "\xc2\xa0", "\xef\xbb\xbf"};

@@ -29,7 +29,8 @@ struct tsm_s3_account {
 int tsm_s3_account_find(const struct tsm_fs *fs, const char *profile, const char *region,
                         struct tsm_s3_account *a, struct tsm_err *err);
 /* Reads the keys again when their file has changed, or the store has refused them. True: they are
- * others now. They stay when the file has none, as somebody may be writing it. So does the region. */
+ * others now. They stay when the file has none, as somebody may be writing it. The region always
+ * stays. */
 bool tsm_s3_account_renew(struct tsm_s3_account *a, bool refused);
 void tsm_s3_account_release(struct tsm_s3_account *a);
 

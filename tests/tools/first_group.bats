@@ -78,9 +78,10 @@ refuses_everything() {
     tsm-query -d node1 "CREATE USER former WITH PASSWORD 'f' WITH ALL PRIVILEGES"
     node 0 --map "$first" --auth
     wait_until answers 0 'CREATE DATABASE x' '{"statement_id":0}' -u boss:word
+    wait_until tsm-cluster -H "$first" place x.pump 1
     kill -STOP "${pids[0]}"
     node 1 --map "$first" --auth
-    answers 1 "$visitor" error -u former:f 3>&- &
+    answers 1 "$visitor" 'status 503' -u former:f 3>&- &
     local asker=$!
     wait_until answers 1 'SHOW QUERIES' visitor -u former:f
     kill -CONT "${pids[0]}"
