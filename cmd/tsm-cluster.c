@@ -24,6 +24,10 @@ static const struct tsm_option options[] = {
     {0, "parts", TSM_OPT_COUNT, "N",
      "move: only so many of the 64 parts of a measurement that is split", "1..64", NULL,
      &cluster.parts},
+    {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
+     NULL, NULL, &cluster.references},
+    {0, "pool", TSM_OPT_STRING, "URL", "restore: where the pool of such a backup is now", NULL,
+     NULL, &cluster.pool},
     TSM_OPT_CONFIG(&cluster.common),
     TSM_OPT_QUIET(&cluster.common),
 };
@@ -39,7 +43,7 @@ static const struct tsm_program program = {
                "                 vote, and remove OLD\n"
                "recover          the majority is lost for good: make a group of one out of\n"
                "                 the directory of a stopped member (-d)\n"
-               "backup DIR       of the member on this machine (-d), which goes on working;\n"
+               "backup DIR       of the data directory (-d), whose daemon goes on working;\n"
                "                 only what is new when DIR has an older backup\n"
                "restore BACKUP DIR\n"
                "                 check a backup, and make a new data directory out of it\n"
@@ -68,23 +72,36 @@ static const struct tsm_program program = {
                "  tsm-cluster -H http://a:8086 replace c:8090 d:8090\n"
                "\n"
                "exit status: 0 healthy or done, 1 failed, 2 wrong usage, 3 degraded (the group\n"
-               "works, but a member is not well), 75 no majority, or try again later\n",
+               "works, but a member is not well), 5 a file is missing or damaged, 75 no majority,\n"
+               "or try again later\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,
     .common = &cluster.common,
 };
+
+static int restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    return c->noperands == 3 ? tsm_cluster_restore_database(c, status, err)
+                             : tsm_cluster_restore(c, status, err);
+}
 
 static const struct command {
     const char *name;
     int operands, most; /* most 0: as many as operands */
     int (*run)(struct tsm_cluster *c, int *status, struct tsm_err *err);
 } commands[] = {
-    {"status", 0, 0, tsm_cluster_status},   {"lead", 1, 0, tsm_cluster_lead},
-    {"remove", 1, 0, tsm_cluster_remove},   {"replace", 2, 0, tsm_cluster_replace},
-    {"recover", 0, 0, tsm_cluster_recover}, {"backup", 1, 0, tsm_cluster_backup},
-    {"restore", 2, 3, tsm_cluster_restore}, {"groups", 0, 0, tsm_cluster_groups},
-    {"place", 1, 2, tsm_cluster_place},     {"move", 2, 0, tsm_cluster_move},
-    {"store", 2, 0, tsm_cluster_store},     {"forget", 1, 2, tsm_cluster_forget},
+    {"status", 0, 0, tsm_cluster_status},
+    {"lead", 1, 0, tsm_cluster_lead},
+    {"remove", 1, 0, tsm_cluster_remove},
+    {"replace", 2, 0, tsm_cluster_replace},
+    {"recover", 0, 0, tsm_cluster_recover},
+    {"backup", 1, 0, tsm_cluster_backup},
+    {"restore", 2, 3, restore},
+    {"groups", 0, 0, tsm_cluster_groups},
+    {"place", 1, 2, tsm_cluster_place},
+    {"move", 2, 0, tsm_cluster_move},
+    {"store", 2, 0, tsm_cluster_store},
+    {"forget", 1, 2, tsm_cluster_forget},
 };
 
 static const struct command *find_command(const char *name)

@@ -39,6 +39,8 @@ static const struct tsm_option options[] = {
      "0..1000000", NULL, &in.top},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
      "skip damaged data and report it; the exit status is still 5", NULL, NULL, &in.skip_corrupt},
+    {0, "pool", TSM_OPT_STRING, "URL", "verify: where the pool that a backup refers to is now",
+     NULL, NULL, &in.pool},
     TSM_OPT_POOL_CACHE(&in.common),
     {'e', "exit-status", TSM_OPT_FLAG, NULL, "diff: exit with status 4 when there is no difference",
      NULL, NULL, &in.exit_status},

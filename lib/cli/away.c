@@ -20,8 +20,14 @@ static char *cache_of(const char *data)
 
 void tsm_away_start(struct tsm_away *a, const char *data, uint64_t cache)
 {
+    tsm_away_start_at(a, data, cache, NULL);
+}
+
+void tsm_away_start_at(struct tsm_away *a, const char *data, uint64_t cache, const char *pool)
+{
     char *path = cache_of(data);
-    struct tsm_remote_options opt = {.fs = &tsm_fs_posix, .cache = path, .cache_size = cache};
+    struct tsm_remote_options opt = {
+        .fs = &tsm_fs_posix, .cache = path, .cache_size = cache, .pool = pool};
     a->fs = tsm_fs_posix;
     a->fs.remote = tsm_remote_new(&opt);
     tsm_free(path);

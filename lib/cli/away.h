@@ -23,6 +23,8 @@ struct tsm_away {
 
 /* data: the data directory; NULL: there is none. Reads nothing yet. a must stay in place. */
 void tsm_away_start(struct tsm_away *a, const char *data, uint64_t cache);
+/* The same, but all objects are read from the pool with this URL, unless it is NULL. */
+void tsm_away_start_at(struct tsm_away *a, const char *data, uint64_t cache, const char *pool);
 void tsm_away_end(struct tsm_away *a);
 
 #endif

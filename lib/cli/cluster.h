@@ -19,8 +19,10 @@ struct tsm_cluster {
     const char *format; /* of the status */
     int64_t timeout;    /* nanoseconds; 0: the default of the command */
     bool dry_run;
-    const char *by; /* place: the tag that splits the measurement; or NULL */
-    uint64_t parts; /* move: so many of a measurement that is split; 0: all */
+    bool references;  /* backup, restore: evicted files stay in their pool */
+    const char *pool; /* restore: where that is now; or NULL */
+    const char *by;   /* place: the tag that splits the measurement; or NULL */
+    uint64_t parts;   /* move: so many of a measurement that is split; 0: all */
     char **operands;
     int noperands;
 };
@@ -52,6 +54,11 @@ int tsm_cluster_ask(const struct tsm_cluster *c, const char *path, const char *n
 /* The same with a body. */
 int tsm_cluster_post(const struct tsm_cluster *c, const char *path, struct tsm_str body,
                      int64_t timeout, struct tsm_buf *out, struct tsm_err *err);
+/* cluster_backup.c: a run with the options of the command, and its end; also after an error. */
+struct tsm_backup_run;
+int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
+                          struct tsm_err *err);
+void tsm_cluster_end_run(struct tsm_backup_run *r);
 /* cluster_map.c: meta.db of the first group, with the map, which the caller releases. */
 int tsm_cluster_get_map(const struct tsm_cluster *c, struct tsm_meta *m, struct tsm_err *err);
 int tsm_cluster_edit_map(const struct tsm_cluster *c, const struct tsm_map_edit *e,

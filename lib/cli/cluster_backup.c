@@ -1,17 +1,35 @@
 /* cli/cluster_backup.c: tsm-cluster backup and restore. */
 #include <inttypes.h>
-#include <stdio.h>
+#include <libgen.h>
 
-#include "base/bytes.h"
-#include "base/alloc.h"
-#include "base/time.h"
+#include "backup/folder.h"
+#include "backup/pin.h"
 #include "cli/cluster.h"
-#include "cluster/backup.h"
-#include "store/disk/data_dir.h"
+#include "ship/ship.h"
 #include "base/banned.h"
 
-#define COPY_TIMEOUT (10 * TSM_MINUTE) /* until all points are in files */
-#define ALIVE_INTERVAL TSM_MINUTE
+static void complain(void *ctx, const char *message)
+{
+    tsm_complain(((const struct tsm_cluster *)ctx)->program, "%s", message);
+}
+
+int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
+                          struct tsm_err *err)
+{
+    struct tsm_pool_options moved = {.fs = &tsm_fs_posix, .url = tsm_given(c->pool)};
+    r->content.opt.fs = &tsm_fs_posix;
+    r->dry_run = c->dry_run;
+    r->references = c->references;
+    r->fault = complain;
+    r->ctx = (void *)c;
+    return moved.url ? tsm_pool_open(&moved, &r->content.first, err) : TSM_OK;
+}
+
+void tsm_cluster_end_run(struct tsm_backup_run *r)
+{
+    tsm_pool_free(r->content.first);
+    tsm_content_release(&r->content);
+}
 
 static void tell(const struct tsm_cluster *c, const struct tsm_backup_run *r)
 {
@@ -24,76 +42,117 @@ static void tell(const struct tsm_cluster *c, const struct tsm_backup_run *r)
             r->files, r->linked, r->copied, (double)r->copied_bytes / 1e6);
 }
 
-/* The copy that the daemon keeps for this program. */
-struct kept {
-    const struct tsm_cluster *cluster;
-    char number[24];
-    int64_t told; /* monotonic */
-};
+/* ---- pins ------------------------------------------------------------------------------------ */
 
-static void stay_alive(void *ctx)
+static void say(void *ctx, enum tsm_ship_level level, const char *message)
 {
-    struct kept *k = ctx;
-    int64_t now = tsm_monotonic();
-    if (now - k->told < ALIVE_INTERVAL)
-        return;
-    k->told = now;
-    tsm_cluster_ask(k->cluster, "/cluster/copy", "keep", k->number, TSM_MINUTE, NULL, NULL);
+    const struct tsm_cluster *c = ctx;
+    if (level == TSM_SHIP_PROBLEM || (level == TSM_SHIP_NOTICE && !c->common.quiet))
+        complain(ctx, message);
 }
 
-static int take(const struct tsm_cluster *c, const struct tsm_buf *copy, struct tsm_err *err)
+/* The URL in the first sound tail; NULL: there is none. *any: there are tails. */
+static const char *find_pool(struct tsm_manifest *m, bool *any, struct tsm_err *err)
 {
-    struct tsm_snapshot list = {0};
-    struct kept kept = {.cluster = c, .told = tsm_monotonic()};
-    struct tsm_buf folder = {0};
-    if (copy->len < 8)
-        return tsm_err_set(err, TSM_EIO, "the daemon gives no list of files");
-    snprintf(kept.number, sizeof kept.number, "%" PRIu64, tsm_get_be64(copy->data));
-    char *raft = tsm_path_raft(c->common.data);
-    tsm_buf_printf(&folder, "%s/copy-%s", raft, kept.number);
-    struct tsm_backup_run r = {.fs = &tsm_fs_posix,
-                               .from = tsm_buf_cstr(&folder),
-                               .numbered = true,
-                               .to = c->operands[0],
-                               .dry_run = c->dry_run,
-                               .alive = stay_alive,
-                               .ctx = &kept};
-    int rc = tsm_snapshot_decode(copy->data + 8, copy->len - 8, &list, err);
+    struct tsm_backup_file f = {0};
+    for (size_t i = 0; i < m->n && !f.pool; i++)
+        if (tsm_file_kind(m->files[i].name) == TSM_KIND_TAIL) {
+            *any = true;
+            tsm_pin_evicted(m, &m->files[i], &f, err);
+        }
+    return f.pool;
+}
+
+static int pin(struct tsm_cluster *c, const char *url, struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_ship s = {.to = {.fs = &tsm_fs_posix, .url = url}, .say = say, .ctx = c};
+    char *to = tsm_arena_printf(&m->arena, "%s", c->operands[0]);
+    int rc = tsm_ship_start(&s, err);
     if (rc == TSM_OK)
-        rc = tsm_backup_take(&r, &list, err);
+        rc = tsm_ship_pin(&s, m, basename(to), err);
+    tsm_ship_end(&s);
+    return rc;
+}
+
+/* Forgets the pin of m, unless the backup has it. url: where the pool is now; or NULL. */
+static void unpin(struct tsm_cluster *c, const char *url, const struct tsm_manifest *m)
+{
+    struct tsm_ship s = {
+        .to = {.fs = &tsm_fs_posix, .url = url ? url : m->pool.p}, .say = say, .ctx = c};
+    struct tsm_manifest now;
+    struct tsm_err err;
+    if (!m->pin.n || c->dry_run)
+        return;
+    int rc = tsm_backup_load(&tsm_fs_posix, c->operands[0], &now, NULL);
+    bool unused = rc == TSM_ENOTFOUND || (rc == TSM_OK && !tsm_str_eq(now.pin, m->pin));
+    tsm_manifest_release(&now);
+    if (!unused)
+        return;
+    if (tsm_ship_start(&s, &err) != TSM_OK || tsm_ship_forget(&s, m->pin.p, &err) != TSM_OK)
+        tsm_complain(c->program, "'%s' is no longer needed; remove it by tsm-ship --forget: %s",
+                     m->pin.p, err.msg);
+    tsm_ship_end(&s);
+}
+
+/* ---- the commands ---------------------------------------------------------------------------- */
+
+/* The new pin is there before the backup is, and the earlier one goes after it. */
+static int take(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
+                struct tsm_err *err)
+{
+    struct tsm_manifest earlier;
+    bool evicted = false;
+    const char *url = find_pool(m, &evicted, err);
+    int rc = evicted && !url ? err->code : TSM_OK;
+    tsm_backup_load(&tsm_fs_posix, r->to, &earlier, NULL);
+    if (rc == TSM_OK && url && c->references && !c->dry_run)
+        rc = pin(c, url, m, err);
     if (rc == TSM_OK)
-        tell(c, &r);
-    tsm_cluster_ask(c, "/cluster/copy", "done", kept.number, TSM_MINUTE, NULL, NULL);
-    tsm_snapshot_release(&list);
-    tsm_buf_release(&folder);
-    tsm_free(raft);
+        rc = tsm_backup_take(r, m, err);
+    unpin(c, url, rc == TSM_OK ? &earlier : m);
+    tsm_manifest_release(&earlier);
     return rc;
 }
 
 int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
-    struct tsm_buf copy = {0};
+    struct tsm_backup_run r = {.from = c->common.data, .to = c->operands[0]};
+    struct tsm_manifest m = {0};
     (void)status;
     if (c->common.host)
         return tsm_err_set(err, TSM_EUSAGE,
                            "backup reads the directory of a member on this machine: use -d");
-    int rc = tsm_cluster_ask(c, "/cluster/copy", "keep", "", c->timeout ? c->timeout : COPY_TIMEOUT,
-                             &copy, err);
+    int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
-        rc = take(c, &copy, err);
-    tsm_buf_release(&copy);
+        rc = tsm_ship_check_member(&tsm_fs_posix, r.from, err);
+    if (rc == TSM_OK)
+        rc = tsm_ship_take_moment(&tsm_fs_posix, r.from, c->timeout, &m, err);
+    if (rc == TSM_OK)
+        rc = take(c, &r, &m, err);
+    if (rc == TSM_OK)
+        tell(c, &r);
+    if (rc == TSM_OK && m.pin.n)
+        tsm_cluster_say(c, "%" PRIu64 " evicted files are only in %s, pinned as '%s'", r.evicted,
+                        m.pool.p, m.pin.p);
+    tsm_manifest_release(&m);
+    tsm_cluster_end_run(&r);
     return rc;
 }
 
 int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
-    if (c->noperands == 3)
-        return tsm_cluster_restore_database(c, status, err);
-    struct tsm_backup_run r = {
-        .fs = &tsm_fs_posix, .from = c->operands[0], .to = c->operands[1], .dry_run = c->dry_run};
+    struct tsm_backup_run r = {.from = c->operands[0], .to = c->operands[1]};
     (void)status;
-    int rc = tsm_backup_restore(&r, err);
+    int rc = tsm_cluster_begin_run(c, &r, err);
+    if (rc == TSM_OK)
+        rc = tsm_backup_restore(&r, err);
     if (rc == TSM_OK)
         tell(c, &r);
+    if (rc == TSM_OK && r.references && r.evicted)
+        tsm_complain(c->program,
+                     "%" PRIu64 " files stay evicted: keep the backup until 'tsm-ship -d %s --to "
+                     "URL --take-over' has run",
+                     r.evicted, r.to);
+    tsm_cluster_end_run(&r);
     return rc;
 }

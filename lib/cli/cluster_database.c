@@ -11,12 +11,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/folder.h"
 #include "base/time.h"
 #include "cli/asker.h"
+#include "cli/away.h"
 #include "cli/cluster.h"
 #include "cli/policy_lines.h"
 #include "cli/server.h"
-#include "cluster/backup.h"
 #include "influxql/ast.h"
 #include "net/client/remote_writer.h"
 #include "base/banned.h"
@@ -28,6 +29,7 @@ enum { BATCH_BYTES = 1 << 20 };
 struct restoring {
     const struct tsm_cluster *cluster;
     const char *backup;
+    struct tsm_away away;
     struct tsm_str name, from;
     struct tsm_client *client;
     struct tsm_remote_writer *writer;
@@ -132,7 +134,7 @@ static int copy_policy(struct restoring *r, struct tsm_str rp, struct tsm_err *e
 {
     int rc = r->target.use(r->target.ctx, r->name, rp, err);
     if (rc == TSM_OK)
-        rc = tsm_policy_lines(r->backup, r->from, rp, take_lines, r, err);
+        rc = tsm_policy_lines(&r->away.fs, r->backup, r->from, rp, take_lines, r, err);
     return rc == TSM_OK ? send(r, err) : rc;
 }
 
@@ -175,7 +177,7 @@ static void tell(const struct restoring *r, const struct tsm_database *db,
 
 static int restore(struct restoring *r, const struct tsm_database *db, struct tsm_err *err)
 {
-    struct tsm_backup_run files = {.fs = &tsm_fs_posix, .from = r->backup};
+    struct tsm_backup_run files = {.from = r->backup};
     struct tsm_client_options o = {.patience = r->cluster->timeout ? r->cluster->timeout
                                                                    : PATIENCE};
     bool there = false;
@@ -190,11 +192,14 @@ static int restore(struct restoring *r, const struct tsm_database *db, struct ts
     r->target = tsm_load_into_server(r->writer);
     rc = look_at_name(r, &there, err);
     if (rc == TSM_OK)
+        rc = tsm_cluster_begin_run(r->cluster, &files, err);
+    if (rc == TSM_OK)
         rc = tsm_backup_verify(&files, r->from, err);
     if (rc == TSM_OK && !r->cluster->dry_run)
         rc = copy_database(r, db, there, err);
     if (rc == TSM_OK)
         tell(r, db, &files);
+    tsm_cluster_end_run(&files);
     tsm_remote_writer_free(r->writer);
     tsm_client_free(r->client);
     return rc;
@@ -206,18 +211,24 @@ int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_
                           .backup = c->operands[0],
                           .from = tsm_str_of(c->operands[1]),
                           .name = tsm_str_of(c->operands[2])};
-    struct tsm_meta meta;
-    int rc = tsm_meta_load(&tsm_fs_posix, r.backup, &meta, err);
-    if (rc != TSM_OK)
-        return rc;
-    const struct tsm_database *db = tsm_meta_database(&meta, r.from);
-    rc = db ? restore(&r, db, err)
-            : tsm_err_set(err, TSM_ENOTFOUND, "%s: has no database '%s'", r.backup, c->operands[1]);
+    struct tsm_manifest m = {0};
+    struct tsm_lock lock = {0};
+    tsm_away_start_at(&r.away, NULL, TSM_POOL_CACHE_DEFAULT, tsm_given(c->pool));
+    int rc = tsm_backup_hold(&tsm_fs_posix, r.backup, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_backup_load(&tsm_fs_posix, r.backup, &m, err);
+    const struct tsm_database *db = tsm_meta_database(&m.meta, r.from);
+    if (rc == TSM_OK)
+        rc = db ? restore(&r, db, err)
+                : tsm_err_set(err, TSM_ENOTFOUND, "%s: has no database '%s'", r.backup,
+                              c->operands[1]);
     if (rc == TSM_OK && r.rejected) {
         tsm_complain(c->program, "%" PRIu64 " rows were rejected: %s", r.rejected, r.cause.msg);
         *status = TSM_EXIT_REJECTED;
     }
-    tsm_meta_release(&meta);
+    tsm_manifest_release(&m);
+    tsm_lock_release(&lock);
+    tsm_away_end(&r.away);
     tsm_buf_release(&r.text);
     tsm_points_release(&r.points);
     return rc;

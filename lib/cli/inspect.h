@@ -14,6 +14,7 @@ struct tsm_inspect {
     struct tsm_common common;
     const char *format; /* NULL: the default of the command */
     const char *start, *end;
+    const char *pool; /* verify: where the pool of a backup with references is now; or NULL */
     uint64_t top;
     unsigned jobs; /* filled by tsm_inspect_start() */
     bool blocks, origins, series, summaries, header, skip_corrupt, exit_status, dry_run;
@@ -35,6 +36,16 @@ int tsm_inspect_diff(struct tsm_inspect *in, int *status, struct tsm_err *err);
 int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err);
 int tsm_inspect_restore(struct tsm_inspect *in, int *status, struct tsm_err *err);
 int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err);
+
+/* inspect_backup.c: whether an operand is the URL or the folder of a pool. */
+bool tsm_inspect_is_pool(const struct tsm_inspect *in, const char *operand);
+/* Both say whether backups can be restored: all of a pool, or the one in a folder. The second one
+ * verifies any other path, too. */
+struct tsm_verify;
+int tsm_inspect_verify_pool(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
+                            struct tsm_err *err);
+int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
+                              struct tsm_err *err);
 
 /* The database of -b. A database that comes only from TSM_DB is ignored for operands that have no
  * databases. */

@@ -50,6 +50,8 @@ static void say_result(const struct tsm_inspect *in, const struct tsm_verify_sta
         tsm_add_count(&b, "; ", s->segments, "log segment");
     if (s->metas)
         tsm_buf_puts(&b, "; meta.db");
+    if (s->backups)
+        tsm_add_count(&b, "; ", s->backups, "backup");
     if (b.len == 0)
         tsm_buf_puts(&b, "; nothing");
     if (s->faults + s->unreadable == 0)
@@ -85,16 +87,18 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
         .ctx = &p,
     };
     for (size_t i = 0; i < in->noperands; i++) {
-        struct tsm_err failure;
+        struct tsm_err failure = {.msg = "cannot write to stdout"};
         if (in->common.verbose)
             tsm_inspect_say(in, "verifying %s", in->operands[i]);
         v.db = tsm_inspect_database(in, in->operands[i]);
         v.rp = tsm_str_of(in->common.rp);
-        int r = tsm_verify_path(&v, in->operands[i], &failure);
+        int r = tsm_inspect_is_pool(in, in->operands[i])
+                    ? tsm_inspect_verify_pool(in, &v, in->operands[i], &failure)
+                    : tsm_inspect_verify_folder(in, &v, in->operands[i], &failure);
         if (r == TSM_OK && !v.db.n && tsm_is_data_dir(in->fs, in->operands[i]))
             r = tsm_raft_verify(&v, in->operands[i], &failure);
         if (p.failed || r == TSM_EUSAGE)
-            return tsm_err_set(err, r, "%s", failure.msg);
+            return tsm_err_set(err, r == TSM_OK ? TSM_EIO : r, "%s", failure.msg);
         if (r != TSM_OK) { /* the other operands are verified all the same */
             tsm_complain(in->program, "%s", failure.msg);
             v.stats.unreadable++;

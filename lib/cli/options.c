@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -331,4 +332,10 @@ void tsm_program_start(void)
     }
     signal(SIGPIPE, SIG_DFL);
     tsm_catch_bus_errors();
+    /* Connections, and the files of a backup, need more descriptors than a shell gives. */
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
 }

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <time.h>
@@ -164,16 +163,10 @@ static sigset_t awaited(void)
 void tsm_running_start(void)
 {
     sigset_t signals = awaited();
-    struct rlimit limit;
     pthread_sigmask(SIG_BLOCK, &signals, NULL);
     /* Clients that go away, and a limit on the size of files, must not end it. */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
-    /* Connections and files need more descriptors than a shell gives to programs. */
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
-        return;
-    limit.rlim_cur = limit.rlim_max;
-    (void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 void tsm_running_wait(const struct tsm_running *r)

@@ -292,6 +292,7 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
         {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},
+        {"POST", "/cluster/read-object", CHANGE, tsm_cluster_post_read_object},
         {"POST", "/cluster/store-add", CHANGE, tsm_cluster_post_store_add},
         {"POST", "/cluster/store-remove", CHANGE, tsm_cluster_post_store_remove},
     };

@@ -30,7 +30,12 @@
  *                                 policies or users in the first group, a delete in any
  * POST /cluster/files             before and after tsm-ship changes the files of this node. 204: it
  *                                 has no peers. 200 with the id of the group: it leads, and the
- *                                 others will take over its files. 409: another member leads
+ *                                 others will take over its files. 409: another member leads. With
+ *                                 members=true a space and their number follow the id
+ * POST /cluster/read-object?pool=URL&object=NAME
+ *                                 on the Unix socket alone: all members read from this object
+ *                                 (cluster/readers.h). 200 with those that could not be asked. 409:
+ *                                 one of them cannot
  *
  * POST /cluster/store-add?url=U     puts a store into the list (cluster/stores.h)
  * POST /cluster/store-remove?url=U  takes it out, when others have its files
@@ -49,6 +54,7 @@ void tsm_cluster_post_change(struct tsm_request *r);
 void tsm_cluster_post_tap(struct tsm_request *r);
 /* ship_routes.c */
 void tsm_cluster_post_files(struct tsm_request *r);
+void tsm_cluster_post_read_object(struct tsm_request *r);
 /* store_routes.c */
 void tsm_cluster_post_store_add(struct tsm_request *r);
 void tsm_cluster_post_store_remove(struct tsm_request *r);

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <stdio.h>
 
+#include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
@@ -14,7 +15,6 @@
 #include "base/banned.h"
 
 enum {
-    TRIES = 20, /* to get a shard while others change it */
     PIECE = 1 << 20,
     NUMBERS = 3,
 };
@@ -24,7 +24,9 @@ static const char PREFIX[] = "copy-";
 
 struct copy {
     struct copy *next;
-    uint64_t number, nfiles;
+    uint64_t number;
+    struct tsm_manifest list;
+    int readers;  /* of its descriptors */
     int64_t used; /* monotonic */
 };
 
@@ -43,17 +45,19 @@ static char *path_of(const struct tsm_copies *c, uint64_t number)
     return tsm_buf_detach(&b, NULL);
 }
 
-static char *path_of_file(const struct tsm_copies *c, uint64_t number, uint64_t file)
+static char *path_of_file(const char *raft, uint64_t number, uint64_t file)
 {
     struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s%" PRIu64 "/%" PRIu64, c->raft, PREFIX, number, file);
+    tsm_buf_printf(&b, "%s/%s%" PRIu64 "/%" PRIu64, raft, PREFIX, number, file);
     return tsm_buf_detach(&b, NULL);
 }
 
-static void remove_copy(const struct tsm_copies *c, uint64_t number)
+static void remove_copy(const struct tsm_copies *c, struct copy *copy)
 {
-    char *path = path_of(c, number);
+    char *path = path_of(c, copy->number);
     tsm_fs_remove_tree(c->fs, path, NULL);
+    tsm_manifest_release(&copy->list);
+    tsm_free(copy);
     tsm_free(path);
 }
 
@@ -82,13 +86,12 @@ static void remove_old(struct tsm_copies *c, bool all)
     int64_t now = tsm_monotonic();
     for (struct copy **at = &c->first; *at;) {
         struct copy *old = *at;
-        if (!all && now - old->used < FORGOTTEN) {
+        if (!all && (old->readers || now - old->used < FORGOTTEN)) {
             at = &old->next;
             continue;
         }
-        remove_copy(c, old->number);
         *at = old->next;
-        tsm_free(old);
+        remove_copy(c, old);
     }
 }
 
@@ -105,103 +108,101 @@ void tsm_copies_free(struct tsm_copies *c)
 
 /* ---- making ---- */
 
-/* Links the files of the last shard in the list. False: one has gone since it was listed. */
-static int link_shard(const struct tsm_copies *c, const struct tsm_snapshot_shard *s,
-                      uint64_t number, uint64_t first)
+/* Shard by shard, so that few descriptors are open where links can be made. */
+static int pin_files(const struct tsm_copies *c, struct copy *copy, struct tsm_err *err)
 {
-    char *dir = tsm_path_shard(c->dir, s->db, s->rp, s->shard);
-    int e = c->fs->link ? 0 : -ENOTSUP;
-    for (size_t i = 0; i < s->n && e == 0; i++) {
-        struct tsm_buf from = {0};
-        char *to = path_of_file(c, number, first + i);
-        tsm_buf_printf(&from, "%s/%.*s", dir, (int)s->files[i].name.n, s->files[i].name.p);
-        tsm_fs_remove(c->fs, to, NULL); /* of an earlier try */
-        e = c->fs->link(c->fs->ctx, tsm_buf_cstr(&from), to);
-        tsm_buf_release(&from);
-        tsm_free(to);
-    }
-    tsm_free(dir);
-    return e;
-}
-
-/* A compaction or a delete may change the shard at any time: then it is listed again. */
-static int copy_shard(const struct tsm_copies *c, struct tsm_snapshot *s, struct tsm_str db,
-                      struct tsm_str rp, uint64_t shard, uint64_t number, uint64_t *nfiles)
-{
-    size_t n = s->n;
-    int e = -ENOENT;
-    for (int i = 0; i < TRIES && e == -ENOENT; i++) {
-        if (s->n > n)
-            tsm_free(s->shards[--s->n].files);
-        int rc = tsm_snapshot_list_shard(c->fs, c->dir, db, rp, shard, s, NULL);
-        e = rc != TSM_OK ? -EIO : s->n > n ? link_shard(c, &s->shards[n], number, *nfiles) : 0;
-    }
-    *nfiles += e == 0 && s->n > n ? s->shards[n].n : 0;
-    return e;
-}
-
-static int copy_all(const struct tsm_copies *c, const struct tsm_meta *meta, struct tsm_snapshot *s,
-                    uint64_t number, uint64_t *nfiles)
-{
-    int e = 0;
-    for (size_t i = 0; i < meta->ndatabases; i++) {
-        const struct tsm_database *db = &meta->databases[i];
-        for (size_t j = 0; j < db->nrps; j++) {
-            const struct tsm_rp *rp = &db->rps[j];
-            for (size_t k = 0; k < rp->ngroups; k++)
-                for (size_t m = 0; m < rp->groups[k].nshards && !rp->groups[k].deleted_at && !e;
-                     m++)
-                    e = copy_shard(c, s, db->name, rp->name, rp->groups[k].shards[m], number,
-                                   nfiles);
+    struct tsm_manifest *m = &copy->list;
+    size_t n, file = 0;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    char *folder = path_of(c, copy->number);
+    bool has_folder = tsm_fs_make_dirs(c->fs, folder, NULL) == TSM_OK;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && rc == TSM_OK; i++)
+        for (rc = tsm_pin_shard(c->fs, c->dir, &shards[i], false, m, err); file < m->n; file++) {
+            char *to = path_of_file(c->raft, copy->number, file);
+            if (has_folder && tsm_pin_link(c->fs, &m->files[file], to))
+                tsm_manifest_close(m, &m->files[file]);
+            tsm_free(to);
         }
-    }
-    return e;
+    tsm_free(folder);
+    tsm_free(shards);
+    return rc;
 }
 
-bool tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
-                     uint64_t least, struct tsm_buf *out)
+int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
+                    uint64_t least, struct tsm_buf *out, struct tsm_err *err)
 {
-    struct tsm_snapshot s = {0};
+    struct tsm_snapshot s;
     struct copy *copy = tsm_calloc(1, sizeof *copy);
-    struct tsm_buf bytes = {0};
     pthread_mutex_lock(&c->mutex);
     remove_old(c, false);
     copy->number = ++c->last;
     pthread_mutex_unlock(&c->mutex);
-    char *path = path_of(c, copy->number);
-    tsm_meta_encode(meta, &bytes);
-    s.meta = tsm_buf_view(&bytes);
-    bool made = tsm_fs_make_dirs(c->fs, path, NULL) == TSM_OK &&
-                copy_all(c, meta, &s, copy->number, &copy->nfiles) == 0;
+    int rc = tsm_manifest_set_meta(&copy->list, meta, err);
+    if (rc == TSM_OK)
+        rc = pin_files(c, copy, err);
+    if (rc != TSM_OK) {
+        remove_copy(c, copy);
+        return rc;
+    }
+    tsm_manifest_to_snapshot(&copy->list, &s);
     s.index = atomic_load(index); /* the files may have something of entries that came meanwhile */
     s.index = s.index > least ? s.index : least;
-    if (made) {
-        tsm_put_be64(tsm_buf_room(out, 8), copy->number);
-        out->len += 8;
-        tsm_snapshot_encode(&s, out);
-        pthread_mutex_lock(&c->mutex);
-        copy->used = tsm_monotonic();
-        copy->next = c->first;
-        c->first = copy;
-        pthread_mutex_unlock(&c->mutex);
-    } else {
-        remove_copy(c, copy->number);
-        tsm_free(copy);
-    }
-    tsm_free(path);
-    tsm_buf_release(&bytes);
+    tsm_put_be64(tsm_buf_room(out, 8), copy->number);
+    out->len += 8;
+    tsm_snapshot_encode(&s, out);
     tsm_snapshot_release(&s);
-    return made;
+    pthread_mutex_lock(&c->mutex);
+    copy->used = tsm_monotonic();
+    copy->next = c->first;
+    c->first = copy;
+    pthread_mutex_unlock(&c->mutex);
+    return TSM_OK;
+}
+
+static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const char *dir,
+                    const char *link, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    char *path = tsm_backup_file_path(dir, f);
+    int rc = tsm_pin_open(m, f, link, &st, err);
+    if (rc == TSM_ENOTFOUND)
+        rc = tsm_pin_open(m, f, path, &st, err);
+    if (rc == TSM_OK && (st.size != f->size || st.mtime != f->mtime))
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has changed", path);
+    f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p; /* the link will be gone soon */
+    tsm_free(path);
+    return rc;
+}
+
+int tsm_copy_pin(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
+                 struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_snapshot s;
+    const uint8_t *p = (const uint8_t *)answer.p;
+    char *raft = tsm_path_raft(dir);
+    m->fs = fs;
+    int rc = tsm_snapshot_decode(p + 8, answer.n - 8, &s, err);
+    if (rc == TSM_OK)
+        rc = tsm_manifest_from_snapshot(&s, m, err);
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
+        char *link = path_of_file(raft, tsm_get_be64(p), i);
+        rc = pin_file(m, &m->files[i], dir, link, err);
+        tsm_free(link);
+    }
+    tsm_manifest_sort(m);
+    tsm_snapshot_release(&s);
+    tsm_free(raft);
+    return rc;
 }
 
 /* ---- answering ---- */
 
-bool tsm_answer_file(const struct tsm_fs *fs, const char *path, uint64_t offset,
-                     struct tsm_raft_answer *answer)
+static bool answer_from(const struct tsm_fs *fs, int fd, uint64_t offset,
+                        struct tsm_raft_answer *answer)
 {
-    int fd = fs->open(fs->ctx, path, 0, 0);
     uint8_t *piece = tsm_alloc(PIECE);
-    ssize_t n = fd < 0 ? -1 : 1;
+    ssize_t n = 1;
     while (n > 0) {
         n = fs->pread(fs->ctx, fd, piece, PIECE, (off_t)offset);
         if (n == -EINTR)
@@ -211,10 +212,19 @@ bool tsm_answer_file(const struct tsm_fs *fs, const char *path, uint64_t offset,
         else
             offset += n > 0 ? (uint64_t)n : 0;
     }
-    if (fd >= 0)
-        fs->close(fs->ctx, fd);
     tsm_free(piece);
     return n == 0;
+}
+
+bool tsm_answer_file(const struct tsm_fs *fs, const char *path, uint64_t offset,
+                     struct tsm_raft_answer *answer)
+{
+    int fd = fs->open(fs->ctx, path, 0, 0);
+    if (fd < 0)
+        return false;
+    bool sent = answer_from(fs, fd, offset, answer);
+    fs->close(fs->ctx, fd);
+    return sent;
 }
 
 bool tsm_question_parse(struct tsm_str text, const char *word, uint64_t *numbers, size_t n)
@@ -233,21 +243,19 @@ bool tsm_question_parse(struct tsm_str text, const char *word, uint64_t *numbers
     return at == text.n;
 }
 
-/* Whether there is such a copy with such a file; it counts as used now, or goes. */
-static bool use(struct tsm_copies *c, uint64_t number, uint64_t file, bool done)
+/* The copy counts as used now, or goes. NULL: there is none. It stays while it has readers. */
+static const struct copy *use(struct tsm_copies *c, uint64_t number, int readers, bool done)
 {
-    bool found = false;
     pthread_mutex_lock(&c->mutex);
-    for (struct copy *copy = c->first; copy; copy = copy->next) {
-        if (copy->number != number)
-            continue;
+    struct copy *copy = c->first;
+    while (copy && copy->number != number)
+        copy = copy->next;
+    if (copy) {
         copy->used = done ? tsm_monotonic() - FORGOTTEN : tsm_monotonic();
-        found = done || file < copy->nfiles || copy->nfiles == 0;
+        copy->readers += readers;
     }
-    if (done)
-        remove_old(c, false);
     pthread_mutex_unlock(&c->mutex);
-    return found;
+    return copy;
 }
 
 void tsm_copies_tidy(struct tsm_copies *c)
@@ -259,16 +267,18 @@ void tsm_copies_tidy(struct tsm_copies *c)
 
 bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done)
 {
-    return use(c, number, 0, done);
+    bool found = use(c, number, 0, done) != NULL;
+    tsm_copies_tidy(c);
+    return found;
 }
 
 bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
                      uint64_t least, struct tsm_raft_answer *answer)
 {
     struct tsm_buf out = {0};
-    bool sent = tsm_copies_take(c, meta, index, least, &out);
+    bool sent = tsm_copies_take(c, meta, index, least, &out, NULL) == TSM_OK;
     if (sent && !tsm_raft_answer_write(answer, out.data, out.len)) {
-        use(c, tsm_get_be64(out.data), 0, true);
+        tsm_copies_use(c, tsm_get_be64(out.data), true);
         sent = false;
     }
     tsm_buf_release(&out);
@@ -280,11 +290,16 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
 {
     uint64_t n[NUMBERS];
     if (tsm_question_parse(question, "done", n, 1))
-        return use(c, n[0], 0, true);
-    if (!tsm_question_parse(question, "file", n, 3) || !use(c, n[0], n[1], false))
+        return tsm_copies_use(c, n[0], true);
+    const struct copy *copy = tsm_question_parse(question, "file", n, 3) ? use(c, n[0], 1, false)
+                                                                         : NULL;
+    if (!copy)
         return false;
-    char *path = path_of_file(c, n[0], n[1]);
-    bool sent = tsm_answer_file(c->fs, path, n[2], answer);
+    char *path = path_of_file(c->raft, n[0], n[1]);
+    int fd = n[1] < copy->list.n ? copy->list.files[n[1]].fd : -1;
+    bool sent = fd >= 0 ? answer_from(c->fs, fd, n[2], answer)
+                        : tsm_answer_file(c->fs, path, n[2], answer);
+    use(c, n[0], -1, false);
     tsm_free(path);
     return sent;
 }

@@ -1,7 +1,7 @@
 /*
  * cluster/copy.h: a copy of this node's files and of its meta.db as of one moment, for a member
  * that is too far behind. What the node does meanwhile does not change the copy: it consists of
- * hard links in DIR/raft/copy-NUMBER.
+ * hard links in DIR/raft/copy-NUMBER, and of open descriptors where no link can be made.
  *
  * Another member asks for it (raft/peers.h), in texts:
  *
@@ -16,15 +16,14 @@
  *
  * A copy that nobody has asked for during ten minutes is removed, too.
  *
- * tsm-cluster backup gets its copy in the same way, and takes the files DIR/raft/copy-NUMBER/N
- * itself.
+ * A backup gets its copy in the same way, and opens the files itself: tsm_copy_pin().
  */
 #ifndef TSM_CLUSTER_COPY_H
 #define TSM_CLUSTER_COPY_H
 
 #include <stdatomic.h>
 
-#include "backup/snapshot.h"
+#include "backup/manifest.h"
 #include "raft/peers.h"
 
 struct tsm_copies;
@@ -41,8 +40,12 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
 bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
                      uint64_t least, struct tsm_raft_answer *answer);
 /* The same for this machine: appends what the answer would be. */
-bool tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
-                     uint64_t least, struct tsm_buf *out);
+int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
+                    uint64_t least, struct tsm_buf *out, struct tsm_err *err);
+/* Pins the files of such an answer (backup/pin.h), in any process. TSM_ENOTFOUND: a file without a
+ * link has changed since; another copy is needed. */
+int tsm_copy_pin(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
+                 struct tsm_manifest *m, struct tsm_err *err);
 /* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */
 bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
 /* Removes copies that nobody has asked for lately. To be called now and then. */

@@ -15,6 +15,7 @@
 #include "cluster/compactor.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
+#include "cluster/readers.h"
 #include "cluster/follower.h"
 #include "cluster/install.h"
 #include "cluster/scrub.h"
@@ -157,7 +158,8 @@ static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer 
     bool first = tsm_str_eq(question, TSM_STR("first copy"));
     if (!first && !tsm_str_eq(question, TSM_STR("copy")))
         return tsm_copies_answer(n->copies, question, answer) ||
-               tsm_files_answer(n->files, question, answer);
+               tsm_files_answer(n->files, question, answer) ||
+               tsm_readers_answer(n->fs, question, answer);
     if (first && (atomic_load(&n->index) || atomic_load(&n->stored))) {
         /* It has no meta.db for the entries that there are. Soon there is a snapshot for it. */
         if (!atomic_load(&n->stored))

@@ -3,6 +3,7 @@
 
 #include "cluster/cluster_routes.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/readers.h"
 #include "net/api/call.h"
 #include "base/banned.h"
 
@@ -31,10 +32,37 @@ void tsm_cluster_post_files(struct tsm_request *r)
         (void)tsm_node_flush(n, NULL);
         tsm_request_status(r, MHD_HTTP_OK);
         tsm_buf_printf(&r->text, "%016" PRIx64, st.cluster);
+        if (tsm_parameter(&r->url, TSM_STR("members")).n)
+            tsm_buf_printf(&r->text, " %u", (unsigned)st.members);
     } else {
         size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
         count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
         tsm_request_error(r, MHD_HTTP_CONFLICT, "%s leads the group", leader_of(members, count));
     }
     tsm_request_done(r);
+}
+
+/* Whoever may name any URL makes the node send signed requests there: so no client of the network
+ * may. */
+static void read_object(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    struct tsm_buf silent = {0};
+    if (!r->local) {
+        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "this is only done over the Unix socket");
+    } else if (tsm_readers_ask(r->ctx, tsm_parameter(&r->url, TSM_STR("pool")),
+                               tsm_parameter(&r->url, TSM_STR("object")), &silent,
+                               &err) != TSM_OK) {
+        tsm_request_error(r, MHD_HTTP_CONFLICT, "%s", err.msg);
+    } else {
+        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_buf_str(&r->text, tsm_buf_view(&silent));
+    }
+    tsm_buf_release(&silent);
+    tsm_request_done(r);
+}
+
+void tsm_cluster_post_read_object(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, read_object);
 }

@@ -86,6 +86,9 @@ struct tsm_pool {
     /* Its URL with everything that another process needs to find it, without keys. It may be given
      * to tsm_pool_open() again. Set by tsm_pool_open(). */
     char *url;
+    /* Removes what killed calls of put() have left. Nobody else may write to the pool meanwhile.
+     * NULL: they leave nothing. */
+    int (*tidy)(struct tsm_pool *p, struct tsm_err *err);
 };
 
 struct tsm_pool_options {

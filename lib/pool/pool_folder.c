@@ -8,6 +8,7 @@
 #include "base/banned.h"
 
 enum { PIECE = 1 << 20, DEPTH_MAX = 16 };
+#define TEMPORARY "~tmp" /* behind the name of a file that is being written; no object has it */
 
 struct folder {
     struct tsm_pool pool;
@@ -38,7 +39,7 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
 {
     struct folder *f = (struct folder *)p;
     const struct tsm_fs *fs = f->opt.fs;
-    char *path = path_of(f, name, ""), *temporary = path_of(f, name, ".tmp"),
+    char *path = path_of(f, name, ""), *temporary = path_of(f, name, TEMPORARY),
          *slash = strrchr(path, '/');
     struct tsm_file file = {0};
     int rc = check_folder(f, err);
@@ -113,7 +114,12 @@ static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *e
 {
     struct folder *f = (struct folder *)p;
     char *path = path_of(f, name, "");
-    int rc = tsm_fs_remove(f->opt.fs, path, err);
+    int e = f->opt.fs->unlink(f->opt.fs->ctx, path);
+    int rc = e && e != -ENOENT ? tsm_err_sys(err, -e, "remove %s", path) : TSM_OK;
+    if (e == -EACCES || e == -EPERM)
+        rc = TSM_EACCESS;
+    else if (!e) /* a list must not come back when its files have gone */
+        rc = tsm_fs_sync_parent(f->opt.fs, path, err);
     /* Folders that have become empty go, too. */
     for (char *slash; rc == TSM_OK && (slash = strrchr(path, '/')) > path + strlen(f->path);) {
         *slash = '\0';
@@ -126,10 +132,12 @@ static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *e
 
 /* ---- lists ---- */
 
+/* Versions up to 0.3.0 wrote NAME.tmp. Among the lists that may be the name of a backup. */
 static bool is_temporary(const char *name)
 {
     size_t n = strlen(name);
-    return n > 4 && strcmp(name + n - 4, ".tmp") == 0;
+    return n > 4 && (strcmp(name + n - 4, TEMPORARY) == 0 ||
+                     (strcmp(name + n - 4, ".tmp") == 0 && strncmp(name, "~list/", 6) != 0));
 }
 
 /* Whether names that begin with `name` may begin with `prefix`. */
@@ -139,9 +147,10 @@ static bool may_fit(const char *name, const char *prefix)
     return memcmp(name, prefix, n < m ? n : m) == 0;
 }
 
-/* inner: the folder's name in the pool with a slash behind it, or "". */
+/* inner: the folder's name in the pool with a slash behind it, or "".
+ * temporary: lists these files instead of the objects. */
 static int walk(const struct folder *f, const char *inner, const char *prefix, int depth,
-                struct tsm_pool_entries *out, struct tsm_err *err)
+                bool temporary, struct tsm_pool_entries *out, struct tsm_err *err)
 {
     const struct tsm_fs *fs = f->opt.fs;
     char *path = path_of(f, inner, "");
@@ -155,14 +164,14 @@ static int walk(const struct folder *f, const char *inner, const char *prefix, i
         tsm_buf_printf(&name, "%s%s", inner, names.names[i]);
         char *file = path_of(f, tsm_buf_cstr(&name), "");
         bool there = false;
-        if (may_fit(tsm_buf_cstr(&name), prefix))
+        if (may_fit(tsm_buf_cstr(&name), prefix) && !tsm_fs_is_foreign(names.names[i]))
             rc = tsm_fs_look(fs, file, &st, &there, err);
         if (rc == TSM_OK && there) {
             if (st.is_dir && depth < DEPTH_MAX) {
                 tsm_buf_byte(&name, '/');
-                rc = walk(f, tsm_buf_cstr(&name), prefix, depth + 1, out, err);
+                rc = walk(f, tsm_buf_cstr(&name), prefix, depth + 1, temporary, out, err);
             } else if (!st.is_dir && !st.is_special && name.len >= strlen(prefix) &&
-                       !is_temporary(names.names[i])) {
+                       is_temporary(tsm_buf_cstr(&name)) == temporary) {
                 tsm_pool_add_entry(out, tsm_buf_view(&name), st.size, st.mtime);
             }
         }
@@ -180,8 +189,32 @@ static int list(struct tsm_pool *p, const char *prefix, struct tsm_pool_entries 
     struct folder *f = (struct folder *)p;
     int rc = check_folder(f, err);
     if (rc == TSM_OK)
-        rc = walk(f, "", prefix, 0, out, err);
+        rc = walk(f, "", prefix, 0, false, out, err);
     tsm_pool_sort(out);
+    return rc;
+}
+
+/* The folder may also have files of other programs, and another pool in a folder of its own. */
+static bool is_own(const char *name)
+{
+    enum { FILE_DEPTH = 3 }; /* DB/RP/SHARD/FILE */
+    size_t depth = 0;
+    for (const char *p = name; *p; p++)
+        depth += *p == '/';
+    if (depth <= 1)
+        return *name == '~' && strncmp(name, "~user/", 6) != 0;
+    return depth == FILE_DEPTH && !strstr(name, "/~l") && !strstr(name, "/~u") &&
+           (strstr(name, TEMPORARY) || strstr(name, ".tsm.tmp") || strstr(name, ".tombstone.tmp"));
+}
+
+static int tidy(struct tsm_pool *p, struct tsm_err *err)
+{
+    struct tsm_pool_entries left = {0};
+    int rc = walk((struct folder *)p, "", "", 0, true, &left, err);
+    for (size_t i = 0; i < left.n && rc == TSM_OK; i++)
+        if (is_own(left.items[i].name))
+            rc = remove_object(p, left.items[i].name, err);
+    tsm_pool_entries_release(&left);
     return rc;
 }
 
@@ -197,7 +230,8 @@ int tsm_pool_open_folder(const struct tsm_pool_options *opt, const char *place, 
 {
     (void)err;
     struct folder *f = tsm_calloc(1, sizeof *f);
-    f->pool = (struct tsm_pool){put, get, head, remove_object, list, free_folder, NULL, NULL, NULL};
+    f->pool = (struct tsm_pool){put,         get,  head, remove_object, list,
+                                free_folder, NULL, NULL, NULL,          tidy};
     f->opt = *opt;
     size_t n = strlen(place);
     while (n > 1 && place[n - 1] == '/')

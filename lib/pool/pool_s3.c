@@ -590,7 +590,8 @@ int tsm_pool_open_s3(const struct tsm_pool_options *opt, const char *place, stru
                      struct tsm_err *err)
 {
     struct s3 *s = tsm_calloc(1, sizeof *s);
-    s->pool = (struct tsm_pool){put, get, head, remove_object, list, free_s3, NULL, NULL, NULL};
+    s->pool = (struct tsm_pool){put,     get,  head, remove_object, list,
+                                free_s3, NULL, NULL, NULL,          NULL};
     s->opt = *opt;
     take_parameters(s, place);
     int rc = tsm_s3_account_find(opt->fs, opt->profile, s->opt.region, &s->account, err);

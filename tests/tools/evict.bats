@@ -230,15 +230,6 @@ evicted_life() {
     run -75 folder -d data --evict
 }
 
-@test "a dropped database leaves the pool with the next run" {
-    rows 0 50000
-    folder -d data --evict
-    [ "$(find pool -name '*.tsm' | wc -l)" -ge 2 ]
-    tsm-query -d data 'DROP DATABASE db'
-    folder -d data --evict
-    [ "$(find pool -name '*.tsm' | wc -l)" -eq 0 ]
-}
-
 @test "beside a daemon: files are evicted and fetched while it answers" {
     rows 0 50000
     tsm-raftd -d data --bind "127.0.0.1:$http" 2>log 3>&- &

@@ -82,13 +82,13 @@ whole_life() {
 
 @test "a folder: backups are made, listed, restored and forgotten" {
     whole_life folder
-    [ -z "$(find pool -type f)" ]
+    [ "$(find pool -type f)" = 'pool/~id' ]
 }
 
 @test "a bucket: backups are made, listed, restored and forgotten" {
     start_store
     whole_life s3
-    [ -z "$(objects)" ]
+    [ "$(objects)" = '/plant/~id' ]
 }
 
 @test "a folder that is not there is not made: the disk may not be mounted" {

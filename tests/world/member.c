@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
-#include "cluster/backup.h"
+#include "backup/folder.h"
 #include "cluster/cluster_routes.h"
 #include "cluster/data_node_impl.h"
 #include "net/api/api.h"
@@ -363,23 +363,19 @@ static void change_member(struct request *r, struct tsm_data_node *n)
 /* As tsm-cluster backup does it. */
 static void back_up(struct request *r, struct tsm_data_node *n)
 {
-    struct tsm_buf copy = {0}, folder = {0};
-    struct tsm_snapshot list = {0};
+    struct tsm_buf copy = {0};
+    struct tsm_manifest list = {0};
     struct tsm_err err = {0};
+    struct tsm_backup_run run = {.content.opt.fs = n->fs, .from = n->dir, .to = r->text};
     int rc = tsm_node_take_copy(n, &copy, &err);
-    uint64_t number = rc == TSM_OK ? tsm_get_be64(copy.data) : 0;
-    tsm_buf_printf(&folder, "%s/raft/copy-%" PRIu64, n->dir, number);
-    struct tsm_backup_run run = {
-        .fs = n->fs, .from = tsm_buf_cstr(&folder), .numbered = true, .to = r->text};
-    if (rc == TSM_OK)
-        rc = tsm_snapshot_decode(copy.data + 8, copy.len - 8, &list, &err);
+    if (rc == TSM_OK) {
+        rc = tsm_copy_pin(n->fs, n->dir, tsm_buf_view(&copy), &list, &err);
+        tsm_copies_use(n->copies, tsm_get_be64(copy.data), true);
+    }
     if (rc == TSM_OK)
         rc = tsm_backup_take(&run, &list, &err);
-    if (number)
-        tsm_copies_use(n->copies, number, true);
-    tsm_snapshot_release(&list);
+    tsm_manifest_release(&list);
     tsm_buf_release(&copy);
-    tsm_buf_release(&folder);
     request_finish(r, rc, err.msg);
 }
 

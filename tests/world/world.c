@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "clients.h"
-#include "cluster/backup.h"
+#include "backup/folder.h"
 #include "cluster/data_node_impl.h"
 #include "map.h"
 #include "member.h"
@@ -338,7 +338,8 @@ static void check_backup(const struct backup *b)
     snprintf(who, sizeof who, "%s of member %u", b->dir, m->number);
     snprintf(restored, sizeof restored, "%s-restored", b->dir);
     member_kill(m, false);
-    struct tsm_backup_run run = {.fs = power_disk_fs(m->disk), .from = b->dir, .to = restored};
+    struct tsm_backup_run run = {
+        .content.opt.fs = power_disk_fs(m->disk), .from = b->dir, .to = restored};
     if (tsm_backup_restore(&run, &err) != TSM_OK) {
         world_blame("%s: %s", who, err.msg);
         return;

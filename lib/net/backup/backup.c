@@ -10,6 +10,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
@@ -163,7 +164,9 @@ static void add_shards(const struct tsm_backup *b, const struct tsm_database *db
         const struct tsm_shard_group *g = &rp->groups[i];
         for (size_t k = 0; k < g->nshards && !g->deleted_at; k++) {
             char *path = tsm_path_shard(b->opt.dir, db->name, rp->name, g->shards[k]);
-            if (tsm_fs_exists(b->opt.fs, path))
+            /* A shard whose disk is not mounted is listed, so that the backup fails at it. */
+            if (tsm_fs_exists(b->opt.fs, path) ||
+                tsm_pin_check_links(b->opt.fs, path, NULL) != TSM_OK)
                 json_array_append_new(paths, json_sprintf("%.*s/%.*s/%llu", (int)db->name.n,
                                                           db->name.p, (int)rp->name.n, rp->name.p,
                                                           (unsigned long long)g->shards[k]));

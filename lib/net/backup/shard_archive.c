@@ -2,9 +2,10 @@
  * too. */
 #include "net/backup/shard_archive.h"
 
-#include <fcntl.h>
 #include <string.h>
 
+#include "backup/content.h"
+#include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/tsm_reader.h"
@@ -12,13 +13,7 @@
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
-enum { TRIES = 10, PIECE = 256 << 10 };
-
-struct member {
-    char *name; /* in the shard */
-    int fd;
-    struct tsm_fs_stat st;
-};
+enum { PIECE = 256 << 10 };
 
 struct writer {
     const struct tsm_fs *fs;
@@ -26,24 +21,13 @@ struct writer {
     char *scratch; /* a folder for files that are made for the archive */
     struct tsm_archive api;
     struct archive *archive;
-    struct member *members;
-    size_t n;
+    struct tsm_manifest list;
+    struct tsm_content content;
     tsm_put_fn *put;
     void *ctx;
     struct tsm_err *err;
     int rc;
 };
-
-static void close_members(struct writer *w)
-{
-    for (size_t i = 0; i < w->n; i++) {
-        w->fs->close(w->fs->ctx, w->members[i].fd);
-        tsm_free(w->members[i].name);
-    }
-    tsm_free(w->members);
-    w->members = NULL;
-    w->n = 0;
-}
 
 static bool belongs(struct tsm_str name)
 {
@@ -81,72 +65,48 @@ static int copy_blocks(struct writer *w, const struct tsm_reader *r, const char 
     return rc;
 }
 
-/* Changes *path to a file that has only blocks with points in the range. NULL: none has. */
-static int cut(struct writer *w, char **path, const char *name, struct tsm_err *err)
+/* The times of a file, if its path still leads to it; else all times. */
+static void find_times(const struct writer *w, const struct tsm_backup_file *f, int64_t *tmin,
+                       int64_t *tmax)
 {
-    struct tsm_reader *r;
-    int rc = tsm_reader_open_bare(w->fs, *path, &r, err);
-    if (rc != TSM_OK)
-        return rc;
-    if (r->tmin < w->wish->tmin || r->tmax > w->wish->tmax) {
-        tsm_free(*path);
-        *path = tsm_path_join(w->scratch, name);
-        rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
-        if (rc == TSM_OK)
-            rc = copy_blocks(w, r, *path, err);
-        if (rc != TSM_OK || !tsm_fs_exists(w->fs, *path)) {
-            tsm_free(*path);
-            *path = NULL;
-        }
-    }
+    struct tsm_reader *r = NULL;
+    struct tsm_fs_stat st;
+    bool known = tsm_reader_open_bare(w->fs, f->path, &r, NULL) == TSM_OK && r->size == f->size &&
+                 w->fs->stat(w->fs->ctx, f->path, &st) == 0 && st.mtime == f->mtime;
+    *tmin = known ? r->tmin : INT64_MIN;
+    *tmax = known ? r->tmax : INT64_MAX;
     tsm_reader_close(r);
-    return rc;
 }
 
-/* ---- files ----------------------------------------------------------------------------------- */
-
-/* Whether the file of this tombstone has been opened: it comes before it. */
-static bool has_file(const struct writer *w, const char *tombstone)
+/* Makes f a file that has only the blocks with points in the range; its size is 0 when none has. */
+static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
 {
-    size_t n = strlen(tombstone) - strlen(".tombstone");
-    const char *last = w->n ? w->members[w->n - 1].name : "";
-    return strncmp(last, tombstone, n) == 0 && strcmp(last + n, ".tsm") == 0;
-}
-
-static int open_member(struct writer *w, const char *folder, const char *name, struct tsm_err *err)
-{
-    bool all = w->wish->tmin == INT64_MIN && w->wish->tmax == INT64_MAX;
-    bool is_tombstone = strstr(name, ".tombstone") != NULL;
-    char *path = tsm_path_join(folder, name);
-    struct member *m = &w->members[w->n];
-    int rc = all || is_tombstone ? TSM_OK : cut(w, &path, name, err);
-    if (rc == TSM_OK && path && (all || !is_tombstone || has_file(w, name))) {
-        m->fd = w->fs->open(w->fs->ctx, path, O_RDONLY, 0);
-        int failed = m->fd < 0 ? m->fd : w->fs->fstat(w->fs->ctx, m->fd, &m->st);
-        if (failed)
-            rc = tsm_err_sys(err, -failed, "%s", path);
-        if (m->fd >= 0) {
-            m->name = tsm_strdup(name);
-            w->n++;
-        }
-    }
-    tsm_free(path);
-    return rc;
-}
-
-/* TSM_ENOTFOUND: a file has gone since the folder was listed. Names are listed in order: that of a
- * tombstone before that of its file, so they are taken from the end. */
-static int open_members(struct writer *w, const char *folder, struct tsm_err *err)
-{
-    struct tsm_names names;
-    int rc = tsm_fs_list(w->fs, folder, &names, err);
-    if (rc != TSM_OK)
-        return rc;
-    w->members = tsm_calloc(names.n, sizeof *w->members);
-    for (size_t i = names.n; i-- > 0 && rc == TSM_OK;)
-        if (belongs(tsm_str_of(names.names[i])))
-            rc = open_member(w, folder, names.names[i], err);
-    tsm_names_release(&names);
+    struct tsm_reader *r = NULL;
+    struct tsm_fs_stat st = {0};
+    int64_t tmin, tmax;
+    find_times(w, f, &tmin, &tmax);
+    if (tmin > w->wish->tmax || tmax < w->wish->tmin)
+        f->size = 0;
+    if (!f->size || (tmin >= w->wish->tmin && tmax <= w->wish->tmax))
+        return TSM_OK;
+    char *whole = tsm_path_join(w->scratch, "whole"), *part = tsm_path_join(w->scratch, f->name);
+    int rc = tsm_fs_remove_tree(w->fs, w->scratch, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
+    if (rc == TSM_OK && !tsm_pin_link(w->fs, f, whole))
+        rc = tsm_content_save(&w->content, f, whole, err);
+    if (rc == TSM_OK)
+        rc = tsm_reader_open_bare(w->fs, whole, &r, err);
+    if (rc == TSM_OK)
+        rc = copy_blocks(w, r, part, err);
+    tsm_manifest_close(&w->list, f);
+    if (rc == TSM_OK && tsm_fs_exists(w->fs, part))
+        rc = tsm_pin_open(&w->list, f, part, &st, err);
+    f->size = st.size;
+    f->digest = 0;
+    tsm_reader_close(r);
+    tsm_free(whole);
+    tsm_free(part);
     return rc;
 }
 
@@ -156,7 +116,8 @@ static la_ssize_t on_write(struct archive *archive, void *ctx, const void *p, si
 {
     struct writer *w = ctx;
     (void)archive;
-    w->rc = w->put(w->ctx, p, n, w->err);
+    if (w->rc == TSM_OK)
+        w->rc = w->put(w->ctx, p, n, w->err);
     return w->rc == TSM_OK ? (la_ssize_t)n : -1;
 }
 
@@ -168,73 +129,78 @@ static int failure(struct writer *w)
     return w->rc;
 }
 
-static int write_member(struct writer *w, const struct member *m, const char *name)
+static int write_piece(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
 {
-    struct archive_entry *e = w->api.entry_new();
-    w->api.entry_set_pathname(e, name);
-    w->api.entry_set_filetype(e, AE_IFREG);
-    w->api.entry_set_perm(e, 0644);
-    w->api.entry_set_size(e, (la_int64_t)m->st.size);
-    w->api.entry_set_mtime(e, m->st.mtime / TSM_SEC, 0);
-    int rc = w->api.write_header(w->archive, e) == ARCHIVE_OK ? TSM_OK : failure(w);
-    w->api.entry_free(e);
-    uint8_t *piece = tsm_alloc(PIECE);
-    for (uint64_t at = 0; at < m->st.size && rc == TSM_OK;) {
-        ssize_t n = w->fs->pread(w->fs->ctx, m->fd, piece, PIECE, (off_t)at);
-        if (n <= 0)
-            rc = tsm_err_sys(w->err, n < 0 ? (int)-n : 5, "read %s", name);
-        else if (w->api.write_data(w->archive, piece, (size_t)n) < 0)
-            rc = failure(w);
-        at += n > 0 ? (uint64_t)n : 0;
-    }
-    tsm_free(piece);
-    return rc;
+    struct writer *w = ctx;
+    if (w->api.write_data(w->archive, p, n) >= 0)
+        return TSM_OK;
+    failure(w);
+    if (err && err != w->err)
+        *err = *w->err;
+    return w->rc;
 }
 
-static int write_archive(struct writer *w, struct tsm_str db, struct tsm_str rp, uint64_t shard)
+static int write_member(struct writer *w, const struct tsm_backup_file *f)
 {
-    struct tsm_buf name = {0};
-    int rc = TSM_OK;
+    struct archive_entry *e = w->api.entry_new();
+    w->api.entry_set_pathname(e, tsm_arena_printf(&w->list.arena, "%s/%s/%llu/%s", f->db.p, f->rp.p,
+                                                  (unsigned long long)f->shard, f->name));
+    w->api.entry_set_filetype(e, AE_IFREG);
+    w->api.entry_set_perm(e, 0644);
+    w->api.entry_set_size(e, (la_int64_t)f->size);
+    w->api.entry_set_mtime(e, f->mtime / TSM_SEC, 0);
+    int rc = w->api.write_header(w->archive, e) == ARCHIVE_OK ? TSM_OK : failure(w);
+    w->api.entry_free(e);
+    return rc == TSM_OK ? tsm_content_read(&w->content, f, write_piece, w, w->err) : rc;
+}
+
+/* From the end: a file comes before its tombstones then, and tells whether they are needed. */
+static int write_archive(struct writer *w)
+{
+    bool all = w->wish->tmin == INT64_MIN && w->wish->tmax == INT64_MAX;
     w->archive = w->api.write_new();
     w->api.write_set_format_gnutar(w->archive);
     if (w->api.write_open(w->archive, w, NULL, on_write, NULL) != ARCHIVE_OK)
-        rc = failure(w);
-    for (size_t i = 0; i < w->n && rc == TSM_OK; i++) {
-        if (w->members[i].st.mtime <= w->wish->since)
+        failure(w);
+    for (size_t i = w->list.n; i-- > 0 && w->rc == TSM_OK;) {
+        struct tsm_backup_file *f = &w->list.files[i];
+        if (f->mtime <= w->wish->since)
             continue;
-        tsm_buf_reset(&name);
-        tsm_buf_printf(&name, "%.*s/%.*s/%llu/%s", (int)db.n, db.p, (int)rp.n, rp.p,
-                       (unsigned long long)shard, w->members[i].name);
-        rc = write_member(w, &w->members[i], tsm_buf_cstr(&name));
+        if (!all && tsm_file_kind(f->name) == TSM_KIND_TSM)
+            w->rc = cut(w, f, w->err);
+        if (w->rc == TSM_OK && (all || tsm_manifest_main_file(&w->list, f)->size))
+            w->rc = write_member(w, f);
+        tsm_manifest_close(&w->list, f);
     }
-    if (rc == TSM_OK && w->api.write_close(w->archive) != ARCHIVE_OK)
-        rc = failure(w);
+    if (w->rc == TSM_OK && w->api.write_close(w->archive) != ARCHIVE_OK)
+        failure(w);
     w->api.write_free(w->archive);
-    tsm_buf_release(&name);
-    return rc;
+    return w->rc;
 }
 
 int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                             struct tsm_str rp, uint64_t shard, const struct tsm_archive_wish *wish,
                             tsm_put_fn *put, void *ctx, struct tsm_err *err)
 {
-    struct writer w = {.fs = fs, .wish = wish, .put = put, .ctx = ctx, .err = err};
-    char *folder = tsm_path_shard(dir, db, rp, shard);
+    struct tsm_backup_file wanted = {.db = db, .rp = rp, .shard = shard};
+    struct writer w = {.fs = fs,
+                       .wish = wish,
+                       .content.opt = {.fs = fs, .patience = TSM_REMOTE_PATIENCE},
+                       .put = put,
+                       .ctx = ctx,
+                       .err = err};
     w.scratch = tsm_path_join(dir, "backup.tmp");
     int rc = tsm_archive_load(&w.api, err);
-    for (int i = 0; rc == TSM_OK; i++) {
-        rc = open_members(&w, folder, err);
-        if (rc != TSM_ENOTFOUND || i == TRIES)
-            break;
-        close_members(&w);
-        rc = TSM_OK;
-    }
-    tsm_fs_remove_tree(fs, w.scratch, NULL); /* what is open stays readable */
     if (rc == TSM_OK)
-        rc = write_archive(&w, db, rp, shard);
-    close_members(&w);
+        rc = tsm_pin_shard(fs, dir, &wanted, false, &w.list, err);
+    if (rc == TSM_OK)
+        rc = tsm_pin_resolve(&w.list, err);
+    if (rc == TSM_OK)
+        rc = write_archive(&w);
+    tsm_manifest_release(&w.list);
+    tsm_content_release(&w.content);
+    tsm_fs_remove_tree(fs, w.scratch, NULL);
     tsm_free(w.scratch);
-    tsm_free(folder);
     return rc;
 }
 

@@ -25,6 +25,7 @@ struct tsm_verify_stats {
     uint64_t metas;                       /* meta.db files */
     uint64_t keys, blocks, values, bytes; /* in TSM files */
     uint64_t evicted;                     /* files of which only the tails were checked */
+    uint64_t backups;                     /* counted by the caller */
     uint64_t faults, unreadable, notes;
 };
 

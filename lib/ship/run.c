@@ -1,5 +1,5 @@
-/* cli/ship_run.c: tsm-ship --run: does what the lines of a plan say. */
-#include "cli/ship.h"
+/* ship/run.c: tsm-ship --run: does what the lines of a plan say. */
+#include "ship/impl.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -19,7 +19,6 @@ static int take_line(struct tsm_ship *s, struct tsm_str line, size_t number, str
     if (!second || (!evicts && !fetches && !tsm_str_eq(action, TSM_STR(TSM_SHIP_UPLOAD))))
         return tsm_err_set(err, TSM_EPARSE, "%s: line %zu is none of a plan", s->run, number);
     s->evict |= evicts;
-    s->fetch |= fetches;
     struct tsm_str key = tsm_str_of(tsm_arena_printf(
         &s->texts, "%.*s\t%.*s", (int)action.n, action.p, (int)(end - second - 1), second + 1));
     uint64_t hash = tsm_hash(key);
@@ -45,19 +44,19 @@ int tsm_ship_run(struct tsm_ship *s, struct tsm_err *err)
     struct tsm_buf text = {0};
     int rc = read_plan(s, &text, err);
     const char *p = (const char *)text.data, *end = p + text.len;
-    bool others = false;
+    bool others = false, fetches = false;
     for (size_t number = 1; rc == TSM_OK && p < end; number++) {
         const char *next = memchr(p, '\n', (size_t)(end - p));
         struct tsm_str line = tsm_str(p, (size_t)((next ? next : end) - p));
         if (line.n)
             rc = take_line(s, line, number, err);
         others |= line.n && *p != *TSM_SHIP_FETCH;
+        fetches |= line.n && *p == *TSM_SHIP_FETCH;
         p = next ? next + 1 : end;
     }
     tsm_buf_release(&text);
-    bool fetches = s->fetch;
     if (rc == TSM_OK && others)
-        rc = tsm_ship_backup(s, err);
+        rc = tsm_ship_upload(s, err);
     if (rc == TSM_OK && fetches)
         rc = tsm_ship_fetch(s, err);
     return rc;

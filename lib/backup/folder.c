@@ -1,0 +1,433 @@
+/* backup/folder.c: making a backup in a folder, and a data directory out of it. */
+#include "backup/folder.h"
+
+#include <inttypes.h>
+
+#include "backup/layout.h"
+#include "backup/pin.h"
+#include "base/alloc.h"
+#include "store/disk/data_dir.h"
+#include "base/banned.h"
+
+#define LIST "backup"
+#define LOCK "backup.lock"
+#define COMING "backup.new"
+#define NEXT_LIST COMING "/" LIST
+#define RESTORING "restore.new" /* an empty folder, while a restore is not complete */
+
+/* ---- paths ----------------------------------------------------------------------------------- */
+
+static bool look(const struct tsm_fs *fs, const char *dir, const char *name, struct tsm_fs_stat *st)
+{
+    char *path = tsm_path_join(dir, name);
+    bool there = fs->stat(fs->ctx, path, st) == 0;
+    tsm_free(path);
+    return there;
+}
+
+static bool has(const struct tsm_fs *fs, const char *dir, const char *name)
+{
+    char *path = tsm_path_join(dir, name);
+    bool there = tsm_fs_exists(fs, path);
+    tsm_free(path);
+    return there;
+}
+
+/* Calls a function of sys/fs.h for dir/name. */
+static int at(int (*work)(const struct tsm_fs *, const char *, struct tsm_err *),
+              const struct tsm_fs *fs, const char *dir, const char *name, struct tsm_err *err)
+{
+    char *path = tsm_path_join(dir, name);
+    int rc = work(fs, path, err);
+    tsm_free(path);
+    return rc;
+}
+
+static char *coming_path(const char *dir, size_t number)
+{
+    struct tsm_buf b = {0};
+    tsm_buf_printf(&b, "%s/" COMING "/%zu", dir, number);
+    return tsm_buf_detach(&b, NULL);
+}
+
+bool tsm_backup_is_folder(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_fs_stat st;
+    return (look(fs, dir, LIST, &st) && !st.is_dir) || has(fs, dir, COMING) || has(fs, dir, LOCK);
+}
+
+bool tsm_backup_is_pending(const struct tsm_fs *fs, const char *dir)
+{
+    return has(fs, dir, NEXT_LIST);
+}
+
+/* ---- the manifest ---------------------------------------------------------------------------- */
+
+/* Without a checksum, the copy of meta.db beside the manifest is the witness: it was saved from it,
+ * with the next index. Another index means that some program has worked on the folder. */
+static bool agrees_with_meta(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m)
+{
+    struct tsm_meta saved;
+    struct tsm_buf a = {0}, b = {0};
+    if (tsm_meta_load(fs, dir, &saved, NULL) == TSM_OK && saved.index-- == m->meta.index + 1) {
+        tsm_meta_encode(&saved, &a);
+        tsm_meta_encode(&m->meta, &b);
+    }
+    bool agrees = tsm_str_eq(tsm_buf_view(&a), tsm_buf_view(&b));
+    for (size_t i = 0; i < m->n; i++)
+        agrees &= tsm_backup_file_is_live(&m->meta, &m->files[i]) &&
+                  tsm_manifest_find(m, &m->files[i]) == &m->files[i];
+    tsm_meta_release(&saved);
+    tsm_buf_release(&a);
+    tsm_buf_release(&b);
+    return agrees;
+}
+
+int tsm_backup_load(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
+                    struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    char *path = tsm_path_join(dir, tsm_backup_is_pending(fs, dir) ? NEXT_LIST : LIST);
+    *m = (struct tsm_manifest){0};
+    int rc = tsm_fs_read_file(fs, path, TSM_MANIFEST_MAX, &bytes, err);
+    if (rc == TSM_ENOTFOUND)
+        tsm_err_set(err, rc, "%s: is no backup%s", dir,
+                    tsm_backup_is_folder(fs, dir) ? " yet, or has lost its manifest" : "");
+    if (rc == TSM_OK && (rc = tsm_manifest_decode(tsm_buf_view(&bytes), true, m, err)) != TSM_OK)
+        tsm_err_wrap(err, rc, "%s", path);
+    if (rc == TSM_OK && m->version == 0 && !agrees_with_meta(fs, dir, m)) {
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is damaged: it does not agree with meta.db", path);
+        tsm_manifest_release(m);
+    }
+    m->fs = fs;
+    tsm_buf_release(&bytes);
+    tsm_free(path);
+    return rc;
+}
+
+static int save_manifest(const struct tsm_fs *fs, const char *dir, const char *name,
+                         const struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    char *path = tsm_path_join(dir, name);
+    tsm_manifest_encode(m, &bytes);
+    int rc = tsm_fs_write_file(fs, path, tsm_buf_view(&bytes), err);
+    tsm_buf_release(&bytes);
+    tsm_free(path);
+    return rc;
+}
+
+/* ---- getting files --------------------------------------------------------------------------- */
+
+static int get_file(struct tsm_backup_run *r, const struct tsm_backup_file *f, const char *to,
+                    struct tsm_err *err)
+{
+    if (!r->dry_run && tsm_file_kind(f->name) == TSM_KIND_TSM &&
+        tsm_pin_link(r->content.opt.fs, f, to)) {
+        r->linked++;
+        return TSM_OK;
+    }
+    r->copied++;
+    r->copied_bytes += f->size;
+    return r->dry_run ? TSM_OK : tsm_content_save(&r->content, f, to, err);
+}
+
+/* Lets the run go on after a missing or damaged file, so that it names all of them. */
+static int note(struct tsm_backup_run *r, int rc, const struct tsm_err *cause, struct tsm_err *err)
+{
+    if (rc != TSM_ECORRUPT || !r->fault)
+        return rc == TSM_OK ? rc : tsm_err_set(err, rc, "%s", cause->msg);
+    r->faults++;
+    r->fault(r->ctx, cause->msg);
+    return TSM_OK;
+}
+
+static int conclude(const struct tsm_backup_run *r, int rc, struct tsm_err *err)
+{
+    if (rc != TSM_OK || !r->faults)
+        return rc;
+    return tsm_err_set(err, TSM_ECORRUPT, "%s: %" PRIu64 " file%s missing or damaged", r->from,
+                       r->faults, r->faults == 1 ? " is" : "s are");
+}
+
+/* ---- making a backup ------------------------------------------------------------------------- */
+
+/* Puts the files of the next manifest into their places. May be done again and again. */
+static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                    struct tsm_err *err)
+{
+    int rc = tsm_layout_prepare(fs, dir, m, err);
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
+        char *from = coming_path(dir, i), *to = tsm_backup_file_path(dir, &m->files[i]);
+        int e = tsm_fs_exists(fs, from) ? fs->rename(fs->ctx, from, to) : 0;
+        if (e)
+            rc = tsm_err_sys(err, -e, "rename %s to %s", from, to);
+        tsm_free(from);
+        tsm_free(to);
+    }
+    if (rc == TSM_OK)
+        rc = tsm_layout_finish(fs, dir, m, err);
+    if (rc == TSM_OK)
+        rc = save_manifest(fs, dir, LIST, m, err);
+    if (rc == TSM_OK)
+        rc = at(tsm_fs_remove_tree, fs, dir, COMING, err);
+    return rc == TSM_OK ? tsm_fs_sync_dir(fs, dir, err) : rc;
+}
+
+static int take_lock(const struct tsm_fs *fs, const char *dir, struct tsm_lock *lock,
+                     struct tsm_err *err)
+{
+    char *path = tsm_path_join(dir, LOCK);
+    int rc = tsm_lock_take(fs, path, "tsm-cluster", lock, err);
+    tsm_free(path);
+    return rc;
+}
+
+int tsm_backup_hold(const struct tsm_fs *fs, const char *dir, struct tsm_lock *lock,
+                    struct tsm_err *err)
+{
+    struct tsm_manifest m = {0};
+    int rc = tsm_backup_is_folder(fs, dir) ? take_lock(fs, dir, lock, err) : TSM_OK;
+    if (!tsm_backup_is_pending(fs, dir))
+        return rc == TSM_ELOCKED ? rc : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_backup_load(fs, dir, &m, err);
+    if (rc == TSM_OK)
+        rc = complete(fs, dir, &m, err);
+    tsm_manifest_release(&m);
+    return rc;
+}
+
+/* Whether the folder has a meta.db of the same installation. */
+static bool is_related(const struct tsm_manifest *m, const char *dir)
+{
+    struct tsm_meta meta;
+    bool related = tsm_meta_load(m->fs, dir, &meta, NULL) == TSM_OK &&
+                   meta.cluster_id == m->meta.cluster_id;
+    tsm_meta_release(&meta);
+    return related;
+}
+
+/* Nothing of others is overwritten: a file named "backup" may be anybody's. */
+static int check_target(const struct tsm_backup_run *r, const struct tsm_manifest *m,
+                        struct tsm_err *err)
+{
+    struct tsm_manifest old = {0};
+    bool empty;
+    int rc = tsm_layout_is_empty(m->fs, r->to, &empty, err);
+    if (rc != TSM_OK || empty)
+        return rc;
+    bool ours = tsm_backup_is_folder(m->fs, r->to) &&
+                (has(m->fs, r->to, COMING) || is_related(m, r->to) ||
+                 tsm_backup_load(m->fs, r->to, &old, NULL) == TSM_OK);
+    tsm_manifest_release(&old);
+    if (!ours)
+        return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty, and no backup", r->to);
+    if (has(m->fs, r->to, "raft"))
+        return tsm_err_set(err, TSM_EEXISTS,
+                           "%s: a daemon has worked on this backup: it is none any more", r->to);
+    return TSM_OK;
+}
+
+/* Locks the target, and reads what it has. A damaged manifest only costs time: files are read. */
+static int open_target(const struct tsm_backup_run *r, struct tsm_lock *lock,
+                       struct tsm_manifest *old, struct tsm_err *err)
+{
+    const struct tsm_fs *fs = r->content.opt.fs;
+    int rc = r->dry_run ? TSM_OK : at(tsm_fs_make_dirs, fs, r->to, COMING, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = take_lock(fs, r->to, lock, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = tsm_backup_load(fs, r->to, old, err);
+    if (rc == TSM_ENOTFOUND || rc == TSM_ECORRUPT)
+        return TSM_OK;
+    bool pending = rc == TSM_OK && !r->dry_run && tsm_backup_is_pending(fs, r->to);
+    return pending ? complete(fs, r->to, old, err) : rc;
+}
+
+/* A TSM file that nobody has written to since the earlier manifest is not read again. */
+static bool has_file(const struct tsm_backup_run *r, const struct tsm_manifest *old,
+                     const struct tsm_backup_file *f)
+{
+    const struct tsm_fs *fs = r->content.opt.fs;
+    struct tsm_fs_stat st, list;
+    char *path = tsm_backup_file_path(r->to, f);
+    bool there = fs->stat(fs->ctx, path, &st) == 0 && st.size == f->size;
+    bool known = there && tsm_file_kind(f->name) == TSM_KIND_TSM &&
+                 tsm_manifest_find_same(old, f) && look(fs, r->to, LIST, &list) &&
+                 st.mtime < list.mtime;
+    there = there && (known || tsm_content_is_at(fs, f, path));
+    tsm_free(path);
+    return there;
+}
+
+static int gather(struct tsm_backup_run *r, struct tsm_manifest *m, const struct tsm_manifest *old,
+                  struct tsm_err *err)
+{
+    int rc = r->dry_run ? TSM_OK : at(tsm_fs_remove_tree, m->fs, r->to, COMING, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = at(tsm_fs_make_dirs, m->fs, r->to, COMING, err);
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++, r->files++) {
+        struct tsm_backup_file *f = &m->files[i];
+        struct tsm_err cause;
+        char *to = coming_path(r->to, i);
+        r->evicted += f->pool || tsm_file_kind(f->name) == TSM_KIND_TAIL;
+        if (!has_file(r, old, f))
+            rc = note(r, get_file(r, f, to, &cause), &cause, err);
+        tsm_manifest_close(m, f);
+        tsm_free(to);
+    }
+    return conclude(r, rc, err);
+}
+
+static int commit(const char *dir, const struct tsm_manifest *m, struct tsm_err *err)
+{
+    int rc = at(tsm_fs_sync_dir, m->fs, dir, COMING, err);
+    if (rc == TSM_OK) /* an earlier try may have been killed when it had just made the folder */
+        rc = at(tsm_fs_sync_way, m->fs, dir, COMING, err);
+    if (rc == TSM_OK)
+        rc = save_manifest(m->fs, dir, NEXT_LIST, m, err);
+    return rc == TSM_OK ? complete(m->fs, dir, m, err) : rc;
+}
+
+int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_manifest old = {0};
+    struct tsm_lock lock = {0};
+    int rc = check_target(r, m, err);
+    if (rc == TSM_OK && !r->references)
+        rc = tsm_pin_resolve(m, err);
+    if (rc == TSM_OK)
+        rc = open_target(r, &lock, &old, err);
+    if (rc == TSM_OK)
+        rc = tsm_pin_check_complete(m, r->from, &old, err);
+    if (rc == TSM_OK)
+        rc = tsm_pin_digest(m, &old, err);
+    if (rc == TSM_OK)
+        rc = gather(r, m, &old, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = commit(r->to, m, err);
+    tsm_lock_release(&lock);
+    tsm_manifest_release(&old);
+    return rc;
+}
+
+/* ---- reading a backup ------------------------------------------------------------------------ */
+
+static int open_file(const char *dir, struct tsm_manifest *m, size_t i, bool pending,
+                     struct tsm_err *err)
+{
+    struct tsm_backup_file *f = &m->files[i];
+    struct tsm_fs_stat st;
+    char *coming = coming_path(dir, i), *path = tsm_backup_file_path(dir, f);
+    int rc = pending ? tsm_pin_open(m, f, coming, &st, err) : TSM_ENOTFOUND;
+    if (rc == TSM_ENOTFOUND)
+        rc = tsm_pin_open(m, f, path, &st, err);
+    if (rc == TSM_ENOTFOUND || (rc == TSM_OK && (st.size != f->size || !f->digest)))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is missing, or not what was backed up", path);
+    if (rc != TSM_OK)
+        tsm_manifest_close(m, f);
+    tsm_free(coming);
+    tsm_free(path);
+    return rc;
+}
+
+static int check_file(struct tsm_backup_run *r, struct tsm_manifest *m,
+                      const struct tsm_backup_file *f, bool objects, struct tsm_err *err)
+{
+    struct tsm_backup_file evicted;
+    int rc = tsm_content_read(&r->content, f, NULL, NULL, err);
+    if (rc != TSM_OK || tsm_file_kind(f->name) != TSM_KIND_TAIL)
+        return rc;
+    rc = tsm_pin_evicted(m, f, &evicted, err);
+    if (rc != TSM_OK || tsm_manifest_find_same(m, &evicted))
+        return rc;
+    r->evicted++;
+    return objects ? tsm_content_read(&r->content, &evicted, NULL, NULL, err) : rc;
+}
+
+/* Pins the files of a database (empty: of all), and reads them; with `objects` evicted ones, too. */
+static int open_backup(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_str database,
+                       bool objects, struct tsm_err *err)
+{
+    struct tsm_err cause;
+    bool pending = tsm_backup_is_pending(m->fs, r->from);
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
+        if (!database.n || tsm_str_eq(database, m->files[i].db))
+            rc = note(r, open_file(r->from, m, i, pending, &cause), &cause, err);
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
+        if (m->files[i].fd >= 0)
+            rc = note(r, check_file(r, m, &m->files[i], objects, &cause), &cause, err);
+    return conclude(r, rc, err);
+}
+
+int tsm_backup_verify(struct tsm_backup_run *r, struct tsm_str database, struct tsm_err *err)
+{
+    struct tsm_manifest m;
+    int rc = tsm_backup_load(r->content.opt.fs, r->from, &m, err);
+    if (rc == TSM_OK)
+        rc = open_backup(r, &m, database, true, err);
+    for (size_t i = 0; i < m.n; i++) {
+        r->files += m.files[i].fd >= 0;
+        r->copied_bytes += m.files[i].fd >= 0 ? m.files[i].size : 0;
+    }
+    tsm_manifest_release(&m);
+    return rc;
+}
+
+/* What a killed restore has left counts as empty, unless some program has written to it since. */
+static int check_new(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    bool empty;
+    int rc = tsm_layout_is_empty(fs, dir, &empty, err);
+    if (rc != TSM_OK || empty ||
+        (has(fs, dir, RESTORING) && !has(fs, dir, "raft") &&
+         !(has(fs, dir, "meta/meta.db") && has(fs, dir, "lock"))))
+        return rc;
+    return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty", dir);
+}
+
+static int restore_files(struct tsm_backup_run *r, const struct tsm_manifest *m,
+                         struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++, r->files++) {
+        const struct tsm_backup_file *f = &m->files[i];
+        struct tsm_err cause;
+        char *path = tsm_backup_file_path(r->to, f);
+        rc = note(r, get_file(r, f, path, &cause), &cause, err);
+        tsm_free(path);
+    }
+    return conclude(r, rc, err);
+}
+
+int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err)
+{
+    const struct tsm_fs *fs = r->content.opt.fs;
+    struct tsm_manifest m;
+    int rc = tsm_backup_load(fs, r->from, &m, err);
+    if (rc == TSM_OK)
+        rc = check_new(fs, r->to, err);
+    if (rc == TSM_OK)
+        rc = open_backup(r, &m, tsm_str("", 0), r->references || r->dry_run, err);
+    if (rc == TSM_OK && !r->references)
+        rc = tsm_pin_resolve(&m, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = at(tsm_fs_make_dirs, fs, r->to, RESTORING, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = at(tsm_fs_remove, fs, r->to, "meta/meta.db", err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = tsm_layout_prepare(fs, r->to, &m, err);
+    if (rc == TSM_OK)
+        rc = restore_files(r, &m, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = tsm_layout_finish(fs, r->to, &m, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = at(tsm_fs_remove_tree, fs, r->to, RESTORING, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = tsm_fs_sync_dir(fs, r->to, err);
+    tsm_manifest_release(&m);
+    return rc;
+}

@@ -1,0 +1,54 @@
+/*
+ * backup/folder.h: a backup in a folder: an ordinary data directory, with a manifest.
+ *
+ *   DIR/backup              the manifest
+ *   DIR/backup.lock         held while the backup is renewed
+ *   DIR/backup.new/N        the Nth file of the next manifest, if the backup lacks it
+ *   DIR/backup.new/backup   the next manifest, when all its files are there
+ *
+ * Until the next manifest is written, the earlier backup is untouched. From then on the new one
+ * counts, and each of its files is in one of two places. So a renewal may be killed at any time.
+ *
+ * On one disk a TSM file is a hard link. Other files are copied: influxd writes to them in place.
+ */
+#ifndef TSM_BACKUP_FOLDER_H
+#define TSM_BACKUP_FOLDER_H
+
+#include "backup/content.h"
+
+struct tsm_backup_run {
+    struct tsm_content content; /* with the file system; the caller releases it */
+    const char *from, *to;
+    bool dry_run;    /* only counts */
+    bool references; /* tails stay tails */
+    /* Gets each file that is missing or damaged. NULL: the first one is the error. */
+    void (*fault)(void *ctx, const char *message);
+    void *ctx;
+    uint64_t files, linked, copied; /* all; those that were new */
+    uint64_t copied_bytes;
+    uint64_t evicted, faults; /* files */
+};
+
+/* Whether the folder has a manifest, or the beginning of a backup. */
+bool tsm_backup_is_folder(const struct tsm_fs *fs, const char *dir);
+/* Whether the next manifest counts, and some of its files may not be in their places yet. */
+bool tsm_backup_is_pending(const struct tsm_fs *fs, const char *dir);
+/* Reads the manifest that counts. TSM_ENOTFOUND: it is no backup. TSM_ECORRUPT. */
+int tsm_backup_load(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
+                    struct tsm_err *err);
+/* For who reads a backup as a data directory: completes a renewal that was killed, and keeps the
+ * next one out, if this user may write there. */
+int tsm_backup_hold(const struct tsm_fs *fs, const char *dir, struct tsm_lock *lock,
+                    struct tsm_err *err);
+
+/* Makes r->to, which is new, empty or a backup, a backup of the pinned files of the directory
+ * r->from. TSM_EEXISTS: there is something else. */
+int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_err *err);
+/* Reads and checks all files that the backup r->from has of this database (empty: of all), also the
+ * objects that it refers to. Counts them: files, copied_bytes. Errors as tsm_backup_load(). */
+int tsm_backup_verify(struct tsm_backup_run *r, struct tsm_str database, struct tsm_err *err);
+/* Makes the new data directory r->to out of the backup r->from. Every file is read and checked.
+ * After a failure or a kill it can be done again. */
+int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err);
+
+#endif

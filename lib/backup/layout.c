@@ -1,0 +1,112 @@
+/* backup/layout.c: the folders of a manifest, and nothing else. */
+#include "backup/layout.h"
+
+#include "base/alloc.h"
+#include "base/names.h"
+#include "store/disk/data_dir.h"
+#include "base/banned.h"
+
+enum { AS_FILE, AS_FOLDER };
+
+struct wanted {
+    struct tsm_name_set paths;
+    struct tsm_arena arena;
+};
+
+/* Adds a path, which is freed, and all folders above it. */
+static void want(struct wanted *w, char *path, unsigned kind)
+{
+    struct tsm_str s = tsm_arena_str(&w->arena, tsm_str_of(path));
+    tsm_name_set_add(&w->paths, s, kind);
+    while (--s.n > 0)
+        if (s.p[s.n] == '/')
+            tsm_name_set_add(&w->paths, s, AS_FOLDER);
+    tsm_free(path);
+}
+
+static int prune(const struct tsm_fs *fs, const struct wanted *w, const char *parent,
+                 const char *name, struct tsm_err *err)
+{
+    struct tsm_names names = {0};
+    char *path = tsm_path_join(parent, name);
+    int rc = TSM_OK;
+    if (tsm_name_set_find(&w->paths, tsm_str_of(path), AS_FOLDER) != SIZE_MAX) {
+        rc = tsm_fs_list(fs, path, &names, err);
+    } else if (tsm_name_set_find(&w->paths, tsm_str_of(path), AS_FILE) == SIZE_MAX &&
+               !tsm_fs_is_foreign(name)) {
+        rc = fs->unlink(fs->ctx, path) == 0 ? TSM_OK : tsm_fs_remove_tree(fs, path, err);
+        if (rc == TSM_OK)
+            rc = tsm_fs_sync_dir(fs, parent, err);
+    }
+    for (size_t i = 0; i < names.n && rc == TSM_OK; i++)
+        rc = prune(fs, w, path, names.names[i], err);
+    tsm_names_release(&names);
+    tsm_free(path);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}
+
+typedef int folder_fn(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
+
+/* Calls work() for the folder of each file, but not twice in a row. */
+static int each_folder(const struct tsm_fs *fs, const char *dir,
+                       const struct tsm_backup_file *files, size_t n, folder_fn *work,
+                       struct tsm_err *err)
+{
+    char *last = NULL;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
+        char *folder = tsm_backup_file_folder(dir, &files[i]);
+        if (!last || strcmp(last, folder) != 0)
+            rc = work(fs, folder, err);
+        tsm_free(last);
+        last = folder;
+    }
+    tsm_free(last);
+    return rc;
+}
+
+int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                       struct tsm_err *err)
+{
+    struct wanted w = {0};
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    want(&w, tsm_path_join(dir, "data"), AS_FOLDER);
+    want(&w, tsm_path_join(dir, "wal"), AS_FOLDER);
+    for (size_t i = 0; i < n; i++)
+        want(&w, tsm_backup_file_folder(dir, &shards[i]), AS_FOLDER);
+    for (size_t i = 0; i < m->n; i++)
+        want(&w, tsm_backup_file_path(dir, &m->files[i]), AS_FILE);
+    int rc = prune(fs, &w, dir, "data", err);
+    if (rc == TSM_OK)
+        rc = prune(fs, &w, dir, "wal", err);
+    if (rc == TSM_OK)
+        rc = each_folder(fs, dir, m->files, m->n, tsm_data_make_shard, err);
+    /* An empty shard without a folder would look like a disk that is not mounted. */
+    if (rc == TSM_OK)
+        rc = each_folder(fs, dir, shards, n, tsm_fs_make_dirs, err);
+    tsm_name_set_release(&w.paths);
+    tsm_arena_release(&w.arena);
+    tsm_free(shards);
+    return rc;
+}
+
+int tsm_layout_finish(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                      struct tsm_err *err)
+{
+    struct tsm_meta meta = m->meta; /* saving counts its index up */
+    int rc = each_folder(fs, dir, m->files, m->n, tsm_fs_sync_dir, err);
+    return rc == TSM_OK ? tsm_meta_save(fs, dir, &meta, err) : rc;
+}
+
+int tsm_layout_is_empty(const struct tsm_fs *fs, const char *folder, bool *empty,
+                        struct tsm_err *err)
+{
+    struct tsm_names names = {0};
+    int rc = tsm_fs_list(fs, folder, &names, err);
+    *empty = true;
+    for (size_t i = 0; i < names.n; i++)
+        *empty &= tsm_fs_is_foreign(names.names[i]);
+    tsm_names_release(&names);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}

@@ -1,0 +1,300 @@
+/* backup/manifest.c: the list of a backup's files, and its bytes. */
+#include "backup/manifest.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/map.h"
+#include "base/pack.h"
+#include "base/sort.h"
+#include "format/influx_wal.h"
+#include "format/tail.h"
+#include "format/wal.h"
+#include "store/disk/data_dir.h"
+#include "base/banned.h"
+
+enum { VERSION = 2, CHECKSUM = 8 };
+
+static bool ends_with(const char *name, const char *end)
+{
+    size_t n = strlen(name), m = strlen(end);
+    return n > m && strcmp(name + n - m, end) == 0;
+}
+
+enum tsm_file_kind tsm_file_kind(const char *name)
+{
+    uint32_t number;
+    if (ends_with(name, ".tsm"))
+        return TSM_KIND_TSM;
+    if (ends_with(name, ".tsm" TSM_TAIL_SUFFIX))
+        return TSM_KIND_TAIL;
+    if (ends_with(name, ".tombstone"))
+        return TSM_KIND_TOMBSTONE;
+    bool is_log = tsm_influx_wal_name(tsm_str_of(name), &number) ||
+                  tsm_wal_name_parse(tsm_str_of(name), &number);
+    return is_log ? TSM_KIND_LOG : TSM_KIND_OTHER;
+}
+
+char *tsm_backup_file_folder(const char *dir, const struct tsm_backup_file *f)
+{
+    return tsm_file_kind(f->name) == TSM_KIND_LOG ? tsm_path_wal(dir, f->db, f->rp, f->shard)
+                                                  : tsm_path_shard(dir, f->db, f->rp, f->shard);
+}
+
+char *tsm_backup_file_path(const char *dir, const struct tsm_backup_file *f)
+{
+    char *folder = tsm_backup_file_folder(dir, f), *path = tsm_path_join(folder, f->name);
+    tsm_free(folder);
+    return path;
+}
+
+bool tsm_backup_file_is_live(const struct tsm_meta *meta, const struct tsm_backup_file *f)
+{
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *group;
+    return tsm_meta_find_shard(meta, f->shard, &db, &rp, &group) && !group->deleted_at &&
+           tsm_str_eq(db->name, f->db) && tsm_str_eq(rp->name, f->rp);
+}
+
+struct tsm_backup_file *tsm_backup_shards(const struct tsm_meta *meta, size_t *n)
+{
+    struct tsm_backup_file *all = NULL;
+    size_t cap = 0;
+    *n = 0;
+    for (size_t i = 0; i < meta->ndatabases; i++) {
+        const struct tsm_database *db = &meta->databases[i];
+        for (size_t j = 0; j < db->nrps; j++)
+            for (size_t k = 0; k < db->rps[j].ngroups; k++) {
+                const struct tsm_shard_group *g = &db->rps[j].groups[k];
+                for (size_t s = 0; s < g->nshards && !g->deleted_at; s++) {
+                    TSM_GROW(all, *n + 1, cap);
+                    all[(*n)++] = (struct tsm_backup_file){
+                        .db = db->name, .rp = db->rps[j].name, .shard = g->shards[s], .name = ""};
+                }
+            }
+    }
+    return all;
+}
+
+/* ---- the list -------------------------------------------------------------------------------- */
+
+struct tsm_backup_file *tsm_manifest_add(struct tsm_manifest *m, const struct tsm_backup_file *f)
+{
+    struct tsm_backup_file copy = *f;
+    copy.db = tsm_arena_str(&m->arena, f->db);
+    copy.rp = tsm_arena_str(&m->arena, f->rp);
+    copy.name = tsm_arena_str(&m->arena, tsm_str_of(f->name)).p;
+    copy.fd = -1;
+    copy.path = copy.pool = copy.object = NULL;
+    TSM_GROW(m->files, m->n + 1, m->cap);
+    m->files[m->n] = copy;
+    return &m->files[m->n++];
+}
+
+static int compare_shards(const struct tsm_backup_file *a, const struct tsm_backup_file *b)
+{
+    int c = (a->shard > b->shard) - (a->shard < b->shard);
+    c = c ? c : tsm_str_cmp(a->db, b->db);
+    return c ? c : tsm_str_cmp(a->rp, b->rp);
+}
+
+static int compare(const void *x, const void *y)
+{
+    const struct tsm_backup_file *a = x, *b = y;
+    int c = compare_shards(a, b);
+    return c ? c : strcmp(a->name, b->name);
+}
+
+void tsm_manifest_close(const struct tsm_manifest *m, struct tsm_backup_file *f)
+{
+    if (f->fd >= 0)
+        m->fs->close(m->fs->ctx, f->fd);
+    f->fd = -1;
+}
+
+void tsm_manifest_sort(struct tsm_manifest *m)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < m->n; i++)
+        if (m->files[i].name)
+            m->files[n++] = m->files[i];
+        else
+            tsm_manifest_close(m, &m->files[i]);
+    m->n = n;
+    tsm_sort(m->files, m->n, sizeof *m->files, compare);
+}
+
+void tsm_manifest_release(struct tsm_manifest *m)
+{
+    for (size_t i = 0; i < m->n; i++)
+        tsm_manifest_close(m, &m->files[i]);
+    tsm_free(m->files);
+    tsm_meta_release(&m->meta);
+    tsm_arena_release(&m->arena);
+    *m = (struct tsm_manifest){0};
+}
+
+int tsm_manifest_set_meta(struct tsm_manifest *m, const struct tsm_meta *meta, struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    tsm_meta_encode(meta, &bytes);
+    tsm_meta_release(&m->meta);
+    int rc = tsm_meta_decode(bytes.data, bytes.len, &m->meta, err);
+    tsm_buf_release(&bytes);
+    return rc;
+}
+
+struct tsm_backup_file *tsm_manifest_find(const struct tsm_manifest *m,
+                                          const struct tsm_backup_file *f)
+{
+    return m && m->n ? bsearch(f, m->files, m->n, sizeof *f, compare) : NULL;
+}
+
+struct tsm_backup_file *tsm_manifest_find_same(const struct tsm_manifest *m,
+                                               const struct tsm_backup_file *f)
+{
+    struct tsm_backup_file *found = tsm_manifest_find(m, f);
+    return found && found->size == f->size && found->digest == f->digest ? found : NULL;
+}
+
+const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *m,
+                                                     const struct tsm_backup_file *f)
+{
+    struct tsm_backup_file wanted = *f;
+    struct tsm_buf name = {0};
+    if (tsm_file_kind(f->name) != TSM_KIND_TOMBSTONE)
+        return f;
+    tsm_buf_printf(&name, "%.*s.tsm", (int)(strrchr(f->name, '.') - f->name), f->name);
+    wanted.name = tsm_buf_cstr(&name);
+    const struct tsm_backup_file *found = tsm_manifest_find(m, &wanted);
+    tsm_buf_release(&name);
+    return found ? found : f;
+}
+
+/* ---- bytes ----------------------------------------------------------------------------------- */
+
+void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot *s)
+{
+    struct tsm_buf meta = {0};
+    *s = (struct tsm_snapshot){0};
+    tsm_meta_encode(&m->meta, &meta);
+    s->meta = tsm_arena_str(&s->arena, tsm_buf_view(&meta));
+    tsm_buf_release(&meta);
+    for (size_t i = 0; i < m->n; i++) {
+        const struct tsm_backup_file *f = &m->files[i];
+        struct tsm_snapshot_shard next = {.db = f->db, .rp = f->rp, .shard = f->shard};
+        if (i == 0 || compare_shards(f - 1, f) != 0)
+            tsm_snapshot_add_shard(s, &next);
+        struct tsm_snapshot_shard *to = &s->shards[s->n - 1];
+        TSM_GROW(to->files, to->n + 1, to->cap);
+        to->files[to->n++] = (struct tsm_snapshot_file){tsm_str_of(f->name), f->size, f->digest,
+                                                        f->mtime};
+    }
+}
+
+static bool is_name(struct tsm_str s)
+{
+    return s.n && !memchr(s.p, '/', s.n) && !memchr(s.p, '\0', s.n) &&
+           !tsm_str_eq(s, TSM_STR(".")) && !tsm_str_eq(s, TSM_STR(".."));
+}
+
+int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest *m,
+                               struct tsm_err *err)
+{
+    for (size_t i = 0; i < s->n; i++)
+        for (size_t j = 0; j < s->shards[i].n; j++) {
+            const struct tsm_snapshot_file *from = &s->shards[i].files[j];
+            struct tsm_backup_file f = {.db = s->shards[i].db,
+                                        .rp = s->shards[i].rp,
+                                        .shard = s->shards[i].shard,
+                                        .name = tsm_arena_str(&m->arena, from->name).p,
+                                        .size = from->size,
+                                        .digest = from->digest,
+                                        .mtime = from->mtime};
+            if (!is_name(f.db) || !is_name(f.rp) || !is_name(from->name) ||
+                tsm_file_kind(f.name) == TSM_KIND_OTHER)
+                return tsm_err_set(err, TSM_ECORRUPT, "has a file with a wrong name");
+            tsm_manifest_add(m, &f);
+        }
+    return tsm_meta_decode((const uint8_t *)s->meta.p, s->meta.n, &m->meta, err);
+}
+
+void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
+{
+    struct tsm_snapshot s;
+    struct tsm_buf notes = {0};
+    size_t start = out->len;
+    tsm_pack_number(&notes, (uint64_t)m->time);
+    tsm_pack_number(&notes, (uint64_t)m->grace);
+    tsm_pack_text(&notes, m->pin);
+    tsm_pack_text(&notes, m->pool);
+    for (size_t i = 0; i < m->n; i++)
+        tsm_buf_byte(&notes, (uint8_t)m->files[i].state);
+    tsm_manifest_to_snapshot(m, &s);
+    s.level = VERSION;
+    s.senders = tsm_buf_view(&notes);
+    tsm_snapshot_encode(&s, out);
+    uint64_t sum = tsm_hash(tsm_str((const char *)out->data + start, out->len - start));
+    tsm_put_be64(tsm_buf_room(out, CHECKSUM), sum);
+    out->len += CHECKSUM;
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&notes);
+}
+
+static bool take_notes(struct tsm_str notes, struct tsm_manifest *m)
+{
+    if (!notes.n)
+        return false;
+    struct tsm_unpacker u = {(const uint8_t *)notes.p, (const uint8_t *)notes.p + notes.n};
+    uint64_t time, grace;
+    if (!tsm_unpack_number(&u, INT64_MAX, &time) || !tsm_unpack_number(&u, INT64_MAX, &grace) ||
+        !tsm_unpack_text(&u, &m->pin) || !tsm_unpack_text(&u, &m->pool) ||
+        (size_t)(u.end - u.p) != m->n)
+        return false;
+    m->time = (int64_t)time;
+    m->grace = (int64_t)grace;
+    m->pin = tsm_arena_str(&m->arena, m->pin);
+    m->pool = tsm_arena_str(&m->arena, m->pool);
+    for (size_t i = 0; i < m->n; i++) {
+        if (u.p[i] > TSM_GONE_MISSING)
+            return false;
+        m->files[i].state = u.p[i];
+    }
+    return true;
+}
+
+/* Version 1 gives evicted files no time. But any other one may have been evicted afterwards. */
+static void guess_states(struct tsm_manifest *m)
+{
+    for (size_t i = 0; i < m->n; i++)
+        if (tsm_file_kind(m->files[i].name) == TSM_KIND_TSM)
+            m->files[i].state = m->files[i].mtime ? TSM_FILE_RETURNED : TSM_FILE_EVICTED;
+}
+
+int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest *m,
+                        struct tsm_err *err)
+{
+    struct tsm_snapshot s = {0};
+    const uint8_t *p = (const uint8_t *)bytes.p;
+    bool sealed = bytes.n > CHECKSUM && tsm_get_be64(p + bytes.n - CHECKSUM) ==
+                                            tsm_hash(tsm_str(bytes.p, bytes.n - CHECKSUM));
+    *m = (struct tsm_manifest){0};
+    int rc = tsm_snapshot_decode(p, bytes.n - (sealed ? CHECKSUM : 0), &s, err);
+    if (!sealed && (rc != TSM_OK || !unsealed || s.level != 1))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "its bytes are not those that were written");
+    if (rc == TSM_OK && s.level > VERSION)
+        rc = tsm_err_set(err, TSM_ECORRUPT, "was written by a newer version of tsmkit");
+    if (rc == TSM_OK)
+        rc = tsm_manifest_from_snapshot(&s, m, err);
+    if (rc == TSM_OK && s.level == VERSION && !take_notes(s.senders, m))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "the states of its files are damaged");
+    if (rc == TSM_OK && s.level < VERSION)
+        guess_states(m);
+    m->version = sealed ? (unsigned)s.level : 0;
+    tsm_manifest_sort(m);
+    tsm_snapshot_release(&s);
+    if (rc != TSM_OK)
+        tsm_manifest_release(m);
+    return rc;
+}

@@ -1,0 +1,107 @@
+/*
+ * backup/manifest.h: what a backup consists of: meta.db, and the name, size and digest of each file.
+ *
+ * A manifest is a snapshot (backup/snapshot.h), then its XXH3-64, 8 bytes big-endian. The last two
+ * fields of the snapshot have another meaning here:
+ *
+ *   uvarint   version, 2
+ *   uvarint   length of: uvarint time; uvarint grace; uvarint length, pin; uvarint length, pool;
+ *             a byte for each file, its state
+ *
+ * Version 1 lacks these fields. In a backup folder it lacks the checksum, too.
+ */
+#ifndef TSM_BACKUP_MANIFEST_H
+#define TSM_BACKUP_MANIFEST_H
+
+#include "backup/snapshot.h"
+
+enum { TSM_MANIFEST_MAX = 1 << 30 }; /* bytes */
+
+/* The numbers are stored. */
+enum tsm_file_state {
+    TSM_FILE_LOCAL = 0,
+    TSM_FILE_EVICTED = 1,
+    TSM_FILE_RETURNED = 2, /* it is in the directory, but was or is about to be evicted */
+    /* An evicted file has left the directory, for this reason: */
+    TSM_GONE_DROP = 3,
+    TSM_GONE_RETENTION = 4,
+    TSM_GONE_DELETE = 5,
+    TSM_GONE_COMPACTION = 6,
+    TSM_GONE_FORGET = 7,
+    TSM_GONE_MISSING = 8, /* for none that is known */
+};
+
+enum tsm_file_kind {
+    TSM_KIND_OTHER,
+    TSM_KIND_TSM,
+    TSM_KIND_TAIL,
+    TSM_KIND_TOMBSTONE,
+    TSM_KIND_LOG
+};
+enum tsm_file_kind tsm_file_kind(const char *name);
+
+struct tsm_backup_file {
+    struct tsm_str db, rp;
+    uint64_t shard;
+    const char *name;
+    uint64_t size, digest; /* XXH3-64; 0: not known yet */
+    int64_t mtime;
+    enum tsm_file_state state;
+
+    /* Where the bytes are (backup/pin.h). Not stored. */
+    int fd;                    /* negative: not open */
+    const char *path;          /* by which it was opened; NULL: it never was */
+    const char *pool, *object; /* URL and name, of an evicted file; else NULL */
+    bool leaving;              /* this run evicts it */
+};
+
+/* Owns its texts, and the descriptors of its files. A zeroed struct is empty. */
+struct tsm_manifest {
+    struct tsm_meta meta;
+    struct tsm_backup_file *files; /* after tsm_manifest_sort(): by shard, then by name */
+    size_t n, cap;
+    int64_t time, grace;      /* of a record of deleted files (ship/waiting.c); nanoseconds */
+    struct tsm_str pin, pool; /* of a backup with references: the list that pins them, and where */
+    unsigned version;         /* that it was read from; 0: version 1 without a checksum */
+    const struct tsm_fs *fs;  /* of the descriptors */
+    struct tsm_arena arena;
+};
+
+/* Adds a copy of the stored part of f. The result is valid until the next change of the list. */
+struct tsm_backup_file *tsm_manifest_add(struct tsm_manifest *m, const struct tsm_backup_file *f);
+/* Takes out the files whose name has been set to NULL, and sorts the others. */
+void tsm_manifest_sort(struct tsm_manifest *m);
+/* Closes the descriptor of a file, if it has one. */
+void tsm_manifest_close(const struct tsm_manifest *m, struct tsm_backup_file *f);
+void tsm_manifest_release(struct tsm_manifest *m);
+int tsm_manifest_set_meta(struct tsm_manifest *m, const struct tsm_meta *meta, struct tsm_err *err);
+
+/* The file with the shard and the name of f; NULL: there is none, or m is NULL. */
+struct tsm_backup_file *tsm_manifest_find(const struct tsm_manifest *m,
+                                          const struct tsm_backup_file *f);
+/* The same, if it also has the size and the digest of f. */
+struct tsm_backup_file *tsm_manifest_find_same(const struct tsm_manifest *m,
+                                               const struct tsm_backup_file *f);
+/* The TSM file that a tombstone file belongs to; for any other file, or without one, f itself. */
+const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *m,
+                                                     const struct tsm_backup_file *f);
+
+void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out);
+/* Any bytes may be given: TSM_ECORRUPT. No name in the result leads out of its shard's folder.
+ * unsealed: version 1 without a checksum is accepted. */
+int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest *m,
+                        struct tsm_err *err);
+/* Both keep the order of the files. The snapshot borrows from the manifest. */
+void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot *s);
+int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest *m,
+                               struct tsm_err *err);
+
+/* The folder and the path of a file in the data directory `dir`; tsm_free. */
+char *tsm_backup_file_folder(const char *dir, const struct tsm_backup_file *f);
+char *tsm_backup_file_path(const char *dir, const struct tsm_backup_file *f);
+/* Whether meta.db has the shard of the file, in its database and policy. */
+bool tsm_backup_file_is_live(const struct tsm_meta *meta, const struct tsm_backup_file *f);
+/* The live shards of meta.db, as files with an empty name, which borrow from it; tsm_free. */
+struct tsm_backup_file *tsm_backup_shards(const struct tsm_meta *meta, size_t *n);
+
+#endif

@@ -1,0 +1,321 @@
+/* backup/pin.c: opens the files of shards, and finds out what they are. */
+#include "backup/pin.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "format/tail.h"
+#include "store/disk/data_dir.h"
+#include "store/disk/shard_lock.h"
+#include "base/banned.h"
+
+enum {
+    TRIES = 20,     /* while others change the directory */
+    LINK_LEVELS = 4 /* data, database, policy, shard */
+};
+
+int tsm_pin_open(struct tsm_manifest *m, struct tsm_backup_file *f, const char *path,
+                 struct tsm_fs_stat *st, struct tsm_err *err)
+{
+    f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p;
+    f->fd = m->fs->open(m->fs->ctx, path, O_RDONLY | O_NONBLOCK, 0);
+    int e = f->fd < 0 ? f->fd : m->fs->fstat(m->fs->ctx, f->fd, st);
+    return e ? tsm_err_sys(err, -e, "%s", path) : TSM_OK;
+}
+
+int tsm_pin_map(const struct tsm_fs *fs, const struct tsm_backup_file *f, struct tsm_map_file *map,
+                struct tsm_err *err)
+{
+    *map = (struct tsm_map_file){.fs = fs};
+    int e = f->size ? fs->mmap(fs->ctx, f->fd, f->size, &map->data) : 0;
+    map->size = e ? 0 : f->size;
+    return e ? tsm_err_sys(err, -e, "map %s", f->path) : TSM_OK;
+}
+
+bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, const char *to)
+{
+    struct tsm_fs_stat pinned, linked;
+    if (f->fd < 0 || !fs->link || fs->link(fs->ctx, f->path, to) != 0)
+        return false;
+    if (fs->fstat(fs->ctx, f->fd, &pinned) == 0 && fs->stat(fs->ctx, to, &linked) == 0 &&
+        pinned.node == linked.node)
+        return true;
+    fs->unlink(fs->ctx, to); /* the path has led to another file */
+    return false;
+}
+
+/* ---- the walk -------------------------------------------------------------------------------- */
+
+/* Appends the names of a folder that belong to the shard, each with a terminator. */
+static int list_folder(const struct tsm_fs *fs, const char *folder, bool logs, struct tsm_buf *out,
+                       struct tsm_err *err)
+{
+    struct tsm_names names = {0};
+    int rc = tsm_fs_list(fs, folder, &names, err);
+    for (size_t i = 0; i < names.n; i++) {
+        enum tsm_file_kind kind = tsm_file_kind(names.names[i]);
+        if (kind != TSM_KIND_OTHER && (kind == TSM_KIND_LOG) == logs)
+            tsm_buf_add(out, names.names[i], strlen(names.names[i]) + 1);
+    }
+    tsm_names_release(&names);
+    return rc == TSM_ENOTFOUND ? tsm_pin_check_links(fs, folder, err) : rc;
+}
+
+/* Logs come first: points leave them only when they are in a file. */
+static int list_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
+                      bool logs, struct tsm_buf *out, struct tsm_err *err)
+{
+    char *wal = tsm_path_wal(dir, shard->db, shard->rp, shard->shard),
+         *folder = tsm_path_shard(dir, shard->db, shard->rp, shard->shard);
+    int rc = logs ? list_folder(fs, wal, true, out, err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = list_folder(fs, folder, false, out, err);
+    tsm_free(wal);
+    tsm_free(folder);
+    return rc;
+}
+
+static int add_file(struct tsm_manifest *m, const char *dir, const struct tsm_backup_file *shard,
+                    const char *name, struct tsm_err *err)
+{
+    struct tsm_backup_file named = {
+        .db = shard->db, .rp = shard->rp, .shard = shard->shard, .name = name};
+    struct tsm_backup_file *f = tsm_manifest_add(m, &named);
+    struct tsm_fs_stat st = {0};
+    char *path = tsm_backup_file_path(dir, f);
+    int rc = tsm_pin_open(m, f, path, &st, err);
+    f->size = st.size;
+    f->mtime = st.mtime;
+    if (st.is_dir || st.is_special || (!st.size && tsm_file_kind(name) == TSM_KIND_LOG))
+        tsm_manifest_close(m, &m->files[--m->n]);
+    tsm_free(path);
+    return rc;
+}
+
+/* TSM_ENOTFOUND: the shard has changed meanwhile. */
+static int pin_once(struct tsm_manifest *m, const char *dir, const struct tsm_backup_file *shard,
+                    bool logs, struct tsm_err *err)
+{
+    struct tsm_buf names = {0}, after = {0};
+    size_t first = m->n;
+    int rc = list_shard(m->fs, dir, shard, logs, &names, err);
+    for (size_t at = 0; at < names.len && rc == TSM_OK; at += strlen((char *)names.data + at) + 1)
+        rc = add_file(m, dir, shard, (char *)names.data + at, err);
+    if (rc == TSM_OK)
+        rc = list_shard(m->fs, dir, shard, logs, &after, err);
+    if (rc == TSM_OK && !tsm_str_eq(tsm_buf_view(&names), tsm_buf_view(&after)))
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "its files keep changing");
+    while (rc != TSM_OK && m->n > first)
+        tsm_manifest_close(m, &m->files[--m->n]);
+    tsm_buf_release(&names);
+    tsm_buf_release(&after);
+    return rc;
+}
+
+int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
+                  bool logs, struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_lock lock = {0};
+    char *folder = tsm_path_shard(dir, shard->db, shard->rp, shard->shard);
+    m->fs = fs;
+    /* The lock keeps out a delete or a replacement of files that is half done. A disk that is full
+     * or read-only gives none, and needs its backup most: there the second listing has to do. */
+    int rc = tsm_fs_exists(fs, folder) ? tsm_delete_lock_take(fs, folder, "a backup", &lock, err)
+                                       : TSM_OK;
+    rc = rc == TSM_ELOCKED ? rc : TSM_ENOTFOUND;
+    for (int i = 0; i < TRIES && rc == TSM_ENOTFOUND; i++)
+        rc = pin_once(m, dir, shard, logs, err);
+    if (rc == TSM_ENOTFOUND)
+        rc = tsm_err_wrap(err, TSM_EBUSY, "shard %" PRIu64, shard->shard);
+    tsm_lock_release(&lock);
+    tsm_free(folder);
+    return rc;
+}
+
+static int pin_all(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
+                   struct tsm_err *err)
+{
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    int rc = TSM_OK;
+    m->fs = fs;
+    for (size_t i = 0; i < n && rc == TSM_OK; i++)
+        rc = tsm_pin_shard(fs, dir, &shards[i], logs, m, err);
+    tsm_manifest_sort(m);
+    tsm_free(shards);
+    return rc;
+}
+
+/* *dropped: a shard of m has left meta.db, so the walk may have seen a part of it. */
+static int look_for_drops(const struct tsm_manifest *m, const char *dir, bool *dropped,
+                          struct tsm_err *err)
+{
+    struct tsm_meta now;
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    int rc = tsm_meta_load(m->fs, dir, &now, err);
+    *dropped = false;
+    for (size_t i = 0; i < n && rc == TSM_OK && now.index != m->meta.index; i++)
+        *dropped |= !tsm_backup_file_is_live(&now, &shards[i]);
+    tsm_meta_release(&now);
+    tsm_free(shards);
+    return rc;
+}
+
+int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
+                      struct tsm_err *err)
+{
+    for (int i = 0; i < TRIES; i++) {
+        bool dropped = false;
+        int rc = tsm_meta_load(fs, dir, &m->meta, err);
+        if (rc == TSM_OK)
+            rc = pin_all(fs, dir, logs, m, err);
+        if (rc == TSM_OK)
+            rc = look_for_drops(m, dir, &dropped, err);
+        if (!dropped)
+            return rc;
+        tsm_manifest_release(m);
+    }
+    return tsm_err_set(err, TSM_EBUSY, "%s: shards are being dropped", dir);
+}
+
+/* ---- what the files are ---------------------------------------------------------------------- */
+
+static int take_digest(const struct tsm_fs *fs, struct tsm_backup_file *f, struct tsm_err *err)
+{
+    struct tsm_map_file map;
+    int rc = tsm_pin_map(fs, f, &map, err);
+    if (rc == TSM_OK)
+        f->digest = tsm_map_digest(&map);
+    tsm_map_close(&map);
+    return rc;
+}
+
+int tsm_pin_digest(struct tsm_manifest *m, const struct tsm_manifest *before, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
+        struct tsm_backup_file *f = &m->files[i];
+        const struct tsm_backup_file *known = tsm_manifest_find(before, f);
+        if (!f->digest && known && known->size == f->size && known->mtime == f->mtime &&
+            tsm_file_kind(f->name) == TSM_KIND_TSM)
+            f->digest = known->digest;
+        if (!f->digest)
+            rc = take_digest(m->fs, f, err);
+    }
+    return rc;
+}
+
+int tsm_pin_evicted(struct tsm_manifest *m, const struct tsm_backup_file *tail,
+                    struct tsm_backup_file *file, struct tsm_err *err)
+{
+    struct tsm_map_file map;
+    struct tsm_tail head;
+    *file = *tail;
+    file->fd = -1;
+    file->state = TSM_FILE_EVICTED;
+    file->name = tsm_arena_printf(&m->arena, "%.*s",
+                                  (int)(strlen(tail->name) - strlen(TSM_TAIL_SUFFIX)), tail->name);
+    int rc = tsm_pin_map(m->fs, tail, &map, err);
+    if (rc == TSM_OK && !tsm_tail_get_head(map.data, map.size, &head)) {
+        rc = tsm_err_set(err, TSM_ECORRUPT,
+                         "shard %" PRIu64 ": %s: its head is damaged; 'tsm-ship -d DIR --to URL' "
+                         "makes the tail again",
+                         tail->shard, tail->name);
+    } else if (rc == TSM_OK) {
+        file->size = head.object.size;
+        file->digest = head.object.digest;
+        file->pool = tsm_arena_str(&m->arena, head.object.pool).p;
+        file->object = tsm_arena_str(&m->arena, head.object.name).p;
+    }
+    tsm_map_close(&map);
+    return rc;
+}
+
+/* A killed eviction leaves the file beside its tail. So does an influxd that has used the name. */
+static int check_twin(const struct tsm_fs *fs, struct tsm_backup_file *whole,
+                      const struct tsm_backup_file *evicted, struct tsm_err *err)
+{
+    int rc = take_digest(fs, whole, err);
+    whole->state = TSM_FILE_RETURNED;
+    if (rc != TSM_OK || (whole->size == evicted->size && whole->digest == evicted->digest))
+        return rc;
+    return tsm_err_set(err, TSM_ECORRUPT,
+                       "shard %" PRIu64 ": %s: has the name of an evicted file, but other bytes; "
+                       "'tsm-inspect repair' keeps both",
+                       whole->shard, whole->name);
+}
+
+int tsm_pin_resolve(struct tsm_manifest *m, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
+        struct tsm_backup_file *f = &m->files[i], evicted;
+        if (tsm_file_kind(f->name) != TSM_KIND_TAIL)
+            continue;
+        rc = tsm_pin_evicted(m, f, &evicted, err);
+        tsm_manifest_close(m, f);
+        *f = evicted;
+        if (rc == TSM_OK && i && f[-1].shard == f->shard && f[-1].name &&
+            strcmp(f[-1].name, f->name) == 0) {
+            rc = check_twin(m->fs, f - 1, f, err);
+            f->name = NULL;
+        }
+    }
+    tsm_manifest_sort(m);
+    return rc;
+}
+
+/* ---- disks that are not mounted -------------------------------------------------------------- */
+
+int tsm_pin_check_links(const struct tsm_fs *fs, const char *folder, struct tsm_err *err)
+{
+    char *path = tsm_strdup(folder), *slash;
+    int rc = TSM_OK;
+    for (int i = 0; i < LINK_LEVELS && rc == TSM_OK && !tsm_fs_exists(fs, path); i++) {
+        int fd = fs->open(fs->ctx, path, O_RDONLY | O_NOFOLLOW, 0);
+        if (fd >= 0)
+            fs->close(fs->ctx, fd);
+        else if (fd == -ELOOP)
+            rc = tsm_err_set(err, TSM_EBUSY, "%s: the link leads nowhere; is a disk not mounted?",
+                             path);
+        else if (fd == -EACCES)
+            rc = tsm_err_sys(err, EACCES, "%s", path);
+        if ((slash = strrchr(path, '/')) != NULL)
+            *slash = '\0';
+    }
+    tsm_free(path);
+    return rc;
+}
+
+bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct tsm_manifest *before,
+                   const struct tsm_backup_file *f)
+{
+    if (before->meta.cluster_id != m->meta.cluster_id || tsm_file_kind(f->name) == TSM_KIND_LOG ||
+        tsm_manifest_find(m, f) || !tsm_backup_file_is_live(&m->meta, f))
+        return false;
+    char *folder = tsm_backup_file_folder(dir, f);
+    bool lacks = !tsm_fs_exists(m->fs, folder);
+    tsm_free(folder);
+    return lacks;
+}
+
+int tsm_pin_check_complete(const struct tsm_manifest *m, const char *dir,
+                           const struct tsm_manifest *before, struct tsm_err *err)
+{
+    for (size_t i = 0; before && i < before->n; i++) {
+        const struct tsm_backup_file *f = &before->files[i];
+        if (!tsm_pin_lacks(m, dir, before, f))
+            continue;
+        char *folder = tsm_backup_file_folder(dir, f);
+        tsm_err_set(err, TSM_EBUSY,
+                    "%s: is missing, although meta.db has the shard; is a disk not mounted? If its "
+                    "points are gone for good: DROP SHARD %" PRIu64,
+                    folder, f->shard);
+        tsm_free(folder);
+        return TSM_EBUSY;
+    }
+    return TSM_OK;
+}
