@@ -59,8 +59,9 @@ class Pool:
         self.give(objects)
 
     @contextlib.contextmanager
-    def short_listing(self):
-        objects = self.take(self.objects())
+    def short_listing(self, names):
+        """Listings lack at least these objects, as when somebody is still copying them back."""
+        objects = self.take(names)
         yield
         self.give(objects)
 
@@ -122,7 +123,7 @@ class Bucket(Pool):
         self.endpoint = s3.Endpoint(self.machine, self.minio, self.endpoint.key)
         self.moved = True
 
-    def short_listing(self):
+    def short_listing(self, _names):
         return self.endpoint.behaving(s3.short_listing)
 
 

@@ -60,6 +60,7 @@ def short_listing(_method, target, forward):
     status, headers, body = forward()
     if "list-type" in target:
         body = re.sub(rb"<Contents><Key>[^<]*\.tsm</Key>.*?</Contents>", b"", body)
+        body = re.sub(rb"<KeyCount>\d+", b"<KeyCount>%d" % body.count(b"<Contents>"), body)
     return status, headers, body
 
 

@@ -53,7 +53,9 @@ class World:
         path.rename(self.machine.env["AWS_SHARED_CREDENTIALS_FILE"])
 
     def tails(self):
-        return files(self.site.dir, "*.tsm.tail")
+        """A killed command may leave a tail beside its file. That file is not evicted."""
+        local = self.local_files()
+        return {t for t in files(self.site.dir, "*.tsm.tail") if t.with_suffix("") not in local}
 
     def local_files(self):
         return files(self.site.dir, "*.tsm")

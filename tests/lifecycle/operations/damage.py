@@ -34,11 +34,20 @@ def damage_in_pool(w, pool, name, rng):
     return content
 
 
+def only_copies(w):
+    tails = b"".join((w.site.dir / tail).read_bytes() for tail in w.tails())
+    return [name for name in w.pool.objects() if name.encode() in tails]
+
+
 @operation(TAILS)
 def damage_tail(w, rng):
     tiering.members_follow(w)
     damage_file(w, w.site.dir / rng.choice(sorted(w.tails())), rng)
-    w.ship(*rng.choice(([], ["--fetch"])))
+    options = rng.choice(([], ["--fetch"]))
+    # A leader that notices damage hands the lead over.
+    if w.ship(*options, ok=(0, 75) if w.scene.site == "group" else (0,)).returncode:
+        w.site.settle()
+        w.ship(*options)
     return True
 
 
@@ -76,8 +85,7 @@ def damage_uploaded(w, rng):
 def damage_evicted(w, rng):
     """The only copy is damaged. It must stay, so that it can be mended."""
     tiering.members_follow(w)
-    tail = (w.site.dir / rng.choice(sorted(w.tails()))).read_bytes()
-    name = next(name for name in w.pool.objects() if name.encode() in tail)
+    name = rng.choice(only_copies(w))
     sound = damage_in_pool(w, w.pool, name, rng)
     w.ship(*w.no_grace(), ok=(0, 5))
     expect(name in w.pool.objects(), "the damaged only copy is deleted", name)
@@ -115,7 +123,7 @@ def damage_backup(w, rng):
 @operation(TAILS)
 def short_listing(w, _rng):
     tiering.members_follow(w)
-    with w.pool.short_listing():
+    with w.pool.short_listing(only_copies(w)):
         w.ship(*w.no_grace(), ok=(0, 5))
     return True
 
@@ -128,7 +136,7 @@ def archived_objects(w, rng):
     tiering.members_follow(w)
     before = w.tails()
     with w.pool.endpoint.behaving(s3.archived):
-        w.ship("--evict", ok=(1,))
+        w.ship("--evict", ok=(5,) if before else (1,))  # 5: what is evicted is unreadable
     expect(w.tails() <= before, "a file is evicted to an archived object")
     return True
 
@@ -138,6 +146,10 @@ def passing_error(w, rng):
     tiering.something_to_evict(w, rng)
     error = rng.choice(((400, "RequestTimeout"), (500, "InternalError"), (503, "SlowDown")))
     answers = [s3.refusal(*error), *[None] * rng.randrange(10)]
-    with w.pool.endpoint.behaving(lambda _m, _t, forward: (answers and answers.pop()) or forward()):
+
+    def fail_once(method, _target, forward):  # the answer to HEAD has no body for the code
+        return (method != "HEAD" and answers and answers.pop()) or forward()
+
+    with w.pool.endpoint.behaving(fail_once):
         w.ship("--evict")
     return not answers

@@ -2,6 +2,7 @@
 
 import contextlib
 import functools
+import shutil
 
 from checks import check_queries
 from machine import wait_for
@@ -33,6 +34,11 @@ def influxd(w, flush):
     port, backup, path = w.machine.port(), w.machine.port(), w.machine.path("influxdb.conf")
     path.write_text(CONFIGURATION.format(dir=w.site.dir, port=port, backup=backup, flush=flush))
     with w.site.stopped():
+        for folder in list(w.site.dir.glob("data/*")):
+            if folder.is_symlink():  # influxd passes over a linked database
+                target = folder.resolve()
+                folder.unlink()
+                shutil.move(target, folder)
         server = w.machine.serve(port, "influxd", "-config", path)
         log = w.machine.root / f"influxd-{port}.log"
         wait_for("influxd to handle signals", lambda: b"for signals" in log.read_bytes())
@@ -69,4 +75,8 @@ def influxd_on_evicted(w, rng):
         before = w.local_files()
         late_point(w, rng, port, rng.choice(keys))
         wait_for("influxd's file", lambda: any(f.parent == shard for f in w.local_files() - before))
+    if w.scene.site == "directory":  # a daemon mends it at its start; readers refuse until then
+        export = w.machine.run("tsm-inspect", "export", "--header", w.site.dir, ok=(0, 5))
+        if export.returncode:
+            w.machine.run("tsm-inspect", "repair", w.site.dir)
     return True
