@@ -46,6 +46,9 @@ static const struct tsm_option options[] = {
      NULL, NULL, &in.exit_status},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "repair: only print what would be done", NULL, NULL,
      &in.dry_run},
+    {0, "incremental", TSM_OPT_FLAG, NULL,
+     "restore and verify: later portable backups were made with -since", NULL, NULL,
+     &in.incremental},
     TSM_OPT_JOBS(&in.common),
     TSM_OPT_CONFIG(&in.common),
     TSM_OPT_SUMMARY(&in.common),
@@ -127,6 +130,7 @@ static void check_options(const struct command *c)
     refuse(c, "exit-status", in.exit_status, "diff");
     refuse(c, "insecure", in.common.insecure, "diff");
     refuse(c, "dry-run", in.dry_run, "repair");
+    refuse(c, "incremental", in.incremental, "restore and verify");
     refuse(c, "top", in.top, "report");
     refuse(c, "skip-corrupt", in.skip_corrupt, "dump, export, report and diff");
 }

@@ -18,6 +18,7 @@ struct tsm_inspect {
     uint64_t top;
     unsigned jobs; /* filled by tsm_inspect_start() */
     bool blocks, origins, series, summaries, header, skip_corrupt, exit_status, dry_run;
+    bool incremental;
     char **operands;
     size_t noperands;
     struct tsm_output out;
@@ -46,6 +47,11 @@ int tsm_inspect_verify_pool(struct tsm_inspect *in, struct tsm_verify *v, const 
                             struct tsm_err *err);
 int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
                               struct tsm_err *err);
+/* Whether path is a folder of `influxd backup`, complete or not. */
+bool tsm_inspect_is_influx_backup(const struct tsm_fs *fs, const char *path);
+/* As tsm_verify_path() for such a folder: reports all that tsm_inspect_restore() would. */
+int tsm_inspect_verify_influx_backup(struct tsm_inspect *in, struct tsm_verify *v, const char *path,
+                                     struct tsm_err *err);
 
 /* The database of -b. A database that comes only from TSM_DB is ignored for operands that have no
  * databases. */

@@ -94,6 +94,8 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
         v.rp = tsm_str_of(in->common.rp);
         int r = tsm_inspect_is_pool(in, in->operands[i])
                     ? tsm_inspect_verify_pool(in, &v, in->operands[i], &failure)
+                : tsm_inspect_is_influx_backup(in->fs, in->operands[i])
+                    ? tsm_inspect_verify_influx_backup(in, &v, in->operands[i], &failure)
                     : tsm_inspect_verify_folder(in, &v, in->operands[i], &failure);
         if (r == TSM_OK && !v.db.n && tsm_is_data_dir(in->fs, in->operands[i]))
             r = tsm_raft_verify(&v, in->operands[i], &failure);

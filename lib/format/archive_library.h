@@ -15,6 +15,7 @@
 #define TSM_ARCHIVE_FUNCTIONS(X) \
     X(entry_filetype)            \
     X(entry_free)                \
+    X(entry_mtime)               \
     X(entry_new)                 \
     X(entry_pathname)            \
     X(entry_set_filetype)        \
@@ -22,15 +23,14 @@
     X(entry_set_pathname)        \
     X(entry_set_perm)            \
     X(entry_set_size)            \
+    X(entry_size)                \
     X(error_string)              \
     X(read_data)                 \
     X(read_free)                 \
     X(read_new)                  \
     X(read_next_header)          \
     X(read_open)                 \
-    X(read_open_filename)        \
     X(read_support_filter_bzip2) \
-    X(read_support_filter_gzip)  \
     X(read_support_filter_xz)    \
     X(read_support_filter_zstd)  \
     X(read_support_format_raw)   \

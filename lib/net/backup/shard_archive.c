@@ -276,6 +276,8 @@ int tsm_shard_archive_read(const struct tsm_fs *fs, const struct tsm_archive *ap
         }
         rc = read_member(fs, api, archive, dir, name, u, err);
         u->files += rc == TSM_OK;
+        if (rc == TSM_OK && u->unpacked)
+            rc = u->unpacked(u->ctx, e, err);
         tsm_buf_reset(&u->shard);
         tsm_buf_add(&u->shard, name, (size_t)(strrchr(name, '/') - name));
     }

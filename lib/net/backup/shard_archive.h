@@ -24,6 +24,8 @@ struct tsm_unpacked {
     struct tsm_buf shard; /* db/rp/shard of the last file; the caller releases it */
     /* Gets the name of a file that does not belong into a shard. */
     void (*left_out)(void *ctx, const char *name);
+    /* Gets each file when it is in its place; may be NULL. An error ends the unpacking. */
+    int (*unpacked)(void *ctx, struct archive_entry *entry, struct tsm_err *err);
     void *ctx;
 };
 
