@@ -33,7 +33,7 @@ evict() {
 
 # Release 0.3.0 noted nothing beside its tails.
 forget_notes() {
-    rm -f $shard/evicted.note $shard/*.deletes
+    rm -f "$shard"/evicted.note "$shard"/*.deletes
 }
 
 ask() {
@@ -57,7 +57,7 @@ is_refused() {
     start_influxd
     send_to_file 'm v=101 5' 'm v=7 9000'
     stop_server
-    [ -e $first.tsm ]
+    [ -e "$first".tsm ]
     is_refused
     run -5 tsm-inspect repair --dry-run data
     mv data visited
@@ -73,7 +73,7 @@ is_refused() {
         esac
         total_is 2001,2107
         tsm-inspect verify data
-        cmp $first.tsm.tail visited/${first#data/}.tsm.tail
+        cmp "$first".tsm.tail visited/"${first#data/}".tsm.tail
     done
 }
 
@@ -85,7 +85,7 @@ is_refused() {
         tsm-compact -d data --cold 0
         points 0 2 | ingest
         evict
-        [ ! -e $first.tsm.tail ]
+        [ ! -e "$first".tsm.tail ]
         $notes
         start_influxd
         send_to_file 'm v=12 5' 'm v=12 6'
@@ -106,10 +106,10 @@ is_refused() {
     send_to_file 'm v=500,noise=0 1999' 'gone v=1 5'
     stop_server
     points 0 1 | ingest
-    touch -d '3 days ago' $shard/*.tsm
+    touch -d '3 days ago' "$shard"/*.tsm
     folder -q -d data --evict
-    [ -e $shard/500000001-000000001.tsm.tail ]
-    touch $first.tsm
+    [ -e "$shard"/500000001-000000001.tsm.tail ]
+    touch "$first".tsm
     total_is 2000,2000
     start_influxd
     statement 'DROP MEASUREMENT gone'
@@ -125,7 +125,7 @@ is_refused() {
     ask 'DELETE FROM m WHERE time < 500s'
     start_influxd
     send_to_file 'm v=7 9000'
-    wait_until test ! -e $first.tombstone
+    wait_until test ! -e "$first".tombstone
     stop_server
     is_refused
     tsm-inspect repair data
@@ -136,11 +136,11 @@ is_refused() {
     points 0 1 | ingest
     evict
     ask 'DELETE FROM m WHERE time < 500s'
-    mv $first.tombstone . # as if influxd had ended before it compacted
+    mv "$first".tombstone . # as if influxd had ended before it compacted
     start_influxd
     send_to_file 'm v=7 5'
     stop_server
-    mv ./*.tombstone $shard
+    mv ./*.tombstone "$shard"
     mv data visited
     for notes in true forget_notes; do
         rm -rf data
@@ -188,25 +188,25 @@ is_refused() {
     [[ $output == *"type string in a newer file"* ]]
     run -5 ask 'SELECT count(v) FROM m'
     run -5 tsm-inspect repair data
-    tsm-inspect export $shard/*.tsm | grep 'v="text"'
-    rm $shard/*.tsm
+    tsm-inspect export "$shard"/*.tsm | grep 'v="text"'
+    rm "$shard"/*.tsm
     total_is 2000,2000
 }
 
 @test "after a killed eviction the tail goes only if the whole file is sound" {
     points 0 1 | ingest
-    cp $first.tsm whole
+    cp "$first".tsm whole
     evict
-    cp whole $first.tsm
-    flip $first.tsm 100
+    cp whole "$first".tsm
+    flip "$first".tsm 100
     tsm-compact -d data
-    [ -e $first.tsm.tail ]
-    [ ! -e $first.tsm ]
+    [ -e "$first".tsm.tail ]
+    [ ! -e "$first".tsm ]
     total_is 2000,2000
-    cp whole $first.tsm
+    cp whole "$first".tsm
     total_is 2000,2000
     tsm-compact -d data
-    [ ! -e $first.tsm.tail ]
+    [ ! -e "$first".tsm.tail ]
     total_is 2000,2000
 }
 
@@ -231,7 +231,7 @@ is_refused() {
             tsm-compact -d data --cold 0
             total_is 1,3
             tsm-inspect verify data
-            [ -e $first.tsm.tail ]
+            [ -e "$first".tsm.tail ]
         done
     done
 }
@@ -239,23 +239,23 @@ is_refused() {
 # Every STEPth byte of the tail is damaged in turn.
 sweep() {
     local tail=$first.tsm.tail size head
-    cp $tail sound
+    cp "$tail" sound
     size=$(stat -c %s sound)
     head=$((size - 0x$(od -An -j8 -N8 -tx8 --endian=big sound | tr -d ' ') +
         0x$(od -An -j24 -N8 -tx8 --endian=big sound | tr -d ' ')))
     for ((at = 0; at < size; at += $1)); do
         echo "byte $at"
-        cp sound $tail
-        flip $tail $at
+        cp sound "$tail"
+        flip "$tail" $at
         run -5 tsm-inspect verify data
         if ((at < head)); then
             run -5 tsm-inspect repair data
             [[ $output == *"tsm-ship -d DIR --to URL"* ]]
-            flip $tail $at
+            flip "$tail" $at
         else
             tsm-inspect repair data >repaired 2>&1
         fi
-        cmp sound $tail
+        cmp sound "$tail"
     done
 }
 
@@ -263,12 +263,12 @@ sweep() {
     points 0 1 | ingest
     evict
     sweep 23
-    truncate -s -9 $first.tsm.tail
+    truncate -s -9 "$first".tsm.tail
     mv pool away
     run -5 tsm-inspect repair data
     mv away pool
     tsm-inspect repair data
-    cmp sound $first.tsm.tail
+    cmp sound "$first".tsm.tail
 }
 
 @test "the tail of a file of influxd has no seal: it is compared with its object" {
@@ -282,5 +282,16 @@ sweep() {
     flip "$(find pool -name '*.tsm')" -21
     run -5 tsm-inspect repair data
     [[ $output == *"the object is damaged"* ]]
-    cmp sound $first.tsm.tail
+    cmp sound "$first".tsm.tail
+}
+
+@test "a daemon that finds a damaged tail names the cure, which works beside it" {
+    points 0 1 | ingest
+    evict
+    flip "$first".tsm.tail -30
+    start_raftd --scrub-interval 1s
+    wait_until grep -q 'damage: .*tail.*tsm-inspect repair' server.log
+    tsm-inspect repair data
+    total_is 2000,2000
+    stop_server
 }
