@@ -1,7 +1,6 @@
 /* cluster/exchange.c: the files of a shard are exchanged for those of another member. */
 #include "cluster/exchange.h"
 
-#include <errno.h>
 #include <inttypes.h>
 
 #define XXH_INLINE_ALL
@@ -9,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 enum { LIST_MOST = 1 << 30 };
@@ -42,12 +42,6 @@ static char *path_in_shard(const char *shard, struct tsm_str name)
     struct tsm_buf b = {0};
     tsm_buf_printf(&b, "%s/%.*s", shard, (int)name.n, name.p);
     return tsm_buf_detach(&b, NULL);
-}
-
-static int link_file(const struct tsm_fs *fs, const char *from, const char *to, struct tsm_err *err)
-{
-    int e = fs->link ? fs->link(fs->ctx, from, to) : -ENOTSUP;
-    return e ? tsm_err_sys(err, -e, "link %s", to) : TSM_OK;
 }
 
 /* ---- gathering ---- */
@@ -96,7 +90,7 @@ static bool link_own(const struct tsm_exchange *x, const struct tsm_snapshot_fil
             continue;
         char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
         char *from = path_in_shard(shard, o->name);
-        int rc = link_file(x->fs, from, path, NULL);
+        int rc = tsm_fs_link_or_copy(x->fs, from, path, NULL);
         tsm_free(from);
         tsm_free(shard);
         return rc == TSM_OK;
@@ -140,12 +134,14 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
     }
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
         char *from = path_of(dir, &s->files[i]), *to = path_in_shard(shard, s->files[i].name);
-        rc = link_file(fs, from, to, err);
+        rc = tsm_fs_link_or_copy(fs, from, to, err);
         tsm_free(from);
         tsm_free(to);
     }
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_note(fs, shard, err);
     tsm_snapshot_release(&old);
     tsm_free(shard);
     return rc;

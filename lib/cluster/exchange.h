@@ -4,7 +4,8 @@
  *
  * First all files of the new list are gathered in DIR/raft/exchange: links to those that are here
  * already, and what other members send. When DIR/raft/exchange/list exists, the new files take the
- * place of the old ones. After a crash the next start completes that.
+ * place of the old ones. After a crash the next start completes that. Where no hard link can be
+ * made, files are copied both ways.
  */
 #ifndef TSM_CLUSTER_EXCHANGE_H
 #define TSM_CLUSTER_EXCHANGE_H

@@ -1,7 +1,6 @@
 /* cluster/install.c: another member's data takes the place of this node's. */
 #include "cluster/install.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -13,6 +12,7 @@
 #include "base/sort.h"
 #include "backup/snapshot.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 /* A file is another one when anything of this differs: files of shards never change. */
@@ -172,11 +172,11 @@ static int forget_databases(void *ctx, struct tsm_meta *m, struct tsm_err *err)
     return rc;
 }
 
-/* Everything below DIR/data and DIR/wal goes: also what meta.db does not know. */
+/* Everything below DIR/data and DIR/wal goes: also what meta.db does not know. Links to other
+ * disks stay, so the new files go where the old ones were. */
 static int remove_data(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
                        struct tsm_err *err)
 {
-    static const char *const tops[] = {"data", "wal"};
     const struct tsm_meta *before;
     int rc = tsm_engine_meta(e, &before, err);
     if (rc == TSM_OK)
@@ -186,23 +186,38 @@ static int remove_data(const struct tsm_fs *fs, const char *dir, struct tsm_engi
         rc = tsm_engine_drop(e, before->databases[i].name, TSM_STR(""), 0, &f, err);
         if (rc != TSM_OK)
             break;
-        rc = tsm_engine_remove(e, f, err);
+        rc = tsm_engine_clear(e, f, err);
         tsm_engine_lift(e, f); /* after an error all of this is done again */
     }
     tsm_meta_unref(before);
-    for (size_t i = 0; i < 2 && rc == TSM_OK; i++) {
-        struct tsm_names names = {0};
-        char *top = tsm_path_join(dir, tops[i]);
-        rc = tsm_fs_list(fs, top, &names, err);
-        rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
-        for (size_t j = 0; j < names.n && rc == TSM_OK; j++) {
-            char *path = tsm_path_join(top, names.names[j]);
-            rc = tsm_fs_remove_tree(fs, path, err);
-            tsm_free(path);
+    return rc == TSM_OK ? tsm_data_clear(fs, dir, TSM_STR(""), TSM_STR(""), 0, err) : rc;
+}
+
+static int make_folders_of(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
+                           const struct tsm_rp *rp, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < rp->ngroups; i++) {
+        const struct tsm_shard_group *g = &rp->groups[i];
+        for (size_t j = 0; j < g->nshards && !g->deleted_at && rc == TSM_OK; j++) {
+            char *folder = tsm_path_shard(dir, db, rp->name, g->shards[j]);
+            rc = tsm_fs_make_dirs(fs, folder, err);
+            tsm_free(folder);
         }
-        tsm_names_release(&names);
-        tsm_free(top);
     }
+    return rc;
+}
+
+/* Also for shards without files: a backup takes a missing folder for a disk that is not mounted. */
+static int make_folders(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
+                        struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(e, &m, err);
+    for (size_t i = 0; rc == TSM_OK && i < m->ndatabases; i++)
+        for (size_t j = 0; j < m->databases[i].nrps && rc == TSM_OK; j++)
+            rc = make_folders_of(fs, dir, m->databases[i].name, &m->databases[i].rps[j], err);
+    tsm_meta_unref(m);
     return rc;
 }
 
@@ -215,14 +230,14 @@ static int place_shard(const struct tsm_fs *fs, const char *dir, const struct ts
         struct tsm_buf to = {0};
         char *from = path_of(dir, s, &s->files[i]);
         tsm_buf_printf(&to, "%s/%.*s", folder, (int)s->files[i].name.n, s->files[i].name.p);
-        int e = fs->link ? fs->link(fs->ctx, from, tsm_buf_cstr(&to)) : -ENOTSUP;
-        if (e)
-            rc = tsm_err_sys(err, -e, "link %s", tsm_buf_cstr(&to));
+        rc = tsm_fs_link_or_copy(fs, from, tsm_buf_cstr(&to), err);
         tsm_buf_release(&to);
         tsm_free(from);
     }
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_note(fs, folder, err);
     tsm_free(folder);
     return rc;
 }
@@ -241,6 +256,8 @@ int tsm_install_run(const struct tsm_fs *fs, const char *dir, struct tsm_engine 
         rc = tsm_engine_save_meta(e, err);
     for (size_t i = 0; i < s.n && rc == TSM_OK; i++)
         rc = place_shard(fs, dir, &s.shards[i], err);
+    if (rc == TSM_OK)
+        rc = make_folders(fs, dir, e, err);
     tsm_snapshot_release(&s);
     tsm_buf_release(&bytes);
     return rc;

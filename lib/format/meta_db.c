@@ -704,9 +704,33 @@ static void start_empty(struct tsm_meta *m)
     }
 }
 
-/* Whether there is a directory in DIR/data. */
+/* Sets *has if path is a file, or a folder with one below it. */
+static int find_file(const struct tsm_fs *fs, struct tsm_buf *path, int levels, bool *has,
+                     struct tsm_err *err)
+{
+    struct tsm_names names = {0};
+    struct tsm_fs_stat st;
+    bool there;
+    size_t base = path->len;
+    int rc = tsm_fs_look(fs, tsm_buf_cstr(path), &st, &there, err);
+    *has |= there && (!st.is_dir || levels == 0);
+    if (there && !*has)
+        rc = tsm_fs_list(fs, tsm_buf_cstr(path), &names, err);
+    for (size_t i = 0; rc == TSM_OK && i < names.n && !*has; i++) {
+        tsm_buf_printf(path, "/%s", names.names[i]);
+        if (!tsm_fs_is_foreign(names.names[i]))
+            rc = find_file(fs, path, levels - 1, has, err);
+        path->len = base;
+    }
+    tsm_names_release(&names);
+    return rc;
+}
+
+/* Whether a directory in DIR/data has files, there or in DIR/wal. Empty folders are what an
+ * operator makes before the first start, as links or mount points for other disks. */
 static int has_databases(const struct tsm_fs *fs, const char *dir, bool *has, struct tsm_err *err)
 {
+    enum { LEVELS = 3 }; /* policy, shard, file */
     struct tsm_buf path = {0};
     struct tsm_names names = {0};
     tsm_buf_printf(&path, "%s/data", dir);
@@ -719,7 +743,14 @@ static int has_databases(const struct tsm_fs *fs, const char *dir, bool *has, st
         tsm_buf_printf(&path, "/%s", names.names[i]);
         bool there;
         rc = tsm_fs_look(fs, tsm_buf_cstr(&path), &st, &there, err);
-        *has = rc == TSM_OK && there && st.is_dir;
+        if (!there || !st.is_dir || tsm_fs_is_foreign(names.names[i]))
+            continue;
+        struct tsm_buf wal = {0};
+        tsm_buf_printf(&wal, "%s/wal/%s", dir, names.names[i]);
+        rc = find_file(fs, &path, LEVELS, has, err);
+        if (rc == TSM_OK)
+            rc = find_file(fs, &wal, LEVELS, has, err);
+        tsm_buf_release(&wal);
     }
     tsm_buf_release(&path);
     tsm_names_release(&names);

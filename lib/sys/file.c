@@ -272,3 +272,47 @@ int tsm_fs_write_file(const struct tsm_fs *fs, const char *path, struct tsm_str 
     tsm_file_abandon(&f);
     return r;
 }
+
+static int copy_content(const struct tsm_fs *fs, const char *from, struct tsm_file *to,
+                        struct tsm_err *err)
+{
+    enum { COPIED = 1 << 20 }; /* bytes at a time */
+    int fd;
+    uint64_t size;
+    int r = open_regular(fs, from, &fd, &size, err);
+    if (r != TSM_OK)
+        return r;
+    uint8_t *piece = tsm_alloc(COPIED);
+    while (r == TSM_OK && to->size < size) {
+        ssize_t n = fs->pread(fs->ctx, fd, piece, COPIED, (off_t)to->size);
+        if (n > 0)
+            r = tsm_file_write(to, piece, (size_t)n, err);
+        else if (n != -EINTR)
+            r = tsm_err_sys(err, n ? (int)-n : EIO, "read %s", from);
+    }
+    tsm_free(piece);
+    fs->close(fs->ctx, fd);
+    return r;
+}
+
+int tsm_fs_link_or_copy(const struct tsm_fs *fs, const char *from, const char *to,
+                        struct tsm_err *err)
+{
+    int e = fs->link ? fs->link(fs->ctx, from, to) : -ENOTSUP;
+    if (e == 0)
+        return TSM_OK;
+    /* File systems refuse links with many codes. A real fault shows again in the copy. */
+    if (e == -EEXIST || e == -ENOENT)
+        return tsm_err_sys(err, -e, "link %s to %s", from, to);
+    struct tsm_file file = {0};
+    struct tsm_buf temporary = {0};
+    tsm_buf_printf(&temporary, "%s.tmp", to);
+    int r = tsm_file_create(fs, tsm_buf_cstr(&temporary), &file, err);
+    if (r == TSM_OK)
+        r = copy_content(fs, from, &file, err);
+    if (r == TSM_OK)
+        r = tsm_file_install(&file, to, err);
+    tsm_file_abandon(&file);
+    tsm_buf_release(&temporary);
+    return r;
+}

@@ -84,12 +84,12 @@ static void make_old(void)
     put("2.tombstone", "old 2");
 }
 
-static void all_or_nothing_wherever_it_ends(void **state)
+static void interrupt_everywhere(bool links)
 {
-    (void)state;
     struct tsm_snapshot own = {0}, wanted = {0};
     struct tsm_buf found = {0};
     struct faulty_fs faulty;
+    struct tsm_fs sound = tsm_fs_posix;
     struct tsm_err err = {0};
     unsigned old = 0, new = 0;
     put("1.tsm", "new 1");
@@ -97,6 +97,8 @@ static void all_or_nothing_wherever_it_ends(void **state)
     put("4.tsm", "same");
     list(&wanted);
     faulty_fs_init(&faulty);
+    if (!links)
+        faulty.fs.link = sound.link = NULL;
     faulty.for_good = true;
     for (faulty.fail_at = 1;; faulty.fail_at++) {
         make_old();
@@ -117,7 +119,7 @@ static void all_or_nothing_wherever_it_ends(void **state)
         bool over = faulty.calls < faulty.fail_at;
         if (over && rc != TSM_OK)
             fail_msg("%s", err.msg);
-        if (tsm_exchange_finish(&tsm_fs_posix, temp_dir, &err) != TSM_OK) /* the next start */
+        if (tsm_exchange_finish(&sound, temp_dir, &err) != TSM_OK) /* the next start */
             fail_msg("%s", err.msg);
         look(&found);
         bool is_new = strcmp(tsm_buf_cstr(&found), NEW) == 0;
@@ -135,6 +137,18 @@ static void all_or_nothing_wherever_it_ends(void **state)
     tsm_snapshot_release(&own);
     tsm_snapshot_release(&wanted);
     tsm_buf_release(&found);
+}
+
+static void all_or_nothing_wherever_it_ends(void **state)
+{
+    (void)state;
+    interrupt_everywhere(true);
+}
+
+static void all_or_nothing_without_hard_links(void **state)
+{
+    (void)state;
+    interrupt_everywhere(false);
 }
 
 static int fetch_wrong(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
@@ -167,6 +181,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(all_or_nothing_wherever_it_ends, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(all_or_nothing_without_hard_links, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(content_with_another_digest_is_refused, make_temp,
                                         remove_temp),
     };

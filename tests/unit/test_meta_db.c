@@ -299,6 +299,10 @@ static void load_save(void **state)
     tsm_meta_release(&m);
     snprintf(path, sizeof path, "%s/data/db", dir);
     assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, path, &err), TSM_OK);
+    assert_int_equal(tsm_meta_load(&tsm_fs_posix, dir, &m, &err), TSM_OK); /* nothing is in it */
+    tsm_meta_release(&m);
+    snprintf(path, sizeof path, "%s/data/db/file", dir);
+    assert_int_equal(tsm_fs_write_file(&tsm_fs_posix, path, TSM_STR("x"), &err), TSM_OK);
     assert_int_equal(tsm_meta_load(&tsm_fs_posix, dir, &m, &err), TSM_ECORRUPT);
     assert_non_null(strstr(err.msg, "meta.db: missing"));
     assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, dir, &err), TSM_OK);

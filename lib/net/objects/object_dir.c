@@ -236,6 +236,8 @@ static int walk_folder(const struct walk *w, struct tsm_buf *name, unsigned dept
             add_version(&v, names.names[i]);
             continue;
         }
+        if (!tsm_object_name_is_good(tsm_str_of(names.names[i])))
+            continue; /* lost+found */
         tsm_buf_printf(name, "%s%s", len ? "/" : "", names.names[i]);
         if (depth < DEPTH_MAX && may_fit(tsm_buf_view(name), w->prefix))
             rc = walk_folder(w, name, depth + 1, err);

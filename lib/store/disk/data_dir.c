@@ -6,7 +6,9 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "base/sort.h"
+#include "format/meta_db.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
 
@@ -196,6 +198,19 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+bool tsm_data_is_foreign(const struct tsm_fs *fs, const char *dir, const char *name)
+{
+    struct tsm_meta m;
+    bool foreign = tsm_fs_is_foreign(name);
+    if (!foreign || tsm_meta_load(fs, dir, &m, NULL) != TSM_OK)
+        return foreign;
+    for (size_t i = 0; i < m.ndatabases && foreign; i++)
+        foreign = !tsm_str_eq(m.databases[i].name, tsm_str_of(name)) &&
+                  !tsm_meta_rp(&m.databases[i], tsm_str_of(name));
+    tsm_meta_release(&m);
+    return foreign;
+}
+
 int tsm_data_list(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
                   struct tsm_names *names, struct tsm_err *err)
 {
@@ -221,7 +236,8 @@ int tsm_data_list(const struct tsm_fs *fs, const char *dir, struct tsm_str db, s
     tsm_sort(names->names, names->n, sizeof *names->names, compare_names);
     size_t n = 0;
     for (size_t i = 0; i < names->n; i++) {
-        if (n && strcmp(names->names[n - 1], names->names[i]) == 0)
+        if ((n && strcmp(names->names[n - 1], names->names[i]) == 0) ||
+            tsm_data_is_foreign(fs, dir, names->names[i]))
             tsm_free(names->names[i]);
         else
             names->names[n++] = names->names[i];
@@ -238,7 +254,9 @@ static bool is_empty(const struct tsm_fs *fs, const char *path)
     struct tsm_names names;
     if (tsm_fs_list(fs, path, &names, NULL) != TSM_OK)
         return false;
-    bool empty = names.n == 0 || (names.n == 1 && strcmp(names.names[0], "_series") == 0);
+    bool empty = true;
+    for (size_t i = 0; i < names.n; i++)
+        empty &= strcmp(names.names[i], "_series") == 0 || tsm_fs_is_foreign(names.names[i]);
     tsm_names_release(&names);
     return empty;
 }
@@ -262,34 +280,112 @@ int tsm_data_remove_empty(const struct tsm_fs *fs, const char *dir, struct tsm_s
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
-int tsm_data_remove(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
-                    struct tsm_err *err)
+enum level { TOP, DATABASE, POLICY, SHARD };
+
+struct removal {
+    const struct tsm_fs *fs;
+    bool keep_links; /* also those to the folders of shards */
+    bool linked;     /* the folder is behind a link, where other things may be beside the shards */
+};
+
+static int remove_folder(const struct removal *r, const char *path, enum level level,
+                         struct tsm_err *err);
+
+/* An entry in a folder of this level. Links are followed only on the way to a shard. */
+static int remove_entry(const struct removal *r, const char *folder, const char *name,
+                        enum level level, struct tsm_err *err)
 {
+    const struct tsm_fs *fs = r->fs;
+    struct tsm_fs_stat st;
+    uint64_t id;
+    bool there, is_index = level == DATABASE && strcmp(name, "_series") == 0;
+    bool on_the_way = level == POLICY ? tsm_parse_uint(tsm_str_of(name), &id)
+                                      : level < POLICY && !is_index;
+    bool goes = !r->linked || level == SHARD || is_index;
+    char *path = tsm_path_join(folder, name);
+    int rc = tsm_fs_look(fs, path, &st, &there, err);
+    if (rc == TSM_OK && on_the_way && (!there || st.is_dir))
+        rc = remove_folder(r, path, level + 1, err);
+    else if (rc == TSM_OK && goes && !(there && st.is_dir))
+        rc = tsm_fs_remove(fs, path, err);
+    else if (rc == TSM_OK && goes && fs->unlink(fs->ctx, path) != 0)
+        rc = tsm_fs_remove_tree(fs, path, err);
+    tsm_free(path);
+    return rc;
+}
+
+static int remove_folder(const struct removal *r, const char *path, enum level level,
+                         struct tsm_err *err)
+{
+    const struct tsm_fs *fs = r->fs;
+    struct tsm_names names;
+    struct removal below = *r;
+    bool foreign = false;
+    int e = level == TOP ? -ENOTEMPTY : fs->rmdir(fs->ctx, path);
+    if (e == 0 || e == -ENOENT)
+        return TSM_OK;
+    below.linked |= e == -ENOTDIR;
+    int rc = tsm_fs_list(fs, path, &names, err);
+    if (rc != TSM_OK)
+        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
+        if (tsm_fs_is_foreign(names.names[i]))
+            foreign = true;
+        else
+            rc = remove_entry(&below, path, names.names[i], level, err);
+    }
+    tsm_names_release(&names);
+    if (rc != TSM_OK || level == TOP)
+        return rc;
+    e = fs->rmdir(fs->ctx, path);
+    if (e == 0 || e == -ENOENT)
+        return TSM_OK;
+    bool is_link = e == -ENOTDIR, is_mounted = e == -EBUSY;
+    if (!is_link && !is_mounted && !(e == -ENOTEMPTY && (foreign || level < SHARD)))
+        return tsm_err_sys(err, -e, "remove directory %s", path);
+    rc = tsm_fs_sync_dir(fs, path, err);
+    return rc == TSM_OK && is_link && level == SHARD && !r->keep_links
+               ? tsm_fs_remove(fs, path, err)
+               : rc;
+}
+
+static int remove_below(const struct removal *r, const char *dir, struct tsm_str db,
+                        struct tsm_str rp, const uint64_t *shard, struct tsm_err *err)
+{
+    enum level level = shard ? SHARD : rp.n ? POLICY : db.n ? DATABASE : TOP;
     int rc = TSM_OK;
     for (size_t i = 0; i < sizeof tops / sizeof *tops && rc == TSM_OK; i++) {
-        char *path = path_below(dir, tops[i], db, rp, NULL);
-        rc = tsm_fs_remove_tree(fs, path, err);
+        char *path = path_below(dir, tops[i], db, rp, shard);
+        rc = remove_folder(r, path, level, err);
         tsm_free(path);
     }
     return rc;
 }
 
+int tsm_data_remove(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
+                    struct tsm_err *err)
+{
+    return remove_below(&(struct removal){.fs = fs}, dir, db, rp, NULL, err);
+}
+
 int tsm_data_remove_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                           struct tsm_str rp, uint64_t shard, struct tsm_err *err)
 {
-    char *data = tsm_path_shard(dir, db, rp, shard), *wal = tsm_path_wal(dir, db, rp, shard);
-    int rc = tsm_fs_remove_tree(fs, data, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_remove_tree(fs, wal, err);
-    tsm_free(data);
-    tsm_free(wal);
-    return rc;
+    return remove_below(&(struct removal){.fs = fs}, dir, db, rp, &shard, err);
+}
+
+int tsm_data_clear(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
+                   uint64_t shard, struct tsm_err *err)
+{
+    return remove_below(&(struct removal){.fs = fs, .keep_links = true}, dir, db, rp,
+                        shard ? &shard : NULL, err);
 }
 
 /* Looks through a folder's folders for one with this shard in it; depth 0: of a policy, 1: of a
  * database. */
-static int search(const struct tsm_fs *fs, const char *dir, int depth, const char *id,
-                  struct tsm_arena *a, struct tsm_str *db, struct tsm_str *rp, struct tsm_err *err)
+static int search(const struct tsm_fs *fs, const char *root, const char *dir, int depth,
+                  const char *id, struct tsm_arena *a, struct tsm_str *db, struct tsm_str *rp,
+                  struct tsm_err *err)
 {
     struct tsm_names names;
     int rc = tsm_fs_list(fs, dir, &names, err);
@@ -300,9 +396,10 @@ static int search(const struct tsm_fs *fs, const char *dir, int depth, const cha
         char *path = tsm_path_join(dir, names.names[i]);
         bool there;
         rc = tsm_fs_look(fs, path, &st, &there, err);
-        bool is_dir = rc == TSM_OK && there && st.is_dir;
+        bool is_dir = rc == TSM_OK && there && st.is_dir &&
+                      !tsm_data_is_foreign(fs, root, names.names[i]);
         if (is_dir && depth > 0) {
-            rc = search(fs, path, depth - 1, id, a, db, rp, err);
+            rc = search(fs, root, path, depth - 1, id, a, db, rp, err);
             if (rp->n)
                 *db = tsm_arena_str(a, tsm_str_of(names.names[i]));
         } else if (is_dir) {
@@ -327,7 +424,7 @@ int tsm_data_find_shard(const struct tsm_fs *fs, const char *dir, uint64_t shard
     *db = *rp = tsm_str("", 0);
     for (size_t i = 0; i < sizeof tops / sizeof *tops && !rp->n && rc == TSM_OK; i++) {
         char *top = tsm_path_join(dir, tops[i]);
-        rc = search(fs, top, 1, id, a, db, rp, err);
+        rc = search(fs, dir, top, 1, id, a, db, rp, err);
         tsm_free(top);
     }
     return rc;

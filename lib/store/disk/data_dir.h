@@ -46,10 +46,14 @@ int tsm_data_clear_flushed(const struct tsm_fs *fs, const char *dir, struct tsm_
 int tsm_data_make_shard(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
 
 /* Removes the data and the logs of a database, or with rp of one policy. If there are none, this is
- * a success. */
+ * a success. Shards behind a link to another disk go, too. Then the link of a shard goes, and
+ * that of a database or policy stays. Mount points stay, with their lost+found. */
 int tsm_data_remove(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
                     struct tsm_err *err);
 
+/* As tsm_fs_is_foreign() for a name below DIR/data or DIR/wal: false if meta.db has a database or
+ * a policy of that name. */
+bool tsm_data_is_foreign(const struct tsm_fs *fs, const char *dir, const char *name);
 /* The names in the folders of a database (rp empty) or a policy, from its data and its logs. Each
  * name is there once. */
 int tsm_data_list(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
@@ -68,6 +72,10 @@ int tsm_data_find_shard(const struct tsm_fs *fs, const char *dir, uint64_t shard
 /* Removes data and log of one shard. If there are none, this is a success. */
 int tsm_data_remove_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                           struct tsm_str rp, uint64_t shard, struct tsm_err *err);
+/* The same, but the link of a shard stays, as other files will come there. With shard 0 and no
+ * names: all data and logs of the directory. */
+int tsm_data_clear(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
+                   uint64_t shard, struct tsm_err *err);
 /* Removes influxd's list of the fields of a shard, durably. influxd trusts that list over the
  * files; without it, it reads the files. */
 int tsm_data_remove_fields(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);

@@ -175,6 +175,8 @@ int tsm_engine_drop(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, 
                     struct tsm_engine_fence **f, struct tsm_err *err);
 /* Removes the folders of what was dropped. Waits some seconds for compactions. */
 int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err);
+/* The same when other files will take their place: links to the folders of shards stay. */
+int tsm_engine_clear(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err);
 /* Ends the fence. Fields that are no longer in any file or memtable may come back with another
  * type. */
 void tsm_engine_lift(struct tsm_engine *e, struct tsm_engine_fence *f);

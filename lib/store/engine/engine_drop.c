@@ -47,16 +47,17 @@ static void forget_readers(struct tsm_engine *e, struct tsm_str db, struct tsm_s
 }
 
 /* A compaction that works on the shard would put another file there. */
-static int remove_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
-                        struct tsm_err *err)
+static int remove_shard(struct tsm_engine *e, const struct tsm_engine_fence *f, struct tsm_str rp,
+                        uint64_t shard, struct tsm_err *err)
 {
     struct tsm_shard_lock lock = {0};
-    char *dir = tsm_path_shard(e->dir, db, rp, shard);
+    char *dir = tsm_path_shard(e->dir, f->db, rp, shard);
     int rc = TSM_OK;
     if (tsm_fs_exists(e->fs, dir)) /* a compaction that takes longer is not waited for */
         tsm_shard_lock_take(e->fs, dir, e->holder, LONGEST_WAIT_MS, &lock, NULL);
     for (int i = 0; i < MAX_TRIES; i++) {
-        rc = tsm_data_remove_shard(e->fs, e->dir, db, rp, shard, err);
+        rc = f->keeps_links ? tsm_data_clear(e->fs, e->dir, f->db, rp, shard, err)
+                            : tsm_data_remove_shard(e->fs, e->dir, f->db, rp, shard, err);
         if (rc == TSM_OK)
             break;
     }
@@ -75,7 +76,7 @@ static int remove_policy(struct tsm_engine *e, const struct tsm_engine_fence *f,
         uint64_t id;
         if (tsm_parse_uint(tsm_str_of(names.names[i]), &id) && names.names[i][0] != '0' &&
             id <= f->newest)
-            rc = remove_shard(e, f->db, rp, id, err);
+            rc = remove_shard(e, f, rp, id, err);
     }
     tsm_names_release(&names);
     return rc == TSM_OK ? tsm_data_remove_empty(e->fs, e->dir, f->db, rp, err) : rc;
@@ -106,7 +107,7 @@ int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
     struct tsm_err cause = {0};
     int rc = tsm_engine_wait_for_older(e, f, 0, &cause);
     if (rc == TSM_OK && f->shard)
-        rc = remove_shard(e, f->db, f->rp, f->shard, &cause);
+        rc = remove_shard(e, f, f->rp, f->shard, &cause);
     else if (rc == TSM_OK)
         rc = f->rp.n ? remove_policy(e, f, f->rp, &cause) : remove_database(e, f, &cause);
     forget_readers(e, f->db, f->rp, f->shard);
@@ -114,6 +115,12 @@ int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
     if (rc != TSM_OK && err)
         *err = cause;
     return rc;
+}
+
+int tsm_engine_clear(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err)
+{
+    f->keeps_links = true;
+    return tsm_engine_remove(e, f, err);
 }
 
 int tsm_engine_find_folder(struct tsm_engine *e, uint64_t shard, struct tsm_arena *a,

@@ -19,6 +19,7 @@ struct tsm_engine_fence {
     uint64_t shard;        /* 0: all shards of the policy */
     uint64_t newest;       /* shards with a larger number are newer than the fence */
     uint64_t mark;         /* of everything that was written before it, and of itself */
+    bool keeps_links;      /* see tsm_engine_clear() */
     /* The engine's mutex protects the rest: */
     struct tsm_deleted_shard *deleted;
     size_t n, cap;

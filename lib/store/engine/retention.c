@@ -16,12 +16,25 @@ static bool has_expired(const struct tsm_rp *rp, const struct tsm_shard_group *g
     return rp->duration > 0 && !__builtin_add_overflow(g->end, rp->duration, &end) && end < now;
 }
 
+/* A mount point stays when its shard is removed, with nothing but its lost+found. */
+static bool is_there(const struct tsm_fs *fs, const char *folder)
+{
+    struct tsm_names names;
+    if (!tsm_fs_exists(fs, folder))
+        return false;
+    bool there = tsm_fs_list(fs, folder, &names, NULL) != TSM_OK || names.n == 0;
+    for (size_t i = 0; i < names.n; i++)
+        there |= !tsm_fs_is_foreign(names.names[i]);
+    tsm_names_release(&names);
+    return there;
+}
+
 /* Whether a shard has a folder, of data or of a log. */
 static bool has_folder(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                        struct tsm_str rp, uint64_t shard)
 {
     char *data = tsm_path_shard(dir, db, rp, shard), *wal = tsm_path_wal(dir, db, rp, shard);
-    bool has = tsm_fs_exists(fs, data) || tsm_fs_exists(fs, wal);
+    bool has = is_there(fs, data) || is_there(fs, wal);
     tsm_free(data);
     tsm_free(wal);
     return has;

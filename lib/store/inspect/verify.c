@@ -306,7 +306,7 @@ static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner 
     bool has_log = false;
     release_set(&set);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
-        if (ends_with(l.names[i], ".tsm"))
+        if (ends_with(l.names[i], ".tsm") || tsm_fs_is_foreign(l.names[i]))
             continue;
         if (is_own_segment(l.names[i])) {
             has_log = true;
@@ -423,7 +423,7 @@ static int walk_levels(const struct data_dir *d, const char *path, const char *l
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
         char *child = tsm_path_join(path, l.names[i]);
         bool is;
-        if (!is_wanted(v, depth, l.names[i])) {
+        if (!is_wanted(v, depth, l.names[i]) || tsm_data_is_foreign(v->fs, d->path, l.names[i])) {
             tsm_free(child);
             continue;
         }

@@ -108,7 +108,8 @@ static int list_both(const struct tsm_fs *fs, const char *dir, const char *tail,
     tsm_sort(out->names, out->n, sizeof *out->names, compare_names);
     size_t n = 0;
     for (size_t i = 0; i < out->n; i++) {
-        if (n && strcmp(out->names[n - 1], out->names[i]) == 0)
+        if ((n && strcmp(out->names[n - 1], out->names[i]) == 0) ||
+            tsm_data_is_foreign(fs, dir, out->names[i]))
             tsm_free(out->names[i]);
         else
             out->names[n++] = out->names[i];
@@ -237,7 +238,7 @@ static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, st
         bool is;
         char *path = tsm_path_join(dir, l.names[i]);
         r = tsm_is_dir(fs, path, &is, err);
-        if (r == TSM_OK && is)
+        if (r == TSM_OK && is && !tsm_fs_is_foreign(l.names[i]))
             r = add_tree(fs, path, depth + 1, s, err);
         tsm_free(path);
     }
