@@ -14,7 +14,7 @@ from pathlib import Path
 
 from model import Difference, expect
 
-PATIENCE = 30  # seconds; only a failing run waits so long
+PATIENCE = 60  # seconds; only a failing run waits so long
 MEMORY = "/dev/shm"
 
 

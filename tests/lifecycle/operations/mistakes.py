@@ -4,7 +4,7 @@ import shutil
 
 from checks import export
 from model import compare, expect
-from registry import POINTS, SINGLE, TAILS, operation
+from registry import POINTS, SERVERS, SINGLE, TAILS, operation
 from sites import Directory
 
 from . import backup, data, tiering
@@ -93,4 +93,18 @@ def wrong_node(w, rng):
     w.age()
     follower = rng.choice(w.site.followers())
     w.ship(rng.choice(("--evict", "--fetch")), directory=follower.dir, ok=(75,))
+    return True
+
+
+@operation(sites=SERVERS, pools=("bucket",))
+def daemon_lacks_keys(w, rng):
+    """Only the crontab has keys that the bucket accepts."""
+    data.write(w, rng)
+    w.age()
+    tiering.members_follow(w)
+    before, key, w.key = w.tails(), w.key, "cron"
+    env = {"AWS_ACCESS_KEY_ID": w.key, "AWS_SECRET_ACCESS_KEY": "secret"}
+    w.machine.finish(w.machine.start(*w.ship_command("--evict"), env=env), ok=(1,))
+    w.key = key
+    expect(w.tails() <= before, "a file is evicted that the daemon cannot read")
     return True

@@ -4,6 +4,7 @@ from backups import Waiting
 from checks import check_site
 from machine import wait_for
 from model import expect
+from points import batch
 from registry import POINTS, TAILS, operation
 from sites import files
 
@@ -47,6 +48,18 @@ def evict(w, rng):
     before = w.tails()
     w.ship("--evict")
     return w.tails() - before
+
+
+@operation()
+def import_history(w, rng):
+    """New files with old points are evicted without waiting for a day."""
+    db = w.machine.path("history").name
+    w.age()
+    data.ensure(w, db, "autogen")
+    data.store(w, db, "autogen", batch(rng))
+    w.ship("--evict")
+    expect(any(tail.parts[1] == db for tail in w.tails()), "imported history stays on disk")
+    return True
 
 
 @operation(TAILS, early=True)
