@@ -72,8 +72,8 @@ static const struct tsm_program program = {
                "  tsm-cluster -H http://a:8086 replace c:8090 d:8090\n"
                "\n"
                "exit status: 0 healthy or done, 1 failed, 2 wrong usage, 3 degraded (the group\n"
-               "works, but a member is not well), 5 a file is missing or damaged, 75 no majority,\n"
-               "or try again later\n",
+               "works, but a member is not well), 5 a file is missing or damaged,\n"
+               "75 no majority, or try again later\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,
     .common = &cluster.common,

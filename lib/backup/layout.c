@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 enum { AS_FILE, AS_FOLDER };
@@ -95,7 +96,9 @@ int tsm_layout_finish(const struct tsm_fs *fs, const char *dir, const struct tsm
                       struct tsm_err *err)
 {
     struct tsm_meta meta = m->meta; /* saving counts its index up */
-    int rc = each_folder(fs, dir, m->files, m->n, tsm_fs_sync_dir, err);
+    int rc = each_folder(fs, dir, m->files, m->n, tsm_evict_note, err);
+    if (rc == TSM_OK)
+        rc = each_folder(fs, dir, m->files, m->n, tsm_fs_sync_dir, err);
     return rc == TSM_OK ? tsm_meta_save(fs, dir, &meta, err) : rc;
 }
 

@@ -6,8 +6,10 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "format/tail.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
@@ -114,6 +116,15 @@ static int pin_once(struct tsm_manifest *m, const char *dir, const struct tsm_ba
     return rc;
 }
 
+/* What influxd has written beside evicted files would hide their points in a backup for good. */
+static int check_settled(const struct tsm_fs *fs, const char *folder, struct tsm_err *err)
+{
+    struct tsm_names names = {0};
+    int rc = tsm_evict_list(fs, folder, &names, err);
+    tsm_names_release(&names);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}
+
 int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
                   bool logs, struct tsm_manifest *m, struct tsm_err *err)
 {
@@ -129,6 +140,8 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
         rc = pin_once(m, dir, shard, logs, err);
     if (rc == TSM_ENOTFOUND)
         rc = tsm_err_wrap(err, TSM_EBUSY, "shard %" PRIu64, shard->shard);
+    if (rc == TSM_OK)
+        rc = check_settled(fs, folder, err);
     tsm_lock_release(&lock);
     tsm_free(folder);
     return rc;
@@ -179,6 +192,49 @@ int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struc
         tsm_manifest_release(m);
     }
     return tsm_err_set(err, TSM_EBUSY, "%s: shards are being dropped", dir);
+}
+
+char *tsm_pin_copy_path(const char *raft, uint64_t number, uint64_t file)
+{
+    struct tsm_buf b = {0};
+    tsm_buf_printf(&b, "%s/" TSM_PIN_COPY "%" PRIu64 "/%" PRIu64, raft, number, file);
+    return tsm_buf_detach(&b, NULL);
+}
+
+static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const char *dir,
+                    const char *link, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    char *path = tsm_backup_file_path(dir, f);
+    int rc = tsm_pin_open(m, f, link, &st, err);
+    if (rc == TSM_ENOTFOUND)
+        rc = tsm_pin_open(m, f, path, &st, err);
+    if (rc == TSM_OK && (st.size != f->size || st.mtime != f->mtime))
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has changed", path);
+    f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p; /* the link will be gone soon */
+    tsm_free(path);
+    return rc;
+}
+
+int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
+                 struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_snapshot s;
+    const uint8_t *p = (const uint8_t *)answer.p;
+    char *raft = tsm_path_raft(dir);
+    m->fs = fs;
+    int rc = tsm_snapshot_decode(p + 8, answer.n - 8, &s, err);
+    if (rc == TSM_OK)
+        rc = tsm_manifest_from_snapshot(&s, m, err);
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
+        char *link = tsm_pin_copy_path(raft, tsm_get_be64(p), i);
+        rc = pin_file(m, &m->files[i], dir, link, err);
+        tsm_free(link);
+    }
+    tsm_manifest_sort(m);
+    tsm_snapshot_release(&s);
+    tsm_free(raft);
+    return rc;
 }
 
 /* ---- what the files are ---------------------------------------------------------------------- */

@@ -18,6 +18,13 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
 /* The same for all shards, sorted. m is empty, and also gets the directory's meta.db. */
 int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
                       struct tsm_err *err);
+/* The same for the answer of a daemon that has made a copy (cluster/copy.h). TSM_ENOTFOUND: a file
+ * without a link has changed since; another copy is needed. */
+int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
+                 struct tsm_manifest *m, struct tsm_err *err);
+/* RAFT/copy-NUMBER/FILE; tsm_free. */
+#define TSM_PIN_COPY "copy-"
+char *tsm_pin_copy_path(const char *raft, uint64_t number, uint64_t file);
 /* Opens a listed file at this path. *st: what is there. */
 int tsm_pin_open(struct tsm_manifest *m, struct tsm_backup_file *f, const char *path,
                  struct tsm_fs_stat *st, struct tsm_err *err);

@@ -20,7 +20,7 @@ enum {
 };
 #define FORGOTTEN (10 * TSM_MINUTE)
 
-static const char PREFIX[] = "copy-";
+static const char PREFIX[] = TSM_PIN_COPY;
 
 struct copy {
     struct copy *next;
@@ -42,13 +42,6 @@ static char *path_of(const struct tsm_copies *c, uint64_t number)
 {
     struct tsm_buf b = {0};
     tsm_buf_printf(&b, "%s/%s%" PRIu64, c->raft, PREFIX, number);
-    return tsm_buf_detach(&b, NULL);
-}
-
-static char *path_of_file(const char *raft, uint64_t number, uint64_t file)
-{
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s%" PRIu64 "/%" PRIu64, raft, PREFIX, number, file);
     return tsm_buf_detach(&b, NULL);
 }
 
@@ -119,7 +112,7 @@ static int pin_files(const struct tsm_copies *c, struct copy *copy, struct tsm_e
     int rc = TSM_OK;
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         for (rc = tsm_pin_shard(c->fs, c->dir, &shards[i], false, m, err); file < m->n; file++) {
-            char *to = path_of_file(c->raft, copy->number, file);
+            char *to = tsm_pin_copy_path(c->raft, copy->number, file);
             if (has_folder && tsm_pin_link(c->fs, &m->files[file], to))
                 tsm_manifest_close(m, &m->files[file]);
             tsm_free(to);
@@ -158,42 +151,6 @@ int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const ato
     c->first = copy;
     pthread_mutex_unlock(&c->mutex);
     return TSM_OK;
-}
-
-static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const char *dir,
-                    const char *link, struct tsm_err *err)
-{
-    struct tsm_fs_stat st;
-    char *path = tsm_backup_file_path(dir, f);
-    int rc = tsm_pin_open(m, f, link, &st, err);
-    if (rc == TSM_ENOTFOUND)
-        rc = tsm_pin_open(m, f, path, &st, err);
-    if (rc == TSM_OK && (st.size != f->size || st.mtime != f->mtime))
-        rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has changed", path);
-    f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p; /* the link will be gone soon */
-    tsm_free(path);
-    return rc;
-}
-
-int tsm_copy_pin(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
-                 struct tsm_manifest *m, struct tsm_err *err)
-{
-    struct tsm_snapshot s;
-    const uint8_t *p = (const uint8_t *)answer.p;
-    char *raft = tsm_path_raft(dir);
-    m->fs = fs;
-    int rc = tsm_snapshot_decode(p + 8, answer.n - 8, &s, err);
-    if (rc == TSM_OK)
-        rc = tsm_manifest_from_snapshot(&s, m, err);
-    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
-        char *link = path_of_file(raft, tsm_get_be64(p), i);
-        rc = pin_file(m, &m->files[i], dir, link, err);
-        tsm_free(link);
-    }
-    tsm_manifest_sort(m);
-    tsm_snapshot_release(&s);
-    tsm_free(raft);
-    return rc;
 }
 
 /* ---- answering ---- */
@@ -295,7 +252,7 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
                                                                          : NULL;
     if (!copy)
         return false;
-    char *path = path_of_file(c->raft, n[0], n[1]);
+    char *path = tsm_pin_copy_path(c->raft, n[0], n[1]);
     int fd = n[1] < copy->list.n ? copy->list.files[n[1]].fd : -1;
     bool sent = fd >= 0 ? answer_from(c->fs, fd, n[2], answer)
                         : tsm_answer_file(c->fs, path, n[2], answer);

@@ -16,14 +16,14 @@
  *
  * A copy that nobody has asked for during ten minutes is removed, too.
  *
- * A backup gets its copy in the same way, and opens the files itself: tsm_copy_pin().
+ * A backup gets its copy in the same way, and opens the files itself: tsm_pin_copy().
  */
 #ifndef TSM_CLUSTER_COPY_H
 #define TSM_CLUSTER_COPY_H
 
 #include <stdatomic.h>
 
-#include "backup/manifest.h"
+#include "backup/pin.h"
 #include "raft/peers.h"
 
 struct tsm_copies;
@@ -42,10 +42,6 @@ bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const at
 /* The same for this machine: appends what the answer would be. */
 int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
                     uint64_t least, struct tsm_buf *out, struct tsm_err *err);
-/* Pins the files of such an answer (backup/pin.h), in any process. TSM_ENOTFOUND: a file without a
- * link has changed since; another copy is needed. */
-int tsm_copy_pin(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
-                 struct tsm_manifest *m, struct tsm_err *err);
 /* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */
 bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
 /* Removes copies that nobody has asked for lately. To be called now and then. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "pool/pool_impl.h"
 #include "base/banned.h"
 
@@ -194,15 +195,17 @@ static int list(struct tsm_pool *p, const char *prefix, struct tsm_pool_entries 
     return rc;
 }
 
-/* The folder may also have files of other programs, and another pool in a folder of its own. */
-static bool is_own(const char *name)
+/* The folder may also have files of other programs, and another pool in a folder of its own. Runs
+ * that wait for the pool write to ~user. */
+static bool is_left(const struct tsm_pool_entry *e)
 {
+    const char *name = e->name;
     enum { FILE_DEPTH = 3 }; /* DB/RP/SHARD/FILE */
     size_t depth = 0;
     for (const char *p = name; *p; p++)
         depth += *p == '/';
     if (depth <= 1)
-        return *name == '~' && strncmp(name, "~user/", 6) != 0;
+        return *name == '~' && (strncmp(name, "~user/", 6) != 0 || e->time < tsm_now() - TSM_HOUR);
     return depth == FILE_DEPTH && !strstr(name, "/~l") && !strstr(name, "/~u") &&
            (strstr(name, TEMPORARY) || strstr(name, ".tsm.tmp") || strstr(name, ".tombstone.tmp"));
 }
@@ -212,7 +215,7 @@ static int tidy(struct tsm_pool *p, struct tsm_err *err)
     struct tsm_pool_entries left = {0};
     int rc = walk((struct folder *)p, "", "", 0, true, &left, err);
     for (size_t i = 0; i < left.n && rc == TSM_OK; i++)
-        if (is_own(left.items[i].name))
+        if (is_left(&left.items[i]))
             rc = remove_object(p, left.items[i].name, err);
     tsm_pool_entries_release(&left);
     return rc;

@@ -11,7 +11,6 @@
 #include "backup/pin.h"
 #include "base/bytes.h"
 #include "base/time.h"
-#include "cluster/copy.h"
 #include "cluster/recover.h"
 #include "net/client/client.h"
 #include "net/client/daemon.h"
@@ -154,7 +153,7 @@ static int take_once(const struct tsm_fs *fs, const char *dir, int64_t timeout,
         if (rc == TSM_OK)
             rc = tsm_pin_directory(fs, dir, true, m, err);
     } else if (rc == TSM_OK && c.status == 200 && c.answer.len > 8) {
-        rc = tsm_copy_pin(fs, dir, tsm_buf_view(&c.answer), m, err);
+        rc = tsm_pin_copy(fs, dir, tsm_buf_view(&c.answer), m, err);
         release_copy(dir, tsm_get_be64(c.answer.data));
     } else if (rc == TSM_OK) {
         rc = refused(dir, &c, err);

@@ -369,7 +369,7 @@ static void back_up(struct request *r, struct tsm_data_node *n)
     struct tsm_backup_run run = {.content.opt.fs = n->fs, .from = n->dir, .to = r->text};
     int rc = tsm_node_take_copy(n, &copy, &err);
     if (rc == TSM_OK) {
-        rc = tsm_copy_pin(n->fs, n->dir, tsm_buf_view(&copy), &list, &err);
+        rc = tsm_pin_copy(n->fs, n->dir, tsm_buf_view(&copy), &list, &err);
         tsm_copies_use(n->copies, tsm_get_be64(copy.data), true);
     }
     if (rc == TSM_OK)

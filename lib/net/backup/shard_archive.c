@@ -36,6 +36,20 @@ static bool belongs(struct tsm_str name)
            tsm_file_name_parse(name, ".tombstone", &parsed);
 }
 
+static int copy_to_scratch(struct writer *w, const struct tsm_backup_file *f, const char *path,
+                           struct tsm_err *err)
+{
+    uint64_t room, total;
+    int rc = tsm_fs_remove_tree(w->fs, w->scratch, err); /* what is open stays readable */
+    if (rc == TSM_OK)
+        rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
+    if (rc != TSM_OK || tsm_pin_link(w->fs, f, path))
+        return rc;
+    if (w->fs->space(w->fs->ctx, w->scratch, &room, &total) == 0 && room < 2 * f->size)
+        return tsm_err_set(err, TSM_ENOSPC, "%s: no room for a copy of %s", w->scratch, f->name);
+    return tsm_content_save(&w->content, f, path, err);
+}
+
 /* ---- a range of time ------------------------------------------------------------------------- */
 
 /* Copies the blocks that have points in the range to the file at path. */
@@ -90,11 +104,7 @@ static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
     if (!f->size || (tmin >= w->wish->tmin && tmax <= w->wish->tmax))
         return TSM_OK;
     char *whole = tsm_path_join(w->scratch, "whole"), *part = tsm_path_join(w->scratch, f->name);
-    int rc = tsm_fs_remove_tree(w->fs, w->scratch, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
-    if (rc == TSM_OK && !tsm_pin_link(w->fs, f, whole))
-        rc = tsm_content_save(&w->content, f, whole, err);
+    int rc = copy_to_scratch(w, f, whole, err);
     if (rc == TSM_OK)
         rc = tsm_reader_open_bare(w->fs, whole, &r, err);
     if (rc == TSM_OK)
@@ -107,6 +117,29 @@ static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
     tsm_reader_close(r);
     tsm_free(whole);
     tsm_free(part);
+    return rc;
+}
+
+/* All files are on this disk before the first byte is sent. influxd asks again after a failure, and
+ * appends the second answer to what it has of the first one. */
+static int gather(struct writer *w, struct tsm_err *err)
+{
+    bool all = w->wish->tmin == INT64_MIN && w->wish->tmax == INT64_MAX;
+    char *path = tsm_path_join(w->scratch, "evicted");
+    int rc = TSM_OK;
+    for (size_t i = 0; i < w->list.n && rc == TSM_OK; i++) {
+        struct tsm_backup_file *f = &w->list.files[i];
+        struct tsm_fs_stat st;
+        if (f->mtime <= w->wish->since || tsm_file_kind(f->name) != TSM_KIND_TSM)
+            continue;
+        rc = all ? TSM_OK : cut(w, f, err);
+        if (rc != TSM_OK || f->fd >= 0 || !f->size)
+            continue;
+        rc = copy_to_scratch(w, f, path, err);
+        if (rc == TSM_OK)
+            rc = tsm_pin_open(&w->list, f, path, &st, err);
+    }
+    tsm_free(path);
     return rc;
 }
 
@@ -132,12 +165,8 @@ static int failure(struct writer *w)
 static int write_piece(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
 {
     struct writer *w = ctx;
-    if (w->api.write_data(w->archive, p, n) >= 0)
-        return TSM_OK;
-    failure(w);
-    if (err && err != w->err)
-        *err = *w->err;
-    return w->rc;
+    (void)err; /* is w->err */
+    return w->api.write_data(w->archive, p, n) >= 0 ? TSM_OK : failure(w);
 }
 
 static int write_member(struct writer *w, const struct tsm_backup_file *f)
@@ -154,21 +183,16 @@ static int write_member(struct writer *w, const struct tsm_backup_file *f)
     return rc == TSM_OK ? tsm_content_read(&w->content, f, write_piece, w, w->err) : rc;
 }
 
-/* From the end: a file comes before its tombstones then, and tells whether they are needed. */
+/* From the end, so that a file comes before its tombstones. */
 static int write_archive(struct writer *w)
 {
-    bool all = w->wish->tmin == INT64_MIN && w->wish->tmax == INT64_MAX;
     w->archive = w->api.write_new();
     w->api.write_set_format_gnutar(w->archive);
     if (w->api.write_open(w->archive, w, NULL, on_write, NULL) != ARCHIVE_OK)
         failure(w);
     for (size_t i = w->list.n; i-- > 0 && w->rc == TSM_OK;) {
         struct tsm_backup_file *f = &w->list.files[i];
-        if (f->mtime <= w->wish->since)
-            continue;
-        if (!all && tsm_file_kind(f->name) == TSM_KIND_TSM)
-            w->rc = cut(w, f, w->err);
-        if (w->rc == TSM_OK && (all || tsm_manifest_main_file(&w->list, f)->size))
+        if (f->mtime > w->wish->since && tsm_manifest_main_file(&w->list, f)->size)
             w->rc = write_member(w, f);
         tsm_manifest_close(&w->list, f);
     }
@@ -195,6 +219,8 @@ int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm
         rc = tsm_pin_shard(fs, dir, &wanted, false, &w.list, err);
     if (rc == TSM_OK)
         rc = tsm_pin_resolve(&w.list, err);
+    if (rc == TSM_OK)
+        rc = gather(&w, err);
     if (rc == TSM_OK)
         rc = write_archive(&w);
     tsm_manifest_release(&w.list);
