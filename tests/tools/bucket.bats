@@ -178,3 +178,30 @@ keys() {
     ln -sf new key
     reads -d data
 }
+
+@test "a file whose object is archived is not evicted; one that was evicted before is reported" {
+    start_mock
+    local cold='match: "list-type",
+        edit: ["tsm</Key>", "tsm</Key><StorageClass>DEEP_ARCHIVE</StorageClass>"]'
+    s3 -d data --backup a
+    rules "$cold"
+    run -1 s3 -q -d data --evict
+    [[ $output == *"not evicted"*"archive storage class"* ]]
+    [ -z "$(find data -name '*.tail')" ]
+    s3 --check
+    rules
+    evict s3
+    rules "$cold"
+    run -5 s3 -d data
+    run -5 s3 --check
+    [[ $output == $'archived\tx/'* ]]
+}
+
+@test "keys that may not delete make and renew backups" {
+    start_mock
+    rules "match: \"^DELETE\", $(refusal 403 AccessDenied)"
+    s3 -d data --backup a
+    round_trip a
+    run -1 s3 --forget a
+    [ "$(s3 --list | cut -f 1)" = a ]
+}

@@ -122,7 +122,7 @@ same() {
     tsm-ship --to "$(pool 3)" -d data --check --read
     tsm-ship --to "$(pool 3)" --forget a
     [ -z "$(tsm-ship --to "$(pool 3)" --list)" ]
-    [ -z "$(find s? -name '=*-????????????????')" ]
+    [ -z "$(find s? -name '=*-????????????????' ! -path '*/~id/*')" ]
 }
 
 # figure NAME: the sum over the stores that are alive.
@@ -481,4 +481,20 @@ answers() {
     stop 2
     run -75 tsm-ship -d n2 --to "$(pool 2)" --cluster-key key --evict
     [[ $output == *"is stopped"* ]]
+}
+
+@test "a group evicts nothing while one member cannot read the pool" {
+    head -c 32 /dev/urandom | base64 >key
+    TSM_JWT_SECRET=$(cat key)
+    for n in 0 1; do start "$n" --cluster-key key; done
+    export TSM_JWT_SECRET
+    rows 0 10000
+    mv data n2
+    member 2
+    TSM_JWT_SECRET=another member 3 --join "127.0.0.1:${ports[5]}"
+    member 4 --join "127.0.0.1:${ports[5]}"
+    wait_until tsm-cluster -q -d n3 status
+    run -1 tsm-ship -d n2 --to "$(pool 2)" --evict
+    [[ $output == *"member 127.0.0.1:${ports[6]} cannot read the pool"* ]]
+    [ -z "$(find n2 -name '*.tail')" ]
 }

@@ -1,0 +1,282 @@
+#!/usr/bin/env bats
+# tests/tools/backup.bats: a backup is complete or fails: by tsm-cluster, tsm-ship and influxd backup.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; pool.bash sets names
+bats_require_minimum_version 1.5.0
+load pool
+
+second() {
+    mkdir -p second
+    tsm-ship --to "file://$PWD/second" "$@"
+}
+
+# Makes each kind of backup beside the daemon, and restores it when the pool has gone.
+all_kinds() {
+    "$@" tsm-cluster -d data backup saved
+    mkdir -p second
+    "$@" tsm-ship --to "file://$PWD/second" -d data --backup a
+    influxd backup -portable -host "127.0.0.1:$relay" portable
+    mv pool gone
+    "$@" tsm-cluster restore saved one
+    second --restore a -d two
+    tsm-inspect restore portable three
+    for restored in one two three; do has_all $restored; done
+    tsm-inspect verify saved second "file://$PWD/second"
+    mv gone pool
+}
+
+@test "each kind of backup has evicted files, their deletes, and the newest points" {
+    evicted
+    serve
+    weeks 1 2 late
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    points data >all
+    [ "$(wc -l <all)" -eq 20000 ]
+    all_kinds
+    mv pool gone # a renewal needs nothing that the backup has
+    run -0 tsm-cluster -d data backup saved
+    [[ $output == *"0 copies"* ]]
+}
+
+@test "without hard links, and with lost+found" {
+    need_odd_disk
+    evicted
+    weeks 2 1
+    points data >all
+    mkdir -p {saved,one,two,second}/lost+found
+    LD_PRELOAD=$PWD/odd_disk.so NO_LINKS=1 serve
+    all_kinds "${odd[@]}" NO_LINKS=1
+    [ -z "$(find saved one -type f -links +1)" ]
+    [ -d saved/lost+found ]
+}
+
+@test "a database on another disk is backed up and fetched, and missed when that is not mounted" {
+    evicted
+    weeks 2 1
+    points data >all
+    elsewhere=$(mktemp -d -p /dev/shm)
+    mv data/data/db "$elsewhere"
+    ln -s "$elsewhere/db" data/data/db
+    serve
+    all_kinds
+    tsm-ship -d data --fetch
+    has_all data
+    stop_daemon
+    mv "$elsewhere/db" "$elsewhere/away"
+    run -75 tsm-cluster -d data backup fresh
+    [[ $output == *"is a disk not mounted?"* ]]
+    mkdir "$elsewhere/db"
+    run -75 tsm-cluster -d data backup saved
+    run -75 second -d data --backup b
+    has_all saved
+}
+
+@test "a backup that cannot get an evicted file fails, and the earlier one stays" {
+    weeks 5 1
+    points data >earlier
+    tsm-cluster -d data backup saved
+    second -d data --backup a
+    weeks 0 2
+    folder -d data --evict
+    flip pool/db/autogen/2/*.tsm 100
+    rm pool/db/autogen/3/*.tsm
+    serve
+    run -5 tsm-cluster -d data backup saved
+    [[ $output == *db/autogen/2/*db/autogen/3/* ]]
+    run -5 second -d data --backup a
+    run -5 folder -d data --backup a
+    influxd backup -portable -host "127.0.0.1:$relay" portable >said 2>&1 3>&- &
+    pids+=($!)
+    wait_until grep -q 'shard 2 failed.*n=0' said # it tries for minutes, then exits with 1
+    grep 'backup: db/autogen/' log
+    tsm-cluster restore saved one
+    second --restore a -d two
+    has_all one earlier
+    has_all two earlier
+}
+
+@test "influxd backup -start cuts evicted files" {
+    evicted
+    serve
+    influxd backup -portable -start 2020-09-26T00:00:00Z -host "127.0.0.1:$relay" portable
+    tsm-inspect restore portable new
+    awk '$3 >= 1600946400e9' all >later # the second half of the second week: whole blocks
+    [ "$(wc -l <later)" -eq 3000 ]
+    has_all new later
+}
+
+@test "points that are only in a write-ahead log are in the backup" {
+    weeks 0 1
+    mkfifo pipe
+    tsm-ingest -q -d data -b db <pipe 3>&- &
+    pids+=($!)
+    exec 8>pipe
+    echo 'live v=1 1600041600000000000' >&8
+    wait_until tsm-query -e -d data -b db 'SELECT v FROM live'
+    points data >all
+    tsm-cluster -d data backup saved
+    folder -d data --backup a
+    [ -n "$(find saved/wal -name '*.log')" ]
+    tsm-cluster restore saved one
+    folder --restore a -d two
+    has_all one
+    has_all two
+    exec 8>&-
+    wait "${pids[-1]}"
+    tsm-cluster -d data backup saved
+    [ -z "$(find saved/wal -type f)" ]
+}
+
+@test "--references pins the objects until the backup is renewed; each restore reads them" {
+    evicted
+    serve
+    tsm-cluster -d data backup --references saved
+    tsm-cluster -d data backup --references saved
+    [ "$(tails saved) $(whole_files saved) $(folder --list | grep -c '^pin/.*/saved')" = '2 0 1' ]
+    tsm-query -d data 'DROP DATABASE db'
+    folder -d data --grace 0
+    tsm-cluster restore --references saved thin
+    [ "$(tails thin)" -eq 2 ]
+    has_all thin
+    mv pool moved
+    run -5 tsm-inspect verify saved
+    run -5 tsm-cluster restore saved new
+    [ ! -e new/meta/meta.db ]
+    run -5 tsm-cluster -d data restore saved db again
+    tsm-inspect verify --pool "file://$PWD/moved" saved
+    tsm-cluster restore --pool "file://$PWD/moved" saved new
+    tsm-cluster -d data restore --pool "file://$PWD/moved" saved db again
+    has_all new
+    has_all data
+    mv moved pool
+    tsm-cluster -d data backup saved
+    [ "$(folder --list | cut -f 1)" = finished ]
+    [ "$(folder --waiting | cut -f 2 | xargs)" = 'forget forget' ]
+}
+
+@test "a renewal that is killed at any step leaves the earlier backup or the new one" {
+    need_odd_disk
+    evicted
+    weeks 0 1 m other
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h0'"
+    points data >earlier
+    tsm-cluster -d data backup first
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'; DROP DATABASE other"
+    weeks 2 1
+    points data >all
+    local seen='' step
+    for ((step = 1; step < 100; step++)); do
+        rm -rf saved new
+        cp -a first saved
+        ! "${odd[@]}" KILL_AT=$step tsm-cluster -d data backup saved || break
+        tsm-inspect verify -q saved
+        tsm-cluster restore saved new
+        if has_all new; then seen+=n; else has_all new earlier && seen+=e || return 1; fi
+        tsm-cluster -d data backup saved
+        has_all saved
+    done
+    [[ $seen =~ ^e+n+$ ]]
+    for ((step = 1; step < 100; step++)); do
+        rm -rf new
+        ! "${odd[@]}" KILL_AT=$step tsm-cluster restore saved new || break
+        tsm-cluster restore saved new
+        has_all new
+    done
+    [ $step -gt 3 ]
+}
+
+@test "a damaged manifest or file is named, and a renewal cures it" {
+    evicted
+    tsm-cluster -d data backup saved
+    flip saved/backup 30
+    run -5 tsm-inspect verify saved
+    [[ $output == *saved/backup:*"cannot be restored"* ]]
+    run -5 tsm-cluster restore saved new
+    tsm-cluster -d data backup saved
+    flip saved/data/db/autogen/1/*.tsm 100
+    rm saved/data/db/autogen/2/*.tsm
+    run -5 tsm-cluster restore saved new
+    [[ $output == *"2 files are missing or damaged"* ]]
+    tsm-cluster -d data backup saved
+    tsm-cluster restore saved new
+    has_all new
+}
+
+@test "what is no backup is not overwritten" {
+    weeks 0 1
+    mkdir -p mine/data
+    echo text | tee mine/backup >mine/data/notes
+    run -1 tsm-cluster -d data backup mine
+    run -1 tsm-cluster -d data backup data
+    folder -d data --backup a
+    run -1 folder --restore a -d mine
+    [ "$(cat mine/backup mine/data/notes | xargs)" = 'text text' ]
+}
+
+@test "--read uploads a damaged object of a backup again" {
+    weeks 0 1
+    folder -d data --backup a.tmp
+    flip pool/db/autogen/1/*.tsm 100
+    run -5 tsm-inspect verify pool
+    [[ $output == *"backup 'a.tmp': cannot be restored"* ]]
+    folder -d data --backup a.tmp --read
+    tsm-inspect verify pool
+}
+
+@test "directories, pools and backups of the last release open whole" {
+    need_last
+    weeks 0 2 m plant
+    points data >all
+    find data -name '*.tsm' -exec touch -d '3 days ago' {} +
+    "$last/tsm-ship" --to "file://$PWD/pool" -d data --evict
+    "$last/tsm-ship" --to "file://$PWD/pool" -d data --backup a
+    programs=$last serve
+    "$last/tsm-cluster" -d data backup saved
+    tsm-cluster -d data backup beside-old-daemon
+    stop_daemon
+    run -0 tsm-inspect verify saved pool
+    [[ $output == *"nothing pins them"* ]]
+    tsm-cluster restore saved one
+    folder --restore a -d two
+    folder --restore finished -d three
+    for directory in data one two three beside-old-daemon; do has_all $directory; done
+
+    # Its manifest has no checksum.
+    local at
+    at=$(grep -abo plant saved/backup | head -n 1 | cut -d: -f1)
+    flip saved/backup $((at + 4))
+    run -5 tsm-cluster restore saved four
+    run -5 tsm-inspect verify saved
+
+    # Its list does not say that the files were evicted, and its sweep keeps what waits.
+    cp -a data copy
+    run -75 folder -d copy
+    tsm-query -d data 'DROP DATABASE plant'
+    folder -d data
+    "$last/tsm-ship" --to "file://$PWD/pool" --forget a
+    folder --restore "$(folder --waiting | cut -f 1 | uniq)" -d five
+    has_all five
+}
+
+# follow PAGE: runs its commands up to the section on stores, in this folder and beside a daemon.
+follow() {
+    start_store
+    mkdir -p mnt/nas
+    weeks 0 2 m plant
+    points data >all
+    serve
+    sed -n '/^## Stores/q; /^```sh/,/^```$/{/^```/!p}' "$root/docs/$1" |
+        sed -E "s,/mnt,$PWD/mnt,; s,s3://([a-z/]*),s3://pool/\1?path-style," >steps
+    [ "$(wc -l <steps)" -gt 8 ]
+    bash -ex -o pipefail steps
+}
+
+@test "the commands of docs/backup.md" {
+    follow backup.md
+    has_all data-new
+    [ "$(points data-monday | wc -l) $(points data-full | wc -l)" = '24000 24000' ]
+}
+
+@test "the commands of docs/tiering.md" {
+    follow tiering.md
+    has_all data
+}
