@@ -148,7 +148,8 @@ has_no_spill() {
     same "SELECT count(x) FROM m WHERE time >= '2021-01-05' GROUP BY host"
     counted '.requests == 1'
     for directory in here far; do
-        tsm-query -d $directory -b db "DELETE FROM m WHERE time >= '2021-01-08' AND time < '2021-01-11'"
+        tsm-query -d $directory -b db \
+            "DELETE FROM m WHERE time >= '2021-01-08' AND time < '2021-01-11'"
     done
     same "SELECT median(x) FROM m WHERE time >= '2021-01-09' AND time < '2021-01-12'"
     counted '.objects == 1'
