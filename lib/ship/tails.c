@@ -99,6 +99,8 @@ int tsm_ship_with_shard(struct tsm_ship *s, const struct tsm_backup_file *f, boo
     char *folder = tsm_backup_file_folder(s->data, f), *path = tsm_backup_file_path(s->data, f);
     bool wanted = true;
     int rc = tsm_shard_lock_take(s->fs, folder, TSM_SHIP_HOLDER, LOCK_WAIT_MS, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_settle_locked(s->fs, folder, err);
     if (rc == TSM_OK && is_tail)
         rc = look_at_tail(s->fs, f, path, &wanted, err);
     if (rc == TSM_OK && wanted)
@@ -106,6 +108,8 @@ int tsm_ship_with_shard(struct tsm_ship *s, const struct tsm_backup_file *f, boo
     if (rc == TSM_OK && wanted)
         rc = tsm_evict_note(s->fs, folder, err);
     s->changed |= rc == TSM_OK && wanted;
+    if (rc == TSM_OK)
+        rc = tsm_evict_settle_locked(s->fs, folder, err);
     if (rc == TSM_ENOTFOUND && !tsm_fs_exists(s->fs, folder))
         rc = TSM_OK;
     tsm_shard_lock_release(&lock);

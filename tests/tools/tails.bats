@@ -193,6 +193,20 @@ is_refused() {
     total_is 2000,2000
 }
 
+@test "another type in influxd's log is reported, and the daemon keeps the segment" {
+    points 0 1 | ingest
+    evict
+    start_influxd inmem 1h
+    send 'm v="text" 9000'
+    stop_server
+    run -5 tsm-inspect verify data
+    start_raftd
+    total_is 2000,2000
+    stop_server
+    grep "field 'v' of series 'm' is type string" server.log
+    [ -s data/wal/db/autogen/1/_00001.wal.bad ]
+}
+
 @test "after a killed eviction the tail goes only if the whole file is sound" {
     points 0 1 | ingest
     cp "$first".tsm whole
@@ -294,4 +308,21 @@ sweep() {
     tsm-inspect repair data
     total_is 2000,2000
     stop_server
+}
+
+@test "influxd compacts beside a tail, and nothing is renamed while it runs" {
+    points 0 1 | ingest
+    points 0 2 | ingest
+    evict
+    start_influxd
+    for v in {3..11}; do
+        send_to_file "m v=$v 5"
+    done
+    wait_until test ! -e "$first".tsm
+    run -75 tsm-ship -d data --fetch
+    [[ $output == *"in use by influxd"* ]]
+    stop_server
+    tsm-ship -d data --fetch
+    total_is 2000,4009
+    [ ! -e "$shard"/evicted.note ]
 }

@@ -73,6 +73,20 @@ plain_user() {
     run ! grep lost+found log0
 }
 
+@test "a store lists its objects beside an unreadable lost+found" {
+    run plain_user true
+    [ "$status" -eq 0 ] || skip "root cannot give up its rights here"
+    mkdir -p store/objects
+    mkdir -m 0 store{,/objects}/lost+found
+    plain_user tsm-raftd --role store -d store --bind "127.0.0.1:${ports[1]}" 2>log1 3>&- &
+    pids[1]=$!
+    wait_until curl -s "$(url 1)/ping"
+    fill x
+    tsm-ship -d node0 --to "$(url 1)" --replicas 1 --backup nightly
+    tsm-ship --to "$(url 1)" --replicas 1 --check
+    [ "$(curl -sf "$(url 1)/objects" | grep -c '\.tsm')" -eq 3 ]
+}
+
 @test "a database that is called lost+found is one" {
     fill lost+found
     [ "$(tsm-inspect export node0 | wc -l)" -eq 3 ]

@@ -127,11 +127,6 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
     return rc == TSM_OK ? settle_around(fs, path, err) : rc;
 }
 
-int tsm_evict_undo(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
-{
-    return settle_around(fs, path, err);
-}
-
 /* ---- a tail from its object ------------------------------------------------------------------ */
 
 struct object_end {

@@ -23,9 +23,6 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
 /* Writes the tail of a file beside `path`. bytes: the file from offset `from` on. */
 int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct tsm_tail *tail,
                          struct tsm_str bytes, struct tsm_err *err);
-/* Removes the tail of a file that is here as a whole, if there is one, and settles the shard.
- * The tail stays unless its size and digest are those of the file. The caller has the locks. */
-int tsm_evict_undo(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
 
 struct tsm_pool;
 /* Writes or replaces the tail of `path` from the end of its object, with the same bytes as

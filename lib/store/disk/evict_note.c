@@ -216,7 +216,7 @@ static int note_whole_files(struct noting *n, struct tsm_err *err)
     int rc = TSM_OK;
     for (size_t i = 0; s->last_tail && i < s->n && rc == TSM_OK; i++) {
         const struct tsm_evict_name *f = &s->names[i];
-        struct tsm_fs_stat st;
+        struct tsm_fs_stat st = {0};
         bool there = false;
         if (f->whole && f->name.generation <= s->last_tail->name.generation)
             rc = tsm_fs_look(s->fs, tsm_evict_path(s, f, ".tsm"), &st, &there, err);

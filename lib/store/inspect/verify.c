@@ -139,6 +139,7 @@ static int verify_meta(struct tsm_verify *v, const char *path, struct tsm_err *e
 /* What a directory belongs to in a data directory; all zero elsewhere. */
 struct owner {
     const struct tsm_shard_group *group;
+    const char *wal; /* the folder of its log */
 };
 
 static int check_times(struct tsm_verify *v, const struct tsm_reader *r, const struct owner *o,
@@ -268,7 +269,7 @@ static int verify_other(struct tsm_verify *v, const struct tsm_names *l, const c
 /* What influxd may have done beside evicted files: taken their names, removed their tombstones, or
  * given one of their fields another type. A reader of the shard finds each of these. */
 static int verify_evicted(struct tsm_verify *v, const char *dir, const struct file_set *s,
-                          struct tsm_err *err)
+                          const struct owner *o, struct tsm_err *err)
 {
     struct tsm_names l;
     struct tsm_shard *shard = NULL;
@@ -278,8 +279,8 @@ static int verify_evicted(struct tsm_verify *v, const char *dir, const struct fi
         any |= s->files[i]->away != NULL;
     int r = tsm_evict_list(v->fs, dir, &l, &failure);
     tsm_names_release(&l);
-    if (r == TSM_OK && any && s->nfiles > 1 && s->nfailures == 0)
-        r = tsm_shard_open(v->fs, dir, NULL, NULL, &shard, &failure);
+    if (r == TSM_OK && any && s->nfailures == 0)
+        r = tsm_shard_open(v->fs, dir, o->wal, NULL, &shard, &failure);
     tsm_shard_close(shard);
     return r == TSM_OK || r == TSM_ENOTFOUND ? TSM_OK : tsm_verify_failure(v, &failure, err);
 }
@@ -302,7 +303,7 @@ static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner 
     }
     int r = verify_set(v, &set, true, o, err);
     if (r == TSM_OK)
-        r = verify_evicted(v, dir, &set, err);
+        r = verify_evicted(v, dir, &set, o, err);
     bool has_log = false;
     release_set(&set);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
@@ -388,8 +389,10 @@ static int verify_shard(const struct data_dir *d, const char *db, const char *rp
 {
     uint64_t id;
     struct owner o = {0};
+    char *wal = NULL;
     int r = TSM_OK;
     if (d->meta && tsm_parse_uint(tsm_str_of(base_name(path)), &id)) {
+        o.wal = wal = tsm_path_wal(d->path, tsm_str_of(db), tsm_str_of(rp), id);
         o.group = find_shard(d->meta, db, rp, id);
         if (!o.group)
             r = report_unknown(d, db, rp, id, path, err);
@@ -397,7 +400,10 @@ static int verify_shard(const struct data_dir *d, const char *db, const char *rp
             r = tsm_verify_report(d->v, TSM_FINDING_NOTE, err,
                                   "%s: was dropped, tsm-compact removes it", path);
     }
-    return r == TSM_OK ? verify_dir(d->v, path, &o, 0, err) : r;
+    if (r == TSM_OK)
+        r = verify_dir(d->v, path, &o, 0, err);
+    tsm_free(wal);
+    return r;
 }
 
 /* Names of databases at depth 0, of policies at 1. */
