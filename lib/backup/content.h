@@ -1,6 +1,6 @@
 /*
- * backup/content.h: the bytes of a file of a manifest, from the disk or from a pool. They are always
- * compared with the file's size, and with its digest if that is known.
+ * backup/content.h: the bytes of a file of a manifest, from the disk or from a pool. They are
+ * always compared with the file's size, and with its digest if that is known.
  */
 #ifndef TSM_BACKUP_CONTENT_H
 #define TSM_BACKUP_CONTENT_H

@@ -347,7 +347,8 @@ static int check_file(struct tsm_backup_run *r, struct tsm_manifest *m,
     return objects ? tsm_content_read(&r->content, &evicted, NULL, NULL, err) : rc;
 }
 
-/* Pins the files of a database (empty: of all), and reads them; with `objects` evicted ones, too. */
+/* Pins the files of a database (empty: of all), and reads them; with `objects` evicted ones,
+ * too. */
 static int open_backup(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_str database,
                        bool objects, struct tsm_err *err)
 {

@@ -11,8 +11,8 @@
 #include "backup/manifest.h"
 
 /* Adds the TSM files, tails and tombstones of a shard as of one moment, and with `logs` its WAL
- * segments. A shard without a folder has none. TSM_EBUSY: a link to the folder leads nowhere, or the
- * shard does not stop changing. The caller sorts the list. */
+ * segments. A shard without a folder has none. TSM_EBUSY: a link to the folder leads nowhere, or
+ * the shard does not stop changing. The caller sorts the list. */
 int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
                   bool logs, struct tsm_manifest *m, struct tsm_err *err);
 /* The same for all shards, sorted. m is empty, and also gets the directory's meta.db. */

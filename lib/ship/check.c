@@ -29,8 +29,8 @@ static int print_fault(struct tsm_ship *s, const char *fault, const char *object
     return tsm_output_check(s->out, err);
 }
 
-/* *fault: what is wrong with a file's object; NULL: nothing. A backup may rest in an archive storage
- * class on purpose. An evicted file may not. */
+/* *fault: what is wrong with a file's object; NULL: nothing. A backup may rest in an archive
+ * storage class on purpose. An evicted file may not. */
 static int look_at(struct tsm_ship *s, const struct tsm_backup_file *f, const char **fault,
                    struct tsm_err *err)
 {

@@ -2,8 +2,8 @@
  * ship/identity.c: a pool is known by its id, not by its URL.
  *
  * The id is in the object ~id, and moves with the pool. DIR/ship/pools has a line "ID URL" for each
- * place that the directory has used. So an empty mount point is not taken for a new pool, and another
- * pool is not taken for the one that has the evicted files.
+ * place that the directory has used. So an empty mount point is not taken for a new pool, and
+ * another pool is not taken for the one that has the evicted files.
  */
 #include "pool/remote.h"
 #include "ship/impl.h"

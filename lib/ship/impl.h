@@ -93,7 +93,8 @@ bool tsm_ship_guards(const char *name);
 bool tsm_ship_is_needed(const struct tsm_ship *s, const struct tsm_backup_file *f);
 /* "PREFIX2024-01-01T00:00:00Z", with a number behind it if a list has this name. */
 const char *tsm_ship_new_name(struct tsm_ship *s, const char *prefix);
-/* What the pool has of a file. A listing that lacks it is not believed. e->name is NULL: nothing. */
+/* What the pool has of a file. A listing that lacks it is not believed. e->name is NULL:
+ * nothing. */
 int tsm_ship_look(struct tsm_ship *s, const struct tsm_backup_file *f, struct tsm_pool_entry *e,
                   struct tsm_err *err);
 /* Puts the files that no list names into ~loose. */
@@ -123,8 +124,8 @@ int tsm_ship_sweep(struct tsm_ship *s, bool owner, struct tsm_err *err);
 
 /* ---- tails.c ---- */
 
-/* The evicted files of the directory, with their paths; pool is NULL when the tail's head is damaged.
- * settle: shards are put in order first (store/disk/evict.h). */
+/* The evicted files of the directory, with their paths; pool is NULL when the tail's head is
+ * damaged. settle: shards are put in order first (store/disk/evict.h). */
 int tsm_ship_tails(struct tsm_ship *s, bool settle, struct tsm_manifest *m, struct tsm_err *err);
 /* Calls work() under the locks of the file's shard, unless the shard has gone. With is_tail only if
  * the directory still has the tail of this very file. TSM_ELOCKED: a compaction has the shard. */

@@ -2,8 +2,8 @@
  * ship/owner.c: which data directory owns a pool.
  *
  * Each run that may replace the backup `finished` draws a new number. DIR/ship/owner gets it before
- * ~owner in the pool does, and keeps the one before, too: so a killed run locks nobody out. In an old
- * copy of the directory, or in one that was restored, the number is old or missing.
+ * ~owner in the pool does, and keeps the one before, too: so a killed run locks nobody out. In an
+ * old copy of the directory, or in one that was restored, the number is old or missing.
  *
  * A fresh copy has the number, but is in another place. DIR/ship/home has the machine and the inode
  * of DIR/ship, and ~owner has host and path. One of the two has to fit: a directory may be renamed,

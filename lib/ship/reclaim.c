@@ -2,9 +2,9 @@
  * ship/reclaim.c: frees the space of deleted points in evicted files.
  *
  * Deletes only write tombstones, and compactions leave evicted files alone. So the evicted files of
- * such a shard are fetched, compacted, uploaded and evicted again. That is done at once when a tenth
- * of them is deleted. Smaller deletes wait a week for more, and each run takes only some of these
- * shards: one dropped series must not move a whole history in one night.
+ * such a shard are fetched, compacted, uploaded and evicted again. That is done at once when a
+ * tenth of them is deleted. Smaller deletes wait a week for more, and each run takes only some of
+ * these shards: one dropped series must not move a whole history in one night.
  */
 #include <inttypes.h>
 

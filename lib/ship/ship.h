@@ -95,7 +95,8 @@ int tsm_ship_restore(struct tsm_ship *s, const char *name, struct tsm_err *err);
 int tsm_ship_forget(struct tsm_ship *s, const char *name, struct tsm_err *err);
 int tsm_ship_list(struct tsm_ship *s, struct tsm_err *err);
 int tsm_ship_waiting(struct tsm_ship *s, struct tsm_err *err);
-/* Prints what differs, and says of each backup whether it can be restored. *backups: their number. */
+/* Prints what differs, and says of each backup whether it can be restored. *backups: their
+ * number. */
 int tsm_ship_check(struct tsm_ship *s, size_t *backups, struct tsm_err *err);
 
 /* Keeps the objects of the tails that m has, until the list m->pin is forgotten. Sets m->pin and

@@ -1,4 +1,5 @@
-/* ship/tails.c: the tails of a directory: finding them, making them again, and changing their URL. */
+/* ship/tails.c: the tails of a directory: finding them, making them again, and changing their
+ * URL. */
 #include <inttypes.h>
 
 #include "base/alloc.h"

@@ -1,8 +1,8 @@
 /*
  * ship/waiting.c: the only copy of a file is deleted in two steps.
  *
- * When a list loses an evicted file, a record gets it first: a list with the file's whole shard, the
- * reason, and a grace period. A record is restored like any backup.
+ * When a list loses an evicted file, a record gets it first: a list with the file's whole shard,
+ * the reason, and a grace period. A record is restored like any backup.
  *
  * A reason needs evidence: meta.db no longer has the shard, or tsm-ship itself has taken the tail
  * away and said so in DIR/ship/released. A file that is merely absent is `missing`. Its record has

@@ -13,8 +13,8 @@ struct tsm_archive_wish {
 };
 
 /* Gives put() an archive with the TSM files and tombstones of a shard; evicted files are read from
- * their pool. Compactions may run meanwhile: the archive has the files of one moment. After an error
- * it has no end mark. */
+ * their pool. Compactions may run meanwhile: the archive has the files of one moment. After an
+ * error it has no end mark. */
 int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                             struct tsm_str rp, uint64_t shard, const struct tsm_archive_wish *wish,
                             tsm_put_fn *put, void *ctx, struct tsm_err *err);
