@@ -41,7 +41,7 @@ def arguments():
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
     add("--shrink", type=int, default=60, metavar="SECONDS", help="for each kind of failure")
     add("--all-pairs", action="store_true", help="fail if a possible pair is not covered")
-    add("--replay", metavar="SCRIPT", help="play this script, and print its commands")
+    add("--replay", metavar="SCRIPT", help="play and shrink this script, and print its commands")
     return parser.parse_args()
 
 
@@ -141,8 +141,11 @@ def main():
         if args.replay:
             scene, steps = script.read(args.replay)
             args.pools = [scene.pool]
-            outcome = script.replay(prepare(args, machine, tap), scene, steps)
-            tap.comment(*outcome.log)
+            setup = prepare(args, machine, tap)
+            outcome = script.replay(setup, scene, steps)
+            if outcome.failure:
+                outcome = script.shrink(setup, outcome, args.shrink)
+            tap.comment(*outcome.log, f"--replay '{outcome.script()}'")
             tap.result(not outcome.failure, outcome.failure or args.replay)
         else:
             explore(args, prepare(args, machine, tap), tap)

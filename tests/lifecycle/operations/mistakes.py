@@ -14,7 +14,8 @@ from . import backup, data, tiering
 def pool_not_mounted(w, rng):
     tiering.something_to_evict(w, rng)
     tiering.members_follow(w)
-    before = w.tails()
+    if not (before := w.tails()):  # the upload run has freed files whose points are all deleted
+        return False
     command, ok = rng.choice(
         (
             (w.ship_command("--evict"), (75,)),

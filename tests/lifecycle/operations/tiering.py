@@ -87,6 +87,7 @@ def rewrite_evicted(w, rng):
 @operation(POINTS, modern=True)
 def get_back(w, rng):
     """Evicted shards are dropped by mistake, and restored from what waits in the pool."""
+    data.overwrite(w, rng)  # the pool only gets files, and a writer makes them of influxd's WAL
     evict(w, rng)
     w.ship()
     known, before, shards, tails = records(w), w.model.copy().points, data.shards(w), w.tails()
