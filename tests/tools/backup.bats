@@ -264,6 +264,7 @@ follow() {
     weeks 0 2 m plant
     points data >all
     serve
+    # shellcheck disable=SC2016 # the fences of Markdown
     sed -n '/^## Stores/q; /^```sh/,/^```$/{/^```/!p}' "$root/docs/$1" |
         sed -E "s,/mnt,$PWD/mnt,; s,s3://([a-z/]*),s3://pool/\1?path-style," >steps
     [ "$(wc -l <steps)" -gt 8 ]
