@@ -58,6 +58,7 @@ struct s3 {
     char *place;  /* what was given as URL, cut into pieces; the options may point there */
     int64_t due;  /* for tsm_pool_keep_pace() */
     enum { CRC_UNKNOWN, CRC_CHECKED, CRC_IGNORED } crc;
+    bool needs_bundle;
 };
 
 struct request {
@@ -271,6 +272,7 @@ static int repeat(struct request *r, struct tsm_err *err)
                                                                        : CONNECT_SECONDS;
     t->silent_seconds = patience ? s->opt.patience : SILENT_SECONDS;
     t->bucket = true;
+    t->needs_bundle = &s->needs_bundle;
     t->pace = pace;
     t->header = on_header;
     t->ctx = r;

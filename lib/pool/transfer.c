@@ -152,7 +152,9 @@ static bool is_passing(CURLcode done, const char *why)
 int tsm_transfer_run(struct tsm_transfer *t, const char *why, struct tsm_err *err)
 {
     t->err = err;
-    CURLcode done = t->curl->easy_perform(t->handle);
+    CURLcode done = t->needs_bundle
+                        ? tsm_curl_perform(t->curl, t->handle, t->bucket, t->needs_bundle)
+                        : t->curl->easy_perform(t->handle);
     t->curl->easy_getinfo(t->handle, CURLINFO_RESPONSE_CODE, &t->status);
     if (t->code != TSM_OK)
         return t->code;

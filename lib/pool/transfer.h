@@ -23,6 +23,7 @@ struct tsm_transfer {
     const struct tsm_pool_options *opt;   /* io_limit, insecure, stop */
     long connect_seconds, silent_seconds; /* silent: without a byte; 0: for ever */
     bool bucket;                          /* as in struct tsm_curl_request */
+    bool *needs_bundle;                   /* for tsm_curl_perform(); may be NULL */
     /* Called after n bytes have moved; not TSM_OK: the request ends. */
     int (*pace)(void *ctx, size_t n, struct tsm_err *err);
     /* Gets each header line of the answer. */

@@ -29,12 +29,19 @@ int tsm_curl_trust(const char *ca_file, struct tsm_err *err)
     return TSM_OK;
 }
 
-static void set_authorities(const struct tsm_curl *curl, CURL *handle, bool bucket)
+/* NULL: the system's. */
+static const char *authorities(bool bucket)
 {
     const char *file = bucket ? getenv("AWS_CA_BUNDLE") : NULL;
     if (!file || !*file)
         file = getenv("SSL_CERT_FILE");
-    if (!file || !*file)
+    return file && *file ? file : NULL;
+}
+
+static void set_authorities(const struct tsm_curl *curl, CURL *handle, bool bucket)
+{
+    const char *file = authorities(bucket);
+    if (!file)
         return;
     curl->easy_setopt(handle, CURLOPT_CAINFO, file);
     curl->easy_setopt(handle, CURLOPT_PROXY_CAINFO, file);
@@ -95,6 +102,21 @@ void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_
         curl->easy_setopt(handle, CURLOPT_SSL_VERIFYPEER, 0L);
         curl->easy_setopt(handle, CURLOPT_SSL_VERIFYHOST, 0L);
     }
+}
+
+CURLcode tsm_curl_perform(const struct tsm_curl *curl, CURL *handle, bool bucket,
+                          bool *needs_bundle)
+{
+    char *folder = NULL, *bundle = NULL;
+    curl->easy_getinfo(handle, CURLINFO_CAPATH, &folder);
+    curl->easy_getinfo(handle, CURLINFO_CAINFO, &bundle);
+    if (*needs_bundle || authorities(bucket) || !folder || !bundle)
+        return curl->easy_perform(handle);
+    curl->easy_setopt(handle, CURLOPT_CAINFO, NULL);
+    CURLcode done = curl->easy_perform(handle);
+    *needs_bundle = done == CURLE_PEER_FAILED_VERIFICATION || done == CURLE_SSL_CACERT_BADFILE;
+    curl->easy_setopt(handle, CURLOPT_CAINFO, bundle);
+    return *needs_bundle ? curl->easy_perform(handle) : done;
 }
 
 bool tsm_curl_header(const char *p, size_t n, const char *name, struct tsm_str *value)

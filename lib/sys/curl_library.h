@@ -62,6 +62,12 @@ struct tsm_curl_request {
  * come from the environment. A request to this machine never goes through the web proxy. */
 void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_curl_request *r);
 
+/* As easy_perform(), for who opens many connections. libcurl parses the system's whole bundle of
+ * authorities for each of them, but takes only the one that is needed from the system's folder. So
+ * the folder is tried first. *needs_bundle: false at first; the caller keeps it with the handle. */
+CURLcode tsm_curl_perform(const struct tsm_curl *curl, CURL *handle, bool bucket,
+                          bool *needs_bundle);
+
 /* Whether a line of n bytes is the header with this name. *value borrows from the line. */
 bool tsm_curl_header(const char *line, size_t n, const char *name, struct tsm_str *value);
 

@@ -76,3 +76,19 @@ tls=(--tls-certificate own.pem --tls-key own.key)
         [[ $output == *"the web proxy answers"* ]]
     done
 }
+
+@test "the system's authorities count in its folder and in its bundle" {
+    unshare -m true || skip "no mount namespaces"
+    certificate own
+    start_mock own.pem own.key
+    mkdir certs
+    list() {
+        unshare -m sh -c 'mount --bind certs /etc/ssl/certs &&
+            tsm-ship --path-style --to s3://pool/plant --list'
+    }
+    run -1 list
+    cp own.pem certs/ca-certificates.crt
+    list
+    mv certs/ca-certificates.crt "certs/$(openssl x509 -hash -noout -in own.pem).0"
+    list
+}
