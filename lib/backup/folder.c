@@ -13,7 +13,6 @@
 #define LOCK "backup.lock"
 #define COMING "backup.new"
 #define NEXT_LIST COMING "/" LIST
-#define RESTORING "restore.new" /* an empty folder, while a restore is not complete */
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
@@ -21,14 +20,6 @@ static bool look(const struct tsm_fs *fs, const char *dir, const char *name, str
 {
     char *path = tsm_path_join(dir, name);
     bool there = fs->stat(fs->ctx, path, st) == 0;
-    tsm_free(path);
-    return there;
-}
-
-static bool has(const struct tsm_fs *fs, const char *dir, const char *name)
-{
-    char *path = tsm_path_join(dir, name);
-    bool there = tsm_fs_exists(fs, path);
     tsm_free(path);
     return there;
 }
@@ -53,12 +44,13 @@ static char *coming_path(const char *dir, size_t number)
 bool tsm_backup_is_folder(const struct tsm_fs *fs, const char *dir)
 {
     struct tsm_fs_stat st;
-    return (look(fs, dir, LIST, &st) && !st.is_dir) || has(fs, dir, COMING) || has(fs, dir, LOCK);
+    return (look(fs, dir, LIST, &st) && !st.is_dir) || tsm_layout_has(fs, dir, COMING) ||
+           tsm_layout_has(fs, dir, LOCK);
 }
 
 bool tsm_backup_is_pending(const struct tsm_fs *fs, const char *dir)
 {
-    return has(fs, dir, NEXT_LIST);
+    return tsm_layout_has(fs, dir, NEXT_LIST);
 }
 
 /* ---- the manifest ---------------------------------------------------------------------------- */
@@ -218,12 +210,12 @@ static int check_target(const struct tsm_backup_run *r, const struct tsm_manifes
     if (rc != TSM_OK || empty)
         return rc;
     bool ours = tsm_backup_is_folder(m->fs, r->to) &&
-                (has(m->fs, r->to, COMING) || is_related(m, r->to) ||
+                (tsm_layout_has(m->fs, r->to, COMING) || is_related(m, r->to) ||
                  tsm_backup_load(m->fs, r->to, &old, NULL) == TSM_OK);
     tsm_manifest_release(&old);
     if (!ours)
         return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty, and no backup", r->to);
-    if (has(m->fs, r->to, "raft"))
+    if (tsm_layout_has(m->fs, r->to, "raft"))
         return tsm_err_set(err, TSM_EEXISTS,
                            "%s: a daemon has worked on this backup: it is none any more", r->to);
     return TSM_OK;
@@ -378,18 +370,6 @@ int tsm_backup_verify(struct tsm_backup_run *r, struct tsm_str database, struct 
     return rc;
 }
 
-/* What a killed restore has left counts as empty, unless some program has written to it since. */
-static int check_new(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
-{
-    bool empty;
-    int rc = tsm_layout_is_empty(fs, dir, &empty, err);
-    if (rc != TSM_OK || empty ||
-        (has(fs, dir, RESTORING) && !has(fs, dir, "raft") &&
-         !(has(fs, dir, "meta/meta.db") && has(fs, dir, "lock"))))
-        return rc;
-    return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty", dir);
-}
-
 static int restore_files(struct tsm_backup_run *r, const struct tsm_manifest *m,
                          struct tsm_err *err)
 {
@@ -408,27 +388,23 @@ int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err)
 {
     const struct tsm_fs *fs = r->content.opt.fs;
     struct tsm_manifest m;
+    struct tsm_lock lock = {0};
     int rc = tsm_backup_load(fs, r->from, &m, err);
     if (rc == TSM_OK)
-        rc = check_new(fs, r->to, err);
+        rc = tsm_layout_check_new(fs, r->to, err);
     if (rc == TSM_OK)
         rc = open_backup(r, &m, tsm_str("", 0), r->references || r->dry_run, err);
     if (rc == TSM_OK && !r->references)
         rc = tsm_pin_resolve(&m, err);
     if (rc == TSM_OK && !r->dry_run)
-        rc = at(tsm_fs_make_dirs, fs, r->to, RESTORING, err);
-    if (rc == TSM_OK && !r->dry_run)
-        rc = at(tsm_fs_remove, fs, r->to, "meta/meta.db", err);
+        rc = tsm_layout_begin_restore(fs, r->to, &lock, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_prepare(fs, r->to, &m, err);
     if (rc == TSM_OK)
         rc = restore_files(r, &m, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_finish(fs, r->to, &m, err);
-    if (rc == TSM_OK && !r->dry_run)
-        rc = at(tsm_fs_remove_tree, fs, r->to, RESTORING, err);
-    if (rc == TSM_OK && !r->dry_run)
-        rc = tsm_fs_sync_dir(fs, r->to, err);
+    rc = tsm_layout_end_restore(r->to, &lock, rc, err);
     tsm_manifest_release(&m);
     return rc;
 }

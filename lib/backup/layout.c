@@ -8,6 +8,7 @@
 #include "base/banned.h"
 
 enum { AS_FILE, AS_FOLDER };
+#define RESTORING "restore.new"
 
 struct wanted {
     struct tsm_name_set paths;
@@ -112,4 +113,54 @@ int tsm_layout_is_empty(const struct tsm_fs *fs, const char *folder, bool *empty
         *empty &= tsm_fs_is_foreign(names.names[i]);
     tsm_names_release(&names);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}
+
+bool tsm_layout_has(const struct tsm_fs *fs, const char *dir, const char *name)
+{
+    char *path = tsm_path_join(dir, name);
+    bool there = tsm_fs_exists(fs, path);
+    tsm_free(path);
+    return there;
+}
+
+int tsm_layout_check_new(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    bool empty, used = tsm_layout_has(fs, dir, "meta/meta.db") && tsm_layout_has(fs, dir, "lock");
+    int rc = tsm_layout_is_empty(fs, dir, &empty, err);
+    if (rc != TSM_OK || empty ||
+        (tsm_layout_has(fs, dir, RESTORING) && !used && !tsm_layout_has(fs, dir, "raft")))
+        return rc;
+    return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty; restore makes a new data directory",
+                       dir);
+}
+
+int tsm_layout_begin_restore(const struct tsm_fs *fs, const char *dir, struct tsm_lock *lock,
+                             struct tsm_err *err)
+{
+    struct tsm_manifest nothing = {0};
+    char *mark = tsm_path_join(dir, RESTORING), *path = tsm_path_lock(mark),
+         *meta = tsm_path_meta(dir);
+    int rc = tsm_layout_check_new(fs, dir, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_make_dirs(fs, mark, err);
+    if (rc == TSM_OK)
+        rc = tsm_lock_take(fs, path, "another restore", lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(fs, meta, err);
+    tsm_free(mark);
+    tsm_free(path);
+    tsm_free(meta);
+    return rc == TSM_OK ? tsm_layout_prepare(fs, dir, &nothing, err) : rc;
+}
+
+int tsm_layout_end_restore(const char *dir, struct tsm_lock *lock, int rc, struct tsm_err *err)
+{
+    const struct tsm_fs *fs = lock->fs;
+    tsm_lock_release(lock);
+    if (rc != TSM_OK || !fs)
+        return rc;
+    char *mark = tsm_path_join(dir, RESTORING);
+    rc = tsm_fs_remove_tree(fs, mark, err);
+    tsm_free(mark);
+    return rc == TSM_OK ? tsm_fs_sync_dir(fs, dir, err) : rc;
 }

@@ -16,4 +16,14 @@ int tsm_layout_finish(const struct tsm_fs *fs, const char *dir, const struct tsm
 int tsm_layout_is_empty(const struct tsm_fs *fs, const char *folder, bool *empty,
                         struct tsm_err *err);
 
+/* TSM_EEXISTS unless the directory is missing, empty, or what a killed restore has left. */
+int tsm_layout_check_new(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* Checks that, keeps other restores out, and empties it. DIR/restore.new is there until the end. */
+int tsm_layout_begin_restore(const struct tsm_fs *fs, const char *dir, struct tsm_lock *lock,
+                             struct tsm_err *err);
+/* Returns rc, the result of the restore, or else an error of its own. Accepts a zeroed lock. */
+int tsm_layout_end_restore(const char *dir, struct tsm_lock *lock, int rc, struct tsm_err *err);
+/* Whether there is DIR/NAME. */
+bool tsm_layout_has(const struct tsm_fs *fs, const char *dir, const char *name);
+
 #endif

@@ -3,24 +3,15 @@
 #include <stdlib.h>
 
 #include "backup/folder.h"
-#include "base/alloc.h"
+#include "backup/layout.h"
 #include "cli/inspect.h"
 #include "ship/ship.h"
-#include "store/disk/data_dir.h"
 #include "store/inspect/verify.h"
 #include "base/banned.h"
 
-static bool has(const struct tsm_fs *fs, const char *dir, const char *name)
-{
-    char *path = tsm_path_join(dir, name);
-    bool there = tsm_fs_exists(fs, path);
-    tsm_free(path);
-    return there;
-}
-
 bool tsm_inspect_is_pool(const struct tsm_inspect *in, const char *operand)
 {
-    return strstr(operand, "://") || has(in->fs, operand, "~list");
+    return strstr(operand, "://") || tsm_layout_has(in->fs, operand, "~list");
 }
 
 static void say(void *ctx, enum tsm_ship_level level, const char *message)
@@ -87,7 +78,7 @@ int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, cons
 {
     uint64_t before = v->stats.faults;
     /* A daemon that was started on a backup has made an ordinary directory of it. */
-    if (!tsm_backup_is_folder(in->fs, operand) || has(in->fs, operand, "raft"))
+    if (!tsm_backup_is_folder(in->fs, operand) || tsm_layout_has(in->fs, operand, "raft"))
         return tsm_verify_path(v, operand, err);
     int rc = verify_manifest(in, v, operand, err);
     bool whole = v->stats.faults == before;

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <zlib.h>
 
+#include "backup/layout.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
@@ -339,10 +340,15 @@ static int unpack_all(struct restore *r, struct tsm_err *err)
 
 static int run(struct restore *r, struct tsm_err *err)
 {
+    struct tsm_lock lock = {0};
     int rc = tsm_influx_backup_list(r->v, r->from, r->in->incremental, &r->backup, err);
+    if (rc == TSM_OK && r->to)
+        rc = tsm_layout_begin_restore(r->in->fs, r->to, &lock, err);
     if (rc == TSM_OK)
         rc = unpack_all(r, err);
-    int removed = tsm_fs_remove_tree(r->in->fs, r->scratch, rc == TSM_OK ? err : NULL);
+    int removed = rc == TSM_ELOCKED
+                      ? rc
+                      : tsm_fs_remove_tree(r->in->fs, r->scratch, rc == TSM_OK ? err : NULL);
     if (rc == TSM_OK)
         rc = removed;
     if (rc == TSM_OK)
@@ -351,7 +357,7 @@ static int run(struct restore *r, struct tsm_err *err)
         rc = restore_meta(r, err);
     tsm_influx_backup_release(&r->backup);
     tsm_free(r->members);
-    return rc;
+    return tsm_layout_end_restore(r->to, &lock, rc, err);
 }
 
 int tsm_inspect_verify_influx_backup(struct tsm_inspect *in, struct tsm_verify *v, const char *path,
@@ -377,18 +383,6 @@ static int complain(void *ctx, enum tsm_finding kind, const char *line, struct t
     return TSM_OK;
 }
 
-static int check_empty(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
-{
-    struct tsm_names names;
-    int rc = tsm_fs_list(fs, dir, &names, err);
-    for (size_t i = 0; i < names.n && rc == TSM_OK; i++)
-        if (!tsm_fs_is_foreign(names.names[i]))
-            rc = tsm_err_set(err, TSM_EEXISTS,
-                             "%s: is not empty; restore makes a new data directory", dir);
-    tsm_names_release(&names);
-    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-}
-
 int tsm_inspect_restore(struct tsm_inspect *in, int *status, struct tsm_err *err)
 {
     if (in->noperands != 2)
@@ -398,7 +392,7 @@ int tsm_inspect_restore(struct tsm_inspect *in, int *status, struct tsm_err *err
     char *scratch = tsm_path_join(in->operands[1], "restore.tmp");
     struct restore r = {
         .in = in, .v = &v, .from = in->operands[0], .to = in->operands[1], .scratch = scratch};
-    int rc = check_empty(in->fs, r.to, err);
+    int rc = tsm_layout_check_new(in->fs, r.to, err);
     if (rc == TSM_OK)
         rc = run(&r, err);
     tsm_free(scratch);
