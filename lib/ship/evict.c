@@ -5,19 +5,22 @@
 #include "base/time.h"
 #include "format/tsm_reader.h"
 #include "ship/impl.h"
+#include "store/compact/overlap.h"
 #include "store/disk/evict.h"
 #include "base/banned.h"
 
-enum verdict { GOES, UNCHOSEN, YOUNG, UNFINISHED, SMALL, ARCHIVED, UNREADABLE, VERDICTS };
+enum verdict { GOES, UNCHOSEN, YOUNG, UNFINISHED, SMALL, OVERLAPS, ARCHIVED, UNREADABLE, VERDICTS };
 
 static const char *const WHY[VERDICTS] = {
     [YOUNG] = "has points that are newer than --older-than allows",
     [UNFINISHED] = "a compaction will replace it; 'tsm-compact --cold 0' does that now",
     [SMALL] = "its index, which would stay, is half of it or more",
+    [OVERLAPS] = "it overlaps an older file that stays; 'tsm-compact --cold 0' merges them",
     [ARCHIVED] = "its object is in an archive storage class, from which queries cannot read",
 };
 
 struct choosing {
+    const struct tsm_manifest *all, *next;
     uint64_t counts[VERDICTS];
     const char *examples[VERDICTS]; /* paths */
     const char *refusal;            /* why a daemon cannot read the pool */
@@ -41,6 +44,35 @@ static int look_at_file(const struct tsm_ship *s, const char *path, enum verdict
                                                          : GOES;
     tsm_reader_close(r);
     return TSM_OK;
+}
+
+/* influxd does not see tails. It would merge an older file that stays with newer ones, and values
+ * that this file has replaced would win again. f is a file of c->all. */
+static bool overlaps_older(const struct tsm_ship *s, const struct choosing *c,
+                           const struct tsm_backup_file *f, const char *path)
+{
+    struct tsm_reader *pair[2] = {0};
+    bool found = false;
+    for (size_t i = (size_t)(f - c->all->files);
+         !found && i-- > 0 && c->all->files[i].shard == f->shard;) {
+        const struct tsm_backup_file *older = &c->all->files[i],
+                                     *next = tsm_manifest_find(c->next, older);
+        struct tsm_overlaps o = {0};
+        if (tsm_file_kind(older->name) != TSM_KIND_TSM || older->state == TSM_FILE_EVICTED ||
+            (next && next->leaving))
+            continue;
+        char *other = tsm_backup_file_path(s->data, older);
+        if (!pair[1])
+            tsm_reader_open_bare(s->fs, path, &pair[1], NULL);
+        tsm_reader_open_bare(s->fs, other, &pair[0], NULL);
+        tsm_overlaps_find(&o, pair, 2);
+        found = tsm_overlaps_get(&o, 0, 1);
+        tsm_overlaps_release(&o);
+        tsm_reader_close(pair[0]);
+        tsm_free(other);
+    }
+    tsm_reader_close(pair[1]);
+    return found;
 }
 
 /* A damaged object is uploaded again. */
@@ -84,6 +116,8 @@ static int choose(struct tsm_ship *s, struct choosing *c, const struct tsm_backu
     int rc = look_at_file(s, path, &v, err);
     if (!uploaded && (v == GOES || v == SMALL))
         v = s->plan || s->run ? UNCHOSEN : UNFINISHED;
+    if (v == GOES && !s->plan && !c->refusal && overlaps_older(s, c, f, path))
+        v = OVERLAPS;
     if (v == GOES)
         rc = look_at_object(s, c, uploaded, &v, err);
     if (rc == TSM_OK && c->counts[v]++ == 0)
@@ -101,7 +135,7 @@ static int choose(struct tsm_ship *s, struct choosing *c, const struct tsm_backu
 int tsm_ship_choose(struct tsm_ship *s, struct tsm_manifest *m, const struct tsm_manifest *all,
                     struct tsm_err *err)
 {
-    struct choosing c = {0};
+    struct choosing c = {.all = all, .next = m};
     int rc = TSM_OK;
     for (size_t i = 0; i < all->n && rc == TSM_OK; i++) {
         const struct tsm_backup_file *f = &all->files[i];

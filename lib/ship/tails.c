@@ -106,8 +106,6 @@ int tsm_ship_with_shard(struct tsm_ship *s, const struct tsm_backup_file *f, boo
         rc = look_at_tail(s->fs, f, path, &wanted, err);
     if (rc == TSM_OK && wanted)
         rc = work(s, f, path, err);
-    if (rc == TSM_OK && wanted)
-        rc = tsm_evict_note(s->fs, folder, err);
     s->changed |= rc == TSM_OK && wanted;
     if (rc == TSM_OK)
         rc = tsm_evict_settle_locked(s->fs, folder, err);

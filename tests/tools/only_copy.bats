@@ -205,6 +205,16 @@ goes_in_two_steps() {
     has_all data
 }
 
+@test "a file stays while an older one with values that it has replaced does" {
+    echo 'm,host=h0 x=7 1600041600000000000' | tsm-ingest -q -d data -b db
+    weeks 0 1
+    weeks 0 1
+    find data -name '*.tsm' -exec touch -d '3 days ago' {} +
+    run -0 folder -d data --evict
+    [[ $output == *"500000002-000000001.tsm: it overlaps an older file"* ]]
+    [ -e data/data/db/autogen/1/500000002-000000001.tsm ]
+}
+
 @test "nothing is evicted that the daemon cannot read" {
     start_store
     weeks 0 1
