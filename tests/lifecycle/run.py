@@ -32,7 +32,7 @@ def arguments():
     add = parser.add_argument
     add("programs", type=Path, nargs="?", default=BUILD, help="folder of the programs to test")
     add("--last", type=Path, default=BUILD / "torture/last", help="those of the last release")
-    add("--runs", type=int, default=54)
+    add("--runs", type=int, default=60)
     add("--steps", type=int, default=24, help="of each run")
     add("--seed", type=int, default=1)
     add("--jobs", type=int, default=min(LAG, 3 * os.cpu_count()), help="runs at a time")

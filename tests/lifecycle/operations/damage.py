@@ -35,6 +35,9 @@ def damage_in_pool(w, pool, name, rng):
 
 
 def only_copies(w):
+    """Returns the objects of evicted files that still have points. An upload run frees the rest."""
+    w.ship()
+    tiering.members_follow(w)
     tails = b"".join((w.site.dir / tail).read_bytes() for tail in w.tails())
     return [name for name in w.pool.objects() if name.encode() in tails]
 
@@ -84,8 +87,9 @@ def damage_uploaded(w, rng):
 @operation(TAILS)
 def damage_evicted(w, rng):
     """The only copy is damaged. It must stay, so that it can be mended."""
-    tiering.members_follow(w)
-    name = rng.choice(only_copies(w))
+    if not (names := only_copies(w)):
+        return False
+    name = rng.choice(names)
     sound = damage_in_pool(w, w.pool, name, rng)
     w.ship(*w.no_grace(), ok=(0, 5))
     expect(name in w.pool.objects(), "the damaged only copy is deleted", name)
@@ -122,10 +126,10 @@ def damage_backup(w, rng):
 
 @operation(TAILS)
 def short_listing(w, _rng):
-    tiering.members_follow(w)
-    with w.pool.short_listing(only_copies(w)):
+    names = only_copies(w)
+    with w.pool.short_listing(names):
         w.ship(*w.no_grace(), ok=(0, 5))
-    return True
+    return names
 
 
 @operation(pools=("bucket",))
