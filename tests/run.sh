@@ -14,7 +14,7 @@ trap 'rm -rf "$work"' EXIT
 # Without arguments: all suites, in two lanes side by side, as many tests wait more than they work.
 if [ $# -eq 0 ]; then
     bash tests/run.sh unit interop page ${LINT:+lint} | tee "$work/first" &
-    bash tests/run.sh tools fuzz | tee "$work/second"
+    bash tests/run.sh tools fuzz lifecycle | tee "$work/second"
     wait
     tail -qn 1 "$work/first" "$work/second" | awk '
         /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ {
