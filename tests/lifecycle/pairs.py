@@ -44,7 +44,7 @@ def draw(world, rng, names, uncovered, effects, length):
     upgrade_at = rng.randint(3, 8)
     for number in range(length):
         allowed = {name for name in names if OPERATIONS[name].allowed(world)}
-        wanted = {pair for pair in uncovered - covered(effects) if allowed.issuperset(pair)}
+        wanted = {pair for pair in uncovered - covered(effects) if pair[1] in allowed}
         if world.outdated and number >= upgrade_at:
             goal = "upgrade"
         elif not goal:
