@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/time.h"
@@ -218,6 +219,10 @@ static void print_summary(const struct tsm_ship_totals *t)
 static int run(struct tsm_err *err)
 {
     size_t backups;
+    /* The pool reads this variable itself, and lets an endpoint in its URL win. */
+    if (ship.to.url &&
+        tsm_str_eq(tsm_str_of(ship.to.endpoint), tsm_str_of(getenv("AWS_ENDPOINT_URL"))))
+        ship.to.endpoint = NULL;
     ship.to.fs = &tsm_fs_posix;
     ship.to.insecure = opt.common.insecure;
     ship.to.replicas = (unsigned)opt.replicas;

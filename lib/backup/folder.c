@@ -292,6 +292,10 @@ int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm
         rc = tsm_pin_resolve(m, err);
     if (rc == TSM_OK)
         rc = open_target(r, &lock, &old, err);
+    if (rc == TSM_OK && tsm_pin_is_foreign(m, &old))
+        rc = tsm_err_set(err, TSM_EEXISTS,
+                         "%s: is a backup of another installation than %s: use an empty folder",
+                         r->to, r->from);
     if (rc == TSM_OK)
         rc = tsm_pin_check_complete(m, r->from, &old, err);
     if (rc == TSM_OK)

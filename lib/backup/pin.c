@@ -346,10 +346,15 @@ int tsm_pin_check_links(const struct tsm_fs *fs, const char *folder, struct tsm_
     return rc;
 }
 
+bool tsm_pin_is_foreign(const struct tsm_manifest *m, const struct tsm_manifest *before)
+{
+    return before && before->n && before->meta.cluster_id != m->meta.cluster_id;
+}
+
 bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct tsm_manifest *before,
                    const struct tsm_backup_file *f)
 {
-    if (before->meta.cluster_id != m->meta.cluster_id || tsm_file_kind(f->name) == TSM_KIND_LOG ||
+    if (tsm_pin_is_foreign(m, before) || tsm_file_kind(f->name) == TSM_KIND_LOG ||
         tsm_manifest_find(m, f) || !tsm_backup_file_is_live(&m->meta, f))
         return false;
     char *folder = tsm_backup_file_folder(dir, f);

@@ -46,6 +46,9 @@ int tsm_pin_map(const struct tsm_fs *fs, const struct tsm_backup_file *f, struct
 
 /* TSM_EBUSY when the folder of a shard is missing because a symbolic link leads nowhere. */
 int tsm_pin_check_links(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
+/* Whether `before` (may be NULL) has files of another installation. A daemon that was started on an
+ * empty mount point is one, and must not replace the backup. */
+bool tsm_pin_is_foreign(const struct tsm_manifest *m, const struct tsm_manifest *before);
 /* Whether m has the shard of f, a file of the earlier list `before`, but `dir` lacks its folder. */
 bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct tsm_manifest *before,
                    const struct tsm_backup_file *f);

@@ -1,6 +1,7 @@
 /* cli/cluster_backup.c: tsm-cluster backup and restore. */
 #include <inttypes.h>
 #include <libgen.h>
+#include <stdlib.h>
 
 #include "backup/folder.h"
 #include "backup/pin.h"
@@ -63,13 +64,23 @@ static const char *find_pool(struct tsm_manifest *m, bool *any, struct tsm_err *
     return f.pool;
 }
 
+/* The end of a pin's name: that of the backup folder, and a hash of its whole path. */
+static const char *label_of(const char *folder, struct tsm_arena *a)
+{
+    char *parent = realpath(dirname(tsm_arena_printf(a, "%s", folder)), NULL);
+    const char *name = basename(tsm_arena_printf(a, "%s", folder));
+    uint64_t hash = tsm_hash(
+        tsm_str_of(tsm_arena_printf(a, "%s/%s", parent ? parent : folder, name)));
+    free(parent);
+    return tsm_arena_printf(a, "%.40s-%08" PRIx32, name, (uint32_t)hash);
+}
+
 static int pin(struct tsm_cluster *c, const char *url, struct tsm_manifest *m, struct tsm_err *err)
 {
     struct tsm_ship s = {.to = {.fs = &tsm_fs_posix, .url = url}, .say = say, .ctx = c};
-    char *to = tsm_arena_printf(&m->arena, "%s", c->operands[0]);
     int rc = tsm_ship_start(&s, err);
     if (rc == TSM_OK)
-        rc = tsm_ship_pin(&s, m, basename(to), err);
+        rc = tsm_ship_pin(&s, m, label_of(c->operands[0], &m->arena), err);
     tsm_ship_end(&s);
     return rc;
 }
@@ -88,7 +99,12 @@ static void unpin(struct tsm_cluster *c, const char *url, const struct tsm_manif
     tsm_manifest_release(&now);
     if (!unused)
         return;
-    if (tsm_ship_start(&s, &err) != TSM_OK || tsm_ship_forget(&s, m->pin.p, &err) != TSM_OK)
+    if (!strstr(m->pin.p, label_of(c->operands[0], &s.texts)))
+        tsm_complain(c->program,
+                     "'%s' stays: it is the pin of the folder that this one was copied "
+                     "or moved from",
+                     m->pin.p);
+    else if (tsm_ship_start(&s, &err) != TSM_OK || tsm_ship_forget(&s, m->pin.p, &err) != TSM_OK)
         tsm_complain(c->program, "'%s' is no longer needed; remove it by tsm-ship --forget: %s",
                      m->pin.p, err.msg);
     tsm_ship_end(&s);
@@ -123,8 +139,6 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
         return tsm_err_set(err, TSM_EUSAGE,
                            "backup reads the directory of a member on this machine: use -d");
     int rc = tsm_cluster_begin_run(c, &r, err);
-    if (rc == TSM_OK)
-        rc = tsm_ship_check_member(&tsm_fs_posix, r.from, err);
     if (rc == TSM_OK)
         rc = tsm_ship_take_moment(&tsm_fs_posix, r.from, c->timeout, &m, err);
     if (rc == TSM_OK)

@@ -50,11 +50,20 @@ static void report(void *ctx, const char *message)
 static void tell_references(const struct tsm_inspect *in, const struct tsm_backup_run *r)
 {
     struct tsm_manifest m;
-    if (r->evicted && tsm_backup_load(in->fs, r->from, &m, NULL) == TSM_OK) {
-        tsm_inspect_say(in, "note: %s: %" PRIu64 " of its files are only in their pool%s", r->from,
-                        r->evicted, m.pin.n ? "" : ", where nothing pins them: renew the backup");
-        tsm_manifest_release(&m);
-    }
+    if (!r->evicted || r->faults || tsm_backup_load(in->fs, r->from, &m, NULL) != TSM_OK)
+        return;
+    struct tsm_ship s = {.to = {.fs = in->fs, .url = tsm_given(in->pool) ? in->pool : m.pool.p}};
+    if (m.pin.n && tsm_ship_start(&s, NULL) == TSM_OK &&
+        tsm_ship_find_pin(&s, m.pin.p, NULL) == TSM_OK)
+        tsm_inspect_say(in, "note: %s: %" PRIu64 " of its files are only in their pool", r->from,
+                        r->evicted);
+    else
+        tsm_complain(in->program,
+                     "%s: %" PRIu64 " of its files are only in their pool, where nothing pins "
+                     "them: restore or renew the backup",
+                     r->from, r->evicted);
+    tsm_ship_end(&s);
+    tsm_manifest_release(&m);
 }
 
 static int verify_manifest(struct tsm_inspect *in, struct tsm_verify *v, const char *dir,

@@ -110,6 +110,8 @@ int tsm_ship_check(struct tsm_ship *s, size_t *backups, struct tsm_err *err)
     }
     if (rc == TSM_OK && s->data)
         rc = check_directory(s, &seen, err);
+    if (rc == TSM_OK && !s->there.n && !s->lists && !s->totals.different)
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: is empty: no pool is there", s->to.url);
     tsm_map_release(&seen);
     return rc;
 }

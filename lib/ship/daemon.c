@@ -70,14 +70,11 @@ static int refused(const char *dir, struct call *c, struct tsm_err *err)
                        "the daemon of %s: %s", dir, tsm_buf_cstr(&c->answer));
 }
 
-int tsm_ship_check_member(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+/* No daemon has the directory. When it is that of a member, the others go on without it. */
+static int check_stopped(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     struct tsm_recovery r;
-    bool lives;
-    int rc = tsm_daemon_find(dir, &lives, NULL, err);
-    if (rc != TSM_OK || lives)
-        return rc;
-    rc = tsm_recover(fs, dir, "tsm-ship", true, &r, NULL);
+    int rc = tsm_recover(fs, dir, "tsm-ship", true, &r, NULL);
     bool has_peers = rc == TSM_OK && r.group.others.len;
     tsm_recovery_release(&r);
     return has_peers ? tsm_err_set(err, TSM_EBUSY,
@@ -96,7 +93,7 @@ int tsm_ship_ask_group(struct tsm_ship *s, struct tsm_err *err)
     int rc = ask(s->data, &c, err);
     const char *text = tsm_buf_cstr(&c.answer);
     if (rc == TSM_OK && !c.status) {
-        rc = tsm_ship_check_member(s->fs, s->data, err);
+        rc = check_stopped(s->fs, s->data, err);
     } else if (rc == TSM_OK && c.status == 409) {
         rc = tsm_err_set(err, TSM_EBUSY, "%s: %s, run tsm-ship on that machine", s->data, text);
     } else if (rc == TSM_OK && c.status == 200) {
@@ -150,6 +147,8 @@ static int take_once(const struct tsm_fs *fs, const char *dir, int64_t timeout,
     int rc = ask(dir, &c, err);
     if (rc == TSM_OK && !c.status) {
         rc = tsm_data_unflushed(fs, dir, err);
+        if (rc == TSM_OK)
+            rc = check_stopped(fs, dir, err);
         if (rc == TSM_OK)
             rc = tsm_pin_directory(fs, dir, true, m, err);
     } else if (rc == TSM_OK && c.status == 200 && c.answer.len > 8) {

@@ -7,7 +7,8 @@ static int look_at_owner(struct tsm_ship *s, struct tsm_manifest *now, struct ts
 {
     if (!s->data)
         return tsm_err_set(err, TSM_EUSAGE,
-                           "the backup '%s' belongs to a directory: name it by option -d",
+                           "the backup '%s' belongs to a directory: name it by option -d. If no "
+                           "directory uses this pool any more, use --take-over instead",
                            TSM_SHIP_FINISHED);
     int rc = tsm_ship_enter(s, true, err);
     if (rc == TSM_OK)
@@ -23,7 +24,7 @@ static int look_at_owner(struct tsm_ship *s, struct tsm_manifest *now, struct ts
 int tsm_ship_forget(struct tsm_ship *s, const char *name, struct tsm_err *err)
 {
     struct tsm_manifest now = {0};
-    bool finished = strcmp(name, TSM_SHIP_FINISHED) == 0;
+    bool finished = strcmp(name, TSM_SHIP_FINISHED) == 0 && (s->data || !s->take_over);
     int rc = finished ? look_at_owner(s, &now, err) : tsm_ship_hold(s, err);
     if (rc == TSM_OK && !finished)
         rc = tsm_ship_load(s, err);

@@ -101,6 +101,7 @@ int tsm_ship_reclaim(struct tsm_ship *s, int (*again)(struct tsm_ship *s, struct
 {
     struct tsm_manifest tails = {0};
     uint64_t fetched = 0, small = 0, left = 0;
+    int64_t quiet = s->grace && *s->grace < QUIET ? *s->grace : QUIET;
     int rc = tsm_ship_tails(s, false, &tails, err);
     for (size_t first = 0, end; first < tails.n && rc == TSM_OK; first = end) {
         struct tsm_backup_file *files = &tails.files[first];
@@ -108,7 +109,7 @@ int tsm_ship_reclaim(struct tsm_ship *s, int (*again)(struct tsm_ship *s, struct
         for (end = first; end < tails.n && tails.files[end].shard == files->shard; end++)
             add_deletes(s->fs, &tails.files[end], &d);
         bool large = d.bytes >= d.size / SHARE;
-        bool due = large || (d.last < tsm_now() - QUIET && small < SMALL_DELETES);
+        bool due = large || (d.last < tsm_now() - quiet && small < SMALL_DELETES);
         if (!d.bytes || !due || !s->evict || !has_room(s, files, d.size)) {
             left += d.bytes;
             continue;

@@ -100,12 +100,13 @@ int tsm_ship_waiting(struct tsm_ship *s, struct tsm_err *err);
 int tsm_ship_check(struct tsm_ship *s, size_t *backups, struct tsm_err *err);
 
 /* Keeps the objects of the tails that m has, until the list m->pin is forgotten. Sets m->pin and
- * m->pool. label: for people, in the name. */
+ * m->pool. label: the end of the name. */
 int tsm_ship_pin(struct tsm_ship *s, struct tsm_manifest *m, const char *label,
                  struct tsm_err *err);
 
-/* TSM_EBUSY: the directory is that of a stopped member, whose group goes on without it. */
-int tsm_ship_check_member(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* TSM_ENOTFOUND: the pool no longer has this pin. */
+int tsm_ship_find_pin(struct tsm_ship *s, const char *name, struct tsm_err *err);
+
 /* Pins all that a data directory has acknowledged. A daemon that works on it gives its files as of
  * one entry of its log. timeout: nanoseconds that it may take for that; 0: ten minutes. */
 int tsm_ship_take_moment(const struct tsm_fs *fs, const char *dir, int64_t timeout,

@@ -1,5 +1,6 @@
 /* ship/upload.c: a backup, and the upload of what is finished: the pool gets the files that it does
  * not have, then the list that names them. */
+#include "backup/layout.h"
 #include "backup/pin.h"
 #include "ship/impl.h"
 #include "store/disk/neighbour.h"
@@ -90,6 +91,9 @@ static int tend_tails(struct tsm_ship *s, struct tsm_err *err)
 
 int tsm_ship_upload(struct tsm_ship *s, struct tsm_err *err)
 {
+    if (s->evict && tsm_layout_has(s->fs, s->data, "backup.lock") &&
+        !tsm_layout_has(s->fs, s->data, "raft"))
+        return tsm_err_set(err, TSM_EUSAGE, "%s: is a backup; restore it first", s->data);
     /* Beside an influxd files are uploaded, but none is changed. */
     int neighbour = s->plan ? TSM_OK : tsm_neighbour_check(s->fs, s->data, err);
     int rc = s->evict && neighbour != TSM_OK ? neighbour : tsm_ship_enter(s, true, err);
@@ -130,13 +134,16 @@ int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
         return tsm_err_set(
             err, TSM_EUSAGE,
             "'%s' is the name of a list that keeps evicted files: choose another one", name);
-    if (tsm_ship_check_member(s->fs, s->data, err) == TSM_EBUSY)
-        tsm_ship_say(s, TSM_SHIP_PROBLEM, "%s; the backup has what this member has", err->msg);
     int rc = tsm_ship_enter(s, false, err);
     if (rc == TSM_OK)
         rc = tsm_ship_take_moment(s->fs, s->data, 0, &m, err);
     if (rc == TSM_OK)
         rc = tsm_pin_resolve(&m, err);
+    if (rc == TSM_OK && !s->take_over && tsm_pin_is_foreign(&m, tsm_ship_manifest(s, name)))
+        rc = tsm_err_set(err, TSM_EEXISTS,
+                         "'%s' is a backup of another installation than %s: to replace it, "
+                         "use --take-over",
+                         name, s->data);
     for (const struct tsm_ship_list *l = s->lists; l && rc == TSM_OK; l = l->next)
         rc = tsm_pin_check_complete(&m, s->data, &l->m, err);
     if (rc == TSM_OK)
@@ -180,7 +187,7 @@ int tsm_ship_pin(struct tsm_ship *s, struct tsm_manifest *m, const char *label, 
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
         if (tsm_file_kind(m->files[i].name) == TSM_KIND_TAIL)
             rc = add_pinned(s, m, &m->files[i], &pin, err);
-    const char *name = tsm_arena_printf(&m->arena, "%s/%.40s", tsm_ship_new_name(s, TSM_SHIP_PIN),
+    const char *name = tsm_arena_printf(&m->arena, "%s/%s", tsm_ship_new_name(s, TSM_SHIP_PIN),
                                         label);
     if (rc == TSM_OK)
         rc = tsm_manifest_set_meta(&pin, &m->meta, err);
@@ -192,4 +199,10 @@ int tsm_ship_pin(struct tsm_ship *s, struct tsm_manifest *m, const char *label, 
     }
     tsm_manifest_release(&pin);
     return rc;
+}
+
+int tsm_ship_find_pin(struct tsm_ship *s, const char *name, struct tsm_err *err)
+{
+    uint64_t size;
+    return s->pool->head(s->pool, tsm_ship_list_object(s, name), &size, err);
 }

@@ -147,7 +147,7 @@ static int record_losses(struct tsm_ship *s, struct tsm_manifest *old,
         struct tsm_backup_file *f = &old->files[i];
         const struct tsm_backup_file *other = tsm_manifest_find_same(kept, f);
         if (f->state == TSM_FILE_LOCAL || tsm_manifest_find_same(next, f) ||
-            (other && (now || other->state != TSM_FILE_LOCAL)))
+            (other && other != f && (now || other->state != TSM_FILE_LOCAL)))
             f->state = TSM_FILE_LOCAL;
         else
             f->state = now ? find_reason(s, old, now, tsm_buf_cstr(&released), f) : TSM_GONE_FORGET;

@@ -153,6 +153,48 @@ all_kinds() {
     [ "$(folder --waiting | cut -f 2 | xargs)" = 'forget forget' ]
 }
 
+@test "the renewal of a copy leaves the original's pin; verify misses a pin" {
+    evicted
+    tsm-cluster -d data backup --references monday
+    cp -a monday tuesday
+    tsm-cluster -d data backup --references tuesday
+    [ -z "$(tsm-inspect verify -q monday tuesday 2>&1)" ]
+    folder --forget "$(folder --list | cut -f 1 | grep monday)"
+    [[ $(tsm-inspect verify -q monday 2>&1) == *"nothing pins them"* ]]
+}
+
+@test "a member that is stopped, or has lost its group, gives no backup" {
+    weeks 0 1
+    local raft
+    read -ra raft < <(python3 "$root/tests/free_ports.py" 3)
+    head -c 32 /dev/urandom | base64 >key
+    serve --cluster-key key --raft-address "127.0.0.1:${raft[0]}"
+    for n in 1 2; do
+        tsm-raftd -d "n$n" --bind 127.0.0.1:0 --backup-bind none --cluster-key key \
+            --raft-address "127.0.0.1:${raft[n]}" --join "127.0.0.1:${raft[0]}" 2>/dev/null 3>&- &
+        pids+=($!)
+    done
+    wait_until tsm-cluster -d n1 status
+    wait_until tsm-cluster -d n2 status
+    for member in data n1 n2; do tsm-cluster -d $member backup saved; done
+    kill "${pids[@]: -2}"
+    wait "${pids[@]: -2}"
+    run -75 tsm-cluster -d n1 backup saved
+    run -75 folder -d n1 --backup a
+    influxd backup -portable -host "127.0.0.1:$relay" portable >said 2>&1 3>&- &
+    pids+=($!)
+    wait_until grep -q 'shard 0 failed' said
+}
+
+@test "the endpoint in a URL wins over that of the environment" {
+    start_store
+    weeks 0 1
+    run -1 s3 --check
+    AWS_ENDPOINT_URL=http://127.0.0.1:$relay tsm-ship -d data --backup a \
+        --to "s3://pool/plant?path-style&endpoint=http://127.0.0.1:$port"
+    s3 --check
+}
+
 @test "a renewal that is killed at any step leaves the earlier backup or the new one" {
     need_odd_disk
     evicted
@@ -209,6 +251,12 @@ all_kinds() {
     run -1 tsm-cluster -d data backup data
     folder -d data --backup a
     run -1 folder --restore a -d mine
+    tsm-cluster -d data backup saved
+    run -2 folder -d saved --evict
+    tsm-query -d fresh 'CREATE DATABASE db'
+    run -1 tsm-cluster -d fresh backup saved
+    run -1 folder -d fresh --backup a
+    [ "$(whole_files saved) $(whole_files pool)" = '1 1' ]
     [ "$(cat mine/backup mine/data/notes | xargs)" = 'text text' ]
 }
 

@@ -298,6 +298,8 @@ goes_in_two_steps() {
     start_relay
     s3 -d data --take-over
     run -2 tsm-ship -d data --to "file://$PWD/moved"
+    tsm-ship --to "file://$PWD/moved" --forget finished --take-over
+    [ "$(tsm-ship --to "file://$PWD/moved" --waiting | wc -l)" -eq 2 ]
     rm -r moved
     answers
     kill "${pids[-1]}"

@@ -140,7 +140,10 @@ static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
     const struct tsm_service *s = b->opt.service;
     const struct tsm_meta *m;
     struct tsm_buf text = {0}, out = {0};
-    int rc = s->flush ? s->flush(s->ctx, err) : TSM_OK;
+    /* A member that is behind its group, or has lost it, lacks acknowledged points. */
+    int rc = s->enter ? s->enter(s->ctx, tsm_str(NULL, 0), true, err) : TSM_OK;
+    if (rc == TSM_OK && s->flush)
+        rc = s->flush(s->ctx, err);
     if (rc == TSM_OK)
         rc = s->backend->meta(s->backend->ctx, &m, err);
     if (rc != TSM_OK)
