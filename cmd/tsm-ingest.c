@@ -109,6 +109,7 @@ static const struct tsm_option options[] = {
      &opt.patience},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "check the input, write nothing", NULL, NULL,
      &opt.dry_run},
+    TSM_OPT_INFLUXDB_VERSION(&opt.common),
     TSM_OPT_CONFIG(&opt.common),
     TSM_OPT_JOBS(&opt.common),
     TSM_OPT_MEMORY(&opt.common, "32M.."),

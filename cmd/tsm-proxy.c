@@ -30,7 +30,7 @@ struct values {
 };
 
 static const struct values defaults = {
-    .common = {.data = "./tsm-spool", .memory = (uint64_t)1 << 30},
+    .common = {.influxdb_version = "1.8", .data = "./tsm-spool", .memory = (uint64_t)1 << 30},
     .bind = "127.0.0.1:7076",
     .page = "yes",
     .max_connections = 2500,
@@ -93,6 +93,7 @@ static const struct tsm_option options[] = {
     {0, "max-concurrent-queries", TSM_OPT_COUNT, "N",
      "most queries at a time, others are refused; 0: others wait (default 0)", "0..1000000", NULL,
      &opt.max_queries},
+    TSM_OPT_INFLUXDB_VERSION(&opt.common),
     {0, "query-memory", TSM_OPT_SIZE, "SIZE", "memory limit of one query (default 64M)", "1M..",
      NULL, &opt.query_memory},
     {0, "query-timeout", TSM_OPT_DURATION, "INTERVAL",
@@ -183,6 +184,7 @@ static struct tsm_api_options api_options(void)
         .max_queries = opt.max_queries,
         .log_queries_after = opt.log_queries_after,
         .log_requests = opt.log_requests,
+        .dialect = tsm_dialect_of(opt.common.influxdb_version),
     };
 }
 

@@ -37,9 +37,6 @@ enum {
     NEXT_WORD_SECONDS = 20,
 };
 
-/* Says which version of InfluxDB's API this is. */
-#define API_VERSION "1.8.10"
-
 struct values {
     struct tsm_common common;
     const char *role, *bind, *socket, *page, *backup_bind, *udp_bind, *udp_database, *address,
@@ -56,7 +53,8 @@ struct values {
 };
 
 static const struct values defaults = {
-    .common = {.data = "./tsm-data",
+    .common = {.influxdb_version = "1.8",
+               .data = "./tsm-data",
                .memory = (uint64_t)512 << 20,
                .pool_cache = TSM_POOL_CACHE_DEFAULT},
     .role = "data",
@@ -127,6 +125,7 @@ static const struct tsm_option options[] = {
      "largest body of a request; 0: no limit (default 25000000)", NULL, NULL, &opt.max_body},
     {0, "max-row-limit", TSM_OPT_COUNT, "N",
      "most rows in an answer without chunks; 0: no limit (default 0)", NULL, NULL, &opt.max_rows},
+    TSM_OPT_INFLUXDB_VERSION(&opt.common),
     {0, "query-memory", TSM_OPT_SIZE, "SIZE", "memory limit of one query (default 512M)", "1M..",
      NULL, &opt.query_memory},
     {0, "request-memory", TSM_OPT_SIZE, "SIZE",
@@ -324,7 +323,7 @@ static struct tsm_api_options api_options(void)
         .max_select_buckets = opt.max_buckets,
         .log_queries_after = opt.log_queries_after,
         .log_requests = opt.log_requests,
-        .version = API_VERSION,
+        .dialect = tsm_dialect_of(opt.common.influxdb_version),
     };
 }
 

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/dialect.h"
 #include "base/err.h"
 #include "store/disk/room.h"
 
@@ -48,7 +49,8 @@ struct tsm_common {
     const char *data, *database, *rp, *config, *summary;
     const char *host, *user; /* a server; the password is in $TSM_PASSWORD or in the URL */
     bool insecure;
-    const char *ca_file; /* tsm_options_parse() gives it to tsm_curl_trust() */
+    const char *ca_file;          /* tsm_options_parse() gives it to tsm_curl_trust() */
+    const char *influxdb_version; /* for tsm_dialect_of() */
     uint64_t jobs, memory;
     uint64_t pool_cache; /* bytes; see cli/away.h */
     bool quiet, verbose;
@@ -96,6 +98,12 @@ struct tsm_common {
     {                                                                                              \
         'c', "config", TSM_OPT_STRING, "FILE", "YAML file with a key for every long option", NULL, \
             NULL, &(c)->config                                                                     \
+    }
+#define TSM_OPT_INFLUXDB_VERSION(c)                                                           \
+    {                                                                                         \
+        0, "influxdb-version", TSM_OPT_CHOICE, "VERSION",                                     \
+            "whose columns, limits and reserved words apply (default 1.8)", "1.8 1.12", NULL, \
+            &(c)->influxdb_version                                                            \
     }
 #define TSM_OPT_JOBS(c)                                                                            \
     {                                                                                              \

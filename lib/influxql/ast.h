@@ -120,7 +120,7 @@ struct tsm_select {
 /* Statements, and the member of struct tsm_statement that each uses. */
 enum tsm_statement_kind {
     TSM_STATEMENT_SELECT,
-    TSM_STATEMENT_EXPLAIN, /* select; analyze */
+    TSM_STATEMENT_EXPLAIN, /* select; analyze, verbose */
     TSM_STATEMENT_DELETE,  /* show: sources, condition */
     TSM_STATEMENT_DROP_SERIES,
     TSM_STATEMENT_DROP_MEASUREMENT, /* ddl.name */
@@ -169,10 +169,12 @@ enum tsm_cardinality_of { /* what a SHOW … CARDINALITY counts */
 
 /* The clauses of all SHOW statements, DELETE and DROP SERIES; each uses its own. */
 struct tsm_show {
-    struct tsm_str database; /* ON, empty: the query's */
+    struct tsm_str database;     /* ON, empty: the query's */
+    struct tsm_str rp;           /* SHOW MEASUREMENTS ON db.rp, or empty */
+    bool all_databases, all_rps; /* SHOW MEASUREMENTS ON *.* */
     struct tsm_source *sources;
     size_t nsources;       /* FROM, or the one of WITH MEASUREMENT */
-    enum tsm_token key_op; /* SHOW TAG VALUES WITH KEY: IN, EQ, NEQ, EQREGEX, NEQREGEX */
+    enum tsm_token key_op; /* WITH KEY: IN, EQ, NEQ, EQREGEX, NEQREGEX */
     struct tsm_expr *key;  /* a list, a string or a regex */
     struct tsm_expr *condition;
     struct tsm_expr **dimensions; /* SHOW … CARDINALITY */
@@ -189,6 +191,8 @@ struct tsm_ddl {
     bool with_policy;        /* CREATE DATABASE … WITH */
     bool has_duration, has_shard_duration, has_replication;
     int64_t duration, shard_duration; /* nanoseconds; 0: INF */
+    bool has_future_limit, has_past_limit;
+    int64_t future_limit, past_limit; /* nanoseconds; 0: none */
     int32_t replication;
     bool make_default;
     uint64_t shard;
@@ -233,7 +237,7 @@ struct tsm_statement {
     enum tsm_statement_kind kind;
     struct tsm_pos pos;
     const char *title; /* "SHOW SERIES": the leading keywords */
-    bool analyze;
+    bool analyze, verbose;
     union {
         struct tsm_select *select;
         struct tsm_show show;
@@ -265,10 +269,15 @@ const char *tsm_select_interval(const struct tsm_select *s, int64_t *interval);
 /* Whether the statement's text allows series of different measurements in its answer. */
 bool tsm_statement_several(const struct tsm_statement *st);
 
-/* print.c: text as influxql's String() gives it. */
+/* print.c: text for messages, as influxql's String() gives it. It may have another meaning than the
+ * tree: numbers have three decimals. */
 void tsm_expr_print(struct tsm_buf *out, const struct tsm_expr *e);
-void tsm_source_print(struct tsm_buf *out, const struct tsm_source *s);
 void tsm_select_print(struct tsm_buf *out, const struct tsm_select *s);
+/* Text to store or send: it parses to the same tree, here and in InfluxDB 1.6 to 1.12. */
+void tsm_expr_print_again(struct tsm_buf *out, const struct tsm_expr *e);
+void tsm_select_print_again(struct tsm_buf *out, const struct tsm_select *s);
+void tsm_source_print(struct tsm_buf *out, const struct tsm_source *s);
+void tsm_quote_regex(struct tsm_buf *out, struct tsm_str pattern);
 /* print_statement.c: any statement. Passwords are [REDACTED]; durations of CREATE DATABASE are
  * written as Go does. */
 void tsm_statement_print(struct tsm_buf *out, const struct tsm_statement *st);

@@ -47,6 +47,15 @@ enum tsm_token tsm_token_lookup(struct tsm_str word)
     return hit ? (enum tsm_token)(hit - token_texts) : TSM_TOK_IDENT;
 }
 
+const char *tsm_newer_keyword(struct tsm_str word)
+{
+    static const char *const words[] = {"FUTURE", "PAST", "VERBOSE"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (word.n == strlen(words[i]) && strncasecmp(word.p, words[i], word.n) == 0)
+            return words[i];
+    return NULL;
+}
+
 int tsm_token_precedence(enum tsm_token tok)
 {
     switch (tok) {
@@ -282,7 +291,11 @@ static struct tsm_lexeme scan_ident(struct tsm_lexer *lx, bool lookup, char *fro
         w = utf8_put(w, c);
     }
     if (lookup) {
-        enum tsm_token tok = tsm_token_lookup(tsm_str(word, (size_t)(w - word)));
+        struct tsm_str text = tsm_str(word, (size_t)(w - word));
+        const char *newer = lx->dialect == TSM_DIALECT_1_12 ? tsm_newer_keyword(text) : NULL;
+        if (newer)
+            return (struct tsm_lexeme){TSM_TOK_RESERVED, pos, tsm_str_of(newer)};
+        enum tsm_token tok = tsm_token_lookup(text);
         if (tok != TSM_TOK_IDENT)
             return lexeme(tok, pos, from, from);
     }

@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/dialect.h"
 #include "base/str.h"
 
 /* clang-format off */
@@ -21,7 +22,7 @@
     X(ILLEGAL, "ILLEGAL") X(EOF, "EOF") X(WS, "WS") X(COMMENT, "")                                           \
     X(IDENT, "IDENT") X(BOUNDPARAM, "") X(NUMBER, "NUMBER") X(INTEGER, "")                                   \
     X(DURATIONVAL, "DURATIONVAL") X(STRING, "STRING") X(BADSTRING, "BADSTRING") X(BADESCAPE, "BADESCAPE")    \
-    X(TRUE, "TRUE") X(FALSE, "FALSE") X(REGEX, "REGEX") X(BADREGEX, "")                                      \
+    X(TRUE, "TRUE") X(FALSE, "FALSE") X(REGEX, "REGEX") X(BADREGEX, "") X(RESERVED, "")                      \
     X(ADD, "+") X(SUB, "-") X(MUL, "*") X(DIV, "/") X(MOD, "%")                                              \
     X(BITWISE_AND, "&") X(BITWISE_OR, "|") X(BITWISE_XOR, "^")                                               \
     X(AND, "AND") X(OR, "OR")                                                                                \
@@ -77,6 +78,7 @@ struct tsm_lexer {
     bool eof;
     struct tsm_lexeme tokens[3]; /* the last tokens, likewise */
     int token_at, token_back;
+    enum tsm_dialect dialect; /* 1.12: a newer keyword is TSM_TOK_RESERVED, with itself as lit */
 };
 
 /* The arena lives as long as the lexer and its lexemes. */
@@ -90,6 +92,8 @@ tsm_lexer_peek(struct tsm_lexer *lx); /* the next code point after all scanned t
 const char *tsm_token_text(enum tsm_token tok);
 enum tsm_token
 tsm_token_lookup(struct tsm_str word); /* a keyword in any case, AND, OR, TRUE, FALSE; else IDENT */
+/* The word in capitals if it is a keyword of InfluxDB 1.12 but a name in 1.8; else NULL. */
+const char *tsm_newer_keyword(struct tsm_str word);
 int tsm_token_precedence(enum tsm_token tok); /* 1 (OR) to 5 (* / % &); 0: not an operator */
 static inline bool tsm_token_is_operator(enum tsm_token tok)
 {

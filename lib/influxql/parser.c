@@ -660,11 +660,11 @@ static int finish(const struct tsm_parser *p, int rc)
 
 int tsm_parse_query(struct tsm_str text, struct tsm_ast *ast, struct tsm_err *err)
 {
-    return tsm_parse_query_bound(text, NULL, ast, err);
+    return tsm_parse_query_bound(text, NULL, TSM_DIALECT_1_8, ast, err);
 }
 
 int tsm_parse_query_bound(struct tsm_str text, const struct tsm_bindings *bindings,
-                          struct tsm_ast *ast, struct tsm_err *err)
+                          enum tsm_dialect dialect, struct tsm_ast *ast, struct tsm_err *err)
 {
     struct tsm_parser p;
     struct tsm_statement *statements = NULL;
@@ -673,6 +673,7 @@ int tsm_parse_query_bound(struct tsm_str text, const struct tsm_bindings *bindin
     int rc = TSM_OK;
     start(&p, text, ast, err);
     p.bindings = bindings;
+    p.lexer.dialect = dialect;
     for (;;) {
         struct tsm_lexeme l = tsm_parser_next(&p);
         if (l.tok == TSM_TOK_EOF)

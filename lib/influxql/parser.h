@@ -22,9 +22,10 @@ enum { TSM_PARSE_DEPTH = 200, TSM_PARSE_HEIGHT = 5000 };
  * be released in any case.
  */
 int tsm_parse_query(struct tsm_str text, struct tsm_ast *ast, struct tsm_err *err);
-/* With values for $name; their texts outlive the tree. */
+/* With values for $name; their texts outlive the tree. The dialect says which words are
+ * reserved; the other functions take the names of 1.8. All take the statements of 1.12. */
 int tsm_parse_query_bound(struct tsm_str text, const struct tsm_bindings *bindings,
-                          struct tsm_ast *ast, struct tsm_err *err);
+                          enum tsm_dialect dialect, struct tsm_ast *ast, struct tsm_err *err);
 /* One expression and nothing after it: for tests and options. */
 int tsm_parse_expr(struct tsm_str text, struct tsm_ast *ast, struct tsm_expr **e,
                    struct tsm_err *err);

@@ -12,6 +12,23 @@
 
 #include "base/banned.h"
 
+/* A keyword that 1.8 does not have is known by its place, so it can still be a name. */
+static bool is_newer(struct tsm_lexeme l, const char *keyword)
+{
+    const char *word = l.tok == TSM_TOK_IDENT || l.tok == TSM_TOK_RESERVED
+                           ? tsm_newer_keyword(l.lit)
+                           : NULL;
+    return word && strcmp(word, keyword) == 0;
+}
+
+static bool accept_newer(struct tsm_parser *p, const char *keyword)
+{
+    if (is_newer(tsm_parser_next(p), keyword))
+        return true;
+    tsm_parser_back(p);
+    return false;
+}
+
 /* ---- SHOW ------------------------------------------------------------------------------------ */
 
 static int parse_on(struct tsm_parser *p, struct tsm_str *database)
@@ -116,10 +133,21 @@ static int show_series(struct tsm_parser *p, struct tsm_statement *st)
     return parse_order_limit_offset(p, s);
 }
 
+static int name_or_all(struct tsm_parser *p, struct tsm_str *name, bool *all)
+{
+    *all = tsm_parser_accept(p, TSM_TOK_MUL);
+    return *all ? TSM_OK : tsm_parser_ident(p, name);
+}
+
 static int show_measurements(struct tsm_parser *p, struct tsm_statement *st)
 {
     struct tsm_show *s = &st->u.show;
-    TSM_TRY(parse_on(p, &s->database));
+    s->database = s->rp = tsm_str("", 0);
+    if (tsm_parser_accept(p, TSM_TOK_ON)) {
+        TSM_TRY(name_or_all(p, &s->database, &s->all_databases));
+        if (tsm_parser_accept(p, TSM_TOK_DOT))
+            TSM_TRY(name_or_all(p, &s->rp, &s->all_rps));
+    }
     if (tsm_parser_accept(p, TSM_TOK_WITH)) {
         TSM_TRY(tsm_parser_require(p, TSM_TOK_MEASUREMENT));
         struct tsm_lexeme l = tsm_parser_next(p);
@@ -143,6 +171,10 @@ static int show_tag_keys(struct tsm_parser *p, struct tsm_statement *st)
     struct tsm_show *s = &st->u.show;
     TSM_TRY(parse_on(p, &s->database));
     TSM_TRY(parse_from(p, s));
+    if (tsm_parser_accept(p, TSM_TOK_WITH)) {
+        tsm_parser_back(p);
+        TSM_TRY(parse_with_key(p, s));
+    }
     TSM_TRY(tsm_parser_condition(p, &s->condition));
     TSM_TRY(parse_order_limit_offset(p, s));
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_SLIMIT, &s->slimit));
@@ -220,6 +252,30 @@ static int nothing_more(struct tsm_parser *p, struct tsm_statement *st)
 
 /* ---- databases and retention policies -------------------------------------------------------- */
 
+/* FUTURE LIMIT d or PAST LIMIT d, which begins with l. TSM_ESTOP: it is neither. */
+static int parse_write_limit(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_ddl *d)
+{
+    bool future = is_newer(l, "FUTURE");
+    bool *given = future ? &d->has_future_limit : &d->has_past_limit;
+    if (!future && !is_newer(l, "PAST"))
+        return TSM_ESTOP;
+    if (*given)
+        return tsm_parser_error_at(p, l.pos, "found duplicate %s option", tsm_newer_keyword(l.lit));
+    *given = true;
+    TSM_TRY(tsm_parser_require(p, TSM_TOK_LIMIT));
+    return tsm_parser_duration(p, future ? &d->future_limit : &d->past_limit);
+}
+
+static int parse_write_limits(struct tsm_parser *p, struct tsm_ddl *d)
+{
+    int rc;
+    do
+        rc = parse_write_limit(p, tsm_parser_next(p), d);
+    while (rc == TSM_OK);
+    tsm_parser_back(p);
+    return rc == TSM_ESTOP ? TSM_OK : rc;
+}
+
 static int create_database(struct tsm_parser *p, struct tsm_statement *st)
 {
     struct tsm_ddl *d = &st->u.ddl;
@@ -229,8 +285,11 @@ static int create_database(struct tsm_parser *p, struct tsm_statement *st)
         return TSM_OK;
     struct tsm_lexeme l = tsm_parser_next(p);
     if (l.tok != TSM_TOK_DURATION && l.tok != TSM_TOK_NAME && l.tok != TSM_TOK_REPLICATION &&
-        l.tok != TSM_TOK_SHARD)
-        return tsm_parser_expected(p, l, "DURATION, NAME, REPLICATION, SHARD");
+        l.tok != TSM_TOK_SHARD && !is_newer(l, "FUTURE") && !is_newer(l, "PAST"))
+        return tsm_parser_expected(p, l,
+                                   p->lexer.dialect == TSM_DIALECT_1_12
+                                       ? "DURATION, NAME, REPLICATION, SHARD, FUTURE, PAST"
+                                       : "DURATION, NAME, REPLICATION, SHARD");
     tsm_parser_back(p);
     d->with_policy = true;
     if ((d->has_duration = tsm_parser_accept(p, TSM_TOK_DURATION)))
@@ -243,6 +302,7 @@ static int create_database(struct tsm_parser *p, struct tsm_statement *st)
         TSM_TRY(tsm_parser_require(p, TSM_TOK_DURATION));
         TSM_TRY(tsm_parser_duration(p, &d->shard_duration));
     }
+    TSM_TRY(parse_write_limits(p, d));
     return tsm_parser_accept(p, TSM_TOK_NAME) ? tsm_parser_ident(p, &d->name) : TSM_OK;
 }
 
@@ -283,8 +343,9 @@ static int create_retention_policy(struct tsm_parser *p, struct tsm_statement *s
     d->has_duration = d->has_replication = true;
     if (tsm_parser_accept(p, TSM_TOK_SHARD))
         TSM_TRY(parse_shard_duration(p, d));
+    TSM_TRY(parse_write_limits(p, d));
     d->make_default = tsm_parser_accept(p, TSM_TOK_DEFAULT);
-    return TSM_OK;
+    return parse_write_limits(p, d);
 }
 
 /* One option of ALTER RETENTION POLICY; *seen tells whether it was given before. TSM_ESTOP: not an
@@ -313,7 +374,7 @@ static int alter_option(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_dd
         d->make_default = true;
         return TSM_OK;
     default:
-        return TSM_ESTOP;
+        return parse_write_limit(p, l, d);
     }
 }
 
@@ -330,7 +391,10 @@ static int alter_retention_policy(struct tsm_parser *p, struct tsm_statement *st
         l = tsm_parser_next(p);
         int rc = alter_option(p, l, d);
         if (rc == TSM_ESTOP && first)
-            return tsm_parser_expected(p, l, "DURATION, REPLICATION, SHARD, DEFAULT");
+            return tsm_parser_expected(p, l,
+                                       p->lexer.dialect == TSM_DIALECT_1_12
+                                           ? "DURATION, REPLICATION, SHARD, DEFAULT, FUTURE, PAST"
+                                           : "DURATION, REPLICATION, SHARD, DEFAULT");
         if (rc == TSM_ESTOP)
             break;
         TSM_TRY(rc);
@@ -358,7 +422,8 @@ static int parse_delete(struct tsm_parser *p, struct tsm_statement *st)
     else
         tsm_parser_back(p);
     for (size_t i = 0; i < s->nsources; i++)
-        fault = s->sources[i].rp.n         ? "retention policy not supported"
+        fault = s->sources[i].rp.n && st->kind != TSM_STATEMENT_DELETE
+                    ? "retention policy not supported"
                 : s->sources[i].database.n ? "database not supported"
                                            : fault;
     if (fault)
@@ -382,6 +447,7 @@ static int parse_select(struct tsm_parser *p, struct tsm_statement *st)
 static int explain(struct tsm_parser *p, struct tsm_statement *st)
 {
     st->analyze = tsm_parser_accept(p, TSM_TOK_ANALYZE);
+    st->verbose = accept_newer(p, "VERBOSE");
     TSM_TRY(tsm_parser_require(p, TSM_TOK_SELECT));
     return parse_select(p, st);
 }

@@ -27,7 +27,8 @@ void tsm_quote_string(struct tsm_buf *out, struct tsm_str s)
 
 static bool is_ident(struct tsm_str s)
 {
-    if (s.n == 0 || (s.p[0] >= '0' && s.p[0] <= '9') || tsm_token_lookup(s) != TSM_TOK_IDENT)
+    if (s.n == 0 || (s.p[0] >= '0' && s.p[0] <= '9') || tsm_token_lookup(s) != TSM_TOK_IDENT ||
+        tsm_newer_keyword(s))
         return false;
     for (size_t i = 0; i < s.n; i++) {
         char c = s.p[i], lower = (char)(c | 0x20);

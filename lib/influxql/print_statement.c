@@ -71,8 +71,14 @@ static void print_show(struct tsm_buf *out, const struct tsm_statement *st)
     const struct tsm_show *s = &st->u.show;
     bool measurements = st->kind == TSM_STATEMENT_SHOW_MEASUREMENTS;
     tsm_buf_puts(out, st->title);
-    if (s->database.n)
+    if (s->all_databases)
+        tsm_buf_puts(out, " ON *");
+    else if (s->database.n || s->rp.n || s->all_rps)
         puts_ident(out, " ON ", s->database);
+    if (s->all_rps)
+        tsm_buf_puts(out, ".*");
+    else if (s->rp.n)
+        puts_ident(out, ".", s->rp);
     if (measurements)
         print_with_measurement(out, s);
     else
@@ -106,6 +112,14 @@ static void print_module(struct tsm_buf *out, const struct tsm_statement *st)
 
 /* ---- databases and retention policies -------------------------------------------------------- */
 
+static void print_write_limits(struct tsm_buf *out, const struct tsm_ddl *d)
+{
+    if (d->has_future_limit)
+        print_duration(out, " FUTURE LIMIT ", d->future_limit);
+    if (d->has_past_limit)
+        print_duration(out, " PAST LIMIT ", d->past_limit);
+}
+
 static void print_create_database(const struct printer *p, const struct tsm_ddl *d)
 {
     char text[TSM_TIME_TEXT_MAX];
@@ -127,6 +141,7 @@ static void print_create_database(const struct printer *p, const struct tsm_ddl 
         tsm_buf_puts(p->out, " SHARD DURATION ");
         tsm_buf_add(p->out, text, tsm_format_duration_go(text, d->shard_duration));
     }
+    print_write_limits(p->out, d);
     if (d->name.n)
         puts_ident(p->out, " NAME ", d->name);
 }
@@ -148,6 +163,7 @@ static void print_policy(struct tsm_buf *out, const struct tsm_statement *st)
         print_duration(out, " SHARD DURATION ", d->shard_duration);
     if (d->make_default)
         tsm_buf_puts(out, " DEFAULT");
+    print_write_limits(out, d);
 }
 
 /* ---- users, continuous queries, subscriptions ------------------------------------------------ */
@@ -254,6 +270,8 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
     switch (st->kind) {
     case TSM_STATEMENT_EXPLAIN:
         tsm_buf_puts(out, st->analyze ? "EXPLAIN ANALYZE " : "EXPLAIN ");
+        if (st->verbose)
+            tsm_buf_puts(out, "VERBOSE ");
         tsm_select_print(out, st->u.select);
         break;
     case TSM_STATEMENT_SELECT:

@@ -361,7 +361,7 @@ static int run_text(const struct tsm_query_options *opt, struct tsm_str text, st
 {
     struct tsm_ast ast;
     struct tsm_err cause = {0};
-    int rc = tsm_parse_query_bound(trim(text), opt->bindings, &ast, &cause);
+    int rc = tsm_parse_query_bound(trim(text), opt->bindings, opt->dialect, &ast, &cause);
     if (rc == TSM_OK) {
         rc = tsm_query_run_parsed(opt, &ast, sink, rows, err);
     } else {

@@ -53,7 +53,7 @@ static void try_bindings(struct tsm_str text, struct tsm_arena *a)
         "SELECT $a FROM $b WHERE $c = $d AND time > $e GROUP BY time($f) LIMIT $g",
         "SELECT x FROM b WHERE h =~ $a", "SELECT -$a FROM $a", "CREATE USER $a WITH PASSWORD $b"};
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
-        (void)tsm_parse_query_bound(tsm_str_of(queries[i]), &bindings, &ast, &err);
+        (void)tsm_parse_query_bound(tsm_str_of(queries[i]), &bindings, TSM_DIALECT_1_8, &ast, &err);
         tsm_ast_release(&ast);
     }
 }

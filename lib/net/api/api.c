@@ -33,7 +33,6 @@ static struct tsm_api_options *copy_options(const struct tsm_api_options *opt)
     struct tsm_api_options *o = tsm_calloc(1, sizeof *o);
     *o = *opt;
     o->jwt_secret = opt->jwt_secret ? tsm_strdup(opt->jwt_secret) : NULL;
-    o->version = tsm_strdup(opt->version ? opt->version : "1.8.10");
     return o;
 }
 
@@ -41,7 +40,6 @@ static void free_options(void *settings)
 {
     struct tsm_api_options *o = settings;
     tsm_free((char *)o->jwt_secret);
-    tsm_free((char *)o->version);
     tsm_free(o);
 }
 

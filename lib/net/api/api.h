@@ -28,8 +28,8 @@ struct tsm_api_options {
     uint64_t max_queries;
     uint64_t max_select_points, max_select_series, max_select_buckets; /* 0: any number */
     int64_t log_queries_after;                                         /* nanoseconds; 0: never */
-    bool log_requests;   /* a line for each request, as influxd's */
-    const char *version; /* X-Influxdb-Version; NULL: "1.8.10" */
+    bool log_requests; /* a line for each request, as influxd's */
+    enum tsm_dialect dialect;
 };
 
 /* What a route of the API may need besides TSM_ROUTE_BODY and the like. */

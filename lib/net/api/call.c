@@ -122,7 +122,8 @@ void tsm_call_begin(void *api, struct tsm_request *r)
     call->pretty = tsm_str_eq(tsm_parameter(&r->url, TSM_STR("pretty")), TSM_STR("true"));
     choose_format(r, tsm_request_field(r, "Accept"));
     tsm_request_header(r, "X-Influxdb-Build", TSM_STR("OSS"));
-    tsm_request_header(r, "X-Influxdb-Version", tsm_str_of(call->opt->version));
+    tsm_request_header(r, "X-Influxdb-Version",
+                       tsm_str_of(tsm_dialect_release(call->opt->dialect)));
     if (!call->api->service->plain)
         tsm_request_header(r, "X-Tsmkit-Version", TSM_STR(TSM_VERSION_TEXT));
     if (r->route && r->origin.n)

@@ -22,7 +22,7 @@ void tsm_api_ping(struct tsm_request *r)
     }
     tsm_request_status(r, MHD_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"version\":");
-    tsm_json_string(&r->text, tsm_str_of(tsm_call(r)->opt->version));
+    tsm_json_string(&r->text, tsm_str_of(tsm_dialect_release(tsm_call(r)->opt->dialect)));
     tsm_buf_byte(&r->text, '}');
 }
 
@@ -50,7 +50,7 @@ void tsm_api_health(struct tsm_request *r)
     tsm_buf_puts(&r->text, ",\"name\":\"influxdb\",\"status\":");
     tsm_buf_puts(&r->text, well ? "\"pass\"" : "\"fail\"");
     tsm_buf_puts(&r->text, ",\"version\":");
-    tsm_json_string(&r->text, tsm_str_of(tsm_call(r)->opt->version));
+    tsm_json_string(&r->text, tsm_str_of(tsm_dialect_release(tsm_call(r)->opt->dialect)));
     tsm_buf_byte(&r->text, '}');
 }
 

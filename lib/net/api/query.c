@@ -249,6 +249,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         .user = r->user,
         .read_only = tsm_str_eq(r->method, TSM_STR("GET")),
         .bindings = &q->bindings,
+        .dialect = opt->dialect,
         .chunked = q->chunked,
         .stats = service->stats,
         .stats_ctx = service->ctx,
@@ -395,7 +396,7 @@ static bool prepare(struct tsm_query_request *q)
     if (!q->async)
         tsm_request_watch(r);
     add_task(q);
-    int rc = tsm_parse_query_bound(q->text, &q->bindings, &q->ast, &err);
+    int rc = tsm_parse_query_bound(q->text, &q->bindings, tsm_call(r)->opt->dialect, &q->ast, &err);
     if (rc == TSM_EPARSE) {
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "error parsing query: %s", err.msg);
         return false;

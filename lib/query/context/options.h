@@ -39,6 +39,7 @@ struct tsm_query_options {
     struct tsm_str database;             /* may be empty */
     struct tsm_str rp;                   /* empty: the default */
     const struct tsm_bindings *bindings; /* values for $name in the text; may be NULL */
+    enum tsm_dialect dialect;
     int64_t now;
     unsigned jobs;
     /* Limit in bytes; a query that needs more fails. If the caller has entered an account
