@@ -128,13 +128,16 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         repeat_outcome(own, before, points->n);
         return TSM_OK;
     }
+    tsm_engine_override_limits(n->engine,
+                               entry->limited == TSM_LIMITS_OF_POLICY ? NULL : &entry->limits);
     int rc = check_map(n, entry, err);
     if (rc == TSM_OK)
         rc = tsm_engine_policy(n->engine, entry->db, entry->rp, &policy, err);
     if (rc == TSM_OK)
         rc = tsm_engine_write_to(n->engine, policy, entry->now, points, on_reject, &w, err);
     if (rc == TSM_OK && n->taps)
-        tsm_taps_written(n->taps, entry->db, entry->rp, points);
+        tsm_taps_written(n->taps, entry->db, entry->rp, points,
+                         tsm_engine_limits(n->engine, policy), entry->now);
     if (rc == TSM_OK) { /* what is refused has no effect, and may come again */
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
@@ -150,6 +153,8 @@ static int apply_own(struct tsm_own *own, const struct tsm_raft_committed *c, st
     struct tsm_raft_entry entry = {.now = tsm_entry_time(c->p, c->len),
                                    .id = w->id,
                                    .map = w->map,
+                                   .limited = w->limited,
+                                   .limits = w->limits,
                                    .db = w->db,
                                    .rp = w->rp,
                                    .index = c->index};
@@ -195,6 +200,9 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
                         bool *later, struct tsm_err *err)
 {
     struct tsm_change_run *run = NULL;
+    /* An older member proposes what a proxy sends, though it cannot carry it out. */
+    if (tsm_change_check_level(c, atomic_load(&n->level), err) != TSM_OK)
+        return TSM_EQUERY;
     if (n->taps && !c->map.n)
         tsm_taps_changed(n->taps, c);
     int rc = n->removes ? tsm_change_begin(n->engine, c, &run, err)
@@ -269,6 +277,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);
         entry.change.index = c->index;
+        entry.change.old_rules = atomic_load(&n->level) < TSM_LEVEL_LIMITS;
         entry.change.stored = atomic_load(&n->stored);
         return apply_change_once(n, &entry, own, later, err);
     }

@@ -17,6 +17,7 @@
 #include "cluster/files.h"
 #include "cluster/readers.h"
 #include "cluster/follower.h"
+#include "cluster/group.h"
 #include "cluster/install.h"
 #include "cluster/scrub.h"
 #include "cluster/stores.h"
@@ -386,6 +387,8 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
         atomic_store(&n->open, true);
         rc = tsm_node_failure(n, err);
     }
+    if (rc == TSM_OK && !n->grouped) /* before the first request */
+        tsm_node_raise_level(n);
     if (rc == TSM_OK)
         rc = start_keeping(n, opt, err);
     if (rc != TSM_OK) {

@@ -103,7 +103,7 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
     tsm_buf_reset(&e->points);
     tsm_batch_encode(e->batch, points, e->which, n, &e->points);
     int bound = LZ4_compressBound((int)e->points.len);
-    uint8_t *p = tsm_alloc(HEAD + TIME + ID + 6 * TSM_VARINT_MAX + head->db.n + head->rp.n +
+    uint8_t *p = tsm_alloc(HEAD + TIME + ID + 8 * TSM_VARINT_MAX + head->db.n + head->rp.n +
                            (size_t)bound + TSM_ENTRY_ALIGN);
     tsm_put_be64(p + HEAD, (uint64_t)head->now);
     uint8_t *at = p + HEAD + TIME;
@@ -111,11 +111,17 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
         at = put_map(put_id(at, &head->id), &head->map);
         at += tsm_put_uvarint(at, (uint64_t)points->open_unit);
     }
+    if (head->limited == TSM_LIMITS_GIVEN) {
+        at += tsm_put_uvarint(at, (uint64_t)head->limits.future);
+        at += tsm_put_uvarint(at, (uint64_t)head->limits.past);
+    }
     at = put_text(put_text(at, head->db), head->rp);
     at += tsm_put_uvarint(at, e->points.len);
     at += LZ4_compress_fast_extState(e->lz4, (const char *)e->points.data, (char *)at,
                                      (int)e->points.len, bound, 1);
-    return finish(p, version_at(level), TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
+    p = finish(p, version_at(level), TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
+    p[2] = (uint8_t)head->limited;
+    return p;
 }
 
 uint8_t *tsm_entry_change(uint64_t level, const struct tsm_change *c, size_t *len)
@@ -227,7 +233,7 @@ static bool get_map(const uint8_t **p, const uint8_t *end, struct tsm_map_versio
 static int decode_batch(const uint8_t *p, const uint8_t *end, uint8_t version,
                         struct tsm_raft_entry *entry, struct tsm_err *err)
 {
-    uint64_t size, unit = 0;
+    uint64_t size, unit = 0, future = 0, past = 0;
     bool timeless = version == TIMELESS;
     if (!timeless && end - p < TIME)
         return corrupt(err, "no time");
@@ -240,6 +246,10 @@ static int decode_batch(const uint8_t *p, const uint8_t *end, uint8_t version,
     if (version == STAMPED && (!get_varint(&p, end, &unit) || unit > INT64_MAX))
         return corrupt(err, "a bad unit");
     entry->unit = (int64_t)unit;
+    if (entry->limited == TSM_LIMITS_GIVEN &&
+        (!get_varint(&p, end, &future) || !get_varint(&p, end, &past)))
+        return corrupt(err, "bad limits");
+    entry->limits = (struct tsm_write_limits){(int64_t)future, (int64_t)past};
     if (!get_text(&p, end, &entry->db) || !get_text(&p, end, &entry->rp) || entry->db.n == 0)
         return corrupt(err, "a bad name");
     if (!get_varint(&p, end, &size))
@@ -276,7 +286,7 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
         return corrupt(err, "cut");
     if (p[0] < TIMELESS || p[0] > STAMPED)
         return tsm_err_set(err, TSM_ECORRUPT, "entry of the log: unknown version %u", p[0]);
-    if (p[2] || p[3])
+    if (p[2] > (p[0] == STAMPED && p[1] == TSM_ENTRY_BATCH ? TSM_LIMITS_GIVEN : 0) || p[3])
         return corrupt(err, "a bad head");
     size_t body = tsm_get_be32(p + 4);
     if (body > len - HEAD || len - HEAD - body >= TSM_ENTRY_ALIGN)
@@ -285,6 +295,7 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
         if (p[i])
             return corrupt(err, "bytes behind its end");
     entry->kind = (enum tsm_entry_kind)p[1];
+    entry->limited = (enum tsm_entry_limits)p[2];
     if (p[0] == STAMPED && entry->kind != TSM_ENTRY_BATCH && entry->kind != TSM_ENTRY_CHANGE)
         return corrupt(err, "a time where none belongs");
     switch (p[1]) {

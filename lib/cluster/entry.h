@@ -4,7 +4,8 @@
  *   byte      version: 3 for a batch and a change, from level 2 on; else 2. 1 was as 2, with
  *             batches that have no time
  *   byte      kind
- *   2 bytes   0
+ *   byte      of a batch, from level 3 on: enum tsm_entry_limits; else 0
+ *   byte      0
  *   4 bytes   length of what follows, big-endian; behind it zeros up to a multiple of 8
  *
  *   batch     8 bytes, big-endian: when it was taken in
@@ -12,6 +13,7 @@
  *             uvarint version of the map by which a proxy has chosen the group, plus 1; uvarint its
  *             epoch; 0: by none, and no epoch follows; only in version 3
  *             uvarint unit of the points without a time, 0: there are none; only in version 3
+ *             uvarint future limit, uvarint past limit; only with TSM_LIMITS_GIVEN
  *             uvarint length, database; uvarint length, retention policy (empty: the default)
  *             uvarint bytes of the points; the points (format/batch.h) as an LZ4 block
  *   change    8 bytes, big-endian: the time of now(); only in version 3
@@ -33,7 +35,7 @@
  * All members have to do the same with an entry, also while some of them run an older program. So
  * what an entry does changes only with the level of the group. It begins at 1. The leader raises it
  * when all members know the next one. A member that does not know it applies nothing more, until it
- * has a newer program. At level 2 entries of version 3 began.
+ * has a newer program. At level 2 entries of version 3 began; cluster/level.c has all levels.
  */
 #ifndef TSM_CLUSTER_ENTRY_H
 #define TSM_CLUSTER_ENTRY_H
@@ -53,6 +55,10 @@ enum tsm_entry_kind {
     TSM_ENTRY_LEVEL = 6,
 };
 
+/* The write limits that hold for a batch. A node without peers replays its log on a newer meta.db,
+ * so its entries have the limits of their time. */
+enum tsm_entry_limits { TSM_LIMITS_NONE, TSM_LIMITS_OF_POLICY, TSM_LIMITS_GIVEN };
+
 struct tsm_raft_entry {
     enum tsm_entry_kind kind;
     int64_t now;  /* of a batch: when it was taken in, by which points expire; 0: not known */
@@ -63,6 +69,8 @@ struct tsm_raft_entry {
     struct tsm_change change;
     struct tsm_write_id id;     /* of a batch or a change */
     struct tsm_map_version map; /* of a batch */
+    enum tsm_entry_limits limited;
+    struct tsm_write_limits limits; /* TSM_LIMITS_GIVEN; else 0 */
     uint64_t level;
     struct tsm_str body; /* of the other kinds */
     uint64_t index;      /* its place in the log; the caller's */
@@ -74,7 +82,7 @@ struct tsm_entry_encoder *tsm_entry_encoder_new(void);
 void tsm_entry_encoder_free(struct tsm_entry_encoder *e);
 
 /* The points [from, to) as an entry, at bytes of tsm_alloc(). head has the rest: now, id, map, db,
- * rp. level: that of the group; at level 1 all points have a time, and no entry has an id. */
+ * rp, limits. level: that of the group; at level 1 all points have a time, and no entry an id. */
 uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
                          const struct tsm_raft_entry *head, const struct tsm_points *points,
                          size_t from, size_t to, size_t *len);

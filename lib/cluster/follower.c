@@ -105,6 +105,7 @@ static int ask(struct tsm_follower *f, struct tsm_buf *answer, struct tsm_err *e
     struct tsm_map_edit e = {
         .kind = TSM_MAP_MEMBER, .group = group_of(n), .node = own_id(n), .url = tsm_str_of(f->url)};
     uint64_t total;
+    e.level = tsm_node_leads(n) ? atomic_load(&n->level) : 0;
     if (n->fs->space(n->fs->ctx, n->dir, &e.free, &total))
         e.free = 0;
     tsm_map_edit_encode(&e, &body);
@@ -388,7 +389,8 @@ static bool is_known(const struct tsm_meta *m, const struct tsm_map_edit *e)
             const struct tsm_group_member *old = &m->map.groups[i].members[k];
             uint64_t more = old->free > e->free ? old->free - e->free : e->free - old->free;
             if (m->map.groups[i].id == e->group && old->node == e->node)
-                return tsm_str_eq(old->url, e->url) && more <= old->free / NOTABLE;
+                return tsm_str_eq(old->url, e->url) && more <= old->free / NOTABLE &&
+                       (!e->level || e->level == m->map.groups[i].level);
         }
     const struct tsm_database *db = tsm_meta_database(m, e->database);
     for (size_t i = 0; i < e->measurements.n && db; i++)
@@ -406,7 +408,9 @@ int tsm_node_edit_map(struct tsm_data_node *n, const struct tsm_map_edit *e, str
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
-    bool known = is_known(m, e);
+    if (atomic_load(&n->level) < TSM_LEVEL_LIMITS) /* older members would not keep it */
+        edit.level = 0;
+    bool known = is_known(m, &edit);
     tsm_meta_unref(m);
     if (known)
         return TSM_OK;

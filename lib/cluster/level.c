@@ -8,8 +8,10 @@
  * Tests replace this function, to have a program of the future.
  *
  * 2: the leader's time (cluster/entry.h); changes of the map (format/meta_map.h); files with an
- * index of their series */
+ * index of their series
+ * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
+ * levels of the groups in the map */
 uint64_t tsm_entry_level_known(void)
 {
-    return 2;
+    return 3;
 }

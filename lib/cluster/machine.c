@@ -38,8 +38,10 @@ void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
 void tsm_node_set_level(struct tsm_data_node *n, uint64_t level)
 {
     atomic_store(&n->level, level);
-    if (n->engine)
-        tsm_engine_write_plain(n->engine, level < TSM_LEVEL_SERIES);
+    if (!n->engine)
+        return;
+    tsm_engine_write_plain(n->engine, level < TSM_LEVEL_SERIES);
+    tsm_engine_allow_overlap(n->engine, level < TSM_LEVEL_LIMITS);
 }
 
 struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)

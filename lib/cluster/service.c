@@ -139,6 +139,28 @@ static int check_level(struct tsm_data_node *n, const struct tsm_write_id *id, b
     return lost ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : TSM_OK;
 }
 
+/* Refuses a statement that a member cannot carry out, or a group that gets it with the map. */
+static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    struct tsm_raft_status st;
+    if (tsm_change_check_level(c, 1, NULL) == TSM_OK)
+        return TSM_OK;
+    int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
+    if (rc != TSM_OK)
+        return rc;
+    tsm_node_raise_level(n);
+    rc = tsm_change_check_level(c, atomic_load(&n->level), err);
+    if (rc != TSM_OK || !n->follower || tsm_node_change_is_own(c))
+        return rc;
+    tsm_raft_status(n->raft, &st);
+    rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK)
+        rc = tsm_change_check_groups(c, &m->map, st.cluster, err);
+    tsm_meta_unref(m);
+    return rc;
+}
+
 /* Other threads free what is proposed, and the log counts it. So the memory account of the request
  * is left here, and in the writes below. */
 int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
@@ -149,6 +171,8 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
     int rc = tsm_node_failure(n, err);
     if (rc == TSM_OK)
         rc = check_level(n, &c->id, false, err);
+    if (rc == TSM_OK)
+        rc = check_statement(n, c, err);
     if (rc == TSM_OK) {
         uint8_t *bytes = tsm_entry_change(atomic_load(&n->level), c, &len);
         rc = propose_and_wait(n, bytes, len, err);
@@ -315,8 +339,13 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
     own->write = w;
     own->from = from;
     own->to = to;
-    struct tsm_raft_entry head = {
-        .now = tsm_now(), .id = w->id, .map = w->map, .db = w->db, .rp = w->rp};
+    struct tsm_raft_entry head = {.now = tsm_now(),
+                                  .id = w->id,
+                                  .map = w->map,
+                                  .db = w->db,
+                                  .rp = w->rp,
+                                  .limited = w->limited,
+                                  .limits = w->limits};
     own->proposal.bytes = tsm_entry_batch(e, w->level, &head, w->points, from, to,
                                           &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
@@ -408,6 +437,20 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
     return rc;
 }
 
+static void choose_limits(struct tsm_write *w)
+{
+    const struct tsm_meta *m;
+    w->limited = TSM_LIMITS_OF_POLICY;
+    if (w->node->grouped || tsm_engine_meta(w->node->engine, &m, NULL) != TSM_OK)
+        return;
+    const struct tsm_database *db = tsm_meta_database(m, w->db);
+    const struct tsm_rp *rp = db ? tsm_meta_rp(db, w->rp) : NULL;
+    w->limited = TSM_LIMITS_GIVEN;
+    if (rp)
+        w->limits = rp->limits;
+    tsm_meta_unref(m);
+}
+
 static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_write_to *to,
                                    size_t bytes)
 {
@@ -426,6 +469,8 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
         memcpy(names + db.n, rp.p, rp.n);
     w->db = tsm_str(names, db.n);
     w->rp = tsm_str(names + db.n, rp.n);
+    if (w->level >= TSM_LEVEL_LIMITS && !to->ignore_limits)
+        choose_limits(w);
     w->bytes = bytes;
     atomic_init(&w->left, 1);
     pthread_mutex_init(&w->mutex, NULL);
@@ -470,19 +515,17 @@ static void on_written(void *ctx, const struct tsm_write_result *r)
     waiter_done(ctx, r->code, r->message);
 }
 
-/* SELECT INTO: waits for its answer. */
-static int backend_write(void *node, struct tsm_str db, struct tsm_str rp,
-                         const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
-                         struct tsm_err *err)
+static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to,
+                          const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
+                          struct tsm_err *err)
 {
-    struct tsm_data_node *n = node;
     struct tsm_waiter waiter;
     size_t bytes = memory_of(points, 0);
-    int rc = admit(n, db, rp, points, bytes, true, err);
+    int rc = admit(n, to->database, to->rp, points, bytes, true, err);
     if (rc != TSM_OK)
         return rc;
     waiter_init(&waiter);
-    struct tsm_write *w = new_write(n, &(struct tsm_write_to){.database = db, .rp = rp}, bytes);
+    struct tsm_write *w = new_write(n, to, bytes);
     w->points = points;
     w->reject = reject;
     w->reject_ctx = reject_ctx;
@@ -490,6 +533,22 @@ static int backend_write(void *node, struct tsm_str db, struct tsm_str rp,
     w->done_ctx = &waiter;
     propose_write(w);
     return waiter_wait(&waiter, err);
+}
+
+static int backend_write(void *node, struct tsm_str db, struct tsm_str rp,
+                         const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
+                         struct tsm_err *err)
+{
+    const struct tsm_write_to to = {.database = db, .rp = rp};
+    return write_and_wait(node, &to, points, reject, reject_ctx, err);
+}
+
+static int backend_restore(void *node, struct tsm_str db, struct tsm_str rp,
+                           const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
+                           struct tsm_err *err)
+{
+    const struct tsm_write_to to = {.database = db, .rp = rp, .ignore_limits = true};
+    return write_and_wait(node, &to, points, reject, reject_ctx, err);
 }
 
 /* ---- reading ---- */
@@ -541,6 +600,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .close_shard = backend_close_shard,
         .change = tsm_node_change,
         .write = backend_write,
+        .restore = backend_restore,
     };
     n->service = (struct tsm_service){
         .ctx = n,

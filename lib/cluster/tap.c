@@ -151,7 +151,7 @@ static bool is_of(struct tsm_str key, struct tsm_str measurement)
 }
 
 void tsm_taps_written(struct tsm_taps *t, struct tsm_str database, struct tsm_str rp,
-                      const struct tsm_points *points)
+                      const struct tsm_points *points, struct tsm_write_limits limits, int64_t now)
 {
     if (!atomic_load_explicit(&t->any, memory_order_relaxed))
         return;
@@ -160,7 +160,8 @@ void tsm_taps_written(struct tsm_taps *t, struct tsm_str database, struct tsm_st
         struct tap *tap = *at;
         struct tsm_buf *lines = NULL;
         for (size_t i = 0; i < points->n && tsm_str_eq(tap->database, database); i++) {
-            if (!is_of(points->points[i].raw_key, tap->measurement))
+            if (!is_of(points->points[i].raw_key, tap->measurement) ||
+                tsm_write_limits_check(&limits, now, points->points[i].time))
                 continue;
             lines = lines ? lines : lines_of(tap, rp);
             size_t before = lines->len;

@@ -23,9 +23,9 @@ int tsm_taps_take(struct tsm_taps *t, struct tsm_str database, struct tsm_str me
                   struct tsm_buf *out, struct tsm_err *err);
 
 /* By who applies entries: points were written; a statement is carried out, which may delete some.
- * */
+ * Points beyond the limits are left out: the new group would take them. */
 void tsm_taps_written(struct tsm_taps *t, struct tsm_str database, struct tsm_str rp,
-                      const struct tsm_points *points);
+                      const struct tsm_points *points, struct tsm_write_limits limits, int64_t now);
 void tsm_taps_changed(struct tsm_taps *t, const struct tsm_change *c);
 
 #endif

@@ -130,6 +130,21 @@ static int check_duration(const int64_t *duration, struct tsm_err *err)
     return TSM_OK;
 }
 
+/* The limits, with those replaced that the specification gives. */
+static struct tsm_write_limits limits_of_spec(const struct tsm_rp_spec *spec,
+                                              struct tsm_write_limits old)
+{
+    return (struct tsm_write_limits){spec->future_limit ? *spec->future_limit : old.future,
+                                     spec->past_limit ? *spec->past_limit : old.past};
+}
+
+/* Limits that are not given match any: a script from before there were limits keeps working. */
+static bool limits_match(const struct tsm_rp_spec *spec, const struct tsm_rp *rp)
+{
+    struct tsm_write_limits want = limits_of_spec(spec, rp->limits);
+    return want.future == rp->limits.future && want.past == rp->limits.past;
+}
+
 /* The policy that a specification describes; texts still the caller's. */
 static struct tsm_rp rp_of_spec(const struct tsm_rp_spec *spec)
 {
@@ -137,6 +152,7 @@ static struct tsm_rp rp_of_spec(const struct tsm_rp_spec *spec)
         .name = spec->name.n ? spec->name : TSM_STR("autogen"),
         .duration = spec->duration ? *spec->duration : 0,
         .replica_n = spec->replica_n ? *spec->replica_n : 1,
+        .limits = limits_of_spec(spec, (struct tsm_write_limits){0}),
     };
     rp.shard_group_duration = tsm_meta_shard_duration(
         spec->shard_group_duration ? *spec->shard_group_duration : 0, rp.duration);
@@ -185,7 +201,7 @@ static int match_rp(const struct tsm_database *db, const struct tsm_rp_spec *spe
 {
     struct tsm_rp want = rp_of_spec(spec);
     const struct tsm_rp *rp = tsm_meta_rp(db, want.name);
-    bool same = rp && tsm_str_eq(db->default_rp, want.name) &&
+    bool same = rp && tsm_str_eq(db->default_rp, want.name) && limits_match(spec, rp) &&
                 (!spec->duration || *spec->duration == rp->duration) &&
                 (!spec->replica_n || *spec->replica_n == rp->replica_n);
     if (same) {
@@ -256,6 +272,9 @@ int tsm_meta_create_rp(struct tsm_meta *m, struct tsm_str database, const struct
         rc = check_rp(&rp, err);
     if (rc == TSM_OK)
         rc = need_database(m, database, &db, err);
+    const struct tsm_rp *old = rc ? NULL : tsm_meta_rp(db, rp.name);
+    if (old && !limits_match(spec, old))
+        return tsm_err_set(err, TSM_EQUERY, "retention policy already exists");
     return rc ? rc : add_rp(m, db, rp, spec->make_default, err);
 }
 
@@ -281,6 +300,7 @@ int tsm_meta_alter_rp(struct tsm_meta *m, struct tsm_str database, const struct 
         return tsm_err_set(err, TSM_EQUERY,
                            "retention policy duration must be greater than the shard duration");
     rp->duration = duration;
+    rp->limits = limits_of_spec(spec, rp->limits);
     if (spec->shard_group_duration)
         rp->shard_group_duration = tsm_meta_shard_duration(shard, duration);
     if (spec->replica_n)
@@ -300,6 +320,33 @@ int tsm_meta_drop_rp(struct tsm_meta *m, struct tsm_str database, struct tsm_str
     db->nrps--;
     memmove(rp, rp + 1, (size_t)(db->rps + db->nrps - rp) * sizeof *rp);
     return TSM_OK;
+}
+
+/* ---- write limits ---------------------------------------------------------------------------- */
+
+const char *tsm_write_limits_check(const struct tsm_write_limits *l, int64_t now, int64_t t)
+{
+    if (l->future > 0 && t > now && (uint64_t)t - (uint64_t)now > (uint64_t)l->future)
+        return "points outside write window: beyond the FUTURE LIMIT of the retention policy";
+    if (l->past > 0 && t < now && (uint64_t)now - (uint64_t)t > (uint64_t)l->past)
+        return "points outside write window: beyond the PAST LIMIT of the retention policy";
+    return NULL;
+}
+
+static void print_limit(struct tsm_buf *out, const char *side, int64_t limit)
+{
+    char text[TSM_TIME_TEXT_MAX];
+    if (limit > 0 && limit % 1000)
+        tsm_buf_printf(out, " %s LIMIT %lldns", side, (long long)limit);
+    else if (limit > 0)
+        tsm_buf_printf(out, " %s LIMIT %.*s", side, (int)tsm_format_duration_influxql(text, limit),
+                       text);
+}
+
+void tsm_write_limits_print(struct tsm_buf *out, const struct tsm_write_limits *l)
+{
+    print_limit(out, "FUTURE", l->future);
+    print_limit(out, "PAST", l->past);
 }
 
 /* ---- shard groups ---------------------------------------------------------------------------- */
@@ -391,6 +438,23 @@ struct tsm_shard_group *tsm_rp_group_at(const struct tsm_rp *rp, int64_t t)
     return NULL;
 }
 
+void tsm_rp_group_range(const struct tsm_rp *rp, int64_t t, int64_t *start, int64_t *end)
+{
+    size_t next = seek_group(rp, t);
+    for (size_t i = next; i-- > 0 && end_of(&rp->groups[i]) > *start;)
+        if (!rp->groups[i].deleted_at)
+            *start = end_of(&rp->groups[i]);
+    for (size_t i = next; i < rp->ngroups; i++) {
+        const struct tsm_shard_group *g = &rp->groups[i];
+        if (g->deleted_at)
+            continue;
+        if (g->start <= t && t < g->end)
+            break; /* the group of t, which wins over all later ones */
+        if (g->start > t && g->start < *end)
+            *end = g->start;
+    }
+}
+
 /* Where the group that begins at start ends; start is the aligned time at or before t. */
 static int64_t group_end(int64_t start, int64_t t, int64_t duration)
 {
@@ -402,13 +466,8 @@ static int64_t group_end(int64_t start, int64_t t, int64_t duration)
     return end > TSM_TIME_MAX ? INT64_MAX : end;
 }
 
-struct tsm_shard_group *tsm_meta_group_for(struct tsm_meta *m, struct tsm_rp *rp, int64_t t,
-                                           bool *created)
+static struct tsm_shard_group *add_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t, bool cut)
 {
-    struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
-    *created = !g;
-    if (g)
-        return g;
     struct tsm_shard_group new = {
         .id = ++m->max_shard_group_id,
         .start = tsm_time_truncate(t, rp->shard_group_duration),
@@ -417,6 +476,8 @@ struct tsm_shard_group *tsm_meta_group_for(struct tsm_meta *m, struct tsm_rp *rp
         .shard_bytes = tsm_arena_calloc(&m->arena, sizeof *new.shard_bytes),
     };
     new.end = group_end(new.start, t, rp->shard_group_duration);
+    if (cut)
+        tsm_rp_group_range(rp, t, &new.start, &new.end);
     new.shards[0] = ++m->max_shard_id;
     TSM_META_ROOM(&m->arena, rp->groups, rp->ngroups, rp->capgroups);
     size_t at = rp->ngroups++;
@@ -424,4 +485,17 @@ struct tsm_shard_group *tsm_meta_group_for(struct tsm_meta *m, struct tsm_rp *rp
         rp->groups[at] = rp->groups[at - 1];
     rp->groups[at] = new;
     return &rp->groups[at];
+}
+
+struct tsm_shard_group *tsm_meta_add_whole_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t)
+{
+    return add_group(m, rp, t, false);
+}
+
+struct tsm_shard_group *tsm_meta_group_for(struct tsm_meta *m, struct tsm_rp *rp, int64_t t,
+                                           bool *created)
+{
+    struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
+    *created = !g;
+    return g ? g : add_group(m, rp, t, true);
 }

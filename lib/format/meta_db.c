@@ -44,6 +44,8 @@ enum {
     RP_REPLICAS = 4,
     RP_GROUP = 5,
     RP_SUBSCRIPTION = 6,
+    RP_FUTURE_LIMIT = 7, /* these two since InfluxDB 1.12 */
+    RP_PAST_LIMIT = 8,
     RP_CREATED = 31, /* ours */
 
     SUBSCRIPTION_NAME = 1,
@@ -234,7 +236,8 @@ static int decode_rp(struct decoder *d, struct tsm_str bytes, struct tsm_rp *rp)
     struct message m = message(d, "retention policy", bytes);
     int rc;
     const uint32_t varints = BIT(RP_DURATION) | BIT(RP_GROUP_DURATION) | BIT(RP_REPLICAS);
-    while ((rc = next_field(&m, varints | BIT(RP_CREATED),
+    const uint32_t limits = BIT(RP_FUTURE_LIMIT) | BIT(RP_PAST_LIMIT);
+    while ((rc = next_field(&m, varints | limits | BIT(RP_CREATED),
                             BIT(RP_NAME) | BIT(RP_GROUP) | BIT(RP_SUBSCRIPTION))) > 0) {
         switch (m.f.number) {
         case RP_NAME:
@@ -248,6 +251,12 @@ static int decode_rp(struct decoder *d, struct tsm_str bytes, struct tsm_rp *rp)
             break;
         case RP_REPLICAS:
             rp->replica_n = (uint32_t)m.f.value;
+            break;
+        case RP_FUTURE_LIMIT:
+            rp->limits.future = (int64_t)m.f.value;
+            break;
+        case RP_PAST_LIMIT:
+            rp->limits.past = (int64_t)m.f.value;
             break;
         case RP_CREATED:
             rp->created = m.f.value;
@@ -270,6 +279,7 @@ static int decode_rp(struct decoder *d, struct tsm_str bytes, struct tsm_rp *rp)
     rc = end_message(&m, rc, varints | BIT(RP_NAME), &rp->unknown);
     if (rc)
         return rc;
+    rp->states_limits = (m.seen & limits) == limits;
     tsm_meta_sort_groups(rp);
     if (!tsm_meta_name_is_path(rp->name))
         return corrupt(d, bytes.p, "retention policy", "has a name that cannot be a folder's");
@@ -591,6 +601,10 @@ static void encode_rp(const struct tsm_rp *rp, struct tsm_buf *out)
     }
     if (rp->created)
         tsm_pb_put_varint(out, RP_CREATED, rp->created);
+    if (rp->limits.future || rp->states_limits)
+        tsm_pb_put_varint(out, RP_FUTURE_LIMIT, (uint64_t)rp->limits.future);
+    if (rp->limits.past || rp->states_limits)
+        tsm_pb_put_varint(out, RP_PAST_LIMIT, (uint64_t)rp->limits.past);
     tsm_buf_str(out, rp->unknown);
     tsm_buf_release(&part);
 }

@@ -39,11 +39,18 @@ struct tsm_subscription {
     struct tsm_str unknown;
 };
 
+/* How far from the time of its write a point may be, in nanoseconds; 0: any distance. */
+struct tsm_write_limits {
+    int64_t future, past;
+};
+
 struct tsm_rp {
     struct tsm_str name;
     int64_t duration;             /* 0: infinite */
     int64_t shard_group_duration; /* > 0 */
     uint32_t replica_n;
+    struct tsm_write_limits limits;
+    bool states_limits;             /* the file has their fields, even if they are 0 */
     struct tsm_shard_group *groups; /* ascending by end (or truncation), then start */
     size_t ngroups, capgroups;
     struct tsm_subscription *subscriptions;
@@ -148,6 +155,7 @@ struct tsm_rp *tsm_meta_rp(const struct tsm_database *db, struct tsm_str name);
 struct tsm_rp_spec {
     struct tsm_str name;
     const int64_t *duration, *shard_group_duration; /* NULL: not given */
+    const int64_t *future_limit, *past_limit;
     const uint32_t *replica_n;
     bool make_default;
 };
@@ -212,12 +220,27 @@ void tsm_meta_follow_drops(struct tsm_meta *m, const struct tsm_meta *first, str
                            struct tsm_texts *names);
 /* Takes over the rest. index: of the entry in this group's log. */
 void tsm_meta_follow(struct tsm_meta *m, const struct tsm_meta *first, uint64_t index);
+/* Takes over the write limits, after tsm_meta_follow(). */
+void tsm_meta_follow_limits(struct tsm_meta *m, const struct tsm_meta *first);
+
+/* ---- write limits ---- */
+
+/* Why a point of time t cannot be written at `now`; NULL: it can. */
+const char *tsm_write_limits_check(const struct tsm_write_limits *l, int64_t now, int64_t t);
+/* Appends " FUTURE LIMIT 1h PAST LIMIT 2h", without the limits that are 0. */
+void tsm_write_limits_print(struct tsm_buf *out, const struct tsm_write_limits *l);
 
 /* ---- shard groups ---- */
 
-/* The live shard group of t, or NULL. */
+/* The live shard group of t, or NULL. Of overlapping groups, the one that ends first. */
 struct tsm_shard_group *tsm_rp_group_at(const struct tsm_rp *rp, int64_t t);
-/* Returns the group for t, and creates it with one shard when there is none. *created tells. */
+/* Narrows [*start, *end), the times of the group of t, to a range around t that no other group
+ * takes from it. */
+void tsm_rp_group_range(const struct tsm_rp *rp, int64_t t, int64_t *start, int64_t *end);
+/* Adds a group for t with one shard and the full shard duration, even if it overlaps others. */
+struct tsm_shard_group *tsm_meta_add_whole_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t);
+/* Returns the group for t. When there is none, creates one with one shard, cut at its neighbours.
+ * *created tells. */
 struct tsm_shard_group *tsm_meta_group_for(struct tsm_meta *m, struct tsm_rp *rp, int64_t t,
                                            bool *created);
 

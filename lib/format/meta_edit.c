@@ -273,6 +273,9 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
                                          : edit_set(m, e, err);
     if (rc)
         return rc;
+    for (size_t i = 0; i < m->map.ngroups && e->kind == TSM_MAP_MEMBER && e->level; i++)
+        if (m->map.groups[i].id == e->group)
+            m->map.groups[i].level = e->level;
     m->map.epoch = e->epoch > m->map.epoch ? e->epoch : m->map.epoch;
     m->map.version += m->map.version == 0; /* here it begins */
     tsm_meta_map_changed(m, now, index);

@@ -159,3 +159,13 @@ void tsm_meta_follow(struct tsm_meta *m, const struct tsm_meta *first, uint64_t 
     tsm_map_note_fence(&m->arena, &m->map, index);
     tsm_buf_release(&map);
 }
+
+void tsm_meta_follow_limits(struct tsm_meta *m, const struct tsm_meta *first)
+{
+    for (size_t i = 0; i < first->ndatabases; i++) {
+        const struct tsm_database *from = &first->databases[i];
+        const struct tsm_database *to = tsm_meta_database(m, from->name);
+        for (size_t k = 0; k < from->nrps; k++)
+            tsm_meta_rp(to, from->rps[k].name)->limits = from->rps[k].limits;
+    }
+}

@@ -87,7 +87,7 @@ static const struct field member_fields[] = {
 };
 
 struct group_message {
-    uint64_t number, id, told;
+    uint64_t number, id, told, level;
     struct tsm_texts members;
 };
 static const struct field group_fields[] = {
@@ -95,6 +95,7 @@ static const struct field group_fields[] = {
     {2, NUMBER, offsetof(struct group_message, id)},
     {3, TEXTS, offsetof(struct group_message, members)},
     {4, NUMBER, offsetof(struct group_message, told)},
+    {5, NUMBER, offsetof(struct group_message, level)},
 };
 
 static const struct field fence_fields[] = {
@@ -152,7 +153,8 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
                             .dropped = map->dropped};
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
-        struct group_message group = {.number = g->number, .id = g->id, .told = g->told};
+        struct group_message group = {
+            .number = g->number, .id = g->id, .told = g->told, .level = g->level};
         for (size_t k = 0; k < g->nmembers; k++)
             add_message(&a, &group.members, &g->members[k], member_fields, COUNT(member_fields));
         add_message(&a, &m.groups, &group, group_fields, COUNT(group_fields));
@@ -179,7 +181,8 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
             return false;
         TSM_META_ROOM(a, map->groups, map->ngroups, map->capgroups);
         struct tsm_group_entry *g = &map->groups[map->ngroups++];
-        *g = (struct tsm_group_entry){.number = group.number, .id = group.id, .told = group.told};
+        *g = (struct tsm_group_entry){
+            .number = group.number, .id = group.id, .told = group.told, .level = group.level};
         for (size_t k = 0; k < group.members.n; k++) {
             TSM_META_ROOM(a, g->members, g->nmembers, g->capmembers);
             g->members[g->nmembers] = (struct tsm_group_member){0};
@@ -243,6 +246,7 @@ static const struct field edit_fields[] = {
     {13, NUMBER, offsetof(struct edit_message, e.state)},
     {14, NUMBER, offsetof(struct edit_message, e.after)},
     {15, NUMBER, offsetof(struct edit_message, e.move)},
+    {16, NUMBER, offsetof(struct edit_message, e.level)},
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out)

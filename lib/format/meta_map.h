@@ -45,6 +45,7 @@ struct tsm_group_entry {
     uint64_t told;
     struct tsm_group_member *members;
     size_t nmembers, capmembers;
+    uint64_t level; /* of its entries (cluster/entry.h), as its leader has told; 0: not told */
 };
 
 /* A version of the map. Requests by an older map are refused. */
@@ -173,6 +174,7 @@ struct tsm_map_edit {
     uint64_t after;
     uint64_t state;      /* STORE: enum tsm_store_state */
     struct tsm_str meta; /* FOLLOW: meta.db of the first group */
+    uint64_t level;      /* MEMBER: of the group; 0: it stays */
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out);

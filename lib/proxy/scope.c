@@ -428,12 +428,12 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
                      const struct tsm_change *c, struct tsm_err *err)
 {
     const struct tsm_database *db = tsm_meta_database(meta, c->database);
-    int rc = TSM_OK;
     if (!db)
         return tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)c->database.n,
                            c->database.p);
     if (tsm_meta_moves(meta))
         return tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
+    int rc = tsm_change_check_groups(c, &meta->map, 0, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         if (has_any(db, groups[i].number))
             rc = tsm_scope_change(groups[i].target, &meta->map, c, err);

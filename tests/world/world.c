@@ -25,7 +25,7 @@ enum {
     PROXIES = 2,            /* in front of several groups */
     MACHINES = 6 + PROXIES, /* two groups of three */
     BACKUPS = 4,
-    LEVELS = 3, /* of entries; programs of the past and of the future */
+    LEVELS = 4, /* of entries; programs of the past and of the future */
     BEGIN_MS = 10000,
     LEARN_MS = 2000, /* until all proxies have asked whether there is a map */
     TROUBLE_MS = 25000,

@@ -39,6 +39,7 @@ static void add_policy(struct tsm_buf *out, const struct tsm_rp *rp)
     tsm_buf_printf(out, " REPLICATION %u SHARD DURATION ", rp->replica_n ? rp->replica_n : 1);
     out->len += tsm_format_duration_influxql((char *)tsm_buf_room(out, TSM_NUM_MAX),
                                              rp->shard_group_duration);
+    tsm_write_limits_print(out, &rp->limits);
 }
 
 static int change(const struct tsm_backup_options *opt, struct tsm_buf *text, struct tsm_err *err)
@@ -225,7 +226,7 @@ static int write_points(void *ctx, struct tsm_str text, struct tsm_err *err)
             rc = tsm_err_set(err, TSM_ECLOSING, "shutting down");
             break;
         }
-        rc = b->write(b->ctx, run->database, run->rp, &points, on_reject, run, err);
+        rc = b->restore(b->ctx, run->database, run->rp, &points, on_reject, run, err);
     }
     tsm_points_release(&points);
     return rc;

@@ -39,6 +39,53 @@ bool tsm_statement_deletes(const struct tsm_statement *st)
            st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
 }
 
+/* ---- levels ---------------------------------------------------------------------------------- */
+
+/* What a statement has that needs TSM_LEVEL_LIMITS; NULL: nothing. */
+static const char *newer_feature(const struct tsm_statement *st)
+{
+    switch (st->kind) {
+    case TSM_STATEMENT_CREATE_DATABASE:
+    case TSM_STATEMENT_CREATE_RETENTION_POLICY:
+    case TSM_STATEMENT_ALTER_RETENTION_POLICY:
+        return st->u.ddl.has_future_limit || st->u.ddl.has_past_limit ? "a write limit" : NULL;
+    case TSM_STATEMENT_DELETE:
+        for (size_t i = 0; i < st->u.show.nsources; i++)
+            if (st->u.show.sources[i].rp.n)
+                return "DELETE in one retention policy";
+        return NULL;
+    default:
+        return NULL;
+    }
+}
+
+int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
+{
+    struct tsm_ast ast;
+    const char *feature = NULL;
+    if (level >= TSM_LEVEL_LIMITS || c->map.n)
+        return TSM_OK;
+    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
+        feature = newer_feature(&ast.statements[0]);
+    tsm_ast_release(&ast);
+    if (!feature)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EQUERY,
+                       "%s needs level %d: upgrade all nodes to a release after 0.3.0 first",
+                       feature, TSM_LEVEL_LIMITS);
+}
+
+int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,
+                            uint64_t own, struct tsm_err *err)
+{
+    for (size_t i = 0; i < map->ngroups; i++) {
+        const struct tsm_group_entry *g = &map->groups[i];
+        if (g->id != own && g->nmembers && tsm_change_check_level(c, g->level, err) != TSM_OK)
+            return tsm_err_wrap(err, TSM_EQUERY, "group %llu", (unsigned long long)g->number);
+    }
+    return TSM_OK;
+}
+
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
 enum {

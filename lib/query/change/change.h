@@ -37,6 +37,7 @@ struct tsm_change {
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */
     struct tsm_write_id id; /* when it is proposed */
+    bool old_rules;         /* it is carried out below level 3: exactly as release 0.3.0 does */
 };
 
 /* Whether the statement is a change: all are, except SELECT (also with INTO), SHOW, EXPLAIN and
@@ -44,6 +45,14 @@ struct tsm_change {
 bool tsm_statement_changes(const struct tsm_statement *st);
 /* Whether it deletes values: DELETE, DROP SERIES, DROP MEASUREMENT. */
 bool tsm_statement_deletes(const struct tsm_statement *st);
+
+/* The level of a group (cluster/entry.h) from which it has write limits and DELETE FROM rp.m. */
+enum { TSM_LEVEL_LIMITS = 3 };
+/* TSM_EQUERY: the statement needs that level, and the group is below it. */
+int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
+/* The same for all groups of a map but the one with the id `own`. */
+int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,
+                            uint64_t own, struct tsm_err *err);
 
 /* Makes a change from such a statement. database and rp are the query's; they may be empty. m is
  * needed for three things: the policies that a continuous query names must exist, a user may exist

@@ -33,6 +33,8 @@ static struct tsm_rp_spec policy_spec(const struct tsm_ddl *d, const uint32_t *r
         .name = d->name.n ? d->name : tsm_str("", 0),
         .duration = d->has_duration ? &d->duration : NULL,
         .shard_group_duration = d->has_shard_duration ? &d->shard_duration : NULL,
+        .future_limit = d->has_future_limit ? &d->future_limit : NULL,
+        .past_limit = d->has_past_limit ? &d->past_limit : NULL,
         .replica_n = d->has_replication ? replicas : NULL,
         .make_default = d->make_default,
     };

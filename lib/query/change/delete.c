@@ -43,7 +43,7 @@ struct deletion {
     const struct tsm_meta *meta;
     const struct tsm_source *sources;
     size_t nsources;
-    struct tsm_name_set wanted;        /* names of the sources */
+    struct tsm_name_set wanted;        /* names of the sources of the current policy */
     const struct tsm_source **regexes; /* the other ones */
     size_t nregexes;
     struct tsm_expr *condition; /* on tags; NULL: none */
@@ -69,10 +69,19 @@ struct deletion {
 
 /* ---- which series ---------------------------------------------------------------------------- */
 
-static void note_sources(struct deletion *d)
+/* A source without a policy means all of them. */
+static bool reaches(const struct tsm_source *s, struct tsm_str rp)
 {
-    d->regexes = tsm_arena_alloc(&d->arena, d->nsources * sizeof *d->regexes);
+    return !s->rp.n || tsm_str_eq(s->rp, rp);
+}
+
+static void note_sources(struct deletion *d, struct tsm_str rp)
+{
+    tsm_name_set_release(&d->wanted);
+    d->nregexes = 0;
     for (size_t i = 0; i < d->nsources; i++) {
+        if (!reaches(&d->sources[i], rp))
+            continue;
         if (d->sources[i].regex)
             d->regexes[d->nregexes++] = &d->sources[i];
         else
@@ -151,6 +160,8 @@ static int asks(struct deletion *d, struct tsm_str series, bool *rows)
 
 static void start_target(struct deletion *d, const struct target *t)
 {
+    if (!d->target || !tsm_str_eq(d->target->rp, t->rp))
+        note_sources(d, t->rp);
     d->target = t;
     tsm_buf_release(&d->measurement);
 }
@@ -268,7 +279,10 @@ static void find_targets(struct deletion *d, const struct tsm_database *db)
 {
     for (size_t i = 0; i < db->nrps; i++) {
         const struct tsm_rp *rp = &db->rps[i];
-        for (size_t k = 0; k < rp->ngroups; k++) {
+        bool reached = d->nsources == 0;
+        for (size_t k = 0; k < d->nsources && !reached; k++)
+            reached = reaches(&d->sources[k], rp->name);
+        for (size_t k = 0; k < rp->ngroups && reached; k++) {
             const struct tsm_shard_group *g = &rp->groups[k];
             if (g->deleted_at || g->start > d->tmax || g->end <= d->tmin)
                 continue;
@@ -312,7 +326,7 @@ static int prepare(struct deletion *d, const struct tsm_statement *st)
         d->nsources = st->u.show.nsources;
         condition = st->u.show.condition;
     }
-    note_sources(d);
+    d->regexes = tsm_arena_alloc(&d->arena, d->nsources * sizeof *d->regexes);
     int rc = tsm_delete_check_time(st, d->err);
     if (rc != TSM_OK)
         return rc;
@@ -341,6 +355,12 @@ static int run(struct deletion *d, const struct tsm_statement *st)
     rc = prepare(d, st);
     if (rc != TSM_OK)
         return rc;
+    for (size_t i = 0; i < d->nsources; i++) {
+        struct tsm_str rp = d->sources[i].rp;
+        if (rp.n && !tsm_meta_rp(db, rp))
+            return tsm_err_set(d->err, TSM_EQUERY, "retention policy not found: %.*s", (int)rp.n,
+                               rp.p);
+    }
     find_targets(d, db);
     for (size_t i = 0; i < d->ntargets && d->condition && rc == TSM_OK; i++)
         rc = check_target(d, &d->targets[i]);

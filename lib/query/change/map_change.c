@@ -33,6 +33,11 @@ static int take_over(void *ctx, struct tsm_meta *m, struct tsm_err *err)
     (void)err;
     tsm_map_forget_fences(&m->map, c->change->stored);
     tsm_meta_follow(m, &c->first, c->change->index);
+    /* When this group reaches the level, that changes the map: then it gets the limits. */
+    if (!c->change->old_rules)
+        tsm_meta_follow_limits(m, &c->first);
+    for (size_t i = 0; i < m->map.ngroups && c->change->old_rules; i++)
+        m->map.groups[i].level = 0;
     return TSM_OK;
 }
 

@@ -35,6 +35,9 @@ struct tsm_backend {
      * the points that cannot be stored. */
     int (*write)(void *ctx, struct tsm_str db, struct tsm_str rp, const struct tsm_points *points,
                  tsm_reject_fn *reject, void *reject_ctx, struct tsm_err *err);
+    /* The same for points of a backup, which no write limit holds back. Only a daemon has it. */
+    int (*restore)(void *ctx, struct tsm_str db, struct tsm_str rp, const struct tsm_points *points,
+                   tsm_reject_fn *reject, void *reject_ctx, struct tsm_err *err);
 };
 
 #endif

@@ -253,16 +253,19 @@ int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
     struct tsm_engine *e = w->engine;
     struct tsm_engine_policy *policy = w->policy;
     const struct tsm_point *points = &w->batch->points[from];
+    bool limited = w->limits.future || w->limits.past;
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];
-        if (__builtin_expect(p->time < w->oldest_allowed, 0)) {
+        const char *cause = p->time < w->oldest_allowed ? TSM_EXPIRED
+                            : limited ? tsm_write_limits_check(&w->limits, w->now, p->time)
+                                      : NULL;
+        if (__builtin_expect(cause != NULL, 0)) {
             shards[i] = NULL;
-            count_reject(w, p->line, p->text, TSM_EXPIRED);
+            count_reject(w, p->line, p->text, cause);
             continue;
         }
-        if (!policy->current || p->time < policy->current->start ||
-            p->time >= policy->current->end) {
-            int rc = tsm_engine_find_shard(e, policy, p->time, &policy->current, err);
+        if (!policy->current || p->time < policy->start || p->time >= policy->end) {
+            int rc = tsm_engine_find_shard(e, policy, p->time, err);
             if (rc != TSM_OK)
                 return rc;
         }
@@ -295,7 +298,7 @@ int tsm_engine_write_to(struct tsm_engine *e, struct tsm_engine_policy *policy, 
                         const struct tsm_points *batch, tsm_reject_fn *reject, void *ctx,
                         struct tsm_err *err)
 {
-    struct tsm_engine_writing w = {e, policy, INT64_MIN, batch, reject, ctx};
+    struct tsm_engine_writing w = {e, policy, INT64_MIN, batch, reject, ctx, now, {0}};
     size_t budget = 0;
     int rc = tsm_engine_failure(e, err);
     /* A daemon looks for room before a batch gets into its log. Here it must not wait for that: a
@@ -306,6 +309,8 @@ int tsm_engine_write_to(struct tsm_engine *e, struct tsm_engine_policy *policy, 
         rc = find_budget(e, &budget, err);
     if (rc == TSM_OK)
         atomic_store(&e->budget, budget);
+    if (batch->n)
+        w.limits = tsm_engine_limits(e, policy);
     if (batch->n && policy->retention > 0)
         w.oldest_allowed = now - policy->retention;
     if (rc == TSM_OK && batch->n && !e->wal.on)

@@ -100,6 +100,11 @@ int tsm_engine_sync(struct tsm_engine *e, struct tsm_err *err);
 /* Whether points that are frozen from now on go to files without list of keys and index of series
  * (tsm_writer_plain()). For members of a group, whose files have to be the same. */
 void tsm_engine_write_plain(struct tsm_engine *e, bool plain);
+/* Whether shards are made and chosen as in release 0.3.0: new groups may overlap others, and a
+ * point goes to the shard of the point before if that has its time. For logs and groups of then. */
+void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow);
+/* From now on these write limits hold instead of those of the policies. NULL: those hold again. */
+void tsm_engine_override_limits(struct tsm_engine *e, const struct tsm_write_limits *limits);
 
 /* These tell which points are durable. tsm_engine_mark() gives a number for everything written so
  * far; it never gets smaller. Those points are durable, in TSM files or in the log, once
@@ -118,8 +123,11 @@ struct tsm_engine_policy;
  * thread that writes, unless they say "Any thread". */
 int tsm_engine_policy(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
                       struct tsm_engine_policy **policy, struct tsm_err *err);
+/* The write limits that hold for a policy. */
+struct tsm_write_limits tsm_engine_limits(const struct tsm_engine *e,
+                                          const struct tsm_engine_policy *policy);
 /* As tsm_engine_write(), for a given policy, which may be NULL when the batch is empty. Rejects
- * points that are older than the policy's duration at the time `now`. */
+ * points that are older than the policy's duration, or beyond its limits, at the time `now`. */
 int tsm_engine_write_to(struct tsm_engine *e, struct tsm_engine_policy *policy, int64_t now,
                         const struct tsm_points *batch, tsm_reject_fn *reject, void *ctx,
                         struct tsm_err *err);

@@ -21,7 +21,9 @@ struct tsm_engine_policy {
     struct tsm_str db, rp;
     int64_t retention;                /* nanoseconds; 0: all */
     struct tsm_engine_shard *current; /* the shard of the last point */
-    bool replayed;                    /* the log of an earlier writer has been read */
+    int64_t start, end;               /* points of [start, end) go there, too */
+    struct tsm_write_limits limits;
+    bool replayed; /* the log of an earlier writer has been read */
 };
 
 /* Why the files of a shard cannot be written now. The engine's mutex protects this. */
@@ -104,8 +106,11 @@ struct tsm_engine {
     size_t memory;
     unsigned jobs;
     bool dry_run;
-    bool plain; /* the next files; only the writer uses it */
-    bool read;  /* others read from this engine (tsm_engine_read_shard()) */
+    bool plain;     /* the next files; only the writer uses it */
+    bool read;      /* others read from this engine (tsm_engine_read_shard()) */
+    bool overlap;   /* tsm_engine_allow_overlap() */
+    bool overrides; /* the limits of the policies, by these: */
+    struct tsm_write_limits limits;
     void (*warn)(void *ctx, const char *message);
     void *warn_ctx;
 
@@ -184,6 +189,8 @@ struct tsm_engine_writing {
     const struct tsm_points *batch;
     tsm_reject_fn *reject;
     void *ctx;
+    int64_t now;
+    struct tsm_write_limits limits;
 };
 
 /* Writes the points [from, from + n) of the batch into the active memtable. n is at most
@@ -202,9 +209,9 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
  * that fails is reported, and is neither read nor written until it is settled. */
 void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm_rp *rp);
 /* Finds the shard for time t. Opens it when needed, and writes what influxd left in its log to
- * files. */
+ * files. It becomes the current shard of the policy. */
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,
-                          struct tsm_engine_shard **s, struct tsm_err *err);
+                          struct tsm_err *err);
 /* Reads the files of a shard again, and the types of their fields. No flush may be working on
  * them. */
 int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s,

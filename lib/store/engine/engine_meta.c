@@ -36,6 +36,7 @@ struct tsm_engine_policy *tsm_engine_take_policy(struct tsm_engine *e, struct ts
         e->policies[e->npolicies++] = p;
     }
     p->retention = rp->duration;
+    p->limits = rp->limits;
     return p;
 }
 
@@ -54,6 +55,19 @@ int tsm_engine_policy(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp
         return tsm_err_set(err, TSM_EQUERY, "retention policy not found: %.*s", (int)rp.n, rp.p);
     *policy = tsm_engine_take_policy(e, db, found);
     return TSM_OK;
+}
+
+void tsm_engine_override_limits(struct tsm_engine *e, const struct tsm_write_limits *limits)
+{
+    e->overrides = limits != NULL;
+    if (limits)
+        e->limits = *limits;
+}
+
+struct tsm_write_limits tsm_engine_limits(const struct tsm_engine *e,
+                                          const struct tsm_engine_policy *policy)
+{
+    return e->overrides ? e->limits : policy->limits;
 }
 
 /* Creates the database and the policy, if they are missing. The caller holds meta_mutex. */
@@ -198,9 +212,18 @@ static void refresh_policies(struct tsm_engine *e)
         const struct tsm_database *db = tsm_meta_database(&e->meta, p->db);
         const struct tsm_rp *rp = db ? tsm_meta_rp(db, p->rp) : NULL;
         p->current = NULL;
-        if (rp)
+        if (rp) {
             p->retention = rp->duration;
+            p->limits = rp->limits;
+        }
     }
+}
+
+void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow)
+{
+    if (e->overlap != allow)
+        refresh_policies(e);
+    e->overlap = allow;
 }
 
 /* Makes `changed` the engine's meta.db, and gives the old one back in it. */

@@ -227,36 +227,41 @@ struct tsm_engine_shard *tsm_engine_known_shard(const struct tsm_engine *e, uint
     return NULL;
 }
 
-/* The shard group of time t, created when there is none. NULL: the policy does not exist. */
-static const struct tsm_shard_group *find_group(struct tsm_engine *e, struct tsm_engine_policy *p,
-                                                int64_t t)
+/* The shard group of time t, created when there is none. */
+static const struct tsm_shard_group *find_group(struct tsm_engine *e, struct tsm_rp *rp, int64_t t)
 {
-    struct tsm_rp *rp = tsm_meta_rp(tsm_meta_database(&e->meta, p->db), p->rp);
-    const struct tsm_shard_group *g = rp ? tsm_rp_group_at(rp, t) : NULL;
-    if (g || !rp)
+    const struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
+    if (g)
         return g;
     bool created;
     pthread_mutex_lock(&e->meta_mutex);
-    g = tsm_meta_group_for(&e->meta, rp, t, &created);
-    e->meta_changed |= created;
-    e->meta_version += created;
+    g = e->overlap ? tsm_meta_add_whole_group(&e->meta, rp, t)
+                   : tsm_meta_group_for(&e->meta, rp, t, &created);
+    e->meta_changed = true;
+    e->meta_version++;
     pthread_mutex_unlock(&e->meta_mutex);
     return g;
 }
 
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,
-                          struct tsm_engine_shard **out, struct tsm_err *err)
+                          struct tsm_err *err)
 {
-    *out = NULL;
-    const struct tsm_shard_group *g = find_group(e, p, t);
-    if (!g)
+    struct tsm_rp *rp = tsm_meta_rp(tsm_meta_database(&e->meta, p->db), p->rp);
+    p->current = NULL;
+    if (!rp)
         return tsm_err_set(err, TSM_EQUERY, "retention policy not found: %.*s", (int)p->rp.n,
                            p->rp.p);
+    const struct tsm_shard_group *g = find_group(e, rp, t);
     struct tsm_engine_shard *s = g->nshards ? tsm_engine_known_shard(e, g->shards[0]) : NULL;
     int rc = s ? TSM_OK : tsm_engine_open_shard(e, p, g, &s, err);
     if (rc == TSM_OK && !s->log_taken && !e->dry_run)
         rc = tsm_engine_take_log(e, s, err);
-    if (rc == TSM_OK)
-        *out = s;
-    return rc;
+    if (rc != TSM_OK)
+        return rc;
+    p->current = s;
+    p->start = s->start;
+    p->end = s->end;
+    if (!e->overlap)
+        tsm_rp_group_range(rp, t, &p->start, &p->end);
+    return TSM_OK;
 }

@@ -67,10 +67,10 @@ static int open_logs(struct tsm_engine_writing *w, size_t from, size_t *to, stru
     int rc = TSM_OK;
     for (*to = from; *to < w->batch->n && rc == TSM_OK; ++*to) {
         int64_t t = w->batch->points[*to].time;
-        if (t < w->oldest_allowed)
+        if (t < w->oldest_allowed || tsm_write_limits_check(&w->limits, w->now, t))
             continue;
-        if (!p->current || t < p->current->start || t >= p->current->end)
-            rc = tsm_engine_find_shard(e, p, t, &p->current, err);
+        if (!p->current || t < p->start || t >= p->end)
+            rc = tsm_engine_find_shard(e, p, t, err);
         if (rc == TSM_OK && !p->current->wal) {
             if (e->wal.nopen == MAX_OPEN_LOGS && *to > from)
                 break;
