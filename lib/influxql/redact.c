@@ -29,7 +29,8 @@ static size_t harmless(struct tsm_str text)
 void tsm_query_redact(struct tsm_buf *out, struct tsm_str text, const struct tsm_bindings *bindings)
 {
     struct tsm_ast ast = {0};
-    if (text.n <= PARSED_MAX && tsm_parse_query_bound(text, bindings, &ast, NULL) == TSM_OK) {
+    if (text.n <= PARSED_MAX &&
+        tsm_parse_query_bound(text, bindings, TSM_DIALECT_1_8, &ast, NULL) == TSM_OK) {
         for (size_t i = 0; i < ast.nstatements; i++) {
             if (i)
                 tsm_buf_puts(out, "; ");
