@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "query/context/access.h"
 #include "store/read/ahead.h"
 
@@ -162,7 +161,7 @@ static int open_shard(struct tsm_query_ctx *q, const struct tsm_database *db,
             return rc;
         s->id = id;
         s->start = g->start;
-        s->end = g->truncated_at ? g->truncated_at : g->end;
+        s->end = g->end; /* a truncated group keeps the later points that it had */
         s->share = (struct tsm_share){q->opt->group ? db : NULL, q->opt->group};
         remember(q, s);
     }
@@ -203,13 +202,6 @@ static int open_loose(struct tsm_query_ctx *q, struct shard_list *out, struct ts
     return TSM_OK;
 }
 
-static int compare_start(const void *a, const void *b)
-{
-    const struct tsm_shard *x = *(struct tsm_shard *const *)a, *y = *(struct tsm_shard *const *)b;
-    return x->start != y->start ? (x->start > y->start) - (x->start < y->start)
-                                : (x->id > y->id) - (x->id < y->id);
-}
-
 static int give(struct shard_list *list, int rc, struct tsm_shard ***shards, size_t *n)
 {
     if (rc == TSM_OK) {
@@ -239,7 +231,6 @@ int tsm_query_ctx_shards(struct tsm_query_ctx *q, struct tsm_str database, struc
     if (rc == TSM_OK)
         rc = q->loose ? open_loose(q, &list, err)
                       : open_policy(q, db, policy, tmin, tmax, &list, err);
-    tsm_sort(list.shards, list.n, sizeof *list.shards, compare_start);
     return give(&list, rc == TSM_OK ? check_group(q, err) : rc, shards, n);
 }
 

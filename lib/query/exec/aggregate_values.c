@@ -379,7 +379,8 @@ static void order_merged(struct values *g)
     struct tie tie = {.g = g};
     struct tsm_merge_place *places = tsm_realloc_array(NULL, g->nparts, sizeof *places);
     for (size_t i = 0; i < g->nparts; i++)
-        places[i] = (struct tsm_merge_place){g->origins[i].unit->source, g->origins[i].unit};
+        places[i] = (struct tsm_merge_place){g->origins[i].unit->source, g->origins[i].unit->run,
+                                             g->origins[i].unit};
     tsm_agg_ties_init(&tie.ties, r, g->k->descending);
     tsm_merge_places(g->in, places, g->nparts, g->k->descending,
                      r->shape->naux ? values_less : NULL, &tie, g->order, r->plan->control);

@@ -175,7 +175,8 @@ static void find_parts(struct asked *e, const struct tsm_agg *a)
     for (size_t i = 0; i < p->nunits; i++) {
         const struct tsm_unit *u = &p->units[i];
         uint64_t sum = 0;
-        if (!is_evicted(u->shard))
+        /* Rows show the order of equal times, which only the merge of the whole run knows. */
+        if (!is_evicted(u->shard) || (u->overlaps && e->r->shape->naux))
             continue;
         uint64_t *bytes = tsm_calloc(u->shard->nfiles, sizeof *bytes);
         find_bytes(a, u, bytes);

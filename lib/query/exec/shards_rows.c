@@ -2,9 +2,8 @@
  * query/exec/shards_rows.c: gives the rows of shards in the order of the answer.
  *
  * One group is given after the other. What is in memory at a time is called a wave: all rows of
- * several small groups, or a slice of time of a large group. The slices of a unit come in the order
- * of the answer. So do the units, as their times do not overlap. So the rows of a group are in
- * order.
+ * several small groups, or a slice of time of a large group. The slices of a run of units (plan.h)
+ * come in the order of the answer. So do the runs, as their times do not overlap. So the rows of a group are in order.
  */
 #include <stdlib.h>
 
@@ -24,6 +23,11 @@ enum {
     SAMPLES = 8, /* an estimate counts the values of so many series in each set */
 };
 
+struct unit_count {
+    uint32_t group;
+    uint64_t rows; /* that the unit has had in this group */
+};
+
 struct raw {
     struct tsm_run *r;
     struct tsm_operator *next;
@@ -38,7 +42,8 @@ struct raw {
     /* What the next operator has got so far. */
     uint32_t group;      /* UINT32_MAX: none yet */
     uint64_t group_rows; /* rows of it */
-    uint64_t unit_rows;  /* of those, the rows of the unit */
+    /* see is_enough_of_unit(). NULL: they are not counted */
+    struct unit_count *per_unit;
     /* per unit and series: number of its rows; see is_enough_of_series(). NULL: they are not
      * counted */
     uint64_t **per_series;
@@ -204,13 +209,13 @@ static int gather(void *ctx, size_t number, unsigned thread, void **slot, struct
 }
 
 /* With OFFSET and without LIMIT, influxd reads only OFFSET + 1 rows of each shard. */
-static size_t cut_unit(struct raw *k, size_t n)
+static bool is_enough_of_unit(struct raw *k, const struct tsm_raw_segment *seg, size_t row)
 {
-    uint64_t offset = (uint64_t)k->r->c->stmt->offset;
-    if (k->per_series || !offset || k->r->c->stmt->limit)
-        return n;
-    uint64_t left = k->unit_rows > offset ? 0 : offset + 1 - k->unit_rows;
-    return n > left ? (size_t)left : n;
+    const struct tsm_raw_input *in = &seg->inputs[ref_at(k, seg, row).input];
+    struct unit_count *c = &k->per_unit[in->unit - k->r->plan->units];
+    if (c->group != seg->group)
+        *c = (struct unit_count){.group = seg->group};
+    return c->rows++ > (uint64_t)k->r->c->stmt->offset;
 }
 
 /* How many rows LIMIT and OFFSET need. */
@@ -231,20 +236,25 @@ static bool is_enough_of_series(struct raw *k, const struct tsm_raw_segment *seg
     return (*counts)[in->series]++ > needed_rows(s);
 }
 
-/* Gives the rows of all series that have not had enough yet. */
+static bool is_enough(struct raw *k, const struct tsm_raw_segment *seg, size_t row)
+{
+    return k->per_series ? is_enough_of_series(k, seg, row) : is_enough_of_unit(k, seg, row);
+}
+
+/* Gives the rows of all series or units that have not had enough yet. */
 static int emit_counted(struct raw *k, const struct tsm_raw_segment *seg, size_t first,
                         const struct tsm_batch *b, struct tsm_err *err)
 {
     struct tsm_cells *columns = tsm_calloc(count_columns(k) + 1, sizeof *columns);
     int code = TSM_OK;
     for (size_t i = 0, end; i < b->n && !code; i = end + 1) {
-        for (end = i; end < b->n && !is_enough_of_series(k, seg, first + end);)
+        for (end = i; end < b->n && !is_enough(k, seg, first + end);)
             end++;
         if (end == i)
             continue;
         struct tsm_batch part = {
             .n = end - i, .t = b->t + i, .columns = columns, .group = b->group};
-        part.series = b->series + i;
+        part.series = b->series ? b->series + i : NULL;
         for (size_t c = 0; c < count_columns(k); c++)
             columns[c] = tsm_cells_from(b->columns[c], i);
         code = k->next->take(k->next, &part, err);
@@ -261,15 +271,11 @@ static int emit(void *ctx, size_t number, void *slot, struct tsm_err *err)
     const struct out_task *task = &e->tasks[number];
     const struct tsm_raw_segment *seg = &k->segments[task->segment];
     if (seg->group != k->group)
-        k->group_rows = k->unit_rows = 0;
-    else if (seg->first_of_unit && task->from == 0)
-        k->unit_rows = 0;
+        k->group_rows = 0;
     k->group = seg->group;
-    g->batch.n = cut_unit(k, g->batch.n);
-    k->unit_rows += g->batch.n;
     k->group_rows += g->batch.n;
     int code = TSM_OK;
-    if (k->per_series)
+    if (k->per_series || k->per_unit)
         code = emit_counted(k, seg, task->from, &g->batch, err);
     else if (g->batch.n)
         code = k->next->take(k->next, &g->batch, err);
@@ -369,8 +375,7 @@ static struct tsm_raw_segment *add_segment(struct raw *k, struct series_list l, 
 {
     TSM_GROW(k->segments, k->nsegments + 1, k->capsegments);
     struct tsm_raw_segment *seg = &k->segments[k->nsegments++];
-    *seg = (struct tsm_raw_segment){
-        .group = l.group, .tmin = tmin, .tmax = tmax, .first_of_unit = true};
+    *seg = (struct tsm_raw_segment){.group = l.group, .tmin = tmin, .tmax = tmax};
     seg->inputs = l.inputs;
     seg->ninputs = l.n;
     return seg;
@@ -408,9 +413,18 @@ static bool satisfied(const struct raw *k, uint32_t group)
     const struct tsm_select *s = k->r->c->stmt;
     if (k->group != group || k->per_series)
         return false;
-    if (s->limit)
-        return k->group_rows >= needed_rows(s);
-    return s->offset && k->unit_rows > (uint64_t)s->offset;
+    return s->limit && k->group_rows >= needed_rows(s);
+}
+
+/* Whether is_enough_of_unit() would leave out all further rows of these series. */
+static bool are_spent(const struct raw *k, const struct series_list *l)
+{
+    bool spent = k->per_unit != NULL;
+    for (size_t i = 0; i < l->n && spent; i++) {
+        const struct unit_count *c = &k->per_unit[l->inputs[i].unit - k->r->plan->units];
+        spent = c->group == l->group && c->rows > (uint64_t)k->r->c->stmt->offset;
+    }
+    return spent;
 }
 
 /* How many rows the first slice aims at: few, or what a LIMIT asks for. */
@@ -428,7 +442,7 @@ static double first_aim(const struct raw *k)
 static int run_slices_of(struct raw *k, const struct series_list *l, double rows,
                          struct tsm_raw_merge *merge, struct tsm_err *err)
 {
-    bool down = k->r->c->descending, first = true;
+    bool down = k->r->c->descending;
     int64_t tmin = INT64_MAX, tmax = INT64_MIN, lo, hi;
     for (size_t i = 0; i < l->n; i++) {
         tsm_raw_range(&k->loader, &l->inputs[i], &lo, &hi);
@@ -441,14 +455,13 @@ static int run_slices_of(struct raw *k, const struct series_list *l, double rows
     while (tmin <= tmax) {
         double width = span * aim / (rows + 1);
         bool last = width >= (double)tmax - (double)tmin;
-        int64_t from = !down || last ? tmin : tmax - (int64_t)width,
-                to = down || last ? tmax : tmin + (int64_t)width;
+        int64_t from = !down || last ? tmin : (int64_t)((uint64_t)tmax - (uint64_t)width),
+                to = down || last ? tmax : (int64_t)((uint64_t)tmin + (uint64_t)width);
         struct series_list copy = *l;
         copy.inputs = tsm_realloc_array(NULL, l->n, sizeof *copy.inputs);
         memcpy(copy.inputs, l->inputs, l->n * sizeof *copy.inputs);
         struct tsm_raw_segment *seg = add_segment(k, copy, from, to);
         seg->merge = merge;
-        seg->first_of_unit = first;
         int code = run_wave(k, err);
         clear_wave(k);
         if (k->overflow) {
@@ -457,9 +470,8 @@ static int run_slices_of(struct raw *k, const struct series_list *l, double rows
             aim /= 4;
             continue;
         }
-        if (code || last || satisfied(k, l->group))
+        if (code || last || satisfied(k, l->group) || are_spent(k, l))
             return code;
-        first = false;
         if (down)
             tmax = from - 1;
         else
@@ -523,7 +535,8 @@ static int run_parts(struct raw *k, uint32_t group, const struct part *parts, si
     if (k->loader.most && rows > most)
         rows = most;
     size_t small = k->most;
-    bool begins = k->group == UINT32_MAX && nparts == 1; /* nothing has been given yet */
+    bool begins = k->group == UINT32_MAX && /* nothing has been given yet */
+                  parts[0].unit->run == parts[nparts - 1].unit->run;
     if ((s->limit || s->offset || begins) && small > 4 * FIRST_ROWS)
         small = 4 * FIRST_ROWS;
     if (k->nsegments && (double)k->estimate + rows > (double)small) {
@@ -542,20 +555,23 @@ static int run_parts(struct raw *k, uint32_t group, const struct part *parts, si
     return TSM_OK;
 }
 
-/* Reads the parts one after the other, until LIMIT is satisfied. That shows only when a wave has
+/* Reads the parts run by run, until LIMIT is satisfied. That shows only when a wave has
  * run. Evicted shards are costly, so the wave is run before part 1, 4, 16 and so on of those. */
 static int run_each_part(struct raw *k, uint32_t group, const struct part *parts, size_t nparts,
                          struct tsm_err *err)
 {
     bool limited = k->r->c->stmt->limit && !k->per_series;
     int code = TSM_OK;
-    for (size_t i = 0, check = 1; i < nparts && !code && !satisfied(k, group); i++) {
-        if (limited && i >= check && parts[i].unit->evicted) {
+    for (size_t i = 0, check = 1, end; i < nparts && !code && !satisfied(k, group); i = end) {
+        bool evicted = false;
+        for (end = i; end < nparts && parts[end].unit->run == parts[i].unit->run; end++)
+            evicted = evicted || parts[end].unit->evicted;
+        if (limited && i >= check && evicted) {
             check = 4 * i;
             code = flush_wave(k, err);
         }
         if (!code && !satisfied(k, group))
-            code = run_parts(k, group, &parts[i], 1, err);
+            code = run_parts(k, group, &parts[i], end - i, err);
     }
     return code;
 }
@@ -585,6 +601,8 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
     if (tsm_limits_each_series(r)) {
         k.loader.most = needed_rows(r->c->stmt) + 1;
         k.per_series = tsm_calloc(r->plan->nunits + 1, sizeof *k.per_series);
+    } else if (r->c->stmt->offset && !r->c->stmt->limit) {
+        k.per_unit = tsm_calloc(r->plan->nunits + 1, sizeof *k.per_unit);
     }
     k.most = r->memory / 2 / k.loader.row_bytes;
     if (k.most > MOST_ROWS_IN_WAVE)
@@ -600,6 +618,7 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
     for (size_t i = 0; k.per_series && i < r->plan->nunits; i++)
         tsm_free(k.per_series[i]);
     tsm_free(k.per_series);
+    tsm_free(k.per_unit);
     tsm_free(k.segments);
     tsm_scan_free(k.scan);
     tsm_raw_loader_release(&k.loader);

@@ -21,7 +21,10 @@ void tsm_raw_loader_init(struct tsm_raw_loader *l, struct tsm_run *r)
     *l = (struct tsm_raw_loader){.r = r};
     size_t nf = r->plan->nfields;
     l->wanted = tsm_calloc(nf + 1, sizeof *l->wanted);
-    l->row_bytes = sizeof(int64_t) + sizeof(struct tsm_row_ref);
+    bool twice = r->nsources > 1; /* a merge of shards or sources copies the times and the order */
+    for (size_t i = 0; i < r->plan->nunits; i++)
+        twice = twice || r->plan->units[i].overlaps;
+    l->row_bytes = (twice ? 2 : 1) * (sizeof(int64_t) + sizeof(struct tsm_row_ref));
     for (size_t i = 0; i < r->shape->naux; i++) {
         const struct tsm_aux *a = &r->shape->aux[i];
         if (a->type == TSM_DATA_TAG || a->index == SIZE_MAX)
@@ -238,7 +241,8 @@ static int load_before(struct loading *g, struct tsm_row_reader *reader,
         struct tsm_batch b;
         bool found = false;
         int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
-                                        all ? lo : hi - (int64_t)width, hi, err);
+                                        all ? lo : (int64_t)((uint64_t)hi - (uint64_t)width), hi,
+                                        err);
         while (!code) {
             code = tsm_row_reader_next(reader, &b, err);
             if (code || b.n == 0)
@@ -409,6 +413,11 @@ bool tsm_raw_needs_merge(const struct tsm_run *r, const struct tsm_raw_segment *
     return seg->ninputs > 1 && !rank;
 }
 
+static struct tsm_merge_place place_of(const struct tsm_raw_input *in)
+{
+    return (struct tsm_merge_place){in->unit->source, in->unit->run, in->unit};
+}
+
 /* Puts the rows of a slice in order, for a merge that continues. */
 static void order_slice(const struct tsm_run *r, struct tsm_raw_segment *seg)
 {
@@ -422,20 +431,18 @@ static void order_slice(const struct tsm_run *r, struct tsm_raw_segment *seg)
                                          seg->inputs[i].n};
         rows += in[i].n;
     }
-    if (!m->begun)
-        tsm_merge_begin(&m->heap, in, seg->ninputs, ties.descending, less, &ties);
+    if (!m->begun) {
+        struct tsm_merge_place *places = tsm_realloc_array(NULL, seg->ninputs, sizeof *places);
+        for (size_t i = 0; i < seg->ninputs; i++)
+            places[i] = place_of(&seg->inputs[i]);
+        tsm_merge_begin(&m->heap, in, places, seg->ninputs, ties.descending, less, &ties);
+        tsm_free(places);
+    }
     m->begun = true;
     seg->order = tsm_realloc_array(NULL, rows + 1, sizeof *seg->order);
     seg->total = tsm_merge_slice(&m->heap, in, ties.descending ? seg->tmin : seg->tmax, less, &ties,
                                  seg->order, r->plan->control);
-    for (size_t i = 0; i < seg->ninputs; i++)
-        m->over[i] = true;
-    for (size_t i = 0; i < m->heap.n; i++) {
-        uint32_t input;
-        int64_t t = tsm_merge_due(&m->heap, i, &input);
-        m->due[input] = t;
-        m->over[input] = false;
-    }
+    tsm_merge_due(&m->heap, m->over, m->due);
     tsm_free(in);
 }
 
@@ -463,7 +470,7 @@ static void order_segment(const struct tsm_run *r, struct tsm_raw_segment *seg)
     for (size_t i = 0; i < active; i++) {
         const struct tsm_raw_input *x = &seg->inputs[rank ? rank[i] : i];
         in[i] = (struct tsm_merge_input){x->store->t + x->first, x->n};
-        places[i] = (struct tsm_merge_place){x->unit->source, x->unit};
+        places[i] = place_of(x);
     }
     seg->order = tsm_realloc_array(NULL, seg->total, sizeof *seg->order);
     if (rank) {

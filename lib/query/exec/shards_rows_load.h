@@ -36,11 +36,10 @@ struct tsm_raw_input { /* the rows of one series */
     size_t first, n; /* in the store */
 };
 
-/* The series of a group in one range of time. They are from one unit, or from several if several
+/* The series of a group in one range of time. They are from one run of units, or from several if several
  * sources name the measurement. */
 struct tsm_raw_segment {
     uint32_t group;
-    bool first_of_unit; /* no earlier segment has rows of this unit */
     int64_t tmin, tmax;
     struct tsm_raw_merge *merge;  /* for a large set that is read in slices; else NULL */
     struct tsm_raw_input *inputs; /* in influxd's order of series */

@@ -72,10 +72,11 @@ static inline void prefetch(const struct heap *h, const struct tsm_merge_input *
     }
 }
 
-static void fill_heap(struct heap *h, const struct tsm_merge_input *in, size_t n, bool descending)
+static void fill_heap(struct heap *h, const struct tsm_merge_input *in, size_t from, size_t to,
+                      bool descending)
 {
-    h->items = tsm_realloc_array(NULL, n + 1, sizeof *h->items);
-    for (size_t i = 0; i < n; i++)
+    h->items = tsm_realloc_array(NULL, to - from + 1, sizeof *h->items);
+    for (size_t i = from; i < to; i++)
         if (in[i].n)
             h->items[h->n++] = item_at(in, (uint32_t)i, descending ? (uint32_t)in[i].n - 1 : 0,
                                        descending);
@@ -99,7 +100,7 @@ void tsm_merge_rows(const struct tsm_merge_input *in, size_t n, bool descending,
 {
     struct heap h = {.less = less, .ctx = ctx};
     unsigned rounds = 0;
-    fill_heap(&h, in, n, descending);
+    fill_heap(&h, in, 0, n, descending);
     while (h.n) {
         if (tsm_control_round(control, &rounds, NULL) != TSM_OK) {
             abandon(&h, in, descending, out);
@@ -135,86 +136,183 @@ static bool relative_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
     return r->less(r->ctx, absolute(r, x), absolute(r, y));
 }
 
-/* Merges the series of each shard. Returns how many sources there are. */
-static unsigned merge_shards(const struct tsm_merge_input *in, const struct tsm_merge_place *places,
-                             size_t n, bool descending, tsm_tie_less *less, void *ctx,
-                             struct tsm_row_ref *out, struct tsm_query_control *control)
+/* The results of merges, as the inputs of another one. Each ascends in time. */
+struct sequences {
+    struct tsm_merge_input *in;
+    struct tsm_row_ref **refs;
+    int64_t **times;
+    size_t n;
+    bool descending;
+};
+
+static struct sequences new_sequences(size_t n, bool descending)
 {
-    unsigned most = 0;
-    for (size_t from = 0, to; from < n; from = to) {
-        size_t rows = 0;
-        for (to = from; to < n && places[to].shard == places[from].shard &&
-                        places[to].source == places[from].source;
-             to++)
-            rows += in[to].n;
-        struct relative r = {less, ctx, (uint32_t)from, NULL};
-        tsm_merge_rows(in + from, to - from, descending, less ? relative_less : NULL, &r, out,
-                       control);
-        for (size_t i = 0; i < rows; i++)
-            out[i].input += (uint32_t)from;
-        out += rows;
-        most = places[from].source + 1 > most ? places[from].source + 1 : most;
+    struct sequences s = {.n = n, .descending = descending};
+    s.in = tsm_calloc(n, sizeof *s.in);
+    s.refs = tsm_calloc(n, sizeof *s.refs);
+    s.times = tsm_calloc(n, sizeof *s.times);
+    return s;
+}
+
+static void release_sequences(struct sequences *s)
+{
+    for (size_t i = 0; i < s->n; i++) {
+        tsm_free(s->refs[i]);
+        tsm_free(s->times[i]);
     }
-    return most;
+    tsm_free(s->times);
+    tsm_free(s->refs);
+    tsm_free(s->in);
+}
+
+static int64_t time_of(const struct tsm_merge_item *x, bool descending)
+{
+    return descending ? ~x->key : x->key;
+}
+
+/* Sets sequence i to n rows, and `next` after them unless it is NULL. Sequences and rows are counted
+ * in the order of the answer, but influxd's heap always gets shards and sources ascending. */
+static void set_sequence(struct sequences *s, size_t i, const struct tsm_merge_input *in,
+                         const struct tsm_row_ref *rows, size_t n,
+                         const struct tsm_merge_item *next)
+{
+    size_t all = n + (next != NULL), number = s->descending ? s->n - 1 - i : i;
+    struct tsm_row_ref *refs = s->refs[number] = tsm_realloc_array(NULL, all + 1, sizeof *refs);
+    int64_t *times = s->times[number] = tsm_realloc_array(NULL, all + 1, sizeof *times);
+    for (size_t k = 0; k < n; k++) {
+        size_t at = s->descending ? all - 1 - k : k;
+        refs[at] = rows[k];
+        times[at] = in[rows[k].input].t[rows[k].row];
+    }
+    if (next) {
+        refs[s->descending ? 0 : n] = next->ref;
+        times[s->descending ? 0 : n] = time_of(next, s->descending);
+    }
+    s->in[number] = (struct tsm_merge_input){times, all};
+}
+
+enum level { SHARD, RUN, SOURCE };
+
+/* The end of the inputs in [from, to) that are in the same shard, run or source as the first. */
+static size_t place_end(const struct tsm_merge_place *p, enum level level, size_t from, size_t to)
+{
+    size_t i = from + 1;
+    while (i < to && p[i].source == p[from].source && (level > RUN || p[i].run == p[from].run) &&
+           (level > SHARD || p[i].shard == p[from].shard))
+        i++;
+    return i;
+}
+
+static size_t count_places(const struct tsm_merge_place *p, enum level level, size_t from,
+                           size_t to)
+{
+    size_t n = 0;
+    for (; from < to; from = place_end(p, level, from, to))
+        n++;
+    return n;
+}
+
+static size_t count_rows(const struct tsm_merge_input *in, size_t from, size_t to)
+{
+    size_t n = 0;
+    while (from < to)
+        n += in[from++].n;
+    return n;
+}
+
+struct placed { /* the arguments of tsm_merge_places() */
+    const struct tsm_merge_input *in;
+    const struct tsm_merge_place *places;
+    bool descending;
+    tsm_tie_less *less;
+    void *ctx;
+    struct tsm_query_control *control;
+};
+
+/* Merges the shards or sources of inputs [from, to). `rows` has one after the other, each in order. */
+static void merge_level(const struct placed *m, enum level level, size_t from, size_t to,
+                        struct tsm_row_ref *rows)
+{
+    size_t count = count_places(m->places, level, from, to), total = 0;
+    if (count < 2 || tsm_control_ended(m->control))
+        return;
+    struct sequences s = new_sequences(count, m->descending);
+    for (size_t i = 0; i < count; i++) {
+        size_t end = place_end(m->places, level, from, to), n = count_rows(m->in, from, end);
+        set_sequence(&s, i, m->in, rows + total, n, NULL);
+        total += n;
+        from = end;
+    }
+    struct relative r = {m->less, m->ctx, 0, s.refs};
+    tsm_merge_rows(s.in, count, m->descending, m->less ? relative_less : NULL, &r, rows,
+                   m->control);
+    for (size_t i = 0; i < total; i++)
+        rows[i] = absolute(&r, rows[i]);
+    release_sequences(&s);
 }
 
 void tsm_merge_places(const struct tsm_merge_input *in, const struct tsm_merge_place *places,
                       size_t n, bool descending, tsm_tie_less *less, void *ctx,
                       struct tsm_row_ref *out, struct tsm_query_control *control)
 {
-    unsigned sources = merge_shards(in, places, n, descending, less, ctx, out, control);
-    size_t total = 0;
-    bool several = false;
-    for (size_t i = 0; i < n; i++) {
-        total += in[i].n;
-        several = several || places[i].source != places[0].source;
+    struct placed m = {in, places, descending, less, ctx, control};
+    for (size_t from = 0, at = 0, to; from < n; from = to) {
+        struct relative r = {less, ctx, (uint32_t)from, NULL};
+        to = place_end(places, SHARD, from, n);
+        tsm_merge_rows(in + from, to - from, descending, less ? relative_less : NULL, &r, out + at,
+                       control);
+        for (size_t end = at + count_rows(in, from, to); at < end; at++)
+            out[at].input += (uint32_t)from;
     }
-    if (!several || tsm_control_ended(control))
-        return;
-    /* For each source a sequence of rows, ascending in time. */
-    struct tsm_merge_input *seq = tsm_calloc(sources, sizeof *seq);
-    struct tsm_row_ref **refs = tsm_calloc(sources, sizeof *refs);
-    int64_t **times = tsm_calloc(sources, sizeof *times);
-    for (size_t i = 0; i < n; i++)
-        seq[places[i].source].n += in[i].n;
-    for (unsigned s = 0; s < sources; s++) {
-        refs[s] = tsm_realloc_array(NULL, seq[s].n + 1, sizeof **refs);
-        times[s] = tsm_realloc_array(NULL, seq[s].n + 1, sizeof **times);
-        seq[s].t = times[s];
-        seq[s].n = 0;
+    for (size_t from = 0, at = 0, to; from < n; from = to) {
+        to = place_end(places, RUN, from, n);
+        merge_level(&m, SHARD, from, to, out + at);
+        at += count_rows(in, from, to);
     }
-    for (size_t x = 0; x < total; x++) {
-        struct tsm_row_ref ref = out[descending ? total - 1 - x : x];
-        unsigned s = places[ref.input].source;
-        refs[s][seq[s].n] = ref;
-        times[s][seq[s].n++] = in[ref.input].t[ref.row];
-    }
-    struct relative r = {less, ctx, 0, refs};
-    tsm_merge_rows(seq, sources, descending, less ? relative_less : NULL, &r, out, control);
-    for (size_t i = 0; i < total; i++)
-        out[i] = refs[out[i].input][out[i].row];
-    for (unsigned s = 0; s < sources; s++) {
-        tsm_free(refs[s]);
-        tsm_free(times[s]);
-    }
-    tsm_free(times);
-    tsm_free(refs);
-    tsm_free(seq);
+    merge_level(&m, SOURCE, 0, n, out);
 }
 
 /* ---- slices ---- */
 
-void tsm_merge_begin(struct tsm_merge_heap *h, const struct tsm_merge_input *in, size_t n,
-                     bool descending, tsm_tie_less *less, void *ctx)
+static struct tsm_merge_heap begin_heap(const struct tsm_merge_input *in, size_t from, size_t to,
+                                        bool descending, tsm_tie_less *less, void *ctx)
 {
     struct heap heap = {.less = less, .ctx = ctx};
-    fill_heap(&heap, in, n, descending);
-    *h = (struct tsm_merge_heap){heap.items, heap.n, descending};
+    fill_heap(&heap, in, from, to, descending);
+    return (struct tsm_merge_heap){
+        .items = heap.items, .n = heap.n, .descending = descending, .from = from, .to = to};
 }
 
-size_t tsm_merge_slice(struct tsm_merge_heap *h, const struct tsm_merge_input *in, int64_t bound,
-                       tsm_tie_less *less, void *ctx, struct tsm_row_ref *out,
-                       struct tsm_query_control *control)
+static const struct tsm_merge_item *top_of(const struct tsm_merge_heap *h)
+{
+    return h->n ? h->items : NULL;
+}
+
+void tsm_merge_begin(struct tsm_merge_heap *h, const struct tsm_merge_input *in,
+                     const struct tsm_merge_place *places, size_t n, bool descending,
+                     tsm_tie_less *less, void *ctx)
+{
+    size_t count = count_places(places, SHARD, 0, n);
+    if (count < 2) {
+        *h = begin_heap(in, 0, n, descending, less, ctx);
+        return;
+    }
+    struct tsm_merge_heap *shards = tsm_calloc(count, sizeof *shards);
+    struct sequences s = new_sequences(count, descending);
+    for (size_t i = 0, from = 0; i < count; from = shards[i++].to) {
+        shards[i] = begin_heap(in, from, place_end(places, SHARD, from, n), descending, less, ctx);
+        set_sequence(&s, i, in, NULL, 0, top_of(&shards[i]));
+    }
+    struct relative r = {less, ctx, 0, s.refs};
+    *h = begin_heap(s.in, 0, count, descending, less ? relative_less : NULL, &r);
+    h->shards = shards;
+    h->nshards = count;
+    release_sequences(&s);
+}
+
+static size_t take_slice(struct tsm_merge_heap *h, const struct tsm_merge_input *in, int64_t bound,
+                         tsm_tie_less *less, void *ctx, struct tsm_row_ref *out,
+                         struct tsm_query_control *control)
 {
     struct heap heap = {h->items, h->n, less, ctx};
     int64_t last = h->descending ? ~bound : bound;
@@ -236,14 +334,43 @@ size_t tsm_merge_slice(struct tsm_merge_heap *h, const struct tsm_merge_input *i
     return given;
 }
 
-int64_t tsm_merge_due(const struct tsm_merge_heap *h, size_t i, uint32_t *input)
+size_t tsm_merge_slice(struct tsm_merge_heap *h, const struct tsm_merge_input *in, int64_t bound,
+                       tsm_tie_less *less, void *ctx, struct tsm_row_ref *out,
+                       struct tsm_query_control *control)
 {
-    *input = h->items[i].ref.input;
-    return h->descending ? ~h->items[i].key : h->items[i].key;
+    if (!h->shards)
+        return take_slice(h, in, bound, less, ctx, out, control);
+    struct sequences s = new_sequences(h->nshards, h->descending);
+    for (size_t i = 0; i < h->nshards; i++) {
+        size_t n = take_slice(&h->shards[i], in, bound, less, ctx, out, control);
+        set_sequence(&s, i, in, out, n, top_of(&h->shards[i]));
+    }
+    struct relative r = {less, ctx, 0, s.refs};
+    size_t given = take_slice(h, s.in, bound, less ? relative_less : NULL, &r, out, control);
+    for (size_t i = 0; i < given; i++)
+        out[i] = absolute(&r, out[i]);
+    release_sequences(&s);
+    return given;
+}
+
+void tsm_merge_due(const struct tsm_merge_heap *h, bool *over, int64_t *due)
+{
+    for (size_t k = 0; k < (h->shards ? h->nshards : 1); k++) {
+        const struct tsm_merge_heap *s = h->shards ? &h->shards[k] : h;
+        for (size_t i = s->from; i < s->to; i++)
+            over[i] = true;
+        for (size_t i = 0; i < s->n; i++) {
+            over[s->items[i].ref.input] = false;
+            due[s->items[i].ref.input] = time_of(&s->items[i], s->descending);
+        }
+    }
 }
 
 void tsm_merge_end(struct tsm_merge_heap *h)
 {
+    for (size_t i = 0; i < h->nshards; i++)
+        tsm_free(h->shards[i].items);
+    tsm_free(h->shards);
     tsm_free(h->items);
     *h = (struct tsm_merge_heap){0};
 }

@@ -37,15 +37,15 @@ typedef bool tsm_tie_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
 void tsm_merge_rows(const struct tsm_merge_input *in, size_t n, bool descending, tsm_tie_less *less,
                     void *ctx, struct tsm_row_ref *out, struct tsm_query_control *control);
 
-/* Where an input comes from. Inputs of the same shard and source must stand together. The shards of
- * a source must come in the order of the answer, and their times must not overlap. */
+/* Where an input comes from. Inputs of the same shard, run and source must stand together. The runs
+ * of a source must come in the order of the answer, and their times must not overlap. */
 struct tsm_merge_place {
-    unsigned source;
+    unsigned source, run;
     const void *shard;
 };
 
-/* Puts all rows in influxd's order: it merges the series of each shard, appends the shards to each
- * other, and then merges the sources. The inputs that less() gets are numbered as in `in`. */
+/* Puts all rows in influxd's order: it merges the series of each shard, then the shards of each run,
+ * and then the sources. The inputs that less() gets are numbered as in `in`. */
 void tsm_merge_places(const struct tsm_merge_input *in, const struct tsm_merge_place *places,
                       size_t n, bool descending, tsm_tie_less *less, void *ctx,
                       struct tsm_row_ref *out, struct tsm_query_control *control);
@@ -58,15 +58,20 @@ struct tsm_merge_heap {
     struct tsm_merge_item *items;
     size_t n;
     bool descending;
+    /* With several shards each has a heap of its series, and the items above are the shards. */
+    struct tsm_merge_heap *shards;
+    size_t nshards;
+    size_t from, to; /* its inputs */
 };
-void tsm_merge_begin(struct tsm_merge_heap *h, const struct tsm_merge_input *in, size_t n,
-                     bool descending, tsm_tie_less *less, void *ctx);
+void tsm_merge_begin(struct tsm_merge_heap *h, const struct tsm_merge_input *in,
+                     const struct tsm_merge_place *places, size_t n, bool descending,
+                     tsm_tie_less *less, void *ctx);
 /* Returns how many rows out has got. An input without rows in this slice keeps its place. */
 size_t tsm_merge_slice(struct tsm_merge_heap *h, const struct tsm_merge_input *in, int64_t bound,
                        tsm_tie_less *less, void *ctx, struct tsm_row_ref *out,
                        struct tsm_query_control *control);
-/* Item i of the heap: its input, and the time of its row. */
-int64_t tsm_merge_due(const struct tsm_merge_heap *h, size_t i, uint32_t *input);
+/* Sets for each input whether it has no more rows, or else the time of its next one. */
+void tsm_merge_due(const struct tsm_merge_heap *h, bool *over, int64_t *due);
 void tsm_merge_end(struct tsm_merge_heap *h);
 
 /* The order of rows when the number of the input decides at equal times: input 0 comes first, or

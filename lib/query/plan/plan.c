@@ -198,6 +198,40 @@ static int add_unit(struct tsm_plan *p, const struct tsm_shard *shard, unsigned 
     return TSM_OK;
 }
 
+/* Divides the units from `first` on into runs. A run ends where all shards so far end before any
+ * later one starts. */
+static void find_runs(struct tsm_plan *p, size_t first)
+{
+    size_t n = p->nunits - first, run = first;
+    int64_t *start = tsm_realloc_array(NULL, n + 1, sizeof *start), end = INT64_MIN;
+    start[n] = INT64_MAX;
+    for (size_t i = n; i-- > 0;) {
+        int64_t own = p->units[first + i].shard->start;
+        start[i] = own < start[i + 1] ? own : start[i + 1];
+    }
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_unit *u = &p->units[first + i];
+        if (end <= start[i])
+            run = first + i;
+        else
+            u->overlaps = p->units[run].overlaps = true;
+        u->run = (unsigned)run;
+        end = u->shard->end > end ? u->shard->end : end;
+    }
+    tsm_free(start);
+}
+
+static int add_measurement(struct tsm_plan *p, struct tsm_shard *const *shards, size_t n,
+                           unsigned source, struct tsm_str name, struct tsm_err *err)
+{
+    size_t first = p->nunits;
+    int code = TSM_OK;
+    for (size_t i = 0; i < n && !code; i++)
+        code = add_unit(p, shards[i], source, name, err);
+    find_runs(p, first);
+    return code;
+}
+
 /* Finds the measurements of a shard that match. */
 static int match_measurements(struct tsm_plan *p, const struct tsm_shard *shard,
                               const struct tsm_regex *re, struct tsm_name_set *found,
@@ -225,8 +259,7 @@ static int add_matching(struct tsm_plan *p, struct tsm_shard *const *shards, siz
     size_t nnames;
     const struct tsm_str *names = tsm_name_set_list(&found, &p->arena, &nnames);
     for (size_t m = 0; m < nnames && !code; m++)
-        for (size_t i = 0; i < n && !code; i++)
-            code = add_unit(p, shards[i], source, names[m], err);
+        code = add_measurement(p, shards, n, source, names[m], err);
     tsm_name_set_release(&found);
     return code;
 }
@@ -255,8 +288,7 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
             p->regex_source = true;
             code = add_matching(p, shards, n, (unsigned)i, s->regex->u.regex.re, err);
         } else {
-            for (size_t k = 0; k < n && !code; k++)
-                code = add_unit(p, shards[k], (unsigned)i, s->name, err);
+            code = add_measurement(p, shards, n, (unsigned)i, s->name, err);
         }
         tsm_free(shards);
         if (code)

@@ -12,6 +12,11 @@
  *   order, set by set.
  *
  * After that the plan does not change.
+ *
+ * Shards may overlap in time: InfluxDB up to 1.8 makes such groups after ALTER ... SHARD DURATION.
+ * So the units of a source and measurement are divided into runs of neighbours. The runs ascend and
+ * are disjoint in time; the units in a run must be merged. Usually each unit is a run. A series and
+ * time that two shards have counts twice, as in influxd.
  */
 #ifndef TSM_QUERY_PLAN_H
 #define TSM_QUERY_PLAN_H
@@ -55,6 +60,8 @@ struct tsm_unit {
     const struct tsm_shard *shard;
     struct tsm_str name;           /* measurement, unescaped */
     unsigned source;               /* number of the source in the statement */
+    unsigned run;                  /* the same for the units of a run, and only for them */
+    bool overlaps;                 /* its run has other units */
     unsigned machine;              /* which one has it, if several are asked */
     bool evicted;                  /* some files of the shard are in a pool */
     struct tsm_unit_field *fields; /* ascending by name */
