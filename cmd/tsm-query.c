@@ -263,7 +263,7 @@ static int count_deletion(struct tsm_asker *a, const struct tsm_statement *s,
         add_sources(out, s->u.show.sources, s->u.show.nsources, policies);
         if (s->u.show.condition) {
             tsm_buf_puts(out, " WHERE ");
-            tsm_expr_print(out, s->u.show.condition);
+            tsm_expr_print_again(out, s->u.show.condition);
         }
     }
     tsm_buf_puts(out, ";");

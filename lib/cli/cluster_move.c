@@ -230,7 +230,7 @@ static void print_select(struct tsm_buf *out, const struct part *p, struct tsm_s
         .database = p->move->db->name, .rp = rp, .name = p->move->measurement};
     struct tsm_select s = {
         .fields = &field, .nfields = 1, .sources = &source, .nsources = 1, .raw = true};
-    tsm_select_print(out, &s);
+    tsm_select_print_again(out, &s);
 }
 
 static int copy_policy(struct part *p, struct tsm_str rp, struct tsm_err *err)

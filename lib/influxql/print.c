@@ -1,9 +1,19 @@
-/* influxql/print.c: the tree as InfluxQL text, as influxql's String() methods write it. */
+/*
+ * influxql/print.c: the tree as InfluxQL text, as influxql's String() methods write it.
+ *
+ * Text that is parsed `again` differs from that only where the tree would change. So most stored
+ * continuous queries have the bytes that influxd gives them.
+ */
+#include <stdio.h>
+
 #include "base/num.h"
 #include "base/time.h"
 #include "influxql/ast.h"
 
 #include "base/banned.h"
+
+static void print_expr(struct tsm_buf *out, const struct tsm_expr *e, bool again);
+static void print_select(struct tsm_buf *out, const struct tsm_select *s, bool again);
 
 static void quote(struct tsm_buf *out, struct tsm_str s, char mark)
 {
@@ -48,15 +58,57 @@ void tsm_quote_ident(struct tsm_buf *out, struct tsm_str s)
         tsm_buf_byte(out, '"');
 }
 
-static void print_regex(struct tsm_buf *out, struct tsm_str s)
+/* The value of a parameter may have line breaks, or end with a backslash. Neither can stand between
+ * slashes, so an equivalent pattern is written. */
+void tsm_quote_regex(struct tsm_buf *out, struct tsm_str pattern)
 {
+    bool escaped = false, literal = false; /* after a backslash; between \Q and \E */
     tsm_buf_byte(out, '/');
-    for (size_t i = 0; i < s.n; i++) {
-        if (s.p[i] == '/')
-            tsm_buf_byte(out, '\\');
-        tsm_buf_byte(out, (uint8_t)s.p[i]);
+    for (size_t i = 0; i < pattern.n; i++) {
+        char c = pattern.p[i];
+        if (c == '\n' || c == '\r')
+            tsm_buf_printf(out, "%s%c%s",
+                           literal   ? "\\E\\"
+                           : escaped ? ""
+                                     : "\\",
+                           c == '\n' ? 'n' : 'r', literal ? "\\Q" : "");
+        else if (c == '/')
+            tsm_buf_puts(out, "\\/");
+        else
+            tsm_buf_byte(out, (uint8_t)c);
+        if (escaped && c == (literal ? 'E' : 'Q'))
+            literal = !literal;
+        escaped = c == '\\' && (literal || !escaped);
     }
+    if (pattern.n && pattern.p[pattern.n - 1] == '\\')
+        tsm_buf_puts(out, literal ? "\\E" : "(?:)");
     tsm_buf_byte(out, '/');
+}
+
+/* InfluxQL has no exponents, and a number without a point is an integer. */
+static void print_all_digits(struct tsm_buf *out, double v)
+{
+    char text[TSM_NUM_MAX];
+    size_t n = tsm_format_float_plain(text, v);
+    tsm_buf_add(out, text, n);
+    if (!memchr(text, '.', n))
+        tsm_buf_puts(out, ".0");
+}
+
+static void print_float(struct tsm_buf *out, double v, bool again)
+{
+    char text[TSM_NUM_MAX];
+    double read;
+    snprintf(text, sizeof text, "%.3f", v);
+    if (!again || (tsm_parse_float(tsm_str_of(text), &read) && read == v))
+        tsm_buf_puts(out, text);
+    else
+        print_all_digits(out, v);
+}
+
+static bool is_distinct(const struct tsm_expr *call)
+{
+    return tsm_str_eq(call->u.call.name, TSM_STR("distinct"));
 }
 
 static void print_list(struct tsm_buf *out, const struct tsm_expr *e)
@@ -70,19 +122,22 @@ static void print_list(struct tsm_buf *out, const struct tsm_expr *e)
     tsm_buf_byte(out, ')');
 }
 
-static void print_call(struct tsm_buf *out, const struct tsm_expr *e)
+static void print_call(struct tsm_buf *out, const struct tsm_expr *e, bool again)
 {
-    tsm_buf_str(out, e->u.call.name);
+    if (again && !is_distinct(e))
+        tsm_quote_ident(out, e->u.call.name);
+    else
+        tsm_buf_str(out, e->u.call.name);
     tsm_buf_byte(out, '(');
     for (size_t i = 0; i < e->u.call.nargs; i++) {
         if (i)
             tsm_buf_puts(out, ", ");
-        tsm_expr_print(out, e->u.call.args[i]);
+        print_expr(out, e->u.call.args[i], again);
     }
     tsm_buf_byte(out, ')');
 }
 
-static void print_literal(struct tsm_buf *out, const struct tsm_expr *e)
+static void print_literal(struct tsm_buf *out, const struct tsm_expr *e, bool again)
 {
     char text[TSM_NUM_MAX];
     switch (e->kind) {
@@ -96,7 +151,7 @@ static void print_literal(struct tsm_buf *out, const struct tsm_expr *e)
         tsm_buf_add(out, text, tsm_format_uint(text, e->u.uinteger));
         break;
     case TSM_EXPR_NUMBER:
-        tsm_buf_printf(out, "%.3f", e->u.number);
+        print_float(out, e->u.number, again);
         break;
     case TSM_EXPR_BOOLEAN:
         tsm_buf_puts(out, e->u.boolean ? "true" : "false");
@@ -115,21 +170,54 @@ static void print_literal(struct tsm_buf *out, const struct tsm_expr *e)
     }
 }
 
-void tsm_expr_print(struct tsm_buf *out, const struct tsm_expr *e)
+/* Whether a binary expression is what the parser makes of -x or +x. */
+static bool is_signed(const struct tsm_expr *e)
+{
+    const struct tsm_expr *factor = e->u.binary.lhs, *x = e->u.binary.rhs;
+    return e->u.binary.op == TSM_TOK_MUL && factor->kind == TSM_EXPR_INTEGER &&
+           (factor->u.integer == 1 || factor->u.integer == -1) &&
+           (x->kind == TSM_EXPR_VAR || x->kind == TSM_EXPR_PAREN ||
+            (x->kind == TSM_EXPR_CALL && !is_distinct(x)));
+}
+
+/* Whether op would take only a part of this operand. Conditions may be joined in any order. */
+static bool falls_apart(const struct tsm_expr *e, enum tsm_token op, bool right)
+{
+    bool joins = op == TSM_TOK_AND || op == TSM_TOK_OR;
+    return e->kind == TSM_EXPR_BINARY &&
+           tsm_token_precedence(e->u.binary.op) < tsm_token_precedence(op) + (right && !joins);
+}
+
+static void print_operand(struct tsm_buf *out, const struct tsm_expr *e, enum tsm_token op,
+                          bool right, bool again)
+{
+    if (!again || !falls_apart(e, op, right)) {
+        print_expr(out, e, again);
+    } else if (is_signed(e)) { /* a / -b is not a / -1 * b */
+        tsm_buf_byte(out, e->u.binary.lhs->u.integer < 0 ? '-' : '+');
+        print_expr(out, e->u.binary.rhs, true);
+    } else {
+        tsm_buf_byte(out, '(');
+        print_expr(out, e, true);
+        tsm_buf_byte(out, ')');
+    }
+}
+
+static void print_expr(struct tsm_buf *out, const struct tsm_expr *e, bool again)
 {
     switch (e->kind) {
     case TSM_EXPR_BINARY:
-        tsm_expr_print(out, e->u.binary.lhs);
+        print_operand(out, e->u.binary.lhs, e->u.binary.op, false, again);
         tsm_buf_printf(out, " %s ", tsm_token_text(e->u.binary.op));
-        tsm_expr_print(out, e->u.binary.rhs);
+        print_operand(out, e->u.binary.rhs, e->u.binary.op, true, again);
         break;
     case TSM_EXPR_PAREN:
         tsm_buf_byte(out, '(');
-        tsm_expr_print(out, e->u.paren);
+        print_expr(out, e->u.paren, again);
         tsm_buf_byte(out, ')');
         break;
     case TSM_EXPR_CALL:
-        print_call(out, e);
+        print_call(out, e, again);
         break;
     case TSM_EXPR_VAR:
         tsm_quote_ident(out, e->u.var.name);
@@ -142,29 +230,26 @@ void tsm_expr_print(struct tsm_buf *out, const struct tsm_expr *e)
             tsm_buf_printf(out, "::%s", tsm_data_type_name(e->u.wildcard));
         break;
     case TSM_EXPR_REGEX:
-        print_regex(out, e->u.regex.text);
+        tsm_quote_regex(out, e->u.regex.text);
         break;
     case TSM_EXPR_DISTINCT:
         tsm_buf_puts(out, "DISTINCT ");
-        tsm_buf_str(out, e->u.string);
+        if (again)
+            tsm_quote_ident(out, e->u.string);
+        else
+            tsm_buf_str(out, e->u.string);
         break;
     case TSM_EXPR_LIST:
         print_list(out, e);
         break;
     default:
-        print_literal(out, e);
+        print_literal(out, e, again);
         break;
     }
 }
 
-void tsm_source_print(struct tsm_buf *out, const struct tsm_source *s)
+static void print_qualifiers(struct tsm_buf *out, const struct tsm_source *s)
 {
-    if (s->subquery) {
-        tsm_buf_byte(out, '(');
-        tsm_select_print(out, s->subquery);
-        tsm_buf_byte(out, ')');
-        return;
-    }
     if (s->database.n) {
         tsm_quote_ident(out, s->database);
         tsm_buf_byte(out, '.');
@@ -173,13 +258,34 @@ void tsm_source_print(struct tsm_buf *out, const struct tsm_source *s)
         tsm_quote_ident(out, s->rp);
     if (s->database.n || s->rp.n)
         tsm_buf_byte(out, '.');
-    if (s->name.n)
-        tsm_quote_ident(out, s->name);
-    else if (s->regex)
-        tsm_expr_print(out, s->regex);
 }
 
-static void print_fill(struct tsm_buf *out, const struct tsm_select *s)
+static void print_source(struct tsm_buf *out, const struct tsm_source *s, bool again)
+{
+    if (s->subquery) {
+        tsm_buf_byte(out, '(');
+        print_select(out, s->subquery, again);
+        tsm_buf_byte(out, ')');
+        return;
+    }
+    print_qualifiers(out, s);
+    if (s->regex)
+        print_expr(out, s->regex, again);
+    else if (s->name.n || again)
+        tsm_quote_ident(out, s->name);
+}
+
+static void print_target(struct tsm_buf *out, const struct tsm_source *s, bool again)
+{
+    tsm_buf_puts(out, " INTO ");
+    print_qualifiers(out, s);
+    if (s->name.n || (again && !s->database.n && !s->rp.n))
+        tsm_quote_ident(out, s->name);
+    else
+        tsm_buf_puts(out, ":MEASUREMENT");
+}
+
+static void print_fill(struct tsm_buf *out, const struct tsm_select *s, bool again)
 {
     char text[TSM_NUM_MAX];
     switch (s->fill) {
@@ -196,7 +302,9 @@ static void print_fill(struct tsm_buf *out, const struct tsm_select *s)
         break;
     case TSM_FILL_NUMBER:
         tsm_buf_puts(out, " fill(");
-        if (s->fill_value->kind == TSM_EXPR_NUMBER)
+        if (s->fill_value->kind == TSM_EXPR_NUMBER && again)
+            print_all_digits(out, s->fill_value->u.number);
+        else if (s->fill_value->kind == TSM_EXPR_NUMBER)
             tsm_buf_add(out, text, tsm_format_float_g(text, s->fill_value->u.number));
         else
             tsm_buf_add(out, text, tsm_format_int(text, s->fill_value->u.integer));
@@ -211,12 +319,12 @@ static void print_number(struct tsm_buf *out, const char *clause, int64_t n)
         tsm_buf_printf(out, " %s %lld", clause, (long long)n);
 }
 
-static void print_fields(struct tsm_buf *out, const struct tsm_select *s)
+static void print_fields(struct tsm_buf *out, const struct tsm_select *s, bool again)
 {
     for (size_t i = 0; i < s->nfields; i++) {
         if (i)
             tsm_buf_puts(out, ", ");
-        tsm_expr_print(out, s->fields[i].expr);
+        print_expr(out, s->fields[i].expr, again);
         if (s->fields[i].alias.n) {
             tsm_buf_puts(out, " AS ");
             tsm_quote_ident(out, s->fields[i].alias);
@@ -224,29 +332,25 @@ static void print_fields(struct tsm_buf *out, const struct tsm_select *s)
     }
 }
 
-void tsm_select_print(struct tsm_buf *out, const struct tsm_select *s)
+static void print_select(struct tsm_buf *out, const struct tsm_select *s, bool again)
 {
     tsm_buf_puts(out, "SELECT ");
-    print_fields(out, s);
-    if (s->target) {
-        tsm_buf_puts(out, " INTO ");
-        tsm_source_print(out, s->target);
-        if (s->target->name.n == 0)
-            tsm_buf_puts(out, ":MEASUREMENT");
-    }
+    print_fields(out, s, again);
+    if (s->target)
+        print_target(out, s->target, again);
     for (size_t i = 0; i < s->nsources; i++) {
         tsm_buf_puts(out, i ? ", " : " FROM ");
-        tsm_source_print(out, &s->sources[i]);
+        print_source(out, &s->sources[i], again);
     }
     if (s->condition) {
         tsm_buf_puts(out, " WHERE ");
-        tsm_expr_print(out, s->condition);
+        print_expr(out, s->condition, again);
     }
     for (size_t i = 0; i < s->ndimensions; i++) {
         tsm_buf_puts(out, i ? ", " : " GROUP BY ");
-        tsm_expr_print(out, s->dimensions[i]);
+        print_expr(out, s->dimensions[i], again);
     }
-    print_fill(out, s);
+    print_fill(out, s, again);
     if (s->ordered)
         tsm_buf_printf(out, " ORDER BY %s%s", s->order_named ? "time " : "",
                        s->descending ? "DESC" : "ASC");
@@ -255,10 +359,35 @@ void tsm_select_print(struct tsm_buf *out, const struct tsm_select *s)
     print_number(out, "SLIMIT", s->slimit);
     print_number(out, "SOFFSET", s->soffset);
     if (s->zone.n) {
-        tsm_buf_puts(out, " TZ('");
-        tsm_buf_str(out, s->zone);
-        tsm_buf_puts(out, "')");
+        tsm_buf_puts(out, " TZ(");
+        tsm_quote_string(out, s->zone);
+        tsm_buf_byte(out, ')');
     }
+}
+
+void tsm_expr_print(struct tsm_buf *out, const struct tsm_expr *e)
+{
+    print_expr(out, e, false);
+}
+
+void tsm_expr_print_again(struct tsm_buf *out, const struct tsm_expr *e)
+{
+    print_expr(out, e, true);
+}
+
+void tsm_select_print(struct tsm_buf *out, const struct tsm_select *s)
+{
+    print_select(out, s, false);
+}
+
+void tsm_select_print_again(struct tsm_buf *out, const struct tsm_select *s)
+{
+    print_select(out, s, true);
+}
+
+void tsm_source_print(struct tsm_buf *out, const struct tsm_source *s)
+{
+    print_source(out, s, true);
 }
 
 /* ---- names of columns ------------------------------------------------------------------------ */

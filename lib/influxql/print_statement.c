@@ -15,6 +15,8 @@
 struct printer {
     struct tsm_buf *out;
     bool again; /* the text will be parsed */
+    void (*expr)(struct tsm_buf *out, const struct tsm_expr *e);
+    void (*select)(struct tsm_buf *out, const struct tsm_select *s);
 };
 
 static void puts_ident(struct tsm_buf *out, const char *before, struct tsm_str name)
@@ -66,8 +68,9 @@ static void print_number(struct tsm_buf *out, const char *clause, int64_t n)
         tsm_buf_printf(out, " %s %" PRId64, clause, n);
 }
 
-static void print_show(struct tsm_buf *out, const struct tsm_statement *st)
+static void print_show(const struct printer *p, const struct tsm_statement *st)
 {
+    struct tsm_buf *out = p->out;
     const struct tsm_show *s = &st->u.show;
     bool measurements = st->kind == TSM_STATEMENT_SHOW_MEASUREMENTS;
     tsm_buf_puts(out, st->title);
@@ -86,11 +89,11 @@ static void print_show(struct tsm_buf *out, const struct tsm_statement *st)
     print_with_key(out, s);
     if (s->condition) {
         tsm_buf_puts(out, " WHERE ");
-        tsm_expr_print(out, s->condition);
+        p->expr(out, s->condition);
     }
     for (size_t i = 0; i < s->ndimensions; i++) {
         tsm_buf_puts(out, i ? ", " : " GROUP BY ");
-        tsm_expr_print(out, s->dimensions[i]);
+        p->expr(out, s->dimensions[i]);
     }
     if (s->ordered)
         tsm_buf_printf(out, " ORDER BY %s%s", s->order_named ? "time " : "",
@@ -127,6 +130,7 @@ static void print_create_database(const struct printer *p, const struct tsm_ddl 
     if (!d->with_policy)
         return;
     tsm_buf_puts(p->out, " WITH");
+    size_t bare = p->out->len;
     if (d->has_duration && p->again) {
         print_duration(p->out, " DURATION ", d->duration);
     } else if (d->has_duration) {
@@ -142,12 +146,13 @@ static void print_create_database(const struct printer *p, const struct tsm_ddl 
         tsm_buf_add(p->out, text, tsm_format_duration_go(text, d->shard_duration));
     }
     print_write_limits(p->out, d);
-    if (d->name.n)
+    if (d->name.n || (p->again && p->out->len == bare))
         puts_ident(p->out, " NAME ", d->name);
 }
 
-static void print_policy(struct tsm_buf *out, const struct tsm_statement *st)
+static void print_policy(const struct printer *p, const struct tsm_statement *st)
 {
+    struct tsm_buf *out = p->out;
     const struct tsm_ddl *d = &st->u.ddl;
     tsm_buf_printf(out, "%s ", st->title);
     tsm_quote_ident(out, d->name);
@@ -159,7 +164,7 @@ static void print_policy(struct tsm_buf *out, const struct tsm_statement *st)
     if (d->has_replication)
         tsm_buf_printf(out, " REPLICATION %" PRId32, d->replication);
     if (d->has_shard_duration &&
-        (d->shard_duration > 0 || st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY))
+        (p->again || d->shard_duration > 0 || st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY))
         print_duration(out, " SHARD DURATION ", d->shard_duration);
     if (d->make_default)
         tsm_buf_puts(out, " DEFAULT");
@@ -207,8 +212,9 @@ static void print_grant(struct tsm_buf *out, const struct tsm_statement *st)
     puts_ident(out, st->kind == TSM_STATEMENT_GRANT ? " TO " : " FROM ", u->name);
 }
 
-static void print_continuous(struct tsm_buf *out, const struct tsm_statement *st)
+static void print_continuous(const struct printer *p, const struct tsm_statement *st)
 {
+    struct tsm_buf *out = p->out;
     const struct tsm_continuous_clauses *c = &st->u.continuous;
     tsm_buf_printf(out, "%s ", st->title);
     tsm_quote_ident(out, c->name);
@@ -222,7 +228,7 @@ static void print_continuous(struct tsm_buf *out, const struct tsm_statement *st
     if (c->range > 0)
         print_duration(out, " FOR ", c->range);
     tsm_buf_puts(out, " BEGIN ");
-    tsm_select_print(out, c->select);
+    p->select(out, c->select);
     tsm_buf_puts(out, " END");
 }
 
@@ -272,10 +278,10 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
         tsm_buf_puts(out, st->analyze ? "EXPLAIN ANALYZE " : "EXPLAIN ");
         if (st->verbose)
             tsm_buf_puts(out, "VERBOSE ");
-        tsm_select_print(out, st->u.select);
+        p->select(out, st->u.select);
         break;
     case TSM_STATEMENT_SELECT:
-        tsm_select_print(out, st->u.select);
+        p->select(out, st->u.select);
         break;
     case TSM_STATEMENT_DELETE:
     case TSM_STATEMENT_DROP_SERIES:
@@ -286,7 +292,7 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
     case TSM_STATEMENT_SHOW_TAG_VALUES:
     case TSM_STATEMENT_SHOW_FIELD_KEYS:
     case TSM_STATEMENT_SHOW_CARDINALITY:
-        print_show(out, st);
+        print_show(p, st);
         break;
     case TSM_STATEMENT_SHOW_STATS:
     case TSM_STATEMENT_SHOW_DIAGNOSTICS:
@@ -321,7 +327,7 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
     case TSM_STATEMENT_CREATE_RETENTION_POLICY:
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
     case TSM_STATEMENT_DROP_RETENTION_POLICY:
-        print_policy(out, st);
+        print_policy(p, st);
         break;
     case TSM_STATEMENT_CREATE_USER:
     case TSM_STATEMENT_DROP_USER:
@@ -335,7 +341,7 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
         break;
     case TSM_STATEMENT_CREATE_CONTINUOUS_QUERY:
     case TSM_STATEMENT_DROP_CONTINUOUS_QUERY:
-        print_continuous(out, st);
+        print_continuous(p, st);
         break;
     case TSM_STATEMENT_CREATE_SUBSCRIPTION:
     case TSM_STATEMENT_DROP_SUBSCRIPTION:
@@ -346,10 +352,10 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
 
 void tsm_statement_print(struct tsm_buf *out, const struct tsm_statement *st)
 {
-    print_statement(&(struct printer){out, false}, st);
+    print_statement(&(struct printer){out, false, tsm_expr_print, tsm_select_print}, st);
 }
 
 void tsm_statement_print_again(struct tsm_buf *out, const struct tsm_statement *st)
 {
-    print_statement(&(struct printer){out, true}, st);
+    print_statement(&(struct printer){out, true, tsm_expr_print_again, tsm_select_print_again}, st);
 }

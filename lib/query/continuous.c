@@ -155,22 +155,16 @@ int tsm_continuous_runs_save(const struct tsm_fs *fs, const char *dir,
 
 /* ---- the statement --------------------------------------------------------------------------- */
 
-static bool is_time(const struct tsm_expr *e)
-{
-    return e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_UNKNOWN &&
-           tsm_str_eq(e->u.var.name, TSM_STR("time"));
-}
-
-/* Replaces comparisons with time, and calls, by true. */
+/* Replaces comparisons with time by true. Calls such as abs(x) stay; influxd replaces them, too. */
 static void drop_time(struct tsm_expr *e)
 {
-    bool drop = e->kind == TSM_EXPR_CALL;
+    bool drop = false;
     if (e->kind == TSM_EXPR_PAREN) {
         drop_time(e->u.paren);
     } else if (e->kind == TSM_EXPR_BINARY) {
         drop_time(e->u.binary.lhs);
         drop_time(e->u.binary.rhs);
-        drop = is_time(e->u.binary.lhs);
+        drop = tsm_expr_is_time(e->u.binary.lhs) || tsm_expr_is_time(e->u.binary.rhs);
     }
     if (!drop)
         return;
@@ -189,14 +183,14 @@ static int print_run(struct tsm_buf *out, struct tsm_arena *a, const struct tsm_
     if (s->condition) {
         struct tsm_expr *own = tsm_expr_copy(a, s->condition);
         drop_time(own);
-        tsm_expr_print(&condition, own);
+        tsm_expr_print_again(&condition, own);
         tsm_buf_puts(&condition, " AND ");
     }
     int n = (int)tsm_format_rfc3339(from, start), m = (int)tsm_format_rfc3339(to, end);
     tsm_buf_printf(&condition, "time >= '%.*s' AND time < '%.*s'", n, from, m, to);
     int rc = tsm_parse_expr(tsm_buf_view(&condition), &ast, &copy.condition, err);
     if (rc == TSM_OK)
-        tsm_select_print(out, &copy);
+        tsm_select_print_again(out, &copy);
     else
         tsm_err_wrap(err, TSM_EQUERY, "unable to set time range");
     tsm_ast_release(&ast);

@@ -4,6 +4,7 @@
 #include "query/context/access.h"
 #include "query/change/change.h"
 #include "query/change/directory.h"
+#include "query/change/repeat.h"
 #include "query/plan/complete.h"
 #include "query/context/context.h"
 #include "query/exec/exec.h"
@@ -154,10 +155,18 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         rc = tsm_change_of(st, q->meta, opt->database, opt->rp, opt->now, &arena, &c, err);
     if (st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY && !tsm_query_ctx_is_admin(q))
         c.owner = opt->user;
+    bool rounded = false;
+    if (rc == TSM_OK && st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        (void)tsm_continuous_repeated(q->meta, &st->u.continuous, c.text, &rounded);
     if (rc == TSM_OK) {
         tsm_query_ctx_forget(q);
         rc = q->backend->change(q->backend->ctx, &c, err);
     }
+    if (rc == TSM_OK && rounded)
+        rc = sink->message(sink, "warning",
+                           "the continuous query exists in a less exact form, as older versions "
+                           "stored it: drop it and create it again",
+                           err);
     if (rc == TSM_OK && opt->read_only)
         rc = warn_of_change(st, &c, sink, err);
     tsm_arena_release(&arena);
@@ -231,23 +240,12 @@ static int warn_of_skipped(struct tsm_buf *skipped, struct tsm_sink *sink, struc
     return rc;
 }
 
-/* A statement has failed, so the query ends. influxd then answers like this. If the failed
- * statement is the last one, it gets its error. Otherwise it and those after it get "not executed",
- * except for the last one, which gets nothing. err has the error that this hides. When the answer
- * is sent in chunks, the failed statement gets both. */
-static int refuse_rest(struct counter *c, size_t failed, size_t n, bool chunked,
-                       const char *message)
+/* A statement has failed, so the query ends. As in InfluxDB since 1.9, it keeps its error, and each
+ * later one gets "not executed". */
+static int refuse_rest(struct counter *c, size_t failed, size_t n, const char *message)
 {
-    if (failed + 1 == n)
-        return c->base.statement_end(&c->base, message, NULL);
-    int rc = TSM_OK;
-    if (chunked)
-        rc = c->base.statement_end(&c->base, message, NULL);
-    if (chunked && rc == TSM_OK)
-        rc = c->base.statement_begin(&c->base, (unsigned)failed, NULL);
-    if (rc == TSM_OK)
-        rc = c->base.statement_end(&c->base, "not executed", NULL);
-    for (size_t i = failed + 1; i + 1 < n && rc == TSM_OK; i++) {
+    int rc = c->base.statement_end(&c->base, message, NULL);
+    for (size_t i = failed + 1; i < n && rc == TSM_OK; i++) {
         rc = c->base.statement_begin(&c->base, (unsigned)i, NULL);
         if (rc == TSM_OK)
             rc = c->base.statement_end(&c->base, "not executed", NULL);
@@ -284,7 +282,7 @@ static int run_all(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct co
         if (err)
             *err = cause;
         if (!c->failed)
-            (void)refuse_rest(c, i, ast->nstatements, q->opt->chunked, cause.msg);
+            (void)refuse_rest(c, i, ast->nstatements, cause.msg);
         if (!c->failed && rc == TSM_ELIMIT) /* an error of the statement, not of the sink */
             rc = TSM_EQUERY;
         return c->failed ? c->failed : rc;

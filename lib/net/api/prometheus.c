@@ -203,13 +203,12 @@ int tsm_prometheus_write(const uint8_t *p, size_t n, struct tsm_points *out,
 /* A regular expression that has to match all of a text, as a literal. */
 static void put_regex(struct tsm_buf *out, struct tsm_str re)
 {
-    tsm_buf_puts(out, "/^(?:");
-    for (size_t i = 0; i < re.n; i++) {
-        if (re.p[i] == '/')
-            tsm_buf_byte(out, '\\');
-        tsm_buf_byte(out, (uint8_t)re.p[i]);
-    }
-    tsm_buf_puts(out, ")$/");
+    struct tsm_buf whole = {0};
+    tsm_buf_puts(&whole, "^(?:");
+    tsm_buf_str(&whole, re);
+    tsm_buf_puts(&whole, ")$");
+    tsm_quote_regex(out, tsm_buf_view(&whole));
+    tsm_buf_release(&whole);
 }
 
 struct matcher {

@@ -2,6 +2,7 @@
  * query/change/change_text.c: makes a change from a statement. Everything that depends on the user,
  * on chance or on the state of meta.db is decided here, once.
  */
+#include "influxql/parser.h"
 #include "query/change/change.h"
 #include "query/plan/complete.h"
 #include "query/change/delete_check.h"
@@ -62,6 +63,16 @@ static void find_shard(const struct tsm_meta *m, uint64_t shard, struct tsm_aren
     c->shard_start = g->start;
 }
 
+/* A parameter can have a value that InfluxQL cannot spell, such as a carriage return. */
+static int check_text(struct tsm_str text, struct tsm_err *err)
+{
+    struct tsm_ast ast;
+    int rc = tsm_parse_query(text, &ast, err);
+    tsm_ast_release(&ast);
+    return rc == TSM_EPARSE ? tsm_err_wrap(err, TSM_EQUERY, "a value cannot be written as InfluxQL")
+                            : rc;
+}
+
 int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, struct tsm_str database,
                   struct tsm_str rp, int64_t now, struct tsm_arena *a, struct tsm_change *c,
                   struct tsm_err *err)
@@ -88,5 +99,5 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
     tsm_statement_print_again(&text, &copy);
     c->text = tsm_arena_str(a, tsm_buf_view(&text));
     tsm_buf_release(&text);
-    return TSM_OK;
+    return check_text(c->text, err);
 }

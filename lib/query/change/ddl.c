@@ -6,6 +6,7 @@
  * process dies before the files are removed, the same statement removes them when it is given
  * again, although meta.db no longer has the name.
  */
+#include "query/change/repeat.h"
 #include "query/change/change_place.h"
 
 #include "base/banned.h"
@@ -124,13 +125,12 @@ static int change_user(struct ddl *run, struct tsm_meta *m, struct tsm_err *err)
 static int create_continuous(struct ddl *run, struct tsm_meta *m, struct tsm_err *err)
 {
     const struct tsm_continuous_clauses *c = &run->st->u.continuous;
-    struct tsm_buf text = {0};
-    tsm_statement_print(&text, run->st);
-    struct tsm_continuous new = {
-        .name = c->name, .query = tsm_buf_view(&text), .owner = run->change->owner};
-    int rc = tsm_meta_create_continuous(m, c->database, &new, err);
-    tsm_buf_release(&text);
-    return rc;
+    bool rounded;
+    const struct tsm_continuous *old = tsm_continuous_repeated(m, c, run->change->text, &rounded);
+    struct tsm_continuous new = {.name = c->name,
+                                 .query = old ? old->query : run->change->text,
+                                 .owner = run->change->owner};
+    return tsm_meta_create_continuous(m, c->database, &new, err);
 }
 
 static int change_subscription(struct ddl *run, struct tsm_meta *m, struct tsm_err *err)

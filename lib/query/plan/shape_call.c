@@ -11,7 +11,7 @@
 static struct tsm_str printed(struct tsm_shaper *k, const struct tsm_expr *e)
 {
     struct tsm_buf text = {0};
-    tsm_expr_print(&text, e);
+    tsm_expr_print_again(&text, e);
     struct tsm_str out = tsm_arena_str(k->a, tsm_buf_view(&text));
     tsm_buf_release(&text);
     return out;
