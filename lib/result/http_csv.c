@@ -77,14 +77,16 @@ static int statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
 static void make_prefix(struct http_csv *c, const struct tsm_series_head *head)
 {
     struct tsm_buf tags = {0};
+    void (*put)(struct tsm_buf *, struct tsm_str) = c->w.opt.plain_tags ? tsm_buf_str
+                                                                        : tsm_escape_tag;
     for (size_t i = 0; i < head->ntags; i++) {
         if (!head->tags[i].value.n)
             continue;
         if (tags.len)
             tsm_buf_byte(&tags, ',');
-        tsm_escape_tag(&tags, head->tags[i].key);
+        put(&tags, head->tags[i].key);
         tsm_buf_byte(&tags, '=');
-        tsm_escape_tag(&tags, head->tags[i].value);
+        put(&tags, head->tags[i].value);
     }
     tsm_buf_reset(&c->prefix);
     put_field(&c->prefix, head->name);
@@ -118,6 +120,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     c->new_statement = false;
     make_prefix(c, head);
     c->w.head = head;
+    tsm_time_text_zone(&c->w.time, head->zone);
     return tsm_output_check(c->w.out, err);
 }
 

@@ -114,7 +114,7 @@ static void put_list(struct tsm_buf *out, struct tsm_str s)
     json_decref(list);
 }
 
-static void put_cell(const struct msgpack_writer *m, struct tsm_buf *out, const struct tsm_cells *c,
+static void put_cell(struct msgpack_writer *m, struct tsm_buf *out, const struct tsm_cells *c,
                      size_t row)
 {
     msgpack_packer p = packer(out);
@@ -139,7 +139,12 @@ static void put_cell(const struct msgpack_writer *m, struct tsm_buf *out, const 
         put_text(out, c->v.s[row]);
         break;
     case TSM_TIME:
-        put_time(m, &p, c->v.i[row]);
+        if (m->w.opt.time_strings) {
+            char text[TSM_NUM_MAX];
+            put_text(out, tsm_str(text, tsm_plain_text(&m->w.time, text, c, row)));
+        } else {
+            put_time(m, &p, c->v.i[row]);
+        }
         break;
     case TSM_NONE:
         msgpack_pack_nil(&p);
@@ -266,6 +271,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     for (size_t i = 0; i < head->ncolumns; i++)
         put_text(&m->head, head->columns[i].name);
     m->w.head = head;
+    tsm_time_text_zone(&m->w.time, head->zone);
     return TSM_OK;
 }
 

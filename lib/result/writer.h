@@ -39,6 +39,8 @@ struct tsm_result_options {
      * HTTP_CSV. */
     /* influxd's chunked=true: a document for so many rows of a series; 0: one document. */
     uint64_t chunk_rows;
+    bool plain_tags;     /* HTTP_CSV: no backslashes in the column tags, as in InfluxDB 1.12 */
+    bool time_strings;   /* MessagePack: RFC 3339 instead of its type for times */
     uint64_t row_limit;  /* the writer stops after so many rows (TSM_ESTOP); 0: no limit */
     size_t document_max; /* MessagePack: bytes of a document, TSM_ELIMIT beyond that; 0: no limit */
     enum tsm_chunking (*chunking)(void *ctx, unsigned statement); /* NULL: rows */

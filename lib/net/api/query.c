@@ -40,6 +40,7 @@ struct tsm_query_request {
     struct tsm_output out;
     uint64_t task;
     bool async, answered, chunked;
+    bool rfc3339; /* time_format asks for it */
     uint64_t rows;
     int code;
     struct tsm_err err;
@@ -120,6 +121,8 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
         .format = call->format,
         .epoch_unit = epoch_unit(trim(tsm_request_value(r, TSM_STR("epoch")))),
         .pretty = call->pretty,
+        .time_strings = q->rfc3339,
+        .plain_tags = opt->dialect == TSM_DIALECT_1_12,
         .row_limit = opt->max_row_limit,
         .document_max = (size_t)opt->query_memory,
         .chunking = chunking,
@@ -130,8 +133,10 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
         r->type = TSM_ROWS_CONTENT_TYPE;
         return tsm_rows_writer_new(&q->out);
     }
-    if (ro.format == TSM_FORMAT_HTTP_CSV && !ro.epoch_unit)
-        ro.epoch_unit = 1; /* influxd's CSV has numbers in any case */
+    if (q->rfc3339)
+        ro.epoch_unit = 0;
+    else if (ro.format == TSM_FORMAT_HTTP_CSV && !ro.epoch_unit)
+        ro.epoch_unit = 1; /* influxd's CSV has numbers by default */
     q->chunked = tsm_str_eq(tsm_request_value(r, TSM_STR("chunked")), TSM_STR("true"));
     if (q->chunked) {
         int64_t n;
@@ -374,6 +379,19 @@ static bool is_allowed(struct tsm_query_request *q)
     return false;
 }
 
+/* False: an answer has been set. InfluxDB 1.8 ignores the parameter, so it refuses no value. */
+static bool read_time_format(struct tsm_query_request *q)
+{
+    struct tsm_str format = trim(tsm_request_value(q->r, TSM_STR("time_format")));
+    q->rfc3339 = tsm_str_eq(format, TSM_STR("rfc3339"));
+    if (q->rfc3339 || !format.n || tsm_str_eq(format, TSM_STR("epoch")) ||
+        tsm_call(q->r)->opt->dialect == TSM_DIALECT_1_8)
+        return true;
+    tsm_request_error(q->r, MHD_HTTP_BAD_REQUEST,
+                      "Time format must be one of the following: rfc3339,epoch");
+    return false;
+}
+
 /* Reads and parses the query. False: an answer has been set. When the query cannot run, q->code
  * says why. */
 static bool prepare(struct tsm_query_request *q)
@@ -388,6 +406,8 @@ static bool prepare(struct tsm_query_request *q)
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "missing required parameter \"q\"");
         return false;
     }
+    if (!read_time_format(q))
+        return false;
     struct tsm_str params = tsm_request_value(r, TSM_STR("params"));
     if (params.n && tsm_bind_json(params, &q->bindings, &r->arena, &q->err) != TSM_OK) {
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);

@@ -82,6 +82,8 @@ static int of_show(const struct walk *w, const struct tsm_statement *st, int32_t
 {
     const struct tsm_show *s = &st->u.show;
     struct walk on = *w;
+    if (s->all_databases) /* the answer has those that the user may read */
+        return TSM_OK;
     if (s->database.n)
         on.database = s->database;
     int rc = need(&on, privilege, on.database);

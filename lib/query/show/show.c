@@ -30,7 +30,8 @@ static int show_from_shards(struct tsm_shower *s, enum tsm_statement_kind kind)
 static int show_of_database(struct tsm_query_ctx *q, const struct tsm_statement *st,
                             struct tsm_sink *sink, struct tsm_err *err)
 {
-    struct tsm_shower s = {.q = q, .show = &st->u.show, .sink = sink, .err = err};
+    struct tsm_shower s = {
+        .q = q, .show = &st->u.show, .rp = st->u.show.rp, .sink = sink, .err = err};
     bool sources_decide = st->kind == TSM_STATEMENT_SHOW_SERIES ||
                           st->kind == TSM_STATEMENT_SHOW_FIELD_KEYS ||
                           st->kind == TSM_STATEMENT_SHOW_CARDINALITY;
@@ -46,6 +47,24 @@ static int show_of_database(struct tsm_query_ctx *q, const struct tsm_statement 
     tsm_free(s.shards);
     tsm_arena_release(&s.arena);
     return rc;
+}
+
+/* Whoever has the shards answers. */
+static int show_contents(struct tsm_query_ctx *q, const struct tsm_statement *st,
+                         struct tsm_sink *sink, struct tsm_err *err)
+{
+    if (q->opt->show)
+        return q->opt->show(q->opt->show_ctx, st, sink, err);
+    int rc = tsm_query_ctx_meta(q, err);
+    return rc == TSM_OK ? show_of_database(q, st, sink, err) : rc;
+}
+
+/* A machine that merges answers asks for one policy at a time, and wants only the names. */
+static bool is_by_policy(const struct tsm_query_ctx *q, const struct tsm_statement *st)
+{
+    const struct tsm_show *s = &st->u.show;
+    return st->kind == TSM_STATEMENT_SHOW_MEASUREMENTS &&
+           (s->all_databases || s->all_rps || (s->rp.n && !q->opt->list_items));
 }
 
 static int show_stats(struct tsm_query_ctx *q, const struct tsm_statement *st,
@@ -74,8 +93,10 @@ int tsm_show_run(struct tsm_query_ctx *q, const struct tsm_statement *st, struct
     default:
         break;
     }
-    if (q->opt->show && tsm_show_reads_shards(st->kind))
-        return q->opt->show(q->opt->show_ctx, st, sink, err);
+    if (is_by_policy(q, st))
+        return tsm_show_by_policy(q, st, show_contents, sink, err);
+    if (tsm_show_reads_shards(st->kind))
+        return show_contents(q, st, sink, err);
     int rc = tsm_query_ctx_meta(q, err);
     if (rc != TSM_OK)
         return rc;

@@ -289,12 +289,18 @@ static int add_set(struct counter *c, const struct tsm_unit *u, const struct tsm
 
 static struct tsm_series_head head_of(const struct counter *c, const struct tsm_plan_group *g)
 {
-    static const struct tsm_column_head column = {{"count", 5}, TSM_ROLE_OTHER};
+    static const struct tsm_column_head count = {{"count", 5}, TSM_ROLE_OTHER};
+    static const struct tsm_column_head estimation = {{"cardinality estimation", 22},
+                                                      TSM_ROLE_OTHER};
+    const struct tsm_show *s = c->s->show;
+    bool estimates = c->s->q->opt->dialect == TSM_DIALECT_1_12 &&
+                     s->subject == TSM_CARDINALITY_SERIES && !s->exact && !s->ndimensions &&
+                     !s->limit && !s->offset;
     bool strip = c->s->show->subject == TSM_CARDINALITY_MEASUREMENT;
     return (struct tsm_series_head){.name = strip ? tsm_str("", 0) : g->name,
                                     .tags = g->tags,
                                     .ntags = c->x.plan.ndimensions,
-                                    .columns = &column,
+                                    .columns = estimates ? &estimation : &count,
                                     .ncolumns = 1};
 }
 

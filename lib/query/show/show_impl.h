@@ -3,7 +3,7 @@
  *
  * For most of them influxd uses its in-memory index, which covers all shards and policies of a
  * database. So a time range or a policy only decides whether there is an answer, not which series
- * are in it.
+ * are in it. SHOW TAG VALUES and SHOW MEASUREMENTS heed a policy, as in InfluxDB 1.12.
  */
 #ifndef TSM_QUERY_SHOW_IMPL_H
 #define TSM_QUERY_SHOW_IMPL_H
@@ -55,6 +55,7 @@ struct tsm_shower {
     struct tsm_expr **regexes; /* the other sources */
     size_t nregexes;
     struct tsm_str database;
+    struct tsm_str rp; /* not empty: of the database, only this policy is looked at */
     struct tsm_sink *sink;
     struct tsm_err *err;
     struct tsm_arena arena;
@@ -106,6 +107,11 @@ int tsm_show_series(struct tsm_shower *s);                 /* show_series.c */
 int tsm_show_tags(struct tsm_shower *s, bool with_values); /* show_tags.c */
 int tsm_show_field_keys(struct tsm_shower *s);             /* show_fields.c */
 int tsm_show_cardinality(struct tsm_shower *s);            /* show_cardinality.c */
+/* show_by_policy.c: SHOW MEASUREMENTS ON db.rp, db.* and *.*. list() gives the names for one db.rp. */
+typedef int tsm_show_fn(struct tsm_query_ctx *q, const struct tsm_statement *st,
+                        struct tsm_sink *sink, struct tsm_err *err);
+int tsm_show_by_policy(struct tsm_query_ctx *q, const struct tsm_statement *st, tsm_show_fn *list,
+                       struct tsm_sink *sink, struct tsm_err *err);
 /* show_meta.c */
 int tsm_show_databases(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_err *err);
 int tsm_show_shards(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_err *err);

@@ -62,7 +62,8 @@ int tsm_show_measurements(struct tsm_shower *s)
     if (tsm_expr_has_time(s->show->condition))
         return tsm_err_set(s->err, TSM_EQUERY,
                            "SHOW MEASUREMENTS doesn't support time in WHERE clause");
-    if (!s->q->loose && !tsm_meta_database(s->q->meta, s->database))
+    const struct tsm_database *db = tsm_meta_database(s->q->meta, s->database);
+    if (!s->q->loose && (!db || (s->rp.n && !tsm_meta_rp(db, s->rp))))
         return TSM_OK;
     int rc = tsm_shower_condition(s, NULL);
     if (rc == TSM_OK)

@@ -63,42 +63,43 @@ int tsm_show_databases(struct tsm_query_ctx *q, struct tsm_sink *sink, struct ts
     return rc == TSM_OK ? sink->series_end(sink, err) : rc;
 }
 
+/* InfluxDB 1.8 has no columns for the limits: "default" stands in the place of the first. */
+enum { FIRST_LIMIT = 4, DEFAULT_AFTER_LIMITS = 6 };
+
 static int give_policy(struct tsm_sink *sink, const struct tsm_database *db,
-                       const struct tsm_rp *rp, struct tsm_err *err)
+                       const struct tsm_rp *rp, size_t last, struct tsm_err *err)
 {
-    char texts[2][TSM_TIME_TEXT_MAX];
+    char texts[4][TSM_TIME_TEXT_MAX];
     struct tsm_str duration = {texts[0], tsm_format_duration_go(texts[0], rp->duration)};
     struct tsm_str shards = {texts[1], tsm_format_duration_go(texts[1], rp->shard_group_duration)};
+    struct tsm_str future = {texts[2], tsm_format_duration_go(texts[2], rp->limits.future)};
+    struct tsm_str past = {texts[3], tsm_format_duration_go(texts[3], rp->limits.past)};
     int64_t replicas = rp->replica_n;
     uint8_t is_default = tsm_str_eq(rp->name, db->default_rp);
-    struct tsm_cells cells[] = {
-        {.type = TSM_STRING, .v.s = &rp->name},    {.type = TSM_STRING, .v.s = &duration},
-        {.type = TSM_STRING, .v.s = &shards},      {.type = TSM_INTEGER, .v.i = &replicas},
-        {.type = TSM_BOOLEAN, .v.b = &is_default},
-    };
-    struct tsm_rows row = {1, cells};
-    return sink->rows(sink, &row, err);
+    struct tsm_cells cells[MOST_COLUMNS] = {
+        STRING(&rp->name), STRING(&duration),
+        STRING(&shards),   {.type = TSM_INTEGER, .v.i = &replicas},
+        STRING(&future),   STRING(&past)};
+    cells[last] = (struct tsm_cells)BOOLEAN(&is_default);
+    return give(sink, cells, err);
 }
 
 int tsm_show_policies(struct tsm_query_ctx *q, struct tsm_str database, struct tsm_sink *sink,
                       struct tsm_err *err)
 {
-    static const struct tsm_column_head columns[] = {
-        {{"name", 4}, TSM_ROLE_OTHER},
-        {{"duration", 8}, TSM_ROLE_OTHER},
-        {{"shardGroupDuration", 18}, TSM_ROLE_OTHER},
-        {{"replicaN", 8}, TSM_ROLE_OTHER},
-        {{"default", 7}, TSM_ROLE_OTHER},
-    };
-    struct tsm_series_head head = {.columns = columns,
-                                   .ncolumns = sizeof columns / sizeof *columns};
+    const char *names[MOST_COLUMNS] = {"name",     "duration",         "shardGroupDuration",
+                                       "replicaN", "futureWriteLimit", "pastWriteLimit"};
+    size_t last = q->opt->dialect == TSM_DIALECT_1_12 ? DEFAULT_AFTER_LIMITS : FIRST_LIMIT;
+    struct tsm_column_head heads[MOST_COLUMNS];
+    struct tsm_series_head head;
     const struct tsm_database *db;
     int rc = tsm_query_ctx_find(q, database, TSM_PRIVILEGE_READ, &db, err);
     if (rc != TSM_OK)
         return rc;
-    rc = sink->series_begin(sink, &head, err);
+    names[last] = "default";
+    rc = begin(sink, tsm_str("", 0), names, last + 1, heads, &head, err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
-        rc = give_policy(sink, db, &db->rps[i], err);
+        rc = give_policy(sink, db, &db->rps[i], last, err);
     return rc == TSM_OK ? sink->series_end(sink, err) : rc;
 }
 
@@ -134,13 +135,15 @@ struct group_texts {
     char start[TSM_TIME_TEXT_MAX], end[TSM_TIME_TEXT_MAX], expiry[TSM_TIME_TEXT_MAX];
 };
 
-static int give_shards(struct tsm_sink *sink, const struct tsm_database *db,
-                       const struct tsm_rp *rp, const struct tsm_shard_group *g,
-                       struct tsm_err *err)
+static int give_shards(const struct tsm_query_ctx *q, struct tsm_sink *sink,
+                       const struct tsm_database *db, const struct tsm_rp *rp,
+                       const struct tsm_shard_group *g, struct tsm_err *err)
 {
     struct group_texts t;
     struct tsm_str start = date(t.start, g->start, 0), end = date(t.end, g->end, 0);
     struct tsm_str expiry = date(t.expiry, g->end, rp->duration);
+    if (q->opt->dialect == TSM_DIALECT_1_12 && !rp->duration)
+        expiry.n = 0;
     struct tsm_buf list = {0};
     int rc = TSM_OK;
     for (size_t i = 0; i < g->nshards && rc == TSM_OK; i++) {
@@ -156,28 +159,31 @@ static int give_shards(struct tsm_sink *sink, const struct tsm_database *db,
     return rc;
 }
 
-static int give_group(struct tsm_sink *sink, const struct tsm_database *db, const struct tsm_rp *rp,
+static int give_group(const struct tsm_query_ctx *q, struct tsm_sink *sink,
+                      const struct tsm_database *db, const struct tsm_rp *rp,
                       const struct tsm_shard_group *g, struct tsm_err *err)
 {
     struct group_texts t;
     struct tsm_str start = date(t.start, g->start, 0), end = date(t.end, g->end, 0);
     struct tsm_str expiry = date(t.expiry, g->end, rp->duration);
+    (void)q;
     struct tsm_cells cells[] = {UNSIGNED(&g->id), STRING(&db->name), STRING(&rp->name),
                                 STRING(&start),   STRING(&end),      STRING(&expiry)};
     return give(sink, cells, err);
 }
 
-static int each_group(struct tsm_sink *sink, const struct tsm_database *db,
-                      int (*give_one)(struct tsm_sink *sink, const struct tsm_database *db,
-                                      const struct tsm_rp *rp, const struct tsm_shard_group *g,
-                                      struct tsm_err *err),
+static int each_group(const struct tsm_query_ctx *q, struct tsm_sink *sink,
+                      const struct tsm_database *db,
+                      int (*give_one)(const struct tsm_query_ctx *q, struct tsm_sink *sink,
+                                      const struct tsm_database *db, const struct tsm_rp *rp,
+                                      const struct tsm_shard_group *g, struct tsm_err *err),
                       struct tsm_err *err)
 {
     int rc = TSM_OK;
     for (size_t i = 0; i < db->nrps; i++)
         for (size_t k = 0; k < db->rps[i].ngroups && rc == TSM_OK; k++)
             if (!db->rps[i].groups[k].deleted_at)
-                rc = give_one(sink, db, &db->rps[i], &db->rps[i].groups[k], err);
+                rc = give_one(q, sink, db, &db->rps[i], &db->rps[i].groups[k], err);
     return rc;
 }
 
@@ -191,7 +197,7 @@ int tsm_show_shards(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_e
     for (size_t i = 0; i < q->meta->ndatabases && rc == TSM_OK; i++) {
         rc = begin(sink, q->meta->databases[i].name, names, 8, heads, &head, err);
         if (rc == TSM_OK)
-            rc = each_group(sink, &q->meta->databases[i], give_shards, err);
+            rc = each_group(q, sink, &q->meta->databases[i], give_shards, err);
         if (rc == TSM_OK)
             rc = sink->series_end(sink, err);
     }
@@ -206,7 +212,7 @@ int tsm_show_shard_groups(struct tsm_query_ctx *q, struct tsm_sink *sink, struct
     struct tsm_series_head head;
     int rc = begin(sink, TSM_STR("shard groups"), names, 6, heads, &head, err);
     for (size_t i = 0; i < q->meta->ndatabases && rc == TSM_OK; i++)
-        rc = each_group(sink, &q->meta->databases[i], give_group, err);
+        rc = each_group(q, sink, &q->meta->databases[i], give_group, err);
     return rc == TSM_OK ? sink->series_end(sink, err) : rc;
 }
 

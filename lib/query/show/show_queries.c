@@ -10,7 +10,7 @@
 
 struct task {
     uint64_t id;
-    struct tsm_str query, database, duration;
+    struct tsm_str query, database, duration, user;
     bool killed;
 };
 
@@ -41,6 +41,7 @@ static void copy(void *ctx, const struct tsm_task_view *v)
                                      .query = tsm_arena_str(&l->arena, v->query),
                                      .database = tsm_arena_str(&l->arena, v->database),
                                      .duration = print_duration(&l->arena, l->now - v->started),
+                                     .user = tsm_arena_str(&l->arena, v->user),
                                      .killed = v->killed};
 }
 
@@ -50,7 +51,7 @@ static int give(struct tsm_sink *sink, const struct task *t, struct tsm_err *err
     struct tsm_cells cells[] = {
         {.type = TSM_UNSIGNED, .v.u = &t->id},     {.type = TSM_STRING, .v.s = &t->query},
         {.type = TSM_STRING, .v.s = &t->database}, {.type = TSM_STRING, .v.s = &t->duration},
-        {.type = TSM_STRING, .v.s = &status},
+        {.type = TSM_STRING, .v.s = &status},      {.type = TSM_STRING, .v.s = &t->user},
     };
     return sink->rows(sink, &(struct tsm_rows){1, cells}, err);
 }
@@ -60,10 +61,12 @@ int tsm_show_queries(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_
     static const struct tsm_column_head columns[] = {
         {{"qid", 3}, TSM_ROLE_OTHER},      {{"query", 5}, TSM_ROLE_OTHER},
         {{"database", 8}, TSM_ROLE_OTHER}, {{"duration", 8}, TSM_ROLE_OTHER},
-        {{"status", 6}, TSM_ROLE_OTHER},
+        {{"status", 6}, TSM_ROLE_OTHER},   {{"user", 4}, TSM_ROLE_OTHER},
     };
     struct tsm_series_head head = {.columns = columns,
                                    .ncolumns = sizeof columns / sizeof *columns};
+    if (q->opt->dialect == TSM_DIALECT_1_8) /* it has no user */
+        head.ncolumns--;
     struct list l = {.now = tsm_monotonic()};
     int rc = q->opt->authenticate ? tsm_query_ctx_meta(q, err) : TSM_OK;
     if (rc != TSM_OK)

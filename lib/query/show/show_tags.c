@@ -332,15 +332,33 @@ static int list_all(struct lister *l)
     return rc < 0 ? rc : TSM_OK;
 }
 
+/* A policy that one source names holds for all of them. */
+static int choose_policy(struct tsm_shower *s)
+{
+    for (size_t i = 0; i < s->show->nsources && !s->q->loose; i++) {
+        struct tsm_str rp = s->show->sources[i].rp;
+        if (!s->rp.n)
+            s->rp = rp;
+        else if (rp.n && !tsm_str_eq(rp, s->rp))
+            return tsm_err_set(
+                s->err, TSM_EQUERY,
+                "only one retention policy allowed in SHOW TAG VALUES query: \"%.*s\", \"%.*s\"",
+                (int)rp.n, rp.p, (int)s->rp.n, s->rp.p);
+    }
+    return TSM_OK;
+}
+
 int tsm_show_tags(struct tsm_shower *s, bool with_values)
 {
     struct tsm_expr *condition = s->show->condition;
     bool any = false;
-    if (with_values) {
+    if (s->show->key) {
         struct tsm_expr *keys = tsm_shower_keys(s);
         condition = condition ? tsm_expr_binary(&s->arena, TSM_TOK_AND, condition, keys) : keys;
     }
     int rc = tsm_shower_condition(s, tsm_shower_sources(s, condition));
+    if (rc == TSM_OK && with_values)
+        rc = choose_policy(s);
     if (rc == TSM_OK)
         rc = tsm_shower_any_shard(s, &any);
     struct lister l = {.s = s,
@@ -351,7 +369,7 @@ int tsm_show_tags(struct tsm_shower *s, bool with_values)
     if (rc < 0 || !any)
         return rc < 0 ? rc : TSM_OK;
     l.filter = tsm_filter_only_tags(&s->arena, s->condition);
-    l.wanted = with_values ? s->condition : NULL;
+    l.wanted = s->show->key ? s->condition : NULL;
     l.value = tsm_filter_only_values(&s->arena, l.filter);
     tsm_show_fields_init(&l.fields, l.filter);
     l.out = tsm_show_rows_new(s->sink, with_values ? "key" : "tagKey",

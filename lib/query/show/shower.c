@@ -143,12 +143,19 @@ int tsm_shower_source_shards(struct tsm_shower *s)
     return rc;
 }
 
+static int find_shards(struct tsm_shower *s, int64_t tmin, int64_t tmax, struct tsm_shard ***shards,
+                       size_t *n)
+{
+    if (s->rp.n)
+        return tsm_query_ctx_shards(s->q, s->database, s->rp, tmin, tmax, shards, n, s->err);
+    return tsm_query_ctx_all_shards(s->q, s->database, tmin, tmax, shards, n, s->err);
+}
+
 int tsm_shower_names(struct tsm_shower *s, struct tsm_shard ***all, size_t *n,
                      struct tsm_str_list *names)
 {
     *names = (struct tsm_str_list){0};
-    int rc = tsm_query_ctx_all_shards(s->q, s->database, TSM_TIME_MIN, TSM_TIME_MAX, all, n,
-                                      s->err);
+    int rc = find_shards(s, TSM_TIME_MIN, TSM_TIME_MAX, all, n);
     if (rc != TSM_OK) {
         *all = NULL;
         return rc;
@@ -170,8 +177,7 @@ int tsm_shower_any_shard(struct tsm_shower *s, bool *any)
 {
     struct tsm_shard **shards;
     size_t n;
-    int rc = tsm_query_ctx_all_shards(s->q, s->database, s->range.min, s->range.max, &shards, &n,
-                                      s->err);
+    int rc = find_shards(s, s->range.min, s->range.max, &shards, &n);
     if (rc != TSM_OK)
         return rc;
     *any = n > 0;
