@@ -40,7 +40,7 @@ static struct {
         *time_format, *time_zone, *decimal, *separator, *rejects, *wal, *checkpoint;
     int64_t sync, flush_interval, patience;
     struct tsm_reserve reserve;
-    bool dry_run;
+    bool dry_run, ignore_limits;
 } opt = {
     .common = {.data = "./tsm-data", .memory = (uint64_t)DEFAULT_MEMORY_MB << 20},
     .format = "line",
@@ -107,6 +107,9 @@ static const struct tsm_option options[] = {
     {0, "patience", TSM_OPT_DURATION, "INTERVAL",
      "how long to try again when the server is busy or does not answer (default 1m)", NULL, NULL,
      &opt.patience},
+    {0, "ignore-limits", TSM_OPT_FLAG, NULL,
+     "store points beyond the write limits of the policy, as for a backfill", NULL, NULL,
+     &opt.ignore_limits},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "check the input, write nothing", NULL, NULL,
      &opt.dry_run},
     TSM_OPT_INFLUXDB_VERSION(&opt.common),
@@ -382,6 +385,8 @@ static int open_server(struct destination *d, struct tsm_err *err)
         return rc;
     d->writer = tsm_remote_writer_new(opt.dry_run ? NULL : d->client,
                                       tsm_str_of(opt.common.database), tsm_str_of(opt.common.rp));
+    if (opt.ignore_limits)
+        tsm_remote_writer_ignore_limits(d->writer);
     d->target = tsm_load_into_server(d->writer);
     return TSM_OK;
 }
@@ -420,6 +425,8 @@ static int open_directory(struct destination *d, const struct tsm_load_options *
     bool known = knows_database(engine.dir, engine.database);
     int rc = tsm_engine_open(&tsm_fs_posix, &engine, &d->engine, err);
     if (rc == TSM_OK) {
+        if (opt.ignore_limits)
+            tsm_engine_override_limits(d->engine, &(struct tsm_write_limits){0});
         d->target = tsm_load_into_engine(d->engine);
         d->made_database = !known && !opt.dry_run;
     }
@@ -567,6 +574,8 @@ int main(int argc, char **argv)
     load.paths = argv + first;
     load.npaths = (size_t)(argc - first);
     load.memory = opt.common.memory / 8;
+    load.limit_strings = !opt.ignore_limits &&
+                         tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12;
     load.reject = reject;
     load.sync_rejects = sync_rejects;
     load.warn = warn;

@@ -228,20 +228,23 @@ static int check_deletion(struct tsm_asker *a, const struct tsm_statement *s, st
     return rc;
 }
 
-/* The sources in each retention policy, because a deletion is for all of them. None: everything. */
+/* The sources in each retention policy, unless they name one. None: everything. */
 static void add_sources(struct tsm_buf *out, const struct tsm_source *sources, size_t n,
                         const struct tsm_names *policies)
 {
+    size_t begin = out->len;
     for (size_t i = 0; i < policies->n; i++) {
         struct tsm_str rp = tsm_str_of(policies->names[i]);
-        tsm_buf_puts(out, i ? ", " : "");
         for (size_t k = 0; k < n; k++) {
             struct tsm_source source = sources[k];
-            source.rp = rp;
-            tsm_buf_puts(out, k ? ", " : "");
+            if (source.rp.n && i)
+                continue;
+            source.rp = source.rp.n ? source.rp : rp;
+            tsm_buf_puts(out, out->len > begin ? ", " : "");
             tsm_source_print(out, &source);
         }
         if (n == 0) {
+            tsm_buf_puts(out, i ? ", " : "");
             tsm_quote_ident(out, rp);
             tsm_buf_puts(out, "./.*/");
         }

@@ -101,6 +101,20 @@ static int make_policy(struct restoring *r, const struct tsm_database *db, const
     return rc;
 }
 
+/* After the points, as a proxy or an influxd would apply the limits to them. */
+static int set_limits(struct restoring *r, const struct tsm_rp *rp, struct tsm_err *err)
+{
+    struct tsm_buf tail = {0};
+    if (rp->limits.future <= 0 && rp->limits.past <= 0)
+        return TSM_OK;
+    tsm_buf_puts(&tail, " ON ");
+    tsm_quote_ident(&tail, r->name);
+    tsm_write_limits_print(&tail, &rp->limits);
+    int rc = run(r, "ALTER RETENTION POLICY ", rp->name, tsm_buf_cstr(&tail), err);
+    tsm_buf_release(&tail);
+    return rc;
+}
+
 /* ---- points ---------------------------------------------------------------------------------- */
 
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
@@ -149,6 +163,8 @@ static int copy_database(struct restoring *r, const struct tsm_database *db, boo
         rc = make_policy(r, db, &db->rps[i], err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         rc = copy_policy(r, db->rps[i].name, err);
+    for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
+        rc = set_limits(r, &db->rps[i], err);
     tsm_buf_puts(&tail, " ON ");
     tsm_quote_ident(&tail, r->name);
     if (rc == TSM_OK)
@@ -189,6 +205,7 @@ static int restore(struct restoring *r, const struct tsm_database *db, struct ts
     if (rc != TSM_OK)
         return rc;
     r->writer = tsm_remote_writer_new(r->client, r->name, tsm_str("", 0));
+    tsm_remote_writer_ignore_limits(r->writer);
     r->target = tsm_load_into_server(r->writer);
     rc = look_at_name(r, &there, err);
     if (rc == TSM_OK)

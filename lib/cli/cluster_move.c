@@ -394,6 +394,7 @@ static int move_part(struct part *p, const struct tsm_group_map *map, struct tsm
     if (rc == TSM_OK) {
         p->writer = tsm_remote_writer_new(p->target, p->move->db->name, TSM_STR(""));
         tsm_remote_writer_set_map(p->writer, p->move->map);
+        tsm_remote_writer_ignore_limits(p->writer);
         p->load = tsm_load_into_server(p->writer);
         rc = run(p, err);
     }

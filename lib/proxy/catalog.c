@@ -120,22 +120,39 @@ static struct tsm_str text_at(const json_t *row, size_t column)
     return tsm_str(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
 }
 
-static int add_policies(struct tsm_meta *m, struct tsm_str database, const json_t *rows,
-                        struct tsm_err *err)
+/* The place of a column in a result; beyond all columns when there is none. */
+static size_t column_of(const json_t *results, size_t i, const char *name)
 {
-    enum { NAME, DURATION, SHARD_DURATION, REPLICAS, DEFAULT };
+    const json_t *series = json_object_get(json_array_get(results, i), "series");
+    const json_t *columns = json_object_get(json_array_get(series, 0), "columns");
+    size_t at = 0;
+    while (at < json_array_size(columns) && !tsm_str_eq(text_at(columns, at), tsm_str_of(name)))
+        at++;
+    return at;
+}
+
+static int add_policies(struct tsm_meta *m, struct tsm_str database, const json_t *results,
+                        size_t result, struct tsm_err *err)
+{
+    enum { NAME, DURATION, SHARD_DURATION, REPLICAS }; /* what follows depends on the version */
+    const json_t *rows = rows_of(results, result);
+    size_t is_default = column_of(results, result, "default");
     int rc = TSM_OK;
     for (size_t i = 0; i < json_array_size(rows) && rc == TSM_OK; i++) {
         const json_t *row = json_array_get(rows, i);
-        int64_t duration = 0, shard = 0;
+        int64_t duration = 0, shard = 0, future = 0, past = 0;
         uint32_t replicas = (uint32_t)json_integer_value(json_array_get(row, REPLICAS));
         struct tsm_rp_spec rp = {.name = text_at(row, NAME),
                                  .duration = &duration,
                                  .shard_group_duration = &shard,
+                                 .future_limit = &future,
+                                 .past_limit = &past,
                                  .replica_n = &replicas,
-                                 .make_default = json_is_true(json_array_get(row, DEFAULT))};
+                                 .make_default = json_is_true(json_array_get(row, is_default))};
         tsm_parse_duration(text_at(row, DURATION), &duration);
         tsm_parse_duration(text_at(row, SHARD_DURATION), &shard);
+        tsm_parse_duration(text_at(row, column_of(results, result, "futureWriteLimit")), &future);
+        tsm_parse_duration(text_at(row, column_of(results, result, "pastWriteLimit")), &past);
         rc = i ? tsm_meta_create_rp(m, database, &rp, err)
                : tsm_meta_create_database(m, database, &rp, err);
     }
@@ -190,7 +207,7 @@ static int ask_details(struct tsm_target *t, const json_t *databases, const json
     }
     int rc = q.len ? ask_results(t, tsm_buf_view(&q), &root, &results, err) : TSM_OK;
     for (size_t i = 0; i < ndatabases && rc == TSM_OK; i++)
-        rc = add_policies(m, text_at(json_array_get(databases, i), 0), rows_of(results, i), err);
+        rc = add_policies(m, text_at(json_array_get(databases, i), 0), results, i, err);
     for (size_t i = 0; i < nusers && rc == TSM_OK; i++) {
         const json_t *user = json_array_get(users, i);
         rc = add_user(m, user, err);

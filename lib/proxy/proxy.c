@@ -67,6 +67,7 @@ static void describe_database(struct tsm_buf *out, const struct tsm_database *db
         put_duration(out, "DURATION", rp->duration);
         tsm_buf_printf(out, " REPLICATION %u", rp->replica_n ? rp->replica_n : 1);
         put_duration(out, "SHARD DURATION", rp->shard_group_duration);
+        tsm_write_limits_print(out, &rp->limits);
         if (!i) {
             tsm_buf_puts(out, " NAME ");
             tsm_quote_ident(out, rp->name);

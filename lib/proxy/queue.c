@@ -251,6 +251,7 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
 {
     enum tsm_delivery_end end;
     struct tsm_err err = {0};
+    d->accepted = l->any;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;
         end = tsm_deliver(q->opt.target, p->kind, p->database, p->rp, l->content, &l->id, d);

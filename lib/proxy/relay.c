@@ -67,8 +67,10 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
 {
     struct relay relay = {r, what, out, false};
     struct tsm_client_parameter *parameters = tsm_arena_alloc(
-        &r->arena, (r->form.n + r->url.n + 1) * sizeof *parameters);
-    size_t n = join_parameters(r, parameters);
+        &r->arena, (r->form.n + r->url.n + 2) * sizeof *parameters);
+    size_t n = what->own ? 0 : join_parameters(r, parameters);
+    if (what->own)
+        parameters[n++] = (struct tsm_client_parameter){"db", what->database};
     bool as_it_came = what->body.n > 0;
     if (!as_it_came)
         parameters[n++] = (struct tsm_client_parameter){"q", what->text};
@@ -80,7 +82,7 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
         .nparameters = n,
         .form = !as_it_came,
         .body = what->body,
-        .accept = accept.n ? tsm_arena_str(&r->arena, accept).p : NULL,
+        .accept = accept.n && !what->own ? tsm_arena_str(&r->arena, accept).p : NULL,
         .authorization = credentials(r, &scratch),
         .index = tsm_request_field(r, "X-Tsm-Index"),
         .anonymous = true,

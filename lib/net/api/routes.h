@@ -12,6 +12,9 @@ void tsm_api_write(struct tsm_request *r);
 void tsm_api_write_v2(struct tsm_request *r);
 /* query.c */
 void tsm_api_query(struct tsm_request *r);
+/* bucket_routes.c, bucket_delete.c */
+void tsm_api_buckets(struct tsm_request *r);
+void tsm_api_delete(struct tsm_request *r);
 /* source.c */
 void tsm_api_source(struct tsm_request *r);
 /* prometheus_remote.c */

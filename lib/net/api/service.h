@@ -46,6 +46,7 @@ struct tsm_relayed {
     const struct tsm_ast *ast;
     struct tsm_str body; /* not empty: the request goes on as it came, with this body */
     bool chunked;        /* what has come of the answer is handed on at once */
+    bool own; /* the API has made the text: no parameters go along, and the answer is JSON */
 };
 
 /* Who answers for the points of a query: as in struct tsm_query_options. */

@@ -15,7 +15,8 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/utf8.h"
-#include "net/api/call.h"
+#include "format/string_limit.h"
+#include "net/api/bucket.h"
 #include "net/api/key_cache.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routes.h"
@@ -131,19 +132,21 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
 {
     struct tsm_call *call = tsm_call(r);
     struct tsm_api *api = call->api;
-    uint64_t stored = call->points -
-                      (result->rejected < call->points ? result->rejected : call->points);
+    uint64_t rejected = result->rejected + call->withheld;
+    uint64_t stored = call->points - (rejected < call->points ? rejected : call->points);
     if (result->code == TSM_OK) {
         tsm_call_add_index(r);
         TSM_API_COUNT(api, points_written, stored);
-        TSM_API_COUNT(api, points_dropped, result->rejected);
-        if (result->rejected)
-            partial(r, tsm_str_of(result->first_cause), result->rejected);
+        TSM_API_COUNT(api, points_dropped, rejected);
+        if (rejected)
+            partial(r, tsm_str_of(call->withheld ? call->withheld_cause : result->first_cause),
+                    rejected);
         else if (call->parse_errors.len)
             partial(r, tsm_buf_view(&call->parse_errors), 0);
         else
             tsm_request_status(r, MHD_HTTP_NO_CONTENT);
-        if (result->nlist && !call->parse_errors.len) /* else some are not in it */
+        /* Points that the service has not seen would be missing in the list. */
+        if (result->nlist && !call->parse_errors.len && !call->withheld)
             tsm_rejected_print(result->list, result->nlist, &r->text);
         return;
     }
@@ -330,20 +333,74 @@ static bool has_policy(struct tsm_request *r, struct tsm_str database, struct ts
     return false;
 }
 
+static void withhold(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
+{
+    struct tsm_request *r = ctx;
+    (void)line, (void)text;
+    if (tsm_call(r)->withheld++ == 0)
+        tsm_call(r)->withheld_cause = tsm_arena_str(&r->arena, tsm_str_of(cause)).p;
+}
+
+/* A proxy decides about points that may go to its spool, as they arrive at some later time. */
+static void limit_times(struct tsm_request *r, const struct tsm_write_to *to,
+                        struct tsm_points *points)
+{
+    const struct tsm_rp *rp = tsm_meta_rp(tsm_meta_database(tsm_call(r)->meta, to->database),
+                                          to->rp);
+    int64_t now = tsm_now();
+    size_t kept = 0;
+    if (!rp->limits.future && !rp->limits.past)
+        return;
+    tsm_points_settle(points, now);
+    for (size_t i = 0; i < points->n; i++) {
+        const struct tsm_point *p = &points->points[i];
+        const char *cause = tsm_write_limits_check(&rp->limits, now, p->time);
+        if (cause)
+            withhold(r, p->line, p->text, cause);
+        else
+            points->points[kept++] = *p;
+    }
+    points->n = kept;
+}
+
+/* Only who could remove the limits may pass them. A proxy does not hand that on. */
+static bool ignores_limits(const struct tsm_request *r)
+{
+    return tsm_str_eq(tsm_parameter(&r->url, TSM_STR("limits")), TSM_STR("ignore")) &&
+           !tsm_call(r)->api->service->relay &&
+           (!tsm_call_asks_rights(r) || tsm_access_is_admin(tsm_call(r)->meta, r->user));
+}
+
+static void hand_to_service(struct tsm_request *r, struct tsm_str database, struct tsm_str rp,
+                            struct tsm_points *points)
+{
+    struct tsm_service *service = tsm_call(r)->api->service;
+    bool any = service->write_any &&
+               tsm_str_eq(tsm_parameter(&r->url, TSM_STR("consistency")), TSM_STR("any"));
+    struct tsm_write_to to = {
+        .database = database, .rp = rp, .map = tsm_call_map(r), .ignore_limits = ignores_limits(r)};
+    tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &to.id);
+    collect_forward(r, database, rp, points);
+    if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
+        tsm_points_limit_strings(points, withhold, r);
+    if (any || service->plain)
+        limit_times(r, &to, points);
+    if (!points->n) {
+        tsm_points_release(points);
+        written(r, &(struct tsm_write_result){.code = TSM_OK});
+        return;
+    }
+    struct tsm_buf text = r->body;
+    r->body = (struct tsm_buf){0};
+    (any ? service->write_any : service->write)(service->ctx, &to, points, &text, written, r);
+}
+
 void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm_str rp,
                       struct tsm_points *points)
 {
-    struct tsm_service *service = tsm_call(r)->api->service;
     tsm_call(r)->points = points->n;
     if (has_policy(r, database, rp) && points->n) {
-        struct tsm_buf text = r->body;
-        r->body = (struct tsm_buf){0};
-        collect_forward(r, database, rp, points);
-        bool any = service->write_any &&
-                   tsm_str_eq(tsm_parameter(&r->url, TSM_STR("consistency")), TSM_STR("any"));
-        struct tsm_write_to to = {.database = database, .rp = rp, .map = tsm_call_map(r)};
-        tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &to.id);
-        (any ? service->write_any : service->write)(service->ctx, &to, points, &text, written, r);
+        hand_to_service(r, database, rp, points);
         return;
     }
     tsm_points_release(points);
@@ -394,15 +451,10 @@ void tsm_api_write(struct tsm_request *r)
 void tsm_api_write_v2(struct tsm_request *r)
 {
     struct tsm_str precision = tsm_parameter(&r->url, TSM_STR("precision"));
-    struct tsm_str bucket = tsm_parameter(&r->url, TSM_STR("bucket")), database = bucket,
-                   rp = {"", 0};
-    const char *slash = bucket.n ? memchr(bucket.p, '/', bucket.n) : NULL;
+    struct tsm_str bucket = tsm_parameter(&r->url, TSM_STR("bucket"));
+    struct tsm_str database = tsm_bucket_of(bucket).database, rp = tsm_bucket_of(bucket).rp;
     int64_t unit = 1;
     struct tsm_buf name = {0};
-    if (slash) {
-        database = tsm_str(bucket.p, (size_t)(slash - bucket.p));
-        rp = tsm_str(slash + 1, bucket.n - database.n - 1);
-    }
     if (tsm_write_waits(r, database, rp))
         return;
     tsm_write_begin(r);
@@ -418,7 +470,7 @@ void tsm_api_write_v2(struct tsm_request *r)
         tsm_utf8_quote(&name, bucket);
         tsm_request_error(
             r, MHD_HTTP_NOT_FOUND,
-            slash
+            bucket.n
                 ? "bucket name %s is in db/rp form but has an empty database"
                 : "bucket name %s is missing a slash; not in \"database/retention-policy\" format",
             tsm_buf_cstr(&name));

@@ -20,6 +20,7 @@ struct tsm_remote_writer {
     struct tsm_client *client;
     struct tsm_str database, rp;
     const char *map;        /* or NULL */
+    const char *limits;     /* the parameter, or NULL */
     struct tsm_arena names; /* of those that use() was given */
     struct tsm_buf body, text;
     struct tsm_write_id id;
@@ -43,6 +44,11 @@ struct tsm_remote_writer *tsm_remote_writer_new(struct tsm_client *c, struct tsm
 void tsm_remote_writer_set_map(struct tsm_remote_writer *w, const char *map)
 {
     w->map = map;
+}
+
+void tsm_remote_writer_ignore_limits(struct tsm_remote_writer *w)
+{
+    w->limits = "ignore";
 }
 
 bool tsm_remote_writer_made_database(const struct tsm_remote_writer *w)
@@ -156,6 +162,7 @@ static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
                                                 {"rp", w->rp},
                                                 {"precision", TSM_STR("ns")},
                                                 {"map", tsm_str_of(w->map)},
+                                                {"limits", tsm_str_of(w->limits)},
                                                 {"id", tsm_str_of(id)}};
     struct tsm_client_request r = {.path = "/write",
                                    .parameters = parameters,

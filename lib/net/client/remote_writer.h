@@ -24,6 +24,8 @@ bool tsm_remote_writer_made_database(const struct tsm_remote_writer *w);
 /* For a cluster of several groups: the version of the map by which the server was chosen. The text
  * is borrowed, and may change. write() returns TSM_EMOVED when the server knows a newer map. */
 void tsm_remote_writer_set_map(struct tsm_remote_writer *w, const char *map);
+/* For points that were accepted earlier: asks the daemon not to apply its write limits. */
+void tsm_remote_writer_ignore_limits(struct tsm_remote_writer *w);
 void tsm_remote_writer_free(struct tsm_remote_writer *w); /* NULL is allowed */
 
 /* Runs a statement on the server. TSM_EACCESS, TSM_EQUERY with the server's text. */

@@ -16,6 +16,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "format/import_line.h"
+#include "format/string_limit.h"
 #include "store/engine/load_hour.h"
 #include "store/engine/load_reader.h"
 #include "base/banned.h"
@@ -399,6 +400,8 @@ static int write_points(struct load *l, struct batch *b, size_t from, size_t to,
                    "a point between \"# DDL\" and \"# DML\"");
     if (l->statements)
         part.n = 0;
+    if (l->opt->limit_strings)
+        tsm_points_limit_strings(&part, add_reject, b);
     if (part.n && !l->database.len)
         return tsm_err_set(err, TSM_EUSAGE,
                            "%s names no database for its points, and none is given", l->file->name);

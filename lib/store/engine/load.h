@@ -53,6 +53,7 @@ struct tsm_load_options {
     struct tsm_str database, rp;
     bool csv;
     struct tsm_csv_options csv_options; /* without its line options */
+    bool limit_strings;                 /* format/string_limit.h */
     /* Of timestamps: tsm_precision_unit(). Lines without a timestamp get the time at which they
      * were read. */
     int64_t unit;
