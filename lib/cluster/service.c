@@ -139,17 +139,38 @@ static int check_level(struct tsm_data_node *n, const struct tsm_write_id *id, b
     return lost ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : TSM_OK;
 }
 
+/* Whether older members would store a continuous query with another text. They do not refuse it,
+ * so this can only be done before the log. */
+static bool would_be_altered(const struct tsm_change *c)
+{
+    struct tsm_ast ast;
+    struct tsm_buf stored = {0};
+    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+        ast.statements[0].kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        tsm_statement_print(&stored, &ast.statements[0]);
+    bool altered = stored.len && !tsm_str_eq(tsm_buf_view(&stored), c->text);
+    tsm_buf_release(&stored);
+    tsm_ast_release(&ast);
+    return altered;
+}
+
 /* Refuses a statement that a member cannot carry out, or a group that gets it with the map. */
 static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
 {
     const struct tsm_meta *m;
     struct tsm_raft_status st;
-    if (tsm_change_check_level(c, 1, NULL) == TSM_OK)
+    bool altered = !c->map.n && atomic_load(&n->level) < TSM_LEVEL_LIMITS && would_be_altered(c);
+    if (!altered && tsm_change_check_level(c, 1, NULL) == TSM_OK)
         return TSM_OK;
     int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
     if (rc != TSM_OK)
         return rc;
     tsm_node_raise_level(n);
+    if (altered && atomic_load(&n->level) < TSM_LEVEL_LIMITS)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "this continuous query needs level %d to keep its meaning: "
+                           "upgrade all nodes to a release after 0.3.0 first",
+                           TSM_LEVEL_LIMITS);
     rc = tsm_change_check_level(c, atomic_load(&n->level), err);
     if (rc != TSM_OK || !n->follower || tsm_node_change_is_own(c))
         return rc;

@@ -130,7 +130,14 @@ static int create_continuous(struct ddl *run, struct tsm_meta *m, struct tsm_err
     struct tsm_continuous new = {.name = c->name,
                                  .query = old ? old->query : run->change->text,
                                  .owner = run->change->owner};
-    return tsm_meta_create_continuous(m, c->database, &new, err);
+    struct tsm_buf text = {0};
+    if (run->change->old_rules) {
+        tsm_statement_print(&text, run->st);
+        new.query = tsm_buf_view(&text);
+    }
+    int rc = tsm_meta_create_continuous(m, c->database, &new, err);
+    tsm_buf_release(&text);
+    return rc;
 }
 
 static int change_subscription(struct ddl *run, struct tsm_meta *m, struct tsm_err *err)
