@@ -7,8 +7,8 @@ POLICIES = ("autogen", "long term")
 SERIES = ("m,host=a", "m,host=b", "m,f=tag,host=c", r"o\ d\,é,host=a", r"o\ d\,é,host=x\=\ y")
 # Mondays, four weeks apart. Each is in a shard of its own.
 WEEKS = tuple(1578268800 * SECOND + n * 28 * DAY for n in range(3))
-# Days of those weeks. With a second one, ALTER ... SHARD DURATION makes shards that overlap, and
-# the programs then keep two values for one time.
+# Days of those weeks. With a second one, ALTER ... SHARD DURATION of release 0.3.0 makes shards
+# that overlap, and keeps two values for one time.
 DAYS = (0,)
 SECONDS = 8
 # A file is only evicted if its blocks are much larger than its index.

@@ -5,6 +5,7 @@ A site has `dir`, on which the tools run, and `dirs`, each of which must hold al
 
 import contextlib
 import json
+import re
 import signal
 from urllib.parse import urlencode
 
@@ -49,6 +50,9 @@ class Directory:
 
     def settle(self):
         """Waits until all of `dirs` have what was done so far."""
+
+    def wait_for_level(self, level):
+        """A group reaches its level a moment after an upgrade."""
 
     def upgrade(self):
         self.stop()
@@ -105,6 +109,13 @@ class Daemon(Directory):
     def stop(self, how=signal.SIGTERM):
         for node in self.nodes:
             node.stop(how)
+
+    def wait_for_level(self, level):
+        def reached(node):
+            metrics = str(request(node.port, "GET", "/metrics").body)
+            return int(re.search(r"tsmkit_raft_level (\d+)", metrics)[1]) >= level
+
+        wait_for(f"level {level}", lambda: all(map(reached, self.nodes)))
 
     def upgrade(self):
         for node in self.nodes:

@@ -585,6 +585,51 @@ static void wrapped_start(void **state)
     tsm_meta_release(&m);
 }
 
+/* Groups of several lengths, overlapping or cut, some of them dropped. */
+static void group_ranges(void **state)
+{
+    (void)state;
+    enum { HOURS = 96 };
+    for (unsigned round = 0, seed = 1; round < 200; round++) {
+        struct tsm_meta m = {0};
+        bool created, cut = round % 2;
+        assert_int_equal(tsm_meta_create_database(&m, TSM_STR("db"), NULL, NULL), TSM_OK);
+        struct tsm_rp *rp = &m.databases[0].rps[0];
+        for (int i = 0; i < 12; i++) {
+            int64_t t = rand_r(&seed) % HOURS * TSM_HOUR;
+            rp->shard_group_duration = (1 + rand_r(&seed) % 30) * TSM_HOUR;
+            struct tsm_shard_group *g = cut ? tsm_meta_group_for(&m, rp, t, &created)
+                                            : tsm_meta_add_whole_group(&m, rp, t);
+            assert_true(g->start <= t && t < g->end);
+            g->deleted_at = i % 5 == 2;
+        }
+        for (int64_t t = 0; t < HOURS * TSM_HOUR; t += TSM_HOUR) {
+            const struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
+            if (!g)
+                continue;
+            int64_t start = g->start, end = g->end;
+            tsm_rp_group_range(rp, t, &start, &end);
+            assert_true(start <= t && t < end);
+            assert_true(!cut || (start == g->start && end == g->end));
+            for (int64_t other = start; other < end; other += TSM_HOUR)
+                assert_ptr_equal(tsm_rp_group_at(rp, other), g);
+        }
+        tsm_meta_release(&m);
+    }
+}
+
+static void write_limits(void **state)
+{
+    (void)state;
+    const struct tsm_write_limits near = {.future = 10, .past = 20}, far = {INT64_MAX, INT64_MAX};
+    assert_null(tsm_write_limits_check(&near, 100, 110));
+    assert_non_null(tsm_write_limits_check(&near, 100, 111));
+    assert_null(tsm_write_limits_check(&near, 100, 80));
+    assert_non_null(tsm_write_limits_check(&near, 100, 79));
+    assert_null(tsm_write_limits_check(&far, 100, TSM_TIME_MAX));
+    assert_non_null(tsm_write_limits_check(&far, 100, TSM_TIME_MIN));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -595,6 +640,7 @@ int main(void)
         cmocka_unit_test(alter_rp),       cmocka_unit_test(create_database),
         cmocka_unit_test(groups),         cmocka_unit_test(drop_database),
         cmocka_unit_test(wrapped_start),  cmocka_unit_test(owners),
+        cmocka_unit_test(group_ranges),   cmocka_unit_test(write_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

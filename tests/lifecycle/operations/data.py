@@ -5,7 +5,7 @@ from datetime import datetime
 
 from machine import wait_for
 from model import parse, split_series
-from points import DATABASES, DAY, POLICIES, SECOND, batch
+from points import DATABASES, DAY, POLICIES, SECOND, WEEKS, batch
 from registry import POINTS, operation
 from sites import files
 
@@ -73,6 +73,21 @@ def delete(w, rng):
     )
 
 
+@operation(POINTS, modern=True)
+def delete_in_policy(w, rng):
+    key = some_key(w, rng)
+    name = split_series(key.series)[0]
+    other = next(rp for rp in POLICIES if rp != key.rp)
+    ensure(w, key.db, other)
+    store(w, key.db, other, f'{key.series} s="stays" {key.time}\n')
+    source = rng.choice((f'"{name}"', f"/^{name}$/"))
+    w.site.wait_for_level(3)
+    w.site.query(f'DELETE FROM "{key.rp}".{source} WHERE time <= {key.time}', key.db)
+    return w.model.remove(
+        lambda k: k[:2] == key[:2] and k.time <= key.time and split_series(k.series)[0] == name
+    )
+
+
 @operation(POINTS, early=True)
 def drop_series(w, rng):
     key = some_key(w, rng)
@@ -122,6 +137,32 @@ def alter_policy(w, rng):
     change = f"SHARD DURATION {rng.choice(('1h', '1d', '7d'))} {rng.choice(('', 'DEFAULT'))}"
     w.site.query(f'ALTER RETENTION POLICY "{rp}" ON "{db}" {change}')
     return store(w, db, rp, batch(rng))
+
+
+@operation(POINTS, modern=True)
+def widen_shards(w, rng):
+    """A new shard for the rest of a week does not take the correction that follows."""
+    key = some_key(w, rng)
+    times = (max(week for week in WEEKS if week <= key.time) + 3 * DAY, key.time)
+    w.site.wait_for_level(3)
+    w.site.query(f'ALTER RETENTION POLICY "{key.rp}" ON "{key.db}" SHARD DURATION 7d')
+    lines = "".join(f'{key.series} s="wide" {t}\n' for t in dict.fromkeys(times))
+    return store(w, key.db, key.rp, lines)
+
+
+@operation(POINTS, modern=True)
+def limit_writes(w, rng):
+    """All points are beyond the past limit while it lasts. The future limit stays."""
+    key = some_key(w, rng)
+    alter = f'ALTER RETENTION POLICY "{key.rp}" ON "{key.db}"'
+    path = w.machine.path("lines")
+    times = (key.time, time.time_ns() + 2 * DAY)
+    path.write_text("".join(f'{key.series} s="rejected" {t}\n' for t in times), "utf-8")
+    w.site.wait_for_level(3)
+    w.site.query(f"{alter} FUTURE LIMIT 1d PAST LIMIT 1d")
+    w.machine.run("tsm-ingest", "-d", w.site.dir, "-b", key.db, "-p", key.rp, path, ok=(3,))
+    w.site.query(f"{alter} PAST LIMIT 0s")
+    return True
 
 
 @operation(POINTS, early=True)

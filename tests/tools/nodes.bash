@@ -1,0 +1,80 @@
+# tests/tools/nodes.bash: daemons and a proxy by number, for policies.bats and api_v2.bats.
+# shellcheck shell=bash disable=SC2034,SC2154
+
+load s3/store
+
+setup() {
+    prepare
+    read -ra ports < <(python3 "$root/tests/free_ports.py" 6)
+    now=$(date +%s)
+    login=
+}
+
+teardown() {
+    end_all
+    wait 2>/dev/null || true
+}
+
+at() {
+    echo "http://${login:+$login@}127.0.0.1:${ports[$1]}"
+}
+
+# serve N PROGRAM OPTION…
+serve() {
+    "$2" -d "dir$1" --bind "127.0.0.1:${ports[$1]}" "${@:3}" 2>>"log$1" 3>&- &
+    pids[$1]=$!
+    wait_until curl -s -o /dev/null "$(at "$1")/ping"
+}
+
+node() {
+    serve "$1" tsm-raftd --backup-bind none --memory 64M "${@:2}"
+}
+
+# stop N [SIGNAL]
+stop() {
+    kill "-${2:-TERM}" "${pids[$1]}"
+    wait "${pids[$1]}" || [ "$2" = KILL ]
+    unset "pids[$1]"
+}
+
+# gives STATUS N PATH OPTION…: the response is in the file `body`.
+gives() {
+    local got
+    got=$(curl -sS -m 60 -o body -w '%{http_code}' "$(at "$2")/$3" "${@:4}")
+    echo "$3: $got $(head -c 400 body)"
+    [ "$got" = "$1" ]
+}
+
+ask() {
+    gives 200 "$1" "query?db=${db:-x}&consistency=strong" --data-urlencode "q=$2"
+}
+
+must() {
+    ask "$@" && ! grep -q '"error"' body
+}
+
+# fails N QUERY TEXT
+fails() {
+    ask "$1" "$2" && grep -q "\"error\":.*$3" body
+}
+
+# put STATUS N PARAMETERS LINE…: times are in seconds.
+put() {
+    printf '%s\n' "${@:4}" >lines
+    gives "$1" "$2" "write?db=${db:-x}&precision=s&$3" --data-binary @lines
+}
+
+# holds N SOURCE VALUES: of the field v, in the order of time.
+holds() {
+    must "$1" "SELECT v FROM $2" &&
+        [ "$(jq -r '[.results[0].series[]?.values[][1]] | join(" ")' body)" = "$3" ]
+}
+
+# Groups 1 and 2 are nodes 0 and 1, and number 2 is their proxy. Group 2 has x.m.
+two_groups() {
+    node 0 --map "$(at 0)"
+    PATH=${1:+$1:}$PATH node 1 --map "$(at 0)"
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until tsm-cluster -H "$(at 0)" place x.m 2
+    serve 2 tsm-proxy --cluster "$(at 0)"
+}
