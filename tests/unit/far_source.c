@@ -1,6 +1,7 @@
 /* far_source.c: asks tsm_source_answer() by way of bytes. */
 #include "far_source.h"
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "query/change/directory.h"
 #include "query/context/rows_stream.h"
@@ -26,7 +27,9 @@ static int ask(void *ctx, struct tsm_str question, struct tsm_sink *sink, struct
     tsm_buf_str(&copy, question);
     if (s->spoil_question)
         s->spoil_question(&copy);
+    struct tsm_account *account = tsm_account_enter(NULL); /* not the memory of this machine */
     answer(s, tsm_buf_view(&copy), &out);
+    tsm_account_enter(account);
     tsm_buf_release(&copy);
     if (s->spoil_answer)
         s->spoil_answer(&out.buf);
@@ -38,7 +41,9 @@ static int ask(void *ctx, struct tsm_str question, struct tsm_sink *sink, struct
     if (!code)
         code = tsm_rows_reader_end(reader, NULL, err);
     tsm_rows_reader_free(reader);
+    tsm_account_enter(NULL);
     tsm_output_release(&out);
+    tsm_account_enter(account);
     return code;
 }
 

@@ -9,6 +9,8 @@
  *   reducing   the states of a group become its points (aggregate_reduce.c); then the transforms
  *              around the function take those (steps.h)
  *   rows       the points of all calls of a group are joined by time (aggregate_rows.h)
+ *
+ * Where values are many, reading and reducing alternate: see tally.h.
  */
 #ifndef TSM_QUERY_AGGREGATE_H
 #define TSM_QUERY_AGGREGATE_H
@@ -79,6 +81,13 @@ struct tsm_agg { /* the calls of a SELECT */
 int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err);
 void tsm_agg_release(struct tsm_agg *a);
 
+/* Makes top() and bottom() keep all values, not only the best ones of each series. */
+void tsm_agg_keep_all(struct tsm_agg_call *c);
+/* Whether slices of time can save memory for the call. */
+bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c);
+/* How many bytes reducing a value will need, besides the state. */
+size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c);
+
 /* An empty state for each call. The caller releases the states and frees the array. */
 struct tsm_agg_state *tsm_agg_states_new(const struct tsm_agg *a);
 
@@ -93,6 +102,9 @@ struct tsm_agg_beside {
     uint8_t **nulls;
     size_t cap;
 };
+/* Makes room for row `at`, the next one or an earlier one. Returns how many bytes were added. */
+size_t tsm_agg_beside_reserve(struct tsm_agg_beside *b, const struct tsm_shape *s, size_t at);
+void tsm_agg_beside_release(struct tsm_agg_beside *b, const struct tsm_shape *s);
 
 #define TSM_NO_SERIES UINT32_MAX
 
@@ -133,6 +145,7 @@ struct tsm_agg_result {
     union tsm_num *v;
     struct tsm_agg_origin *origins; /* set if call->visible; else NULL */
     size_t n, cap;
+    struct tsm_arena text; /* strings of points whose values have been dropped */
     /* These are the points of the function. The transforms around it have not been applied yet. */
     bool before_steps;
     bool tied; /* top, bottom: an equal value that was not kept may belong here instead */
@@ -150,6 +163,8 @@ struct tsm_agg_result {
     bool ends;
 };
 void tsm_agg_result_release(struct tsm_agg_result *r);
+/* Releases `to`, and leaves `from` empty. */
+void tsm_agg_result_move(struct tsm_agg_result *to, struct tsm_agg_result *from);
 
 struct tsm_agg_group {
     struct tsm_agg_result *results; /* per call */
@@ -167,10 +182,11 @@ int tsm_agg_reduce(const struct tsm_agg_wave *w, size_t from, size_t to, struct 
 
 /* What is kept of a group's rows that came from one subquery. */
 struct tsm_agg_source {
-    struct tsm_agg_state *states; /* per call; the first source has the values of all sources */
+    struct tsm_agg_state *states; /* per call; only of those that fold */
     struct tsm_agg_beside beside;
     struct tsm_arena text;
 };
+/* Leaves the results of calls with TSM_AGG_VALUES empty. */
 int tsm_agg_reduce_sources(const struct tsm_agg *a, const struct tsm_agg_source *sources, size_t n,
                            struct tsm_agg_group *g, struct tsm_err *err);
 
@@ -184,14 +200,23 @@ struct tsm_agg_reducer {
     const struct tsm_agg_wave *w;         /* of shards; or NULL */
     const struct tsm_agg_source *sources; /* subqueries; or NULL */
     size_t from, to;                      /* range of members of w, or of sources */
+    struct tsm_agg_cut *cut;              /* w has only a part of the time of its shards; or NULL */
 };
 void tsm_agg_reduce_points(struct tsm_agg_reducer *k);                     /* aggregate_points.c */
 int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err); /* aggregate_values.c */
-/* Puts all values of a group into an empty state, in the order in which influxd's function gets
- * them. If the run is `whole`, only those that decide. *origins: where each value came from, if
- * call->visible; else NULL. The caller frees it with tsm_free(). */
+/* Appends all values of a group to a state, in the order in which influxd's function gets them. If
+ * columns stand beside the point, *origins grows with the state; the caller frees it. */
 void tsm_agg_list_values(struct tsm_agg_reducer *k, struct tsm_agg_state *to,
                          struct tsm_agg_origin **origins);
+/* Computes the points of such a list, which has whole intervals. Not for TSM_FN_RAW. Without
+ * origins, the origin of a point has the number of its value as its row. */
+void tsm_agg_reduce_list(struct tsm_agg_reducer *k, const struct tsm_agg_state *s,
+                         const struct tsm_agg_origin *origins);
+/* Whether the machine that asked can make the result from a few values of each interval. */
+bool tsm_agg_few_decide(const struct tsm_agg_reducer *k);
+/* Leaves only those values in a list of whole intervals. */
+void tsm_agg_keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
+                           struct tsm_agg_origin *origins);
 
 /* Adds a point. o: where it came from, if call->visible; else NULL. */
 void tsm_agg_add_result(struct tsm_agg_reducer *k, int64_t t, union tsm_num v,

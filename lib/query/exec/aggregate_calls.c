@@ -160,6 +160,18 @@ int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err)
     return code;
 }
 
+bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
+{
+    return c->method == TSM_AGG_VALUES && (r->c->interval || c->fn == TSM_FN_RAW);
+}
+
+void tsm_agg_keep_all(struct tsm_agg_call *c)
+{
+    c->ordered = c->ordered || c->best;
+    c->best = 0;
+    c->entered = false;
+}
+
 struct tsm_agg_state *tsm_agg_states_new(const struct tsm_agg *a)
 {
     struct tsm_agg_state *s = tsm_calloc(a->ncalls, sizeof *s);

@@ -414,10 +414,10 @@ static struct tsm_agg_level join_dense(const struct tsm_agg_reducer *k, size_t f
         const struct tsm_agg_member *mb = &w->members[m];
         for (size_t t = mb->base / w->per; t <= (mb->base + mb->n - 1) / w->per; t++) {
             const struct tsm_agg_dense *d = dense_of(w, m, t, k->call);
-            for (size_t i = 0; i < w->nwindows; i++) {
-                if (!d->present[i])
+            for (size_t x = 0, i = d->first; x < d->n; x++, i++) {
+                if (!d->present[x])
                     continue;
-                tsm_join(c->fn, c->type, &acc[i], &d->p[i], !present[i], &out.wide);
+                tsm_join(c->fn, c->type, &acc[i], &d->p[x], !present[i], &out.wide);
                 present[i] = 1;
             }
         }

@@ -28,7 +28,8 @@ static int reduce_calls(const struct tsm_agg *a, struct tsm_agg_reducer k, struc
     for (k.call = 0; k.call < a->ncalls && !code; k.call++) {
         k.c = &a->calls[k.call];
         k.out = &g->results[k.call];
-        code = reduce_call(&k, err);
+        if (k.w || k.c->method != TSM_AGG_VALUES)
+            code = reduce_call(&k, err);
     }
     return code;
 }

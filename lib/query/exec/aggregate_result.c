@@ -57,7 +57,15 @@ void tsm_agg_result_release(struct tsm_agg_result *r)
     tsm_free(r->v);
     tsm_free(r->origins);
     tsm_free(r->skipped);
+    tsm_arena_release(&r->text);
     *r = (struct tsm_agg_result){0};
+}
+
+void tsm_agg_result_move(struct tsm_agg_result *to, struct tsm_agg_result *from)
+{
+    tsm_agg_result_release(to);
+    *to = *from;
+    *from = (struct tsm_agg_result){0};
 }
 
 void tsm_agg_group_release(const struct tsm_agg *a, struct tsm_agg_group *g)
@@ -69,6 +77,34 @@ void tsm_agg_group_release(const struct tsm_agg *a, struct tsm_agg_group *g)
 }
 
 /* ---- what stands beside a point -------------------------------------------------------------- */
+
+size_t tsm_agg_beside_reserve(struct tsm_agg_beside *b, const struct tsm_shape *s, size_t at)
+{
+    size_t more = b->cap ? b->cap : 8;
+    if (at < b->cap)
+        return 0;
+    if (b->cap == 0) {
+        b->values = tsm_calloc(s->naux + 1, sizeof *b->values);
+        b->nulls = tsm_calloc(s->naux + 1, sizeof *b->nulls);
+    }
+    b->cap += more;
+    for (size_t a = 0; a < s->naux; a++) {
+        b->values[a] = tsm_realloc_array(b->values[a], b->cap, sizeof(struct tsm_str));
+        b->nulls[a] = tsm_realloc(b->nulls[a], b->cap);
+    }
+    return more * s->naux * (sizeof(struct tsm_str) + 1);
+}
+
+void tsm_agg_beside_release(struct tsm_agg_beside *b, const struct tsm_shape *s)
+{
+    for (size_t a = 0; a < s->naux && b->cap; a++) {
+        tsm_free(b->values[a]);
+        tsm_free(b->nulls[a]);
+    }
+    tsm_free(b->values);
+    tsm_free(b->nulls);
+    *b = (struct tsm_agg_beside){0};
+}
 
 static bool kept_beside(const struct tsm_agg_origin *o, size_t i, enum tsm_type type,
                         union tsm_num *v)

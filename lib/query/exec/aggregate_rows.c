@@ -289,6 +289,11 @@ uint32_t tsm_agg_rows_number(struct tsm_agg_rows *k, const struct tsm_plan_group
     return k->r->out->series(k->r->out, &head);
 }
 
+static int end_series(struct tsm_agg_rows *k, struct tsm_err *err)
+{
+    return k->r->out->end_series(k->r->out, err);
+}
+
 static void clear_cells(struct tsm_agg_rows *k)
 {
     for (size_t i = 0; i < ninputs(k); i++)
@@ -340,7 +345,7 @@ static int give_group(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
     if (!code)
         code = flush(k, err);
     if (!code)
-        code = tsm_agg_rows_end(k, err);
+        code = end_series(k, err);
     for (size_t c = 0; c < begun; c++)
         end_feed(&feeds[c]);
     if (feeds != few)
@@ -350,17 +355,19 @@ static int give_group(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
 
 /* ---- a group, piece by piece ----------------------------------------------------------------- */
 
-void tsm_agg_rows_begin(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
-                        const struct tsm_agg_call *call, const struct tsm_agg_result *points,
-                        struct tsm_agg_feed *feed)
+bool tsm_agg_rows_in_pieces(const struct tsm_agg_rows *k)
 {
-    *feed = (struct tsm_agg_feed){0};
-    clear_cells(k);
-    k->current = tsm_agg_rows_number(k, g);
-    tsm_fill_begin(&feed->stream, k->r, call, points);
+    const struct tsm_run *r = k->r;
+    const struct tsm_call *c = r->shape->calls;
+    if (r->shape->ncalls != 1 || r->shape->naux || r->plan->outer || r->plan->grouped ||
+        k->agg.calls[0].method != TSM_AGG_VALUES)
+        return false;
+    if (c->fn == TSM_FN_RAW)
+        return r->c->interval == 0;
+    return c->fn == TSM_FN_DISTINCT && !c->count_distinct && c->nsteps == 0;
 }
 
-int tsm_agg_rows_piece(struct tsm_agg_rows *k, struct tsm_agg_feed *feed, struct tsm_err *err)
+static int give_piece(struct tsm_agg_rows *k, struct tsm_agg_feed *feed, struct tsm_err *err)
 {
     int code = TSM_OK;
     feed->stream.at = 0;
@@ -376,9 +383,28 @@ int tsm_agg_rows_piece(struct tsm_agg_rows *k, struct tsm_agg_feed *feed, struct
     return code;
 }
 
-int tsm_agg_rows_end(struct tsm_agg_rows *k, struct tsm_err *err)
+int tsm_agg_rows_piece(struct tsm_agg_rows *k, struct tsm_agg_pieces *p,
+                       const struct tsm_plan_group *g, struct tsm_agg_result *points,
+                       struct tsm_err *err)
 {
-    return k->r->out->end_series(k->r->out, err);
+    if (points->n < k->most)
+        return TSM_OK;
+    if (!p->begun) {
+        clear_cells(k);
+        k->current = tsm_agg_rows_number(k, g);
+        tsm_fill_begin(&p->feed.stream, k->r, &k->agg.calls[0], points);
+        p->begun = true;
+    }
+    int code = give_piece(k, &p->feed, err);
+    points->n = 0;
+    tsm_arena_release(&points->text);
+    return code;
+}
+
+int tsm_agg_rows_last_piece(struct tsm_agg_rows *k, struct tsm_agg_pieces *p, struct tsm_err *err)
+{
+    int code = give_piece(k, &p->feed, err);
+    return code ? code : end_series(k, err);
 }
 
 /* ---- points one by one ----------------------------------------------------------------------- */
@@ -390,7 +416,7 @@ static int next_group(struct tsm_agg_rows *k, const struct tsm_plan_group *g, ui
     if (!k->r->out->mixed) {
         code = flush(k, err);
         if (!code)
-            code = tsm_agg_rows_end(k, err);
+            code = end_series(k, err);
     }
     clear_cells(k);
     k->group = g;

@@ -64,15 +64,19 @@ struct tsm_agg_feed { /* the rows of one call; the next row is already known */
     struct tsm_agg_sequence *sequence; /* NULL: there is one group */
 };
 
-/* For a large group, whose rows are given piece by piece. Call begin() once, then pieces, then
- * end(). The group must have one call, without points to fill in. Each piece gives the rows for all
- * of `points`; the caller empties `points` afterwards. If feed->stream.done is set, LIMIT has been
- * reached, and no more pieces are needed. */
-void tsm_agg_rows_begin(struct tsm_agg_rows *k, const struct tsm_plan_group *g,
-                        const struct tsm_agg_call *call, const struct tsm_agg_result *points,
-                        struct tsm_agg_feed *feed);
-int tsm_agg_rows_piece(struct tsm_agg_rows *k, struct tsm_agg_feed *feed, struct tsm_err *err);
-int tsm_agg_rows_end(struct tsm_agg_rows *k, struct tsm_err *err);
+/* A group whose rows are given while its points are computed. Zeroed at first. */
+struct tsm_agg_pieces {
+    bool begun;               /* end with tsm_agg_rows_last_piece(), not with tsm_agg_rows_give() */
+    struct tsm_agg_feed feed; /* if stream.done is set, LIMIT needs no more pieces */
+};
+/* Whether the SELECT may have about as many rows as values, and can give them in pieces. */
+bool tsm_agg_rows_in_pieces(const struct tsm_agg_rows *k);
+/* Gives rows for the points of the only call, and empties `points`. Does nothing while they are
+ * few. g and points are the same for all pieces. */
+int tsm_agg_rows_piece(struct tsm_agg_rows *k, struct tsm_agg_pieces *p,
+                       const struct tsm_plan_group *g, struct tsm_agg_result *points,
+                       struct tsm_err *err);
+int tsm_agg_rows_last_piece(struct tsm_agg_rows *k, struct tsm_agg_pieces *p, struct tsm_err *err);
 
 /* Gives the row for one point of the only call. If the output is mixed, points of different groups
  * may alternate. number: that of the group's series, from tsm_agg_rows_number(). */

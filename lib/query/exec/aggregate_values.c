@@ -12,9 +12,10 @@
 
 struct values { /* of a group */
     struct tsm_agg_reducer *k;
-    struct tsm_agg_part *parts;     /* per series */
-    struct tsm_merge_input *in;     /* their times */
-    struct tsm_agg_origin *origins; /* where they are */
+    struct tsm_agg_part *parts;          /* per series */
+    struct tsm_merge_input *in;          /* their times */
+    struct tsm_agg_origin *origins;      /* where they are; NULL: the only part is a list */
+    const struct tsm_agg_origin *listed; /* per value of that list; or NULL */
     size_t nparts;
     /* all values; input is the number of the part. NULL: the parts are read one after the other */
     struct tsm_row_ref *order;
@@ -31,6 +32,30 @@ static union tsm_num value_at(const struct values *g, struct tsm_row_ref r)
 static int64_t time_at(const struct values *g, struct tsm_row_ref r)
 {
     return g->parts[r.input].t[r.row];
+}
+
+static struct tsm_agg_origin origin_at(const struct values *g, struct tsm_row_ref r)
+{
+    struct tsm_agg_origin o = {.series = TSM_NO_SERIES};
+    if (g->origins)
+        o = g->origins[r.input];
+    else if (g->listed)
+        o = g->listed[r.row];
+    o.t = time_at(g, r);
+    o.row = r.row;
+    return o;
+}
+
+size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)
+{
+    if (c->method != TSM_AGG_VALUES)
+        return 0;
+    if (!c->timed)
+        return sizeof(union tsm_num);
+    if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
+        return sizeof(struct tsm_row_ref) + sizeof(int64_t) + sizeof(union tsm_num);
+    return c->fn == TSM_FN_STDDEV ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
+                                  : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
 }
 
 /* ---- the functions over the values of an interval -------------------------------------------- */
@@ -184,9 +209,7 @@ static void reduce_sorted(struct values *g, int64_t t, size_t from, size_t to, s
             tsm_agg_place_result(k, time_at(g, g->order[from]));
     } else {
         tsm_sort_values_to(a, n, k->c->type, at);
-        struct tsm_agg_origin o = g->origins[a[at].ref.input];
-        o.t = time_at(g, a[at].ref);
-        o.row = a[at].ref.row;
+        struct tsm_agg_origin o = origin_at(g, a[at].ref);
         tsm_agg_add_result(k, k->c->own_time ? o.t : t, a[at].v, k->c->visible ? &o : NULL);
         tsm_agg_place_result(k, o.t);
     }
@@ -199,14 +222,15 @@ static bool is_beyond_limit(struct values *g, struct tsm_row_ref ref)
 {
     const struct tsm_select *s = g->k->r->c->stmt;
     uint64_t most = (uint64_t)s->limit + (uint64_t)s->offset + 1;
-    if (g->k->c->call->ntags || g->k->sources || (s->limit == 0 && s->offset == 0))
+    if (g->k->c->call->ntags || !g->k->w || (s->limit == 0 && s->offset == 0))
         return false;
-    if (!g->seen)
-        g->seen = tsm_calloc(g->k->to - g->k->from, sizeof *g->seen);
+    uint64_t **seen = g->k->cut ? &g->k->cut->seen : &g->seen;
+    if (!*seen)
+        *seen = tsm_calloc(g->k->to - g->k->from, sizeof **seen);
     size_t member = 0; /* the member for the point's shard and source */
     while (g->k->w->members[g->k->from + member].unit != g->origins[ref.input].unit)
         member++;
-    return g->seen[member]++ >= most;
+    return (*seen)[member]++ >= most;
 }
 
 /* Whether there are equal points, so that other points could be the best ones, or the order could
@@ -251,9 +275,7 @@ static void reduce_best(struct values *g, size_t from, size_t to)
     else if (!g->doubtful)
         tsm_agg_best_sort(&best);
     for (size_t i = 0; i < best.n; i++) {
-        struct tsm_agg_origin o = g->origins[g->order[best.points[i].number].input];
-        o.t = best.points[i].t;
-        o.row = g->order[best.points[i].number].row;
+        struct tsm_agg_origin o = origin_at(g, g->order[best.points[i].number]);
         tsm_agg_add_result(k, o.t, best.points[i].v, k->c->visible ? &o : NULL);
     }
     tsm_agg_best_release(&best);
@@ -331,24 +353,17 @@ static void add_part(struct values *g, struct tsm_agg_part part, struct tsm_agg_
     g->n += part.n;
 }
 
-/* Lists the parts that the values come from: series, in influxd's order; or subqueries. */
+/* Lists the parts that the values come from: series, in influxd's order. */
 static void list_parts(struct values *g)
 {
     struct tsm_agg_reducer *k = g->k;
-    const struct tsm_agg_member *members = k->w ? k->w->members : NULL;
+    const struct tsm_agg_member *members = k->w->members;
     size_t count = 0;
     for (size_t m = k->from; m < k->to; m++)
-        count += members ? members[m].n : 1;
+        count += members[m].n;
     g->parts = tsm_realloc_array(NULL, count, sizeof *g->parts);
     g->in = tsm_realloc_array(NULL, count, sizeof *g->in);
     g->origins = tsm_realloc_array(NULL, count, sizeof *g->origins);
-    for (size_t i = 0; k->sources && i < k->to; i++) {
-        const struct tsm_agg_state *s = &k->sources[i].states[k->call];
-        add_part(g, (struct tsm_agg_part){.t = s->t, .v = s->v, .n = s->n},
-                 (struct tsm_agg_origin){.beside = &k->sources[i].beside, .series = TSM_NO_SERIES});
-    }
-    if (k->sources)
-        return;
     for (size_t x = k->from; x < k->to; x++) {
         const struct tsm_agg_member *m = &members[k->descending ? k->to - 1 - (x - k->from) : x];
         for (uint32_t i = 0; i < m->n; i++) {
@@ -376,14 +391,22 @@ static bool values_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
 static void order_merged(struct values *g)
 {
     const struct tsm_run *r = g->k->r;
+    const struct tsm_agg_reducer *k = g->k;
+    tsm_tie_less *less = r->shape->naux ? values_less : NULL;
     struct tie tie = {.g = g};
     struct tsm_merge_place *places = tsm_realloc_array(NULL, g->nparts, sizeof *places);
     for (size_t i = 0; i < g->nparts; i++)
         places[i] = (struct tsm_merge_place){g->origins[i].unit->source, g->origins[i].unit->run,
                                              g->origins[i].unit};
     tsm_agg_ties_init(&tie.ties, r, g->k->descending);
-    tsm_merge_places(g->in, places, g->nparts, g->k->descending,
-                     r->shape->naux ? values_less : NULL, &tie, g->order, r->plan->control);
+    if (k->cut && !k->cut->heap.items)
+        tsm_merge_begin(&k->cut->heap, g->in, places, g->nparts, k->descending, less, &tie);
+    if (k->cut) /* leaves out the values beyond the slice */
+        g->n = tsm_merge_slice(&k->cut->heap, g->in, k->descending ? k->c->tmin : k->c->tmax, less,
+                               &tie, g->order, r->plan->control);
+    else
+        tsm_merge_places(g->in, places, g->nparts, k->descending, less, &tie, g->order,
+                         r->plan->control);
     tsm_agg_ties_release(&tie.ties);
     tsm_free(places);
 }
@@ -429,11 +452,7 @@ static void order_values(struct values *g)
 {
     const struct tsm_agg_call *c = g->k->c;
     g->order = tsm_realloc_array(NULL, g->n + 1, sizeof *g->order);
-    if (g->k->sources) {                         /* the subquery has already sorted its rows */
-        for (uint32_t i = 0; i < g->nparts; i++) /* only one has some */
-            for (uint32_t row = 0; row < g->parts[i].n; row++)
-                g->order[row] = (struct tsm_row_ref){i, row};
-    } else if (c->entered) {
+    if (c->entered) {
         order_entered(g);
     } else if (c->ordered) {
         order_merged(g);
@@ -485,10 +504,7 @@ static struct tsm_agg_origin origin_of(void *ctx, uint64_t number)
             number -= g->parts[part++].n;
         ref = ref_at(g, part, number);
     }
-    struct tsm_agg_origin o = g->origins[ref.input];
-    o.t = time_at(g, ref);
-    o.row = ref.row;
-    return o;
+    return origin_at(g, ref);
 }
 
 static int feed_chain(struct values *g, struct tsm_agg_chain *chain, struct tsm_err *err)
@@ -526,17 +542,6 @@ static void release_values(struct values *g)
     tsm_free(g->parts);
 }
 
-int tsm_agg_feed_values(struct tsm_agg_reducer *k, struct tsm_agg_chain *chain, struct tsm_err *err)
-{
-    struct values g = {.k = k};
-    list_parts(&g);
-    if (g.n && !is_sequential(&g))
-        order_values(&g);
-    int code = feed_chain(&g, chain, err);
-    release_values(&g);
-    return code;
-}
-
 /* Finds a few values of an interval from which the function makes the same result as from all n,
  * and puts them first. Returns their number. */
 static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, size_t n)
@@ -567,9 +572,14 @@ static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, 
     return copies;
 }
 
-/* Leaves only such values in the state. */
-static void keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
-                          struct tsm_agg_origin *origins)
+bool tsm_agg_few_decide(const struct tsm_agg_reducer *k)
+{
+    enum tsm_function fn = k->c->fn;
+    return k->r->whole && (fn == TSM_FN_PERCENTILE || fn == TSM_FN_MEDIAN || fn == TSM_FN_MODE);
+}
+
+void tsm_agg_keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
+                           struct tsm_agg_origin *origins)
 {
     struct tsm_agg_part all = {.t = s->t, .v = s->v, .n = s->n};
     struct values g = {.k = k, .parts = &all};
@@ -602,8 +612,9 @@ void tsm_agg_list_values(struct tsm_agg_reducer *k, struct tsm_agg_state *to,
     bool best = k->c->fn == TSM_FN_TOP || k->c->fn == TSM_FN_BOTTOM;
     list_parts(&g);
     tsm_agg_state_reserve(to, g.n);
-    *origins = k->c->visible ? tsm_realloc_array(NULL, g.n + 1, sizeof **origins) : NULL;
-    if (g.n && (k->c->fn != TSM_FN_RAW || !is_sequential(&g)))
+    if (k->c->visible && k->r->shape->naux)
+        *origins = tsm_realloc_array(*origins, to->n + g.n + 1, sizeof **origins);
+    if (g.n && (!k->c->timed || k->cut || !is_sequential(&g)))
         order_values(&g);
     uint32_t part = 0;
     for (size_t i = 0, first = 0; i < g.n; i++) {
@@ -615,15 +626,10 @@ void tsm_agg_list_values(struct tsm_agg_reducer *k, struct tsm_agg_state *to,
         if (to->timed)
             to->t[to->n] = time_at(&g, ref);
         to->v[to->n] = value_at(&g, ref);
-        if (*origins) {
-            (*origins)[to->n] = g.origins[ref.input];
-            (*origins)[to->n].t = time_at(&g, ref);
-        }
+        if (*origins)
+            (*origins)[to->n] = origin_at(&g, ref);
         to->n++;
     }
-    if (k->r->whole &&
-        (k->c->fn == TSM_FN_PERCENTILE || k->c->fn == TSM_FN_MEDIAN || k->c->fn == TSM_FN_MODE))
-        keep_deciding(k, to, *origins);
     release_values(&g);
 }
 
@@ -640,6 +646,22 @@ static void reduce_runs(struct values *g)
     }
 }
 
+void tsm_agg_reduce_list(struct tsm_agg_reducer *k, const struct tsm_agg_state *s,
+                         const struct tsm_agg_origin *origins)
+{
+    struct tsm_agg_part all = {.t = s->t, .v = s->v, .n = s->n};
+    struct values g = {.k = k, .parts = &all, .nparts = 1, .listed = origins, .n = s->n};
+    if (!s->timed) {
+        reduce_untimed(&g);
+        return;
+    }
+    g.order = tsm_realloc_array(NULL, g.n, sizeof *g.order);
+    for (uint32_t row = 0; row < g.n; row++)
+        g.order[row] = (struct tsm_row_ref){0, row};
+    reduce_runs(&g);
+    tsm_free(g.order);
+}
+
 int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err)
 {
     struct values g = {.k = k};
@@ -649,7 +671,7 @@ int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err)
     if (g.n && !k->c->timed) {
         reduce_untimed(&g);
     } else if (g.n) {
-        if (!raw || k->sources || !is_sequential(&g))
+        if (!raw || !is_sequential(&g))
             order_values(&g);
         if (raw)
             code = transform_values(&g, err);

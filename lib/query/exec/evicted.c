@@ -44,6 +44,8 @@ struct asked {
     struct tsm_unit *units;               /* of the plan, before there were machines */
     size_t nunits, capunits;
     struct tsm_buf question;
+    atomic_size_t bytes; /* of the answers */
+    bool overflow;       /* joining them takes too much memory, so all is read here */
 };
 
 /* ---- files that can be read alone ------------------------------------------------------------ */
@@ -269,7 +271,7 @@ static bool is_simple(const struct tsm_run *r)
 
 static int ask_store(void *ctx, size_t i, unsigned thread, void **slot, struct tsm_err *err)
 {
-    const struct asked *e = ctx;
+    struct asked *e = ctx;
     struct part *p = e->parts[i];
     struct tsm_str *names = tsm_calloc(p->nfiles, sizeof *names);
     uint64_t most = p->bytes / SHARE;
@@ -280,8 +282,12 @@ static int ask_store(void *ctx, size_t i, unsigned thread, void **slot, struct t
                                   .nobjects = p->nfiles,
                                   .text = tsm_buf_view(&e->question),
                                   .most = most > SHORT ? (size_t)most : SHORT};
-    p->failed = tsm_remote_ask(p->files[0]->map.fs->remote, p->files[0]->away->object.pool, &q,
+    p->failed = atomic_load(&e->bytes) > e->r->memory / 4 ||
+                tsm_remote_ask(p->files[0]->map.fs->remote, p->files[0]->away->object.pool, &q,
                                &p->answer, NULL) != TSM_OK;
+    if (p->failed)
+        tsm_buf_release(&p->answer);
+    atomic_fetch_add(&e->bytes, p->answer.cap);
     tsm_free(names);
     return TSM_OK;
 }
@@ -396,6 +402,7 @@ static void make_machines(struct asked *e)
         }
     }
     e->machines.all = (struct tsm_remote_source *const *)e->all;
+    e->machines.overflow = &e->overflow;
     tsm_machines_init(&e->machines);
 }
 
@@ -463,8 +470,9 @@ static int evicted_rows(const struct tsm_select_source *s, struct tsm_run *r,
     if (!e)
         return code ? code : tsm_shards_read(r, next, err);
     code = e->machines.source.rows(&e->machines.source, r, next, err);
+    bool overflow = e->overflow;
     free_asked(e);
-    return code;
+    return overflow ? tsm_shards_read(r, next, err) : code;
 }
 
 static int evicted_fold(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err)
@@ -476,8 +484,9 @@ static int evicted_fold(const struct tsm_select_source *s, struct tsm_run *r, st
     if (!e)
         return answered || code ? code : tsm_shards_fold(r, NULL, err);
     code = e->machines.source.fold(&e->machines.source, r, err);
+    bool overflow = e->overflow;
     free_asked(e);
-    return code;
+    return overflow ? tsm_shards_fold(r, NULL, err) : code;
 }
 
 const struct tsm_select_source *tsm_source_evicted(void)

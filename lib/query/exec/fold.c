@@ -3,18 +3,23 @@
  *
  * The rows of an answer come one after the other. For each of its groups, the states of the calls
  * are kept until the answer is complete. Each run of rows in the same interval gives a point, as in
- * influxd. So if the times do not ascend, an interval can have several points.
+ * influxd. So if the times do not ascend, an interval can have several points. Functions
+ * that keep values hold only those of the present run (tally.h).
  */
 #include <math.h>
 
 #include "base/alloc.h"
 #include "query/exec/aggregate_rows.h"
 #include "query/exec/groups.h"
+#include "query/exec/tally.h"
 #include "base/banned.h"
+
+enum { FEW_VALUES = 128 }; /* not worth finishing yet */
 
 struct group {
     struct tsm_group base; /* first */
     struct tsm_agg_source *sources;
+    struct tsm_agg_tally **tallies; /* per call; NULL: it keeps no values */
     int64_t last_t;
     bool any;
 };
@@ -25,6 +30,8 @@ struct aggregate {
     struct tsm_agg_rows rows;
     struct tsm_groups groups;
     size_t bytes; /* that they hold */
+    bool in_pieces;
+    struct tsm_agg_pieces pieces;
 };
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -43,12 +50,12 @@ static struct group *group_of(struct aggregate *k, uint32_t series)
     if (!fresh)
         return g;
     g->sources = tsm_calloc(count_sources(r), sizeof *g->sources);
-    for (size_t i = 0; i < count_sources(r); i++) {
-        struct tsm_agg_source *from = &g->sources[i];
-        from->states = tsm_agg_states_new(&k->rows.agg);
-        from->beside.values = tsm_calloc(r->shape->naux + 1, sizeof *from->beside.values);
-        from->beside.nulls = tsm_calloc(r->shape->naux + 1, sizeof *from->beside.nulls);
-    }
+    for (size_t i = 0; i < count_sources(r); i++)
+        g->sources[i].states = tsm_agg_states_new(&k->rows.agg);
+    g->tallies = tsm_calloc(r->shape->ncalls, sizeof *g->tallies);
+    for (size_t c = 0; c < r->shape->ncalls; c++)
+        if (k->rows.agg.calls[c].method == TSM_AGG_VALUES)
+            g->tallies[c] = tsm_agg_tally_new(r, &k->rows.agg.calls[c], series);
     return g;
 }
 
@@ -60,47 +67,79 @@ static void release_group(void *ctx, struct tsm_group *group)
         struct tsm_agg_source *from = &g->sources[i];
         for (size_t c = 0; c < k->r->shape->ncalls; c++)
             tsm_agg_state_release(&from->states[c]);
-        for (size_t a = 0; a < k->r->shape->naux; a++) {
-            tsm_free(from->beside.values[a]);
-            tsm_free(from->beside.nulls[a]);
-        }
-        tsm_free(from->beside.values);
-        tsm_free(from->beside.nulls);
+        tsm_agg_beside_release(&from->beside, k->r->shape);
         tsm_free(from->states);
         tsm_arena_release(&from->text);
     }
+    for (size_t c = 0; c < k->r->shape->ncalls; c++)
+        tsm_agg_tally_free(g->tallies[c]);
+    tsm_free(g->tallies);
     tsm_free(g->sources);
 }
 
 static void drop_groups(struct aggregate *k)
 {
     tsm_groups_drop(&k->groups, release_group, k);
+    k->pieces = (struct tsm_agg_pieces){0};
     k->bytes = 0;
 }
 
-static int give_answer(struct aggregate *k, struct tsm_err *err)
+static int reduce_group(struct aggregate *k, const struct group *g, struct tsm_agg_group *out,
+                        struct tsm_err *err)
 {
-    size_t n = k->groups.n;
-    if (n == 0)
-        return TSM_OK;
-    tsm_groups_sort(&k->groups);
+    int code = tsm_agg_reduce_sources(&k->rows.agg, g->sources, count_sources(k->r), out, err);
+    for (size_t c = 0; c < k->r->shape->ncalls && !code; c++) {
+        if (!g->tallies[c])
+            continue;
+        code = tsm_agg_tally_end(g->tallies[c], err);
+        if (!k->pieces.begun)
+            tsm_agg_result_move(&out->results[c], &g->tallies[c]->points);
+    }
+    return code;
+}
+
+static int give_groups(struct aggregate *k, struct tsm_group *const *all, size_t n,
+                       struct tsm_err *err)
+{
     struct tsm_agg_group *results = tsm_calloc(n, sizeof *results);
     const struct tsm_plan_group **heads = tsm_calloc(n, sizeof *heads);
     int code = TSM_OK;
     for (size_t i = 0; i < n && !code; i++) {
-        const struct group *g = (const struct group *)k->groups.all[i];
+        const struct group *g = (const struct group *)all[i];
         heads[i] = &g->base.head;
-        code = tsm_agg_reduce_sources(&k->rows.agg, g->sources, count_sources(k->r), &results[i],
-                                      err);
+        code = reduce_group(k, g, &results[i], err);
     }
-    if (!code && !k->rows.ended)
+    if (!code && k->pieces.begun)
+        code = tsm_agg_rows_last_piece(&k->rows, &k->pieces, err);
+    else if (!code && !k->rows.ended)
         code = tsm_agg_rows_give(&k->rows, heads, results, n, err);
     for (size_t i = 0; i < n; i++)
         tsm_agg_group_release(&k->rows.agg, &results[i]);
     tsm_free(heads);
     tsm_free(results);
+    return code;
+}
+
+/* There are several answers only if the input is unsorted. */
+static int give_answers(struct aggregate *k, struct tsm_err *err)
+{
+    const struct tsm_table_series *series = k->r->groups.all;
+    struct tsm_group **all = k->groups.all;
+    int code = TSM_OK;
+    tsm_groups_sort(&k->groups);
+    for (size_t i = 0, end = 0; i < k->groups.n && !code; i = end) {
+        while (end < k->groups.n && series[all[end]->series].outer == series[all[i]->series].outer)
+            end++;
+        code = give_groups(k, all + i, end - i, err);
+    }
     drop_groups(k);
     return code;
+}
+
+/* Whether input for this series completes the present groups. */
+static bool completes(const struct aggregate *k, uint32_t series)
+{
+    return (!k->r->unsorted || k->pieces.begun) && tsm_groups_complete(&k->groups, series);
 }
 
 /* ---- what stands beside points --------------------------------------------------------------- */
@@ -115,21 +154,12 @@ static const struct tsm_cells *aux_column(const struct aggregate *k, const struc
     return &b->columns[aux->type == TSM_DATA_TAG ? k->r->plan->nfields + aux->index : aux->index];
 }
 
-/* Keeps what stands beside the source's point `at`. It comes from row `row`. */
-static void keep_aux(struct aggregate *k, struct tsm_agg_source *from, const struct tsm_batch *b,
-                     size_t row, size_t at)
+/* Keeps what stands beside the point or value `at`. It comes from row `row`. */
+static void keep_aux(struct aggregate *k, struct tsm_agg_beside *to, struct tsm_arena *text,
+                     const struct tsm_batch *b, size_t row, size_t at)
 {
-    struct tsm_agg_beside *to = &from->beside;
     const struct tsm_shape *s = k->r->shape;
-    if (at >= to->cap) {
-        size_t cap = to->cap ? 2 * to->cap : 8;
-        for (size_t a = 0; a < s->naux; a++) {
-            to->values[a] = tsm_realloc_array(to->values[a], cap, sizeof(struct tsm_str));
-            to->nulls[a] = tsm_realloc(to->nulls[a], cap);
-        }
-        k->bytes += (cap - to->cap) * s->naux * (sizeof(struct tsm_str) + 1);
-        to->cap = cap;
-    }
+    k->bytes += tsm_agg_beside_reserve(to, s, at);
     for (size_t a = 0; a < s->naux; a++) {
         const struct tsm_aux *aux = &s->aux[a];
         to->nulls[a][at] = 1;
@@ -140,7 +170,7 @@ static void keep_aux(struct aggregate *k, struct tsm_agg_source *from, const str
             continue;
         to->nulls[a][at] = 0;
         if (v->type == TSM_STRING)
-            ((struct tsm_str *)to->values[a])[at] = tsm_arena_str(&from->text, v->v.s[row]);
+            ((struct tsm_str *)to->values[a])[at] = tsm_arena_str(text, v->v.s[row]);
         else
             ((union tsm_num *)to->values[a])[at].u = v->type == TSM_BOOLEAN ? v->v.b[row]
                                                                             : v->v.u[row];
@@ -151,9 +181,19 @@ static void keep_aux(struct aggregate *k, struct tsm_agg_source *from, const str
 
 static void make_room(struct aggregate *k, struct tsm_agg_state *s, size_t n)
 {
-    /* Values also need memory for sorting, besides the state. */
-    k->bytes += tsm_agg_state_reserve(s, n) *
-                (s->values ? 4 * sizeof *s->v : tsm_agg_state_width(s));
+    k->bytes += tsm_agg_state_reserve(s, n) * tsm_agg_state_width(s);
+}
+
+/* After values have been added to a tally: finishes the intervals that have passed. others: the
+ * bytes that all other states hold. */
+static int advance(struct aggregate *k, struct group *g, struct tsm_agg_tally *t, size_t others,
+                   struct tsm_err *err)
+{
+    int code = t->values.n < FEW_VALUES ? TSM_OK : tsm_agg_tally_advance(t, err);
+    if (!code && k->in_pieces && !k->r->unsorted)
+        code = tsm_agg_rows_piece(&k->rows, &k->pieces, &g->base.head, &t->points, err);
+    k->bytes = others + tsm_agg_tally_bytes(t);
+    return code;
 }
 
 static const void *value_at(const struct tsm_cells *v, size_t i)
@@ -197,7 +237,7 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
         struct tsm_partial one = {.v.u = 0};
         add(&one, &b->t[i], value_at(v, i), 1, true, &source->text);
         if (tsm_join(c->fn, c->type, p, &one, fresh, &source->text) && beside)
-            keep_aux(k, source, b, i, source->states[call].n - 1);
+            keep_aux(k, &source->beside, &source->text, b, i, source->states[call].n - 1);
     }
 }
 
@@ -228,26 +268,33 @@ static void fold_run(struct aggregate *k, struct group *g, size_t call, const st
     }
 }
 
-static void keep_values(struct aggregate *k, struct group *g, size_t call,
-                        const struct tsm_batch *b, size_t from, size_t to)
+static int keep_values(struct aggregate *k, struct group *g, size_t call, const struct tsm_batch *b,
+                       size_t from, size_t to, struct tsm_err *err)
 {
     const struct tsm_agg_call *c = &k->rows.agg.calls[call];
     const struct tsm_cells *v = &b->columns[c->field];
-    struct tsm_agg_source *first = &g->sources[0];
-    struct tsm_agg_state *s = &first->states[call];
+    struct tsm_agg_tally *t = g->tallies[call];
+    struct tsm_agg_state *s = &t->values;
+    size_t others = k->bytes - tsm_agg_tally_bytes(t);
     bool beside = c->visible && k->r->shape->naux;
-    make_room(k, s, to - from);
+    if (v->nulls && !memchr(v->nulls + from, 0, to - from))
+        return TSM_OK;
+    if (k->r->unsorted && t->source != b->source && (s->n || t->dropped))
+        return tsm_memory_error(k->r, err); /* these sources would have to be merged */
+    t->source = b->source;
+    tsm_agg_state_reserve(s, to - from);
     if (!v->nulls && !beside) {
-        tsm_agg_state_keep(s, b->t + from, value_at(v, from), to - from, &first->text);
-        return;
+        tsm_agg_state_keep(s, b->t + from, value_at(v, from), to - from, &t->text);
+        return advance(k, g, t, others, err);
     }
     for (size_t i = from; i < to; i++) {
         if (v->nulls && v->nulls[i])
             continue;
         if (beside)
-            keep_aux(k, first, b, i, s->n);
-        tsm_agg_state_keep(s, &b->t[i], value_at(v, i), 1, &first->text);
+            keep_aux(k, &t->beside, &t->text, b, i, s->n);
+        tsm_agg_state_keep(s, &b->t[i], value_at(v, i), 1, &t->text);
     }
+    return advance(k, g, t, others, err);
 }
 
 static bool any_nan(const struct tsm_cells *v, size_t from, size_t to)
@@ -259,19 +306,21 @@ static bool any_nan(const struct tsm_cells *v, size_t from, size_t to)
 }
 
 /* Takes the rows [from, to), which are of one group. */
-static void take_run(struct aggregate *k, const struct tsm_batch *b, size_t from, size_t to)
+static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from, size_t to,
+                    struct tsm_err *err)
 {
+    int code = TSM_OK;
     struct group *g = group_of(k, b->series[from]);
     bool ascend = !g->any || g->last_t < b->t[from];
     for (size_t i = from + 1; i < to && ascend; i++)
         ascend = b->t[i - 1] < b->t[i];
-    for (size_t c = 0; c < k->r->shape->ncalls; c++) {
+    for (size_t c = 0; c < k->r->shape->ncalls && !code; c++) {
         const struct tsm_agg_call *call = &k->rows.agg.calls[c];
         if (call->method == TSM_AGG_NONE)
             continue;
         const struct tsm_cells *v = &b->columns[call->field];
         if (call->method == TSM_AGG_VALUES)
-            keep_values(k, g, c, b, from, to);
+            code = keep_values(k, g, c, b, from, to, err);
         else if (!ascend || v->nulls || (call->visible && k->r->shape->naux) ||
                  (call->fn != TSM_FN_COUNT && any_nan(v, from, to)))
             fold_rows(k, g, c, b, from, to);
@@ -280,6 +329,7 @@ static void take_run(struct aggregate *k, const struct tsm_batch *b, size_t from
     }
     g->any = true;
     g->last_t = b->t[to - 1];
+    return code;
 }
 
 /* ---- states ---------------------------------------------------------------------------------- */
@@ -292,19 +342,21 @@ static int take_state(struct aggregate *k, const struct tsm_batch *b, struct tsm
     if (c->method == TSM_AGG_NONE)
         return TSM_OK;
     struct group *g = group_of(k, b->series[0]);
-    /* Values of all sources are already in one order. */
-    struct tsm_agg_source *from = &g->sources[c->method == TSM_AGG_VALUES ? 0 : b->source];
-    struct tsm_agg_state *s = &from->states[call];
+    struct tsm_agg_tally *t = g->tallies[call]; /* values of all sources are already in one order */
+    struct tsm_agg_source *from = &g->sources[b->source];
+    struct tsm_agg_state *s = t ? &t->values : &from->states[call];
+    struct tsm_arena *text = t ? &t->text : &from->text;
+    size_t others = t ? k->bytes - tsm_agg_tally_bytes(t) : 0;
     bool beside = c->visible && naux;
     size_t first = s->n;
     if (beside && b->ncolumns < naux)
         return tsm_err_set(err, TSM_ECORRUPT, "a state lacks what stands beside its points");
     make_room(k, s, b->n);
     int code = tsm_agg_state_load(s, &(struct tsm_rows){b->n, b->columns},
-                                  b->ncolumns - (beside ? naux : 0), &from->text, err);
+                                  b->ncolumns - (beside ? naux : 0), text, err);
     for (size_t i = 0; i < b->n && beside && !code; i++)
-        keep_aux(k, from, b, i, first + i);
-    return code;
+        keep_aux(k, t ? &t->beside : &from->beside, text, b, i, first + i);
+    return t && !code ? advance(k, g, t, others, err) : code;
 }
 
 static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
@@ -312,8 +364,8 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     struct aggregate *k = (struct aggregate *)o;
     int code = TSM_OK;
     if (b->state) {
-        if (tsm_groups_complete(&k->groups, b->series[0]))
-            code = give_answer(k, err);
+        if (completes(k, b->series[0]))
+            code = give_answers(k, err);
         if (!code)
             code = take_state(k, b, err);
         return !code && k->bytes > k->r->memory ? tsm_memory_error(k->r, err) : code;
@@ -321,10 +373,10 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     for (size_t i = 0, end; i < b->n && !code; i = end) {
         for (end = i + 1; end < b->n && b->series[end] == b->series[i];)
             end++;
-        if (tsm_groups_complete(&k->groups, b->series[i]))
-            code = give_answer(k, err);
+        if (completes(k, b->series[i]))
+            code = give_answers(k, err);
         if (!code)
-            take_run(k, b, i, end);
+            code = take_run(k, b, i, end, err);
         if (!code && k->bytes > k->r->memory)
             code = tsm_memory_error(k->r, err);
     }
@@ -333,7 +385,7 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
 
 static int end(struct tsm_operator *o, struct tsm_err *err)
 {
-    return give_answer((struct aggregate *)o, err);
+    return give_answers((struct aggregate *)o, err);
 }
 
 /* ---- all of it ------------------------------------------------------------------------------- */
@@ -359,8 +411,8 @@ int tsm_fold_new(struct tsm_run *r, struct tsm_operator **o, struct tsm_err *err
         struct tsm_agg_call *call = &k->rows.agg.calls[c];
         if (call->method == TSM_AGG_ENDS)
             call->method = TSM_AGG_FOLD;
-        call->best = 0; /* all points are kept, in the order in which they come */
-        call->entered = false;
+        tsm_agg_keep_all(call);
     }
+    k->in_pieces = !code && tsm_agg_rows_in_pieces(&k->rows);
     return code;
 }

@@ -35,11 +35,24 @@ struct tsm_group *tsm_groups_get(struct tsm_groups *g, uint32_t series, size_t s
     return g->of[series];
 }
 
-/* Compares by the tags of GROUP BY, then by those that only top() or bottom() names. */
+static int compare_answers(const struct tsm_run *r, const struct tsm_group *a,
+                           const struct tsm_group *b)
+{
+    int c = tsm_str_cmp(a->head.name, b->head.name);
+    for (size_t i = 0; i < r->groups.ndims && !c; i++)
+        if (r->groups.outer[i])
+            c = tsm_str_cmp(a->head.tags[i].value, b->head.tags[i].value);
+    return r->c->descending ? -c : c;
+}
+
+/* Compares by answer, by the tags of GROUP BY, then by those that only top() or bottom() names. */
 static int compare(const void *x, const void *y, void *ctx)
 {
-    const struct tsm_plan *p = ctx;
+    const struct tsm_run *r = ctx;
+    const struct tsm_plan *p = r->plan;
     const struct tsm_group *a = *(struct tsm_group *const *)x, *b = *(struct tsm_group *const *)y;
+    if (r->groups.all[a->series].outer != r->groups.all[b->series].outer)
+        return compare_answers(r, a, b);
     for (int round = p->grouped ? 0 : 1; round < 2; round++) {
         for (size_t i = 0; i < p->ndimensions; i++) {
             int c = round == 0 && !p->grouped[i]
@@ -55,7 +68,7 @@ static int compare(const void *x, const void *y, void *ctx)
 void tsm_groups_sort(struct tsm_groups *g)
 {
     if (g->n > 1)
-        qsort_r(g->all, g->n, sizeof *g->all, compare, (void *)(uintptr_t)g->r->plan);
+        qsort_r(g->all, g->n, sizeof *g->all, compare, (void *)(uintptr_t)g->r);
 }
 
 void tsm_groups_drop(struct tsm_groups *g, void (*release)(void *ctx, struct tsm_group *group),

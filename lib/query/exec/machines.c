@@ -6,10 +6,12 @@
  * is what one machine with all the data would give.
  *
  * A measurement that is split has series on several machines. Their states are joined like those of
- * several sources, and their rows are merged by time (source_merge.c).
+ * several sources, and their rows are merged by time (source_merge.c). If these do not fit into
+ * memory, the machines are asked for slices of time.
  */
 #include "query/exec/question.h"
 #include "query/exec/source.h"
+#include "query/exec/time_cutter.h"
 
 #include "base/alloc.h"
 #include "base/sort.h"
@@ -205,6 +207,93 @@ static void end_counting(struct counting *k, struct tsm_run *r)
     tsm_free(k->wanted);
 }
 
+/* ---- slices of time -------------------------------------------------------------------------- */
+
+/* One round of questions to the machines of a split measurement. */
+struct round {
+    int64_t from, to;   /* the machines read only this range */
+    int64_t tmin, tmax; /* of the values that have come */
+    size_t bytes, most; /* if there are more bytes, the round fails before it gives anything */
+};
+
+typedef int round_fn(const struct tsm_machines *m, const struct span *s, struct tsm_run *r,
+                     struct round *round, struct tsm_operator *next, struct tsm_err *err);
+
+static int note_values(struct round *k, const struct tsm_run *r, const int64_t *t, size_t n,
+                       size_t bytes, struct tsm_err *err)
+{
+    for (size_t i = 0; i < n; i++) {
+        k->tmin = t[i] < k->tmin ? t[i] : k->tmin;
+        k->tmax = t[i] > k->tmax ? t[i] : k->tmax;
+    }
+    k->bytes += bytes;
+    return k->bytes > k->most ? tsm_memory_error(r, err) : TSM_OK;
+}
+
+static int ask_machine(const struct tsm_remote_source *s, struct tsm_run *r,
+                       struct tsm_operator *next, struct tsm_err *err)
+{
+    return r->shape->ncalls ? tsm_remote_states(s, r, next, err)
+                            : s->source.rows(&s->source, r, next, err);
+}
+
+static int ask_in_round(const struct tsm_remote_source *s, struct tsm_run *r,
+                        const struct round *round, struct tsm_operator *next, struct tsm_err *err)
+{
+    int64_t tmin = r->c->shard_tmin, tmax = r->c->shard_tmax;
+    r->c->shard_tmin = round->from;
+    r->c->shard_tmax = round->to;
+    int code = ask_machine(s, r, next, err);
+    r->c->shard_tmin = tmin;
+    r->c->shard_tmax = tmax;
+    return code;
+}
+
+static bool has_one_answer(const struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->series.ndims; i++)
+        if (r->series.outer[i])
+            return false;
+    return true;
+}
+
+/* Each slice has a part of every answer. Only functions can take that. */
+static bool can_slice(const struct tsm_run *r)
+{
+    if (r->slimit || r->soffset)
+        return false;
+    if (r->shape->ncalls)
+        return r->c->interval != 0;
+    return r->outer && !r->c->stmt->limit && !r->c->stmt->offset &&
+           (has_one_answer(r) || (tsm_folds_rows(r->outer) && r->outer->nsources == 1));
+}
+
+static int ask_several(const struct tsm_machines *m, const struct span *s, struct tsm_run *r,
+                       round_fn *ask, struct tsm_operator *next, struct tsm_err *err)
+{
+    enum { SHARE = 6 }; /* merging makes copies, and the functions need memory, too */
+    struct tsm_run *folder = r->shape->ncalls ? r : r->outer;
+    struct tsm_time_cutter k = tsm_time_cutter_of(r->c, r->c->shard_tmin, r->c->shard_tmax,
+                                                  folder == r);
+    bool limited = m->overflow || can_slice(r);
+    for (;;) {
+        struct round round = {k.tmin,    k.tmax, INT64_MAX,
+                              INT64_MIN, 0,      limited ? r->memory / SHARE : SIZE_MAX};
+        int code = ask(m, s, r, &round, next, err);
+        if (round.bytes <= round.most) {
+            if (code || !tsm_time_cutter_next(&k, round.bytes, r->memory / SHARE))
+                return code;
+            limited = true;
+        } else if (m->overflow) {
+            *m->overflow = true;
+            return code;
+        } else { /* the shortest slice may take all memory */
+            limited = tsm_time_cutter_shrink(&k, round.tmin, round.tmax);
+            folder->unsorted = folder->unsorted || !has_one_answer(r);
+        }
+    }
+}
+
 /* ---- rows ------------------------------------------------------------------------------------ */
 
 /* Gives rows of one machine to a merge, which knows series by their numbers. */
@@ -212,6 +301,7 @@ struct numbering {
     struct tsm_operator op; /* first */
     struct tsm_run *r;
     struct tsm_operator *next;
+    struct round *round;
     uint32_t *series;
     size_t cap;
 };
@@ -232,11 +322,13 @@ static int take_numbered(struct tsm_operator *o, const struct tsm_batch *b, stru
             k->series[i] = number;
         numbered.series = k->series;
     }
-    return k->next->take(k->next, &numbered, err);
+    size_t row = (k->r->plan->nfields + k->r->plan->ntags + 1) * sizeof(struct tsm_str);
+    int code = note_values(k->round, k->r, b->t, b->n, b->n * row, err);
+    return code ? code : k->next->take(k->next, &numbered, err);
 }
 
 static int merge_rows(const struct tsm_machines *m, const struct span *s, struct tsm_run *r,
-                      struct tsm_operator *next, struct tsm_err *err)
+                      struct round *round, struct tsm_operator *next, struct tsm_err *err)
 {
     struct counting counting = begin_counting(r, &r->series, next);
     struct tsm_source_merge *merge = tsm_source_merge_new(r, s->nmachines, &r->series,
@@ -244,11 +336,11 @@ static int merge_rows(const struct tsm_machines *m, const struct span *s, struct
     size_t at = 0;
     int code = TSM_OK;
     for (size_t i = 0; i < m->n && !code; i++) {
-        struct numbering k = {.op.take = take_numbered, .r = r};
+        struct numbering k = {.op.take = take_numbered, .r = r, .round = round};
         if (!s->machines[i])
             continue;
         k.next = tsm_source_merge_source(merge, at++);
-        code = m->all[i]->source.rows(&m->all[i]->source, r, &k.op, err);
+        code = ask_in_round(m->all[i], r, round, &k.op, err);
         tsm_free(k.series);
     }
     if (!code)
@@ -264,9 +356,7 @@ static int ask_one(const struct tsm_machines *m, const struct span *s, struct ts
     size_t i = 0;
     while (!s->machines[i])
         i++;
-    if (!r->shape->ncalls)
-        return m->all[i]->source.rows(&m->all[i]->source, r, next, err);
-    return tsm_remote_states(m->all[i], r, next, err);
+    return ask_machine(m->all[i], r, next, err);
 }
 
 static int machines_rows(const struct tsm_select_source *source, struct tsm_run *r,
@@ -280,7 +370,8 @@ static int machines_rows(const struct tsm_select_source *source, struct tsm_run 
         const struct span *s = span_at(&spans, r, i);
         r->first = s->first;
         r->last = s->last;
-        code = s->nmachines > 1 ? merge_rows(m, s, r, next, err) : ask_one(m, s, r, next, err);
+        code = s->nmachines > 1 ? ask_several(m, s, r, merge_rows, next, err)
+                                : ask_one(m, s, r, next, err);
     }
     release_spans(&spans);
     return code;
@@ -298,6 +389,7 @@ struct kept {
 struct keeping {
     struct tsm_operator op; /* first */
     struct tsm_run *r;
+    struct round *round;
     unsigned machine; /* among those that are asked */
     struct kept *items;
     size_t n, cap;
@@ -322,9 +414,20 @@ static struct tsm_cells keep_cells(struct tsm_arena *a, const struct tsm_cells *
     return copy;
 }
 
+/* Whether the state has all values, not a point for each interval. Then the values of all machines
+ * have to be in one order. */
+static bool has_values(const struct tsm_run *r, const struct tsm_batch *state)
+{
+    const struct tsm_call *c = &r->shape->calls[state->state - 1];
+    return c->count_distinct || c->ntags || c->fn == TSM_FN_RAW || !tsm_function_folds(c->fn);
+}
+
 static int keep(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct keeping *k = (struct keeping *)o;
+    if (b->ncolumns == 0 || b->columns[0].type != TSM_TIME)
+        return tsm_err_set(err, TSM_ECORRUPT, "a state lacks its times");
+    size_t before = k->a.bytes;
     TSM_GROW(k->items, k->n + 1, k->cap);
     struct kept *to = &k->items[k->n];
     struct tsm_cells *columns = tsm_arena_alloc(&k->a, (b->ncolumns + 1) * sizeof *columns);
@@ -334,7 +437,10 @@ static int keep(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     to->answer = k->r->groups.all[to->series].outer;
     to->batch.columns = columns;
     to->batch.source += k->machine * (unsigned)k->r->nsources;
-    return k->a.bytes > k->r->memory ? tsm_memory_error(k->r, err) : TSM_OK;
+    int code = TSM_OK;
+    if (has_values(k->r, b))
+        code = note_values(k->round, k->r, b->columns[0].v.i, b->n, k->a.bytes - before, err);
+    return !code && k->a.bytes > k->r->memory ? tsm_memory_error(k->r, err) : code;
 }
 
 /* In the order of the answer: by the tags that the outermost SELECT groups by; then as they came.
@@ -353,32 +459,23 @@ static int compare_kept(const void *x, const void *y, void *run)
     return (a->number > b->number) - (a->number < b->number);
 }
 
-/* Whether the state has all values, not a point for each interval. Then the values of all machines
- * have to be in one order. */
-static bool has_values(const struct tsm_run *r, const struct tsm_batch *state)
-{
-    const struct tsm_call *c = &r->shape->calls[state->state - 1];
-    return c->count_distinct || c->ntags || c->fn == TSM_FN_RAW || !tsm_function_folds(c->fn);
-}
-
 /* Merges two such states by time. */
-static struct tsm_batch merge_values(struct keeping *k, const struct tsm_batch *x,
+static struct tsm_batch merge_values(struct tsm_arena *a, bool down, const struct tsm_batch *x,
                                      const struct tsm_batch *y)
 {
     struct tsm_batch all = *x;
-    struct tsm_cells *columns = tsm_arena_calloc(&k->a, (x->ncolumns + 1) * sizeof *columns);
+    struct tsm_cells *columns = tsm_arena_calloc(a, (x->ncolumns + 1) * sizeof *columns);
     size_t i = 0, j = 0, n = x->n + y->n;
-    uint8_t *from_x = tsm_arena_alloc(&k->a, n + 1);
+    uint8_t *from_x = tsm_arena_alloc(a, n + 1);
     const int64_t *tx = x->columns[0].v.i, *ty = y->columns[0].v.i;
-    bool down = k->r->c->descending;
     for (size_t at = 0; at < n; at++) {
         from_x[at] = j == y->n || (i < x->n && (down ? tx[i] >= ty[j] : tx[i] <= ty[j]));
         from_x[at] ? i++ : j++;
     }
     for (size_t c = 0; c < x->ncolumns; c++) {
         size_t size = tsm_value_size(x->columns[c].type);
-        char *values = tsm_arena_alloc(&k->a, n * size + 1);
-        uint8_t *nulls = tsm_arena_calloc(&k->a, n + 1);
+        char *values = tsm_arena_alloc(a, n * size + 1);
+        uint8_t *nulls = tsm_arena_calloc(a, n + 1);
         i = j = 0;
         for (size_t at = 0; at < n; at++) {
             const struct tsm_cells *from = from_x[at] ? &x->columns[c] : &y->columns[c];
@@ -395,39 +492,60 @@ static struct tsm_batch merge_values(struct keeping *k, const struct tsm_batch *
     return all;
 }
 
+/* Merges n of them. Of equal times, those of an earlier state come first. */
+static struct tsm_batch merge_all(struct tsm_arena *a, bool down, const struct tsm_batch *all,
+                                  size_t n)
+{
+    if (n == 1)
+        return all[0];
+    struct tsm_arena halves = {0};
+    struct tsm_batch x = merge_all(&halves, down, all, n / 2);
+    struct tsm_batch y = merge_all(&halves, down, all + n / 2, n - n / 2);
+    struct tsm_batch both = merge_values(a, down, &x, &y);
+    tsm_arena_release(&halves);
+    return both;
+}
+
 static int give_kept(struct keeping *k, struct tsm_operator *next, struct tsm_err *err)
 {
+    struct tsm_batch *pieces = tsm_realloc_array(NULL, k->n + 1, sizeof *pieces);
     int code = TSM_OK;
     if (k->n)
         qsort_r(k->items, k->n, sizeof *k->items, compare_kept, k->r);
     for (size_t i = 0; i < k->n && !code; i++) {
         struct kept *one = &k->items[i];
+        struct tsm_arena a = {0};
+        size_t n = 0;
         if (one->batch.n == 0) /* merged into another one */
             continue;
+        pieces[n++] = one->batch;
         for (size_t j = i + 1; j < k->n && k->items[j].answer == one->answer; j++) {
             struct kept *other = &k->items[j];
             if (other->series != one->series || other->batch.state != one->batch.state ||
                 !has_values(k->r, &one->batch))
                 continue;
-            one->batch = merge_values(k, &one->batch, &other->batch);
+            pieces[n++] = other->batch;
             other->batch.n = 0;
         }
-        one->batch.series = &one->series;
-        code = next->take(next, &one->batch, err);
+        struct tsm_batch all = merge_all(&a, k->r->c->descending, pieces, n);
+        all.series = &one->series;
+        code = next->take(next, &all, err);
+        tsm_arena_release(&a);
     }
+    tsm_free(pieces);
     return code;
 }
 
 static int join_states(const struct tsm_machines *m, const struct span *s, struct tsm_run *r,
-                       struct tsm_operator *next, struct tsm_err *err)
+                       struct round *round, struct tsm_operator *next, struct tsm_err *err)
 {
-    struct keeping k = {.op.take = keep, .r = r};
+    struct keeping k = {.op.take = keep, .r = r, .round = round};
     struct counting counting = begin_counting(r, &r->groups, next);
     int code = TSM_OK;
     for (size_t i = 0; i < m->n && !code; i++) {
         if (!s->machines[i])
             continue;
-        code = tsm_remote_states(m->all[i], r, &k.op, err);
+        code = ask_in_round(m->all[i], r, round, &k.op, err);
         k.machine++;
     }
     if (!code)
@@ -455,7 +573,8 @@ static int machines_fold(const struct tsm_select_source *source, struct tsm_run 
         r->first = s->first;
         r->last = s->last;
         r->whole = m->whole || s->nmachines == 1;
-        code = s->nmachines > 1 ? join_states(m, s, r, &f.op, err) : ask_one(m, s, r, &f.op, err);
+        code = s->nmachines > 1 ? ask_several(m, s, r, join_states, &f.op, err)
+                                : ask_one(m, s, r, &f.op, err);
     }
     release_spans(&spans);
     return tsm_state_fold_end(&f, code, err);

@@ -37,8 +37,11 @@ struct tsm_run {
     /* the states of a source come in so many parts, each of another machine; 0: in one */
     size_t parts;
     /* This machine has all values of each interval that it has one of. So whoever asks it only
-     * needs those that decide: see tsm_agg_list_values(). */
+     * needs those that decide: see tsm_agg_few_decide(). */
     bool whole;
+    /* The input of the functions no longer comes answer by answer, because sorting it would take too
+     * much memory. Each group still gets that of a source in order. See tsm_folds_rows(). */
+    bool unsorted;
     bool filtered; /* the condition of the outer SELECT has already been applied to the rows */
 
     /* The outer SELECT needs the rows in order. A function that folds (count, min, max, sum, first,
@@ -120,6 +123,11 @@ tsm_operator_new tsm_fold_new; /* functions */
 /* transforms of a field's values; they give points while rows come in */
 tsm_operator_new tsm_transform_rows_new;
 bool tsm_transforms_rows(const struct tsm_run *r);
+/* Whether the rows of subqueries go to tsm_fold_new(), which accepts `unsorted`. */
+static inline bool tsm_folds_rows(const struct tsm_run *r)
+{
+    return r->subqueries && r->shape->ncalls && !tsm_transforms_rows(r);
+}
 /* For a subquery over shards: whether LIMIT and OFFSET count each series alone, although the outer
  * query does not distinguish these series. */
 bool tsm_limits_each_series(const struct tsm_run *r);

@@ -7,8 +7,8 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "query/exec/aggregate_rows.h"
-#include "query/exec/steps.h"
 #include "query/exec/shards_fold.h"
+#include "query/exec/shards_fold_slices.h"
 #include "base/banned.h"
 
 struct waves {
@@ -127,10 +127,12 @@ static int untie(struct waves *k, uint32_t group, struct tsm_agg_group *results,
     struct tsm_agg_call call = k->rows.agg.calls[0];
     struct tsm_agg all = k->rows.agg;
     struct tsm_agg_wave w = {.a = &all, .most = k->r->memory / 4 * 3};
-    call.best = 0;
-    call.entered = false;
-    call.ordered = true;
+    tsm_agg_keep_all(&call);
     all.calls = &call;
+    if (tsm_agg_can_slice(k->r, &call)) {
+        struct tsm_agg_slices s = {.a = &all, .groups = &group, .ngroups = 1, .results = results};
+        return tsm_agg_slices_run(&s, err);
+    }
     tsm_agg_group_release(&all, results);
     tsm_agg_add_group(&w, group, 0);
     int code = tsm_agg_load(&w, err);
@@ -166,7 +168,8 @@ static int give_or_wait(struct waves *k, size_t place, const struct tsm_plan_gro
 struct giving {
     struct waves *k;
     struct tsm_agg_wave *w;
-    size_t *starts; /* per group of the wave: number of its first member */
+    size_t *starts;               /* per group of the wave: number of its first member */
+    struct tsm_agg_group *sliced; /* per group: results that the wave leaves out; or NULL */
 };
 
 static int reduce_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
@@ -178,6 +181,9 @@ static int reduce_task(void *ctx, size_t number, unsigned thread, void **slot, s
     int code = tsm_control_check(g->k->r->plan->control, 0, err);
     if (!code)
         code = tsm_agg_reduce(g->w, g->starts[number], g->starts[number + 1], out, err);
+    for (size_t c = 0; g->sliced && c < g->w->a->ncalls && !code; c++)
+        if (g->k->rows.agg.calls[c].method == TSM_AGG_VALUES)
+            tsm_agg_result_move(&out->results[c], &g->sliced[number].results[c]);
     /* the result is incomplete if the query has ended */
     return code ? code : tsm_control_check(g->k->r->plan->control, 0, err);
 }
@@ -201,15 +207,27 @@ static int give_task(void *ctx, size_t number, void *slot, struct tsm_err *err)
     return code;
 }
 
-/* Reads the groups of the wave, and gives their results. */
-static int run_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_err *err)
+/* Values for another machine are copied on their way, so slices begin sooner. */
+static size_t wave_room(const struct waves *k)
+{
+    for (size_t c = 0; c < k->rows.agg.ncalls && k->states; c++)
+        if (tsm_agg_can_slice(k->r, &k->rows.agg.calls[c]))
+            return k->r->memory / 4;
+    return k->r->memory / 4 * 3;
+}
+
+static int read_wave(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     int code = tsm_agg_load(w, err);
-    if (!code)
-        code = tsm_agg_join(w, err);
-    if (code)
-        return code;
-    struct giving g = {.k = k, .w = w};
+    return code ? code : tsm_agg_join(w, err);
+}
+
+/* Gives the results of the groups of a wave that has been read. */
+static int give_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_agg_group *sliced,
+                     struct tsm_err *err)
+{
+    int code = TSM_OK;
+    struct giving g = {.k = k, .w = w, .sliced = sliced};
     g.starts = tsm_realloc_array(NULL, w->nmembers + 1, sizeof *g.starts);
     size_t n = 0;
     for (size_t m = 0; m < w->nmembers; m++)
@@ -228,19 +246,21 @@ static int run_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_err *err
 }
 
 /* Computes one call of one group, with nothing else in memory. If even this does not fit, points
- * are joined while they are read, unless their order matters. */
-static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg_result *out,
+ * are joined while they are read, unless their order matters; values are read in slices. */
+static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg_group *all,
                     struct tsm_err *err)
 {
     struct tsm_agg_call *c = &k->rows.agg.calls[call];
     struct tsm_agg_call saved = *c;
+    struct tsm_agg_result *out = &all->results[call];
+    bool overflow;
     int code;
     for (;;) {
-        struct tsm_agg_wave w = {.a = &k->rows.agg, .most = k->r->memory / 4 * 3};
+        struct tsm_agg_wave w = {.a = &k->rows.agg, .most = wave_room(k)};
         struct tsm_agg_group one = {0};
         tsm_agg_add_group(&w, group, 0);
         code = tsm_agg_load(&w, err);
-        bool overflow = code && atomic_load(&w.overflow);
+        overflow = code && atomic_load(&w.overflow);
         if (!code)
             code = tsm_agg_join(&w, err);
         if (!code && k->states)
@@ -261,107 +281,11 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
         c->tight = true;
     }
     *c = saved;
-    return code;
-}
-
-/* ---- slices ---------------------------------------------------------------------------------- */
-
-/* Reads a group in slices of time. For a transform of a field's values, when they do not all fit
- * into memory. Where a slice ends, points of several series with the same time may come in another
- * order. */
-struct sliced {
-    struct waves *k;
-    uint32_t group;
-    struct tsm_agg agg; /* the only call, with the range of a slice */
-    struct tsm_agg_call call;
-    struct tsm_agg_reducer reducer;
-    struct tsm_agg_result out;
-    struct tsm_agg_chain *chain;
-    struct tsm_agg_feed feed;
-};
-
-static bool can_slice(const struct waves *k)
-{
-    const struct tsm_agg_call *c = &k->rows.agg.calls[0];
-    return !k->closes && k->r->shape->ncalls == 1 && c->fn == TSM_FN_RAW &&
-           c->method == TSM_AGG_VALUES && !c->visible;
-}
-
-/* Gives the rows for the points that have come out so far. */
-static int give_slice(struct sliced *s, struct tsm_err *err)
-{
-    int code = tsm_agg_rows_piece(&s->k->rows, &s->feed, err);
-    s->out.n = 0;
-    return code;
-}
-
-/* Reads the call's range and gives its rows. *overflow: there was not enough memory, and nothing
- * has been given. */
-static int run_slice(struct sliced *s, bool *overflow, struct tsm_err *err)
-{
-    struct tsm_agg_wave w = {.a = &s->agg, .most = s->k->r->memory / 4};
-    tsm_agg_add_group(&w, s->group, 0);
-    int code = tsm_agg_load(&w, err);
-    *overflow = code && atomic_load(&w.overflow);
-    s->reducer.w = &w;
-    s->reducer.to = w.nmembers;
-    if (!code)
-        code = tsm_agg_feed_values(&s->reducer, s->chain, err);
-    if (!code)
-        code = give_slice(s, err);
-    tsm_agg_wave_release(&w);
-    return code;
-}
-
-static int run_slices(struct sliced *s, int64_t tmin, int64_t tmax, struct tsm_err *err)
-{
-    bool down = s->k->r->c->descending;
-    uint64_t width = (uint64_t)tmax - (uint64_t)tmin;
-    while (tmin <= tmax && !s->feed.stream.done) {
-        bool overflow, last = width >= (uint64_t)tmax - (uint64_t)tmin;
-        s->call.tmin = !down || last ? tmin : (int64_t)((uint64_t)tmax - width);
-        s->call.tmax = down || last ? tmax : (int64_t)((uint64_t)tmin + width);
-        int code = run_slice(s, &overflow, err);
-        if (overflow && width) {
-            width /= 4;
-            continue;
-        }
-        if (code || last)
-            return code;
-        if (down)
-            tmax = s->call.tmin - 1;
-        else
-            tmin = s->call.tmax + 1;
-    }
-    return TSM_OK;
-}
-
-static int run_sliced_group(struct waves *k, uint32_t group, struct tsm_err *err)
-{
-    struct sliced s = {.k = k, .group = group, .agg = k->rows.agg, .call = k->rows.agg.calls[0]};
-    struct tsm_agg_wave w = {.a = &s.agg};
-    int64_t tmin, tmax;
-    int code = TSM_OK;
-    s.agg.calls = &s.call;
-    s.reducer = (struct tsm_agg_reducer){
-        .r = k->r, .w = &w, .c = &s.call, .out = &s.out, .descending = k->r->c->descending};
-    s.out.broken_at = SIZE_MAX;
-    tsm_agg_rows_begin(&k->rows, &k->r->plan->groups[group], &s.call, &s.out, &s.feed);
-    s.chain = tsm_agg_chain_new(&s.reducer, NULL, NULL);
-    tsm_agg_add_group(&w, group, 0);
-    if (tsm_agg_range(&w, 0, &tmin, &tmax))
-        code = run_slices(&s, tmin, tmax, err);
-    s.reducer.w = &w;
-    if (!code)
-        code = tsm_agg_chain_end(s.chain, err);
-    if (!code && !s.feed.stream.done)
-        code = give_slice(&s, err);
-    if (!code)
-        code = tsm_agg_rows_end(&k->rows, err);
-    tsm_agg_chain_free(s.chain);
-    tsm_agg_result_release(&s.out);
-    tsm_agg_wave_release(&w);
-    return code;
+    if (!overflow || !tsm_agg_can_slice(k->r, c))
+        return code;
+    struct tsm_agg_slices s = {
+        .a = &k->rows.agg, .groups = &group, .ngroups = 1, .results = all, .states = k->states};
+    return tsm_agg_slices_run(&s, err);
 }
 
 /* For a group that does not fit into memory with all its calls: computes one call after the
@@ -378,7 +302,7 @@ static int run_call_by_call(struct waves *k, uint32_t group, struct tsm_err *err
     int code = TSM_OK;
     for (size_t c = 0; c < ncalls && !code; c++) {
         k->rows.agg.calls[c].method = methods[c];
-        code = run_call(k, group, c, &all.results[c], err);
+        code = run_call(k, group, c, &all, err);
         k->rows.agg.calls[c].method = TSM_AGG_NONE;
     }
     for (size_t c = 0; c < ncalls; c++)
@@ -390,31 +314,94 @@ static int run_call_by_call(struct waves *k, uint32_t group, struct tsm_err *err
     return code;
 }
 
+static void add_groups(const struct waves *k, struct tsm_agg_wave *w, size_t from, size_t n)
+{
+    for (size_t i = from; i < from + n; i++)
+        tsm_agg_add_group(w, k->order[i], k->closes ? k->answers[i] : (uint32_t)i);
+}
+
+/* Computes n groups of the order. *overflow: they do not fit, and nothing has been given. */
+static int run_wave(struct waves *k, size_t from, size_t n, bool *overflow, struct tsm_err *err)
+{
+    struct tsm_agg_wave w = {.a = &k->rows.agg, .most = wave_room(k)};
+    add_groups(k, &w, from, n);
+    int code = read_wave(&w, err);
+    *overflow = code && atomic_load(&w.overflow);
+    if (!code)
+        code = give_wave(k, &w, NULL, err);
+    tsm_agg_wave_release(&w);
+    return code;
+}
+
+/* The same, but the calls that keep values are read in slices. The wave has only the others. */
+static int run_sliced(struct waves *k, size_t from, size_t n, bool *overflow, struct tsm_err *err)
+{
+    struct tsm_agg folds = k->rows.agg;
+    struct tsm_agg_wave w = {.a = &folds, .most = k->r->memory / 4};
+    struct tsm_agg_slices s = {
+        .a = &k->rows.agg, .groups = k->order + from, .ngroups = n, .states = k->states};
+    if (!k->states && tsm_agg_rows_in_pieces(&k->rows))
+        s.rows = &k->rows;
+    s.results = tsm_calloc(n, sizeof *s.results);
+    for (size_t i = 0; i < n; i++)
+        s.results[i].results = tsm_calloc(folds.ncalls, sizeof *s.results[i].results);
+    folds.calls = tsm_calloc(folds.ncalls, sizeof *folds.calls);
+    for (size_t c = 0; c < folds.ncalls; c++) {
+        folds.calls[c] = s.a->calls[c];
+        if (folds.calls[c].method == TSM_AGG_VALUES)
+            folds.calls[c].method = TSM_AGG_NONE;
+    }
+    add_groups(k, &w, from, n);
+    int code = read_wave(&w, err);
+    if (!code)
+        code = tsm_agg_slices_run(&s, err);
+    *overflow = code && (s.overflow || atomic_load(&w.overflow));
+    if (s.rows && s.given)
+        k->given++;
+    else if (!code)
+        code = give_wave(k, &w, s.results, err);
+    for (size_t i = 0; i < n; i++)
+        tsm_agg_group_release(&folds, &s.results[i]);
+    tsm_agg_wave_release(&w);
+    tsm_free(s.results);
+    tsm_free(folds.calls);
+    return code;
+}
+
+/* How many groups from this place on are computed together. *sliced: they are long ones. */
+static size_t count_groups(struct waves *k, size_t from, size_t most, bool *sliced)
+{
+    struct tsm_agg *a = &k->rows.agg;
+    size_t n = 1, estimate = tsm_agg_estimate(a, k->order[from]);
+    *sliced = tsm_agg_is_long(a, k->order[from]);
+    if (*sliced && (k->states || tsm_agg_rows_in_pieces(&k->rows)))
+        return 1;
+    for (; n < most && (!*sliced || n < k->r->jobs); n++) {
+        estimate += tsm_agg_estimate(a, k->order[from + n]);
+        if (k->together && !k->closes[from + n - 1])
+            continue;
+        if (estimate > k->r->memory / 8 * 3 || (!*sliced && tsm_agg_is_long(a, k->order[from + n])))
+            break;
+    }
+    return n;
+}
+
 /* Computes the groups [from, to) of the order. */
 static int run_range(struct waves *k, size_t from, size_t to, struct tsm_err *err)
 {
-    size_t total = to, most = total;
+    const struct tsm_agg *a = &k->rows.agg;
+    size_t most = to;
     k->given = from;
-    for (size_t i = from; i < total && !k->rows.ended;) {
-        struct tsm_agg_wave w = {.a = &k->rows.agg, .most = k->r->memory / 4 * 3};
-        size_t n = 0, estimate = 0;
-        while (i + n < total && n < most) {
-            uint32_t group = k->order[i + n];
-            estimate += tsm_agg_estimate(&k->rows.agg, group);
-            if (n && estimate > w.most / 2 && (!k->together || k->closes[i + n - 1]))
-                break;
-            tsm_agg_add_group(&w, group, k->closes ? k->answers[i + n] : (uint32_t)(i + n));
-            n++;
-        }
-        int code = run_wave(k, &w, err);
-        bool overflow = code && atomic_load(&w.overflow);
-        tsm_agg_wave_release(&w);
+    for (size_t i = from; i < to && !k->rows.ended;) {
+        bool sliced, overflow;
+        size_t n = count_groups(k, i, most < to - i ? most : to - i, &sliced);
+        int code = (sliced ? run_sliced : run_wave)(k, i, n, &overflow, err);
         if (overflow && n > 1) {
             most = n / 2;
             continue;
         }
-        if (overflow && !k->states && can_slice(k))
-            code = run_sliced_group(k, k->order[i], err);
+        if (overflow && !sliced && a->ncalls == 1 && tsm_agg_can_slice(k->r, a->calls))
+            code = run_sliced(k, i, 1, &overflow, err);
         else if (overflow)
             code = run_call_by_call(k, k->order[i], err);
         if (code)
@@ -491,7 +478,8 @@ static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *e
     struct span *all = tsm_calloc(ncalls, sizeof *all);
     for (size_t i = 0; i < ncalls; i++)
         all[i] = (struct span){calls[i].tmin, calls[i].tmax};
-    __int128 width = (__int128)most * c->interval, lo = tsm_window_at(c, s.min).start,
+    __int128 width = (__int128)most * c->interval,
+             lo = (__int128)tsm_window_at(c, s.min).end - c->interval,
              end = tsm_window_at(c, s.max).end, count = (end - lo + width - 1) / width;
     int code = TSM_OK;
     for (__int128 n = 0; n < count && !code; n++) {
@@ -524,24 +512,13 @@ static int run_groups(struct waves *k, struct tsm_err *err)
     return code;
 }
 
-/* top() and bottom() must keep all values here, because the receiver will compare them with those
- * of other groups. */
-static void keep_all(struct tsm_agg *a)
-{
-    for (size_t i = 0; i < a->ncalls; i++) {
-        struct tsm_agg_call *c = &a->calls[i];
-        c->ordered = c->ordered || c->best;
-        c->best = 0;
-        c->entered = false;
-    }
-}
-
 int tsm_shards_fold(struct tsm_run *r, struct tsm_operator *states, struct tsm_err *err)
 {
     struct waves k = {.r = r, .states = states};
     int code = tsm_agg_rows_init(&k.rows, r, err);
-    if (states)
-        keep_all(&k.rows.agg);
+    /* The receiver compares the values of top() and bottom() with those of other groups. */
+    for (size_t i = 0; i < k.rows.agg.ncalls && states; i++)
+        tsm_agg_keep_all(&k.rows.agg.calls[i]);
     order_groups(&k);
     k.together = k.closes && r->plan->grouped;
     if (!code)

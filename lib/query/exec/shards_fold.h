@@ -18,6 +18,7 @@
 struct tsm_agg_dense { /* an element for each interval */
     struct tsm_partial *p;
     uint8_t *present;
+    uint32_t first, n; /* among the intervals of the wave */
 };
 
 struct tsm_agg_task {
@@ -37,7 +38,8 @@ struct tsm_agg_member { /* the series of a group in one unit */
     /* Number of the series in the answer. If top() or bottom() has tags, several groups have the
      * same one. */
     uint32_t answer;
-    size_t base; /* number of its first series in the wave */
+    size_t base;                     /* number of its first series in the wave */
+    uint32_t first_window, nwindows; /* of its dense arrays */
 };
 
 /* Points that have been joined from several series or shards, in the order of the answer. */
@@ -73,14 +75,26 @@ struct tsm_agg_wave {
     atomic_size_t bytes; /* held for results */
     size_t most;         /* limit for them */
     atomic_bool overflow;
+    /* The calls with their whole range, if the wave is cut out of its shards; else NULL. Each series
+     * then has one more value for an ordered call: its next one, which the merge needs. */
+    const struct tsm_agg_call *uncut;
+};
+
+/* What a call carries from one slice of the same members to the next. */
+struct tsm_agg_cut {
+    struct tsm_merge_heap heap;
+    uint64_t *seen; /* per member: values that count toward LIMIT; or NULL */
 };
 
 /* Adds a group of the plan. */
 void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer);
+void tsm_agg_add_member(struct tsm_agg_wave *w, struct tsm_agg_member m); /* sets its base */
 /* memory in bytes that the group needs at least */
 size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group);
 /* Reads all series. If w->overflow is set after an error, the results did not fit into w->most. */
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err);
+/* In place of that: only fetches blocks of evicted files, for later waves (prefetch.h). */
+int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err);
 /* Joins the points of the series in each shard. */
 int tsm_agg_join(struct tsm_agg_wave *w, struct tsm_err *err);
 void tsm_agg_wave_release(struct tsm_agg_wave *w);
@@ -96,6 +110,10 @@ void tsm_agg_level_release(struct tsm_agg_level *l);
  * are [from, to). */
 int tsm_agg_give_states(const struct tsm_agg_wave *w, size_t from, size_t to,
                         struct tsm_operator *next, struct tsm_err *err);
+/* The same for one call, and a list from tsm_agg_list_values(). The list may be changed. */
+int tsm_agg_give_values(const struct tsm_agg_reducer *k, uint32_t group, struct tsm_agg_state *s,
+                        struct tsm_agg_origin *origins, struct tsm_operator *next,
+                        struct tsm_err *err);
 
 /* The part of a call's state that one series has. */
 struct tsm_agg_part {

@@ -31,85 +31,55 @@ enum {
 
 /* ---- waves ----------------------------------------------------------------------------------- */
 
-void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer)
+/* From the first to the last interval in which a member's keys may have values for dense arrays.
+ * Both times are starts of intervals. start > end: there is none. */
+static struct tsm_window member_windows(const struct tsm_agg_wave *w, struct tsm_agg_member *m)
 {
-    const struct tsm_plan *p = w->a->r->plan;
-    const struct tsm_plan_group *g = &p->groups[group];
-    for (size_t i = 0; i < g->nsets; i++) {
-        const struct tsm_plan_member *m = &p->members[g->first_set + i];
-        const struct tsm_unit *u = &p->units[m->unit];
-        const struct tsm_plan_set *s = &u->sets[m->set];
-        TSM_GROW(w->members, w->nmembers + 1, w->capmembers);
-        w->members[w->nmembers++] = (struct tsm_agg_member){.unit = u,
-                                                            .from = s->from,
-                                                            .n = s->to - s->from,
-                                                            .group = group,
-                                                            .answer = answer,
-                                                            .base = w->nseries};
-        w->nseries += s->to - s->from;
-    }
-}
-
-/* A lower bound. It only has what does not depend on the number of values. For the rest, we try,
- * and use smaller waves if it does not fit. */
-size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group)
-{
-    const struct tsm_plan *p = a->r->plan;
-    const struct tsm_plan_group *g = &p->groups[group];
-    size_t n = 0;
-    for (size_t i = 0; i < g->nsets; i++) {
-        const struct tsm_plan_member *m = &p->members[g->first_set + i];
-        const struct tsm_plan_set *s = &p->units[m->unit].sets[m->set];
-        n += (s->to - s->from) * a->ncalls * (sizeof(struct tsm_partial) + 2 * sizeof(int64_t));
-    }
-    return n;
-}
-
-bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax)
-{
-    const struct tsm_agg_call *c = &w->a->calls[call];
-    *tmin = INT64_MAX;
-    *tmax = INT64_MIN;
-    for (size_t m = 0; m < w->nmembers; m++) {
-        const struct tsm_agg_member *mb = &w->members[m];
-        for (uint32_t s = 0; s < mb->n; s++) {
-            uint32_t key =
-                mb->unit->keys[(size_t)(mb->from + s) * w->a->r->plan->nfields + c->field];
-            int64_t lo, hi;
-            if (key == TSM_NO_KEY)
-                continue;
-            tsm_key_range(mb->unit->shard, key, &lo, &hi);
-            *tmin = lo < *tmin ? lo : *tmin;
-            *tmax = hi > *tmax ? hi : *tmax;
-        }
-    }
-    *tmin = *tmin < c->tmin ? c->tmin : *tmin;
-    *tmax = *tmax > c->tmax ? c->tmax : *tmax;
-    return *tmin <= *tmax;
-}
-
-/* Finds the intervals in which the members' keys may have values. */
-static void find_windows(struct tsm_agg_wave *w)
-{
-    const struct tsm_run *r = w->a->r;
+    struct tsm_agg_wave one = {.a = w->a, .members = m, .nmembers = 1};
     int64_t tmin = INT64_MAX, tmax = INT64_MIN, lo, hi;
-    w->nwindows = 1;
-    if (r->c->interval == 0)
-        return;
     for (size_t c = 0; c < w->a->ncalls; c++) {
         if (!w->a->calls[c].dense || w->a->calls[c].method != TSM_AGG_FOLD ||
-            !tsm_agg_range(w, c, &lo, &hi))
+            !tsm_agg_range(&one, c, &lo, &hi))
             continue;
         tmin = lo < tmin ? lo : tmin;
         tmax = hi > tmax ? hi : tmax;
     }
-    w->nwindows = 0;
     if (tmin > tmax)
+        return (struct tsm_window){tmin, tmax};
+    return (struct tsm_window){tsm_window_at(w->a->r->c, tmin).start,
+                               tsm_window_at(w->a->r->c, tmax).start};
+}
+
+/* Finds the intervals of the wave, and those of each member among them. */
+static void find_windows(struct tsm_agg_wave *w)
+{
+    const struct tsm_compiled *c = w->a->r->c;
+    w->nwindows = c->interval ? 0 : 1;
+    for (size_t i = 0; i < w->nmembers; i++)
+        w->members[i].nwindows = (uint32_t)w->nwindows;
+    if (c->interval == 0)
         return;
-    w->base = tsm_window_at(r->c, tmin).start;
-    __int128 n = ((__int128)tsm_window_at(r->c, tmax).start - w->base) / r->c->interval + 2;
-    /* with a time zone, intervals have different lengths */
-    w->nwindows = n > MOST_WINDOWS || r->c->stmt->location ? SIZE_MAX : (size_t)n;
+    struct tsm_window *all = tsm_realloc_array(NULL, w->nmembers + 1, sizeof *all);
+    w->base = INT64_MAX;
+    for (size_t i = 0; i < w->nmembers; i++) {
+        all[i] = member_windows(w, &w->members[i]);
+        w->base = all[i].start < w->base ? all[i].start : w->base;
+    }
+    for (size_t i = 0; i < w->nmembers; i++) {
+        if (all[i].start > all[i].end)
+            continue;
+        __int128 first = ((__int128)all[i].start - w->base) / c->interval,
+                 end = ((__int128)all[i].end - w->base) / c->interval + 2;
+        /* with a time zone, intervals have different lengths */
+        if (end > MOST_WINDOWS || c->stmt->location) {
+            w->nwindows = SIZE_MAX;
+            break;
+        }
+        w->members[i].first_window = (uint32_t)first;
+        w->members[i].nwindows = (uint32_t)(end - first);
+        w->nwindows = (size_t)end > w->nwindows ? (size_t)end : w->nwindows;
+    }
+    tsm_free(all);
 }
 
 static bool is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k)
@@ -134,19 +104,6 @@ struct worker {
     struct tsm_err *err;
 };
 
-/* How many bytes reducing a value will need, besides the state. */
-static size_t reduction_bytes(const struct tsm_agg_call *c)
-{
-    if (c->method != TSM_AGG_VALUES)
-        return 0;
-    if (!c->timed)
-        return sizeof(union tsm_num);
-    if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
-        return sizeof(struct tsm_row_ref) + sizeof(int64_t) + sizeof(union tsm_num);
-    return c->fn == TSM_FN_STDDEV ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
-                                  : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
-}
-
 static int account(struct worker *k, size_t bytes)
 {
     if (atomic_fetch_add(&k->w->bytes, bytes) + bytes <= k->w->most)
@@ -159,7 +116,8 @@ static int make_room(struct worker *k, const struct tsm_agg_call *c, struct tsm_
                      size_t n)
 {
     size_t grown = tsm_agg_state_reserve(s, n);
-    return grown ? account(k, grown * (tsm_agg_state_width(s) + reduction_bytes(c))) : TSM_OK;
+    return grown ? account(k, grown * (tsm_agg_state_width(s) + tsm_agg_reduction_bytes(c)))
+                 : TSM_OK;
 }
 
 /* Returns where the times before `end` stop, from i on. Intervals usually have many rows, so the
@@ -195,7 +153,8 @@ static int point_of(struct worker *k, size_t call, int64_t window, struct tsm_pa
         size_t i = interval ? ((uint64_t)window - (uint64_t)k->w->base) / interval : 0;
         if (window == TSM_TIME_MIN)
             i = 0;
-        if (i >= k->w->nwindows)
+        i -= k->dense[call].first;
+        if (i >= k->dense[call].n)
             return tsm_err_set(k->err, TSM_ECORRUPT,
                                "a value lies outside of the time range of its key");
         *p = &k->dense[call].p[i];
@@ -234,9 +193,14 @@ static int add_run(struct worker *k, size_t call, int64_t window, const int64_t 
 static int add_values(struct worker *k, size_t call, const int64_t *t, const char *v, size_t n)
 {
     struct tsm_agg_state *s = &k->task->states[call];
-    int code = make_room(k, &k->w->a->calls[call], s, n);
+    const struct tsm_agg_call *c = &k->w->a->calls[call];
+    size_t text = k->task->text.bytes;
+    int code = make_room(k, c, s, n);
     if (!code)
         tsm_agg_state_keep(s, t, v, n, &k->task->text);
+    /* Where slices cannot help, strings may take all that the query has left. */
+    if (!code && k->task->text.bytes > text && tsm_agg_can_slice(k->w->a->r, c))
+        code = account(k, k->task->text.bytes - text);
     return code;
 }
 
@@ -452,6 +416,58 @@ static int find_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_
     return code;
 }
 
+/* The same, but the last rows are read backwards, a few blocks at a time. */
+static int read_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t field,
+                     struct ends *e, int64_t tmin, int64_t tmax)
+{
+    uint32_t key = u->keys[s * k->w->a->r->plan->nfields + field];
+    int64_t lo, hi;
+    if (!e->last)
+        return find_ends(k, u, s, field, e, tmin, tmax);
+    tsm_key_range(u->shard, key, &lo, &hi);
+    lo = lo < tmin ? tmin : lo;
+    hi = hi > tmax ? tmax : hi;
+    if (lo > hi)
+        return TSM_OK;
+    size_t blocks = tsm_key_blocks(u->shard, key, lo, hi);
+    double width = ((double)hi - (double)lo) / (double)(blocks ? blocks : 1);
+    for (;;) {
+        bool all = width >= (double)hi - (double)lo;
+        int code = find_ends(k, u, s, field, e, all ? lo : hi - (int64_t)width, hi);
+        if (code || all || e->n == 2)
+            return code;
+        width = 4 * width + 1;
+    }
+}
+
+/* Adds the row that follows a cut in the order of the answer: see `uncut` of the wave. */
+static int add_beyond(struct worker *k, const struct tsm_unit *u, size_t s, size_t call)
+{
+    const struct tsm_agg_call *c = &k->w->a->calls[call], *all = &k->w->uncut[call];
+    struct tsm_agg_state *l = &k->task->states[call];
+    struct ends e = {.last = k->w->a->r->c->descending, .type = c->type, .text = &k->task->text};
+    if (!c->ordered || (e.last ? c->tmin == all->tmin : c->tmax == all->tmax))
+        return TSM_OK;
+    int code = e.last ? read_ends(k, u, s, c->field, &e, all->tmin, c->tmin - 1)
+                      : read_ends(k, u, s, c->field, &e, c->tmax + 1, all->tmax);
+    if (!code)
+        code = make_room(k, c, l, 1);
+    if (code || e.n == 0)
+        return code;
+    const struct tsm_partial *p = &e.p[e.last ? e.n - 1 : 0];
+    l->t[l->n] = p->x.t;
+    l->v[l->n++] = p->v;
+    return TSM_OK;
+}
+
+static int add_all_beyond(struct worker *k, const struct tsm_unit *u, size_t s)
+{
+    int code = TSM_OK;
+    for (uint32_t c = k->first; c != UINT32_MAX && k->w->uncut && !code; c = k->w->next[c])
+        code = add_beyond(k, u, s, c);
+    return code;
+}
+
 static int add_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t call)
 {
     const struct tsm_run *r = k->w->a->r;
@@ -465,25 +481,8 @@ static int add_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t
         tsm_key_end(u->shard, key, r->c->tmin, r->c->tmax, e.last, &t, &value)) {
         /* The row after it is from the same series. It can only be chosen if this one is not. */
         e.p[e.n++] = (struct tsm_partial){.v.u = value, .x.t = t};
-    } else if (!e.last) {
-        code = find_ends(k, u, s, c->field, &e, r->c->tmin, r->c->tmax);
     } else {
-        /* Reads backwards, a few blocks at a time. */
-        int64_t lo, hi;
-        tsm_key_range(u->shard, key, &lo, &hi);
-        lo = lo < r->c->tmin ? r->c->tmin : lo;
-        hi = hi > r->c->tmax ? r->c->tmax : hi;
-        if (lo > hi)
-            return TSM_OK;
-        size_t blocks = tsm_key_blocks(u->shard, key, lo, hi);
-        double width = ((double)hi - (double)lo) / (double)(blocks ? blocks : 1);
-        for (;;) {
-            bool all = width >= (double)hi - (double)lo;
-            code = find_ends(k, u, s, c->field, &e, all ? lo : hi - (int64_t)width, hi);
-            if (code || all || e.n == 2)
-                break;
-            width = 4 * width + 1;
-        }
+        code = read_ends(k, u, s, c->field, &e, r->c->tmin, r->c->tmax);
     }
     struct tsm_agg_state *l = &k->task->states[call];
     if (!code)
@@ -578,7 +577,12 @@ static int read_series(struct worker *k, const struct tsm_unit *u, size_t s)
         }
         struct tsm_skim skim = {feed_summary, is_summary_enough, k};
         tsm_scan_skim(k->cursor->scan, may_skim(k->w, u, s, k->first) ? &skim : NULL);
-        code = for_each_batch(k, u, s, field, a->calls[c].tmin, a->calls[c].tmax, feed);
+        if (a->r->c->descending)
+            code = add_all_beyond(k, u, s);
+        if (!code)
+            code = for_each_batch(k, u, s, field, a->calls[c].tmin, a->calls[c].tmax, feed);
+        if (!code && !a->r->c->descending)
+            code = add_all_beyond(k, u, s);
         tsm_scan_skim(k->cursor->scan, NULL);
     }
     for (size_t c = 0; c < a->ncalls; c++) {
@@ -592,19 +596,22 @@ static int read_series(struct worker *k, const struct tsm_unit *u, size_t s)
     return code;
 }
 
+/* The arrays of a member have only the intervals that its shard can reach. */
 static int make_dense(struct worker *k, size_t member)
 {
     struct tsm_agg_wave *w = k->w;
-    size_t ndense = 0;
-    for (size_t c = 0; c < w->a->ncalls; c++)
-        ndense += is_dense(w, &w->a->calls[c]);
-    int code = account(k, ndense * w->nwindows * (sizeof *k->dense->p + 1));
+    const struct tsm_agg_member *m = &w->members[k->task->first_member + member];
+    int code = TSM_OK;
     k->dense = k->task->dense + member * w->a->ncalls;
     for (size_t c = 0; c < w->a->ncalls && !code; c++) {
+        struct tsm_agg_dense *d = &k->dense[c];
         if (!is_dense(w, &w->a->calls[c]))
             continue;
-        k->dense[c].p = tsm_calloc(w->nwindows + 1, sizeof *k->dense[c].p);
-        k->dense[c].present = tsm_calloc(w->nwindows + 1, 1);
+        d->first = m->first_window;
+        d->n = m->nwindows;
+        d->p = tsm_calloc(d->n + 1, sizeof *d->p);
+        d->present = tsm_calloc(d->n + 1, 1);
+        code = account(k, d->n * (sizeof *d->p + 1));
     }
     return code;
 }
@@ -626,8 +633,8 @@ static size_t member_of(const struct tsm_agg_wave *w, size_t number)
 /* Gives back memory that a state did not need. */
 static void shrink(struct tsm_agg_wave *w, const struct tsm_agg_call *c, struct tsm_agg_state *s)
 {
-    atomic_fetch_sub(&w->bytes,
-                     tsm_agg_state_shrink(s) * (tsm_agg_state_width(s) + reduction_bytes(c)));
+    atomic_fetch_sub(&w->bytes, tsm_agg_state_shrink(s) *
+                                    (tsm_agg_state_width(s) + tsm_agg_reduction_bytes(c)));
 }
 
 static int run_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
@@ -751,9 +758,10 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
     return code;
 }
 
-static int prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
+int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     struct tsm_prefetch p = {.plan = w->a->r->plan, .fetch = prefetch_field, .ctx = w};
+    join_calls(w);
     for (size_t i = 0; i < w->nmembers; i++) {
         const struct tsm_agg_member *m = &w->members[i];
         tsm_prefetch_add(
@@ -765,7 +773,6 @@ static int prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     find_windows(w);
-    join_calls(w);
     /* does not depend on the number of threads, so the result never does */
     w->per = w->nseries / TASKS + 1;
     if (w->per > MOST_PER_TASK)
@@ -777,54 +784,6 @@ int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
                              .ahead = w->ntasks + 1,
                              .ctx = w,
                              .work = run_task};
-    int code = prefetch(w, err);
+    int code = tsm_agg_prefetch(w, err);
     return code ? code : tsm_parallel_run(&p, err);
-}
-
-void tsm_agg_level_release(struct tsm_agg_level *l)
-{
-    tsm_free(l->t);
-    tsm_free(l->p);
-    tsm_free(l->o);
-    tsm_arena_release(&l->wide);
-    *l = (struct tsm_agg_level){0};
-}
-
-void tsm_agg_wave_release(struct tsm_agg_wave *w)
-{
-    for (size_t i = 0; i < w->ntasks; i++) {
-        struct tsm_agg_task *t = &w->tasks[i];
-        for (size_t c = 0; t->states && c < w->a->ncalls; c++)
-            tsm_agg_state_release(&t->states[c]);
-        for (size_t d = 0; t->dense && d < t->nmembers * w->a->ncalls; d++) {
-            tsm_free(t->dense[d].p);
-            tsm_free(t->dense[d].present);
-        }
-        tsm_free(t->states);
-        tsm_free(t->ends);
-        tsm_free(t->dense);
-        tsm_arena_release(&t->text);
-    }
-    for (size_t i = 0; w->levels && i < w->nmembers * w->a->ncalls; i++)
-        tsm_agg_level_release(&w->levels[i]);
-    tsm_free(w->next);
-    tsm_free(w->leads);
-    tsm_free(w->families);
-    tsm_free(w->family_members);
-    tsm_free(w->levels);
-    tsm_free(w->tasks);
-    tsm_free(w->members);
-    *w = (struct tsm_agg_wave){.a = w->a, .most = w->most};
-}
-
-struct tsm_agg_part tsm_agg_part(const struct tsm_agg_wave *w, const struct tsm_agg_member *m,
-                                 uint32_t i, size_t call)
-{
-    size_t number = m->base + i, n = w->a->ncalls;
-    const struct tsm_agg_task *t = &w->tasks[number / w->per];
-    size_t local = number % w->per;
-    size_t to = t->ends[local * n + call], from = local ? t->ends[(local - 1) * n + call] : 0;
-    const struct tsm_agg_state *l = &t->states[call];
-    return (struct tsm_agg_part){l->t ? l->t + from : NULL, l->p ? l->p + from : NULL,
-                                 l->v ? l->v + from : NULL, to - from};
 }

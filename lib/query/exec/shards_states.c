@@ -8,7 +8,7 @@
 #include "base/banned.h"
 
 struct giving { /* of a group */
-    const struct tsm_agg_wave *w;
+    uint32_t group;
     struct tsm_agg_reducer k;
     struct tsm_operator *next;
     struct tsm_cursor cursor;
@@ -63,7 +63,7 @@ static int give(struct giving *g, const struct tsm_agg_state *s,
     struct tsm_batch b = {.n = rows.n,
                           .t = columns[0].v.i,
                           .columns = columns,
-                          .group = &g->k.r->plan->groups[g->w->members[g->k.from].group],
+                          .group = &g->k.r->plan->groups[g->group],
                           .source = source,
                           .state = (unsigned)g->k.call + 1,
                           .ncolumns = n + naux};
@@ -73,13 +73,32 @@ static int give(struct giving *g, const struct tsm_agg_state *s,
     return code;
 }
 
+static int give_list(struct giving *g, struct tsm_agg_state *s, struct tsm_agg_origin *origins)
+{
+    if (tsm_agg_few_decide(&g->k))
+        tsm_agg_keep_deciding(&g->k, s, origins);
+    return give(g, s, origins, 0);
+}
+
+int tsm_agg_give_values(const struct tsm_agg_reducer *k, uint32_t group, struct tsm_agg_state *s,
+                        struct tsm_agg_origin *origins, struct tsm_operator *next,
+                        struct tsm_err *err)
+{
+    struct giving g = {.group = group, .k = *k, .next = next, .err = err};
+    tsm_cursor_init(&g.cursor);
+    g.cursor.control = k->r->plan->control;
+    int code = give_list(&g, s, origins);
+    tsm_cursor_release(&g.cursor);
+    return code;
+}
+
 static int give_values(struct giving *g)
 {
     const struct tsm_agg_call *c = g->k.c;
     struct tsm_agg_state s = {.fn = c->fn, .type = c->type, .values = true, .timed = c->timed};
-    struct tsm_agg_origin *origins;
+    struct tsm_agg_origin *origins = NULL;
     tsm_agg_list_values(&g->k, &s, &origins);
-    int code = give(g, &s, origins, 0);
+    int code = give_list(g, &s, origins);
     tsm_free(origins);
     tsm_agg_state_release(&s);
     return code;
@@ -93,7 +112,7 @@ static int give_points(struct giving *g)
         to = tsm_agg_source_end(&g->k, from);
         struct tsm_agg_level l = tsm_agg_join_source(&g->k, from, to);
         struct tsm_agg_state s = {.fn = c->fn, .type = c->type, .t = l.t, .p = l.p, .n = l.n};
-        code = give(g, &s, l.o, g->w->members[from].unit->source);
+        code = give(g, &s, l.o, g->k.w->members[from].unit->source);
         tsm_agg_level_release(&l);
     }
     return code;
@@ -103,7 +122,7 @@ int tsm_agg_give_states(const struct tsm_agg_wave *w, size_t from, size_t to,
                         struct tsm_operator *next, struct tsm_err *err)
 {
     const struct tsm_run *r = w->a->r;
-    struct giving g = {.w = w, .next = next, .err = err};
+    struct giving g = {.group = w->members[from].group, .next = next, .err = err};
     g.k = (struct tsm_agg_reducer){
         .r = r, .w = w, .from = from, .to = to, .descending = r->c->descending};
     tsm_cursor_init(&g.cursor);

@@ -70,6 +70,9 @@ struct tsm_machines {
     void *ctx;
     /* No interval of the SELECT has values on several machines. */
     bool whole;
+    /* NULL: if the answers for a split measurement do not fit into memory, the machines are asked
+     * again for slices of time. Otherwise this is set with TSM_ELIMIT, before anything is given. */
+    bool *overflow;
 };
 
 /* Sets the functions in m->source. The caller sets the rest. */

@@ -1,7 +1,7 @@
 /*
  * query/exec/source_merge.c: merges the rows of several sources, in influxd's order. At least one
  * source is a subquery, or each is another machine. All rows are kept until the last source has
- * given its rows.
+ * given its rows. If they are too many, functions get them unsorted instead.
  */
 #include "query/exec/run.h"
 #include "query/exec/ties.h"
@@ -49,6 +49,7 @@ struct tsm_source_merge {
 /* ---- keeping --------------------------------------------------------------------------------- */
 
 static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err);
+static int give_unsorted(struct tsm_source_merge *m, struct tsm_err *err);
 
 struct tsm_source_merge *tsm_source_merge_new(struct tsm_run *r, size_t nsources,
                                               struct tsm_series_table *table,
@@ -74,20 +75,26 @@ struct tsm_source_merge *tsm_source_merge_new(struct tsm_run *r, size_t nsources
     return m;
 }
 
+static void drop_rows(struct source *s)
+{
+    for (size_t c = 0; c < s->m->ncolumns; c++) {
+        tsm_free(s->columns[c].values);
+        tsm_free(s->columns[c].nulls);
+        s->columns[c] = (struct column){0};
+    }
+    tsm_free(s->t);
+    tsm_free(s->series);
+    tsm_arena_release(&s->text);
+    *s = (struct source){.op = s->op, .m = s->m, .columns = s->columns};
+}
+
 void tsm_source_merge_free(struct tsm_source_merge *m)
 {
     if (!m)
         return;
     for (size_t i = 0; i < m->nsources; i++) {
-        struct source *s = &m->sources[i];
-        for (size_t c = 0; c < m->ncolumns; c++) {
-            tsm_free(s->columns[c].values);
-            tsm_free(s->columns[c].nulls);
-        }
-        tsm_free(s->columns);
-        tsm_free(s->t);
-        tsm_free(s->series);
-        tsm_arena_release(&s->text);
+        drop_rows(&m->sources[i]);
+        tsm_free(m->sources[i].columns);
     }
     tsm_free(m->sources);
     tsm_free(m->types);
@@ -152,6 +159,8 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     }
     s->n += b->n;
     m->bytes += s->text.bytes - text;
+    if (m->r->unsorted || (m->bytes > m->r->memory && tsm_folds_rows(m->r)))
+        return give_unsorted(m, err);
     return m->bytes > m->r->memory ? tsm_memory_error(m->r, err) : TSM_OK;
 }
 
@@ -264,6 +273,21 @@ static int give(struct tsm_source_merge *m, const struct source *s, size_t from,
     b.source = (unsigned)(s - m->sources);
     int code = m->next->take(m->next, &b, err);
     tsm_free(columns);
+    return code;
+}
+
+/* Gives the rows that have been kept, source by source, and frees their memory. */
+static int give_unsorted(struct tsm_source_merge *m, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    m->r->unsorted = true;
+    for (size_t i = 0; i < m->nsources; i++) {
+        struct source *s = &m->sources[i];
+        for (size_t at = 0; at < s->n && !code; at += BATCH)
+            code = give(m, s, at, s->n - at < BATCH ? s->n - at : BATCH, err);
+        drop_rows(s);
+    }
+    m->bytes = 0;
     return code;
 }
 

@@ -90,6 +90,13 @@ int tsm_agg_chain_add(struct tsm_agg_chain *c, int64_t t, union tsm_num v, struc
     return code ? code : c->code;
 }
 
+int tsm_agg_chain_flush(struct tsm_agg_chain *c, struct tsm_err *err)
+{
+    c->err = err;
+    int code = tsm_transform_end(c->links[0].transform, emit, &c->links[0], err);
+    return code ? code : c->code;
+}
+
 /* If there are too few points, a forecast gives nothing. The reader of influxd's iterator takes
  * this for the end. */
 static void heed_nothing(struct tsm_agg_chain *c, size_t number)

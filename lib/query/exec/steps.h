@@ -19,13 +19,10 @@ typedef struct tsm_agg_origin tsm_agg_origin_of(void *ctx, uint64_t number);
 struct tsm_agg_chain *tsm_agg_chain_new(struct tsm_agg_reducer *k, tsm_agg_origin_of *origin,
                                         void *ctx);
 int tsm_agg_chain_add(struct tsm_agg_chain *c, int64_t t, union tsm_num v, struct tsm_err *err);
+/* For sample() as the first step: its interval has ended, so it gives its points now. */
+int tsm_agg_chain_flush(struct tsm_agg_chain *c, struct tsm_err *err);
 int tsm_agg_chain_end(struct tsm_agg_chain *c, struct tsm_err *err);
 void tsm_agg_chain_free(struct tsm_agg_chain *c);
-
-/* Gives all values of the reducer's members to the chain. For a slice of a group, when there is no
- * function inside the transforms. */
-int tsm_agg_feed_values(struct tsm_agg_reducer *k, struct tsm_agg_chain *chain,
-                        struct tsm_err *err);
 
 /* Takes the points of a call's function through its steps, but only as many as are needed.
  * Intervals are filled in before the first step: there may be very many of them, while LIMIT needs

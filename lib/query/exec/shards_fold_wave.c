@@ -1,0 +1,114 @@
+/* query/exec/shards_fold_wave.c: the members of a wave, and the memory that it holds. */
+#include "query/exec/shards_fold.h"
+
+#include "base/alloc.h"
+#include "store/read/key_facts.h"
+#include "base/banned.h"
+
+void tsm_agg_add_member(struct tsm_agg_wave *w, struct tsm_agg_member m)
+{
+    m.base = w->nseries;
+    TSM_GROW(w->members, w->nmembers + 1, w->capmembers);
+    w->members[w->nmembers++] = m;
+    w->nseries += m.n;
+}
+
+void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer)
+{
+    const struct tsm_plan *p = w->a->r->plan;
+    const struct tsm_plan_group *g = &p->groups[group];
+    for (size_t i = 0; i < g->nsets; i++) {
+        const struct tsm_plan_member *m = &p->members[g->first_set + i];
+        const struct tsm_unit *u = &p->units[m->unit];
+        const struct tsm_plan_set *s = &u->sets[m->set];
+        struct tsm_agg_member member = {
+            .unit = u, .from = s->from, .n = s->to - s->from, .group = group, .answer = answer};
+        tsm_agg_add_member(w, member);
+    }
+}
+
+/* A lower bound. It only has what does not depend on the number of values. For the rest, we try,
+ * and use smaller waves if it does not fit. */
+size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group)
+{
+    const struct tsm_plan *p = a->r->plan;
+    const struct tsm_plan_group *g = &p->groups[group];
+    size_t n = 0;
+    for (size_t i = 0; i < g->nsets; i++) {
+        const struct tsm_plan_member *m = &p->members[g->first_set + i];
+        const struct tsm_plan_set *s = &p->units[m->unit].sets[m->set];
+        n += (s->to - s->from) * a->ncalls * (sizeof(struct tsm_partial) + 2 * sizeof(int64_t));
+    }
+    return n;
+}
+
+bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax)
+{
+    const struct tsm_agg_call *c = &w->a->calls[call];
+    *tmin = INT64_MAX;
+    *tmax = INT64_MIN;
+    for (size_t m = 0; m < w->nmembers; m++) {
+        const struct tsm_agg_member *mb = &w->members[m];
+        for (uint32_t s = 0; s < mb->n; s++) {
+            uint32_t key =
+                mb->unit->keys[(size_t)(mb->from + s) * w->a->r->plan->nfields + c->field];
+            int64_t lo, hi;
+            if (key == TSM_NO_KEY)
+                continue;
+            tsm_key_range(mb->unit->shard, key, &lo, &hi);
+            *tmin = lo < *tmin ? lo : *tmin;
+            *tmax = hi > *tmax ? hi : *tmax;
+        }
+    }
+    *tmin = *tmin < c->tmin ? c->tmin : *tmin;
+    *tmax = *tmax > c->tmax ? c->tmax : *tmax;
+    return *tmin <= *tmax;
+}
+
+void tsm_agg_level_release(struct tsm_agg_level *l)
+{
+    tsm_free(l->t);
+    tsm_free(l->p);
+    tsm_free(l->o);
+    tsm_arena_release(&l->wide);
+    *l = (struct tsm_agg_level){0};
+}
+
+void tsm_agg_wave_release(struct tsm_agg_wave *w)
+{
+    for (size_t i = 0; i < w->ntasks; i++) {
+        struct tsm_agg_task *t = &w->tasks[i];
+        for (size_t c = 0; t->states && c < w->a->ncalls; c++)
+            tsm_agg_state_release(&t->states[c]);
+        for (size_t d = 0; t->dense && d < t->nmembers * w->a->ncalls; d++) {
+            tsm_free(t->dense[d].p);
+            tsm_free(t->dense[d].present);
+        }
+        tsm_free(t->states);
+        tsm_free(t->ends);
+        tsm_free(t->dense);
+        tsm_arena_release(&t->text);
+    }
+    for (size_t i = 0; w->levels && i < w->nmembers * w->a->ncalls; i++)
+        tsm_agg_level_release(&w->levels[i]);
+    tsm_free(w->next);
+    tsm_free(w->leads);
+    tsm_free(w->families);
+    tsm_free(w->family_members);
+    tsm_free(w->levels);
+    tsm_free(w->tasks);
+    tsm_free(w->members);
+    *w = (struct tsm_agg_wave){.a = w->a, .most = w->most};
+}
+
+struct tsm_agg_part tsm_agg_part(const struct tsm_agg_wave *w, const struct tsm_agg_member *m,
+                                 uint32_t i, size_t call)
+{
+    size_t number = m->base + i, n = w->a->ncalls;
+    const struct tsm_agg_task *t = &w->tasks[number / w->per];
+    size_t local = number % w->per;
+    size_t to = t->ends[local * n + call], from = local ? t->ends[(local - 1) * n + call] : 0;
+    const struct tsm_agg_state *l = &t->states[call];
+    return (struct tsm_agg_part){l->t ? l->t + from : NULL, l->p ? l->p + from : NULL,
+                                 l->v ? l->v + from : NULL, to - from};
+}
