@@ -639,3 +639,32 @@ END
         done
     done
 }
+
+# The values of a query about the points n = 1, 2, 4, ... 32 at the seconds 10 to 15.
+doubling() {
+    for i in 0 1 2 3 4 5; do echo "m n=$((1 << i)) 1${i}000000000"; done |
+        tsm-ingest -q -d "$work/doubling" -b db
+    tsm-query -d "$work/doubling" -b db -f json "$1" | jq -c '[.results[0].series[0].values[][1:]]'
+}
+
+@test "a function over a subquery does not see the rows that another one looks back at" {
+    range='WHERE time >= 13s AND time < 16s GROUP BY time(2s)'
+    for inner in 'n FROM m' 'sum(n) AS n FROM m GROUP BY time(2s)'; do
+        run doubling "SELECT difference(sum(n)), cumulative_sum(sum(n)) FROM (SELECT $inner) $range"
+        [ "$output" = '[[10,8],[36,56]]' ]
+    done
+}
+
+@test "copies of subqueries for functions that look back are limited" {
+    text=cpu
+    for _ in $(seq 40); do text="(SELECT difference(sum(n)) + sum(n) AS n FROM $text GROUP BY time(1s))"; done
+    run tsm-query "SELECT n FROM $text WHERE time > 1h AND time < 2h"
+    [ "$status" = 1 ]
+    [[ $output == *"too many subqueries"* ]]
+}
+
+@test "a missing value in an expression of a subquery is not a NaN" {
+    echo 'm other=1 1' | tsm-ingest -q -d "$work/doubling" -b db
+    run doubling 'SELECT sum(v), count(v), count(other) FROM (SELECT 2.5 % n AS v, other FROM m)'
+    [ "$output" = '[[11,6,1]]' ]
+}

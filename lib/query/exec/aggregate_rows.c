@@ -68,7 +68,8 @@ static void put(struct tsm_agg_rows *k, size_t i)
 {
     const struct tsm_agg_cell *c = &k->cells[i];
     enum tsm_type type = input_type(k, i);
-    bool null = !c->set || (type == TSM_FLOAT && isnan(c->v.f));
+    /* For the functions of an outer SELECT, a NaN is a value. */
+    bool null = !c->set || (type == TSM_FLOAT && isnan(c->v.f) && !k->r->nested);
     k->nulls[i][k->n] = null;
     k->missing[i] += null;
     k->filled[i][k->n] = !c->set && c->number;

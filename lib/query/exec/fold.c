@@ -305,6 +305,24 @@ static bool any_nan(const struct tsm_cells *v, size_t from, size_t to)
     return any;
 }
 
+/* Takes those of the rows [from, to) that are in the time range of a call. Another call looks back
+ * further. */
+static int take_in_range(struct aggregate *k, struct group *g, size_t c, const struct tsm_batch *b,
+                         size_t from, size_t to, struct tsm_err *err)
+{
+    const struct tsm_agg_call *call = &k->rows.agg.calls[c];
+    int code = TSM_OK;
+    for (size_t i = from, end; i < to && !code; i = end + 1) {
+        for (end = i; end < to && b->t[end] >= call->from && b->t[end] <= call->to;)
+            end++;
+        if (call->method != TSM_AGG_VALUES)
+            fold_rows(k, g, c, b, i, end);
+        else if (end > i)
+            code = keep_values(k, g, c, b, i, end, err);
+    }
+    return code;
+}
+
 /* Takes the rows [from, to), which are of one group. */
 static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from, size_t to,
                     struct tsm_err *err)
@@ -318,6 +336,12 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
         const struct tsm_agg_call *call = &k->rows.agg.calls[c];
         if (call->method == TSM_AGG_NONE)
             continue;
+        if (k->r->subqueries && k->r->c->interval &&
+            k->r->inner[b->source]->before != call->call->before) {
+            if (!k->r->repeated)
+                code = take_in_range(k, g, c, b, from, to, err);
+            continue;
+        }
         const struct tsm_cells *v = &b->columns[call->field];
         if (call->method == TSM_AGG_VALUES)
             code = keep_values(k, g, c, b, from, to, err);

@@ -41,11 +41,13 @@ static bool repeat(const struct tsm_cells *v, size_t n, char *data, uint8_t *nul
     return null;
 }
 
-/* Marks NaN as null. Returns whether there is any. */
-static bool mark_nan(const double *v, size_t n, uint8_t *nulls)
+/* Marks NaN as null. Returns whether there is any. A missing value becomes 0: an outer SELECT must
+ * not take what was computed in its place for a NaN. */
+static bool mark_nan(double *v, size_t n, uint8_t *nulls)
 {
     unsigned any = 0;
     for (size_t i = 0; i < n; i++) {
+        v[i] = nulls[i] ? 0 : v[i];
         uint8_t nan = v[i] != v[i];
         nulls[i] |= nan;
         any |= nan;
@@ -71,7 +73,7 @@ static void keep(struct tsm_run_output *o, size_t column, const struct tsm_cells
             any |= nulls[i] = v->nulls[i] != 0;
     }
     if (v->type == TSM_FLOAT)
-        any |= mark_nan((const double *)(const void *)data, n, nulls);
+        any |= mark_nan((double *)(void *)data, n, nulls);
     *cells = (struct tsm_cells){.type = v->type == TSM_NONE ? TSM_STRING : v->type,
                                 .v.p = data,
                                 .nulls = any ? nulls : NULL};

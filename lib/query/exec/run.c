@@ -143,9 +143,74 @@ static int read_measurements(struct tsm_run *r, struct tsm_err *err)
         struct tsm_compiled measurement;
         if (r->inner[i])
             continue;
-        compile_measurement(r, i, &measurement);
+        compile_measurement(r, i % r->c->stmt->nsources, &measurement);
         code = prepare(r->q, &measurement, r, &r->inner[i], err);
         r->inner[i]->filtered = true;
+    }
+    return code;
+}
+
+static size_t count_selects(const struct tsm_run *r)
+{
+    size_t n = 1;
+    for (size_t i = 0; i < r->nsources; i++)
+        if (r->inner[i])
+            n += count_selects(r->inner[i]);
+    return n;
+}
+
+/* Whether a longer time range only adds rows to the subqueries, and changes none. */
+static bool reads_plain_rows(const struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->nsources; i++) {
+        const struct tsm_run *b = r->inner[i];
+        if (b && (b->shape->ncalls || b->c->stmt->limit || b->c->stmt->offset ||
+                  b->c->fill == TSM_FILL_PREVIOUS || !reads_plain_rows(b)))
+            return false;
+    }
+    return true;
+}
+
+static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *err)
+{
+    enum { MOST_SELECTS = 10000 }; /* the copies multiply with each level */
+    size_t first = r->nsources, n = r->c->stmt->nsources;
+    if (count_selects(r) > MOST_SELECTS)
+        return tsm_err_set(err, TSM_EQUERY, "too many subqueries below functions that look back");
+    r->repeated = true;
+    r->nsources += n;
+    r->inner = tsm_realloc_array(r->inner, r->nsources + 1, sizeof *r->inner);
+    memset(r->inner + first, 0, (n + 1) * sizeof *r->inner);
+    int code = TSM_OK;
+    for (size_t i = 0; i < n && !code; i++)
+        if (r->c->subqueries[i])
+            code = prepare(r->q, r->c->subqueries[i], r, &r->inner[first + i], err);
+    if (!code)
+        code = read_measurements(r, err);
+    for (size_t i = first; i < r->nsources && !code; i++)
+        r->inner[i]->before = before;
+    return code;
+}
+
+/* Each function must see the subqueries over its own time range. Plain rows are read once, for the
+ * longest range, and the fold skips some. Other subqueries run once for each range. */
+static int prepare_ranges(struct tsm_run *r, struct tsm_err *err)
+{
+    const struct tsm_shape *s = r->shape;
+    uint64_t most = 0;
+    for (size_t c = 0; c < s->ncalls; c++)
+        most = s->calls[c].before > most ? s->calls[c].before : most;
+    for (size_t i = 0; i < r->nsources; i++)
+        r->inner[i]->before = most;
+    if (!r->c->interval || !most || reads_plain_rows(r))
+        return TSM_OK;
+    int code = TSM_OK;
+    for (size_t c = 0; c < s->ncalls && !code; c++) {
+        size_t i = 0;
+        while (i < r->nsources && r->inner[i]->before != s->calls[c].before)
+            i++;
+        if (i == r->nsources)
+            code = repeat_sources(r, s->calls[c].before, err);
     }
     return code;
 }
@@ -203,7 +268,10 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
         code = tsm_shape_make(r->shape, r->plan, r->c, outer != NULL, err);
     if (!code)
         note_own_dimensions(r);
-    return code || !r->subqueries ? code : read_measurements(r, err);
+    if (code || !r->subqueries)
+        return code;
+    code = read_measurements(r, err);
+    return code ? code : prepare_ranges(r, err);
 }
 
 /* ---- dimensions ------------------------------------------------------------------------------ */
@@ -303,15 +371,11 @@ static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct ts
  * own range has them. */
 static void extend(struct tsm_run *r)
 {
-    __int128 extra = 0;
-    for (size_t i = 0; i < r->shape->ncalls; i++) {
-        __int128 before = (__int128)r->c->interval * r->shape->calls[i].before;
-        extra = before > extra ? before : extra;
-    }
     for (size_t i = 0; i < r->nsources; i++) {
         struct tsm_run *b = r->inner[i];
         if (!b)
             continue;
+        __int128 extra = (__int128)r->c->interval * b->before;
         __int128 lo = r->c->tmin - extra, hi = r->c->tmax + extra;
         if (!r->c->descending)
             b->c->tmin = lo < b->c->own_tmin ? b->c->own_tmin : (int64_t)lo;
@@ -350,15 +414,6 @@ static int check_buckets(const struct tsm_run *r, struct tsm_err *err)
                : tsm_control_buckets(r->q->opt->control, (uint64_t)(span / c->interval) + 1, err);
 }
 
-static size_t count_selects(const struct tsm_run *r)
-{
-    size_t n = 1;
-    for (size_t i = 0; i < r->nsources; i++)
-        if (r->inner[i])
-            n += count_selects(r->inner[i]);
-    return n;
-}
-
 /* Reads measurements, from the shards or from another source. */
 static int run_over_source(struct tsm_run *r, struct tsm_err *err)
 {
@@ -381,7 +436,7 @@ static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err);
  * field there. */
 static bool drives(const struct tsm_run *r, unsigned source)
 {
-    return r->shape->ncalls == 0 || r->driving[source];
+    return r->shape->ncalls == 0 || r->driving[source % r->c->stmt->nsources];
 }
 
 static bool has_field(const struct tsm_run *r, const struct tsm_unit *u)

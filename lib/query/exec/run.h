@@ -30,7 +30,11 @@ struct tsm_run {
     /* the sources are subqueries; if there are also measurements, they have been turned into
      * subqueries */
     bool subqueries;
-    bool *driving; /* per subquery: it has a field that some function reads */
+    /* The functions look back by different numbers of intervals, and each number has its own copy
+     * of the subqueries in `inner`. */
+    bool repeated;
+    uint64_t before; /* of a subquery: it is read with so many more intervals of the outer SELECT */
+    bool *driving;   /* per subquery: it has a field that some function reads */
     /* Another machine is only asked for measurements from `first` to `last`. last.p NULL: for all
      * */
     struct tsm_str first, last;
