@@ -47,7 +47,7 @@ int64_t tsm_agg_shown_time(const struct tsm_agg_reducer *k, int64_t window)
 {
     const struct tsm_compiled *c = k->r->c;
     int64_t t = c->interval ? window : c->tmin;
-    return t == TSM_TIME_MIN ? 0 : t;
+    return t == TSM_TIME_MIN && c->tmin <= TSM_TIME_MIN ? 0 : t;
 }
 
 void tsm_agg_result_release(struct tsm_agg_result *r)

@@ -266,7 +266,8 @@ static void heed_gaps(struct tsm_agg_rows *k, struct tsm_agg_result *res)
     int64_t last = tsm_window_at(c, c->descending ? c->tmin : c->tmax).start,
             t = res->t[res->n - 1];
     if (filling && (!c->descending || c->tmin != TSM_TIME_MIN))
-        k->rows_after = (uint64_t)((c->descending ? t - last : last - t) / c->interval);
+        k->rows_after = (uint64_t)((c->descending ? (__int128)t - last : (__int128)last - t) /
+                                   c->interval);
 }
 
 /* The same for a percentile() below a transform, which does not try once more. This group and those

@@ -58,7 +58,7 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
         if (!c->descending)
             s->window = in->t[0]; /* intervals before the first point are not filled in */
         else
-            s->last = TSM_TIME_MIN; /* nor are those after the last one */
+            s->last = INT64_MAX; /* nor are those after the last one */
     }
     s->zone_offset = tsm_zone_offset(c->stmt->location, s->window);
 }
@@ -135,15 +135,20 @@ static void fill_in(struct tsm_fill_stream *s, struct tsm_fill_row *row)
 static void step(struct tsm_fill_stream *s)
 {
     const struct tsm_compiled *c = s->r->c;
-    if (c->stmt->location && c->offset) {
+    if (s->window <= TSM_TIME_MIN) { /* the first interval of all time is cut short */
+        s->window = c->descending ? INT64_MIN : tsm_window_at(c, TSM_TIME_MIN).end;
+        return;
+    }
+    if ((c->stmt->location && c->offset) ||
+        (c->descending && s->window < TSM_TIME_MIN + c->interval)) {
         s->window = c->descending ? tsm_window_at(c, s->window - 1).start
                                   : tsm_window_at(c, s->window).end;
         return;
     }
     if (__builtin_add_overflow(s->window, c->descending ? -c->interval : c->interval, &s->window))
-        s->window = c->descending ? INT64_MIN : INT64_MAX;
+        s->window = INT64_MAX;
     const struct tsm_zone *zone = c->stmt->location;
-    if (!zone || s->window == INT64_MIN)
+    if (!zone || s->window == INT64_MAX)
         return;
     int64_t offset = tsm_zone_offset(zone, s->window - 1), shift = s->zone_offset - offset;
     if (shift != 0 && (shift < 0 ? -shift : shift) < c->interval)
@@ -155,7 +160,7 @@ static bool next_filled(struct tsm_fill_stream *s, struct tsm_fill_row *row)
 {
     bool down = s->r->c->descending, more = s->at < s->in->n;
     if (s->filling) {
-        bool inside = down ? s->window >= s->last && s->last != TSM_TIME_MIN : s->window <= s->last;
+        bool inside = down ? s->window >= s->last : s->window <= s->last;
         if (!more && !inside)
             return false;
         bool missing = !more || (down ? s->in->t[s->at] < s->window : s->in->t[s->at] > s->window);

@@ -140,7 +140,7 @@ static uint64_t rows_behind(const struct tsm_agg_reducer *k, const struct tsm_ag
         return 0;
     int64_t last = tsm_window_at(c, c->descending ? k->c->from : k->c->to).start,
             t = in->t[in->n - 1];
-    return (uint64_t)((c->descending ? t - last : last - t) / c->interval);
+    return (uint64_t)((c->descending ? (__int128)t - last : (__int128)last - t) / c->interval);
 }
 
 /* ---- the points of a function ---------------------------------------------------------------- */
