@@ -3,7 +3,7 @@
  * protocol.
  *
  * Each set consists of shards of one policy. Both are read side by side, key by key, in order of
- * time (store/read/scan.h). Needs memory for the decoded blocks of two keys.
+ * time (store/read/scan.h). Needs memory for the decoded blocks of a key in each shard that has the current time.
  */
 #ifndef TSM_STORE_DIFFERENCE_H
 #define TSM_STORE_DIFFERENCE_H
@@ -14,6 +14,8 @@ struct tsm_difference {
     /* Gets whole lines with one field each. An error stops the run. */
     int (*write)(void *ctx, struct tsm_str text, struct tsm_err *err);
     void *ctx;
+    /* The shards of the set may overlap in time. Where two have a point, the later one wins. */
+    bool a_ordered, b_ordered;
     /* Each call adds to these. They count values. */
     uint64_t missing; /* only in the second set: written */
     /* in both sets, with another value or type: that of the second set is written */
@@ -22,8 +24,8 @@ struct tsm_difference {
     uint64_t equal;
 };
 
-/* Compares a, the first set, with b. TSM_EUSAGE when the shards of a set overlap in time, as they
- * then do not belong to one policy. */
+/* Compares a, the first set, with b. TSM_EUSAGE when the shards of a set overlap in time and are
+ * not ordered, as they then need not belong to one policy. */
 int tsm_difference_run(struct tsm_difference *d, struct tsm_shard *const *a, size_t na,
                        struct tsm_shard *const *b, size_t nb, struct tsm_err *err);
 
