@@ -103,6 +103,8 @@ void tsm_api_metrics(struct tsm_request *r)
         {"tsm_http_requests_active", "Requests under way.", (double)load(&http->requests_active),
          true},
         {"tsm_http_writes_active", "Writes under way.", (double)load(&c->writes_active), true},
+        {"tsm_http_body_bytes", "Memory of bodies that are being received.",
+         (double)load(&http->body_bytes), true},
         {"tsm_request_memory_bytes", "Memory of all requests: bodies, queries and answers.",
          (double)memory_held(api), true},
         {"tsm_queries_active", "Queries that run.",

@@ -385,6 +385,7 @@ void tsm_on_completed(void *cls, struct MHD_Connection *c, void **request,
     visit_of(c)->early = NULL;
     if (r->begun) {
         TSM_HTTP_COUNT(r, request_nanoseconds, (unsigned long long)(tsm_monotonic() - r->started));
+        TSM_HTTP_COUNT(r, body_bytes, 0ull - r->body_counted);
         TSM_HTTP_COUNT(r, requests_active, -1ull);
         r->app->completed(r);
     }

@@ -246,6 +246,8 @@ void tsm_request_receive(struct tsm_request *r, const uint8_t *p, size_t n)
         rc = TSM_ELIMIT;
     else
         tsm_buf_add(&r->body, p, n);
+    TSM_HTTP_COUNT(r, body_bytes, r->body.cap - r->body_counted);
+    r->body_counted = r->body.cap;
     if (rc == TSM_OK)
         rc = tsm_account_check(&err);
     if (rc == TSM_OK)

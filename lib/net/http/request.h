@@ -28,6 +28,7 @@ struct tsm_request {
     struct tsm_parameters url;  /* of the URL */
     struct tsm_parameters form; /* of the body, after tsm_request_form() */
     struct tsm_buf body;        /* unpacked; a handler may take it away */
+    size_t body_counted;        /* its part of the figure body_bytes */
     /* Takes the body by pieces as they come, instead of `body`, and as they were sent. Its length
      * is not limited then. Set by log_in(). False: an answer has been set, and the rest of the body
      * is forgotten. */

@@ -105,6 +105,22 @@ static bool is_served(const struct tsm_fs *fs, const char *dir, char holder[TSM_
     return held;
 }
 
+static int look_for(const struct tsm_fs *fs, const char *dir, const char *name)
+{
+    struct tsm_fs_stat st;
+    char *path = tsm_path_join(dir, name);
+    int e = fs->stat(fs->ctx, path, &st);
+    tsm_free(path);
+    return e;
+}
+
+/* Version 0.1.0 had a mark for trouble instead. Later logs have `committed` or `member`. */
+static bool is_flushed_by_old_rule(const struct tsm_fs *fs, const char *log)
+{
+    return look_for(fs, log, "metadata1") == 0 && look_for(fs, log, "unflushed") == -ENOENT &&
+           look_for(fs, log, "committed") == -ENOENT && look_for(fs, log, "member") == -ENOENT;
+}
+
 int tsm_data_unflushed(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     char *log = tsm_path_raft(dir), *path = path_flushed(dir), holder[TSM_HOLDER_MAX];
@@ -119,7 +135,7 @@ int tsm_data_unflushed(const struct tsm_fs *fs, const char *dir, struct tsm_err 
         rc = tsm_err_set(err, TSM_EUNFLUSHED,
                          "%s: the newest points are in the memory of %s: ask that one over HTTP",
                          dir, holder);
-    else if (has_log && found < 0)
+    else if (has_log && found < 0 && !is_flushed_by_old_rule(fs, log))
         rc = tsm_err_set(err, TSM_EUNFLUSHED,
                          "%s: some points are in the log of tsm-raftd only: start it, or run "
                          "tsm-raftd --flush -d %s",
