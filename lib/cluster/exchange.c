@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/influx_index.h"
 #include "base/banned.h"
 
 enum { LIST_MOST = 1 << 30 };
@@ -125,6 +126,8 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
     struct tsm_snapshot old = {0};
     char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard);
     int rc = tsm_data_make_shard(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_influx_index_reset(fs, shard, err);
     if (rc == TSM_OK)
         rc = tsm_snapshot_list_shard(fs, dir, s->db, s->rp, s->shard, &old, err);
     for (size_t i = 0; rc == TSM_OK && old.n && i < old.shards[0].n; i++) {

@@ -19,6 +19,7 @@
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 
+#include "store/disk/influx_index.h"
 #include "base/banned.h"
 
 enum { WRITE_SHARE = 4 }; /* the engine of SELECT INTO gets this part (1/4) of a query's memory */
@@ -139,6 +140,8 @@ static int place_change_meta(void *ctx, bool found, tsm_meta_change_fn *change, 
     d->locked = rc == TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_meta_load(d->opt.fs, d->opt.dir, &m, err);
+    if (rc == TSM_OK) /* before a DROP takes influxd's last shard; a full disk must not stop that */
+        (void)tsm_influx_index_complete(d->opt.fs, d->opt.dir, &m, NULL);
     if (rc == TSM_OK) {
         tsm_meta_encode(&m, &before);
         rc = change(change_ctx, &m, err);

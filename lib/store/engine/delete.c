@@ -13,6 +13,7 @@
 #include "store/disk/evict.h"
 #include "store/engine/delete_file.h"
 #include "store/compact/file_set.h"
+#include "store/disk/influx_index.h"
 #include "store/disk/log.h"
 #include "store/disk/shard_lock.h"
 #include "store/disk/shard_wal.h"
@@ -190,7 +191,9 @@ static int write_influx_delete(const struct tsm_delete *d, struct tsm_str payloa
 static int write_record(struct tsm_delete *d, struct tsm_wal_guard *guard, struct tsm_str payload,
                         struct tsm_err *err)
 {
-    int rc = write_influx_delete(d, payload, err);
+    int rc = tsm_influx_index_reset(d->fs, d->dir, err);
+    if (rc == TSM_OK)
+        rc = write_influx_delete(d, payload, err);
     return rc == TSM_OK ? tsm_wal_guard_delete(guard, payload, err) : rc;
 }
 

@@ -14,6 +14,7 @@
 #include "format/series_key.h"
 #include "format/tombstone_writer.h"
 #include "format/tsm_reader.h"
+#include "store/disk/influx_index.h"
 #include "base/banned.h"
 
 struct work {
@@ -298,7 +299,9 @@ int tsm_delete_commit(struct tsm_delete *d, struct tsm_delete_step *step, struct
     if (!step->remove && !step->tmp)
         return TSM_OK;
     char *beside = tsm_tombstone_path(step->path);
-    int rc = step->remove ? remove_both(d->fs, step->path, beside, err)
+    int rc = tsm_influx_index_reset(d->fs, d->dir, err);
+    if (rc == TSM_OK)
+        rc = step->remove ? remove_both(d->fs, step->path, beside, err)
                           : install(d->fs, step, beside, err);
     tsm_free(beside);
     if (rc == TSM_OK) {

@@ -14,6 +14,7 @@
 #include "base/map.h"
 #include "base/time.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/influx_index.h"
 #include "base/banned.h"
 
 enum {
@@ -73,6 +74,17 @@ static int settle_meta(struct tsm_engine *e, struct tsm_err *err)
     return rc;
 }
 
+/* No point depends on it, and the next writer does it again. */
+static void prepare_for_influxd(struct tsm_engine *e)
+{
+    struct tsm_err err;
+    if (!e->lock.fs || tsm_influx_index_complete(e->fs, e->dir, &e->meta, &err) == TSM_OK)
+        return;
+    tsm_err_wrap(&err, err.code, "shards may lack the folder for influxd's index");
+    if (e->warn)
+        e->warn(e->warn_ctx, err.msg);
+}
+
 int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *opt,
                     struct tsm_engine **out, struct tsm_err *err)
 {
@@ -123,6 +135,7 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
         tsm_engine_close(e);
         return rc;
     }
+    prepare_for_influxd(e);
     *out = e;
     return TSM_OK;
 }
@@ -132,6 +145,7 @@ void tsm_engine_close(struct tsm_engine *e)
     if (!e)
         return;
     tsm_engine_join(e);
+    prepare_for_influxd(e);
     tsm_engine_wal_release(e);
     tsm_memtable_free(e->active);
     tsm_shard_cache_free(e->cache);
