@@ -275,7 +275,8 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
         struct tsm_err damage;
         if (r == TSM_OK && tsm_reader_check_sections(files[i], &damage) != TSM_OK)
             r = tsm_verify_failure(v, &damage, err);
-        if (r == TSM_OK && v->fs->remote && tsm_evict_compare(files[i], &damage) != TSM_OK)
+        if (r == TSM_OK && files[i]->map.fs->remote &&
+            tsm_evict_compare(files[i], &damage) != TSM_OK)
             r = damage.code == TSM_EAWAY
                     ? tsm_verify_report(v, TSM_FINDING_NOTE, err, "%s", damage.msg)
                     : tsm_verify_failure(v, &damage, err);
