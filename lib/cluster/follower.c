@@ -189,15 +189,8 @@ int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err)
  * cluster must not get those. */
 static int check_users(struct tsm_follower *f, struct tsm_err *err)
 {
-    const struct tsm_meta *m;
-    int rc = tsm_engine_meta(f->node->engine, &m, err);
-    if (rc != TSM_OK)
-        return rc;
-    bool own_users = !m->map.version && tsm_meta_has_admin(m);
-    tsm_meta_unref(m);
-    if (own_users)
-        rc = tsm_follower_catch_up(f, err);
-    if (rc == TSM_OK && own_users && tsm_follower_is_elsewhere(f))
+    int rc = tsm_follower_catch_up(f, err);
+    if (rc == TSM_OK && tsm_follower_is_elsewhere(f))
         rc = tsm_err_set(err, TSM_EBUSY,
                          "this node has just got the users of the cluster: try again");
     return rc;
@@ -207,7 +200,7 @@ int tsm_follower_change(struct tsm_follower *f, const struct tsm_change *c, stru
 {
     struct tsm_buf body = {0}, answer = {0};
     tsm_change_encode(c, &body);
-    int rc = check_users(f, err);
+    int rc = c->own_users ? check_users(f, err) : TSM_OK;
     if (rc == TSM_OK)
         rc = post(f, "/cluster/change", tsm_buf_view(&body), NULL, 0, &answer, err);
     tsm_buf_release(&body);

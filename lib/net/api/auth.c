@@ -279,6 +279,7 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
         return false;
     if (!tsm_access_has_admin(tsm_call(r)->meta))
         return true; /* everybody may create the first admin */
+    tsm_call(r)->own_users = !tsm_call(r)->meta->map.version;
     if (!read_credentials(r, &c))
         return refuse(r, "unable to parse authentication credentials");
     if (c.bearer)

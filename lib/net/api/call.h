@@ -73,6 +73,7 @@ struct tsm_call {
         *meta; /* as of the login, or of tsm_call_catch_up(); NULL: not asked for yet */
     struct tsm_query_control control;
     bool caught_up; /* this member has caught up with its group for this call */
+    bool own_users; /* of the login; as in struct tsm_change */
     /* Of a write (write.c): */
     uint64_t points;
     struct tsm_buf parse_errors;

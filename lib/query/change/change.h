@@ -33,6 +33,8 @@ struct tsm_change {
     /* A change of the map (format/meta_map.h), as bytes. Then there is no text. Groups know this
      * from level 2 on (cluster/entry.h). */
     struct tsm_str map;
+    /* Who asks has logged in as a user of a node that had no map then. Not stored or sent. */
+    bool own_users;
     /* Not part of the bytes: */
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */

@@ -57,6 +57,7 @@ struct tsm_query_options {
     uint64_t task;                     /* number of this query in tasks */
     bool authenticate;                 /* each statement needs privileges of this user: */
     struct tsm_str user;               /* who has logged in; empty: nobody */
+    bool own_users;                    /* as in struct tsm_change */
     /* the answer is sent in chunks: then a statement may be reported twice (query.c) */
     bool chunked;
     /* the request was a GET: influxd then adds a warning to statements that change something */
