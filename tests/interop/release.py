@@ -172,7 +172,8 @@ def record(programs, version):
     work, to = Path("/var/tmp/tsmkit-release"), HERE / "releases" / version
     (work / "servers").mkdir(parents=True)
     try:
-        Path(f"{to}.txt").write_text("\n".join(sorted(interface(programs, work / "servers"))) + "\n")
+        lines = sorted(interface(programs, work / "servers"))
+        Path(f"{to}.txt").write_text("\n".join(lines) + "\n")
         shutil.rmtree(work / "servers")
         store_by_tools(programs, work)
         store_by_daemons(programs, work)
