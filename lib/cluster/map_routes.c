@@ -93,20 +93,15 @@ static void edit_map(struct tsm_request *r)
     tsm_request_done(r);
 }
 
-/* A database or a policy that was just made may not be known here yet. */
-static int find_database(struct tsm_request *r, struct tsm_str name, struct tsm_err *err)
+/* A database that was just made may not be known here yet. */
+static int find_database(struct tsm_data_node *n, struct tsm_str name, struct tsm_err *err)
 {
-    struct tsm_data_node *n = r->ctx;
-    struct tsm_map_version by = tsm_call_map(r);
     const struct tsm_meta *m;
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
     bool known = !name.n || tsm_meta_database(m, name);
-    bool behind = by.known && by.epoch == m->map.epoch && by.version > m->map.version;
     tsm_meta_unref(m);
-    if (known && behind) /* else the statement itself reports the policy that is missing */
-        (void)tsm_follower_catch_up(n->follower, NULL);
     return known ? TSM_OK : tsm_follower_catch_up(n->follower, err);
 }
 
@@ -123,7 +118,7 @@ static void change(struct tsm_request *r)
             rc = tsm_err_set(&err, TSM_EBUSY, "this node is not of the first group");
         tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &c.id);
         if (rc == TSM_OK)
-            rc = find_database(r, c.database, &err);
+            rc = find_database(n, c.database, &err);
         if (rc == TSM_OK)
             rc = tsm_node_propose_change(n, &c, &err);
         if (rc == TSM_OK)

@@ -153,9 +153,10 @@ corrections_replace() {
     has_limits 2 consistency=any
 }
 
-@test "each source of DELETE has its own policy" {
+@test "each source of DELETE has its own policy, also at a replay" {
+    tsm-query -d dir0 'CREATE DATABASE x;
+        CREATE RETENTION POLICY long ON x DURATION INF REPLICATION 1'
     node 0
-    must 0 'CREATE DATABASE x; CREATE RETENTION POLICY long ON x DURATION INF REPLICATION 1'
     for rp in autogen long; do
         put 204 0 rp=$rp 'a v=1 1' 'b v=2 2' 'c v=3 3' 'd v=4 4'
     done
@@ -165,6 +166,11 @@ corrections_replace() {
     must 0 'DELETE FROM long.a, autogen./b/, c'
     holds 0 'autogen././' '1 4'
     holds 0 'long././' '2 4'
+    must 0 'DROP RETENTION POLICY long ON x;
+        CREATE RETENTION POLICY lnog ON x DURATION INF REPLICATION 1'
+    stop 0 KILL
+    node 0
+    holds 0 'autogen././' '1 4'
 }
 
 @test "a group refuses newer statements until its last member is upgraded" {

@@ -39,6 +39,14 @@ bool tsm_statement_deletes(const struct tsm_statement *st)
            st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
 }
 
+bool tsm_statement_deletes_in_policy(const struct tsm_statement *st)
+{
+    for (size_t i = 0; st->kind == TSM_STATEMENT_DELETE && i < st->u.show.nsources; i++)
+        if (st->u.show.sources[i].rp.n)
+            return true;
+    return false;
+}
+
 /* ---- levels ---------------------------------------------------------------------------------- */
 
 /* What a statement has that needs TSM_LEVEL_LIMITS; NULL: nothing. */
@@ -49,13 +57,8 @@ static const char *newer_feature(const struct tsm_statement *st)
     case TSM_STATEMENT_CREATE_RETENTION_POLICY:
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
         return st->u.ddl.has_future_limit || st->u.ddl.has_past_limit ? "a write limit" : NULL;
-    case TSM_STATEMENT_DELETE:
-        for (size_t i = 0; i < st->u.show.nsources; i++)
-            if (st->u.show.sources[i].rp.n)
-                return "DELETE in one retention policy";
-        return NULL;
     default:
-        return NULL;
+        return tsm_statement_deletes_in_policy(st) ? "DELETE in one retention policy" : NULL;
     }
 }
 

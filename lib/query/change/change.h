@@ -47,6 +47,8 @@ struct tsm_change {
 bool tsm_statement_changes(const struct tsm_statement *st);
 /* Whether it deletes values: DELETE, DROP SERIES, DROP MEASUREMENT. */
 bool tsm_statement_deletes(const struct tsm_statement *st);
+/* Whether it is a DELETE with a source that names a retention policy. */
+bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
 /* The level of a group (cluster/entry.h) from which it has write limits and DELETE FROM rp.m. */
 enum { TSM_LEVEL_LIMITS = 3 };
@@ -57,7 +59,7 @@ int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_m
                             uint64_t own, struct tsm_err *err);
 
 /* Makes a change from such a statement. database and rp are the query's; they may be empty. m is
- * needed for three things: the policies that a continuous query names must exist, a user may exist
+ * needed for three things: the policies that a statement names must exist, a user may exist
  * already, and DROP SHARD looks for its shard. Texts are in the arena, or the caller's. Hashing a
  * password takes 50 ms or more. TSM_EQUERY with influxd's text. */
 int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, struct tsm_str database,

@@ -50,6 +50,20 @@ static int need_policies(const struct tsm_meta *m, const struct tsm_select *s, s
     return rc;
 }
 
+/* Not checked when the delete is carried out: at a replay other policies may exist. */
+static int need_deleted_policies(const struct tsm_meta *m, struct tsm_str database,
+                                 const struct tsm_show *s, struct tsm_err *err)
+{
+    for (size_t i = 0; i < s->nsources; i++) {
+        struct tsm_str rp = s->sources[i].rp;
+        const struct tsm_database *db = rp.n ? tsm_meta_database(m, database) : NULL;
+        if (db && !tsm_meta_rp(db, rp))
+            return tsm_err_set(err, TSM_EQUERY, "retention policy not found: %.*s", (int)rp.n,
+                               rp.p);
+    }
+    return TSM_OK;
+}
+
 static void find_shard(const struct tsm_meta *m, uint64_t shard, struct tsm_arena *a,
                        struct tsm_change *c)
 {
@@ -91,6 +105,8 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
         rc = make_hash(st, m, a, &c->hash, err);
     } else if (st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES) {
         rc = tsm_delete_check(st->u.show.condition, err);
+        if (rc == TSM_OK)
+            rc = need_deleted_policies(m, database, &st->u.show, err);
     } else if (st->kind == TSM_STATEMENT_DROP_SHARD) {
         find_shard(m, st->u.ddl.shard, a, c);
     }

@@ -355,12 +355,6 @@ static int run(struct deletion *d, const struct tsm_statement *st)
     rc = prepare(d, st);
     if (rc != TSM_OK)
         return rc;
-    for (size_t i = 0; i < d->nsources; i++) {
-        struct tsm_str rp = d->sources[i].rp;
-        if (rp.n && !tsm_meta_rp(db, rp))
-            return tsm_err_set(d->err, TSM_EQUERY, "retention policy not found: %.*s", (int)rp.n,
-                               rp.p);
-    }
     find_targets(d, db);
     for (size_t i = 0; i < d->ntargets && d->condition && rc == TSM_OK; i++)
         rc = check_target(d, &d->targets[i]);
