@@ -5,11 +5,10 @@ DAY = 86400 * SECOND
 DATABASES = ("plant", "odd d.b-é")
 POLICIES = ("autogen", "long term")
 SERIES = ("m,host=a", "m,host=b", "m,f=tag,host=c", r"o\ d\,é,host=a", r"o\ d\,é,host=x\=\ y")
-# Mondays, four weeks apart. Each is in a shard of its own.
+# Mondays, four weeks apart. No shard has two of them.
 WEEKS = tuple(1578268800 * SECOND + n * 28 * DAY for n in range(3))
-# Days of those weeks. With a second one, ALTER ... SHARD DURATION of release 0.3.0 makes shards
-# that overlap, and keeps two values for one time.
-DAYS = (0,)
+# Days of those weeks. After ALTER ... SHARD DURATION a new shard is cut at that of the other day.
+DAYS = (0, 2)
 SECONDS = 8
 # A file is only evicted if its blocks are much larger than its index.
 BALLAST = 1000
@@ -28,10 +27,10 @@ def line(rng, series, week, time):
     return f'{series} s="{rng.randbytes(BALLAST).hex()}",{chosen} {time}\n'
 
 
-def batch(rng):
-    """Returns line protocol for one or two shards, out of order."""
+def batch(rng, days):
+    """Returns line protocol for one or two weeks, out of order."""
     return "".join(
-        line(rng, series, week, week + rng.choice(DAYS) * DAY + second * SECOND)
+        line(rng, series, week, week + rng.choice(days) * DAY + second * SECOND)
         for week in rng.sample(WEEKS, rng.randint(1, 2))
         for series in rng.sample(SERIES, 3)
         for second in rng.sample(range(SECONDS), 3)

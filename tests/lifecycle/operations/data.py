@@ -5,7 +5,7 @@ from datetime import datetime
 
 from machine import wait_for
 from model import parse, split_series
-from points import DATABASES, DAY, POLICIES, SECOND, WEEKS, batch
+from points import DATABASES, DAY, DAYS, POLICIES, SECOND, WEEKS, batch
 from registry import POINTS, operation
 from sites import files
 
@@ -41,11 +41,18 @@ def store(w, db, rp, lines):
     return True
 
 
+def store_batch(w, db, rp, rng):
+    """Below level 3, as in release 0.3.0, a second day would make shards that overlap."""
+    if w.modern:
+        w.site.wait_for_level(3)
+    return store(w, db, rp, batch(rng, DAYS if w.modern else DAYS[:1]))
+
+
 @operation(early=True)
 def write(w, rng):
     db, rp = (rng.choices(names, (3, 1))[0] for names in (DATABASES, POLICIES))
     ensure(w, db, rp)
-    return store(w, db, rp, batch(rng))
+    return store_batch(w, db, rp, rng)
 
 
 @operation(POINTS, early=True)
@@ -136,7 +143,7 @@ def alter_policy(w, rng):
     db, rp = some_key(w, rng)[:2]
     change = f"SHARD DURATION {rng.choice(('1h', '1d', '7d'))} {rng.choice(('', 'DEFAULT'))}"
     w.site.query(f'ALTER RETENTION POLICY "{rp}" ON "{db}" {change}')
-    return store(w, db, rp, batch(rng))
+    return store_batch(w, db, rp, rng)
 
 
 @operation(POINTS, modern=True)
@@ -194,5 +201,5 @@ def compact(w, rng):
         w.machine.run("tsm-compact", "-d", w.site.dir, "--cold", "0")
         if before - w.local_files():
             return True
-        store(w, db, rp, batch(rng))
+        store_batch(w, db, rp, rng)
     return False

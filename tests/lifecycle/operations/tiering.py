@@ -4,7 +4,6 @@ from backups import Waiting
 from checks import check_site
 from machine import wait_for
 from model import expect
-from points import batch
 from registry import POINTS, TAILS, operation
 from sites import files
 
@@ -56,7 +55,7 @@ def import_history(w, rng):
     db = w.machine.path("history").name
     w.age()
     data.ensure(w, db, "autogen")
-    data.store(w, db, "autogen", batch(rng))
+    data.store_batch(w, db, "autogen", rng)
     w.ship("--evict")
     expect(any(tail.parts[1] == db for tail in w.tails()), "imported history stays on disk")
     return True
