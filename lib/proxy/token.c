@@ -1,10 +1,10 @@
-/* proxy/token.c: by libjwt and OpenSSL. */
+/* proxy/token.c: by libjwt. */
 #include "proxy/token.h"
 
 #include <jwt.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 
+#include "base/base64.h"
 #include "base/banned.h"
 
 void tsm_token_sign(struct tsm_buf *out, const char *user, const char *secret, int64_t now)
@@ -28,7 +28,6 @@ void tsm_token_basic(struct tsm_buf *out, struct tsm_str user, struct tsm_str pa
     tsm_buf_byte(&plain, ':');
     tsm_buf_str(&plain, password);
     tsm_buf_puts(out, "Basic ");
-    int n = EVP_EncodeBlock(tsm_buf_room(out, plain.len / 3 * 4 + 5), plain.data, (int)plain.len);
-    out->len += (size_t)n;
+    tsm_base64_encode(out, tsm_buf_view(&plain));
     tsm_buf_release(&plain);
 }

@@ -5,6 +5,7 @@
 #include <jwt.h>
 #include <strings.h>
 
+#include "base/base64.h"
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/time.h"
@@ -37,38 +38,6 @@ struct credentials {
     struct tsm_str user, password, token;
     bool bearer;
 };
-
-/* Decodes base64, also in the alphabet for URLs. Padding is optional. False: the text is not
- * base64. */
-static bool decode_base64(struct tsm_str s, struct tsm_arena *a, struct tsm_str *out)
-{
-    uint32_t bits = 0;
-    unsigned have = 0;
-    char *w = tsm_arena_bytes(a, s.n + 1);
-    size_t n = 0;
-    while (s.n && s.p[s.n - 1] == '=')
-        s.n--;
-    for (size_t i = 0; i < s.n; i++) {
-        char c = s.p[i];
-        int v = c >= 'A' && c <= 'Z'   ? c - 'A'
-                : c >= 'a' && c <= 'z' ? c - 'a' + 26
-                : c >= '0' && c <= '9' ? c - '0' + 52
-                : c == '+' || c == '-' ? 62
-                : c == '/' || c == '_' ? 63
-                                       : -1;
-        if (v < 0)
-            return false;
-        bits = bits << 6 | (uint32_t)v;
-        have += 6;
-        if (have >= 8) {
-            have -= 8;
-            w[n++] = (char)(bits >> have);
-        }
-    }
-    w[n] = '\0';
-    *out = tsm_str(w, n);
-    return true;
-}
 
 static bool split_password(struct tsm_str s, struct credentials *c)
 {
@@ -104,7 +73,7 @@ static bool read_credentials(struct tsm_request *r, struct credentials *c)
             return true;
     }
     return scheme.n == 5 && strncasecmp(scheme.p, "Basic", 5) == 0 &&
-           decode_base64(rest, &r->arena, &decoded) && split_password(decoded, c);
+           tsm_base64_decode(rest, &r->arena, &decoded) && split_password(decoded, c);
 }
 
 static bool refuse(struct tsm_request *r, const char *text)
@@ -120,7 +89,7 @@ static bool refuse(struct tsm_request *r, const char *text)
 static json_t *token_part(struct tsm_request *r, struct tsm_str part)
 {
     struct tsm_str text;
-    return decode_base64(part, &r->arena, &text)
+    return tsm_base64_decode(part, &r->arena, &text)
                ? json_loadb(text.p, text.n, JSON_REJECT_DUPLICATES, NULL)
                : NULL;
 }

@@ -43,7 +43,8 @@ static int check_types(struct tsm_run *r, const struct tsm_agg_call *k, struct t
                            tsm_function_name(c->fn));
     for (size_t i = 0; i < c->nsteps; i++) {
         const struct tsm_function_row *row = tsm_function_row(c->steps[i].fn);
-        if (!tsm_function_takes(c->steps[i].fn, c->steps[i].in))
+        bool counted = i == 0 && c->fn == TSM_FN_SUM_HLL && c->points == TSM_UNSIGNED;
+        if (!counted && !tsm_function_takes(c->steps[i].fn, c->steps[i].in))
             return tsm_err_set(err, TSM_EQUERY, "unsupported %s iterator type: *query.%s",
                                row->iterator ? row->iterator : row->name, iterator_name(r, k, i));
     }

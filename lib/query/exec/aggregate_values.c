@@ -7,6 +7,7 @@
 #include "query/exec/top_bottom.h"
 #include "query/exec/steps.h"
 #include "query/exec/shards_fold.h"
+#include "query/expr/sketch.h"
 #include "query/expr/value_sort.h"
 #include "base/banned.h"
 
@@ -178,7 +179,14 @@ static void reduce_distinct(struct values *g, int64_t t, size_t from, size_t to)
         tv[i] = value_at(g, g->order[from + i]);
     }
     n = tsm_distinct_values(type, g->k->descending, tt, tv, n, tt, tv);
-    if (g->k->c->call->count_distinct) {
+    if (g->k->c->fn == TSM_FN_SUM_HLL) {
+        union tsm_num v;
+        if (g->k->c->call->points == TSM_STRING)
+            v.s = tsm_sketch_make(type, tv, n, &g->k->out->text);
+        else
+            v.u = tsm_sketch_estimate(type, tv, n);
+        tsm_agg_add_result(g->k, t, v, NULL);
+    } else if (g->k->c->call->count_distinct) {
         tsm_agg_add_result(g->k, t, (union tsm_num){.i = (int64_t)n}, NULL);
     } else {
         struct distinct *d = tsm_realloc_array(NULL, n, sizeof *d);

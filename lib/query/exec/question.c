@@ -307,9 +307,11 @@ static enum tsm_function function(struct packer *p, enum tsm_function fn, enum t
 /* A function. Of its steps, only the types are needed. */
 static void one_call(struct packer *p, struct tsm_call *c, const struct tsm_plan *plan)
 {
-    c->fn = function(p, c->fn, TSM_FN_RAW);
+    c->fn = function(p, c->fn, TSM_FN_SUM_HLL);
     c->outer = function(p, c->outer, TSM_FUNCTIONS - 1);
     c->count_distinct = flag(p, c->count_distinct);
+    if (c->fn > TSM_FN_RAW && (c->fn != TSM_FN_SUM_HLL || !c->count_distinct))
+        p->bad = true;
     c->arg = data_type(p, c->arg);
     c->points = type(p, c->points);
     c->out = type(p, c->out);

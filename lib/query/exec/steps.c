@@ -136,7 +136,8 @@ void tsm_agg_chain_free(struct tsm_agg_chain *c)
 static uint64_t rows_behind(const struct tsm_agg_reducer *k, const struct tsm_agg_result *in)
 {
     const struct tsm_compiled *c = k->r->c;
-    if (in->n == 0 || c->fill == TSM_FILL_NONE || (c->descending && k->c->from == TSM_TIME_MIN))
+    if (in->n == 0 || !c->interval || c->fill == TSM_FILL_NONE ||
+        (c->descending && k->c->from == TSM_TIME_MIN))
         return 0;
     int64_t last = tsm_window_at(c, c->descending ? k->c->from : k->c->to).start,
             t = in->t[in->n - 1];

@@ -149,7 +149,8 @@ static void detach_points(struct tsm_agg_tally *t, size_t first)
 {
     const struct tsm_call *c = t->reducer.c->call;
     struct tsm_agg_result *p = &t->points;
-    copy_strings(c->fn == TSM_FN_RAW ? c->out : c->points, p->v, first, p->n, &p->text);
+    if (c->fn != TSM_FN_SUM_HLL) /* sketches are made in p->text */
+        copy_strings(c->fn == TSM_FN_RAW ? c->out : c->points, p->v, first, p->n, &p->text);
     for (size_t i = first; i < p->n && p->origins && t->beside.cap; i++) {
         copy_beside(t, p->origins[i].row, &t->chosen, i, &p->text);
         p->origins[i].beside = &t->chosen;

@@ -24,6 +24,7 @@ static const struct tsm_function_row table[TSM_FUNCTIONS] = {
     [TSM_FN_DISTINCT] = {"distinct", TSM_KIND_AGGREGATE, TSM_ARGS_DISTINCT, TSM_RESULT_SAME, ALL},
     [TSM_FN_TOP] = {"top", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS},
     [TSM_FN_BOTTOM] = {"bottom", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS},
+    [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL},
     [TSM_FN_RAW] = {"", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL},
 
 #define STREAM(fn, text, shape, type, extends, ...) \
@@ -40,6 +41,7 @@ static const struct tsm_function_row table[TSM_FUNCTIONS] = {
     STREAM(CUMULATIVE_SUM, "cumulative_sum", TSM_ARGS_STREAM, TSM_RESULT_SAME, false, NUMBERS,
            .iterator = "cumulative sum"),
     STREAM(ELAPSED, "elapsed", TSM_ARGS_STREAM_UNIT, TSM_RESULT_INTEGER, true, ALL),
+    STREAM(COUNT_HLL, "count_hll", TSM_ARGS_SKETCH, TSM_RESULT_UNSIGNED, false, .strings = true),
     STREAM(INTEGRAL, "integral", TSM_ARGS_INTEGRAL, TSM_RESULT_FLOAT, false, NUMBERS),
     STREAM(SAMPLE, "sample", TSM_ARGS_SAMPLE, TSM_RESULT_SAME, false, ALL),
     STREAM(HOLT_WINTERS, "holt_winters", TSM_ARGS_SEASON, TSM_RESULT_FLOAT, false,
@@ -115,7 +117,7 @@ bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_ty
     switch (type) {
     case TSM_DATA_FLOAT:
     case TSM_DATA_INTEGER:
-        return true;
+        return row->args != TSM_ARGS_SKETCH;
     case TSM_DATA_UNSIGNED:
         return row->unsigneds;
     case TSM_DATA_BOOLEAN:
@@ -125,6 +127,16 @@ bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_ty
     default:
         return false;
     }
+}
+
+enum tsm_data_type tsm_function_row_gives(const struct tsm_function_row *row,
+                                          enum tsm_data_type type)
+{
+    static const enum tsm_data_type types[] = {[TSM_RESULT_FLOAT] = TSM_DATA_FLOAT,
+                                               [TSM_RESULT_INTEGER] = TSM_DATA_INTEGER,
+                                               [TSM_RESULT_UNSIGNED] = TSM_DATA_UNSIGNED,
+                                               [TSM_RESULT_STRING] = TSM_DATA_STRING};
+    return row->result == TSM_RESULT_SAME ? type : types[row->result];
 }
 
 bool tsm_function_selects(enum tsm_function fn)

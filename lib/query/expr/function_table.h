@@ -66,6 +66,10 @@ enum tsm_function {
     TSM_FN_FLOOR,
     TSM_FN_CEIL,
     TSM_FN_ROUND,
+
+    /* The numbers go to other machines (query/exec/question.c), so newer functions come last. */
+    TSM_FN_SUM_HLL,   /* an aggregate */
+    TSM_FN_COUNT_HLL, /* a transform */
     TSM_FUNCTIONS
 };
 
@@ -94,11 +98,18 @@ enum tsm_function_args {
     TSM_ARGS_STREAM_WARMUP,      /* the same, then the kind of warm-up (may be missing) */
     TSM_ARGS_STREAM_WARMUP_NONE, /* the same; the kind may also be 'none' */
     TSM_ARGS_SEASON,             /* a call, how many points, how many in a season */
+    TSM_ARGS_SKETCH,             /* x or a call, with or without GROUP BY time() */
     TSM_ARGS_MATH,               /* any expression */
     TSM_ARGS_MATH_TWO,           /* two of them */
 };
 
-enum tsm_function_result { TSM_RESULT_SAME, TSM_RESULT_FLOAT, TSM_RESULT_INTEGER };
+enum tsm_function_result {
+    TSM_RESULT_SAME,
+    TSM_RESULT_FLOAT,
+    TSM_RESULT_INTEGER,
+    TSM_RESULT_UNSIGNED,
+    TSM_RESULT_STRING,
+};
 
 struct tsm_function_row {
     const char *name;
@@ -118,6 +129,9 @@ const struct tsm_function_row *tsm_function_row(enum tsm_function fn); /* not of
 const char *tsm_function_name(enum tsm_function fn);
 /* Whether the function takes values of this type. For the types of fields, not for tags. */
 bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_type type);
+/* The type of the result for an argument of this type. */
+enum tsm_data_type tsm_function_row_gives(const struct tsm_function_row *row,
+                                          enum tsm_data_type type);
 bool tsm_function_selects(enum tsm_function fn);
 /* Whether a call is one of the mathematical functions. influxd's planner does not count them as
  * calls. */

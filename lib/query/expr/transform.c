@@ -5,6 +5,7 @@
 #include "query/expr/transform_impl.h"
 
 #include "base/alloc.h"
+#include "query/expr/sketch.h"
 #include "base/banned.h"
 
 /* ---- derivative, difference, elapsed: the last two points ------------------------------------ */
@@ -205,6 +206,28 @@ static int add_moving(struct tsm_transform *base, const struct tsm_transform_poi
 static const struct tsm_transform_class moving_average = {sizeof(struct moving), moving_begin,
                                                           add_moving, end_nothing, moving_release};
 
+/* ---- count_hll ------------------------------------------------------------------------------- */
+
+static void begin_nothing(struct tsm_transform *t)
+{
+    (void)t;
+}
+
+/* A number is a sketch that sum_hll() has counted already. */
+static int add_sketch(struct tsm_transform *t, const struct tsm_transform_point *p,
+                      const struct tsm_transform_sink *out, struct tsm_err *err)
+{
+    union tsm_num count = p->v;
+    if (t->spec.in == TSM_STRING && !tsm_sketch_count(*p->v.s, &count.u))
+        return tsm_err_set(err, TSM_EQUERY,
+                           "count_hll() got a string that is no sketch of sum_hll()");
+    tsm_transform_give(t, out, p->t, count);
+    return TSM_OK;
+}
+
+static const struct tsm_transform_class sketch_count = {sizeof(struct tsm_transform), begin_nothing,
+                                                        add_sketch, end_nothing, NULL};
+
 /* ---- all of them ----------------------------------------------------------------------------- */
 
 static const struct tsm_transform_class *class_of(enum tsm_function fn)
@@ -222,6 +245,8 @@ static const struct tsm_transform_class *class_of(enum tsm_function fn)
         return &running_sum;
     case TSM_FN_MOVING_AVERAGE:
         return &moving_average;
+    case TSM_FN_COUNT_HLL:
+        return &sketch_count;
     case TSM_FN_INTEGRAL:
         return &tsm_transform_integral;
     case TSM_FN_SAMPLE:
@@ -264,6 +289,8 @@ enum tsm_type tsm_transform_out(const struct tsm_transform_spec *spec)
     switch (spec->fn) {
     case TSM_FN_ELAPSED:
         return TSM_INTEGER;
+    case TSM_FN_COUNT_HLL:
+        return TSM_UNSIGNED;
     case TSM_FN_DIFFERENCE:
     case TSM_FN_NON_NEGATIVE_DIFFERENCE:
     case TSM_FN_CUMULATIVE_SUM:

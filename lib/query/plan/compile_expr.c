@@ -320,6 +320,16 @@ static int compile_stream(struct tsm_compiler *k, const struct call *c)
     return tsm_compile_expr(k, arg);
 }
 
+static int compile_sketch(struct tsm_compiler *k, const struct call *c)
+{
+    int code = count_is(k, c, 1);
+    if (code)
+        return code;
+    k->only_selectors = false;
+    return c->args[0]->kind == TSM_EXPR_CALL ? tsm_compile_expr(k, c->args[0])
+                                             : compile_symbol(k, c->name, c->args[0]);
+}
+
 static int compile_season(struct tsm_compiler *k, const struct call *c)
 {
     int code = count_is(k, c, 3);
@@ -410,6 +420,8 @@ static int compile_call(struct tsm_compiler *k, struct tsm_expr *e)
         return compile_top(k, &c);
     case TSM_ARGS_INTEGRAL:
         return compile_integral(k, &c);
+    case TSM_ARGS_SKETCH:
+        return compile_sketch(k, &c);
     case TSM_ARGS_SEASON:
         return compile_season(k, &c);
     default:

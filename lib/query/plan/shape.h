@@ -28,7 +28,7 @@ struct tsm_call {
     enum tsm_function fn;
     /* the outermost function: that of the last step, or fn if there are no steps */
     enum tsm_function outer;
-    bool count_distinct; /* count(distinct(x)); fn is TSM_FN_COUNT */
+    bool count_distinct; /* fn takes each value once: count(distinct(x)), sum_hll(x) */
     struct tsm_str field;
     /* type of the field. TSM_DATA_TAG or unknown: there are no values to read */
     enum tsm_data_type arg;

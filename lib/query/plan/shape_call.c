@@ -80,14 +80,8 @@ static struct tsm_transform_spec make_step(struct tsm_shaper *k, const struct ts
 /* The type of a function's result. `in` is the type of its points or values. */
 static enum tsm_type result_type(enum tsm_function fn, enum tsm_type in)
 {
-    switch (tsm_function_row(fn)->result) {
-    case TSM_RESULT_FLOAT:
-        return TSM_FLOAT;
-    case TSM_RESULT_INTEGER:
-        return TSM_INTEGER;
-    default:
-        return in;
-    }
+    enum tsm_data_type own = tsm_function_row_gives(tsm_function_row(fn), TSM_DATA_UNKNOWN);
+    return own == TSM_DATA_UNKNOWN ? in : tsm_type_of(own);
 }
 
 /* Finds what makes the points: the innermost call, or a field. */
@@ -97,6 +91,7 @@ static void make_points(struct tsm_shaper *k, struct tsm_call *c, const struct t
     if (e->kind == TSM_EXPR_CALL) {
         c->fn = tsm_function_find(e->u.call.name);
         const struct tsm_expr *second = e->u.call.nargs > 1 ? e->u.call.args[1] : NULL;
+        c->count_distinct = c->fn == TSM_FN_SUM_HLL;
         if (c->fn == TSM_FN_PERCENTILE)
             c->percentile = second->kind == TSM_EXPR_INTEGER ? (double)second->u.integer
                                                              : second->u.number;
@@ -150,6 +145,10 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
         const struct tsm_expr *at = e;
         for (size_t up = c.nsteps - 1 - i; up > 0; up--)
             at = at->u.call.args[0];
+        /* Sketches are large. One that is only counted is counted where it is made. */
+        if (i == 0 && c.fn == TSM_FN_SUM_HLL &&
+            tsm_function_find(at->u.call.name) == TSM_FN_COUNT_HLL)
+            in = c.points = TSM_UNSIGNED;
         c.steps[i] = make_step(k, at, in);
         in = result_type(c.steps[i].fn, in);
         c.before += tsm_function_row(c.steps[i].fn)->before;

@@ -95,8 +95,7 @@ static int check_call(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_d
     *type = first;
     if (!row)
         return TSM_OK;
-    if (row->result != TSM_RESULT_SAME)
-        *type = row->result == TSM_RESULT_FLOAT ? TSM_DATA_FLOAT : TSM_DATA_INTEGER;
+    *type = tsm_function_row_gives(row, first);
     if (row->kind != TSM_KIND_MATH || first != TSM_DATA_UNKNOWN)
         return TSM_OK;
     if (fn == TSM_FN_ABS || fn == TSM_FN_FLOOR || fn == TSM_FN_CEIL || fn == TSM_FN_ROUND)
