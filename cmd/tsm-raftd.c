@@ -366,6 +366,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .compact_interval = opt.compact_interval,
         .scrub_interval = opt.scrub_interval,
         .future_limit = opt.future_limit,
+        .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
         .compact_io_limit = opt.compact_io_limit,
         .address = tsm_given(opt.address),
         .join = tsm_given(opt.join),

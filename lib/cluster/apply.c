@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/ingress.h"
 #include "cluster/tap.h"
 #include "base/banned.h"
 
@@ -28,6 +29,8 @@ struct writing {
     struct tsm_own *own; /* or NULL: nobody here waits for them */
     struct tsm_buf cause;
     struct tsm_outcome outcome;
+    const struct tsm_points *points;
+    bool *rejected; /* for each of them; NULL: none is */
 };
 
 /* Which point of a write begins at a line, from 1. */
@@ -71,6 +74,9 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
     struct writing *w = ctx;
     struct tsm_own *own = w->own;
     bool expired = strcmp(cause, TSM_EXPIRED) == 0;
+    if (!w->rejected)
+        w->rejected = tsm_calloc(w->points->n + 1, sizeof *w->rejected);
+    w->rejected[find_point(w->points, line) - 1] = true;
     if (!w->outcome.rejected++ || (w->outcome.expired && !expired)) {
         tsm_buf_reset(&w->cause);
         tsm_buf_puts(&w->cause, cause);
@@ -117,13 +123,24 @@ static int check_map(struct tsm_data_node *n, const struct tsm_raft_entry *entry
     return rc;
 }
 
+static void count_ingress(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
+                          const struct writing *w)
+{
+    const struct tsm_meta *m = NULL;
+    const struct tsm_database *db = NULL;
+    if (!entry->rp.n && tsm_engine_meta(n->engine, &m, NULL) == TSM_OK)
+        db = tsm_meta_database(m, entry->db);
+    tsm_ingress_add(n->ingress, entry->db, db ? db->default_rp : entry->rp, w->points, w->rejected);
+    tsm_meta_unref(m);
+}
+
 /* entry: with its time, id, map, database, policy and index. */
 static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
                         const struct tsm_points *points, struct tsm_own *own, struct tsm_err *err)
 {
     const struct tsm_outcome *before = tsm_senders_find(n->senders, &entry->id);
     struct tsm_engine_policy *policy;
-    struct writing w = {.own = own, .outcome.points = points->n};
+    struct writing w = {.own = own, .outcome.points = points->n, .points = points};
     if (before) {
         repeat_outcome(own, before, points->n);
         return TSM_OK;
@@ -142,6 +159,9 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
     }
+    if (rc == TSM_OK && n->ingress)
+        count_ingress(n, entry, &w);
+    tsm_free(w.rejected);
     tsm_buf_release(&w.cause);
     return rc;
 }

@@ -85,6 +85,7 @@ struct tsm_data_node_options {
     int64_t scrub_interval;      /* all files are read again so often; 0: never */
     int64_t compact_interval;    /* files are compacted so often; 0: never */
     uint64_t compact_io_limit;   /* bytes that a compaction writes a second; 0: no limit */
+    bool ingress;                /* counts points by measurement (cluster/ingress.h) */
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
     const char *address, *join;
     /* Of a cluster with several groups (cluster/follower.h): members of the first group, separated

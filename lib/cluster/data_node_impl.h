@@ -143,7 +143,8 @@ struct tsm_data_node {
     pthread_t apply_thread;
     bool applying; /* that thread runs */
     struct tsm_senders *senders;
-    struct tsm_buf unpacked; /* working memory of who applies */
+    struct tsm_ingress *ingress; /* or NULL */
+    struct tsm_buf unpacked;     /* working memory of who applies */
     struct tsm_points points;
     /* tsm_node_order(); NULL: there is only a log. */
     int (*order)(struct tsm_data_node *n, uint64_t index, const struct tsm_raft_entry *entry,

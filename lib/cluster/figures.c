@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/ingress.h"
 #include "cluster/stores.h"
 #include "query/context/process_stats.h"
 #include "base/banned.h"
@@ -139,6 +140,9 @@ int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct t
     if (diagnostics)
         return tsm_process_diagnostics(module, sink, err);
     int rc = tsm_process_stats(module, sink, err);
+    struct tsm_ingress *ingress = ((struct tsm_data_node *)node)->ingress;
+    if (rc == TSM_OK && ingress && (!module.n || tsm_str_eq(module, TSM_STR("ingress"))))
+        rc = tsm_ingress_give(ingress, sink, err);
     size_t n = collect(node, f), to;
     for (size_t from = 0; from < n && rc == TSM_OK; from = to) {
         char name[32];

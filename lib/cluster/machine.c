@@ -10,6 +10,7 @@
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/exchange.h"
+#include "cluster/ingress.h"
 #include "base/banned.h"
 
 enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 1, DEFAULT_QUERY_MB = 512 };
@@ -51,6 +52,7 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)
     tsm_node_set_level(n, 1);
     n->dir = tsm_strdup(opt->dir);
     n->senders = tsm_senders_new();
+    n->ingress = opt->ingress ? tsm_ingress_new() : NULL;
     n->log = opt->log;
     n->log_ctx = opt->log_ctx;
     n->pending_max = opt->pending ? opt->pending : (size_t)DEFAULT_PENDING_MB << 20;
@@ -77,6 +79,7 @@ void tsm_node_free(struct tsm_data_node *n)
     tsm_engine_close(n->engine);
     tsm_snapshot_release(&n->known);
     tsm_senders_free(n->senders);
+    tsm_ingress_free(n->ingress);
     tsm_points_release(&n->points);
     tsm_buf_release(&n->unpacked);
     for (unsigned i = 0; i < n->nencoders; i++)
