@@ -33,6 +33,7 @@ ca-file: ""
 insecure: false
 
 # ---- queries ----
+influxdb-version: 1.8
 query-memory: 64M
 query-timeout: 0s
 max-concurrent-queries: 0

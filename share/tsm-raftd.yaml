@@ -27,6 +27,7 @@ jwt-secret: ""
 allow-origins: ""
 
 # ---- queries ----
+influxdb-version: 1.8
 query-memory: 512M
 request-memory: 0
 query-timeout: 0s

@@ -306,9 +306,8 @@ END
     expect_status 1 'SHOW MEASUREMENTS; SELECT x FROM nodb..y; SHOW DATABASES'
     [ "$output" = $'name\ncpu\ndisk' ]
     [ "$error" = "tsm-query: database not found: nodb; did you mean 'db'?" ]
-    # influxd hides the error and forgets the last statement; its document is the specification.
     expect_status 1 -f json 'SHOW DATABASES; SELECT x FROM nodb..y; SHOW DATABASES; SHOW DATABASES'
-    [ "$(jq -c '[.results[] | [.statement_id, .error]]' <<<"$output")" = '[[0,null],[1,"not executed"],[2,"not executed"]]' ]
+    [ "$(jq -c '[.results[] | [.statement_id, .error]]' <<<"$output")" = '[[0,null],[1,"database not found: nodb"],[2,"not executed"],[3,"not executed"]]' ]
 }
 
 @test "a database is required" {

@@ -120,6 +120,8 @@ static const char *arguments(enum tsm_function_args args)
     case TSM_ARGS_STREAM_WARMUP_NONE:
     case TSM_ARGS_MATH_TWO:
         return "median(v), 3";
+    case TSM_ARGS_SKETCH:
+        return "sum_hll(v)";
     case TSM_ARGS_SEASON:
         return "median(v), 3, 0";
     default:
