@@ -273,6 +273,7 @@ bool tsm_statement_several(const struct tsm_statement *st);
  * tree: numbers have three decimals. */
 void tsm_expr_print(struct tsm_buf *out, const struct tsm_expr *e);
 void tsm_select_print(struct tsm_buf *out, const struct tsm_select *s);
+void tsm_name_print(struct tsm_buf *out, struct tsm_str name); /* by the keywords of 1.8 */
 /* Text to store or send: it parses to the same tree, here and in InfluxDB 1.6 to 1.12. */
 void tsm_expr_print_again(struct tsm_buf *out, const struct tsm_expr *e);
 void tsm_select_print_again(struct tsm_buf *out, const struct tsm_select *s);

@@ -37,8 +37,7 @@ void tsm_quote_string(struct tsm_buf *out, struct tsm_str s)
 
 static bool is_ident(struct tsm_str s)
 {
-    if (s.n == 0 || (s.p[0] >= '0' && s.p[0] <= '9') || tsm_token_lookup(s) != TSM_TOK_IDENT ||
-        tsm_newer_keyword(s))
+    if (s.n == 0 || (s.p[0] >= '0' && s.p[0] <= '9') || tsm_token_lookup(s) != TSM_TOK_IDENT)
         return false;
     for (size_t i = 0; i < s.n; i++) {
         char c = s.p[i], lower = (char)(c | 0x20);
@@ -48,14 +47,24 @@ static bool is_ident(struct tsm_str s)
     return true;
 }
 
-void tsm_quote_ident(struct tsm_buf *out, struct tsm_str s)
+static void print_name(struct tsm_buf *out, struct tsm_str s, bool again)
 {
-    bool plain = is_ident(s);
+    bool plain = is_ident(s) && !(again && tsm_newer_keyword(s));
     if (!plain)
         tsm_buf_byte(out, '"');
     quote(out, s, '"');
     if (!plain)
         tsm_buf_byte(out, '"');
+}
+
+void tsm_quote_ident(struct tsm_buf *out, struct tsm_str s)
+{
+    print_name(out, s, true);
+}
+
+void tsm_name_print(struct tsm_buf *out, struct tsm_str name)
+{
+    print_name(out, name, false);
 }
 
 /* The value of a parameter may have line breaks, or end with a backslash. Neither can stand between
@@ -220,7 +229,7 @@ static void print_expr(struct tsm_buf *out, const struct tsm_expr *e, bool again
         print_call(out, e, again);
         break;
     case TSM_EXPR_VAR:
-        tsm_quote_ident(out, e->u.var.name);
+        print_name(out, e->u.var.name, again);
         if (e->u.var.type != TSM_DATA_UNKNOWN)
             tsm_buf_printf(out, "::%s", tsm_data_type_name(e->u.var.type));
         break;
@@ -248,14 +257,14 @@ static void print_expr(struct tsm_buf *out, const struct tsm_expr *e, bool again
     }
 }
 
-static void print_qualifiers(struct tsm_buf *out, const struct tsm_source *s)
+static void print_qualifiers(struct tsm_buf *out, const struct tsm_source *s, bool again)
 {
     if (s->database.n) {
-        tsm_quote_ident(out, s->database);
+        print_name(out, s->database, again);
         tsm_buf_byte(out, '.');
     }
     if (s->rp.n)
-        tsm_quote_ident(out, s->rp);
+        print_name(out, s->rp, again);
     if (s->database.n || s->rp.n)
         tsm_buf_byte(out, '.');
 }
@@ -268,19 +277,19 @@ static void print_source(struct tsm_buf *out, const struct tsm_source *s, bool a
         tsm_buf_byte(out, ')');
         return;
     }
-    print_qualifiers(out, s);
+    print_qualifiers(out, s, again);
     if (s->regex)
         print_expr(out, s->regex, again);
     else if (s->name.n || again)
-        tsm_quote_ident(out, s->name);
+        print_name(out, s->name, again);
 }
 
 static void print_target(struct tsm_buf *out, const struct tsm_source *s, bool again)
 {
     tsm_buf_puts(out, " INTO ");
-    print_qualifiers(out, s);
+    print_qualifiers(out, s, again);
     if (s->name.n || (again && !s->database.n && !s->rp.n))
-        tsm_quote_ident(out, s->name);
+        print_name(out, s->name, again);
     else
         tsm_buf_puts(out, ":MEASUREMENT");
 }
@@ -327,7 +336,7 @@ static void print_fields(struct tsm_buf *out, const struct tsm_select *s, bool a
         print_expr(out, s->fields[i].expr, again);
         if (s->fields[i].alias.n) {
             tsm_buf_puts(out, " AS ");
-            tsm_quote_ident(out, s->fields[i].alias);
+            print_name(out, s->fields[i].alias, again);
         }
     }
 }

@@ -217,8 +217,10 @@ static void print_continuous(const struct printer *p, const struct tsm_statement
     struct tsm_buf *out = p->out;
     const struct tsm_continuous_clauses *c = &st->u.continuous;
     tsm_buf_printf(out, "%s ", st->title);
-    tsm_quote_ident(out, c->name);
-    puts_ident(out, " ON ", c->database);
+    void (*name)(struct tsm_buf *, struct tsm_str) = p->again ? tsm_quote_ident : tsm_name_print;
+    name(out, c->name);
+    tsm_buf_puts(out, " ON ");
+    name(out, c->database);
     if (st->kind == TSM_STATEMENT_DROP_CONTINUOUS_QUERY)
         return;
     if (c->every > 0 || c->range > 0)

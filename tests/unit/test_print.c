@@ -302,10 +302,30 @@ static void a_pattern_that_cannot_be_spelled_matches_the_same(void **state)
     }
 }
 
+/* Beside members of 0.3.0 this text is stored, so it must be theirs to the byte. */
+static void the_text_for_messages_is_that_of_older_versions(void **state)
+{
+    struct tsm_buf text = {0};
+    struct tsm_ast ast;
+    (void)state;
+    assert_int_equal(
+        tsm_parse_query(TSM_STR("CREATE CONTINUOUS QUERY past ON future BEGIN SELECT 0.0004 / "
+                                "-past AS verbose INTO past.past FROM future END"),
+                        &ast, NULL),
+        TSM_OK);
+    tsm_statement_print(&text, ast.statements);
+    assert_string_equal(tsm_buf_cstr(&text),
+                        "CREATE CONTINUOUS QUERY past ON future BEGIN SELECT 0.000 / -1 * past AS "
+                        "verbose INTO past.past FROM future END");
+    tsm_ast_release(&ast);
+    tsm_buf_release(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_statement_keeps_its_tree),
+        cmocka_unit_test(the_text_for_messages_is_that_of_older_versions),
         cmocka_unit_test(a_pattern_that_cannot_be_spelled_matches_the_same),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -121,7 +121,7 @@ static int add_unit(struct explainer *x, const struct node *n, const struct tsm_
 
 static void print_typed(struct tsm_buf *out, struct tsm_str name, enum tsm_data_type type)
 {
-    tsm_quote_ident(out, name);
+    tsm_name_print(out, name);
     if (type != TSM_DATA_UNKNOWN)
         tsm_buf_printf(out, "::%s", tsm_data_type_name(type));
 }
