@@ -84,6 +84,26 @@ place() {
     [[ $output == *"has points in group"* ]]
 }
 
+@test "daily values of a long range need little memory in the proxy, also if they are split" {
+    kill "${pids[2]}"
+    wait "${pids[2]}"
+    tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" \
+        --query-memory 4M 2>proxy.log 3>&- &
+    pids[2]=$!
+    place x.split --by host
+    wait_until eval '[ "$(write "a v=1 1")" = 204 ]'
+    local range="WHERE time < 100d GROUP BY time(1d)"
+    for m in whole split; do
+        awk -v m=$m 'BEGIN {for (i = 0; i < 288000; i++)
+            printf "%s,host=h%d v=%d %d\n", m, i % 8, i / 2880, i * 30}' >points
+        [ "$(write @points precision=s)" = 204 ]
+        run ask 2 "SELECT median(v), stddev(v) INTO daily_$m FROM $m $range;
+            SELECT sum(median), max(stddev) FROM daily_$m;
+            SELECT sum(mode) FROM (SELECT mode(v) FROM (SELECT v FROM $m) $range, host)"
+        [[ $output == *',100]'*',4950,0]'*',39600]'* ]]
+    done
+}
+
 @test "a group is away: the others answer, and it gets what it missed" {
     place x.a "$(group_of 0)"
     place x.b "$(group_of 1)"

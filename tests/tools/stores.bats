@@ -158,6 +158,19 @@ figure() {
     ask | diff after -
 }
 
+@test "answers of stores that do not fit into memory together: the blocks are read instead" {
+    for n in 0 1; do start "$n"; done
+    rows 0 400000
+    find data -name '*.tsm' -exec touch -d '3 days ago' {} +
+    local statement='SELECT count(distinct(x)) FROM m WHERE x < 0.1 GROUP BY time(1d) fill(none)'
+    tsm-query -d data -b db "$statement" >before
+    tsm-ship -q --to "$(pool 2)" -d data --evict
+    tsm-query -d data -b db --jobs 2 --memory 4M "$statement" >after
+    cmp before after
+    [ "$(figure scans)" -gt 0 ]
+    [ "$(figure sent)" -gt 2500000 ]
+}
+
 @test "a byte that the disk has changed is found by scrubbing, and the other copy counts" {
     start 0 --scrub-interval 1s
     start 1 --scrub-interval 1s

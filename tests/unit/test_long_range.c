@@ -171,6 +171,8 @@ static void subqueries(void **state)
 {
     (void)state;
     check(WEEKS, "max(x)", "(SELECT stddev(v) AS x FROM m GROUP BY time(1d), half)", "");
+    check(WEEKS, "stddev(x)", "(SELECT distinct(v) AS x FROM m GROUP BY time(1d), k)", "");
+    check(WEEKS, "stddev(x)", "(SELECT mode(v) AS x FROM m GROUP BY time(25m), half)", "");
     check(WEEKS, "median(x)", "(SELECT difference(v) AS x FROM m GROUP BY k)", ", half");
     check(WEEKS, "top(v, 2), s, k", "(SELECT * FROM m)", "");
     check(WEEKS, "mode(s), median(v)", "(SELECT * FROM m)", ", half ORDER BY time DESC");

@@ -61,6 +61,22 @@ void tsm_agg_result_release(struct tsm_agg_result *r)
     *r = (struct tsm_agg_result){0};
 }
 
+void tsm_agg_result_trim(struct tsm_agg_result *r, int64_t tmin, int64_t tmax)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < r->n; i++) {
+        if (r->t[i] < tmin || r->t[i] > tmax)
+            continue;
+        if (r->own)
+            r->own[n] = r->own[i];
+        if (r->origins)
+            r->origins[n] = r->origins[i];
+        r->t[n] = r->t[i];
+        r->v[n++] = r->v[i];
+    }
+    r->n = n;
+}
+
 void tsm_agg_result_move(struct tsm_agg_result *to, struct tsm_agg_result *from)
 {
     tsm_agg_result_release(to);

@@ -9,7 +9,12 @@
 #include "query/exec/aggregate_rows.h"
 #include "query/exec/shards_fold.h"
 #include "query/exec/shards_fold_slices.h"
+#include "query/exec/time_cutter.h"
 #include "base/banned.h"
+
+struct span { /* a range of time; empty if min > max */
+    int64_t min, max;
+};
 
 struct waves {
     struct tsm_run *r;
@@ -27,6 +32,11 @@ struct waves {
     size_t pending_bytes;
     size_t given;  /* groups */
     bool together; /* the groups of an answer must be read in one wave */
+    /* Points outside of this range are dropped: see read_whole_runs(). NULL: none are. */
+    const struct span *wanted;
+    size_t answer_bytes; /* pending_bytes of the last answer */
+    size_t closed;       /* the groups before this place have been given */
+    bool giving;         /* an error came while rows were given */
 };
 
 /* The dimensions that distinguish answers. NULL: all do. */
@@ -109,6 +119,8 @@ static int keep_pending(struct waves *k, const struct tsm_plan_group *g,
     k->pending[k->npending++] = *results;
     for (size_t c = 0; c < k->rows.agg.ncalls; c++) {
         struct tsm_agg_result *r = &results->results[c];
+        if (k->wanted)
+            tsm_agg_result_trim(r, k->wanted->min, k->wanted->max);
         k->pending_bytes += r->n *
                             (sizeof *r->t + sizeof *r->v + (r->origins ? sizeof *r->origins : 0));
         for (size_t i = 0; i < r->n && k->rows.agg.calls[c].call->out == TSM_STRING; i++)
@@ -157,7 +169,10 @@ static int give_or_wait(struct waves *k, size_t place, const struct tsm_plan_gro
         return tsm_agg_rows_give(&k->rows, &g, results, 1, err);
     int code = keep_pending(k, g, results, err);
     if (!code && k->closes[place]) {
+        k->answer_bytes = k->pending_bytes;
         code = tsm_agg_rows_give(&k->rows, k->pending_groups, k->pending, k->npending, err);
+        k->giving = code != TSM_OK;
+        k->closed = place + 1;
         drop_pending(k);
     }
     return code;
@@ -413,6 +428,14 @@ static int run_range(struct waves *k, size_t from, size_t to, struct tsm_err *er
 
 /* ---- answers of a subquery, whose groups come interval by interval --------------------------- */
 
+static bool keeps_values(const struct tsm_agg *a)
+{
+    for (size_t i = 0; i < a->ncalls; i++)
+        if (a->calls[i].method == TSM_AGG_VALUES)
+            return true;
+    return false;
+}
+
 /* Whether an answer may be computed in slices of time. This is so if no interval depends on another
  * one. */
 static bool comes_in_intervals(const struct waves *k)
@@ -423,15 +446,11 @@ static bool comes_in_intervals(const struct waves *k)
         return false;
     for (size_t i = 0; i < k->rows.agg.ncalls; i++) {
         const struct tsm_agg_call *call = &k->rows.agg.calls[i];
-        if (call->method != TSM_AGG_NONE && (call->method != TSM_AGG_FOLD || call->call->nsteps))
+        if (call->method != TSM_AGG_NONE && call->call->nsteps)
             return false;
     }
-    return true;
+    return !k->states || !keeps_values(&k->rows.agg);
 }
-
-struct span { /* a range of time; empty if min > max */
-    int64_t min, max;
-};
 
 /* Finds the range in which the groups [from, to) have values. */
 static struct span find_span(const struct waves *k, size_t from, size_t to)
@@ -463,39 +482,92 @@ static int64_t intervals_at_once(const struct waves *k, size_t groups)
     return n ? (int64_t)n : 1;
 }
 
-/* Computes the groups [from, to), which are one answer. */
-static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *err)
+/* The order of equal times depends on where a merge begins and ends. So a slice is widened to the
+ * borders of the shards that it touches. */
+static struct span read_whole_runs(const struct tsm_plan *p, struct span s)
+{
+    for (struct span was = {1, 0}; was.min != s.min || was.max != s.max;) {
+        was = s;
+        for (size_t i = 0; i < p->nunits; i++) {
+            const struct tsm_shard *shard = p->units[i].shard;
+            if (p->units[i].nseries == 0 || shard->start > s.max || shard->end <= s.min)
+                continue;
+            s.min = shard->start < s.min ? shard->start : s.min;
+            s.max = shard->end - 1 > s.max ? shard->end - 1 : s.max;
+        }
+    }
+    return s;
+}
+
+/* Computes the intervals in a slice of time, for the groups [from, to). */
+static int run_intervals(struct waves *k, size_t from, size_t to, struct span slice,
+                         struct tsm_err *err)
+{
+    struct tsm_agg *a = &k->rows.agg;
+    struct span *all = tsm_calloc(a->ncalls, sizeof *all), read = slice;
+    for (size_t i = 0; i < a->ncalls && !k->wanted; i++) {
+        if (!a->calls[i].ordered && !a->calls[i].entered)
+            continue;
+        read = read_whole_runs(k->r->plan, slice);
+        slice.min = tsm_window_at(k->r->c, slice.min).start;
+        k->wanted = &slice;
+    }
+    for (size_t i = 0; i < a->ncalls; i++) {
+        all[i] = (struct span){a->calls[i].tmin, a->calls[i].tmax};
+        a->calls[i].tmin = read.min > all[i].min ? read.min : all[i].min;
+        a->calls[i].tmax = read.max < all[i].max ? read.max : all[i].max;
+    }
+    int code = run_range(k, from, to, err);
+    for (size_t i = 0; i < a->ncalls; i++) {
+        a->calls[i].tmin = all[i].min;
+        a->calls[i].tmax = all[i].max;
+    }
+    k->wanted = NULL;
+    tsm_free(all);
+    return code;
+}
+
+/* The same for all of s, if each function folds: then the size of an interval is known. */
+static int run_even_slices(struct waves *k, size_t from, size_t to, struct span s,
+                           struct tsm_err *err)
 {
     const struct tsm_compiled *c = k->r->c;
-    struct tsm_agg_call *calls = k->rows.agg.calls;
-    size_t ncalls = k->rows.agg.ncalls;
-    struct span s = find_span(k, from, to);
-    if (s.min > s.max)
-        return TSM_OK;
-    int64_t most = intervals_at_once(k, to - from);
-    if (((__int128)s.max - s.min) / c->interval + 2 <= most)
+    __int128 width = (__int128)intervals_at_once(k, to - from) * c->interval,
+             lo = (__int128)tsm_window_at(c, s.min).end - c->interval;
+    if (((__int128)s.max - s.min) / c->interval + 2 <= width / c->interval)
         return run_range(k, from, to, err);
-    struct span *all = tsm_calloc(ncalls, sizeof *all);
-    for (size_t i = 0; i < ncalls; i++)
-        all[i] = (struct span){calls[i].tmin, calls[i].tmax};
-    __int128 width = (__int128)most * c->interval,
-             lo = (__int128)tsm_window_at(c, s.min).end - c->interval,
-             end = tsm_window_at(c, s.max).end, count = (end - lo + width - 1) / width;
+    __int128 count = (tsm_window_at(c, s.max).end - lo + width - 1) / width;
     int code = TSM_OK;
     for (__int128 n = 0; n < count && !code; n++) {
         __int128 start = lo + width * (c->descending ? count - 1 - n : n), last = start + width - 1;
-        for (size_t i = 0; i < ncalls; i++) {
-            calls[i].tmin = start > all[i].min ? (int64_t)start : all[i].min;
-            calls[i].tmax = last < all[i].max ? (int64_t)last : all[i].max;
-        }
-        code = run_range(k, from, to, err);
+        struct span slice = {start > s.min ? (int64_t)start : s.min,
+                             last < s.max ? (int64_t)last : s.max};
+        code = run_intervals(k, from, to, slice, err);
     }
-    for (size_t i = 0; i < ncalls; i++) {
-        calls[i].tmin = all[i].min;
-        calls[i].tmax = all[i].max;
-    }
-    tsm_free(all);
     return code;
+}
+
+/* Computes the groups [from, to), which are one answer. */
+static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *err)
+{
+    struct span s = find_span(k, from, to);
+    if (s.min > s.max)
+        return TSM_OK;
+    if (!keeps_values(&k->rows.agg))
+        return run_even_slices(k, from, to, s, err);
+    struct tsm_time_cutter cut = tsm_time_cutter_of(k->r->c, s.min, s.max, true);
+    for (;;) {
+        drop_pending(k);
+        tsm_arena_release(&k->rows.text);
+        /* For a single group, gaps of percentile() depend on the intervals before. */
+        if (to - from == 1 && k->rows.agg.calls[0].fn == TSM_FN_PERCENTILE)
+            return run_range(k, from, to, err);
+        int code = run_intervals(k, from, to, (struct span){cut.tmin, cut.tmax}, err);
+        bool again = code == TSM_ELIMIT && !k->giving &&
+                     tsm_time_cutter_shrink(&cut, cut.tmin, cut.tmax);
+        if (!again && (code || !tsm_time_cutter_next(&cut, k->answer_bytes, k->r->memory / 4)))
+            return code;
+    }
 }
 
 static int run_groups(struct waves *k, struct tsm_err *err)
@@ -504,7 +576,15 @@ static int run_groups(struct waves *k, struct tsm_err *err)
     if (!comes_in_intervals(k))
         return run_range(k, 0, total, err);
     int code = TSM_OK;
-    for (size_t from = 0, to; from < total && !code; from = to) {
+    size_t from = 0;
+    if (keeps_values(&k->rows.agg)) { /* only trying tells how many points these functions give */
+        code = run_range(k, 0, total, err);
+        if (code != TSM_ELIMIT || k->giving || k->closed == total)
+            return code;
+        code = TSM_OK;
+        from = k->closed;
+    }
+    for (size_t to; from < total && !code; from = to) {
         for (to = from; !k->closes[to++];)
             ;
         code = run_answer(k, from, to, err);
