@@ -141,7 +141,7 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
                       struct tsm_sink *sink, struct tsm_err *err)
 {
     const struct tsm_query_options *opt = q->opt;
-    struct tsm_change c;
+    struct tsm_change c = {0};
     struct tsm_arena arena = {0};
     int rc = TSM_OK;
     if (q->loose)
