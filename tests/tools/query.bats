@@ -667,3 +667,10 @@ doubling() {
     run doubling 'SELECT sum(v), count(v), count(other) FROM (SELECT 2.5 % n AS v, other FROM m)'
     [ "$output" = '[[11,6,1]]' ]
 }
+
+@test "a wrong type is reported for the innermost function that gets it" {
+    run tsm-query 'SELECT stddev(v) FROM (SELECT spread(note) AS v FROM cpu)'
+    [[ $output == *"unsupported spread iterator"* ]]
+    run tsm-query 'SELECT stddev(v) FROM (SELECT last(note) AS v FROM cpu)'
+    [[ $output == *"unsupported stddev iterator"* ]]
+}

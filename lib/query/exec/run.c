@@ -496,6 +496,27 @@ static void note_readable(struct tsm_run *r)
     }
 }
 
+struct refusal {
+    struct tsm_operator op; /* first */
+    struct tsm_err err;
+};
+
+static int refuse(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
+{
+    (void)b;
+    *err = ((struct refusal *)o)->err;
+    return TSM_EQUERY;
+}
+
+/* A function does not take its type, as `err` says. If a subquery fails before its first row, that
+ * is the cause to report. */
+static int innermost_error(struct tsm_run *r, size_t share, struct tsm_err *err)
+{
+    struct refusal k = {.op.take = refuse, .err = *err};
+    int code = read_subqueries(r, share, &r->groups, &k.op, err);
+    return code ? code : refuse(&k.op, NULL, err);
+}
+
 static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *err)
 {
     note_readable(r);
@@ -507,7 +528,9 @@ static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *
                                                       : tsm_fold_new;
     struct tsm_operator *o;
     int code = make(r, &o, err);
-    if (!code)
+    if (code == TSM_EQUERY)
+        code = innermost_error(r, share, err);
+    else if (!code)
         code = read_subqueries(r, share, raw ? &r->series : &r->groups, o, err);
     if (!code)
         code = o->end(o, err);
