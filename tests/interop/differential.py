@@ -1,18 +1,28 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """tests/interop/differential.py: random schemas, writes, deletes and queries (generator.py), to a real influxd and to ours; the
 answers are compared byte for byte.
 
-    differential.py [--http | --group | --groups | --split | --servers] [QUERIES [SEED [QUERIES-PER-WORLD]]]
+    differential.py [--http | --group | --groups | --split | --servers | --aged] [--falsify]
+                    [QUERIES [SEED [QUERIES-PER-WORLD]]]
 
 Ours is tsm-ingest and tsm-query on a directory; with --http tsm-raftd, which is killed and started anew, or stopped, now and then; with
 --group three of them, of which one that does not lead is asked; with --groups a tsm-proxy in front of two groups, which each have some of
 the measurements; with --split each group has a part of every measurement. Then no two series have the same times: influxd's order of such
 points depends on all series of a shard. With --servers it is a tsm-proxy in front of two influxd, of which one is away now and then.
 
-A query whose answer influxd itself does not give twice in the same way is counted apart. Prints TAP, one result for every world.
+With --aged influxd makes a directory with a history (generator.AgedWorld), and tsm-raftd continues
+a copy of it. The last tenth of the queries go to tsm-query, after the daemon has stopped.
+
+An answer that differs must be the one that known.py derives. With --falsify each answer is also
+judged with one small change (falsify.py), and 99 % of these must be noticed. 90 % of the queries
+must be valid, and 45 % must have rows. Prints TAP, one result for every world.
 """
 
+import collections
+import itertools
+import json
 import os
+import random
 import shutil
 import sys
 import tempfile
@@ -23,18 +33,14 @@ sys.dont_write_bytecode = True
 
 import known  # noqa: E402
 from cluster import Proxy as ClusterProxy  # noqa: E402
-from generator import World  # noqa: E402
-from harness import Failure, difference, excerpt, must, query, report, same  # noqa: E402
+from falsify import falsify  # noqa: E402
+from generator import AgedWorld, World  # noqa: E402
+from harness import Failure, difference, excerpt, must, query, report  # noqa: E402
 from influxd import Influxd, available  # noqa: E402
 from raftd import Group, Raftd  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
 EPOCHS = ["", "", "ns", "ms", "s"]
-REPEATS = 4
-
-
-class Totals:
-    asked = refused = unsteady = explained = differ = 0
 
 
 class Directory:
@@ -58,10 +64,13 @@ class Directory:
     def disturb(self, rng):
         pass
 
-    def compare(self, theirs, text, epoch):
-        """(what is wrong, our answer)"""
-        ours = query(self.path, text, "d", epoch)
-        return difference(theirs, ours), ours[1]
+    def answer(self, text, epoch):
+        """(the HTTP status that the exit status stands for, body)"""
+        status, out, err = query(self.path, text, "d", epoch)
+        answer = 400 if out.startswith(b'{"error"') else 200, out
+        if not out or difference(answer, (status, out, err)):
+            raise Failure("%s: exit status %d: %r" % (text, status, err + out[:300]))
+        return answer
 
 
 class Asked:
@@ -75,15 +84,10 @@ class Asked:
         if status != 204:
             raise Failure("tsm-raftd refuses points: %d %s" % (status, body.decode(errors="replace")))
 
-    def compare(self, theirs, text, epoch):
+    def answer(self, text, epoch):
         if epoch == "s" and text.startswith("SELECT"):  # influxd counts other things, but there is an answer
             self.query("EXPLAIN ANALYZE " + text, "d", method="POST")
-        ours = self.query(text, "d", epoch=epoch, method="POST")
-        if (ours[0] == theirs[0] and same(theirs[1], ours[1])) or theirs[1].startswith(b"json: "):  # influxd's encoder gave up, at an infinity
-            return None, ours[1]
-        at = next((i for i, (a, b) in enumerate(zip(theirs[1], ours[1])) if a != b), min(len(theirs[1]), len(ours[1])))
-        return ["first difference at byte %d" % at, "influxd:   %d %s" % (theirs[0], excerpt(theirs[1], at)),
-                "tsm-query: %d %s" % (ours[0], excerpt(ours[1], at))], ours[1]
+        return self.query(text, "d", epoch=epoch, method="POST")
 
 
 class Daemon(Asked, Raftd):
@@ -138,46 +142,126 @@ class Servers(Asked, Proxy):
             rng.choice(self.servers).stop()
 
 
-KINDS = {"--http": Daemon, "--group": Members, "--groups": Cluster, "--split": Split, "--servers": Servers}
+class Aged(Daemon):
+    pass
 
 
-def fill(world, server, ours):
+KINDS = {"--http": Daemon, "--group": Members, "--groups": Cluster, "--split": Split,
+         "--servers": Servers, "--aged": Aged}
+
+
+def take(steps, reference, ours=None):
+    for step in steps:
+        reference.take(step)
+        if ours and step[0] == "run":
+            ours.run(step[1], "d")
+        elif ours and step[2]:
+            ours.write(step[1], "\n".join(step[2]) + "\n")
+        if ours:
+            ours.disturb(reference.world.rng)
+
+
+def create(world, reference, ours):
+    """Returns the steps that are left."""
     for statement in world.create():
-        server.execute(statement)
+        reference.take(("run", statement))
         ours.run(statement)
     for m in world.measurements if isinstance(ours, Split) else []:
         m.shared = False
         ours.cluster("place", "d." + m.title, "--by", m.tags[0] if m.tags else "none")
-    for step in world.steps():
-        if step[0] == "run":
-            server.query(step[1], "d", method="POST")
-            ours.run(step[1], "d")
-        else:
-            _, policy, lines = step
-            text = "\n".join(lines) + "\n"
-            status, body = server.write("d", text, rp=policy)
-            if status != 204:
-                raise Failure("influxd refuses points: %d %s" % (status, body.decode(errors="replace")))
-            ours.write(policy, text)
-        ours.disturb(world.rng)
+    return list(world.steps())
 
 
-def ask(world, server, ours, totals):
-    text, epoch = world.query(), world.rng.choice(EPOCHS)
-    theirs = server.query(text, "d", epoch=epoch, method="POST")
-    found, answer = ours.compare(theirs, text, epoch)
-    totals.asked += 1
-    totals.refused += theirs[0] != 200 or b'"error"' in theirs[1]
-    if not found:
-        return None
-    if any(server.query(text, "d", epoch=epoch, method="POST") != theirs for _ in range(REPEATS)):
-        totals.unsteady += 1
-        return None
-    if known.reason(world, text, theirs[1], answer) or isinstance(ours, Split) and known.split(text, theirs[1], answer):
-        totals.explained += 1
-        return None
-    totals.differ += 1
-    return [text + (" [%s]" % epoch if epoch else "")] + ["  " + line for line in found]
+def age(world, reference, directory):
+    """influxd's part of the history, copied to the directory. Returns the steps that are left."""
+    server = reference.server
+    flushed, logged, left = world.periods()
+    server.settings["cold"] = "1s"
+    with server:
+        take([("run", "CREATE DATABASE d")] + flushed, reference)
+        server.wait_flushed()
+    server.settings["cold"] = "10m"
+    with server:
+        take(logged, reference)
+    for part in ("meta", "data", "wal"):
+        shutil.copytree(os.path.join(server.directory, part), os.path.join(directory, part))
+    return left
+
+
+def overlaps(server):
+    rows = json.loads(server.execute("SHOW SHARD GROUPS"))["results"][0]["series"][0]["values"]
+    spans = sorted(row[3:5] for row in rows)
+    return any(a[1] > b[0] for a, b in itertools.pairwise(spans))
+
+
+class Run:
+    def __init__(self, kind, falsifies):
+        self.kind, self.falsifies = kind, falsifies
+        self.count, self.reasons = collections.Counter(), collections.Counter()
+
+    def ask(self, reference, ours, text, epoch):
+        """What is wrong, in lines."""
+        question = known.Question(reference, text, epoch)
+        theirs, answer = question.theirs, ours.answer(text, epoch)
+        valid = theirs[0] == 200 and b'"error"' not in theirs[1]
+        self.count.update(asked=1, valid=int(valid), rows=int(valid and b'"values"' in theirs[1]))
+        reason = question.judge(answer)
+        if not reason:
+            self.count["differ"] += 1
+            at = len(os.path.commonprefix([theirs[1], answer[1]]))
+            return [text + (" [%s]" % epoch if epoch else ""),
+                    "  influxd: %d %s" % (theirs[0], excerpt(theirs[1], at)),
+                    "  ours:    %d %s" % (answer[0], excerpt(answer[1], at)),
+                    "  digest:  " + known.digest(answer[1])]
+        self.reasons[reason] += 1
+        if self.falsifies:
+            rng = random.Random(text)
+            # Few answers need an excuse. Counted with the others, a blind excuse would not show.
+            for group in ["all"] + ["excused"] * (0 if reason == known.EQUAL else 10):
+                change, body = falsify(rng, answer[1])
+                if body == theirs[1]:  # the change has undone a known difference
+                    continue
+                excuse = question.judge((answer[0], body))
+                self.count["falsified", group] += 1
+                self.count["noticed", group] += not excuse
+                if excuse:
+                    print("# %s passes as '%s': %s" % (change, excuse, text))
+        return []
+
+    def world(self, seed, queries, work):
+        aged = self.kind is Aged
+        world = AgedWorld(seed) if aged else World(seed)
+        directory = os.path.join(work, "ours")
+        server = Influxd(os.path.join(work, "theirs"), processors=1)
+        reference = known.Reference(server, world, split=self.kind is Split)
+        left = age(world, reference, directory) if aged else None
+        found = []
+        with server, reference, self.kind(directory) as ours:
+            take(left or create(world, reference, ours), reference, ours)
+            self.count.update(worlds=1, overlapping=int(aged and overlaps(server)))
+            for number in range(queries):
+                if aged and number == queries * 9 // 10:
+                    ours.stop()
+                    ours = Directory(directory)
+                world.rng.seed("%d %d" % (seed, number))  # whatever disturb() has drawn
+                while known.is_arbitrary(world, text := world.query()):
+                    self.count["arbitrary"] += 1
+                found += self.ask(reference, ours, text, world.rng.choice(EPOCHS))
+        return found
+
+    def share(self, part, whole, percent, what):
+        part, whole = self.count[part], self.count[whole]
+        return ("%d of %d %s" % (part, whole, what),
+                None if part * 100 >= whole * percent else ["less than %d %%" % percent])
+
+    def shares(self):
+        yield self.share("valid", "asked", 90, "queries are valid")
+        yield self.share("rows", "asked", 45, "queries have rows")
+        if self.kind is Aged:
+            yield self.share("overlapping", "worlds", 50, "worlds have overlapping shards")
+        for group in ("all", "excused") if self.falsifies else ():
+            yield self.share(("noticed", group), ("falsified", group), 99,
+                             "falsifications of %s answers are noticed" % group)
 
 
 def main():
@@ -185,31 +269,26 @@ def main():
         print("1..0 # SKIP there is no influxd")
         return 0
     kind = next((KINDS[a] for a in sys.argv[1:] if a in KINDS), Directory)
-    arguments = [int(a) for a in sys.argv[1:] if a not in KINDS]
-    queries, seed, each = arguments + [3000, 1, 150][len(arguments):]
-    totals, results = Totals(), []
-    keep = os.environ.get("KEEP")
-    while totals.asked < queries:
+    arguments = [int(a) for a in sys.argv[1:] if a not in KINDS and a != "--falsify"]
+    queries, first, each = arguments + [3000, 1, 150][len(arguments):]
+    run, results = Run(kind, "--falsify" in sys.argv), []
+    for seed, done in enumerate(range(0, queries, each), first):
         work = tempfile.mkdtemp()
         found = []
         try:
-            world = World(seed)
-            directory = os.path.join(work, "ours")
-            with Influxd(os.path.join(work, "theirs"), processors=1) as server, kind(directory) as ours:
-                fill(world, server, ours)
-                for _ in range(min(each, queries - totals.asked)):
-                    found += ask(world, server, ours, totals) or []
+            found = run.world(seed, min(each, queries - done), work)
         finally:
-            if keep and found:
+            if os.environ.get("KEEP") and found:
                 print("# world %d is kept in %s" % (seed, work))
             else:
                 shutil.rmtree(work, ignore_errors=True)
         results.append(("world %d" % seed, found or None))
-        seed += 1
-    status = report(results)
-    print("# %d queries: %d refused by both, %d differ, %d differ for a known reason, %d with an unsteady answer of influxd's"
-          % (totals.asked, totals.refused, totals.differ, totals.explained, totals.unsteady))
+    status = report(results + list(run.shares()))
+    print("# %d queries had no defined answer, and others were drawn" % run.count["arbitrary"])
+    print("# %d queries, %d unexplained; %s" % (
+        queries, run.count["differ"], ", ".join("%s: %d" % r for r in run.reasons.most_common())))
     return status
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

@@ -29,10 +29,10 @@ ROWS = 120000  # of a world: small files are not worth a question to a store
 class Large(Measurement):
     """Most numbers do not compress."""
 
-    def value(self, rng, field):
+    def value(self, rng, field, time):
         if field == "i":
             return "%di" % rng.randint(-2**50, 2**50)
-        return repr(rng.uniform(-100, 100)) if FIELDS[field] == "float" else super().value(rng, field)
+        return repr(rng.uniform(-100, 100)) if FIELDS[field] == "float" else super().value(rng, field, time)
 
 
 class Stores:

@@ -5,6 +5,8 @@ among them) with deletes between, and a grammar that makes queries about it. Flo
 on the order of addition.
 """
 
+import copy
+import itertools
 import random
 
 SECOND = 10**9
@@ -12,6 +14,7 @@ MINUTE = 60 * SECOND
 HOUR = 3600 * SECOND
 DAY = 24 * HOUR
 START = 1583020800 * SECOND  # 2020-03-01T00:00:00Z
+MONDAY = START + 8 * DAY  # no shard whose duration divides a week spans this time
 
 TAG_VALUES = {
     "host": ["a", "b", "c", "d e", "é"],
@@ -21,7 +24,7 @@ TAG_VALUES = {
 }
 FIELDS = {"f": "float", "g": "float", "i": "integer", "n": "integer", "s": "string", "b": "boolean"}
 TEXTS = ["", "on", "off", "two words", 'q"u', "b\\s", "naïve"]
-ZONES = ["America/New_York", "Europe/Berlin", "Asia/Kolkata", "Australia/Lord_Howe", "UTC", "Nowhere/Land"]
+ZONES = ["America/New_York", "Europe/Berlin", "Asia/Kolkata", "Australia/Lord_Howe", "UTC"]
 
 AGGREGATES = ["count", "sum", "mean", "median", "mode", "spread", "stddev", "min", "max", "first", "last", "integral",
               "distinct"]
@@ -66,13 +69,16 @@ class Measurement:
             if tags not in self.series:
                 self.series.append(tags)
         self.regular = rng.random() < 0.5
+        self.tied = False  # whether two shards that overlap have points of the same time
+        self.types = FIELDS
+        self.later_types = {}  # of the fields that change their type on MONDAY
 
     def key(self, tags):
         return escape(self.title, ", ") + "".join(
             ",%s=%s" % (escape(k, ",= "), escape(tags[k], ",= ")) for k in sorted(tags))
 
-    def value(self, rng, field):
-        kind = FIELDS[field]
+    def value(self, rng, field, time):
+        kind = time >= MONDAY and self.later_types.get(field) or FIELDS[field]
         if kind == "float":
             return repr(rng.randint(-800, 800) / 8)
         if kind == "integer":
@@ -83,7 +89,8 @@ class Measurement:
 
     def point(self, rng, number, tags, time):
         fields = [f for f in self.fields if rng.random() < 0.85] or self.fields[:1]
-        return "%s %s %d" % (self.key(tags), ",".join("%s=%s" % (f, self.value(rng, f)) for f in fields), time)
+        values = ",".join("%s=%s" % (f, self.value(rng, f, time)) for f in fields)
+        return "%s %s %d" % (self.key(tags), values, time)
 
     def points(self, rng):
         for row in range(self.rows):
@@ -98,12 +105,18 @@ class Measurement:
                 yield self.point(rng, number, tags, time)
 
 
+def time_of(line):
+    return int(line.rsplit(" ", 1)[1])
+
+
 class World:
+    slot = 2**63  # shards that overlap begin and end at multiples of it
+
     def __init__(self, seed):
         self.rng = rng = random.Random(seed)
         titles = rng.sample(["m", "cpu", "cpu_load", "we ird", "x.y"], rng.choice([1, 2, 3]))
         self.measurements = [Measurement(rng, t) for t in titles]
-        self.deleted = False  # something, when the steps were taken
+        self.deletes = {}  # statement: (the beginnings of its lines, first time, end)
         self.policies = ["", "short"] if rng.random() < 0.3 else [""]
 
     def create(self):
@@ -144,29 +157,106 @@ class World:
 
     def delete(self):
         rng = self.rng
-        self.deleted = True
         m = rng.choice(self.measurements)
         a = m.from_time + rng.randrange(m.rows) * m.step
         b = a + rng.randrange(1, 20) * m.step
+        series = m.series
         if rng.random() < 0.6 or not m.tags:
-            return "DELETE FROM %s WHERE time >= %d AND time < %d" % (name(m.title), a, b)
-        tag = rng.choice(m.tags)
-        where = "%s = %s" % (name(tag), literal(rng.choice(TAG_VALUES[tag])))
-        if rng.random() < 0.5:
-            return "DELETE FROM %s WHERE %s AND time >= %d" % (name(m.title), where, b)
-        return "DROP SERIES FROM %s WHERE %s" % (name(m.title), where)
+            text = "DELETE FROM %s WHERE time >= %d AND time < %d" % (name(m.title), a, b)
+        else:
+            tag = rng.choice(m.tags)
+            value = rng.choice(TAG_VALUES[tag])
+            series = [tags for tags in series if tags.get(tag) == value]
+            which = "FROM %s WHERE %s = %s" % (name(m.title), name(tag), literal(value))
+            if rng.random() < 0.5:
+                text, a, b = "DELETE %s AND time >= %d" % (which, b), b, 2**63
+            else:
+                text, a, b = "DROP SERIES " + which, 0, 2**63
+        self.deletes[text] = tuple(m.key(tags) + " " for tags in series), a, b
+        return text
+
+    def survivors(self, steps):
+        """For each step, the lines that it writes and no later step deletes."""
+        for at, step in enumerate(steps):
+            later = [self.deletes[s[1]] for s in steps[at:] if s[1] in self.deletes]
+            yield [p for p in (step[2] if step[0] == "write" else [])
+                   if not any(p.startswith(keys) and a <= time_of(p) < b for keys, a, b in later)]
 
     def query(self):
         return Query(self).text()
 
 
+class AgedWorld(World):
+    """A world whose shard duration changes twice, so that shards overlap, and whose fields change
+    their types. Its steps have three periods: the first ends in influxd's TSM files, the second in
+    influxd's WAL, and the third follows the change of servers."""
+
+    slot = 12 * HOUR
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        rng = self.rng
+        self.policies = [""]
+        for m in self.measurements:
+            m.rows, m.step = rng.choice([(20, 7 * HOUR), (40, 7 * HOUR), (60, 2 * HOUR), (90, HOUR)])
+            m.from_time = MONDAY - rng.randrange(m.rows) * m.step + rng.choice([0, 1, HOUR // 2])
+            m.to_time = m.from_time + m.rows * m.step
+            m.later_types = {f: rng.choice(sorted(FIELDS.values()))
+                             for f in m.fields if rng.random() < 0.35}
+
+    def note_ties(self, batches, hours):
+        shards, owners = [], {}
+        for number, batch in enumerate(batches):
+            width = hours[min(number, 2)] * HOUR
+            for slot in dict.fromkeys(time_of(p) // self.slot for p in batch):
+                time = slot * self.slot
+                if not any(start <= time < end for end, start in shards):
+                    start = time - (time - MONDAY) % width
+                    shards.append((start + width, start))
+                shard = min(s for s in shards if s[1] <= time < s[0])
+                for p, m in itertools.product(batch, self.measurements):
+                    if p.startswith(m.key({})) and time_of(p) // self.slot == slot:
+                        m.tied |= owners.setdefault((m, time_of(p)), shard) != shard
+
+    def periods(self):
+        rng = self.rng
+        lines = [p for m in self.measurements for p in m.points(rng)]
+        days = sorted({time_of(p) // DAY for p in lines})
+        hours = rng.choice([(24, 84, 168), (24, 168, 84), (12, 168, 24), (84, 24, 168)])
+        alter = [("run", "ALTER RETENTION POLICY autogen ON d SHARD DURATION %dh" % h) for h in hours]
+        first_batch = {day: at % 3 for at, day in enumerate(rng.sample(days, len(days)))}
+        batches = [[] for _ in range(6)]
+        for p in lines:
+            first = first_batch[time_of(p) // DAY]
+            batches[first if rng.random() < 0.3 else rng.randrange(first, 6)].append(p)
+        again = rng.choice([0, 5])
+        for batch in batches[2:]:
+            batch += [self.again(m) for m in self.measurements for _ in range(again)]
+            rng.shuffle(batch)
+        # influxd 1.6.7 does not cut a new shard group at its neighbours, and answers with SLIMIT or
+        # equal times depend on the groups. So influxd makes all of them.
+        batches[2] += ["clock f=1 %d" % t
+                       for t in range((days[0] - 1) * DAY + 99, (days[-1] + 2) * DAY, self.slot)]
+        self.note_ties(batches, hours)
+        write = [("write", "", batch) for batch in batches]
+        return ([alter[0], write[0], alter[1], write[1]],
+                [alter[2], write[2], ("run", self.delete())],
+                [write[3], ("run", self.delete()), write[4], ("run", self.delete()), write[5]])
+
+
 class Query:
-    """One query about a world. It may well be one that is refused: then the texts of the errors are compared."""
+    """One query about a world. A few are careless about types and clauses: if such a query is
+    refused, the texts of the errors are compared."""
 
     def __init__(self, world):
         self.world = world
         self.rng = world.rng
-        self.m = self.rng.choice(world.measurements)
+        self.m = self.rng.choice(world.measurements)  # or the columns of a subquery, in that form
+        self.careless = self.maybe(0.1)
+        self.timed = False  # whether the SELECT in the making has GROUP BY time()
+
+    def pick(self, valid, others):
+        return self.rng.choice(valid + others if self.careless else valid)
 
     def maybe(self, p):
         return self.rng.random() < p
@@ -182,17 +272,18 @@ class Query:
     # ---- sources ----
 
     def source(self, depth):
-        if depth and self.maybe(0.5 if depth > 1 else 0.16):
+        if depth and self.maybe(0.3 if depth > 1 else 0.12):
             return "(" + self.select(depth=depth - 1, inner=True) + ")"
         r = self.rng.random()
         if r < 0.75:
             text = name(self.m.title)
         elif r < 0.82:
-            text = self.rng.choice(["/^c/", "/./", "/m|x/", "/nosuch/"])
+            text = self.pick(["/^c/", "/./", "/m|x/"], ["/nosuch/"])
         elif r < 0.88:
             text = ", ".join(name(m.title) for m in self.rng.sample(self.world.measurements, len(self.world.measurements)))
-        elif r < 0.95:
-            text = self.rng.choice(["autogen.%s", "d.autogen.%s", "d..%s", "short.%s"]) % name(self.m.title)
+        elif r < 0.99:
+            policies = ["autogen", "d.autogen", "d."] + self.world.policies[1:] * 3
+            text = self.pick(policies, ["short"]) + "." + name(self.m.title)
         else:
             text = "nosuch"
         return text
@@ -202,9 +293,12 @@ class Query:
     def field(self):
         return name(self.rng.choice(self.m.fields if self.maybe(0.9) else sorted(FIELDS) + ["nosuch"]))
 
+    def fields_of(self, *types):
+        return [f for f in self.m.fields if self.m.types[f] in types]
+
     def number_field(self):
-        numbers = [f for f in self.m.fields if FIELDS[f] in ("float", "integer")]
-        return name(self.rng.choice(numbers)) if numbers and self.maybe(0.95) else self.field()
+        numbers = self.fields_of("float", "integer")
+        return name(self.pick(numbers or ["f"], self.m.fields))
 
     def tag(self):
         return name(self.rng.choice(self.m.tags)) if self.m.tags and self.maybe(0.95) else self.rng.choice(["host", "nosuch"])
@@ -216,8 +310,12 @@ class Query:
         r = self.rng.random()
         if depth == 0 or r < 0.35:
             return leaf()
-        if r < 0.5:
+        if r < 0.5 and self.careless:
             return self.number()
+        if r < 0.5:
+            sides = [self.number(), self.arithmetic(leaf, depth - 1)]
+            self.rng.shuffle(sides)
+            return (" %s " % self.rng.choice("+-*/%")).join(sides)
         if r < 0.58:
             return "(" + self.arithmetic(leaf, depth - 1) + ")"
         if r < 0.68:
@@ -225,19 +323,30 @@ class Query:
         if r < 0.71:
             return "%s(%s, %s)" % (self.rng.choice(["pow", "atan2", "log"]), self.arithmetic(leaf, depth - 1),
                                    self.arithmetic(leaf, 0) if self.maybe(0.3) else self.number())
-        operator = self.rng.choice(["+", "-", "*", "/", "+", "-", "*", "/", "%", "&", "|", "^"])
+        integers = [f for f in self.fields_of("integer") if f not in self.m.later_types]
+        if r < 0.8 and integers and leaf == self.number_field:
+            return "(%s %s %s)" % (self.rng.choice(integers), self.rng.choice("&|^"),
+                                   self.rng.choice(integers + ["7", "-3"]))
+        operator = self.pick(list("+-*/+-*/%"), list("&|^"))
         return "%s %s %s" % (self.arithmetic(leaf, depth - 1), operator, self.arithmetic(leaf, depth - 1))
 
     def argument(self):
         r = self.rng.random()
-        if r < 0.78:
-            return self.number_field()
         if r < 0.88:
-            return self.field()
-        return self.rng.choice(["*", "/^[fi]$/", "/g|n/", "/./", "f::float", "i::integer", "f::integer", "i::float", "s::string"])
+            return self.number_field()
+        if r < 0.94:
+            return self.number_field() + self.pick(["::float", "::integer"], ["::string"])
+        return self.rng.choice(["*", "/^[fi]$/", "/g|n/", "/./"])
 
-    def aggregate(self, argument=None):
-        fn = self.rng.choice(AGGREGATES + ["percentile", "count", "mean", "max", "sum", "last"])
+    def aggregate(self, argument=None, alone=False):
+        """With an argument, the result is a number."""
+        functions = AGGREGATES + ["percentile", "count", "mean", "max", "sum", "last"]
+        fn = self.pick([f for f in functions if alone or f != "distinct"], ["distinct"])
+        if not self.fields_of("float", "integer") and not self.careless:
+            fn = "count" if argument else self.rng.choice(["count", "first", "last", "mode"])
+            argument = self.field()
+        if fn == "distinct" or fn in ("count", "first", "last", "mode") and self.maybe(0.4):
+            argument = argument or self.field()
         argument = argument or self.argument()
         if fn == "percentile":
             return "percentile(%s, %s)" % (argument, self.rng.choice(["50", "90", "99.9", "0", "100", "33.3", "1"]))
@@ -249,9 +358,10 @@ class Query:
 
     def transform(self):
         fn = self.rng.choice(TRANSFORMS)
-        inner = self.argument() if self.maybe(0.5) else self.aggregate(self.number_field())
+        nested = self.pick([self.timed], [not self.timed])
+        inner = self.aggregate(self.number_field()) if nested else self.argument()
         if fn == "moving_average":
-            return "moving_average(%s, %s)" % (inner, self.rng.choice(["2", "3", "5", "1", "40"]))
+            return "moving_average(%s, %s)" % (inner, self.pick(["2", "3", "5"], ["1", "40"]))
         if fn in ("derivative", "non_negative_derivative", "elapsed") and self.maybe(0.7):
             return "%s(%s, %s)" % (fn, inner, self.rng.choice(["1s", "1m", "10m", "1h"]))
         return "%s(%s)" % (fn, inner)
@@ -259,15 +369,21 @@ class Query:
     def top(self):
         tags = "".join(", " + self.tag() for _ in range(self.rng.choice([0, 0, 1, 1, 2])))
         return "%s(%s%s, %s)" % (self.rng.choice(["top", "bottom"]), self.number_field(), tags,
-                                 self.rng.choice(["1", "2", "3", "10", "0"]))
+                                 self.pick(["1", "2", "3", "10"], ["0"]))
 
     def selector(self):
-        return "%s(%s)" % (self.rng.choice(SELECTORS), self.field()) if self.maybe(0.85) else \
+        fn = self.rng.choice(SELECTORS)
+        field = self.field() if fn in ("first", "last") else self.number_field()
+        return "%s(%s)" % (fn, field) if self.maybe(0.85) else \
             "percentile(%s, %s)" % (self.number_field(), self.rng.choice(["50", "90"]))
 
     def columns(self):
         """(text, whether the columns are calls)"""
-        r = self.rng.random()
+        r = self.rng.uniform(0.27, 0.98) if self.timed else self.rng.uniform(0, 0.95)
+        if self.careless:
+            r = self.rng.uniform(0, 1.15)
+        elif not self.fields_of("float", "integer"):
+            r = self.rng.choice([0.3, 0.3, 0.55] + ([] if self.timed else [0, 0.1, 0.1, 0.65]))
         if r < 0.06:
             return self.rng.choice(["*", "*::field", "*::tag, f", "/^[fi]/", "*, f"]), False
         if r < 0.18:
@@ -276,7 +392,9 @@ class Query:
         if r < 0.27:
             return ", ".join(self.arithmetic(self.number_field) + self.alias() for _ in range(self.rng.choice([1, 1, 2]))), False
         if r < 0.52:
-            return ", ".join(self.aggregate() + self.alias() for _ in range(self.rng.choice([1, 1, 1, 2, 3]))), True
+            count = self.rng.choice([1, 1, 1, 2, 3])
+            return ", ".join(self.aggregate(alone=count == 1) + self.alias()
+                             for _ in range(count)), True
         if r < 0.61:
             return ", ".join(self.arithmetic(lambda: self.aggregate(self.number_field())) + self.alias()
                              for _ in range(self.rng.choice([1, 1, 2]))), True
@@ -299,6 +417,25 @@ class Query:
                                 "mean(f), g", "f, count(g)", "mean(mean(f))", "derivative(derivative(f))",
                                 "histogram(f)", "abs(f, g)", "pow(f)", "elapsed(f, 1)", "cumulative_sum(f, 1)"]), True
 
+    def named_columns(self):
+        """The same for a subquery, and the types of the columns that the outer query can use."""
+        r = self.rng.uniform(0.4 if self.timed else 0, 1)
+        if r < 0.2:
+            fields = self.rng.sample(self.m.fields, self.rng.randint(1, len(self.m.fields)))
+            text = "*" if r < 0.07 else ", ".join(fields)
+            return text, False, {f: self.m.types[f] for f in fields}
+        names = ["v", "w"][:self.rng.choice([1, 1, 2])]
+        if r < 0.4:
+            parts = [self.arithmetic(self.number_field) for _ in names]
+        elif r < 0.8:
+            parts = [self.aggregate(self.number_field()) for _ in names]
+        elif r < 0.93:
+            parts = [self.transform() for _ in names]
+        else:
+            parts, names = [self.top()], ["v"]
+        text = ", ".join("%s AS %s" % pair for pair in zip(parts, names, strict=True))
+        return text, r >= 0.4, dict.fromkeys(names, "float")
+
     def alias(self):
         return self.rng.choice([" AS x", " AS a1", ' AS "a b"', " AS f"]) if self.maybe(0.12) else ""
 
@@ -308,7 +445,7 @@ class Query:
         return self.m.from_time + self.rng.randrange(-3, self.m.rows + 3) * self.m.step + self.rng.choice([0, 0, 0, 1, -1])
 
     def time_range(self, bounded):
-        a, b = sorted([self.time(), self.time()])
+        a, *_, b = sorted(self.time() for _ in range(self.rng.choice([2, 4, 6])))
         if bounded and b - a > 4000 * self.m.step:
             b = a + 4000 * self.m.step
         lower = "time %s %s" % (self.rng.choice([">=", ">"]), self.time_literal(a))
@@ -339,7 +476,7 @@ class Query:
             return "%s %s %s" % (name(tag), self.rng.choice(["=~", "!~"]), self.rng.choice(["/a/", "/^[abe]/", "/./", "/^$/", "/(x|1)/"]))
         if r < 0.9:
             field = self.rng.choice(self.m.fields)
-            kind = FIELDS[field]
+            kind = self.m.types[field]
             if kind == "string":
                 return "%s %s" % (field, self.rng.choice(["= 'on'", "!= 'on'", "=~ /o/", "!~ /o/", "= ''", "> 'a'"]))
             if kind == "boolean":
@@ -358,9 +495,9 @@ class Query:
 
     # ---- the whole ----
 
-    def group_by(self, calls, bounded, inner):
+    def group_by(self, calls):
         parts = []
-        timed = calls and bounded and self.maybe(0.55)
+        timed = calls and self.timed
         if timed:
             step = self.m.step
             unit = self.rng.choice([step, 2 * step, 5 * step, 7 * step, 30 * step, step // 2 or 1, 100 * step])
@@ -390,10 +527,14 @@ class Query:
                 return "%d%s" % (ns // size, unit)
 
     def select(self, depth=2, inner=False):
-        columns, calls = self.columns()
         source = self.source(depth)
-        where = []
         bounded = self.maybe(0.6)
+        self.timed = bounded and self.maybe(0.55)
+        if inner and not self.careless:
+            columns, calls, types = self.named_columns()
+        else:
+            columns, calls, types = *self.columns(), None
+        where = []
         if bounded or self.maybe(0.1):
             where.append(self.time_range(bounded))
         if self.maybe(0.35):
@@ -402,9 +543,10 @@ class Query:
         text = "SELECT %s FROM %s" % (columns, source)
         if where:
             text += " WHERE " + " AND ".join(("(%s)" % w) if " OR " in w else w for w in where)
-        text += self.group_by(calls, bounded, inner)
+        text += self.group_by(calls)
         if self.maybe(0.15):
-            text += self.rng.choice([" ORDER BY time DESC", " ORDER BY time DESC", " ORDER BY time ASC"])
+            if not inner or self.careless:  # a subquery inherits the order
+                text += " ORDER BY time " + self.rng.choice(["DESC", "DESC", "ASC"])
         if self.maybe(0.2):
             text += " LIMIT %d" % self.rng.choice([1, 2, 5, 17])
         if self.maybe(0.07):
@@ -414,7 +556,10 @@ class Query:
         if self.maybe(0.03):
             text += " SOFFSET 1"
         if self.maybe(0.05):
-            text += " tz('%s')" % self.rng.choice(ZONES)
+            text += " tz('%s')" % self.pick(ZONES, ["Nowhere/Land"])
+        if types:
+            self.m = copy.copy(self.m)
+            self.m.fields, self.m.types = sorted(types), types
         return text
 
     def show(self):

@@ -1,141 +1,468 @@
-"""tests/interop/known.py: differences from influxd 1.6.7 that are meant: see docs/influxql.md. Each has a name there."""
+"""tests/interop/known.py: the deliberate differences from influxd 1.6.7, by their names in
+docs/influxql.md.
 
+A rule derives the right result from influxd's answers to other queries. It never sees our answer,
+which must equal the derived one in all values, times, tags and in their order. Where no rule
+applies, known.txt names the query and its one right answer.
+"""
+
+import collections
+import copy
+import datetime
+import hashlib
+import itertools
 import json
+import math
+import os
 import re
+import urllib.parse
+import zoneinfo
 
-LOOKS_BACK = re.compile(r"(derivative|difference|moving_average|cumulative_sum|elapsed|relative_strength_index|"
-                        r"triple_exponential_derivative|kaufmans_\w+|chande_momentum_oscillator)\(\w+\(", re.I)
-MINUS = re.compile(rb"-(?=\d)")
-ESTIMATE = re.compile(r"SHOW (SERIES|MEASUREMENT) CARDINALITY( ON \w+)?$")
-SHOWS_INDEX = re.compile(r"SHOW (SERIES|MEASUREMENTS|TAG|MEASUREMENT|FIELD)\b")
-CUTS = re.compile(r"\b(S?LIMIT|S?OFFSET)\b|\(SELECT ")
-WILDCARD = re.compile(r"GROUP BY.*(\*|/)|SELECT.*\*")
-MATH_WHERE = re.compile(r"WHERE.*\b(abs|acos|asin|atan|atan2|ceil|cos|exp|floor|ln|log|log2|log10|pow|round|sin|sqrt|tan)\(")
-SEVERAL = re.compile(r"SELECT[^;]*(,[^;]*integral\(|integral\([^;]*,)[^;]*GROUP BY")
-ONE_NAME = re.compile(r"AS (\w+),[^()]* AS \1\b")
-ABS_INSIDE = re.compile(r"abs\([^()]*\) [-+*/%&|^]|[-+*/%&|^] abs\(|\w\(abs\(")
-LOWER_BOUND = re.compile(r"\btime\s*(>|>=|=)", re.I)
-DESCENDING = re.compile(r"\b(top|bottom|distinct|sample)\(.*ORDER BY time DESC|DISTINCT .*ORDER BY time DESC", re.I)
-GROUPED = re.compile(r"\(SELECT [^;]*\w\([^;]*GROUP BY")
-FILLED = re.compile(r"\(SELECT [^;]*GROUP BY[^;]*time\([^;]*fill\((previous|linear|-?[\d.]+)\)")
-LIMITED = re.compile(r"\b(count|min|max|sum|first|last|mean|top|bottom)\([^;]*\(SELECT [^;]*\bLIMIT \d+[^;]*\)")
-SKIPPED = re.compile(r"(\b(top|bottom)\(.*,.* FROM \(SELECT|\(SELECT [^;()]*GROUP BY)[^;()]*\bOFFSET \d+\)")
-FIELD_WHERE = re.compile(r"SHOW (SERIES|TAG KEYS|TAG VALUES)\b.*WHERE")
-LARGE = re.compile(r"\bmean\(u\).* FROM uns\b")  # the sum of these integers does not fit 64 bits
-OFFSET_ZONE = re.compile(r"time\(\w+, -?\w+\).*tz\(")
+import msgpack
+from generator import SELECTORS, TRANSFORMS, escape, literal, name, quote, time_of
+from harness import Failure, same
+from influxd import Influxd
+from statement import UNITS, Select, items, masked, nanoseconds
+
+EQUAL = "equal"
+ORDER_FREE = {"count", "sum", "mean", "median", "spread", "stddev"}
+FIELD = re.compile(r'(?<!\\)([ ,]\w)=("(\\.|[^"])*"|[^, ]+)')
+with open(os.path.join(os.path.dirname(__file__), "known.txt"), encoding="utf-8") as listed:
+    NAMED = {(line[13:-1], line[:12]) for line in listed if line[0] not in "#\n"}
 
 
-def series(body):
-    """Statement, series and columns of an answer, each with its rows; parts of one series are joined."""
+def digest(body):
+    return hashlib.sha256(body).hexdigest()[:12]
+
+
+class Number(float):
+    """A float that keeps its spelling."""
+
+    def __init__(self, text):
+        self.text = text
+
+
+def load(body):
+    return json.loads(body, parse_float=Number,
+                      parse_int=lambda text: Number(text) if text == "-0" else int(text))
+
+
+def spelled(value):
+    if isinstance(value, dict):
+        return "{%s}" % ",".join(spelled(k) + ":" + spelled(v) for k, v in value.items())
+    if isinstance(value, list):
+        return "[%s]" % ",".join(map(spelled, value))
+    if isinstance(value, str):
+        text = json.dumps(value, ensure_ascii=False)
+        return re.sub("[<>&]", lambda m: "\\u%04x" % ord(m[0]), text)
+    return value.text if isinstance(value, Number) else json.dumps(value)
+
+
+def dump(answer):
+    """The inverse of load(), byte for byte."""
+    return spelled(answer).encode() + b"\n"
+
+
+def equal(a, b):
+    """harness.same() for parsed answers."""
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(equal(a[k], b[k]) for k in a)
+    if isinstance(a, list) and isinstance(b, list):
+        return len(a) == len(b) and all(map(equal, a, b))
+    if {type(a), type(b)} in ({float}, {float, int}):
+        return math.isclose(a, b, rel_tol=1e-12)
+    return type(a) is type(b) and a == b
+
+
+def apply(server, step, slot=2**63):
+    """influxd 1.6.7 drops or misplaces points of a batch for overlapping shards. So a request only
+    has the points of one slot of time, in which no shard begins or ends."""
+    if step[0] == "run":
+        server.execute(step[1], "d")
+        return
+    batches = collections.defaultdict(list)
+    for line in step[2]:
+        batches[time_of(line) // slot].append(line)
+    for lines in batches.values():
+        status, body = server.write("d", "\n".join(lines) + "\n", rp=step[1])
+        if status != 204:
+            raise Failure("influxd refuses points: %d %r" % (status, body))
+
+
+class Reference:
+    """An influxd with the database d. split: ours has each measurement in several groups."""
+
+    def __init__(self, server, world=None, split=False):
+        self.server, self.world, self.split = server, world, split
+        self.steps, self.twins = [], {}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *exc):
+        for twin in self.twins.values():
+            twin.kill()
+
+    def take(self, step):
+        apply(self.server, step, self.world.slot)
+        self.steps.append(step)
+
+    def twin(self, flat):
+        """Another influxd, which never had the deleted points. Its index is tsi1, which knows the
+        series of each shard. flat: instead, a policy is one shard, and all fields are floats."""
+        if flat not in self.twins:
+            twin = self.twins[flat] = Influxd("%s-%d" % (self.server.directory, flat), processors=1,
+                                              data="" if flat else 'index-version = "tsi1"').start()
+            for step, kept in zip(self.steps, self.world.survivors(self.steps), strict=True):
+                if step[0] == "run":
+                    if step[1] not in self.world.deletes:
+                        apply(twin, step)
+                elif flat:
+                    twin.execute("ALTER RETENTION POLICY %s ON d SHARD DURATION 5000w"
+                                 % (step[1] or "autogen"))
+                    apply(twin, (*step[:2], [FIELD.sub(r"\1=1", p) for p in kept]))
+                else:
+                    apply(twin, (*step[:2], kept), self.world.slot)
+        return self.twins[flat]
+
+
+def ask(server, text):
+    """The result of one statement, with times in ns. MessagePack keeps types and infinities."""
+    form = urllib.parse.urlencode({"q": str(text), "db": "d", "epoch": "ns"})
+    server.connection.request("POST", "/query?" + form, None, {"Accept": "application/x-msgpack"})
+    answer = msgpack.unpackb(server.connection.getresponse().read())
+    result = (answer.get("results") or [answer])[0]
+    return {"error": result["error"]} if "error" in result else result_of(result.get("series"))
+
+
+def result_of(series):
+    return {"series": series} if series else {}
+
+
+def time_text(ns, zone):
+    time = datetime.datetime.fromtimestamp(ns // 10**9, zoneinfo.ZoneInfo(zone)).isoformat()
+    fraction = (".%09d" % (ns % 10**9)).rstrip("0").rstrip(".")
+    return time[:19] + fraction + time[19:25].replace("+00:00", "Z")
+
+
+def finite(value):
+    return None if isinstance(value, float) and not math.isfinite(value) else value
+
+
+def shown(result, text, epoch):
+    """A result of ask() as it would be in JSON."""
+    zone = text.startswith("SELECT") and Select(text).zone[2:-2] or "UTC"
+    result = copy.deepcopy(result)
+    for series in result.get("series", []):
+        for row in series["values"]:
+            row[:] = map(finite, row)
+            if series["columns"][0] == "time":
+                row[0] = (abs(row[0]) // UNITS[epoch] * (-1 if row[0] < 0 else 1) if epoch
+                          else time_text(row[0], zone))
+        if not series["values"]:
+            del series["values"]
+    return result
+
+
+def key_of(series):
+    return series.get("name"), tuple(sorted(series.get("tags", {}).items()))
+
+
+def arranged(parts, select):
+    """Parts of series as a result: joined, in order, and cut by LIMIT and OFFSET."""
+    descending, first, found = select.order == "DESC", int(select.offset or 0), []
+    for _, group in itertools.groupby(sorted(parts, key=key_of, reverse=descending), key_of):
+        group = list(group)
+        rows = sorted((r for s in group for r in s["values"]), key=lambda r: r[0],
+                      reverse=descending)[first:][:int(select.limit or 0) or None]
+        if rows:
+            found.append(dict(group[0], values=rows))
+    return result_of(found)
+
+
+def overlaid(parts):
+    """One row for each series and time, with the values of all such rows."""
     found = {}
-    for result in json.loads(body)["results"]:
-        for s in result.get("series", []):
-            key = (result["statement_id"], s.get("name"), json.dumps(s.get("tags")), json.dumps(s["columns"]))
-            found.setdefault(key, []).extend(map(json.dumps, s.get("values", [])))
-    return found
+    for s in parts:
+        for row in s["values"]:
+            kept = found.setdefault((key_of(s), row[0]), dict(s, values=[row]))["values"][0]
+            kept[:] = [b if a is None else a for a, b in zip(kept, row, strict=True)]
+    return found.values()
 
 
-def is_empty(body):
-    return all(set(r) <= {"statement_id"} for r in json.loads(body)["results"])
+def named_like(result, model):
+    if "series" in model:
+        for series in result.get("series", []):
+            series["columns"] = model["series"][0]["columns"]
+    return result
 
 
-def is_part(ours, theirs):
-    """Whether every row of ours is one of theirs; counts may be smaller."""
-    a, b = series(ours), series(theirs)
-    for key, rows in a.items():
-        if "count" in json.loads(key[3]) or "cardinality estimation" in json.loads(key[3]):
-            if key not in b or any(json.loads(x)[0] > json.loads(y)[0] for x, y in zip(rows, b[key])):
-                return False
-        elif not set(rows) <= set(b.get(key, [])):
-            return False
-    return True
+def from_start(result, select):
+    """Gives aggregates without a lower bound the time that they have with the statement's."""
+    own_time = len(select.calls) == 1 and select.calls[0] in SELECTORS + ["top", "bottom"]
+    for series in result.get("series", []) if select.calls and not own_time else []:
+        for row in series["values"]:
+            row[0] = row[0] or select.start
+    return result
 
 
-def without_empty(body):
-    """An answer without tags that are empty and columns that have no value: those that only other shards know."""
-    answer = json.loads(body)
-    for result in answer["results"]:
-        for s in result.get("series", []):
-            s["tags"] = {k: v for k, v in s.get("tags", {}).items() if v != ""}
-            rows = s.get("values", [])
-            used = [i for i in range(len(s["columns"])) if any(r[i] not in (None, "") for r in rows)]
-            s["columns"] = [s["columns"][i] for i in used]
-            s["values"] = [[r[i] for i in used] for r in rows]
-    return answer
+def joined(separator, *parts):
+    return separator.join(dict.fromkeys(filter(None, parts)))
 
 
-def same_rows(theirs, ours):
-    """Whether both have the same rows in each series, in any order."""
-    a, b = series(theirs), series(ours)
-    return a.keys() == b.keys() and all(sorted(a[k]) == sorted(b[k]) for k in a)
+def field_text(value):
+    if isinstance(value, str):
+        return quote(value)
+    return "%di" % value if type(value) is int else repr(value)
 
 
-def newer(text, theirs, ours):
-    """The name of what InfluxDB 1.8.10 corrected, or what we do as no influxd does, if that is the difference."""
-    if DESCENDING.search(text) and (same_rows(theirs, ours) or CUTS.search(text)):
-        return "descending"
-    if LARGE.search(text):
-        return "means of large integers"
-    if FILLED.search(text):
-        return "fill in a grouped subquery"
-    if GROUPED.search(text) and (same_rows(theirs, ours) or CUTS.search(text)):
-        return "order of groups"
-    if LIMITED.search(text):
-        return "LIMIT in a subquery"
-    if SKIPPED.search(text) and is_part(theirs, ours):
-        return "OFFSET in a subquery"
-    if FIELD_WHERE.match(text) and (is_part(theirs, ours) or CUTS.search(text)):
-        return "fields of the last shard"
-    if OFFSET_ZONE.search(text):
-        return "offset in a time zone"
-    return None
+class Derivation:
+    """Takes a SELECT apart until influxd answers the parts rightly. A rule returns None if it is
+    not about the statement. stepwise: how many levels of subqueries are run by themselves."""
+
+    def __init__(self, server, stepwise):
+        self.server, self.stepwise, self.used = server, stepwise, set()
+
+    def result(self, select):
+        plain = ask(self.server, select)
+        rules = {} if "error" in plain else {
+            "abs": self.absolute, "subqueries": self.subquery,
+            "a first interval that begins earlier": self.first_interval,
+            "integral-order": self.series_by_series, "descending": self.descending,
+            "means of large integers": self.large_mean}
+        for title, rule in rules.items():
+            found = rule(select, plain)
+            if found is not None:
+                self.used.add(title)
+                return found
+        return plain
+
+    def series(self, select):
+        return self.result(select).get("series", [])
+
+    def absolute(self, select, plain):
+        """(x | 1) % 2 is the sign of an integer x. ABS marks a call that has been dealt with."""
+        before, found, after = str(select).rpartition("abs(")
+        if not found:
+            return None
+        end = re.match("_+", masked("(" + after)).end() - 1
+        x, after = "(" + after[:end], after[end:]
+        text = "%sABS(%s * 1.0)%s" % (before, x, after)
+        signed = "%s(%s * ((%s | 1) %% 2))%s" % (before, x, x, after)
+        as_integer = ask(self.server, "%sABS(%s | 0)%s" % (before, x, after))
+        if not re.search(r"(min|max|first|last|percentile)\(", x) and equal(as_integer, plain):
+            text = signed if "series" in plain else text
+        return named_like(self.result(Select(text)), plain)
+
+    def descending(self, select, plain):
+        if select.order != "DESC" or select.calls not in (["top"], ["bottom"], ["distinct"]):
+            return None
+        whole = select.but(limit="", offset="")
+        if select.limit and not select.interval and select.calls != ["distinct"]:
+            whole.limit = str(int(select.limit) + int(select.offset or 0))  # also limits the input
+        parts = ask(self.server, whole).get("series", [])
+        if select.calls == ["distinct"]:  # a value has the place of its last point in the interval
+            raw = whole.but(columns=select.columns[len("distinct"):], fill="",
+                            group=", ".join(select.tags))
+            width = nanoseconds(select.interval.split(",")[0]) or 2**63
+            points = self.series(raw)
+            for s in parts:
+                rows = [r for p in points if key_of(p) == key_of(s) for r in p["values"]]
+                s["values"].sort(key=lambda r, rows=rows: -max(
+                    (t for t, v in rows if v == r[1] and t < r[0] + width), default=0))
+        return arranged(parts, select)
+
+    def series_by_series(self, select, plain):
+        if "integral" not in select.calls:
+            return None
+        whole = select.but(limit="", offset="")
+        parts = ask(self.server, whole).get("series", [])
+        if len(select.calls) == 1:
+            return arranged(parts, select)
+        apart = len(select.calls) == len(items(select.columns)) and not select.fill
+        if apart and int(select.slimit or 0):
+            return arranged(overlaid(parts), select)  # SLIMIT chooses anew in each shard
+        keys, parts = set(map(key_of, parts)), []
+        for key in keys:
+            tags = key[1] if select.inner else (("_name", key[0]), *key[1])
+            where = ["%s = %s" % (quote(k), literal(v)) for k, v in tags]
+            one = select.but(where=joined(" AND ", select.where, *where), slimit="", soffset="")
+            parts += [s for s in ask(self.server, one).get("series", []) if key_of(s) == key]
+        return arranged(parts, whole)
+
+    def large_mean(self, select, plain):
+        if select.source != "uns" or "mean(u)" not in select.columns:
+            return None
+        return ask(self.server, str(select).replace("mean(u)", "mean(u::float)"))
+
+    def store(self, parts):
+        """Writes series to a new database, and returns them as a source. The tag ~ keeps rows of
+        the same time apart."""
+        lines, seen = [], collections.Counter()
+        for s in parts:
+            key = escape(s["name"], ", ") + "".join(
+                ",%s=%s" % (escape(k, ",= "), escape(v, ",= ")) for k, v in key_of(s)[1] if v)
+            for time, *values in s["values"]:
+                fields = ",".join(escape(c, ",= ") + "=" + field_text(v)
+                                  for c, v in zip(s["columns"][1:], values, strict=True)
+                                  if finite(v) is not None and c not in s.get("tags", {}))
+                if fields:
+                    extra = ",~=%04d" % seen[key, time] if seen[key, time] else ""
+                    lines.append("%s%s %s %d" % (key, extra, fields, time))
+                    seen[key, time] += 1
+        self.server.execute("DROP DATABASE step; CREATE DATABASE step WITH SHARD DURATION 5000w")
+        self.server.write("step", "\n".join(lines))
+        return "step.autogen././"
+
+    def subquery(self, select, plain):
+        """The subquery as a query, with what it inherits. Then the outer query over its rows."""
+        inner = select.inner
+        if not inner or not self.stepwise:
+            return None
+        self.stepwise -= 1
+        tags = select.tags
+        if "series" in plain:
+            tags = [name(t) for t in plain["series"][0].get("tags", {})]
+        interval = inner.interval or (select.interval if inner.calls else "")
+        inner = inner.but(
+            where=joined(" AND ", inner.where, *select.range_read),
+            group=joined(", ", interval, *(["*"] if {"*", "/./"} & {*inner.tags}
+                                           else inner.tags + tags)),
+            fill="(none)" if interval and inner.fill in ("", "(null)") else inner.fill,
+            order=select.order,
+            slimit=str(int(inner.slimit or 0) + int(select.slimit or 0)),
+            soffset=str(int(inner.soffset or 0) + int(select.soffset or 0)))
+        if inner.inner or select.interval or {"integral", "top", "bottom"} & {*inner.calls}:
+            rows = self.series(inner)
+        else:  # with the types of a subquery, and only from the time range of the outer query
+            self.stepwise = 0
+            rows = self.series(Select("SELECT * FROM (%s) GROUP BY *" % inner).but(
+                where=joined(" AND ", *select.range_read), order=select.order))
+        outer = select.but(source=self.store(rows), slimit="", soffset="",
+                           group=joined(", ", select.interval, *tags))
+        # The first interval of the subquery may begin before the lower bound.
+        where = select.conditions(on_time=False)
+        if select.interval:
+            width, offset = map(nanoseconds, (select.interval + ",").split(",")[:2])
+            where += [c for c in select.conditions(on_time=True) if "<" in c]
+            where.append("time >= %d" % (select.start - (select.start - offset) % width))
+        found = self.result(outer.but(where=" AND ".join(where)))
+        for s in found.get("series", []):
+            for row in s["values"]:
+                for at, column in enumerate(s["columns"]):
+                    if column in rows[0].get("tags", {}) and column not in rows[0]["columns"]:
+                        row[at] = (row[at] or "") if select.inner.groups_by(column) else None
+        self.server.execute("DROP DATABASE step")
+        return from_start(found, select)
+
+    def first_interval(self, select, plain):
+        """The time range moves into the subquery. Unlike subquery(), this keeps NaN."""
+        if plain or self.stepwise or not select.inner or select.interval or not select.start:
+            return None
+        inner = select.inner.but(where=joined(" AND ", select.inner.where, *select.range_read))
+        outer = select.but(source="(%s)" % inner,
+                           where=joined(" AND ", *select.conditions(on_time=False)))
+        return from_start(self.result(outer), select)
 
 
-def split(text, theirs, ours):
-    """The same for a measurement that several groups have a part of: OFFSET alone reads OFFSET + 1 rows of each shard in influxd."""
-    alone = " OFFSET " in text and " LIMIT " not in text
-    return "OFFSET without LIMIT" if alone and text.startswith("SELECT") and is_part(theirs, ours) else None
+def for_select(reference, text):
+    select = Select(text)
+    if reference.split and select.offset and not select.limit:
+        select = select.but(limit="1000000")
+    for _ in range(200):  # influxd reports one of several wrong types, at random
+        result = ask(reference.server, select)
+        if "iterator type" not in result.get("error", ""):
+            break
+        yield "types", result
+    for twin in [False, True] if reference.world else [False]:
+        server = reference.twin(flat=False) if twin else reference.server
+        for stepwise in range(text.count("(SELECT ") + 1):
+            derivation = Derivation(server, stepwise)
+            result = derivation.result(select)
+            yield (" + ".join(sorted(derivation.used)) or
+                   ("deleted-fields, tags of other shards" if twin else
+                    "infinite" if str(select) == text else "OFFSET without LIMIT")), result
 
 
-def cardinalities(body):
-    """Series by series, the count that it gives."""
-    return {key: json.loads(rows[0])[0] for key, rows in series(body).items()}
+def for_show(reference, text):
+    if not reference.world or not re.match("SHOW (SERIES|MEASUREMENT|TAG|FIELD)", text):
+        return
+    twin = reference.twin(flat=not text.startswith("SHOW FIELD"))
+    estimate = re.fullmatch(r"SHOW (SERIES|MEASUREMENT) CARDINALITY( ON d)?", text)
+    if estimate:
+        listed = ask(twin, "SHOW SERIES" if estimate[1] == "SERIES" else "SHOW MEASUREMENTS")
+        count = sum(len(s["values"]) for s in listed.get("series", []))
+        yield "estimates", result_of([{"columns": ["cardinality estimation"], "values": [[count]]}])
+    else:
+        yield "deleted-series, series-cardinality, fields of the last shard", ask(twin, text)
 
 
-def reason(world, text, theirs, ours):
-    """The name of the known difference that this one is, or None. theirs, ours: the bodies of two answers."""
-    try:
-        json.loads(theirs), json.loads(ours)
-    except ValueError:
-        return None
-    if "results" not in json.loads(theirs) or "results" not in json.loads(ours):
-        return None
-    if text.startswith("SELECT") and b'"error"' in theirs and b'"error"' in ours:
-        return "types"
-    if "FROM (SELECT" in text and (ONE_NAME.search(text) or "fill(0)" in text and "SELECT *" in text):
-        return "columns of one name, or raw rows with fill(0), in a subquery"
-    if b"[panic:" in theirs or b'"statement_id":-1' in theirs:
-        return "panic"
-    if ESTIMATE.match(text):
-        return "estimates"
-    if world.deleted and SHOWS_INDEX.match(text) and is_part(ours, theirs):
-        return "deleted-series"
-    if world.deleted and re.search(rb"type error|iterator type|not executed", theirs):
-        return "deleted-fields"
-    if text.startswith("SHOW SERIES") and "CARDINALITY" in text:
-        a, b = cardinalities(theirs), cardinalities(ours)
-        return "series-cardinality" if a.keys() == b.keys() and all(a[k] >= b[k] for k in a) else None
-    if WILDCARD.search(text) and without_empty(theirs) == without_empty(ours):
-        return "tags of other shards"
-    if "percentile(" in text and is_part(theirs, ours):
-        return "percentile"
-    if "integral(" in text and (series(theirs) == series(ours) or CUTS.search(text)
-                                 or SEVERAL.search(text)):
-        return "integral-order"
-    if LOOKS_BACK.search(text) and not LOWER_BOUND.search(text) and is_empty(theirs):
-        return "look-back"
-    if MATH_WHERE.search(text):
-        return "math over a subquery" if "FROM (" in text else "abs" if "abs(" in text else None
-    if "abs(" in text and (MINUS.sub(b"", theirs) == MINUS.sub(b"", ours) or ABS_INSIDE.search(text)):
-        return "abs"
-    return newer(text, theirs, ours)
+def shows_order(select):
+    alone = all(Select("SELECT " + c).calls for c in items(select.columns))
+    free = ORDER_FREE | {"min", "max", *(TRANSFORMS if select.interval else [])}
+    return not alone or not {*select.calls} <= free
+
+
+def is_arbitrary(world, text):
+    """Whether a query shows the order of rows of the same time, where influxd's order is an
+    accident or has changed since 1.6.7: among a subquery's groups, or shards that overlap."""
+    for statement in text.split("; ") if text.startswith("SELECT") else []:
+        select = outermost = Select(statement)
+        shows, tags = shows_order(select), set()
+        while select.inner:
+            select = select.inner
+            tags |= set() if "*" in outermost.tags else {*select.tags} - {*outermost.tags}
+            steady = (len(select.calls) == 1 and select.calls[0] in ORDER_FREE
+                      and select.fill in ("", "(none)", "(null)") and outermost.order != "DESC")
+            if shows and tags and select.calls and not steady:
+                return True
+            several = tags or outermost.tags or re.search("[,/]", select.source)
+            if "integral" in select.calls and several:  # the last intervals come in random order
+                return True
+            shows = shows or shows_order(select)
+        if shows_order(select) and any(m.tied and (m.title in select.source or "/" in select.source)
+                                       for m in world.measurements):
+            return True
+    return False
+
+
+class Question:
+    """A query, influxd's answer to it, and the results that the rules derive."""
+
+    def __init__(self, reference, text, epoch=""):
+        self.reference, self.epoch, self.statements = reference, epoch, text.split("; ")
+        self.theirs = reference.server.query(text, "d", epoch=epoch, method="POST")
+        self.text, self.derived = text, {}
+
+    def results(self, text):
+        """(name of a rule, its result) for one statement. influxd is only asked once."""
+        if text not in self.derived:
+            rules = for_select if text.startswith("SELECT") else for_show
+            self.derived[text] = ((rule, shown(result, text, self.epoch)) for rule, result
+                                  in rules(self.reference, text) if result is not None)
+        self.derived[text], results = itertools.tee(self.derived[text])
+        return results
+
+    def judge(self, ours):
+        """EQUAL or the name of a known difference if (status, body) is right, else None."""
+        if ours[0] == self.theirs[0] and same(self.theirs[1], ours[1]):
+            return EQUAL
+        if ours[0] != 200 or self.theirs[0] != 200:
+            return None
+        if (self.text, digest(ours[1])) in NAMED:
+            return "named"
+        results = json.loads(ours[1])["results"]
+        theirs = json.loads(self.theirs[1])["results"] if self.theirs[1].startswith(b"{") else []
+        if len(results) != len(self.statements):
+            return None
+        reason, failed = None, False
+        for number, (text, result) in enumerate(zip(self.statements, results, strict=True)):
+            if not equal([result], theirs[number:number + 1]):
+                right = [("failed statement", {"error": "not executed"})] if failed \
+                    else self.results(text)
+                reason = next((rule for rule, r in right
+                               if equal(result, dict(r, statement_id=number))), None)
+                if not reason:
+                    return None
+            failed = failed or "error" in result
+        return reason

@@ -26,7 +26,8 @@ for release in last before-last; do
     step "a group that is upgraded from the $release release" \
         env OLD="$BUILD/torture/$release/tsm-raftd" python3 tests/torture/group.py "$TORTURE_SECONDS"
 done
-step "random queries to a follower" python3 tests/interop/differential.py --group 4000 1 100
+step "random queries to a follower" tests/interop/differential.py --group 4000 1 100
+step "random queries to aged directories" tests/interop/differential.py --aged 10000 1 250
 step "stores that die" python3 tests/torture/stores.py
 step "operations and mistakes" python3 tests/lifecycle/run.py --seed 2 --runs "${TORTURE_RUNS:-300}"
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
