@@ -408,7 +408,7 @@ static int run_range(struct waves *k, size_t from, size_t to, struct tsm_err *er
     size_t most = to;
     k->given = from;
     for (size_t i = from; i < to && !k->rows.ended;) {
-        bool sliced, overflow;
+        bool sliced, overflow = false;
         size_t n = count_groups(k, i, most < to - i ? most : to - i, &sliced);
         int code = (sliced ? run_sliced : run_wave)(k, i, n, &overflow, err);
         if (overflow && n > 1) {

@@ -75,7 +75,7 @@ struct tsm_agg_wave {
     atomic_size_t bytes; /* held for results */
     size_t most;         /* limit for them */
     atomic_bool overflow;
-    /* The calls with their whole range, if the wave is cut out of its shards; else NULL. Each series
+    /* The calls with their whole range, if the wave is cut out of shards; else NULL. Each series
      * then has one more value for an ordered call: its next one, which the merge needs. */
     const struct tsm_agg_call *uncut;
 };
