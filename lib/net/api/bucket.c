@@ -114,7 +114,10 @@ static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, stru
         return relay(r, what, err);
     if (scope)
         s->end_query(s->ctx, scope);
-    struct tsm_change c = {.text = what->text, .database = what->database, .now = tsm_now()};
+    struct tsm_change c = {.text = what->text,
+                           .database = what->database,
+                           .now = tsm_now(),
+                           .own_users = call->own_users};
     return s->backend->change(s->backend->ctx, &c, err);
 }
 
