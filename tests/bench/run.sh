@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|group|proxy|move|evict|far|ship|large]...: measures tsmkit and prints tables, which are
-# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first nine.
+# tests/bench/run.sh [compare|storage|daemon|group|proxy|move|evict|far|years|ship|large]...: measures tsmkit and prints tables, which are
+# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first ten.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
 #   daemon   tsm-raftd over HTTP
@@ -9,6 +9,7 @@
 #   move     a measurement moves to another group
 #   evict    old files in a bucket
 #   far      queries on a bucket that takes 40 ms for each request
+#   years    daily values over five years: memory and time beside influxd
 #   ship     backups in a bucket and in stores, and stores that die
 #   large    compaction of a shard of 20 GB; needs 42 GB of disk
 # The whole data (10,000 devices x 1,000 rows) takes about 20 minutes each and 8 GB of disk; DEVICES
@@ -18,7 +19,7 @@ cd "$(dirname "$0")/../.."
 : "${BUILD:=$PWD/build}"
 export BUILD
 status=0
-[ $# -gt 0 ] || set -- compare storage daemon group proxy move evict far ship
+[ $# -gt 0 ] || set -- compare storage daemon group proxy move evict far years ship
 for part; do
     python3 "tests/bench/$part.py" || status=1
 done
