@@ -198,7 +198,8 @@ class AgedWorld(World):
         rng = self.rng
         self.policies = [""]
         for m in self.measurements:
-            m.rows, m.step = rng.choice([(20, 7 * HOUR), (40, 7 * HOUR), (60, 2 * HOUR), (90, HOUR)])
+            m.rows, hours = rng.choice([(20, 7), (40, 7), (60, 2), (90, 1)])
+            m.step = hours * HOUR
             m.from_time = MONDAY - rng.randrange(m.rows) * m.step + rng.choice([0, 1, HOUR // 2])
             m.to_time = m.from_time + m.rows * m.step
             m.later_types = {f: rng.choice(sorted(FIELDS.values()))
@@ -223,7 +224,8 @@ class AgedWorld(World):
         lines = [p for m in self.measurements for p in m.points(rng)]
         days = sorted({time_of(p) // DAY for p in lines})
         hours = rng.choice([(24, 84, 168), (24, 168, 84), (12, 168, 24), (84, 24, 168)])
-        alter = [("run", "ALTER RETENTION POLICY autogen ON d SHARD DURATION %dh" % h) for h in hours]
+        alter = [("run", "ALTER RETENTION POLICY autogen ON d SHARD DURATION %dh" % h)
+                 for h in hours]
         first_batch = {day: at % 3 for at, day in enumerate(rng.sample(days, len(days)))}
         batches = [[] for _ in range(6)]
         for p in lines:

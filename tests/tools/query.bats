@@ -674,3 +674,12 @@ doubling() {
     run tsm-query 'SELECT stddev(v) FROM (SELECT last(note) AS v FROM cpu)'
     [[ $output == *"unsupported stddev iterator"* ]]
 }
+
+@test "transforms in a grouped and filled subquery give one row for a group and interval" {
+    for i in 0 1 2 3 4 5; do echo "m,h=b n=1 1${i}000000000"; done |
+        tsm-ingest -q -d "$work/doubling" -b db
+    run doubling 'SELECT count(v), sum(w) FROM (SELECT non_negative_difference(sum(x)) AS v,
+        cumulative_sum(count(x)) AS w FROM (SELECT n % 3 AS x FROM m)
+        WHERE time >= 10s AND time < 16s GROUP BY time(1s), h fill(100))'
+    [ "$output" = '[[12,42]]' ]
+}

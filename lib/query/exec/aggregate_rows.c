@@ -630,7 +630,11 @@ struct filled {                 /* a group */
 
 static bool fills_in(const struct tsm_agg_rows *k, const struct tsm_agg_group *results, size_t n)
 {
-    bool fills = false;
+    /* Transforms have been filled in before. But where one has a point and another has none, the
+     * row is filled in, too, so a group's row must not come in parts. */
+    const struct tsm_compiled *q = k->r->c;
+    bool fills = k->r->shape->ncalls > 1 && q->interval &&
+                 (q->fill == TSM_FILL_NUMBER || q->fill == TSM_FILL_PREVIOUS);
     for (size_t c = 0; c < k->r->shape->ncalls; c++) {
         for (size_t g = 0; g < n && !fills; g++) {
             struct tsm_fill_stream s;
