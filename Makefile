@@ -16,7 +16,7 @@
 #
 # SANITIZER=address,undefined works with every target.
 
-VERSION = 0.2.0
+VERSION = 0.3.0
 PREFIX ?= /usr/local
 DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc
