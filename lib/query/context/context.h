@@ -59,8 +59,9 @@ int tsm_query_ctx_rp(struct tsm_query_ctx *q, struct tsm_str database, struct ts
                      struct tsm_err *err);
 
 /* Gives the shards of a retention policy (chosen as above) that may have times in [tmin, tmax],
- * in influxd's order: by end, then by start. They may overlap. Shards without a folder are left out. The caller frees the array with
- * tsm_free(). The shards stay open until the context is released. */
+ * in influxd's order: by end, then by start. They may overlap. Shards without a folder are left
+ * out. The caller frees the array with tsm_free(). The shards stay open until the context is
+ * released. */
 int tsm_query_ctx_shards(struct tsm_query_ctx *q, struct tsm_str database, struct tsm_str rp,
                          int64_t tmin, int64_t tmax, struct tsm_shard ***shards, size_t *n,
                          struct tsm_err *err);

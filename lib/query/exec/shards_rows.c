@@ -3,7 +3,8 @@
  *
  * One group is given after the other. What is in memory at a time is called a wave: all rows of
  * several small groups, or a slice of time of a large group. The slices of a run of units (plan.h)
- * come in the order of the answer. So do the runs, as their times do not overlap. So the rows of a group are in order.
+ * come in the order of the answer. So do the runs, as their times do not overlap. So the rows of a
+ * group are in order.
  */
 #include <stdlib.h>
 

@@ -36,8 +36,8 @@ struct tsm_raw_input { /* the rows of one series */
     size_t first, n; /* in the store */
 };
 
-/* The series of a group in one range of time. They are from one run of units, or from several if several
- * sources name the measurement. */
+/* The series of a group in one range of time. They are from one run of units, or from several if
+ * several sources name the measurement. */
 struct tsm_raw_segment {
     uint32_t group;
     int64_t tmin, tmax;

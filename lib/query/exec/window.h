@@ -5,7 +5,8 @@
 #include "query/plan/compile.h"
 
 /* The interval [start, end) that t is in. Without GROUP BY time() there is only one interval; it
- * begins at TSM_TIME_MIN. The first and the last interval of all time are cut short, at TSM_TIME_MIN and INT64_MAX. */
+ * begins at TSM_TIME_MIN. The first and the last interval of all time are cut short, at
+ * TSM_TIME_MIN and INT64_MAX. */
 struct tsm_window {
     int64_t start, end;
 };

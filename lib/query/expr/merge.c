@@ -170,8 +170,9 @@ static int64_t time_of(const struct tsm_merge_item *x, bool descending)
     return descending ? ~x->key : x->key;
 }
 
-/* Sets sequence i to n rows, and `next` after them unless it is NULL. Sequences and rows are counted
- * in the order of the answer, but influxd's heap always gets shards and sources ascending. */
+/* Sets sequence i to n rows, and `next` after them unless it is NULL. Sequences and rows are
+ * counted in the order of the answer, but influxd's heap always gets shards and sources
+ * ascending. */
 static void set_sequence(struct sequences *s, size_t i, const struct tsm_merge_input *in,
                          const struct tsm_row_ref *rows, size_t n,
                          const struct tsm_merge_item *next)
@@ -229,7 +230,8 @@ struct placed { /* the arguments of tsm_merge_places() */
     struct tsm_query_control *control;
 };
 
-/* Merges the shards or sources of inputs [from, to). `rows` has one after the other, each in order. */
+/* Merges the shards or sources of inputs [from, to). `rows` has one after the other, each in
+ * order. */
 static void merge_level(const struct placed *m, enum level level, size_t from, size_t to,
                         struct tsm_row_ref *rows)
 {

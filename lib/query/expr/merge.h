@@ -44,8 +44,8 @@ struct tsm_merge_place {
     const void *shard;
 };
 
-/* Puts all rows in influxd's order: it merges the series of each shard, then the shards of each run,
- * and then the sources. The inputs that less() gets are numbered as in `in`. */
+/* Puts all rows in influxd's order: it merges the series of each shard, then the shards of each
+ * run, and then the sources. The inputs that less() gets are numbered as in `in`. */
 void tsm_merge_places(const struct tsm_merge_input *in, const struct tsm_merge_place *places,
                       size_t n, bool descending, tsm_tie_less *less, void *ctx,
                       struct tsm_row_ref *out, struct tsm_query_control *control);

@@ -1,6 +1,6 @@
 /*
- * query/show/show_by_policy.c: SHOW MEASUREMENTS ON db.rp, db.* and *.*. The rows are given when all
- * policies have been listed, so the statement can begin anew if a measurement moves meanwhile.
+ * query/show/show_by_policy.c: SHOW MEASUREMENTS ON db.rp, db.* and *.*. The rows are given when
+ * all policies have been listed, so the statement can begin anew if a measurement moves meanwhile.
  */
 #include "base/alloc.h"
 #include "query/show/show_impl.h"

@@ -107,7 +107,8 @@ int tsm_show_series(struct tsm_shower *s);                 /* show_series.c */
 int tsm_show_tags(struct tsm_shower *s, bool with_values); /* show_tags.c */
 int tsm_show_field_keys(struct tsm_shower *s);             /* show_fields.c */
 int tsm_show_cardinality(struct tsm_shower *s);            /* show_cardinality.c */
-/* show_by_policy.c: SHOW MEASUREMENTS ON db.rp, db.* and *.*. list() gives the names for one db.rp. */
+/* show_by_policy.c: SHOW MEASUREMENTS ON db.rp, db.* and *.*. list() gives the names for one
+ * db.rp. */
 typedef int tsm_show_fn(struct tsm_query_ctx *q, const struct tsm_statement *st,
                         struct tsm_sink *sink, struct tsm_err *err);
 int tsm_show_by_policy(struct tsm_query_ctx *q, const struct tsm_statement *st, tsm_show_fn *list,

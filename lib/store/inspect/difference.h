@@ -3,7 +3,8 @@
  * protocol.
  *
  * Each set consists of shards of one policy. Both are read side by side, key by key, in order of
- * time (store/read/scan.h). Needs memory for the decoded blocks of a key in each shard that has the current time.
+ * time (store/read/scan.h). Needs memory for the decoded blocks of a key in each shard that has the
+ * current time.
  */
 #ifndef TSM_STORE_DIFFERENCE_H
 #define TSM_STORE_DIFFERENCE_H
