@@ -61,8 +61,8 @@ static int compare_place(struct tsm_inspect *in, struct tsm_difference *d,
                          struct tsm_err *err)
 {
     struct opened x, y = {0};
-    d->a_ordered = in_a->dir != NULL;
-    d->b_ordered = in_b->dir != NULL;
+    d->a_ordered = in_a->id != 0;
+    d->b_ordered = in_b->id != 0;
     int rc = open_shards(in, a, in_a, &x, err);
     if (rc == TSM_OK)
         rc = open_shards(in, b, in_b, &y, err);
@@ -142,7 +142,7 @@ static int open_side(struct tsm_inspect *in, const char *operand, struct side *s
         rc = TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_inspect_refuse_mixture(in, s, err);
-    return rc == TSM_OK ? tsm_sources_order(in->fs, s, err) : rc;
+    return rc;
 }
 
 static void close_side(struct side *s)

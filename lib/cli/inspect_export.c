@@ -71,8 +71,6 @@ int tsm_inspect_export(struct tsm_inspect *in, int *status, struct tsm_err *err)
     if (c != TSM_OK)
         return c;
     c = tsm_inspect_refuse_mixture(in, &s, err);
-    if (c == TSM_OK)
-        c = tsm_sources_order(in->fs, &s, err);
     for (size_t i = 0; i < s.n && c == TSM_OK; i++) {
         if (in->header && (i == 0 || !tsm_inspect_same_place(&s.items[i - 1], &s.items[i])))
             tsm_inspect_add_header(in, &s.items[i], i == 0);

@@ -14,8 +14,6 @@ int tsm_policy_lines(const struct tsm_fs *fs, const char *dir, struct tsm_str db
         .jobs = 1, .tmin = INT64_MIN, .tmax = INT64_MAX, .write = write, .ctx = ctx};
     int rc = tsm_sources_add(fs, dir, db, rp, &sources, err);
     bool empty = rc == TSM_ENOTFOUND;
-    if (rc == TSM_OK)
-        rc = tsm_sources_order(fs, &sources, err);
     for (size_t i = 0; i < sources.n && rc == TSM_OK; i++) {
         struct tsm_shard *shard;
         rc = tsm_source_open(fs, &sources.items[i], NULL, &shard, err);

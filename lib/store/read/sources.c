@@ -9,7 +9,6 @@
 #include "base/num.h"
 #include "base/sort.h"
 #include "format/influx_wal.h"
-#include "format/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
@@ -136,7 +135,6 @@ static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, 
     if (r != TSM_OK)
         return r;
     size_t first = s->n;
-    const char *top = keep(s, dir);
     struct tsm_str db_name = tsm_str_of(keep(s, db)), rp_name = tsm_str_of(keep(s, rp));
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
         uint64_t id;
@@ -147,7 +145,7 @@ static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, 
         char *path = tsm_path_shard(dir, db_name, rp_name, id),
              *wal = tsm_path_wal(dir, db_name, rp_name, id);
         *source = (struct tsm_source){
-            .db = db_name, .rp = rp_name, .id = id, .dir = top, .path = keep(s, path)};
+            .db = db_name, .rp = rp_name, .id = id, .path = keep(s, path)};
         r = tsm_is_dir(fs, wal, &has_wal, err);
         if (r == TSM_OK && has_wal)
             source->wal = keep(s, wal);
@@ -199,62 +197,6 @@ static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str
                            rp.n ? (db.n ? ", policy " : "policy ") : "", (int)rp.n,
                            rp.n ? rp.p : "");
     return r;
-}
-
-static int compare_precedence(const void *a, const void *b)
-{
-    const struct tsm_source *x = a, *y = b;
-    if (x->precedence != y->precedence)
-        return x->precedence < y->precedence ? -1 : 1;
-    return compare_sources(a, b);
-}
-
-/* A write goes to the first group that has its time, so a group wins over the later ones that it
- * overlaps. A truncated group does not: they have replaced it. */
-static void order_policy(const struct tsm_rp *rp, struct tsm_source *shards, size_t n)
-{
-    int64_t start = INT64_MAX; /* of the later groups */
-    for (size_t i = rp->ngroups; i-- > 0;) {
-        const struct tsm_shard_group *g = &rp->groups[i];
-        if (g->deleted_at)
-            continue;
-        for (size_t k = 0; k < g->nshards && g->end > start && !g->truncated_at; k++) {
-            struct tsm_source key = {.id = g->shards[k]};
-            struct tsm_source *found = bsearch(&key, shards, n, sizeof key, compare_sources);
-            if (found)
-                found->precedence = rp->ngroups - i;
-        }
-        start = g->start < start ? g->start : start;
-    }
-    tsm_sort(shards, n, sizeof *shards, compare_precedence);
-}
-
-int tsm_sources_order(const struct tsm_fs *fs, struct tsm_sources *s, struct tsm_err *err)
-{
-    struct tsm_meta meta = {0};
-    const char *loaded = NULL;
-    for (size_t from = 0, to; from < s->n; from = to) {
-        struct tsm_source *first = &s->items[from];
-        /* add_policy() gives each policy its own copy of dir */
-        for (to = from + 1; to < s->n && s->items[to].dir == first->dir;)
-            to++;
-        if (!first->dir || to - from < 2)
-            continue;
-        if (!loaded || strcmp(loaded, first->dir) != 0) {
-            struct tsm_err why;
-            tsm_meta_release(&meta);
-            loaded = first->dir;
-            int r = tsm_meta_load(fs, loaded, &meta, &why);
-            if (r != TSM_OK && r != TSM_ECORRUPT)
-                return tsm_err_set(err, r, "%s", why.msg);
-        }
-        const struct tsm_database *db = tsm_meta_database(&meta, first->db);
-        const struct tsm_rp *rp = db ? tsm_meta_rp(db, first->rp) : NULL;
-        if (rp)
-            order_policy(rp, first, to - from);
-    }
-    tsm_meta_release(&meta);
-    return TSM_OK;
 }
 
 /* ---- other directories and files ------------------------------------------------------------- */

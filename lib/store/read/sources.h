@@ -11,8 +11,6 @@
 struct tsm_source {
     struct tsm_str db, rp; /* empty outside of a data directory */
     uint64_t id;           /* the number of the shard; 0 outside of a data directory */
-    const char *dir;       /* the data directory, or NULL */
-    size_t precedence;     /* see tsm_sources_order() */
     const char *path;      /* its folder; may be missing if wal exists */
     const char *wal;       /* its log folder, or NULL */
     char **files;          /* loose files instead of a folder */
@@ -37,10 +35,6 @@ struct tsm_sources {
  */
 int tsm_sources_add(const struct tsm_fs *fs, const char *path, struct tsm_str db, struct tsm_str rp,
                     struct tsm_sources *s, struct tsm_err *err);
-/* Orders the shards of each policy so that a later one wins where two have the same point. That is
- * the shard that a write of the point goes to. Shards that overlap none stay in the order of their
- * numbers. So do all if meta.db is missing or damaged: their points can still be rescued. */
-int tsm_sources_order(const struct tsm_fs *fs, struct tsm_sources *s, struct tsm_err *err);
 void tsm_sources_release(struct tsm_sources *s);
 
 int tsm_source_open(const struct tsm_fs *fs, const struct tsm_source *s,
