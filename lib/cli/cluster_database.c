@@ -11,15 +11,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "backup/borders.h"
 #include "backup/folder.h"
+#include "base/alloc.h"
 #include "base/time.h"
 #include "cli/asker.h"
 #include "cli/away.h"
 #include "cli/cluster.h"
-#include "cli/policy_lines.h"
 #include "cli/server.h"
 #include "influxql/ast.h"
 #include "net/client/remote_writer.h"
+#include "store/disk/data_dir.h"
+#include "store/inspect/export.h"
 #include "base/banned.h"
 
 #define MARK "restoring"
@@ -29,6 +32,7 @@ enum { BATCH_BYTES = 1 << 20 };
 struct restoring {
     const struct tsm_cluster *cluster;
     const char *backup;
+    const struct tsm_manifest *manifest;
     struct tsm_away away;
     struct tsm_str name, from;
     struct tsm_client *client;
@@ -97,6 +101,9 @@ static int make_policy(struct restoring *r, const struct tsm_database *db, const
                    (long long)(rp->shard_group_duration / TSM_SEC),
                    tsm_str_eq(rp->name, db->default_rp) ? " DEFAULT" : "");
     int rc = run(r, "CREATE RETENTION POLICY ", rp->name, tsm_buf_cstr(&tail), err);
+    /* An interrupted run may have left it with the duration of one of its shards. */
+    if (rc == TSM_OK)
+        rc = run(r, "ALTER RETENTION POLICY ", rp->name, tsm_buf_cstr(&tail), err);
     tsm_buf_release(&tail);
     return rc;
 }
@@ -144,12 +151,43 @@ static int take_lines(void *ctx, struct tsm_str text, struct tsm_err *err)
     return r->text.len < BATCH_BYTES ? TSM_OK : send(r, err);
 }
 
+static int copy_shard(struct restoring *r, const struct tsm_backup_file *f, struct tsm_err *err)
+{
+    struct tsm_export e = {
+        .jobs = 1, .tmin = INT64_MIN, .tmax = INT64_MAX, .write = take_lines, .ctx = r};
+    struct tsm_buf before = {0}, after = {0};
+    struct tsm_shard *shard;
+    char *folder = tsm_path_shard(r->backup, f->db, f->rp, f->shard),
+         *wal = tsm_path_wal(r->backup, f->db, f->rp, f->shard);
+    int rc = tsm_shard_open(&r->away.fs, folder, wal, NULL, &shard, err);
+    tsm_free(folder);
+    tsm_free(wal);
+    if (rc != TSM_OK)
+        return rc;
+    if (tsm_borders_keep(&r->manifest->meta, f->shard, r->name, f->rp, &before, &after))
+        rc = tsm_remote_writer_statement(r->writer, tsm_buf_view(&before), err);
+    if (rc == TSM_OK)
+        rc = tsm_export_shard(&e, shard, err);
+    if (rc == TSM_OK && r->text.len)
+        rc = send(r, err);
+    if (rc == TSM_OK && after.len)
+        rc = tsm_remote_writer_statement(r->writer, tsm_buf_view(&after), err);
+    tsm_shard_close(shard);
+    tsm_buf_release(&before);
+    tsm_buf_release(&after);
+    return rc;
+}
+
 static int copy_policy(struct restoring *r, struct tsm_str rp, struct tsm_err *err)
 {
     int rc = r->target.use(r->target.ctx, r->name, rp, err);
-    if (rc == TSM_OK)
-        rc = tsm_policy_lines(&r->away.fs, r->backup, r->from, rp, take_lines, r, err);
-    return rc == TSM_OK ? send(r, err) : rc;
+    for (size_t i = 0; i < r->manifest->n && rc == TSM_OK; i++) {
+        const struct tsm_backup_file *f = &r->manifest->files[i];
+        if (tsm_str_eq(f->db, r->from) && tsm_str_eq(f->rp, rp) &&
+            (i == 0 || f[-1].shard != f->shard))
+            rc = copy_shard(r, f, err);
+    }
+    return rc;
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
@@ -230,6 +268,7 @@ int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_
                           .name = tsm_str_of(c->operands[2])};
     struct tsm_manifest m = {0};
     struct tsm_lock lock = {0};
+    r.manifest = &m;
     tsm_away_start_at(&r.away, NULL, TSM_POOL_CACHE_DEFAULT, tsm_given(c->pool));
     int rc = tsm_backup_hold(&tsm_fs_posix, r.backup, &lock, err);
     if (rc == TSM_OK)

@@ -186,6 +186,28 @@ all_kinds() {
     wait_until grep -q 'shard 0 failed' said
 }
 
+@test "a restore by points keeps the types of shards from before the duration was raised" {
+    tsm-query -d data 'CREATE DATABASE db WITH SHARD DURATION 1d'
+    printf 'm v=1i 432000\nm v="text" 518400\n' | tsm-ingest -q -d data -b db --precision s
+    tsm-query -d data 'ALTER RETENTION POLICY autogen ON db SHARD DURATION 7d'
+    printf 'm v=t 345600\nm v=2.5 777600\n' | tsm-ingest -q -d data -b db --precision s
+    points data >all
+    [ "$(wc -l <all)" -eq 4 ]
+    serve
+    tsm-cluster -d data backup saved
+    influxd backup -portable -host "127.0.0.1:$relay" -db db portable
+    tsm-query -d data 'CREATE DATABASE one WITH NAME restoring;
+        CREATE RETENTION POLICY autogen ON one DURATION INF REPLICATION 1 SHARD DURATION 1d'
+    tsm-cluster -d data restore saved db one # goes on after an interruption
+    influxd restore -portable -host "127.0.0.1:$relay" -db db -newdb two portable
+    all_stored() { [ "$(grep -c 'lines are stored' log)" -eq 4 ]; }
+    wait_until all_stored
+    for name in one two; do
+        tsm-inspect export -b $name data | sort | cmp - all
+        tsm-query -d data "SHOW RETENTION POLICIES ON $name" | grep 168h
+    done
+}
+
 @test "the endpoint in a URL wins over that of the environment" {
     start_store
     weeks 0 1

@@ -48,7 +48,8 @@ struct tsm_backup {
     pthread_t thread;
     pthread_mutex_t mutex;
     atomic_bool stopping;
-    int connection; /* -1: none */
+    int connection;           /* -1: none */
+    struct tsm_meta restored; /* of the last restore, whose shards come one by one */
 };
 
 static int send_all(int fd, const void *p, size_t n, struct tsm_err *err)
@@ -244,7 +245,7 @@ static int restore_meta(struct tsm_backup *b, const struct request *r, int fd, s
     struct tsm_restore_names names = {text_of(r, "BackupDatabase"), text_of(r, "RestoreDatabase"),
                                       text_of(r, "BackupRetentionPolicy"),
                                       text_of(r, "RestoreRetentionPolicy")};
-    int rc = tsm_restore_meta(&b->opt, &names, tsm_buf_view(&r->upload), &out, err);
+    int rc = tsm_restore_meta(&b->opt, &names, tsm_buf_view(&r->upload), &b->restored, &out, err);
     int sent = send_all(fd, out.data, out.len, rc == TSM_OK ? err : NULL);
     tsm_buf_release(&out);
     return rc == TSM_OK ? sent : rc;
@@ -264,7 +265,7 @@ static int answer(struct tsm_backup *b, const struct request *r, int fd, struct 
     case META_RESTORE:
         return restore_meta(b, r, fd, err);
     case SHARD_RESTORE:
-        return tsm_restore_shard(&b->opt, fd, &b->stopping, err);
+        return tsm_restore_shard(&b->opt, &b->restored, fd, &b->stopping, err);
     }
     return tsm_err_set(err, TSM_EUSAGE, "request %d is not known", (int)r->type);
 }
@@ -352,5 +353,6 @@ void tsm_backup_stop(struct tsm_backup *b)
     pthread_join(b->thread, NULL);
     pthread_mutex_destroy(&b->mutex);
     close(b->opt.fd);
+    tsm_meta_release(&b->restored);
     tsm_free(b);
 }

@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <time.h>
 
+#include "backup/borders.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
@@ -145,16 +146,17 @@ static int make_all(const struct tsm_backup_options *opt, const struct target *t
 }
 
 int tsm_restore_meta(const struct tsm_backup_options *opt, const struct tsm_restore_names *names,
-                     struct tsm_str meta, struct tsm_buf *out, struct tsm_err *err)
+                     struct tsm_str meta, struct tsm_meta *backup, struct tsm_buf *out,
+                     struct tsm_err *err)
 {
-    struct tsm_meta backup = {0};
     struct tsm_buf pairs = {0};
     uint64_t npairs = 0;
     size_t n = 0;
-    int rc = tsm_meta_decode((const uint8_t *)meta.p, meta.n, &backup, err);
-    struct target *targets = tsm_calloc(backup.ndatabases + 1, sizeof *targets);
+    tsm_meta_release(backup);
+    int rc = tsm_meta_decode((const uint8_t *)meta.p, meta.n, backup, err);
+    struct target *targets = tsm_calloc(backup->ndatabases + 1, sizeof *targets);
     if (rc == TSM_OK)
-        rc = choose(&backup, names, targets, &n, err);
+        rc = choose(backup, names, targets, &n, err);
     if (rc == TSM_OK)
         rc = make_all(opt, targets, n, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
@@ -165,7 +167,6 @@ int tsm_restore_meta(const struct tsm_backup_options *opt, const struct tsm_rest
     tsm_buf_add(out, pairs.data, pairs.len);
     tsm_buf_release(&pairs);
     tsm_free(targets);
-    tsm_meta_release(&backup);
     return rc;
 }
 
@@ -174,6 +175,8 @@ int tsm_restore_meta(const struct tsm_backup_options *opt, const struct tsm_rest
 struct shard_run {
     const struct tsm_backup_options *opt;
     const atomic_bool *stopping;
+    const struct tsm_meta *backup;
+    uint64_t shard; /* its number there */
     int fd;
     uint8_t *piece;
     struct tsm_str database, rp;
@@ -250,6 +253,28 @@ static int receive_files(struct shard_run *run, const char *dir, struct tsm_unpa
     return rc;
 }
 
+/* The client sends no shard twice, so the points are written even if the policy stays as it is. */
+static void alter(const struct shard_run *run, struct tsm_buf *statement)
+{
+    struct tsm_err err;
+    if (statement->len && change(run->opt, statement, &err) != TSM_OK) {
+        tsm_err_wrap(&err, err.code, "restore: the shard duration cannot be set");
+        run->opt->log(run->opt->log_ctx, err.msg);
+    }
+    tsm_buf_release(statement);
+}
+
+static int write_shard(const struct shard_run *run, struct tsm_export *e, struct tsm_shard *shard,
+                       struct tsm_err *err)
+{
+    struct tsm_buf before = {0}, after = {0};
+    tsm_borders_keep(run->backup, run->shard, run->database, run->rp, &before, &after);
+    alter(run, &before);
+    int rc = tsm_export_shard(e, shard, err);
+    alter(run, &after);
+    return rc;
+}
+
 /* name: db/rp/shard */
 static int store_points(struct shard_run *run, const char *dir, char *name, struct tsm_err *err)
 {
@@ -263,7 +288,7 @@ static int store_points(struct shard_run *run, const char *dir, char *name, stru
     run->rp = tsm_str(rp, (size_t)(number - rp) - 1);
     int rc = tsm_shard_open(run->opt->fs, path, NULL, NULL, &shard, err);
     if (rc == TSM_OK) {
-        rc = tsm_export_shard(&e, shard, err);
+        rc = write_shard(run, &e, shard, err);
         tsm_shard_close(shard);
     }
     tsm_buf_printf(&said, "restore: shard %s: %llu lines are stored", name,
@@ -278,16 +303,17 @@ static int store_points(struct shard_run *run, const char *dir, char *name, stru
     return rc;
 }
 
-int tsm_restore_shard(const struct tsm_backup_options *opt, int fd, const atomic_bool *stopping,
-                      struct tsm_err *err)
+int tsm_restore_shard(const struct tsm_backup_options *opt, const struct tsm_meta *backup, int fd,
+                      const atomic_bool *stopping, struct tsm_err *err)
 {
-    struct shard_run run = {.opt = opt, .stopping = stopping, .fd = fd};
+    struct shard_run run = {.opt = opt, .stopping = stopping, .backup = backup, .fd = fd};
     struct tsm_unpacked u = {.left_out = on_left_out};
     char *dir = tsm_path_join(opt->dir, "restore.tmp");
-    uint8_t number[8]; /* the names in the archive have it, too */
+    uint8_t number[8] = {0}; /* the names in the archive have it, too */
     int rc = recv(fd, number, sizeof number, MSG_WAITALL) == sizeof number
                  ? tsm_fs_remove_tree(opt->fs, dir, err)
                  : tsm_err_set(err, TSM_EPIPE, "the client left before its request was complete");
+    run.shard = tsm_get_be64(number);
     if (rc == TSM_OK)
         rc = receive_files(&run, dir, &u, err);
     if (rc == TSM_OK && u.files)
