@@ -208,6 +208,16 @@ all_kinds() {
     done
 }
 
+@test "a statement that the server refuses fails the load of an export" {
+    serve
+    printf '%s\n' '# DDL' 'CREATE DATABASE db WITH DURATION 1s' >bad
+    run ! tsm-ingest -d data -b db bad
+    [[ $output == *"duration must be at least"* ]]
+    tsm-query -d data 'CREATE DATABASE db WITH DURATION 9d'
+    printf '%s\n' '# DDL' 'CREATE DATABASE db WITH NAME autogen' '# DML' 'm v=1' |
+        tsm-ingest -d data -b db
+}
+
 @test "the endpoint in a URL wins over that of the environment" {
     start_store
     weeks 0 1

@@ -80,7 +80,8 @@ static bool says(const struct tsm_remote_writer *w, const char *beginning)
 /* ---- database and policy --------------------------------------------------------------------- */
 
 /* A statement that fails is answered with status 200 and
- * {"results":[{"statement_id":0,"error":"…"}]}. */
+ * {"results":[{"statement_id":0,"error":"…"}]}. Points can go into a policy that exists, whatever
+ * its settings are. */
 static int failure_in_results(const struct tsm_remote_writer *w, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -90,19 +91,31 @@ static int failure_in_results(const struct tsm_remote_writer *w, struct tsm_err 
     for (size_t i = 0; i < json_array_size(results) && rc == TSM_OK; i++) {
         const char *message = json_string_value(
             json_object_get(json_array_get(results, i), "error"));
-        if (message)
+        if (message && strcmp(message, "retention policy already exists") != 0)
             rc = tsm_err_set(err, TSM_EQUERY, "%s", message);
     }
     json_decref(root);
     return rc;
 }
 
+static int take_results(void *ctx, const char *type, const uint8_t *p, size_t n,
+                        struct tsm_err *err)
+{
+    (void)type, (void)err;
+    tsm_buf_add(ctx, p, n);
+    return TSM_OK;
+}
+
 int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str statement,
                                 struct tsm_err *err)
 {
     struct tsm_client_parameter q = {"q", statement};
-    struct tsm_client_request r = {
-        .path = "/query", .parameters = &q, .nparameters = 1, .form = true};
+    struct tsm_client_request r = {.path = "/query",
+                                   .parameters = &q,
+                                   .nparameters = 1,
+                                   .form = true,
+                                   .take = take_results,
+                                   .ctx = &w->text};
     long status;
     int rc = tsm_client_do(w->client, &r, &status, &w->text, err);
     if (rc == TSM_OK && status / 100 != 2)
