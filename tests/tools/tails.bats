@@ -107,7 +107,11 @@ is_refused() {
     stop_server
     points 0 1 | ingest
     touch -d '3 days ago' "$shard"/*.tsm
+    mv "$first".tsm aside # release 0.3.0 also evicted a file that overlaps an older one
     folder -q -d data --evict
+    mv aside "$first".tsm
+    forget_notes
+    folder -q -d data
     [ -e "$shard"/500000001-000000001.tsm.tail ]
     touch "$first".tsm
     total_is 2000,2000
