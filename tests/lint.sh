@@ -134,17 +134,17 @@ links() {
     done | none
 }
 
-# docs/tour.md names files and functions in `…`. The files exist, and a function() is in the last file named before it.
+# docs/design/tour.md names files and functions in `…`. The files exist, and a function() is in the last file named before it.
 tour() {
     local name place=lib
-    awk 'BEGIN {RS = "`"} NR % 2 == 0' docs/tour.md | while read -r name; do
+    awk 'BEGIN {RS = "`"} NR % 2 == 0' docs/design/tour.md | while read -r name; do
         case $name in
         cmd/* | docs/* | lib/* | tests/*)
             place=$name
-            [ -e "$place" ] || echo "docs/tour.md: no file $place"
+            [ -e "$place" ] || echo "docs/design/tour.md: no file $place"
             ;;
         *'()')
-            grep -qrE "^[a-z].*\b${name%??}\(" "$place" 2>/dev/null || echo "docs/tour.md: no $name in $place"
+            grep -qrE "^[a-z].*\b${name%??}\(" "$place" 2>/dev/null || echo "docs/design/tour.md: no $name in $place"
             ;;
         esac
     done | none
@@ -162,6 +162,6 @@ check "files are short" short_files
 check "the library has no global mutable state" no_globals
 check "manual pages render without warnings" manual
 check "links between documents lead somewhere" links
-check "what docs/tour.md names exists" tour
+check "what docs/design/tour.md names exists" tour
 echo "1..$number"
 [ $failed -eq 0 ]
