@@ -342,6 +342,7 @@ install: all
 	install -m 644 share/sysusers.d/tsmkit.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d
 	install -m 644 README.md CHANGELOG.md LICENSE $(DOC)
 	install -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) $(DOC)/docs
+	for d in design format; do install -D -m 644 -t $(DOC)/docs/$$d docs/$$d/*.md || exit 1; done
 	install -m 755 $(filter-out examples/demo.sh,$(wildcard examples/*.sh)) $(DOC)/examples
 	install -m 644 $(wildcard examples/*.yaml) $(DOC)/examples
 	for s in $(SERVICES); do [ -e $(CONFIGURATION)/$$s.yaml ] || $(SERVICE_CONFIGURATION) >$(CONFIGURATION)/$$s.yaml || exit 1; done

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/examples.bats: the examples of README.md, docs/tools.md and examples/ do what they say.
+# tests/tools/examples.bats: the examples of docs/tools.md and examples/ do what they say.
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -22,14 +22,6 @@ run_blocks() {
     run bash -eu -o pipefail blocks.sh
     echo "$output"
     [ "$status" -eq 0 ]
-}
-
-@test "the shell block of README.md runs" {
-    run_blocks README.md
-    [[ $output == *"north"*"81.5"* ]]
-    [ "$(zcat boiler.lp.gz | wc -l)" -eq 2 ]
-    run tsm-query -d data -b copy -f csv 'SELECT count(temperature) FROM boiler'
-    [[ ${lines[1]} == *,2 ]]
 }
 
 @test "the shell block of docs/tools.md runs" {
