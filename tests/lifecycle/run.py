@@ -1,6 +1,6 @@
 """The lifecycle test: real programs under drawn operations and mistakes, against a model.
 
-Prints TAP, with a result for each run. docs/decisions.md (Tests) describes the design.
+Prints TAP, with a result for each run. docs/design/tests.md describes the design.
 """
 
 import argparse
