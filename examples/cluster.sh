@@ -1,6 +1,6 @@
 #!/bin/sh
 # cluster.sh DIR [PORT]: a whole cluster on this machine, to try things out: a first group that keeps the map, two groups
-# with points, nine stores for finished files, and tsm-proxy as the one door, on PORT (7076). All of it listens on 127.0.0.1,
+# with points, nine stores for finished files, and tsm-proxy on PORT (7076). All of it listens on 127.0.0.1,
 # keeps its data in DIR, and ends with Ctrl-C. On real machines each line `node` and `store` is one machine's command.
 # NODE_OPTIONS in the environment: more options for the nodes, as '--memory 512M'.
 # shellcheck disable=SC2086 # they are words

@@ -1,4 +1,4 @@
-# Alarms for Prometheus about tsm-proxy; see docs/operating.md for what to do. In prometheus.yml:
+# Prometheus alerts for tsm-proxy; see docs/monitoring.md. In prometheus.yml:
 #
 #   rule_files: [prometheus-alerts.yaml, prometheus-alerts-proxy.yaml]
 #   scrape_configs:

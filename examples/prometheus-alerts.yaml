@@ -1,11 +1,11 @@
-# Alarms for Prometheus about a group of tsm-raftd; see docs/operating.md for what to do. In prometheus.yml:
+# Prometheus alerts for a group of tsm-raftd; see docs/monitoring.md. In prometheus.yml:
 #
 #   rule_files: [prometheus-alerts.yaml]
 #   scrape_configs:
 #     - job_name: tsmkit
 #       static_configs: [{targets: ["a:8086", "b:8086", "c:8086"]}]
 #
-# Each member has the figures of all. So one that answers is enough, and what one says of another is compared.
+# Use one job for each group. Each member reports the metrics of all, so one that answers is enough.
 groups:
   - name: tsmkit
     rules:

@@ -20,7 +20,7 @@ data: ./tsm-spool
 spool-size: 4G
 drain-limit: 32M
 
-# ---- who may do what ----
+# ---- authentication; see docs/security.md ----
 auth: false
 ping-auth: false
 metrics-auth: false

@@ -19,7 +19,7 @@ max-connections: 2500
 max-body-size: 25000000
 max-row-limit: 0
 
-# ---- who may do what ----
+# ---- authentication; see docs/security.md ----
 auth: false
 ping-auth: false
 metrics-auth: false
@@ -56,7 +56,7 @@ future-limit: 0s
 monitor-interval: 0s
 reserve: ""
 
-# ---- the group of this node; see docs/operating.md ----
+# ---- replication; see docs/replication.md ----
 raft-address: ""
 cluster-key: ""
 raft-tls-certificate: ""
@@ -67,7 +67,7 @@ store-timeout: 10m
 replicas: 2
 store-io-limit: 100M
 
-# ---- a cluster of several groups: members of the first one; see docs/operating.md ----
+# ---- sharding: members of the first group; see docs/sharding.md ----
 map: ""
 url: ""
 

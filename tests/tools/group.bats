@@ -281,7 +281,7 @@ noticed() {
     [ "$(grep -c 'members know each other by has changed' "log$1")" -eq "$2" ]
 }
 
-# The steps in docs/operating.md.
+# The steps in docs/security.md.
 @test "the key of a group changes while it runs, one member after the other" {
     local old new n p=0
     old=$(cat key)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/tasks.bats: what docs/operating.md tells to do with a group, while writers write (tests/torture/tasks.py).
+# tests/tools/tasks.bats: what docs/replication.md tells to do with a group, while writers write (tests/torture/tasks.py).
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)

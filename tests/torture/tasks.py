@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tests/torture/tasks.py: everything that docs/operating.md does with a group, and the ways in which a leader fails, while writers
+"""tests/torture/tasks.py: everything that docs/replication.md does with a group, and the ways in which a leader fails, while writers
 write to all members. After each task all members have to agree with the writers. Prints for each how long it took, the longest pause
 of a writer, requests that were refused (the writer tries again), and those without an outcome. Exits 1 when a point is lost, doubled or
 taken back, or a task fails.
