@@ -17,14 +17,12 @@
  *
  * The files:
  *
- *   snapshot.[ch]    the list of all files, with sizes and digests
  *   orders.c         entries about the files of all members
  *   compactor.[ch]   compactions
  *   files.[ch]       all members of a group have the same files
  *   exchange.[ch]    files of another member take the place of this one's
  *   copy.[ch]        a copy of all files, for a member that is far behind
  *   moment.c         the same as of one entry, for a backup
- *   backup.[ch]      the directory of a backup
  *   install.[ch]     that member takes it
  *   scrub.[ch]       all files are read again from time to time
  *

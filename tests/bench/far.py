@@ -65,6 +65,7 @@ def by_program(folder, directory, text, options):
 
 def by_daemon(folder, directory, text, options):
     """The same as the first query of a daemon, which has no connection to the bucket yet."""
+    shutil.rmtree(f"{directory}/raft", ignore_errors=True)  # older programs refuse a newer log
     with server([f"{folder}/tsm-raftd", "-q", "-d", directory, "--bind", f"127.0.0.1:{HTTP}",
                  *options], f"http://127.0.0.1:{HTTP}/ping"):
         start = time.monotonic()
