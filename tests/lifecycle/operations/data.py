@@ -55,11 +55,14 @@ def write(w, rng):
     return store_batch(w, db, rp, rng)
 
 
+def write_late(w, rng, key):
+    """One late point, in a file that is too small to be evicted."""
+    return store(w, key.db, key.rp, f'{key.series} s="late",i={rng.randrange(99)}i {key.time}\n')
+
+
 @operation(POINTS, early=True)
 def overwrite(w, rng):
-    """One late point, in a file that is too small to be evicted."""
-    key = some_key(w, rng)
-    return store(w, key.db, key.rp, f'{key.series} s="late",i={rng.randrange(99)}i {key.time}\n')
+    return write_late(w, rng, some_key(w, rng))
 
 
 @operation(POINTS, early=True)

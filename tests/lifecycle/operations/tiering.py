@@ -27,6 +27,13 @@ def members_follow(w):
         wait_for("equal tails", lambda: all(tails(d) == tails(w.site.dir) for d in w.site.dirs))
 
 
+def members_catch_up(w):
+    """A run that was killed has not told the members of its work. The next run does."""
+    if len(w.site.dirs) > 1:
+        w.ship()
+    members_follow(w)
+
+
 def records(w):
     return {row[0] for row in w.table("--waiting")}
 
@@ -86,7 +93,9 @@ def rewrite_evicted(w, rng):
 @operation(POINTS, modern=True)
 def get_back(w, rng):
     """Evicted shards are dropped by mistake, and restored from what waits in the pool."""
-    data.overwrite(w, rng)  # the pool only gets files, and a writer makes them of influxd's WAL
+    for holds in data.shards(w).values():  # the pool only gets files: a writer empties a WAL
+        if keys := sorted(filter(holds, w.model.points)):
+            data.write_late(w, rng, rng.choice(keys))
     evict(w, rng)
     w.ship()
     known, before, shards, tails = records(w), w.model.copy().points, data.shards(w), w.tails()
@@ -115,7 +124,7 @@ def end_grace(w, rng):
 
 @operation(TAILS)
 def move_pool(w, rng):
-    members_follow(w)
+    members_catch_up(w)
     if w.scene.pool == "bucket" and rng.random() < 0.5:
         w.pool.change_address()
     else:
