@@ -52,10 +52,11 @@ class World:
         path.write_text(f"[default]\naws_access_key_id={self.key}\naws_secret_access_key=secret\n")
         path.rename(self.machine.env["AWS_SHARED_CREDENTIALS_FILE"])
 
-    def tails(self):
+    def tails(self, directory=None):
         """A killed command may leave a tail beside its file. That file is not evicted."""
-        local = self.local_files()
-        return {t for t in files(self.site.dir, "*.tsm.tail") if t.with_suffix("") not in local}
+        directory = directory or self.site.dir
+        local = files(directory, "*.tsm")
+        return {t for t in files(directory, "*.tsm.tail") if t.with_suffix("") not in local}
 
     def local_files(self):
         return files(self.site.dir, "*.tsm")

@@ -5,7 +5,6 @@ from checks import check_site
 from machine import wait_for
 from model import expect
 from registry import POINTS, TAILS, operation
-from sites import files
 
 from . import data
 
@@ -21,7 +20,7 @@ def members_follow(w):
     """What is evicted or fetched on the leader is so on the other members a little later."""
 
     def tails(directory):
-        return {name: (directory / name).read_bytes() for name in files(directory, "*.tsm.tail")}
+        return {name: (directory / name).read_bytes() for name in w.tails(directory)}
 
     if len(w.site.dirs) > 1:
         wait_for("equal tails", lambda: all(tails(d) == tails(w.site.dir) for d in w.site.dirs))
