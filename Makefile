@@ -36,7 +36,7 @@ CC = gcc
 endif
 OPTIMIZE ?= $(if $(SANITIZER),-O1,-O2)
 WARNINGS = -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla -Wpointer-arith -Wwrite-strings
-override CPPFLAGS += -D_GNU_SOURCE -DTSM_VERSION_TEXT='"$(VERSION)"' -Ilib
+override CPPFLAGS += -D_GNU_SOURCE -DTSM_VERSION_TEXT='"$(VERSION)"' -Ilib -Icmd
 CFLAGS ?= -g
 override CFLAGS := -std=c11 $(OPTIMIZE) $(WARNINGS) -fno-math-errno -pthread $(CFLAGS)
 override LDFLAGS += -pthread -Wl,--as-needed
@@ -62,7 +62,7 @@ override LDFLAGS += -fsanitize=$(SANITIZER)
 endif
 
 LIB_SOURCES := $(sort $(shell find lib -name "*.c"))
-PROGRAMS := $(patsubst cmd/%.c,%,$(sort $(wildcard cmd/*.c)))
+PROGRAMS := $(notdir $(sort $(wildcard cmd/*)))
 UNIT_TESTS := $(patsubst tests/unit/%.c,%,$(sort $(wildcard tests/unit/test_*.c)))
 UNIT_SUPPORT := $(filter-out $(wildcard tests/unit/test_*.c),$(wildcard tests/unit/*.c))
 FUZZERS := $(patsubst tests/fuzz/%.c,%,$(sort $(wildcard tests/fuzz/fuzz_*.c)))
@@ -91,7 +91,9 @@ $(LIB): $(LIB_OBJECTS)
 	@rm -f $@
 	$(AR) rcs $@ $^
 
-$(PROGRAMS:%=$(BUILD)/%): $(BUILD)/%: $(BUILD)/cmd/%.o $(LIB)
+objects_of = $(patsubst %.c,$(BUILD)/%.o,$(sort $(wildcard cmd/$(1)/*.c)))
+.SECONDEXPANSION:
+$(PROGRAMS:%=$(BUILD)/%): $(BUILD)/%: $$(call objects_of,$$*) $(LIB)
 	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 $(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(UNIT_SUPPORT:%.c=$(BUILD)/%.o) $(LIB)
@@ -111,7 +113,7 @@ WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthre
 	MHD_queue_response MHD_destroy_response
 $(BUILD)/tests/world/%.o: override CPPFLAGS += -Itests/unit -Itests/torture
 $(BUILD)/unit/test_world: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/world/*.c) tests/unit/power_fs.c tests/unit/power_cut.c \
-	tests/torture/odd_snappy.c) $(LIB)
+	tests/torture/odd_snappy.c) $(filter-out %/main.o,$(call objects_of,tsm-cluster)) $(LIB)
 	@mkdir -p $(@D)
 	$(CC) $(LDFLAGS) $(WORLD_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS) -lcmocka
 
@@ -123,12 +125,12 @@ torture-programs: $(BUILD)/torture/cuts $(BUILD)/torture/requests $(BUILD)/tortu
 	$(BUILD)/torture/pause.so $(BUILD)/torture/odd-raftd $(BUILD)/torture/next-raftd
 
 # A member whose files have other bytes than those of the others.
-$(BUILD)/torture/odd-raftd: $(BUILD)/cmd/tsm-raftd.o $(BUILD)/tests/torture/odd_snappy.o $(LIB)
+$(BUILD)/torture/odd-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture/odd_snappy.o $(LIB)
 	@mkdir -p $(@D)
 	$(CC) $(LDFLAGS) -Wl,--wrap=snappy_compress -Wl,--defsym=__wrap_snappy_compress=odd_snappy_compress -o $@ $^ $(LDLIBS)
 
 # A program of the future, for upgrades.
-$(BUILD)/torture/next-raftd: $(BUILD)/cmd/tsm-raftd.o $(BUILD)/tests/torture/next_level.o $(LIB)
+$(BUILD)/torture/next-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture/next_level.o $(LIB)
 	@mkdir -p $(@D)
 	$(CC) $(LDFLAGS) -Wl,--wrap=tsm_entry_level_known -o $@ $^ $(LDLIBS)
 

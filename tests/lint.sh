@@ -34,7 +34,7 @@ form() {
 }
 
 analysis() {
-    cppcheck --quiet --std=c11 --language=c --error-exitcode=1 --inline-suppr -j 2 -Ilib -D_GNU_SOURCE \
+    cppcheck --quiet --std=c11 --language=c --error-exitcode=1 --inline-suppr -j 2 -Ilib -Icmd -D_GNU_SOURCE \
         -DTSM_VERSION_TEXT='""' --enable=warning,performance,portability --library=posix,gnu \
         --suppressions-list=tests/cppcheck.txt lib cmd tests/bench
 }
@@ -61,10 +61,11 @@ layers() {
     git grep -nE '^#include "[a-z/]+/[a-z0-9_]+\.h"' -- 'lib/*.c' 'lib/*.h' | awk -F'[:"]' '
         function folder(path) { sub("/[^/]*$", "", path); return path }
         BEGIN {
-            n = split("base sys pool raft net/http net/page codec format influxql " \
+            n = split("base sys pool raft net/http net/page codec format meta influxql " \
                 "store/memory store/disk store/read store/compact store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
-                "result net/api net/client net/objects net/backup net/inlet proxy cluster ship cli", order, " ")
+                "result net/api net/client net/objects net/backup net/inlet proxy " \
+                "cluster/state cluster/transfer cluster cluster/routes ship move cli", order, " ")
             for (i = 1; i <= n; i++) rank[order[i]] = i
         }
         {

@@ -8,7 +8,7 @@
 #ifndef TSM_BACKUP_BORDERS_H
 #define TSM_BACKUP_BORDERS_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 /* Appends the statements to run before and after the points of a shard of `backup` are written to
  * this database and policy. False: none are needed. */

@@ -18,8 +18,8 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
 /* The same for all shards, sorted. m is empty, and also gets the directory's meta.db. */
 int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
                       struct tsm_err *err);
-/* The same for the answer of a daemon that has made a copy (cluster/copy.h). TSM_ENOTFOUND: a file
- * without a link has changed since; another copy is needed. */
+/* The same for the answer of a daemon that has made a copy (cluster/transfer/copy.h).
+ * TSM_ENOTFOUND: a file without a link has changed since; another copy is needed. */
 int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
                  struct tsm_manifest *m, struct tsm_err *err);
 /* RAFT/copy-NUMBER/FILE; tsm_free. */

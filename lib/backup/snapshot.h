@@ -4,14 +4,14 @@
  *
  *   byte      version, 1
  *   uvarint   index of the entry
- *   uvarint   length, meta.db (format/meta_db.h, without a seal)
+ *   uvarint   length, meta.db (meta/meta_db.h, without a seal)
  *   uvarint   number of shards, each:
  *               uvarint length, database; uvarint length, retention policy; uvarint shard
  *               uvarint number of files, each:
  *                 uvarint length, name; uvarint bytes; svarint time of its last change
  *                 8 bytes XXH3-64 of its content, big-endian; 0: not known yet
- *   uvarint   level of the group (cluster/entry.h); missing: 1
- *   uvarint   length, senders (cluster/senders.h); missing: there are none
+ *   uvarint   level of the group (cluster/state/entry.h); missing: 1
+ *   uvarint   length, senders (cluster/state/senders.h); missing: there are none
  *
  * Each snapshot reads only some of the files that were there before the first one. So a digest may
  * come later than its file.
@@ -20,7 +20,7 @@
 #define TSM_CLUSTER_SNAPSHOT_H
 
 #include "base/arena.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 struct tsm_snapshot_file {
     struct tsm_str name;

@@ -6,6 +6,21 @@
 #include "net/client/daemon.h"
 #include "base/banned.h"
 
+static void log_in(const struct tsm_common *common, struct tsm_client_options *o)
+{
+    o->user = common->user;
+    o->advice = ": use option -u and TSM_PASSWORD";
+    o->password = common->user ? getenv("TSM_PASSWORD") : NULL;
+    o->insecure = common->insecure;
+}
+
+struct tsm_client_options tsm_server_options(const struct tsm_common *common)
+{
+    struct tsm_client_options o = {0};
+    log_in(common, &o);
+    return o;
+}
+
 int tsm_server_client(const struct tsm_common *common, const struct tsm_client_options *opt,
                       struct tsm_client **c, struct tsm_err *err)
 {
@@ -18,10 +33,7 @@ int tsm_server_client(const struct tsm_common *common, const struct tsm_client_o
         return rc;
     if (common->host) {
         o.url = common->host;
-        o.user = common->user;
-        o.advice = ": use option -u and TSM_PASSWORD";
-        o.password = common->user ? getenv("TSM_PASSWORD") : NULL;
-        o.insecure = common->insecure;
+        log_in(common, &o);
     } else if (lives) {
         o.url = tsm_buf_cstr(&url);
     } else {

@@ -8,6 +8,8 @@
 #include "cli/options.h"
 #include "net/client/client.h"
 
+/* The credentials and TLS settings of the command line, without a URL. */
+struct tsm_client_options tsm_server_options(const struct tsm_common *common);
 /* *c is the client to use; NULL: the program works on the directory itself. stop and warn are those
  * of struct tsm_client_options, and may be NULL. TSM_EUSAGE. TSM_EACCESS: there is a daemon, but
  * this user may not use it. */

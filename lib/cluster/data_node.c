@@ -18,7 +18,7 @@
 #include "cluster/readers.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
-#include "cluster/install.h"
+#include "cluster/transfer/install.h"
 #include "cluster/scrub.h"
 #include "cluster/stores.h"
 #include "cluster/tap.h"

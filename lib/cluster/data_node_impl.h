@@ -5,10 +5,10 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "cluster/copy.h"
+#include "cluster/transfer/copy.h"
 #include "cluster/data_node.h"
-#include "cluster/entry.h"
-#include "cluster/senders.h"
+#include "cluster/state/entry.h"
+#include "cluster/state/senders.h"
 #include "backup/snapshot.h"
 #include "raft/node.h"
 
@@ -126,10 +126,11 @@ struct tsm_data_node {
     bool map_only;                 /* role meta: it takes no points */
     struct tsm_stores *stores;     /* or NULL */
     atomic_ullong index;           /* of the last entry that the engine may have something of */
-    atomic_ullong level;           /* of the group (cluster/entry.h) */
+    atomic_ullong level;           /* of the group (cluster/state/entry.h) */
     atomic_llong clock;            /* the newest time that an entry has got */
     atomic_bool caught_up;         /* with its group, since the start */
-    atomic_ullong complete_from;   /* the data is not sound before this entry (cluster/install.h) */
+    atomic_ullong
+        complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
     struct tsm_service service;
     struct tsm_backend backend;
     size_t pending_max, entry_max;
@@ -236,8 +237,8 @@ void tsm_node_look_at_size(struct tsm_data_node *n, size_t more);
 
 /* ---- moment.c ---- */
 
-/* Makes a copy (cluster/copy.h) that has everything up to one entry, and nothing of later ones; out
- * is as of tsm_copies_take(). Any thread. TSM_EBUSY: try again. */
+/* Makes a copy (cluster/transfer/copy.h) that has everything up to one entry, and nothing of later
+ * ones; out is as of tsm_copies_take(). Any thread. TSM_EBUSY: try again. */
 int tsm_node_take_copy(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_err *err);
 /* By who applies an entry `flush`: everything up to mark goes to files. own: as this node has
  * proposed it; or NULL. */

@@ -4,7 +4,7 @@
  * At an entry `flush` all members write their points to files. Then the leader lists the shards
  * that have changed, and proposes the lists as entries `files`. Most members have made the same
  * files by then. Who has others gets the leader's, and puts them in the place of its own
- * (cluster/exchange.h).
+ * (cluster/transfer/exchange.h).
  *
  * A list belongs to the flush after which it was made. A member may take it over as long as its own
  * files of that shard have nothing newer. Else it leaves them alone: a later list settles it. Who

@@ -5,7 +5,7 @@
 
 #include "base/alloc.h"
 #include "cluster/compactor.h"
-#include "cluster/exchange.h"
+#include "cluster/transfer/exchange.h"
 #include "cluster/files_impl.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"

@@ -7,7 +7,7 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
-#include "proxy/target.h"
+#include "net/client/target.h"
 #include "base/banned.h"
 
 enum {

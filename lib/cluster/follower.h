@@ -1,6 +1,6 @@
 /*
  * cluster/follower.h: a node of a cluster with several groups, and the first group, which keeps the
- * map (format/meta_map.h).
+ * map (meta/meta_map.h).
  *
  * Every node tells the first group where it is and how much room it has, and asks for the map. A
  * node of another group proposes what has changed as one entry, so that its group takes over

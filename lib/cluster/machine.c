@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/exchange.h"
+#include "cluster/transfer/exchange.h"
 #include "cluster/ingress.h"
 #include "base/banned.h"
 

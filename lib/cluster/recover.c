@@ -2,8 +2,8 @@
 #include "cluster/recover.h"
 
 #include "base/alloc.h"
-#include "cluster/entry.h"
-#include "cluster/install.h"
+#include "cluster/state/entry.h"
+#include "cluster/transfer/install.h"
 #include "raft/legacy.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"

@@ -128,8 +128,8 @@ int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err)
     return propose(own, err);
 }
 
-/* At level 1 an entry has neither an id nor a map (cluster/entry.h). So a request with an id is
- * refused until this node knows the level of its group. One with a map is refused until that is
+/* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
+ * is refused until this node knows the level of its group. One with a map is refused until that is
  * level 2: each group of a map gets there. */
 static int check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
                        struct tsm_err *err)

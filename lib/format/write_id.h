@@ -2,7 +2,8 @@
  * format/write_id.h: whose write it is, and which one of his.
  *
  * Who gets no answer sends again, and nobody can tell what became of the first time. So tsm-proxy
- * numbers what it writes and changes. A group carries out each number once (cluster/senders.h).
+ * numbers what it writes and changes. A group carries out each number once
+ * (cluster/state/senders.h).
  */
 #ifndef TSM_FORMAT_WRITE_ID_H
 #define TSM_FORMAT_WRITE_ID_H

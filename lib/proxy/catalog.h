@@ -9,7 +9,7 @@
 #ifndef TSM_PROXY_CATALOG_H
 #define TSM_PROXY_CATALOG_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "proxy/servers.h"
 
 struct tsm_catalog_options {

@@ -5,7 +5,7 @@
 
 #include "net/api/rejected.h"
 #include "proxy/parcel.h"
-#include "proxy/target.h"
+#include "net/client/target.h"
 
 enum tsm_delivery_end {
     TSM_DELIVERY_DONE,

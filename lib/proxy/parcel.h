@@ -10,7 +10,7 @@
 
 #include "base/buf.h"
 #include "format/line.h"
-#include "format/meta_map.h"
+#include "meta/meta_map.h"
 
 enum tsm_parcel_kind {
     TSM_PARCEL_POINTS = 1, /* content: line protocol with times in nanoseconds */
@@ -34,7 +34,7 @@ struct tsm_parcel {
 
 /* The database of a parcel for a group has three parts, with zero bytes between them:
  * - its name;
- * - its `created` (format/meta_db.h), which a later database with the same name does not share;
+ * - its `created` (meta/meta_db.h), which a later database with the same name does not share;
  * - EPOCH.VERSION of the map by which the group was chosen. */
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
                          uint64_t created);

@@ -11,7 +11,7 @@
 #include "net/api/api.h"
 #include "net/api/call.h"
 #include "net/http/request.h"
-#include "proxy/target.h"
+#include "net/client/target.h"
 #include "base/banned.h"
 
 enum { PATIENCE_MS = 1000 };

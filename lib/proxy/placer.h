@@ -6,7 +6,7 @@
 #ifndef TSM_PROXY_PLACER_H
 #define TSM_PROXY_PLACER_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "proxy/catalog.h"
 
 /* A write that waits; the first member of the caller's own struct. */

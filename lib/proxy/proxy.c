@@ -23,7 +23,7 @@
 #include "proxy/relay.h"
 #include "proxy/scope.h"
 #include "proxy/servers.h"
-#include "proxy/token.h"
+#include "net/client/token.h"
 #include "proxy/writing.h"
 #include "query/change/change.h"
 #include "result/cell_text.h"

@@ -14,7 +14,7 @@
 #define TSM_PROXY_QUEUE_H
 
 #include "proxy/parcel.h"
-#include "proxy/target.h"
+#include "net/client/target.h"
 #include "sys/fs.h"
 
 /* What became of a parcel. Texts are valid until tsm_delivered_fn returns. */

@@ -4,7 +4,7 @@
 #include "base/account.h"
 #include "base/time.h"
 #include "net/api/call.h"
-#include "proxy/token.h"
+#include "net/client/token.h"
 #include "sys/output.h"
 #include "base/banned.h"
 

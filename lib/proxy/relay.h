@@ -4,7 +4,7 @@
 #define TSM_PROXY_RELAY_H
 
 #include "net/api/service.h"
-#include "proxy/target.h"
+#include "net/client/target.h"
 
 /* As relay() of struct tsm_service. The caller's own credentials go along. changes: the query must
  * not be carried out twice. TSM_EUNKNOWN: nobody can tell whether it was. */

@@ -2,7 +2,7 @@
 #include "proxy/router.h"
 
 #include "base/alloc.h"
-#include "format/meta_rules.h"
+#include "meta/meta_rules.h"
 #include "base/banned.h"
 
 static void note_missing(struct tsm_routing *r, struct tsm_str name)

@@ -1,11 +1,11 @@
 /*
- * proxy/router.h: which group of a cluster gets which points, by the map (format/meta_map.h).
+ * proxy/router.h: which group of a cluster gets which points, by the map (meta/meta_map.h).
  */
 #ifndef TSM_PROXY_ROUTER_H
 #define TSM_PROXY_ROUTER_H
 
 #include "format/line.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 struct tsm_routing {  /* of a write; zeroed at first, reusable */
     uint64_t *groups; /* per point: the number of its group; 0: none */

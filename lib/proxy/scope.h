@@ -10,7 +10,7 @@
 #define TSM_PROXY_SCOPE_H
 
 #include "net/api/service.h"
-#include "proxy/target.h"
+#include "net/client/target.h"
 
 struct tsm_scope_group {
     uint64_t number;

@@ -18,7 +18,7 @@ struct tsm_raft_report {
     int64_t clock;       /* its wall clock when it sent this, nanoseconds since 1970 */
     uint64_t free_bytes; /* on its disk */
     uint64_t lacks; /* bytes of entries that the receiver has not applied, as the sender sees it */
-    uint64_t level; /* the highest that its program knows (cluster/entry.h); 0: of none */
+    uint64_t level; /* the highest that its program knows (cluster/state/entry.h); 0: of none */
     uint64_t undone_ms;  /* since it tries to finish a delete, and cannot; 0: there is none */
     uint64_t failing_ms; /* since its disk does not let it apply entries; 0: it does */
     char version[32];    /* of its program */

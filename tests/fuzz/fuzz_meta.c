@@ -1,7 +1,8 @@
-/* tests/fuzz/fuzz_meta.c: any bytes as meta.db; what is read is written, read again and written the same. */
+/* tests/fuzz/fuzz_meta.c: any bytes as meta.db; what is read is written, read again and written the
+ * same. */
 #include <stdlib.h>
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n);
 

@@ -7,8 +7,8 @@ setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     BUILD=${BUILD:-$root/build}
     programs=()
-    for source in "$root"/cmd/*.c; do
-        programs+=("$(basename "$source" .c)")
+    for source in "$root"/cmd/*; do
+        programs+=("$(basename "$source")")
     done
 }
 

@@ -13,7 +13,7 @@
 #include "engine_grid.h"
 
 #include "base/alloc.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
 #include "store/read/scan.h"
 

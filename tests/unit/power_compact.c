@@ -6,7 +6,7 @@
 
 #include "base/alloc.h"
 #include "fenced.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "power_oracle.h"
 #include "store/compact/compaction_plan.h"
 #include "store/compact/compaction_run.h"

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
 #include "store/read/scan.h"
 

@@ -14,7 +14,7 @@
 #include "base/alloc.h"
 #include "codec/block.h"
 #include "engine_grid.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "shard_maker.h"
 #include "store/engine/flush_file.h"
 

@@ -11,7 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
-#include "cluster/entry.h"
+#include "cluster/state/entry.h"
 #include "backup/snapshot.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <cmocka.h>
 
-#include "cluster/exchange.h"
+#include "cluster/transfer/exchange.h"
 #include "faulty_fs.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"

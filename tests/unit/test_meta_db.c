@@ -10,7 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 static void read_golden(struct tsm_buf *out)
 {

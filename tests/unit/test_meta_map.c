@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 /* Ids of groups (base/group_id.h). */
 #define A UINT64_C(0xa00000001)

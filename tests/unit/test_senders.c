@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/time.h"
-#include "cluster/senders.h"
+#include "cluster/state/senders.h"
 
 static const struct tsm_outcome stored = {0};
 

@@ -14,7 +14,7 @@
 #include "base/bytes.h"
 #include "codec/block.h"
 #include "faulty_fs.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "format/tsm_reader.h"
 #include "format/tsm_writer.h"
 #include "store/disk/data_dir.h"

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "cli/cluster.h"
+#include "tsm-cluster/cluster.h"
 #include "process.h"
 
 bool map_talks;

@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/time.h"
 #include "backup/folder.h"
-#include "cluster/cluster_routes.h"
+#include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node_impl.h"
 #include "net/api/api.h"
 #include "network.h"

@@ -24,7 +24,7 @@ struct member {
     const char *map;     /* URLs of the first group, if there are several; else NULL */
     bool is_proxy;       /* in front of them */
     struct tsm_api *api; /* with a map: serves HTTP */
-    uint64_t level;      /* that its program knows (cluster/entry.h); 0: the present one */
+    uint64_t level;      /* that its program knows (cluster/state/entry.h); 0: the present one */
     int64_t slow_until;  /* its disk hangs */
     unsigned failures;   /* so many entries fail half-way, as the disk does */
     int64_t back_at;     /* when it starts again, if it is down */

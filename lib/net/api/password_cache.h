@@ -2,7 +2,7 @@
 #ifndef TSM_NET_API_PASSWORD_CACHE_H
 #define TSM_NET_API_PASSWORD_CACHE_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 struct tsm_password_cache;
 

@@ -10,7 +10,7 @@
 #ifndef TSM_NET_SUBSCRIBERS_H
 #define TSM_NET_SUBSCRIBERS_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 struct tsm_subscribers;
 

@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "format/write_id.h"
 #include "influxql/ast.h"
 #include "store/disk/damage.h"
@@ -30,8 +30,8 @@ struct tsm_change {
      * written at the same place, with the same points. */
     struct tsm_str shard_db, shard_rp;
     int64_t shard_start;
-    /* A change of the map (format/meta_map.h), as bytes. Then there is no text. Groups know this
-     * from level 2 on (cluster/entry.h). */
+    /* A change of the map (meta/meta_map.h), as bytes. Then there is no text. Groups know this
+     * from level 2 on (cluster/state/entry.h). */
     struct tsm_str map;
     /* Who asks has logged in as a user of a node that had no map then. Not stored or sent. */
     bool own_users;
@@ -50,7 +50,8 @@ bool tsm_statement_deletes(const struct tsm_statement *st);
 /* Whether it is a DELETE with a source that names a retention policy. */
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
-/* The level of a group (cluster/entry.h) from which it has write limits and DELETE FROM rp.m. */
+/* The level of a group (cluster/state/entry.h) from which it has write limits and DELETE FROM
+ * rp.m. */
 enum { TSM_LEVEL_LIMITS = 3 };
 /* TSM_EQUERY: the statement needs that level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);

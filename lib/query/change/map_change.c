@@ -1,4 +1,4 @@
-/* query/change/map_change.c: carries out a change of the map (format/meta_map.h). */
+/* query/change/map_change.c: carries out a change of the map (meta/meta_map.h). */
 #include "query/change/change_place.h"
 
 #include "base/banned.h"

@@ -5,7 +5,7 @@
 #ifndef TSM_QUERY_REPEAT_H
 #define TSM_QUERY_REPEAT_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "influxql/ast.h"
 
 /* The stored query that c repeats, or NULL. text is c with complete names. *rounded: the stored

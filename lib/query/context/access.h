@@ -6,7 +6,7 @@
 #ifndef TSM_QUERY_ACCESS_H
 #define TSM_QUERY_ACCESS_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "influxql/ast.h"
 
 /* What a statement needs: that the user is an admin, or has a privilege on a database. */

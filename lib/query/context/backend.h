@@ -9,7 +9,7 @@
 #define TSM_QUERY_BACKEND_H
 
 #include "format/line.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "store/read/shard.h"
 
 struct tsm_change; /* query/change/change.h */

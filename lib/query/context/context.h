@@ -6,7 +6,7 @@
 #define TSM_QUERY_CONTEXT_H
 
 #include "base/finder.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "query/context/options.h"
 
 struct tsm_query_ctx {

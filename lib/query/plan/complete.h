@@ -5,7 +5,7 @@
 #ifndef TSM_QUERY_COMPLETE_H
 #define TSM_QUERY_COMPLETE_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "influxql/ast.h"
 
 /* Makes a copy of s in the arena, with complete names in INTO, FROM and subqueries. Parts without

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/num.h"
-#include "format/meta_rules.h"
+#include "meta/meta_rules.h"
 #include "base/banned.h"
 
 static const char *const actions[] = {"merge", "move", "drop", "expire"};

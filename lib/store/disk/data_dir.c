@@ -8,7 +8,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/sort.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
 

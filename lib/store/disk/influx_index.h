@@ -11,7 +11,7 @@
 #ifndef TSM_STORE_INFLUX_INDEX_H
 #define TSM_STORE_INFLUX_INDEX_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 /* Before points leave a shard: removes the fields, and empties the index. The caller has the
  * shard's delete.lock. Before points are added, tsm_data_remove_fields() is enough. */

@@ -12,7 +12,7 @@
 #define TSM_STORE_ENGINE_H
 
 #include "format/line.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "store/engine/delete.h"
 #include "store/disk/room.h"
 #include "store/read/shard.h"

@@ -6,7 +6,7 @@
 
 #include "base/finder.h"
 #include "format/batch.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "format/tombstone.h"
 #include "store/memory/distinct.h"
 #include "store/engine/engine.h"

@@ -17,7 +17,7 @@
 #ifndef TSM_STORE_RETENTION_H
 #define TSM_STORE_RETENTION_H
 
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 
 struct tsm_expired_shard {
     struct tsm_str db, rp;

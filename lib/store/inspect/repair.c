@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "format/influx_wal.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"

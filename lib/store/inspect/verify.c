@@ -9,7 +9,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "format/influx_wal.h"
-#include "format/meta_db.h"
+#include "meta/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"

@@ -2,12 +2,12 @@
  * store/read/share.h: what a query may see of a shard, in a cluster of several groups.
  *
  * While a measurement or a part of it moves, two groups have its points. Each group shows only the
- * series that the map (format/meta_map.h) gives to it. So no point is read twice.
+ * series that the map (meta/meta_map.h) gives to it. So no point is read twice.
  */
 #ifndef TSM_STORE_SHARE_H
 #define TSM_STORE_SHARE_H
 
-#include "format/meta_map.h"
+#include "meta/meta_map.h"
 
 struct tsm_choice;
 

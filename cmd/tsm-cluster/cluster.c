@@ -1,0 +1,89 @@
+/* tsm-cluster/cluster.c: what the commands of tsm-cluster have in common. */
+#include "tsm-cluster/cluster.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/time.h"
+#include "cli/server.h"
+#include "base/banned.h"
+
+#define STATUS_TIMEOUT (2 * TSM_SEC) /* whatever is down */
+
+void tsm_cluster_say(const void *c, const char *fmt, ...)
+{
+    va_list ap;
+    if (((const struct tsm_cluster *)c)->common.quiet)
+        return;
+    va_start(ap, fmt);
+    vprintf(fmt, ap);
+    va_end(ap);
+    putchar('\n');
+    fflush(stdout);
+}
+
+const char *tsm_cluster_text(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text ? text : "-";
+}
+
+static int take(void *ctx, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    (void)type;
+    (void)err;
+    tsm_buf_add(ctx, p, n);
+    return TSM_OK;
+}
+
+static int send_request(const struct tsm_cluster *c, struct tsm_client_request *r, int64_t timeout,
+                        struct tsm_buf *out, struct tsm_err *err)
+{
+    struct tsm_client *client;
+    struct tsm_client_options o = {.timeout = timeout};
+    struct tsm_buf ignored = {0}, text = {0};
+    long status = 0;
+    int rc = tsm_server_client(&c->common, &o, &client, err);
+    if (rc == TSM_OK && !client)
+        rc = tsm_err_set(err, TSM_EBUSY,
+                         "no daemon works on %s: start it, or name another member with --host",
+                         c->common.data);
+    r->take = take;
+    r->ctx = out ? out : &ignored;
+    if (rc == TSM_OK)
+        rc = tsm_client_do(client, r, &status, &text, err);
+    if (rc == TSM_OK && status / 100 != 2)
+        rc = tsm_err_set(err, status == 503 ? TSM_EBUSY : TSM_EIO, "%s: %s",
+                         tsm_client_name(client), tsm_buf_cstr(&text));
+    tsm_client_free(client);
+    tsm_buf_release(&ignored);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+int tsm_cluster_ask(const struct tsm_cluster *c, const char *path, const char *name,
+                    const char *value, int64_t timeout, struct tsm_buf *out, struct tsm_err *err)
+{
+    struct tsm_client_parameter p = {name, tsm_str_of(value)};
+    struct tsm_client_request r = {
+        .path = path, .parameters = &p, .nparameters = name != NULL, .get = !name};
+    return send_request(c, &r, timeout, out, err);
+}
+
+int tsm_cluster_post(const struct tsm_cluster *c, const char *path, struct tsm_str body,
+                     int64_t timeout, struct tsm_buf *out, struct tsm_err *err)
+{
+    struct tsm_client_request r = {.path = path, .body = body};
+    return send_request(c, &r, timeout, out, err);
+}
+
+int tsm_cluster_look(const struct tsm_cluster *c, json_t **status, struct tsm_err *err)
+{
+    struct tsm_buf out = {0};
+    int rc = tsm_cluster_ask(c, "/cluster/status", NULL, "", STATUS_TIMEOUT, &out, err);
+    *status = rc == TSM_OK ? json_loadb((char *)out.data, out.len, 0, NULL) : NULL;
+    if (rc == TSM_OK && !*status)
+        rc = tsm_err_set(err, TSM_EIO, "this server is not a tsm-raftd that knows groups");
+    tsm_buf_release(&out);
+    return rc;
+}

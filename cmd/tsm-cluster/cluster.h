@@ -1,0 +1,72 @@
+/*
+ * tsm-cluster/cluster.h: the commands of tsm-cluster.
+ *
+ * Each can be repeated: what an interrupted one has done counts. With dry_run they look at the same
+ * things, say what they would do, and change nothing.
+ */
+#ifndef TSM_CMD_CLUSTER_CLUSTER_H
+#define TSM_CMD_CLUSTER_CLUSTER_H
+
+#include <jansson.h>
+
+#include "base/buf.h"
+#include "cli/options.h"
+#include "meta/meta_db.h"
+
+struct tsm_cluster {
+    const struct tsm_program *program;
+    struct tsm_common common;
+    const char *format; /* of the status */
+    int64_t timeout;    /* nanoseconds; 0: the default of the command */
+    bool dry_run;
+    bool references;  /* backup, restore: evicted files stay in their pool */
+    const char *pool; /* restore: where that is now; or NULL */
+    const char *by;   /* place: the tag that splits the measurement; or NULL */
+    uint64_t parts;   /* move: so many of a measurement that is split; 0: all */
+    char **operands;
+    int noperands;
+};
+
+/* Each returns TSM_OK, or the error that ended it. *status gets the exit status. */
+int tsm_cluster_status(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_lead(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_remove(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_replace(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_store(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_recover(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err);
+
+/* ---- for cluster_*.c; c is a struct tsm_cluster, also in the callbacks of a move ---- */
+
+/* Prints a line on stdout, unless -q. */
+void tsm_cluster_say(const void *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Asks a member of the group for something to be done, with one parameter; name NULL: only a
+ * question. out may be NULL; else it gets the answer. TSM_EBUSY: it cannot be done now. */
+int tsm_cluster_ask(const struct tsm_cluster *c, const char *path, const char *name,
+                    const char *value, int64_t timeout, struct tsm_buf *out, struct tsm_err *err);
+/* The same with a body. */
+int tsm_cluster_post(const struct tsm_cluster *c, const char *path, struct tsm_str body,
+                     int64_t timeout, struct tsm_buf *out, struct tsm_err *err);
+/* cluster_backup.c: a run with the options of the command, and its end; also after an error. */
+struct tsm_backup_run;
+int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
+                          struct tsm_err *err);
+void tsm_cluster_end_run(struct tsm_backup_run *r);
+/* cluster_map.c: meta.db of the first group, with the map, which the caller releases. */
+int tsm_cluster_get_map(const void *c, struct tsm_meta *m, struct tsm_err *err);
+int tsm_cluster_edit_map(const void *c, const struct tsm_map_edit *e, struct tsm_err *err);
+/* Splits DB.MEASUREMENT. The texts are in m and in the operand. */
+int tsm_cluster_split_name(const struct tsm_meta *m, const char *operand, struct tsm_str *database,
+                           struct tsm_str *measurement, struct tsm_err *err);
+/* The status of the group, as JSON. */
+int tsm_cluster_look(const struct tsm_cluster *c, json_t **status, struct tsm_err *err);
+/* A text of a JSON object, or "-". */
+const char *tsm_cluster_text(const json_t *object, const char *name);
+
+#endif

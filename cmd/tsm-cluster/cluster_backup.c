@@ -1,0 +1,172 @@
+/* tsm-cluster/cluster_backup.c: tsm-cluster backup and restore. */
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+
+#include "backup/folder.h"
+#include "backup/pin.h"
+#include "tsm-cluster/cluster.h"
+#include "ship/ship.h"
+#include "base/banned.h"
+
+static void complain(void *ctx, const char *message)
+{
+    tsm_complain(((const struct tsm_cluster *)ctx)->program, "%s", message);
+}
+
+int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
+                          struct tsm_err *err)
+{
+    struct tsm_pool_options moved = {.fs = &tsm_fs_posix, .url = tsm_given(c->pool)};
+    r->content.opt.fs = &tsm_fs_posix;
+    r->dry_run = c->dry_run;
+    r->references = c->references;
+    r->fault = complain;
+    r->ctx = (void *)c;
+    return moved.url ? tsm_pool_open(&moved, &r->content.first, err) : TSM_OK;
+}
+
+void tsm_cluster_end_run(struct tsm_backup_run *r)
+{
+    tsm_pool_free(r->content.first);
+    tsm_content_release(&r->content);
+}
+
+static void tell(const struct tsm_cluster *c, const struct tsm_backup_run *r)
+{
+    if (c->dry_run)
+        tsm_cluster_say(c, "%s: would have %" PRIu64 " files, %" PRIu64 " of them new (%.1f MB)",
+                        r->to, r->files, r->copied, (double)r->copied_bytes / 1e6);
+    else
+        tsm_cluster_say(
+            c, "%s: %" PRIu64 " files; new: %" PRIu64 " links, %" PRIu64 " copies (%.1f MB)", r->to,
+            r->files, r->linked, r->copied, (double)r->copied_bytes / 1e6);
+}
+
+/* ---- pins ------------------------------------------------------------------------------------ */
+
+static void say(void *ctx, enum tsm_ship_level level, const char *message)
+{
+    const struct tsm_cluster *c = ctx;
+    if (level == TSM_SHIP_PROBLEM || (level == TSM_SHIP_NOTICE && !c->common.quiet))
+        complain(ctx, message);
+}
+
+/* The URL in the first sound tail; NULL: there is none. *any: there are tails. */
+static const char *find_pool(struct tsm_manifest *m, bool *any, struct tsm_err *err)
+{
+    struct tsm_backup_file f = {0};
+    for (size_t i = 0; i < m->n && !f.pool; i++)
+        if (tsm_file_kind(m->files[i].name) == TSM_KIND_TAIL) {
+            *any = true;
+            tsm_pin_evicted(m, &m->files[i], &f, err);
+        }
+    return f.pool;
+}
+
+/* The end of a pin's name: that of the backup folder, and a hash of its whole path. */
+static const char *label_of(const char *folder, struct tsm_arena *a)
+{
+    char *parent = realpath(dirname(tsm_arena_printf(a, "%s", folder)), NULL);
+    const char *name = basename(tsm_arena_printf(a, "%s", folder));
+    uint64_t hash = tsm_hash(
+        tsm_str_of(tsm_arena_printf(a, "%s/%s", parent ? parent : folder, name)));
+    free(parent);
+    return tsm_arena_printf(a, "%.40s-%08" PRIx32, name, (uint32_t)hash);
+}
+
+static int pin(struct tsm_cluster *c, const char *url, struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_ship s = {.to = {.fs = &tsm_fs_posix, .url = url}, .say = say, .ctx = c};
+    int rc = tsm_ship_start(&s, err);
+    if (rc == TSM_OK)
+        rc = tsm_ship_pin(&s, m, label_of(c->operands[0], &m->arena), err);
+    tsm_ship_end(&s);
+    return rc;
+}
+
+/* Forgets the pin of m, unless the backup has it. url: where the pool is now; or NULL. */
+static void unpin(struct tsm_cluster *c, const char *url, const struct tsm_manifest *m)
+{
+    struct tsm_ship s = {
+        .to = {.fs = &tsm_fs_posix, .url = url ? url : m->pool.p}, .say = say, .ctx = c};
+    struct tsm_manifest now;
+    struct tsm_err err;
+    if (!m->pin.n || c->dry_run)
+        return;
+    int rc = tsm_backup_load(&tsm_fs_posix, c->operands[0], &now, NULL);
+    bool unused = rc == TSM_ENOTFOUND || (rc == TSM_OK && !tsm_str_eq(now.pin, m->pin));
+    tsm_manifest_release(&now);
+    if (!unused)
+        return;
+    if (!strstr(m->pin.p, label_of(c->operands[0], &s.texts)))
+        tsm_complain(c->program,
+                     "'%s' stays: it is the pin of the folder that this one was copied "
+                     "or moved from",
+                     m->pin.p);
+    else if (tsm_ship_start(&s, &err) != TSM_OK || tsm_ship_forget(&s, m->pin.p, &err) != TSM_OK)
+        tsm_complain(c->program, "'%s' is no longer needed; remove it by tsm-ship --forget: %s",
+                     m->pin.p, err.msg);
+    tsm_ship_end(&s);
+}
+
+/* ---- the commands ---------------------------------------------------------------------------- */
+
+/* The new pin is there before the backup is, and the earlier one goes after it. */
+static int take(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
+                struct tsm_err *err)
+{
+    struct tsm_manifest earlier;
+    bool evicted = false;
+    const char *url = find_pool(m, &evicted, err);
+    int rc = evicted && !url ? err->code : TSM_OK;
+    tsm_backup_load(&tsm_fs_posix, r->to, &earlier, NULL);
+    if (rc == TSM_OK && url && c->references && !c->dry_run)
+        rc = pin(c, url, m, err);
+    if (rc == TSM_OK)
+        rc = tsm_backup_take(r, m, err);
+    unpin(c, url, rc == TSM_OK ? &earlier : m);
+    tsm_manifest_release(&earlier);
+    return rc;
+}
+
+int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    struct tsm_backup_run r = {.from = c->common.data, .to = c->operands[0]};
+    struct tsm_manifest m = {0};
+    (void)status;
+    if (c->common.host)
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "backup reads the directory of a member on this machine: use -d");
+    int rc = tsm_cluster_begin_run(c, &r, err);
+    if (rc == TSM_OK)
+        rc = tsm_ship_take_moment(&tsm_fs_posix, r.from, c->timeout, &m, err);
+    if (rc == TSM_OK)
+        rc = take(c, &r, &m, err);
+    if (rc == TSM_OK)
+        tell(c, &r);
+    if (rc == TSM_OK && m.pin.n)
+        tsm_cluster_say(c, "%" PRIu64 " evicted files are only in %s, pinned as '%s'", r.evicted,
+                        m.pool.p, m.pin.p);
+    tsm_manifest_release(&m);
+    tsm_cluster_end_run(&r);
+    return rc;
+}
+
+int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    struct tsm_backup_run r = {.from = c->operands[0], .to = c->operands[1]};
+    (void)status;
+    int rc = tsm_cluster_begin_run(c, &r, err);
+    if (rc == TSM_OK)
+        rc = tsm_backup_restore(&r, err);
+    if (rc == TSM_OK)
+        tell(c, &r);
+    if (rc == TSM_OK && r.references && r.evicted)
+        tsm_complain(c->program,
+                     "%" PRIu64 " files stay evicted: keep the backup until 'tsm-ship -d %s --to "
+                     "URL --take-over' has run",
+                     r.evicted, r.to);
+    tsm_cluster_end_run(&r);
+    return rc;
+}

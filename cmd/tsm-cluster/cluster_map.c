@@ -1,0 +1,225 @@
+/*
+ * tsm-cluster/cluster_map.c: tsm-cluster groups, place and forget: the map of a cluster with
+ * several groups (meta/meta_map.h).
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/num.h"
+#include "base/time.h"
+#include "tsm-cluster/cluster.h"
+#include "meta/meta_db.h"
+#include "base/banned.h"
+
+#define MAP_TIMEOUT (20 * TSM_SEC)
+
+int tsm_cluster_get_map(const void *c, struct tsm_meta *m, struct tsm_err *err)
+{
+    struct tsm_buf out = {0};
+    *m = (struct tsm_meta){0};
+    int rc = tsm_cluster_ask(c, "/cluster/meta?consistency=strong", NULL, "", MAP_TIMEOUT, &out,
+                             err);
+    if (rc == TSM_OK)
+        rc = tsm_meta_decode(out.data, out.len, m, err);
+    if (rc == TSM_OK && !m->map.version)
+        rc = tsm_err_set(err, TSM_ENOTFOUND,
+                         "there is no map: the nodes have to be started with --map");
+    tsm_buf_release(&out);
+    if (rc != TSM_OK)
+        tsm_meta_release(m);
+    return rc;
+}
+
+int tsm_cluster_edit_map(const void *c, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_buf body = {0};
+    tsm_map_edit_encode(e, &body);
+    int rc = tsm_cluster_post(c, "/cluster/map", tsm_buf_view(&body), MAP_TIMEOUT, NULL, err);
+    tsm_buf_release(&body);
+    return rc;
+}
+
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+static size_t count_measurements(const struct tsm_meta *m, uint64_t group)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t k = 0; k < m->databases[i].nplacements; k++)
+            n += m->databases[i].placements[k].measurement.n &&
+                 tsm_placement_has(&m->databases[i].placements[k], group);
+    return n;
+}
+
+int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    (void)status;
+    int rc = tsm_cluster_get_map(c, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    printf("%-6s %-12s %-10s %s\n", "GROUP", "MEASUREMENTS", "FREE", "MEMBERS");
+    for (size_t i = 0; i < m.map.ngroups; i++) {
+        const struct tsm_group_entry *g = &m.map.groups[i];
+        uint64_t free = UINT64_MAX;
+        for (size_t k = 0; k < g->nmembers; k++)
+            free = g->members[k].free < free ? g->members[k].free : free;
+        printf("%-6" PRIu64 " %-12zu %6.1f GiB ", g->number, count_measurements(&m, g->number),
+               (double)free / (1 << 30));
+        for (size_t k = 0; k < g->nmembers; k++)
+            printf("%s%.*s", k ? ", " : "", (int)g->members[k].url.n, g->members[k].url.p);
+        putchar('\n');
+    }
+    tsm_meta_release(&m);
+    return TSM_OK;
+}
+
+/* ---- place ----------------------------------------------------------------------------------- */
+
+/* Splits DB.MEASUREMENT. Databases may have dots in their names. */
+int tsm_cluster_split_name(const struct tsm_meta *m, const char *operand, struct tsm_str *database,
+                           struct tsm_str *measurement, struct tsm_err *err)
+{
+    struct tsm_str all = tsm_str_of(operand);
+    *database = (struct tsm_str){0};
+    for (size_t i = 0; i < m->ndatabases; i++) {
+        struct tsm_str name = m->databases[i].name;
+        if (all.n > name.n && all.p[name.n] == '.' && tsm_str_starts(all, name) &&
+            name.n >= database->n)
+            *database = name;
+    }
+    if (!database->p)
+        return tsm_err_set(err, TSM_ENOTFOUND,
+                           "'%s' is no DATABASE.MEASUREMENT of a database that exists", operand);
+    *measurement = tsm_str(all.p + database->n + 1, all.n - database->n - 1);
+    return TSM_OK;
+}
+
+/* Who has a group already keeps it: its points would have to move. A move that is under way is
+ * given up. */
+static int check_placement(const struct tsm_meta *m, struct tsm_map_edit *e, struct tsm_err *err)
+{
+    const struct tsm_str name = e->measurements.items[0];
+    const struct tsm_placement *old = tsm_placement_find(tsm_meta_database(m, e->database), name);
+    if (!old || !name.n)
+        return TSM_OK;
+    e->after = old->move;
+    e->move = old->move ? (uint64_t)tsm_now() : 0;
+    for (size_t i = 0; i < TSM_SLOTS; i++) {
+        uint64_t group = old->slots.items[old->slots.n == 1 ? 0 : i];
+        if (e->slots.items[e->slots.n == 1 ? 0 : i] != group)
+            return tsm_err_set(err, TSM_EUSAGE, "%.*s has points in group %" PRIu64 " already",
+                               (int)name.n, name.p, group);
+    }
+    bool divided = old->tag.n && ~tsm_placement_slots(old, old->slots.items[0]);
+    if (divided && !tsm_str_eq(e->tag, old->tag))
+        return tsm_err_set(err, TSM_EUSAGE, "%.*s is split by %.*s already", (int)name.n, name.p,
+                           (int)old->tag.n, old->tag.p);
+    return TSM_OK;
+}
+
+/* Each group in turn; a measurement that has a group stays there. */
+static void spread(const struct tsm_meta *m, const struct tsm_map_edit *e, uint64_t *slots)
+{
+    const struct tsm_placement *old = tsm_placement_find(tsm_meta_database(m, e->database),
+                                                         e->measurements.items[0]);
+    for (size_t i = 0; i < TSM_SLOTS; i++)
+        slots[i] = old ? old->slots.items[old->slots.n == 1 ? 0 : i]
+                       : m->map.groups[i % m->map.ngroups].number;
+}
+
+int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    struct tsm_str measurement;
+    uint64_t slots[TSM_SLOTS];
+    struct tsm_map_edit e = {.kind = TSM_MAP_SET,
+                             .measurements = {&measurement, 1, 1},
+                             .tag = tsm_str_of(c->by),
+                             .slots = {slots, c->by ? TSM_SLOTS : 1, TSM_SLOTS}};
+    (void)status;
+    if ((c->noperands == 1) != (c->by != NULL))
+        return tsm_err_set(err, TSM_EUSAGE, "'place' takes a group or --by");
+    int rc = tsm_cluster_get_map(c, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = tsm_cluster_split_name(&m, c->operands[0], &e.database, &measurement, err);
+    if (rc == TSM_OK && !c->by && !tsm_parse_uint(tsm_str_of(c->operands[1]), slots))
+        rc = tsm_err_set(err, TSM_EUSAGE, "'%s' is no number of a group", c->operands[1]);
+    if (rc == TSM_OK && c->by && !m.map.ngroups)
+        rc = tsm_err_set(err, TSM_EBUSY, "no group takes points yet");
+    if (rc == TSM_OK && c->by)
+        spread(&m, &e, slots);
+    if (rc == TSM_OK)
+        rc = check_placement(&m, &e, err);
+    if (rc == TSM_OK && c->dry_run)
+        tsm_cluster_say(c, "%s would be placed", c->operands[0]);
+    else if (rc == TSM_OK)
+        rc = tsm_cluster_edit_map(c, &e, err);
+    tsm_meta_release(&m);
+    return rc;
+}
+
+/* ---- forget ---------------------------------------------------------------------------------- */
+
+static int need_group(const struct tsm_meta *m, const char *number,
+                      const struct tsm_group_entry **g, struct tsm_err *err)
+{
+    uint64_t n;
+    *g = tsm_parse_uint(tsm_str_of(number), &n) ? tsm_group_find(&m->map, n) : NULL;
+    return *g ? TSM_OK : tsm_err_set(err, TSM_ENOTFOUND, "there is no group '%s'", number);
+}
+
+static bool answers(const struct tsm_cluster *c, struct tsm_str url)
+{
+    enum { ANSWER_SECONDS = 3 };
+    struct tsm_cluster member = *c;
+    char *host = tsm_strndup(url.p, url.n);
+    member.common.host = host;
+    int rc = tsm_cluster_ask(&member, "/ping", NULL, "", ANSWER_SECONDS * TSM_SEC, NULL, NULL);
+    tsm_free(host);
+    return rc == TSM_OK || rc == TSM_EIO; /* it may want a password */
+}
+
+/* A group that still works would come back to the map, without its measurements. The heir may have
+ * the same addresses; NULL: there is none. */
+static int check_gone(const struct tsm_cluster *c, const struct tsm_group_entry *g,
+                      const struct tsm_group_entry *heir, struct tsm_err *err)
+{
+    for (size_t i = 0; i < g->nmembers; i++) {
+        struct tsm_str url = g->members[i].url;
+        if (!(heir && tsm_group_has_url(heir, url)) && answers(c, url))
+            return tsm_err_set(err, TSM_EUSAGE,
+                               "%.*s of group %" PRIu64 " still answers: stop it first", (int)url.n,
+                               url.p, g->number);
+    }
+    return TSM_OK;
+}
+
+int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    const struct tsm_group_entry *g, *heir = NULL;
+    (void)status;
+    int rc = tsm_cluster_get_map(c, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = need_group(&m, c->operands[0], &g, err);
+    if (rc == TSM_OK && c->noperands == 2)
+        rc = need_group(&m, c->operands[1], &heir, err);
+    if (rc == TSM_OK)
+        rc = check_gone(c, g, heir, err);
+    if (rc == TSM_OK && c->dry_run) {
+        tsm_cluster_say(c, "group %" PRIu64 " would be forgotten", g->number);
+    } else if (rc == TSM_OK) {
+        uint64_t number = heir ? heir->number : 0;
+        struct tsm_map_edit e = {
+            .kind = TSM_MAP_FORGET, .group = g->number, .slots = {&number, heir != NULL, 1}};
+        rc = tsm_cluster_edit_map(c, &e, err);
+        if (rc == TSM_OK && heir)
+            tsm_cluster_say(c, "group %" PRIu64 " is group %" PRIu64 " now", number, g->number);
+    }
+    tsm_meta_release(&m);
+    return rc;
+}

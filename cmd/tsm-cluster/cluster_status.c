@@ -1,0 +1,139 @@
+/* tsm-cluster/cluster_status.c: tsm-cluster status: the members as a table. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "tsm-cluster/cluster.h"
+#include "base/banned.h"
+
+enum { COLUMNS_MOST = 8 };
+
+static void put_lag(struct tsm_buf *out, const json_t *member)
+{
+    json_int_t entries = json_integer_value(json_object_get(member, "lag_entries"));
+    if (!json_object_get(member, "applied"))
+        tsm_buf_puts(out, "-");
+    else if (entries == 0)
+        tsm_buf_puts(out, "0");
+    else
+        tsm_buf_printf(out, "%lld (%.1f MB, %.1f s)", (long long)entries,
+                       (double)json_integer_value(json_object_get(member, "lag_bytes")) / 1e6,
+                       (double)json_integer_value(json_object_get(member, "lag_ms")) / 1e3);
+}
+
+static void put_seconds(struct tsm_buf *out, const json_t *member, const char *name)
+{
+    const json_t *ms = json_object_get(member, name);
+    if (ms)
+        tsm_buf_printf(out, "%.1f s", (double)json_integer_value(ms) / 1e3);
+    else
+        tsm_buf_puts(out, "-");
+}
+
+/* Frees the cells. */
+static void print_cells(struct tsm_buf *cells, size_t rows, size_t columns)
+{
+    size_t width[COLUMNS_MOST] = {0};
+    for (size_t i = 0; i < rows * columns; i++)
+        if (cells[i].len > width[i % columns])
+            width[i % columns] = cells[i].len;
+    for (size_t i = 0; i < rows * columns; i++) {
+        bool last = i % columns == columns - 1;
+        printf("%-*s%s", last ? 0 : (int)width[i % columns], tsm_buf_cstr(&cells[i]),
+               last ? "\n" : "  ");
+        tsm_buf_release(&cells[i]);
+    }
+    tsm_free(cells);
+}
+
+static void put_gigabytes(struct tsm_buf *out, const json_t *object, const char *name)
+{
+    const json_t *bytes = json_object_get(object, name);
+    if (bytes)
+        tsm_buf_printf(out, "%.3f GB", (double)json_integer_value(bytes) / 1e9);
+    else
+        tsm_buf_puts(out, "-");
+}
+
+/* The leader alone has counted the files. */
+static void print_stores(const json_t *status)
+{
+    enum { COLUMNS = 5 };
+    static const char *const heads[COLUMNS] = {"store", "files", "bytes", "free", "trouble"};
+    const json_t *stores = json_object_get(status, "stores"), *s,
+                 *missing = json_object_get(status, "missing_copies");
+    size_t i, n = json_array_size(stores);
+    if (!n)
+        return;
+    struct tsm_buf *cells = tsm_calloc((n + 1) * COLUMNS, sizeof *cells);
+    for (i = 0; i < COLUMNS; i++)
+        tsm_buf_puts(&cells[i], heads[i]);
+    json_array_foreach(stores, i, s)
+    {
+        struct tsm_buf *row = &cells[(i + 1) * COLUMNS];
+        const json_t *files = json_object_get(s, "files");
+        tsm_buf_puts(&row[0], tsm_cluster_text(s, "url"));
+        if (files)
+            tsm_buf_printf(&row[1], "%lld", (long long)json_integer_value(files));
+        else
+            tsm_buf_puts(&row[1], "-");
+        put_gigabytes(&row[2], s, "bytes");
+        put_gigabytes(&row[3], s, "free_bytes");
+        tsm_buf_puts(&row[4], tsm_cluster_text(s, "trouble"));
+    }
+    print_cells(cells, n + 1, COLUMNS);
+    if (missing)
+        printf("copies that are missing: %lld (%.1f MB)\n", (long long)json_integer_value(missing),
+               (double)json_integer_value(json_object_get(status, "missing_bytes")) / 1e6);
+}
+
+static void print_table(const json_t *status)
+{
+    enum { COLUMNS = 8 };
+    static const char *const heads[COLUMNS] = {"member", "id",    "role",    "behind",
+                                               "fsync",  "clock", "version", "trouble"};
+    const json_t *members = json_object_get(status, "members"), *m;
+    size_t i, n = json_array_size(members);
+    struct tsm_buf *cells = tsm_calloc((n + 1) * COLUMNS, sizeof *cells);
+    for (i = 0; i < COLUMNS; i++)
+        tsm_buf_puts(&cells[i], heads[i]);
+    json_array_foreach(members, i, m)
+    {
+        struct tsm_buf *row = &cells[(i + 1) * COLUMNS];
+        tsm_buf_puts(&row[0], tsm_cluster_text(m, "address"));
+        tsm_buf_puts(&row[1], tsm_cluster_text(m, "id"));
+        tsm_buf_puts(&row[2], json_is_true(json_object_get(m, "leader"))
+                                  ? "leader"
+                                  : tsm_cluster_text(m, "role"));
+        put_lag(&row[3], m);
+        put_seconds(&row[4], m, "fsync_age_ms");
+        put_seconds(&row[5], m, "clock_skew_ms");
+        tsm_buf_puts(&row[6], tsm_cluster_text(m, "version"));
+        tsm_buf_puts(&row[7], tsm_cluster_text(m, "trouble"));
+    }
+    print_cells(cells, n + 1, COLUMNS);
+    print_stores(status);
+    printf("the group is %s: %s\n", tsm_cluster_text(status, "group"),
+           tsm_cluster_text(status, "state"));
+}
+
+int tsm_cluster_status(struct tsm_cluster *c, int *exit_status, struct tsm_err *err)
+{
+    json_t *status;
+    int rc = tsm_cluster_look(c, &status, err);
+    if (rc != TSM_OK)
+        return rc == TSM_EBUSY || rc == TSM_EUNKNOWN ? TSM_EIO
+                                                     : rc; /* it has failed: nobody answers */
+    const char *state = tsm_cluster_text(status, "state");
+    *exit_status = strcmp(state, "healthy") == 0    ? TSM_EXIT_OK
+                   : strcmp(state, "degraded") == 0 ? TSM_EXIT_REJECTED
+                                                    : TSM_EXIT_LATER;
+    if (strcmp(c->format, "json") == 0) {
+        json_dumpf(status, stdout, JSON_COMPACT);
+        putchar('\n');
+    } else {
+        print_table(status);
+    }
+    json_decref(status);
+    return TSM_OK;
+}

@@ -1,0 +1,135 @@
+/* cmd/tsm-cluster/main.c: shows a group of tsm-raftd, and changes it. Any of its members
+ * answers. */
+#include <stdio.h>
+#include <string.h>
+
+#include "tsm-cluster/cluster.h"
+#include "base/banned.h"
+
+static struct tsm_cluster cluster = {.common = {.data = "./tsm-data"}, .format = "table"};
+
+static const struct tsm_option options[] = {
+    TSM_OPT_DATA(&cluster.common),
+    TSM_OPT_HOST(&cluster.common),
+    TSM_OPT_USER(&cluster.common),
+    TSM_OPT_CA_FILE(&cluster.common),
+    TSM_OPT_INSECURE(&cluster.common),
+    {'n', "dry-run", TSM_OPT_FLAG, NULL, "only say what would be done", NULL, NULL,
+     &cluster.dry_run},
+    {0, "timeout", TSM_OPT_DURATION, "TIME", "give up after so long (default 20s; replace: 1h)",
+     "1s..", NULL, &cluster.timeout},
+    {'f', "format", TSM_OPT_CHOICE, "FORMAT", "of the status: table or json (default table)",
+     "table json", NULL, &cluster.format},
+    {0, "by", TSM_OPT_STRING, "TAG", "place: split the measurement by the values of this tag", NULL,
+     NULL, &cluster.by},
+    {0, "parts", TSM_OPT_COUNT, "N",
+     "move: only so many of the 64 parts of a measurement that is split", "1..64", NULL,
+     &cluster.parts},
+    {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
+     NULL, NULL, &cluster.references},
+    {0, "pool", TSM_OPT_STRING, "URL", "restore: where the pool of such a backup is now", NULL,
+     NULL, &cluster.pool},
+    TSM_OPT_CONFIG(&cluster.common),
+    TSM_OPT_QUIET(&cluster.common),
+};
+
+static const struct tsm_program program = {
+    .name = "tsm-cluster",
+    .synopsis = "[OPTION]... COMMAND [OPERAND]...",
+    .summary = "Show a group of tsm-raftd, or change it. Ask any of its members.",
+    .details = "status           the members: who leads, who is behind, and by how much\n"
+               "lead MEMBER      let this member lead\n"
+               "remove MEMBER    take this member out of the group\n"
+               "replace OLD NEW  wait until NEW has joined and has all data, give it a\n"
+               "                 vote, and remove OLD\n"
+               "recover          the majority is lost for good: make a group of one out of\n"
+               "                 the directory of a stopped member (-d)\n"
+               "backup DIR       of the data directory (-d), whose daemon goes on working;\n"
+               "                 only what is new when DIR has an older backup\n"
+               "restore BACKUP DIR\n"
+               "                 check a backup, and make a new data directory out of it\n"
+               "restore BACKUP DATABASE NEW\n"
+               "                 bring one database of a backup back under the name NEW, while\n"
+               "                 the daemon or group goes on working\n"
+               "groups           of a cluster with several: who they are, and what they have\n"
+               "place DB.MEASUREMENT GROUP\n"
+               "                 this group gets the measurement; 'DB.': all new ones of DB\n"
+               "place DB.MEASUREMENT --by TAG\n"
+               "                 several groups get parts of the measurement\n"
+               "move DB.MEASUREMENT GROUP\n"
+               "                 while it is written and read\n"
+               "move DB.MEASUREMENT GROUP --parts N\n"
+               "                 N of its 64 parts, when it is split\n"
+               "forget GROUP [HEIR]\n"
+               "                 the group is gone for good; HEIR has its data, out of a backup\n"
+               "store add URL    use the store at http://HOST:PORT for finished files\n"
+               "store remove URL\n"
+               "                 no longer; other stores get its files first\n"
+               "\n"
+               "MEMBER is the address or the id that the status shows.\n"
+               "\n"
+               "examples:\n"
+               "  tsm-cluster -H http://a:8086 status\n"
+               "  tsm-cluster -H http://a:8086 replace c:8090 d:8090\n"
+               "\n"
+               "exit status: 0 healthy or done, 1 failed, 2 wrong usage, 3 degraded (the group\n"
+               "works, but a member is not well), 5 a file is missing or damaged,\n"
+               "75 no majority, or try again later\n",
+    .options = options,
+    .noptions = sizeof options / sizeof *options,
+    .common = &cluster.common,
+};
+
+static int restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    return c->noperands == 3 ? tsm_cluster_restore_database(c, status, err)
+                             : tsm_cluster_restore(c, status, err);
+}
+
+static const struct command {
+    const char *name;
+    int operands, most; /* most 0: as many as operands */
+    int (*run)(struct tsm_cluster *c, int *status, struct tsm_err *err);
+} commands[] = {
+    {"status", 0, 0, tsm_cluster_status},
+    {"lead", 1, 0, tsm_cluster_lead},
+    {"remove", 1, 0, tsm_cluster_remove},
+    {"replace", 2, 0, tsm_cluster_replace},
+    {"recover", 0, 0, tsm_cluster_recover},
+    {"backup", 1, 0, tsm_cluster_backup},
+    {"restore", 2, 3, restore},
+    {"groups", 0, 0, tsm_cluster_groups},
+    {"place", 1, 2, tsm_cluster_place},
+    {"move", 2, 0, tsm_cluster_move},
+    {"store", 2, 0, tsm_cluster_store},
+    {"forget", 1, 2, tsm_cluster_forget},
+};
+
+static const struct command *find_command(const char *name)
+{
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        if (strcmp(commands[i].name, name) == 0)
+            return &commands[i];
+    tsm_usage(&program, "unknown command '%s'", name);
+}
+
+int main(int argc, char **argv)
+{
+    tsm_program_start();
+    int first = tsm_options_parse(&program, argc, argv), status = TSM_EXIT_OK;
+    const struct command *command = first < argc ? find_command(argv[first++]) : &commands[0];
+    struct tsm_err err = {0};
+    cluster.noperands = argc - first;
+    if (cluster.noperands < command->operands ||
+        cluster.noperands > (command->most ? command->most : command->operands))
+        tsm_usage(&program, "'%s' takes %d operands", command->name, command->operands);
+    cluster.program = &program;
+    cluster.operands = argv + first;
+    int rc = command->run(&cluster, &status, &err);
+    if (rc == TSM_OK && (fflush(stdout) != 0 || ferror(stdout)))
+        rc = tsm_err_set(&err, TSM_EIO, "cannot write to stdout");
+    if (rc == TSM_OK)
+        return status;
+    tsm_complain(&program, "%s", err.msg);
+    return tsm_exit_status(rc);
+}

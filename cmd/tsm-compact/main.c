@@ -1,0 +1,149 @@
+/* cmd/tsm-compact/main.c: plans and runs compactions, removes what is deleted and what has
+ * expired. */
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+
+#include "base/time.h"
+#include "cli/compact.h"
+#include "cli/stop.h"
+#include "net/client/client.h"
+#include "store/disk/data_dir.h"
+#include "store/disk/neighbour.h"
+#include "base/banned.h"
+
+enum {
+    DEFAULT_MEMORY_MB = 512,
+};
+
+static atomic_bool stop;
+
+static void on_signal(int sig)
+{
+    (void)sig;
+    atomic_store(&stop, true);
+}
+
+static struct tsm_compact compact = {
+    .common = {.data = "./tsm-data", .memory = (uint64_t)DEFAULT_MEMORY_MB << 20},
+    .cold = 4 * TSM_HOUR,
+    .max_file = TSM_MAX_FILE_SIZE,
+    .reserve = TSM_RESERVE_DEFAULT,
+    .stop = &stop,
+};
+
+static const struct tsm_option options[] = {
+    TSM_OPT_DATA(&compact.common),
+    {'b', "database", TSM_OPT_STRING, "NAME", "only this database (default: all)", NULL, "TSM_DB",
+     &compact.common.database},
+    {'p', "rp", TSM_OPT_STRING, "NAME", "only this retention policy (default: all)", NULL, NULL,
+     &compact.common.rp},
+    {0, "shard", TSM_OPT_COUNT, "ID", "only this shard (default: all)", NULL, NULL, &compact.shard},
+    {0, "plan", TSM_OPT_FLAG, NULL, "print the compactions that are due, one in each line", NULL,
+     NULL, &compact.plan},
+    {0, "run", TSM_OPT_STRING, "FILE", "run the compactions of a plan; - is stdin", NULL, NULL,
+     &compact.run},
+    {0, "sections", TSM_OPT_FLAG, NULL,
+     "only rewrite files without summaries of their blocks or a list of their keys", NULL, NULL,
+     &compact.sections},
+    {0, "level", TSM_OPT_COUNT, "N", "make no file above this level", "0, 2..999999998", NULL,
+     &compact.level},
+    {0, "cold", TSM_OPT_DURATION, "DURATION",
+     "compact a shard completely after so long without new files (default 4h; 0: at once)", NULL,
+     NULL, &compact.cold},
+    {0, "max-file", TSM_OPT_SIZE, "SIZE", "make no file larger than this (default 2G)", "4K..2G",
+     NULL, &compact.max_file},
+    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "write at most so much per second", "0, 1K..", NULL,
+     &compact.io_limit},
+    {0, "max-time", TSM_OPT_DURATION, "DURATION",
+     "stop after so long; an unfinished compaction changes nothing", NULL, NULL, &compact.max_time},
+    {0, "reserve", TSM_OPT_RESERVE, "SIZE",
+     "free space to leave on the disk, as 1G or 10% (default 256M or 5%, whichever is less)", NULL,
+     NULL, &compact.reserve},
+    {'n', "dry-run", TSM_OPT_FLAG, NULL, "only print what would be done", NULL, NULL,
+     &compact.dry_run},
+    TSM_OPT_CONFIG(&compact.common),
+    TSM_OPT_JOBS(&compact.common),
+    TSM_OPT_MEMORY(&compact.common, "32M.."),
+    TSM_OPT_SUMMARY(&compact.common),
+    TSM_OPT_QUIET(&compact.common),
+    TSM_OPT_VERBOSE(&compact.common),
+};
+
+static const struct tsm_program program = {
+    .name = "tsm-compact",
+    .synopsis = "[OPTION]...",
+    .summary = "Compact a data directory: make fewer and larger files, merge late points, remove\n"
+               "deleted and expired data. Other programs may read and write meanwhile.",
+    .details = "examples:\n"
+               "  tsm-compact -d data\n"
+               "  tsm-compact -d data --plan | grep -w home | tsm-compact -d data --run -\n"
+               "  tsm-compact -d data --cold 0 -v\n"
+               "  tsm-compact -q -d data --max-time 50m --io-limit 50M    # every hour\n"
+               "\n"
+               "exit status: 0 done, 1 failed, 2 wrong usage, 5 damage found (the rest is done),\n"
+               "75 something was skipped: another process works on a shard, a line of the plan\n"
+               "is outdated, or the disk is full\n",
+    .options = options,
+    .noptions = sizeof options / sizeof *options,
+    .common = &compact.common,
+};
+
+static void check_options(void)
+{
+    if (compact.plan && compact.run)
+        tsm_usage(&program, "options --plan and --run exclude each other");
+}
+
+int main(int argc, char **argv)
+{
+    tsm_program_start();
+    int first = tsm_options_parse(&program, argc, argv);
+    if (first < argc)
+        tsm_usage(&program, "unexpected operand '%s'", argv[first]);
+    check_options();
+    if (!compact.plan)
+        tsm_stop_on_signals(on_signal);
+    /* Large pieces of memory go back to the system when freed, so that the limit on memory is
+     * kept. */
+    mallopt(M_MMAP_THRESHOLD, 256 << 10);
+    compact.program = &program;
+    compact.fs = &tsm_fs_posix;
+    tsm_compact_start(&compact);
+
+    struct tsm_err err = {0};
+    int rc = compact.plan || compact.dry_run
+                 ? TSM_OK
+                 : tsm_neighbour_check(compact.fs, compact.common.data, &err);
+    if (rc == TSM_OK)
+        rc = tsm_data_abandoned(compact.fs, compact.common.data, &err);
+    if (rc == TSM_OK && !compact.plan && !compact.dry_run)
+        rc = tsm_compact_find_group(&compact, &err);
+    if (rc == TSM_OK)
+        tsm_compact_look_at_clock(&compact);
+    if (rc == TSM_OK)
+        rc = compact.run                       ? tsm_compact_run(&compact, &err)
+             : compact.plan || compact.dry_run ? tsm_compact_plan(&compact, &err)
+                                               : tsm_compact_all(&compact, &err);
+    tsm_progress_clear(&compact.progress);
+    int status = tsm_compact_status(&compact);
+    if (rc != TSM_OK) {
+        tsm_complain(&program, "%s", err.msg);
+        status = rc == TSM_EPARSE ? TSM_EXIT_FAILED : tsm_exit_status(rc);
+    }
+    if (tsm_output_close(&compact.out, &err) != TSM_OK && rc == TSM_OK) {
+        tsm_complain(&program, "%s", err.msg);
+        status = TSM_EXIT_FAILED;
+    }
+    if (atomic_load(&stop)) {
+        tsm_complain(
+            &program,
+            "stopped by a signal; what was being done has been abandoned, all else is finished");
+        status = TSM_EXIT_FAILED;
+    }
+    if (!compact.plan && !compact.dry_run)
+        tsm_compact_summary(&compact);
+    tsm_output_release(&compact.out);
+    tsm_client_free(compact.group);
+    return status;
+}

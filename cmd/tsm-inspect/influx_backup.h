@@ -1,0 +1,39 @@
+/*
+ * tsm-inspect/influx_backup.h: what a folder of `influxd backup` should have.
+ *
+ * With -portable, each backup leaves in the folder:
+ *
+ *   NAME.manifest    JSON: the other files, and the shard that each holds
+ *   NAME.meta        protobuf: field 1 is meta.db
+ *   NAME.sN.tar.gz   the files of shard N, named db/rp/N/…
+ *
+ * Without -portable it leaves meta.NN (see net/backup/backup.h, answer 1) and db.rp.SHARD.NN, tar
+ * archives. NN counts from 00 for each name. Neither kind records whether it was made with -since.
+ */
+#ifndef TSM_CMD_INSPECT_INFLUX_BACKUP_H
+#define TSM_CMD_INSPECT_INFLUX_BACKUP_H
+
+#include "base/arena.h"
+#include "store/inspect/verify.h"
+
+struct tsm_influx_part {
+    const char *path;
+    uint64_t shard;  /* 0: it has meta.db */
+    uint64_t backup; /* a later one has a larger number */
+};
+
+struct tsm_influx_backup {
+    bool portable;
+    struct tsm_influx_part *parts; /* those that are there, by shard, then the oldest first */
+    size_t n, cap;
+    struct tsm_arena arena;
+};
+
+/* Reports to v each part that is missing and each manifest that is damaged; that is no error.
+ * incremental: earlier backups are needed, too. TSM_ENOTFOUND: the folder has no such backup.
+ * Release b also after an error. */
+int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool incremental,
+                           struct tsm_influx_backup *b, struct tsm_err *err);
+void tsm_influx_backup_release(struct tsm_influx_backup *b);
+
+#endif

@@ -1,0 +1,172 @@
+/* cmd/tsm-inspect/main.c: verify, dump, export, report, diff, repair, restore: what one needs to
+ * trust a binary format. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/away.h"
+#include "tsm-inspect/inspect.h"
+#include "base/banned.h"
+
+static struct tsm_inspect in = {.common = {.pool_cache = TSM_POOL_CACHE_DEFAULT}};
+static struct tsm_away away;
+
+static const struct tsm_option options[] = {
+    TSM_OPT_DATA(&in.common),
+    TSM_OPT_DB(&in.common),
+    TSM_OPT_USER(&in.common),
+    TSM_OPT_CA_FILE(&in.common),
+    TSM_OPT_INSECURE(&in.common),
+    {'p', "rp", TSM_OPT_STRING, "NAME", "retention policy (default: all)", NULL, NULL,
+     &in.common.rp},
+    {'f', "format", TSM_OPT_CHOICE, "NAME",
+     "dump, report and repair: output format (default: table; dump to a file or pipe: tsv)",
+     "table csv tsv json jsonl", NULL, &in.format},
+    {0, "blocks", TSM_OPT_FLAG, NULL, "dump: print a line for each block instead of each key", NULL,
+     NULL, &in.blocks},
+    {0, "origins", TSM_OPT_FLAG, NULL, "dump: print the files that this one was compacted from",
+     NULL, NULL, &in.origins},
+    {0, "series", TSM_OPT_FLAG, NULL,
+     "dump: print the measurements and tags that a file has an index of", NULL, NULL, &in.series},
+    {0, "summaries", TSM_OPT_FLAG, NULL,
+     "dump: print what is known of each block without reading it", NULL, NULL, &in.summaries},
+    {0, "start", TSM_OPT_STRING, "TIME",
+     "export: points at or after TIME (RFC 3339, a date, or nanoseconds)", NULL, NULL, &in.start},
+    {0, "end", TSM_OPT_STRING, "TIME", "export: points before TIME", NULL, NULL, &in.end},
+    {0, "header", TSM_OPT_FLAG, NULL,
+     "export and diff: add comments with database and policy, for influx -import", NULL, NULL,
+     &in.header},
+    {0, "top", TSM_OPT_COUNT, "N", "report: how many measurements and tags to list (default 20)",
+     "0..1000000", NULL, &in.top},
+    {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
+     "skip damaged data and report it; the exit status is still 5", NULL, NULL, &in.skip_corrupt},
+    {0, "pool", TSM_OPT_STRING, "URL", "verify: where the pool that a backup refers to is now",
+     NULL, NULL, &in.pool},
+    TSM_OPT_POOL_CACHE(&in.common),
+    {'e', "exit-status", TSM_OPT_FLAG, NULL, "diff: exit with status 4 when there is no difference",
+     NULL, NULL, &in.exit_status},
+    {'n', "dry-run", TSM_OPT_FLAG, NULL, "repair: only print what would be done", NULL, NULL,
+     &in.dry_run},
+    {0, "incremental", TSM_OPT_FLAG, NULL,
+     "restore and verify: later portable backups were made with -since", NULL, NULL,
+     &in.incremental},
+    TSM_OPT_JOBS(&in.common),
+    TSM_OPT_CONFIG(&in.common),
+    TSM_OPT_SUMMARY(&in.common),
+    TSM_OPT_QUIET(&in.common),
+    TSM_OPT_VERBOSE(&in.common),
+};
+
+static const struct tsm_program program = {
+    .name = "tsm-inspect",
+    .synopsis = "[OPTION]... COMMAND [DIR|FILE]...",
+    .summary = "Check, print, export, compare and repair what is in TSM files.",
+    .details = "commands:\n"
+               "  verify    check every checksum, block, index, tombstone and log\n"
+               "  dump      keys of TSM files (with --blocks: their blocks); entries of\n"
+               "            tombstones and logs, shards of meta.db\n"
+               "  export    all points as line protocol, without overwritten and deleted ones\n"
+               "  report    series, values by measurement and tag, bytes by value and encoding\n"
+               "  diff A B  what A lacks, as line protocol: points that only B has, and points\n"
+               "            with another value in B. Both may also be servers: http://...\n"
+               "  repair    write damaged files again with their sound parts; keep the old ones\n"
+               "            as *.bad\n"
+               "  restore BACKUP DIR\n"
+               "            make a data directory DIR of a folder of 'influxd backup'\n"
+               "\n"
+               "An operand is a data directory, any directory with TSM files, or a file; without\n"
+               "one it is the data directory of -d.\n"
+               "\n"
+               "examples:\n"
+               "  tsm-inspect verify /var/lib/influxdb\n"
+               "  tsm-inspect dump --blocks data/data/db/autogen/2/000000001-000000001.tsm\n"
+               "  tsm-inspect export -b db --start 2024-05-01 data | gzip > db.lp.gz\n"
+               "  tsm-inspect report -f json data | jq '.tags[0]'\n"
+               "  tsm-inspect diff -b db data backup | tsm-ingest -d data -b db\n"
+               "  tsm-inspect diff -b db http://127.0.0.1:8086 http://old:8086\n"
+               "\n"
+               "exit status: 0 done, 1 failed, 2 wrong usage, 4 no difference (diff -e),\n"
+               "5 damage found, or data lost in a repair, 75 another program works on files that\n"
+               "need repair\n",
+    .options = options,
+    .noptions = sizeof options / sizeof *options,
+    .common = &in.common,
+};
+
+static const struct command {
+    const char *name;
+    int (*run)(struct tsm_inspect *in, int *status, struct tsm_err *err);
+} commands[] = {
+    {"verify", tsm_inspect_verify},   {"dump", tsm_inspect_dump}, {"export", tsm_inspect_export},
+    {"report", tsm_inspect_report},   {"diff", tsm_inspect_diff}, {"repair", tsm_inspect_repair},
+    {"restore", tsm_inspect_restore},
+};
+
+static const struct command *find_command(const char *name)
+{
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+        if (strcmp(commands[i].name, name) == 0)
+            return &commands[i];
+    return NULL;
+}
+
+/* An option that the command does not have would otherwise be passed over in silence. In a
+ * configuration file it may be meant for other commands and programs. */
+static void refuse(const struct command *c, const char *option, bool given, const char *owners)
+{
+    if (given && !in.common.config && !strstr(owners, c->name))
+        tsm_usage(&program, "option --%s is for %s, not for %s", option, owners, c->name);
+}
+
+static void check_options(const struct command *c)
+{
+    refuse(c, "format", in.format, "dump, report and repair");
+    refuse(c, "blocks", in.blocks, "dump");
+    refuse(c, "origins", in.origins, "dump");
+    refuse(c, "series", in.series, "dump");
+    refuse(c, "summaries", in.summaries, "dump");
+    refuse(c, "start", in.start, "export");
+    refuse(c, "end", in.end, "export");
+    refuse(c, "header", in.header, "export and diff");
+    refuse(c, "exit-status", in.exit_status, "diff");
+    refuse(c, "insecure", in.common.insecure, "diff");
+    refuse(c, "dry-run", in.dry_run, "repair");
+    refuse(c, "incremental", in.incremental, "restore and verify");
+    refuse(c, "top", in.top, "report");
+    refuse(c, "skip-corrupt", in.skip_corrupt, "dump, export, report and diff");
+}
+
+int main(int argc, char **argv)
+{
+    tsm_program_start();
+    int first = tsm_options_parse(&program, argc, argv);
+    if (first == argc)
+        tsm_usage(&program,
+                  "no command given: verify, dump, export, report, diff, repair or restore");
+    const struct command *command = find_command(argv[first]);
+    if (!command)
+        tsm_usage(&program,
+                  "unknown command '%s': verify, dump, export, report, diff, repair or restore",
+                  argv[first]);
+    check_options(command);
+    in.program = &program;
+    tsm_away_start(&away, in.common.data, in.common.pool_cache);
+    in.fs = &away.fs;
+    in.operands = argv + first + 1;
+    in.noperands = (size_t)(argc - first - 1);
+    tsm_inspect_start(&in);
+
+    struct tsm_err err = {0};
+    int status = TSM_EXIT_OK;
+    int code = command->run(&in, &status, &err);
+    if (code != TSM_OK) {
+        tsm_complain(&program, "%s", err.msg);
+        status = tsm_exit_status(code);
+    }
+    if (tsm_output_close(&in.out, &err) != TSM_OK && code == TSM_OK) {
+        tsm_complain(&program, "%s", err.msg);
+        status = TSM_EXIT_FAILED;
+    }
+    tsm_output_release(&in.out);
+    tsm_away_end(&away);
+    return status;
+}

@@ -1,0 +1,28 @@
+/*
+ * tsm-inspect/server_copy.h: the points of a server as a data directory, for programs that work on
+ * files.
+ */
+#ifndef TSM_CMD_INSPECT_SERVER_COPY_H
+#define TSM_CMD_INSPECT_SERVER_COPY_H
+
+#include "cli/options.h"
+#include "net/client/client.h"
+#include "sys/fs.h"
+
+/* A zeroed struct: no copy. */
+struct tsm_server_copy {
+    char *dir;
+    int guard; /* its end makes another process remove the directory */
+    pid_t pid; /* of that process; 0: none */
+};
+
+/* Copies a database (empty: all but _internal) and in it a retention policy (empty: all) into a new
+ * directory below TMPDIR, or else /var/tmp. The caller removes it with tsm_server_copy_remove(),
+ * also after an error. When this process is killed before that, the directory goes, too. Call this
+ * before starting any thread. */
+int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_str database,
+                    struct tsm_str rp, unsigned jobs, struct tsm_server_copy *copy,
+                    struct tsm_err *err);
+void tsm_server_copy_remove(struct tsm_server_copy *copy);
+
+#endif

@@ -1,0 +1,32 @@
+/*
+ * tsm-query/line_editor.h: reads lines from a terminal, with editing, history and completion:
+ * libedit, loaded when a shell starts. Without it lines are read plainly.
+ */
+#ifndef TSM_CMD_QUERY_LINE_EDITOR_H
+#define TSM_CMD_QUERY_LINE_EDITOR_H
+
+#include "base/buf.h"
+
+struct tsm_line_editor;
+
+/* Appends the words that may follow, for a text up to the cursor whose last word begins at
+ * `start`; add() copies them. */
+typedef void tsm_complete_fn(void *ctx, const char *text, size_t start,
+                             void (*add)(void *list, const char *word), void *list);
+
+/* history: a file; NULL: none is kept. The process has one editor at a time. */
+struct tsm_line_editor *tsm_line_editor_new(const char *history, tsm_complete_fn *complete,
+                                            void *ctx);
+void tsm_line_editor_free(struct tsm_line_editor *e);
+
+enum tsm_line_end {
+    TSM_LINE_READ,
+    TSM_LINE_INTERRUPTED, /* Ctrl-C: the line is given up */
+    TSM_LINE_EOF,         /* Ctrl-D */
+};
+enum tsm_line_end tsm_line_editor_read(struct tsm_line_editor *e, const char *prompt,
+                                       struct tsm_buf *line);
+/* For the next lines, and in the file. */
+void tsm_line_editor_remember(struct tsm_line_editor *e, const char *text);
+
+#endif

@@ -1,0 +1,441 @@
+/* cmd/tsm-query/main.c: InfluxQL over a data directory or loose TSM files. */
+#include <errno.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "cli/away.h"
+#include "tsm-query/continuous.h"
+#include "tsm-query/hint.h"
+#include "cli/options.h"
+#include "cli/server.h"
+#include "tsm-query/shell.h"
+#include "influxql/parser.h"
+#include "query/change/change.h"
+#include "query/change/delete_check.h"
+#include "result/writer.h"
+#include "store/disk/data_dir.h"
+#include "base/banned.h"
+
+static struct tsm_common common = {
+    .data = "tsm-data", .memory = 512 << 20, .pool_cache = TSM_POOL_CACHE_DEFAULT};
+static struct tsm_away away;
+static struct {
+    const char *format, *precision, *file;
+    bool pretty, no_header, exit_status, skip_corrupt, skip_missing, continuous, dry_run;
+} given;
+
+static const struct tsm_option options[] = {
+    TSM_OPT_DATA(&common),
+    TSM_OPT_DB(&common),
+    TSM_OPT_RP(&common),
+    TSM_OPT_HOST(&common),
+    TSM_OPT_USER(&common),
+    TSM_OPT_CA_FILE(&common),
+    TSM_OPT_INSECURE(&common),
+    {'f', "format", TSM_OPT_CHOICE, "NAME",
+     "output format (default: table on a terminal, else csv)",
+     "table chart csv tsv json jsonl line", NULL, &given.format},
+    {0, "precision", TSM_OPT_CHOICE, "UNIT", "times as RFC 3339 or as a number of UNIT since 1970",
+     "rfc3339 ns u us ms s m h", NULL, &given.precision},
+    {0, "pretty", TSM_OPT_FLAG, NULL, "indent JSON", NULL, NULL, &given.pretty},
+    {0, "no-header", TSM_OPT_FLAG, NULL, "leave out the header lines of CSV and TSV", NULL, NULL,
+     &given.no_header},
+    {0, "file", TSM_OPT_STRING, "FILE", "read the query from FILE ('-': standard input)", NULL,
+     NULL, &given.file},
+    {'e', "exit-status", TSM_OPT_FLAG, NULL, "exit with status 4 when the answer has no rows", NULL,
+     NULL, &given.exit_status},
+    {'n', "dry-run", TSM_OPT_FLAG, NULL,
+     "DELETE, DROP SERIES, DROP MEASUREMENT: count the values that would go", NULL, NULL,
+     &given.dry_run},
+    {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
+     "skip damaged data and report it; the exit status is still 5", NULL, NULL,
+     &given.skip_corrupt},
+    {0, "skip-missing", TSM_OPT_FLAG, NULL,
+     "answer without evicted files whose pool does not answer, and report them", NULL, NULL,
+     &given.skip_missing},
+    TSM_OPT_POOL_CACHE(&common),
+    {0, "run-continuous-queries", TSM_OPT_FLAG, NULL,
+     "run the continuous queries that are due, once; for cron", NULL, NULL, &given.continuous},
+    TSM_OPT_JOBS(&common),
+    TSM_OPT_MEMORY(&common, "1.."),
+    TSM_OPT_INFLUXDB_VERSION(&common),
+    TSM_OPT_CONFIG(&common),
+    TSM_OPT_SUMMARY(&common),
+    TSM_OPT_QUIET(&common),
+    TSM_OPT_VERBOSE(&common),
+};
+
+static const struct tsm_program program = {
+    .name = "tsm-query",
+    .synopsis = "[OPTION]... ['QUERY'] [FILE.tsm]...",
+    .summary = "Run InfluxQL queries on a data directory, on TSM files, or on a server.",
+    .details = "QUERY holds one or more statements separated by ';'; '-' reads it from stdin.\n"
+               "Without a query on a terminal, queries are typed: 'help' there tells more.\n"
+               "\n"
+               "examples:\n"
+               "  tsm-query -b db 'SELECT max(use) FROM cpu WHERE time > now() - 1h GROUP BY dc'\n"
+               "  tsm-query -b db -f csv 'SELECT * FROM cpu' | mlr --icsv --oxtab summary\n"
+               "  tsm-query -b db -f line 'SELECT * FROM cpu' | tsm-ingest -b copy\n"
+               "  tsm-query 'SHOW MEASUREMENTS' 000000001-000000001.tsm\n"
+               "  tsm-query -d DIR --run-continuous-queries\n"
+               "  tsm-query -H http://127.0.0.1:8086 -b db 'SHOW MEASUREMENTS'\n"
+               "\n"
+               "exit status: 0 done, 1 failed, 2 wrong usage or syntax, 4 no rows (with -e),\n"
+               "5 damage found, 75 the directory is locked, or the server does not answer\n",
+    .options = options,
+    .noptions = sizeof options / sizeof *options,
+    .common = &common,
+};
+
+/* ---- the query's text ------------------------------------------------------------------------ */
+
+enum { QUERY_MAX = 64 << 20 };
+
+static void read_query(const char *name, struct tsm_buf *text)
+{
+    bool is_stdin = strcmp(name, "-") == 0;
+    int fd = is_stdin ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
+    ssize_t n = fd < 0 ? -1 : 1;
+    while (n > 0 && text->len < QUERY_MAX) {
+        n = read(fd, tsm_buf_room(text, 1 << 16), 1 << 16);
+        if (n < 0 && errno == EINTR)
+            n = 1;
+        else if (n > 0)
+            text->len += (size_t)n;
+    }
+    if (n < 0) {
+        tsm_complain(&program, "read the query from '%s': %s", is_stdin ? "standard input" : name,
+                     strerror(errno));
+        exit(TSM_EXIT_FAILED);
+    }
+    if (text->len >= QUERY_MAX)
+        tsm_usage(&program, "the query is longer than %d bytes", QUERY_MAX);
+    if (!is_stdin)
+        close(fd);
+}
+
+/* The query into text; returns the operands behind it: the TSM files. */
+static char **take_query(char **operands, struct tsm_buf *text)
+{
+    if (given.file) {
+        read_query(given.file, text);
+        return operands;
+    }
+    if (!*operands)
+        tsm_usage(&program, "no query given");
+    if (strcmp(*operands, "-") == 0)
+        read_query("-", text);
+    else
+        tsm_buf_puts(text, *operands);
+    return operands + 1;
+}
+
+/* ---- run ------------------------------------------------------------------------------------- */
+
+struct run {
+    struct tsm_output out;
+    struct tsm_result_options result;
+    bool damaged;
+    uint64_t rows;
+};
+
+static void on_damage(void *ctx, const char *message)
+{
+    ((struct run *)ctx)->damaged = true;
+    tsm_complain(&program, "skipped: %s", message);
+}
+
+/* For formats that have no place for a message. */
+static int tell_message(struct tsm_sink *s, const char *level, const char *text,
+                        struct tsm_err *err)
+{
+    (void)s, (void)err;
+    tsm_complain(&program, "%s: %s", level, text);
+    return TSM_OK;
+}
+
+static void choose_format(struct run *r)
+{
+    const char *name = given.format ? given.format : isatty(STDOUT_FILENO) ? "table" : "csv";
+    const char *unit = given.precision ? given.precision : "rfc3339";
+    (void)tsm_format_by_name(tsm_str_of(name), &r->result.format);
+    r->result.epoch_unit = tsm_precision_unit(tsm_str_of(unit)); /* 0 for rfc3339 */
+    if (r->result.format == TSM_FORMAT_LINE)
+        r->result.epoch_unit = 1;
+    r->result.pretty = given.pretty;
+    r->result.header = !given.no_header;
+    struct winsize size = {0};
+    if (isatty(STDOUT_FILENO) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0)
+        r->result.width = size.ws_col;
+    r->result.colour = isatty(STDOUT_FILENO) && !getenv("NO_COLOR");
+}
+
+/* Instead of a query. */
+static int run_continuous(struct run *r, const struct tsm_asker *a, struct tsm_err *err)
+{
+    if (a->client)
+        return tsm_err_set(err, TSM_ELOCKED,
+                           "a daemon has the directory, and runs continuous queries itself");
+    return tsm_cli_continuous(&program, &a->options, &r->rows, err);
+}
+
+/* ---- --dry-run ------------------------------------------------------------------------------- */
+
+struct field_search {
+    struct tsm_names fields;
+    bool found;
+};
+
+static bool search_field(void *ctx, const struct tsm_expr *e)
+{
+    struct field_search *s = ctx;
+    bool may = e->kind == TSM_EXPR_VAR && e->u.var.type != TSM_DATA_TAG;
+    for (size_t i = 0; may && i < s->fields.n; i++)
+        s->found |= tsm_str_eq(e->u.var.name, tsm_str_of(s->fields.names[i]));
+    return !s->found;
+}
+
+/* Refuses what the statement itself would be refused for. */
+static int check_deletion(struct tsm_asker *a, const struct tsm_statement *s, struct tsm_err *err)
+{
+    const struct tsm_expr *condition = s->u.show.condition;
+    int rc = tsm_delete_check(condition, err);
+    if (rc == TSM_OK)
+        rc = tsm_delete_check_time(s, err);
+    if (rc != TSM_OK || !condition)
+        return rc;
+    struct field_search search = {0};
+    struct tsm_buf query = {0};
+    tsm_buf_puts(&query, "SHOW FIELD KEYS");
+    for (size_t i = 0; i < s->u.show.nsources; i++) {
+        tsm_buf_puts(&query, i ? ", " : " FROM ");
+        tsm_source_print(&query, &s->u.show.sources[i]);
+    }
+    rc = tsm_ask_names(a, tsm_buf_cstr(&query), 0, &search.fields, err);
+    if (rc == TSM_OK)
+        tsm_expr_walk(condition, search_field, &search);
+    if (search.found)
+        rc = tsm_err_set(err, TSM_EQUERY, "fields not supported in WHERE clause during deletion");
+    tsm_names_release(&search.fields);
+    tsm_buf_release(&query);
+    return rc;
+}
+
+/* The sources in each retention policy, unless they name one. None: everything. */
+static void add_sources(struct tsm_buf *out, const struct tsm_source *sources, size_t n,
+                        const struct tsm_names *policies)
+{
+    size_t begin = out->len;
+    for (size_t i = 0; i < policies->n; i++) {
+        struct tsm_str rp = tsm_str_of(policies->names[i]);
+        for (size_t k = 0; k < n; k++) {
+            struct tsm_source source = sources[k];
+            if (source.rp.n && i)
+                continue;
+            source.rp = source.rp.n ? source.rp : rp;
+            tsm_buf_puts(out, out->len > begin ? ", " : "");
+            tsm_source_print(out, &source);
+        }
+        if (n == 0) {
+            tsm_buf_puts(out, i ? ", " : "");
+            tsm_quote_ident(out, rp);
+            tsm_buf_puts(out, "./.*/");
+        }
+    }
+}
+
+/* A query that counts what a statement would delete. */
+static int count_deletion(struct tsm_asker *a, const struct tsm_statement *s,
+                          const struct tsm_names *policies, struct tsm_buf *out,
+                          struct tsm_err *err)
+{
+    tsm_buf_puts(out, "SELECT count(*) FROM ");
+    if (s->kind == TSM_STATEMENT_DROP_MEASUREMENT) {
+        add_sources(out, &(struct tsm_source){.name = s->u.ddl.name}, 1, policies);
+    } else {
+        int rc = check_deletion(a, s, err);
+        if (rc != TSM_OK)
+            return rc;
+        add_sources(out, s->u.show.sources, s->u.show.nsources, policies);
+        if (s->u.show.condition) {
+            tsm_buf_puts(out, " WHERE ");
+            tsm_expr_print_again(out, s->u.show.condition);
+        }
+    }
+    tsm_buf_puts(out, ";");
+    return TSM_OK;
+}
+
+/* For --dry-run: queries that count what the statements would delete. */
+static int count_instead(struct tsm_asker *a, struct tsm_str text, struct tsm_buf *out,
+                         struct tsm_err *err)
+{
+    struct tsm_ast ast = {0};
+    struct tsm_names policies = {0};
+    int rc = tsm_parse_query(text, &ast, err);
+    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
+        if (!tsm_statement_deletes(&ast.statements[i]))
+            rc = tsm_err_set(err, TSM_EUSAGE, "option --dry-run does not know what %s would do",
+                             ast.statements[i].title);
+    if (rc == TSM_OK)
+        rc = tsm_ask_names(a, "SHOW RETENTION POLICIES", 0, &policies, err);
+    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
+        rc = count_deletion(a, &ast.statements[i], &policies, out, err);
+    tsm_names_release(&policies);
+    tsm_ast_release(&ast);
+    return rc;
+}
+
+/* Why there is no answer, for somebody who reads along. */
+static void explain_nothing(struct tsm_asker *a, struct tsm_str text)
+{
+    struct tsm_buf hints = {0};
+    tsm_hint_names(a, text, &hints);
+    for (char *line = tsm_buf_cstr(&hints), *end; (end = strchr(line, '\n')); line = end + 1)
+        tsm_complain(&program, "%.*s", (int)(end - line), line);
+    tsm_buf_release(&hints);
+}
+
+static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, struct tsm_err *err)
+{
+    struct tsm_buf counting = {0};
+    if (given.dry_run) {
+        int rc = count_instead(a, text, &counting, err);
+        if (rc != TSM_OK) {
+            tsm_buf_release(&counting);
+            return rc;
+        }
+        text = tsm_buf_view(&counting);
+    }
+    struct tsm_sink *sink = tsm_result_writer_new(&r->result, &r->out);
+    if (!sink->message)
+        sink->message = tell_message;
+    int rc = tsm_ask(a, text, r->result.format == TSM_FORMAT_LINE, sink, &r->rows, err);
+    if (rc == TSM_EPARSE && r->result.format == TSM_FORMAT_JSON) {
+        tsm_json_error(&r->out.buf, err->msg, r->result.pretty);
+        tsm_result_writer_free(sink);
+    } else {
+        int finish = tsm_result_writer_finish(sink, rc == TSM_OK ? err : NULL);
+        rc = rc == TSM_OK ? finish : rc;
+    }
+    if (rc == TSM_OK && r->rows == 0 &&
+        (common.verbose || (!common.quiet && isatty(STDERR_FILENO))))
+        explain_nothing(a, text);
+    if (rc != TSM_OK)
+        tsm_hint_error(a, err);
+    tsm_buf_release(&counting);
+    return rc;
+}
+
+static int run_shell(struct run *r, struct tsm_asker *a, atomic_bool *stop, struct tsm_err *err)
+{
+    struct tsm_query_control control = {0};
+    struct tsm_shell shell = {
+        .asker = a,
+        .result = r->result,
+        .control = &control,
+        .stop = stop,
+        .place = a->client ? tsm_client_name(a->client) : common.data,
+    };
+    a->options.control = &control;
+    return tsm_shell_run(&shell, err);
+}
+
+/* text NULL: the shell. */
+static int run_query(struct run *r, char **files, const struct tsm_buf *text, struct tsm_err *err)
+{
+    size_t nfiles = 0;
+    while (files[nfiles])
+        nfiles++;
+    struct tsm_asker a = {.options = {
+                              .fs = &away.fs,
+                              .dir = nfiles ? NULL : common.data,
+                              .files = files,
+                              .nfiles = nfiles,
+                              .database = nfiles ? tsm_str("", 0) : tsm_str_of(common.database),
+                              .rp = nfiles ? tsm_str("", 0) : tsm_str_of(common.rp),
+                              .now = tsm_now(),
+                              .jobs = tsm_jobs(&program),
+                              .memory = common.memory,
+                              .dialect = tsm_dialect_of(common.influxdb_version),
+                              .damage = {.skip = given.skip_corrupt,
+                                         .skip_missing = given.skip_missing,
+                                         .report = on_damage,
+                                         .ctx = r},
+                          }};
+    atomic_bool stop = false;
+    struct tsm_client_options client_options = {.stop = &stop};
+    int rc = nfiles ? TSM_OK : tsm_server_client(&common, &client_options, &a.client, err);
+    if (rc == TSM_OK && nfiles == 0 && !a.client)
+        rc = tsm_data_unflushed(&tsm_fs_posix, common.data, err);
+    if (rc == TSM_OK)
+        rc = given.continuous ? run_continuous(r, &a, err)
+             : text           ? run_text(r, &a, tsm_buf_view(text), err)
+                              : run_shell(r, &a, &stop, err);
+    tsm_client_free(a.client);
+    return rc;
+}
+
+static int status_of(const struct run *r, int rc)
+{
+    if (rc != TSM_OK)
+        return tsm_exit_status(rc);
+    if (r->damaged)
+        return TSM_EXIT_CORRUPT;
+    return given.exit_status && r->rows == 0 ? TSM_EXIT_NOTHING : TSM_EXIT_OK;
+}
+
+static void print_summary(const struct run *r, int64_t start)
+{
+    double seconds = (double)(tsm_now() - start) / 1e9;
+    if (common.summary)
+        fprintf(stderr, "{\"rows\":%llu,\"bytes\":%llu,\"seconds\":%.3f}\n",
+                (unsigned long long)r->rows, (unsigned long long)r->out.written, seconds);
+    else if (common.verbose)
+        tsm_complain(&program, "%llu rows, %llu bytes, %.3f s", (unsigned long long)r->rows,
+                     (unsigned long long)r->out.written, seconds);
+}
+
+int main(int argc, char **argv)
+{
+    tsm_program_start();
+    /* Large pieces of memory go back to the system when freed, so that the limit on memory is kept.
+     * Small ones do not go back one by one: that would cost a tenth of the time. */
+    mallopt(M_MMAP_THRESHOLD, 1 << 20);
+    mallopt(M_TRIM_THRESHOLD, 4 << 20);
+    int first = tsm_options_parse(&program, argc, argv);
+    int64_t start = tsm_now();
+    struct run r = {0};
+    struct tsm_buf text = {0};
+    struct tsm_err err = {0};
+    if (given.continuous && argv[first])
+        tsm_usage(&program, "--run-continuous-queries takes no query");
+    bool shell = !given.continuous && !given.file && !argv[first] && isatty(STDIN_FILENO) &&
+                 isatty(STDOUT_FILENO);
+    char **files = given.continuous || shell ? argv + first : take_query(argv + first, &text);
+    tsm_output_init(&r.out, STDOUT_FILENO);
+    choose_format(&r);
+
+    tsm_away_start(&away, common.data, common.pool_cache);
+    int rc = run_query(&r, files, shell ? NULL : &text, &err);
+    if (rc != TSM_OK)
+        tsm_complain(&program, "%s", err.msg);
+    int status = status_of(&r, rc);
+    rc = tsm_output_close(&r.out, &err);
+    if (rc != TSM_OK && status != TSM_EXIT_FAILED) {
+        tsm_complain(&program, "%s", err.msg);
+        status = TSM_EXIT_FAILED;
+    }
+    print_summary(&r, start);
+    tsm_output_release(&r.out);
+    tsm_buf_release(&text);
+    tsm_away_end(&away);
+    return status;
+}

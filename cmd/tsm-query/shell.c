@@ -1,0 +1,420 @@
+/*
+ * tsm-query/shell.c: reads statements, and shows their answers in a pager.
+ *
+ * A statement may have several lines: it goes on while the parser says that it ends too early. An
+ * empty line ends it in any case.
+ */
+#include "tsm-query/shell.h"
+
+#include <errno.h>
+#include <locale.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "tsm-query/hint.h"
+#include "tsm-query/line_editor.h"
+#include "influxql/parser.h"
+#include "base/banned.h"
+
+static const char help_text[] =
+    "Any InfluxQL: SELECT ..., SHOW MEASUREMENTS, SHOW FIELD KEYS, ...\n"
+    "A statement may have several lines; an empty line ends it.\n"
+    "\n"
+    "  use DB          queries are about this database (or DB.POLICY)\n"
+    "  format NAME     table, chart, csv, tsv, json, jsonl or line\n"
+    "  precision UNIT  rfc3339, or numbers: ns, u, ms, s, m, h\n"
+    "  exit            or Ctrl-D\n"
+    "\n"
+    "Tab completes names, Ctrl-R searches in the history, Ctrl-C ends a query.\n";
+
+static const char *const words[] = {
+    "ALL",
+    "ALTER",
+    "AND",
+    "ASC",
+    "BY",
+    "CARDINALITY",
+    "CONTINUOUS",
+    "CREATE",
+    "DATABASE",
+    "DATABASES",
+    "DELETE",
+    "DESC",
+    "DISTINCT",
+    "DROP",
+    "EXPLAIN",
+    "FIELD",
+    "FROM",
+    "GRANT",
+    "GROUP",
+    "INTO",
+    "KEY",
+    "KEYS",
+    "KILL",
+    "LIMIT",
+    "MEASUREMENT",
+    "MEASUREMENTS",
+    "OFFSET",
+    "ON",
+    "OR",
+    "ORDER",
+    "POLICIES",
+    "POLICY",
+    "QUERIES",
+    "QUERY",
+    "RETENTION",
+    "REVOKE",
+    "SELECT",
+    "SERIES",
+    "SHARDS",
+    "SHOW",
+    "SLIMIT",
+    "SOFFSET",
+    "TAG",
+    "USERS",
+    "VALUES",
+    "WHERE",
+    "WITH",
+    "bottom(",
+    "count(",
+    "cumulative_sum(",
+    "derivative(",
+    "difference(",
+    "distinct(",
+    "elapsed(",
+    "exit",
+    "fill(",
+    "first(",
+    "format",
+    "help",
+    "last(",
+    "max(",
+    "mean(",
+    "median(",
+    "min(",
+    "mode(",
+    "moving_average(",
+    "non_negative_derivative(",
+    "now()",
+    "percentile(",
+    "precision",
+    "sample(",
+    "spread(",
+    "stddev(",
+    "sum(",
+    "time(",
+    "top(",
+    "use",
+};
+
+struct session {
+    struct tsm_shell *shell;
+    struct tsm_buf database, rp; /* what use has set */
+    struct tsm_names names; /* measurements, fields and tags of the database, for the completion */
+    bool known;             /* names have been asked for */
+};
+
+/* ---- Ctrl-C ---------------------------------------------------------------------------------- */
+
+/* A thread waits for the signal while a query runs: so no handler and no global are needed. */
+struct watch {
+    struct tsm_shell *shell;
+    pthread_t thread;
+    atomic_bool over;
+    sigset_t signals, before;
+};
+
+static void *watch_signal(void *arg)
+{
+    struct watch *w = arg;
+    static const struct timespec moment = {.tv_nsec = 100000000};
+    while (!atomic_load(&w->over))
+        if (sigtimedwait(&w->signals, NULL, &moment) == SIGINT) {
+            tsm_control_end(w->shell->control, TSM_END_KILLED);
+            atomic_store(w->shell->stop, true);
+        }
+    return NULL;
+}
+
+static void watch_start(struct watch *w, struct tsm_shell *shell)
+{
+    *w = (struct watch){.shell = shell};
+    atomic_store(&shell->control->end, TSM_END_NONE);
+    atomic_store(shell->stop, false);
+    sigemptyset(&w->signals);
+    sigaddset(&w->signals, SIGINT);
+    pthread_sigmask(SIG_BLOCK, &w->signals, &w->before);
+    if (pthread_create(&w->thread, NULL, watch_signal, w) != 0)
+        atomic_store(&w->over, true);
+}
+
+static void watch_end(struct watch *w)
+{
+    if (!atomic_exchange(&w->over, true))
+        pthread_join(w->thread, NULL);
+    pthread_sigmask(SIG_SETMASK, &w->before, NULL);
+}
+
+/* ---- answers --------------------------------------------------------------------------------- */
+
+/* $PAGER, or less: it ends by itself when the answer fits the screen. NULL: there is none. */
+static FILE *open_pager(void)
+{
+    const char *pager = getenv("PAGER");
+    if (!pager)
+        pager = "less";
+    if (!*pager || !isatty(STDOUT_FILENO))
+        return NULL;
+    setenv("LESS", "-FRSX", 0);
+    struct tsm_buf command = {0};
+    tsm_buf_printf(&command, "command -v %.*s >/dev/null", (int)strcspn(pager, " "), pager);
+    FILE *f = system(tsm_buf_cstr(&command)) == 0 ? popen(pager, "we") : NULL;
+    tsm_buf_release(&command);
+    return f;
+}
+
+static void answer(struct session *s, struct tsm_str text)
+{
+    struct tsm_shell *shell = s->shell;
+    struct tsm_output out;
+    struct tsm_err err = {0}, late;
+    struct watch w;
+    uint64_t rows = 0;
+    FILE *pager = open_pager();
+    tsm_output_init(&out, pager ? fileno(pager) : STDOUT_FILENO);
+    struct tsm_sink *sink = tsm_result_writer_new(&shell->result, &out);
+    watch_start(&w, shell);
+    int rc = tsm_ask(shell->asker, text, shell->result.format == TSM_FORMAT_LINE, sink, &rows,
+                     &err);
+    if (rc == TSM_OK)
+        rc = tsm_result_writer_finish(sink, &err);
+    else
+        tsm_result_writer_free(sink);
+    int flushed = tsm_output_flush(&out, &late);
+    watch_end(&w);
+    if (pager)
+        pclose(pager);
+    tsm_output_release(&out);
+    if (rc != TSM_OK && rc != TSM_EPIPE) {
+        tsm_hint_error(shell->asker, &err);
+        fprintf(stderr, "%s\n", err.msg);
+    } else if (flushed != TSM_OK && flushed != TSM_EPIPE) {
+        fprintf(stderr, "%s\n", late.msg);
+    } else if (rows == 0) {
+        struct tsm_buf hints = {0};
+        tsm_hint_names(shell->asker, text, &hints);
+        fprintf(stderr, "%s", hints.len ? tsm_buf_cstr(&hints) : "");
+        tsm_buf_release(&hints);
+    }
+}
+
+/* ---- completion ------------------------------------------------------------------------------ */
+
+static void add_names(struct session *s, const char *query)
+{
+    struct tsm_names more;
+    if (tsm_ask_names(s->shell->asker, query, 0, &more, NULL) == TSM_OK)
+        for (size_t i = 0; i < more.n; i++) {
+            TSM_GROW(s->names.names, s->names.n + 1, s->names.cap);
+            s->names.names[s->names.n++] = tsm_strdup(more.names[i]);
+        }
+    tsm_names_release(&more);
+}
+
+static void forget_names(struct session *s)
+{
+    tsm_names_release(&s->names);
+    s->names = (struct tsm_names){0};
+    s->known = false;
+}
+
+static void learn_names(struct session *s)
+{
+    if (s->known)
+        return;
+    s->known = true;
+    add_names(s, "SHOW DATABASES");
+    if (s->shell->asker->options.database.n || s->shell->asker->options.nfiles) {
+        add_names(s, "SHOW MEASUREMENTS");
+        add_names(s, "SHOW FIELD KEYS");
+        add_names(s, "SHOW TAG KEYS");
+    }
+}
+
+static void complete(void *ctx, const char *text, size_t start,
+                     void (*add)(void *list, const char *word), void *list)
+{
+    struct session *s = ctx;
+    const char *begun = text + start;
+    size_t n = strlen(begun);
+    if (n) /* all words are no help */
+        for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+            if (strncasecmp(words[i], begun, n) == 0)
+                add(list, words[i]);
+    learn_names(s);
+    for (size_t i = 0; i < s->names.n; i++) {
+        bool again = false;
+        for (size_t k = 0; k < i && !again; k++)
+            again = strcmp(s->names.names[k], s->names.names[i]) == 0;
+        if (!again && strncmp(s->names.names[i], begun, n) == 0)
+            add(list, s->names.names[i]);
+    }
+}
+
+/* ---- commands -------------------------------------------------------------------------------- */
+
+static void use(struct session *s, const char *name)
+{
+    struct tsm_names dbs;
+    struct tsm_err err = {0};
+    const char *dot = strchr(name, '.');
+    struct tsm_str db = tsm_str(name, dot ? (size_t)(dot - name) : strlen(name));
+    bool found = false;
+    if (tsm_ask_names(s->shell->asker, "SHOW DATABASES", 0, &dbs, &err) == TSM_OK) {
+        for (size_t i = 0; i < dbs.n; i++)
+            found |= tsm_str_eq(tsm_str_of(dbs.names[i]), db);
+        if (!found)
+            tsm_err_set(&err, TSM_ENOTFOUND, "database not found: %.*s", (int)db.n, db.p);
+    }
+    tsm_names_release(&dbs);
+    if (!found) {
+        tsm_hint_error(s->shell->asker, &err);
+        fprintf(stderr, "%s\n", err.msg);
+        return;
+    }
+    tsm_buf_reset(&s->database);
+    tsm_buf_str(&s->database, db);
+    tsm_buf_reset(&s->rp);
+    tsm_buf_puts(&s->rp, dot ? dot + 1 : "");
+    s->shell->asker->options.database = tsm_buf_view(&s->database);
+    s->shell->asker->options.rp = tsm_buf_view(&s->rp);
+    forget_names(s);
+}
+
+/* Whether the line was one of ours. *done: the shell ends. */
+static bool command(struct session *s, const char *line, bool *done)
+{
+    struct tsm_result_options *o = &s->shell->result;
+    char name[16] = "", argument[256] = "", more[2] = "";
+    int n = sscanf(line, " %15[a-zA-Z] %255[^; \t] %1[^; \t]", name, argument, more);
+    const char *unit = strcasecmp(argument, "rfc3339") == 0 ? "rfc3339" : argument;
+    if (n == 1 && (strcasecmp(name, "exit") == 0 || strcasecmp(name, "quit") == 0))
+        *done = true;
+    else if (n == 1 && strcasecmp(name, "help") == 0)
+        fputs(help_text, stdout);
+    else if (n == 2 && strcasecmp(name, "use") == 0)
+        use(s, argument);
+    else if (n == 2 && strcasecmp(name, "format") == 0) {
+        if (!tsm_format_by_name(tsm_str_of(argument), &o->format))
+            fprintf(stderr, "no format '%s'\n", argument);
+    } else if (n == 2 && strcasecmp(name, "precision") == 0) {
+        if (strcmp(unit, "rfc3339") == 0 || tsm_precision_unit(tsm_str_of(unit)))
+            o->epoch_unit = tsm_precision_unit(tsm_str_of(unit));
+        else
+            fprintf(stderr, "no precision '%s'\n", argument);
+    } else
+        return false;
+    return true;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Whether the parser wants more, and the last line was not empty. */
+static bool goes_on(const struct tsm_buf *text, bool empty)
+{
+    struct tsm_ast ast = {0};
+    struct tsm_err err = {0};
+    int rc = tsm_parse_query(tsm_buf_view(text), &ast, &err);
+    tsm_ast_release(&ast);
+    return rc == TSM_EPARSE && !empty &&
+           (strstr(err.msg, "found EOF") || strstr(err.msg, "found BADSTRING"));
+}
+
+static enum tsm_line_end read_statement(struct session *s, struct tsm_line_editor *e,
+                                        struct tsm_buf *text, bool *done)
+{
+    struct tsm_buf prompt = {0};
+    const struct tsm_str db = s->shell->asker->options.database;
+    tsm_buf_printf(&prompt, "%.*s> ", (int)db.n, db.p ? db.p : "");
+    enum tsm_line_end end = TSM_LINE_READ;
+    for (bool first = true;; first = false) {
+        struct tsm_buf line = {0};
+        end = tsm_line_editor_read(e, tsm_buf_cstr(&prompt), &line);
+        bool empty = strspn(tsm_buf_cstr(&line), " \t") == line.len;
+        if (text->len)
+            tsm_buf_byte(text, '\n');
+        tsm_buf_str(text, tsm_buf_view(&line));
+        tsm_buf_release(&line);
+        if (end != TSM_LINE_READ || (first && empty))
+            break;
+        if (first && command(s, tsm_buf_cstr(text), done)) {
+            tsm_line_editor_remember(e, tsm_buf_cstr(text));
+            tsm_buf_reset(text);
+            break;
+        }
+        if (!goes_on(text, empty))
+            break;
+        if (first) {
+            size_t n = prompt.len;
+            tsm_buf_reset(&prompt);
+            tsm_buf_printf(&prompt, "%*s", (int)n, "> ");
+        }
+    }
+    tsm_buf_release(&prompt);
+    return end;
+}
+
+/* On one line; passwords are not kept. */
+static void remember(struct tsm_line_editor *e, struct tsm_buf *text)
+{
+    char *line = tsm_strdup(tsm_buf_cstr(text));
+    for (char *p = line; *p; p++)
+        if (*p == '\n')
+            *p = ' ';
+    if (!strcasestr(line, "password"))
+        tsm_line_editor_remember(e, line);
+    tsm_free(line);
+}
+
+int tsm_shell_run(struct tsm_shell *shell, struct tsm_err *err)
+{
+    struct session s = {.shell = shell};
+    struct tsm_buf history = {0}, text = {0};
+    const char *home = getenv("HOME"), *file = getenv("TSM_HISTORY");
+    (void)err;
+    setlocale(LC_CTYPE, "");  /* for the editor */
+    signal(SIGPIPE, SIG_IGN); /* a pager may end early */
+    if (file && *file)
+        tsm_buf_puts(&history, file);
+    else if (!file && home)
+        tsm_buf_printf(&history, "%s/.tsm_history", home);
+    struct tsm_line_editor *e = tsm_line_editor_new(history.len ? tsm_buf_cstr(&history) : NULL,
+                                                    complete, &s);
+    printf("%s; 'help' tells more, 'exit' ends\n", shell->place);
+    for (bool done = false; !done;) {
+        tsm_buf_reset(&text);
+        enum tsm_line_end end = read_statement(&s, e, &text, &done);
+        if (end == TSM_LINE_EOF)
+            break;
+        if (end == TSM_LINE_INTERRUPTED || strspn(tsm_buf_cstr(&text), " \t\n;") == text.len)
+            continue;
+        remember(e, &text);
+        answer(&s, tsm_buf_view(&text));
+        forget_names(&s); /* it may have made or dropped some */
+    }
+    tsm_line_editor_free(e);
+    forget_names(&s);
+    tsm_buf_release(&s.database);
+    tsm_buf_release(&s.rp);
+    tsm_buf_release(&history);
+    tsm_buf_release(&text);
+    return TSM_OK;
+}

@@ -1,0 +1,300 @@
+/* cluster/routes/cluster_routes.c: the endpoints for tsm-cluster. */
+#include "cluster/routes/cluster_routes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "base/num.h"
+#include "cluster/compactor.h"
+#include "cluster/data_node_impl.h"
+#include "cluster/group.h"
+#include "cluster/stores.h"
+#include "net/api/call.h"
+#include "query/context/access.h"
+#include "result/cell_text.h"
+#include "store/compact/compaction_report.h"
+#include "base/banned.h"
+
+bool tsm_cluster_is_admin(struct tsm_request *r)
+{
+    if (!tsm_call_asks_rights(r))
+        return true;
+    if (!tsm_call_need_meta(r))
+        return false;
+    if (tsm_access_is_admin(tsm_call(r)->meta, r->user))
+        return true;
+    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "only an admin may do this");
+    return false;
+}
+
+/* ---- the status ------------------------------------------------------------------------------ */
+
+static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *m, uint64_t last)
+{
+    const struct tsm_raft_report *r = &m->report;
+    const char *trouble = tsm_member_trouble(m);
+    tsm_buf_printf(out, "{\"id\":\"%016" PRIx64 "\",\"address\":", m->id);
+    tsm_json_string(out, tsm_str_of(m->address));
+    tsm_buf_printf(out, ",\"role\":\"%s\",\"leader\":%s,\"self\":%s,\"trouble\":",
+                   m->role == TSM_RAFT_VOTER ? "voter" : "learner", m->leads ? "true" : "false",
+                   m->self ? "true" : "false");
+    if (trouble)
+        tsm_json_string(out, tsm_str_of(trouble));
+    else
+        tsm_buf_puts(out, "null");
+    if (m->heard_ms >= 0) {
+        tsm_buf_printf(out,
+                       ",\"heard_ms\":%" PRId64 ",\"applied\":%" PRIu64 ",\"lag_entries\":%" PRIu64
+                       ",\"lag_bytes\":%" PRIu64 ",\"lag_ms\":%" PRIu64 ",\"fsync_age_ms\":%" PRIu64
+                       ",\"clock_skew_ms\":%" PRId64 ",\"delete_waits_ms\":%" PRIu64
+                       ",\"free_bytes\":%" PRIu64 ",\"version\":",
+                       m->heard_ms, r->applied, last > r->applied ? last - r->applied : 0,
+                       r->behind_bytes, r->behind_ms, r->durable_ms, m->skew_ms, r->undone_ms,
+                       r->free_bytes);
+        tsm_json_string(out, tsm_str_of(r->version));
+    }
+    tsm_buf_byte(out, '}');
+}
+
+static void get_status(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST), voters = 0, there = 0,
+           ill = 0;
+    uint64_t last = 0;
+    count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
+    for (size_t i = 0; i < count; i++) {
+        bool votes = members[i].role == TSM_RAFT_VOTER;
+        last = members[i].report.committed > last ? members[i].report.committed : last;
+        voters += votes;
+        there += votes && members[i].heard_ms >= 0 && members[i].heard_ms <= TSM_MEMBER_SILENT_MS;
+        ill += tsm_member_trouble(&members[i]) != NULL;
+    }
+    struct tsm_buf stores = {0};
+    ill += !tsm_stores_status(n->stores, &stores);
+    const char *state = ill && count == 0 && !n->service.enter ? "degraded"
+                        : count == 0 && !n->service.enter      ? "healthy" /* it is alone */
+                        : there <= voters / 2 || !st.leader    ? "no majority"
+                        : ill                                  ? "degraded"
+                                                               : "healthy";
+    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_buf_printf(&r->text,
+                   "{\"group\":\"%016" PRIx64 "\",\"state\":\"%s\",\"term\":%" PRIu64
+                   ",\"committed\":%" PRIu64 ",\"members\":[",
+                   st.cluster, state, st.term, last);
+    for (size_t i = 0; i < count; i++) {
+        if (i)
+            tsm_buf_byte(&r->text, ',');
+        put_member(&r->text, &members[i], last);
+    }
+    tsm_buf_printf(&r->text, "]%s}\n", tsm_buf_cstr(&stores));
+    tsm_buf_release(&stores);
+}
+
+/* Databases, policies and users with their hashes: for a proxy in front of the group. */
+static void give_meta(struct tsm_request *r)
+{
+    struct tsm_call *call = tsm_call(r);
+    if (tsm_cluster_is_admin(r) && tsm_call_enter(r)) {
+        tsm_meta_unref(call->meta);
+        call->meta = NULL;
+        if (tsm_call_need_meta(r)) {
+            tsm_request_status(r, MHD_HTTP_OK);
+            r->type = "application/octet-stream";
+            if (!tsm_cluster_map_is_known(r, &call->meta->map))
+                tsm_meta_encode_sealed(call->meta, &r->text);
+        }
+    }
+    tsm_request_done(r);
+}
+
+static void get_meta(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, give_meta);
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+/* 0: there is none; an answer has been set. */
+static uint64_t find_member(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    struct tsm_str name = tsm_request_value(r, TSM_STR("member"));
+    size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
+    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
+        char id[24];
+        snprintf(id, sizeof id, "%016" PRIx64, members[i].id);
+        if (tsm_str_eq(name, tsm_str_of(id)) || tsm_str_eq(name, tsm_str_of(members[i].address)))
+            return members[i].id;
+    }
+    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "the group has no member '%.*s'", (int)name.n, name.p);
+    return 0;
+}
+
+static void change(struct tsm_request *r, enum tsm_raft_role role)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_err err = {0};
+    tsm_request_form(r);
+    uint64_t id = tsm_request_may_change(r) && tsm_cluster_is_admin(r) ? find_member(r) : 0;
+    if (!id) {
+        tsm_request_done(r);
+        return;
+    }
+    int rc = role == TSM_RAFT_LEADER ? tsm_raft_transfer(n->raft, id, &err)
+                                     : tsm_raft_change_member(n->raft, id, NULL, role, &err);
+    if (rc == TSM_OK)
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    else if (rc == TSM_EUSAGE)
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+    else
+        tsm_request_failed(r, rc, err.msg);
+    tsm_request_done(r);
+}
+
+/* These run on a thread for queries: they may take ten seconds. */
+static void lead(struct tsm_request *r)
+{
+    change(r, TSM_RAFT_LEADER);
+}
+
+static void give_vote(struct tsm_request *r)
+{
+    change(r, TSM_RAFT_VOTER);
+}
+
+static void remove_member(struct tsm_request *r)
+{
+    change(r, TSM_RAFT_GONE);
+}
+
+static void post_lead(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, lead);
+}
+
+static void post_vote(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, give_vote);
+}
+
+static void post_remove(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, remove_member);
+}
+
+/* ---- copies ---------------------------------------------------------------------------------- */
+
+/* "keep" and "done" name a copy; without them a new one is made. */
+static void copy(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_err err = {0};
+    struct tsm_buf out = {0};
+    uint64_t number;
+    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
+        tsm_request_done(r);
+        return;
+    }
+    bool keep = tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("keep")), &number);
+    if (keep || tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("done")), &number)) {
+        if (tsm_copies_use(n->copies, number, !keep))
+            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        else
+            tsm_request_error(r, MHD_HTTP_NOT_FOUND, "there is no such copy any more");
+    } else {
+        int rc = tsm_node_take_copy(n, &out, &err);
+        if (rc == TSM_OK) {
+            tsm_request_status(r, MHD_HTTP_OK);
+            tsm_buf_add(&r->text, out.data, out.len);
+        } else {
+            tsm_request_failed(r, rc, err.msg);
+        }
+    }
+    tsm_buf_release(&out);
+    tsm_request_done(r);
+}
+
+static void post_copy(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, copy);
+}
+
+/* ---- compactions ----------------------------------------------------------------------------- */
+
+struct compact_call {
+    struct tsm_compactor_call call; /* first */
+    struct tsm_request *r;
+};
+
+static void compacted(struct tsm_compactor_call *call, int code, const char *message)
+{
+    struct tsm_request *r = ((struct compact_call *)call)->r;
+    struct tsm_buf text = {0};
+    tsm_compaction_report(&text, code, message, &call->figures);
+    tsm_request_plain(r, MHD_HTTP_OK, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    tsm_free(call);
+    tsm_request_done(r);
+}
+
+static uint64_t number_of(struct tsm_request *r, struct tsm_str name)
+{
+    uint64_t v;
+    return tsm_parse_uint(tsm_parameter(&r->url, name), &v) ? v : 0;
+}
+
+static void post_compact(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_err err = {0};
+    int rc = TSM_EBUSY;
+    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
+        tsm_request_done(r);
+        return;
+    }
+    if (n->grouped && r->body.len) {
+        struct compact_call *call = tsm_calloc(1, sizeof *call);
+        *call = (struct compact_call){.call.done = compacted, .r = r};
+        rc = tsm_compactor_propose(n->compactor, &call->call, tsm_buf_view(&r->body),
+                                   number_of(r, TSM_STR("max-file")),
+                                   number_of(r, TSM_STR("io-limit")), &err);
+        if (rc == TSM_OK)
+            return;
+        tsm_free(call);
+        tsm_request_failed(r, rc, err.msg);
+    } else if (n->grouped) {
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    } else {
+        tsm_request_error(r, MHD_HTTP_CONFLICT,
+                          "this node has no peers: its directory can be compacted");
+    }
+    tsm_request_done(r);
+}
+
+struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
+{
+    enum { CHANGE = TSM_API_LOGIN | TSM_ROUTE_BODY | TSM_ROUTE_WAITS };
+    static const struct tsm_route routes[] = {
+        {"GET", "/cluster/status", TSM_API_LOGIN, get_status},
+        {"GET", "/cluster/meta", TSM_API_LOGIN | TSM_ROUTE_WAITS, get_meta},
+        {"POST", "/cluster/lead", CHANGE, post_lead},
+        {"POST", "/cluster/vote", CHANGE, post_vote},
+        {"POST", "/cluster/remove", CHANGE, post_remove},
+        {"POST", "/cluster/copy", CHANGE, post_copy},
+        {"POST", "/cluster/compact", CHANGE, post_compact},
+        {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
+        {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
+        {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
+        {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},
+        {"POST", "/cluster/read-object", CHANGE, tsm_cluster_post_read_object},
+        {"POST", "/cluster/store-add", CHANGE, tsm_cluster_post_store_add},
+        {"POST", "/cluster/store-remove", CHANGE, tsm_cluster_post_store_remove},
+    };
+    return (struct tsm_routes){.list = routes, .n = sizeof routes / sizeof *routes, .ctx = n};
+}

@@ -1,0 +1,173 @@
+/* cluster/routes/map_routes.c: what other groups and proxies ask of the first group. */
+#include "cluster/routes/cluster_routes.h"
+#include "cluster/data_node_impl.h"
+#include "cluster/follower.h"
+#include "cluster/tap.h"
+#include "net/api/call.h"
+#include "base/banned.h"
+
+static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)
+{
+    if (rc == TSM_OK)
+        return;
+    if (rc == TSM_EQUERY || rc == TSM_ECORRUPT)
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+    else
+        tsm_request_failed(r, rc, err->msg);
+}
+
+/* meta.db with all that was acknowledged before. */
+static int read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err)
+{
+    int rc = n->service.enter ? n->service.enter(n, TSM_STR(""), true, err) : TSM_OK;
+    return rc == TSM_OK ? tsm_engine_meta(n->engine, m, err) : rc;
+}
+
+bool tsm_cluster_map_is_known(const struct tsm_request *r, const struct tsm_group_map *map)
+{
+    char version[TSM_MAP_VERSION_SIZE];
+    tsm_map_version_print(map, version);
+    return map->version &&
+           tsm_str_eq(tsm_parameter(&r->url, TSM_STR("known")), tsm_str_of(version));
+}
+
+static int give_map(struct tsm_request *r, struct tsm_data_node *n, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = read_meta(n, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_request_status(r, MHD_HTTP_OK);
+    r->type = "application/octet-stream";
+    if (!tsm_cluster_map_is_known(r, &m->map))
+        tsm_meta_encode_sealed(m, &r->text);
+    tsm_meta_unref(m);
+    return TSM_OK;
+}
+
+/* The first group comes first: it may have had measurements before there was a map. */
+static int check_first(const struct tsm_data_node *n, uint64_t own, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = n->map_only ? TSM_OK : tsm_engine_meta(n->engine, &m, err);
+    if (n->map_only || rc != TSM_OK)
+        return rc;
+    if (!tsm_group_by_id(&m->map, own))
+        rc = tsm_err_set(err, TSM_EBUSY, "the first group is not in the map yet");
+    tsm_meta_unref(m);
+    return rc;
+}
+
+static void edit_map(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_map_edit e;
+    struct tsm_err err = {0};
+    struct tsm_raft_status st;
+    int rc = tsm_map_edit_decode(tsm_buf_view(&r->body), &r->arena, &e, &err);
+    if (rc == TSM_OK && e.kind == TSM_MAP_FOLLOW)
+        rc = tsm_err_set(&err, TSM_EQUERY, "a group follows by itself");
+    tsm_raft_status(n->raft, &st);
+    bool own = rc == TSM_OK && e.kind == TSM_MAP_MEMBER && e.group == st.cluster;
+    /* Only the first group creates the first admin. So its members are told before then that they
+     * are its members, and nothing is changed. */
+    bool only_told = own && tsm_call_asks_rights(r) && !r->user.n;
+    if (!tsm_request_may_change(r) || (!only_told && !tsm_cluster_is_admin(r))) {
+        tsm_request_done(r);
+        return;
+    }
+    if (rc == TSM_OK && !own && tsm_follower_is_elsewhere(n->follower))
+        rc = tsm_err_set(&err, TSM_EBUSY, "this node is not of the first group");
+    if (rc == TSM_OK && !own && e.kind == TSM_MAP_MEMBER)
+        rc = check_first(n, st.cluster, &err);
+    if (rc == TSM_OK && !only_told && !(own && n->map_only))
+        rc = tsm_node_edit_map(n, &e, &err);
+    if (own) { /* also when there is no majority now: the member asks again */
+        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_buf_byte(&r->text, '1');
+    } else if (rc == TSM_OK) {
+        rc = give_map(r, n, &err);
+    }
+    if (!own)
+        answer(r, rc, &err);
+    tsm_request_done(r);
+}
+
+/* A database that was just made may not be known here yet. */
+static int find_database(struct tsm_data_node *n, struct tsm_str name, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    bool known = !name.n || tsm_meta_database(m, name);
+    tsm_meta_unref(m);
+    return known ? TSM_OK : tsm_follower_catch_up(n->follower, err);
+}
+
+static void change(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_change c;
+    struct tsm_err err = {0};
+    if (tsm_request_may_change(r) && tsm_cluster_is_admin(r)) {
+        int rc = tsm_change_decode(r->body.data, r->body.len, &c, &err);
+        if (rc == TSM_OK && c.map.n)
+            rc = tsm_err_set(&err, TSM_EQUERY, "the map is changed by /cluster/map");
+        if (rc == TSM_OK && tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(&c))
+            rc = tsm_err_set(&err, TSM_EBUSY, "this node is not of the first group");
+        tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &c.id);
+        if (rc == TSM_OK)
+            rc = find_database(n, c.database, &err);
+        if (rc == TSM_OK)
+            rc = tsm_node_propose_change(n, &c, &err);
+        if (rc == TSM_OK)
+            rc = tsm_call_check_map(r, false, &err);
+        if (rc == TSM_OK)
+            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        answer(r, rc, &err);
+    }
+    tsm_request_done(r);
+}
+
+static bool is_set(const struct tsm_request *r, struct tsm_str name)
+{
+    return tsm_parameter(&r->url, name).n > 0;
+}
+
+static void tap(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_str db = tsm_parameter(&r->url, TSM_STR("db")),
+                   measurement = tsm_parameter(&r->url, TSM_STR("measurement"));
+    struct tsm_err err = {0};
+    if (tsm_cluster_is_admin(r) && tsm_call_enter(r)) {
+        int rc = TSM_OK;
+        tsm_request_status(r, MHD_HTTP_OK);
+        r->type = "application/octet-stream";
+        if (rc == TSM_OK && is_set(r, TSM_STR("begin")))
+            tsm_taps_begin(n->taps, db, measurement);
+        else if (rc == TSM_OK)
+            rc = tsm_taps_take(n->taps, db, measurement, is_set(r, TSM_STR("end")), &r->text, &err);
+        if (rc == TSM_ENOTFOUND)
+            tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", err.msg);
+        else if (rc != TSM_OK)
+            tsm_request_failed(r, rc, err.msg);
+    }
+    tsm_request_done(r);
+}
+
+void tsm_cluster_post_tap(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, tap);
+}
+
+void tsm_cluster_post_map(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, edit_map);
+}
+
+void tsm_cluster_post_change(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, change);
+}

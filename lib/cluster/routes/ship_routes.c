@@ -1,0 +1,68 @@
+/* cluster/routes/ship_routes.c: what tsm-ship asks the daemon of its directory. */
+#include <inttypes.h>
+
+#include "cluster/routes/cluster_routes.h"
+#include "cluster/data_node_impl.h"
+#include "cluster/readers.h"
+#include "net/api/call.h"
+#include "base/banned.h"
+
+static const char *leader_of(const struct tsm_raft_group_member *members, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (members[i].leads)
+            return members[i].address;
+    return "nobody";
+}
+
+void tsm_cluster_post_files(struct tsm_request *r)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    struct tsm_raft_status st;
+    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
+        tsm_request_done(r);
+        return;
+    }
+    tsm_raft_status(n->raft, &st);
+    if (!n->grouped) {
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    } else if (st.leads) {
+        /* After a flush the leader lists all shards that have changed. */
+        (void)tsm_node_flush(n, NULL);
+        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_buf_printf(&r->text, "%016" PRIx64, st.cluster);
+        if (tsm_parameter(&r->url, TSM_STR("members")).n)
+            tsm_buf_printf(&r->text, " %u", (unsigned)st.members);
+    } else {
+        size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
+        count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
+        tsm_request_error(r, MHD_HTTP_CONFLICT, "%s leads the group", leader_of(members, count));
+    }
+    tsm_request_done(r);
+}
+
+/* Whoever may name any URL makes the node send signed requests there: so no client of the network
+ * may. */
+static void read_object(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    struct tsm_buf silent = {0};
+    if (!r->local) {
+        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "this is only done over the Unix socket");
+    } else if (tsm_readers_ask(r->ctx, tsm_parameter(&r->url, TSM_STR("pool")),
+                               tsm_parameter(&r->url, TSM_STR("object")), &silent,
+                               &err) != TSM_OK) {
+        tsm_request_error(r, MHD_HTTP_CONFLICT, "%s", err.msg);
+    } else {
+        tsm_request_status(r, MHD_HTTP_OK);
+        tsm_buf_str(&r->text, tsm_buf_view(&silent));
+    }
+    tsm_buf_release(&silent);
+    tsm_request_done(r);
+}
+
+void tsm_cluster_post_read_object(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, read_object);
+}

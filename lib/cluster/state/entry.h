@@ -1,0 +1,120 @@
+/*
+ * cluster/state/entry.h: what stands in an entry of the raft log, which checks its bytes.
+ *
+ *   byte      version: 3 for a batch and a change, from level 2 on; else 2. 1 was as 2, with
+ *             batches that have no time
+ *   byte      kind
+ *   byte      of a batch, from level 3 on: enum tsm_entry_limits; else 0
+ *   byte      0
+ *   4 bytes   length of what follows, big-endian; behind it zeros up to a multiple of 8
+ *
+ *   batch     8 bytes, big-endian: when it was taken in
+ *             id; only in version 3
+ *             uvarint version of the map by which a proxy has chosen the group, plus 1; uvarint its
+ *             epoch; 0: by none, and no epoch follows; only in version 3
+ *             uvarint unit of the points without a time, 0: there are none; only in version 3
+ *             uvarint future limit, uvarint past limit; only with TSM_LIMITS_GIVEN
+ *             uvarint length, database; uvarint length, retention policy (empty: the default)
+ *             uvarint bytes of the points; the points (format/batch.h) as an LZ4 block
+ *   change    8 bytes, big-endian: the time of now(); only in version 3
+ *             id; only in version 3
+ *             query/change/change.h
+ *   flush     all members write their points to files. 8 bytes each, big-endian: shards whose files
+ *             have to be listed again
+ *   files     lists of files (cluster/files.h)
+ *   compact   compactions (cluster/compactor.h)
+ *   level     8 bytes, big-endian: what entries do from here on
+ *
+ *   id        of a write or a change (format/write_id.h): uvarint number; 0: it has none, and
+ *             nothing follows. uvarint number minus first; 8 bytes sender, big-endian
+ *
+ * In version 3 the time is that of the leader, which fills it in when the entry comes to its log:
+ * tsm_entry_stamp(). So a wrong clock does no harm on any other member. Points without a time of
+ * their own have it, too.
+ *
+ * All members have to do the same with an entry, also while some of them run an older program. So
+ * what an entry does changes only with the level of the group. It begins at 1. The leader raises it
+ * when all members know the next one. A member that does not know it applies nothing more, until it
+ * has a newer program. At level 2 entries of version 3 began; cluster/state/level.c has all levels.
+ */
+#ifndef TSM_CLUSTER_ENTRY_H
+#define TSM_CLUSTER_ENTRY_H
+
+#include "format/line.h"
+#include "meta/meta_map.h"
+#include "format/write_id.h"
+#include "query/change/change.h"
+
+enum { TSM_ENTRY_ALIGN = 8 };
+enum tsm_entry_kind {
+    TSM_ENTRY_BATCH = 1,
+    TSM_ENTRY_CHANGE = 2,
+    TSM_ENTRY_FLUSH = 3,
+    TSM_ENTRY_FILES = 4,
+    TSM_ENTRY_COMPACT = 5,
+    TSM_ENTRY_LEVEL = 6,
+};
+
+/* The write limits that hold for a batch. A node without peers replays its log on a newer meta.db,
+ * so its entries have the limits of their time. */
+enum tsm_entry_limits { TSM_LIMITS_NONE, TSM_LIMITS_OF_POLICY, TSM_LIMITS_GIVEN };
+
+struct tsm_raft_entry {
+    enum tsm_entry_kind kind;
+    int64_t now;  /* of a batch: when it was taken in, by which points expire; 0: not known */
+    int64_t unit; /* open_unit of its points */
+    struct tsm_str db, rp;
+    struct tsm_str packed; /* the points */
+    size_t size;           /* of the points, unpacked */
+    struct tsm_change change;
+    struct tsm_write_id id;     /* of a batch or a change */
+    struct tsm_map_version map; /* of a batch */
+    enum tsm_entry_limits limited;
+    struct tsm_write_limits limits; /* TSM_LIMITS_GIVEN; else 0 */
+    uint64_t level;
+    struct tsm_str body; /* of the other kinds */
+    uint64_t index;      /* its place in the log; the caller's */
+};
+
+/* Working memory, reusable; by one thread at a time. */
+struct tsm_entry_encoder;
+struct tsm_entry_encoder *tsm_entry_encoder_new(void);
+void tsm_entry_encoder_free(struct tsm_entry_encoder *e);
+
+/* The points [from, to) as an entry, at bytes of tsm_alloc(). head has the rest: now, id, map, db,
+ * rp, limits. level: that of the group; at level 1 all points have a time, and no entry an id. */
+uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
+                         const struct tsm_raft_entry *head, const struct tsm_points *points,
+                         size_t from, size_t to, size_t *len);
+uint8_t *tsm_entry_change(uint64_t level, const struct tsm_change *c, size_t *len);
+uint8_t *tsm_entry_body(enum tsm_entry_kind kind, struct tsm_str body, size_t *len);
+
+uint8_t *tsm_entry_level(uint64_t level, size_t *len);
+
+/* The time of a batch, or of a change of version 3; 0: of any other entry. Any bytes may be
+ * given. */
+int64_t tsm_entry_time(const uint8_t *p, size_t len);
+/* Replaces the time in an entry of version 3; any other stays as it is. */
+void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now);
+
+/* From this level on files have a list of their keys and an index of their series. */
+enum { TSM_LEVEL_SERIES = 2 };
+
+/* The highest level that this program knows. */
+uint64_t tsm_entry_level_known(void);
+/* TSM_EUSAGE: this program is too old for a group at that level. */
+int tsm_entry_check_level(uint64_t level, struct tsm_err *err);
+
+/* Texts borrow from p. Any bytes may be given: TSM_ECORRUPT. */
+int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
+                     struct tsm_err *err);
+/* The points of a batch, added to out; they borrow from *unpacked, which they replace. */
+int tsm_entry_points(const struct tsm_raft_entry *entry, struct tsm_buf *unpacked,
+                     struct tsm_points *out, struct tsm_err *err);
+
+/* Whether an entry can hold the point. The engine would reject the others, too: with the message
+ * that is appended to why. */
+bool tsm_entry_can_hold(const struct tsm_points *points, const struct tsm_point *p,
+                        struct tsm_buf *why);
+
+#endif

@@ -1,0 +1,17 @@
+/* cluster/state/level.c: the level that this program knows. */
+#include "cluster/state/entry.h"
+
+#include "base/banned.h"
+
+/* It goes up by one when a release does something else with an entry, or has a new kind of them.
+ * What entries did at the levels before stays in the program, for groups that are there still.
+ * Tests replace this function, to have a program of the future.
+ *
+ * 2: the leader's time (cluster/state/entry.h); changes of the map (meta/meta_map.h); files with an
+ * index of their series
+ * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
+ * levels of the groups in the map */
+uint64_t tsm_entry_level_known(void)
+{
+    return 3;
+}

@@ -1,0 +1,56 @@
+/*
+ * cluster/transfer/copy.h: a copy of this node's files and of its meta.db as of one moment, for a
+ * member that is too far behind. What the node does meanwhile does not change the copy: it consists
+ * of hard links in DIR/raft/copy-NUMBER, and of open descriptors where no link can be made.
+ *
+ * Another member asks for it (raft/peers.h), in texts:
+ *
+ *   "copy"                     makes a copy. 8 bytes its number, and a snapshot
+ *                              (backup/snapshot.h). The snapshot's index is the last entry of
+ *                              which the copy may have something already.
+ *   "first copy"               the same, for who has an empty checkpoint: there is an answer only
+ *                              while no entry has been applied
+ *   "file NUMBER N OFFSET"     the content of the Nth file of the snapshot, counted from 0 over all
+ *                              shards, from this offset on
+ *   "done NUMBER"              removes the copy. Answers nothing.
+ *
+ * A copy that nobody has asked for during ten minutes is removed, too.
+ *
+ * A backup gets its copy in the same way, and opens the files itself: tsm_pin_copy().
+ */
+#ifndef TSM_CLUSTER_COPY_H
+#define TSM_CLUSTER_COPY_H
+
+#include <stdatomic.h>
+
+#include "backup/pin.h"
+#include "raft/peers.h"
+
+struct tsm_copies;
+
+/* dir: the data directory. Removes what an earlier process has left. */
+struct tsm_copies *tsm_copies_new(const struct tsm_fs *fs, const char *dir);
+void tsm_copies_free(struct tsm_copies *c); /* and removes them; NULL is allowed */
+
+/* Answers a question for a file, or "done". False: there is no answer. Any thread. */
+bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
+                       struct tsm_raft_answer *answer);
+/* Answers "copy". meta is the node's, index that of the last entry that it has begun to apply; it
+ * may have something of entries up to `least` all the same. Any thread. */
+bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
+                     uint64_t least, struct tsm_raft_answer *answer);
+/* The same for this machine: appends what the answer would be. */
+int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
+                    uint64_t least, struct tsm_buf *out, struct tsm_err *err);
+/* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */
+bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
+/* Removes copies that nobody has asked for lately. To be called now and then. */
+void tsm_copies_tidy(struct tsm_copies *c);
+
+/* A question like "WORD 1 2 3". False: another word, or not so many numbers. */
+bool tsm_question_parse(struct tsm_str question, const char *word, uint64_t *numbers, size_t n);
+/* Answers with the content of a file, from this offset on. */
+bool tsm_answer_file(const struct tsm_fs *fs, const char *path, uint64_t offset,
+                     struct tsm_raft_answer *answer);
+
+#endif

@@ -1,0 +1,198 @@
+/* cluster/transfer/exchange.c: the files of a shard are exchanged for those of another member. */
+#include "cluster/transfer/exchange.h"
+
+#include <inttypes.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/alloc.h"
+#include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
+#include "store/disk/influx_index.h"
+#include "base/banned.h"
+
+enum { LIST_MOST = 1 << 30 };
+
+static char *folder_of(const char *dir)
+{
+    char *raft = tsm_path_raft(dir), *path = tsm_path_join(raft, "exchange");
+    tsm_free(raft);
+    return path;
+}
+
+static char *list_of(const char *dir)
+{
+    char *folder = folder_of(dir), *path = tsm_path_join(folder, "list");
+    tsm_free(folder);
+    return path;
+}
+
+/* Where a file is gathered: under its digest and size. */
+static char *path_of(const char *dir, const struct tsm_snapshot_file *f)
+{
+    char *folder = folder_of(dir);
+    struct tsm_buf b = {0};
+    tsm_buf_printf(&b, "%s/%016" PRIx64 "-%" PRIu64, folder, f->digest, f->size);
+    tsm_free(folder);
+    return tsm_buf_detach(&b, NULL);
+}
+
+static char *path_in_shard(const char *shard, struct tsm_str name)
+{
+    struct tsm_buf b = {0};
+    tsm_buf_printf(&b, "%s/%.*s", shard, (int)name.n, name.p);
+    return tsm_buf_detach(&b, NULL);
+}
+
+/* ---- gathering ---- */
+
+static int check_content(const struct tsm_fs *fs, const char *path,
+                         const struct tsm_snapshot_file *f, struct tsm_err *err)
+{
+    struct tsm_map_file map;
+    int rc = tsm_map_open(fs, path, &map, err);
+    if (rc != TSM_OK)
+        return rc;
+    bool same = map.size == f->size && XXH3_64bits(map.data, map.size) == f->digest;
+    tsm_map_close(&map);
+    return same ? TSM_OK
+                : tsm_err_set(err, TSM_ENOTFOUND, "%.*s came with another content", (int)f->name.n,
+                              f->name.p);
+}
+
+static int fetch(const struct tsm_exchange *x, const struct tsm_snapshot_file *f, const char *path,
+                 struct tsm_err *err)
+{
+    struct tsm_file file = {0};
+    struct tsm_buf part = {0};
+    tsm_buf_printf(&part, "%s.tmp", path);
+    int rc = tsm_file_create(x->fs, tsm_buf_cstr(&part), &file, err);
+    if (rc == TSM_OK)
+        rc = x->fetch(x->ctx, f, &file, err);
+    if (rc == TSM_OK)
+        rc = tsm_file_sync(&file, err);
+    if (rc == TSM_OK)
+        rc = check_content(x->fs, tsm_buf_cstr(&part), f, err);
+    if (rc == TSM_OK)
+        rc = tsm_file_install(&file, path, err);
+    tsm_file_abandon(&file);
+    tsm_buf_release(&part);
+    return rc;
+}
+
+/* A file of this shard with the same content, under whichever name. */
+static bool link_own(const struct tsm_exchange *x, const struct tsm_snapshot_file *f,
+                     const char *path)
+{
+    for (size_t i = 0; x->own && i < x->own->n; i++) {
+        const struct tsm_snapshot_file *o = &x->own->files[i];
+        if (o->digest != f->digest || o->size != f->size)
+            continue;
+        char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
+        char *from = path_in_shard(shard, o->name);
+        int rc = tsm_fs_link_or_copy(x->fs, from, path, NULL);
+        tsm_free(from);
+        tsm_free(shard);
+        return rc == TSM_OK;
+    }
+    return false;
+}
+
+int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
+{
+    const struct tsm_snapshot_shard *s = x->wanted->shards;
+    char *folder = folder_of(x->dir);
+    int rc = tsm_fs_make_dirs(x->fs, folder, err);
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
+        struct tsm_fs_stat st;
+        bool there;
+        char *path = path_of(x->dir, &s->files[i]);
+        rc = tsm_fs_look(x->fs, path, &st, &there, err);
+        if (rc == TSM_OK && !there && !link_own(x, &s->files[i], path))
+            rc = fetch(x, &s->files[i], path, err);
+        tsm_free(path);
+    }
+    tsm_free(folder);
+    return rc;
+}
+
+/* ---- exchanging ---- */
+
+/* May be done again and again. */
+static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_snapshot_shard *s,
+                   struct tsm_err *err)
+{
+    struct tsm_snapshot old = {0};
+    char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard);
+    int rc = tsm_data_make_shard(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_influx_index_reset(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_snapshot_list_shard(fs, dir, s->db, s->rp, s->shard, &old, err);
+    for (size_t i = 0; rc == TSM_OK && old.n && i < old.shards[0].n; i++) {
+        char *path = path_in_shard(shard, old.shards[0].files[i].name);
+        rc = tsm_fs_remove(fs, path, err);
+        tsm_free(path);
+    }
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
+        char *from = path_of(dir, &s->files[i]), *to = path_in_shard(shard, s->files[i].name);
+        rc = tsm_fs_link_or_copy(fs, from, to, err);
+        tsm_free(from);
+        tsm_free(to);
+    }
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_dir(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_note(fs, shard, err);
+    tsm_snapshot_release(&old);
+    tsm_free(shard);
+    return rc;
+}
+
+/* The list goes first: without it the rest means nothing. */
+static int clean_up(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    char *folder = folder_of(dir), *list = list_of(dir);
+    int rc = tsm_fs_remove(fs, list, err);
+    if (rc == TSM_OK && tsm_fs_exists(fs, folder))
+        rc = tsm_fs_sync_dir(fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove_tree(fs, folder, err);
+    tsm_free(folder);
+    tsm_free(list);
+    return rc;
+}
+
+int tsm_exchange_run(const struct tsm_exchange *x, struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    char *list = list_of(x->dir);
+    tsm_snapshot_encode(x->wanted, &bytes);
+    int rc = tsm_fs_write_file(x->fs, list, tsm_buf_view(&bytes), err);
+    if (rc == TSM_OK)
+        rc = replace(x->fs, x->dir, x->wanted->shards, err);
+    if (rc == TSM_OK)
+        rc = clean_up(x->fs, x->dir, err);
+    tsm_buf_release(&bytes);
+    tsm_free(list);
+    return rc;
+}
+
+int tsm_exchange_finish(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    struct tsm_snapshot s = {0};
+    char *list = list_of(dir);
+    int rc = tsm_fs_exists(fs, list) ? tsm_fs_read_file(fs, list, LIST_MOST, &bytes, err) : TSM_OK;
+    if (rc == TSM_OK && bytes.len)
+        rc = tsm_snapshot_decode(bytes.data, bytes.len, &s, err);
+    if (rc == TSM_OK && s.n)
+        rc = replace(fs, dir, s.shards, err);
+    if (rc == TSM_OK)
+        rc = clean_up(fs, dir, err);
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&bytes);
+    tsm_free(list);
+    return rc;
+}

@@ -1,0 +1,33 @@
+/*
+ * cluster/transfer/exchange.h: the files of a shard are exchanged for those of another member,
+ * which have the same points.
+ *
+ * First all files of the new list are gathered in DIR/raft/exchange: links to those that are here
+ * already, and what other members send. When DIR/raft/exchange/list exists, the new files take the
+ * place of the old ones. After a crash the next start completes that. Where no hard link can be
+ * made, files are copied both ways.
+ */
+#ifndef TSM_CLUSTER_EXCHANGE_H
+#define TSM_CLUSTER_EXCHANGE_H
+
+#include "backup/snapshot.h"
+
+struct tsm_exchange {
+    const struct tsm_fs *fs;
+    const char *dir;                      /* the data directory */
+    const struct tsm_snapshot_shard *own; /* with digests */
+    const struct tsm_snapshot *wanted;    /* one shard */
+    /* Gets the content of a file from another member. */
+    int (*fetch)(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
+                 struct tsm_err *err);
+    void *ctx;
+};
+
+/* What was gathered by an earlier try stays. */
+int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err);
+/* The caller holds the shard still, and its locks. */
+int tsm_exchange_run(const struct tsm_exchange *x, struct tsm_err *err);
+/* At a start, before anybody uses the shards: completes what was interrupted. */
+int tsm_exchange_finish(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+
+#endif

@@ -1,0 +1,264 @@
+/* cluster/transfer/install.c: another member's data takes the place of this node's. */
+#include "cluster/transfer/install.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "base/alloc.h"
+#include "base/bytes.h"
+#include "base/sort.h"
+#include "backup/snapshot.h"
+#include "store/disk/data_dir.h"
+#include "store/disk/evict.h"
+#include "base/banned.h"
+
+/* A file is another one when anything of this differs: files of shards never change. */
+static char *path_of(const char *dir, const struct tsm_snapshot_shard *s,
+                     const struct tsm_snapshot_file *f)
+{
+    char name[24];
+    struct tsm_buf b = {0};
+    tsm_buf_printf(&b, "%.*s/%.*s/%" PRIu64 "/%.*s %" PRIu64 " %" PRId64, (int)s->db.n, s->db.p,
+                   (int)s->rp.n, s->rp.p, s->shard, (int)f->name.n, f->name.p, f->size, f->mtime);
+    snprintf(name, sizeof name, "%016" PRIx64, (uint64_t)XXH3_64bits(b.data, b.len));
+    tsm_buf_release(&b);
+    return tsm_incoming_path(dir, name);
+}
+
+/* ---- fetching ---- */
+
+static int take_bytes(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    struct tsm_buf *out = ctx;
+    if (out->len + n > TSM_INCOMING_LIST_MOST)
+        return tsm_err_set(err, TSM_ELIMIT, "the list of files is too long");
+    tsm_buf_add(out, p, n);
+    return TSM_OK;
+}
+
+static int take_content(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    return tsm_file_write(ctx, p, n, err);
+}
+
+static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint64_t copy,
+                      uint64_t number, const char *path, uint64_t size, struct tsm_err *err)
+{
+    struct tsm_file file = {0};
+    struct tsm_fs_stat st;
+    char question[80];
+    if (fs->stat(fs->ctx, path, &st) == 0 && st.size == size)
+        return TSM_OK;
+    struct tsm_buf part = {0};
+    tsm_buf_printf(&part, "%s.tmp", path);
+    snprintf(question, sizeof question, "file %" PRIu64 " %" PRIu64 " 0", copy, number);
+    int rc = tsm_file_create(fs, tsm_buf_cstr(&part), &file, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_ask(raft, tsm_str_of(question), take_content, &file, err);
+    if (rc == TSM_OK && file.size != size)
+        rc = tsm_err_set(err, TSM_ENOTFOUND,
+                         "a file came with %" PRIu64 " bytes instead of %" PRIu64, file.size, size);
+    if (rc == TSM_OK)
+        rc = tsm_file_install(&file, path, err);
+    tsm_file_abandon(&file);
+    tsm_buf_release(&part);
+    return rc;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Removes what was fetched for an earlier copy. wanted: the paths of this one. */
+static void remove_others(const struct tsm_fs *fs, const char *dir, char **wanted, size_t n)
+{
+    struct tsm_names names;
+    char *folder = tsm_incoming_path(dir, "");
+    if (n)
+        tsm_sort(wanted, n, sizeof *wanted, compare_names);
+    if (tsm_fs_list(fs, folder, &names, NULL) == TSM_OK)
+        for (size_t i = 0; i < names.n; i++) {
+            char *path = tsm_path_join(folder, names.names[i]);
+            if (!n || !bsearch(&path, wanted, n, sizeof *wanted, compare_names))
+                tsm_fs_remove(fs, path, NULL);
+            tsm_free(path);
+        }
+    tsm_names_release(&names);
+    tsm_free(folder);
+}
+
+static int fetch_all(const struct tsm_fs *fs, const char *dir, struct tsm_raft_node *raft,
+                     uint64_t copy, const struct tsm_snapshot *s, struct tsm_err *err)
+{
+    char **paths = NULL;
+    size_t n = 0, cap = 0;
+    for (size_t i = 0; i < s->n; i++)
+        for (size_t j = 0; j < s->shards[i].n; j++) {
+            TSM_GROW(paths, n + 1, cap);
+            paths[n++] = path_of(dir, &s->shards[i], &s->shards[i].files[j]);
+        }
+    int rc = TSM_OK;
+    uint64_t number = 0;
+    for (size_t i = 0; i < s->n; i++)
+        for (size_t j = 0; j < s->shards[i].n && rc == TSM_OK; j++, number++)
+            rc = fetch_file(fs, raft, copy, number, paths[number], s->shards[i].files[j].size, err);
+    if (rc == TSM_OK)
+        remove_others(fs, dir, paths, n);
+    for (size_t i = 0; i < n; i++)
+        tsm_free(paths[i]);
+    tsm_free(paths);
+    return rc;
+}
+
+int tsm_install_fetch(const struct tsm_fs *fs, const char *dir, struct tsm_raft_node *raft,
+                      bool first, struct tsm_err *err)
+{
+    struct tsm_buf copy = {0};
+    struct tsm_snapshot s = {0};
+    char *folder = tsm_incoming_path(dir, ""), *list = tsm_incoming_path(dir, "list"), question[40];
+    uint64_t number = 0;
+    int rc = tsm_fs_make_dirs(fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(fs, list, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_ask(raft, first ? TSM_STR("first copy") : TSM_STR("copy"), take_bytes, &copy,
+                          err);
+    if (rc == TSM_OK && copy.len < 8)
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "the other member gives no list of files");
+    if (rc == TSM_OK) {
+        number = tsm_get_be64(copy.data);
+        rc = tsm_snapshot_decode(copy.data + 8, copy.len - 8, &s, err);
+    }
+    if (rc == TSM_OK)
+        rc = fetch_all(fs, dir, raft, number, &s, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_write_file(fs, list, tsm_str((char *)copy.data + 8, copy.len - 8), err);
+    if (number) {
+        snprintf(question, sizeof question, "done %" PRIu64, number);
+        tsm_raft_ask(raft, tsm_str_of(question), take_bytes, &copy, NULL);
+    }
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&copy);
+    tsm_free(folder);
+    tsm_free(list);
+    return rc == TSM_EIO ? TSM_ENOTFOUND : rc;
+}
+
+/* ---- installing ---- */
+
+static int take_meta(void *ctx, struct tsm_meta *m, struct tsm_err *err)
+{
+    const struct tsm_str *bytes = ctx;
+    struct tsm_meta taken;
+    int rc = tsm_meta_decode((const uint8_t *)bytes->p, bytes->n, &taken, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_meta_release(m);
+    *m = taken;
+    return TSM_OK;
+}
+
+static int forget_databases(void *ctx, struct tsm_meta *m, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    (void)ctx;
+    (void)err;
+    while (m->ndatabases && rc == TSM_OK)
+        rc = tsm_meta_drop_database(m, m->databases[0].name);
+    return rc;
+}
+
+/* Everything below DIR/data and DIR/wal goes: also what meta.db does not know. Links to other
+ * disks stay, so the new files go where the old ones were. */
+static int remove_data(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
+                       struct tsm_err *err)
+{
+    const struct tsm_meta *before;
+    int rc = tsm_engine_meta(e, &before, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_change_meta(e, forget_databases, NULL, err);
+    for (size_t i = 0; rc == TSM_OK && i < before->ndatabases; i++) {
+        struct tsm_engine_fence *f;
+        rc = tsm_engine_drop(e, before->databases[i].name, TSM_STR(""), 0, &f, err);
+        if (rc != TSM_OK)
+            break;
+        rc = tsm_engine_clear(e, f, err);
+        tsm_engine_lift(e, f); /* after an error all of this is done again */
+    }
+    tsm_meta_unref(before);
+    return rc == TSM_OK ? tsm_data_clear(fs, dir, TSM_STR(""), TSM_STR(""), 0, err) : rc;
+}
+
+static int make_folders_of(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
+                           const struct tsm_rp *rp, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < rp->ngroups; i++) {
+        const struct tsm_shard_group *g = &rp->groups[i];
+        for (size_t j = 0; j < g->nshards && !g->deleted_at && rc == TSM_OK; j++) {
+            char *folder = tsm_path_shard(dir, db, rp->name, g->shards[j]);
+            rc = tsm_fs_make_dirs(fs, folder, err);
+            tsm_free(folder);
+        }
+    }
+    return rc;
+}
+
+/* Also for shards without files: a backup takes a missing folder for a disk that is not mounted. */
+static int make_folders(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
+                        struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(e, &m, err);
+    for (size_t i = 0; rc == TSM_OK && i < m->ndatabases; i++)
+        for (size_t j = 0; j < m->databases[i].nrps && rc == TSM_OK; j++)
+            rc = make_folders_of(fs, dir, m->databases[i].name, &m->databases[i].rps[j], err);
+    tsm_meta_unref(m);
+    return rc;
+}
+
+static int place_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_snapshot_shard *s,
+                       struct tsm_err *err)
+{
+    char *folder = tsm_path_shard(dir, s->db, s->rp, s->shard);
+    int rc = tsm_data_make_shard(fs, folder, err);
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
+        struct tsm_buf to = {0};
+        char *from = path_of(dir, s, &s->files[i]);
+        tsm_buf_printf(&to, "%s/%.*s", folder, (int)s->files[i].name.n, s->files[i].name.p);
+        rc = tsm_fs_link_or_copy(fs, from, tsm_buf_cstr(&to), err);
+        tsm_buf_release(&to);
+        tsm_free(from);
+    }
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_dir(fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_evict_note(fs, folder, err);
+    tsm_free(folder);
+    return rc;
+}
+
+int tsm_install_run(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
+                    struct tsm_str meta, struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    struct tsm_snapshot s;
+    int rc = tsm_incoming_list(fs, dir, &bytes, &s, err);
+    if (rc == TSM_OK)
+        rc = remove_data(fs, dir, e, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_change_meta(e, take_meta, meta.n ? &meta : &s.meta, err);
+    if (rc == TSM_OK) /* without meta.db no start succeeds that finds databases */
+        rc = tsm_engine_save_meta(e, err);
+    for (size_t i = 0; i < s.n && rc == TSM_OK; i++)
+        rc = place_shard(fs, dir, &s.shards[i], err);
+    if (rc == TSM_OK)
+        rc = make_folders(fs, dir, e, err);
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&bytes);
+    return rc;
+}

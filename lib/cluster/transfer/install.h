@@ -1,0 +1,45 @@
+/*
+ * cluster/transfer/install.h: the data of another member (cluster/transfer/copy.h) takes the place
+ * of this node's.
+ *
+ * First everything is fetched into DIR/raft/incoming, while the node works on. Then all databases
+ * go, and what was fetched comes in their place. The folder stays until the log has a checkpoint of
+ * its own for this data: an installation that was interrupted begins anew.
+ *
+ *   DIR/raft/incoming/list   the snapshot (backup/snapshot.h); it is there when everything is
+ *   DIR/raft/incoming/ID     a file, named after what the snapshot says of it
+ */
+#ifndef TSM_CLUSTER_INSTALL_H
+#define TSM_CLUSTER_INSTALL_H
+
+#include "backup/snapshot.h"
+#include "raft/node.h"
+#include "store/engine/engine.h"
+
+/* Fetches all files from who has sent the checkpoint. What an earlier try has got stays.
+ * first: that checkpoint is empty, as the group has just begun. TSM_ENOTFOUND: the other member
+ * does not answer, or not completely. */
+int tsm_install_fetch(const struct tsm_fs *fs, const char *dir, struct tsm_raft_node *raft,
+                      bool first, struct tsm_err *err);
+/* By the thread that writes to the engine. meta: meta.db as of the checkpoint after which entries
+ * are applied; empty: that of the other member. The files may be newer, and have shards that it
+ * does not know yet. After an error it has to be called again: until then the data is neither the
+ * old nor the new one. */
+int tsm_install_run(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
+                    struct tsm_str meta, struct tsm_err *err);
+
+/* The last entry of which this node's data may have something that it got in this way; 0: nothing.
+ * The data is complete when that entry has been applied. */
+uint64_t tsm_install_index(const struct tsm_fs *fs, const char *dir);
+void tsm_install_forget(const struct tsm_fs *fs, const char *dir);
+
+/* ---- for install.c ---- */
+
+enum { TSM_INCOMING_LIST_MOST = 1 << 30 };
+/* DIR/raft/incoming/NAME, or the folder when name is empty; of tsm_alloc(). */
+char *tsm_incoming_path(const char *dir, const char *name);
+/* Texts of s borrow from bytes. The caller releases both, also after an error. */
+int tsm_incoming_list(const struct tsm_fs *fs, const char *dir, struct tsm_buf *bytes,
+                      struct tsm_snapshot *s, struct tsm_err *err);
+
+#endif

@@ -1,0 +1,328 @@
+/* meta/meta_edit.c: changes of the map (meta_map.h). */
+#include "base/group_id.h"
+#include "meta/meta_rules.h"
+
+#include "base/banned.h"
+
+/* ---- groups ---------------------------------------------------------------------------------- */
+
+/* The group with this id; a new one, if there is none yet. A group that was made anew out of one
+ * member keeps its number. The members that were left behind are refused. */
+static int need_group(struct tsm_meta *m, uint64_t id, struct tsm_group_entry **g,
+                      struct tsm_err *err)
+{
+    struct tsm_group_map *map = &m->map;
+    for (size_t i = 0; i < map->ngroups; i++) {
+        *g = &map->groups[i];
+        if ((*g)->id == id)
+            return TSM_OK;
+        if (!tsm_group_same_data((*g)->id, id))
+            continue;
+        if (tsm_group_epoch(id) <= tsm_group_epoch((*g)->id))
+            return tsm_err_set(err, TSM_EQUERY,
+                               "group %llu was recovered from another member; this one can only "
+                               "come back with an empty directory",
+                               (unsigned long long)(*g)->number);
+        (*g)->id = id;
+        (*g)->nmembers = 0;
+        return TSM_OK;
+    }
+    TSM_META_ROOM(&m->arena, map->groups, map->ngroups, map->capgroups);
+    *g = &map->groups[map->ngroups++];
+    **g = (struct tsm_group_entry){.number = ++map->last_group, .id = id};
+    return TSM_OK;
+}
+
+static int edit_member(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    if (!e->group || !e->node || !e->url.n)
+        return tsm_err_set(err, TSM_EQUERY, "a member has a group, an id and a URL");
+    struct tsm_group_entry *g;
+    int rc = need_group(m, e->group, &g, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_group_member *member = g->members;
+    while (member < g->members + g->nmembers && member->node != e->node)
+        member++;
+    if (member == g->members + g->nmembers) {
+        TSM_META_ROOM(&m->arena, g->members, g->nmembers, g->capmembers);
+        member = &g->members[g->nmembers++];
+    }
+    *member = (struct tsm_group_member){e->node, tsm_arena_str(&m->arena, e->url), e->free};
+    return TSM_OK;
+}
+
+/* The first measurement that a group has; empty: it has none. */
+static bool has_any(const struct tsm_meta *m, uint64_t group, struct tsm_str *database,
+                    struct tsm_str *measurement)
+{
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t k = 0; k < m->databases[i].nplacements; k++)
+            if (tsm_placement_has(&m->databases[i].placements[k], group)) {
+                *database = m->databases[i].name;
+                *measurement = m->databases[i].placements[k].measurement;
+                return true;
+            }
+    return false;
+}
+
+/* The heir gets the number that the map has everywhere, and keeps what it has itself. */
+static int inherit(struct tsm_meta *m, struct tsm_group_entry *g, uint64_t heir,
+                   struct tsm_err *err)
+{
+    struct tsm_group_map *map = &m->map;
+    struct tsm_group_entry *from = (struct tsm_group_entry *)tsm_group_find(map, heir);
+    if (!from || from == g)
+        return tsm_err_set(err, TSM_EQUERY, "there is no other group %llu",
+                           (unsigned long long)heir);
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t k = 0; k < m->databases[i].nplacements; k++) {
+            const struct tsm_numbers *slots = &m->databases[i].placements[k].slots;
+            for (size_t s = 0; s < slots->n; s++)
+                if (slots->items[s] == heir)
+                    slots->items[s] = g->number;
+        }
+    const uint64_t number = g->number;
+    *g = *from;
+    g->number = number;
+    memmove(from, from + 1, (size_t)(map->groups + --map->ngroups - from) * sizeof *from);
+    return TSM_OK;
+}
+
+static int edit_forget(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_str database, measurement;
+    struct tsm_group_map *map = &m->map;
+    struct tsm_group_entry *g = (struct tsm_group_entry *)tsm_group_find(map, e->group);
+    if (!g)
+        return tsm_err_set(err, TSM_EQUERY, "there is no group %llu", (unsigned long long)e->group);
+    if (e->node) {
+        for (size_t i = 0; i < g->nmembers; i++)
+            if (g->members[i].node == e->node) {
+                memmove(&g->members[i], &g->members[i + 1],
+                        (--g->nmembers - i) * sizeof *g->members);
+                return TSM_OK;
+            }
+        return tsm_err_set(err, TSM_EQUERY, "the group has no such member");
+    }
+    if (e->slots.n)
+        return inherit(m, g, e->slots.items[0], err);
+    if (has_any(m, e->group, &database, &measurement))
+        return tsm_err_set(err, TSM_EQUERY, "group %llu still has %.*s.%.*s: move it first",
+                           (unsigned long long)e->group, (int)database.n, database.p,
+                           (int)measurement.n, measurement.p);
+    memmove(g, g + 1, (size_t)(map->groups + --map->ngroups - g) * sizeof *g);
+    return TSM_OK;
+}
+
+/* ---- placements ------------------------------------------------------------------------------ */
+
+static int need_database(const struct tsm_meta *m, struct tsm_str name, struct tsm_database **db,
+                         struct tsm_err *err)
+{
+    *db = tsm_meta_database(m, name);
+    return *db ? TSM_OK
+               : tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)name.n, name.p);
+}
+
+static struct tsm_placement *add_placement(struct tsm_meta *m, struct tsm_database *db,
+                                           struct tsm_str measurement)
+{
+    size_t at = tsm_placement_place(db, measurement);
+    if (at < db->nplacements && tsm_str_eq(db->placements[at].measurement, measurement))
+        return &db->placements[at];
+    TSM_META_ROOM(&m->arena, db->placements, db->nplacements, db->capplacements);
+    memmove(&db->placements[at + 1], &db->placements[at],
+            (db->nplacements++ - at) * sizeof *db->placements);
+    db->placements[at] = (struct tsm_placement){
+        .measurement = tsm_arena_str(&m->arena, measurement)};
+    return &db->placements[at];
+}
+
+static void set_slots(struct tsm_meta *m, struct tsm_placement *p, const uint64_t *groups, size_t n)
+{
+    p->slots.items = tsm_arena_alloc(&m->arena, n * sizeof *groups);
+    p->slots.n = p->slots.cap = n;
+    memcpy(p->slots.items, groups, n * sizeof *groups);
+}
+
+/* Bytes that are free on the fullest disk of a group, divided by the number of measurements that it
+ * has: so many new ones at once do not all go to the same group. */
+static double room_of(const struct tsm_meta *m, const struct tsm_group_entry *g)
+{
+    uint64_t least = g->nmembers ? UINT64_MAX : 0, measurements = 1;
+    for (size_t i = 0; i < g->nmembers; i++)
+        least = g->members[i].free < least ? g->members[i].free : least;
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t k = 0; k < m->databases[i].nplacements; k++)
+            measurements += tsm_placement_has(&m->databases[i].placements[k], g->number);
+    return (double)least / (double)measurements;
+}
+
+/* A group that has just joined may have had the measurement before there was a map. */
+static int check_told(const struct tsm_meta *m, struct tsm_err *err)
+{
+    for (size_t i = 0; i < m->map.ngroups; i++)
+        if (!m->map.groups[i].told)
+            return tsm_err_set(err, TSM_EMOVED, "group %llu has not told yet what it has",
+                               (unsigned long long)m->map.groups[i].number);
+    return TSM_OK;
+}
+
+static int note_told(struct tsm_meta *m, uint64_t id, struct tsm_err *err)
+{
+    struct tsm_group_entry *g;
+    int rc = need_group(m, id, &g, err);
+    if (rc == TSM_OK)
+        g->told = 1;
+    return rc;
+}
+
+static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_database *db;
+    if (e->group && !e->measurements.n)
+        return note_told(m, e->group, err);
+    int rc = need_database(m, e->database, &db, err);
+    if (rc == TSM_OK && m->map.ngroups == 0)
+        rc = tsm_err_set(err, TSM_EQUERY, "no group takes points yet");
+    struct tsm_group_entry *g = NULL;
+    if (rc == TSM_OK && e->group)
+        rc = need_group(m, e->group, &g, err);
+    else if (rc == TSM_OK)
+        rc = check_told(m, err);
+    uint64_t owner = rc == TSM_OK && g ? g->number : 0;
+    for (size_t i = 0; i < e->measurements.n && rc == TSM_OK; i++) {
+        const struct tsm_placement *rule = tsm_placement_find(db, TSM_STR(""));
+        uint64_t group = owner ? owner : rule ? rule->slots.items[0] : 0;
+        bool open = !group;
+        double most = -1;
+        if (tsm_placement_find(db, e->measurements.items[i]))
+            continue;
+        for (size_t k = 0; k < m->map.ngroups && open; k++) {
+            double room = room_of(m, &m->map.groups[k]);
+            if (room > most) {
+                most = room;
+                group = m->map.groups[k].number;
+            }
+        }
+        set_slots(m, add_placement(m, db, e->measurements.items[i]), &group, 1);
+    }
+    return rc;
+}
+
+static int edit_set(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_database *db;
+    int rc = need_database(m, e->database, &db, err);
+    if (rc)
+        return rc;
+    if (e->measurements.n != 1 || e->slots.n != (e->tag.n ? TSM_SLOTS : 1) ||
+        (e->tag.n && !e->measurements.items[0].n))
+        return tsm_err_set(err, TSM_EQUERY, "a measurement belongs to one group, or has %d slots",
+                           TSM_SLOTS);
+    for (size_t i = 0; i < e->slots.n; i++)
+        if (!tsm_group_find(&m->map, e->slots.items[i]))
+            return tsm_err_set(err, TSM_EQUERY, "there is no group %llu",
+                               (unsigned long long)e->slots.items[i]);
+    const struct tsm_placement *old = tsm_placement_find(db, e->measurements.items[0]);
+    if ((old ? old->move : 0) != e->after)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "another tsm-cluster moves it, or this move was given up");
+    struct tsm_placement *p = add_placement(m, db, e->measurements.items[0]);
+    set_slots(m, p, e->slots.items, e->slots.n);
+    p->tag = e->tag.n ? tsm_arena_str(&m->arena, e->tag) : (struct tsm_str){0};
+    p->closed = e->closed;
+    p->move = e->move;
+    return TSM_OK;
+}
+
+/* ---- stores ---------------------------------------------------------------------------------- */
+
+static int edit_store(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_store_entries *l = &m->stores;
+    size_t at = 0;
+    while (at < l->n && !tsm_str_eq(l->items[at].url, e->url))
+        at++;
+    if (at == l->n && (e->state != TSM_STORE_USED || !e->url.n))
+        return tsm_err_set(err, TSM_EQUERY, "there is no store %.*s", (int)e->url.n, e->url.p);
+    if (!e->state) {
+        memmove(&l->items[at], &l->items[at + 1], (--l->n - at) * sizeof *l->items);
+        return TSM_OK;
+    }
+    if (at == l->n) {
+        TSM_META_ROOM(&m->arena, l->items, l->n, l->cap);
+        l->items[l->n++].url = tsm_arena_str(&m->arena, e->url);
+    }
+    l->items[at].state = e->state;
+    return TSM_OK;
+}
+
+/* ---- all of them ----------------------------------------------------------------------------- */
+
+int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now, uint64_t index,
+                  struct tsm_err *err)
+{
+    if (e->kind == TSM_MAP_STORE)
+        return edit_store(m, e, err);
+    size_t groups = m->map.ngroups;
+    int rc = e->kind == TSM_MAP_MEMBER   ? edit_member(m, e, err)
+             : e->kind == TSM_MAP_FORGET ? edit_forget(m, e, err)
+             : e->kind == TSM_MAP_PLACE  ? edit_place(m, e, err)
+                                         : edit_set(m, e, err);
+    if (rc)
+        return rc;
+    for (size_t i = 0; i < m->map.ngroups && e->kind == TSM_MAP_MEMBER && e->level; i++)
+        if (m->map.groups[i].id == e->group)
+            m->map.groups[i].level = e->level;
+    m->map.epoch = e->epoch > m->map.epoch ? e->epoch : m->map.epoch;
+    m->map.version += m->map.version == 0; /* here it begins */
+    tsm_meta_map_changed(m, now, index);
+    if (e->slots.n || m->map.ngroups > groups) { /* something has another group now */
+        uint64_t fence = index ? index : m->map.version;
+        m->map.fence = fence > m->map.fence ? fence : m->map.fence;
+    }
+    tsm_map_note_fence(&m->arena, &m->map, index);
+    return TSM_OK;
+}
+
+/* When a change is carried out again, something may get a `created` that has been dropped since. */
+static void take_back(struct tsm_numbers *dropped, uint64_t created)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < dropped->n; i++)
+        if (dropped->items[i] != created)
+            dropped->items[n++] = dropped->items[i];
+    dropped->n = n;
+}
+
+void tsm_meta_map_changed(struct tsm_meta *m, int64_t now, uint64_t index)
+{
+    uint64_t next = (uint64_t)now;
+    if (!m->map.version)
+        return;
+    if (!index)
+        m->map.version++;
+    else if (index > m->map.version)
+        m->map.version = index;
+    for (size_t i = 0; i < m->ndatabases; i++) {
+        struct tsm_database *db = &m->databases[i];
+        for (size_t k = 0; k <= db->nrps; k++) {
+            uint64_t *created = k ? &db->rps[k - 1].created : &db->created;
+            if (*created)
+                continue;
+            *created = next++;
+            take_back(&m->map.dropped, *created);
+        }
+    }
+}
+
+void tsm_meta_note_dropped(struct tsm_meta *m, uint64_t created)
+{
+    struct tsm_numbers *l = &m->map.dropped;
+    if (!created)
+        return;
+    TSM_META_ROOM(&m->arena, l->items, l->n, l->cap);
+    l->items[l->n++] = created;
+}

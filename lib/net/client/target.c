@@ -1,0 +1,347 @@
+/* net/client/target.c: members with their kept connections. */
+#include "net/client/target.h"
+
+#include <pthread.h>
+
+#include "base/alloc.h"
+#include "base/account.h"
+#include "base/num.h"
+#include "base/time.h"
+#include "net/client/token.h"
+#include "base/banned.h"
+
+enum {
+    IDLE_MOST = 64, /* kept connections of a member */
+    MEMBERS_MOST = 16,
+};
+
+struct member {
+    char *url;
+    bool left;    /* it is not asked any more */
+    size_t users; /* requests under way; then url stays */
+    struct tsm_client *idle[IDLE_MOST];
+    size_t nidle;
+};
+
+struct tsm_target {
+    struct tsm_client_options opt;
+    struct member members[MEMBERS_MOST];
+    atomic_size_t n; /* those below stay in place */
+    char *name;
+    pthread_mutex_t mutex;
+    size_t last;   /* the member that answered last */
+    char seen[64]; /* the newest X-Tsm-Index of any answer */
+    const char *jwt_secret;
+    struct tsm_buf token;
+    int64_t signed_at;       /* seconds since 1970 */
+    uint64_t sender, number; /* of the last id */
+    uint64_t *ids;           /* numbers that have not ended, ascending */
+    size_t nids, capids;
+};
+
+/* ---- connections ----------------------------------------------------------------------------- */
+
+static int take_client(struct tsm_target *t, size_t member, struct tsm_client **c,
+                       struct tsm_err *err)
+{
+    struct member *m = &t->members[member];
+    struct tsm_client_options opt = t->opt;
+    pthread_mutex_lock(&t->mutex);
+    *c = m->nidle ? m->idle[--m->nidle] : NULL;
+    opt.url = m->url;
+    m->users++;
+    pthread_mutex_unlock(&t->mutex);
+    int rc = *c ? TSM_OK : tsm_client_new(&opt, c, err);
+    if (rc != TSM_OK) {
+        pthread_mutex_lock(&t->mutex);
+        m->users--;
+        pthread_mutex_unlock(&t->mutex);
+    }
+    return rc;
+}
+
+static void give_back(struct tsm_target *t, size_t member, struct tsm_client *c, bool answered)
+{
+    struct member *m = &t->members[member];
+    pthread_mutex_lock(&t->mutex);
+    bool keep = answered && m->nidle < IDLE_MOST;
+    m->users--;
+    if (keep)
+        m->idle[m->nidle++] = c;
+    if (answered)
+        t->last = member;
+    else if (t->last == member)
+        t->last = (member + 1) % t->n;
+    pthread_mutex_unlock(&t->mutex);
+    if (!keep)
+        tsm_client_free(c);
+}
+
+/* ---- the target ------------------------------------------------------------------------------ */
+
+static void release_member(struct member *m)
+{
+    while (m->nidle)
+        tsm_client_free(m->idle[--m->nidle]);
+    tsm_free(m->url);
+}
+
+/* At the place of one that has left, or behind the last one. */
+static int add_member(struct tsm_target *t, struct tsm_str url, size_t *at, struct tsm_err *err)
+{
+    struct tsm_client *c;
+    size_t n = atomic_load(&t->n), i = 0;
+    pthread_mutex_lock(&t->mutex);
+    while (i < n && (!t->members[i].left || t->members[i].users))
+        i++;
+    if (i < n)
+        release_member(&t->members[i]);
+    if (i < MEMBERS_MOST)
+        t->members[i] = (struct member){.url = tsm_strndup(url.p, url.n)};
+    pthread_mutex_unlock(&t->mutex);
+    if (i == MEMBERS_MOST)
+        return tsm_err_set(err, TSM_EUSAGE, "more than %d servers", MEMBERS_MOST);
+    *at = i;
+    if (i == n)
+        atomic_store(&t->n, n + 1);
+    int rc = take_client(t, i, &c, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (!t->name)
+        t->name = tsm_strdup(tsm_client_name(c));
+    give_back(t, i, c, false);
+    return TSM_OK;
+}
+
+int tsm_target_aim(struct tsm_target *t, struct tsm_str urls, struct tsm_err *err)
+{
+    bool named[MEMBERS_MOST] = {false};
+    int rc = TSM_OK;
+    while (urls.n && rc == TSM_OK) {
+        const char *comma = memchr(urls.p, ',', urls.n);
+        struct tsm_str url = tsm_str(urls.p, comma ? (size_t)(comma - urls.p) : urls.n);
+        size_t i = 0;
+        while (i < t->n && !tsm_str_eq(tsm_str_of(t->members[i].url), url))
+            i++;
+        if (url.n && i == t->n)
+            rc = add_member(t, url, &i, err);
+        if (url.n && rc == TSM_OK) {
+            named[i] = true;
+            pthread_mutex_lock(&t->mutex);
+            t->members[i].left = false; /* nobody else gets its place */
+            pthread_mutex_unlock(&t->mutex);
+        }
+        urls = tsm_str(urls.p + url.n + (comma != NULL), urls.n - url.n - (comma != NULL));
+    }
+    pthread_mutex_lock(&t->mutex);
+    for (size_t i = 0; i < t->n && rc == TSM_OK; i++)
+        t->members[i].left = !named[i];
+    pthread_mutex_unlock(&t->mutex);
+    return rc;
+}
+
+int tsm_target_new(struct tsm_str urls, const struct tsm_client_options *opt,
+                   const char *jwt_secret, struct tsm_target **out, struct tsm_err *err)
+{
+    struct tsm_target *t = tsm_calloc(1, sizeof *t);
+    t->opt = *opt;
+    t->jwt_secret = opt->user ? jwt_secret : NULL;
+    t->sender = tsm_write_id_sender();
+    pthread_mutex_init(&t->mutex, NULL);
+    int rc = tsm_target_aim(t, urls, err);
+    if (rc == TSM_OK && !t->n)
+        rc = tsm_err_set(err, TSM_EUSAGE, "no server is given");
+    *out = rc == TSM_OK ? t : NULL;
+    if (rc != TSM_OK)
+        tsm_target_free(t);
+    return rc;
+}
+
+void tsm_target_free(struct tsm_target *t)
+{
+    if (!t)
+        return;
+    for (size_t i = 0; i < t->n; i++)
+        release_member(&t->members[i]);
+    tsm_free(t->name);
+    tsm_free(t->ids);
+    tsm_buf_release(&t->token);
+    pthread_mutex_destroy(&t->mutex);
+    tsm_free(t);
+}
+
+const char *tsm_target_name(const struct tsm_target *t)
+{
+    return t->name;
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+void tsm_target_answer_release(struct tsm_target_answer *a)
+{
+    tsm_buf_release(&a->text);
+}
+
+/* A token for the proxy's own user; in the buffer. */
+static struct tsm_str token(struct tsm_target *t, struct tsm_buf *out)
+{
+    int64_t now = tsm_now() / TSM_SEC;
+    pthread_mutex_lock(&t->mutex);
+    if (!t->token.len || now > t->signed_at + TSM_TOKEN_SECONDS / 2 || now < t->signed_at) {
+        tsm_buf_reset(&t->token);
+        tsm_token_sign(&t->token, t->opt.user, t->jwt_secret, now);
+        t->signed_at = now;
+    }
+    tsm_buf_str(out, tsm_buf_view(&t->token));
+    pthread_mutex_unlock(&t->mutex);
+    return tsm_buf_view(out);
+}
+
+/* Notes whether a part of the answer has been handed on. */
+struct taking {
+    const struct tsm_client_request *r;
+    bool taken;
+};
+
+static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
+                struct tsm_err *err)
+{
+    struct taking *t = ctx;
+    t->taken = true;
+    return t->r->take(t->r->ctx, content_type, p, n, err);
+}
+
+/* Whether an index is newer than another one: its last number counts, unless they are of two
+ * groups. */
+static bool is_newer(const char *index, const char *than)
+{
+    const char *a = strrchr(index, ':'), *b = strrchr(than, ':');
+    uint64_t x, y;
+    if (!a || !tsm_parse_uint(tsm_str_of(a + 1), &x))
+        return false;
+    return !b || a - index != b - than || memcmp(index, than, (size_t)(a - index)) != 0 ||
+           !tsm_parse_uint(tsm_str_of(b + 1), &y) || x > y;
+}
+
+/* The group has begun anew, after a recovery: its old indexes mean nothing any more. */
+static bool forgets_index(struct tsm_target *t, const struct tsm_target_answer *a)
+{
+    bool forgets = a->status == 400 && a->text.len &&
+                   memmem(a->text.data, a->text.len, "X-Tsm-Index", 11);
+    pthread_mutex_lock(&t->mutex);
+    if (forgets)
+        t->seen[0] = 0;
+    else if (is_newer(a->index, t->seen))
+        memcpy(t->seen, a->index, sizeof t->seen);
+    pthread_mutex_unlock(&t->mutex);
+    return forgets;
+}
+
+/* *again: another member may be asked; *anew: this one, as the index that it did not know is
+ * forgotten now. */
+static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client_request *r,
+                    struct tsm_target_answer *a, bool *again, bool *anew, struct tsm_err *err)
+{
+    struct tsm_account *account = tsm_account_enter(NULL); /* connections outlive the request */
+    struct taking taking = {.r = r};
+    struct tsm_client_request own = *r;
+    struct tsm_client *c;
+    struct tsm_buf own_token = {0};
+    char seen[64];
+    pthread_mutex_lock(&t->mutex);
+    memcpy(seen, t->seen, sizeof seen);
+    pthread_mutex_unlock(&t->mutex);
+    if (!r->index.n && seen[0])
+        own.index = tsm_str_of(seen);
+    if (t->jwt_secret && !r->authorization.n && !r->anonymous)
+        own.authorization = token(t, &own_token);
+    if (r->take) {
+        own.take = take;
+        own.ctx = &taking;
+    }
+    int rc = take_client(t, member, &c, err);
+    if (rc == TSM_OK) {
+        rc = tsm_client_do(c, &own, &a->status, &a->text, err);
+        memcpy(a->index, tsm_client_index(c), sizeof a->index);
+        if (rc == TSM_OK && a->status == 503)
+            rc = tsm_err_set(err, TSM_EBUSY, "%s: %.*s", tsm_client_name(c), (int)a->text.len,
+                             (const char *)a->text.data);
+        *anew = rc == TSM_OK && forgets_index(t, a) && !r->index.n && seen[0];
+        if (*anew)
+            rc = tsm_err_set(err, TSM_EBUSY, "the group has begun anew");
+        give_back(t, member, c, rc == TSM_OK || *anew);
+    }
+    tsm_buf_release(&own_token);
+    tsm_account_enter(account);
+    *again = (rc == TSM_EBUSY || (rc == TSM_EUNKNOWN && !r->once)) && !taking.taken;
+    return rc;
+}
+
+static int ask_member(struct tsm_target *t, size_t member, const struct tsm_client_request *r,
+                      struct tsm_target_answer *a, bool *again, struct tsm_err *err)
+{
+    bool anew = false;
+    int rc = ask_once(t, member, r, a, again, &anew, err);
+    return anew ? ask_once(t, member, r, a, again, &anew, err) : rc;
+}
+
+int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
+                   struct tsm_target_answer *a, struct tsm_err *err)
+{
+    size_t members[MEMBERS_MOST], n = 0, all = t->n;
+    pthread_mutex_lock(&t->mutex);
+    for (size_t i = 0; i < all; i++)
+        if (!t->members[(t->last + i) % all].left)
+            members[n++] = (t->last + i) % all;
+    pthread_mutex_unlock(&t->mutex);
+    bool unknown = false, again = true;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && again; i++) {
+        rc = ask_member(t, members[i], r, a, &again, err);
+        unknown |= rc == TSM_EUNKNOWN;
+    }
+    return rc == TSM_EBUSY && unknown ? tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer", t->name)
+                                      : rc;
+}
+
+/* ---- ids ------------------------------------------------------------------------------------- */
+
+struct tsm_write_id tsm_target_take_id(struct tsm_target *t)
+{
+    pthread_mutex_lock(&t->mutex);
+    TSM_GROW(t->ids, t->nids + 1, t->capids);
+    t->ids[t->nids++] = ++t->number;
+    struct tsm_write_id id = {t->sender, t->number, t->ids[0]};
+    pthread_mutex_unlock(&t->mutex);
+    return id;
+}
+
+void tsm_target_end_id(struct tsm_target *t, const struct tsm_write_id *id)
+{
+    size_t i = 0;
+    pthread_mutex_lock(&t->mutex);
+    while (i < t->nids && t->ids[i] != id->number)
+        i++;
+    if (id->sender == t->sender && i < t->nids)
+        memmove(t->ids + i, t->ids + i + 1, (--t->nids - i) * sizeof *t->ids);
+    pthread_mutex_unlock(&t->mutex);
+}
+
+int tsm_target_change(struct tsm_target *t, const struct tsm_client_request *r,
+                      struct tsm_target_answer *a, struct tsm_err *err)
+{
+    struct tsm_client_request own = *r;
+    struct tsm_client_parameter *all = tsm_calloc(r->nparameters + 1, sizeof *all);
+    struct tsm_write_id id = tsm_target_take_id(t);
+    char text[TSM_WRITE_ID_SIZE];
+    tsm_write_id_print(&id, text);
+    all[0] = (struct tsm_client_parameter){"id", tsm_str_of(text)};
+    for (size_t i = 0; i < r->nparameters; i++)
+        all[i + 1] = r->parameters[i];
+    own.parameters = all;
+    own.nparameters = r->nparameters + 1;
+    int rc = tsm_target_ask(t, &own, a, err);
+    tsm_target_end_id(t, &id);
+    tsm_free(all);
+    return rc;
+}

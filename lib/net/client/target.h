@@ -1,0 +1,62 @@
+/*
+ * net/client/target.h: whom the proxy asks: a group, any member of which will do, or a single
+ * server.
+ *
+ * No answer is older than one that was given before: a group says how new its answers are
+ * (X-Tsm-Index), and is told so with the next request.
+ *
+ * Any thread may ask, and several at a time: each request has a connection of its own while it
+ * lasts, and connections are kept.
+ */
+#ifndef TSM_NET_CLIENT_TARGET_H
+#define TSM_NET_CLIENT_TARGET_H
+
+#include "format/write_id.h"
+#include "net/client/client.h"
+
+struct tsm_target;
+
+/* urls: those of the members, separated by commas; a URL may be HOST:PORT alone. opt has everything
+ * but the URL; texts outlive the target. jwt_secret: signs tokens for opt->user, who needs no
+ * password then; or NULL. TSM_EUSAGE: one of them is no URL. */
+int tsm_target_new(struct tsm_str urls, const struct tsm_client_options *opt,
+                   const char *jwt_secret, struct tsm_target **t, struct tsm_err *err);
+void tsm_target_free(struct tsm_target *t); /* NULL is allowed */
+
+/* From now on these members are asked, and no others; urls as above. One thread at a time; others
+ * may ask meanwhile. */
+int tsm_target_aim(struct tsm_target *t, struct tsm_str urls, struct tsm_err *err);
+
+/* The first member as it was given, without a password. */
+const char *tsm_target_name(const struct tsm_target *t);
+
+/* Which answer it was: for tsm_target_ask(). */
+struct tsm_target_answer {
+    long status;
+    struct tsm_buf text; /* of an error */
+    char index[64];      /* X-Tsm-Index, or empty */
+};
+void tsm_target_answer_release(struct tsm_target_answer *a);
+
+/*
+ * As tsm_client_do(). A member that cannot be reached, or that answers 503, is passed over: the
+ * next one is asked, each once, beginning with the one that answered last. A request that has been
+ * sent and got no answer goes to the next one, too, unless r->take has got a part of the answer, or
+ * r->once is set.
+ *
+ * TSM_EBUSY: no member takes the request, and none has done it. TSM_EUNKNOWN: one may have.
+ */
+int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
+                   struct tsm_target_answer *a, struct tsm_err *err);
+
+/*
+ * What the target is to do once, however often it is sent, gets an id before it is sent for the
+ * first time. The id goes along as the parameter "id", and ends when nobody will send it any more.
+ */
+struct tsm_write_id tsm_target_take_id(struct tsm_target *t);
+void tsm_target_end_id(struct tsm_target *t, const struct tsm_write_id *id);
+/* As tsm_target_ask(), with an id of its own. */
+int tsm_target_change(struct tsm_target *t, const struct tsm_client_request *r,
+                      struct tsm_target_answer *a, struct tsm_err *err);
+
+#endif
