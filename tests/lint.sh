@@ -89,6 +89,11 @@ no_circles() {
     done | none
 }
 
+one_mechanism() {
+    git grep -nE 'pthread_(create|join)\(|\b(nano|u)?sleep\(' -- 'lib/*.c' 'cmd/*.c' |
+        grep -vE '^lib/base/(job|wait)\.c:' | none
+}
+
 banned_last() {
     local file last
     for file in $(git ls-files 'lib/*.c' 'cmd/*.c'); do
@@ -157,6 +162,7 @@ check "shellcheck finds nothing" scripts
 check "the Python linter finds nothing" python_scripts
 check "includes run one way through the layers" layers
 check "calls between files run one way" no_circles
+check "threads and sleeps go through lib/base" one_mechanism
 check "base/banned.h is included last" banned_last
 check "every C file opens with what it holds" opening_comment
 check "files are short" short_files

@@ -6,9 +6,9 @@
  */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/time.h"
+#include "base/wait.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 
@@ -240,7 +240,6 @@ static bool has_majority(const json_t *status)
 
 int tsm_cluster_replace(struct tsm_cluster *c, int *exit_status, struct tsm_err *err)
 {
-    const struct timespec moment = {.tv_nsec = 500 * TSM_MSEC};
     int64_t now = tsm_monotonic();
     struct replacing r = {.old = c->operands[0],
                           .new = c->operands[1],
@@ -271,7 +270,7 @@ int tsm_cluster_replace(struct tsm_cluster *c, int *exit_status, struct tsm_err 
         if (rc != TSM_OK && (late || !tsm_is_passing(rc)))
             return rc;
         if (rc != TSM_OK)
-            nanosleep(&moment, NULL);
+            tsm_sleep(500 * TSM_MSEC, NULL);
     }
     return rc;
 }

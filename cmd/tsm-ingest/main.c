@@ -10,12 +10,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "tsm-ingest/import.h"
 #include "cli/options.h"
 #include "cli/progress.h"
@@ -298,17 +298,15 @@ static void warn(void *ctx, const char *message)
     tsm_complain(&program, "warning: %s", message); /* of damage: also with -q */
 }
 
-/* An interrupted sleep is one that is to end. */
 static bool wait_for_room(void *ctx, enum tsm_room_event event, const char *message)
 {
-    static const struct timespec moment = {.tv_nsec = TSM_ROOM_WAIT_MS * 1000000l};
     (void)ctx;
     if (event == TSM_ROOM_NONE)
         tsm_complain(&program, "%s; waiting", message);
     if (event == TSM_ROOM_AGAIN)
         tsm_complain(&program, "%s; going on", message);
-    else if (!atomic_load(&stop))
-        nanosleep(&moment, NULL);
+    else
+        tsm_sleep(TSM_ROOM_WAIT_MS * TSM_MSEC, &stop);
     return !atomic_load(&stop);
 }
 

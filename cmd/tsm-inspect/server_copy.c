@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "cli/asker.h"
 #include "influxql/ast.h"
 #include "result/writer.h"
@@ -194,7 +195,7 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
                     struct tsm_err *err)
 {
     struct asker a = {.asker = {.client = c}, .database = database, .rp = rp};
-    pthread_t thread;
+    struct tsm_job thread;
     int ends[2];
     *copy = (struct tsm_server_copy){0};
     int rc = make_directory(fs, copy, err);
@@ -203,14 +204,14 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
     if (pipe2(ends, O_CLOEXEC) != 0)
         return tsm_err_sys(err, errno, "pipe");
     tsm_output_init(&a.out, ends[1]);
-    if (pthread_create(&thread, NULL, ask, &a) != 0) {
+    if (tsm_job_start(&thread, ask, &a, NULL) != TSM_OK) {
         close(ends[0]);
         close(ends[1]);
         return tsm_err_set(err, TSM_EIO, "no thread");
     }
     rc = load(fs, copy->dir, ends[0], jobs, err);
     close(ends[0]); /* after a failure the other thread gets EPIPE */
-    pthread_join(thread, NULL);
+    tsm_job_stop(&thread);
     tsm_output_release(&a.out);
     if (a.rc != TSM_OK && a.rc != TSM_EPIPE) { /* the cause of what the loading saw */
         *err = a.err;

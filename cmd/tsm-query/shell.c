@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "tsm-query/hint.h"
 #include "tsm-query/line_editor.h"
@@ -127,8 +128,7 @@ struct session {
 /* A thread waits for the signal while a query runs: so no handler and no global are needed. */
 struct watch {
     struct tsm_shell *shell;
-    pthread_t thread;
-    atomic_bool over;
+    struct tsm_job thread;
     sigset_t signals, before;
 };
 
@@ -136,7 +136,7 @@ static void *watch_signal(void *arg)
 {
     struct watch *w = arg;
     static const struct timespec moment = {.tv_nsec = 100000000};
-    while (!atomic_load(&w->over))
+    while (!atomic_load(&w->thread.stop))
         if (sigtimedwait(&w->signals, NULL, &moment) == SIGINT) {
             tsm_control_end(w->shell->control, TSM_END_KILLED);
             atomic_store(w->shell->stop, true);
@@ -152,14 +152,12 @@ static void watch_start(struct watch *w, struct tsm_shell *shell)
     sigemptyset(&w->signals);
     sigaddset(&w->signals, SIGINT);
     pthread_sigmask(SIG_BLOCK, &w->signals, &w->before);
-    if (pthread_create(&w->thread, NULL, watch_signal, w) != 0)
-        atomic_store(&w->over, true);
+    (void)tsm_job_start(&w->thread, watch_signal, w, NULL); /* else Ctrl-C waits for the answer */
 }
 
 static void watch_end(struct watch *w)
 {
-    if (!atomic_exchange(&w->over, true))
-        pthread_join(w->thread, NULL);
+    tsm_job_stop(&w->thread);
     pthread_sigmask(SIG_SETMASK, &w->before, NULL);
 }
 

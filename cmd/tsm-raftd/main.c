@@ -2,14 +2,13 @@
  * tsm-raftd: InfluxDB's HTTP API over a data directory, with a raft log as its write-ahead log.
  */
 #include <malloc.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
-#include "base/wait.h"
 #include "cli/away.h"
 #include "cli/running.h"
 #include "cluster/routes/cluster_routes.h"
@@ -517,53 +516,16 @@ static struct tsm_backup *start_backup(struct tsm_service *service)
 }
 
 /* Tells that a start takes its time: a person, and systemd, which would give up otherwise. */
-struct herald {
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t ready;
-    bool over;
-};
-
-static void *tell_of_start(void *arg)
+static void *tell_of_start(void *job)
 {
-    struct herald *h = arg;
-    int64_t began = tsm_monotonic(), next = began + FIRST_WORD_SECONDS * TSM_SEC;
-    pthread_mutex_lock(&h->mutex);
-    while (!h->over) {
-        int64_t now = tsm_monotonic();
-        if (now < next) {
-            tsm_cond_wait_for(&h->ready, &h->mutex, next - now);
-            continue;
-        }
+    int64_t began = tsm_monotonic();
+    for (int s = FIRST_WORD_SECONDS; tsm_job_wait(job, s * TSM_SEC); s = NEXT_WORD_SECONDS) {
         if (!opt.common.quiet)
             say("%s: still reading the log after %lld s; requests wait", opt.common.data,
-                (long long)((now - began) / TSM_SEC));
+                (long long)((tsm_monotonic() - began) / TSM_SEC));
         tsm_running_notify("STATUS=reading the log\nEXTEND_TIMEOUT_USEC=60000000");
-        next += NEXT_WORD_SECONDS * TSM_SEC;
     }
-    pthread_mutex_unlock(&h->mutex);
     return NULL;
-}
-
-static void herald_start(struct herald *h)
-{
-    *h = (struct herald){0};
-    pthread_mutex_init(&h->mutex, NULL);
-    pthread_cond_init(&h->ready, NULL);
-    h->over = pthread_create(&h->thread, NULL, tell_of_start, h) != 0;
-}
-
-static void herald_end(struct herald *h)
-{
-    pthread_mutex_lock(&h->mutex);
-    bool runs = !h->over;
-    h->over = true;
-    pthread_cond_signal(&h->ready);
-    pthread_mutex_unlock(&h->mutex);
-    if (runs)
-        pthread_join(h->thread, NULL);
-    pthread_mutex_destroy(&h->mutex);
-    pthread_cond_destroy(&h->ready);
 }
 
 static int start_udp(const struct tsm_service *service, struct tsm_udp **udp, struct tsm_err *err)
@@ -608,10 +570,10 @@ static int run(int argc, char **argv)
     if (serves_tcp())
         rc = tsm_listen_tcp(opt.bind, &tcp, &err);
     if (rc == TSM_OK) {
-        struct herald herald;
-        herald_start(&herald);
+        struct tsm_job herald;
+        (void)tsm_job_start(&herald, tell_of_start, &herald, NULL); /* the start goes on without */
         rc = open_node(&o, &node, &err);
-        herald_end(&herald);
+        tsm_job_stop(&herald);
     }
     if (rc != TSM_OK) {
         tsm_tasks_free(tasks);

@@ -7,6 +7,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/banned.h"
 
 struct run {
@@ -104,17 +105,17 @@ int tsm_parallel_run(const struct tsm_parallel *p, struct tsm_err *err)
     pthread_cond_init(&r.moved, NULL);
 
     struct thread *threads = tsm_calloc(jobs, sizeof *threads);
-    pthread_t *ids = tsm_calloc(jobs, sizeof *ids);
+    struct tsm_job *ids = tsm_calloc(jobs, sizeof *ids);
     unsigned started = 1;
     threads[0] = (struct thread){&r, 0};
     for (; started < jobs; started++) {
         threads[started] = (struct thread){&r, started};
-        if (pthread_create(&ids[started], NULL, thread_main, &threads[started]) != 0)
+        if (tsm_job_start(&ids[started], thread_main, &threads[started], NULL) != TSM_OK)
             break; /* fewer threads do the same work */
     }
     thread_main(&threads[0]);
     for (unsigned i = 1; i < started; i++)
-        pthread_join(ids[i], NULL);
+        tsm_job_stop(&ids[i]);
 
     for (size_t i = 0; i < r.ahead; i++)
         if (r.slots[i].done && p->drop)

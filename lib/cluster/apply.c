@@ -225,8 +225,8 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
         return TSM_EQUERY;
     if (n->taps && !c->map.n)
         tsm_taps_changed(n->taps, c);
-    int rc = n->removes ? tsm_change_begin(n->engine, c, &run, err)
-                        : tsm_change_apply(n->engine, c, err);
+    int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
+                                     : tsm_change_apply(n->engine, c, err);
     *later = rc == TSM_OK && run;
     if (*later)
         tsm_node_remove_later(n, run, own);
@@ -242,7 +242,7 @@ static int apply_change_once(struct tsm_data_node *n, const struct tsm_raft_entr
     if (before && before->refused)
         return tsm_err_set(err, TSM_EQUERY, "%.*s", (int)before->cause.n, before->cause.p);
     if (before) {
-        if (own && n->removes) /* who waits for it reads what it has left */
+        if (own && n->removals_thread.runs) /* who waits for it reads what it has left */
             tsm_node_settle_removals(n);
         return TSM_OK;
     }
@@ -353,7 +353,7 @@ bool tsm_node_retry(struct tsm_data_node *n, int rc, const struct tsm_err *err)
         atomic_store(&n->failing_since, tsm_monotonic());
     int64_t pause = RETRY_FIRST << (n->tries < 8 ? n->tries : 8);
     n->tries++;
-    bool closing = tsm_node_sleep(n, pause < RETRY_LONGEST ? pause : RETRY_LONGEST);
+    bool closing = !tsm_job_wait(&n->apply_thread, pause < RETRY_LONGEST ? pause : RETRY_LONGEST);
     if (closing || is_late(n))
         n->dismiss(n, UNKNOWN);
     if (closing) /* then the failure stays: later entries must not be applied without this one */

@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/files.h"
@@ -53,8 +54,7 @@ struct tsm_compactor {
     struct tsm_compactor_options opt;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    pthread_t planner, runner;
-    bool planning, running;
+    struct tsm_job planner, runner;
     atomic_bool closing;
     struct job *first; /* is at work, if the runner has begun */
     /* The planner's. A shard's place is its number modulo RESTING; who takes it from another one
@@ -376,11 +376,9 @@ struct tsm_compactor *tsm_compactor_new(struct tsm_data_node *n,
 
 int tsm_compactor_start(struct tsm_compactor *c, struct tsm_err *err)
 {
-    bool plans = c->opt.interval > 0;
-    c->running = pthread_create(&c->runner, NULL, runner_main, c) == 0;
-    c->planning = c->running && plans && pthread_create(&c->planner, NULL, planner_main, c) == 0;
-    return c->running && c->planning == plans ? TSM_OK
-                                              : tsm_err_set(err, TSM_EIO, "cannot start a thread");
+    int rc = tsm_job_start(&c->runner, runner_main, c, err);
+    return rc == TSM_OK && c->opt.interval > 0 ? tsm_job_start(&c->planner, planner_main, c, err)
+                                               : rc;
 }
 
 void tsm_compactor_stop(struct tsm_compactor *c)
@@ -391,16 +389,12 @@ void tsm_compactor_stop(struct tsm_compactor *c)
     atomic_store(&c->closing, true);
     pthread_cond_broadcast(&c->changed);
     pthread_mutex_unlock(&c->mutex);
-    if (c->running)
-        pthread_join(c->runner, NULL);
-    c->running = false;
+    tsm_job_stop(&c->runner);
     for (struct job *j; (j = c->first);) {
         c->first = j->next;
         end_job(j, TSM_ECLOSING, "shutting down");
     }
-    if (c->planning)
-        pthread_join(c->planner, NULL);
-    c->planning = false;
+    tsm_job_stop(&c->planner);
 }
 
 void tsm_compactor_free(struct tsm_compactor *c)

@@ -121,7 +121,7 @@ void *tsm_node_continuous_main(void *arg)
     tsm_buf_printf(&dir, "%s/raft/continuous", n->dir);
     struct runner r = {.node = n, .dir = tsm_buf_cstr(&dir)};
     struct tsm_continuous_runs *runs = tsm_continuous_runs_new();
-    while (!tsm_node_sleep(n, n->continuous_interval))
+    while (tsm_job_wait(&n->continuous_thread, n->continuous_interval))
         if (tsm_node_leads(n) && tsm_node_clock_agrees(n, false) &&
             !tsm_follower_is_elsewhere(n->follower))
             run(&r, runs);

@@ -8,10 +8,10 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "cluster/compactor.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
@@ -281,43 +281,24 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     if (rc == TSM_OK)
         rc = tsm_raft_open(&raft, &n->raft, err);
-    if (rc == TSM_OK) {
-        n->removes = pthread_create(&n->removals_thread, NULL, tsm_node_removals_main, n) == 0;
-        rc = n->removes ? TSM_OK : tsm_err_set(err, TSM_EIO, "cannot start a thread");
-    }
-    if (rc == TSM_OK) {
-        n->applying = pthread_create(&n->apply_thread, NULL, apply_main, n) == 0;
-        rc = n->applying ? TSM_OK : tsm_err_set(err, TSM_EIO, "cannot start a thread");
-    }
+    if (rc == TSM_OK)
+        rc = tsm_job_start(&n->removals_thread, tsm_node_removals_main, n, err);
+    if (rc == TSM_OK)
+        rc = tsm_job_start(&n->apply_thread, apply_main, n, err);
     tsm_free(dir);
     return rc == TSM_ECORRUPT && err ? advise(n, err) : rc;
 }
 
-static void stop_applying(struct tsm_data_node *n)
+static void release(struct tsm_data_node *n)
 {
-    if (!n->applying)
-        return;
-    tsm_raft_leave(n->raft);
-    pthread_join(n->apply_thread, NULL);
-    n->applying = false;
-}
-
-static void stop_removing(struct tsm_data_node *n)
-{
-    if (!n->removes)
-        return;
+    if (n->apply_thread.runs)
+        tsm_raft_leave(n->raft);
+    tsm_job_stop(&n->apply_thread);
     pthread_mutex_lock(&n->mutex);
     n->removals_end = true;
     pthread_cond_broadcast(&n->removing);
     pthread_mutex_unlock(&n->mutex);
-    pthread_join(n->removals_thread, NULL);
-    n->removes = false;
-}
-
-static void release(struct tsm_data_node *n)
-{
-    stop_applying(n);
-    stop_removing(n);
+    tsm_job_stop(&n->removals_thread);
     tsm_raft_close(n->raft);
     tsm_copies_free(n->copies);
     tsm_taps_free(n->taps);
@@ -330,15 +311,11 @@ static void release(struct tsm_data_node *n)
 static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err)
 {
-    n->keeping = pthread_create(&n->keeper_thread, NULL, tsm_node_keeper_main, n) == 0;
-    if (n->keeping && n->continuous_interval > 0)
-        n->computing = pthread_create(&n->continuous_thread, NULL, tsm_node_continuous_main, n) ==
-                       0;
-    if (n->keeping && n->scrub_interval > 0)
-        n->scrubbing = pthread_create(&n->scrub_thread, NULL, tsm_node_scrub_main, n) == 0;
-    bool all = n->keeping && (n->computing || n->continuous_interval <= 0) &&
-               (n->scrubbing || n->scrub_interval <= 0);
-    int rc = all ? TSM_OK : tsm_err_set(err, TSM_EIO, "cannot start a thread");
+    int rc = tsm_job_start(&n->keeper_thread, tsm_node_keeper_main, n, err);
+    if (rc == TSM_OK && n->continuous_interval > 0)
+        rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
+    if (rc == TSM_OK && n->scrub_interval > 0)
+        rc = tsm_job_start(&n->scrub_thread, tsm_node_scrub_main, n, err);
     if (rc == TSM_OK)
         rc = tsm_compactor_start(n->compactor, err);
     if (rc == TSM_OK && opt->map)
@@ -353,16 +330,12 @@ static void stop_keeping(struct tsm_data_node *n)
     pthread_mutex_lock(&n->flow);
     n->closing = true;
     atomic_store(&n->continuous.end, TSM_END_SHUTDOWN);
-    pthread_cond_broadcast(&n->leave);
     pthread_cond_broadcast(&n->flowed);
     pthread_mutex_unlock(&n->flow);
-    if (n->keeping)
-        pthread_join(n->keeper_thread, NULL);
-    if (n->computing)
-        pthread_join(n->continuous_thread, NULL);
-    if (n->scrubbing)
-        pthread_join(n->scrub_thread, NULL);
-    n->keeping = n->computing = n->scrubbing = false;
+    tsm_job_cancel(&n->apply_thread); /* it goes on, but waits for no disk that fails */
+    tsm_job_stop(&n->keeper_thread);
+    tsm_job_stop(&n->continuous_thread);
+    tsm_job_stop(&n->scrub_thread);
     tsm_follower_close(n->follower);
     n->follower = NULL;
     tsm_stores_close(n->stores);
@@ -410,12 +383,11 @@ struct tsm_service *tsm_data_node_service(struct tsm_data_node *n)
 static uint64_t flush_group(struct tsm_data_node *n)
 {
     enum { MOMENT_MS = 5, TRIES = 200 };
-    static const struct timespec moment = {.tv_nsec = MOMENT_MS * 1000000l};
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
     if (tsm_node_flush(n, NULL) == TSM_OK)
         for (int i = 0; i < TRIES && atomic_load(&n->flushed) <= st.committed; i++)
-            nanosleep(&moment, NULL);
+            tsm_sleep(MOMENT_MS * TSM_MSEC, NULL);
     uint64_t flushed = atomic_load(&n->flushed);
     return flushed > st.committed ? flushed : TSM_RAFT_COMMITTED;
 }

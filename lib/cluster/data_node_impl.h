@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/job.h"
 #include "cluster/transfer/copy.h"
 #include "cluster/data_node.h"
 #include "cluster/state/entry.h"
@@ -141,8 +142,7 @@ struct tsm_data_node {
     void *log_ctx;
     struct tsm_node_counts counts;
 
-    pthread_t apply_thread;
-    bool applying; /* that thread runs */
+    struct tsm_job apply_thread;
     struct tsm_senders *senders;
     struct tsm_ingress *ingress; /* or NULL */
     struct tsm_buf unpacked;     /* working memory of who applies */
@@ -169,9 +169,8 @@ struct tsm_data_node {
     unsigned tries;             /* of the present entry that have failed; of who applies */
     atomic_llong failing_since; /* monotonic; 0: nothing fails */
 
-    pthread_t removals_thread;
-    bool removes;            /* that thread runs; else who applies removes, too */
-    pthread_cond_t removing; /* under mutex: something came, or was tried */
+    struct tsm_job removals_thread; /* without it, who applies removes, too */
+    pthread_cond_t removing;        /* under mutex: something came, or was tried */
     struct tsm_removal *removals;
     bool removals_end, removes_now; /* the thread is to end; it works on a removal */
 
@@ -187,11 +186,9 @@ struct tsm_data_node {
     atomic_llong dirty_since;  /* monotonic: the oldest point that may not be in a file; 0: none */
     struct tsm_snapshot known; /* the last one, for its digests; of the snapshots' thread */
 
-    pthread_t keeper_thread, continuous_thread, scrub_thread;
+    struct tsm_job keeper_thread, continuous_thread, scrub_thread;
     struct tsm_query_control continuous; /* of the continuous query that runs */
-    pthread_cond_t leave;                /* under flow */
-    bool keeping, computing, scrubbing;
-    bool clock_told; /* that it is ahead; of the keeper */
+    bool clock_told;                     /* that it is ahead; of the keeper */
 };
 
 /* The level of the group, which may decide what its files are like. */
@@ -293,8 +290,6 @@ int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct t
 
 /* ---- keeper.c ---- */
 
-/* Whether the node closes meanwhile. */
-bool tsm_node_sleep(struct tsm_data_node *n, int64_t nanoseconds);
 /* The leader alone looks at the clock: the others do what its entries say. */
 bool tsm_node_leads(struct tsm_data_node *n);
 /* Threads: */

@@ -240,20 +240,18 @@ void tsm_files_remember(struct tsm_files *f, struct tsm_str snapshot)
 
 int tsm_files_start(struct tsm_files *f, struct tsm_err *err)
 {
-    f->running = pthread_create(&f->thread, NULL, files_main, f) == 0;
-    return f->running ? TSM_OK : tsm_err_set(err, TSM_EIO, "cannot start a thread");
+    return tsm_job_start(&f->thread, files_main, f, err);
 }
 
 void tsm_files_stop(struct tsm_files *f)
 {
-    if (!f || !f->running)
+    if (!f)
         return;
     pthread_mutex_lock(&f->mutex);
     f->closing = true;
     pthread_cond_signal(&f->changed);
     pthread_mutex_unlock(&f->mutex);
-    pthread_join(f->thread, NULL);
-    f->running = false;
+    tsm_job_stop(&f->thread);
 }
 
 static void forget_all(struct tsm_files *f)

@@ -2,6 +2,7 @@
 #ifndef TSM_CLUSTER_FILES_IMPL_H
 #define TSM_CLUSTER_FILES_IMPL_H
 
+#include "base/job.h"
 #include "cluster/files.h"
 
 #define TSM_FILES_HOLDER "tsm-raftd" /* of a shard's locks */
@@ -34,8 +35,8 @@ struct tsm_files {
     pthread_mutex_t work;  /* held while files are looked at or changed */
     pthread_mutex_t mutex; /* for what follows; taken after the other one */
     pthread_cond_t changed;
-    pthread_t thread;
-    bool running, closing;
+    struct tsm_job thread;
+    bool closing;
     bool look;                     /* there may be something to tell */
     struct tsm_files_item **items; /* by shard, ascending */
     size_t n, cap;

@@ -1,9 +1,10 @@
 /* cluster/files_settle.c: a member takes over the files of the leader that differ from its own. */
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/alloc.h"
+#include "base/time.h"
+#include "base/wait.h"
 #include "cluster/compactor.h"
 #include "cluster/transfer/exchange.h"
 #include "cluster/files_impl.h"
@@ -51,7 +52,6 @@ static int fetch(void *ctx, const struct tsm_snapshot_file *file, struct tsm_fil
 /* Once begun it has to be completed: a shard with some of its files would lack points. */
 static int exchange_files(void *ctx, const char *dir, struct tsm_err *err)
 {
-    static const struct timespec moment = {.tv_sec = 1};
     const struct tsm_exchange *x = ctx;
     struct tsm_files *f = x->ctx;
     int rc;
@@ -61,7 +61,7 @@ static int exchange_files(void *ctx, const char *dir, struct tsm_err *err)
         if (!told)
             tsm_node_say(f->node, "files of the leader cannot be taken over: %s; trying again",
                          err->msg);
-        nanosleep(&moment, NULL);
+        tsm_sleep(TSM_SEC, NULL);
     }
     return rc;
 }

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/group_id.h"
+#include "base/job.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
@@ -27,9 +28,7 @@ struct tsm_follower {
     struct tsm_target *first; /* its members */
     char *url;                /* of this node */
     char *map;                /* members of the first group */
-    pthread_t thread;
-    bool runs;
-    atomic_bool stop;
+    struct tsm_job thread;
     atomic_bool known, first_group; /* whether the first group has told that it is this one */
     pthread_mutex_t asking;         /* one after the other */
     uint64_t moving;     /* the oldest move that holds points: struct tsm_placement.move */
@@ -336,7 +335,7 @@ static void *run(void *arg)
             tsm_node_say(f->node, "%s; asking again", err.msg);
             told = true;
         }
-    } while (!tsm_node_sleep(f->node, (atomic_load(&f->known) ? LOOK_MS : SOON_MS) * TSM_MSEC));
+    } while (tsm_job_wait(&f->thread, (atomic_load(&f->known) ? LOOK_MS : SOON_MS) * TSM_MSEC));
     return NULL;
 }
 
@@ -349,23 +348,20 @@ int tsm_follower_open(struct tsm_data_node *n, const struct tsm_data_node_option
     f->url = tsm_strdup(opt->url);
     f->map = tsm_strdup(opt->map);
     pthread_mutex_init(&f->asking, NULL);
-    client.stop = &f->stop;
+    client.stop = &f->thread.stop;
     client.timeout = client.connect_timeout = TIMEOUT_SECONDS * TSM_SEC;
     int rc = tsm_target_new(tsm_str_of(opt->map), &client, NULL, &f->first, err);
     *out = f;
     if (rc != TSM_OK)
         return rc;
-    f->runs = pthread_create(&f->thread, NULL, run, f) == 0;
-    return f->runs ? TSM_OK : tsm_err_set(err, TSM_EIO, "cannot start a thread");
+    return tsm_job_start(&f->thread, run, f, err);
 }
 
 void tsm_follower_close(struct tsm_follower *f)
 {
     if (!f)
         return;
-    atomic_store(&f->stop, true);
-    if (f->runs)
-        pthread_join(f->thread, NULL);
+    tsm_job_stop(&f->thread);
     tsm_target_free(f->first);
     pthread_mutex_destroy(&f->asking);
     tsm_free(f->url);

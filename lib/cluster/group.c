@@ -9,6 +9,7 @@
 #include "base/group_id.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "cluster/data_node_impl.h"
 #include "base/banned.h"
 
@@ -89,10 +90,9 @@ int tsm_node_wait_for_all(void *node, struct tsm_err *err)
 {
     struct tsm_data_node *n = node;
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
-    const struct timespec moment = {.tv_nsec = 20 * TSM_MSEC};
     uint64_t index = atomic_load(&n->index);
     int64_t until = tsm_monotonic() + WAIT_MS * TSM_MSEC;
-    for (;; nanosleep(&moment, NULL)) {
+    for (;; tsm_sleep(20 * TSM_MSEC, NULL)) {
         size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST), behind = 0;
         for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
             behind += !members[i].self && members[i].heard_ms >= 0 &&

@@ -7,7 +7,6 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "base/wait.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "store/disk/expiry_clock.h"
@@ -117,7 +116,7 @@ void *tsm_node_keeper_main(void *arg)
     struct tsm_data_node *n = arg;
     bool told = false;
     int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at;
-    while (!tsm_node_sleep(n, LOOK_MS * TSM_MSEC)) {
+    while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic(), dirty = atomic_load(&n->dirty_since);
         if (n->flush_interval > 0 && dirty && now - dirty >= n->flush_interval)
             flush(n);

@@ -4,9 +4,9 @@
  */
 #include <stdarg.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/transfer/exchange.h"
@@ -14,16 +14,6 @@
 #include "base/banned.h"
 
 enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 1, DEFAULT_QUERY_MB = 512 };
-
-bool tsm_node_sleep(struct tsm_data_node *n, int64_t nanoseconds)
-{
-    pthread_mutex_lock(&n->flow);
-    if (!n->closing)
-        tsm_cond_wait_for(&n->leave, &n->flow, nanoseconds);
-    bool closing = n->closing;
-    pthread_mutex_unlock(&n->flow);
-    return closing;
-}
 
 void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
 {
@@ -70,7 +60,6 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)
     pthread_mutex_init(&n->moment.mutex, NULL);
     pthread_cond_init(&n->removing, NULL);
     pthread_cond_init(&n->flowed, NULL);
-    pthread_cond_init(&n->leave, NULL);
     return n;
 }
 
@@ -91,7 +80,6 @@ void tsm_node_free(struct tsm_data_node *n)
     tsm_buf_release(&n->moment.copy);
     pthread_cond_destroy(&n->removing);
     pthread_cond_destroy(&n->flowed);
-    pthread_cond_destroy(&n->leave);
     tsm_free(n->dir);
     tsm_free(n);
 }
@@ -114,7 +102,6 @@ bool tsm_node_is_closing(struct tsm_data_node *n)
 /* The engine waits for what is in memory already, until the node closes. */
 static bool engine_room(void *ctx, enum tsm_room_event event, const char *message)
 {
-    static const struct timespec moment = {.tv_nsec = TSM_ROOM_WAIT_MS * 1000000l};
     struct tsm_data_node *n = ctx;
     if (event == TSM_ROOM_NONE)
         tsm_node_say(n, "%s; waiting", message);
@@ -122,7 +109,7 @@ static bool engine_room(void *ctx, enum tsm_room_event event, const char *messag
         tsm_node_say(n, "%s; going on", message);
         return true;
     }
-    nanosleep(&moment, NULL);
+    tsm_sleep(TSM_ROOM_WAIT_MS * TSM_MSEC, NULL);
     return !tsm_node_is_closing(n);
 }
 

@@ -92,7 +92,7 @@ static bool check_shard(struct tsm_data_node *n, const struct tsm_snapshot_shard
     for (size_t i = 0; i < s->n; i++) {
         int64_t began = tsm_monotonic();
         check_file(n, s, &s->files[i]);
-        if (tsm_node_sleep(n, RESTS * (tsm_monotonic() - began)))
+        if (!tsm_job_wait(&n->scrub_thread, RESTS * (tsm_monotonic() - began)))
             return false;
     }
     return true;
@@ -178,14 +178,14 @@ void *tsm_node_scrub_main(void *arg)
     struct tsm_fs_stat st;
     char *raft = tsm_path_raft(n->dir), *note = tsm_path_join(raft, "scrubbed");
     stand_back();
-    while (!tsm_node_sleep(n, LOOK_MS * TSM_MSEC)) {
+    while (tsm_job_wait(&n->scrub_thread, LOOK_MS * TSM_MSEC)) {
         bool noted = n->fs->stat(n->fs->ctx, note, &st) == 0;
         int64_t age = noted ? tsm_now() - st.mtime : 0;
         /* A time in the future is as good as none. */
         if (noted && age >= 0 && (age < n->scrub_interval || !check_all(n)))
             continue;
         if (tsm_fs_write_file(n->fs, note, TSM_STR(""), NULL) != TSM_OK &&
-            tsm_node_sleep(n, n->scrub_interval))
+            !tsm_job_wait(&n->scrub_thread, n->scrub_interval))
             break;
     }
     tsm_free(note);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/parallel.h"
 #include "base/time.h"
 #include "pool/store_order.h"
@@ -39,8 +40,7 @@ struct tsm_stores {
     struct tsm_pool_options pool;
     struct tsm_store_settings settings;
     struct tsm_buf secrets;
-    pthread_t looker, copier;
-    bool looks, copies;
+    struct tsm_job looker, copier;
     atomic_ullong events; /* grows when copies may be missing; 0: there are no stores */
     atomic_bool stop;
     bool held; /* it has been told that the network may be at fault */
@@ -346,7 +346,7 @@ static void *copy_main(void *arg)
     int64_t repaired = 0;
     unsigned long long seen = 0;
     bool sound = false;
-    while (!tsm_node_sleep(s->node, interval_of(s)) && !atomic_load(&s->stop)) {
+    while (tsm_job_wait(&s->copier, interval_of(s))) {
         unsigned long long events = atomic_load(&s->events);
         if (!events || !tsm_node_leads(s->node)) {
             sound = false;
@@ -376,7 +376,7 @@ static void *look_main(void *arg)
 {
     struct tsm_stores *s = arg;
     uint64_t before = 0;
-    while (!tsm_node_sleep(s->node, interval_of(s)) && !atomic_load(&s->stop)) {
+    while (tsm_job_wait(&s->looker, interval_of(s))) {
         bool changed = read_list(s);
         if (!s->n)
             continue;
@@ -548,11 +548,10 @@ int tsm_stores_open(struct tsm_data_node *n, const struct tsm_stores_options *op
     s->settings = (struct tsm_store_settings){
         .opt = &s->pool, .connect_seconds = CONNECT_SECONDS, .silent_seconds = SILENT_SECONDS};
     pthread_mutex_init(&s->mutex, NULL);
-    s->looks = pthread_create(&s->looker, NULL, look_main, s) == 0;
-    s->copies = s->looks && pthread_create(&s->copier, NULL, copy_main, s) == 0;
-    if (!s->copies) {
+    if (tsm_job_start(&s->looker, look_main, s, err) != TSM_OK ||
+        tsm_job_start(&s->copier, copy_main, s, err) != TSM_OK) {
         tsm_stores_close(s);
-        return tsm_err_set(err, TSM_EIO, "cannot start a thread");
+        return TSM_EIO;
     }
     *out = s;
     return TSM_OK;
@@ -563,10 +562,8 @@ void tsm_stores_close(struct tsm_stores *s)
     if (!s)
         return;
     atomic_store(&s->stop, true);
-    if (s->looks)
-        pthread_join(s->looker, NULL);
-    if (s->copies)
-        pthread_join(s->copier, NULL);
+    tsm_job_stop(&s->looker);
+    tsm_job_stop(&s->copier);
     end_clients(s);
     for (size_t i = 0; i < s->n; i++)
         tsm_free(s->list[i].url);

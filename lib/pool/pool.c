@@ -2,15 +2,13 @@
 #include "pool/pool.h"
 
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "pool/pool_impl.h"
 #include "base/banned.h"
-
-#define PAUSE (100 * TSM_MSEC)
 
 /* Where the prefix begins in http://HOST:PORT,http://HOST:PORT/PREFIX; 0: there is none. */
 static size_t find_prefix(const char *url)
@@ -69,20 +67,17 @@ bool tsm_pool_must_stop(const struct tsm_pool_options *opt, struct tsm_err *err)
 int tsm_pool_keep_pace(const struct tsm_pool_options *opt, int64_t *due, size_t n,
                        struct tsm_err *err)
 {
-    int64_t now = tsm_monotonic();
     if (opt->moved)
         opt->moved(opt->ctx, n);
-    if (opt->io_limit)
-        *due = (*due > now ? *due : now) +
-               (int64_t)((double)n / (double)opt->io_limit * (double)TSM_SEC);
-    for (;; now = tsm_monotonic()) {
-        if (tsm_pool_must_stop(opt, err))
-            return TSM_ESTOP;
-        if (*due <= now)
-            return TSM_OK;
-        struct timespec pause = {.tv_nsec = (long)(*due - now < PAUSE ? *due - now : PAUSE)};
-        nanosleep(&pause, NULL);
-    }
+    tsm_sleep(tsm_rate_delay(due, opt->io_limit, n), opt->stop);
+    return tsm_pool_must_stop(opt, err) ? TSM_ESTOP : TSM_OK;
+}
+
+struct tsm_backoff tsm_pool_backoff(const struct tsm_pool_options *opt)
+{
+    int64_t until = opt->patience ? tsm_monotonic() + opt->patience * TSM_SEC : 0;
+    return (struct tsm_backoff){
+        .pause = 200 * TSM_MSEC, .tries = 5, .until = until, .stop = opt->stop};
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */

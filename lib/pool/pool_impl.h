@@ -2,6 +2,7 @@
 #ifndef TSM_POOL_IMPL_H
 #define TSM_POOL_IMPL_H
 
+#include "base/wait.h"
 #include "pool/pool.h"
 
 /* place: what stands behind "s3://" or "file://". */
@@ -22,6 +23,8 @@ int tsm_pool_open_part(const struct tsm_pool_options *opt, size_t at, tsm_pool_o
 /* Whether it can stand in front of names: its characters need no encoding. */
 bool tsm_pool_is_place(const char *text);
 
+/* For the tries of one request, from now on. */
+struct tsm_backoff tsm_pool_backoff(const struct tsm_pool_options *opt);
 /* To be called after n bytes have moved: tells the progress, and waits as the limit demands. *due:
  * 0 at first; monotonic time at which the next bytes may move. TSM_ESTOP. */
 int tsm_pool_keep_pace(const struct tsm_pool_options *opt, int64_t *due, size_t n,

@@ -16,7 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
 #include <libdeflate.h>
 
@@ -24,6 +23,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "pool/pool_impl.h"
 #include "pool/s3_account.h"
 #include "pool/s3_answer.h"
@@ -39,10 +39,8 @@ enum {
     MD5_SIZE = 16,
     CRC_SIZE = 4,
     CONNECT_SECONDS = 10,
-    SILENT_SECONDS = 60,  /* without a byte: the store counts as gone */
-    TRIES = 5,            /* in a row, without a byte in between */
-    DETOURS = 5,          /* redirects and changes of keys, for one request */
-    FIRST_PAUSE_MS = 200, /* before the second try; then it doubles */
+    SILENT_SECONDS = 60, /* without a byte: the store counts as gone */
+    DETOURS = 5,         /* redirects and changes of keys, for one request */
 };
 #define CLOCK_DIFFERENCE (10 * TSM_MINUTE) /* stores refuse 15 minutes */
 
@@ -180,16 +178,6 @@ static bool is_passing(const struct tsm_transfer *t)
            tsm_s3_error_is_passing(tsm_buf_view(&t->text));
 }
 
-/* Waits before another try. False: stopped. */
-static bool pause_for(const struct s3 *s, unsigned ms)
-{
-    for (; ms && !tsm_pool_must_stop(&s->opt, NULL); ms -= ms < 100 ? ms : 100) {
-        struct timespec t = {.tv_nsec = (long)(ms < 100 ? ms : 100) * TSM_MSEC};
-        nanosleep(&t, NULL);
-    }
-    return !tsm_pool_must_stop(&s->opt, NULL);
-}
-
 /* The code and the message for an answer that is no success. */
 static int refused(const struct request *r, struct tsm_err *err)
 {
@@ -263,14 +251,13 @@ static int repeat(struct request *r, struct tsm_err *err)
 {
     struct s3 *s = r->s3;
     struct tsm_transfer *t = &r->transfer;
-    unsigned tries = 0, ms = FIRST_PAUSE_MS;
-    int64_t patience = (int64_t)s->opt.patience * TSM_SEC, heard = tsm_monotonic();
+    struct tsm_backoff backoff = tsm_pool_backoff(&s->opt);
+    unsigned patience = s->opt.patience;
     t->curl = &s->curl;
     t->handle = s->handle;
     t->opt = &s->opt;
-    t->connect_seconds = patience && s->opt.patience < CONNECT_SECONDS ? s->opt.patience
-                                                                       : CONNECT_SECONDS;
-    t->silent_seconds = patience ? s->opt.patience : SILENT_SECONDS;
+    t->connect_seconds = patience && patience < CONNECT_SECONDS ? patience : CONNECT_SECONDS;
+    t->silent_seconds = patience ? patience : SILENT_SECONDS;
     t->bucket = true;
     t->needs_bundle = &s->needs_bundle;
     t->pace = pace;
@@ -291,17 +278,11 @@ static int repeat(struct request *r, struct tsm_err *err)
             rc = find_detour(r, &again, err);
         if (rc == TSM_OK && again)
             continue;
-        if (!r->listing && r->range.offset > from) {
-            tries = 0;
-            ms = FIRST_PAUSE_MS;
-            heard = tsm_monotonic();
-        }
-        if (patience && tsm_monotonic() - heard >= patience)
-            tries = TRIES;
+        if (!r->listing && r->range.offset > from)
+            backoff = tsm_pool_backoff(&s->opt);
         bool passing = !t->code && (rc == TSM_EBUSY || (rc == TSM_OK && is_passing(t)));
-        if (!passing || ++tries >= TRIES || !pause_for(s, ms))
+        if (!passing || !tsm_backoff_wait(&backoff, 0))
             return rc == TSM_OK ? refused(r, err) : rc;
-        ms *= 2;
     }
 }
 

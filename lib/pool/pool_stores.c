@@ -16,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/arena.h"
@@ -25,6 +24,7 @@
 #include "base/parallel.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "pool/store_order.h"
 #include "pool/pool_impl.h"
 #include "pool/store_client.h"
@@ -34,8 +34,6 @@ enum {
     REPLICAS = 2,
     CONNECT_SECONDS = 3,
     SILENT_SECONDS = 60, /* without a byte: the store counts as gone */
-    ROUNDS = 5,          /* through all stores, without success */
-    FIRST_PAUSE_MS = 200,
 };
 /* A store that did not answer is asked after the others for so long. */
 #define AVOID (10 * TSM_SEC)
@@ -94,18 +92,6 @@ static int heard(struct stores *s, unsigned i, int rc)
 {
     s->silent[i] = rc == TSM_EBUSY ? tsm_monotonic() : 0;
     return rc;
-}
-
-/* Between two rounds. False: stopped, or no more patience. */
-static bool try_again(const struct stores *s, unsigned round, int64_t began)
-{
-    int64_t pause = FIRST_PAUSE_MS * TSM_MSEC << round, until = tsm_monotonic() + pause;
-    if (round + 1 >= ROUNDS ||
-        (s->opt.patience && until - began >= (int64_t)s->opt.patience * TSM_SEC))
-        return false;
-    while (tsm_monotonic() < until && !tsm_pool_must_stop(&s->opt, NULL))
-        nanosleep(&(struct timespec){.tv_nsec = 50 * TSM_MSEC}, NULL);
-    return !tsm_pool_must_stop(&s->opt, NULL);
 }
 
 /* ---- the list of stores ---------------------------------------------------------------------- */
@@ -265,13 +251,13 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
     struct stores *s = (struct stores *)p;
     bool has[TSM_STORES_MOST] = {0};
     unsigned copies = 0;
-    int64_t began = tsm_monotonic();
+    struct tsm_backoff backoff = tsm_pool_backoff(&s->opt);
     struct tsm_err why = {0};
     int rc = TSM_EBUSY;
     learn(s);
     /* A list that is just being made may have too few, and fewer copies would not be safe. */
-    for (unsigned round = 0; s->replicas > s->own; round++) {
-        if (!s->looked_after || !try_again(s, round, began))
+    while (s->replicas > s->own) {
+        if (!s->looked_after || !tsm_backoff_wait(&backoff, 0))
             return tsm_err_set(err, s->looked_after ? TSM_EBUSY : TSM_EUSAGE,
                                "%u copies need as many stores, and there are %u", s->replicas,
                                s->own);
@@ -282,9 +268,10 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
     *u = (struct putting){.s = s, .name = name, .m = m};
     u->object.version = (uint64_t)tsm_now();
     u->object.digest = tsm_map_digest(m);
-    for (unsigned round = 0; rc == TSM_EBUSY; round++) {
+    backoff = tsm_pool_backoff(&s->opt);
+    while (rc == TSM_EBUSY) {
         rc = put_round(u, has, &copies, &why);
-        if (rc == TSM_EBUSY && !try_again(s, round, began))
+        if (rc == TSM_EBUSY && !tsm_backoff_wait(&backoff, 0))
             break;
     }
     tsm_free(u);
@@ -364,7 +351,7 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
 {
     struct stores *s = (struct stores *)p;
     struct tsm_store_range range = {.offset = offset, .size = size, .take = take, .ctx = ctx};
-    int64_t began = tsm_monotonic();
+    struct tsm_backoff backoff = tsm_pool_backoff(&s->opt);
     uint64_t version = 0;
     if (size == 0)
         return TSM_OK;
@@ -378,9 +365,9 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
             return not_there(name, err);
         version = o.version;
     }
-    for (unsigned round = 0;; round++) {
+    for (;;) {
         int rc = get_once(s, name, &range, version, err);
-        if (rc != TSM_EBUSY || range.refused || !try_again(s, round, began))
+        if (rc != TSM_EBUSY || range.refused || !tsm_backoff_wait(&backoff, 0))
             return rc;
     }
 }
@@ -396,17 +383,17 @@ static void distrust(struct tsm_pool *p, const char *name)
 static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm_err *err)
 {
     struct stores *s = (struct stores *)p;
-    int64_t began = tsm_monotonic();
+    struct tsm_backoff backoff = tsm_pool_backoff(&s->opt);
     struct tsm_err why = {0};
     learn(s);
-    for (unsigned round = 0, silent;; round++) {
+    for (unsigned silent;;) {
         struct tsm_store_object o = newest(s, name, &silent, &why);
         *size = o.size;
         if (o.version && !o.gone)
             return TSM_OK;
         if (o.gone || silent < copies_of(s))
             return not_there(name, err);
-        if (!try_again(s, round, began)) {
+        if (!tsm_backoff_wait(&backoff, 0)) {
             if (err)
                 *err = why;
             return why.code;
@@ -421,9 +408,9 @@ static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *e
 {
     struct stores *s = (struct stores *)p;
     struct tsm_err why = {0};
-    int64_t began = tsm_monotonic();
+    struct tsm_backoff backoff = tsm_pool_backoff(&s->opt);
     learn(s);
-    for (unsigned round = 0, silent;; round++) {
+    for (unsigned silent;;) {
         uint64_t version = newest(s, name, &silent, &why).version;
         if (!version && !silent)
             return TSM_OK;
@@ -439,7 +426,7 @@ static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *e
             return TSM_OK;
         if (tsm_pool_must_stop(&s->opt, err))
             return TSM_ESTOP;
-        if (!try_again(s, round, began)) {
+        if (!tsm_backoff_wait(&backoff, 0)) {
             if (err)
                 *err = why;
             return why.code;

@@ -8,8 +8,8 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
-#include "base/wait.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
 
@@ -21,14 +21,11 @@ enum {
 
 struct tsm_catalog {
     struct tsm_catalog_options opt;
-    pthread_t thread;
-    bool runs;
+    struct tsm_job thread;
     pthread_mutex_t asking; /* one request at a time */
     atomic_ullong rounds;   /* that have begun */
     int code;               /* of the last one */
     pthread_mutex_t mutex;
-    pthread_cond_t changed;
-    bool closing;
     const struct tsm_meta *meta; /* NULL: nobody has answered yet */
     char why[256];
     struct tsm_buf saved; /* the content of the file; by who asks */
@@ -331,21 +328,17 @@ int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err)
 static void *run(void *catalog)
 {
     struct tsm_catalog *c = catalog;
-    bool told = false;
-    pthread_mutex_lock(&c->mutex);
-    while (!c->closing) {
+    bool told = false, slow;
+    do {
         struct tsm_err err;
-        pthread_mutex_unlock(&c->mutex);
         int rc = tsm_catalog_refresh(c, &err);
         if (rc != TSM_OK && !told)
             c->opt.log(c->opt.log_ctx, err.msg);
         told = rc != TSM_OK;
         pthread_mutex_lock(&c->mutex);
-        if (!c->closing)
-            tsm_cond_wait_for(&c->changed, &c->mutex,
-                              (c->opt.plain && c->meta ? PLAIN_SECONDS : GROUP_SECONDS) * TSM_SEC);
-    }
-    pthread_mutex_unlock(&c->mutex);
+        slow = c->opt.plain && c->meta;
+        pthread_mutex_unlock(&c->mutex);
+    } while (tsm_job_wait(&c->thread, (slow ? PLAIN_SECONDS : GROUP_SECONDS) * TSM_SEC));
     return NULL;
 }
 
@@ -358,32 +351,24 @@ int tsm_catalog_open(const struct tsm_catalog_options *opt, struct tsm_catalog *
     memcpy(c->why, "no server has answered yet", 27);
     pthread_mutex_init(&c->asking, NULL);
     pthread_mutex_init(&c->mutex, NULL);
-    pthread_cond_init(&c->changed, NULL);
     load(c);
     if (!c->meta)
         (void)tsm_catalog_refresh(c, NULL);
-    int failed = pthread_create(&c->thread, NULL, run, c);
-    c->runs = !failed;
-    *out = failed ? NULL : c;
-    if (failed)
+    int rc = tsm_job_start(&c->thread, run, c, err);
+    *out = rc == TSM_OK ? c : NULL;
+    if (rc != TSM_OK)
         tsm_catalog_close(c);
-    return failed ? tsm_err_sys(err, failed, "start a thread") : TSM_OK;
+    return rc;
 }
 
 void tsm_catalog_close(struct tsm_catalog *c)
 {
     if (!c)
         return;
-    pthread_mutex_lock(&c->mutex);
-    c->closing = true;
-    pthread_cond_signal(&c->changed);
-    pthread_mutex_unlock(&c->mutex);
-    if (c->runs)
-        pthread_join(c->thread, NULL);
+    tsm_job_stop(&c->thread);
     tsm_meta_unref(c->meta);
     tsm_buf_release(&c->saved);
     tsm_free((char *)c->opt.path);
-    pthread_cond_destroy(&c->changed);
     pthread_mutex_destroy(&c->mutex);
     pthread_mutex_destroy(&c->asking);
     tsm_free(c);

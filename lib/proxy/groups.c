@@ -3,11 +3,11 @@
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "influxql/parser.h"
 #include "proxy/placer.h"
 #include "proxy/router.h"
@@ -378,12 +378,11 @@ static int route_anew(struct tsm_proxy_groups *g, struct tsm_str database,
                       const struct tsm_points *points, struct tsm_routing *routing,
                       const struct tsm_meta **m, struct tsm_err *err)
 {
-    const struct timespec moment = {.tv_nsec = MOMENT_MS * TSM_MSEC};
     int64_t until = tsm_monotonic() + PATIENCE;
     struct tsm_str name, created, map;
     uint64_t known;
     tsm_parcel_split(database, &name, &created, &map);
-    for (;; nanosleep(&moment, NULL)) {
+    for (;; tsm_sleep(MOMENT_MS * TSM_MSEC, NULL)) {
         int rc = tsm_catalog_refresh(g->catalog, err);
         if (rc == TSM_OK)
             rc = get_map(g, m, err);
@@ -495,7 +494,6 @@ static int delete_points(struct tsm_proxy_groups *g, const struct tsm_change *c,
 {
     const struct tsm_meta *m;
     struct tsm_scope_group groups[TSM_PROXY_GROUPS_MOST];
-    const struct timespec moment = {.tv_nsec = MOMENT_MS * TSM_MSEC};
     int64_t until = tsm_monotonic() + PATIENCE;
     int rc = get_map(g, &m, err);
     while (rc == TSM_OK) {
@@ -503,7 +501,7 @@ static int delete_points(struct tsm_proxy_groups *g, const struct tsm_change *c,
         tsm_meta_unref(m);
         if (rc != TSM_EMOVED || tsm_monotonic() > until)
             break;
-        nanosleep(&moment, NULL);
+        tsm_sleep(MOMENT_MS * TSM_MSEC, NULL);
         rc = tsm_catalog_refresh(g->catalog, err);
         if (rc == TSM_OK)
             rc = get_map(g, &m, err);

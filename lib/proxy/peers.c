@@ -6,8 +6,8 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
-#include "base/wait.h"
 #include "net/api/api.h"
 #include "net/api/call.h"
 #include "net/http/request.h"
@@ -25,12 +25,9 @@ struct tsm_peers {
     struct tsm_peers_options opt;
     struct peer *list;
     size_t n, cap;
-    pthread_t thread;
-    bool runs;
+    struct tsm_job thread;
     pthread_mutex_t looking; /* one thread at a time */
     pthread_mutex_t mutex;   /* for what they said */
-    pthread_cond_t changed;
-    bool closing;
 };
 
 /* ---- asking ---------------------------------------------------------------------------------- */
@@ -105,15 +102,9 @@ void tsm_peers_tell(struct tsm_peers *p)
 static void *run(void *peers)
 {
     struct tsm_peers *p = peers;
-    pthread_mutex_lock(&p->mutex);
-    while (!p->closing) {
-        pthread_mutex_unlock(&p->mutex);
+    do
         look(p);
-        pthread_mutex_lock(&p->mutex);
-        if (!p->closing)
-            tsm_cond_wait_for(&p->changed, &p->mutex, TSM_SEC);
-    }
-    pthread_mutex_unlock(&p->mutex);
+    while (tsm_job_wait(&p->thread, TSM_SEC));
     return NULL;
 }
 
@@ -159,7 +150,6 @@ int tsm_peers_open(const struct tsm_peers_options *opt, struct tsm_peers **out, 
     p->opt.client.timeout = p->opt.client.connect_timeout = PATIENCE_MS * TSM_MSEC;
     pthread_mutex_init(&p->looking, NULL);
     pthread_mutex_init(&p->mutex, NULL);
-    pthread_cond_init(&p->changed, NULL);
     for (const char *at = opt->urls ? opt->urls : ""; *at && rc == TSM_OK; at += *at == ',') {
         size_t n = strcspn(at, ",");
         TSM_GROW(p->list, p->n + 1, p->cap);
@@ -170,10 +160,8 @@ int tsm_peers_open(const struct tsm_peers_options *opt, struct tsm_peers **out, 
         p->n += n && rc == TSM_OK;
         at += n;
     }
-    int failed = rc == TSM_OK && p->n ? pthread_create(&p->thread, NULL, run, p) : 0;
-    p->runs = rc == TSM_OK && p->n && !failed;
-    if (failed)
-        rc = tsm_err_sys(err, failed, "start a thread");
+    if (rc == TSM_OK && p->n)
+        rc = tsm_job_start(&p->thread, run, p, err);
     *out = rc == TSM_OK ? p : NULL;
     if (rc != TSM_OK)
         tsm_peers_close(p);
@@ -184,18 +172,12 @@ void tsm_peers_close(struct tsm_peers *p)
 {
     if (!p)
         return;
-    pthread_mutex_lock(&p->mutex);
-    p->closing = true;
-    pthread_cond_signal(&p->changed);
-    pthread_mutex_unlock(&p->mutex);
-    if (p->runs)
-        pthread_join(p->thread, NULL);
+    tsm_job_stop(&p->thread);
     for (size_t i = 0; i < p->n; i++) {
         tsm_target_free(p->list[i].target);
         json_decref(p->list[i].behind);
     }
     tsm_free(p->list);
-    pthread_cond_destroy(&p->changed);
     pthread_mutex_destroy(&p->mutex);
     pthread_mutex_destroy(&p->looking);
     tsm_free(p);

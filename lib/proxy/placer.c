@@ -5,6 +5,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "base/banned.h"
@@ -15,10 +16,8 @@
 struct tsm_placer {
     struct tsm_target *first;
     struct tsm_catalog *catalog;
-    pthread_t thread;
-    bool runs, closing;
+    struct tsm_job thread;
     pthread_mutex_t mutex;
-    pthread_cond_t changed;
     struct tsm_placing *waiting, **last;
 };
 
@@ -39,23 +38,12 @@ static int place(struct tsm_placer *p, const struct tsm_placing *w, struct tsm_e
     return rc;
 }
 
-/* False: the placer closes. */
-static bool wait_a_moment(struct tsm_placer *p)
-{
-    pthread_mutex_lock(&p->mutex);
-    if (!p->closing)
-        tsm_cond_wait_for(&p->changed, &p->mutex, MOMENT);
-    bool goes_on = !p->closing;
-    pthread_mutex_unlock(&p->mutex);
-    return goes_on;
-}
-
 /* Whether the write can be tried again; if not, it waits on. */
 static void settle(struct tsm_placer *p, struct tsm_placing *w)
 {
     struct tsm_err err = {0};
     int rc = w->missing.n ? place(p, w, &err) : TSM_OK;
-    while (rc == TSM_EMOVED && tsm_monotonic() < w->until && wait_a_moment(p))
+    while (rc == TSM_EMOVED && tsm_monotonic() < w->until && tsm_sleep(MOMENT, &p->thread.stop))
         rc = place(p, w, &err);
     if (rc == TSM_EMOVED)
         rc = TSM_EBUSY;
@@ -66,33 +54,26 @@ static void settle(struct tsm_placer *p, struct tsm_placing *w)
     w->again(w, rc, err.msg);
 }
 
+static struct tsm_placing *next(struct tsm_placer *p)
+{
+    pthread_mutex_lock(&p->mutex);
+    struct tsm_placing *w = p->waiting;
+    p->waiting = w ? w->next : NULL;
+    p->last = p->waiting ? p->last : &p->waiting;
+    pthread_mutex_unlock(&p->mutex);
+    return w;
+}
+
 static void *run(void *arg)
 {
     struct tsm_placer *p = arg;
-    pthread_mutex_lock(&p->mutex);
-    for (;;) {
-        struct tsm_placing *w = p->waiting;
-        if (w && !p->closing) {
-            p->waiting = w->next;
-            p->last = p->waiting ? p->last : &p->waiting;
-            bool moves = w->missing.n == 0;
-            if (moves)
-                tsm_cond_wait_for(&p->changed, &p->mutex, MOMENT);
-            pthread_mutex_unlock(&p->mutex);
-            settle(p, w);
-            pthread_mutex_lock(&p->mutex);
-        } else if (p->closing) {
-            break;
-        } else {
-            pthread_cond_wait(&p->changed, &p->mutex);
-        }
-    }
-    struct tsm_placing *rest = p->waiting;
-    p->waiting = NULL;
-    pthread_mutex_unlock(&p->mutex);
-    for (struct tsm_placing *next; rest; rest = next) {
-        next = rest->next;
-        rest->again(rest, TSM_ECLOSING, "shutting down");
+    for (bool goes_on = true; goes_on;) {
+        goes_on = tsm_job_wait(&p->thread, INT64_MAX);
+        for (struct tsm_placing *w; (w = next(p));)
+            if (tsm_sleep(w->missing.n ? 0 : MOMENT, &p->thread.stop)) /* a move takes a moment */
+                settle(p, w);
+            else
+                w->again(w, TSM_ECLOSING, "shutting down");
     }
     return NULL;
 }
@@ -105,8 +86,8 @@ void tsm_placer_add(struct tsm_placer *p, struct tsm_placing *w)
     pthread_mutex_lock(&p->mutex);
     *p->last = w;
     p->last = &w->next;
-    pthread_cond_signal(&p->changed);
     pthread_mutex_unlock(&p->mutex);
+    tsm_job_wake(&p->thread);
 }
 
 int tsm_placer_open(struct tsm_target *first, struct tsm_catalog *catalog, struct tsm_placer **out,
@@ -117,22 +98,14 @@ int tsm_placer_open(struct tsm_target *first, struct tsm_catalog *catalog, struc
     p->catalog = catalog;
     p->last = &p->waiting;
     pthread_mutex_init(&p->mutex, NULL);
-    pthread_cond_init(&p->changed, NULL);
-    p->runs = pthread_create(&p->thread, NULL, run, p) == 0;
-    return p->runs ? TSM_OK : tsm_err_set(err, TSM_EIO, "cannot start a thread");
+    return tsm_job_start(&p->thread, run, p, err);
 }
 
 void tsm_placer_close(struct tsm_placer *p)
 {
     if (!p)
         return;
-    pthread_mutex_lock(&p->mutex);
-    p->closing = true;
-    pthread_cond_signal(&p->changed);
-    pthread_mutex_unlock(&p->mutex);
-    if (p->runs)
-        pthread_join(p->thread, NULL);
-    pthread_cond_destroy(&p->changed);
+    tsm_job_stop(&p->thread);
     pthread_mutex_destroy(&p->mutex);
     tsm_free(p);
 }

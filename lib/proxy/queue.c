@@ -12,6 +12,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/utf8.h"
 #include "base/wait.h"
@@ -56,7 +57,7 @@ struct tsm_queue {
     struct tsm_backlog *backlog;
     struct tsm_file rejects;
     atomic_bool closing;
-    pthread_t threads[SENDERS + 2];
+    struct tsm_job threads[SENDERS + 2];
     unsigned nthreads;
 
     pthread_mutex_t mutex; /* for all below */
@@ -781,9 +782,7 @@ static int open_rejects(struct tsm_queue *q, struct tsm_err *err)
 
 static int start(struct tsm_queue *q, void *(*run)(void *), struct tsm_err *err)
 {
-    int failed = pthread_create(&q->threads[q->nthreads], NULL, run, q);
-    q->nthreads += !failed;
-    return failed ? tsm_err_sys(err, failed, "start a thread") : TSM_OK;
+    return tsm_job_start(&q->threads[q->nthreads++], run, q, err);
 }
 
 int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **out, struct tsm_err *err)
@@ -824,7 +823,7 @@ void tsm_queue_close(struct tsm_queue *q)
     pthread_cond_broadcast(&q->to_drain);
     pthread_mutex_unlock(&q->mutex);
     for (unsigned i = 0; i < q->nthreads; i++)
-        pthread_join(q->threads[i], NULL);
+        tsm_job_stop(&q->threads[i]);
     tsm_free(q->flying);
     if (q->rejects.fd >= 0 && tsm_file_finish(&q->rejects, &err) != TSM_OK)
         say(q, "%s", err.msg);

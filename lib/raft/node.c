@@ -597,7 +597,7 @@ static void stop_threads(struct tsm_raft_node *n)
     pthread_cond_broadcast(&n->watch);
     pthread_mutex_unlock(&n->mutex);
     for (; n->nthreads; n->nthreads--)
-        pthread_join(n->threads[n->nthreads - 1], NULL);
+        tsm_job_stop(&n->threads[n->nthreads - 1]);
 }
 
 /* ---- opening and closing ---- */
@@ -669,7 +669,7 @@ static int start_threads(struct tsm_raft_node *n, struct tsm_err *err)
     static void *(*const mains[TSM_RAFT_THREADS])(void *) = {node_main, tsm_raft_checkpoint_main,
                                                              tsm_raft_watch_main};
     while (n->nthreads < (n->peers ? TSM_RAFT_THREADS : TSM_RAFT_THREADS - 1))
-        if (pthread_create(&n->threads[n->nthreads], NULL, mains[n->nthreads], n) == 0)
+        if (tsm_job_start(&n->threads[n->nthreads], mains[n->nthreads], n, NULL) == TSM_OK)
             n->nthreads++;
         else
             return tsm_err_set(err, TSM_EIO, "cannot start a thread for the log");

@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "base/job.h"
 #include "raft/node.h"
 #include "raft/peers.h"
 #include "raft/pending.h"
@@ -63,7 +64,7 @@ struct tsm_raft_node {
     struct tsm_raft_log *log; /* NULL: there is none yet, as the disk takes nothing */
 
     /* The node's thread, the one for checkpoints, and in a group the watch. */
-    pthread_t threads[TSM_RAFT_THREADS];
+    struct tsm_job threads[TSM_RAFT_THREADS];
     size_t nthreads;
     int64_t opened_at; /* monotonic */
     uint64_t level;    /* for reports */

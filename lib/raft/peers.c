@@ -19,6 +19,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "raft/link.h"
@@ -47,7 +48,7 @@ struct target {
     struct target *next;
     struct tsm_raft_peers *peers;
     char *address;
-    pthread_t thread;
+    struct tsm_job thread;
     pthread_cond_t work;
     struct letter *first, **last;
     size_t bytes;
@@ -56,9 +57,8 @@ struct target {
 
 struct reader {
     struct tsm_raft_peers *peers;
-    pthread_t thread;
+    struct tsm_job thread;
     int fd; /* -1: it has ended */
-    bool used;
 };
 
 struct tsm_raft_peers {
@@ -68,7 +68,7 @@ struct tsm_raft_peers {
     void *ctx;
     struct tsm_identity *identity;
     int listener;
-    pthread_t acceptor;
+    struct tsm_job acceptor;
     pthread_cond_t leave;
     pthread_mutex_t mutex; /* for all that follows, and for targets */
     struct target *targets;
@@ -197,7 +197,7 @@ static struct target *find_target(struct tsm_raft_peers *p, const char *address)
     t->last = &t->first;
     t->fd = -1;
     pthread_cond_init(&t->work, NULL);
-    if (pthread_create(&t->thread, NULL, send_main, t) != 0) {
+    if (tsm_job_start(&t->thread, send_main, t, NULL) != TSM_OK) {
         pthread_cond_destroy(&t->work);
         tsm_free(t->address);
         tsm_free(t);
@@ -311,15 +311,13 @@ static void start_reader(struct tsm_raft_peers *p, int fd)
     for (size_t i = 0; i < READERS && !r && !p->closing; i++)
         if (p->readers[i].fd < 0)
             r = &p->readers[i];
-    if (r && r->used)
-        pthread_join(r->thread, NULL); /* it has ended */
     if (r) {
+        tsm_job_stop(&r->thread); /* it has ended */
         r->fd = fd;
-        r->used = pthread_create(&r->thread, NULL, read_main, r) == 0;
-        if (!r->used)
+        if (tsm_job_start(&r->thread, read_main, r, NULL) != TSM_OK)
             r->fd = -1;
     }
-    bool taken = r && r->used;
+    bool taken = r && r->thread.runs;
     pthread_mutex_unlock(&p->mutex);
     if (!taken)
         close(fd);
@@ -445,7 +443,7 @@ int tsm_raft_peers_open(const struct tsm_raft_peers_options *opt, struct tsm_raf
     int rc = TSM_OK;
     if (p->listener < 0)
         rc = err && err->code ? err->code : TSM_EIO;
-    else if (pthread_create(&p->acceptor, NULL, accept_main, p) != 0)
+    else if (tsm_job_start(&p->acceptor, accept_main, p, NULL) != TSM_OK)
         rc = tsm_err_set(err, TSM_EIO, "cannot accept connections of members");
     if (rc != TSM_OK) {
         free_peers(p);
@@ -474,13 +472,12 @@ void tsm_raft_peers_close(struct tsm_raft_peers *p)
     if (p->asking >= 0)
         shutdown(p->asking, SHUT_RDWR);
     pthread_mutex_unlock(&p->mutex);
-    pthread_join(p->acceptor, NULL);
+    tsm_job_stop(&p->acceptor);
     for (size_t i = 0; i < READERS; i++)
-        if (p->readers[i].used)
-            pthread_join(p->readers[i].thread, NULL);
+        tsm_job_stop(&p->readers[i].thread);
     for (struct target *t = p->targets, *next; t; t = next) {
         next = t->next;
-        pthread_join(t->thread, NULL);
+        tsm_job_stop(&t->thread);
         while (t->first) {
             struct letter *l = t->first;
             t->first = l->next;

@@ -1,12 +1,12 @@
 /* ship/hold.c: one run at a time changes a pool. */
 #include <errno.h>
 #include <signal.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "ship/impl.h"
 #include "base/banned.h"
 
@@ -80,9 +80,7 @@ int tsm_ship_hold(struct tsm_ship *s, struct tsm_err *err)
     int rc = TSM_ELOCKED;
     for (int i = 0; i < HOLD_TRIES && rc == TSM_ELOCKED; i++) {
         if (i) { /* each run waits for another time */
-            struct timespec pause = {
-                .tv_nsec = (long)((getpid() * 7919L + i * 104729L) % 900 + 50) * TSM_MSEC};
-            nanosleep(&pause, NULL);
+            tsm_sleep(((getpid() * 7919L + i * 104729L) % 900 + 50) * TSM_MSEC, NULL);
         }
         s->renewed = 0;
         rc = tsm_ship_renew(s, err);

@@ -7,10 +7,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/sort.h"
+#include "base/time.h"
+#include "base/wait.h"
 #include "base/banned.h"
 
 int tsm_fs_sync_dir(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
@@ -295,7 +296,7 @@ int tsm_lock_wait(const struct tsm_fs *fs, const char *path, const char *holder,
     enum { STEP_MS = 10 };
     int rc = tsm_lock_take(fs, path, holder, lock, err);
     for (unsigned waited = 0; rc == TSM_ELOCKED && waited < milliseconds; waited += STEP_MS) {
-        nanosleep(&(struct timespec){.tv_nsec = STEP_MS * 1000000L}, NULL);
+        tsm_sleep(STEP_MS * TSM_MSEC, NULL);
         rc = tsm_lock_take(fs, path, holder, lock, err);
     }
     return rc;

@@ -11,9 +11,10 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/time.h"
+#include "base/wait.h"
 #include "sys/writer.h"
 #include "base/banned.h"
 
@@ -232,7 +233,7 @@ static int posix_lock(void *ctx, int fd, bool wait)
     int r = try_lock(fd);
     for (unsigned waited = 0; wait && (r == -EAGAIN || r == -EINTR) && waited < TSM_LOCK_WAIT_MS;
          waited++) {
-        nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
+        tsm_sleep(TSM_MSEC, NULL);
         r = try_lock(fd);
     }
     return r;

@@ -6,13 +6,13 @@
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "base/utf8.h"
+#include "base/wait.h"
 #include "net/api/call.h"
 #include "net/api/routes.h"
 #include "query/context/access.h"
@@ -142,7 +142,7 @@ static void work(struct tsm_request *r)
         tsm_request_watch(r);
         int64_t until = tsm_monotonic() + seconds * TSM_SEC;
         while (tsm_monotonic() < until && atomic_load(&tsm_call(r)->control.end) == TSM_END_NONE)
-            nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+            tsm_sleep(50 * TSM_MSEC, NULL);
         tsm_request_unwatch(r);
         end(tsm_call(r)->api->tracker, &p);
         tsm_request_status(r, MHD_HTTP_OK);

@@ -13,7 +13,9 @@
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/job.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "net/backup/restore.h"
 #include "net/backup/shard_archive.h"
 #include "store/disk/data_dir.h"
@@ -45,7 +47,7 @@ struct request {
 
 struct tsm_backup {
     struct tsm_backup_options opt;
-    pthread_t thread;
+    struct tsm_job thread;
     pthread_mutex_t mutex;
     atomic_bool stopping;
     int connection;           /* -1: none */
@@ -315,7 +317,7 @@ static void *run(void *arg)
         goes_on = set_connection(b, fd);
         if (fd < 0) {
             if (goes_on && errno != EINTR && errno != ECONNABORTED)
-                usleep(100000); /* no descriptors, for now */
+                tsm_sleep(100 * TSM_MSEC, NULL); /* no descriptors, for now */
             continue;
         }
         if (goes_on)
@@ -332,7 +334,7 @@ struct tsm_backup *tsm_backup_start(const struct tsm_backup_options *opt)
     b->opt = *opt;
     b->connection = -1;
     pthread_mutex_init(&b->mutex, NULL);
-    if (pthread_create(&b->thread, NULL, run, b) == 0)
+    if (tsm_job_start(&b->thread, run, b, NULL) == TSM_OK)
         return b;
     opt->log(opt->log_ctx, "no thread for influxd backup");
     close(opt->fd);
@@ -350,7 +352,7 @@ void tsm_backup_stop(struct tsm_backup *b)
     if (b->connection >= 0)
         shutdown(b->connection, SHUT_RDWR);
     pthread_mutex_unlock(&b->mutex);
-    pthread_join(b->thread, NULL);
+    tsm_job_stop(&b->thread);
     pthread_mutex_destroy(&b->mutex);
     close(b->opt.fd);
     tsm_meta_release(&b->restored);

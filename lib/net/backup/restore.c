@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 
 #include "backup/borders.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "influxql/ast.h"
 #include "net/backup/shard_archive.h"
 #include "query/change/change.h"
@@ -215,7 +215,6 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
  * are the same points. */
 static int write_points(void *ctx, struct tsm_str text, struct tsm_err *err)
 {
-    static const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000};
     struct shard_run *run = ctx;
     const struct tsm_backend *b = run->opt->service->backend;
     struct tsm_line_options lines = {.unit = 1, .now = tsm_now()};
@@ -224,7 +223,7 @@ static int write_points(void *ctx, struct tsm_str text, struct tsm_err *err)
     tsm_line_parse(text, &lines, &points, on_reject, run);
     for (int i = 0; tsm_is_passing(rc) && i < TRIES; i++) {
         if (i)
-            nanosleep(&pause, NULL);
+            tsm_sleep(PAUSE_MS * TSM_MSEC, NULL);
         if (atomic_load(run->stopping)) {
             rc = tsm_err_set(err, TSM_ECLOSING, "shutting down");
             break;

@@ -2,10 +2,10 @@
 #include "net/client/remote_writer.h"
 
 #include <jansson.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "format/write_id.h"
 #include "influxql/ast.h"
 #include "net/api/rejected.h"
@@ -150,19 +150,6 @@ static int make_policy(struct tsm_remote_writer *w, struct tsm_err *err)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static bool stopped(const struct tsm_remote_writer *w)
-{
-    const atomic_bool *stop = tsm_client_settings(w->client)->stop;
-    return stop && atomic_load(stop);
-}
-
-/* A signal ends the sleep. */
-static void wait_a_moment(const struct tsm_remote_writer *w, unsigned ms)
-{
-    for (unsigned done = 0; done < ms && !stopped(w); done += SHORTEST_WAIT_MS)
-        nanosleep(&(struct timespec){.tv_nsec = SHORTEST_WAIT_MS * 1000000l}, NULL);
-}
-
 /* Sends the body until somebody answers who is not busy: a status of 2xx, 400 or 413, or an
  * error. */
 static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
@@ -182,10 +169,11 @@ static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
                                    .nparameters = sizeof parameters / sizeof *parameters,
                                    .body = tsm_buf_view(&w->body),
                                    .refusal = &w->refusal};
-    int64_t end = tsm_monotonic() + opt->patience;
-    bool told = false;
-    for (unsigned ms = SHORTEST_WAIT_MS;;
-         ms = ms < LONGEST_WAIT_MS / 2 ? 2 * ms : LONGEST_WAIT_MS) {
+    struct tsm_backoff backoff = {.pause = SHORTEST_WAIT_MS * TSM_MSEC,
+                                  .longest = LONGEST_WAIT_MS * TSM_MSEC,
+                                  .until = tsm_monotonic() + opt->patience,
+                                  .stop = opt->stop};
+    for (bool told = false;;) {
         tsm_buf_reset(&w->refusal);
         int rc = tsm_client_do(w->client, &r, status, &w->text, err);
         if (rc != TSM_OK && !tsm_is_passing(rc))
@@ -211,13 +199,11 @@ static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
                 return answer(w, TSM_EQUERY, err);
             rc = answer(w, *status == 504 ? TSM_EUNKNOWN : TSM_EBUSY, err);
         }
-        if (stopped(w) || tsm_monotonic() >= end)
+        if (!tsm_backoff_wait(&backoff, tsm_client_retry_after(w->client) * TSM_SEC))
             return rc;
         if (!told && opt->warn && err)
             opt->warn(opt->warn_ctx, err->msg);
         told = true;
-        unsigned asked = tsm_client_retry_after(w->client) * 1000;
-        wait_a_moment(w, asked > ms ? asked : ms);
     }
 }
 

@@ -11,6 +11,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "net/client/client.h"
@@ -28,7 +29,7 @@ struct destination {
     struct destination *next;
     struct tsm_subscribers *all;
     char *url;
-    pthread_t thread;
+    struct tsm_job thread;
     pthread_cond_t changed; /* under the mutex of all */
     struct item *first, **end;
     size_t bytes;
@@ -191,7 +192,7 @@ static struct destination *find_destination(struct tsm_subscribers *s, struct ts
     d->url = tsm_buf_cstr(&text);
     d->end = &d->first;
     pthread_cond_init(&d->changed, NULL);
-    if (pthread_create(&d->thread, NULL, run, d) != 0) {
+    if (tsm_job_start(&d->thread, run, d, NULL) != TSM_OK) {
         lose(d, "no thread");
         tsm_free(d->url);
         tsm_free(d);
@@ -269,7 +270,7 @@ void tsm_subscribers_free(struct tsm_subscribers *s)
     atomic_store(&s->stop, true);
     for (struct destination *d = s->destinations, *next; d; d = next) {
         next = d->next;
-        pthread_join(d->thread, NULL);
+        tsm_job_stop(&d->thread);
         pthread_cond_destroy(&d->changed);
         tsm_free(d->url);
         tsm_free(d);

@@ -106,24 +106,24 @@ void tsm_request_share(struct tsm_request *r)
 
 /* ---- threads --------------------------------------------------------------------------------- */
 
-static struct tsm_request *request_of(struct tsm_job *job)
+static struct tsm_request *request_of(struct tsm_work *job)
 {
     return (struct tsm_request *)((char *)job - offsetof(struct tsm_request, job));
 }
 
-static void run_job(struct tsm_job *job)
+static void run_job(struct tsm_work *job)
 {
     struct tsm_request *r = request_of(job);
     r->then(r);
 }
 
-static void end_job(struct tsm_job *job)
+static void end_job(struct tsm_work *job)
 {
     struct tsm_request *r = request_of(job);
     r->app->end(r, TSM_REQUEST_KILLED);
 }
 
-static bool job_ended(struct tsm_job *job)
+static bool job_ended(struct tsm_work *job)
 {
     struct tsm_request *r = request_of(job);
     return r->app->check(r, NULL) != TSM_OK;

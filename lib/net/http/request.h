@@ -73,7 +73,7 @@ struct tsm_request {
     atomic_int phase;                    /* enum tsm_phase */
     uint64_t address;                    /* a hash of the client's */
     struct tsm_workers *pool;            /* the last one that has worked on the request, */
-    struct tsm_job job;                  /* its place there, */
+    struct tsm_work job;                 /* its place there, */
     void (*then)(struct tsm_request *r); /* and what it does with the request */
     struct tsm_request *newer, *older;   /* in the list of running requests */
     unsigned workers;                    /* for whom the request stays in that list */

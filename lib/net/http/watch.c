@@ -16,6 +16,7 @@
 
 #include "base/alloc.h"
 
+#include "base/job.h"
 #include "base/banned.h"
 
 struct watched {
@@ -29,7 +30,7 @@ struct tsm_watch {
     struct watched *slots;
     size_t n, cap;
     int epoll, stop;
-    pthread_t thread;
+    struct tsm_job thread;
     void (*gone)(struct tsm_request *r);
 };
 
@@ -67,7 +68,7 @@ struct tsm_watch *tsm_watch_new(void (*gone)(struct tsm_request *r))
     w->stop = eventfd(0, EFD_CLOEXEC);
     struct epoll_event e = {.events = EPOLLIN, .data.u64 = UINT64_MAX};
     if (w->epoll >= 0 && w->stop >= 0 && epoll_ctl(w->epoll, EPOLL_CTL_ADD, w->stop, &e) == 0 &&
-        pthread_create(&w->thread, NULL, run_thread, w) == 0)
+        tsm_job_start(&w->thread, run_thread, w, NULL) == TSM_OK)
         return w;
     if (w->epoll >= 0)
         close(w->epoll);
@@ -117,7 +118,7 @@ void tsm_watch_free(struct tsm_watch *w)
         return;
     while (write(w->stop, &one, sizeof one) < 0 && errno == EINTR)
         ;
-    pthread_join(w->thread, NULL);
+    tsm_job_stop(&w->thread);
     close(w->epoll);
     close(w->stop);
     pthread_mutex_destroy(&w->mutex);

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
 
@@ -20,7 +21,7 @@ enum {
 #define LOOK_AGAIN (200 * TSM_MSEC) /* for jobs that wait for a place: they may have been ended */
 
 struct client {
-    struct tsm_job *first, *last; /* waiting jobs; by next */
+    struct tsm_work *first, *last; /* waiting jobs; by next */
     size_t queued;
     unsigned running;
 };
@@ -32,8 +33,8 @@ struct tsm_workers {
     struct client clients[CLIENTS];
     unsigned turn; /* the client that was served last */
     size_t queued;
-    struct tsm_job *slow; /* jobs that wait for their clients, the longest first; by next */
-    pthread_t *threads;
+    struct tsm_work *slow; /* jobs that wait for their clients, the longest first; by next */
+    struct tsm_job *threads;
     unsigned nthreads, idle;
     unsigned running;   /* jobs that have a place */
     unsigned returning; /* jobs that had a place and want it back */
@@ -56,12 +57,12 @@ static struct client *next_client(struct tsm_workers *p)
 }
 
 /* Takes a job off the queue. */
-static struct tsm_job *next_job(struct tsm_workers *p)
+static struct tsm_work *next_job(struct tsm_workers *p)
 {
     struct client *c = next_client(p);
     if (!c)
         return NULL;
-    struct tsm_job *job = c->first;
+    struct tsm_work *job = c->first;
     c->first = job->next;
     job->next = NULL;
     c->queued--;
@@ -75,7 +76,7 @@ static void *run_thread(void *arg);
 static bool add_thread(struct tsm_workers *p)
 {
     if (p->nthreads == p->opt.threads ||
-        pthread_create(&p->threads[p->nthreads], NULL, run_thread, p) != 0)
+        tsm_job_start(&p->threads[p->nthreads], run_thread, p, NULL) != TSM_OK)
         return false;
     p->nthreads++;
     return true;
@@ -117,7 +118,7 @@ static void *run_thread(void *arg)
         (void)setpriority(PRIO_PROCESS, 0, p->opt.nice);
     pthread_mutex_lock(&p->mutex);
     for (;;) {
-        struct tsm_job *job = next_job(p);
+        struct tsm_work *job = next_job(p);
         if (job) {
             unsigned client = job->slot; /* run() may free the job */
             change_running(p, client, 1);
@@ -141,7 +142,7 @@ static void *run_thread(void *arg)
     return NULL;
 }
 
-bool tsm_workers_run(struct tsm_workers *p, struct tsm_job *job)
+bool tsm_workers_run(struct tsm_workers *p, struct tsm_work *job)
 {
     pthread_mutex_lock(&p->mutex);
     job->slot = (unsigned)(job->client % CLIENTS);
@@ -159,9 +160,9 @@ bool tsm_workers_run(struct tsm_workers *p, struct tsm_job *job)
     return fits;
 }
 
-void tsm_workers_leave(struct tsm_workers *p, struct tsm_job *job)
+void tsm_workers_leave(struct tsm_workers *p, struct tsm_work *job)
 {
-    struct tsm_job **at = &p->slow;
+    struct tsm_work **at = &p->slow;
     pthread_mutex_lock(&p->mutex);
     while (*at)
         at = &(*at)->next;
@@ -172,9 +173,9 @@ void tsm_workers_leave(struct tsm_workers *p, struct tsm_job *job)
     pthread_mutex_unlock(&p->mutex);
 }
 
-void tsm_workers_return(struct tsm_workers *p, struct tsm_job *job)
+void tsm_workers_return(struct tsm_workers *p, struct tsm_work *job)
 {
-    struct tsm_job **at = &p->slow;
+    struct tsm_work **at = &p->slow;
     pthread_mutex_lock(&p->mutex);
     while (*at != job)
         at = &(*at)->next;
@@ -213,7 +214,7 @@ void tsm_workers_free(struct tsm_workers *p)
     pthread_cond_broadcast(&p->work);
     pthread_mutex_unlock(&p->mutex);
     for (unsigned i = 0; i < p->nthreads; i++)
-        pthread_join(p->threads[i], NULL);
+        tsm_job_stop(&p->threads[i]);
     pthread_cond_destroy(&p->place);
     pthread_cond_destroy(&p->work);
     pthread_mutex_destroy(&p->mutex);

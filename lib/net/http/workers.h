@@ -15,15 +15,15 @@
 struct tsm_workers;
 
 /* Embedded in what is worked on. */
-struct tsm_job {
+struct tsm_work {
     /* Set by the caller of tsm_workers_run(): */
-    uint64_t client;                  /* a hash; jobs with the same one take turns as one client */
-    void (*run)(struct tsm_job *job); /* may free the job */
+    uint64_t client;                   /* a hash; jobs with the same one take turns as one client */
+    void (*run)(struct tsm_work *job); /* may free the job */
     /* Of a job that leaves its place: makes run() return soon, and says whether it has to. */
-    void (*end)(struct tsm_job *job);
-    bool (*ended)(struct tsm_job *job);
+    void (*end)(struct tsm_work *job);
+    bool (*ended)(struct tsm_work *job);
     /* The pool's: */
-    struct tsm_job *next;
+    struct tsm_work *next;
     unsigned slot; /* of the client */
 };
 
@@ -43,14 +43,14 @@ enum { TSM_WORKERS_YIELD = 10 };
 struct tsm_workers *tsm_workers_new(const struct tsm_workers_options *opt);
 /* Runs the job on a thread of the pool when its client's turn has come. False: the queue is full,
  * or the client has more than its share of the queue. */
-bool tsm_workers_run(struct tsm_workers *p, struct tsm_job *job);
+bool tsm_workers_run(struct tsm_workers *p, struct tsm_work *job);
 
 /* Called by a running job before it waits for its client for long. When all threads wait for slow
  * clients and others have work, the job that has waited for the longest is ended (job->end). */
-void tsm_workers_leave(struct tsm_workers *p, struct tsm_job *job);
+void tsm_workers_leave(struct tsm_workers *p, struct tsm_work *job);
 /* Called by the job afterwards: waits until there is a place again, or until the job has been
  * ended. */
-void tsm_workers_return(struct tsm_workers *p, struct tsm_job *job);
+void tsm_workers_return(struct tsm_workers *p, struct tsm_work *job);
 
 /* Waits for the threads. Nobody may add jobs any more. NULL is allowed. */
 void tsm_workers_free(struct tsm_workers *p);

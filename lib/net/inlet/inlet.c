@@ -2,10 +2,10 @@
 #include "net/inlet/inlet.h"
 
 #include <stdatomic.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "query/change/change.h"
 #include "base/banned.h"
 
@@ -83,7 +83,6 @@ static const struct tsm_rp *find_subscribed(const struct tsm_inlet *in, const st
 
 void tsm_inlet_write(const struct tsm_inlet *in, struct tsm_buf *text)
 {
-    static const struct timespec moment = {.tv_nsec = 1000000};
     struct tsm_points points = {0};
     struct tsm_line_options opt = {.unit = 1, .now = TSM_TIME_OPEN};
     const struct tsm_meta *meta = NULL;
@@ -104,7 +103,7 @@ void tsm_inlet_write(const struct tsm_inlet *in, struct tsm_buf *text)
     const struct tsm_write_to to = {.database = tsm_str_of(in->database)};
     in->service->write(in->service->ctx, &to, &points, text, written, &s);
     while (atomic_load(&s.pending))
-        nanosleep(&moment, NULL);
+        tsm_sleep(TSM_MSEC, NULL);
     if (rp && s.stored)
         in->service->forward(in->service->forward_ctx, tsm_str_of(in->database), rp,
                              tsm_buf_view(&copy));

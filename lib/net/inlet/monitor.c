@@ -5,12 +5,11 @@
 #include "net/inlet/monitor.h"
 
 #include <jansson.h>
-#include <pthread.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
-#include "base/wait.h"
 #include "format/series_key.h"
 #include "influxql/ast.h"
 #include "net/inlet/inlet.h"
@@ -34,10 +33,7 @@ struct tsm_monitor {
     void (*log)(void *ctx, const char *message);
     void *log_ctx;
     char host[256];
-    pthread_t thread;
-    pthread_mutex_t mutex;
-    pthread_cond_t ends;
-    bool over;
+    struct tsm_job thread;
 };
 
 static void lose(void *ctx, uint64_t n, const char *why)
@@ -204,16 +200,8 @@ static void store(struct tsm_monitor *m)
 static void *run(void *arg)
 {
     struct tsm_monitor *m = arg;
-    pthread_mutex_lock(&m->mutex);
-    while (!m->over) {
-        tsm_cond_wait_for(&m->ends, &m->mutex, m->interval - tsm_now() % m->interval);
-        if (m->over)
-            break;
-        pthread_mutex_unlock(&m->mutex);
+    while (tsm_job_wait(&m->thread, m->interval - tsm_now() % m->interval))
         store(m);
-        pthread_mutex_lock(&m->mutex);
-    }
-    pthread_mutex_unlock(&m->mutex);
     return NULL;
 }
 
@@ -229,9 +217,7 @@ struct tsm_monitor *tsm_monitor_start(int64_t interval, const struct tsm_api *ap
     m->log_ctx = log_ctx;
     if (gethostname(m->host, sizeof m->host - 1) != 0 || !*m->host)
         m->host[0] = '?';
-    pthread_mutex_init(&m->mutex, NULL);
-    pthread_cond_init(&m->ends, NULL);
-    if (pthread_create(&m->thread, NULL, run, m) == 0)
+    if (tsm_job_start(&m->thread, run, m, NULL) == TSM_OK)
         return m;
     log(log_ctx, "no thread for the figures of _internal");
     tsm_free(m);
@@ -242,12 +228,6 @@ void tsm_monitor_stop(struct tsm_monitor *m)
 {
     if (!m)
         return;
-    pthread_mutex_lock(&m->mutex);
-    m->over = true;
-    pthread_cond_signal(&m->ends);
-    pthread_mutex_unlock(&m->mutex);
-    pthread_join(m->thread, NULL);
-    pthread_mutex_destroy(&m->mutex);
-    pthread_cond_destroy(&m->ends);
+    tsm_job_stop(&m->thread);
     tsm_free(m);
 }

@@ -4,13 +4,13 @@
 #include <errno.h>
 #include <netdb.h>
 #include <poll.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "influxql/ast.h"
 #include "net/inlet/inlet.h"
@@ -29,8 +29,7 @@ struct tsm_udp {
     struct tsm_inlet inlet;
     struct tsm_buf create; /* its statement */
     int fd;
-    pthread_t thread;
-    atomic_bool stop;
+    struct tsm_job thread;
     struct tsm_buf text;     /* collected */
     int64_t first;           /* when its first datagram came, monotonic */
     atomic_ullong lost;      /* points */
@@ -56,7 +55,7 @@ static void *run(void *arg)
 {
     struct tsm_udp *u = arg;
     struct pollfd p = {.fd = u->fd, .events = POLLIN};
-    while (!atomic_load(&u->stop)) {
+    while (!atomic_load(&u->thread.stop)) {
         int64_t age = u->text.len ? (tsm_monotonic() - u->first) / 1000000 : 0;
         if (age >= BATCH_MS || u->text.len >= BATCH_BYTES) {
             tsm_inlet_write(&u->inlet, &u->text);
@@ -112,7 +111,7 @@ int tsm_udp_start(const struct tsm_udp_options *opt, struct tsm_udp **out, struc
     tsm_quote_ident(&u->create, tsm_str_of(opt->database));
     u->inlet = (struct tsm_inlet){opt->service, opt->database, tsm_buf_cstr(&u->create), lose, u};
     int rc = listen_udp(opt->bind, &u->fd, err);
-    if (rc == TSM_OK && pthread_create(&u->thread, NULL, run, u) != 0) {
+    if (rc == TSM_OK && tsm_job_start(&u->thread, run, u, NULL) != TSM_OK) {
         close(u->fd);
         rc = tsm_err_set(err, TSM_EIO, "no thread for udp");
     }
@@ -129,8 +128,7 @@ void tsm_udp_stop(struct tsm_udp *u)
 {
     if (!u)
         return;
-    atomic_store(&u->stop, true);
-    pthread_join(u->thread, NULL);
+    tsm_job_stop(&u->thread);
     close(u->fd);
     tsm_buf_release(&u->text);
     tsm_buf_release(&u->create);

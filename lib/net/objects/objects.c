@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/job.h"
 #include "base/num.h"
 #include "base/parallel.h"
 #include "base/time.h"
@@ -28,8 +28,7 @@ enum {
     SCANS = 1,              /* number of the pool of threads for questions */
     MOST_SCANS = 2,         /* at a time; each uses all CPUs */
     SECRETS_MAX = 64 << 10, /* bytes of the file */
-    LOOK_MS = 100,
-    RESTS = 4, /* the scrubber rests for so many times as long as it has read */
+    RESTS = 4,              /* the scrubber rests for so many times as long as it has read */
 };
 
 struct tsm_objects {
@@ -43,8 +42,7 @@ struct tsm_objects {
     struct tsm_workers_options pools[SCANS + 1];
     void (*log)(void *ctx, const char *message);
     void *log_ctx;
-    pthread_t scrubber;
-    bool scrubs;
+    struct tsm_job scrubber;
     atomic_bool stop;
     atomic_ullong damaged, checked, scans, sent;
 };
@@ -496,30 +494,19 @@ static void free_settings(void *settings)
 
 /* ---- scrubbing ------------------------------------------------------------------------------- */
 
-/* False: the store stops. */
-static bool rest(const struct tsm_objects *s, int64_t nanoseconds)
-{
-    int64_t until = tsm_monotonic() + nanoseconds;
-    for (int64_t now; !atomic_load(&s->stop) && (now = tsm_monotonic()) < until;) {
-        int64_t left = until - now, most = LOOK_MS * TSM_MSEC;
-        nanosleep(&(struct timespec){.tv_nsec = (long)(left < most ? left : most)}, NULL);
-    }
-    return !atomic_load(&s->stop);
-}
-
 static int scrub_object(void *ctx, struct tsm_str name, const struct tsm_object *o)
 {
     struct tsm_objects *s = ctx;
     int64_t began = tsm_monotonic();
     if (!o->gone)
         check_object(s, name);
-    return rest(s, RESTS * (tsm_monotonic() - began)) ? TSM_OK : TSM_ESTOP;
+    return tsm_job_wait(&s->scrubber, RESTS * (tsm_monotonic() - began)) ? TSM_OK : TSM_ESTOP;
 }
 
 static void *scrub(void *arg)
 {
     struct tsm_objects *s = arg;
-    while (rest(s, s->scrub_interval))
+    while (tsm_job_wait(&s->scrubber, s->scrub_interval))
         (void)tsm_object_list(s->dir, TSM_STR(""), scrub_object, s, NULL);
     return NULL;
 }
@@ -529,8 +516,7 @@ static void *scrub(void *arg)
 static void free_store(struct tsm_objects *s)
 {
     atomic_store(&s->stop, true);
-    if (s->scrubs)
-        pthread_join(s->scrubber, NULL);
+    tsm_job_stop(&s->scrubber);
     tsm_object_dir_close(s->dir);
     tsm_free(s->secret);
     tsm_free(s->secret_file);
@@ -588,7 +574,10 @@ int tsm_objects_start(const struct tsm_http_options *http, const struct tsm_obje
         free_store(s);
         return rc;
     }
-    s->scrubs = opt->scrub_interval && pthread_create(&s->scrubber, NULL, scrub, s) == 0;
+    if (opt->scrub_interval && tsm_job_start(&s->scrubber, scrub, s, err) != TSM_OK) {
+        tsm_objects_stop(s, 0);
+        return TSM_EIO;
+    }
     *out = s;
     return TSM_OK;
 }

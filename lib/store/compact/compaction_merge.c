@@ -10,11 +10,11 @@
 
 #include <inttypes.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "store/compact/compaction_key.h"
 #include "base/banned.h"
 
@@ -36,8 +36,8 @@ struct writing {
     size_t limit;                    /* memory of a task's result */
     struct tsm_key_merger **mergers; /* per thread */
     uint64_t in_blocks;
-    int64_t started;   /* monotonic */
-    uint64_t written;  /* bytes since */
+    int64_t due;       /* for tsm_rate_delay() */
+    uint64_t written;  /* bytes that it has not counted yet */
     size_t *at;        /* per input: keys whose blocks and index have been forgotten */
     size_t tasks_kept; /* written since */
 };
@@ -143,18 +143,12 @@ static int ask_to_stop(const struct tsm_compaction_run *run, struct tsm_err *err
 static int keep_pace(struct writing *w, struct tsm_err *err)
 {
     const struct tsm_compaction_run *run = w->m->run;
-    for (;;) {
-        int rc = ask_to_stop(run, err);
-        if (rc != TSM_OK || !run->io_limit)
-            return rc;
-        double due = (double)w->written / (double)run->io_limit * (double)TSM_SEC;
-        double passed = (double)(tsm_monotonic() - w->started);
-        if (passed >= due)
-            return TSM_OK;
-        double rest = due - passed < PAUSE ? due - passed : PAUSE;
-        struct timespec pause = {.tv_nsec = (long)rest};
-        nanosleep(&pause, NULL);
-    }
+    int rc;
+    int64_t left = tsm_rate_delay(&w->due, run->io_limit, w->written);
+    w->written = 0;
+    for (; (rc = ask_to_stop(run, err)) == TSM_OK && left > 0; left -= PAUSE)
+        tsm_sleep(left < PAUSE ? left : PAUSE, NULL);
+    return rc;
 }
 
 static void note_block(struct tsm_merge *m, bool encoded)
@@ -312,7 +306,7 @@ void tsm_merge_release(struct tsm_merge *m)
 
 int tsm_merge_write(struct tsm_merge *m, struct tsm_err *err)
 {
-    struct writing w = {.m = m, .started = tsm_monotonic()};
+    struct writing w = {.m = m, .due = tsm_monotonic()};
     w.at = tsm_calloc(m->inputs->nfiles + 1, sizeof *w.at);
     int rc = TSM_OK;
     m->outputs.index_memory = m->run->memory / INDEX_SHARE;

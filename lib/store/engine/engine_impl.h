@@ -5,6 +5,7 @@
 #include <pthread.h>
 
 #include "base/finder.h"
+#include "base/job.h"
 #include "format/batch.h"
 #include "meta/meta_db.h"
 #include "format/tombstone.h"
@@ -155,9 +156,9 @@ struct tsm_engine {
      * is enough for reading it. */
     pthread_mutex_t mutex;
     pthread_cond_t work_came, work_done; /* for that thread; for those who wait for it */
-    pthread_t thread;
-    bool running, leaving; /* the thread has been started; it has to end */
-    bool resting;          /* the thread has nothing to do now */
+    struct tsm_job thread;
+    bool leaving; /* the thread has to end */
+    bool resting; /* the thread has nothing to do now */
     struct tsm_engine_work *first, *last;
     struct tsm_engine_work *writing;   /* for that thread alone: the memtable that it is writing */
     const struct tsm_engine_shard *at; /* the shard whose files it is writing; NULL: none */

@@ -383,11 +383,11 @@ static void *work_main(void *arg)
 void tsm_engine_start_work(struct tsm_engine *e)
 {
     pthread_mutex_lock(&e->mutex);
-    if (!e->running)
-        e->running = pthread_create(&e->thread, NULL, work_main, e) == 0;
+    if (!e->thread.runs)
+        (void)tsm_job_start(&e->thread, work_main, e, NULL);
     else
         pthread_cond_signal(&e->work_came);
-    if (!e->running) /* the system has no thread for us: the caller does the work */
+    if (!e->thread.runs) /* the system has no thread for us: the caller does the work */
         work_off(e);
     pthread_mutex_unlock(&e->mutex);
 }
@@ -492,9 +492,7 @@ void tsm_engine_join(struct tsm_engine *e)
     e->leaving = true;
     pthread_cond_signal(&e->work_came);
     pthread_mutex_unlock(&e->mutex);
-    if (e->running)
-        pthread_join(e->thread, NULL);
-    e->running = false;
+    tsm_job_stop(&e->thread);
     for (struct tsm_engine_work *w = e->first, *next; w; w = next) {
         next = w->next;
         free_work(w);
