@@ -79,8 +79,8 @@ layers() {
 no_circles() {
     local folder source
     [ -d "${BUILD:=build}/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    for folder in base codec backup result net ship cli query; do
-        for source in $(git ls-files "lib/$folder/*.c"); do
+    for folder in lib/{base,codec,backup,result,net,proxy,cluster,ship,move,cli,query} cmd/*; do
+        for source in $(git ls-files "$folder/*.c"); do
             nm "$BUILD/${source%.c}.o" | awk -v file="$source" 'NF > 1 {print file, $(NF - 1), $NF}'
         done | awk '
             $2 ~ /^[TDRB]$/ {home[$3] = $1}

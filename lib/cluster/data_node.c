@@ -11,7 +11,6 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "base/wait.h"
 #include "cluster/compactor.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
@@ -376,28 +375,6 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
 struct tsm_service *tsm_data_node_service(struct tsm_data_node *n)
 {
     return &n->service;
-}
-
-/* The others do it at the same entry, if there is somebody to lead them. Returns that entry, which
- * has everything before it that is committed by now. TSM_RAFT_COMMITTED: there was none in time. */
-static uint64_t flush_group(struct tsm_data_node *n)
-{
-    enum { MOMENT_MS = 5, TRIES = 200 };
-    struct tsm_raft_status st;
-    tsm_raft_status(n->raft, &st);
-    if (tsm_node_flush(n, NULL) == TSM_OK)
-        for (int i = 0; i < TRIES && atomic_load(&n->flushed) <= st.committed; i++)
-            tsm_sleep(MOMENT_MS * TSM_MSEC, NULL);
-    uint64_t flushed = atomic_load(&n->flushed);
-    return flushed > st.committed ? flushed : TSM_RAFT_COMMITTED;
-}
-
-int tsm_data_node_flush(struct tsm_data_node *n, struct tsm_err *err)
-{
-    /* A snapshot of anything newer would need a flush that the other members do not make. Then
-     * their files would differ, and they would fetch those of the leader. */
-    bool group = n->grouped && atomic_load(&n->dirty_since);
-    return tsm_raft_checkpoint(n->raft, group ? flush_group(n) : TSM_RAFT_COMMITTED, err);
 }
 
 /* ---- closing ---- */

@@ -268,14 +268,26 @@ void tsm_node_stamp(void *node, uint8_t *p, size_t len, bool leads);
 /* ---- service.c ---- */
 
 void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_options *opt);
+
+/* ---- propose.c ---- */
+
+/* The leader alone looks at the clock: the others do what its entries say. */
+bool tsm_node_leads(struct tsm_data_node *n);
+void tsm_waiter_init(struct tsm_waiter *w);
+void tsm_waiter_done(struct tsm_waiter *w, int code, const char *message);
+int tsm_waiter_wait(struct tsm_waiter *w, struct tsm_err *err); /* and releases it */
 /* Proposes an entry; its done() is called once, unless this fails. */
 int tsm_node_submit(struct tsm_own *own, struct tsm_err *err);
 /* Proposes an entry, whose bytes it frees, and waits until it has been applied. */
 int tsm_node_propose(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct tsm_err *err);
 /* All members write their points to files, at the same entry. Without peers: this node does. */
 int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err);
-int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err);
-/* The same, but always in this group. */
+
+/* ---- changes.c ---- */
+
+int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
+                         struct tsm_err *err);
+/* Carries out a change in this group. */
 int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
                             struct tsm_err *err);
 /* Whether a change is about the points of this group, not about what all groups share. */
@@ -288,11 +300,7 @@ void tsm_node_vars(void *node, struct tsm_buf *out);
 int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct tsm_sink *sink,
                    struct tsm_err *err);
 
-/* ---- keeper.c ---- */
-
-/* The leader alone looks at the clock: the others do what its entries say. */
-bool tsm_node_leads(struct tsm_data_node *n);
-/* Threads: */
+/* ---- threads ---- */
 
 void *tsm_node_keeper_main(void *node);
 void *tsm_node_continuous_main(void *node);

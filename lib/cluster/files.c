@@ -11,8 +11,9 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/group.h"
-#include "cluster/scrub.h"
+#include "format/tail.h"
 #include "store/disk/data_dir.h"
+#include "store/inspect/verify.h"
 #include "base/banned.h"
 
 enum {
@@ -31,14 +32,6 @@ static bool leads(struct tsm_files *f, bool *alone)
     tsm_raft_status(f->node->raft, &st);
     *alone = st.members < 2;
     return st.leads;
-}
-
-bool tsm_files_is_closing(struct tsm_files *f)
-{
-    pthread_mutex_lock(&f->mutex);
-    bool closing = f->closing;
-    pthread_mutex_unlock(&f->mutex);
-    return closing;
 }
 
 static int propose(struct tsm_files *f, enum tsm_entry_kind kind, struct tsm_buf *body,
@@ -359,14 +352,37 @@ void tsm_files_resume(struct tsm_files *f)
 
 /* ---- any thread ------------------------------------------------------------------------------ */
 
-void tsm_files_look(struct tsm_files *f)
+struct finding {
+    struct tsm_data_node *node;
+    const char *cure;
+    bool damaged;
+};
+
+static int on_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
 {
-    if (!f)
-        return;
-    pthread_mutex_lock(&f->mutex);
-    f->look = true;
-    pthread_cond_signal(&f->changed);
-    pthread_mutex_unlock(&f->mutex);
+    struct finding *f = ctx;
+    (void)err;
+    if (kind == TSM_FINDING_NOTE)
+        return TSM_OK;
+    if (!f->damaged)
+        tsm_node_say(f->node, "damage: %s%s", line, f->cure);
+    f->damaged = true;
+    return TSM_OK;
+}
+
+bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path)
+{
+    bool is_tail = strstr(path, ".tsm" TSM_TAIL_SUFFIX) != NULL;
+    struct finding found = {
+        .node = n,
+        .cure = is_tail ? "; tsm-inspect repair makes a tail again from its object" : ""};
+    struct tsm_fs local = *n->fs;
+    local.remote = NULL; /* a damaged object must not count against this node's disk */
+    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = &found};
+    /* One that has gone meanwhile is no damage. */
+    if (tsm_fs_exists(n->fs, path))
+        (void)tsm_verify_path(&v, path, NULL);
+    return found.damaged && tsm_fs_exists(n->fs, path);
 }
 
 /* What the file has now, which no list of others names. The caller holds `work`. */

@@ -45,6 +45,8 @@ void tsm_files_resume(struct tsm_files *f);
 
 /* The files of some shard have changed, though no points have come. */
 void tsm_files_look(struct tsm_files *f);
+/* Reads a file, and reports what is wrong with it. */
+bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path);
 /* A file of a shard is damaged: it comes from another member. Until then this one does not lead, if
  * somebody else can. */
 void tsm_files_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name);

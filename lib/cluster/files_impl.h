@@ -52,12 +52,9 @@ struct tsm_files {
     int64_t ask_at, ask_after;   /* monotonic; nanoseconds */
 };
 
-/* ---- files.c ---- */
-
-bool tsm_files_is_closing(struct tsm_files *f);
-
 /* ---- files_list.c; the caller holds the mutex, unless it says otherwise ---- */
 
+bool tsm_files_is_closing(struct tsm_files *f); /* takes the mutex */
 /* Where a shard is among the items, or would be. */
 size_t tsm_files_place(const struct tsm_files *f, uint64_t shard);
 struct tsm_files_item *tsm_files_find(const struct tsm_files *f, uint64_t shard);

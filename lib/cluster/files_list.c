@@ -212,3 +212,21 @@ int tsm_files_examine(struct tsm_files *f, struct tsm_files_item *item, uint64_t
     pthread_mutex_unlock(&f->mutex);
     return rc;
 }
+
+bool tsm_files_is_closing(struct tsm_files *f)
+{
+    pthread_mutex_lock(&f->mutex);
+    bool closing = f->closing;
+    pthread_mutex_unlock(&f->mutex);
+    return closing;
+}
+
+void tsm_files_look(struct tsm_files *f)
+{
+    if (!f)
+        return;
+    pthread_mutex_lock(&f->mutex);
+    f->look = true;
+    pthread_cond_signal(&f->changed);
+    pthread_mutex_unlock(&f->mutex);
+}

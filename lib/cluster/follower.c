@@ -195,7 +195,7 @@ static int check_users(struct tsm_follower *f, struct tsm_err *err)
     return rc;
 }
 
-int tsm_follower_change(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err)
+static int forward(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err)
 {
     struct tsm_buf body = {0}, answer = {0};
     tsm_change_encode(c, &body);
@@ -205,6 +205,14 @@ int tsm_follower_change(struct tsm_follower *f, const struct tsm_change *c, stru
     tsm_buf_release(&body);
     tsm_buf_release(&answer);
     return rc == TSM_OK ? tsm_follower_catch_up(f, err) : rc;
+}
+
+int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    if (tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(c))
+        return forward(n->follower, c, err);
+    return tsm_node_propose_change(n, c, err);
 }
 
 static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *err)

@@ -26,8 +26,8 @@ const char *tsm_follower_first(const struct tsm_follower *f);
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f);
 /* Takes over all that the first group has acknowledged by now. TSM_EBUSY: it does not answer. */
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err);
-/* Has the first group carry out a change, and takes over what that led to. */
-int tsm_follower_change(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err);
+/* Carries out a change. The first group changes the catalog, and this node takes that over. */
+int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err);
 
 /* claim.c: sends a change of the map for each database in which this group, the number of its log,
  * has measurements that the map lacks. */

@@ -8,19 +8,13 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/follower.h"
 #include "cluster/group.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
 
 enum { LOOK_MS = 500, NEIGHBOUR_SECONDS = 5 };
-
-bool tsm_node_leads(struct tsm_data_node *n)
-{
-    struct tsm_raft_status st;
-    tsm_raft_status(n->raft, &st);
-    return st.leads;
-}
 
 /* As DROP SHARD, by way of the log: all replicas drop it at the same place among the writes. */
 static void drop_shard(struct tsm_data_node *n, const struct tsm_database *db,

@@ -13,7 +13,6 @@
 #include "format/tombstone.h"
 #include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
-#include "store/inspect/verify.h"
 #include "base/banned.h"
 
 enum {
@@ -29,39 +28,6 @@ static void stand_back(void)
     enum { THIS_THREAD = 1, IDLE = 3 << 13 }; /* linux/ioprio.h */
     (void)setpriority(PRIO_PROCESS, 0, NICEST);
     (void)syscall(SYS_ioprio_set, THIS_THREAD, 0, IDLE);
-}
-
-struct finding {
-    struct tsm_data_node *node;
-    const char *cure;
-    bool damaged;
-};
-
-static int on_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
-{
-    struct finding *f = ctx;
-    (void)err;
-    if (kind == TSM_FINDING_NOTE)
-        return TSM_OK;
-    if (!f->damaged)
-        tsm_node_say(f->node, "damage: %s%s", line, f->cure);
-    f->damaged = true;
-    return TSM_OK;
-}
-
-bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path)
-{
-    bool is_tail = strstr(path, ".tsm" TSM_TAIL_SUFFIX) != NULL;
-    struct finding found = {
-        .node = n,
-        .cure = is_tail ? "; tsm-inspect repair makes a tail again from its object" : ""};
-    struct tsm_fs local = *n->fs;
-    local.remote = NULL; /* a damaged object must not count against this node's disk */
-    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = &found};
-    /* One that has gone meanwhile is no damage. */
-    if (tsm_fs_exists(n->fs, path))
-        (void)tsm_verify_path(&v, path, NULL);
-    return found.damaged && tsm_fs_exists(n->fs, path);
 }
 
 static char *path_of(struct tsm_data_node *n, const struct tsm_snapshot_shard *s,

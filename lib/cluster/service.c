@@ -12,213 +12,10 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
-#include "influxql/parser.h"
 #include "base/banned.h"
 
 /* A segment of the log holds so much, and an entry is in one. */
 enum { ENTRY_MOST = 7 << 20 };
-
-/* ---- waiting ---- */
-
-static void waiter_init(struct tsm_waiter *w)
-{
-    *w = (struct tsm_waiter){0};
-    pthread_mutex_init(&w->mutex, NULL);
-    pthread_cond_init(&w->changed, NULL);
-}
-
-static void waiter_done(struct tsm_waiter *w, int code, const char *message)
-{
-    pthread_mutex_lock(&w->mutex);
-    w->done = true;
-    w->code = code;
-    if (code != TSM_OK)
-        tsm_err_set(&w->err, code, "%s", message);
-    pthread_cond_signal(&w->changed);
-    pthread_mutex_unlock(&w->mutex);
-}
-
-static int waiter_wait(struct tsm_waiter *w, struct tsm_err *err)
-{
-    pthread_mutex_lock(&w->mutex);
-    while (!w->done)
-        pthread_cond_wait(&w->changed, &w->mutex);
-    int rc = w->code;
-    if (rc != TSM_OK && err)
-        *err = w->err;
-    pthread_mutex_unlock(&w->mutex);
-    pthread_mutex_destroy(&w->mutex);
-    pthread_cond_destroy(&w->changed);
-    return rc;
-}
-
-/* ---- proposing ---- */
-
-static void part_done(struct tsm_write *w, int code, const char *message);
-
-/* Tells who waits for an entry, and frees own. */
-static void answer(struct tsm_own *own, int code, const char *message)
-{
-    struct tsm_write *w = own->write;
-    struct tsm_waiter *waiter = own->waiter;
-    tsm_free(own->proposal.bytes);
-    tsm_free(own);
-    if (w)
-        part_done(w, code, message);
-    else if (waiter)
-        waiter_done(waiter, code, message);
-}
-
-static void on_failed(struct tsm_raft_proposal *p, int code, const char *message)
-{
-    struct tsm_own *own = (struct tsm_own *)p;
-    own->done(own, code, message);
-}
-
-int tsm_node_submit(struct tsm_own *own, struct tsm_err *err)
-{
-    own->proposal.failed = on_failed;
-    return tsm_raft_propose(own->node->raft, &own->proposal, err);
-}
-
-static int propose(struct tsm_own *own, struct tsm_err *err)
-{
-    own->done = answer;
-    int rc = tsm_node_submit(own, err);
-    if (rc != TSM_OK) {
-        tsm_free(own->proposal.bytes);
-        tsm_free(own);
-    }
-    return rc;
-}
-
-static int propose_and_wait(struct tsm_data_node *n, uint8_t *bytes, size_t len,
-                            struct tsm_err *err)
-{
-    struct tsm_waiter waiter;
-    waiter_init(&waiter);
-    struct tsm_own *own = tsm_calloc(1, sizeof *own);
-    own->node = n;
-    own->waiter = &waiter;
-    own->proposal.bytes = bytes;
-    own->proposal.len = len;
-    int rc = propose(own, err);
-    if (rc != TSM_OK)
-        waiter_done(&waiter, rc, "");
-    int waited = waiter_wait(&waiter, rc == TSM_OK ? err : NULL);
-    return rc == TSM_OK ? waited : rc;
-}
-
-int tsm_node_propose(struct tsm_data_node *n, uint8_t *bytes, size_t len, struct tsm_err *err)
-{
-    struct tsm_account *account = tsm_account_enter(NULL);
-    int rc = propose_and_wait(n, bytes, len, err);
-    tsm_account_enter(account);
-    return rc;
-}
-
-int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err)
-{
-    if (!n->grouped)
-        return tsm_raft_checkpoint(n->raft, 0, err);
-    size_t len;
-    uint8_t *bytes = tsm_entry_body(TSM_ENTRY_FLUSH, tsm_str(NULL, 0), &len);
-    struct tsm_own *own = tsm_calloc(1, sizeof *own);
-    *own = (struct tsm_own){.proposal = {.bytes = bytes, .len = len}, .node = n};
-    return propose(own, err);
-}
-
-/* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
- * is refused until this node knows the level of its group. One with a map is refused until that is
- * level 2: each group of a map gets there. */
-static int check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
-                       struct tsm_err *err)
-{
-    bool lost = atomic_load(&n->level) < 2 &&
-                (by_map || (id->sender && !atomic_load(&n->caught_up)));
-    return lost ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : TSM_OK;
-}
-
-/* Whether older members would store a continuous query with another text. They do not refuse it,
- * so this can only be done before the log. */
-static bool would_be_altered(const struct tsm_change *c)
-{
-    struct tsm_ast ast;
-    struct tsm_buf stored = {0};
-    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-        ast.statements[0].kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
-        tsm_statement_print(&stored, &ast.statements[0]);
-    bool altered = stored.len && !tsm_str_eq(tsm_buf_view(&stored), c->text);
-    tsm_buf_release(&stored);
-    tsm_ast_release(&ast);
-    return altered;
-}
-
-/* Refuses a statement that a member cannot carry out, or a group that gets it with the map. */
-static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
-{
-    const struct tsm_meta *m;
-    struct tsm_raft_status st;
-    bool altered = !c->map.n && atomic_load(&n->level) < TSM_LEVEL_LIMITS && would_be_altered(c);
-    if (!altered && tsm_change_check_level(c, 1, NULL) == TSM_OK)
-        return TSM_OK;
-    int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
-    if (rc != TSM_OK)
-        return rc;
-    tsm_node_raise_level(n);
-    if (altered && atomic_load(&n->level) < TSM_LEVEL_LIMITS)
-        return tsm_err_set(err, TSM_EQUERY,
-                           "this continuous query needs level %d to keep its meaning: "
-                           "upgrade all nodes to a release after 0.3.0 first",
-                           TSM_LEVEL_LIMITS);
-    rc = tsm_change_check_level(c, atomic_load(&n->level), err);
-    if (rc != TSM_OK || !n->follower || tsm_node_change_is_own(c))
-        return rc;
-    tsm_raft_status(n->raft, &st);
-    rc = tsm_engine_meta(n->engine, &m, err);
-    if (rc == TSM_OK)
-        rc = tsm_change_check_groups(c, &m->map, st.cluster, err);
-    tsm_meta_unref(m);
-    return rc;
-}
-
-/* Other threads free what is proposed, and the log counts it. So the memory account of the request
- * is left here, and in the writes below. */
-int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
-                            struct tsm_err *err)
-{
-    struct tsm_account *account = tsm_account_enter(NULL);
-    size_t len;
-    int rc = tsm_node_failure(n, err);
-    if (rc == TSM_OK)
-        rc = check_level(n, &c->id, false, err);
-    if (rc == TSM_OK)
-        rc = check_statement(n, c, err);
-    if (rc == TSM_OK) {
-        uint8_t *bytes = tsm_entry_change(atomic_load(&n->level), c, &len);
-        rc = propose_and_wait(n, bytes, len, err);
-    }
-    tsm_account_enter(account);
-    return rc;
-}
-
-bool tsm_node_change_is_own(const struct tsm_change *c)
-{
-    struct tsm_ast ast;
-    bool own = tsm_parse_query(c->text, &ast, NULL) != TSM_OK || ast.nstatements != 1 ||
-               tsm_statement_deletes(&ast.statements[0]) ||
-               ast.statements[0].kind == TSM_STATEMENT_DROP_SHARD;
-    tsm_ast_release(&ast);
-    return own;
-}
-
-int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err)
-{
-    struct tsm_data_node *n = node;
-    if (tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(c))
-        return tsm_follower_change(n->follower, c, err);
-    return tsm_node_propose_change(n, c, err);
-}
 
 static int service_learn(void *node, struct tsm_err *err)
 {
@@ -352,14 +149,20 @@ static void leave_out(struct tsm_write *w)
     tsm_buf_release(&why);
 }
 
+static void answer_part(struct tsm_own *own, int code, const char *message)
+{
+    struct tsm_write *w = own->write;
+    tsm_free(own->proposal.bytes);
+    tsm_free(own);
+    part_done(w, code, message);
+}
+
 static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_t from, size_t to)
 {
     struct tsm_err err = {0};
     struct tsm_own *own = tsm_calloc(1, sizeof *own);
-    own->node = w->node;
-    own->write = w;
-    own->from = from;
-    own->to = to;
+    *own = (struct tsm_own){
+        .done = answer_part, .node = w->node, .write = w, .from = from, .to = to};
     struct tsm_raft_entry head = {.now = tsm_now(),
                                   .id = w->id,
                                   .map = w->map,
@@ -370,16 +173,12 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
     own->proposal.bytes = tsm_entry_batch(e, w->level, &head, w->points, from, to,
                                           &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
-    int rc;
-    if (own->proposal.len <= ENTRY_MOST) {
-        rc = propose(own, &err);
-    } else {
-        rc = tsm_err_set(&err, TSM_ELIMIT, "a point of %zu bytes is too large", own->proposal.len);
-        tsm_free(own->proposal.bytes);
-        tsm_free(own);
-    }
+    size_t len = own->proposal.len;
+    int rc = len <= ENTRY_MOST
+                 ? tsm_node_submit(own, &err)
+                 : tsm_err_set(&err, TSM_ELIMIT, "a point of %zu bytes is too large", len);
     if (rc != TSM_OK)
-        part_done(w, rc, err.msg);
+        answer_part(own, rc, err.msg);
     return rc == TSM_OK;
 }
 
@@ -505,7 +304,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     struct tsm_data_node *n = node;
     struct tsm_err err = {0};
     size_t bytes = memory_of(points, text->cap);
-    int rc = check_level(n, &to->id, to->map.known, &err);
+    int rc = tsm_node_check_level(n, &to->id, to->map.known, &err);
     if (rc == TSM_OK)
         rc = admit(n, to->database, to->rp, points, bytes, false, &err);
     if (rc != TSM_OK) {
@@ -533,7 +332,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
 
 static void on_written(void *ctx, const struct tsm_write_result *r)
 {
-    waiter_done(ctx, r->code, r->message);
+    tsm_waiter_done(ctx, r->code, r->message);
 }
 
 static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to,
@@ -545,7 +344,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
     int rc = admit(n, to->database, to->rp, points, bytes, true, err);
     if (rc != TSM_OK)
         return rc;
-    waiter_init(&waiter);
+    tsm_waiter_init(&waiter);
     struct tsm_write *w = new_write(n, to, bytes);
     w->points = points;
     w->reject = reject;
@@ -553,7 +352,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
     w->done = on_written;
     w->done_ctx = &waiter;
     propose_write(w);
-    return waiter_wait(&waiter, err);
+    return tsm_waiter_wait(&waiter, err);
 }
 
 static int backend_write(void *node, struct tsm_str db, struct tsm_str rp,

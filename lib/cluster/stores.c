@@ -9,6 +9,7 @@
 #include "base/job.h"
 #include "base/parallel.h"
 #include "base/time.h"
+#include "cluster/follower.h"
 #include "pool/store_order.h"
 #include "pool/store_repair.h"
 #include "result/cell_text.h"

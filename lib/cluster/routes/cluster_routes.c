@@ -11,22 +11,9 @@
 #include "cluster/group.h"
 #include "cluster/stores.h"
 #include "net/api/call.h"
-#include "query/context/access.h"
 #include "result/cell_text.h"
 #include "store/compact/compaction_report.h"
 #include "base/banned.h"
-
-bool tsm_cluster_is_admin(struct tsm_request *r)
-{
-    if (!tsm_call_asks_rights(r))
-        return true;
-    if (!tsm_call_need_meta(r))
-        return false;
-    if (tsm_access_is_admin(tsm_call(r)->meta, r->user))
-        return true;
-    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "only an admin may do this");
-    return false;
-}
 
 /* ---- the status ------------------------------------------------------------------------------ */
 
@@ -99,7 +86,7 @@ static void get_status(struct tsm_request *r)
 static void give_meta(struct tsm_request *r)
 {
     struct tsm_call *call = tsm_call(r);
-    if (tsm_cluster_is_admin(r) && tsm_call_enter(r)) {
+    if (tsm_call_need_admin(r) && tsm_call_enter(r)) {
         tsm_meta_unref(call->meta);
         call->meta = NULL;
         if (tsm_call_need_meta(r)) {
@@ -141,7 +128,7 @@ static void change(struct tsm_request *r, enum tsm_raft_role role)
     struct tsm_data_node *n = r->ctx;
     struct tsm_err err = {0};
     tsm_request_form(r);
-    uint64_t id = tsm_request_may_change(r) && tsm_cluster_is_admin(r) ? find_member(r) : 0;
+    uint64_t id = tsm_request_may_change(r) && tsm_call_need_admin(r) ? find_member(r) : 0;
     if (!id) {
         tsm_request_done(r);
         return;
@@ -197,7 +184,7 @@ static void copy(struct tsm_request *r)
     struct tsm_err err = {0};
     struct tsm_buf out = {0};
     uint64_t number;
-    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
+    if (!tsm_request_may_change(r) || !tsm_call_need_admin(r)) {
         tsm_request_done(r);
         return;
     }
@@ -254,7 +241,7 @@ static void post_compact(struct tsm_request *r)
     struct tsm_data_node *n = r->ctx;
     struct tsm_err err = {0};
     int rc = TSM_EBUSY;
-    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
+    if (!tsm_request_may_change(r) || !tsm_call_need_admin(r)) {
         tsm_request_done(r);
         return;
     }

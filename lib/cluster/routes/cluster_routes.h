@@ -44,8 +44,6 @@
  */
 struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n);
 
-/* Whether an admin asks. False: an answer has been set. */
-bool tsm_cluster_is_admin(struct tsm_request *r);
 /* map_routes.c */
 /* Whether the caller has this very map: parameter known=EPOCH.VERSION. */
 bool tsm_cluster_map_is_known(const struct tsm_request *r, const struct tsm_group_map *map);

@@ -72,7 +72,7 @@ static void edit_map(struct tsm_request *r)
     /* Only the first group creates the first admin. So its members are told before then that they
      * are its members, and nothing is changed. */
     bool only_told = own && tsm_call_asks_rights(r) && !r->user.n;
-    if (!tsm_request_may_change(r) || (!only_told && !tsm_cluster_is_admin(r))) {
+    if (!tsm_request_may_change(r) || (!only_told && !tsm_call_need_admin(r))) {
         tsm_request_done(r);
         return;
     }
@@ -110,7 +110,7 @@ static void change(struct tsm_request *r)
     struct tsm_data_node *n = r->ctx;
     struct tsm_change c;
     struct tsm_err err = {0};
-    if (tsm_request_may_change(r) && tsm_cluster_is_admin(r)) {
+    if (tsm_request_may_change(r) && tsm_call_need_admin(r)) {
         int rc = tsm_change_decode(r->body.data, r->body.len, &c, &err);
         if (rc == TSM_OK && c.map.n)
             rc = tsm_err_set(&err, TSM_EQUERY, "the map is changed by /cluster/map");
@@ -141,7 +141,7 @@ static void tap(struct tsm_request *r)
     struct tsm_str db = tsm_parameter(&r->url, TSM_STR("db")),
                    measurement = tsm_parameter(&r->url, TSM_STR("measurement"));
     struct tsm_err err = {0};
-    if (tsm_cluster_is_admin(r) && tsm_call_enter(r)) {
+    if (tsm_call_need_admin(r) && tsm_call_enter(r)) {
         int rc = TSM_OK;
         tsm_request_status(r, MHD_HTTP_OK);
         r->type = "application/octet-stream";

@@ -20,7 +20,7 @@ void tsm_cluster_post_files(struct tsm_request *r)
     struct tsm_data_node *n = r->ctx;
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     struct tsm_raft_status st;
-    if (!tsm_request_may_change(r) || !tsm_cluster_is_admin(r)) {
+    if (!tsm_request_may_change(r) || !tsm_call_need_admin(r)) {
         tsm_request_done(r);
         return;
     }

@@ -11,7 +11,7 @@ static void change(struct tsm_request *r,
     struct tsm_data_node *n = r->ctx;
     struct tsm_err err = {0};
     tsm_request_form(r);
-    if (tsm_request_may_change(r) && tsm_cluster_is_admin(r)) {
+    if (tsm_request_may_change(r) && tsm_call_need_admin(r)) {
         struct tsm_str url = tsm_request_value(r, TSM_STR("url"));
         char *text = tsm_strndup(url.p, url.n);
         int rc = n->stores ? run(n->stores, text, &err)

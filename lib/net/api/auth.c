@@ -260,3 +260,15 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
     r->user = tsm_arena_str(&r->arena, c.user);
     return true;
 }
+
+bool tsm_call_need_admin(struct tsm_request *r)
+{
+    if (!tsm_call_asks_rights(r))
+        return true;
+    if (!tsm_call_need_meta(r))
+        return false;
+    if (tsm_access_is_admin(tsm_call(r)->meta, r->user))
+        return true;
+    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "only an admin may do this");
+    return false;
+}

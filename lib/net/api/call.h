@@ -97,6 +97,8 @@ static inline bool tsm_call_asks_rights(const struct tsm_request *r)
     return tsm_call(r)->opt->auth_enabled && !r->local;
 }
 
+/* Whether an admin asks. False: an answer has been set. */
+bool tsm_call_need_admin(struct tsm_request *r);
 /* Sees to it that the call has meta.db. False: an answer has been set. */
 bool tsm_call_need_meta(struct tsm_request *r);
 /* In a group: waits until this member may answer. False: an answer has been set. */

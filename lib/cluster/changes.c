@@ -1,0 +1,90 @@
+/* cluster/changes.c: proposes a statement, if every member can carry it out. */
+#include "base/account.h"
+#include "cluster/data_node_impl.h"
+#include "cluster/group.h"
+#include "influxql/parser.h"
+#include "base/banned.h"
+
+/* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
+ * is refused until this node knows the level of its group. One with a map is refused until that is
+ * level 2: each group of a map gets there. */
+int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
+                         struct tsm_err *err)
+{
+    bool lost = atomic_load(&n->level) < 2 &&
+                (by_map || (id->sender && !atomic_load(&n->caught_up)));
+    return lost ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : TSM_OK;
+}
+
+/* Whether older members would store a continuous query with another text. They do not refuse it,
+ * so this can only be done before the log. */
+static bool would_be_altered(const struct tsm_change *c)
+{
+    struct tsm_ast ast;
+    struct tsm_buf stored = {0};
+    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+        ast.statements[0].kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        tsm_statement_print(&stored, &ast.statements[0]);
+    bool altered = stored.len && !tsm_str_eq(tsm_buf_view(&stored), c->text);
+    tsm_buf_release(&stored);
+    tsm_ast_release(&ast);
+    return altered;
+}
+
+/* Refuses a statement that a member cannot carry out, or a group that gets it with the map. */
+static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    struct tsm_raft_status st;
+    bool altered = !c->map.n && atomic_load(&n->level) < TSM_LEVEL_LIMITS && would_be_altered(c);
+    if (!altered && tsm_change_check_level(c, 1, NULL) == TSM_OK)
+        return TSM_OK;
+    int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
+    if (rc != TSM_OK)
+        return rc;
+    tsm_node_raise_level(n);
+    if (altered && atomic_load(&n->level) < TSM_LEVEL_LIMITS)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "this continuous query needs level %d to keep its meaning: "
+                           "upgrade all nodes to a release after 0.3.0 first",
+                           TSM_LEVEL_LIMITS);
+    rc = tsm_change_check_level(c, atomic_load(&n->level), err);
+    if (rc != TSM_OK || !n->follower || tsm_node_change_is_own(c))
+        return rc;
+    tsm_raft_status(n->raft, &st);
+    rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK)
+        rc = tsm_change_check_groups(c, &m->map, st.cluster, err);
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* Other threads free what is proposed, and the log counts it. So the memory account of the request
+ * is left here. */
+int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
+                            struct tsm_err *err)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    size_t len;
+    int rc = tsm_node_failure(n, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_check_level(n, &c->id, false, err);
+    if (rc == TSM_OK)
+        rc = check_statement(n, c, err);
+    if (rc == TSM_OK) {
+        uint8_t *bytes = tsm_entry_change(atomic_load(&n->level), c, &len);
+        rc = tsm_node_propose(n, bytes, len, err);
+    }
+    tsm_account_enter(account);
+    return rc;
+}
+
+bool tsm_node_change_is_own(const struct tsm_change *c)
+{
+    struct tsm_ast ast;
+    bool own = tsm_parse_query(c->text, &ast, NULL) != TSM_OK || ast.nstatements != 1 ||
+               tsm_statement_deletes(&ast.statements[0]) ||
+               ast.statements[0].kind == TSM_STATEMENT_DROP_SHARD;
+    tsm_ast_release(&ast);
+    return own;
+}
