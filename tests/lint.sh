@@ -90,8 +90,8 @@ no_circles() {
 }
 
 one_mechanism() {
-    git grep -nE 'pthread_(create|join)\(|\b(nano|u)?sleep\(' -- 'lib/*.c' 'cmd/*.c' |
-        grep -vE '^lib/base/(job|wait)\.c:' | none
+    git grep -nE 'pthread_(create|join)\(|\b(nano|u)?sleep\(|# TYPE' -- 'lib/*.c' 'cmd/*.c' |
+        grep -vE '^lib/base/(job|wait|metric)\.c:' | none
 }
 
 banned_last() {
@@ -162,7 +162,7 @@ check "shellcheck finds nothing" scripts
 check "the Python linter finds nothing" python_scripts
 check "includes run one way through the layers" layers
 check "calls between files run one way" no_circles
-check "threads and sleeps go through lib/base" one_mechanism
+check "threads, sleeps and metrics go through lib/base" one_mechanism
 check "base/banned.h is included last" banned_last
 check "every C file opens with what it holds" opening_comment
 check "files are short" short_files

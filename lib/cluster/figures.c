@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/metric.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "cluster/ingress.h"
@@ -13,7 +14,7 @@
 
 /* A figure, by the names that it has in both forms. */
 struct figure {
-    const char *group, *name, *kind, *help;
+    const char *group, *name, *help;
     uint64_t value;
 };
 
@@ -32,55 +33,47 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
     pthread_mutex_unlock(&n->flow);
     struct tsm_stores_figures stores = tsm_stores_figures(n->stores);
     size_t i = 0;
-#define FIGURE(group, name, kind, help, value) \
-    f[i++] = (struct figure){group, name, kind, help, value}
-    FIGURE("write", "requests_total", "counter", "writes taken in", atomic_load(&n->counts.writes));
-    FIGURE("write", "rows_total", "counter", "rows in them", atomic_load(&n->counts.rows));
-    FIGURE("write", "values_total", "counter", "values in them", atomic_load(&n->counts.values));
-    FIGURE("write", "rejected_total", "counter", "rows that could not be stored",
+#define FIGURE(group, name, help, value) f[i++] = (struct figure){group, name, help, value}
+    FIGURE("write", "requests_total", "writes taken in", atomic_load(&n->counts.writes));
+    FIGURE("write", "rows_total", "rows in them", atomic_load(&n->counts.rows));
+    FIGURE("write", "values_total", "values in them", atomic_load(&n->counts.values));
+    FIGURE("write", "rejected_total", "rows that could not be stored",
            atomic_load(&n->counts.rejected));
-    FIGURE("write", "refused_total", "counter", "writes not taken in",
-           atomic_load(&n->counts.refused));
-    FIGURE("write", "failed_total", "counter", "writes that failed",
-           atomic_load(&n->counts.failed));
-    FIGURE("write", "pending_bytes", "gauge", "of writes on their way", pending);
-    FIGURE("engine", "rows_total", "counter", "rows stored", engine.rows);
-    FIGURE("engine", "values_total", "counter", "values stored", engine.points);
-    FIGURE("engine", "late_values_total", "counter", "values that went to out-of-order files",
-           engine.late);
-    FIGURE("engine", "series", "gauge", "series written to since the start, about", engine.series);
-    FIGURE("engine", "files_total", "counter", "files written", engine.files);
-    FIGURE("engine", "file_bytes_total", "counter", "bytes of them", engine.file_bytes);
-    FIGURE("engine", "waits_total", "counter", "times that writing waited for a flush",
-           engine.waits);
-    FIGURE("engine", "compactions_total", "counter", "compactions run by the daemon",
+    FIGURE("write", "refused_total", "writes not taken in", atomic_load(&n->counts.refused));
+    FIGURE("write", "failed_total", "writes that failed", atomic_load(&n->counts.failed));
+    FIGURE("write", "pending_bytes", "of writes on their way", pending);
+    FIGURE("engine", "rows_total", "rows stored", engine.rows);
+    FIGURE("engine", "values_total", "values stored", engine.points);
+    FIGURE("engine", "late_values_total", "values that went to out-of-order files", engine.late);
+    FIGURE("engine", "series", "series written to since the start, about", engine.series);
+    FIGURE("engine", "files_total", "files written", engine.files);
+    FIGURE("engine", "file_bytes_total", "bytes of them", engine.file_bytes);
+    FIGURE("engine", "waits_total", "times that writing waited for a flush", engine.waits);
+    FIGURE("engine", "compactions_total", "compactions run by the daemon",
            atomic_load(&n->counts.compactions));
-    FIGURE("engine", "exchanges_total", "counter", "times a shard got the files of another member",
+    FIGURE("engine", "exchanges_total", "times a shard got the files of another member",
            atomic_load(&n->counts.exchanged));
-    FIGURE("scrub", "files_total", "counter", "files read again, to see whether they are sound",
+    FIGURE("scrub", "files_total", "files read again, to see whether they are sound",
            atomic_load(&n->counts.scrubbed));
-    FIGURE("scrub", "damaged_total", "counter", "those that were damaged",
-           atomic_load(&n->counts.damaged));
-    FIGURE("stores", "listed", "gauge", "machines that keep finished files", stores.listed);
-    FIGURE("stores", "silent", "gauge", "those that do not answer", stores.silent);
-    FIGURE("stores", "missing_copies", "gauge", "of files, as the leader has counted them",
-           stores.missing);
-    FIGURE("raft", "writable", "gauge", "whether the log can be written", raft.writable);
-    FIGURE("raft", "term", "gauge", "current term", raft.term);
-    FIGURE("raft", "level", "gauge", "what entries do, by the versions of all members",
+    FIGURE("scrub", "damaged_total", "those that were damaged", atomic_load(&n->counts.damaged));
+    FIGURE("stores", "listed", "machines that keep finished files", stores.listed);
+    FIGURE("stores", "silent", "those that do not answer", stores.silent);
+    FIGURE("stores", "missing_copies", "of files, as the leader has counted them", stores.missing);
+    FIGURE("raft", "writable", "whether the log can be written", raft.writable);
+    FIGURE("raft", "term", "current term", raft.term);
+    FIGURE("raft", "level", "what entries do, by the versions of all members",
            atomic_load(&n->level));
-    FIGURE("raft", "committed_index", "gauge", "last entry committed", raft.committed);
-    FIGURE("raft", "snapshot_index", "gauge", "last entry in the snapshot", raft.checkpoint);
-    FIGURE("raft", "entries_total", "counter", "entries committed", raft.entries);
-    FIGURE("raft", "entry_bytes_total", "counter", "bytes of them", raft.bytes);
-    FIGURE("raft", "log_writes_total", "counter", "times the log was written", raft.writes);
-    FIGURE("raft", "log_failures_total", "counter", "times the log had to be opened anew",
-           raft.failures);
-    FIGURE("raft", "snapshots_total", "counter", "snapshots stored", raft.checkpoints);
-    FIGURE("raft", "log_memory_bytes", "gauge", "of entries that no snapshot has", raft.log_bytes);
-    FIGURE("raft", "replayed_total", "counter", "entries replayed at the start",
+    FIGURE("raft", "committed_index", "last entry committed", raft.committed);
+    FIGURE("raft", "snapshot_index", "last entry in the snapshot", raft.checkpoint);
+    FIGURE("raft", "entries_total", "entries committed", raft.entries);
+    FIGURE("raft", "entry_bytes_total", "bytes of them", raft.bytes);
+    FIGURE("raft", "log_writes_total", "times the log was written", raft.writes);
+    FIGURE("raft", "log_failures_total", "times the log had to be opened anew", raft.failures);
+    FIGURE("raft", "snapshots_total", "snapshots stored", raft.checkpoints);
+    FIGURE("raft", "log_memory_bytes", "of entries that no snapshot has", raft.log_bytes);
+    FIGURE("raft", "replayed_total", "entries replayed at the start",
            atomic_load(&n->counts.replayed));
-    FIGURE("raft", "changes_total", "counter", "statements that changed something",
+    FIGURE("raft", "changes_total", "statements that changed something",
            atomic_load(&n->counts.changes));
 #undef FIGURE
     return i;
@@ -90,12 +83,12 @@ void tsm_node_metrics(void *node, struct tsm_buf *out)
 {
     struct figure f[FIGURES];
     size_t n = collect(node, f);
-    for (size_t i = 0; i < n; i++)
-        tsm_buf_printf(out,
-                       "# HELP tsmkit_%s_%s %s\n# TYPE tsmkit_%s_%s %s\n"
-                       "tsmkit_%s_%s %" PRIu64 "\n",
-                       f[i].group, f[i].name, f[i].help, f[i].group, f[i].name, f[i].kind,
-                       f[i].group, f[i].name, f[i].value);
+    for (size_t i = 0; i < n; i++) {
+        char prefix[32];
+        const struct tsm_metric m = {f[i].name, f[i].help, (double)f[i].value};
+        snprintf(prefix, sizeof prefix, "tsmkit_%s_", f[i].group);
+        tsm_metrics_print(out, (struct tsm_metrics){prefix, NULL, NULL, &m, 1, 1});
+    }
     if (((struct tsm_data_node *)node)->service.enter)
         tsm_node_group_metrics(node, out);
 }

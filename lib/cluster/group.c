@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "base/group_id.h"
+#include "base/metric.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
@@ -207,40 +208,30 @@ void tsm_node_raise_level(struct tsm_data_node *n)
 
 void tsm_node_group_metrics(struct tsm_data_node *n, struct tsm_buf *out)
 {
-    enum { UP, LEADER, VOTER, ENTRIES, BYTES, SECONDS, FSYNC, SKEW, UNDONE, FIGURES };
-    static const struct {
-        const char *name, *help;
-    } figures[FIGURES] = {
-        [UP] = {"up", "whether the member was heard in the last 3 seconds"},
-        [LEADER] = {"leader", "whether it leads"},
-        [VOTER] = {"voter", "whether it has a vote"},
-        [ENTRIES] = {"applied_index", "last entry that it has applied"},
-        [BYTES] = {"behind_bytes", "of entries that it has not applied"},
-        [SECONDS] = {"behind_seconds", "since it had applied everything"},
-        [FSYNC] = {"fsync_age_seconds", "since its log was last durable"},
-        [SKEW] = {"clock_skew_seconds", "how much its clock is ahead of this node's"},
-        [UNDONE] = {"delete_waits_seconds", "since it cannot finish a delete; 0: it can"},
-    };
+    enum { COLUMNS = 9 };
+    struct tsm_metric cells[TSM_RAFT_MEMBERS_MOST * COLUMNS];
+    const char *names[TSM_RAFT_MEMBERS_MOST];
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
-    for (size_t f = 0; f < FIGURES; f++) {
-        tsm_buf_printf(out, "# HELP tsmkit_member_%s %s\n# TYPE tsmkit_member_%s gauge\n",
-                       figures[f].name, figures[f].help, figures[f].name);
-        for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
-            const struct tsm_raft_group_member *m = &members[i];
-            const double values[FIGURES] = {
-                [UP] = m->heard_ms >= 0 && m->heard_ms <= TSM_MEMBER_SILENT_MS,
-                [LEADER] = m->leads,
-                [VOTER] = m->role == TSM_RAFT_VOTER,
-                [ENTRIES] = (double)m->report.applied,
-                [BYTES] = (double)m->report.behind_bytes,
-                [SECONDS] = (double)m->report.behind_ms / 1e3,
-                [FSYNC] = (double)m->report.durable_ms / 1e3,
-                [SKEW] = (double)m->skew_ms / 1e3,
-                [UNDONE] = (double)m->report.undone_ms / 1e3,
-            };
-            tsm_buf_printf(out, "tsmkit_member_%s{member=\"%s\"} %.15g\n", figures[f].name,
-                           m->address, values[f]);
-        }
+    count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
+    for (size_t i = 0; i < count; i++) {
+        const struct tsm_raft_group_member *m = &members[i];
+        const struct tsm_metric row[COLUMNS] = {
+            {"up", "whether the member was heard in the last 3 seconds",
+             m->heard_ms >= 0 && m->heard_ms <= TSM_MEMBER_SILENT_MS},
+            {"leader", "whether it leads", m->leads},
+            {"voter", "whether it has a vote", m->role == TSM_RAFT_VOTER},
+            {"applied_index", "last entry that it has applied", m->report.applied},
+            {"behind_bytes", "of entries that it has not applied", m->report.behind_bytes},
+            {"behind_seconds", "since it had applied everything", m->report.behind_ms / 1e3},
+            {"fsync_age_seconds", "since its log was last durable", m->report.durable_ms / 1e3},
+            {"clock_skew_seconds", "how much its clock is ahead of this node's", m->skew_ms / 1e3},
+            {"delete_waits_seconds", "since it cannot finish a delete; 0: it can",
+             m->report.undone_ms / 1e3},
+        };
+        memcpy(cells + i * COLUMNS, row, sizeof row);
+        names[i] = m->address;
     }
+    tsm_metrics_print(
+        out, (struct tsm_metrics){"tsmkit_member_", "member", names, cells, count, COLUMNS});
 }

@@ -12,6 +12,7 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "base/metric.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
@@ -430,34 +431,27 @@ static int service_health(void *proxy, struct tsm_err *err)
 
 static void service_metrics(void *proxy, struct tsm_buf *out)
 {
-    enum { UP, PENDING, SPOOL, PARCELS, REJECTED, DAMAGED, FIGURES };
-    static const struct {
-        const char *name, *type, *help;
-    } figures[FIGURES] = {
-        [UP] = {"up", "gauge", "whether the server takes writes"},
-        [PENDING] = {"pending_bytes", "gauge", "of points in memory, on their way"},
-        [SPOOL] = {"spool_bytes", "gauge", "on disk, for a server that did not answer"},
-        [PARCELS] = {"spool_writes", "gauge", "the same as a number of writes"},
-        [REJECTED] = {"rejected_total", "counter", "points out of the spool that it refused"},
-        [DAMAGED] = {"spool_damaged_total", "counter", "stretches of the spool"},
-    };
+    enum { COLUMNS = 6 };
+    struct tsm_metric cells[LANES_MOST * COLUMNS];
+    const char *names[LANES_MOST];
     const struct tsm_lane *lanes[LANES_MOST];
-    size_t n = list_lanes(proxy, lanes);
-    for (size_t f = 0; f < FIGURES; f++) {
-        tsm_buf_printf(out, "# HELP tsmkit_proxy_%s %s\n# TYPE tsmkit_proxy_%s %s\n",
-                       figures[f].name, figures[f].help, figures[f].name, figures[f].type);
-        for (size_t i = 0; i < n; i++) {
-            struct tsm_queue_state s;
-            tsm_queue_state(lanes[i]->queue, &s);
-            const uint64_t values[FIGURES] = {
-                [UP] = !s.away,          [PENDING] = s.pending_bytes,
-                [SPOOL] = s.spool_bytes, [PARCELS] = s.spool_parcels,
-                [REJECTED] = s.rejected, [DAMAGED] = s.damaged,
-            };
-            tsm_buf_printf(out, "tsmkit_proxy_%s{server=\"%s\"} %" PRIu64 "\n", figures[f].name,
-                           tsm_target_name(lanes[i]->target), values[f]);
-        }
+    size_t count = list_lanes(proxy, lanes);
+    for (size_t i = 0; i < count; i++) {
+        struct tsm_queue_state s;
+        tsm_queue_state(lanes[i]->queue, &s);
+        const struct tsm_metric row[COLUMNS] = {
+            {"up", "whether the server takes writes", !s.away},
+            {"pending_bytes", "of points in memory, on their way", s.pending_bytes},
+            {"spool_bytes", "on disk, for a server that did not answer", s.spool_bytes},
+            {"spool_writes", "the same as a number of writes", s.spool_parcels},
+            {"rejected_total", "points out of the spool that it refused", s.rejected},
+            {"spool_damaged_total", "stretches of the spool", s.damaged},
+        };
+        memcpy(cells + i * COLUMNS, row, sizeof row);
+        names[i] = tsm_target_name(lanes[i]->target);
     }
+    tsm_metrics_print(
+        out, (struct tsm_metrics){"tsmkit_proxy_", "server", names, cells, count, COLUMNS});
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/metric.h"
 #include "base/time.h"
 #include "net/api/call.h"
 #include "net/api/routes.h"
@@ -32,15 +33,6 @@ static double cpu_seconds(void)
                : 0;
 }
 
-static void metric(struct tsm_buf *out, const char *name, const char *type, const char *help,
-                   double value)
-{
-    char text[TSM_NUM_MAX];
-    tsm_buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n%s ", name, help, name, type, name);
-    tsm_buf_add(out, text, tsm_format_float_g(text, value));
-    tsm_buf_byte(out, '\n');
-}
-
 static uint64_t load(const atomic_ullong *v)
 {
     return atomic_load_explicit(v, memory_order_relaxed);
@@ -60,63 +52,49 @@ void tsm_api_metrics(struct tsm_request *r)
     struct tsm_buf *out = &r->text;
     tsm_request_status(r, MHD_HTTP_OK);
     r->type = "text/plain; version=0.0.4; charset=utf-8";
-    const struct {
-        const char *name, *help;
-        double value;
-        bool gauge;
-    } figures[] = {
-        {"tsm_http_requests_total", "Requests.", (double)load(&http->requests), false},
-        {"tsm_http_query_requests_total", "Requests for /query.", (double)load(&c->query_requests),
-         false},
-        {"tsm_http_write_requests_total", "Requests for /write.", (double)load(&c->write_requests),
-         false},
-        {"tsm_http_ping_requests_total", "Requests for /ping.", (double)load(&c->ping_requests),
-         false},
+    const struct tsm_metric figures[] = {
+        {"tsm_http_requests_total", "Requests.", load(&http->requests)},
+        {"tsm_http_query_requests_total", "Requests for /query.", load(&c->query_requests)},
+        {"tsm_http_write_requests_total", "Requests for /write.", load(&c->write_requests)},
+        {"tsm_http_ping_requests_total", "Requests for /ping.", load(&c->ping_requests)},
         {"tsm_http_prometheus_write_requests_total", "Requests for remote write.",
-         (double)load(&c->prometheus_writes), false},
+         load(&c->prometheus_writes)},
         {"tsm_http_prometheus_read_requests_total", "Requests for remote read.",
-         (double)load(&c->prometheus_reads), false},
-        {"tsm_http_write_bytes_total", "Bytes of line protocol, unpacked.",
-         (double)load(&c->write_bytes), false},
+         load(&c->prometheus_reads)},
+        {"tsm_http_write_bytes_total", "Bytes of line protocol, unpacked.", load(&c->write_bytes)},
         {"tsm_http_query_response_bytes_total", "Bytes of answers, before packing.",
-         (double)load(&c->query_bytes), false},
-        {"tsm_http_points_written_total", "Points that were stored.",
-         (double)load(&c->points_written), false},
+         load(&c->query_bytes)},
+        {"tsm_http_points_written_total", "Points that were stored.", load(&c->points_written)},
         {"tsm_http_points_dropped_total", "Points of a partial write that were not stored.",
-         (double)load(&c->points_dropped), false},
-        {"tsm_http_points_failed_total", "Points of writes that failed.",
-         (double)load(&c->points_failed), false},
+         load(&c->points_dropped)},
+        {"tsm_http_points_failed_total", "Points of writes that failed.", load(&c->points_failed)},
         {"tsm_http_auth_failures_total", "Requests with wrong credentials.",
-         (double)load(&c->auth_failures), false},
-        {"tsm_http_client_errors_total", "Answers with status 4xx.",
-         (double)load(&http->client_errors), false},
-        {"tsm_http_server_errors_total", "Answers with status 5xx.",
-         (double)load(&http->server_errors), false},
+         load(&c->auth_failures)},
+        {"tsm_http_client_errors_total", "Answers with status 4xx.", load(&http->client_errors)},
+        {"tsm_http_server_errors_total", "Answers with status 5xx.", load(&http->server_errors)},
         {"tsm_http_busy_total", "Requests that were asked to come again.",
-         (double)load(&http->refused_busy), false},
+         load(&http->refused_busy)},
         {"tsm_http_request_seconds_total", "Time spent on requests.",
-         (double)load(&http->request_nanoseconds) / 1e9, false},
+         load(&http->request_nanoseconds) / 1e9},
         {"tsm_http_query_seconds_total", "Time spent on queries.",
-         (double)load(&c->query_nanoseconds) / 1e9, false},
+         load(&c->query_nanoseconds) / 1e9},
         {"tsm_http_write_seconds_total", "Time spent on writes.",
-         (double)load(&c->write_nanoseconds) / 1e9, false},
-        {"tsm_http_requests_active", "Requests under way.", (double)load(&http->requests_active),
-         true},
-        {"tsm_http_writes_active", "Writes under way.", (double)load(&c->writes_active), true},
+         load(&c->write_nanoseconds) / 1e9},
+        {"tsm_http_requests_active", "Requests under way.", load(&http->requests_active)},
+        {"tsm_http_writes_active", "Writes under way.", load(&c->writes_active)},
         {"tsm_http_body_bytes", "Memory of bodies that are being received.",
-         (double)load(&http->body_bytes), true},
+         load(&http->body_bytes)},
         {"tsm_request_memory_bytes", "Memory of all requests: bodies, queries and answers.",
-         (double)memory_held(api), true},
+         (double)memory_held(api)},
         {"tsm_queries_active", "Queries that run.",
-         api->service->tasks ? (double)tsm_tasks_count(api->service->tasks) : 0, true},
-        {"process_resident_memory_bytes", "Resident memory.", (double)resident_bytes(), true},
-        {"process_cpu_seconds_total", "CPU time, user and system.", cpu_seconds(), false},
+         api->service->tasks ? (double)tsm_tasks_count(api->service->tasks) : 0},
+        {"process_resident_memory_bytes", "Resident memory.", (double)resident_bytes()},
+        {"process_cpu_seconds_total", "CPU time, user and system.", cpu_seconds()},
         {"process_start_time_seconds", "Start of the server, since 1970.",
-         (double)api->started / 1e9, true},
+         (double)api->started / 1e9},
     };
-    for (size_t i = 0; i < sizeof figures / sizeof *figures; i++)
-        metric(out, figures[i].name, figures[i].gauge ? "gauge" : "counter", figures[i].help,
-               figures[i].value);
+    size_t n = sizeof figures / sizeof *figures;
+    tsm_metrics_print(out, (struct tsm_metrics){"", NULL, NULL, figures, 1, n});
     if (api->service->metrics)
         api->service->metrics(api->service->ctx, out);
 }

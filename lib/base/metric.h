@@ -1,0 +1,23 @@
+/* base/metric.h: prints a table of metrics in the text format of Prometheus. */
+#ifndef TSM_BASE_METRIC_H
+#define TSM_BASE_METRIC_H
+
+#include "base/buf.h"
+
+struct tsm_metric {
+    const char *name, *help; /* a name that ends in _total is a counter, others are gauges */
+    double value;
+};
+
+/* A row has the metrics of one instance, such as a member. All rows have the same names. */
+struct tsm_metrics {
+    const char *prefix;           /* of every name */
+    const char *label;            /* that tells instances apart; NULL: there is one row */
+    const char *const *instances; /* its value for each row */
+    const struct tsm_metric *cells;
+    size_t rows, columns;
+};
+
+void tsm_metrics_print(struct tsm_buf *out, struct tsm_metrics t);
+
+#endif
