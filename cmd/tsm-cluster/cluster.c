@@ -28,14 +28,6 @@ const char *tsm_cluster_text(const json_t *object, const char *name)
     return text ? text : "-";
 }
 
-static int take(void *ctx, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)type;
-    (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int send_request(const struct tsm_cluster *c, struct tsm_client_request *r, int64_t timeout,
                         struct tsm_buf *out, struct tsm_err *err)
 {
@@ -48,7 +40,7 @@ static int send_request(const struct tsm_cluster *c, struct tsm_client_request *
         rc = tsm_err_set(err, TSM_EBUSY,
                          "no daemon works on %s: start it, or name another member with --host",
                          c->common.data);
-    r->take = take;
+    r->take = tsm_client_collect;
     r->ctx = out ? out : &ignored;
     if (rc == TSM_OK)
         rc = tsm_client_do(client, r, &status, &text, err);

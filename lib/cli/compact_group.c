@@ -12,14 +12,6 @@
 
 #define PATIENCE (3 * TSM_SEC) /* for a daemon that says whether it has peers */
 
-static int take(void *ctx, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)type;
-    (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int ask(struct tsm_compact *c, struct tsm_str line, struct tsm_buf *answer, long *status,
                struct tsm_err *err)
 {
@@ -33,7 +25,7 @@ static int ask(struct tsm_compact *c, struct tsm_str line, struct tsm_buf *answe
                                    .parameters = parameters,
                                    .nparameters = 2,
                                    .body = line,
-                                   .take = take,
+                                   .take = tsm_client_collect,
                                    .ctx = answer};
     int rc = tsm_client_do(c->group, &r, status, &text, err);
     if (rc == TSM_OK && line.n && *status / 100 != 2)

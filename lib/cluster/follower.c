@@ -54,14 +54,6 @@ static uint64_t own_id(const struct tsm_data_node *n)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
-                struct tsm_err *err)
-{
-    (void)content_type, (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 /* TSM_EQUERY: the first group refuses it. */
 static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                 const struct tsm_client_parameter *parameters, size_t n, struct tsm_buf *answer,
@@ -73,7 +65,7 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                                    .parameters = parameters,
                                    .nparameters = n,
                                    .body = body,
-                                   .take = take,
+                                   .take = tsm_client_collect,
                                    .ctx = answer};
     int rc = tsm_target_change(f->first, &r, &a, err);
     if (rc == TSM_OK && a.status / 100 != 2)

@@ -9,13 +9,6 @@
 
 #define WORD "read "
 
-static int take(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int read_object(const struct tsm_fs *fs, struct tsm_str question, struct tsm_err *err)
 {
     struct tsm_buf byte = {0};
@@ -28,7 +21,7 @@ static int read_object(const struct tsm_fs *fs, struct tsm_str question, struct 
         *space = '\0';
     int rc = tsm_pool_open(&opt, &pool, err);
     if (rc == TSM_OK)
-        rc = pool->get(pool, object, 0, 1, take, &byte, err);
+        rc = pool->get(pool, object, 0, 1, tsm_pool_collect, &byte, err);
     tsm_pool_free(pool);
     tsm_buf_release(&byte);
     tsm_free(object);
@@ -58,7 +51,8 @@ static int ask_member(struct tsm_data_node *n, const struct tsm_raft_group_membe
     bool heard = m->heard_ms >= 0 && m->heard_ms <= TSM_MEMBER_SILENT_MS;
     int rc = TSM_OK;
     if (!heard ||
-        tsm_raft_ask_member(n->raft, m->address, question, take, &answer, NULL) != TSM_OK ||
+        tsm_raft_ask_member(n->raft, m->address, question, tsm_pool_collect, &answer, NULL) !=
+            TSM_OK ||
         !answer.len)
         tsm_buf_printf(silent, " %s", m->address);
     else if (answer.data[0] != '+')

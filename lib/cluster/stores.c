@@ -10,6 +10,7 @@
 #include "base/parallel.h"
 #include "base/time.h"
 #include "cluster/follower.h"
+#include "pool/pool.h"
 #include "pool/store_order.h"
 #include "pool/store_repair.h"
 #include "result/cell_text.h"
@@ -464,13 +465,6 @@ struct tsm_stores_figures tsm_stores_figures(struct tsm_stores *s)
     return f;
 }
 
-static int add_text(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int find_file(void *ctx, const char *name, const struct tsm_store_object *o,
                      struct tsm_err *err)
 {
@@ -486,7 +480,7 @@ static int check_old_files(struct tsm_stores *s, struct tsm_store_client *c, con
                            struct tsm_err *err)
 {
     struct tsm_buf list = {0};
-    struct tsm_store_range all = {.size = TSM_POOL_TO_END, .take = add_text, .ctx = &list};
+    struct tsm_store_range all = {.size = TSM_POOL_TO_END, .take = tsm_pool_collect, .ctx = &list};
     bool listed = false, any = false;
     pthread_mutex_lock(&s->mutex);
     for (size_t i = 0; i < s->n; i++)

@@ -96,13 +96,6 @@ static int write_lines(struct part *p, struct tsm_str lines, struct tsm_err *err
 
 /* ---- what comes meanwhile -------------------------------------------------------------------- */
 
-static int take(void *ctx, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)type, (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int ask_once(struct part *p, const char *what, struct tsm_buf *out, struct tsm_err *err)
 {
     const struct tsm_move *m = p->move;
@@ -114,7 +107,7 @@ static int ask_once(struct part *p, const char *what, struct tsm_buf *out, struc
     struct tsm_client_request r = {.path = "/cluster/tap",
                                    .parameters = parameters,
                                    .nparameters = 5,
-                                   .take = take,
+                                   .take = tsm_client_collect,
                                    .ctx = out};
     struct tsm_buf text = {0};
     long status;

@@ -204,3 +204,10 @@ int tsm_pool_get_bytes(struct tsm_pool *p, const char *name, size_t limit, struc
     tsm_buf_reset(out);
     return p->get(p, name, 0, TSM_POOL_TO_END, take_small, &s, err);
 }
+
+int tsm_pool_collect(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    (void)err;
+    tsm_buf_add(ctx, p, n);
+    return TSM_OK;
+}

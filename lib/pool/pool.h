@@ -124,6 +124,8 @@ void tsm_pool_free(struct tsm_pool *p); /* NULL is allowed */
 void tsm_pool_add_part(struct tsm_buf *name, struct tsm_str text);
 /* The text that the part stands for. False: it stands for none. */
 bool tsm_pool_read_part(struct tsm_str part, struct tsm_buf *text);
+/* Appends the bytes to ctx, a struct tsm_buf. */
+tsm_pool_take_fn tsm_pool_collect;
 /* put() and get() for small objects. get() refuses more than `limit` bytes. */
 int tsm_pool_put_bytes(struct tsm_pool *p, const char *name, struct tsm_str bytes,
                        struct tsm_err *err);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "pool/pool.h"
 #include "pool/store_token.h"
 #include "base/banned.h"
 
@@ -250,17 +251,10 @@ int tsm_store_get(struct tsm_store_client *c, const char *name, struct tsm_store
     return rc;
 }
 
-static int add_bytes(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 int tsm_store_ask(struct tsm_store_client *c, struct tsm_str question, struct tsm_buf *answer,
                   struct tsm_err *err)
 {
-    struct tsm_store_range all = {.size = TSM_POOL_TO_END, .take = add_bytes, .ctx = answer};
+    struct tsm_store_range all = {.size = TSM_POOL_TO_END, .take = tsm_pool_collect, .ctx = answer};
     struct tsm_map_file m = bytes_as_file(question);
     struct request r = {.c = c, .method = "POST", .path = "/scan", .body = &m, .range = &all};
     return run(&r, err);

@@ -33,20 +33,12 @@ struct tsm_catalog {
 
 /* ---- a group --------------------------------------------------------------------------------- */
 
-static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
-                struct tsm_err *err)
-{
-    (void)content_type, (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 /* Asks, and gives the body of the answer. */
 static int ask(struct tsm_target *t, struct tsm_client_request *r, struct tsm_buf *body,
                struct tsm_err *err)
 {
     struct tsm_target_answer a = {0};
-    r->take = take;
+    r->take = tsm_client_collect;
     r->ctx = body;
     int rc = tsm_target_ask(t, r, &a, err);
     if (rc == TSM_OK && a.status / 100 != 2)

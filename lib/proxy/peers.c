@@ -32,19 +32,11 @@ struct tsm_peers {
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
-                struct tsm_err *err)
-{
-    (void)content_type, (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static void look_at(struct tsm_peers *p, struct peer *peer)
 {
     struct tsm_buf body = {0};
     struct tsm_client_request r = {
-        .path = "/proxy/status", .get = true, .take = take, .ctx = &body};
+        .path = "/proxy/status", .get = true, .take = tsm_client_collect, .ctx = &body};
     struct tsm_target_answer a = {0};
     struct tsm_err err;
     int rc = tsm_target_ask(peer->target, &r, &a, &err);

@@ -33,13 +33,6 @@ struct call {
     struct tsm_buf answer; /* the body, or the text of an error; the caller releases it */
 };
 
-static int take(void *ctx, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)type, (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int ask(const char *dir, struct call *c, struct tsm_err *err)
 {
     struct tsm_buf url = {0}, text = {0};
@@ -47,7 +40,7 @@ static int ask(const char *dir, struct call *c, struct tsm_err *err)
     struct tsm_client_request r = {.path = c->path,
                                    .parameters = c->parameters,
                                    .nparameters = !!c->parameters[0].name + !!c->parameters[1].name,
-                                   .take = take,
+                                   .take = tsm_client_collect,
                                    .ctx = &c->answer};
     bool lives;
     int rc = tsm_daemon_find(dir, &lives, &url, err);

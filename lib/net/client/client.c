@@ -409,3 +409,10 @@ int tsm_client_is_tsmkit(struct tsm_client *c, bool *is, struct tsm_err *err)
     *is = c->tsmkit;
     return TSM_OK;
 }
+
+int tsm_client_collect(void *ctx, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    (void)type, (void)err;
+    tsm_buf_add(ctx, p, n);
+    return TSM_OK;
+}

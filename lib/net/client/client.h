@@ -75,6 +75,9 @@ struct tsm_client_request {
     struct tsm_query_control *control;
 };
 
+/* A `take` that appends the body to ctx, a struct tsm_buf. */
+int tsm_client_collect(void *ctx, const char *type, const uint8_t *p, size_t n,
+                       struct tsm_err *err);
 /* *status is the answer's; of one other than 2xx the error text is in *text (the member "error" of
  * its JSON, or its beginning). TSM_EBUSY when the server cannot be reached, TSM_EUNKNOWN when it
  * may have the request and did not answer. */

@@ -98,14 +98,6 @@ static int failure_in_results(const struct tsm_remote_writer *w, struct tsm_err 
     return rc;
 }
 
-static int take_results(void *ctx, const char *type, const uint8_t *p, size_t n,
-                        struct tsm_err *err)
-{
-    (void)type, (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str statement,
                                 struct tsm_err *err)
 {
@@ -114,7 +106,7 @@ int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str stat
                                    .parameters = &q,
                                    .nparameters = 1,
                                    .form = true,
-                                   .take = take_results,
+                                   .take = tsm_client_collect,
                                    .ctx = &w->text};
     long status;
     int rc = tsm_client_do(w->client, &r, &status, &w->text, err);

@@ -136,19 +136,12 @@ struct object_end {
     struct tsm_buf bytes;
 };
 
-static int take_bytes(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
-{
-    (void)err;
-    tsm_buf_add(ctx, p, n);
-    return TSM_OK;
-}
-
 static int read_back_to(struct object_end *e, uint64_t from, struct tsm_err *err)
 {
     struct tsm_buf more = {0};
     if (from >= e->from)
         return TSM_OK;
-    int rc = e->pool->get(e->pool, e->name, from, e->from - from, take_bytes, &more, err);
+    int rc = e->pool->get(e->pool, e->name, from, e->from - from, tsm_pool_collect, &more, err);
     tsm_buf_str(&more, tsm_buf_view(&e->bytes));
     tsm_buf_release(&e->bytes);
     e->bytes = more;
