@@ -4,6 +4,7 @@
 set -u
 command -v "$1" && exit
 to=${BUILD:-$(cd "$(dirname "$0")/.." && pwd)/build}/$1
+exec 9<"$0" && flock 9 # tests side by side install it once
 if [ ! -x "$to/bin/$1" ] && command -v micromamba >/dev/null; then
     timeout 300 micromamba create -q -y -p "$to" -c conda-forge "$2" </dev/null >&2
 fi

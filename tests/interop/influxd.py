@@ -16,8 +16,8 @@ import http.client
 import os
 import shutil
 import signal
-import socket
 import subprocess
+import sys
 import time
 import urllib.parse
 
@@ -63,9 +63,8 @@ _running = []
 
 
 def _free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+    script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../free_ports.py")
+    return int(subprocess.check_output([sys.executable, script, "1"]))
 
 
 def _die_with_parent():
