@@ -3,18 +3,19 @@
 #   make              build the programs
 #   make demo         install what is missing, build, run the main job on generated data
 #   make test         install what the tests need, run all of them; LINT=yes: and make lint
+#   make check        the quick part of them
 #   make unit     one suite of them; also: make tools, make interop, make page, make lifecycle
 #   make torture  loss of power, kill -9, full disks, no memory, random requests: TORTURE_CUTS, TORTURE_SECONDS,
 #                 TORTURE_REQUESTS; runs of the lifecycle test: TORTURE_RUNS (long)
 #   make bench        compare with influxd, VictoriaMetrics and DuckDB (long)
 #   make fuzz         fuzz every format for FUZZ_SECONDS each (default 600)
-#   make lint         clang-format, cppcheck, shellcheck, ruff or pyflakes, includes and options
+#   make lint         formatting, linters, and the rules for includes and calls
 #   make install      DESTDIR, PREFIX, SYSCONFDIR; make uninstall
 #   make deb          Debian packages, for the Debian that this runs on
 #   make test-deb     builds, installs and removes them in bare roots of Debian 12 and 13 (long, as root)
 #   make clean
 #
-# SANITIZER=address,undefined works with every target.
+# SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 
 VERSION = 0.3.0
 PREFIX ?= /usr/local
@@ -22,6 +23,7 @@ DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc
 SANITIZER ?=
 LINT =
+TESTS =
 FUZZ_SECONDS ?= 600
 TORTURE_CUTS ?= 10000
 TORTURE_SECONDS ?= 120
@@ -73,10 +75,13 @@ BENCH_TOOLS := $(patsubst tests/bench/%.c,%,$(sort $(wildcard tests/bench/*.c)))
 # For a make that this one starts: as many jobs as CPUs, unless -j was given.
 PARALLEL = $(if $(findstring j,$(firstword -$(MAKEFLAGS))),,-j$(shell nproc))
 
+# $(call brief,WORD) before a command prints the word and the target instead.
+brief = $(if $(filter 1,$(V)),,@$(if $(findstring s,$(firstword -$(MAKEFLAGS))),,echo '  $(1) $@';))
+
 LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
-.PHONY: all demo test unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
+.PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
 	releases lifecycle deb test-deb clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
 .DELETE_ON_ERROR:
 .SECONDARY:
@@ -85,20 +90,20 @@ all: $(PROGRAMS:%=$(BUILD)/%)
 
 $(BUILD)/%.o: %.c Makefile | $(LIBRAFT)
 	@mkdir -p $(@D)
-	$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(call brief,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
 $(LIB): $(LIB_OBJECTS)
 	@rm -f $@
-	$(AR) rcs $@ $^
+	$(call brief,AR)$(AR) rcs $@ $^
 
 objects_of = $(patsubst %.c,$(BUILD)/%.o,$(sort $(wildcard cmd/$(1)/*.c)))
 .SECONDEXPANSION:
 $(PROGRAMS:%=$(BUILD)/%): $(BUILD)/%: $$(call objects_of,$$*) $(LIB)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 $(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(UNIT_SUPPORT:%.c=$(BUILD)/%.o) $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
+	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
 # A group with simulated threads, clocks, memory and network.
 WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthread_join pthread_mutex_init pthread_mutex_destroy \
@@ -115,11 +120,11 @@ $(BUILD)/tests/world/%.o: override CPPFLAGS += -Itests/unit -Itests/torture
 $(BUILD)/unit/test_world: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/world/*.c) tests/unit/power_fs.c tests/unit/power_cut.c \
 	tests/torture/odd_snappy.c) $(filter-out %/main.o,$(call objects_of,tsm-cluster)) $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) $(WORLD_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS) -lcmocka
+	$(call brief,LD)$(CC) $(LDFLAGS) $(WORLD_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS) -lcmocka
 
 $(BUILD)/interop/%: $(BUILD)/tests/interop/%.o $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 torture-programs: $(BUILD)/torture/cuts $(BUILD)/torture/requests $(BUILD)/torture/allocfail.so $(BUILD)/torture/hang.so \
 	$(BUILD)/torture/pause.so $(BUILD)/torture/odd-raftd $(BUILD)/torture/next-raftd
@@ -127,12 +132,12 @@ torture-programs: $(BUILD)/torture/cuts $(BUILD)/torture/requests $(BUILD)/tortu
 # A member whose files have other bytes than those of the others.
 $(BUILD)/torture/odd-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture/odd_snappy.o $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -Wl,--wrap=snappy_compress -Wl,--defsym=__wrap_snappy_compress=odd_snappy_compress -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -Wl,--wrap=snappy_compress -Wl,--defsym=__wrap_snappy_compress=odd_snappy_compress -o $@ $^ $(LDLIBS)
 
 # A program of the future, for upgrades.
 $(BUILD)/torture/next-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture/next_level.o $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -Wl,--wrap=tsm_entry_level_known -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -Wl,--wrap=tsm_entry_level_known -o $@ $^ $(LDLIBS)
 
 # The programs of the last two releases, for upgrades: $(BUILD)/torture/last and before-last.
 # A clone without their commits has none, and tests say so.
@@ -150,20 +155,20 @@ $(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(LIBRAFT)
 RELEASE = $(BUILD)-release-$*
 $(BUILD)/torture/release-%: | $(LIBRAFT)
 	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
-	git archive $* | tar -x -C $(RELEASE)
+	$(call brief,MK)git archive $* | tar -x -C $(RELEASE)
 	$(if $(LIBRAFT),@cp -r $(LIBRAFT) $(RELEASE))
-	@$(MAKE) --no-print-directory -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= all
-	mv $(RELEASE)/build/tsm-* $(RELEASE)/programs && mv $(RELEASE)/programs $@
+	@$(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= all
+	@mv $(RELEASE)/build/tsm-* $(RELEASE)/programs && mv $(RELEASE)/programs $@
 	@rm -rf $(RELEASE)
 
 $(BUILD)/tests/torture/%.o: override CPPFLAGS += -Itests/unit -Itests/fuzz
 $(BUILD)/torture/cuts: $(BUILD)/tests/torture/cuts.o $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/unit/power_*.c)) $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 $(BUILD)/torture/requests: $(BUILD)/tests/torture/requests.o $(BUILD)/tests/fuzz/grammar.o $(LIB)
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # The files of the web page (lib/net/page), packed for browsers. The chart is Debian's dygraphs.
 PAGE_FILES := $(wildcard $(addprefix lib/net/page/*.,html css js svg))
@@ -171,10 +176,10 @@ PAGE := $(PAGE_FILES:lib/net/page/%=$(BUILD)/page/%.gz) $(BUILD)/page/dygraph.js
 
 $(BUILD)/page/%.gz: lib/net/page/%
 	@mkdir -p $(@D)
-	gzip -9nc $< >$@
+	$(call brief,GZ)gzip -9nc $< >$@
 $(BUILD)/page/dygraph.js.gz: /usr/share/javascript/dygraphs/dygraph.min.js
 	@mkdir -p $(@D)
-	grep -v '^//# sourceMappingURL=' $< | gzip -9n >$@
+	$(call brief,GZ)grep -v '^//# sourceMappingURL=' $< | gzip -9n >$@
 
 %/lib/net/page/page.o: override CPPFLAGS += -DTSM_PAGE='"$(BUILD)/page"'
 $(BUILD)/lib/net/page/page.o: $(PAGE)
@@ -182,7 +187,7 @@ $(BUILD)/lib/net/page/page.o: $(PAGE)
 # Preloaded into programs, so without sanitizers.
 $(BUILD)/torture/%.so: tests/torture/%.c
 	@mkdir -p $(@D)
-	$(CC) -std=c11 -D_GNU_SOURCE -O2 $(WARNINGS) -shared -fPIC -o $@ $<
+	$(call brief,CC)$(CC) -std=c11 -D_GNU_SOURCE -O2 $(WARNINGS) -shared -fPIC -o $@ $<
 
 # Without the library, which generate does not need and load must not: it stands for other people's clients.
 $(BUILD)/bench/load: LDLIBS = -lcurl
@@ -190,7 +195,7 @@ $(BUILD)/bench/generate: LDLIBS = -lm
 $(addprefix $(BUILD)/bench/,codec series_index decode_merge live beside shard): $(LIB)
 $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	@mkdir -p $(@D)
-	$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # ---- Debian packages ----------------------------------------------------------------------------
 DEBIAN_BUILD = gcc libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
@@ -255,7 +260,11 @@ demo: deps-build
 
 test: deps-test $(if $(LINT),deps-lint)
 	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs releases $(if $(SANITIZER),,fuzz-programs)
-	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) LINT=$(LINT) bash tests/run.sh
+	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) LINT=$(LINT) bash tests/run.sh $(TESTS)
+
+check: deps-test
+	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs
+	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh check
 
 # One suite, without installing anything.
 lifecycle: releases
@@ -280,23 +289,23 @@ FUZZ_FLAGS = -std=c11 -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sa
 
 $(FUZZ_BUILD)/%.o: %.c Makefile | $(LIBRAFT)
 	@mkdir -p $(@D)
-	clang $(CPPFLAGS) $(FUZZ_FLAGS) -MMD -MP -c -o $@ $<
+	$(call brief,CC)clang $(CPPFLAGS) $(FUZZ_FLAGS) -MMD -MP -c -o $@ $<
 
 $(FUZZ_BUILD)/lib/net/page/page.o: $(PAGE)
 
 $(FUZZ_BUILD)/libtsmkit.a: $(LIB_SOURCES:%.c=$(FUZZ_BUILD)/%.o)
 	@rm -f $@
-	$(AR) rcs $@ $^
+	$(call brief,AR)$(AR) rcs $@ $^
 
 $(FUZZ_BUILD)/fuzz_%: SNAPPY = -lsnappy
 $(FUZZ_BUILD)/fuzz_%: $(FUZZ_BUILD)/tests/fuzz/fuzz_%.o $(FUZZ_SUPPORT:%.c=$(FUZZ_BUILD)/%.o) $(FUZZ_BUILD)/libtsmkit.a
-	clang -fsanitize=fuzzer,address,undefined -pthread -o $@ $^ $(LDLIBS)
+	$(call brief,LD)clang -fsanitize=fuzzer,address,undefined -pthread -o $@ $^ $(LDLIBS)
 
 # Counts the comparisons that clang reports to it, and what the C library copies and searches.
 GROWTH_WRAPS = __asan_memcpy __asan_memmove __asan_memset memcmp memchr crypt_gensalt_rn
 $(FUZZ_BUILD)/growth: SNAPPY = -lsnappy
 $(FUZZ_BUILD)/growth: $(FUZZ_BUILD)/tests/growth/growth.o $(FUZZ_BUILD)/libtsmkit.a
-	clang -fsanitize=address,undefined -pthread $(GROWTH_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS)
+	$(call brief,LD)clang -fsanitize=address,undefined -pthread $(GROWTH_WRAPS:%=-Wl,--wrap=%) -o $@ $^ $(LDLIBS)
 
 fuzz-programs: $(FUZZERS:%=$(FUZZ_BUILD)/%) $(FUZZ_BUILD)/growth
 

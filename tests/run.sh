@@ -1,89 +1,100 @@
 #!/usr/bin/env bash
-# tests/run.sh: runs every test and counts. Each program speaks TAP; one that dies, or gives fewer results than
-# it planned, counts as failed. The last line is "N passed, N failed, N skipped".
-# Environment: BUILD (absolute), SANITIZER, LINT (not empty: the suite lint is among all).
-# Arguments: names of suites (default: all).
+# tests/run.sh [NAME...]: runs test programs side by side, and counts. A name is a suite (unit,
+# tools, interop, page, fuzz, lifecycle, lint), a program as it is printed, or check: the quick part.
+# Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
+# reason counts as failed. The last line is "N passed, N failed, N skipped".
+# Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS.
 set -u
 cd "$(dirname "$0")/.." || exit 1
-: "${BUILD:=$PWD/build}" "${SANITIZER:=}"
-export BUILD SANITIZER
-passed=0 failed=0 skips=0
+# Two programs for each CPU, as many tests wait more than they work.
+: "${BUILD:=$PWD/build}" "${SANITIZER:=}" "${TEST_JOBS:=$(($(nproc) < 4 ? 2 * $(nproc) : 8))}"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+export BUILD SANITIZER TEST_PORTS=$work/ports TEST_RESULTS=$work
 
-# Without arguments: all suites, in two lanes side by side, as many tests wait more than they work.
-if [ $# -eq 0 ]; then
-    bash tests/run.sh unit interop page ${LINT:+lint} | tee "$work/first" &
-    bash tests/run.sh tools fuzz lifecycle | tee "$work/second"
-    wait
-    tail -qn 1 "$work/first" "$work/second" | awk '
-        /^[0-9]+ passed, [0-9]+ failed, [0-9]+ skipped$/ {
-            lanes++; passed += $1; failed += $3; skips += $5
-        }
-        END {
-            failed += 2 - lanes
-            printf "%d passed, %d failed, %d skipped\n", passed, failed, skips
-            exit failed > 0
-        }'
-    exit
-fi
+SLOW_UNITS='damage|engine_wal|numbers|query_memory|raft_(group|legacy|members|peers)|repair|world'
 
-# run NAME COMMAND…: runs it and adds its results.
-run() {
-    local name=$1 start=$SECONDS
-    shift
-    "$@" >"$work/out" 2>"$work/err" </dev/null
-    local status=$? ok skipped bad planned
-    ok=$(grep -c '^ok ' "$work/out")
-    skipped=$(grep -ci '^ok .*# skip' "$work/out")
-    bad=$(grep -c '^not ok ' "$work/out")
-    planned=$(sed -n 's/^1\.\.\([0-9]*\).*/\1/p' "$work/out" | awk '{n += $1} END {print n + 0}')
-    if [ $((ok + bad)) -lt "$planned" ] || { [ $status -ne 0 ] && [ "$bad" -eq 0 ]; } || [ $((ok + bad)) -eq 0 ]; then
-        bad=$((bad + 1))
-        echo "not ok - $name: exit status $status after $((ok + bad - 1)) of $planned results"
-    fi
-    passed=$((passed + ok - skipped)) failed=$((failed + bad)) skips=$((skips + skipped))
-    printf '%-40s %5d passed %3d failed  %4ds\n' "$name" $((ok - skipped)) "$bad" $((SECONDS - start))
-    [ "$skipped" -eq 0 ] || printf '%40s %5d skipped\n' "" "$skipped"
-    if [ "$bad" -gt 0 ]; then
-        grep -A25 '^not ok ' "$work/out" | head -150
-        tail -40 "$work/err"
-    fi
+# Prints the programs that the names stand for.
+programs() {
+    local name
+    for name; do
+        case $name in
+        unit) (cd tests && printf '%s\n' unit/test_world unit/test_*.c | sed 's/\.c$//') ;;
+        tools) (cd tests && printf '%s\n' tools/*.bats) ;;
+        interop | page) (cd tests && printf '%s\n' "$name"/*.test) ;;
+        fuzz) [ -n "$SANITIZER" ] || printf '%s\n' fuzz growth ;;
+        check)
+            printf '%s\n' tools/{ingest,query,inspect,compact,wal,readme}.bats \
+                interop/{http,ddl,access,releases}.test
+            programs unit | grep -vE "/test_($SLOW_UNITS)$"
+            ;;
+        lifecycle | lint | growth | unit/test_* | */*.bats | */*.test) echo "$name" ;;
+        *) echo "tests/run.sh: no suite named '$name'" >&2 && return 2 ;;
+        esac
+    done
 }
 
-for suite; do
-    case $suite in
-    unit)
-        for t in "$BUILD"/unit/test_*; do
-            case $t in *.d) continue ;; esac
-            run "unit/${t##*/}" timeout 600 env CMOCKA_MESSAGE_OUTPUT=TAP "$t"
-        done
-        ;;
-    tools)
-        for t in tests/tools/*.bats; do
-            run "tools/$(basename "$t")" timeout 600 bats --tap "$t"
-        done
-        ;;
-    interop)
-        for t in tests/interop/*.test; do
-            run "interop/$(basename "$t")" timeout 900 "$t"
-        done
-        ;;
-    page)
-        run "page/page.test" timeout 600 tests/page/page.test
-        ;;
-    lifecycle)
-        run lifecycle timeout 1800 python3 tests/lifecycle/run.py
-        ;;
-    lint)
-        run lint timeout 900 bash tests/lint.sh
-        ;;
-    fuzz)
-        [ -n "$SANITIZER" ] || run growth timeout 600 build-fuzz/growth
-        [ -n "$SANITIZER" ] || run fuzz bash tests/fuzz/short.sh
-        ;;
-    *) echo "tests/run.sh: no suite named '$suite'" >&2 && exit 2 ;;
+start() {
+    case $1 in
+    unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP "$BUILD/$1" ;;
+    *.bats) set -- bats --tap "tests/$1" ;;
+    *.test) set -- "tests/$1" ;;
+    lifecycle) set -- python3 tests/lifecycle/run.py ;;
+    lint) set -- bash tests/lint.sh ;;
+    growth) set -- build-fuzz/growth ;;
+    fuzz) set -- bash tests/fuzz/short.sh ;;
     esac
-done
-echo "$passed passed, $failed failed, $skips skipped"
-[ "$failed" -eq 0 ]
+    timeout 1200 "$@"
+}
+
+# Runs one program, prints its report in one piece, and notes its counts.
+run() {
+    local log=$TEST_RESULTS/${1//\//-} status
+    start "$1" >"$log.out" 2>"$log.err" </dev/null
+    status=$?
+    # cmocka has no place for a reason, so its tests print "# skip REASON" before they skip.
+    awk -v name="$1" -v status=$status -v seconds=$SECONDS -v counts="$TEST_RESULTS/counts" '
+        /^1\.\.[0-9]+/ { planned += substr($1, 4) }
+        /^# skip / { reason = ":" substr($0, 7) }
+        tolower($0) ~ /^(ok .* |not ok [0-9]+ )# skip/ {
+            if (name ~ /^unit/ && $0 ~ /ok [0-9]+ #/ ? reason : tolower($0) ~ /# skip +[^ ]/) skipped++
+            else { bad++; reason = ": a skip needs a reason" }
+            sub(/^(not )?ok /, "")
+            notes = notes "    " $0 reason "\n"; reason = ""
+            next
+        }
+        /^ok / { ok++ }
+        /^not ok / { bad++ }
+        END {
+            n = ok + bad + skipped
+            if (n < planned || (status && !bad) || !n) {
+                bad++
+                printf "not ok - %s: exit status %d after %d of %d results\n", name, status, n, planned
+            }
+            printf "%-40s %5d passed %3d failed  %4ds\n%s", name, ok, bad, seconds, notes
+            print ok + 0, bad + 0, skipped + 0 >>counts
+            exit bad > 0
+        }' "$log.out" >"$log" ||
+        { grep -a -A25 '^not ok ' "$log.out" | head -150 && tail -40 "$log.err"; } >>"$log"
+    flock "$TEST_RESULTS" cat "$log"
+}
+export -f start run
+
+if [ $# -gt 0 ]; then
+    programs "$@" >"$work/named" || exit
+else
+    # Tests of tools mostly wait, and the others mostly compute: they take turns.
+    paste -d '\n' <(programs tools/{group,tasks}.bats tools) \
+        <(programs fuzz page interop lifecycle ${LINT:+lint} unit) >"$work/named"
+fi
+awk 'NF && !seen[$0]++' "$work/named" >"$work/list"
+: >"$work/counts"
+# shellcheck disable=SC2016 # for the inner shell
+xargs -r -n 1 -P "$TEST_JOBS" bash -c 'run "$1"' - <"$work/list"
+awk -v programs="$(wc -l <"$work/list")" '
+    { passed += $1; failed += $2; skipped += $3 }
+    END {
+        failed += programs - NR
+        printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped
+        exit failed > 0
+    }' "$work/counts"

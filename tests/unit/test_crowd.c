@@ -46,8 +46,10 @@ static void test_queries_that_take_long(void **state)
     size_t many = places() + 4;
     int fd[SOCKETS];
     (void)state;
-    if (2 * many > SOCKETS)
+    if (2 * many > SOCKETS) {
+        print_message("# skip too many CPUs for the sockets of this test\n");
         skip();
+    }
     start_server(NULL);
     hold_queries();
     for (size_t i = 0; i < many; i++) {
@@ -109,8 +111,10 @@ static void test_slow_readers(void **state)
     size_t n = places() + 112 + 10;
     int fd[SOCKETS];
     (void)state;
-    if (n > SOCKETS)
+    if (n > SOCKETS) {
+        print_message("# skip too many CPUs for the sockets of this test\n");
         skip();
+    }
     start_server(NULL);
     for (size_t i = 0; i < n; i++) {
         fd[i] = dial_slow();

@@ -364,8 +364,10 @@ static void test_idle_connections(void **state)
     enum { MANY = 2000 };
     static int fd[MANY];
     (void)state;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < 2 * MANY + 100)
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < 2 * MANY + 100) {
+        print_message("# skip the limit of open files is too low\n");
         skip();
+    }
     start_server(NULL);
     for (int i = 0; i < MANY; i++)
         fd[i] = dial();

@@ -1,0 +1,44 @@
+#!/usr/bin/env bats
+# tests/tools/runner.bats: tests/run.sh counts truly, and tests get ports of their own.
+
+setup() {
+    cd "$BATS_TEST_TMPDIR" || exit 1
+    mkdir -p tests/interop unit
+    cp "$BATS_TEST_DIRNAME/../run.sh" tests
+    export BUILD=$PWD
+}
+
+# program FILE STATUS OUTPUT
+program() {
+    printf '#!/bin/sh\nprintf "%s\\n"\nexit %s\n' "$3" "$2" >"$1"
+    chmod +x "$1"
+}
+
+@test "skips are counted, and shown with their reasons" {
+    program tests/interop/a.test 0 '1..2\nok 1 a\nok 2 b # SKIP no moon'
+    program unit/test_a 0 '1..1\n# skip no sun\nnot ok 1 # SKIP c'
+    run bash tests/run.sh interop unit/test_a
+    [ "$status" -eq 0 ]
+    [ "${lines[-1]}" = "1 passed, 0 failed, 2 skipped" ]
+    [[ $output == *"no moon"* && $output == *"no sun"* ]]
+}
+
+@test "each way to fail is counted" {
+    program tests/interop/wrong.test 0 '1..1\nnot ok 1 a'
+    program tests/interop/short.test 0 '1..2\nok 1 a'
+    program tests/interop/status.test 3 '1..1\nok 1 a'
+    program tests/interop/silent.test 0 ''
+    program tests/interop/skip.test 0 '1..1\nok 1 a # skip'
+    program unit/test_a 0 '1..1\nnot ok 1 # SKIP c'
+    run bash tests/run.sh interop unit/test_a unit/test_missing
+    [ "$status" -eq 1 ]
+    [ "${lines[-1]}" = "2 passed, 7 failed, 0 skipped" ]
+    run bash tests/run.sh nothing
+    [ "$status" -eq 2 ]
+}
+
+@test "no port is given twice in a run" {
+    printf '%s\n' 150 150 150 |
+        TEST_PORTS=${TEST_PORTS:-ports} xargs -n 1 -P 3 python3 "$BATS_TEST_DIRNAME/../free_ports.py" >given
+    [ "$(tr ' ' '\n' <given | sort -u | wc -l)" -eq 450 ]
+}
