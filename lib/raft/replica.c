@@ -13,6 +13,7 @@
 
 #include "base/alloc.h"
 #include "raft/replica_impl.h"
+#include "raft/workarounds.h"
 #include "base/banned.h"
 
 /* Who owns the memory of entries is different in the next version. */
@@ -136,17 +137,6 @@ static int send_checkpoint(struct tsm_replica *r, struct tsm_raft_message *m, st
     return rc;
 }
 
-/* A refusal before an election has the candidate's own term. When ours is newer the candidate would
- * never hear of that, and could not win, though nobody else may have as many entries. */
-static struct tsm_raft_message *tell_term(const struct tsm_replica *r, struct tsm_raft_message *m)
-{
-    struct raft_request_vote_result *v = &m->core.request_vote_result;
-    if (m->core.type == RAFT_REQUEST_VOTE_RESULT && v->pre_vote && !v->vote_granted &&
-        v->term < raft_current_term(&r->core))
-        v->term = raft_current_term(&r->core);
-    return m;
-}
-
 static int send_messages(struct tsm_replica *r, const struct raft_update *u, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -157,7 +147,7 @@ static int send_messages(struct tsm_replica *r, const struct raft_update *u, str
         else if (m.core.type == RAFT_INSTALL_SNAPSHOT)
             rc = send_checkpoint(r, &m, err);
         else
-            tsm_replica_send(r, tell_term(r, &m));
+            tsm_replica_send(r, &m);
     }
     return rc;
 }
@@ -277,7 +267,7 @@ static int step(struct tsm_replica *r, struct raft_event *e, struct tsm_err *err
 {
     struct raft_update u = {0};
     e->time = r->now;
-    int rv = raft_step(&r->core, e, &u);
+    int rv = tsm_libraft_step(&r->core, e, &u);
     if (rv != 0)
         return tsm_replica_failure(err, rv, "raft");
     int rc = do_update(r, &u, err);
@@ -453,10 +443,6 @@ int tsm_replica_tick(struct tsm_replica *r, uint64_t now, struct tsm_err *err)
     struct raft_event e = {.type = RAFT_TIMEOUT};
     r->now = now;
     int rc = step(r, &e, err);
-    /* It has not heard of its leader for long. libraft forgets the leader only when it stands for
-     * election itself, and votes for nobody as long as it knows one: a learner never would. */
-    if (r->core.state == RAFT_FOLLOWER && !r->core.snapshot.installing)
-        r->core.follower_state.current_leader.id = 0;
     return rc == TSM_OK ? begin_term(r, err) : rc;
 }
 
@@ -542,59 +528,6 @@ static int receive_checkpoint(struct tsm_replica *r, struct tsm_raft_message *m,
     return rc;
 }
 
-/* Who has not heard of the leader for the shortest time until an election votes for another one.
- * libraft goes on to refuse until it would stand for election itself, so the first candidate often
- * had to begin again, and the group had no leader for another second or two. */
-static void forget_silent_leader(struct tsm_replica *r)
-{
-    if (r->core.state == RAFT_FOLLOWER && !r->core.snapshot.installing &&
-        r->now - r->core.election_timer_start >= r->core.election_timeout)
-        r->core.follower_state.current_leader.id = 0;
-}
-
-/* Who is asked for a vote has one, says the candidate's log, which is newer. libraft asks its own
- * log and refuses: when the second voter of a group comes, and the first one ends before it has
- * said so, nobody could lead that group any more. */
-static int receive_vote_request(struct tsm_replica *r, struct raft_event *e, struct tsm_err *err)
-{
-    struct raft_configuration *c = &r->core.configuration;
-    unsigned self = 0;
-    while (self < c->n && c->servers[self].id != r->member.id)
-        self++;
-    bool learns = self < c->n && c->servers[self].role != RAFT_VOTER;
-    forget_silent_leader(r);
-    if (learns)
-        c->servers[self].role = RAFT_VOTER;
-    int rc = step(r, e, err);
-    if (learns)
-        c->servers[self].role = RAFT_STANDBY;
-    return rc;
-}
-
-/* A refusal that comes late may be older than what the member has said since. libraft would go back
- * behind that, and never send it an entry again. */
-static bool is_outdated(const struct tsm_replica *r, struct raft_message *m)
-{
-    struct raft_append_entries_result *a = &m->append_entries_result;
-    raft_index match;
-    if (m->type != RAFT_APPEND_ENTRIES_RESULT || a->rejected == 0 ||
-        a->term != raft_current_term(&r->core) ||
-        raft_match_index(&r->core, m->server_id, &match) != 0)
-        return false;
-    if (a->last_log_index < match)
-        a->last_log_index = match;
-    return a->rejected <= match;
-}
-
-/* A leader does not hear of another one in its own term. libraft would not survive it. */
-static bool is_impossible(const struct tsm_replica *r, const struct raft_message *m)
-{
-    uint64_t term = m->type == RAFT_APPEND_ENTRIES     ? m->append_entries.term
-                    : m->type == RAFT_INSTALL_SNAPSHOT ? m->install_snapshot.term
-                                                       : 0;
-    return term == raft_current_term(&r->core) && r->core.state == RAFT_LEADER;
-}
-
 int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str message,
                         struct tsm_err *err)
 {
@@ -606,7 +539,7 @@ int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str mess
         return TSM_OK;
     if (m.core.type == TSM_RAFT_JOIN)
         return tsm_replica_let_in(r, &m, message, err);
-    if (m.to != r->member.id || is_impossible(r, &m.core) || is_outdated(r, &m.core))
+    if (m.to != r->member.id || !tsm_libraft_admit(&r->core, &m.core))
         return TSM_OK;
     if (r->member.cluster == 0) {
         r->member.cluster = m.cluster;
@@ -630,8 +563,6 @@ int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str mess
     if (m.core.type == TSM_RAFT_REPORT)
         return TSM_OK; /* the node's */
     struct raft_event e = {.type = RAFT_RECEIVE, .receive = {&m.core}};
-    if (m.core.type == RAFT_REQUEST_VOTE)
-        return receive_vote_request(r, &e, err);
     int rc = step(r, &e, err);
     if (rc == TSM_OK)
         rc = begin_term(r, err);

@@ -1,0 +1,216 @@
+/* The workarounds for libraft. Member 1 is a replica; the test plays the clock, and 2 and 3. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "power_fs.h"
+#include "raft/replica_impl.h"
+#include "raft/workarounds.h"
+#include "base/banned.h"
+
+enum { CLUSTER = 77, TERM = 5, FIRST = 2, ELECTION = 1000 };
+
+static struct fixture {
+    struct power_disk *disk;
+    struct tsm_raft_log *log;
+    struct tsm_replica *replica;
+    uint64_t now;
+    struct raft_message sent;          /* the last message to member 2 */
+    struct tsm_raft_log_state at_send; /* the log at that moment */
+} f;
+
+static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str bytes)
+{
+    struct tsm_raft_run run = {0};
+    struct tsm_raft_message m;
+    (void)ctx, (void)address;
+    if (to != 2)
+        return;
+    assert_int_equal(tsm_raft_message_decode((const uint8_t *)bytes.p, bytes.n, &run, &m, NULL),
+                     TSM_OK);
+    f.sent = m.core;
+    tsm_raft_log_state(f.log, &f.at_send);
+    tsm_raft_run_release(&run);
+}
+
+/* Member 1 starts in this role, beside two voters. */
+static void start(int role)
+{
+    struct raft_configuration c;
+    struct raft_buffer b;
+    raft_configuration_init(&c);
+    raft_configuration_add(&c, 1, "1", role);
+    raft_configuration_add(&c, 2, "2", RAFT_VOTER);
+    raft_configuration_add(&c, 3, "3", RAFT_VOTER);
+    assert_int_equal(raft_configuration_encode(&c, &b), 0);
+    raft_configuration_close(&c);
+    f = (struct fixture){.disk = power_disk_new(), .now = 1};
+    struct tsm_raft_member self = {.cluster = CLUSTER, .id = 1, .term = TERM};
+    struct tsm_raft_checkpoint first = {FIRST, 1, FIRST, tsm_str(b.base, b.len), tsm_str("", 0)};
+    struct tsm_raft_log_options log = {
+        .fs = power_disk_fs(f.disk), .dir = "/data/raft", .segment_bytes = 16 << 10};
+    assert_int_equal(tsm_fs_make_dirs(log.fs, "/data", NULL), TSM_OK);
+    assert_int_equal(tsm_raft_log_create(log.fs, log.dir, &self, &first, NULL), TSM_OK);
+    raft_free(b.base);
+    assert_int_equal(tsm_raft_log_open(&log, &f.log, NULL), TSM_OK);
+    struct tsm_replica_options opt = {
+        .log = f.log, .address = "1", .seed = 1, .election = ELECTION, .send = on_send};
+    assert_int_equal(tsm_replica_open(&opt, f.now, &f.replica, NULL), TSM_OK);
+}
+
+static int stop(void **state)
+{
+    (void)state;
+    tsm_replica_close(f.replica);
+    tsm_raft_log_close(f.log);
+    power_disk_free(f.disk);
+    return 0;
+}
+
+static void receive(uint64_t from, struct raft_message core)
+{
+    struct tsm_buf b = {0};
+    struct tsm_raft_message m = {.cluster = CLUSTER, .from = from, .to = 1, .core = core};
+    m.address = tsm_str_of(from == 2 ? "2" : "3");
+    tsm_raft_message_encode(&m, &b);
+    f.sent = (struct raft_message){0};
+    assert_int_equal(tsm_replica_receive(f.replica, f.now, tsm_buf_view(&b), NULL), TSM_OK);
+    tsm_buf_release(&b);
+}
+
+static void time_out(void)
+{
+    f.now = tsm_replica_deadline(f.replica);
+    assert_int_equal(tsm_replica_tick(f.replica, f.now, NULL), TSM_OK);
+}
+
+static void heartbeat(uint64_t from, uint64_t term)
+{
+    struct raft_append_entries a = {.term = term, .prev_log_index = FIRST, .prev_log_term = 1};
+    receive(from, (struct raft_message){.type = RAFT_APPEND_ENTRIES, .append_entries = a});
+}
+
+static bool grants_pre_vote(uint64_t term)
+{
+    struct raft_request_vote v = {.version = 2, .term = term, .candidate_id = 2, .pre_vote = true};
+    v.last_log_index = FIRST;
+    v.last_log_term = 1;
+    receive(2, (struct raft_message){.type = RAFT_REQUEST_VOTE, .request_vote = v});
+    assert_int_equal(f.sent.type, RAFT_REQUEST_VOTE_RESULT);
+    return f.sent.request_vote_result.vote_granted;
+}
+
+static void result_of_2(uint64_t rejected, uint64_t last)
+{
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT};
+    m.append_entries_result = (struct raft_append_entries_result){
+        .term = TERM + 1, .rejected = rejected, .last_log_index = last};
+    receive(2, m);
+}
+
+/* Member 1 wins the next term, and member 2 acknowledges its first entry. */
+static void lead(void)
+{
+    struct raft_message m = {.type = RAFT_REQUEST_VOTE_RESULT};
+    m.request_vote_result = (struct raft_request_vote_result){
+        .version = 2, .term = TERM + 1, .vote_granted = true, .pre_vote = true};
+    start(RAFT_VOTER);
+    time_out();
+    receive(2, m);
+    m.request_vote_result.pre_vote = false;
+    receive(2, m);
+    result_of_2(0, FIRST + 1);
+    assert_int_equal(tsm_replica_state(f.replica).committed, FIRST + 1);
+}
+
+static void a_learner_votes_and_stays_a_learner(void **state)
+{
+    (void)state;
+    start(RAFT_STANDBY);
+    assert_true(grants_pre_vote(TERM + 1));
+    assert_int_equal(tsm_replica_state(f.replica).voters, 2);
+}
+
+static void a_learner_forgets_a_silent_leader(void **state)
+{
+    (void)state;
+    start(RAFT_STANDBY);
+    heartbeat(3, TERM);
+    assert_int_equal(tsm_replica_state(f.replica).leader, 3);
+    time_out();
+    assert_int_equal(tsm_replica_state(f.replica).leader, 0);
+}
+
+static void a_follower_votes_after_the_shortest_timeout(void **state)
+{
+    (void)state;
+    start(RAFT_VOTER);
+    heartbeat(3, TERM);
+    f.now += ELECTION - 1;
+    assert_false(grants_pre_vote(TERM + 1));
+    f.now++;
+    assert_true(grants_pre_vote(TERM + 1));
+}
+
+static void a_refused_pre_vote_tells_the_newer_term(void **state)
+{
+    (void)state;
+    start(RAFT_VOTER);
+    assert_false(grants_pre_vote(TERM - 2));
+    assert_int_equal(f.sent.request_vote_result.term, TERM);
+}
+
+static void a_late_refusal_does_not_move_the_leader_back(void **state)
+{
+    struct tsm_raft_log_entry e = {.type = TSM_RAFT_BARRIER};
+    (void)state;
+    lead();
+    assert_int_equal(tsm_replica_propose(f.replica, f.now, &e, 1, NULL), TSM_OK);
+    result_of_2(FIRST + 2, FIRST);
+    assert_int_equal(f.sent.type, RAFT_APPEND_ENTRIES);
+    assert_int_equal(f.sent.append_entries.prev_log_index, FIRST + 1);
+    result_of_2(FIRST + 1, FIRST);
+    assert_int_equal(f.sent.type, 0);
+
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT, .server_id = 2};
+    m.append_entries_result.term = TERM + 1;
+    m.append_entries_result.rejected = FIRST + 2;
+    assert_true(tsm_libraft_admit(&f.replica->core, &m));
+    assert_int_equal(m.append_entries_result.last_log_index, FIRST + 1);
+}
+
+static void a_leader_ignores_another_of_its_term(void **state)
+{
+    (void)state;
+    lead();
+    heartbeat(2, TERM + 1);
+    assert_true(tsm_replica_state(f.replica).leads);
+    assert_int_equal(f.sent.type, 0);
+}
+
+static void a_membership_change_is_written_before_it_is_sent(void **state)
+{
+    uint64_t index;
+    (void)state;
+    lead();
+    assert_int_equal(tsm_replica_change(f.replica, f.now, 4, "4", TSM_RAFT_LEARNER, &index, NULL),
+                     TSM_OK);
+    assert_int_equal(f.sent.append_entries.n_entries, 1);
+    assert_int_equal(f.at_send.last, index);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_learner_votes_and_stays_a_learner, stop),
+        cmocka_unit_test_teardown(a_learner_forgets_a_silent_leader, stop),
+        cmocka_unit_test_teardown(a_follower_votes_after_the_shortest_timeout, stop),
+        cmocka_unit_test_teardown(a_refused_pre_vote_tells_the_newer_term, stop),
+        cmocka_unit_test_teardown(a_late_refusal_does_not_move_the_leader_back, stop),
+        cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
+        cmocka_unit_test_teardown(a_membership_change_is_written_before_it_is_sent, stop),
+    };
+    return cmocka_run_group_tests_name("raft_workarounds", tests, NULL, NULL);
+}
