@@ -30,23 +30,29 @@ enum { MEMORY = 256 << 20 };
 struct asker {
     struct tsm_asker asker;
     struct tsm_str database, rp;
+    struct tsm_names groups; /* database, policy and start time of each shard group */
     struct tsm_output out;
     int rc;
     struct tsm_err err;
 };
 
-static int copy_policy(struct asker *a, struct tsm_str db, struct tsm_str rp)
+/* Copies the points in [from, to). NULL: no bound. */
+static int copy_range(struct asker *a, struct tsm_str db, struct tsm_str rp, const char *from,
+                      const char *to)
 {
     struct tsm_result_options opt = {.format = TSM_FORMAT_LINE, .epoch_unit = 1};
     struct tsm_buf text = {0};
     uint64_t rows;
-    tsm_buf_printf(&a->out.buf, "# CONTEXT-DATABASE:%.*s\n# CONTEXT-RETENTION-POLICY:%.*s\n",
-                   (int)db.n, db.p, (int)rp.n, rp.p);
     tsm_buf_puts(&text, "SELECT * FROM ");
     tsm_quote_ident(&text, db);
     tsm_buf_byte(&text, '.');
     tsm_quote_ident(&text, rp);
-    tsm_buf_puts(&text, "./.*/ GROUP BY *");
+    tsm_buf_puts(&text, "./.*/");
+    if (from)
+        tsm_buf_printf(&text, " WHERE time >= '%s'", from);
+    if (to)
+        tsm_buf_printf(&text, " %s time < '%s'", from ? "AND" : "WHERE", to);
+    tsm_buf_puts(&text, " GROUP BY *");
     struct tsm_sink *sink = tsm_result_writer_new(&opt, &a->out);
     int rc = tsm_ask(&a->asker, tsm_buf_view(&text), true, sink, &rows, &a->err);
     if (rc == TSM_OK)
@@ -55,6 +61,28 @@ static int copy_policy(struct asker *a, struct tsm_str db, struct tsm_str rp)
         tsm_result_writer_free(sink);
     tsm_buf_release(&text);
     return rc;
+}
+
+/* One query for each shard group, because SELECT casts a field to one type for all shards that it
+ * reads. The ranges cover all time, whichever groups the server has listed. */
+static int copy_policy(struct asker *a, struct tsm_str db, struct tsm_str rp)
+{
+    const char *from = NULL, *latest = NULL;
+    int rc = TSM_OK;
+    tsm_buf_printf(&a->out.buf, "# CONTEXT-DATABASE:%.*s\n# CONTEXT-RETENTION-POLICY:%.*s\n",
+                   (int)db.n, db.p, (int)rp.n, rp.p);
+    for (size_t i = 0; i + 3 <= a->groups.n && rc == TSM_OK; i += 3) {
+        char **group = a->groups.names + i;
+        if (!tsm_str_eq(db, tsm_str_of(group[0])) || !tsm_str_eq(rp, tsm_str_of(group[1])) ||
+            (latest && strcmp(group[2], latest) <= 0))
+            continue;
+        if (latest) {
+            rc = copy_range(a, db, rp, from, group[2]);
+            from = group[2];
+        }
+        latest = group[2];
+    }
+    return rc == TSM_OK ? copy_range(a, db, rp, from, NULL) : rc;
 }
 
 static int copy_database(struct asker *a, struct tsm_str db)
@@ -81,6 +109,8 @@ static void *ask(void *arg)
     sigaddset(&pipe, SIGPIPE); /* when the loading has failed, writing says so */
     pthread_sigmask(SIG_BLOCK, &pipe, NULL);
     tsm_buf_puts(&a->out.buf, "# DML\n");
+    /* Only an admin may ask this. Without an answer each policy is one range. */
+    (void)tsm_ask_columns(&a->asker, "SHOW SHARD GROUPS", 1, 3, &a->groups, &a->err);
     a->rc = tsm_ask_names(&a->asker, "SHOW DATABASES", 0, &dbs, &a->err);
     for (size_t i = 0; i < dbs.n && a->rc == TSM_OK; i++) {
         struct tsm_str name = tsm_str_of(dbs.names[i]);
@@ -89,6 +119,7 @@ static void *ask(void *arg)
             a->rc = copy_database(a, name);
     }
     tsm_names_release(&dbs);
+    tsm_names_release(&a->groups);
     int rc = tsm_output_close(&a->out, a->rc == TSM_OK ? &a->err : NULL); /* ends the loading */
     if (a->rc == TSM_OK)
         a->rc = rc;

@@ -24,7 +24,8 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
 struct names_sink {
     struct tsm_sink sink;
     struct tsm_names *names;
-    size_t column;
+    size_t column, count;
+    bool fits; /* the present series has these columns */
 };
 
 static int pass_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
@@ -33,9 +34,12 @@ static int pass_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int pass_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+static int begin_series(struct tsm_sink *sink, const struct tsm_series_head *head,
+                        struct tsm_err *err)
 {
-    (void)s, (void)head, (void)err;
+    struct names_sink *s = (struct names_sink *)sink;
+    (void)err;
+    s->fits = s->column + s->count <= head->ncolumns;
     return TSM_OK;
 }
 
@@ -44,9 +48,12 @@ static int take_names(struct tsm_sink *sink, const struct tsm_rows *rows, struct
     struct names_sink *s = (struct names_sink *)sink;
     struct tsm_names *n = s->names;
     (void)err;
-    for (size_t i = 0; i < rows->n && rows->columns[s->column].type == TSM_STRING; i++) {
+    for (size_t i = 0; s->fits && i < rows->n * s->count; i++) {
+        const struct tsm_cells *cells = &rows->columns[s->column + i % s->count];
+        if (cells->type != TSM_STRING)
+            break;
         struct tsm_buf name = {0};
-        tsm_buf_str(&name, rows->columns[s->column].v.s[i]);
+        tsm_buf_str(&name, cells->v.s[i / s->count]);
         TSM_GROW(n->names, n->n + 1, n->cap);
         n->names[n->n++] = tsm_buf_cstr(&name);
     }
@@ -68,11 +75,18 @@ static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *
 int tsm_ask_names(struct tsm_asker *a, const char *query, size_t column, struct tsm_names *names,
                   struct tsm_err *err)
 {
+    return tsm_ask_columns(a, query, column, 1, names, err);
+}
+
+int tsm_ask_columns(struct tsm_asker *a, const char *query, size_t column, size_t count,
+                    struct tsm_names *names, struct tsm_err *err)
+{
     uint64_t rows;
     struct names_sink s = {
-        .sink = {pass_statement, pass_series, take_names, pass_series_end, end_statement, NULL},
+        .sink = {pass_statement, begin_series, take_names, pass_series_end, end_statement, NULL},
         .names = names,
         .column = column,
+        .count = count,
     };
     *names = (struct tsm_names){0};
     return tsm_ask(a, tsm_str_of(query), false, &s.sink, &rows, err);

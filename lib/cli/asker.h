@@ -20,5 +20,8 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
 /* The texts in a column of an answer, in its order. *names is to be released in any case. */
 int tsm_ask_names(struct tsm_asker *a, const char *query, size_t column, struct tsm_names *names,
                   struct tsm_err *err);
+/* The same for `count` adjacent columns, row after row. */
+int tsm_ask_columns(struct tsm_asker *a, const char *query, size_t column, size_t count,
+                    struct tsm_names *names, struct tsm_err *err);
 
 #endif

@@ -149,6 +149,17 @@ END
     run -0 tsm-raftd --flush -d data
 }
 
+@test "tsm-inspect diff keeps the field types of each shard of a server" {
+    start_daemon
+    query 'CREATE DATABASE db' >answer
+    # A shard group begins at 345600 seconds.
+    printf '%s\n' 'm v=true 3000000000000000' 'm v=1.5 345599999999999' 'm v=2i 345600000000000' \
+        'm v="s" -2000000000000000' 'n,a=x a=1 1' | sort >points
+    [ "$(write @points)" = 204 ]
+    mkdir empty empty/data
+    tsm-inspect diff -q -b db empty "$url" | sort | diff points -
+}
+
 @test "tsm-inspect has all that was acknowledged, or says why not" {
     start_daemon
     query 'CREATE DATABASE db' >answer
