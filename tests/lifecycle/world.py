@@ -6,6 +6,7 @@ import subprocess
 import time
 from collections import namedtuple
 
+from machine import expect
 from model import Model
 from pools import POOLS
 from sites import SITES, files
@@ -68,6 +69,13 @@ class World:
         return "tsm-ship", "-d", directory or self.site.dir, "--to", self.pool.url(), *options
 
     def ship(self, *options, directory=None, ok=(0,)):
+        if self.scene.site == "group" and not directory and 75 not in ok:
+            # The lead may have moved: a leader that has noticed damage hands it over.
+            done = self.machine.run(*self.ship_command(*options), ok=(*ok, 75))
+            if done.returncode != 75:
+                return done
+            expect("leads the group" in done.err, "tsm-ship exits with 75", done.err)
+            self.site.settle()
         return self.machine.run(*self.ship_command(*options, directory=directory), ok=ok)
 
     def table(self, option):
