@@ -1,20 +1,27 @@
 #!/usr/bin/env bash
 # tests/lint.sh: form, static analysis, and the rules of the house that a compiler does not know. Prints TAP;
 # runs every check, whatever the ones before it found.
+# Arguments: the functions of the checks to run (default: all).
 set -u
 cd "$(dirname "$0")/.." || exit 1
-number=0 failed=0
+number=0 failed=0 wanted=" $* "
+: "${BUILD:=build}"
+BASELINE=f4489fb7 # release 0.3.0
 mapfile -t c_files < <(git ls-files '*.c' '*.h')
 mapfile -t shell_files < <(git ls-files '*.sh' '*.bats' .ci/run completions)
 mapfile -t man_pages < <(git ls-files 'docs/man/*')
 
 # check NAME COMMAND…: the command passes when it exits 0; what it prints is shown when it does not.
+# With status 77 it is skipped, and its last line says why.
 check() {
     local name=$1 out
     shift
+    [[ $wanted == '  ' || $wanted == *" $1 "* ]] || return 0
     number=$((number + 1))
     if out=$("$@" 2>&1); then
         echo "ok $number - $name"
+    elif [ $? -eq 77 ]; then
+        echo "ok $number - $name # SKIP ${out##*$'\n'}"
     else
         failed=$((failed + 1))
         echo "not ok $number - $name"
@@ -43,16 +50,93 @@ scripts() {
     shellcheck -x -e SC1091 "${shell_files[@]}"
 }
 
-# Python files that release 0.3.0 did not have; in a clone without its commit, the lifecycle test.
-python_scripts() {
-    local ruff files
-    mapfile -t files < <(git diff --name-only --diff-filter=A f4489fb7 -- '*.py' ||
-        git ls-files 'tests/lifecycle/*.py')
+# new_files LANGUAGE [PATHSPEC…]: sets `files` to those that the baseline had neither there nor in
+# another place. A script counts by its #! line, too. Ends the calling check if there are none.
+new_files() {
+    local language=$1 added file
+    shift
+    if ! git cat-file -e "$BASELINE^{commit}" 2>/dev/null; then
+        echo "this clone does not have the commit $BASELINE, which tells new files from old"
+        exit 77
+    fi
+    # Over the whole tree, since a pathspec would hide where a moved file came from.
+    added=$(git diff-index -z -M50% -l0 --diff-filter=A --name-only $BASELINE -- | tr '\0' '\n'
+        exit "${PIPESTATUS[0]}") || exit 1
+    files=()
+    while IFS= read -r file; do
+        case $language:$file in
+        c:*.[ch] | python:*.py | node:*.js | node:*.[cm]js) files+=("$file") ;;
+        *) head -n 1 "$file" | grep -qE "^#!.*\b${language}3?\b" && files+=("$file") ;;
+        esac
+    done < <(git ls-files -z -- "$@" | tr '\0' '\n' | grep -Fx -- "$added")
+    [ ${#files[@]} -gt 0 ] || exit 0
+}
+
+# make_words TEXT: the words that TEXT stands for in a recipe of the Makefile, one a line.
+make_words() {
+    MAKEFLAGS='' make -s --no-print-directory SANITIZER= --eval "words: ; @printf '%s\n' $1" words
+}
+
+# each_file COMMAND…: runs it for each of `files`, in the place of {}.
+each_file() {
+    printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I{} "$@"
+}
+
+# npm_tool PACKAGE@VERSION PROGRAM ARGUMENT…: installs it in $BUILD at first use, and runs it.
+# Debian's packages of these tools can conflict with a Node.js from elsewhere.
+npm_tool() {
+    local package=$1 folder=$BUILD/linters/$1
+    local program=$folder/node_modules/.bin/$2
+    shift 2
+    [ -x "$program" ] || npm install --no-audit --no-fund --ignore-scripts --loglevel error \
+        --prefix "$folder" "$package" >/dev/null || return 1
+    "$program" "$@"
+}
+
+c_lint() {
+    local flags
+    new_files c
+    mapfile -t flags < <(make_words "\$(CPPFLAGS)")
+    each_file clang-tidy --quiet {} -- -std=c11 -fno-caret-diagnostics "${flags[@]}" \
+        -Itests/{unit,torture,fuzz}
+}
+
+# Generates code, because some warnings come from the optimizer.
+c_warnings() {
+    local compiler
+    new_files c ':!tests'
+    mapfile -t compiler < <(make_words "\$(CC) \$(CPPFLAGS) \$(CFLAGS)")
+    each_file "${compiler[@]}" -Werror -g0 -S -o /dev/null -x c {}
+}
+
+python_lint() {
+    local ruff
+    new_files python
     if ruff=$(bash tests/find_tool.sh ruff ruff); then
         "$ruff" check --no-cache "${files[@]}"
     else
         pyflakes3 "${files[@]}"
     fi
+}
+
+python_types() {
+    new_files python ':!tests'
+    mypy --strict --scripts-are-modules --follow-imports=silent --cache-dir=/dev/null "${files[@]}"
+}
+
+javascript_lint() {
+    new_files node
+    npm_tool eslint@8.57.1 eslint --no-eslintrc -c tests/eslint.yaml --max-warnings 0 "${files[@]}"
+}
+
+# tsc also reports on the older modules that a new one imports; those findings do not count.
+javascript_types() {
+    local out old
+    new_files node ':!tests'
+    out=$(npm_tool typescript@5.6.3 tsc --allowJs --checkJs --noEmit --strict --skipLibCheck \
+        --target es2022 --module es2022 --moduleResolution bundler "${files[@]}" 2>&1) && return
+    old=$(git ls-files '*js' | grep -vFx "${files[@]/#/-e}" | sed 's/$/(/')
+    grep -v '^ ' <<<"${out:-tsc failed}" | grep -vFf <(printf %s "$old") | none
 }
 
 # Includes run one way: from a folder to itself and to those before it in this list. A folder that has sub-folders stands
@@ -78,7 +162,7 @@ layers() {
 # Calls between the files of these folders go one way, too: no file calls one that calls it back.
 no_circles() {
     local folder source
-    [ -d "${BUILD:=build}/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
+    [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
     for folder in lib/{base,codec,backup,result,net,proxy,cluster,ship,move,cli,query} cmd/*; do
         for source in $(git ls-files "$folder/*.c"); do
             nm "$BUILD/${source%.c}.o" | awk -v file="$source" 'NF > 1 {print file, $(NF - 1), $NF}'
@@ -116,7 +200,7 @@ short_files() {
 # Objects of the build in .data or .bss are variables; constant tables of pointers are in .data.rel.ro.
 no_globals() {
     local object
-    [ -d "${BUILD:=build}/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
+    [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
     find "$BUILD/lib" -name '*.o' | while read -r object; do
         objdump -t "$object" | awk -v o="$object" '/ O \.(data|bss)/ && !/ \.data\.rel\.ro/ {print o ": " $NF}'
     done | none
@@ -159,7 +243,12 @@ tour() {
 check "clang-format has nothing to change" form
 check "cppcheck finds nothing" analysis
 check "shellcheck finds nothing" scripts
-check "the Python linter finds nothing" python_scripts
+check "clang-tidy finds nothing in new C" c_lint
+check "new C source compiles with -Werror" c_warnings
+check "ruff or pyflakes finds nothing in new Python" python_lint
+check "mypy finds nothing in new Python source" python_types
+check "eslint finds nothing in new JavaScript" javascript_lint
+check "tsc finds nothing in new JavaScript source" javascript_types
 check "includes run one way through the layers" layers
 check "calls between files run one way" no_circles
 check "threads, sleeps and metrics go through lib/base" one_mechanism
@@ -171,4 +260,4 @@ check "manual pages render without warnings" manual
 check "links between documents lead somewhere" links
 check "what docs/design/tour.md names exists" tour
 echo "1..$number"
-[ $failed -eq 0 ]
+[ $number -gt 0 ] && [ $failed -eq 0 ]

@@ -204,7 +204,7 @@ char *tsm_pin_copy_path(const char *raft, uint64_t number, uint64_t file)
 static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const char *dir,
                     const char *link, struct tsm_err *err)
 {
-    struct tsm_fs_stat st;
+    struct tsm_fs_stat st = {0};
     char *path = tsm_backup_file_path(dir, f);
     int rc = tsm_pin_open(m, f, link, &st, err);
     if (rc == TSM_ENOTFOUND)

@@ -49,8 +49,10 @@ static void make_unsealed(const char *path, int64_t time)
     struct tsm_reader *r = make(path, time);
     struct tsm_buf b = {0};
     tsm_buf_add(&b, r->map.data, r->blocks_end);
-    tsm_buf_add(&b, r->map.data + r->index_offset, r->index_size + TSM_FOOTER_SIZE);
-    tsm_put_be64(b.data + b.len - TSM_FOOTER_SIZE, r->blocks_end);
+    tsm_buf_add(&b, r->map.data + r->index_offset, r->index_size);
+    uint8_t footer[TSM_FOOTER_SIZE];
+    tsm_put_be64(footer, r->blocks_end);
+    tsm_buf_add(&b, footer, sizeof footer);
     assert_int_equal(tsm_fs_write_file(fs, r->path, tsm_buf_view(&b), NULL), TSM_OK);
     tsm_buf_release(&b);
     tsm_reader_close(r);

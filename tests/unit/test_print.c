@@ -18,6 +18,7 @@ enum { STATEMENTS = 30000, DEEPEST = 9, KINDS = TSM_STATEMENT_DROP_SUBSCRIPTION 
  * {…} may be left out, and # is a random float. */
 /* clang-format off */
 static const char *const rules[128] = {
+    /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one rule on two lines */
     ['n'] = "a;B_2;past;Future;\"verbose\";\"select\";\"a b\";\"1a\";\"a.b\";\"q\\\"\\\\\";"
             "\"l\\n\";\"é'\";\"\";\"true\";time;$name",
     ['s'] = "'x';'';'it\\'s \"';'\\\\';'a\\nb';'2024-03-04T05:06:07.000000001Z';$text",

@@ -332,6 +332,7 @@ static void slicer_init(struct slicer *s, struct tsm_agg_slices *job)
     s->agg.calls = tsm_calloc(ncalls, sizeof *s->agg.calls);
     s->part.calls = tsm_calloc(ncalls, sizeof *s->part.calls);
     s->starts = tsm_calloc(job->ngroups + 1, sizeof *s->starts);
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     s->tallies = tsm_calloc(job->ngroups * ncalls, sizeof *s->tallies);
     for (size_t c = 0; c < ncalls; c++) {
         struct tsm_agg_call *call = &s->agg.calls[c];
