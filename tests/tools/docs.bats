@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
-# tests/tools/docs.bats: the metrics, options and units that the docs name exist, and the commands
-# of the guides to replication, sharding, security and monitoring work.
+# tests/tools/docs.bats: the metrics, options, units and source files that the docs name exist,
+# and the commands of the guides and manual pages work.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own pids; prepare sets root and ports
 # shellcheck disable=SC2016 # backquotes are Markdown's
 bats_require_minimum_version 1.5.0
@@ -45,6 +45,7 @@ stop() {
 start() {
     local health=("http://$address:$1/health")
     [[ $* != *--tls-key* ]] || health=(--cacert ca.pem "https://$address:$1/health")
+    [[ $* != *'--role store'* ]] || health=("http://$address:$1/ping")
     stop "$host"
     "$BUILD/$2" --threads 2 --memory 64M "${@:3}" 2>>"$host.log" 3>&- &
     pids[number]=$!
@@ -53,6 +54,10 @@ start() {
 
 # The programs, as the pages call them. No server gets a default port.
 tsm-raftd() {
+    if [ "$1" = --flush ]; then
+        "$BUILD/tsm-raftd" "$@"
+        return
+    fi
     start "$http" tsm-raftd --bind "$address:$http" --backup-bind none "$@"
 }
 
@@ -71,11 +76,18 @@ tsm-cluster() {
 
 # Runs the commands on standard input, with hosts, ports and folders of this test.
 as_written() {
-    local h hosts=
+    local - h hosts=
+    set -o pipefail
     for h in a b c d e p; do
         hosts+=$(printf 's/\\b%s(:[78]0[0-9]{2})/127.0.0.%d\\1/g;' $h "'$h")
     done
-    sed -E -e "$hosts" -e 's/^# (on .)$/\1/; s/--bind :/--bind $address:/' \
+    sed -E -e 's/\b(localhost|127.0.0.1|influx1):8086/a:8086/g; s/\bs1:8086/b:8086/g' \
+        -e 's/\bs2:8086/c:8086/g; s/\b(s3|other|influx2):8086/d:8086/g' \
+        -e 's,https://minio.example:9000,$AWS_ENDPOINT_URL,' \
+        -e 's,s3://(\S*),s3://pool/\1?path-style,' \
+        -e 's,/srv/tsm|/var/lib/(tsmkit|influxdb),data,g; s,/srv/,,; s/-d store/-d $host-store/' \
+        -e 's/^ *([0-9*]+ +){5}//; s/\\%/%/; s/(tsm-raftd .*) &$/\1/; s/tail -F/cat/' \
+        -e "$hosts" -e 's/^# (on .)$/\1/; s/--bind :/--bind $address:/' \
         -e "s/:8086\b/:$http/g; s/:8090\b/:$port/g; s/:7076\b/:$relay/g; s,/mnt/,," \
         -e 's/ (data|spool)( |$)/ $host-\1\2/; s/DNS:\$name/IP:$(on $name; echo $address)/' >steps
     cat steps
@@ -83,14 +95,38 @@ as_written() {
     source ./steps </dev/null
 }
 
-# open_page PAGE: follow starts at its top.
+# open_page PAGE [PATTERN]: follow starts at its first block, and takes those whose title matches.
+# Prints the titles, as PAGE: KIND: SECTION: FIRST LINE. Fences of text, json or yaml are no blocks.
 open_page() {
     rm -f block.*
-    awk '/^```$/ {out = ""} out {print >out} /^```sh$/ {out = sprintf("block.%02d", ++n)}' \
-        "$root/docs/$1"
+    awk -v page="$1" -v want="${2-}" '
+        function begin(name) { kind = name; title = "" }
+        function take() {
+            if (kind ~ /^(text|json|yaml)$/) return
+            if (!title) {
+                title = page ": " kind ": " section ": " substr($0, match($0, /[^ ]/))
+                out = title ~ want ? sprintf("block.%02d", ++n) : ""
+                if (out) print title
+            }
+            if (out) print >out
+        }
+        page ~ /\.1$/ {
+            gsub(/\\-/, "-"); gsub(/\\\(aq/, "\047"); gsub(/\\\(dq/, "\""); gsub(/\\e/, "\\")
+            if (sub(/^\.SH /, "")) section = $0
+            else if (/^\.(EX|nf)$/) begin("roff")
+            else if (/^\.(EE|fi)$/) kind = ""
+            else if (kind) take()
+            next
+        }
+        kind == "indented" && !/^    / { kind = "" }
+        sub(/^ *```/, "") { begin(kind ? "" : $0 ? $0 : "plain"); next }
+        !kind && sub(/^#+ /, "") { section = $0 }
+        !kind && blank && /^    / { begin("indented") }
+        kind { take() }
+        { blank = !NF }' "$root/docs/$1"
 }
 
-# follow [TEXT]: runs the page's next sh blocks: those before the one with TEXT, or all.
+# follow [TEXT]: runs the page's next blocks: those before the one with TEXT, or all.
 follow() {
     local block
     for block in block.*; do
@@ -182,6 +218,243 @@ END
     all_text |
         grep -oP '\b(tsmkit_[a-z]+_\w+|(tsm|process)_\w+_(total|bytes|seconds|active))\b(?!\()' |
         sort -u | diff <(cut -d ' ' -f 1 served | sort) -
+}
+
+# Machine a, whose directory is also the default one.
+alone() {
+    on a
+    mkdir a-data
+    ln -s a-data data
+    export TSM_DATA=a-data
+}
+
+# put DATABASE LINE…: a run of tsm-ingest for each line, and so a file if no daemon runs.
+put() {
+    local line
+    for line in "${@:2}"; do tsm-ingest -q -b "$1" --precision s <<<"$line"; done
+}
+
+# has COUNT DIRECTORY DATABASE [MEASUREMENT]: so many points.
+has() {
+    [ "$(tsm-query -d "$2" -b "$3" -f line "SELECT * FROM ${4:-/./}" | wc -l)" -eq "$1" ]
+}
+
+tsm_files() {
+    find "a-data/data/$1" -name '*.tsm' | wc -l
+}
+
+@test "docs/design/tour.md and docs/http.md: write, query, delete, limits" {
+    alone
+    put plant 'pump,hall='{1,2}' v=1 1710000000'
+    tsm-raftd
+    open_page design/tour.md
+    follow >out
+    grep '"north",81.5]' out
+    open_page http.md ': sh:'
+    follow
+    has 1 data plant pump
+    open_page http.md ': sql:'
+    for block in block.*; do tsm-query - <"$block"; done
+    shows 'partial write' "curl 'http://a:8086/write?db=plant' -d 'pump v=1 1'"
+}
+
+@test "docs/tiering.md: stores" {
+    alone
+    put plant 'm v=1 1'
+    (umask 077 && openssl rand -hex 32 >cluster.key)
+    tsm-raftd --raft-address "$address:$port" --cluster-key cluster.key
+    open_page tiering.md ': Stores:'
+    for h in b c d; do sed "1i # on $h" block.01 >"block.00$h"; done
+    echo '# on a' >block.01
+    follow
+    on d
+    wait_until shows "$address" 'tsm-cluster -H http://a:8086 status'
+    as_written <<<'tsm-ship --to http://s1:8086,http://s2:8086,http://s3:8086 \
+        --cluster-key cluster.key --restore monday -d restored'
+    has 1 restored plant
+}
+
+@test "tsm-cluster(1) and tsm-proxy(1): the examples" {
+    start_group
+    wait_until tsm-query -d a-data 'CREATE DATABASE plant'
+    on d
+    tsm-raftd -d independent
+    tsm-query -d independent 'CREATE DATABASE plant'
+    on p
+    open_page man/tsm-proxy.1 EXAMPLES
+    follow backend
+    wait_until shows '204 No' "curl -si 'http://p:7076/write?db=plant' -d 'm v=1 1'"
+    stop p
+    rm -r p-spool
+    follow
+    wait_until shows '204 No' "curl -si 'http://p:7076/write?db=plant' -d 'm v=2 2'"
+    wait_until has 1 independent plant
+    wait_until has 2 a-data plant
+
+    local member='tsm-raftd -d data --cluster-key cluster.key --join b:8090 --raft-address'
+    open_page man/tsm-cluster.1 EXAMPLES
+    follow replace
+    on d
+    as_written <<<"$member d:8090"
+    follow recover
+    on a
+    stop a
+    follow backup
+    as_written <<<"$member a:8090"
+    follow
+    wait_until has 2 d-data plant_may
+}
+
+@test "tsm-compact(1): the examples; docs/tools.md: the crontab" {
+    alone
+    compacts() {
+        for block in block.*; do
+            rm -rf a-data
+            put home 'm v=1 '{1,2}
+            find a-data -exec touch -d '2 days ago' {} +
+            [ "$(tsm_files home)" -eq 2 ]
+            as_written <"$block"
+            [ "$(tsm_files home)" -eq 1 ]
+        done
+    }
+    open_page man/tsm-compact.1 EXAMPLES
+    compacts
+    open_page tools.md ': indented:'
+    compacts
+}
+
+@test "tsm-ingest(1): the examples" {
+    alone
+    echo 'm v=1 1' | tee app.lp sensors.lp | gzip >2024-05-01.lp.gz
+    printf 'at,room,v\n1600000000,hall,1.5\n' >air.csv
+    tsm-ingest -d old -b plant app.lp
+    open_page man/tsm-ingest.1 EXAMPLES
+    follow
+    has 1 data app
+    has 1 data plant
+    has 1 new plant
+    shows '^air,room=hall v=1.5 1600000000000000000$' 'tsm-inspect export -b home data'
+}
+
+@test "tsm-inspect(1): the examples" {
+    alone
+    seq -f 'm,host=a v=1 %.0f' 0 604800 4000000 >weeks
+    tsm-ingest -d backup -b db --precision s weeks
+    put db "$(head -n 1 weeks)"
+    open_page man/tsm-inspect.1 EXAMPLES
+    follow http://other
+    has 7 data db
+    cp data/data/db/autogen/7/*.tsm 000000001-000000002.tsm
+    on d
+    tsm-raftd -d backup
+    on a
+    tsm-raftd
+    follow verify
+    stop a
+    follow >out
+    grep '"host"' out
+    grep '^m,host=a v=1' saved.lp
+}
+
+@test "tsm-query(1): the examples" {
+    alone
+    # shellcheck disable=SC2317,SC2329 # the page calls it
+    mail() { cat >mailed; }
+    put plant 'devices,devgroup=g,devid=1 humidity=47.5 1577836800'
+    cp data/data/plant/autogen/*/*.tsm 000000001-000000001.tsm
+    put plant 'devices,devgroup=g,devid='{1,17}' humidity=1'
+    open_page man/tsm-query.1 EXAMPLES
+    follow DELETE >out
+    grep ',47.5$' out
+    diff <(tsm-inspect export -b plant data | sort) <(tsm-inspect export -b plant copy | sort)
+    follow
+    has 1 data plant
+    [ -s mailed ]
+}
+
+@test "tsm-raftd(1): the examples" {
+    alone
+    open_page man/tsm-raftd.1 EXAMPLES
+    follow flush >out
+    grep kitchen,21.5 out
+    stop a KILL
+    follow
+    [ "$(tsm_files home)" -eq 1 ]
+}
+
+@test "tsm-ship(1): the examples" {
+    install_store
+    start_store
+    alone
+    local points
+    points=$(seq 6000 | awk '{print "m v=" sin($1), $1}') # small files are not evicted
+    put plant "$points"
+    open_page man/tsm-ship.1 EXAMPLES
+    follow export
+    [ "$(tsm_files plant)" -eq 0 ]
+    put old "$points"
+    put cold "$points"
+    follow --list
+    [ "$(tsm_files old) $(tsm_files cold)" = '0 1' ]
+    follow >out
+    grep -wE "$(date +%a)|$(date -d yesterday +%a)" out
+}
+
+# Patterns for the titles of the blocks that no test in this file runs, each below its reason.
+not_run_here() {
+    grep -v '^#' <<'END'
+# tests/tools/readme.bats runs them.
+^../README.md: sh:
+# tests/tools/examples.bats runs them.
+^tools.md: sh:
+# tests/tools/backup.bats runs them.
+^(backup|tiering).md: sh:
+# tests/interop/from-influxdb.test runs them, with a stand-in for systemctl.
+^from-influxdb.md: sh: [2-5]\.
+# Installation needs root; the build and the tests cannot run inside a test.
+^(../README|from-influxdb).md: indented: .*: (sudo|apt|make)\b
+^design/tests.md:
+# Benchmarks take long, and need an idle machine.
+^benchmarks.md:
+# Syntax with placeholders, forms of output, and a drop-in for systemd.
+: roff: SYNOPSIS:
+: roff: .*: (tsm-inspect repair DIR$|action  db |FILE: offset|\[Unit\])
+END
+}
+
+untested_blocks() {
+    local page pattern
+    sed -n "s/'//g; s/^ *open_page \([a-z]\)/\1/p" "$BATS_TEST_FILENAME" |
+        while read -r page pattern; do open_page "$page" "$pattern"; done >tested
+    { echo ../README.md && find "$root/docs" \( -name '*.md' -o -name '*.1' \) -printf '%P\n'; } |
+        while read -r page; do open_page "$page"; done |
+        grep -vxFf tested | grep -vEf <(not_run_here)
+}
+
+@test "each command block is run by a test, or listed with a reason" {
+    untested_blocks | diff /dev/null -
+    cp -r "$root/docs" "$root/README.md" .
+    printf '%s\n' '```sh' one '```' '' '    two' '```text' no '```' >docs/new.md
+    printf '%s\n' '```' three '```' >>docs/backup.md
+    printf '%s\n' .EX four .EE >>docs/man/tsm-ship.1
+    [ "$(root=$PWD untested_blocks | sed 's/.* //' | sort | xargs)" = 'four one three two' ]
+}
+
+# Prints the source paths on standard input that do not exist. A file may lack its first folders.
+missing_paths() {
+    local path folder='(lib|cmd|tests|docs|examples)/[\w./*-]*[\w*]'
+    local file='\w[\w/-]*\.(c|h|py|sh|bats|bash|test|md)\b'
+    (cd "$root" && find ./*.md ./{lib,cmd,tests,docs,examples,share,debian}) >tree
+    sed 's/\\f[BIRP]//g; s,\.\./,,g' | grep -oP "(?<![\w/.*-])($folder|$file)" | sort -u |
+        while read -r path; do
+            compgen -G "$root/${path/PROGRAM/*}" >/dev/null || grep -q "/$path\$" tree ||
+                echo "$path"
+        done
+}
+
+@test "each source file and folder that a page names exists" {
+    [ "$(missing_paths <<<'base/job.h, cli/job.h lib/x. /var/lib/y' | xargs)" = 'cli/job.h lib/x' ]
+    all_text | missing_paths | diff /dev/null -
 }
 
 @test "docs/monitoring.md has each alert" {
