@@ -449,11 +449,12 @@ static bool take_records(struct tsm_backlog *b, const struct segment *s, size_t 
 }
 
 /* Moves on in the first segment. */
-static void advance(struct tsm_backlog *b, size_t n)
+static void advance(struct tsm_backlog *b, size_t n, bool taken)
 {
     pthread_mutex_lock(&b->mutex);
     b->at += n;
     b->state.bytes -= n;
+    b->state.taken = taken ? n : 0;
     pthread_mutex_unlock(&b->mutex);
 }
 
@@ -483,16 +484,17 @@ int tsm_backlog_next(struct tsm_backlog *b, size_t most, struct tsm_backlog_batc
             return rc;
         bool complete = take_records(b, &s, most, batch, &end);
         if (batch->last || complete) {
-            advance(b, end);
+            advance(b, end, true);
             return TSM_OK;
         }
         if (whole) /* what is left is not a whole record: it was never acknowledged */
             end = b->piece.len;
-        advance(b, end);
+        advance(b, end, false);
         want = end || want > SIZE_MAX / 2 ? want : 2 * want;
     }
     pthread_mutex_lock(&b->mutex);
     b->state.done = known; /* what has not left by now was damaged */
+    b->state.taken = 0;
     pthread_mutex_unlock(&b->mutex);
     return TSM_ENOTFOUND;
 }
@@ -527,6 +529,7 @@ int tsm_backlog_leave(struct tsm_backlog *b, const struct tsm_backlog_batch *bat
     b->sent = 0;
     pthread_mutex_lock(&b->mutex);
     b->state.done = batch->last;
+    b->state.taken = 0;
     pthread_mutex_unlock(&b->mutex);
     return TSM_OK;
 }

@@ -39,6 +39,7 @@ bool tsm_backlog_exists(const struct tsm_fs *fs, const char *dir);
 struct tsm_backlog_state {
     uint64_t last, done; /* sequences; equal: nothing waits */
     uint64_t bytes;      /* on disk, of what waits */
+    uint64_t taken;      /* on disk, too: bytes of the batch that has not left yet */
     uint64_t damaged;    /* stretches that were passed over */
 };
 void tsm_backlog_state(struct tsm_backlog *b, struct tsm_backlog_state *s); /* any thread */

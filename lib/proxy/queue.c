@@ -764,7 +764,7 @@ void tsm_queue_state(struct tsm_queue *q, struct tsm_queue_state *out)
     pthread_mutex_lock(&q->mutex);
     *out = q->state;
     pthread_mutex_unlock(&q->mutex);
-    out->spool_bytes = s.bytes;
+    out->spool_bytes = s.bytes + s.taken;
     out->spool_parcels = s.last - s.done;
     out->damaged = s.damaged;
 }

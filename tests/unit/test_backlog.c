@@ -101,6 +101,24 @@ static void test_order_and_joining(void **state)
     tsm_backlog_close(b);
 }
 
+static void test_a_batch_counts_until_it_has_left(void **state)
+{
+    struct tsm_backlog *b = open_backlog(&tsm_fs_posix);
+    struct tsm_backlog_batch batch = {0};
+    struct tsm_backlog_state before, s;
+    (void)state;
+    add(b, "one", 1, 2);
+    tsm_backlog_state(b, &before);
+    assert_int_equal(tsm_backlog_next(b, 100, &batch, NULL), TSM_OK);
+    tsm_backlog_state(b, &s);
+    assert_true(before.bytes > 0 && s.bytes + s.taken == before.bytes);
+    assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
+    tsm_backlog_state(b, &s);
+    assert_int_equal(s.bytes + s.taken, 0);
+    tsm_backlog_batch_release(&batch);
+    tsm_backlog_close(b);
+}
+
 /* What was on its way when a process ended leaves once more as it was, with the same id. */
 static void test_what_was_sent(void **state)
 {
@@ -255,6 +273,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_order_and_joining, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_a_batch_counts_until_it_has_left, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(test_what_was_sent, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_vanished, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_failing_disk, make_temp, remove_temp),
