@@ -142,8 +142,9 @@ static int read_object(struct tsm_pool *pool, struct reading *r, struct tsm_err 
         rc = get_once(pool, object, r, err);
     }
     if (rc == TSM_ENOTFOUND && !r->refused)
-        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is missing in %.*s", object,
-                         (int)strcspn(pool->url, "?"), pool->url);
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is missing in %.*s%s", object,
+                         (int)strcspn(pool->url, "?"), pool->url,
+                         strncmp(pool->url, "file:", 5) == 0 ? "; is a disk not mounted?" : "");
     tsm_buf_release(&name);
     return rc;
 }
