@@ -239,7 +239,7 @@ place() {
             n=$(ask 2 "SELECT $1 FROM $2" | grep -o ',[0-9]*\]' | tail -n 1 | tr -d ',]')
             most=$(($(cat written) + 1))
             if ! ((least <= n && n <= most)); then
-                echo "$n points, not $least to $most" >>failures
+                echo "$1: $n points, not $least to $most" >>failures
                 return
             fi
         done

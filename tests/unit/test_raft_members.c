@@ -89,6 +89,7 @@ static int teardown_group(void **state)
 {
     struct group *g = *state;
     for (unsigned i = 0; i < MEMBERS; i++) {
+        g->disks[i].hangs = false;
         close_node(&g->members[i]);
         tsm_free(g->members[i].path);
         tsm_free(g->members[i].m.numbers);
@@ -379,7 +380,9 @@ static void who_has_a_disk_that_hangs_does_not_lead(void **state)
     struct tsm_raft_status st = {0};
     wait_for_votes(g);
     propose_next(g);
+    wait_for_all(g, 1);
     struct fixture *leader = find_leader(g), *other = &g->members[leader == g->members];
+    size_t answered = leader->m.own + leader->m.failed;
     int64_t start = tsm_monotonic();
     g->disks[leader - g->members].hangs = true;
     assert_int_equal(propose(leader, 1000, 64), TSM_OK);
@@ -392,7 +395,7 @@ static void who_has_a_disk_that_hangs_does_not_lead(void **state)
     assert_int_equal(propose(other, 1001, 64), TSM_OK);
     wait_for_own(other, 1);
     assert_int_equal(other->m.failed, 0);
-    wait_for_own(leader, leader->m.own + 1);
+    wait_for_own(leader, answered + 1);
     print_message("%lld ms until the last answer\n",
                   (long long)(tsm_monotonic() - start) / TSM_MSEC);
     assert_int_equal(leader->m.code, TSM_EUNKNOWN);
