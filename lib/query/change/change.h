@@ -53,6 +53,8 @@ bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 /* The level of a group (cluster/state/entry.h) from which it has write limits and DELETE FROM
  * rp.m. */
 enum { TSM_LEVEL_LIMITS = 3 };
+/* The level from which it checks ids, credentials and ownership, and moves blocks. */
+enum { TSM_LEVEL_CLUSTER = 3 };
 /* TSM_EQUERY: the statement needs that level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
 /* The same for all groups of a map but the one with the id `own`. */
