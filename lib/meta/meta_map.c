@@ -105,7 +105,7 @@ static const struct field fence_fields[] = {
 };
 
 struct map_message {
-    uint64_t version, epoch, last_group, fence;
+    uint64_t version, epoch, last_group, fence, cluster, keeper;
     struct tsm_texts groups, fences;
     struct tsm_numbers dropped;
 };
@@ -117,6 +117,8 @@ static const struct field map_fields[] = {
     {5, NUMBERS, offsetof(struct map_message, dropped)},
     {6, NUMBER, offsetof(struct map_message, fence)},
     {7, TEXTS, offsetof(struct map_message, fences)},
+    {20, NUMBER, offsetof(struct map_message, cluster)},
+    {21, NUMBER, offsetof(struct map_message, keeper)},
 };
 
 static const struct field placement_fields[] = {
@@ -150,6 +152,8 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
                             .epoch = map->epoch,
                             .last_group = map->last_group,
                             .fence = map->fence,
+                            .cluster = map->cluster,
+                            .keeper = map->keeper,
                             .dropped = map->dropped};
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
@@ -173,6 +177,8 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
     *map = (struct tsm_group_map){.version = m.version,
                                   .epoch = m.epoch,
                                   .fence = m.fence,
+                                  .cluster = m.cluster,
+                                  .keeper = m.keeper,
                                   .last_group = m.last_group,
                                   .dropped = m.dropped};
     for (size_t i = 0; i < m.groups.n; i++) {
@@ -247,6 +253,7 @@ static const struct field edit_fields[] = {
     {14, NUMBER, offsetof(struct edit_message, e.after)},
     {15, NUMBER, offsetof(struct edit_message, e.move)},
     {16, NUMBER, offsetof(struct edit_message, e.level)},
+    {20, NUMBER, offsetof(struct edit_message, e.cluster)},
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out)
@@ -260,7 +267,7 @@ int tsm_map_edit_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_ma
 {
     struct edit_message m = {0};
     if (!decode(bytes, a, &m, edit_fields, COUNT(edit_fields)) || m.kind < TSM_MAP_MEMBER ||
-        m.kind > TSM_MAP_STORE)
+        m.kind > TSM_MAP_KEEP)
         return tsm_err_set(err, TSM_ECORRUPT, "a change of the map is malformed");
     *e = m.e;
     e->kind = (enum tsm_map_edit_kind)m.kind;

@@ -72,6 +72,9 @@ struct tsm_group_map {
     size_t ngroups, capgroups;
     uint64_t last_group;        /* the highest number that was given */
     struct tsm_numbers dropped; /* `created` of databases and policies that were dropped */
+    /* The id of the cluster, and that of the group which keeps this epoch of the map. Both are 0
+     * below level 3. */
+    uint64_t cluster, keeper;
 };
 
 /* A machine that keeps finished files (cluster/stores.h). The list belongs to the first group, and
@@ -158,6 +161,7 @@ enum tsm_map_edit_kind {
     TSM_MAP_SET,    /* a measurement belongs to these groups from now on */
     TSM_MAP_FOLLOW, /* for other groups: takes over databases, policies, users and the map */
     TSM_MAP_STORE,  /* a store gets this state; 0: it goes from the list */
+    TSM_MAP_KEEP,   /* `group` keeps the map from now on, in `epoch`; it takes `meta` over first */
 };
 
 struct tsm_map_edit {
@@ -176,6 +180,7 @@ struct tsm_map_edit {
     uint64_t state;      /* STORE: enum tsm_store_state */
     struct tsm_str meta; /* FOLLOW: meta.db of the first group */
     uint64_t level;      /* MEMBER: of the group; 0: it stays */
+    uint64_t cluster;    /* KEEP: its id */
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out);

@@ -365,6 +365,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
+    headers = add_header(c, headers, "X-Tsm-For", r->addressee);
     headers = add_header(c, headers, "Authorization", r->authorization);
     headers = c->curl.slist_append(headers, "Expect:"); /* no round trip before the body */
     if (!r->form)

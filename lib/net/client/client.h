@@ -61,9 +61,10 @@ struct tsm_client_request {
     const char *accept; /* or NULL */
     /* Headers of the request, which take the place of the client's own; empty: none. */
     struct tsm_str authorization, index;
-    bool anonymous;  /* without the client's own credentials */
-    bool once;       /* it would do harm when it is done twice: see net/client/target.h */
-    int64_t timeout; /* nanoseconds; 0: that of the client */
+    struct tsm_str addressee; /* X-Tsm-For: meta/addressee.h */
+    bool anonymous;           /* without the client's own credentials */
+    bool once;                /* it would do harm when it is done twice: see net/client/target.h */
+    int64_t timeout;          /* nanoseconds; 0: that of the client */
     /* Takes the body of an answer with status 2xx, piece by piece; an error ends the request and is
      * returned. */
     int (*take)(void *ctx, const char *content_type, const uint8_t *p, size_t n,

@@ -7,6 +7,7 @@
 #include "base/account.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "meta/addressee.h"
 #include "net/client/token.h"
 #include "base/banned.h"
 
@@ -31,6 +32,7 @@ struct tsm_target {
     pthread_mutex_t mutex;
     size_t last;   /* the member that answered last */
     char seen[64]; /* the newest X-Tsm-Index of any answer */
+    char addressee[TSM_ADDRESSEE_SIZE];
     const char *jwt_secret;
     struct tsm_buf token;
     int64_t signed_at;       /* seconds since 1970 */
@@ -157,6 +159,34 @@ int tsm_target_new(struct tsm_str urls, const struct tsm_client_options *opt,
     return rc;
 }
 
+void tsm_target_expect(struct tsm_target *t, const struct tsm_group_map *map,
+                       const struct tsm_group_entry *g)
+{
+    pthread_mutex_lock(&t->mutex);
+    tsm_addressee_print(map, g, t->addressee);
+    pthread_mutex_unlock(&t->mutex);
+}
+
+int tsm_target_of_group(const struct tsm_group_map *map, const struct tsm_group_entry *g,
+                        const struct tsm_client_options *opt, const char *jwt_secret,
+                        struct tsm_target **t, struct tsm_err *err)
+{
+    struct tsm_buf urls = {0};
+    *t = NULL;
+    if (!g->nmembers)
+        return tsm_err_set(err, TSM_EBUSY, "no member of group %llu is known",
+                           (unsigned long long)g->number);
+    for (size_t i = 0; i < g->nmembers; i++) {
+        tsm_buf_str(&urls, g->members[i].url);
+        tsm_buf_byte(&urls, ',');
+    }
+    int rc = tsm_target_new(tsm_buf_view(&urls), opt, jwt_secret, t, err);
+    if (rc == TSM_OK)
+        tsm_target_expect(*t, map, g);
+    tsm_buf_release(&urls);
+    return rc;
+}
+
 void tsm_target_free(struct tsm_target *t)
 {
     if (!t)
@@ -247,10 +277,12 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     struct tsm_client_request own = *r;
     struct tsm_client *c;
     struct tsm_buf own_token = {0};
-    char seen[64];
+    char seen[64], addressee[TSM_ADDRESSEE_SIZE];
     pthread_mutex_lock(&t->mutex);
     memcpy(seen, t->seen, sizeof seen);
+    memcpy(addressee, t->addressee, sizeof addressee);
     pthread_mutex_unlock(&t->mutex);
+    own.addressee = tsm_str_of(addressee);
     if (!r->index.n && seen[0])
         own.index = tsm_str_of(seen);
     if (t->jwt_secret && !r->authorization.n && !r->anonymous)
@@ -263,7 +295,7 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     if (rc == TSM_OK) {
         rc = tsm_client_do(c, &own, &a->status, &a->text, err);
         memcpy(a->index, tsm_client_index(c), sizeof a->index);
-        if (rc == TSM_OK && a->status == 503)
+        if (rc == TSM_OK && (a->status == 503 || a->status == 421))
             rc = tsm_err_set(err, TSM_EBUSY, "%s: %.*s", tsm_client_name(c), (int)a->text.len,
                              (const char *)a->text.data);
         *anew = rc == TSM_OK && forgets_index(t, a) && !r->index.n && seen[0];

@@ -15,6 +15,8 @@
 #include "net/client/client.h"
 
 struct tsm_target;
+struct tsm_group_entry;
+struct tsm_group_map;
 
 /* urls: those of the members, separated by commas; a URL may be HOST:PORT alone. opt has everything
  * but the URL; texts outlive the target. jwt_secret: signs tokens for opt->user, who needs no
@@ -26,6 +28,15 @@ void tsm_target_free(struct tsm_target *t); /* NULL is allowed */
 /* From now on these members are asked, and no others; urls as above. One thread at a time; others
  * may ask meanwhile. */
 int tsm_target_aim(struct tsm_target *t, struct tsm_str urls, struct tsm_err *err);
+
+/* From now on requests say that they are meant for this group of the map; g NULL: for the first
+ * group. A node that is not of it answers 421, and counts as down. Any thread may call. */
+void tsm_target_expect(struct tsm_target *t, const struct tsm_group_map *map,
+                       const struct tsm_group_entry *g);
+/* tsm_target_new() and tsm_target_expect() for the members of g. TSM_EBUSY: it has none. */
+int tsm_target_of_group(const struct tsm_group_map *map, const struct tsm_group_entry *g,
+                        const struct tsm_client_options *opt, const char *jwt_secret,
+                        struct tsm_target **t, struct tsm_err *err);
 
 /* The first member as it was given, without a password. */
 const char *tsm_target_name(const struct tsm_target *t);
