@@ -350,6 +350,7 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
     struct tsm_data_node *n = tsm_node_new(opt);
     tsm_node_service_init(n, opt);
     n->map_only = opt->map_only;
+    n->client = opt->client;
     int rc = tsm_node_open_engine(n, opt, err);
     if (rc == TSM_OK)
         rc = open_log(n, opt, err);

@@ -55,6 +55,7 @@
 #define TSM_CLUSTER_DATA_NODE_H
 
 #include "net/api/service.h"
+#include "net/client/client.h"
 #include "store/engine/engine.h"
 
 struct tsm_identity;
@@ -90,6 +91,7 @@ struct tsm_data_node_options {
      * by commas; and the URL of this node for other groups and proxies. map NULL: there is one
      * group. */
     const char *map, *url;
+    struct tsm_client_options client; /* for other groups; the caller keeps its texts */
     bool map_only;                    /* the group keeps the map, and no points */
     struct tsm_identity *identity;    /* the caller keeps it until the end */
     struct tsm_stores_options stores; /* timeout 0: nobody looks after stores */

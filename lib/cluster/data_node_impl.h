@@ -132,6 +132,7 @@ struct tsm_data_node {
     atomic_bool caught_up;         /* with its group, since the start */
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
+    struct tsm_client_options client;
     struct tsm_service service;
     struct tsm_backend backend;
     size_t pending_max, entry_max;
@@ -190,6 +191,12 @@ struct tsm_data_node {
     struct tsm_query_control continuous; /* of the continuous query that runs */
     bool clock_told;                     /* that it is ahead; of the keeper */
 };
+
+/* How this node logs in to other nodes, for a target (net/client/target.h). */
+static inline struct tsm_client_options tsm_node_client(const struct tsm_data_node *n)
+{
+    return n->client;
+}
 
 /* The level of the group, which may decide what its files are like. */
 void tsm_node_set_level(struct tsm_data_node *n, uint64_t level);
