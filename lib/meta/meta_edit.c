@@ -115,6 +115,20 @@ static int edit_forget(struct tsm_meta *m, const struct tsm_map_edit *e, struct 
     return TSM_OK;
 }
 
+static int edit_drain(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_group_entry *g = (struct tsm_group_entry *)tsm_group_find(&m->map, e->group);
+    bool others = false;
+    if (!g)
+        return tsm_err_set(err, TSM_EQUERY, "there is no group %llu", (unsigned long long)e->group);
+    for (size_t i = 0; i < m->map.ngroups; i++)
+        others = others || (&m->map.groups[i] != g && !m->map.groups[i].draining);
+    if (e->state && !others)
+        return tsm_err_set(err, TSM_EQUERY, "no other group takes points");
+    g->draining = e->state != 0;
+    return TSM_OK;
+}
+
 /* ---- placements ------------------------------------------------------------------------------ */
 
 static int need_database(const struct tsm_meta *m, struct tsm_str name, struct tsm_database **db,
@@ -201,7 +215,7 @@ static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
             continue;
         for (size_t k = 0; k < m->map.ngroups && open; k++) {
             double room = room_of(m, &m->map.groups[k]);
-            if (room > most) {
+            if (room > most && !m->map.groups[k].draining) {
                 most = room;
                 group = m->map.groups[k].number;
             }
@@ -209,6 +223,23 @@ static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
         set_slots(m, add_placement(m, db, e->measurements.items[i]), &group, 1);
     }
     return rc;
+}
+
+/* A group that is drained gains nothing, and slots keep their meaning while they move. */
+static int check_set(const struct tsm_meta *m, const struct tsm_placement *old,
+                     const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    for (size_t i = 0; i < e->slots.n; i++) {
+        uint64_t group = e->slots.items[i];
+        if (tsm_group_find(&m->map, group)->draining &&
+            !(old && old->slots.items[i % old->slots.n] == group))
+            return tsm_err_set(err, TSM_EQUERY, "group %llu is being drained",
+                               (unsigned long long)group);
+    }
+    if (old && old->transit.to && !tsm_str_eq(old->tag, e->tag))
+        return tsm_err_set(err, TSM_EQUERY, "its move to group %llu is unfinished: repeat it first",
+                           (unsigned long long)old->transit.to);
+    return TSM_OK;
 }
 
 static int edit_set(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
@@ -229,11 +260,16 @@ static int edit_set(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm
     if ((old ? old->move : 0) != e->after)
         return tsm_err_set(err, TSM_EQUERY,
                            "another tsm-cluster moves it, or this move was given up");
+    rc = check_set(m, old, e, err);
+    if (rc != TSM_OK)
+        return rc;
     struct tsm_placement *p = add_placement(m, db, e->measurements.items[0]);
     set_slots(m, p, e->slots.items, e->slots.n);
     p->tag = e->tag.n ? tsm_arena_str(&m->arena, e->tag) : (struct tsm_str){0};
     p->closed = e->closed;
     p->move = e->move;
+    if (e->transit.to || !e->move)
+        p->transit = e->transit;
     return TSM_OK;
 }
 
@@ -269,6 +305,7 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
     size_t groups = m->map.ngroups;
     int rc = e->kind == TSM_MAP_MEMBER   ? edit_member(m, e, err)
              : e->kind == TSM_MAP_FORGET ? edit_forget(m, e, err)
+             : e->kind == TSM_MAP_DRAIN  ? edit_drain(m, e, err)
              : e->kind == TSM_MAP_PLACE  ? edit_place(m, e, err)
                                          : edit_set(m, e, err);
     if (rc)

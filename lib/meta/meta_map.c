@@ -87,7 +87,7 @@ static const struct field member_fields[] = {
 };
 
 struct group_message {
-    uint64_t number, id, told, level;
+    uint64_t number, id, told, level, draining;
     struct tsm_texts members;
 };
 static const struct field group_fields[] = {
@@ -96,6 +96,7 @@ static const struct field group_fields[] = {
     {3, TEXTS, offsetof(struct group_message, members)},
     {4, NUMBER, offsetof(struct group_message, told)},
     {5, NUMBER, offsetof(struct group_message, level)},
+    {35, NUMBER, offsetof(struct group_message, draining)},
 };
 
 static const struct field fence_fields[] = {
@@ -127,6 +128,10 @@ static const struct field placement_fields[] = {
     {3, NUMBERS, offsetof(struct tsm_placement, slots)},
     {4, NUMBER, offsetof(struct tsm_placement, closed)},
     {5, NUMBER, offsetof(struct tsm_placement, move)},
+    {35, NUMBER, offsetof(struct tsm_placement, transit.to)},
+    {36, NUMBER, offsetof(struct tsm_placement, transit.slots)},
+    {37, NUMBER, offsetof(struct tsm_placement, transit.copy_group)},
+    {38, NUMBER, offsetof(struct tsm_placement, transit.copy_slots)},
 };
 
 static const struct field store_fields[] = {
@@ -157,8 +162,11 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
                             .dropped = map->dropped};
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
-        struct group_message group = {
-            .number = g->number, .id = g->id, .told = g->told, .level = g->level};
+        struct group_message group = {.number = g->number,
+                                      .id = g->id,
+                                      .told = g->told,
+                                      .level = g->level,
+                                      .draining = g->draining};
         for (size_t k = 0; k < g->nmembers; k++)
             add_message(&a, &group.members, &g->members[k], member_fields, COUNT(member_fields));
         add_message(&a, &m.groups, &group, group_fields, COUNT(group_fields));
@@ -187,8 +195,11 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
             return false;
         TSM_META_ROOM(a, map->groups, map->ngroups, map->capgroups);
         struct tsm_group_entry *g = &map->groups[map->ngroups++];
-        *g = (struct tsm_group_entry){
-            .number = group.number, .id = group.id, .told = group.told, .level = group.level};
+        *g = (struct tsm_group_entry){.number = group.number,
+                                      .id = group.id,
+                                      .told = group.told,
+                                      .level = group.level,
+                                      .draining = group.draining};
         for (size_t k = 0; k < group.members.n; k++) {
             TSM_META_ROOM(a, g->members, g->nmembers, g->capmembers);
             g->members[g->nmembers] = (struct tsm_group_member){0};
@@ -254,6 +265,10 @@ static const struct field edit_fields[] = {
     {15, NUMBER, offsetof(struct edit_message, e.move)},
     {16, NUMBER, offsetof(struct edit_message, e.level)},
     {20, NUMBER, offsetof(struct edit_message, e.cluster)},
+    {35, NUMBER, offsetof(struct edit_message, e.transit.to)},
+    {36, NUMBER, offsetof(struct edit_message, e.transit.slots)},
+    {37, NUMBER, offsetof(struct edit_message, e.transit.copy_group)},
+    {38, NUMBER, offsetof(struct edit_message, e.transit.copy_slots)},
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out)
@@ -267,7 +282,7 @@ int tsm_map_edit_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_ma
 {
     struct edit_message m = {0};
     if (!decode(bytes, a, &m, edit_fields, COUNT(edit_fields)) || m.kind < TSM_MAP_MEMBER ||
-        m.kind > TSM_MAP_KEEP)
+        m.kind > TSM_MAP_DRAIN)
         return tsm_err_set(err, TSM_ECORRUPT, "a change of the map is malformed");
     *e = m.e;
     e->kind = (enum tsm_map_edit_kind)m.kind;

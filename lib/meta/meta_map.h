@@ -47,6 +47,7 @@ struct tsm_group_entry {
     size_t nmembers, capmembers;
     uint64_t
         level; /* of its entries (cluster/state/entry.h), as its leader has told; 0: not told */
+    uint64_t draining; /* 1: it is being emptied, and gets no measurements */
 };
 
 /* A version of the map. Requests by an older map are refused. */
@@ -95,6 +96,14 @@ struct tsm_store_entries { /* in an arena */
     size_t n, cap;
 };
 
+/* An unfinished move; all 0 below level 3. Slots have a bit each. */
+struct tsm_transit {
+    uint64_t to, slots; /* these slots go to this group */
+    /* What this group has of these slots are copies, which the move may drop. It is the new group
+     * until the slots have moved, then the old one. */
+    uint64_t copy_group, copy_slots;
+};
+
 struct tsm_placement {
     struct tsm_str measurement; /* empty: where new measurements of the database go */
     struct tsm_str tag;         /* the measurement is split by this tag; empty: it is not split */
@@ -103,6 +112,7 @@ struct tsm_placement {
     /* Names the last step of a move, and tells when it was made. While it is not 0, groups may have
      * copies of points that belong to others. */
     uint64_t move;
+    struct tsm_transit transit;
 };
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -162,6 +172,7 @@ enum tsm_map_edit_kind {
     TSM_MAP_FOLLOW, /* for other groups: takes over databases, policies, users and the map */
     TSM_MAP_STORE,  /* a store gets this state; 0: it goes from the list */
     TSM_MAP_KEEP,   /* `group` keeps the map from now on, in `epoch`; it takes `meta` over first */
+    TSM_MAP_DRAIN,  /* `draining` of the group with the number `group` becomes `state` */
 };
 
 struct tsm_map_edit {
@@ -177,10 +188,11 @@ struct tsm_map_edit {
     /* SET: the edit is refused unless placement.move is this. So a step changes nothing when it
      * comes late or twice, or when its move was given up. */
     uint64_t after;
-    uint64_t state;      /* STORE: enum tsm_store_state */
-    struct tsm_str meta; /* FOLLOW: meta.db of the first group */
-    uint64_t level;      /* MEMBER: of the group; 0: it stays */
-    uint64_t cluster;    /* KEEP: its id */
+    uint64_t state;             /* STORE: enum tsm_store_state */
+    struct tsm_str meta;        /* FOLLOW: meta.db of the first group */
+    uint64_t level;             /* MEMBER: of the group; 0: it stays */
+    uint64_t cluster;           /* KEEP: its id */
+    struct tsm_transit transit; /* SET: without `to` the old one stays, until `move` is 0 */
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out);

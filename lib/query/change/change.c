@@ -71,6 +71,8 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
     if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
         feature = newer_feature(&ast.statements[0]);
     tsm_ast_release(&ast);
+    if (c->portion.n || c->spared.n || c->records.n)
+        feature = "a move";
     if (!feature)
         return TSM_OK;
     return tsm_err_set(err, TSM_EQUERY,
@@ -101,6 +103,9 @@ enum {
     CHANGE_SHARD_START = 7,
     CHANGE_OWNER = 8,
     CHANGE_MAP = 9,
+    CHANGE_PORTION = 35,
+    CHANGE_SPARED = 36,
+    CHANGE_RECORDS = 37,
 };
 
 void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
@@ -115,6 +120,12 @@ void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
         tsm_pb_put_bytes(out, CHANGE_OWNER, c->owner);
     if (c->map.n)
         tsm_pb_put_bytes(out, CHANGE_MAP, c->map);
+    if (c->portion.n)
+        tsm_pb_put_bytes(out, CHANGE_PORTION, c->portion);
+    if (c->spared.n)
+        tsm_pb_put_bytes(out, CHANGE_SPARED, c->spared);
+    if (c->records.n)
+        tsm_pb_put_bytes(out, CHANGE_RECORDS, c->records);
     if (!c->shard_db.n)
         return;
     tsm_pb_put_bytes(out, CHANGE_SHARD_DB, c->shard_db);
@@ -126,13 +137,11 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
 {
     struct tsm_pb_reader r = {p, p + len};
     struct tsm_pb_field f;
-    struct tsm_str *texts[] = {[CHANGE_TEXT] = &c->text,
-                               [CHANGE_DATABASE] = &c->database,
-                               [CHANGE_HASH] = &c->hash,
-                               [CHANGE_SHARD_DB] = &c->shard_db,
-                               [CHANGE_SHARD_RP] = &c->shard_rp,
-                               [CHANGE_OWNER] = &c->owner,
-                               [CHANGE_MAP] = &c->map};
+    struct tsm_str *texts[] = {[CHANGE_TEXT] = &c->text,         [CHANGE_DATABASE] = &c->database,
+                               [CHANGE_HASH] = &c->hash,         [CHANGE_SHARD_DB] = &c->shard_db,
+                               [CHANGE_SHARD_RP] = &c->shard_rp, [CHANGE_OWNER] = &c->owner,
+                               [CHANGE_MAP] = &c->map,           [CHANGE_PORTION] = &c->portion,
+                               [CHANGE_SPARED] = &c->spared,     [CHANGE_RECORDS] = &c->records};
     int more;
     bool timed = false;
     *c = (struct tsm_change){0};
@@ -150,7 +159,7 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
             break;
         }
     }
-    if (more < 0 || !c->text.n == !c->map.n || !timed)
+    if (more < 0 || !!c->text.n + !!c->map.n + !!c->records.n != 1 || !timed)
         return tsm_err_set(err, TSM_ECORRUPT, "a change is malformed");
     return TSM_OK;
 }

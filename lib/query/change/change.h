@@ -33,6 +33,9 @@ struct tsm_change {
     /* A change of the map (meta/meta_map.h), as bytes. Then there is no text. Groups know this
      * from level 2 on (cluster/state/entry.h). */
     struct tsm_str map;
+    /* From level 3 on, packed as in meta/portion.h. A delete reaches only `portion`, and none of
+     * the list `spared`. A change with `records` has no text, and stores them in `portion`. */
+    struct tsm_str portion, spared, records;
     /* Who asks has logged in as a user of a node that had no map then. Not stored or sent. */
     bool own_users;
     /* Not part of the bytes: */
