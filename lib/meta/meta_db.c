@@ -17,6 +17,7 @@
 #include "base/protobuf.h"
 #include "base/time.h"
 #include "meta/meta_rules.h"
+#include "meta/placements.h"
 #include "base/banned.h"
 
 enum {
@@ -501,11 +502,13 @@ int tsm_meta_decode(const uint8_t *p, size_t len, struct tsm_meta *m, struct tsm
         rc = decode_data(&d, copy);
     if (rc)
         tsm_meta_release(m);
+    tsm_placements_tally(m);
     return rc;
 }
 
 void tsm_meta_release(struct tsm_meta *m)
 {
+    tsm_placements_unref(m->shared);
     tsm_arena_release(&m->arena);
     *m = (struct tsm_meta){0};
 }
@@ -628,11 +631,13 @@ static void encode_database(const struct tsm_database *db, struct tsm_buf *out)
         tsm_buf_str(&part, db->continuous[i].unknown);
         tsm_pb_put_bytes(out, DATABASE_CONTINUOUS, tsm_buf_view(&part));
     }
+    const struct tsm_placement **placements = tsm_placements_sorted(db);
     for (size_t i = 0; i < db->nplacements; i++) {
         tsm_buf_reset(&part);
-        tsm_placement_encode(&db->placements[i], &part);
+        tsm_placement_encode(placements[i], &part);
         tsm_pb_put_bytes(out, DATABASE_PLACEMENT, tsm_buf_view(&part));
     }
+    tsm_free(placements);
     if (db->created)
         tsm_pb_put_varint(out, DATABASE_CREATED, db->created);
     tsm_buf_str(out, db->unknown);

@@ -80,8 +80,9 @@ struct tsm_database {
      * made from the time. So a name that was dropped and made again is another database. 0: there
      * is no map. */
     uint64_t created;
-    struct tsm_placement *placements; /* of its measurements, ascending by name */
+    struct tsm_placement *placements; /* of its measurements: meta/placements.h */
     size_t nplacements, capplacements;
+    struct tsm_placement_index placed;
     struct tsm_str unknown;
 };
 
@@ -109,7 +110,8 @@ struct tsm_meta {
     size_t ndatabases, capdatabases;
     struct tsm_user *users;
     size_t nusers, capusers;
-    struct tsm_group_map map; /* of a cluster with several groups */
+    struct tsm_group_map map;             /* of a cluster with several groups */
+    struct tsm_shared_placements *shared; /* owns the placements, unless it is NULL */
     struct tsm_store_entries stores;
     struct tsm_str unknown;
 };

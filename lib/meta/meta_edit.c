@@ -2,6 +2,7 @@
 #include "base/group_id.h"
 #include "meta/meta_rules.h"
 
+#include "meta/placements.h"
 #include "base/banned.h"
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -139,38 +140,11 @@ static int need_database(const struct tsm_meta *m, struct tsm_str name, struct t
                : tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)name.n, name.p);
 }
 
-static struct tsm_placement *add_placement(struct tsm_meta *m, struct tsm_database *db,
-                                           struct tsm_str measurement)
-{
-    size_t at = tsm_placement_place(db, measurement);
-    if (at < db->nplacements && tsm_str_eq(db->placements[at].measurement, measurement))
-        return &db->placements[at];
-    TSM_META_ROOM(&m->arena, db->placements, db->nplacements, db->capplacements);
-    memmove(&db->placements[at + 1], &db->placements[at],
-            (db->nplacements++ - at) * sizeof *db->placements);
-    db->placements[at] = (struct tsm_placement){
-        .measurement = tsm_arena_str(&m->arena, measurement)};
-    return &db->placements[at];
-}
-
 static void set_slots(struct tsm_meta *m, struct tsm_placement *p, const uint64_t *groups, size_t n)
 {
     p->slots.items = tsm_arena_alloc(&m->arena, n * sizeof *groups);
     p->slots.n = p->slots.cap = n;
     memcpy(p->slots.items, groups, n * sizeof *groups);
-}
-
-/* Bytes that are free on the fullest disk of a group, divided by the number of measurements that it
- * has: so many new ones at once do not all go to the same group. */
-static double room_of(const struct tsm_meta *m, const struct tsm_group_entry *g)
-{
-    uint64_t least = g->nmembers ? UINT64_MAX : 0, measurements = 1;
-    for (size_t i = 0; i < g->nmembers; i++)
-        least = g->members[i].free < least ? g->members[i].free : least;
-    for (size_t i = 0; i < m->ndatabases; i++)
-        for (size_t k = 0; k < m->databases[i].nplacements; k++)
-            measurements += tsm_placement_has(&m->databases[i].placements[k], g->number);
-    return (double)least / (double)measurements;
 }
 
 /* A group that has just joined may have had the measurement before there was a map. */
@@ -192,6 +166,22 @@ static int note_told(struct tsm_meta *m, uint64_t id, struct tsm_err *err)
     return rc;
 }
 
+/* The map may have changed since the proposer has chosen. */
+static int check_owners(const struct tsm_meta *m, const struct tsm_database *db,
+                        const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    const struct tsm_placement *rule = tsm_placement_find(db, TSM_STR(""));
+    if (e->owners.n != e->measurements.n)
+        return tsm_err_set(err, TSM_EQUERY, "each measurement needs one group");
+    for (size_t i = 0; i < e->owners.n; i++) {
+        const struct tsm_group_entry *g = tsm_group_find(&m->map, e->owners.items[i]);
+        if ((!g || (g->draining && !rule)) && !tsm_placement_find(db, e->measurements.items[i]))
+            return tsm_err_set(err, TSM_EMOVED, "group %llu takes no new measurements",
+                               (unsigned long long)e->owners.items[i]);
+    }
+    return TSM_OK;
+}
+
 static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm_err *err)
 {
     struct tsm_database *db;
@@ -204,25 +194,15 @@ static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
     if (rc == TSM_OK && e->group)
         rc = need_group(m, e->group, &g, err);
     else if (rc == TSM_OK)
-        rc = check_told(m, err);
-    uint64_t owner = rc == TSM_OK && g ? g->number : 0;
-    for (size_t i = 0; i < e->measurements.n && rc == TSM_OK; i++) {
-        const struct tsm_placement *rule = tsm_placement_find(db, TSM_STR(""));
-        uint64_t group = owner ? owner : rule ? rule->slots.items[0] : 0;
-        bool open = !group;
-        double most = -1;
-        if (tsm_placement_find(db, e->measurements.items[i]))
-            continue;
-        for (size_t k = 0; k < m->map.ngroups && open; k++) {
-            double room = room_of(m, &m->map.groups[k]);
-            if (room > most && !m->map.groups[k].draining) {
-                most = room;
-                group = m->map.groups[k].number;
-            }
-        }
-        set_slots(m, add_placement(m, db, e->measurements.items[i]), &group, 1);
-    }
-    return rc;
+        rc = e->owners.n ? check_owners(m, db, e, err) : check_told(m, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_numbers owners = e->owners;
+    if (!g && !owners.n)
+        owners = tsm_placements_choose(m, db, &e->measurements, NULL, &m->arena);
+    for (size_t i = 0; i < e->measurements.n; i++)
+        tsm_placements_add(m, db, e->measurements.items[i], g ? g->number : owners.items[i]);
+    return TSM_OK;
 }
 
 /* A group that is drained gains nothing, and slots keep their meaning while they move. */
@@ -263,7 +243,8 @@ static int edit_set(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm
     rc = check_set(m, old, e, err);
     if (rc != TSM_OK)
         return rc;
-    struct tsm_placement *p = add_placement(m, db, e->measurements.items[0]);
+    struct tsm_placement *p = tsm_placements_add(m, db, e->measurements.items[0],
+                                                 e->slots.items[0]);
     set_slots(m, p, e->slots.items, e->slots.n);
     p->tag = e->tag.n ? tsm_arena_str(&m->arena, e->tag) : (struct tsm_str){0};
     p->closed = e->closed;
@@ -313,6 +294,8 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
     for (size_t i = 0; i < m->map.ngroups && e->kind == TSM_MAP_MEMBER && e->level; i++)
         if (m->map.groups[i].id == e->group)
             m->map.groups[i].level = e->level;
+    if (e->kind != TSM_MAP_PLACE)
+        tsm_placements_tally(m);
     m->map.epoch = e->epoch > m->map.epoch ? e->epoch : m->map.epoch;
     m->map.version += m->map.version == 0; /* here it begins */
     tsm_meta_map_changed(m, now, index);

@@ -6,6 +6,8 @@
  */
 #include "meta/meta_rules.h"
 
+#include "base/alloc.h"
+#include "meta/placements.h"
 #include "base/banned.h"
 
 static bool was_dropped(const struct tsm_meta *first, uint64_t created)
@@ -85,14 +87,18 @@ static void take_placements(struct tsm_arena *a, struct tsm_database *to,
                             const struct tsm_database *from)
 {
     to->nplacements = to->capplacements = from->nplacements;
-    to->placements = copy_array(a, from->placements, from->nplacements, sizeof *from->placements);
+    to->placements = tsm_arena_alloc(a, (from->nplacements + 1) * sizeof *to->placements);
+    to->placed = (struct tsm_placement_index){0};
+    const struct tsm_placement **sorted = tsm_placements_sorted(from);
     for (size_t i = 0; i < to->nplacements; i++) {
         struct tsm_placement *p = &to->placements[i];
+        *p = *sorted[i];
         p->measurement = tsm_arena_str(a, p->measurement);
         p->tag = tsm_arena_str(a, p->tag);
         p->slots.items = copy_array(a, p->slots.items, p->slots.n, sizeof *p->slots.items);
         p->slots.cap = p->slots.n;
     }
+    tsm_free(sorted);
 }
 
 static void take_database(struct tsm_meta *m, const struct tsm_database *from)
@@ -149,6 +155,7 @@ void tsm_meta_follow(struct tsm_meta *m, const struct tsm_meta *first, uint64_t 
     struct tsm_buf map = {0};
     for (size_t i = 0; i < first->ndatabases; i++)
         take_database(m, &first->databases[i]);
+    tsm_placements_tally(m);
     take_users(m, first);
     const struct tsm_group_map own = m->map;
     tsm_group_map_encode(&first->map, &map); /* a copy whose texts are in this arena */

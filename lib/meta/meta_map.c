@@ -265,6 +265,9 @@ static const struct field edit_fields[] = {
     {15, NUMBER, offsetof(struct edit_message, e.move)},
     {16, NUMBER, offsetof(struct edit_message, e.level)},
     {20, NUMBER, offsetof(struct edit_message, e.cluster)},
+    {30, NUMBERS, offsetof(struct edit_message, e.owners)},
+    {31, TEXTS, offsetof(struct edit_message, e.databases)},
+    {32, NUMBER, offsetof(struct edit_message, e.reaches)},
     {35, NUMBER, offsetof(struct edit_message, e.transit.to)},
     {36, NUMBER, offsetof(struct edit_message, e.transit.slots)},
     {37, NUMBER, offsetof(struct edit_message, e.transit.copy_group)},
@@ -315,40 +318,9 @@ bool tsm_group_has_url(const struct tsm_group_entry *g, struct tsm_str url)
     return false;
 }
 
-/* The placements of a database ascend by measurement. */
-size_t tsm_placement_place(const struct tsm_database *db, struct tsm_str measurement)
-{
-    size_t lo = 0, hi = db->nplacements;
-    while (lo < hi) {
-        size_t middle = lo + (hi - lo) / 2;
-        if (tsm_str_cmp(db->placements[middle].measurement, measurement) < 0)
-            lo = middle + 1;
-        else
-            hi = middle;
-    }
-    return lo;
-}
-
-const struct tsm_placement *tsm_placement_find(const struct tsm_database *db,
-                                               struct tsm_str measurement)
-{
-    size_t at = tsm_placement_place(db, measurement);
-    bool found = at < db->nplacements && tsm_str_eq(db->placements[at].measurement, measurement);
-    return found ? &db->placements[at] : NULL;
-}
-
 size_t tsm_placement_slot(const struct tsm_placement *p, struct tsm_str value)
 {
     return p->slots.n == 1 ? 0 : XXH3_64bits(value.p, value.n) % TSM_SLOTS;
-}
-
-bool tsm_meta_moves(const struct tsm_meta *m)
-{
-    for (size_t i = 0; i < m->ndatabases; i++)
-        for (size_t k = 0; k < m->databases[i].nplacements; k++)
-            if (m->databases[i].placements[k].closed)
-                return true;
-    return false;
 }
 
 void tsm_map_version_print(const struct tsm_group_map *map, char text[TSM_MAP_VERSION_SIZE])

@@ -11,6 +11,8 @@
 #ifndef TSM_META_MAP_H
 #define TSM_META_MAP_H
 
+#include <stdatomic.h>
+
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
@@ -113,6 +115,20 @@ struct tsm_placement {
      * copies of points that belong to others. */
     uint64_t move;
     struct tsm_transit transit;
+    uint64_t added_to; /* not stored: the newest version that may lack it; 0 if it was decoded */
+};
+
+/* What meta/placements.h knows about the placements of a database. It is not stored. */
+struct tsm_placement_index {
+    size_t appended;    /* so many at the end are not sorted */
+    atomic_uint *cells; /* a hash table of their positions, from 1 */
+    size_t ncells;
+    size_t closed, split; /* placements */
+    struct tsm_placement_tally {
+        uint64_t group;
+        size_t measurements;
+    } * tallies;
+    size_t ntallies, captallies;
 };
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -193,6 +209,12 @@ struct tsm_map_edit {
     uint64_t level;             /* MEMBER: of the group; 0: it stays */
     uint64_t cluster;           /* KEEP: its id */
     struct tsm_transit transit; /* SET: without `to` the old one stays, until `move` is 0 */
+    /* From level 3 on. PLACE: the number of a group for each measurement. FOLLOW without `meta`:
+     * the measurements that were placed from version `after` to `reaches`, each with its
+     * database. */
+    struct tsm_numbers owners;
+    struct tsm_texts databases;
+    uint64_t reaches;
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out);

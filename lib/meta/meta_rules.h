@@ -16,9 +16,6 @@ int64_t tsm_meta_shard_duration(int64_t given, int64_t policy);
 /* Sorts the shard groups of a policy. A file may have them in another order. */
 void tsm_meta_sort_groups(struct tsm_rp *rp);
 
-/* Where a measurement stands among the placements of a database, or would stand. */
-size_t tsm_placement_place(const struct tsm_database *db, struct tsm_str measurement);
-
 /* A copy of the first `used` bytes of p, in new memory of `size` bytes. */
 void *tsm_meta_grow(struct tsm_arena *a, const void *p, size_t used, size_t size);
 

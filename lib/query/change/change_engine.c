@@ -51,6 +51,13 @@ static int engine_change_meta(void *ctx, bool found, tsm_meta_change_fn *change,
     return tsm_engine_change_meta(run->engine, change, change_ctx, err);
 }
 
+static int engine_grow_meta(void *ctx, tsm_meta_change_fn *change, void *change_ctx,
+                            struct tsm_err *err)
+{
+    const struct tsm_change_run *run = ctx;
+    return tsm_engine_grow_meta(run->engine, change, change_ctx, err);
+}
+
 static int engine_find_shard(void *ctx, uint64_t shard, struct tsm_arena *a, struct tsm_str *db,
                              struct tsm_str *rp, struct tsm_err *err)
 {
@@ -97,6 +104,7 @@ static struct tsm_change_place place_of(struct tsm_change_run *run)
         .holder = "tsm-raftd",
         .meta = engine_meta,
         .change_meta = engine_change_meta,
+        .grow_meta = engine_grow_meta,
         .find_shard = engine_find_shard,
         .drop = engine_drop,
         .open_shard = engine_open_shard,

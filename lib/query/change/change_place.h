@@ -23,6 +23,8 @@ struct tsm_change_place {
      * already. */
     int (*change_meta)(void *ctx, bool found, tsm_meta_change_fn *change, void *change_ctx,
                        struct tsm_err *err);
+    /* As tsm_engine_grow_meta(); may be NULL. */
+    int (*grow_meta)(void *ctx, tsm_meta_change_fn *change, void *change_ctx, struct tsm_err *err);
     /* Finds the folder of a shard that meta.db does not know. Gives its database and policy, in the
      * arena; both are empty when there is no such folder. */
     int (*find_shard)(void *ctx, uint64_t shard, struct tsm_arena *a, struct tsm_str *db,

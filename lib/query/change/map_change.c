@@ -1,6 +1,7 @@
 /* query/change/map_change.c: carries out a change of the map (meta/meta_map.h). */
 #include "query/change/change_place.h"
 
+#include "meta/meta_growth.h"
 #include "base/banned.h"
 
 struct map_change {
@@ -15,6 +16,14 @@ static int edit(void *ctx, struct tsm_meta *m, struct tsm_err *err)
 {
     const struct map_change *c = ctx;
     tsm_map_forget_fences(&m->map, c->change->stored);
+    return tsm_meta_edit(m, &c->edit, c->change->now, c->change->index, err);
+}
+
+static int grow(void *ctx, struct tsm_meta *m, struct tsm_err *err)
+{
+    const struct map_change *c = ctx;
+    if (c->edit.kind == TSM_MAP_FOLLOW)
+        return tsm_meta_follow_growth(m, &c->edit, err);
     return tsm_meta_edit(m, &c->edit, c->change->now, c->change->index, err);
 }
 
@@ -60,7 +69,10 @@ int tsm_map_change_run(const struct tsm_change_place *place, const struct tsm_ch
 {
     struct map_change c = {.change = change};
     int rc = tsm_map_edit_decode(change->map, &c.arena, &c.edit, err);
-    if (rc == TSM_OK && c.edit.kind == TSM_MAP_FOLLOW)
+    if (rc == TSM_OK && tsm_map_edit_only_adds(&c.edit))
+        rc = place->grow_meta ? place->grow_meta(place->ctx, grow, &c, err)
+                              : place->change_meta(place->ctx, false, grow, &c, err);
+    else if (rc == TSM_OK && c.edit.kind == TSM_MAP_FOLLOW)
         rc = follow(place, &c, err);
     else if (rc == TSM_OK)
         rc = place->change_meta(place->ctx, false, edit, &c, err);

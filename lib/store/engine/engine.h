@@ -151,6 +151,11 @@ int tsm_engine_meta(struct tsm_engine *e, const struct tsm_meta **m, struct tsm_
 int tsm_engine_change_meta(struct tsm_engine *e,
                            int (*change)(void *ctx, struct tsm_meta *m, struct tsm_err *err),
                            void *ctx, struct tsm_err *err);
+/* The same for a change that only adds placements, and changes nothing if it fails. A large map is
+ * changed in place, and saved by the next flush: until then the caller's log has the change. */
+int tsm_engine_grow_meta(struct tsm_engine *e,
+                         int (*change)(void *ctx, struct tsm_meta *m, struct tsm_err *err),
+                         void *ctx, struct tsm_err *err);
 /* Makes meta.db durable if it has changed. An engine for readers goes on when the disk has no room
  * for a change: the caller's log has it. */
 int tsm_engine_save_meta(struct tsm_engine *e, struct tsm_err *err);

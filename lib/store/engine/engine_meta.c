@@ -8,6 +8,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "meta/meta_growth.h"
 #include "base/banned.h"
 
 /* ---- policies -------------------------------------------------------------------------------- */
@@ -176,12 +177,17 @@ static int renew_copy(struct tsm_engine *e, struct tsm_err *err)
     pthread_mutex_lock(&e->meta_mutex);
     uint64_t version = e->meta_version;
     bool current = e->meta_copy && e->meta_copied == version;
-    if (!current)
+    bool shared = e->meta.shared;
+    int rc = TSM_OK;
+    if (!current && shared)
+        rc = tsm_meta_copy(&e->meta, &m, err);
+    else if (!current)
         tsm_meta_encode(&e->meta, &bytes);
     pthread_mutex_unlock(&e->meta_mutex);
     if (current)
         return TSM_OK;
-    int rc = tsm_meta_decode(bytes.data, bytes.len, &m, err);
+    if (!shared)
+        rc = tsm_meta_decode(bytes.data, bytes.len, &m, err);
     tsm_buf_release(&bytes);
     if (rc != TSM_OK)
         return rc;
@@ -269,5 +275,23 @@ int tsm_engine_change_meta(struct tsm_engine *e,
     tsm_buf_release(&before);
     tsm_buf_release(&after);
     tsm_meta_release(&changed);
+    return rc;
+}
+
+int tsm_engine_grow_meta(struct tsm_engine *e,
+                         int (*change)(void *ctx, struct tsm_meta *m, struct tsm_err *err),
+                         void *ctx, struct tsm_err *err)
+{
+    if (!e->read || !tsm_placements_are_many(&e->meta))
+        return tsm_engine_change_meta(e, change, ctx, err);
+    pthread_mutex_lock(&e->meta_mutex);
+    int rc = tsm_meta_share_placements(&e->meta, err);
+    if (rc == TSM_OK)
+        rc = change(ctx, &e->meta, err);
+    if (rc == TSM_OK) {
+        e->meta_changed = true;
+        e->meta_version++;
+    }
+    pthread_mutex_unlock(&e->meta_mutex);
     return rc;
 }
