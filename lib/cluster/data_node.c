@@ -18,6 +18,7 @@
 #include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/transfer/install.h"
+#include "cluster/routing.h"
 #include "cluster/scrub.h"
 #include "cluster/stores.h"
 #include "cluster/tap.h"
@@ -311,14 +312,16 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
                          struct tsm_err *err)
 {
     int rc = tsm_job_start(&n->keeper_thread, tsm_node_keeper_main, n, err);
-    if (rc == TSM_OK && n->continuous_interval > 0)
-        rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && n->scrub_interval > 0)
         rc = tsm_job_start(&n->scrub_thread, tsm_node_scrub_main, n, err);
     if (rc == TSM_OK)
         rc = tsm_compactor_start(n->compactor, err);
     if (rc == TSM_OK && opt->map)
         rc = tsm_follower_open(n, opt, &n->follower, err);
+    if (rc == TSM_OK && opt->map)
+        rc = tsm_node_routing_open(n, err);
+    if (rc == TSM_OK && n->continuous_interval > 0)
+        rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && opt->stores.timeout)
         rc = tsm_stores_open(n, &opt->stores, &n->stores, err);
     return rc == TSM_OK && n->files ? tsm_files_start(n->files, err) : rc;
@@ -335,6 +338,7 @@ static void stop_keeping(struct tsm_data_node *n)
     tsm_job_stop(&n->keeper_thread);
     tsm_job_stop(&n->continuous_thread);
     tsm_job_stop(&n->scrub_thread);
+    tsm_node_routing_close(n);
     tsm_follower_close(n->follower);
     n->follower = NULL;
     tsm_stores_close(n->stores);

@@ -122,14 +122,15 @@ struct tsm_data_node {
     struct tsm_node_moment moment;
     struct tsm_files *files; /* NULL: it has no peers */
     struct tsm_compactor *compactor;
-    struct tsm_follower *follower; /* NULL: there is one group */
-    struct tsm_taps *taps;         /* measurements that are moving */
-    bool map_only;                 /* role meta: it takes no points */
-    struct tsm_stores *stores;     /* or NULL */
-    atomic_ullong index;           /* of the last entry that the engine may have something of */
-    atomic_ullong level;           /* of the group (cluster/state/entry.h) */
-    atomic_llong clock;            /* the newest time that an entry has got */
-    atomic_bool caught_up;         /* with its group, since the start */
+    struct tsm_follower *follower;    /* NULL: there is one group */
+    struct tsm_node_routing *routing; /* with the follower */
+    struct tsm_taps *taps;            /* measurements that are moving */
+    bool map_only;                    /* role meta: it takes no points */
+    struct tsm_stores *stores;        /* or NULL */
+    atomic_ullong index;              /* of the last entry that the engine may have something of */
+    atomic_ullong level;              /* of the group (cluster/state/entry.h) */
+    atomic_llong clock;               /* the newest time that an entry has got */
+    atomic_bool caught_up;            /* with its group, since the start */
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
     struct tsm_client_options client;

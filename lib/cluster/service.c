@@ -7,7 +7,6 @@
  */
 #include "base/account.h"
 #include "base/alloc.h"
-#include "base/sort.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
@@ -43,12 +42,6 @@ static void give_encoder(struct tsm_data_node *n, struct tsm_entry_encoder *e)
     tsm_entry_encoder_free(e);
 }
 
-static int compare_rejected(const void *x, const void *y)
-{
-    const struct tsm_rejected *a = x, *b = y;
-    return (a->point > b->point) - (a->point < b->point);
-}
-
 static void finish_write(struct tsm_write *w)
 {
     struct tsm_data_node *n = w->node;
@@ -60,9 +53,11 @@ static void finish_write(struct tsm_write *w)
                        : w->expired ? TSM_EXPIRED
                                     : NULL,
         .expired = w->expired && !w->rejected,
+        .points = &w->owned,
+        .text = &w->text,
     };
     if (w->nlist && w->nlist == w->rejected + w->expired) {
-        tsm_sort(w->list, w->nlist, sizeof *w->list, compare_rejected);
+        tsm_rejected_sort(w->list, w->nlist);
         r.list = w->list;
         r.nlist = w->nlist;
     }
@@ -230,7 +225,7 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
 {
     int rc = tsm_node_failure(n, err);
     if (rc == TSM_OK && n->map_only)
-        rc = tsm_err_set(err, TSM_EBUSY, "this group takes no points: write to tsm-proxy");
+        rc = tsm_err_set(err, TSM_EBUSY, "this group takes no points: add one that does");
     if (rc == TSM_OK)
         rc = tsm_engine_admit(n->engine, db, rp, points, err);
     if (rc != TSM_OK)

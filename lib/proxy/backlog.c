@@ -215,6 +215,9 @@ bool tsm_backlog_exists(const struct tsm_fs *fs, const char *dir)
 
 void tsm_backlog_state(struct tsm_backlog *b, struct tsm_backlog_state *s)
 {
+    *s = (struct tsm_backlog_state){0};
+    if (!b) /* a queue without a spool */
+        return;
     pthread_mutex_lock(&b->mutex);
     *s = b->state;
     pthread_mutex_unlock(&b->mutex);

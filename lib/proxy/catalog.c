@@ -25,6 +25,7 @@ struct tsm_catalog {
     pthread_mutex_t asking; /* one request at a time */
     atomic_ullong rounds;   /* that have begun */
     int code;               /* of the last one */
+    struct tsm_err cause;
     pthread_mutex_t mutex;
     const struct tsm_meta *meta; /* NULL: nobody has answered yet */
     char why[256];
@@ -233,6 +234,8 @@ int tsm_catalog_ask(struct tsm_target *t, bool plain, struct tsm_meta *m, struct
 
 int tsm_catalog_get(struct tsm_catalog *c, const struct tsm_meta **m, struct tsm_err *err)
 {
+    if (c->opt.node)
+        return c->opt.node->backend->meta(c->opt.node->backend->ctx, m, err);
     int rc = TSM_OK;
     pthread_mutex_lock(&c->mutex);
     *m = c->meta ? tsm_meta_ref(c->meta) : NULL;
@@ -300,21 +303,26 @@ static int refresh(struct tsm_catalog *c, struct tsm_err *err)
     return rc;
 }
 
+static int refresh_node(const struct tsm_service *node, struct tsm_err *err)
+{
+    int rc = node->learn(node->ctx, err);
+    return rc == TSM_OK && node->enter ? node->enter(node->ctx, TSM_STR(""), true, err) : rc;
+}
+
 int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL); /* it outlives the request */
-    struct tsm_err own = {0};
     uint64_t before = atomic_load(&c->rounds);
     pthread_mutex_lock(&c->asking);
     /* Whoever waited for a round that began after his question has its result. */
-    if (atomic_load(&c->rounds) == before || c->code != TSM_OK) {
+    if (atomic_load(&c->rounds) == before) {
         atomic_fetch_add(&c->rounds, 1);
-        c->code = refresh(c, &own);
+        c->code = c->opt.node ? refresh_node(c->opt.node, &c->cause) : refresh(c, &c->cause);
     }
-    int rc = c->code;
+    int rc = c->code == TSM_OK ? TSM_OK : tsm_err_set(err, c->code, "%s", c->cause.msg);
     pthread_mutex_unlock(&c->asking);
     tsm_account_enter(account);
-    return rc == TSM_OK ? rc : tsm_err_set(err, rc, "%s", own.msg);
+    return rc;
 }
 
 static void *run(void *catalog)
@@ -343,6 +351,9 @@ int tsm_catalog_open(const struct tsm_catalog_options *opt, struct tsm_catalog *
     memcpy(c->why, "no server has answered yet", 27);
     pthread_mutex_init(&c->asking, NULL);
     pthread_mutex_init(&c->mutex, NULL);
+    *out = c;
+    if (opt->node)
+        return TSM_OK;
     load(c);
     if (!c->meta)
         (void)tsm_catalog_refresh(c, NULL);

@@ -14,7 +14,8 @@
 
 struct tsm_catalog_options {
     const struct tsm_servers *servers;
-    bool plain; /* they are influxd */
+    const struct tsm_service *node; /* has the catalog: there is no copy, file or thread; or NULL */
+    bool plain;                     /* they are influxd */
     const struct tsm_fs *fs;
     const char *path; /* of the file */
     void (*log)(void *ctx, const char *message);

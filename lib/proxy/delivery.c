@@ -110,6 +110,7 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
         {"map", map},
         {"rp", rp},
         {"limits", points && d->accepted ? TSM_STR("ignore") : TSM_STR("")},
+        {"consistency", d->all ? TSM_STR("all") : TSM_STR("")},
         {"precision", points ? TSM_STR("ns") : TSM_STR("")},
         {"q", points ? TSM_STR("") : content},
     };

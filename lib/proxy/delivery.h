@@ -18,6 +18,7 @@ enum tsm_delivery_end {
 struct tsm_delivery {
     /* Set by the caller: the points were acknowledged earlier, so no write limit applies. */
     bool accepted;
+    bool all;                        /* also set by the caller: consistency=all */
     struct tsm_target_answer answer; /* its text: the cause alone, without the number of points */
     struct tsm_buf body;             /* answer to a statement */
     int code; /* TSM_DELIVERY_FAILED: TSM_EBUSY, TSM_EUNKNOWN, TSM_ECLOSING */

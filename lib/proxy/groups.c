@@ -68,8 +68,9 @@ static int open_lane(struct tsm_proxy_groups *g, uint64_t number, struct tsm_str
         return tsm_err_set(err, TSM_ELIMIT, "there are more than %zu groups", n);
     struct group *new = tsm_calloc(1, sizeof *new);
     struct tsm_buf dir = {0};
-    tsm_buf_printf(&dir, "%s/group-%" PRIu64, g->opt->dir, number);
-    struct tsm_queue_options o = {.dir = tsm_buf_cstr(&dir),
+    if (g->opt->dir)
+        tsm_buf_printf(&dir, "%s/group-%" PRIu64, g->opt->dir, number);
+    struct tsm_queue_options o = {.dir = dir.len ? tsm_buf_cstr(&dir) : NULL,
                                   .missing = missing,
                                   .moved = tsm_proxy_groups_moved,
                                   .falls_behind = ignore,
@@ -163,6 +164,7 @@ struct waiting {
     struct tsm_buf names; /* database and policy */
     struct tsm_str db, rp;
     bool any;
+    struct tsm_parcel_terms terms;
     struct tsm_routing routing;
     tsm_written_fn *done;
     void *ctx;
@@ -221,6 +223,7 @@ static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct
     }
     struct tsm_writing *writing = tsm_writing_new(true, w->any, w->done, w->ctx);
     struct tsm_buf name = {0};
+    tsm_writing_set_terms(writing, &w->terms, &m->map);
     tsm_parcel_database(&name, &m->map, db->name, db->created);
     for (size_t i = 0; i < atomic_load(&g->n); i++)
         tsm_writing_cut(writing, g->all[i]->lane.queue, tsm_buf_view(&name), w->rp, &w->points,
@@ -259,10 +262,13 @@ static void try(struct tsm_placing *placing, int code, const char *message)
     tsm_meta_unref(m);
 }
 
-static struct waiting *new_waiting(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm_str rp,
+static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                                    bool any, tsm_written_fn *done, void *ctx)
 {
     struct waiting *w = tsm_calloc(1, sizeof *w);
+    struct tsm_str db = to->database, rp = to->rp;
+    if (g->opt->node)
+        w->terms = (struct tsm_parcel_terms){to->id, to->ignore_limits, to->all};
     w->placing.again = try;
     w->g = g;
     tsm_buf_str(&w->names, db);
@@ -275,12 +281,12 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, struct tsm_str db
     return w;
 }
 
-void tsm_proxy_groups_write(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm_str rp,
+void tsm_proxy_groups_write(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                             struct tsm_points *points, struct tsm_buf *text, bool any,
                             tsm_written_fn *done, void *ctx)
 {
     struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
-    struct waiting *w = new_waiting(g, db, rp, any, done, ctx);
+    struct waiting *w = new_waiting(g, to, any, done, ctx);
     w->points = *points;
     w->text = *text;
     *points = (struct tsm_points){0};
@@ -317,12 +323,12 @@ static void stored(void *ctx, const struct tsm_write_result *r)
 }
 
 /* Writes lines, which it takes over. *rejected, and the cause: of the first one. */
-static int store_lines(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm_str rp,
+static int store_lines(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                        struct tsm_buf *lines, bool any, uint64_t *rejected, struct tsm_buf *cause,
                        struct tsm_err *err)
 {
     struct storing s = {0};
-    struct waiting *w = new_waiting(g, db, rp, any, stored, &s);
+    struct waiting *w = new_waiting(g, to, any, stored, &s);
     pthread_mutex_init(&s.mutex, NULL);
     pthread_cond_init(&s.changed, NULL);
     w->text = *lines;
@@ -344,7 +350,7 @@ static int store_lines(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm
 }
 
 /* SELECT INTO. */
-int tsm_proxy_groups_store(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm_str rp,
+int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                            const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                            struct tsm_err *err)
 {
@@ -355,7 +361,7 @@ int tsm_proxy_groups_store(struct tsm_proxy_groups *g, struct tsm_str db, struct
         tsm_line_point(&lines, &points->points[i], points->fields);
         tsm_buf_byte(&lines, '\n');
     }
-    int rc = store_lines(g, db, rp, &lines, false, &rejected, &cause, err);
+    int rc = store_lines(g, to, &lines, false, &rejected, &cause, err);
     for (uint64_t i = 0; i < rejected && reject; i++)
         reject(reject_ctx, 0, TSM_STR(""), tsm_buf_cstr(&cause));
     tsm_buf_release(&cause);
@@ -425,8 +431,13 @@ int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_par
             }
         tsm_parcel_database(&database, &m->map, name, tsm_meta_database(m, name)->created);
         *stay = tsm_writing_pack(tsm_buf_view(&database), p->rp, &points, routing.groups, own);
+        (*stay)->terms = p->terms;
+        const struct tsm_write_to to = {.database = name,
+                                        .rp = p->rp,
+                                        .ignore_limits = p->terms.ignore_limits,
+                                        .all = p->terms.all};
         if (others.len)
-            rc = store_lines(g, name, p->rp, &others, any, rejected, cause, err);
+            rc = store_lines(g, &to, &others, any, rejected, cause, err);
         if (rc != TSM_OK || !own || !(*stay)->points) {
             tsm_parcel_unref(*stay);
             *stay = NULL;

@@ -21,7 +21,7 @@ void tsm_proxy_groups_close(struct tsm_proxy_groups *g); /* NULL is allowed */
 bool tsm_proxy_groups_exist(struct tsm_proxy_groups *g);
 
 /* As write() of struct tsm_service. any: to be in the spool is enough. */
-void tsm_proxy_groups_write(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm_str rp,
+void tsm_proxy_groups_write(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                             struct tsm_points *points, struct tsm_buf *text, bool any,
                             tsm_written_fn *done, void *ctx);
 /* As begin_query() and end_query() of struct tsm_service. */
@@ -30,7 +30,7 @@ struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struc
 /* As change() and write() of struct tsm_backend. */
 int tsm_proxy_groups_change(struct tsm_proxy_groups *g, const struct tsm_change *c,
                             struct tsm_err *err);
-int tsm_proxy_groups_store(struct tsm_proxy_groups *g, struct tsm_str db, struct tsm_str rp,
+int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                            const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                            struct tsm_err *err);
 

@@ -75,6 +75,7 @@ void tsm_parcel_unref(struct tsm_parcel *p)
         return;
     tsm_free(p->names);
     tsm_free(p->series);
+    tsm_free(p->places);
     tsm_buf_release(&p->content);
     tsm_free(p);
 }

@@ -10,6 +10,7 @@
 
 #include "base/buf.h"
 #include "format/line.h"
+#include "format/write_id.h"
 #include "meta/meta_map.h"
 
 enum tsm_parcel_kind {
@@ -19,6 +20,12 @@ enum tsm_parcel_kind {
 
 /* Bytes of points that go to a group in one request: it applies them as a whole. */
 enum { TSM_PARCEL_MOST = 1 << 20 };
+
+/* What the client of a node asks of a write, as in struct tsm_write_to. It is never spooled. */
+struct tsm_parcel_terms {
+    struct tsm_write_id id; /* a parcel with one is not joined with others */
+    bool ignore_limits, all;
+};
 
 struct tsm_parcel {
     atomic_uint users;
@@ -30,6 +37,8 @@ struct tsm_parcel {
     struct tsm_buf content;
     uint64_t points;
     uint16_t *series; /* a part of the hash of each point's series; NULL: not known */
+    struct tsm_parcel_terms terms;
+    uint32_t *places; /* with an id: of each point in the client's write, from 1 */
 };
 
 /* The database of a parcel for a group has three parts, with zero bytes between them:

@@ -164,7 +164,7 @@ static void write_points(struct tsm_proxy *p, const struct tsm_write_to *to,
 {
     tsm_points_settle(points, tsm_now()); /* they may be sent several times, and to several */
     if (tsm_proxy_groups_exist(p->groups)) {
-        tsm_proxy_groups_write(p->groups, to->database, to->rp, points, text, any, done, done_ctx);
+        tsm_proxy_groups_write(p->groups, to, points, text, any, done, done_ctx);
         return;
     }
     struct tsm_err err = {0};
@@ -349,7 +349,8 @@ static int backend_write(void *proxy, struct tsm_str db, struct tsm_str rp,
                          const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                          struct tsm_err *err)
 {
-    return tsm_proxy_groups_store(((struct tsm_proxy *)proxy)->groups, db, rp, points, reject,
+    const struct tsm_write_to to = {.database = db, .rp = rp};
+    return tsm_proxy_groups_store(((struct tsm_proxy *)proxy)->groups, &to, points, reject,
                                   reject_ctx, err);
 }
 
@@ -485,7 +486,7 @@ static int open_lane(struct tsm_proxy *p, struct tsm_str urls, struct tsm_err *e
     int rc = tsm_lane_aim(l, &p->opt, &p->stop, urls, err);
     if (rc != TSM_OK)
         return rc;
-    char *dir = folder_of(p, l->target);
+    char *dir = p->opt.dir ? folder_of(p, l->target) : NULL;
     struct tsm_queue_options o = {
         .dir = dir,
         .single = p->plain, /* all servers get everything in the same order */
@@ -565,9 +566,11 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
         .metrics = service_metrics,
     };
     struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/meta.db", opt->dir);
+    if (opt->dir)
+        tsm_buf_printf(&path, "%s/meta.db", opt->dir);
     struct tsm_catalog_options catalog = {
         .servers = &p->servers,
+        .node = opt->node,
         .plain = p->plain,
         .fs = opt->fs,
         .path = tsm_buf_cstr(&path),
@@ -591,7 +594,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
         rc = tsm_proxy_groups_open(&p->opt, &p->stop, &p->servers.lanes[0], p->catalog, &p->groups,
                                    err);
     tsm_buf_release(&path);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && opt->dir)
         look_for_strangers(p);
     *out = rc == TSM_OK ? p : NULL;
     if (rc != TSM_OK)
@@ -616,6 +619,11 @@ void tsm_proxy_close(struct tsm_proxy *p)
 struct tsm_service *tsm_proxy_service(struct tsm_proxy *p)
 {
     return &p->service;
+}
+
+struct tsm_proxy_groups *tsm_proxy_groups_of(struct tsm_proxy *p)
+{
+    return p->groups;
 }
 
 const struct tsm_routes *tsm_proxy_routes(struct tsm_proxy *p)

@@ -25,7 +25,10 @@
 
 struct tsm_proxy_options {
     const struct tsm_fs *fs;
-    const char *dir; /* of the spool */
+    const char *dir; /* of the spool; NULL with `node` */
+    /* The node that this proxy is part of, or NULL. It has the catalog. What its clients ask of a
+ * write, such as an id, is handed on. */
+    const struct tsm_service *node;
     /* One of them is given: members of the first group, or servers that each have everything. URLs
      * or HOST:PORT, separated by commas. */
     const char *cluster, *backends;
@@ -49,6 +52,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **p, st
 void tsm_proxy_close(struct tsm_proxy *p);
 
 struct tsm_service *tsm_proxy_service(struct tsm_proxy *p);
+struct tsm_proxy_groups *tsm_proxy_groups_of(struct tsm_proxy *p); /* NULL with `backends` */
 /* The endpoints that the API does not have; they live as long as the proxy. */
 const struct tsm_routes *tsm_proxy_routes(struct tsm_proxy *p);
 

@@ -252,7 +252,8 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
 {
     enum tsm_delivery_end end;
     struct tsm_err err = {0};
-    d->accepted = l->any;
+    d->accepted = l->any || l->parcel->terms.ignore_limits;
+    d->all = l->parcel->terms.all;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;
         end = tsm_deliver(q->opt.target, p->kind, p->database, p->rp, l->content, &l->id, d);
@@ -297,8 +298,10 @@ static bool belongs(const struct item *first, const struct item *i, size_t bytes
 {
     const struct tsm_parcel *a = first->parcel, *b = i->parcel;
     return a->kind == TSM_PARCEL_POINTS && b->kind == a->kind && first->way == i->way &&
-           first->id.number == i->id.number && bytes + b->content.len <= TSM_PARCEL_MOST &&
-           tsm_str_eq(a->database, b->database) && tsm_str_eq(a->rp, b->rp);
+           !a->terms.id.sender && !b->terms.id.sender && a->terms.all == b->terms.all &&
+           a->terms.ignore_limits == b->terms.ignore_limits && first->id.number == i->id.number &&
+           bytes + b->content.len <= TSM_PARCEL_MOST && tsm_str_eq(a->database, b->database) &&
+           tsm_str_eq(a->rp, b->rp);
 }
 
 /* Of the first parcel in memory, which comes to its end without having been sent again. The caller
@@ -306,7 +309,9 @@ static bool belongs(const struct item *first, const struct item *i, size_t bytes
 static struct item *pop_late(struct tsm_queue *q)
 {
     struct item *i = pop(&q->direct);
-    if (i->id.sender && (!q->direct.first || q->direct.first->id.number != i->id.number))
+    const struct item *next = q->direct.first;
+    if (i->id.sender &&
+        (!next || next->id.sender != i->id.sender || next->id.number != i->id.number))
         tsm_target_end_id(q->opt.target, &i->id);
     return i;
 }
@@ -345,6 +350,8 @@ static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end 
         .rejected = end == TSM_DELIVERY_PARTIAL ? d->rejected : 0,
         .message = end == TSM_DELIVERY_DONE ? TSM_STR("") : tsm_buf_view(&d->answer.text),
         .answer = tsm_buf_view(&d->body),
+        .list = d->list,
+        .nlist = d->nlist,
     };
     finish(q, batch, &result);
 }
@@ -744,6 +751,7 @@ void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parce
     tsm_backlog_state(q->backlog, &s);
     *i = (struct item){.parcel = tsm_parcel_ref(p),
                        .way = way,
+                       .id = p->terms.id,
                        .after = s.last,
                        .until = tsm_monotonic() + PATIENCE_MS * TSM_MSEC,
                        .done = done,
@@ -796,14 +804,14 @@ int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **out, 
     pthread_cond_init(&q->to_send, NULL);
     pthread_cond_init(&q->to_keep, NULL);
     pthread_cond_init(&q->to_drain, NULL);
-    int rc = tsm_backlog_open(&backlog, &q->backlog, err);
-    if (rc == TSM_OK)
+    int rc = opt->dir ? tsm_backlog_open(&backlog, &q->backlog, err) : TSM_OK;
+    if (rc == TSM_OK && opt->dir)
         rc = open_rejects(q, err);
     for (unsigned i = 0; i < (opt->single ? 1 : SENDERS) && rc == TSM_OK; i++)
         rc = start(q, send_main, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && opt->dir)
         rc = start(q, keep_main, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && opt->dir)
         rc = start(q, drain_main, err);
     *out = rc == TSM_OK ? q : NULL;
     if (rc != TSM_OK)

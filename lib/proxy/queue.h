@@ -14,6 +14,7 @@
 #define TSM_PROXY_QUEUE_H
 
 #include "proxy/parcel.h"
+#include "net/api/rejected.h"
 #include "net/client/target.h"
 #include "sys/fs.h"
 
@@ -24,10 +25,12 @@ struct tsm_delivered {
      * the database or the policy is gone, and its points with it. TSM_EBUSY and so on: as in struct
      * tsm_write_result. */
     int code;
-    bool spooled;           /* it is in the backlog */
-    uint64_t rejected;      /* points */
-    struct tsm_str message; /* the cause of a failure, or of the first rejection */
-    struct tsm_str answer;  /* to a statement: JSON */
+    bool spooled;                    /* it is in the backlog */
+    uint64_t rejected;               /* points */
+    struct tsm_str message;          /* the cause of a failure, or of the first rejection */
+    struct tsm_str answer;           /* to a statement: JSON */
+    const struct tsm_rejected *list; /* the rejected points; nlist 0: not known */
+    size_t nlist;
 };
 typedef void tsm_delivered_fn(void *ctx, const struct tsm_delivered *d);
 
@@ -39,7 +42,7 @@ enum tsm_queue_way {
 
 struct tsm_queue_options {
     const struct tsm_fs *fs;
-    const char *dir; /* of the backlog and of rejects.lp */
+    const char *dir; /* of the backlog and of rejects.lp; NULL: all is TSM_WAY_DIRECT */
     struct tsm_target *target;
     bool single;          /* one request at a time: all goes in the order of tsm_queue_put() */
     uint64_t pending;     /* bytes in memory */

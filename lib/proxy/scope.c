@@ -380,7 +380,7 @@ struct tsm_query_scope *tsm_scope_new(tsm_scope_meta_fn *meta, void *ctx,
     s->machines = (struct tsm_machines){
         .all = s->all, .n = n, .begin = begin, .may_have = may_have, .ctx = s};
     tsm_machines_init(&s->machines);
-    s->base = (struct tsm_query_scope){&s->machines.source, show, s};
+    s->base = (struct tsm_query_scope){.source = &s->machines.source, .show = show, .show_ctx = s};
     return &s->base;
 }
 

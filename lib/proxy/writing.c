@@ -1,7 +1,11 @@
 /* proxy/writing.c: a write that one target or several get. */
 #include "proxy/writing.h"
 
+#include <inttypes.h>
 #include <pthread.h>
+#include <stdio.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "base/alloc.h"
 #include "base/names.h"
@@ -29,6 +33,10 @@ struct tsm_writing {
     struct tsm_buf message, cause;
     struct tsm_name_set lost; /* measurements whose points were not stored, in the arena */
     struct tsm_arena names;
+    struct tsm_parcel_terms terms;
+    uint64_t epoch, fence;     /* of the map */
+    struct tsm_rejected *list; /* of a write with an id; causes in the arena */
+    size_t nlist, caplist;
     tsm_written_fn *done;
     void *ctx;
 };
@@ -64,11 +72,20 @@ static void tell_partial(struct tsm_writing *w)
     w->code = TSM_EUNKNOWN;
 }
 
+static void note_rejected(struct tsm_writing *w, const struct tsm_delivered *d)
+{
+    for (size_t i = 0; i < d->nlist && d->list[i].point - 1 < d->parcel->points; i++) {
+        TSM_GROW(w->list, w->nlist + 1, w->caplist);
+        w->list[w->nlist++] = (struct tsm_rejected){d->parcel->places[d->list[i].point - 1],
+                                                    tsm_arena_str(&w->names, d->list[i].cause)};
+    }
+}
+
 static void finish_write(struct tsm_writing *w)
 {
     if (w->code != TSM_OK && w->parts && w->stored + w->spooled)
         tell_partial(w);
-    struct tsm_write_result r = {.code = w->code};
+    struct tsm_write_result r = {.code = w->code, .routed = true};
     if (r.code == TSM_OK && !w->stored && !w->any) {
         r.code = TSM_EUNKNOWN;
         tsm_buf_puts(&w->message, "no server has answered; the points wait for them");
@@ -79,7 +96,13 @@ static void finish_write(struct tsm_writing *w)
         r.first_cause = tsm_buf_cstr(&w->cause);
         r.expired = strstr(r.first_cause, TSM_EXPIRED) != NULL;
     }
+    if (w->nlist && w->nlist == r.rejected) {
+        tsm_rejected_sort(w->list, w->nlist);
+        r.list = w->list;
+        r.nlist = w->nlist;
+    }
     w->done(w->ctx, &r);
+    tsm_free(w->list);
     tsm_buf_release(&w->message);
     tsm_buf_release(&w->cause);
     tsm_name_set_release(&w->lost);
@@ -104,6 +127,8 @@ static void delivered(void *ctx, const struct tsm_delivered *d)
     } else {
         w->stored++;
     }
+    if (d->parcel->places)
+        note_rejected(w, d);
     if (d->rejected && !w->cause.len)
         tsm_buf_str(&w->cause, d->message);
     if (w->parts)
@@ -174,12 +199,45 @@ void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parc
     w->all[w->n++] = (struct part){q, tsm_parcel_ref(p)};
 }
 
+void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,
+                           const struct tsm_group_map *map)
+{
+    w->terms = *terms;
+    w->epoch = map->epoch;
+    w->fence = map->fence;
+}
+
+/* An id must always stand for the same points in a group, or a repetition would lose some. So a
+ * piece of a write has a sender of its own, and another one when the map divides differently. */
+static uint64_t sender_of_piece(const struct tsm_writing *w, size_t piece)
+{
+    char text[4 * TSM_NUM_MAX];
+    snprintf(text, sizeof text, "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%zu", w->terms.id.sender,
+             w->epoch, w->fence, piece);
+    return XXH3_64bits(text, strlen(text)) | 1;
+}
+
+/* p has the points of a group from `from` on. */
+static void note_places(struct tsm_parcel *p, const uint64_t *groups, uint64_t group, size_t from)
+{
+    p->places = tsm_calloc(p->points + 1, sizeof *p->places);
+    for (size_t i = from, n = 0; n < p->points; i++)
+        if (!groups || groups[i] == group)
+            p->places[n++] = (uint32_t)i + 1;
+}
+
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,
                      struct tsm_str rp, const struct tsm_points *points, const uint64_t *groups,
                      uint64_t group)
 {
-    for (size_t from = 0; from < points->n;) {
+    for (size_t from = 0, piece = 0; from < points->n; piece++) {
+        size_t first = from;
         struct tsm_parcel *p = pack(db, rp, points, groups, group, &from, TSM_PARCEL_MOST);
+        p->terms = w->terms;
+        if (p->terms.id.sender)
+            note_places(p, groups, group, first);
+        if (p->terms.id.sender && p->points < points->n)
+            p->terms.id.sender = sender_of_piece(w, piece);
         if (p->points)
             tsm_writing_add(w, q, p);
         tsm_parcel_unref(p);

@@ -10,6 +10,9 @@ struct tsm_writing;
 
 /* parts: each parcel has other points, instead of all. any: to be in a spool is enough. */
 struct tsm_writing *tsm_writing_new(bool parts, bool any, tsm_written_fn *done, void *ctx);
+/* Before the points are cut: the terms go along with them. map: by which they are divided. */
+void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,
+                           const struct tsm_group_map *map);
 /* A parcel for one target. */
 void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parcel *p);
 /* The points, with groups (per point) only those of one group, as parcels of at most

@@ -65,6 +65,8 @@ static void set_pools(struct tsm_workers_options pools[TSM_POOLS],
                                                            QUEUE, TSM_WORKERS_YIELD};
     pools[TSM_POOL_LOCAL] = (struct tsm_workers_options){queries + SLOW_READERS, queries, queries,
                                                          QUEUE, TSM_WORKERS_YIELD};
+    pools[TSM_POOL_ROUTING] = pools[TSM_POOL_QUERIES];
+    pools[TSM_POOL_LOCAL_ROUTING] = pools[TSM_POOL_LOCAL];
     pools[TSM_POOL_BACKGROUND] = (struct tsm_workers_options){background, background, background,
                                                               QUEUE, TSM_WORKERS_YIELD};
     pools[TSM_POOL_OPERATOR] = (struct tsm_workers_options){OPERATORS, OPERATORS, OPERATORS, QUEUE,
@@ -101,7 +103,7 @@ int tsm_api_start(const struct tsm_http_options *http, const struct tsm_api_opti
         .ctx = api,
         .routes = &api->routes,
         .pools = api->pools,
-        .npools = TSM_POOLS,
+        .npools = service->learn ? TSM_POOLS : TSM_POOL_ROUTING,
         .memory = service->requests,
         .begin = tsm_call_begin,
         .log_in = tsm_api_log_in,

@@ -3,6 +3,7 @@
 
 #include "base/time.h"
 #include "influxql/parser.h"
+#include "net/api/routed.h"
 #include "query/change/change.h"
 #include "query/context/access.h"
 #include "base/banned.h"
@@ -107,9 +108,8 @@ static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, stru
 {
     struct tsm_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
-    struct tsm_query_scope *scope = s->begin_query
-                                        ? s->begin_query(s->ctx, what->database, &call->control)
-                                        : NULL;
+    struct tsm_query_scope *scope = tsm_call_scope(r, what->database);
+    const struct tsm_backend *backend = tsm_call_backend(r, scope);
     if (!scope && s->relay)
         return relay(r, what, err);
     if (scope)
@@ -118,7 +118,7 @@ static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, stru
                            .database = what->database,
                            .now = tsm_now(),
                            .own_users = call->own_users};
-    return s->backend->change(s->backend->ctx, &c, err);
+    return backend->change(backend->ctx, &c, err);
 }
 
 bool tsm_bucket_change(struct tsm_request *r, struct tsm_str database, struct tsm_str statement)

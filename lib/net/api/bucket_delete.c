@@ -2,6 +2,7 @@
 #include "base/time.h"
 #include "influxql/parser.h"
 #include "net/api/bucket.h"
+#include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "base/banned.h"
 
@@ -120,5 +121,5 @@ static void work(struct tsm_request *r)
 
 void tsm_api_delete(struct tsm_request *r)
 {
-    tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, work);
+    tsm_request_hand_over(r, tsm_call_pool(r), work);
 }

@@ -2,6 +2,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "net/api/bucket.h"
+#include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "query/context/access.h"
 #include "result/cell_text.h"
@@ -253,5 +254,5 @@ static void work(struct tsm_request *r)
 
 void tsm_api_buckets(struct tsm_request *r)
 {
-    tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, work);
+    tsm_request_hand_over(r, tsm_call_pool(r), work);
 }

@@ -5,6 +5,8 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/num.h"
+#include "meta/meta_view.h"
+#include "net/api/routed.h"
 #include "net/http/stream.h"
 #include "query/context/rows_stream.h"
 
@@ -145,6 +147,10 @@ bool tsm_call_is_behind(struct tsm_request *r)
     struct tsm_map_version by = tsm_call_map(r);
     if (call->caught_up || !by.known || !tsm_call_need_meta(r))
         return false;
+    uint64_t view;
+    if (tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("view")), &view) &&
+        view == tsm_meta_view(call->meta))
+        return false;
     const struct tsm_group_map *own = &call->meta->map;
     return by.epoch > own->epoch || (by.epoch == own->epoch && by.version > own->version);
 }
@@ -191,8 +197,9 @@ bool tsm_call_enter(struct tsm_request *r)
     const struct tsm_service *s = tsm_call(r)->api->service;
     struct tsm_err err = {0};
     bool strong = tsm_str_eq(tsm_request_value(r, TSM_STR("consistency")), TSM_STR("strong"));
-    int rc = s->enter ? s->enter(s->ctx, tsm_request_field(r, "X-Tsm-Index"), strong, &err)
-                      : TSM_OK;
+    int rc = s->enter ? s->enter(s->ctx, tsm_call_seen(r), strong, &err) : TSM_OK;
+    if (s->relay && tsm_call(r)->only_points) /* each group is asked for its newest points */
+        rc = TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_call_check_map(r, true, &err);
     if (rc == TSM_EUSAGE)

@@ -41,6 +41,9 @@ enum tsm_api_pool {
     TSM_POOL_BACKGROUND, /* those that nobody waits for */
     TSM_POOL_OPERATOR,   /* SHOW QUERIES and KILL QUERY */
     TSM_POOL_PROFILES,   /* /debug/requests */
+    /* Only a node of a cluster has these, see tsm_call_pool(): */
+    TSM_POOL_ROUTING,
+    TSM_POOL_LOCAL_ROUTING,
     TSM_POOLS
 };
 
@@ -83,6 +86,7 @@ struct tsm_call {
     struct tsm_buf forward;          /* the points for them */
     /* Of a query (query.c): */
     struct tsm_query_request *query;
+    bool only_points; /* its statements read or delete points, and need no fresh catalog */
 };
 
 static inline struct tsm_call *tsm_call(const struct tsm_request *r)

@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "net/api/call.h"
 #include "net/api/prometheus.h"
+#include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "net/api/write.h"
 #include "query/context/access.h"
@@ -154,9 +155,7 @@ static int find_answer(struct tsm_request *r, struct tsm_str text, const struct 
                        struct tsm_str database, struct tsm_str packed, struct tsm_err *err)
 {
     const struct tsm_service *service = tsm_call(r)->api->service;
-    struct tsm_query_scope *scope = NULL;
-    if (service->begin_query)
-        scope = service->begin_query(service->ctx, database, &tsm_call(r)->control);
+    struct tsm_query_scope *scope = tsm_call_scope(r, database);
     int rc = !scope && service->relay ? relay(r, ast, database, packed, err)
                                       : answer_query(r, text, ast, database, scope, err);
     if (scope)
@@ -201,5 +200,5 @@ void tsm_api_prometheus_read(struct tsm_request *r)
 {
     TSM_API_COUNT(tsm_call(r)->api, query_requests, 1);
     TSM_API_COUNT(tsm_call(r)->api, prometheus_reads, 1);
-    tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, read_and_answer);
+    tsm_request_hand_over(r, tsm_call_pool(r), read_and_answer);
 }

@@ -18,11 +18,13 @@
 #include "net/api/bind.h"
 #include "net/api/call.h"
 #include "net/api/request_tracker.h"
+#include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "net/http/stream.h"
 #include "query/change/change.h"
 #include "query/context/access.h"
 #include "query/context/rows_stream.h"
+#include "query/show/show_merge.h"
 
 #include "base/banned.h"
 
@@ -241,7 +243,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
     const struct tsm_api_options *opt = call->opt;
     struct tsm_query_options qo = {
         .fs = &tsm_fs_posix,
-        .backend = service->backend,
+        .backend = tsm_call_backend(r, scope),
         .database = q->database,
         .rp = tsm_request_value(r, TSM_STR("rp")),
         .now = tsm_now(),
@@ -270,6 +272,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         qo.source = scope->source;
         qo.show = scope->show;
         qo.show_ctx = scope->show_ctx;
+        scope->warnings = call->format == TSM_FORMAT_HTTP_CSV ? NULL : &skipped.texts;
     }
     if (q->code != TSM_OK) { /* the query was ended while it was parsed, or there are too many */
         q->code = q->code == TSM_EBUSY ? q->code : tsm_query_refuse(sink, q->err.msg);
@@ -297,6 +300,16 @@ static void relay(struct tsm_query_request *q)
     note_slow(q);
 }
 
+/* influxd's CSV has no errors. But an answer that lacks a group must not look complete. */
+static void add_csv_error(struct tsm_query_request *q)
+{
+    if (tsm_call(q->r)->format != TSM_FORMAT_HTTP_CSV || q->code == TSM_OK || q->code == TSM_ESTOP)
+        return;
+    if (q->out.written || q->out.buf.len)
+        tsm_buf_byte(&q->out.buf, '\n');
+    tsm_result_error(&q->out.buf, TSM_FORMAT_HTTP_CSV, false, q->err.msg);
+}
+
 static void tell_failure(const struct tsm_query_request *q)
 {
     const struct tsm_http_options *opt = q->r->opt;
@@ -308,15 +321,19 @@ static void run(struct tsm_query_request *q)
 {
     struct tsm_request *r = q->r;
     const struct tsm_service *service = tsm_call(r)->api->service;
-    struct tsm_query_scope *scope = NULL;
-    if (service->begin_query)
-        scope = service->begin_query(service->ctx, q->database, &tsm_call(r)->control);
+    struct tsm_query_scope *scope = tsm_call_scope(r, q->database);
     if (!scope && service->relay && !tsm_call(r)->control.operation && q->code == TSM_OK) {
         relay(q);
+    } else if (scope && tsm_call_wants_local(r)) {
+        q->code = tsm_err_set(&q->err, TSM_EUSAGE, "a proxy has no local view: ask a node");
+        if (!q->async)
+            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);
     } else {
         struct tsm_sink *sink = make_sink(q);
         execute(q, scope, sink);
         finish_sink(q, sink);
+        if (scope)
+            add_csv_error(q);
     }
     if (scope)
         service->end_query(service->ctx, scope);
@@ -392,6 +409,25 @@ static bool read_time_format(struct tsm_query_request *q)
     return false;
 }
 
+/* A node of another group than the first learns of a new database or user a moment later. Without
+ * the first group it answers from its copy. */
+static void look_at_catalog(const struct tsm_query_request *q)
+{
+    struct tsm_call *call = tsm_call(q->r);
+    const struct tsm_service *s = call->api->service;
+    call->only_points = !s->plain;
+    for (size_t i = 0; i < q->ast.nstatements; i++) {
+        const struct tsm_statement *st = &q->ast.statements[i];
+        call->only_points &= st->kind == TSM_STATEMENT_SELECT ||
+                             st->kind == TSM_STATEMENT_EXPLAIN || tsm_show_reads_shards(st->kind) ||
+                             tsm_statement_deletes(st);
+    }
+    if (s->learn && !call->control.operation && !tsm_call_was_routed(q->r) &&
+        !tsm_call_wants_local(q->r) && !call->only_points &&
+        tsm_str_eq(tsm_request_value(q->r, TSM_STR("consistency")), TSM_STR("strong")))
+        (void)s->learn(s->ctx, NULL);
+}
+
 /* Reads and parses the query. False: an answer has been set. When the query cannot run, q->code
  * says why. */
 static bool prepare(struct tsm_query_request *q)
@@ -427,6 +463,7 @@ static bool prepare(struct tsm_query_request *q)
         return true;
     }
     name_task(q);
+    look_at_catalog(q);
     return tsm_call_enter(r) && is_allowed(q);
 }
 
@@ -512,9 +549,10 @@ void tsm_api_query(struct tsm_request *r)
 {
     TSM_API_COUNT(tsm_call(r)->api, query_requests, 1);
     tsm_request_track(r, false);
+    tsm_call(r)->control.part = tsm_call_was_routed(r);
     tsm_call(r)->control.operation = is_operation(r);
     if (tsm_call(r)->control.operation)
         tsm_request_hand_over(r, TSM_POOL_OPERATOR, work);
     else
-        tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, work);
+        tsm_request_hand_over(r, tsm_call_pool(r), work);
 }

@@ -4,10 +4,22 @@
 #include <jansson.h>
 
 #include "base/alloc.h"
+#include "base/sort.h"
 #include "result/cell_text.h"
 #include "base/banned.h"
 
 enum { ANSWER_MOST = 60 << 10 }; /* clients keep so many bytes of an error */
+
+static int compare(const void *x, const void *y)
+{
+    const struct tsm_rejected *a = x, *b = y;
+    return (a->point > b->point) - (a->point < b->point);
+}
+
+void tsm_rejected_sort(struct tsm_rejected *list, size_t n)
+{
+    tsm_sort(list, n, sizeof *list, compare);
+}
 
 void tsm_rejected_print(const struct tsm_rejected *list, size_t n, struct tsm_buf *answer)
 {

@@ -18,6 +18,7 @@ struct tsm_rejected {
     struct tsm_str cause;
 };
 
+void tsm_rejected_sort(struct tsm_rejected *list, size_t n);
 /* Adds them, ascending, to an answer of one member; not when they would make it very long. */
 void tsm_rejected_print(const struct tsm_rejected *list, size_t n, struct tsm_buf *answer);
 /* Takes them out of an answer. How many there are; 0: it does not tell. Causes are in the arena,

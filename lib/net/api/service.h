@@ -16,6 +16,7 @@ struct tsm_write_to {
     struct tsm_write_id id;
     struct tsm_map_version map; /* by which a proxy has chosen this group */
     bool ignore_limits;         /* the points were accepted earlier, elsewhere */
+    bool all;                   /* consistency=all */
 };
 
 /* What became of a write. The texts are valid until tsm_written_fn returns. */
@@ -32,6 +33,10 @@ struct tsm_write_result {
     /* Each of them, when the write has an id. NULL: not known. */
     const struct tsm_rejected *list;
     size_t nlist;
+    bool routed; /* other requests have stored it, and have served subscriptions and `all` */
+    /* What was written, or NULL. The callee may take both over, as write() does. */
+    struct tsm_points *points;
+    struct tsm_buf *text;
 };
 typedef void tsm_written_fn(void *ctx, const struct tsm_write_result *r);
 
@@ -55,6 +60,9 @@ struct tsm_query_scope {
     int (*show)(void *ctx, const struct tsm_statement *st, struct tsm_sink *sink,
                 struct tsm_err *err);
     void *show_ctx;
+    const struct tsm_backend *backend; /* for its statements; NULL: that of the service */
+    /* Set by the caller, as `skipped` of the options. NULL: what needs a warning fails. */
+    struct tsm_buf *warnings;
 };
 
 struct tsm_service {
@@ -83,8 +91,8 @@ struct tsm_service {
      * has been set. NULL: the query runs here, over the backend. */
     int (*relay)(void *ctx, struct tsm_request *r, const struct tsm_relayed *what,
                  struct tsm_output *out, struct tsm_err *err);
-    /* For a proxy: says who has the points of a query that runs here. NULL: it is for relay().
-     * end_query() gets the scope back. Both NULL: the backend has the points. */
+    /* In a cluster: says who has the points of a query that runs here. NULL: it is for relay(), or
+     * else for the backend. end_query() gets the scope back. Both may be NULL. */
     struct tsm_query_scope *(*begin_query)(void *ctx, struct tsm_str database,
                                            struct tsm_query_control *control);
     void (*end_query)(void *ctx, struct tsm_query_scope *scope);

@@ -6,6 +6,7 @@
  */
 #include "base/time.h"
 #include "net/api/call.h"
+#include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "net/http/stream.h"
 #include "query/exec/source.h"
@@ -75,6 +76,7 @@ static void run(struct tsm_request *r)
 
 static void work(struct tsm_request *r)
 {
+    tsm_call(r)->control.part = tsm_call_was_routed(r);
     tsm_call_enter_query(r);
     tsm_request_watch(r);
     if (tsm_call_enter(r))

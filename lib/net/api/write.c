@@ -203,15 +203,19 @@ static void wait_for_all(struct tsm_request *r)
     tsm_write_finish(r);
 }
 
+static bool wants_all(const struct tsm_request *r)
+{
+    return tsm_str_eq(tsm_parameter(&r->url, TSM_STR("consistency")), TSM_STR("all"));
+}
+
 static void written(void *ctx, const struct tsm_write_result *result)
 {
     struct tsm_request *r = ctx;
-    if (result->code == TSM_OK && tsm_call(r)->forward.len)
+    bool stored_here = result->code == TSM_OK && !result->routed;
+    if (stored_here && tsm_call(r)->forward.len)
         forward(r);
-    struct tsm_str level = tsm_parameter(&r->url, TSM_STR("consistency"));
     answer(r, result);
-    if (result->code == TSM_OK && tsm_call(r)->api->service->wait_for_all &&
-        tsm_str_eq(level, TSM_STR("all")) &&
+    if (stored_here && tsm_call(r)->api->service->wait_for_all && wants_all(r) &&
         tsm_request_try_pool(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, wait_for_all))
         return;
     tsm_write_finish(r);
@@ -377,8 +381,11 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
     struct tsm_service *service = tsm_call(r)->api->service;
     bool any = service->write_any &&
                tsm_str_eq(tsm_parameter(&r->url, TSM_STR("consistency")), TSM_STR("any"));
-    struct tsm_write_to to = {
-        .database = database, .rp = rp, .map = tsm_call_map(r), .ignore_limits = ignores_limits(r)};
+    struct tsm_write_to to = {.database = database,
+                              .rp = rp,
+                              .map = tsm_call_map(r),
+                              .ignore_limits = ignores_limits(r),
+                              .all = wants_all(r)};
     tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &to.id);
     collect_forward(r, database, rp, points);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)

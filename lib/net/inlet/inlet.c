@@ -20,7 +20,7 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
 struct sent {
     const struct tsm_inlet *in;
     uint64_t points;
-    bool stored;
+    bool stored; /* by this node, which then serves the subscriptions */
     atomic_uint pending;
 };
 
@@ -31,7 +31,7 @@ static void written(void *ctx, const struct tsm_write_result *r)
         s->in->lost(s->in->ctx, s->points, r->message);
     else if (r->rejected)
         s->in->lost(s->in->ctx, r->rejected, r->first_cause);
-    s->stored = r->code == TSM_OK;
+    s->stored = r->code == TSM_OK && !r->routed;
     atomic_store(&s->pending, 0);
 }
 

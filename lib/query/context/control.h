@@ -28,6 +28,8 @@ struct tsm_query_control {
     atomic_int end; /* enum tsm_query_end; the query fails as soon as this is not 0 */
     /* the query manages other queries: it may run beyond max-concurrent-queries */
     bool operation;
+    /* of a query for a cluster; the limit counts these apart, as that one may run here, too */
+    bool part;
     int64_t deadline;     /* monotonic time in nanoseconds; 0: none */
     uint64_t max_points;  /* values that a SELECT may read; 0: all (max-select-point) */
     uint64_t max_series;  /* max-select-series */

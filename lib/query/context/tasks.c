@@ -61,9 +61,12 @@ static int refuse(const struct tsm_tasks *t, const struct tsm_query_control *con
 {
     if (t->shutdown)
         return tsm_err_set(err, TSM_EQUERY, "query engine shutdown");
-    if (t->max && t->n >= t->max && !control->operation)
+    size_t n = 0;
+    for (size_t i = 0; t->max && i < t->n; i++)
+        n += t->tasks[i].control->part == control->part;
+    if (t->max && n >= t->max && !control->operation)
         return tsm_err_set(err, TSM_EQUERY,
-                           "max-concurrent-queries limit exceeded(%zu, %" PRIu64 ")", t->n, t->max);
+                           "max-concurrent-queries limit exceeded(%zu, %" PRIu64 ")", n, t->max);
     return TSM_OK;
 }
 

@@ -1,0 +1,267 @@
+/* cluster/routing.c: decides for each request between the own group and the proxy. */
+#include "cluster/routing.h"
+
+#include "base/alloc.h"
+#include "base/group_id.h"
+#include "base/time.h"
+#include "cluster/data_node_impl.h"
+#include "cluster/follower.h"
+#include "proxy/groups.h"
+#include "proxy/router.h"
+#include "proxy/scope.h"
+#include "base/banned.h"
+
+struct tsm_node_routing {
+    struct tsm_proxy *proxy;
+    struct tsm_service group;   /* the node's service without routing */
+    struct tsm_backend local;   /* reads and deletes in the group; what it writes is routed */
+    struct tsm_backend cluster; /* deletes are routed, too */
+};
+
+static struct tsm_proxy_groups *groups_of(const struct tsm_data_node *n)
+{
+    return tsm_proxy_groups_of(n->routing->proxy);
+}
+
+static uint64_t own_id(const struct tsm_data_node *n)
+{
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    return st.cluster;
+}
+
+/* A group that was just recovered is still in the map with its old id. */
+static bool has_others(const struct tsm_group_map *map, uint64_t own)
+{
+    return map->ngroups > 1 || (map->ngroups == 1 && !tsm_group_same_data(map->groups->id, own));
+}
+
+/* Without a map to read the proxy is asked, which reports that. */
+static bool routes(const struct tsm_data_node *n)
+{
+    const struct tsm_meta *m;
+    bool does = tsm_engine_meta(n->engine, &m, NULL) != TSM_OK || has_others(&m->map, own_id(n));
+    tsm_meta_unref(m);
+    return does;
+}
+
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+/* A client's write that goes straight into the log of this group. */
+struct shortcut {
+    struct tsm_data_node *node;
+    struct tsm_write_to to;
+    tsm_written_fn *done;
+    void *ctx;
+};
+
+static void write_by_proxy(const struct shortcut *s, struct tsm_points *points,
+                           struct tsm_buf *text)
+{
+    tsm_points_settle(points, tsm_now());
+    tsm_proxy_groups_write(groups_of(s->node), &s->to, points, text, false, s->done, s->ctx);
+}
+
+static void end_shortcut(void *shortcut, const struct tsm_write_result *r)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    struct shortcut s = *(struct shortcut *)shortcut;
+    tsm_free(shortcut);
+    tsm_account_enter(account);
+    if (r->code == TSM_EMOVED && r->points) /* a fence has come into the log before it */
+        write_by_proxy(&s, r->points, r->text);
+    else
+        s.done(s.ctx, r);
+}
+
+static void take_shortcut(const struct shortcut *s, const struct tsm_group_map *map,
+                          struct tsm_points *points, struct tsm_buf *text)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    struct shortcut *kept = tsm_alloc(sizeof *kept);
+    struct tsm_write_to to = s->to;
+    tsm_account_enter(account);
+    *kept = *s;
+    to.map = (struct tsm_map_version){true, map->epoch, map->version};
+    s->node->routing->group.write(s->node, &to, points, text, end_shortcut, kept);
+}
+
+static bool owns_all(const struct tsm_database *db, uint64_t own, const struct tsm_points *points)
+{
+    struct tsm_routing routing = {0};
+    tsm_route(db, points, &routing);
+    bool owns = !routing.missing.n && !routing.closed;
+    for (size_t i = 0; i < points->n && owns; i++)
+        owns = routing.groups[i] == own;
+    tsm_routing_release(&routing);
+    return owns;
+}
+
+/* The first measurement with a point of another group; NULL: none. A move of release 0.3.0 writes
+ * its copies to a group that does not own them yet. */
+static const struct tsm_placement *find_foreign(const struct tsm_database *db, uint64_t own,
+                                                const struct tsm_points *points)
+{
+    struct tsm_routing routing = {0};
+    const struct tsm_placement *found = NULL;
+    tsm_route(db, points, &routing);
+    for (size_t i = 0; i < points->n && !found; i++) {
+        if (!routing.groups[i] || routing.groups[i] == own)
+            continue;
+        struct tsm_str name = tsm_series_measurement(points->points[i].raw_key);
+        found = tsm_placement_find(db,
+                                   tsm_unescape(name, TSM_MEASUREMENT_SPECIALS, &routing.arena));
+        found = found->move ? NULL : found;
+    }
+    tsm_routing_release(&routing);
+    return found;
+}
+
+/* Of a write that somebody has routed. One by an old map is left to the log: it may be the
+ * repetition of a write that was stored. */
+static int check_owner(const struct tsm_meta *m, const struct tsm_database *db, uint64_t own,
+                       const struct tsm_map_version *by, const struct tsm_points *points,
+                       struct tsm_err *err)
+{
+    const struct tsm_placement *p = tsm_map_version_is_old(&m->map, by)
+                                        ? NULL
+                                        : find_foreign(db, own, points);
+    if (!p)
+        return TSM_OK;
+    bool behind = by->epoch > m->map.epoch || by->version > m->map.version;
+    return tsm_err_set(err, behind ? TSM_EBUSY : TSM_EMOVED,
+                       "points of %.*s belong to another group%s", (int)p->measurement.n,
+                       p->measurement.p, behind ? ", by the older map of this one" : "");
+}
+
+static void service_write(void *node, const struct tsm_write_to *to, struct tsm_points *points,
+                          struct tsm_buf *text, tsm_written_fn *done, void *ctx)
+{
+    struct tsm_data_node *n = node;
+    const struct shortcut s = {n, *to, done, ctx};
+    const struct tsm_meta *m;
+    struct tsm_err err = {0};
+    uint64_t id = own_id(n);
+    int rc = tsm_engine_meta(n->engine, &m, &err);
+    bool others = rc == TSM_OK && has_others(&m->map, id);
+    const struct tsm_group_entry *own = others ? tsm_group_by_id(&m->map, id) : NULL;
+    const struct tsm_database *db = own ? tsm_meta_database(m, to->database) : NULL;
+    if (db && to->map.known)
+        rc = check_owner(m, db, own->number, &to->map, points, &err);
+    if (rc != TSM_OK) {
+        tsm_points_release(points);
+        tsm_buf_release(text);
+        done(ctx, &(struct tsm_write_result){.code = rc, .message = err.msg});
+    } else if (!others || to->map.known) {
+        n->routing->group.write(n, to, points, text, done, ctx);
+    } else if (db && owns_all(db, own->number, points)) {
+        take_shortcut(&s, &m->map, points, text);
+    } else {
+        write_by_proxy(&s, points, text);
+    }
+    tsm_meta_unref(m);
+}
+
+static int backend_write(void *node, struct tsm_str db, struct tsm_str rp,
+                         const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
+                         struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    const struct tsm_write_to to = {.database = db, .rp = rp};
+    return routes(n) ? tsm_proxy_groups_store(groups_of(n), &to, points, reject, reject_ctx, err)
+                     : n->backend.write(n, db, rp, points, reject, reject_ctx, err);
+}
+
+static int backend_restore(void *node, struct tsm_str db, struct tsm_str rp,
+                           const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
+                           struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    const struct tsm_write_to to = {.database = db, .rp = rp, .ignore_limits = true};
+    return routes(n) ? tsm_proxy_groups_store(groups_of(n), &to, points, reject, reject_ctx, err)
+                     : n->backend.restore(n, db, rp, points, reject, reject_ctx, err);
+}
+
+/* ---- queries --------------------------------------------------------------------------------- */
+
+static int backend_change(void *node, const struct tsm_change *c, struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    if (!tsm_node_change_is_own(c))
+        return n->backend.change(n, c, err);
+    if (c->own_users) /* the login is older than the map */
+        return tsm_err_set(err, TSM_EBUSY,
+                           "this node has just got the users of the cluster: try again");
+    return tsm_proxy_groups_change(groups_of(n), c, err);
+}
+
+/* Whether the node is so new that it has neither a map nor any data. */
+static bool knows_nothing(const struct tsm_data_node *n)
+{
+    const struct tsm_meta *m;
+    bool nothing = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK && !m->map.version &&
+                   !m->ndatabases;
+    tsm_meta_unref(m);
+    return nothing;
+}
+
+static struct tsm_query_scope *begin_query(void *node, struct tsm_str database,
+                                           struct tsm_query_control *control)
+{
+    struct tsm_data_node *n = node;
+    if (database.n && knows_nothing(n))
+        (void)tsm_follower_catch_up(n->follower, NULL); /* or the database is not found */
+    struct tsm_query_scope *scope = routes(n)
+                                        ? tsm_proxy_groups_query(groups_of(n), database, control)
+                                        : NULL;
+    if (scope)
+        scope->backend = &n->routing->cluster;
+    return scope;
+}
+
+static void end_query(void *node, struct tsm_query_scope *scope)
+{
+    (void)node;
+    tsm_scope_free(scope);
+}
+
+/* ---- opening and closing --------------------------------------------------------------------- */
+
+int tsm_node_routing_open(struct tsm_data_node *n, struct tsm_err *err)
+{
+    struct tsm_node_routing *r = n->routing = tsm_calloc(1, sizeof *r);
+    const struct tsm_proxy_options o = {
+        .fs = n->fs,
+        .node = &r->group,
+        .cluster = tsm_follower_first(n->follower),
+        .client = tsm_node_client(n),
+        .pending = n->pending_max,
+        .requests = n->service.requests,
+        .log = n->log,
+        .log_ctx = n->log_ctx,
+    };
+    r->group = n->service;
+    r->local = n->backend;
+    r->local.write = backend_write;
+    r->local.restore = backend_restore;
+    r->cluster = r->local;
+    r->cluster.change = backend_change;
+    n->service.backend = &r->local;
+    n->service.write = service_write;
+    n->service.begin_query = begin_query;
+    n->service.end_query = end_query;
+    return tsm_proxy_open(&o, &r->proxy, err);
+}
+
+void tsm_node_routing_close(struct tsm_data_node *n)
+{
+    if (n->routing)
+        tsm_proxy_close(n->routing->proxy);
+    tsm_free(n->routing);
+    n->routing = NULL;
+}
+
+struct tsm_proxy *tsm_node_proxy(const struct tsm_data_node *n)
+{
+    return n->routing ? n->routing->proxy : NULL;
+}

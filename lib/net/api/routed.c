@@ -1,0 +1,78 @@
+/* net/api/routed.c: reads the parameters that say so. */
+#include "net/api/routed.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/banned.h"
+
+static bool is_node_of_cluster(const struct tsm_request *r)
+{
+    return tsm_call(r)->api->service->learn != NULL;
+}
+
+bool tsm_call_was_routed(const struct tsm_request *r)
+{
+    return is_node_of_cluster(r) &&
+           (tsm_parameter(&r->url, TSM_STR("map")).n || tsm_parameter(&r->url, TSM_STR("group")).n);
+}
+
+bool tsm_call_wants_local(const struct tsm_request *r)
+{
+    return tsm_str_eq(tsm_request_value(r, TSM_STR("local")), TSM_STR("true"));
+}
+
+/* Also with local=true: what SELECT INTO writes is routed. */
+enum tsm_api_pool tsm_call_pool(const struct tsm_request *r)
+{
+    if (is_node_of_cluster(r) && !tsm_call_was_routed(r))
+        return r->local ? TSM_POOL_LOCAL_ROUTING : TSM_POOL_ROUTING;
+    return r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES;
+}
+
+static bool is_for_cluster(const struct tsm_request *r)
+{
+    return !tsm_call_was_routed(r) && !tsm_call_wants_local(r);
+}
+
+struct tsm_query_scope *tsm_call_scope(struct tsm_request *r, struct tsm_str database)
+{
+    struct tsm_call *call = tsm_call(r);
+    const struct tsm_service *s = call->api->service;
+    if (!s->begin_query || call->control.operation || (is_node_of_cluster(r) && !is_for_cluster(r)))
+        return NULL;
+    return s->begin_query(s->ctx, database, &call->control);
+}
+
+const struct tsm_backend *tsm_call_backend(const struct tsm_request *r,
+                                           const struct tsm_query_scope *scope)
+{
+    return scope && scope->backend ? scope->backend : tsm_call(r)->api->service->backend;
+}
+
+static bool names_group(struct tsm_str index, uint64_t id)
+{
+    char text[TSM_INDEX_TEXT];
+    size_t n = (size_t)snprintf(text, sizeof text, ":%016" PRIx64 ":", id);
+    return memmem(index.p, index.n, text, n) != NULL;
+}
+
+struct tsm_str tsm_call_seen(const struct tsm_request *r)
+{
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    struct tsm_str seen = tsm_request_field(r, "X-Tsm-Index");
+    const struct tsm_meta *m;
+    char own[TSM_INDEX_TEXT];
+    if (!seen.n || !s->index || !is_node_of_cluster(r) || !is_for_cluster(r) ||
+        tsm_str_starts(r->path, TSM_STR("/cluster/")) ||
+        s->backend->meta(s->backend->ctx, &m, NULL) != TSM_OK)
+        return seen;
+    s->index(s->ctx, own);
+    for (size_t i = 0; i <= m->map.ngroups; i++) {
+        uint64_t id = i < m->map.ngroups ? m->map.groups[i].id : m->map.keeper;
+        if (names_group(seen, id) && !names_group(tsm_str_of(own), id))
+            seen.n = 0;
+    }
+    tsm_meta_unref(m);
+    return seen;
+}
