@@ -46,9 +46,11 @@ wait_until() {
     return 1
 }
 
-# ask N QUERY: of node N, or of the proxy (2).
+# ask N QUERY: of the own group of node N, or of the proxy (2).
 ask() {
-    curl -sS "127.0.0.1:${ports[$1]}/query?db=x" --data-urlencode "q=$2"
+    local own=true
+    [ "$1" != 2 ] || own=false
+    curl -sS "127.0.0.1:${ports[$1]}/query?db=x&local=$own" --data-urlencode "q=$2"
 }
 
 # write LINES [PARAMETERS]: by the proxy; prints the status.
