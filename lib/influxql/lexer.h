@@ -17,12 +17,12 @@
 
 /* clang-format off */
 /* X(name, text as in error messages). The keywords, from ALL to WRITE, are in ascending order of
- * their text. */
+ * their text. The numbers of operators go to other machines, so newer tokens come last. */
 #define TSM_TOKEN_LIST(X)                                                                                    \
     X(ILLEGAL, "ILLEGAL") X(EOF, "EOF") X(WS, "WS") X(COMMENT, "")                                           \
     X(IDENT, "IDENT") X(BOUNDPARAM, "") X(NUMBER, "NUMBER") X(INTEGER, "")                                   \
     X(DURATIONVAL, "DURATIONVAL") X(STRING, "STRING") X(BADSTRING, "BADSTRING") X(BADESCAPE, "BADESCAPE")    \
-    X(TRUE, "TRUE") X(FALSE, "FALSE") X(REGEX, "REGEX") X(BADREGEX, "") X(RESERVED, "")                      \
+    X(TRUE, "TRUE") X(FALSE, "FALSE") X(REGEX, "REGEX") X(BADREGEX, "")                                      \
     X(ADD, "+") X(SUB, "-") X(MUL, "*") X(DIV, "/") X(MOD, "%")                                              \
     X(BITWISE_AND, "&") X(BITWISE_OR, "|") X(BITWISE_XOR, "^")                                               \
     X(AND, "AND") X(OR, "OR")                                                                                \
@@ -43,7 +43,8 @@
     X(SELECT, "SELECT") X(SERIES, "SERIES") X(SET, "SET") X(SHARD, "SHARD") X(SHARDS, "SHARDS")              \
     X(SHOW, "SHOW") X(SLIMIT, "SLIMIT") X(SOFFSET, "SOFFSET") X(STATS, "STATS")                              \
     X(SUBSCRIPTION, "SUBSCRIPTION") X(SUBSCRIPTIONS, "SUBSCRIPTIONS") X(TAG, "TAG") X(TO, "TO")              \
-    X(USER, "USER") X(USERS, "USERS") X(VALUES, "VALUES") X(WHERE, "WHERE") X(WITH, "WITH") X(WRITE, "WRITE")
+    X(USER, "USER") X(USERS, "USERS") X(VALUES, "VALUES") X(WHERE, "WHERE") X(WITH, "WITH") X(WRITE, "WRITE") \
+    X(RESERVED, "")
 /* clang-format on */
 
 enum tsm_token {

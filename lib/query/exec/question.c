@@ -12,6 +12,7 @@
 #include "base/banned.h"
 
 enum { VERSION = 3 };
+_Static_assert(TSM_TOK_ADD == 16 && TSM_TOK_GTE == 33, "released programs use these numbers");
 
 struct owned_regex {
     struct tsm_regex *re;
