@@ -6,7 +6,7 @@
  * Every client is a thread with one connection that it keeps, and posts the next batch of lines as
  * soon as the last one is answered. Readers ask the URLs of --query in turn until the clients have
  * ended. One JSON line with the figures goes to stdout, latencies in milliseconds. Exit status 1
- * when any request was not answered with 2xx.
+ * when any request was not answered with 2xx. For https, SSL_CERT_FILE names the authorities.
  */
 #include <curl/curl.h>
 #include <errno.h>
@@ -50,6 +50,16 @@ struct load {
     unsigned writing; /* clients that have not ended */
     struct latencies writes, reads;
 };
+
+static CURL *new_handle(void)
+{
+    CURL *handle = curl_easy_init();
+    const char *authorities = getenv("SSL_CERT_FILE");
+
+    if (authorities)
+        curl_easy_setopt(handle, CURLOPT_CAINFO, authorities);
+    return handle;
+}
 
 static double now(void)
 {
@@ -109,7 +119,7 @@ static size_t keep_answer(char *p, size_t size, size_t n, void *arg)
 static void *client(void *arg)
 {
     struct load *l = arg;
-    CURL *curl = curl_easy_init();
+    CURL *curl = new_handle();
     struct answer answer;
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: text/plain; charset=utf-8");
     const char *body;
@@ -168,7 +178,7 @@ static bool still_writing(struct load *l)
 static void *reader(void *arg)
 {
     struct load *l = arg;
-    CURL *curl = curl_easy_init();
+    CURL *curl = new_handle();
 
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, 120L);

@@ -2,18 +2,25 @@
 """tests/bench/runs.py: five runs of a whole cluster (examples/cluster.sh) behind its proxy, after which all counts must be exact.
 
     runs.py [--rows N] [--run NUMBER]... [--stores N] [--compact INTERVAL] [--dir DIR]
+            [--secure] [--beside PROGRAMS]
 
 Eight writers send N rows (default 1,000,000) to each of two databases, 1,000 in a request, while all files that are old enough
 go to the stores. Meanwhile machines are killed with kill -9, and stay dead: stores one after the other, each as soon as no copy of
 any file is missing. No request may fail. Prints a line for each run. --stores: kill at most so many. Environment: BUILD. Exit
 status 1: something is wrong.
+
+--secure: with TLS on all servers, and authentication. --beside: each run is first made with the
+programs in this folder, without either, and the ratio of the rates is printed.
 """
 
 import argparse
+import base64
+import itertools
 import json
 import os
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -34,6 +41,7 @@ PATH = BUILD + ":" + os.environ["PATH"]
 DATABASES = ("one", "two")
 GROUPS = {4: "group-2", 7: "group-3"}  # the first node of each, and where its files are in the stores
 STORES = 9
+PASSWORD = "of-the-benchmark"
 WRITERS = 8
 START = 1577836800 * 10**9  # time of the first rows
 STEP = 600  # seconds between two rows of a device: so there are several shards
@@ -62,19 +70,23 @@ def wait_until(what, condition, seconds=SECONDS):
         time.sleep(0.1)
 
 
-def tool(*command):
+def tool(*command, env=None):
     """The exit status and the output of a tool."""
-    done = subprocess.run(command, env=dict(os.environ, PATH=PATH), capture_output=True, text=True, check=False)
+    done = subprocess.run(command, env=env or dict(os.environ, PATH=PATH), capture_output=True, text=True, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
 class Cluster:
     """examples/cluster.sh in a directory. Processes have the names of their directories: node4, store1, spool."""
 
-    def __init__(self, directory, compact):
+    def __init__(self, directory, compact, programs=BUILD, secure=False):
         ports = subprocess.run([sys.executable, os.path.join(ROOT, "tests/free_ports.py"), "1", "50"], capture_output=True, check=True)
         self.directory, self.port, self.trouble = directory, int(ports.stdout), ""
-        environment = dict(os.environ, PATH=PATH, NODE_OPTIONS="--store-timeout 3s --flush-interval 10s --compact-interval " + compact)
+        self.secure, self.env = secure, dict(os.environ, PATH=programs + ":" + os.environ["PATH"])
+        if secure:
+            self.env.update(CLUSTER_PASSWORD=PASSWORD, TSM_USER="root", TSM_PASSWORD=PASSWORD,
+                            SSL_CERT_FILE=os.path.abspath(directory + "/ca.pem"))
+        environment = dict(self.env, NODE_OPTIONS="--store-timeout 3s --flush-interval 10s --compact-interval " + compact)
         with open(directory + ".log", "w") as log:
             self.shell = subprocess.Popen(["setpriv", "--pdeathsig", "TERM", os.path.join(ROOT, "examples/cluster.sh"), directory,
                                            str(self.port)], env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
@@ -105,18 +117,29 @@ class Cluster:
                 yield words[words.index("-d") + 1], pid
 
     def url(self, n=0):
-        return "http://127.0.0.1:%d" % (self.port + n)
+        return "%s://127.0.0.1:%d" % ("https" if self.secure else "http", self.port + n)
+
+    def tool(self, *command):
+        return tool(*command, env=self.env)
+
+    def post(self, path, body):
+        request, tls = urllib.request.Request(self.url() + path, body), None
+        if self.secure:
+            login = base64.b64encode(b"root:" + PASSWORD.encode())
+            request.add_header("Authorization", b"Basic " + login)
+            tls = ssl.create_default_context(cafile=self.env["SSL_CERT_FILE"])
+        return urllib.request.urlopen(request, timeout=SECONDS, context=tls)
 
     def kill(self, name):
         os.kill(self.pids.pop(name), signal.SIGKILL)
 
     def ask(self, query, db=""):
         body = urllib.parse.urlencode({"q": query, "db": db}).encode()
-        with urllib.request.urlopen(self.url() + "/query", body, timeout=SECONDS) as response:
+        with self.post("/query", body) as response:
             return json.load(response)["results"][0]
 
     def write(self, db, line):
-        with urllib.request.urlopen(self.url() + "/write?db=" + db, line.encode(), timeout=SECONDS):
+        with self.post("/write?db=" + db, line.encode()):
             pass
 
     def members_of(self, group):
@@ -126,7 +149,7 @@ class Cluster:
     def copies_are_there(self, replaced):
         """Whether so many stores are replaced, and no copy is missing. The leader of each group knows."""
         for group in GROUPS:
-            answers = [tool("tsm-cluster", "-f", "json", "-H", self.url(n), "status")[1] for n in self.members_of(group)]
+            answers = [self.tool("tsm-cluster", "-f", "json", "-H", self.url(n), "status")[1] for n in self.members_of(group)]
             known = [json.loads(a) for a in answers if "missing_copies" in a]
             if not known or known[0]["missing_copies"] or sum(s["trouble"] == "silent, replaced" for s in known[0]["stores"]) != replaced:
                 return False
@@ -143,9 +166,9 @@ class Cluster:
         for n in range(group, group + 3):
             data = os.path.join(self.directory, "node%d" % n)
             if compact:
-                tool("tsm-compact", "-q", "-d", data, "--cold", "0")
-            status, _, error = tool("tsm-ship", "-q", "-d", data, "--to", stores + "/" + GROUPS[group], "--evict",
-                                    "--cluster-key", os.path.join(self.directory, "key"))
+                self.tool("tsm-compact", "-q", "-d", data, "--cold", "0")
+            status, _, error = self.tool("tsm-ship", "-q", "-d", data, "--to", stores + "/" + GROUPS[group], "--evict",
+                                         "--cluster-key", os.path.join(self.directory, "key"))
             if status not in (0, 75):
                 raise Wrong("tsm-ship: " + error)
             if "leads the group" not in error:
@@ -183,8 +206,10 @@ class Background(threading.Thread):
 
 def load(cluster, db, lines):
     """Starts the writers of a database."""
+    url = cluster.url().replace("https://", "https://root:%s@" % PASSWORD)
     return subprocess.Popen([os.path.join(BUILD, "bench/load"), "--clients", str(WRITERS // 2), "--batch", "1000",
-                             "%s/write?db=%s" % (cluster.url(), db), lines], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+                             "%s/write?db=%s" % (url, db), lines], env=cluster.env,
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
 def finish_load(writers):
@@ -241,6 +266,7 @@ def do_run(number, cluster, lines, rows, most_stores):
         raise Wrong("counts are %s, not %d" % (counts, rows))
     print("%d  %-40s %9d rows/s  slowest write %6.0f ms  %4d files evicted  proxy %4.0f MB  largest node %4.0f MB" %
           (number, RUNS[number][0], 2 * rows / seconds, slowest, evicted, *memory), flush=True)
+    return 2 * rows / seconds
 
 
 def main():
@@ -250,18 +276,24 @@ def main():
     parser.add_argument("--stores", type=int, default=STORES)
     parser.add_argument("--compact", default="1s")
     parser.add_argument("--dir")
+    parser.add_argument("--secure", action="store_true")
+    parser.add_argument("--beside", type=os.path.abspath, metavar="PROGRAMS")
     options = parser.parse_args()
+    if options.beside and not os.path.exists(options.beside + "/tsm-raftd"):
+        parser.error("there is no tsm-raftd in " + options.beside)
+    sides = [(options.beside, False)] * bool(options.beside) + [(BUILD, options.secure)]
     work, status = tempfile.mkdtemp(prefix="tsm-runs.", dir=options.dir), 0
     lines, devices = os.path.join(work, "lines"), min(10000, options.rows // 1000)
     with open(lines, "wb") as f:
         subprocess.run([os.path.join(BUILD, "bench/generate"), "--order", "time", "--devices", str(devices), "--rows",
                         str(options.rows // devices), "--step", str(STEP)], stdout=f, check=True)
-    for number in options.run or RUNS:
+    rates = []
+    for number, side in itertools.product(options.run or RUNS, sides):
         cluster = None
         try:
-            cluster = Cluster(os.path.join(work, "run%d" % number), options.compact)
+            cluster = Cluster(os.path.join(work, "run%d" % number), options.compact, *side)
             cluster.wait()
-            do_run(number, cluster, lines, options.rows // devices * devices, options.stores)
+            rates.append(do_run(number, cluster, lines, options.rows // devices * devices, options.stores))
         except Wrong as e:
             print("%d  %s: WRONG: %s; see %s" % (number, RUNS[number][0], e, work), flush=True)
             status = 1
@@ -271,6 +303,9 @@ def main():
         if status:
             return status
         shutil.rmtree(os.path.join(work, "run%d" % number))
+        if options.beside and len(rates) % 2 == 0:
+            print("   %s%s has %.2f times the rate of %s" %
+                  (BUILD, " (secure)" * options.secure, rates[-1] / rates[-2], options.beside), flush=True)
     shutil.rmtree(work)
     return 0
 
