@@ -1,10 +1,13 @@
 """Compares a site with the model: an export of each directory, and a few queries."""
 
+import functools
 import json
 import shutil
 from collections import Counter
 
+from machine import wait_for
 from model import compare, expect, parse, split_series
+from points import LIVE
 
 
 def export(machine, directory):
@@ -45,7 +48,7 @@ def check_queries(query, model, db, rp):
     for series in raw:
         times = [row[0] for row in series["values"]]
         expect(times == sorted(set(times)), "rows are out of order", times)
-    names = {row[0] for row in databases[0]["values"]}
+    names = {row[0] for row in databases[0].get("values", ())}
     expect(names == {db for db, _ in model.policies}, "SHOW DATABASES differs", names)
 
 
@@ -55,3 +58,41 @@ def check_site(world, rng, directories):
         check_queries(world.site.query, world.model, *rng.choice(sorted(world.model.policies)))
     for directory in directories:
         compare("the export", export(world.machine, directory), world.model.points)
+
+
+def held(world, group):
+    """Returns the points in the directory of some member of a cluster's group."""
+    node = world.site.rng.choice(group.nodes)
+    node.query("SHOW DATABASES")  # it catches up
+    return {key: value for key, value in export(world.machine, node.dir).items() if key.db != LIVE}
+
+
+def check_groups(world):
+    """Returns the points of each group. A group learns of a DROP a moment later."""
+
+    def look():
+        parts = {group: held(world, group) for group in world.site.groups}
+        one, other = parts.values()
+        if world.site.copies:
+            missing = world.model.points.items() - one.items() - other.items()
+            expect(not missing, "no group has a point", min(missing, default=None))
+        else:
+            twice = one.keys() & other.keys()
+            expect(not twice, "both groups have a point", min(twice, default=None))
+            compare("the export", one | other, world.model.points)
+        return parts
+
+    return wait_for("the right points in the groups", look)
+
+
+def check_answers(world, server=None):
+    for policy in sorted(world.model.policies):
+        check_queries(functools.partial(world.site.query, at=server), world.model, *policy)
+
+
+def check_cluster(world, rng):
+    check_answers(world)
+    for subscriber in world.site.subscribers:
+        subscriber.check()
+    if rng.random() < 0.5:  # an export leaves no points in memory for the next step
+        check_groups(world)

@@ -6,7 +6,9 @@ import itertools
 import os
 import random
 import shlex
+import signal
 import socket
+import ssl
 import subprocess
 import tempfile
 import time
@@ -26,16 +28,20 @@ def wait_for(what, condition):
         try:
             if result := condition():
                 return result
-        except (Difference, ConnectionError, FileNotFoundError) as error:
+        except (Difference, ConnectionError, FileNotFoundError, ssl.SSLEOFError) as error:
             cause = error
         expect(time.monotonic() < deadline, f"waited in vain for {what}", cause)
         time.sleep(pause)
         pause = min(pause * 1.3, 0.2)
 
 
-def request(port, method, path, body=None, headers=None):
+def request(port, method, path, body=None, headers=None, tls=None):
     """Returns the response of a server on this machine, with its bytes as `body`."""
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, PATIENCE)) as connection:
+    if tls:
+        connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE, context=tls)
+    else:
+        connection = http.client.HTTPConnection("127.0.0.1", port, PATIENCE)
+    with contextlib.closing(connection):
         connection.request(method, path, body, headers or {})
         response = connection.getresponse()
         response.body = response.read()
@@ -70,6 +76,12 @@ class Machine(contextlib.ExitStack):
     def note(self, text):
         self.log += text.replace(f"{self.root}/", "").splitlines()
 
+    def server_logs(self):
+        """Yields the last lines of each server."""
+        for path in sorted(self.root.glob("tsm-*.log")):
+            for line in path.read_text(errors="replace").splitlines()[-3:]:
+                yield f"{path.stem}: {line}"
+
     def port(self):
         """Returns a port that stays reserved while its server is down.
 
@@ -88,7 +100,7 @@ class Machine(contextlib.ExitStack):
         process = subprocess.Popen(
             [self.programs / program if program.startswith("tsm-") else program, *args],
             cwd=self.root,
-            env=self.env | (env or {}),
+            env={k: v for k, v in (self.env | (env or {})).items() if v is not None},
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
@@ -123,14 +135,31 @@ class Machine(contextlib.ExitStack):
         expect(process.poll() is None, f"{command[0]} does not start", log.read_text()[-500:])
         return process
 
-    def pause(self, library, calls, *command):
-        """Runs a command up to its n-th change (torture/pause.c). None: it has ended before."""
+    def pause(self, library, calls, *command, again=False):
+        """Runs a command up to its n-th change (torture/pause.c). None: it has ended before.
+
+        With `again` it pauses after as many more, until release().
+        """
         env = {"LD_PRELOAD": str(library), "PAUSE_AT": str(calls)}
+        if again:
+            env["PAUSE_WHILE"] = str(self.root / "pausing")
+            (self.root / "pausing").touch()
         process = self.start(*command, env=env | {"ASAN_OPTIONS": "verify_asan_link_order=0"})
+        self.note(f"(pauses at call {calls})")
+        return self.paused(process)
+
+    def resume(self, process):
+        process.send_signal(signal.SIGCONT)
+        return self.paused(process)
+
+    def release(self, process):
+        (self.root / "pausing").unlink(missing_ok=True)
+        process.send_signal(signal.SIGCONT)
+
+    def paused(self, process):
         flags = os.WEXITED | os.WSTOPPED | os.WNOWAIT | os.WNOHANG
-        event = wait_for(command[0], lambda: os.waitid(os.P_PID, process.pid, flags))
+        event = wait_for("a pause", lambda: os.waitid(os.P_PID, process.pid, flags))
         if event.si_code != os.CLD_STOPPED:
             self.finish(process)
             return None
-        self.note(f"(paused at call {calls})")
         return process

@@ -3,6 +3,7 @@
 SECOND = 10**9
 DAY = 86400 * SECOND
 DATABASES = ("plant", "odd d.b-é")
+LIVE = "live"  # the database of continuous queries; the model does not have its points
 POLICIES = ("autogen", "long term")
 SERIES = ("m,host=a", "m,host=b", "m,f=tag,host=c", r"o\ d\,é,host=a", r"o\ d\,é,host=x\=\ y")
 # Mondays, four weeks apart. No shard has two of them.

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from backups import FolderBackup, PoolBackup
+from cluster import CLUSTERS
 from pools import POOLS
 from sites import SITES
 
@@ -27,6 +28,7 @@ FOLDER_BACKUP = Need(
 
 SERVERS = ("daemon", "group")
 SINGLE = ("directory", "daemon")
+REPLICATED = tuple(name for name in CLUSTERS if "3" in name)
 OPERATIONS = {}
 
 
@@ -38,6 +40,7 @@ class Operation:
     pools: tuple = tuple(POOLS)
     modern: bool = False  # needs options that release 0.3.0 lacks
     early: bool = False  # the last release does it right, so it may come before the upgrade
+    cluster: bool = False  # it also runs on clusters
 
     @property
     def name(self):
@@ -46,6 +49,8 @@ class Operation:
     def fits(self, scene):
         if self.name == "upgrade":
             return scene.release == "last"
+        if self.cluster and scene.site in CLUSTERS:
+            return True
         return scene.site in self.sites and scene.pool in self.pools
 
     def allowed(self, world):

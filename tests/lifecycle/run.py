@@ -16,6 +16,7 @@ from pathlib import Path
 import pairs
 import s3
 import script
+from cluster import CLUSTERS
 from machine import Machine
 from pools import POOLS
 from registry import OPERATIONS, Scene
@@ -36,13 +37,17 @@ def arguments():
     add("--steps", type=int, default=24, help="of each run")
     add("--seed", type=int, default=1)
     add("--jobs", type=int, default=min(LAG, 3 * os.cpu_count()), help="runs at a time")
-    add("--sites", nargs="+", choices=SITES, default=list(SITES))
+    add("--sites", nargs="+", choices=SITES | CLUSTERS, default=list(SITES))
+    add("--clusters", action="store_true", help="the sites of several groups")
     add("--pools", nargs="+", choices=POOLS, default=list(POOLS))
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
     add("--shrink", type=int, default=60, metavar="SECONDS", help="for each kind of failure")
     add("--all-pairs", action="store_true", help="fail if a possible pair is not covered")
     add("--replay", metavar="SCRIPT", help="play and shrink this script, and print its commands")
-    return parser.parse_args()
+    args = parser.parse_args()
+    if args.clusters:
+        args.sites, args.pools = list(CLUSTERS), ["folder"]
+    return args
 
 
 class Tap:
@@ -60,7 +65,9 @@ class Tap:
 
 def prepare(args, machine, tap):
     last, port = args.last.resolve(), None
-    if not last.is_dir():
+    if args.clusters:
+        last = None
+    elif not last.is_dir():
         last = None
         tap.result(True, "upgrades # SKIP the last release is not built")
     if "bucket" in args.pools:
@@ -114,7 +121,9 @@ def report(tap, done, reasons, uncovered):
 def explore(args, setup, tap):
     releases = ("present", "last", "present") if setup.last else ("present",)
     scenes = [Scene(s, p, r) for r in releases for p in args.pools for s in args.sites]
+    scenes = [s for s in scenes if s.site in SITES or s.release == "present"]
     usable = [op for op in OPERATIONS.values() if knows_grace(setup.programs) or not op.modern]
+    usable = [op for op in usable if any(map(op.fits, scenes))]
     reasons = pairs.classify([op for op in usable if op.name not in args.without], scenes)
     uncovered = {pair for pair, reason in reasons.items() if not reason}
     done, shrinking = [], {}
@@ -123,13 +132,13 @@ def explore(args, setup, tap):
             done.append(outcome)
             tap.result(not outcome.failure, f"{' '.join(outcome.scene)} {outcome.failure}".strip())
             if outcome.failure:
-                tap.comment(f"--replay '{outcome.script()}'", *outcome.log[-20:])
+                tap.comment(f"--replay '{outcome.script()}'", *outcome.log[outcome.last_lines :])
             if outcome.failure and args.shrink and outcome.failure not in shrinking:
                 task = workers.submit(script.shrink, setup, outcome, args.shrink)
                 shrinking[outcome.failure] = task
         for short in (task.result() for task in shrinking.values()):
             tap.result(False, f"shrunk: {short.failure}")
-            tap.comment(f"--replay '{short.script()}'", *short.log[-20:])
+            tap.comment(f"--replay '{short.script()}'", *short.log[short.last_lines :])
     report(tap, done, reasons, uncovered)
     if args.all_pairs:
         tap.result(not uncovered, "all possible pairs are covered")

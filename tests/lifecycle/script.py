@@ -9,7 +9,8 @@ import traceback
 from collections import Counter
 from dataclasses import dataclass, field
 
-from checks import check_site
+from checks import check_cluster, check_site
+from cluster import CLUSTERS
 from machine import Machine
 from model import Difference
 from operations import data, ending
@@ -25,6 +26,7 @@ class Outcome:
     seconds: Counter = field(default_factory=Counter)
     failure: str = ""  # the step, and the kind of difference
     log: list = field(default_factory=list)
+    last_lines: int = 0  # where the part of the log begins that explains the failure
 
     def script(self):
         return " ".join([*self.scene, *(f"{name}:{seed}" for name, seed in self.steps)])
@@ -42,8 +44,13 @@ def step(world, name, seed):
     op, rng = OPERATIONS[name], random.Random(f"{name}{seed}")
     if not op.allowed(world) or op.lacks(world):
         return False
-    effect = op.run(world, rng)
-    check_site(world, rng, [rng.choice(world.site.dirs)])
+    if world.scene.site in CLUSTERS:
+        world.site.rng = random.Random(seed)
+        effect = op.run(world, rng)
+        check_cluster(world, rng)
+    else:
+        effect = op.run(world, rng)
+        check_site(world, rng, [rng.choice(world.site.dirs)])
     return effect
 
 
@@ -62,7 +69,7 @@ def play(setup, scene, steps):
                 outcome.seconds[name] += time.monotonic() - start
             name = "the end"
             machine.note("== the end")
-            ending.end(world)
+            (ending.end_cluster if scene.site in CLUSTERS else ending.end)(world)
         except Difference as difference:
             outcome.failure = f"{name}: {difference.kind}"
             machine.note(f"FAILED: {difference}")
@@ -70,9 +77,8 @@ def play(setup, scene, steps):
             outcome.failure = f"{name}: {type(error).__name__}"
             machine.note(traceback.format_exc(-3))
         if outcome.failure:
-            for path in sorted(machine.root.glob("tsm-*.log")):
-                for line in path.read_text(errors="replace").splitlines()[-3:]:
-                    machine.note(f"{path.stem}: {line}")
+            outcome.last_lines = max(0, len(machine.log) - 14)
+            machine.note("\n".join(machine.server_logs()))
         outcome.log = machine.log
     return outcome
 
@@ -94,7 +100,8 @@ def shrink(setup, outcome, seconds):
             outcome = other
         return outcome is other
 
-    for change in ({"release": "present"}, {"pool": "folder"}, {"site": "directory"}):
+    simplest = "cluster-1-1" if outcome.scene.site in CLUSTERS else "directory"
+    for change in ({"release": "present"}, {"pool": "folder"}, {"site": simplest}):
         attempt(outcome.scene._replace(**change), outcome.steps)
     if outcome.scene.site == "group":
         attempt(outcome.scene._replace(site="daemon"), outcome.steps)

@@ -6,6 +6,7 @@ import subprocess
 import time
 from collections import namedtuple
 
+from cluster import CLUSTERS
 from machine import expect
 from model import Model
 from pools import POOLS
@@ -29,6 +30,7 @@ class World:
         self.model = Model()
         self.backups = {}  # by name
         self.waiting = []
+        self.focus = None  # a key that operations take instead of drawing one
         machine.env["AWS_SHARED_CREDENTIALS_FILE"] = str(machine.root / "credentials")
         self.change_key()
         self.pools = []
@@ -40,7 +42,7 @@ class World:
         return knows_grace(self.machine.programs)
 
     def open_site(self, directory):
-        self.site = SITES[self.scene.site](self.machine, directory)
+        self.site = (SITES | CLUSTERS)[self.scene.site](self.machine, directory)
         self.site.start()
 
     def new_pool(self, kind=None):

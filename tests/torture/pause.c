@@ -1,5 +1,6 @@
 /* tests/torture/pause.c: preloaded, it stops a program (SIGSTOP) before its PAUSE_AT-th call that
- * changes a name or sends a request. A test then kills the program there, or acts beside it. */
+ * changes a name or sends a request. A test then kills the program there, or acts beside it.
+ * While the file PAUSE_WHILE exists, it stops again after as many calls. */
 #include <dlfcn.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -12,8 +13,9 @@
 static void *count(const char *name)
 {
     static atomic_long calls;
-    const char *at = getenv("PAUSE_AT");
-    if (at && ++calls == strtol(at, NULL, 10))
+    const char *at = getenv("PAUSE_AT"), *file = getenv("PAUSE_WHILE");
+    long call = ++calls, period = at ? strtol(at, NULL, 10) : 0;
+    if (call == period || (period > 0 && call % period == 0 && file && access(file, F_OK) == 0))
         raise(SIGSTOP);
     return dlsym(RTLD_NEXT, name);
 }

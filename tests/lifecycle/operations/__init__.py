@@ -1,5 +1,31 @@
 """The operations, by subject. Importing a module registers its operations (registry.py)."""
 
-from . import backup, damage, data, influxd, interruptions, mistakes, servers, tiering
+from . import (
+    backup,
+    cluster_backup,
+    cluster_clients,
+    cluster_members,
+    cluster_moves,
+    damage,
+    data,
+    influxd,
+    interruptions,
+    mistakes,
+    servers,
+    tiering,
+)
 
-__all__ = ["backup", "damage", "data", "influxd", "interruptions", "mistakes", "servers", "tiering"]
+__all__ = [
+    "backup",
+    "cluster_backup",
+    "cluster_clients",
+    "cluster_members",
+    "cluster_moves",
+    "damage",
+    "data",
+    "influxd",
+    "interruptions",
+    "mistakes",
+    "servers",
+    "tiering",
+]

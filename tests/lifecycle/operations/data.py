@@ -21,7 +21,7 @@ def ensure(w, db, rp):
 
 
 def some_key(w, rng):
-    return rng.choice(sorted(w.model.points))
+    return w.focus or rng.choice(sorted(w.model.points))
 
 
 def shards(w):
@@ -48,7 +48,7 @@ def store_batch(w, db, rp, rng):
     return store(w, db, rp, batch(rng, DAYS if w.modern else DAYS[:1]))
 
 
-@operation(early=True)
+@operation(early=True, cluster=True)
 def write(w, rng):
     db, rp = (rng.choices(names, (3, 1))[0] for names in (DATABASES, POLICIES))
     ensure(w, db, rp)
@@ -60,12 +60,12 @@ def write_late(w, rng, key):
     return store(w, key.db, key.rp, f'{key.series} s="late",i={rng.randrange(99)}i {key.time}\n')
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def overwrite(w, rng):
     return write_late(w, rng, some_key(w, rng))
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def delete(w, rng):
     key = some_key(w, rng)
     name, tags = split_series(key.series)
@@ -83,7 +83,7 @@ def delete(w, rng):
     )
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS, modern=True, cluster=True)
 def delete_in_policy(w, rng):
     key = some_key(w, rng)
     name = split_series(key.series)[0]
@@ -98,7 +98,7 @@ def delete_in_policy(w, rng):
     )
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def drop_series(w, rng):
     key = some_key(w, rng)
     host = split_series(key.series)[1]["host"]
@@ -106,7 +106,7 @@ def drop_series(w, rng):
     return w.model.remove(lambda k: k.db == key.db and split_series(k.series)[1]["host"] == host)
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def drop_measurement(w, rng):
     key = some_key(w, rng)
     name = split_series(key.series)[0]
@@ -122,7 +122,7 @@ def drop_shard(w, rng):
     return w.model.remove(holds)
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def drop_policy(w, rng):
     db, rp = some_key(w, rng)[:2]
     w.site.query(f'DROP RETENTION POLICY "{rp}" ON "{db}"')
@@ -133,7 +133,7 @@ def drop_policy(w, rng):
     return w.model.remove(lambda k: k[:2] == (db, rp))
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def drop_database(w, rng):
     db = some_key(w, rng).db
     w.site.query(f'DROP DATABASE "{db}"')
@@ -141,7 +141,7 @@ def drop_database(w, rng):
     return w.model.remove(lambda k: k.db == db)
 
 
-@operation(POINTS, early=True)
+@operation(POINTS, early=True, cluster=True)
 def alter_policy(w, rng):
     db, rp = some_key(w, rng)[:2]
     change = f"SHARD DURATION {rng.choice(('1h', '1d', '7d'))} {rng.choice(('', 'DEFAULT'))}"

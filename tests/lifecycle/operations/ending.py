@@ -2,8 +2,10 @@
 
 import random
 
-from checks import check_site
+from checks import check_answers, check_groups, check_site
 from model import expect
+
+from . import cluster_backup
 
 
 def end(w):
@@ -24,3 +26,12 @@ def end(w):
         w.ship(*w.no_grace())
         left = [name for name in w.pool.names() if ".tsm" in name]
         expect(not left, "objects stay in the pool for ever", left)
+
+
+def end_cluster(w):
+    for server in w.site.servers:
+        check_answers(w, server)
+    check_groups(w)
+    for backup in w.kept(cluster_backup.ClusterBackup):
+        if not backup.restored:
+            backup.restore(w)

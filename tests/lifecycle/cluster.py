@@ -1,0 +1,241 @@
+"""A site of two groups and two proxies, with authentication and TLS from a private CA.
+
+Clients draw a server for each request, a proxy or a node.
+"""
+
+import base64
+import functools
+import json
+import random
+import re
+import signal
+import ssl
+from collections import Counter
+from urllib.parse import urlencode
+
+from machine import request, wait_for
+from model import expect, parse
+from sites import results
+
+ADMIN = "root"
+
+
+class Server:
+    """A kind of server adds command()."""
+
+    def __init__(self, site, stem):
+        self.site, self.machine = site, site.machine
+        self.dir, self.process = self.machine.path(stem), None
+        self.env = site.login()  # is not updated when the password changes
+        self.new_address()
+
+    def new_address(self):
+        self.port, self.raft = self.machine.port(), f"127.0.0.1:{self.machine.port()}"
+        self.url = f"{'https' if self.site.tls else 'http'}://127.0.0.1:{self.port}"
+
+    def launch(self):
+        """Returns whether the server answers. Otherwise it has exited."""
+        program, *options = self.command()
+        options += ["-d", self.dir, "--bind", f"127.0.0.1:{self.port}", *self.site.options]
+        self.log = self.machine.root / f"{program}-{self.dir.name}.log"
+        with self.log.open("a") as output:
+            self.process = self.machine.start(program, *options, env=self.env, output=output)
+        wait_for(program, lambda: self.process.poll() is not None or self.ask("GET", "/ping", ()))
+        return self.process.poll() is None
+
+    def start(self):
+        expect(self.launch(), "a server does not start", self.log.read_text()[-500:])
+
+    def stop(self, how=signal.SIGTERM):
+        self.machine.note(f"({how.name} for {self.dir})")
+        self.process.send_signal(how)
+        self.machine.finish(self.process, (0,) if how == signal.SIGTERM else (-how,))
+
+    def ask(self, method, path, user=None, body=None, **parameters):
+        """`user` is a name and a password, or () for nobody. The default is the administrator."""
+        user = (ADMIN, self.site.users[ADMIN]) if user is None else user
+        basic = {"Authorization": b"Basic " + base64.b64encode(":".join(user).encode())}
+        target = f"{path}?{urlencode(parameters)}"
+        return request(self.port, method, target, body, user and basic, self.site.tls)
+
+    def query(self, text, db="", user=None, **more):
+        more |= {"q": text, "db": db, "epoch": "ns", "consistency": "strong"}
+        return results(self.ask("POST", "/query", user, **more).body)
+
+    def metric(self, name):
+        text = self.ask("GET", "/metrics").body.decode()
+        return sum(map(float, re.findall(rf"^{name}\b.* (\S+)$", text, re.MULTILINE)))
+
+
+class Proxy(Server):
+    def command(self):
+        return "tsm-proxy", "--cluster", self.site.first.urls()
+
+
+class Node(Server):
+    def __init__(self, group):
+        super().__init__(group.site, "node")
+        self.group = group
+        self.founds = False  # starts without --join
+
+    def command(self):
+        return (
+            *("tsm-raftd", "--raft-address", self.raft, "--cluster-key", self.group.key),
+            *("--backup-bind", "none", "--retention-interval", "300ms", "--reserve", "1M"),
+            *self.site.membership(self),
+        )
+
+
+class Group:
+    def __init__(self, site, size):
+        self.site, self.number, self.pool = site, None, None
+        self.key = site.machine.path("key")
+        self.key.touch(0o600)
+        self.key.write_text(self.key.name * 16)
+        self.nodes = [Node(self) for _ in range(size)]
+        self.leader = self.nodes[0]
+
+    def urls(self):
+        return ",".join(node.url for node in self.nodes)
+
+    def start(self):
+        for node in self.site.rng.sample(self.nodes, len(self.nodes)):
+            node.start()
+
+    def stop(self, how=signal.SIGTERM):
+        for node in self.nodes:
+            node.stop(how)
+
+    def renew(self):
+        """Takes new machines. Returns the directory of the one that will have the data."""
+        self.nodes, self.pool = [Node(self) for _ in self.nodes], None
+        return self.nodes[0].dir
+
+    def find_leader(self):
+        status = json.loads(self.nodes[0].ask("GET", "/cluster/status").body)
+        voters = {m["address"]: m for m in status.get("members", ()) if m["role"] == "voter"}
+        expect(voters.keys() == {node.raft for node in self.nodes}, "other voters", status)
+        expect(status["state"] == "healthy" or self.site.copies, "not healthy", status)
+        return next((node for node in self.nodes if voters[node.raft]["leader"]), None)
+
+    def find_number(self):
+        listed, urls = self.site.listed(), {node.url for node in self.nodes}
+        numbers = [number for number in listed if listed[number] == urls]
+        expect(len(numbers) == 1, "the map has other members", listed)
+        return numbers[0]
+
+    def settle(self):
+        self.leader = wait_for("a healthy group", self.find_leader)
+        self.number = wait_for("the group in the map", self.find_number)
+
+
+class Cluster:
+    def __init__(self, sizes, machine, _directory=None):
+        self.machine, self.rng = machine, random.Random(0)
+        self.users = {ADMIN: "first"}  # with their passwords
+        self.copies = False  # whether a group may hold points that it does not own
+        self.written = Counter()  # of (key, value)
+        self.subscribers = []
+        self.tls, self.options = None, ["--auth", "--threads", "2"]
+        self.secure()
+        machine.env |= self.login()
+        self.groups = [Group(self, size) for size in sizes]
+        self.first = self.groups[0]
+        self.proxies = [Proxy(self, "proxy") for _ in range(2)]
+
+    def secure(self):
+        new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+        self.machine.run(*f"{new} -subj /CN=ca -keyout ca.key -out ca.pem".split())
+        self.machine.run(
+            *f"{new} -subj /CN=node -keyout tls.key -out tls.pem -CA ca.pem -CAkey ca.key".split(),
+            *"-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE".split(),
+        )
+        self.tls = ssl.create_default_context(cafile=self.machine.root / "ca.pem")
+        self.options += "--tls-certificate tls.pem --tls-key tls.key --ca-file ca.pem".split()
+
+    def login(self):
+        return {"TSM_USER": ADMIN, "TSM_PASSWORD": self.users[ADMIN]}
+
+    def membership(self, node):
+        """Returns the options by which a node finds its group and the cluster."""
+        peers = [peer.raft for peer in node.group.nodes]
+        join = ["--join", ",".join(peers), "--bootstrap-expect", len(peers)]
+        return ["--map", self.first.urls(), *(join if peers[1:] and not node.founds else ())]
+
+    @property
+    def nodes(self):
+        return [node for group in self.groups for node in group.nodes]
+
+    @property
+    def servers(self):
+        return self.nodes + self.proxies
+
+    def other(self, group):
+        return next(other for other in self.groups if other is not group)
+
+    def largest(self):
+        return max(self.groups, key=lambda group: len(group.nodes))
+
+    def start(self):
+        for part in *self.groups, *self.proxies:
+            part.start()
+        self.create_admin()
+        self.settle()
+
+    def create_admin(self):
+        text = f"CREATE USER {ADMIN} WITH PASSWORD '{self.users[ADMIN]}' WITH ALL PRIVILEGES"
+        command = "tsm-query", "-d", self.first.nodes[0].dir, text
+        wait_for("the first administrator", lambda: self.machine.run(*command))
+
+    def stop(self, how=signal.SIGTERM):
+        for server in reversed(self.servers):
+            server.stop(how)
+
+    def settle(self):
+        """Waits until all servers work. Operations call it when they have started one."""
+        for group in self.groups:
+            group.settle()
+        for server in self.servers:
+            wait_for("a server to work", lambda s=server: s.query("SHOW DATABASES"))
+
+    def wait_for_level(self, level):
+        """A new cluster has the newest level."""
+
+    def command(self, *arguments, at=None):
+        trust = ["--ca-file", "ca.pem"] if self.tls else []
+        at = at or self.rng.choice(self.first.nodes)
+        return "tsm-cluster", "-H", at.url, *trust, *arguments
+
+    def order(self, *arguments, at=None, ok=(0,)):
+        return self.machine.run(*self.command(*arguments, at=at), ok=ok)
+
+    def listed(self):
+        """Maps the number of each group in the map to the URLs of its members."""
+        rows = self.order("groups", at=self.first.nodes[0]).out.splitlines()[1:]
+        return {int(row.split()[0]): set(re.findall(r"http[^ ,]+", row)) for row in rows}
+
+    def some_server(self):
+        return self.rng.choice(self.rng.choice((self.proxies, self.nodes)))
+
+    def query(self, text, db="", at=None):
+        at = at or self.some_server()
+        self.machine.note(f"{at.dir} {db}> {text}")
+        return at.query(text, db)
+
+    def try_write(self, db, rp, lines, at=None, **more):
+        at = at or self.some_server()
+        self.machine.note(f"{at.dir} {db}> (points for {rp})")
+        for line in lines.splitlines():
+            self.written.update(parse(line, db, rp).items())
+        return at.ask("POST", "/write", body=lines.encode(), db=db, rp=rp, **more)
+
+    def write(self, *points, **more):
+        response = self.try_write(*points, **more)
+        expect(response.status == 204, "a write fails", response.body)
+
+
+# The names give the number of members in each group.
+CLUSTERS = {
+    f"cluster-{first}-{second}": functools.partial(Cluster, (first, second))
+    for first, second in ((1, 1), (3, 1), (1, 3))
+}

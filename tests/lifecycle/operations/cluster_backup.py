@@ -1,0 +1,91 @@
+"""Backups of a whole cluster, and one group that comes back from an older backup."""
+
+import signal
+
+from checks import check_answers, check_groups
+from cluster import CLUSTERS, Proxy
+from registry import POINTS, Need, operation
+
+from . import cluster_members, cluster_moves, data
+
+
+class ClusterBackup:
+    def __init__(self, w, moving=None):
+        self.path, self.restored = w.machine.path("backup"), False
+        self.model, self.users = w.model.copy(), dict(w.site.users)
+        self.numbers = [group.number for group in w.site.groups]
+        self.move = moving and (moving.name, moving.target.number)
+        w.site.order("backup", self.path)
+        w.backups[self.path.name] = self
+
+    def restore(self, w):
+        """All machines are lost, and the run goes on with new ones."""
+        site = w.site
+        site.stop(signal.SIGKILL)
+        w.model, site.users = self.model.copy(), dict(self.users)
+        w.machine.env |= site.login()
+        for group, number in zip(site.groups, self.numbers, strict=True):
+            w.machine.run("tsm-cluster", "restore", "--group", number, self.path, group.renew())
+        site.proxies = [Proxy(site, "proxy") for _ in site.proxies]
+        for server in site.rng.sample(site.servers, len(site.servers)):
+            server.start()
+        site.copies = bool(self.move)
+        site.settle()
+        check_answers(w)
+        if self.move:
+            site.order("move", *self.move)
+        site.copies, self.restored = False, True
+        check_groups(w)
+
+
+@operation(POINTS, sites=CLUSTERS)
+def backup_cluster(w, _rng):
+    return ClusterBackup(w)
+
+
+@operation(POINTS, sites=CLUSTERS)
+def backup_during_move(w, rng):
+    return cluster_moves.during_move(w, rng, lambda moving: ClusterBackup(w, moving))
+
+
+@operation(Need(lambda w: w.backups, "backup_cluster"), sites=CLUSTERS)
+def restore_cluster(w, rng):
+    rng.choice(w.kept()).restore(w)
+    return True
+
+
+def owned(w, group, keys):
+    """Returns the keys whose series belongs to the group. A write to each series tells."""
+    probes = {(key.db, key.series): key._replace(field="probe") for key in sorted(keys)}
+    for key in probes.values():
+        data.store(w, key.db, key.rp, f"{key.series} probe=true {key.time}\n")
+    there = check_groups(w)[group]
+    return {key for key in keys if probes[key.db, key.series] in there}
+
+
+@operation(POINTS, sites=CLUSTERS)
+def restore_older_group(w, rng):
+    """What the group owns is as old as the backup. The other group's points stay as they are."""
+    site, path, group = w.site, w.machine.path("backup"), rng.choice(w.site.groups)
+    then, number = check_groups(w)[group], group.number
+    group.leader.query("SHOW DATABASES")
+    w.machine.run("tsm-cluster", "-d", group.leader.dir, "backup", path)
+    rng.choice((cluster_moves.move, cluster_moves.move_parts, cluster_moves.place))(w, rng)
+    rng.choice((data.write, data.overwrite, data.delete))(w, rng)
+    back = owned(w, group, then)
+    w.model.remove(check_groups(w)[group].__contains__)
+    w.model.points |= {key: then[key] for key in back}
+    site.settle()
+    group.stop(signal.SIGKILL)
+    w.machine.run("tsm-cluster", "restore", path, group.renew())
+    site.copies = True
+    group.start()
+    cluster_members.reconfigure(w, group)
+    if group.number != number:
+        site.order("forget", number, group.number)
+        site.settle()
+    check_answers(w)
+    if back != then.keys():
+        site.order("strays", "discard", at=group.leader)
+    site.copies = False
+    return check_groups(w)

@@ -1,0 +1,168 @@
+"""The machines of a cluster: restarted, down, replaced, renumbered, empty or cloned."""
+
+import contextlib
+import shutil
+import signal
+import subprocess
+
+from checks import check_answers
+from cluster import CLUSTERS, Node
+from machine import wait_for
+from model import Difference, expect, parse
+from points import WEEKS
+from registry import POINTS, REPLICATED, operation
+
+from . import cluster_moves, data
+
+ENDS = (signal.SIGTERM, signal.SIGKILL)
+
+
+@operation(sites=CLUSTERS)
+def restart_server(w, rng):
+    server = rng.choice(w.site.servers)
+    server.stop(rng.choice(ENDS))
+    server.start()
+    w.site.settle()
+    return True
+
+
+@operation(sites=CLUSTERS)
+def spool(w, rng):
+    """While a group is down, the other one works. The spool is empty before the next step."""
+    groups, proxy = rng.sample(w.site.groups, 2), rng.choice(w.site.proxies)
+    down, up = (cluster_moves.place_new(w, rng, group.number) for group in groups)
+
+    def write(name, value, **more):
+        lines = f"{name},host=spool i={value}i {WEEKS[0]}\n"
+        w.site.write("plant", "autogen", lines, at=proxy, **more)
+        w.model.points |= parse(lines, "plant", "autogen")
+
+    def read(name):
+        text = f"SELECT i FROM autogen.{name} WHERE host = 'spool'"
+        return proxy.ask("GET", "/query", db="plant", q=text).body
+
+    write(down, 1)
+    write(up, 1)
+    groups[0].stop(signal.SIGKILL)
+    write(down, 2, consistency="any")
+    write(down, 3, consistency="any")
+    write(up, 4)
+    expect(b",4]]" in (answer := read(up)), "the group that is up is not read", answer)
+    expect(proxy.metric("tsmkit_proxy_spool_bytes"), "nothing is in the spool")
+    if rng.random() < 0.5:
+        proxy.stop(rng.choice(ENDS))
+        proxy.start()
+    groups[0].start()
+    w.site.settle()
+    wait_for("the spooled points", lambda: b",3]]" in read(down))
+    wait_for("an empty spool", lambda: not proxy.metric("tsmkit_proxy_spool_bytes"))
+    return True
+
+
+def reconfigure(w, group):
+    """All servers name the members of the first group in their options."""
+    if group is w.site.first:
+        for server in *w.site.other(group).nodes, *w.site.proxies:
+            server.stop()
+            server.start()
+    w.site.settle()
+
+
+@operation(sites=REPLICATED)
+def replace(w, rng):
+    group = w.site.largest()
+    old, new, dead = group.nodes.pop(rng.randrange(3)), Node(group), rng.random() < 0.5
+    if dead:
+        old.stop(signal.SIGKILL)
+    group.nodes.append(new)
+    new.start()
+    w.site.order("replace", old.raft, new.raft, at=group.nodes[0])
+    old.process.kill()
+    reconfigure(w, group)
+    return True
+
+
+@operation(sites=REPLICATED)
+def recover(w, rng):
+    """The survivor has all points of its group, but has missed a change of the map."""
+    group = w.site.largest()
+    survivor = group.nodes.pop(rng.randrange(3))
+    survivor.query("SHOW DATABASES")
+    data.ensure(w, "plant", "autogen")
+    survivor.stop()
+    wait_for("a leader", lambda: all(node.query("SHOW DATABASES") for node in group.nodes))
+    cluster_moves.place_new(w, rng, w.site.other(group).number)
+    group.stop(signal.SIGKILL)
+    w.machine.run("tsm-cluster", "-d", survivor.dir, "recover")
+    group.nodes = [survivor, Node(group), Node(group)]
+    group.start()
+    reconfigure(w, group)
+    return True
+
+
+@operation(sites=CLUSTERS)
+def change_addresses(w, rng):
+    """Of all nodes at once. Two of different groups may get each other's."""
+    w.site.stop(rng.choice(ENDS))
+    one, other = (rng.choice(group.nodes) for group in w.site.groups)
+    swapped = [(node.port, node.raft, node.url) for node in (other, one)]
+    for node in w.site.nodes:
+        node.new_address()
+    if rng.random() < 0.5:
+        (one.port, one.raft, one.url), (other.port, other.raft, other.url) = swapped
+    for server in rng.sample(w.site.servers, len(w.site.servers)):
+        server.start()
+    w.site.settle()
+    return True
+
+
+def give_time(impostor):
+    """Lets a node try to get into the cluster. Nothing has to come of it."""
+    if impostor.launch():
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            impostor.process.wait(1.5)
+
+
+@operation(POINTS, sites=CLUSTERS)
+def empty_directory(w, rng):
+    """A node starts while its disk is not mounted. Proxies answer right, or with an error."""
+    node, proxy = rng.choice(w.site.nodes), rng.choice(w.site.proxies)
+    node.stop()
+    disk = node.dir.rename(w.machine.path("unmounted"))
+    node.founds = rng.random() < 0.5
+    give_time(node)
+    if len(node.group.nodes) > 1:
+        key = data.some_key(w, rng)
+        lines = f'{key.series} s="unmounted" {key.time}\n'
+        w.site.write(key.db, key.rp, lines, at=proxy)
+        w.model.points |= parse(lines, key.db, key.rp)
+    try:
+        check_answers(w, proxy)
+    except Difference as difference:
+        if difference.kind != "a statement fails" or len(node.group.nodes) > 1:
+            raise
+    node.process.kill()
+    node.process.wait()
+    shutil.rmtree(node.dir, ignore_errors=True)
+    disk.rename(node.dir)
+    node.founds = False
+    node.start()
+    w.site.settle()
+    return True
+
+
+@operation(POINTS, sites=CLUSTERS)
+def cloned_directory(w, rng):
+    original = rng.choice(w.site.nodes)
+    clone = Node(original.group)
+    original.stop()
+    shutil.copytree(original.dir, clone.dir)
+    original.start()
+    w.site.settle()
+    give_time(clone)
+    data.write(w, rng)
+    check_answers(w, original)
+    original.group.find_number()
+    clone.process.kill()
+    w.site.settle()
+    return True
