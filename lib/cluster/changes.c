@@ -2,6 +2,7 @@
 #include "base/account.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/standing.h"
 #include "influxql/parser.h"
 #include "base/banned.h"
 
@@ -69,6 +70,8 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
     int rc = tsm_node_failure(n, err);
     if (rc == TSM_OK)
         rc = tsm_node_check_level(n, &c->id, false, err);
+    if (rc == TSM_OK && !c->map.n && !tsm_node_change_is_own(c))
+        rc = tsm_node_check_current(n, err);
     if (rc == TSM_OK)
         rc = check_statement(n, c, err);
     if (rc == TSM_OK) {

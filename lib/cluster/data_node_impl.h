@@ -134,6 +134,10 @@ struct tsm_data_node {
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
     struct tsm_client_options client;
+    struct {
+        atomic_bool has_asked, stranger;        /* tsm_node_check_founder() */
+        atomic_llong next_line, succeeds_since; /* monotonic */
+    } standing;                                 /* of standing.c and successor.c */
     struct tsm_service service;
     struct tsm_backend backend;
     size_t pending_max, entry_max;

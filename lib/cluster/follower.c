@@ -8,6 +8,9 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/standing.h"
+#include "cluster/successor.h"
+#include "meta/succession.h"
 #include "net/client/target.h"
 #include "base/banned.h"
 
@@ -71,6 +74,7 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
     if (rc == TSM_OK && a.status / 100 != 2)
         rc = tsm_err_set(err,
                          a.status == 400   ? TSM_EQUERY
+                         : a.status == 409 ? TSM_EMOVED
                          : a.status == 504 ? TSM_EUNKNOWN
                                            : TSM_EBUSY,
                          "%.*s", (int)a.text.len, (const char *)a.text.data);
@@ -81,8 +85,10 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
     return rc;
 }
 
-/* Asks for the map; the answer is empty when this node has the newest one. */
-static int ask(struct tsm_follower *f, struct tsm_buf *answer, struct tsm_err *err)
+/* Asks for the map; the answer is empty when this node has the newest one. TSM_EMOVED: the first
+ * group wants `own`, this node's meta.db. */
+static int ask(struct tsm_follower *f, struct tsm_str own, struct tsm_buf *answer,
+               struct tsm_err *err)
 {
     struct tsm_data_node *n = f->node;
     const struct tsm_meta *m;
@@ -92,9 +98,14 @@ static int ask(struct tsm_follower *f, struct tsm_buf *answer, struct tsm_err *e
     if (rc != TSM_OK)
         return rc;
     tsm_map_version_print(&m->map, known);
-    tsm_meta_unref(m);
+    tsm_target_expect(f->first, &m->map, NULL);
     struct tsm_map_edit e = {
         .kind = TSM_MAP_MEMBER, .group = group_of(n), .node = own_id(n), .url = tsm_str_of(f->url)};
+    e.cluster = m->map.cluster;
+    e.heir_of = m->map.heir_of;
+    e.origin = m->ndatabases ? TSM_MEMBER_DATA : n->map_only ? TSM_MEMBER_META : 0;
+    e.meta = own;
+    tsm_meta_unref(m);
     uint64_t total;
     e.level = tsm_node_leads(n) ? atomic_load(&n->level) : 0;
     if (n->fs->space(n->fs->ctx, n->dir, &e.free, &total))
@@ -154,11 +165,16 @@ static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struc
 
 static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
 {
-    struct tsm_buf answer = {0};
+    struct tsm_buf answer = {0}, own = {0};
     if (!group_of(f->node))
         return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
     pthread_mutex_lock(&f->asking);
-    int rc = ask(f, &answer, err);
+    int rc = ask(f, TSM_STR(""), &answer, err);
+    if (rc == TSM_EMOVED && (rc = tsm_successor_tell(f->node, &own, err)) == TSM_OK)
+        rc = ask(f, tsm_buf_view(&own), &answer, err);
+    tsm_buf_release(&own);
+    if (rc == TSM_EQUERY || rc == TSM_EMOVED)
+        rc = tsm_err_wrap(err, TSM_EBUSY, "the first group refuses this node");
     /* The first group answers its own members with one byte. */
     if (rc == TSM_OK) {
         atomic_store(&f->first_group, answer.len == 1);
@@ -325,6 +341,8 @@ static void *run(void *arg)
     do {
         struct tsm_err err = {0};
         int rc = look(f, tsm_node_leads(f->node), &err);
+        if (rc == TSM_OK && atomic_load(&f->first_group))
+            rc = tsm_node_check_current(f->node, &err);
         if (rc == TSM_OK) {
             claim(f, &next);
             if (atomic_load(&f->first_group))
@@ -379,6 +397,7 @@ static bool is_known(const struct tsm_meta *m, const struct tsm_map_edit *e)
             uint64_t more = old->free > e->free ? old->free - e->free : e->free - old->free;
             if (m->map.groups[i].id == e->group && old->node == e->node)
                 return tsm_str_eq(old->url, e->url) && more <= old->free / NOTABLE &&
+                       (!m->map.succession || m->map.groups[i].heard) &&
                        (!e->level || e->level == m->map.groups[i].level);
         }
     const struct tsm_database *db = tsm_meta_database(m, e->database);
@@ -405,6 +424,9 @@ int tsm_node_edit_map(struct tsm_data_node *n, const struct tsm_map_edit *e, str
         return TSM_OK;
     if (atomic_load(&n->level) < MAP_LEVEL)
         return tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
+    bool places = e->kind == TSM_MAP_PLACE || e->kind == TSM_MAP_SET || e->kind == TSM_MAP_DRAIN;
+    if (places && (rc = tsm_node_check_current(n, err)) != TSM_OK)
+        return rc;
     tsm_raft_status(n->raft, &st);
     edit.epoch = tsm_group_epoch(st.cluster);
     tsm_map_edit_encode(&edit, &bytes);

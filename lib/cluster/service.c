@@ -11,6 +11,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
+#include "cluster/standing.h"
 #include "base/banned.h"
 
 /* A segment of the log holds so much, and an entry is in one. */
@@ -423,6 +424,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .tasks = opt->tasks,
         .requests = opt->requests,
         .write = service_write,
+        .accept = tsm_node_accept,
         .enter = opt->identity ? tsm_node_enter : NULL,
         .index = opt->identity ? tsm_node_index : NULL,
         .learn = opt->map ? service_learn : NULL,

@@ -1,6 +1,7 @@
 /* meta/meta_edit.c: changes of the map (meta_map.h). */
 #include "base/group_id.h"
 #include "meta/meta_rules.h"
+#include "meta/succession.h"
 
 #include "meta/placements.h"
 #include "base/banned.h"
@@ -39,9 +40,12 @@ static int edit_member(struct tsm_meta *m, const struct tsm_map_edit *e, struct 
     if (!e->group || !e->node || !e->url.n)
         return tsm_err_set(err, TSM_EQUERY, "a member has a group, an id and a URL");
     struct tsm_group_entry *g;
+    tsm_succession_seat(&m->map, e);
     int rc = need_group(m, e->group, &g, err);
     if (rc != TSM_OK)
         return rc;
+    if (m->map.succession && !g->heard)
+        g->heard = TSM_HEARD;
     struct tsm_group_member *member = g->members;
     while (member < g->members + g->nmembers && member->node != e->node)
         member++;
@@ -86,6 +90,7 @@ static int inherit(struct tsm_meta *m, struct tsm_group_entry *g, uint64_t heir,
     const uint64_t number = g->number;
     *g = *from;
     g->number = number;
+    g->heard = g->heard ? TSM_HEARD_HEIR : 0;
     memmove(from, from + 1, (size_t)(map->groups + --map->ngroups - from) * sizeof *from);
     return TSM_OK;
 }
@@ -283,6 +288,8 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
 {
     if (e->kind == TSM_MAP_STORE)
         return edit_store(m, e, err);
+    if (e->kind == TSM_MAP_KEEP)
+        return tsm_succession_step(m, e, now, index, err);
     size_t groups = m->map.ngroups;
     int rc = e->kind == TSM_MAP_MEMBER   ? edit_member(m, e, err)
              : e->kind == TSM_MAP_FORGET ? edit_forget(m, e, err)
@@ -296,6 +303,8 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
             m->map.groups[i].level = e->level;
     if (e->kind != TSM_MAP_PLACE)
         tsm_placements_tally(m);
+    if (m->map.succession)
+        return TSM_OK;
     m->map.epoch = e->epoch > m->map.epoch ? e->epoch : m->map.epoch;
     m->map.version += m->map.version == 0; /* here it begins */
     tsm_meta_map_changed(m, now, index);
@@ -324,7 +333,7 @@ void tsm_meta_map_changed(struct tsm_meta *m, int64_t now, uint64_t index)
         return;
     if (!index)
         m->map.version++;
-    else if (index > m->map.version)
+    else if (index > m->map.version && !m->map.succession)
         m->map.version = index;
     for (size_t i = 0; i < m->ndatabases; i++) {
         struct tsm_database *db = &m->databases[i];

@@ -5,6 +5,7 @@
  * Nothing is dropped because a list does not have it: the first group names what was dropped.
  */
 #include "meta/meta_rules.h"
+#include "meta/succession.h"
 
 #include "base/alloc.h"
 #include "meta/placements.h"
@@ -22,8 +23,7 @@ static bool was_dropped(const struct tsm_meta *first, uint64_t created)
 int tsm_meta_follow_check(const struct tsm_meta *m, const struct tsm_meta *first,
                           struct tsm_err *err)
 {
-    const struct tsm_group_map *old = &m->map, *new = &first->map;
-    if (new->epoch > old->epoch || (new->epoch == old->epoch &&new->version > old->version))
+    if (tsm_map_is_before(&m->map, first->map.epoch, first->map.version))
         return TSM_OK;
     return tsm_err_set(err, TSM_EQUERY, "the map is not newer than the one that is here");
 }
@@ -160,6 +160,8 @@ void tsm_meta_follow(struct tsm_meta *m, const struct tsm_meta *first, uint64_t 
     const struct tsm_group_map own = m->map;
     tsm_group_map_encode(&first->map, &map); /* a copy whose texts are in this arena */
     tsm_group_map_decode(tsm_arena_str(&m->arena, tsm_buf_view(&map)), &m->arena, &m->map);
+    if (own.succession)
+        tsm_succession_go_on(m, &own);
     m->map.fences = own.fences;
     m->map.nfences = own.nfences;
     m->map.capfences = own.capfences;

@@ -87,7 +87,7 @@ static const struct field member_fields[] = {
 };
 
 struct group_message {
-    uint64_t number, id, told, level, draining;
+    uint64_t number, id, heard, told, level, draining;
     struct tsm_texts members;
 };
 static const struct field group_fields[] = {
@@ -96,6 +96,7 @@ static const struct field group_fields[] = {
     {3, TEXTS, offsetof(struct group_message, members)},
     {4, NUMBER, offsetof(struct group_message, told)},
     {5, NUMBER, offsetof(struct group_message, level)},
+    {20, NUMBER, offsetof(struct group_message, heard)},
     {35, NUMBER, offsetof(struct group_message, draining)},
 };
 
@@ -106,7 +107,7 @@ static const struct field fence_fields[] = {
 };
 
 struct map_message {
-    uint64_t version, epoch, last_group, fence, cluster, keeper;
+    uint64_t version, epoch, last_group, fence, cluster, keeper, succession, heir_of;
     struct tsm_texts groups, fences;
     struct tsm_numbers dropped;
 };
@@ -120,6 +121,8 @@ static const struct field map_fields[] = {
     {7, TEXTS, offsetof(struct map_message, fences)},
     {20, NUMBER, offsetof(struct map_message, cluster)},
     {21, NUMBER, offsetof(struct map_message, keeper)},
+    {22, NUMBER, offsetof(struct map_message, succession)},
+    {23, NUMBER, offsetof(struct map_message, heir_of)},
 };
 
 static const struct field placement_fields[] = {
@@ -159,12 +162,15 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
                             .fence = map->fence,
                             .cluster = map->cluster,
                             .keeper = map->keeper,
+                            .succession = map->succession,
+                            .heir_of = map->heir_of,
                             .dropped = map->dropped};
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
         struct group_message group = {.number = g->number,
                                       .id = g->id,
                                       .told = g->told,
+                                      .heard = g->heard,
                                       .level = g->level,
                                       .draining = g->draining};
         for (size_t k = 0; k < g->nmembers; k++)
@@ -187,6 +193,8 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
                                   .fence = m.fence,
                                   .cluster = m.cluster,
                                   .keeper = m.keeper,
+                                  .succession = m.succession,
+                                  .heir_of = m.heir_of,
                                   .last_group = m.last_group,
                                   .dropped = m.dropped};
     for (size_t i = 0; i < m.groups.n; i++) {
@@ -198,6 +206,7 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
         *g = (struct tsm_group_entry){.number = group.number,
                                       .id = group.id,
                                       .told = group.told,
+                                      .heard = group.heard,
                                       .level = group.level,
                                       .draining = group.draining};
         for (size_t k = 0; k < group.members.n; k++) {
@@ -265,6 +274,8 @@ static const struct field edit_fields[] = {
     {15, NUMBER, offsetof(struct edit_message, e.move)},
     {16, NUMBER, offsetof(struct edit_message, e.level)},
     {20, NUMBER, offsetof(struct edit_message, e.cluster)},
+    {21, NUMBER, offsetof(struct edit_message, e.origin)},
+    {22, NUMBER, offsetof(struct edit_message, e.heir_of)},
     {30, NUMBERS, offsetof(struct edit_message, e.owners)},
     {31, TEXTS, offsetof(struct edit_message, e.databases)},
     {32, NUMBER, offsetof(struct edit_message, e.reaches)},

@@ -49,6 +49,7 @@ struct tsm_group_entry {
     size_t nmembers, capmembers;
     uint64_t
         level; /* of its entries (cluster/state/entry.h), as its leader has told; 0: not told */
+    uint64_t heard;    /* during a succession: enum tsm_heard */
     uint64_t draining; /* 1: it is being emptied, and gets no measurements */
 };
 
@@ -62,7 +63,7 @@ struct tsm_group_map {
     /* The index of the log's entry that changed it last, so that it is the same everywhere, also
      * when entries are applied again; 0: there is no map. */
     uint64_t version;
-    uint64_t epoch; /* grows when the first group was recovered; it counts before the version */
+    uint64_t epoch; /* grows with a recovery or restore of the first group, and counts first */
     /* The version at which a measurement last got another group, or began to move. A request that
      * was made with an older map may have come to the wrong group. */
     uint64_t fence;
@@ -78,6 +79,8 @@ struct tsm_group_map {
     /* The id of the cluster, and that of the group which keeps this epoch of the map. Both are 0
      * below level 3. */
     uint64_t cluster, keeper;
+    uint64_t succession; /* 1: the keeper collects the maps of the groups (meta/succession.h) */
+    uint64_t heir_of;    /* out of a cluster's backup: the id that this directory's group had */
 };
 
 /* A machine that keeps finished files (cluster/stores.h). The list belongs to the first group, and
@@ -187,7 +190,7 @@ enum tsm_map_edit_kind {
     TSM_MAP_SET,    /* a measurement belongs to these groups from now on */
     TSM_MAP_FOLLOW, /* for other groups: takes over databases, policies, users and the map */
     TSM_MAP_STORE,  /* a store gets this state; 0: it goes from the list */
-    TSM_MAP_KEEP,   /* `group` keeps the map from now on, in `epoch`; it takes `meta` over first */
+    TSM_MAP_KEEP,   /* a step of meta/succession.h by `group`, if the keeper is still `after` */
     TSM_MAP_DRAIN,  /* `draining` of the group with the number `group` becomes `state` */
 };
 
@@ -207,7 +210,8 @@ struct tsm_map_edit {
     uint64_t state;             /* STORE: enum tsm_store_state */
     struct tsm_str meta;        /* FOLLOW: meta.db of the first group */
     uint64_t level;             /* MEMBER: of the group; 0: it stays */
-    uint64_t cluster;           /* KEEP: its id */
+    uint64_t cluster;           /* KEEP, MEMBER: its id */
+    uint64_t origin, heir_of;   /* MEMBER: meta/succession.h */
     struct tsm_transit transit; /* SET: without `to` the old one stays, until `move` is 0 */
     /* From level 3 on. PLACE: the number of a group for each measurement. FOLLOW without `meta`:
      * the measurements that were placed from version `after` to `reaches`, each with its

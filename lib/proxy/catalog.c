@@ -53,7 +53,7 @@ static int ask(struct tsm_target *t, struct tsm_client_request *r, struct tsm_bu
 static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct tsm_meta *m,
                      bool *same, struct tsm_err *err)
 {
-    char known[TSM_MAP_VERSION_SIZE] = "";
+    char known[TSM_MAP_VERSION_SIZE] = "0.0";
     if (old && old->map.version)
         tsm_map_version_print(&old->map, known);
     struct tsm_client_parameter parameters[] = {{"consistency", TSM_STR("strong")},
@@ -62,7 +62,7 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct ts
         .path = "/cluster/meta", .parameters = parameters, .nparameters = 2, .get = true};
     struct tsm_buf body = {0};
     int rc = ask(t, &r, &body, err);
-    *same = rc == TSM_OK && *known && !body.len;
+    *same = rc == TSM_OK && old && !body.len;
     if (rc == TSM_OK && !*same)
         rc = tsm_meta_decode(body.data, body.len, m, err);
     tsm_buf_release(&body);
@@ -245,6 +245,16 @@ int tsm_catalog_get(struct tsm_catalog *c, const struct tsm_meta **m, struct tsm
     return rc;
 }
 
+/* A group without a map is known by the id that its map would get. */
+static void expect(const struct tsm_catalog *c, const struct tsm_meta *m)
+{
+    struct tsm_group_map ids = {.cluster = m->map.cluster, .epoch = m->map.epoch};
+    if (!ids.cluster && m->ndatabases)
+        ids.cluster = m->cluster_id;
+    if (!c->opt.plain)
+        tsm_target_expect(c->opt.servers->lanes[0].target, &ids, NULL);
+}
+
 static void load(struct tsm_catalog *c)
 {
     struct tsm_meta m;
@@ -252,6 +262,8 @@ static void load(struct tsm_catalog *c)
     int rc = tsm_fs_read_file(c->opt.fs, c->opt.path, SIZE_MAX, &c->saved, &err);
     if (rc == TSM_OK)
         rc = tsm_meta_decode(c->saved.data, c->saved.len, &m, &err);
+    if (rc == TSM_OK)
+        expect(c, &m);
     if (rc == TSM_OK)
         c->meta = tsm_meta_share(&m);
     else if (rc != TSM_ENOTFOUND)
@@ -290,8 +302,10 @@ static int refresh(struct tsm_catalog *c, struct tsm_err *err)
     struct asked a = {.c = c};
     int rc = tsm_servers_ask(c->opt.servers, 0, ask_server, &a, err);
     bool news = rc == TSM_OK && !a.same;
-    if (news)
+    if (news) {
         save(c, &a.m);
+        expect(c, &a.m);
+    }
     pthread_mutex_lock(&c->mutex);
     if (news) {
         tsm_meta_unref(c->meta);

@@ -21,7 +21,7 @@ enum { MOMENT_MS = 50 };
 
 struct group {
     uint64_t number;
-    atomic_ullong version; /* of the map by which the lane knows its members */
+    atomic_ullong epoch, version; /* of the map by which the lane knows its members */
     struct tsm_lane lane;
 };
 
@@ -60,8 +60,8 @@ static struct group *find_lane(struct tsm_proxy_groups *g, uint64_t number)
     return NULL;
 }
 
-static int open_lane(struct tsm_proxy_groups *g, uint64_t number, struct tsm_str urls,
-                     struct tsm_err *err)
+static int open_lane(struct tsm_proxy_groups *g, const struct tsm_group_map *map,
+                     const struct tsm_group_entry *entry, struct tsm_str urls, struct tsm_err *err)
 {
     size_t n = atomic_load(&g->n);
     if (n == TSM_PROXY_GROUPS_MOST)
@@ -69,16 +69,18 @@ static int open_lane(struct tsm_proxy_groups *g, uint64_t number, struct tsm_str
     struct group *new = tsm_calloc(1, sizeof *new);
     struct tsm_buf dir = {0};
     if (g->opt->dir)
-        tsm_buf_printf(&dir, "%s/group-%" PRIu64, g->opt->dir, number);
+        tsm_buf_printf(&dir, "%s/group-%" PRIu64, g->opt->dir, entry->number);
     struct tsm_queue_options o = {.dir = dir.len ? tsm_buf_cstr(&dir) : NULL,
                                   .missing = missing,
                                   .moved = tsm_proxy_groups_moved,
                                   .falls_behind = ignore,
                                   .ctx = g};
-    new->number = number;
+    new->number = entry->number;
     int rc = tsm_lane_aim(&new->lane, g->opt, g->stop, urls, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK) {
+        tsm_target_expect(new->lane.target, map, entry);
         rc = tsm_lane_open(&new->lane, g->opt, &o, err);
+    }
     tsm_buf_release(&dir);
     if (rc != TSM_OK) {
         tsm_lane_close(&new->lane);
@@ -92,7 +94,7 @@ static int open_lane(struct tsm_proxy_groups *g, uint64_t number, struct tsm_str
 
 /* Opens the lane to a group, or tells it the members that the group has now. */
 static int follow_group(struct tsm_proxy_groups *g, const struct tsm_group_entry *entry,
-                        uint64_t version, struct tsm_err *err)
+                        const struct tsm_group_map *map, struct tsm_err *err)
 {
     struct tsm_buf urls = {0};
     for (size_t i = 0; i < entry->nmembers; i++) {
@@ -102,9 +104,15 @@ static int follow_group(struct tsm_proxy_groups *g, const struct tsm_group_entry
     pthread_mutex_lock(&g->mutex);
     struct group *known = find_lane(g, entry->number);
     int rc = known ? tsm_target_aim(known->lane.target, tsm_buf_view(&urls), err)
-                   : open_lane(g, entry->number, tsm_buf_view(&urls), err);
-    if (rc == TSM_OK)
-        atomic_store(&find_lane(g, entry->number)->version, version);
+                   : open_lane(g, map, entry, tsm_buf_view(&urls), err);
+    if (rc == TSM_OK) {
+        known = find_lane(g, entry->number);
+        tsm_target_expect(known->lane.target, map, entry);
+        atomic_store(&known->epoch, map->epoch);
+        atomic_store(&known->version, map->version);
+    }
+    if (map->cluster)
+        tsm_target_expect(g->first->target, map, NULL);
     pthread_mutex_unlock(&g->mutex);
     tsm_buf_release(&urls);
     return rc;
@@ -118,8 +126,9 @@ static int follow_map(struct tsm_proxy_groups *g, const struct tsm_meta *m, stru
     for (size_t i = 0; i < m->map.ngroups && rc == TSM_OK; i++) {
         const struct tsm_group_entry *entry = &m->map.groups[i];
         struct group *known = find_lane(g, entry->number);
-        if (entry->nmembers && !(known && atomic_load(&known->version) == m->map.version))
-            rc = follow_group(g, entry, m->map.version, err);
+        if (entry->nmembers && !(known && atomic_load(&known->version) == m->map.version &&
+                                 atomic_load(&known->epoch) == m->map.epoch))
+            rc = follow_group(g, entry, &m->map, err);
     }
     tsm_account_enter(account);
     return rc;

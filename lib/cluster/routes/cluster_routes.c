@@ -9,6 +9,7 @@
 #include "cluster/compactor.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/standing.h"
 #include "cluster/stores.h"
 #include "net/api/call.h"
 #include "result/cell_text.h"
@@ -82,11 +83,22 @@ static void get_status(struct tsm_request *r)
     tsm_buf_release(&stores);
 }
 
+/* Who keeps a copy of the map gets no outdated one. tsm-cluster needs it to replace lost groups. */
+static bool may_give_meta(struct tsm_request *r)
+{
+    struct tsm_err err;
+    int rc = tsm_parameter(&r->url, TSM_STR("known")).n ? tsm_node_check_current(r->ctx, &err)
+                                                        : TSM_OK;
+    if (rc != TSM_OK)
+        tsm_request_failed(r, rc, err.msg);
+    return rc == TSM_OK;
+}
+
 /* Databases, policies and users with their hashes: for a proxy in front of the group. */
 static void give_meta(struct tsm_request *r)
 {
     struct tsm_call *call = tsm_call(r);
-    if (tsm_call_need_admin(r) && tsm_call_enter(r)) {
+    if (tsm_call_need_admin(r) && tsm_call_enter(r) && may_give_meta(r)) {
         tsm_meta_unref(call->meta);
         call->meta = NULL;
         if (tsm_call_need_meta(r)) {

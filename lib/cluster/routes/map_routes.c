@@ -2,6 +2,8 @@
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
+#include "cluster/standing.h"
+#include "cluster/successor.h"
 #include "cluster/tap.h"
 #include "net/api/call.h"
 #include "base/banned.h"
@@ -58,6 +60,37 @@ static int check_first(const struct tsm_data_node *n, uint64_t own, struct tsm_e
     return rc;
 }
 
+/* A member of another group reports. */
+static int admit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own, struct tsm_err *err)
+{
+    struct tsm_data_node *n = r->ctx;
+    const struct tsm_map_version known = tsm_map_version_parse(
+        tsm_parameter(&r->url, TSM_STR("known")));
+    int rc = check_first(n, own, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_check_newcomer(n, e, &known, err);
+    if (rc == TSM_OK)
+        rc = tsm_successor_hear(n, e, &known, err);
+    e->meta = TSM_STR("");
+    return rc;
+}
+
+/* A member of this group reports, or anybody edits. The first edit makes the map. */
+static int apply_edit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own,
+                      struct tsm_err *err)
+{
+    struct tsm_data_node *n = r->ctx;
+    bool reports = e->kind == TSM_MAP_MEMBER;
+    int rc = tsm_successor_look(n, err);
+    if (rc == TSM_OK && reports && e->group != own)
+        rc = admit(r, e, own, err);
+    if (rc == TSM_OK && !(reports && e->group == own && n->map_only))
+        rc = tsm_node_edit_map(n, e, err);
+    if (rc == TSM_OK)
+        rc = tsm_successor_look(n, err);
+    return rc == TSM_OK && reports ? tsm_node_check_current(n, err) : rc;
+}
+
 static void edit_map(struct tsm_request *r)
 {
     struct tsm_data_node *n = r->ctx;
@@ -65,7 +98,7 @@ static void edit_map(struct tsm_request *r)
     struct tsm_err err = {0};
     struct tsm_raft_status st;
     int rc = tsm_map_edit_decode(tsm_buf_view(&r->body), &r->arena, &e, &err);
-    if (rc == TSM_OK && e.kind == TSM_MAP_FOLLOW)
+    if (rc == TSM_OK && (e.kind == TSM_MAP_FOLLOW || e.kind == TSM_MAP_KEEP))
         rc = tsm_err_set(&err, TSM_EQUERY, "a group follows by itself");
     tsm_raft_status(n->raft, &st);
     bool own = rc == TSM_OK && e.kind == TSM_MAP_MEMBER && e.group == st.cluster;
@@ -78,10 +111,11 @@ static void edit_map(struct tsm_request *r)
     }
     if (rc == TSM_OK && !own && tsm_follower_is_elsewhere(n->follower))
         rc = tsm_err_set(&err, TSM_EBUSY, "this node is not of the first group");
-    if (rc == TSM_OK && !own && e.kind == TSM_MAP_MEMBER)
-        rc = check_first(n, st.cluster, &err);
-    if (rc == TSM_OK && !only_told && !(own && n->map_only))
-        rc = tsm_node_edit_map(n, &e, &err);
+    if (own && n->follower)
+        rc = tsm_node_check_founder(n, tsm_follower_first(n->follower), &err);
+    own = own && rc == TSM_OK;
+    if (rc == TSM_OK && !only_told)
+        rc = apply_edit(r, &e, st.cluster, &err);
     if (own) { /* also when there is no majority now: the member asks again */
         tsm_request_status(r, MHD_HTTP_OK);
         tsm_buf_byte(&r->text, '1');

@@ -116,6 +116,22 @@ static void add_cors(struct tsm_request *r)
                        TSM_STR("Date, X-InfluxDB-Version, X-InfluxDB-Build"));
 }
 
+static void check_accepted(struct tsm_request *r, const struct tsm_service *s)
+{
+    struct tsm_err err;
+    const struct tsm_map_version by = tsm_call_map(r);
+    bool points = (r->route->needs & TSM_API_LOGIN) &&
+                  !tsm_str_starts(r->path, TSM_STR("/cluster/")) &&
+                  !tsm_str_eq(tsm_parameter(&r->url, TSM_STR("local")), TSM_STR("true"));
+    int rc = s->accept(s->ctx, tsm_request_field(r, "X-Tsm-For"), points ? &by : NULL, &err);
+    if (rc == TSM_ECONFLICT)
+        tsm_request_error(r, MHD_HTTP_MISDIRECTED_REQUEST, "%s", err.msg);
+    else if (rc == TSM_EUSAGE)
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+    else if (rc != TSM_OK)
+        tsm_request_failed(r, rc, err.msg);
+}
+
 void tsm_call_begin(void *api, struct tsm_request *r)
 {
     struct tsm_call *call = r->state = tsm_arena_calloc(&r->arena, sizeof *call);
@@ -130,6 +146,8 @@ void tsm_call_begin(void *api, struct tsm_request *r)
         tsm_request_header(r, "X-Tsmkit-Version", TSM_STR(TSM_VERSION_TEXT));
     if (r->route && r->origin.n)
         add_cors(r);
+    if (r->route && call->api->service->accept)
+        check_accepted(r, call->api->service);
 }
 
 /* ---- members of a group ---------------------------------------------------------------------- */

@@ -98,6 +98,11 @@ struct tsm_service {
     void (*end_query)(void *ctx, struct tsm_query_scope *scope);
     /* Whether a password is right, for users whose hash is not known here. NULL: by the hash. */
     bool (*check_password)(void *ctx, struct tsm_str user, struct tsm_str password);
+    /* Whether a request is served at all; before the login, and without waiting. addressee: its
+     * X-Tsm-For, or empty. by: its map, if it is about the cluster's points; else NULL.
+     * TSM_ECONFLICT: it is meant for another node. May be NULL. */
+    int (*accept)(void *ctx, struct tsm_str addressee, const struct tsm_map_version *by,
+                  struct tsm_err *err);
     /* It answers as influxd does: clients must not ask for forms that influxd does not have. */
     bool plain;
     /*
