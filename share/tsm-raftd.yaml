@@ -58,11 +58,13 @@ reserve: ""
 
 # ---- replication; see docs/replication.md ----
 raft-address: ""
+raft-bind: ""
 cluster-key: ""
 raft-tls-certificate: ""
 raft-tls-key: ""
 raft-tls-ca: ""
 join: ""
+bootstrap-expect: 0
 store-timeout: 10m
 replicas: 2
 store-io-limit: 100M

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "addresses.h"
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
@@ -39,14 +40,14 @@ enum {
 struct values {
     struct tsm_common common;
     const char *role, *bind, *socket, *page, *backup_bind, *udp_bind, *udp_database, *address,
-        *cluster_key, *join, *map, *url, *raft_certificate, *raft_key, *raft_authority,
+        *raft_bind, *cluster_key, *join, *map, *url, *raft_certificate, *raft_key, *raft_authority,
         *tls_certificate, *tls_key, *jwt_secret, *allow_origins, *pool_keys;
     bool auth, ping_auth, metrics_auth, log_requests, flush;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
         monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,
         log_queries_after;
     uint64_t threads, max_connections, max_body, max_rows, query_memory, request_memory,
-        max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas,
+        max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit;
     struct tsm_reserve reserve;
 };
@@ -179,6 +180,8 @@ static const struct tsm_option options[] = {
     {0, "raft-address", TSM_OPT_ADDRESS, "ADDRESS",
      "address of this node for the other members of its group, as HOST:PORT", NULL, NULL,
      &opt.address},
+    {0, "raft-bind", TSM_OPT_ADDRESS, "ADDRESS",
+     "listen for members here, as :8090 (default: --raft-address)", NULL, NULL, &opt.raft_bind},
     {0, "cluster-key", TSM_OPT_STRING, "FILE",
      "file with the key that all members share, at least 32 bytes; a second line: another one that "
      "counts",
@@ -191,9 +194,12 @@ static const struct tsm_option options[] = {
     {0, "raft-tls-ca", TSM_OPT_STRING, "FILE",
      "certificate of the authority that signs for this group alone (PEM)", NULL, NULL,
      &opt.raft_authority},
-    {0, "join", TSM_OPT_ADDRESS, "ADDRESS",
-     "join the group of the member with this --raft-address; a node that has joined ignores this",
-     NULL, NULL, &opt.join},
+    {0, "join", TSM_OPT_LIST, "ADDRESS",
+     "raft addresses at which to look for the group, as a:8090,b:8090; may include this node", NULL,
+     NULL, &opt.join},
+    {0, "bootstrap-expect", TSM_OPT_COUNT, "N",
+     "the N nodes of --join found a group if none of them has one; 0: never (default 0)", "0..16",
+     NULL, &opt.expect},
     {0, "map", TSM_OPT_LIST, "ADDRESS",
      "in a cluster of several groups: members of the first one, as a:8086,b:8086; the same for all "
      "nodes",
@@ -281,13 +287,13 @@ static const char *fault_of_options(void)
         !tsm_given(opt.raft_certificate) != !tsm_given(opt.raft_authority))
         return "the options --raft-tls-certificate, --raft-tls-key and --raft-tls-ca belong "
                "together";
-    if (has_group() && !tsm_given(opt.address))
+    if (has_group() && !tsm_given(opt.address) && !tsm_given(opt.raft_bind))
         return "the options --cluster-key and --raft-tls-certificate need --raft-address";
     if (tsm_given(opt.join) && !has_group())
         return "the option --join needs --cluster-key or --raft-tls-certificate";
     if (!serves_tcp() && (is_store() || strcmp(opt.socket, "no") == 0))
         return "with --bind none and --socket no, or --role store, there is nothing to serve";
-    return NULL;
+    return addresses_fault_of_join(tsm_given(opt.join), opt.expect);
 }
 
 static struct tsm_http_options http_options(const char *socket_path)
@@ -336,23 +342,25 @@ static void limit_requests(void)
     atomic_store(&requests.limit, (size_t)limit);
 }
 
-/* http://HOST:PORT, where others reach this node; lives as long as the program. */
-static const char *own_url(void)
+/* They live as long as the program. */
+static struct addresses own_addresses(void)
 {
-    static struct tsm_buf url;
-    const char *host = tsm_given(opt.address) ? opt.address : "127.0.0.1:",
-               *port = strrchr(opt.bind, ':');
-    if (tsm_given(opt.url) || !tsm_given(opt.map))
-        return opt.url;
-    tsm_buf_reset(&url);
-    tsm_buf_printf(&url, "%s://%.*s%s", tsm_given(opt.tls_certificate) ? "https" : "http",
-                   (int)(strrchr(host, ':') - host), host, port ? port : ":8086");
-    return tsm_buf_cstr(&url);
+    static struct tsm_arena texts;
+    struct addresses a = {.raft = tsm_given(opt.address),
+                          .raft_bind = tsm_given(opt.raft_bind),
+                          .url = tsm_given(opt.url),
+                          .bind = opt.bind,
+                          .https = tsm_given(opt.tls_certificate)};
+    addresses_complete(&a, &texts);
+    if (has_group() && a.raft != opt.address && !opt.common.quiet)
+        say("members are told to call %s; --raft-address HOST:PORT sets another address", a.raft);
+    return a;
 }
 
 static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
 {
     size_t pending = opt.common.memory / PENDING_SHARE;
+    struct addresses own = own_addresses();
     return (struct tsm_data_node_options){
         .fs = &away.fs,
         .dir = opt.common.data,
@@ -367,11 +375,13 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .future_limit = opt.future_limit,
         .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
         .compact_io_limit = opt.compact_io_limit,
-        .address = tsm_given(opt.address),
+        .address = own.raft,
+        .raft_bind = own.raft_bind,
+        .expect = (unsigned)opt.expect,
         .join = tsm_given(opt.join),
         .map = tsm_given(opt.map),
         .map_only = strcmp(opt.role, "meta") == 0,
-        .url = own_url(),
+        .url = own.url,
         .identity = identity,
         .stores = {opt.store_timeout, (unsigned)opt.replicas, opt.store_io_limit,
                    tsm_given(opt.cluster_key), tsm_given(opt.jwt_secret)},

@@ -78,6 +78,19 @@ unsigned tsm_jobs(const struct tsm_program *p)
     return p->common->jobs ? (unsigned)p->common->jobs : tsm_cpu_count();
 }
 
+/* TSM_RAFTD_MAX_BODY_SIZE for --max-body-size of tsm-raftd; of tsm_alloc(). */
+static char *variable_of(const struct tsm_program *p, const char *option)
+{
+    struct tsm_buf name = {0};
+    tsm_buf_printf(&name, "%s_%s", p->name, option);
+    for (uint8_t *c = name.data; c < name.data + name.len; c++)
+        if (*c == '-')
+            *c = '_';
+        else if (*c >= 'a' && *c <= 'z')
+            *c -= 'a' - 'A';
+    return tsm_buf_detach(&name, NULL);
+}
+
 /* ---- help ------------------------------------------------------------------------------------ */
 
 enum { HELP_COLUMN = 28, HELP_WIDTH = 80 };
@@ -139,6 +152,9 @@ static void print_help(const struct tsm_program *p)
         print_option(&p->options[i]);
     for (size_t i = 0; i < sizeof always / sizeof *always; i++)
         print_option(&always[i]);
+    char *variable = variable_of(p, "long-name");
+    printf("\nEach option has an environment variable: %s.\n", variable);
+    tsm_free(variable);
     if (p->details)
         printf("\n%s", p->details);
 }
@@ -264,15 +280,21 @@ static const struct tsm_option *config_option(const struct tsm_program *p)
     return NULL;
 }
 
-static int read_environment(const struct tsm_program *p, struct tsm_err *err)
+static int read_variable(const struct tsm_option *o, const char *name, struct tsm_err *err)
 {
-    int rc = TSM_OK;
-    for (size_t i = 0; i < p->noptions && rc == TSM_OK; i++) {
-        const struct tsm_option *o = &p->options[i];
-        const char *text = o->env ? getenv(o->env) : NULL;
-        if (text && *text && tsm_option_set(o, text, err) != TSM_OK)
-            rc = tsm_err_wrap(err, TSM_EUSAGE, "environment variable %s", o->env);
-    }
+    const char *text = name ? tsm_given(getenv(name)) : NULL;
+    if (text && tsm_option_set(o, text, err) != TSM_OK)
+        return tsm_err_wrap(err, TSM_EUSAGE, "environment variable %s", name);
+    return TSM_OK;
+}
+
+/* The program's own variable wins over one that programs share. */
+static int read_environment(const struct tsm_program *p, const struct tsm_option *o,
+                            struct tsm_err *err)
+{
+    char *own = variable_of(p, o->name);
+    int rc = read_variable(o, tsm_given(getenv(own)) ? own : o->env, err);
+    tsm_free(own);
     return rc;
 }
 
@@ -284,13 +306,15 @@ static int read_all(const struct tsm_program *p, int argc, char **argv, bool *an
     const struct tsm_option *config = config_option(p);
     int rc = tsm_option_check_dashes(p, argv, err);
     if (rc == TSM_OK && config)
+        rc = read_environment(p, config, err);
+    if (rc == TSM_OK && config)
         rc = parse_arguments(p, argc, argv, &t, config, err);
     const char *path = config ? *(const char **)config->value : NULL;
     *any = true;
     if (rc == TSM_OK && path)
         rc = tsm_config_read(p, path, any, err);
-    if (rc == TSM_OK)
-        rc = read_environment(p, err);
+    for (size_t i = 0; i < p->noptions && rc == TSM_OK; i++)
+        rc = read_environment(p, &p->options[i], err);
     if (rc == TSM_OK)
         rc = parse_arguments(p, argc, argv, &t, NULL, err);
     tsm_buf_release(&t.letters);

@@ -235,11 +235,22 @@ static int advise(struct tsm_data_node *n, struct tsm_err *err)
                        cause.msg, n->dir);
 }
 
+/* What cannot be read may be data. */
+static bool has_data(struct tsm_data_node *n)
+{
+    const struct tsm_meta *m;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return true;
+    bool has = m->ndatabases || m->nusers;
+    tsm_meta_unref(m);
+    return has;
+}
+
 static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                     struct tsm_err *err)
 {
     size_t log_bytes = opt->log_bytes ? opt->log_bytes : (size_t)DEFAULT_LOG_MB << 20;
-    const char *address = opt->address ? opt->address : "127.0.0.1:8088";
+    const char *address = opt->address ? opt->address : TSM_RAFT_NO_ADDRESS;
     char *dir = tsm_path_raft(n->dir);
     int rc = tsm_data_clear_flushed(n->fs, n->dir, err);
     struct tsm_raft_options raft = {
@@ -252,6 +263,9 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
         .level = tsm_entry_level_known(),
         .identity = opt->identity,
         .join = opt->join,
+        .bind = opt->raft_bind,
+        .expect = opt->expect,
+        .has_data = has_data(n),
         .machine =
             {
                 .ctx = n,

@@ -86,7 +86,8 @@ struct tsm_data_node_options {
     uint64_t compact_io_limit;   /* bytes that a compaction writes a second; 0: no limit */
     bool ingress;                /* counts points by measurement (cluster/ingress.h) */
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
-    const char *address, *join;
+    const char *address, *raft_bind, *join;
+    unsigned expect;
     /* Of a cluster with several groups (cluster/follower.h): members of the first group, separated
      * by commas; and the URL of this node for other groups and proxies. map NULL: there is one
      * group. */

@@ -263,10 +263,11 @@ static SSL *shake_hands(struct tsm_identity *id, int fd, struct key *key, bool c
     pthread_mutex_unlock(&id->mutex);
     if (ssl)
         SSL_set_app_data(ssl, key);
+    ERR_clear_error();
     bool there = ssl && SSL_set_fd(ssl, fd) && (client ? SSL_connect(ssl) : SSL_accept(ssl)) == 1 &&
                  is_proven(ssl);
-    ERR_clear_error();
     if (there) {
+        ERR_clear_error();
         SSL_set_app_data(ssl, NULL);
         return ssl;
     }
@@ -286,6 +287,15 @@ SSL *tsm_identity_introduce(struct tsm_identity *id, int fd, unsigned which)
     SSL *ssl = shake_hands(id, fd, which < keys.n ? &keys.list[which] : NULL, true);
     OPENSSL_cleanse(&keys, sizeof keys);
     return ssl;
+}
+
+const char *tsm_identity_refusal(void)
+{
+    unsigned long e = ERR_peek_last_error();
+    ERR_clear_error();
+    bool refused = ERR_GET_LIB(e) == ERR_LIB_SSL &&
+                   ERR_GET_REASON(e) != SSL_R_UNEXPECTED_EOF_WHILE_READING;
+    return refused ? ERR_reason_error_string(e) : NULL;
 }
 
 bool tsm_identity_is_old(struct tsm_identity *id, const SSL *ssl)

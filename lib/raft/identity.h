@@ -40,6 +40,9 @@ unsigned tsm_identity_tries(struct tsm_identity *id);
 SSL *tsm_identity_greet(struct tsm_identity *id, int fd); /* who was called */
 SSL *tsm_identity_introduce(struct tsm_identity *id, int fd,
                             unsigned which); /* who calls, try 0, 1, … */
+/* Why TLS has refused this thread's last handshake or read; a constant text. NULL: it has not, or
+ * the connection just ended. */
+const char *tsm_identity_refusal(void);
 /* Whether the files have changed since this handshake. */
 bool tsm_identity_is_old(struct tsm_identity *id, const SSL *ssl);
 

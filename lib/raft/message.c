@@ -78,6 +78,7 @@ static bool find_numbers(struct raft_message *m, struct numbers *n)
     case TSM_RAFT_JOIN:
     case TSM_RAFT_REPORT:
     case TSM_RAFT_ASK:
+    case TSM_RAFT_HELLO:
     case RAFT_TIMEOUT_NOW: {
         struct raft_timeout_now *t = &m->timeout_now;
         *n = (struct numbers){.version = &t->version,
@@ -98,7 +99,7 @@ static bool has_entries(const struct raft_message *m)
 
 static bool has_body(const struct raft_message *m)
 {
-    return m->type == TSM_RAFT_REPORT || m->type == TSM_RAFT_ASK;
+    return m->type == TSM_RAFT_REPORT || m->type == TSM_RAFT_ASK || m->type == TSM_RAFT_HELLO;
 }
 
 /* ---- writing ---- */
@@ -211,16 +212,11 @@ static int take_checkpoint(const uint8_t *p, const uint8_t *end, struct tsm_raft
     return TSM_OK;
 }
 
-int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *entries,
-                            struct tsm_raft_message *m, struct tsm_err *err)
+/* There are FIXED bytes at least. The rest follows m->address. */
+static int take_head(const uint8_t *p, const uint8_t *end, struct tsm_raft_message *m,
+                     struct tsm_err *err)
 {
-    const uint8_t *end = p + len;
     struct numbers n;
-    *m = (struct tsm_raft_message){0};
-    entries->n = 0;
-    if (len < FIXED || tsm_raft_message_size(p) != len ||
-        tsm_get_be64(p + 4) != XXH3_64bits(p + TSM_RAFT_MESSAGE_HEAD, len - TSM_RAFT_MESSAGE_HEAD))
-        return damaged(err, "checksum mismatch");
     p += TSM_RAFT_MESSAGE_HEAD;
     m->core.type = (enum raft_message_type)p[1];
     if (p[0] != VERSION || !find_numbers(&m->core, &n))
@@ -243,8 +239,30 @@ int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *e
     if (address > (uint64_t)(end - p))
         return damaged(err, "cut");
     m->address = tsm_str((const char *)p, address);
-    p += address;
     m->core.server_id = m->from;
+    return TSM_OK;
+}
+
+bool tsm_raft_message_peek(struct tsm_str message, struct tsm_raft_message *m)
+{
+    const uint8_t *p = (const uint8_t *)message.p;
+    *m = (struct tsm_raft_message){0};
+    return message.n >= FIXED && take_head(p, p + message.n, m, NULL) == TSM_OK;
+}
+
+int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *entries,
+                            struct tsm_raft_message *m, struct tsm_err *err)
+{
+    const uint8_t *end = p + len;
+    *m = (struct tsm_raft_message){0};
+    entries->n = 0;
+    if (len < FIXED || tsm_raft_message_size(p) != len ||
+        tsm_get_be64(p + 4) != XXH3_64bits(p + TSM_RAFT_MESSAGE_HEAD, len - TSM_RAFT_MESSAGE_HEAD))
+        return damaged(err, "checksum mismatch");
+    int rc = take_head(p, end, m, err);
+    if (rc != TSM_OK)
+        return rc;
+    p = (const uint8_t *)m->address.p + m->address.n;
     if (m->core.type == RAFT_INSTALL_SNAPSHOT)
         return take_checkpoint(p, end, m, err);
     if (has_body(&m->core)) {
@@ -253,7 +271,7 @@ int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *e
     }
     if (!has_entries(&m->core))
         return p == end ? TSM_OK : damaged(err, "bytes behind its end");
-    int rc = take_entries(p, end, entries, err);
+    rc = take_entries(p, end, entries, err);
     m->core.append_entries.n_entries = (unsigned)entries->n;
     m->entries = entries->entries;
     return rc;

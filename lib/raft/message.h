@@ -39,6 +39,8 @@ enum {
 /* Somebody wants the leader to change a member: core.timeout_now has its id as last_log_index, the
  * enum tsm_raft_role as last_log_term; the body is its address. */
 #define TSM_RAFT_ASK ((enum raft_message_type)103)
+/* Who is there? The body is a tsm_raft_hello. Releases up to 0.3.0 pass over it. */
+#define TSM_RAFT_HELLO ((enum raft_message_type)104)
 
 struct tsm_raft_message {
     uint64_t cluster, from, to; /* 0: not known */
@@ -47,7 +49,7 @@ struct tsm_raft_message {
     struct raft_message core;
     /* of RAFT_APPEND_ENTRIES and TSM_RAFT_FORWARD: n_entries; their index is not sent */
     const struct tsm_raft_log_entry *entries;
-    struct tsm_str body; /* of TSM_RAFT_REPORT and TSM_RAFT_ASK */
+    struct tsm_str body; /* of TSM_RAFT_REPORT, TSM_RAFT_ASK and TSM_RAFT_HELLO */
     /* of RAFT_INSTALL_SNAPSHOT: members and bytes count */
     struct tsm_raft_checkpoint checkpoint;
 };
@@ -60,6 +62,8 @@ size_t tsm_raft_message_size(const uint8_t *head);
 
 /* The kind of a message that begins so; 0: there is none. Nothing of it has been checked. */
 enum raft_message_type tsm_raft_message_kind(struct tsm_str message);
+/* Reads up to the sender's address, and does not verify the checksum. False: it is no message. */
+bool tsm_raft_message_peek(struct tsm_str message, struct tsm_raft_message *m);
 /* Any bytes may be given: TSM_ECORRUPT. Entries are put into `entries`, which keeps its memory for
  * the next call; their content and the checkpoint stay in p. */
 int tsm_raft_message_decode(const uint8_t *p, size_t len, struct tsm_raft_run *entries,

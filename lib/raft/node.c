@@ -49,6 +49,11 @@ int tsm_raft_not_writable(const struct tsm_raft_node *n, struct tsm_err *err)
 {
     if (n->closing)
         return tsm_err_set(err, TSM_ECLOSING, "shutting down");
+    if (n->shut_out)
+        return tsm_err_set(err, TSM_EBUSY,
+                           "this node is refused: the member at %s has the same id, so one "
+                           "directory is a copy; a new member needs an empty one",
+                           n->join.original);
     if (n->unreadable)
         return tsm_err_set(err, TSM_EIO, "the log cannot be read");
     if (!n->writable)
@@ -103,12 +108,12 @@ static void publish(struct tsm_raft_node *n)
 {
     struct tsm_replica_state st = tsm_replica_state(n->replica);
     n->status.term = st.term;
-    n->status.leader = st.leader;
+    n->status.leader = n->shut_out ? 0 : st.leader;
     n->status.led_at = st.leader ? tsm_monotonic() : n->status.led_at;
     n->status.members = st.members;
     n->status.voters = st.voters;
     n->status.members_agreed = st.members_agreed;
-    n->leads = n->status.leads = st.leads;
+    n->leads = n->status.leads = st.leads && !n->shut_out;
     if (st.committed > n->committed) {
         n->committed = st.committed;
         pthread_cond_signal(&n->entries);
@@ -210,11 +215,13 @@ static void propose_batch(struct tsm_raft_node *n, size_t count)
 
 /* ---- opening ---- */
 
-static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str message)
+void tsm_raft_send(void *node, uint64_t to, const char *address, struct tsm_str message)
 {
-    struct tsm_raft_node *n = ctx;
-    (void)to;
-    if (n->peers && *address)
+    struct tsm_raft_node *n = node;
+    char heard[TSM_RAFT_ADDRESS_SIZE];
+    if (tsm_addresses_find(n->addresses, tsm_raft_now_ms(), to, heard))
+        address = heard;
+    if (n->peers && *address && !n->shut_out)
         tsm_raft_peers_send(n->peers, address, message);
 }
 
@@ -222,6 +229,10 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
 static void on_message(void *ctx, struct tsm_buf *message)
 {
     struct tsm_raft_node *n = ctx;
+    if (!tsm_raft_door(n, tsm_buf_view(message))) {
+        tsm_buf_release(message);
+        return;
+    }
     if (tsm_raft_message_kind(tsm_buf_view(message)) == TSM_RAFT_REPORT) {
         tsm_raft_take_report(n, tsm_buf_view(message));
         tsm_buf_release(message);
@@ -250,6 +261,11 @@ static bool on_question(void *ctx, struct tsm_str question, struct tsm_raft_answ
     return n->machine.asked && n->machine.asked(n->machine.ctx, question, answer);
 }
 
+static void on_trouble(void *ctx, const char *message)
+{
+    tsm_raft_say(ctx, "%s", message);
+}
+
 /* Begins a group of one, or a member that others let in, or takes over the log of version 0.1. */
 static int make_log(struct tsm_raft_node *n, struct tsm_err *err)
 {
@@ -261,7 +277,7 @@ static int make_log(struct tsm_raft_node *n, struct tsm_err *err)
     int rc = tsm_fs_look(n->fs, n->dir, &st, &there, err);
     if (rc != TSM_OK)
         return rc;
-    if (there || !n->join) {
+    if (there || !n->join.n) {
         struct tsm_raft_checkpoint first = tsm_replica_first(m.id, n->address);
         rc = there ? tsm_legacy_convert(n->fs, n->dir, &m, first.members, err)
                    : tsm_raft_log_create(n->fs, n->dir, &m, &first, err);
@@ -314,7 +330,7 @@ static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
     struct tsm_replica_options opt = {.log = n->log,
                                       .address = n->address,
                                       .seed = (unsigned)tsm_raft_random(n->fs),
-                                      .send = on_send,
+                                      .send = tsm_raft_send,
                                       .stamp = on_stamp,
                                       .ctx = n};
     int rc = tsm_replica_open(&opt, tsm_raft_now_ms(), &n->replica, err);
@@ -467,6 +483,8 @@ static struct tsm_raft_wish exchange(struct tsm_raft_node *n)
 {
     pthread_mutex_lock(&n->mutex);
     tsm_raft_publish_members(n);
+    if (n->offer.declines && n->offer.state == TSM_OFFER_NONE)
+        n->offer.declines = !tsm_replica_decline(n->replica, n->offer.checkpoint.index);
     struct tsm_raft_wish wish = n->wish;
     pthread_mutex_unlock(&n->mutex);
     return wish;
@@ -483,7 +501,7 @@ static int look_after_group(struct tsm_raft_node *n, bool retiring, struct tsm_e
     if (rc == TSM_OK && retiring)
         return tsm_replica_hand_over(n->replica, now, 0, err);
     if (rc == TSM_OK)
-        rc = tsm_replica_join(n->replica, now, n->join, err);
+        rc = tsm_raft_join_look(n, now, err);
     if (rc == TSM_OK)
         rc = tsm_replica_grow(n->replica, now, err);
     return rc == TSM_OK && wish.id
@@ -542,7 +560,7 @@ static bool take_turn(struct tsm_raft_node *n, struct turn *t)
     n->last_letter = &n->letters;
     n->letter_bytes = 0;
     n->stored = n->look_now = false;
-    if (!t->stored && tsm_raft_pending_is_open(&n->pending, &st))
+    if (!t->stored && !n->join.holds && tsm_raft_pending_is_open(&n->pending, &st))
         t->count = take_waiting(n);
     return t->letters || t->stored || t->offer || t->late || t->look || t->count;
 }
@@ -613,7 +631,9 @@ static struct tsm_raft_node *node_new(const struct tsm_raft_options *opt)
     n->log_bytes = opt->log_bytes;
     n->machine = opt->machine;
     n->wait = RETRY_MS;
-    n->join = opt->join ? tsm_strdup(opt->join) : NULL;
+    tsm_raft_join_init(&n->join, opt);
+    n->addresses = tsm_addresses_new();
+    n->status.admitted = !opt->identity;
     n->last_letter = &n->letters;
     tsm_raft_queue_init(&n->waiting);
     tsm_raft_queue_init(&n->writing);
@@ -637,7 +657,8 @@ static void node_free(struct tsm_raft_node *n)
     tsm_raft_run_release(&n->run);
     tsm_buf_release(&n->offer.texts);
     tsm_free(n->offer.from);
-    tsm_free(n->join);
+    tsm_raft_join_release(&n->join);
+    tsm_addresses_free(n->addresses);
     pthread_mutex_destroy(&n->mutex);
     pthread_cond_destroy(&n->work);
     pthread_cond_destroy(&n->entries);
@@ -681,10 +702,11 @@ int tsm_raft_open(const struct tsm_raft_options *opt, struct tsm_raft_node **out
 {
     *out = NULL;
     struct tsm_raft_node *n = node_new(opt);
-    struct tsm_raft_peers_options peers = {.address = opt->address,
+    struct tsm_raft_peers_options peers = {.address = opt->bind ? opt->bind : opt->address,
                                            .identity = opt->identity,
                                            .received = on_message,
                                            .asked = on_question,
+                                           .log = on_trouble,
                                            .ctx = n};
     int rc = opt->identity ? tsm_raft_peers_open(&peers, &n->peers, err) : TSM_OK;
     if (rc == TSM_OK && tsm_fs_exists(n->fs, n->dir)) {

@@ -68,14 +68,23 @@ struct tsm_raft_machine {
     void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
 };
 
+/* What the log has for a node without peers. Nobody calls it. */
+#define TSM_RAFT_NO_ADDRESS "127.0.0.1:8088"
+
 struct tsm_raft_options {
     const struct tsm_fs *fs;
     const char *dir;     /* DIR/raft; its parent exists */
     const char *address; /* "HOST:PORT" of this node, for its peers */
+    const char *bind;    /* where it listens; NULL: at its address */
     /* How members know each other; the caller keeps it until the end. NULL: it has no peers, and
      * listens to nobody. */
     struct tsm_identity *identity;
-    const char *join; /* address of a member that lets this one in; NULL: it begins a group */
+    /* Where to look for the group: addresses, separated by commas, perhaps with this node's own; at
+     * most TSM_RAFT_MEMBERS_MOST. NULL: a new node begins a group. */
+    const char *join;
+    unsigned
+        expect;    /* so many of them found a group if none has one (raft/bootstrap.h); 0: never */
+    bool has_data; /* the machine is not empty */
     size_t checkpoint_bytes, log_bytes;
     uint64_t level; /* for the reports of this member */
     struct tsm_raft_machine machine;
@@ -137,6 +146,7 @@ struct tsm_raft_status {
     uint64_t cluster;         /* id of the group; 0: nobody has let this node in */
     unsigned members, voters; /* of the group; voters are members, too */
     bool members_agreed;      /* no change of them is under way */
+    bool admitted;            /* the group has this node, at its present address */
     bool leads;
     uint64_t leader; /* id; 0: none is known */
     int64_t led_at;  /* monotonic: when one was known last, or since when this node is open */
@@ -153,7 +163,7 @@ void tsm_raft_status(struct tsm_raft_node *n, struct tsm_raft_status *st);
 
 struct tsm_raft_group_member {
     uint64_t id;
-    char address[272];
+    char address[TSM_RAFT_ADDRESS_SIZE];
     enum tsm_raft_role role;
     bool self, leads;              /* as this node knows it */
     uint64_t has;                  /* the last entry that is in its log, as far as is known */

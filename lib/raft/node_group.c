@@ -23,7 +23,7 @@ enum {
 
 /* ---- members ---- */
 
-static struct tsm_raft_known *find_known(struct tsm_raft_node *n, uint64_t id)
+struct tsm_raft_known *tsm_raft_find_known(struct tsm_raft_node *n, uint64_t id)
 {
     for (size_t i = 0; i < n->nknown; i++)
         if (n->known[i].member.id == id)
@@ -37,7 +37,7 @@ void tsm_raft_publish_members(struct tsm_raft_node *n)
     struct tsm_raft_known known[TSM_RAFT_MEMBERS_MOST] = {0};
     size_t count = tsm_replica_members(n->replica, peers, TSM_RAFT_MEMBERS_MOST);
     for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
-        const struct tsm_raft_known *old = find_known(n, peers[i].id);
+        const struct tsm_raft_known *old = tsm_raft_find_known(n, peers[i].id);
         struct tsm_raft_group_member *m = &known[i].member;
         known[i] = old ? *old : (struct tsm_raft_known){.member.id = peers[i].id};
         snprintf(m->address, sizeof m->address, "%s", peers[i].address);
@@ -61,7 +61,7 @@ void tsm_raft_take_report(struct tsm_raft_node *n, struct tsm_str message)
         !tsm_raft_report_decode(m.body, &report))
         return;
     pthread_mutex_lock(&n->mutex);
-    struct tsm_raft_known *from = find_known(n, m.from);
+    struct tsm_raft_known *from = tsm_raft_find_known(n, m.from);
     if (from && n->log && tsm_raft_log_member(n->log).cluster == m.cluster) {
         from->member.report = report;
         from->heard_at = tsm_monotonic();
@@ -152,7 +152,7 @@ static void send_reports(struct tsm_raft_node *n)
                                      .core.type = TSM_RAFT_REPORT,
                                      .body = tsm_buf_view(&body)};
         tsm_raft_message_encode(&m, &bytes);
-        tsm_raft_peers_send(n->peers, to->address, tsm_buf_view(&bytes));
+        tsm_raft_send(n, to->id, to->address, tsm_buf_view(&bytes));
     }
     tsm_buf_release(&body);
     tsm_buf_release(&bytes);
@@ -228,7 +228,7 @@ void *tsm_raft_watch_main(void *arg)
 /* The caller holds the mutex. */
 static bool is_done(struct tsm_raft_node *n, const struct tsm_raft_wish *w)
 {
-    const struct tsm_raft_known *k = find_known(n, w->id);
+    const struct tsm_raft_known *k = tsm_raft_find_known(n, w->id);
     if (w->role == TSM_RAFT_LEADER)
         return n->status.leader == w->id;
     if (!n->status.members_agreed || !k)
@@ -238,7 +238,7 @@ static bool is_done(struct tsm_raft_node *n, const struct tsm_raft_wish *w)
 
 static int not_done(struct tsm_raft_node *n, struct tsm_err *err)
 {
-    const struct tsm_raft_known *leader = find_known(n, n->status.leader);
+    const struct tsm_raft_known *leader = tsm_raft_find_known(n, n->status.leader);
     return leader ? tsm_err_set(err, TSM_EBUSY, "%s, which leads, has not done it in time",
                                 leader->member.address)
                   : tsm_err_set(err, TSM_ENOLEADER, "no member leads the group");
@@ -255,7 +255,8 @@ static int wish(struct tsm_raft_node *n, const struct tsm_raft_wish *w, struct t
         tsm_raft_log_member(n->log).id == w->id)
         rc = tsm_err_set(err, TSM_EUSAGE, "ask another member to remove this one");
     if (rc == TSM_OK && w->role == TSM_RAFT_LEADER &&
-        (!find_known(n, w->id) || find_known(n, w->id)->member.role != TSM_RAFT_VOTER))
+        (!tsm_raft_find_known(n, w->id) ||
+         tsm_raft_find_known(n, w->id)->member.role != TSM_RAFT_VOTER))
         rc = tsm_err_set(err, TSM_EUSAGE, "only a member with a vote can lead");
     bool wished = rc == TSM_OK;
     if (wished) {

@@ -5,6 +5,8 @@
 #include <pthread.h>
 
 #include "base/job.h"
+#include "raft/addresses.h"
+#include "raft/bootstrap.h"
 #include "raft/node.h"
 #include "raft/peers.h"
 #include "raft/pending.h"
@@ -29,6 +31,8 @@ struct tsm_raft_offer {
     struct tsm_buf texts; /* of it */
     char *from;           /* address of who sent it */
     bool fetched;         /* by the applier alone: all that belongs to it is here */
+    unsigned outdated;    /* times that the first checkpoint of a group came too late */
+    bool declines;        /* the leader has yet to hear of that */
 };
 
 /* For who wants to read what is acknowledged by now; see raft/node_read.c. */
@@ -46,19 +50,42 @@ struct tsm_raft_known {
     int64_t heard_at; /* monotonic; 0: never */
     /* Its clock, less the monotonic time here: so it tells at once when this node's clock jumps. */
     int64_t clock;
+    char hint[TSM_RAFT_ADDRESS_SIZE]; /* where another member has heard it; or empty */
+};
+
+/* On the way to the group; see raft/node_join.c. Times are those of tsm_raft_now_ms(). */
+struct tsm_raft_join {
+    char *text; /* has the addresses of the list */
+    size_t n;
+    unsigned expect;
+    bool has_data;
+    uint64_t run; /* for hellos */
+    /* Of the node's thread. */
+    bool holds;           /* proposals wait, as this node may be a copy */
+    struct tsm_buf cause; /* why it is not in a group */
+    uint64_t tell_at;
+    /* With the node's mutex. */
+    uint64_t began; /* 0: it does not know its members yet, and hears nobody */
+    struct tsm_listed list[TSM_RAFT_MEMBERS_MOST];
+    uint64_t answered[TSM_RAFT_MEMBERS_MOST];
+    struct tsm_buf refusal; /* the cause that an answer has shown */
+    uint64_t refused_at;
+    char original[TSM_RAFT_ADDRESS_SIZE]; /* another node has this one's id there; or empty */
 };
 
 /* What an administrator wants of a member; id 0: nothing. */
 struct tsm_raft_wish {
     uint64_t id;
     enum tsm_raft_role role;
-    char address[272]; /* empty: it stays */
+    char address[TSM_RAFT_ADDRESS_SIZE]; /* empty: it stays */
 };
 
 struct tsm_raft_node {
     const struct tsm_fs *fs;
     char *dir, *address;
-    char *join; /* address of a member, or NULL */
+    struct tsm_raft_join join;
+    struct tsm_addresses *addresses;
+    atomic_bool shut_out; /* it is a copy of a member: it neither speaks nor listens */
     size_t checkpoint_bytes, log_bytes;
     struct tsm_raft_machine machine;
     struct tsm_raft_log *log; /* NULL: there is none yet, as the disk takes nothing */
@@ -135,6 +162,9 @@ void tsm_raft_say(struct tsm_raft_node *n, const char *fmt, const char *text);
 int tsm_raft_not_writable(const struct tsm_raft_node *n, struct tsm_err *err);
 
 uint64_t tsm_raft_now_ms(void);
+/* To where this id was heard lately, or else to the address. Any thread, with or without the
+ * mutex. */
+void tsm_raft_send(void *node, uint64_t to, const char *address, struct tsm_str message);
 /* Another replica over the same log. By the node's thread. */
 int tsm_raft_reopen_replica(struct tsm_raft_node *n, struct tsm_err *err);
 
@@ -154,8 +184,24 @@ void tsm_raft_offer_take(struct tsm_raft_node *n);
 /* The barrier of this node comes out. The caller holds the mutex. */
 void tsm_raft_barrier_reached(struct tsm_raft_node *n, uint64_t index);
 
+/* ---- node_door.c ---- */
+
+/* Whether a message is for raft. Hellos end here. By any thread. */
+bool tsm_raft_door(struct tsm_raft_node *n, struct tsm_str message);
+/* Sends a hello. tag: the place of the address in the list, or any larger number. */
+void tsm_raft_greet(struct tsm_raft_node *n, const char *address, uint64_t tag);
+
+/* ---- node_join.c ---- */
+
+void tsm_raft_join_init(struct tsm_raft_join *j, const struct tsm_raft_options *opt);
+void tsm_raft_join_release(struct tsm_raft_join *j);
+/* By the node's thread, from time to time, after tsm_raft_publish_members(). */
+int tsm_raft_join_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err);
+
 /* ---- node_group.c ---- */
 
+/* NULL: it is no member. The caller holds the mutex. */
+struct tsm_raft_known *tsm_raft_find_known(struct tsm_raft_node *n, uint64_t id);
 /* Notes who belongs to the group. By the node's thread, with the mutex. */
 void tsm_raft_publish_members(struct tsm_raft_node *n);
 /* A TSM_RAFT_REPORT has come. By any thread. */

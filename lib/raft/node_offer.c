@@ -12,7 +12,7 @@
 #include "raft/node_impl.h"
 #include "base/banned.h"
 
-enum { RETRY_MS = 1000 };
+enum { RETRY_MS = 1000, OUTDATED_MOST = 10 };
 
 /* ---- the node's thread ---- */
 
@@ -32,7 +32,7 @@ void tsm_raft_offer_publish(struct tsm_raft_node *n)
     o->checkpoint.bytes = tsm_str(p + c->members.n, c->bytes.n);
     tsm_free(o->from);
     o->from = tsm_strdup(from);
-    o->fetched = false;
+    o->fetched = o->declines = false;
     o->state = TSM_OFFER_MADE;
     pthread_cond_signal(&n->entries);
 }
@@ -116,10 +116,15 @@ void tsm_raft_offer_take(struct tsm_raft_node *n)
     struct tsm_err err = {0};
     pthread_mutex_unlock(&n->mutex);
     int rc = take(n, &err);
-    if (rc != TSM_OK)
+    /* A leader that has applied entries since the group began takes a checkpoint when it is asked
+     * for the first one. That is no fault, unless it goes on. */
+    bool outdated = rc == TSM_ENOTFOUND && !n->offer.checkpoint.bytes.n &&
+                    n->offer.outdated++ < OUTDATED_MOST;
+    if (rc != TSM_OK && !outdated)
         tsm_raft_say(n, "a snapshot of the leader: %s", err.msg);
     n->run.n = 0;
     pthread_mutex_lock(&n->mutex);
+    n->offer.declines = outdated;
     if (rc == TSM_OK)
         n->offer.state = TSM_OFFER_TAKEN;
     else if (rc == TSM_ENOTFOUND)

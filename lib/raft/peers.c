@@ -29,7 +29,8 @@
 enum {
     QUEUE_MB = 64,
     RETRY_MS = 200,
-    READERS = 64, /* connections from others at once */
+    NEWS_MS = 60000, /* a refusal after so long without one is logged again */
+    READERS = 64,    /* connections from others at once */
     QUESTION_MOST = 1 << 16,
     PIECE_MOST = 1 << 20,
     ANSWER_MS = 60000, /* who answers reads its disk, and who asks writes to its own */
@@ -52,7 +53,9 @@ struct target {
     pthread_cond_t work;
     struct letter *first, **last;
     size_t bytes;
-    int fd; /* -1: not connected */
+    int fd;              /* -1: not connected */
+    const char *refusal; /* the last one, which was logged */
+    int64_t refused_at;  /* monotonic */
 };
 
 struct reader {
@@ -65,6 +68,7 @@ struct tsm_raft_peers {
     size_t queue_bytes;
     void (*received)(void *ctx, struct tsm_buf *message);
     bool (*asked)(void *ctx, struct tsm_str question, struct tsm_raft_answer *answer);
+    void (*log)(void *ctx, const char *message);
     void *ctx;
     struct tsm_identity *identity;
     int listener;
@@ -157,6 +161,34 @@ static bool has_ended(struct tsm_raft_peers *p, const SSL *ssl)
     return poll(&fd, 1, 0) != 0 || tsm_identity_is_old(p->identity, ssl);
 }
 
+static void tell_refusal(struct target *t)
+{
+    const char *cause = tsm_identity_refusal();
+    struct tsm_buf text = {0};
+    if (!cause || !t->peers->log)
+        return;
+    if (cause != t->refusal || tsm_monotonic() - t->refused_at > NEWS_MS * TSM_MSEC) {
+        tsm_buf_printf(&text,
+                       "the handshake with %s fails: it has another cluster key, a certificate is "
+                       "not accepted, or this is no raft address (%s)",
+                       t->address, cause);
+        t->peers->log(t->peers->ctx, tsm_buf_cstr(&text));
+    }
+    t->refusal = cause;
+    t->refused_at = tsm_monotonic();
+    tsm_buf_release(&text);
+}
+
+/* In TLS 1.3 who calls hears only after its handshake that its certificate is refused. */
+static void read_last_words(struct target *t, SSL *ssl)
+{
+    uint8_t byte;
+    shutdown(SSL_get_fd(ssl), SHUT_RD); /* so the read does not wait */
+    SSL_set_options(ssl, SSL_OP_IGNORE_UNEXPECTED_EOF);
+    if (!tsm_link_read(ssl, &byte, 1))
+        tell_refusal(t);
+}
+
 /* What cannot be sent is lost: raft says it again, or something newer. */
 static void *send_main(void *arg)
 {
@@ -166,14 +198,18 @@ static void *send_main(void *arg)
     int64_t retry_at = 0;
     while ((l = next_letter(t))) {
         if (ssl && has_ended(t->peers, ssl)) {
+            read_last_words(t, ssl);
             end_connection(t->peers, ssl, &t->fd);
             ssl = NULL;
         }
         if (!ssl && tsm_monotonic() >= retry_at) {
             ssl = open_connection(t->peers, t->address, &t->fd, 0);
+            if (!ssl)
+                tell_refusal(t);
             retry_at = tsm_monotonic() + RETRY_MS * TSM_MSEC;
         }
         if (ssl && !tsm_link_write(ssl, l->bytes, l->len)) {
+            read_last_words(t, ssl);
             end_connection(t->peers, ssl, &t->fd);
             ssl = NULL;
         }
@@ -360,6 +396,8 @@ static bool call(struct tsm_raft_peers *p, const char *address)
     p->line = open_connection(p, address, &p->asking, ANSWER_MS);
     if (p->line)
         p->asked_address = tsm_strdup(address);
+    else /* the thread for messages logs it; this one may use TLS for something else next */
+        (void)tsm_identity_refusal();
     return p->line;
 }
 
@@ -431,6 +469,7 @@ int tsm_raft_peers_open(const struct tsm_raft_peers_options *opt, struct tsm_raf
     p->queue_bytes = opt->queue_bytes ? opt->queue_bytes : (size_t)QUEUE_MB << 20;
     p->received = opt->received;
     p->asked = opt->asked;
+    p->log = opt->log;
     p->identity = opt->identity;
     p->asking = -1;
     p->ctx = opt->ctx;

@@ -27,6 +27,8 @@ struct tsm_raft_peers_options {
     /* Writes the answer to a question. False: there is none, and what was written is void. NULL:
      * there never is. By any thread. */
     bool (*asked)(void *ctx, struct tsm_str question, struct tsm_raft_answer *answer);
+    /* A handshake was refused; once for each address and cause. By any thread. May be NULL. */
+    void (*log)(void *ctx, const char *message);
     void *ctx;
 };
 

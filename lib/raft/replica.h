@@ -91,10 +91,13 @@ int tsm_replica_forget(struct tsm_replica *r, uint64_t now, uint64_t keep, struc
 const struct tsm_raft_checkpoint *tsm_replica_offer(const struct tsm_replica *r, const char **from);
 /* The machine has everything that the offer stands for: it takes the place of the log. */
 int tsm_replica_accept(struct tsm_replica *r, uint64_t now, struct tsm_err *err);
+/* The offer with this index was given up. Tells the leader, which then sends its newest checkpoint
+ * without waiting for a timeout. False: no leader is known. */
+bool tsm_replica_decline(struct tsm_replica *r, uint64_t index);
 
 /* ---- members ---- */
 
-enum { TSM_RAFT_MEMBERS_MOST = 16 };
+enum { TSM_RAFT_MEMBERS_MOST = 16, TSM_RAFT_ADDRESS_SIZE = 272 };
 
 enum tsm_raft_role {
     TSM_RAFT_LEARNER, /* gets all entries and has no vote */

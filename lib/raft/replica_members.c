@@ -57,18 +57,22 @@ int tsm_replica_change(struct tsm_replica *r, uint64_t now, uint64_t id, const c
         return tsm_err_set(err, TSM_EBUSY, "this member has not caught up");
     /* Everybody keeps his place: libraft goes on with what it knows of the member that was
      * there. */
-    bool found = false;
+    const char *before = NULL;
+    for (unsigned i = 0; i < r->core.configuration.n; i++)
+        if (r->core.configuration.servers[i].id == id)
+            before = r->core.configuration.servers[i].address;
     int wanted = role == TSM_RAFT_VOTER ? RAFT_VOTER : RAFT_STANDBY;
     raft_configuration_init(&c);
     for (unsigned i = 0; i < r->core.configuration.n; i++) {
         const struct raft_server *s = &r->core.configuration.servers[i];
-        found |= s->id == id;
+        /* Addresses are unique. Who had this one gets the free one, until it tells its own. */
+        bool yields = before && role != TSM_RAFT_GONE && strcmp(s->address, address) == 0;
         if (s->id != id)
-            raft_configuration_add(&c, s->id, s->address, s->role);
+            raft_configuration_add(&c, s->id, yields ? before : s->address, s->role);
         else if (role != TSM_RAFT_GONE)
             raft_configuration_add(&c, id, address, wanted);
     }
-    if (!found && role != TSM_RAFT_GONE)
+    if (!before && role != TSM_RAFT_GONE)
         raft_configuration_add(&c, id, address, wanted);
     struct tsm_str members = encode_members(&c);
     raft_configuration_close(&c);
@@ -169,9 +173,22 @@ int tsm_replica_let_in(struct tsm_replica *r, const struct tsm_raft_message *m,
     const char *address = tsm_buf_cstr(&r->sender);
     const struct tsm_raft_peer *there = find_peer(peers, n, 0, address);
     /* An empty disk at the address of a member is not that member, and takes nobody's place. */
-    if (there || n >= TSM_RAFT_MEMBERS_MOST || (!known && was_removed(r, &m->core.timeout_now)))
+    if (known ? there == known
+              : there || n >= TSM_RAFT_MEMBERS_MOST || was_removed(r, &m->core.timeout_now))
         return TSM_OK;
     return try_change(r, m->from, address, known ? known->role : TSM_RAFT_LEARNER, err);
+}
+
+bool tsm_replica_decline(struct tsm_replica *r, uint64_t index)
+{
+    struct tsm_replica_state st = tsm_replica_state(r);
+    struct tsm_raft_message m = {.core.type = RAFT_APPEND_ENTRIES_RESULT};
+    m.core.append_entries_result = (struct raft_append_entries_result){
+        .term = st.term, .rejected = index, .last_log_index = st.last};
+    raft_leader(&r->core, &m.core.server_id, &m.core.server_address);
+    if (m.core.server_id)
+        tsm_replica_send(r, &m);
+    return m.core.server_id;
 }
 
 int tsm_replica_grow(struct tsm_replica *r, uint64_t now, struct tsm_err *err)

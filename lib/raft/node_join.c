@@ -1,0 +1,168 @@
+/*
+ * raft/node_join.c: how a node comes to its group: it founds one, joins one, or finds its members
+ * at new addresses. If it cannot, it says why.
+ */
+#include <stdio.h>
+
+#include "base/alloc.h"
+#include "raft/node_impl.h"
+#include "base/banned.h"
+
+enum { TELL_MS = 3000 }; /* a cause that passes sooner is part of any start */
+#define NOT_LISTED UINT64_MAX
+
+void tsm_raft_join_init(struct tsm_raft_join *j, const struct tsm_raft_options *opt)
+{
+    *j = (struct tsm_raft_join){.text = tsm_strdup(opt->join ? opt->join : ""),
+                                .expect = opt->expect,
+                                .has_data = opt->has_data,
+                                .holds = opt->identity != NULL,
+                                .run = tsm_raft_random(opt->fs)};
+    char *rest = NULL;
+    for (char *p = strtok_r(j->text, ", ", &rest); p && j->n < TSM_RAFT_MEMBERS_MOST;
+         p = strtok_r(NULL, ", ", &rest))
+        j->list[j->n++].address = p;
+}
+
+void tsm_raft_join_release(struct tsm_raft_join *j)
+{
+    tsm_free(j->text);
+    tsm_buf_release(&j->refusal);
+    tsm_buf_release(&j->cause);
+}
+
+/* ---- with the mutex ---- */
+
+/* A node that the log has elsewhere may be a copy. It asks there, and changes nothing meanwhile. */
+static void look_at_self(struct tsm_raft_node *n, uint64_t now, uint64_t self)
+{
+    const struct tsm_raft_known *k = tsm_raft_find_known(n, self);
+    bool here = k && strcmp(k->member.address, n->address) == 0;
+    bool moved = k && !here && strcmp(k->member.address, TSM_RAFT_NO_ADDRESS) != 0;
+    n->status.admitted = here && !n->join.original[0];
+    n->join.holds = n->join.original[0] || (moved && now < n->join.began + TSM_RAFT_SILENT_MS);
+    if (moved)
+        tsm_raft_greet(n, k->member.address, NOT_LISTED);
+}
+
+/* A group that is complete and has a leader sends no hellos. */
+static void search(struct tsm_raft_node *n, uint64_t now, uint64_t self)
+{
+    struct tsm_raft_join *j = &n->join;
+    bool lost = !n->status.admitted || !n->status.leader, missing = false;
+    for (const struct tsm_raft_known *k = n->known; k < n->known + n->nknown; k++) {
+        char address[TSM_RAFT_ADDRESS_SIZE];
+        if (k->member.id == self)
+            continue;
+        bool heard = tsm_addresses_find(n->addresses, now, k->member.id, address);
+        missing |= !heard;
+        if (lost)
+            tsm_raft_greet(n, heard ? address : k->member.address, NOT_LISTED);
+        if (!heard && k->hint[0])
+            tsm_raft_greet(n, k->hint, NOT_LISTED);
+    }
+    for (size_t i = 0; i < j->n; i++) {
+        if (now >= j->answered[i] + TSM_RAFT_SILENT_MS)
+            j->list[i] = (struct tsm_listed){.address = j->list[i].address};
+        if (lost || missing)
+            tsm_raft_greet(n, j->list[i].address, i);
+    }
+}
+
+/* ---- without it ---- */
+
+/* Each cause once, when it has lasted. */
+static void tell(struct tsm_raft_node *n, uint64_t now, struct tsm_str why)
+{
+    struct tsm_raft_join *j = &n->join;
+    if (!tsm_str_eq(why, tsm_buf_view(&j->cause))) {
+        tsm_buf_reset(&j->cause);
+        tsm_buf_str(&j->cause, why);
+        j->tell_at = now + TELL_MS;
+    } else if (why.n && now >= j->tell_at) {
+        tsm_raft_say(n, "this node is not in a group: %s", tsm_buf_cstr(&j->cause));
+        j->tell_at = UINT64_MAX;
+    }
+}
+
+/* For good: a copy that only waited would take over at the original's next restart. */
+static void shut_out(struct tsm_raft_node *n)
+{
+    struct tsm_raft_queue refused;
+    struct tsm_err err = {0};
+    tsm_raft_queue_init(&refused);
+    pthread_mutex_lock(&n->mutex);
+    n->shut_out = true;
+    int rc = tsm_raft_not_writable(n, &err);
+    tsm_raft_queue_return(&refused, &n->waiting);
+    pthread_cond_broadcast(&n->changed);
+    pthread_mutex_unlock(&n->mutex);
+    tsm_raft_say(n, "%s", err.msg);
+    tsm_raft_queue_fail(&refused, rc, err.msg);
+}
+
+static int pledge(struct tsm_raft_node *n, const struct tsm_raft_member *self, struct tsm_err *err)
+{
+    int rc = tsm_raft_log_set_member(n->log, self, err);
+    return rc == TSM_OK ? tsm_raft_reopen_replica(n, err) : rc;
+}
+
+static int found(struct tsm_raft_node *n, uint64_t id, struct tsm_err *err)
+{
+    struct tsm_raft_checkpoint first = tsm_replica_first(id, n->address);
+    struct tsm_raft_member self = {
+        .cluster = tsm_bootstrap_group(id), .id = id, .term = first.term};
+    int rc = tsm_raft_log_set_member(n->log, &self, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_log_install(n->log, &first, err);
+    tsm_free((char *)first.members.p);
+    if (rc != TSM_OK)
+        return rc;
+    pthread_mutex_lock(&n->mutex);
+    n->committed = n->given = n->applied = n->status.checkpoint = first.index;
+    n->look_now = true;
+    pthread_mutex_unlock(&n->mutex);
+    tsm_raft_say(n, "this node has founded the group%s", "");
+    return tsm_raft_reopen_replica(n, err);
+}
+
+static int ask_to_join(struct tsm_raft_node *n, uint64_t now, const struct tsm_listed *list,
+                       uint64_t self, struct tsm_err *err)
+{
+    int rc = tsm_replica_join(n->replica, now, NULL, err);
+    for (size_t i = 0; i < n->join.n && rc == TSM_OK; i++)
+        if (list[i].id != self)
+            rc = tsm_replica_join(n->replica, now, list[i].address, err);
+    return rc;
+}
+
+int tsm_raft_join_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err)
+{
+    struct tsm_raft_join *j = &n->join;
+    struct tsm_raft_member self = tsm_raft_log_member(n->log);
+    struct tsm_listed list[TSM_RAFT_MEMBERS_MOST];
+    struct tsm_buf why = {0};
+    enum tsm_bootstrap_step step = TSM_BOOTSTRAP_WAIT;
+    if (n->shut_out)
+        return TSM_OK;
+    pthread_mutex_lock(&n->mutex);
+    j->began = j->began ? j->began : now;
+    look_at_self(n, now, self.id);
+    search(n, now, self.id);
+    memcpy(list, j->list, sizeof list);
+    bool copy = j->original[0], led = n->status.leader;
+    if (!led && now < j->refused_at + TSM_RAFT_SILENT_MS)
+        tsm_buf_str(&why, tsm_buf_view(&j->refusal));
+    if (!led && !why.len && !n->nknown)
+        step = tsm_bootstrap_next(list, j->n, j->expect, self.id, &self.cluster, &why);
+    pthread_mutex_unlock(&n->mutex);
+    tell(n, now, tsm_buf_view(&why));
+    tsm_buf_release(&why);
+    if (copy)
+        shut_out(n);
+    if (j->holds)
+        return TSM_OK;
+    if (step == TSM_BOOTSTRAP_WAIT)
+        return ask_to_join(n, now, list, self.id, err);
+    return step == TSM_BOOTSTRAP_FOUND ? found(n, self.id, err) : pledge(n, &self, err);
+}

@@ -1,0 +1,171 @@
+#!/usr/bin/env bats
+# tests/tools/joining.bats: how nodes come to their group, and why they are not let in.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own ports and pids, of group.bash
+bats_require_minimum_version 1.5.0
+
+load group
+
+# boot N OPTION...: with the options that all nodes share.
+boot() {
+    start "$1" --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3 --backup-bind none \
+        "${@:2}"
+}
+
+# logs N TEXT
+logs() {
+    wait_until grep -qF -- "$2" "log$1"
+}
+
+healthy() {
+    local n
+    for n in 0 1 2; do
+        wait_until status_is "$n" 0
+    done
+}
+
+created() {
+    [ "$(ask_all "$1" 'CREATE DATABASE x')" = '{"results":[{"statement_id":0}]}' ]
+}
+
+counts() {
+    [ "$(count "$1")" = "$2" ]
+}
+
+# is_at N: node N has itself in the group at its present address.
+is_at() {
+    curl -s "$(url "$1")/cluster/status" | grep -q "\"address\":\"$(raft "$1")\"[^}]*\"self\":true"
+}
+
+in_map() {
+    tsm-cluster -H "$(url 0)" groups | grep -qF "$1"
+}
+
+@test "the same options on all nodes form one group, and empty directories no second one" {
+    echo 'm value=1i 1' | tsm-ingest -q -d node1 -b x
+    boot 2
+    boot 0
+    logs 0 "no answer from $(raft 1):"
+    boot 1
+    healthy
+    wait_until counts 2 1
+    crash 0 1
+    mv node0 disk0
+    mv node1 disk1
+    boot 0
+    boot 1
+    logs 0 "its address $(raft 0) is that of member"
+    logs 1 "its address $(raft 1) is that of member"
+    crash 0 1
+    boot 0 -d disk0
+    boot 1 -d disk1
+    healthy
+    [ "$(cat log? | grep -c 'has founded')" = 1 ]
+}
+
+@test "all addresses change at once, also in the map" {
+    for n in 0 1 2; do
+        boot $n --map "$(url 0)"
+    done
+    healthy
+    wait_until created 0
+    wait_until write_point 0 1
+    read -r -a new < <(python3 "$root/tests/free_ports.py" 4)
+    crash 0 1 2
+    # Two exchange their raft addresses, and only one address is given.
+    ports=("${new[@]:0:3}" 0 "${new[3]}" "${ports[6]}" "${ports[5]}")
+    for n in 0 1 2; do
+        start $n --join "$(raft 0)" --map "$(url 0)" --backup-bind none
+    done
+    for n in 0 1 2; do
+        wait_until is_at $n
+        wait_until in_map "$(url $n)"
+    done
+    healthy
+    wait_until write_point 1 2
+    wait_until counts 2 2
+}
+
+@test "a copy of a member is refused, and stays so when the original stops" {
+    for n in 0 1 2; do
+        boot $n --map "$(url 0)"
+    done
+    healthy
+    wait_until created 0
+    crash 2
+    cp -a node2 node3
+    boot 2 --map "$(url 0)"
+    wait_until write_point 2 1
+    boot 3 --map "$(url 0)"
+    logs 3 "the member at $(raft 2) has the same id"
+    wait_until write_point 2 2
+    wait_until in_map "$(url 2)"
+    crash 2
+    wait_until status_is 0 3
+    grep -F "$(raft 2)" table
+    run ! in_map "$(url 3)"
+    [ "$(curl -s -o body -w '%{http_code}' "$(url 3)/health")" = 503 ]
+    grep -F 'is a copy' body
+}
+
+@test "a node that is not let in logs why" {
+    start 0 --backup-bind none
+    head -c 32 /dev/urandom | base64 >other
+    start 1 --backup-bind none --join "$(raft 0)" --cluster-key other
+    start 2 --backup-bind none --join "localhost:${ports[6]}"
+    start 3 --backup-bind none --join "$(raft 0)"
+    wait_until is_at 3
+    wait_until tsm-cluster -H "$(url 0)" remove "$(raft 3)"
+    logs 1 "the handshake with $(raft 0) fails: it has another cluster key"
+    logs 2 '--join names only this node itself'
+    logs 3 'it has been removed'
+    crash 2 3 0
+    start 2 --backup-bind none
+    wait_until created 2
+    start 3 --backup-bind none --join "$(raft 2)"
+    logs 3 'only an empty directory can join another group'
+}
+
+@test "a node whose certificate is not accepted logs it" {
+    for n in 0 1; do
+        openssl req -x509 -newkey ed25519 -nodes -subj "/CN=$n" -keyout $n.key -out $n.pem
+        cat $n.pem 0.pem >$n.ca
+        start $n --backup-bind none --cluster-key '' --join "$(raft 0)" \
+            --raft-tls-certificate $n.pem --raft-tls-key $n.key --raft-tls-ca $n.ca
+    done
+    logs 1 'unknown ca'
+}
+
+@test "a node listens at one address and advertises another, but no wildcard" {
+    local n=0 host
+    for host in '' 0.0.0.0 '[::]'; do
+        start $n --backup-bind none --raft-bind "$(raft $n)" --raft-address "$host:${ports[n + 4]}"
+        wait_until created $n
+        curl -s "$(url $n)/cluster/status" | grep -F "\"$(uname -n):${ports[n + 4]}\""
+        : <"/dev/tcp/127.0.0.1/${ports[n + 4]}"
+        crash $n
+        n=$((n + 1))
+    done
+}
+
+@test "a list that cannot form a group is wrong usage" {
+    local node=(tsm-raftd --flush --cluster-key key --raft-address "$(raft 0)")
+    run -2 "${node[@]}" --join "$(raft 0),$(raft 1)" --bootstrap-expect 3
+    [[ $output == *'needs N addresses'* ]]
+    run -2 "${node[@]}" --join "$(raft 0),nowhere"
+    [[ $output == *'not a list of addresses'* ]]
+}
+
+@test "options come from the environment" {
+    echo 'data: file' >conf
+    export TSM_RAFTD_CONFIG=conf TSM_RAFTD_FLUSH=true TSM_RAFTD_BIND=none TSM_RAFTD_BACKUP_BIND=none
+    run -1 timeout 60 tsm-raftd
+    [[ $output == *"'file' does not exist"* ]]
+    TSM_DATA=shared TSM_RAFTD_DATA='' run -1 tsm-raftd
+    [[ $output == *"'shared' does not exist"* ]]
+    TSM_DATA=shared TSM_RAFTD_DATA=own run -1 tsm-raftd
+    [[ $output == *"'own' does not exist"* ]]
+    TSM_RAFTD_DATA=own run -1 tsm-raftd -d argument
+    [[ $output == *"'argument' does not exist"* ]]
+    TSM_PROXY_MAX_BODY_SIZE=much run -2 tsm-proxy
+    [[ $output == *'TSM_PROXY_MAX_BODY_SIZE: option --max-body-size'* ]]
+}
