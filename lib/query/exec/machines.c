@@ -9,6 +9,7 @@
  * several sources, and their rows are merged by time (source_merge.c). If these do not fit into
  * memory, the machines are asked for slices of time.
  */
+#include "query/exec/conflict.h"
 #include "query/exec/question.h"
 #include "query/exec/source.h"
 #include "query/exec/time_cutter.h"
@@ -364,7 +365,7 @@ static int machines_rows(const struct tsm_select_source *source, struct tsm_run 
 {
     const struct tsm_machines *m = (const struct tsm_machines *)source;
     struct spans spans = {0};
-    int code = TSM_OK;
+    int code = tsm_conflict_check(r, err);
     find_spans(m, r, &spans);
     for (size_t i = 0; i < spans.n && !code; i++) {
         const struct span *s = span_at(&spans, r, i);
@@ -562,7 +563,7 @@ static int machines_fold(const struct tsm_select_source *source, struct tsm_run 
     const struct tsm_machines *m = (const struct tsm_machines *)source;
     struct spans spans = {0};
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
-    int code = TSM_OK;
+    int code = tsm_conflict_check(r, err);
     for (size_t i = 0; i < r->plan->nunits; i++)
         tsm_unit_find_readable(&r->plan->units[i], r->plan);
     find_spans(m, r, &spans);

@@ -59,6 +59,8 @@ static int begin_unit(struct tsm_sink *s, const struct tsm_series_head *head, st
     TSM_GROW(p->units, p->nunits + 1, p->capunits);
     p->units[p->nunits++] = (struct tsm_unit){
         .name = tsm_arena_str(&p->arena, head->name), .source = k->id, .nseries = 1};
+    if (head->ntags)
+        p->units[p->nunits - 1].shards = tsm_arena_str(&p->arena, head->tags[0].value);
     return TSM_OK;
 }
 

@@ -9,6 +9,7 @@
  *   states   a statement for each state; its number is that of the function, plus that of the
  *            source times the number of functions. Columns: see operator.h
  */
+#include "query/exec/conflict.h"
 #include "query/exec/question.h"
 #include "query/exec/source.h"
 
@@ -103,7 +104,8 @@ static int tell_rows(struct teller *k, struct tsm_err *err)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-static int tell_unit(struct teller *k, const struct tsm_unit *u, struct tsm_err *err)
+static int tell_unit(struct teller *k, const struct tsm_unit *u, struct tsm_str shards,
+                     struct tsm_err *err)
 {
     size_t n = u->nfields + u->ntags;
     struct tsm_str *names = tsm_arena_alloc(&k->a, (n + 1) * sizeof *names);
@@ -114,7 +116,9 @@ static int tell_unit(struct teller *k, const struct tsm_unit *u, struct tsm_err 
     }
     struct tsm_cells columns[] = {{.type = TSM_STRING, .v.s = names},
                                   {.type = TSM_INTEGER, .v.i = types}};
-    struct tsm_series_head head = {.name = u->name, .columns = k->heads, .ncolumns = 2};
+    struct tsm_tag tag = {TSM_STR("shards"), shards};
+    struct tsm_series_head head = {
+        .name = u->name, .tags = &tag, .ntags = shards.n != 0, .columns = k->heads, .ncolumns = 2};
     struct tsm_sink *s = k->sink;
     int code = s->statement_begin(s, u->source, err);
     if (!code)
@@ -147,9 +151,15 @@ static int tell_names(struct teller *k, struct tsm_err *err)
 {
     const struct tsm_plan *p = k->r->plan;
     int code = TSM_OK;
-    for (size_t i = 0; i < p->nunits && !code; i++)
-        if (i == 0 || !same_names(&p->units[i - 1], &p->units[i]))
-            code = tell_unit(k, &p->units[i], err);
+    struct tsm_buf shards = {0};
+    for (size_t i = 0; i < p->nunits && !code; i++) {
+        tsm_conflict_note_shard(&shards, &p->units[i]);
+        if (i + 1 < p->nunits && same_names(&p->units[i], &p->units[i + 1]))
+            continue;
+        code = tell_unit(k, &p->units[i], tsm_buf_view(&shards), err);
+        tsm_buf_reset(&shards);
+    }
+    tsm_buf_release(&shards);
     return code;
 }
 

@@ -63,6 +63,7 @@ struct tsm_unit {
     unsigned run;                  /* the same for the units of a run, and only for them */
     bool overlaps;                 /* its run has other units */
     unsigned machine;              /* which one has it, if several are asked */
+    struct tsm_str shards;         /* in which that machine has these types: exec/conflict.h */
     bool evicted;                  /* some files of the shard are in a pool */
     struct tsm_unit_field *fields; /* ascending by name */
     size_t nfields;

@@ -1,0 +1,94 @@
+/* query/exec/conflict.c: compares the units of a split measurement in pairs. */
+#include "query/exec/conflict.h"
+
+#include "base/bytes.h"
+#include "base/banned.h"
+
+enum { RANGE = 16 }; /* bytes: start and end */
+
+void tsm_conflict_note_shard(struct tsm_buf *shards, const struct tsm_unit *u)
+{
+    const struct tsm_database *db = u->shard ? u->shard->share.db : NULL;
+    const struct tsm_placement *p = db ? tsm_placement_find(db, u->name) : NULL;
+    uint8_t range[RANGE];
+    if (!p || !p->tag.n)
+        return;
+    tsm_put_be64(range, (uint64_t)u->shard->start);
+    tsm_put_be64(range + RANGE / 2, (uint64_t)u->shard->end);
+    tsm_buf_add(shards, range, RANGE);
+}
+
+static bool have_one_shard(struct tsm_str x, struct tsm_str y)
+{
+    for (size_t i = 0; i + RANGE <= x.n; i += RANGE)
+        for (size_t k = 0; k + RANGE <= y.n; k += RANGE)
+            if (memcmp(x.p + i, y.p + k, RANGE) == 0)
+                return true;
+    return false;
+}
+
+struct cast {
+    struct tsm_str name;
+    bool found;
+};
+
+static bool find_cast(void *cast, const struct tsm_expr *e)
+{
+    struct cast *c = cast;
+    if (e->kind == TSM_EXPR_VAR && e->u.var.type != TSM_DATA_UNKNOWN &&
+        e->u.var.type != TSM_DATA_ANY_FIELD && e->u.var.type != TSM_DATA_TAG &&
+        tsm_str_eq(e->u.var.name, c->name))
+        c->found = true;
+    return true;
+}
+
+static bool is_cast(const struct tsm_select *s, struct tsm_str name)
+{
+    struct cast c = {.name = name};
+    for (size_t i = 0; i < s->nfields; i++)
+        tsm_expr_walk(s->fields[i].expr, find_cast, &c);
+    if (s->condition)
+        tsm_expr_walk(s->condition, find_cast, &c);
+    return c.found;
+}
+
+/* Numbers are converted into each other. */
+static bool is_number(enum tsm_data_type t)
+{
+    return t != TSM_DATA_STRING && t != TSM_DATA_BOOLEAN;
+}
+
+static int compare(const struct tsm_run *r, const struct tsm_unit *x, const struct tsm_unit *y,
+                   struct tsm_err *err)
+{
+    for (size_t i = 0; i < r->plan->nfields; i++) {
+        struct tsm_str name = r->plan->fields[i].name;
+        const struct tsm_unit_field *a = tsm_unit_field_find(x, name),
+                                    *b = tsm_unit_field_find(y, name);
+        if (!a || !b || a->type == b->type || (is_number(a->type) && is_number(b->type)) ||
+            !have_one_shard(x->shards, y->shards) || is_cast(r->c->stmt, name))
+            continue;
+        return tsm_err_set(err, TSM_EQUERY,
+                           "field type conflict: field \"%.*s\" on measurement \"%.*s\" is type %s "
+                           "in one group and type %s in another: select one, as in \"%.*s\"::%s",
+                           (int)name.n, name.p, (int)x->name.n, x->name.p,
+                           tsm_data_type_name(a->type), tsm_data_type_name(b->type), (int)name.n,
+                           name.p, tsm_data_type_name(b->type));
+    }
+    return TSM_OK;
+}
+
+int tsm_conflict_check(const struct tsm_run *r, struct tsm_err *err)
+{
+    const struct tsm_plan *p = r->plan;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < p->nunits; i++)
+        for (size_t k = i + 1; k < p->nunits && p->units[i].shards.n && rc == TSM_OK; k++) {
+            const struct tsm_unit *x = &p->units[i], *y = &p->units[k];
+            if (x->source != y->source || !tsm_str_eq(x->name, y->name))
+                break;
+            if (x->machine != y->machine)
+                rc = compare(r, x, y, err);
+        }
+    return rc;
+}
