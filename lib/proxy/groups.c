@@ -233,6 +233,7 @@ static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct
     struct tsm_writing *writing = tsm_writing_new(true, w->any, w->done, w->ctx);
     struct tsm_buf name = {0};
     tsm_writing_set_terms(writing, &w->terms, &m->map);
+    tsm_writing_find_rounds(writing, db, w->rp, &w->points);
     tsm_parcel_database(&name, &m->map, db->name, db->created);
     for (size_t i = 0; i < atomic_load(&g->n); i++)
         tsm_writing_cut(writing, g->all[i]->lane.queue, tsm_buf_view(&name), w->rp, &w->points,

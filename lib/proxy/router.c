@@ -2,15 +2,15 @@
 #include "proxy/router.h"
 
 #include "base/alloc.h"
+#include "base/names.h"
 #include "meta/meta_rules.h"
 #include "base/banned.h"
 
-static void note_missing(struct tsm_routing *r, struct tsm_str name)
+static void note_missing(struct tsm_routing *r, struct tsm_name_set *seen, struct tsm_str name)
 {
     struct tsm_texts *l = &r->missing;
-    for (size_t i = 0; i < l->n; i++)
-        if (tsm_str_eq(l->items[i], name))
-            return;
+    if (tsm_name_set_add(seen, name, 0) < l->n)
+        return;
     TSM_META_ROOM(&r->arena, l->items, l->n, l->cap);
     l->items[l->n++] = tsm_arena_str(&r->arena, name);
 }
@@ -21,6 +21,7 @@ void tsm_route(const struct tsm_database *db, const struct tsm_points *points,
     struct tsm_str last = {0};
     const struct tsm_placement *p = NULL;
     struct tsm_tag_list tags = {0};
+    struct tsm_name_set seen = {0};
     TSM_GROW(out->groups, points->n + 1, out->cap);
     out->missing = (struct tsm_texts){0};
     out->closed = false;
@@ -30,13 +31,14 @@ void tsm_route(const struct tsm_database *db, const struct tsm_points *points,
             struct tsm_str plain = tsm_unescape(name, TSM_MEASUREMENT_SPECIALS, &out->arena);
             p = tsm_placement_find(db, plain);
             if (!p)
-                note_missing(out, plain);
+                note_missing(out, &seen, plain);
             last = name;
         }
         size_t slot = p ? tsm_placement_slot_of(p, key, &tags, &out->arena) : 0;
         out->groups[i] = p ? p->slots.items[slot] : 0;
         out->closed = out->closed || (p && p->closed >> slot & 1);
     }
+    tsm_name_set_release(&seen);
     tsm_tag_list_release(&tags);
 }
 

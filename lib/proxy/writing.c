@@ -10,20 +10,29 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "base/num.h"
+#include "base/time.h"
 #include "format/line.h"
+#include "meta/split_fields.h"
 #include "base/banned.h"
 
+enum { ROUNDS_MOST = 32 };
 enum { LOST_MOST = 10 }; /* names in an answer */
 
 struct part {
+    struct tsm_writing *writing;
     struct tsm_queue *queue;
     struct tsm_parcel *parcel;
+    size_t round;
+    bool failed;
 };
 
 struct tsm_writing {
     pthread_mutex_t mutex;
-    struct part *all; /* until they are sent */
-    size_t n, cap;
+    struct part *all;
+    size_t n, cap, unsent;
+    size_t ends[ROUNDS_MOST], pauses; /* between rounds: meta/split_fields.h */
+    size_t round;                     /* that is being cut; later: the first that is not sent */
+    enum tsm_queue_way way;
     size_t left; /* parts whose targets have not answered */
     size_t stored, spooled;
     bool any;   /* the spool is enough */
@@ -41,24 +50,39 @@ struct tsm_writing {
     void *ctx;
 };
 
-/* Notes the measurements of a part that was not stored. */
-static void note_lost(struct tsm_writing *w, const struct tsm_parcel *p)
+static void note_names(struct tsm_writing *w, const struct tsm_parcel *p, struct tsm_name_set *set)
 {
     struct tsm_points points = {0};
     tsm_parcel_parse(tsm_buf_view(&p->content), &points);
     for (size_t i = 0; i < points.n; i++) {
         struct tsm_str name = tsm_series_measurement(points.points[i].raw_key);
-        if (tsm_name_set_find(&w->lost, name, 0) == SIZE_MAX)
-            tsm_name_set_add(&w->lost, tsm_arena_str(&w->names, name), 0);
+        if (tsm_name_set_find(set, name, 0) == SIZE_MAX)
+            tsm_name_set_add(set, tsm_arena_str(&w->names, name), 0);
     }
     tsm_points_release(&points);
+}
+
+/* Finds the measurements of the parts that have failed. False: some of their points may be
+ * stored. */
+static bool find_lost(struct tsm_writing *w)
+{
+    struct tsm_name_set stored = {0};
+    bool whole = w->code != TSM_EUNKNOWN;
+    for (size_t i = 0; i < w->n; i++)
+        note_names(w, w->all[i].parcel,
+                   w->all[i].failed || w->all[i].round >= w->round ? &w->lost : &stored);
+    for (size_t i = 0; i < w->lost.n && whole; i++)
+        whole = tsm_name_set_find(&stored, w->lost.items[i].s, 0) == SIZE_MAX;
+    tsm_name_set_release(&stored);
+    return whole;
 }
 
 /* Some groups have their part, others do not. The client has to send all of it again. */
 static void tell_partial(struct tsm_writing *w)
 {
     struct tsm_buf text = {0};
-    tsm_buf_puts(&text, "partial write: no points were stored of ");
+    tsm_buf_puts(&text, find_lost(w) ? "partial write: no points were stored of "
+                                     : "partial write: points may be missing of ");
     for (size_t i = 0; i < w->lost.n && i < LOST_MOST; i++) {
         tsm_buf_puts(&text, i ? ", " : "");
         tsm_buf_str(&text, w->lost.items[i].s);
@@ -102,6 +126,9 @@ static void finish_write(struct tsm_writing *w)
         r.nlist = w->nlist;
     }
     w->done(w->ctx, &r);
+    for (size_t i = 0; i < w->n; i++)
+        tsm_parcel_unref(w->all[i].parcel);
+    tsm_free(w->all);
     tsm_free(w->list);
     tsm_buf_release(&w->message);
     tsm_buf_release(&w->cause);
@@ -111,17 +138,38 @@ static void finish_write(struct tsm_writing *w)
     tsm_free(w);
 }
 
+static void send_round(struct tsm_writing *w, tsm_delivered_fn *done)
+{
+    size_t round = SIZE_MAX, left = 0;
+    for (size_t i = 0; i < w->n; i++)
+        if (w->all[i].round >= w->round && w->all[i].round < round)
+            round = w->all[i].round;
+    w->round = round + 1;
+    for (size_t i = 0; i < w->n; i++)
+        left += w->all[i].round == round;
+    w->left = left;
+    w->unsent -= left;
+    for (size_t i = 0; left; i++) { /* w may be gone during the last one */
+        if (w->all[i].round != round)
+            continue;
+        left--;
+        struct tsm_parcel *p = tsm_parcel_ref(w->all[i].parcel);
+        tsm_queue_put(w->all[i].queue, w->way, p, done, &w->all[i]);
+        tsm_parcel_unref(p);
+    }
+}
+
 static void delivered(void *ctx, const struct tsm_delivered *d)
 {
-    struct tsm_writing *w = ctx;
+    struct part *part = ctx;
+    struct tsm_writing *w = part->writing;
     pthread_mutex_lock(&w->mutex);
     if (d->code != TSM_OK) {
         if (w->code == TSM_OK || d->code == TSM_EUNKNOWN)
             w->code = d->code;
         if (!w->message.len)
             tsm_buf_str(&w->message, d->message);
-        if (w->parts)
-            note_lost(w, d->parcel);
+        part->failed = true;
     } else if (d->spooled) {
         w->spooled++;
     } else {
@@ -137,7 +185,9 @@ static void delivered(void *ctx, const struct tsm_delivered *d)
         w->rejected = d->rejected > w->rejected ? d->rejected : w->rejected;
     bool last = --w->left == 0;
     pthread_mutex_unlock(&w->mutex);
-    if (last)
+    if (last && w->code == TSM_OK && w->unsent)
+        send_round(w, delivered);
+    else if (last)
         finish_write(w);
 }
 
@@ -196,7 +246,7 @@ struct tsm_writing *tsm_writing_new(bool parts, bool any, tsm_written_fn *done, 
 void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parcel *p)
 {
     TSM_GROW(w->all, w->n + 1, w->cap);
-    w->all[w->n++] = (struct part){q, tsm_parcel_ref(p)};
+    w->all[w->n++] = (struct part){w, q, tsm_parcel_ref(p), w->round, false};
 }
 
 void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,
@@ -209,11 +259,11 @@ void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms 
 
 /* An id must always stand for the same points in a group, or a repetition would lose some. So a
  * piece of a write has a sender of its own, and another one when the map divides differently. */
-static uint64_t sender_of_piece(const struct tsm_writing *w, size_t piece)
+static uint64_t sender_of_piece(const struct tsm_writing *w, size_t from, size_t to)
 {
-    char text[4 * TSM_NUM_MAX];
-    snprintf(text, sizeof text, "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%zu", w->terms.id.sender,
-             w->epoch, w->fence, piece);
+    char text[5 * TSM_NUM_MAX];
+    snprintf(text, sizeof text, "%" PRIu64 ".%" PRIu64 ".%" PRIu64 ".%zu.%zu", w->terms.id.sender,
+             w->epoch, w->fence, from, to);
     return XXH3_64bits(text, strlen(text)) | 1;
 }
 
@@ -226,18 +276,31 @@ static void note_places(struct tsm_parcel *p, const uint64_t *groups, uint64_t g
             p->places[n++] = (uint32_t)i + 1;
 }
 
+void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_database *db,
+                             struct tsm_str rp, const struct tsm_points *points)
+{
+    struct tsm_split_fields fields;
+    tsm_split_fields_find(db, rp, points, tsm_now(), &fields);
+    w->pauses = tsm_split_fields_rounds(&fields, points, w->ends, ROUNDS_MOST) - 1;
+    tsm_split_fields_release(&fields);
+}
+
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,
                      struct tsm_str rp, const struct tsm_points *points, const uint64_t *groups,
                      uint64_t group)
 {
-    for (size_t from = 0, piece = 0; from < points->n; piece++) {
+    struct tsm_points head = *points; /* up to the end of the round */
+    w->round = 0;
+    for (size_t from = 0; from < points->n;) {
+        w->round += w->round < w->pauses && from == w->ends[w->round];
+        head.n = w->round < w->pauses ? w->ends[w->round] : points->n;
         size_t first = from;
-        struct tsm_parcel *p = pack(db, rp, points, groups, group, &from, TSM_PARCEL_MOST);
+        struct tsm_parcel *p = pack(db, rp, &head, groups, group, &from, TSM_PARCEL_MOST);
         p->terms = w->terms;
         if (p->terms.id.sender)
             note_places(p, groups, group, first);
         if (p->terms.id.sender && p->points < points->n)
-            p->terms.id.sender = sender_of_piece(w, piece);
+            p->terms.id.sender = sender_of_piece(w, first, from);
         if (p->points)
             tsm_writing_add(w, q, p);
         tsm_parcel_unref(p);
@@ -246,12 +309,8 @@ void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str 
 
 void tsm_writing_send(struct tsm_writing *w, enum tsm_queue_way way)
 {
-    struct part *all = w->all;
-    size_t n = w->left = w->n;
-    w->all = NULL;
-    for (size_t i = 0; i < n; i++) { /* w may be gone after the last one */
-        tsm_queue_put(all[i].queue, way, all[i].parcel, delivered, w);
-        tsm_parcel_unref(all[i].parcel);
-    }
-    tsm_free(all);
+    w->way = way;
+    w->round = 0;
+    w->unsent = w->n;
+    send_round(w, delivered);
 }

@@ -15,6 +15,10 @@ void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms 
                            const struct tsm_group_map *map);
 /* A parcel for one target. */
 void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parcel *p);
+/* Before the points are cut: if they give two types to a field of a split measurement, they are
+ * sent in rounds, so that the first type wins. */
+void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_database *db,
+                             struct tsm_str rp, const struct tsm_points *points);
 /* The points, with groups (per point) only those of one group, as parcels of at most
  * TSM_PARCEL_MOST bytes, or one point. */
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,

@@ -344,8 +344,8 @@ static inline uint32_t find_column(struct tsm_memtable *m, struct tsm_slice *sl,
 
 /* ---- points ---------------------------------------------------------------------------------- */
 
-static void type_conflict(struct tsm_buf *cause, const struct tsm_field *f, struct tsm_str key,
-                          enum tsm_type known)
+void tsm_memtable_type_conflict(struct tsm_buf *cause, const struct tsm_field *f,
+                                struct tsm_str key, enum tsm_type known)
 {
     tsm_buf_puts(cause, "field type conflict: input field \"");
     tsm_buf_str(cause, f->name);
@@ -391,7 +391,7 @@ static bool check_new_field(const struct tsm_memtable_shard *shard, struct tsm_s
                                                            tsm_series_measurement(key), f->name);
     enum tsm_type known = def ? def->type : same->type;
     if (known != f->type)
-        type_conflict(cause, f, key, known);
+        tsm_memtable_type_conflict(cause, f, key, known);
     return known == f->type;
 }
 
@@ -419,7 +419,7 @@ static bool resolve(struct tsm_memtable *m, struct tsm_mem_series *s,
             expected = column + 1;
             enum tsm_type known = sl->columns[column].field->type;
             if (__builtin_expect(known != f->type, 0)) {
-                type_conflict(cause, f, key, known);
+                tsm_memtable_type_conflict(cause, f, key, known);
                 return false;
             }
         } else if (tsm_str_eq(f->name, TSM_STR("time"))) {

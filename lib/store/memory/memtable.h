@@ -162,4 +162,8 @@ struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t sha
 const struct tsm_slice_before *tsm_memtable_before(const struct tsm_mem_series *s, uint32_t shard,
                                                    uint32_t number);
 
+/* Appends influxd's cause for a field of a series key whose type is not the known one. */
+void tsm_memtable_type_conflict(struct tsm_buf *cause, const struct tsm_field *f,
+                                struct tsm_str key, enum tsm_type known);
+
 #endif
