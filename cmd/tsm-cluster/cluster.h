@@ -32,6 +32,8 @@ int tsm_cluster_status(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_lead(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_remove(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_replace(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_credentials(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_revoke(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_store(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_recover(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err);

@@ -62,6 +62,8 @@ static const struct tsm_program program = {
                "                 N of its 64 parts, when it is split\n"
                "forget GROUP [HEIR]\n"
                "                 the group is gone for good; HEIR has its data, out of a backup\n"
+               "credentials      the nodes and proxies that are enrolled\n"
+               "revoke ID        shut the holder of this credential out\n"
                "store add URL    use the store at http://HOST:PORT for finished files\n"
                "store remove URL\n"
                "                 no longer; other stores get its files first\n"
@@ -101,6 +103,8 @@ static const struct command {
     {"groups", 0, 0, tsm_cluster_groups},
     {"place", 1, 2, tsm_cluster_place},
     {"move", 2, 0, tsm_cluster_move},
+    {"credentials", 0, 0, tsm_cluster_credentials},
+    {"revoke", 1, 0, tsm_cluster_revoke},
     {"store", 2, 0, tsm_cluster_store},
     {"forget", 1, 2, tsm_cluster_forget},
 };

@@ -4,10 +4,13 @@
 #include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/time.h"
+#include "cli/login.h"
 #include "cli/running.h"
 #include "net/api/api.h"
+#include "net/client/credential.h"
 #include "net/http/listen.h"
 #include "net/page/page.h"
 #include "proxy/proxy.h"
@@ -23,7 +26,7 @@ enum {
 struct values {
     struct tsm_common common;
     const char *cluster, *backends, *peers, *bind, *tls_certificate, *tls_key, *jwt_secret,
-        *allow_origins, *page;
+        *allow_origins, *password_file, *page;
     bool auth, ping_auth, metrics_auth, log_requests;
     int64_t query_timeout, log_queries_after;
     uint64_t threads, max_connections, max_body, max_queries, query_memory, spool_size, drain_limit;
@@ -66,6 +69,7 @@ static const struct tsm_option options[] = {
      "bytes a second that a server gets out of the spool; 0: no limit (default 32M)", "0, 1K..",
      NULL, &opt.drain_limit},
     TSM_OPT_USER(&opt.common),
+    TSM_OPT_PASSWORD_FILE(&opt.password_file),
     {0, "jwt-secret", TSM_OPT_STRING, "TEXT",
      "accept JSON web tokens that are signed with this, and sign those for the servers", NULL,
      "TSM_JWT_SECRET", &opt.jwt_secret},
@@ -198,9 +202,7 @@ static struct tsm_proxy_options proxy_options(struct tsm_tasks *tasks)
         .cluster = tsm_given(opt.cluster),
         .backends = tsm_given(opt.backends),
         .peers = tsm_given(opt.peers),
-        .client = {.user = tsm_given(opt.common.user),
-                   .password = tsm_given(opt.common.user) ? getenv("TSM_PASSWORD") : NULL,
-                   .insecure = opt.common.insecure},
+        .client = {.insecure = opt.common.insecure},
         .jwt_secret = tsm_given(opt.jwt_secret),
         .spool_size = opt.spool_size,
         .drain_limit = opt.drain_limit,
@@ -240,9 +242,8 @@ static void serve(struct tsm_api *server, int argc, char **argv)
     const char *colon = strrchr(opt.bind, ':');
     if (!opt.common.quiet)
         say("ready on %.*s:%u, in front of %s", (int)(colon - opt.bind), opt.bind,
-            tsm_api_port(server), tsm_given(opt.cluster) ? opt.cluster : opt.backends);
-    if (tsm_given(opt.common.user) && !opt.auth)
-        say("without --auth everybody who reaches this address writes as user %s", opt.common.user);
+            tsm_api_port(server),
+            tsm_login_hide(&opt.common, tsm_given(opt.cluster) ? opt.cluster : opt.backends));
     tsm_running_notify("READY=1");
     tsm_running_wait(&running);
 }
@@ -265,6 +266,30 @@ static int lock_spool(struct tsm_lock *lock, struct tsm_err *err)
     return rc;
 }
 
+/* Finds the password and the credential. Plain servers may each have their own in the URL. */
+static int find_login(struct tsm_client_options *o, struct tsm_err *err)
+{
+    char host[256] = "";
+    bool alone;
+    const char *urls = tsm_given(opt.common.user) ? NULL : tsm_given(opt.cluster);
+    (void)gethostname(host, sizeof host - 1); /* it only labels the credential */
+    struct tsm_credential_options c = {
+        .fs = &tsm_fs_posix,
+        .dir = opt.common.data,
+        .holder = tsm_arena_printf(&opt.common.texts, "proxy %s on %s", opt.bind, host),
+        .log = log_line};
+    int rc = tsm_login_find(&opt.common, opt.password_file, urls, o, err);
+    if (rc == TSM_OK && tsm_given(opt.cluster))
+        rc = tsm_credential_open(&c, &o->credential, err);
+    if (rc != TSM_OK || opt.auth)
+        return rc;
+    if (o->user)
+        say("without --auth everybody who reaches this address writes as user %s", o->user);
+    else if (o->credential && tsm_credential_secret(o->credential, &alone).n)
+        say("without --auth everybody who reaches this address has the rights of its credential");
+    return TSM_OK;
+}
+
 static int run(int argc, char **argv, struct tsm_err *err)
 {
     struct tsm_lock lock = {0};
@@ -277,6 +302,8 @@ static int run(int argc, char **argv, struct tsm_err *err)
     atomic_store(&requests.limit, (size_t)(opt.common.memory / 4 * 3));
     tsm_watch_certificate(&certificate);
     int rc = tsm_listen_tcp(opt.bind, &http.tcp, err);
+    if (rc == TSM_OK)
+        rc = find_login(&o.client, err);
     if (rc == TSM_OK)
         rc = lock_spool(&lock, err);
     if (rc == TSM_OK)
@@ -292,6 +319,7 @@ static int run(int argc, char **argv, struct tsm_err *err)
         tsm_api_stop(server, GRACE_SECONDS * TSM_SEC);
     }
     tsm_proxy_close(proxy);
+    tsm_credential_close(o.client.credential);
     tsm_lock_release(&lock);
     tsm_tasks_free(tasks);
     return rc;

@@ -11,11 +11,13 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "cli/away.h"
+#include "cli/login.h"
 #include "cli/running.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node.h"
 #include "net/api/api.h"
 #include "net/backup/backup.h"
+#include "net/client/credential.h"
 #include "net/client/subscribers.h"
 #include "net/http/listen.h"
 #include "net/inlet/monitor.h"
@@ -41,7 +43,7 @@ struct values {
     struct tsm_common common;
     const char *role, *bind, *socket, *page, *backup_bind, *udp_bind, *udp_database, *address,
         *raft_bind, *cluster_key, *join, *map, *url, *raft_certificate, *raft_key, *raft_authority,
-        *tls_certificate, *tls_key, *jwt_secret, *allow_origins, *pool_keys;
+        *tls_certificate, *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file;
     bool auth, ping_auth, metrics_auth, log_requests, flush;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
         monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,
@@ -208,6 +210,10 @@ static const struct tsm_option options[] = {
      "with --map: where proxies and other groups reach this node (default: the host of "
      "--raft-address, the port of --bind)",
      NULL, NULL, &opt.url},
+    {'u', "user", TSM_OPT_STRING, "NAME",
+     "with --map: the administrator who enrols this node; the password is in $TSM_PASSWORD", NULL,
+     "TSM_USER", &opt.common.user},
+    TSM_OPT_PASSWORD_FILE(&opt.password_file),
     {0, "store-timeout", TSM_OPT_DURATION, "INTERVAL",
      "others get the files of a store that is silent for so long (default 10m)", "1s..", NULL,
      &opt.store_timeout},
@@ -335,6 +341,7 @@ static struct tsm_api_options api_options(void)
 static struct tsm_account requests;   /* of all of them */
 static struct tsm_identity *identity; /* NULL: it has no group */
 static struct tsm_away away;
+static struct tsm_credential *credential; /* NULL: there is no map */
 
 static void limit_requests(void)
 {
@@ -355,6 +362,23 @@ static struct addresses own_addresses(void)
     if (has_group() && a.raft != opt.address && !opt.common.quiet)
         say("members are told to call %s; --raft-address HOST:PORT sets another address", a.raft);
     return a;
+}
+
+static int find_login(struct tsm_data_node_options *o, struct tsm_err *err)
+{
+    struct tsm_credential_options c = {
+        .fs = &tsm_fs_posix,
+        .dir = opt.common.data,
+        .holder = tsm_arena_printf(&opt.common.texts, "node %s",
+                                   tsm_login_hide(&opt.common, o->url)),
+        .log = log_line};
+    int rc = tsm_login_find(&opt.common, opt.password_file, opt.map, &o->client, err);
+    if (rc == TSM_OK && o->client.user && !opt.auth)
+        say("without --auth everybody who reaches this node acts as user %s", o->client.user);
+    if (rc == TSM_OK)
+        rc = tsm_credential_open(&c, &credential, err);
+    o->client.credential = credential;
+    return rc;
 }
 
 static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
@@ -471,10 +495,12 @@ static int become_owner(const char *dir, struct tsm_err *err)
     return rc;
 }
 
-static int open_node(const struct tsm_data_node_options *o, struct tsm_data_node **node,
+static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **node,
                      struct tsm_err *err)
 {
-    int rc = become_owner(o->dir, err);
+    int rc = o->map ? find_login(o, err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = become_owner(o->dir, err);
     return rc == TSM_OK ? tsm_data_node_open(o, node, err) : rc;
 }
 
@@ -518,8 +544,13 @@ static struct tsm_backup *start_backup(struct tsm_service *service)
         .fs = &tsm_fs_posix, .dir = opt.common.data, .service = service, .log = log_line};
     if (!*opt.backup_bind || strcmp(opt.backup_bind, "none") == 0)
         return NULL;
-    if (tsm_listen_tcp(opt.backup_bind, &o.fd, &err) == TSM_OK)
+    if (tsm_listen_tcp(opt.backup_bind, &o.fd, &err) == TSM_OK) {
+        if (opt.auth && !tsm_listening_on_loopback(o.fd))
+            say("warning: --auth does not protect the backup port %s: whoever reaches it can read "
+                "all data; use --backup-bind 127.0.0.1:8088 or none",
+                opt.backup_bind);
         return tsm_backup_start(&o);
+    }
     if (!opt.common.quiet)
         say("no port for influxd backup: %s", err.msg);
     return NULL;
@@ -684,6 +715,7 @@ int main(int argc, char **argv)
     tsm_away_start(&away, opt.common.data, opt.common.pool_cache);
     int status = is_store() ? run_store(argc, argv) : opt.flush ? flush() : run(argc, argv);
     tsm_away_end(&away);
+    tsm_credential_close(credential);
     tsm_identity_free(identity);
     return status;
 }

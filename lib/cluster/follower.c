@@ -12,6 +12,9 @@
 #include "cluster/successor.h"
 #include "meta/succession.h"
 #include "net/client/target.h"
+#include "cluster/trust.h"
+#include "meta/meta_credentials.h"
+#include "net/api/freshness.h"
 #include "base/banned.h"
 
 enum {
@@ -33,9 +36,11 @@ struct tsm_follower {
     char *map;                /* members of the first group */
     struct tsm_job thread;
     atomic_bool known, first_group; /* whether the first group has told that it is this one */
-    pthread_mutex_t asking;         /* one after the other */
-    uint64_t moving;     /* the oldest move that holds points: struct tsm_placement.move */
-    int64_t moves_since; /* monotonic */
+    atomic_bool probed;             /* by tsm_node_find_first() */
+    struct tsm_freshness users;
+    pthread_mutex_t asking; /* one after the other */
+    uint64_t moving;        /* the oldest move that holds points: struct tsm_placement.move */
+    int64_t moves_since;    /* monotonic */
 };
 
 static uint64_t group_of(const struct tsm_data_node *n)
@@ -57,10 +62,10 @@ static uint64_t own_id(const struct tsm_data_node *n)
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-/* TSM_EQUERY: the first group refuses it. */
+/* TSM_EQUERY: the first group refuses it. heard: NULL, unless it asks for the users. */
 static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                 const struct tsm_client_parameter *parameters, size_t n, struct tsm_buf *answer,
-                struct tsm_err *err)
+                enum tsm_reply *heard, struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_target_answer a = {0};
@@ -70,7 +75,11 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                                    .body = body,
                                    .take = tsm_client_collect,
                                    .ctx = answer};
+    if (heard)
+        r.hurry = TSM_FRESHNESS_HURRY;
     int rc = tsm_target_change(f->first, &r, &a, err);
+    if (heard && rc == TSM_OK && (a.status == 400 || a.status == 401 || a.status == 403))
+        *heard = TSM_REPLY_REFUSAL;
     if (rc == TSM_OK && a.status / 100 != 2)
         rc = tsm_err_set(err,
                          a.status == 400   ? TSM_EQUERY
@@ -79,7 +88,8 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                                            : TSM_EBUSY,
                          "%.*s", (int)a.text.len, (const char *)a.text.data);
     if (rc != TSM_OK && rc != TSM_EQUERY)
-        tsm_err_wrap(err, rc, "the first group does not answer");
+        tsm_err_wrap(err, rc, "the first group %s",
+                     a.status == 401 || a.status == 403 ? "refuses this node" : "does not answer");
     tsm_target_answer_release(&a);
     tsm_account_enter(account);
     return rc;
@@ -88,7 +98,7 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
 /* Asks for the map; the answer is empty when this node has the newest one. TSM_EMOVED: the first
  * group wants `own`, this node's meta.db. */
 static int ask(struct tsm_follower *f, struct tsm_str own, struct tsm_buf *answer,
-               struct tsm_err *err)
+               enum tsm_reply *heard, struct tsm_err *err)
 {
     struct tsm_data_node *n = f->node;
     const struct tsm_meta *m;
@@ -112,7 +122,7 @@ static int ask(struct tsm_follower *f, struct tsm_str own, struct tsm_buf *answe
         e.free = 0;
     tsm_map_edit_encode(&e, &body);
     const struct tsm_client_parameter parameter = {"known", tsm_str_of(known)};
-    rc = post(f, "/cluster/map", tsm_buf_view(&body), &parameter, 1, answer, err);
+    rc = post(f, "/cluster/map", tsm_buf_view(&body), &parameter, 1, answer, heard, err);
     tsm_buf_release(&body);
     return rc;
 }
@@ -163,25 +173,68 @@ static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struc
     return rc;
 }
 
+/* Whether the answer of the first group changes nobody's login. */
+static bool has_same_users(struct tsm_data_node *n, const struct tsm_buf *answer)
+{
+    const struct tsm_meta *own = NULL;
+    struct tsm_meta m;
+    if (answer->len <= 1 || tsm_meta_decode(answer->data, answer->len, &m, NULL) != TSM_OK)
+        return answer->len <= 1;
+    bool same = tsm_engine_meta(n->engine, &own, NULL) == TSM_OK && tsm_meta_same_logins(own, &m);
+    tsm_meta_unref(own);
+    tsm_meta_release(&m);
+    return same;
+}
+
+/* A member of the first group knows that without a login: it has to create the first user, and to
+ * reset a lost password. */
+static int probe(struct tsm_follower *f, struct tsm_err *err)
+{
+    bool first = false;
+    if (!group_of(f->node))
+        return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
+    if (atomic_load(&f->probed))
+        return TSM_OK;
+    tsm_freshness_ask(&f->users);
+    int rc = tsm_node_find_first(f->node, group_of(f->node), f->first, &first, err);
+    if (first)
+        rc = tsm_node_check_founder(f->node, f->map, err);
+    if (first && rc == TSM_OK) {
+        atomic_store(&f->first_group, true);
+        atomic_store(&f->users.original, true);
+    }
+    if (rc == TSM_OK)
+        atomic_store(&f->probed, true);
+    else
+        tsm_freshness_hear(&f->users, TSM_REPLY_NOTHING);
+    return rc;
+}
+
 static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
 {
     struct tsm_buf answer = {0}, own = {0};
-    if (!group_of(f->node))
-        return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
+    enum tsm_reply heard = TSM_REPLY_NOTHING;
     pthread_mutex_lock(&f->asking);
-    int rc = ask(f, TSM_STR(""), &answer, err);
+    tsm_freshness_ask(&f->users);
+    int rc = ask(f, TSM_STR(""), &answer, &heard, err);
     if (rc == TSM_EMOVED && (rc = tsm_successor_tell(f->node, &own, err)) == TSM_OK)
-        rc = ask(f, tsm_buf_view(&own), &answer, err);
+        rc = ask(f, tsm_buf_view(&own), &answer, &heard, err);
     tsm_buf_release(&own);
+    if (rc == TSM_OK)
+        heard = has_same_users(f->node, &answer) ? TSM_REPLY_SAME : TSM_REPLY_NEWS;
+    tsm_freshness_hear(&f->users, heard);
     if (rc == TSM_EQUERY || rc == TSM_EMOVED)
         rc = tsm_err_wrap(err, TSM_EBUSY, "the first group refuses this node");
     /* The first group answers its own members with one byte. */
     if (rc == TSM_OK) {
         atomic_store(&f->first_group, answer.len == 1);
+        atomic_store(&f->users.original, answer.len == 1);
         atomic_store(&f->known, true);
     }
     if (rc == TSM_OK && answer.len > 1 && propose)
         rc = take_over(f, &answer, err);
+    if (rc == TSM_OK && propose)
+        tsm_freshness_hear(&f->users, TSM_REPLY_SAME);
     pthread_mutex_unlock(&f->asking);
     tsm_buf_release(&answer);
     return rc;
@@ -189,27 +242,15 @@ static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
 
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err)
 {
-    return tsm_follower_is_elsewhere(f) ? look(f, true, err) : TSM_OK;
-}
-
-/* A change goes on with the rights of --map. The admins that a group had before it came to the
- * cluster must not get those. */
-static int check_users(struct tsm_follower *f, struct tsm_err *err)
-{
-    int rc = tsm_follower_catch_up(f, err);
-    if (rc == TSM_OK && tsm_follower_is_elsewhere(f))
-        rc = tsm_err_set(err, TSM_EBUSY,
-                         "this node has just got the users of the cluster: try again");
-    return rc;
+    int rc = f ? probe(f, err) : TSM_OK;
+    return rc == TSM_OK && tsm_follower_is_elsewhere(f) ? look(f, true, err) : rc;
 }
 
 static int forward(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err)
 {
     struct tsm_buf body = {0}, answer = {0};
     tsm_change_encode(c, &body);
-    int rc = c->own_users ? check_users(f, err) : TSM_OK;
-    if (rc == TSM_OK)
-        rc = post(f, "/cluster/change", tsm_buf_view(&body), NULL, 0, &answer, err);
+    int rc = post(f, "/cluster/change", tsm_buf_view(&body), NULL, 0, &answer, NULL, err);
     tsm_buf_release(&body);
     tsm_buf_release(&answer);
     return rc == TSM_OK ? tsm_follower_catch_up(f, err) : rc;
@@ -218,8 +259,11 @@ static int forward(struct tsm_follower *f, const struct tsm_change *c, struct ts
 int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err)
 {
     struct tsm_data_node *n = node;
-    if (tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(c))
-        return forward(n->follower, c, err);
+    if (tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(c)) {
+        int rc = probe(n->follower, err);
+        if (rc != TSM_OK || tsm_follower_is_elsewhere(n->follower))
+            return rc == TSM_OK ? forward(n->follower, c, err) : rc;
+    }
     return tsm_node_propose_change(n, c, err);
 }
 
@@ -227,7 +271,7 @@ static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *er
 {
     struct tsm_buf body = {0}, answer = {0};
     tsm_map_edit_encode(e, &body);
-    int rc = post(ctx, "/cluster/map", tsm_buf_view(&body), NULL, 0, &answer, err);
+    int rc = post(ctx, "/cluster/map", tsm_buf_view(&body), NULL, 0, &answer, NULL, err);
     tsm_buf_release(&body);
     tsm_buf_release(&answer);
     return rc;
@@ -340,7 +384,11 @@ static void *run(void *arg)
     bool told = false;
     do {
         struct tsm_err err = {0};
-        int rc = look(f, tsm_node_leads(f->node), &err);
+        int rc = probe(f, &err);
+        if (rc == TSM_OK)
+            rc = look(f, tsm_node_leads(f->node), &err);
+        if (!atomic_load(&f->users.silent))
+            tsm_node_keep_credential(f->node, tsm_follower_is_elsewhere(f) ? f->first : NULL);
         if (rc == TSM_OK && atomic_load(&f->first_group))
             rc = tsm_node_check_current(f->node, &err);
         if (rc == TSM_OK) {
@@ -353,7 +401,8 @@ static void *run(void *arg)
             tsm_node_say(f->node, "%s; asking again", err.msg);
             told = true;
         }
-    } while (tsm_job_wait(&f->thread, (atomic_load(&f->known) ? LOOK_MS : SOON_MS) * TSM_MSEC));
+    } while (
+        tsm_job_wait(&f->thread, (atomic_load(&f->known) || told ? LOOK_MS : SOON_MS) * TSM_MSEC));
     return NULL;
 }
 
@@ -361,7 +410,8 @@ int tsm_follower_open(struct tsm_data_node *n, const struct tsm_data_node_option
                       struct tsm_follower **out, struct tsm_err *err)
 {
     struct tsm_follower *f = tsm_calloc(1, sizeof *f);
-    struct tsm_client_options client = {0};
+    struct tsm_client_options client = tsm_node_client(n);
+    const struct tsm_meta *m;
     f->node = n;
     f->url = tsm_strdup(opt->url);
     f->map = tsm_strdup(opt->map);
@@ -370,8 +420,14 @@ int tsm_follower_open(struct tsm_data_node *n, const struct tsm_data_node_option
     client.timeout = client.connect_timeout = TIMEOUT_SECONDS * TSM_SEC;
     int rc = tsm_target_new(tsm_str_of(opt->map), &client, NULL, &f->first, err);
     *out = f;
+    if (rc == TSM_OK)
+        rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
+    /* Users from before the group came to the cluster have no rights in it. */
+    atomic_store(&f->users.unusable, !m->map.version);
+    tsm_meta_unref(m);
+    n->service.freshness = &f->users;
     return tsm_job_start(&f->thread, run, f, err);
 }
 

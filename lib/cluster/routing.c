@@ -189,9 +189,6 @@ static int backend_change(void *node, const struct tsm_change *c, struct tsm_err
     struct tsm_data_node *n = node;
     if (!tsm_node_change_is_own(c))
         return n->backend.change(n, c, err);
-    if (c->own_users) /* the login is older than the map */
-        return tsm_err_set(err, TSM_EBUSY,
-                           "this node has just got the users of the cluster: try again");
     return tsm_proxy_groups_change(groups_of(n), c, err);
 }
 

@@ -29,7 +29,8 @@ enum {
     DATA_MAX_NODE = 7,
     DATA_MAX_GROUP = 8,
     DATA_MAX_SHARD = 9,
-    DATA_STORE = 30, /* ours, as the next one */
+    DATA_CREDENTIAL = 25, /* ours, as the next ones */
+    DATA_STORE = 30,
     DATA_MAP = 31,
 
     DATABASE_NAME = 1,
@@ -428,7 +429,7 @@ static int decode_data(struct decoder *d, struct tsm_str bytes)
                              BIT(DATA_MAX_NODE) | BIT(DATA_MAX_GROUP) | BIT(DATA_MAX_SHARD);
     while ((rc = next_field(&msg, varints,
                             BIT(DATA_DATABASE) | BIT(DATA_USER) | BIT(DATA_STORE) |
-                                BIT(DATA_MAP))) > 0) {
+                                BIT(DATA_CREDENTIAL) | BIT(DATA_MAP))) > 0) {
         switch (msg.f.number) {
         case DATA_DATABASE:
             TSM_META_ROOM(&m->arena, m->databases, m->ndatabases, m->capdatabases);
@@ -439,6 +440,12 @@ static int decode_data(struct decoder *d, struct tsm_str bytes)
             TSM_META_ROOM(&m->arena, m->users, m->nusers, m->capusers);
             m->users[m->nusers] = (struct tsm_user){0};
             rc = decode_user(d, msg.f.bytes, &m->users[m->nusers++]);
+            break;
+        case DATA_CREDENTIAL:
+            TSM_META_ROOM(&m->arena, m->credentials.items, m->credentials.n, m->credentials.cap);
+            if (!tsm_credential_entry_decode(msg.f.bytes, &m->arena,
+                                             &m->credentials.items[m->credentials.n++]))
+                rc = corrupt(d, msg.f.bytes.p, "credential", "is malformed");
             break;
         case DATA_STORE:
             TSM_META_ROOM(&m->arena, m->stores.items, m->stores.n, m->stores.cap);
@@ -680,6 +687,11 @@ void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
     tsm_pb_put_varint(out, DATA_MAX_NODE, m->max_node_id);
     tsm_pb_put_varint(out, DATA_MAX_GROUP, m->max_shard_group_id);
     tsm_pb_put_varint(out, DATA_MAX_SHARD, m->max_shard_id);
+    for (size_t i = 0; i < m->credentials.n; i++) {
+        tsm_buf_reset(&part);
+        tsm_credential_entry_encode(&m->credentials.items[i], &part);
+        tsm_pb_put_bytes(out, DATA_CREDENTIAL, tsm_buf_view(&part));
+    }
     for (size_t i = 0; i < m->stores.n; i++) {
         tsm_buf_reset(&part);
         tsm_store_entry_encode(&m->stores.items[i], &part);

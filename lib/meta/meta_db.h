@@ -113,6 +113,7 @@ struct tsm_meta {
     struct tsm_group_map map;             /* of a cluster with several groups */
     struct tsm_shared_placements *shared; /* owns the placements, unless it is NULL */
     struct tsm_store_entries stores;
+    struct tsm_credential_entries credentials;
     struct tsm_str unknown;
 };
 

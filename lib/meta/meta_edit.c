@@ -4,6 +4,7 @@
 #include "meta/succession.h"
 
 #include "meta/placements.h"
+#include "meta/meta_credentials.h"
 #include "base/banned.h"
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -288,6 +289,13 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
 {
     if (e->kind == TSM_MAP_STORE)
         return edit_store(m, e, err);
+    if (e->kind == TSM_MAP_CREDENTIAL) { /* as a change of users, it needs no map */
+        int refused = tsm_meta_edit_credential(m, e, now, err);
+        /* A restored first group must not seem to have a newer map than the others. */
+        if (!refused && (!m->map.keeper || m->map.keeper == e->group))
+            tsm_meta_map_changed(m, now, index);
+        return refused;
+    }
     if (e->kind == TSM_MAP_KEEP)
         return tsm_succession_step(m, e, now, index, err);
     size_t groups = m->map.ngroups;

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "meta/placements.h"
+#include "meta/meta_credentials.h"
 #include "base/banned.h"
 
 static bool was_dropped(const struct tsm_meta *first, uint64_t created)
@@ -157,6 +158,7 @@ void tsm_meta_follow(struct tsm_meta *m, const struct tsm_meta *first, uint64_t 
         take_database(m, &first->databases[i]);
     tsm_placements_tally(m);
     take_users(m, first);
+    tsm_meta_take_credentials(m, first);
     const struct tsm_group_map own = m->map;
     tsm_group_map_encode(&first->map, &map); /* a copy whose texts are in this arena */
     tsm_group_map_decode(tsm_arena_str(&m->arena, tsm_buf_view(&map)), &m->arena, &m->map);

@@ -14,6 +14,7 @@
 #include "base/num.h"
 #include "base/protobuf.h"
 #include "meta/meta_rules.h"
+#include "meta/meta_credentials.h"
 #include "base/banned.h"
 
 /* ---- messages -------------------------------------------------------------------------------- */
@@ -238,6 +239,26 @@ bool tsm_store_entry_decode(struct tsm_str bytes, struct tsm_arena *a, struct ts
     return decode(bytes, a, s, store_fields, COUNT(store_fields)) && s->url.n && s->state;
 }
 
+static const struct field credential_fields[] = {
+    {1, TEXT, offsetof(struct tsm_credential_entry, hash)},
+    {2, TEXT, offsetof(struct tsm_credential_entry, holder)},
+    {3, NUMBER, offsetof(struct tsm_credential_entry, enrolled)},
+    {4, NUMBER, offsetof(struct tsm_credential_entry, revoked)},
+};
+
+void tsm_credential_entry_encode(const struct tsm_credential_entry *c, struct tsm_buf *out)
+{
+    encode(c, credential_fields, COUNT(credential_fields), out);
+}
+
+bool tsm_credential_entry_decode(struct tsm_str bytes, struct tsm_arena *a,
+                                 struct tsm_credential_entry *c)
+{
+    *c = (struct tsm_credential_entry){0};
+    return decode(bytes, a, c, credential_fields, COUNT(credential_fields)) &&
+           c->hash.n == TSM_CREDENTIAL_HASH && c->holder.n;
+}
+
 void tsm_placement_encode(const struct tsm_placement *p, struct tsm_buf *out)
 {
     encode(p, placement_fields, COUNT(placement_fields), out);
@@ -274,6 +295,8 @@ static const struct field edit_fields[] = {
     {15, NUMBER, offsetof(struct edit_message, e.move)},
     {16, NUMBER, offsetof(struct edit_message, e.level)},
     {20, NUMBER, offsetof(struct edit_message, e.cluster)},
+    {25, TEXT, offsetof(struct edit_message, e.hash)},
+    {26, TEXT, offsetof(struct edit_message, e.holder)},
     {21, NUMBER, offsetof(struct edit_message, e.origin)},
     {22, NUMBER, offsetof(struct edit_message, e.heir_of)},
     {30, NUMBERS, offsetof(struct edit_message, e.owners)},
@@ -296,7 +319,7 @@ int tsm_map_edit_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_ma
 {
     struct edit_message m = {0};
     if (!decode(bytes, a, &m, edit_fields, COUNT(edit_fields)) || m.kind < TSM_MAP_MEMBER ||
-        m.kind > TSM_MAP_DRAIN)
+        m.kind > TSM_MAP_CREDENTIAL)
         return tsm_err_set(err, TSM_ECORRUPT, "a change of the map is malformed");
     *e = m.e;
     e->kind = (enum tsm_map_edit_kind)m.kind;

@@ -101,6 +101,16 @@ struct tsm_store_entries { /* in an arena */
     size_t n, cap;
 };
 
+struct tsm_credential_entry { /* meta/meta_credentials.h */
+    struct tsm_str hash, holder;
+    uint64_t enrolled, revoked; /* times; revoked 0: it is valid */
+};
+
+struct tsm_credential_entries { /* in an arena */
+    struct tsm_credential_entry *items;
+    size_t n, cap;
+};
+
 /* An unfinished move; all 0 below level 3. Slots have a bit each. */
 struct tsm_transit {
     uint64_t to, slots; /* these slots go to this group */
@@ -187,11 +197,12 @@ enum tsm_map_edit_kind {
     /* Measurements that have no group yet get the one with the most room, or `group`: it has points
      * of them already. Without any: `group` has told all that it has */
     TSM_MAP_PLACE,
-    TSM_MAP_SET,    /* a measurement belongs to these groups from now on */
-    TSM_MAP_FOLLOW, /* for other groups: takes over databases, policies, users and the map */
-    TSM_MAP_STORE,  /* a store gets this state; 0: it goes from the list */
-    TSM_MAP_KEEP,   /* a step of meta/succession.h by `group`, if the keeper is still `after` */
-    TSM_MAP_DRAIN,  /* `draining` of the group with the number `group` becomes `state` */
+    TSM_MAP_SET,        /* a measurement belongs to these groups from now on */
+    TSM_MAP_FOLLOW,     /* for other groups: takes over databases, policies, users and the map */
+    TSM_MAP_STORE,      /* a store gets this state; 0: it goes from the list */
+    TSM_MAP_KEEP,       /* a step of meta/succession.h by `group`, if the keeper is still `after` */
+    TSM_MAP_DRAIN,      /* `draining` of the group with the number `group` becomes `state` */
+    TSM_MAP_CREDENTIAL, /* state 1: `hash` is enrolled for `holder`; 0: it is revoked */
 };
 
 struct tsm_map_edit {
@@ -219,6 +230,7 @@ struct tsm_map_edit {
     struct tsm_numbers owners;
     struct tsm_texts databases;
     uint64_t reaches;
+    struct tsm_str hash, holder; /* CREDENTIAL */
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out);
@@ -243,6 +255,9 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out);
 bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_group_map *map);
 void tsm_store_entry_encode(const struct tsm_store_entry *s, struct tsm_buf *out);
 bool tsm_store_entry_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_store_entry *s);
+void tsm_credential_entry_encode(const struct tsm_credential_entry *c, struct tsm_buf *out);
+bool tsm_credential_entry_decode(struct tsm_str bytes, struct tsm_arena *a,
+                                 struct tsm_credential_entry *c);
 void tsm_placement_encode(const struct tsm_placement *p, struct tsm_buf *out);
 bool tsm_placement_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_placement *p);
 

@@ -28,6 +28,7 @@ struct tsm_catalog {
     struct tsm_err cause;
     pthread_mutex_t mutex;
     const struct tsm_meta *meta; /* NULL: nobody has answered yet */
+    struct tsm_freshness users;
     char why[256];
     struct tsm_buf saved; /* the content of the file; by who asks */
 };
@@ -58,8 +59,11 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct ts
         tsm_map_version_print(&old->map, known);
     struct tsm_client_parameter parameters[] = {{"consistency", TSM_STR("strong")},
                                                 {"known", tsm_str_of(known)}};
-    struct tsm_client_request r = {
-        .path = "/cluster/meta", .parameters = parameters, .nparameters = 2, .get = true};
+    struct tsm_client_request r = {.path = "/cluster/meta",
+                                   .parameters = parameters,
+                                   .nparameters = 2,
+                                   .get = true,
+                                   .hurry = TSM_FRESHNESS_HURRY};
     struct tsm_buf body = {0};
     int rc = ask(t, &r, &body, err);
     *same = rc == TSM_OK && old && !body.len;
@@ -300,6 +304,7 @@ static int ask_server(void *asked, struct tsm_target *t, struct tsm_err *err)
 static int refresh(struct tsm_catalog *c, struct tsm_err *err)
 {
     struct asked a = {.c = c};
+    tsm_freshness_ask(&c->users);
     int rc = tsm_servers_ask(c->opt.servers, 0, ask_server, &a, err);
     bool news = rc == TSM_OK && !a.same;
     if (news) {
@@ -314,6 +319,9 @@ static int refresh(struct tsm_catalog *c, struct tsm_err *err)
         memcpy(c->why, err->msg, sizeof c->why - 1);
     }
     pthread_mutex_unlock(&c->mutex);
+    tsm_freshness_hear(&c->users, rc == TSM_OK        ? TSM_REPLY_SAME
+                                  : rc == TSM_EACCESS ? TSM_REPLY_REFUSAL
+                                                      : TSM_REPLY_NOTHING);
     return rc;
 }
 
@@ -339,6 +347,21 @@ int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err)
     return rc;
 }
 
+const struct tsm_freshness *tsm_catalog_freshness(const struct tsm_catalog *c)
+{
+    return &c->users;
+}
+
+static void keep_credential(struct tsm_catalog *c)
+{
+    const struct tsm_meta *m;
+    if (c->opt.plain || c->opt.node || atomic_load(&c->users.silent) ||
+        tsm_catalog_get(c, &m, NULL) != TSM_OK)
+        return;
+    tsm_target_keep_credential(c->opt.servers->lanes[0].target, m);
+    tsm_meta_unref(m);
+}
+
 static void *run(void *catalog)
 {
     struct tsm_catalog *c = catalog;
@@ -349,6 +372,7 @@ static void *run(void *catalog)
         if (rc != TSM_OK && !told)
             c->opt.log(c->opt.log_ctx, err.msg);
         told = rc != TSM_OK;
+        keep_credential(c);
         pthread_mutex_lock(&c->mutex);
         slow = c->opt.plain && c->meta;
         pthread_mutex_unlock(&c->mutex);

@@ -10,6 +10,7 @@
 #define TSM_PROXY_CATALOG_H
 
 #include "meta/meta_db.h"
+#include "net/api/freshness.h"
 #include "proxy/servers.h"
 
 struct tsm_catalog_options {
@@ -32,6 +33,8 @@ void tsm_catalog_close(struct tsm_catalog *c); /* NULL is allowed */
 int tsm_catalog_get(struct tsm_catalog *c, const struct tsm_meta **m, struct tsm_err *err);
 /* Asks now, with all that was acknowledged before. After a failure everything is as before. */
 int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err);
+
+const struct tsm_freshness *tsm_catalog_freshness(const struct tsm_catalog *c);
 
 /* Asks one server what it has. */
 int tsm_catalog_ask(struct tsm_target *t, bool plain, struct tsm_meta *m, struct tsm_err *err);

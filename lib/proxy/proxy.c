@@ -591,6 +591,8 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
     if (rc == TSM_OK)
         rc = tsm_catalog_open(&catalog, &p->catalog, err);
     if (rc == TSM_OK && !p->plain)
+        p->service.freshness = tsm_catalog_freshness(p->catalog);
+    if (rc == TSM_OK && !p->plain)
         rc = tsm_proxy_groups_open(&p->opt, &p->stop, &p->servers.lanes[0], p->catalog, &p->groups,
                                    err);
     tsm_buf_release(&path);

@@ -161,7 +161,6 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         (void)tsm_continuous_repeated(q->meta, &st->u.continuous, c.text, &rounded);
     if (rc == TSM_OK) {
         tsm_query_ctx_forget(q);
-        c.own_users = opt->own_users;
         rc = q->backend->change(q->backend->ctx, &c, err);
     }
     if (rc == TSM_OK && rounded)

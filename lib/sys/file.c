@@ -257,13 +257,18 @@ int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, st
     return r;
 }
 
-int tsm_fs_write_file(const struct tsm_fs *fs, const char *path, struct tsm_str bytes,
-                      struct tsm_err *err)
+static int write_whole(const struct tsm_fs *fs, const char *path, struct tsm_str bytes, bool secret,
+                       struct tsm_err *err)
 {
     struct tsm_buf tmp = {0};
     tsm_buf_printf(&tmp, "%s.tmp", path);
     struct tsm_file f;
-    int r = tsm_file_create(fs, tsm_buf_cstr(&tmp), &f, err);
+    const char *name = tsm_buf_cstr(&tmp);
+    if (secret) /* a file that is there would keep its mode; the open fails if it stays */
+        (void)fs->unlink(fs->ctx, name);
+    int r = secret ? begin(fs, name, tsm_fs_open_secret(fs, name, O_WRONLY | O_CREAT | O_EXCL), &f,
+                           err)
+                   : tsm_file_create(fs, name, &f, err);
     tsm_buf_release(&tmp);
     if (r == TSM_OK)
         r = tsm_file_write(&f, bytes.p, bytes.n, err);
@@ -271,6 +276,18 @@ int tsm_fs_write_file(const struct tsm_fs *fs, const char *path, struct tsm_str 
         return tsm_file_install(&f, path, err);
     tsm_file_abandon(&f);
     return r;
+}
+
+int tsm_fs_write_file(const struct tsm_fs *fs, const char *path, struct tsm_str bytes,
+                      struct tsm_err *err)
+{
+    return write_whole(fs, path, bytes, false, err);
+}
+
+int tsm_fs_write_secret(const struct tsm_fs *fs, const char *path, struct tsm_str bytes,
+                        struct tsm_err *err)
+{
+    return write_whole(fs, path, bytes, true, err);
 }
 
 static int copy_content(const struct tsm_fs *fs, const char *from, struct tsm_file *to,

@@ -153,6 +153,9 @@ int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, st
 /* Writes bytes to path + ".tmp", fsyncs, renames to path, fsyncs the directory. */
 int tsm_fs_write_file(const struct tsm_fs *fs, const char *path, struct tsm_str bytes,
                       struct tsm_err *err);
+/* The same for a file that only its owner may read. */
+int tsm_fs_write_secret(const struct tsm_fs *fs, const char *path, struct tsm_str bytes,
+                        struct tsm_err *err);
 /* Makes `to` a hard link to `from`, or a copy where there can be no link: on another disk, or on a
  * file system without links. `to` is complete or missing. The caller fsyncs its directory. */
 int tsm_fs_link_or_copy(const struct tsm_fs *fs, const char *from, const char *to,

@@ -292,6 +292,9 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},
         {"POST", "/cluster/read-object", CHANGE, tsm_cluster_post_read_object},
+        {"GET", "/cluster/is-group", 0, tsm_cluster_get_is_group},
+        {"POST", "/cluster/enrol", CHANGE, tsm_cluster_post_enrol},
+        {"POST", "/cluster/revoke", CHANGE, tsm_cluster_post_revoke},
         {"POST", "/cluster/store-add", CHANGE, tsm_cluster_post_store_add},
         {"POST", "/cluster/store-remove", CHANGE, tsm_cluster_post_store_remove},
     };

@@ -53,6 +53,10 @@ void tsm_cluster_post_tap(struct tsm_request *r);
 /* ship_routes.c */
 void tsm_cluster_post_files(struct tsm_request *r);
 void tsm_cluster_post_read_object(struct tsm_request *r);
+/* trust_routes.c */
+void tsm_cluster_get_is_group(struct tsm_request *r);
+void tsm_cluster_post_enrol(struct tsm_request *r);
+void tsm_cluster_post_revoke(struct tsm_request *r);
 /* store_routes.c */
 void tsm_cluster_post_store_add(struct tsm_request *r);
 void tsm_cluster_post_store_remove(struct tsm_request *r);

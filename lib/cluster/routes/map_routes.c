@@ -100,6 +100,8 @@ static void edit_map(struct tsm_request *r)
     int rc = tsm_map_edit_decode(tsm_buf_view(&r->body), &r->arena, &e, &err);
     if (rc == TSM_OK && (e.kind == TSM_MAP_FOLLOW || e.kind == TSM_MAP_KEEP))
         rc = tsm_err_set(&err, TSM_EQUERY, "a group follows by itself");
+    if (rc == TSM_OK && e.kind == TSM_MAP_CREDENTIAL)
+        rc = tsm_err_set(&err, TSM_EQUERY, "credentials have their own routes");
     tsm_raft_status(n->raft, &st);
     bool own = rc == TSM_OK && e.kind == TSM_MAP_MEMBER && e.group == st.cluster;
     /* Only the first group creates the first admin. So its members are told before then that they

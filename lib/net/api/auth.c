@@ -3,17 +3,20 @@
 
 #include <jansson.h>
 #include <jwt.h>
+#include <openssl/sha.h>
 #include <strings.h>
 
 #include "base/base64.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/map.h"
 #include "base/time.h"
 #include "net/api/call.h"
+#include "net/api/freshness.h"
 #include "net/api/password_cache.h"
 #include "query/change/password.h"
 #include "query/context/access.h"
-
+#include "meta/meta_credentials.h"
 #include "base/banned.h"
 
 /* ---- users ----------------------------------------------------------------------------------- */
@@ -182,6 +185,62 @@ static bool authenticate_token(struct tsm_request *r, struct tsm_str token)
     return right;
 }
 
+/* ---- nodes and proxies ----------------------------------------------------------------------- */
+
+/* The entry for the credential of the request. NULL: there is none. */
+static const struct tsm_credential_entry *find_holder(const struct tsm_request *r,
+                                                      struct tsm_str secret)
+{
+    char hash[TSM_CREDENTIAL_HASH];
+    return secret.n && SHA256((const uint8_t *)secret.p, secret.n, (uint8_t *)hash)
+               ? tsm_meta_credential(tsm_call(r)->meta, tsm_str(hash, sizeof hash))
+               : NULL;
+}
+
+static bool admit_holder(struct tsm_request *r, const struct tsm_credential_entry *holder)
+{
+    char id[TSM_CREDENTIAL_ID_SIZE];
+    if (holder->revoked)
+        return refuse(r, TSM_CREDENTIAL_REVOKED);
+    tsm_credential_id(holder->hash, id);
+    r->user = tsm_str_of(tsm_arena_printf(&r->arena, TSM_CREDENTIAL_USER "%s", id));
+    tsm_call(r)->enrolled = true;
+    return true;
+}
+
+/* For a credential that is not known here: it may be new. slow: as in tsm_api_log_in(). */
+static bool admit_new_holder(struct tsm_request *r, struct tsm_str secret, bool *slow)
+{
+    if (slow) {
+        *slow = true;
+        return false;
+    }
+    (void)tsm_call_catch_up(r); /* a failure sets the answer */
+    if (r->status)
+        return false;
+    const struct tsm_credential_entry *holder = find_holder(r, secret);
+    return holder ? admit_holder(r, holder) : refuse(r, "the credential is not enrolled");
+}
+
+/* Nodes and proxies share one space of ids, as they may change from a password to a credential
+ * between two tries. With a password they are known by the map that they name. */
+struct tsm_write_id tsm_call_write_id(const struct tsm_request *r)
+{
+    struct tsm_write_id id;
+    if (!tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &id) || !r->user.n ||
+        tsm_call(r)->enrolled ||
+        (tsm_parameter(&r->url, TSM_STR("map")).n &&
+         tsm_access_is_admin(tsm_call(r)->meta, r->user)))
+        return id;
+    struct tsm_buf both = {0};
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    tsm_buf_printf(&both, "%llu ", (unsigned long long)id.sender);
+    tsm_buf_str(&both, r->user);
+    id.sender = SHA256(both.data, both.len, digest) ? tsm_get_be64(digest) | 1 : 0;
+    tsm_buf_release(&both);
+    return id;
+}
+
 /* ---- the whole ------------------------------------------------------------------------------- */
 
 static bool needs_login(const struct tsm_request *r)
@@ -216,9 +275,32 @@ static bool check_password(struct tsm_request *r, const struct credentials *c, b
         tsm_password_cache_add(known, u, c->password);
         return true;
     }
-    if (tsm_call_catch_up(r) && call->meta->nusers)
-        return check_password(r, c, NULL);
-    return r->status ? false : refuse(r, "authorization failed");
+    return tsm_call_catch_up(r) && call->meta->nusers && check_password(r, c, NULL);
+}
+
+/* True: the copy of the users may decide a login, if need be after asking the first group. slow: as
+ * in tsm_api_log_in(). */
+static bool refresh_users(struct tsm_request *r, bool *slow)
+{
+    struct tsm_call *call = tsm_call(r);
+    const struct tsm_service *s = call->api->service;
+    if (!s->freshness || (r->route->needs & TSM_API_GIVES_USERS))
+        return true;
+    tsm_meta_unref(call->meta); /* it may have grown old while the login waited for a thread */
+    call->meta = NULL;
+    if (slow) {
+        *slow = !tsm_freshness_holds(s->freshness);
+        return !*slow;
+    }
+    if (tsm_freshness_wait(s->freshness))
+        return true;
+    struct tsm_err err = {0};
+    int rc = s->learn ? s->learn(s->ctx, &err) : s->enter(s->ctx, TSM_STR(""), true, &err);
+    if (rc == TSM_OK || tsm_freshness_holds(s->freshness))
+        return true;
+    tsm_err_wrap(&err, rc, "the current users are not known here");
+    tsm_request_failed(r, TSM_EBUSY, err.msg);
+    return false;
 }
 
 /* True: the call's meta.db tells whether there is an admin. A copy without one may just be new or
@@ -244,21 +326,29 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
     struct credentials c;
     if (!needs_login(r))
         return true;
-    if (!know_users(r, slow))
+    if (!refresh_users(r, slow) || !know_users(r, slow))
         return false;
+    struct tsm_str secret = tsm_request_field(r, "X-Tsm-Credential");
+    const struct tsm_credential_entry *holder = find_holder(r, secret);
+    if (holder)
+        return admit_holder(r, holder);
     if (!tsm_access_has_admin(tsm_call(r)->meta))
         return true; /* everybody may create the first admin */
-    tsm_call(r)->own_users = !tsm_call(r)->meta->map.version;
     if (!read_credentials(r, &c))
-        return refuse(r, "unable to parse authentication credentials");
+        return secret.n ? admit_new_holder(r, secret, slow)
+                        : refuse(r, "unable to parse authentication credentials");
     if (c.bearer)
         return authenticate_token(r, c.token);
     if (!c.user.n)
         return refuse(r, "username required");
-    if (!check_password(r, &c, slow))
+    if (check_password(r, &c, slow)) {
+        r->user = tsm_arena_str(&r->arena, c.user);
+        return true;
+    }
+    if (r->status || slow)
         return false;
-    r->user = tsm_arena_str(&r->arena, c.user);
-    return true;
+    holder = find_holder(r, secret); /* the check has caught up */
+    return holder ? admit_holder(r, holder) : refuse(r, "authorization failed");
 }
 
 bool tsm_call_need_admin(struct tsm_request *r)

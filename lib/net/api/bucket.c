@@ -114,10 +114,7 @@ static int carry_out(struct tsm_request *r, const struct tsm_relayed *what, stru
         return relay(r, what, err);
     if (scope)
         s->end_query(s->ctx, scope);
-    struct tsm_change c = {.text = what->text,
-                           .database = what->database,
-                           .now = tsm_now(),
-                           .own_users = call->own_users};
+    struct tsm_change c = {.text = what->text, .database = what->database, .now = tsm_now()};
     return backend->change(backend->ctx, &c, err);
 }
 

@@ -76,7 +76,7 @@ struct tsm_call {
         *meta; /* as of the login, or of tsm_call_catch_up(); NULL: not asked for yet */
     struct tsm_query_control control;
     bool caught_up; /* this member has caught up with its group for this call */
-    bool own_users; /* of the login; as in struct tsm_change */
+    bool enrolled;  /* a node or proxy asks, by its credential */
     /* Of a write (write.c): */
     uint64_t points;
     struct tsm_buf parse_errors;
@@ -103,6 +103,8 @@ static inline bool tsm_call_asks_rights(const struct tsm_request *r)
 
 /* Whether an admin asks. False: an answer has been set. */
 bool tsm_call_need_admin(struct tsm_request *r);
+/* The parameter "id", as the group counts it: no user can take the numbers of another. */
+struct tsm_write_id tsm_call_write_id(const struct tsm_request *r);
 /* Sees to it that the call has meta.db. False: an answer has been set. */
 bool tsm_call_need_meta(struct tsm_request *r);
 /* In a group: waits until this member may answer. False: an answer has been set. */

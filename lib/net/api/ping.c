@@ -2,7 +2,7 @@
 #include "net/api/call.h"
 #include "net/api/routes.h"
 #include "result/cell_text.h"
-
+#include "net/api/freshness.h"
 #include "base/banned.h"
 
 /* OPTIONS: a browser asks whether a page may send requests. The headers of all answers say so. */
@@ -41,6 +41,9 @@ void tsm_api_health(struct tsm_request *r)
     bool stranger = tsm_call_asks_rights(r) && !r->user.n;
     const struct tsm_service *s = tsm_call(r)->api->service;
     bool well = !s->health || s->health(s->ctx, &err) == TSM_OK;
+    if (!err.msg[0] && tsm_call(r)->opt->auth_enabled && s->freshness &&
+        atomic_load(&s->freshness->unusable) && !tsm_freshness_holds(s->freshness))
+        tsm_err_set(&err, TSM_EBUSY, "the first group does not give its users: logins fail");
     tsm_request_status(r, well ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE);
     tsm_buf_puts(&r->text, "{\"checks\":[],\"message\":");
     tsm_json_string(&r->text, !err.msg[0] ? TSM_STR("ready for queries and writes")

@@ -117,6 +117,8 @@ struct tsm_service {
     /* In a cluster of several groups: waits until this one knows the databases and users that were
      * made before. NULL: there is one group. */
     int (*learn)(void *ctx, struct tsm_err *err);
+    /* Of the users in the backend: net/api/freshness.h. NULL: they are no copy. */
+    const struct tsm_freshness *freshness;
     /* Subscriptions: gets the points of a write that was stored, as line protocol with times in
      * nanoseconds. Any thread calls, and is not kept waiting. NULL: nobody wants them. */
     void (*forward)(void *ctx, struct tsm_str database, const struct tsm_rp *rp,

@@ -386,7 +386,7 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
                               .map = tsm_call_map(r),
                               .ignore_limits = ignores_limits(r),
                               .all = wants_all(r)};
-    tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &to.id);
+    to.id = tsm_call_write_id(r);
     collect_forward(r, database, rp, points);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
         tsm_points_limit_strings(points, withhold, r);

@@ -37,7 +37,8 @@ struct tsm_client {
     const struct tsm_client_request *request;
     struct tsm_buf *text;
     struct tsm_err *err;
-    int code; /* of take() */
+    int code;    /* of take() */
+    int64_t due; /* monotonic: the answer has to begin by then; or 0 */
     char content_type[64], index[64];
     unsigned retry_after;
 };
@@ -173,6 +174,7 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     struct tsm_client *c = ctx;
     struct tsm_str v;
     n *= size;
+    c->due = 0;
     if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* a new answer; the one before was 100 Continue */
         c->content_type[0] = c->index[0] = 0;
         c->retry_after = 0;
@@ -205,11 +207,17 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx)
     return c->code == TSM_OK ? n : n + 1; /* anything but n ends the transfer */
 }
 
+static bool is_late(const struct tsm_client *c)
+{
+    return c->due && tsm_monotonic() > c->due;
+}
+
 static int on_progress(void *ctx, curl_off_t a, curl_off_t b, curl_off_t d, curl_off_t e)
 {
     const struct tsm_client *c = ctx;
     (void)a, (void)b, (void)d, (void)e;
-    return (c->opt.stop && atomic_load(c->opt.stop)) || tsm_control_ended(c->request->control);
+    return (c->opt.stop && atomic_load(c->opt.stop)) || tsm_control_ended(c->request->control) ||
+           is_late(c);
 }
 
 /* The text of {"error": "…"}. */
@@ -361,12 +369,14 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     c->text = text;
     c->err = err;
     c->code = TSM_OK;
+    c->due = r->hurry ? tsm_monotonic() + r->hurry : 0;
     c->retry_after = 0;
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
     headers = add_header(c, headers, "X-Tsm-For", r->addressee);
     headers = add_header(c, headers, "Authorization", r->authorization);
+    headers = add_header(c, headers, "X-Tsm-Credential", r->credential);
     headers = c->curl.slist_append(headers, "Expect:"); /* no round trip before the body */
     if (!r->form)
         headers = c->curl.slist_append(headers, "Content-Type: text/plain; charset=utf-8");
@@ -381,6 +391,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
         return c->code;
     if (done == CURLE_ABORTED_BY_CALLBACK && tsm_control_check(r->control, 0, err) != TSM_OK)
         return TSM_EQUERY;
+    if (done == CURLE_ABORTED_BY_CALLBACK && is_late(c))
+        return tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer yet", c->shown);
     if (done == CURLE_ABORTED_BY_CALLBACK)
         return tsm_err_set(err, TSM_ESTOP, "stopped by a signal");
     if (done != CURLE_OK)

@@ -29,6 +29,7 @@ struct tsm_client_options {
     int64_t patience;            /* nanoseconds for which a write is tried again */
     void (*warn)(void *ctx, const char *message);
     void *warn_ctx;
+    struct tsm_credential *credential; /* for a target: net/client/credential.h; or NULL */
 };
 
 struct tsm_client;
@@ -60,11 +61,14 @@ struct tsm_client_request {
     struct tsm_str body;
     const char *accept; /* or NULL */
     /* Headers of the request, which take the place of the client's own; empty: none. */
-    struct tsm_str authorization, index;
+    struct tsm_str authorization, index, credential;
     struct tsm_str addressee; /* X-Tsm-For: meta/addressee.h */
     bool anonymous;           /* without the client's own credentials */
     bool once;                /* it would do harm when it is done twice: see net/client/target.h */
     int64_t timeout;          /* nanoseconds; 0: that of the client */
+    /* Nanoseconds after which it is given up unless the answer has begun; 0: never. A target uses
+     * this for the first of several members only, and asks that one again after the others. */
+    int64_t hurry;
     /* Takes the body of an answer with status 2xx, piece by piece; an error ends the request and is
      * returned. */
     int (*take)(void *ctx, const char *content_type, const uint8_t *p, size_t n,

@@ -8,6 +8,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "meta/addressee.h"
+#include "net/client/credential.h"
 #include "net/client/token.h"
 #include "base/banned.h"
 
@@ -227,6 +228,17 @@ static struct tsm_str token(struct tsm_target *t, struct tsm_buf *out)
     return tsm_buf_view(out);
 }
 
+/* The one place where a request gets the login of its sender. */
+static void log_in(struct tsm_target *t, struct tsm_client_request *r, struct tsm_buf *scratch)
+{
+    if (r->authorization.n || r->anonymous) /* it has that of a client */
+        return;
+    if (t->opt.credential)
+        r->credential = tsm_credential_secret(t->opt.credential, &r->anonymous);
+    if (t->jwt_secret && !r->anonymous)
+        r->authorization = token(t, scratch);
+}
+
 /* Notes whether a part of the answer has been handed on. */
 struct taking {
     const struct tsm_client_request *r;
@@ -268,7 +280,7 @@ static bool forgets_index(struct tsm_target *t, const struct tsm_target_answer *
 }
 
 /* *again: another member may be asked; *anew: this one, as the index that it did not know is
- * forgotten now. */
+ * forgotten now, or as the password goes along now. */
 static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client_request *r,
                     struct tsm_target_answer *a, bool *again, bool *anew, struct tsm_err *err)
 {
@@ -285,8 +297,7 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     own.addressee = tsm_str_of(addressee);
     if (!r->index.n && seen[0])
         own.index = tsm_str_of(seen);
-    if (t->jwt_secret && !r->authorization.n && !r->anonymous)
-        own.authorization = token(t, &own_token);
+    log_in(t, &own, &own_token);
     if (r->take) {
         own.take = take;
         own.ctx = &taking;
@@ -301,6 +312,9 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
         *anew = rc == TSM_OK && forgets_index(t, a) && !r->index.n && seen[0];
         if (*anew)
             rc = tsm_err_set(err, TSM_EBUSY, "the group has begun anew");
+        if (a->status == 401 && t->opt.credential && !r->authorization.n && !r->anonymous)
+            *anew = tsm_credential_refused(t->opt.credential, tsm_buf_view(&a->text)) &&
+                    own.anonymous && t->opt.user;
         give_back(t, member, c, rc == TSM_OK || *anew);
     }
     tsm_buf_release(&own_token);
@@ -320,7 +334,7 @@ static int ask_member(struct tsm_target *t, size_t member, const struct tsm_clie
 int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
                    struct tsm_target_answer *a, struct tsm_err *err)
 {
-    size_t members[MEMBERS_MOST], n = 0, all = t->n;
+    size_t members[MEMBERS_MOST + 1], n = 0, all = t->n;
     pthread_mutex_lock(&t->mutex);
     for (size_t i = 0; i < all; i++)
         if (!t->members[(t->last + i) % all].left)
@@ -329,11 +343,37 @@ int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
     bool unknown = false, again = true;
     int rc = TSM_OK;
     for (size_t i = 0; i < n && again; i++) {
-        rc = ask_member(t, members[i], r, a, &again, err);
+        struct tsm_client_request own = *r;
+        own.hurry = i == 0 && n > 1 ? r->hurry : 0;
+        rc = ask_member(t, members[i], &own, a, &again, err);
+        if (own.hurry && rc == TSM_EUNKNOWN)
+            members[n++] = members[0];
         unknown |= rc == TSM_EUNKNOWN;
     }
     return rc == TSM_EBUSY && unknown ? tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer", t->name)
                                       : rc;
+}
+
+/* ---- enrolment ------------------------------------------------------------------------------- */
+
+static int enrol(void *target, struct tsm_str hash, struct tsm_str holder, struct tsm_err *err)
+{
+    const struct tsm_client_parameter p = {"holder", holder};
+    struct tsm_client_request r = {
+        .path = "/cluster/enrol", .parameters = &p, .nparameters = 1, .body = hash};
+    struct tsm_target_answer a = {0};
+    int rc = tsm_target_ask(target, &r, &a, err);
+    if (rc == TSM_OK && a.status / 100 != 2) /* 404: of release 0.3.0, or without --auth */
+        rc = tsm_err_set(err, a.status == 404 ? TSM_EBUSY : TSM_EACCESS, "%s",
+                         tsm_buf_cstr(&a.text));
+    tsm_target_answer_release(&a);
+    return rc;
+}
+
+void tsm_target_keep_credential(struct tsm_target *first, const struct tsm_meta *m)
+{
+    if (first->opt.credential)
+        tsm_credential_keep(first->opt.credential, m, first->opt.user ? enrol : NULL, first);
 }
 
 /* ---- ids ------------------------------------------------------------------------------------- */

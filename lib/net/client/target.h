@@ -14,6 +14,7 @@
 #include "format/write_id.h"
 #include "net/client/client.h"
 
+struct tsm_meta;
 struct tsm_target;
 struct tsm_group_entry;
 struct tsm_group_map;
@@ -59,6 +60,10 @@ void tsm_target_answer_release(struct tsm_target_answer *a);
  */
 int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
                    struct tsm_target_answer *a, struct tsm_err *err);
+
+/* tsm_credential_keep() for the credential of the options, if there is one. first: the first
+ * group. */
+void tsm_target_keep_credential(struct tsm_target *first, const struct tsm_meta *m);
 
 /*
  * What the target is to do once, however often it is sent, gets an id before it is sent for the

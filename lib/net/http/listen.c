@@ -66,6 +66,18 @@ unsigned tsm_listening_port(int fd)
                                           : ((struct sockaddr_in *)&at)->sin_port);
 }
 
+bool tsm_listening_on_loopback(int fd)
+{
+    struct sockaddr_storage at = {0};
+    socklen_t len = sizeof at;
+    if (getsockname(fd, (struct sockaddr *)&at, &len) != 0)
+        return false;
+    if (at.ss_family == AF_INET6)
+        return IN6_IS_ADDR_LOOPBACK(&((struct sockaddr_in6 *)&at)->sin6_addr);
+    return ntohl(((struct sockaddr_in *)&at)->sin_addr.s_addr) >> IN_CLASSA_NSHIFT ==
+           IN_LOOPBACKNET;
+}
+
 /* ---- files ----------------------------------------------------------------------------------- */
 
 void tsm_remove_socket(const char *path)

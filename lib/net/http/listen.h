@@ -2,6 +2,8 @@
 #ifndef TSM_NET_LISTEN_H
 #define TSM_NET_LISTEN_H
 
+#include <stdbool.h>
+
 #include "base/err.h"
 
 /* Listens on "HOST:PORT", "[::1]:PORT" or ":PORT"; port 0: any (see tsm_listening_port()).
@@ -10,6 +12,7 @@
 int tsm_listen_tcp(const char *address, int *fd, struct tsm_err *err);
 /* Of a TCP socket. */
 unsigned tsm_listening_port(int fd);
+bool tsm_listening_on_loopback(int fd);
 
 /* Listens on a socket file, which user and group may open. One that nobody listens on is replaced,
  * any other file is left alone. TSM_ELOCKED: somebody listens there. */

@@ -36,8 +36,6 @@ struct tsm_change {
     /* From level 3 on, packed as in meta/portion.h. A delete reaches only `portion`, and none of
      * the list `spared`. A change with `records` has no text, and stores them in `portion`. */
     struct tsm_str portion, spared, records;
-    /* Who asks has logged in as a user of a node that had no map then. Not stored or sent. */
-    bool own_users;
     /* Not part of the bytes: */
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */

@@ -6,7 +6,7 @@
  * database that was not checked.
  */
 #include "query/context/access.h"
-
+#include "meta/meta_credentials.h"
 #include "base/banned.h"
 
 /* ---- what statements need -------------------------------------------------------------------- */
@@ -170,6 +170,14 @@ int tsm_access_needs(const struct tsm_statement *st, struct tsm_str database,
 
 /* ---- what users have ------------------------------------------------------------------------- */
 
+/* An enrolled node or proxy has all rights: it has checked those of its client. */
+static const struct tsm_user *find_user(const struct tsm_meta *m, struct tsm_str name)
+{
+    static const struct tsm_user holder = {.admin = true};
+    const struct tsm_user *u = name.n ? tsm_meta_user(m, name) : NULL;
+    return !u && tsm_meta_is_holder(m, name) ? &holder : u;
+}
+
 bool tsm_access_has_admin(const struct tsm_meta *m)
 {
     return tsm_meta_has_admin(m);
@@ -177,7 +185,7 @@ bool tsm_access_has_admin(const struct tsm_meta *m)
 
 bool tsm_access_is_admin(const struct tsm_meta *m, struct tsm_str user)
 {
-    const struct tsm_user *u = user.n ? tsm_meta_user(m, user) : NULL;
+    const struct tsm_user *u = find_user(m, user);
     return u && u->admin;
 }
 
@@ -192,7 +200,7 @@ static bool may(const struct tsm_user *u, int32_t privilege, struct tsm_str data
 bool tsm_access_database(const struct tsm_meta *m, struct tsm_str user, int32_t privilege,
                          struct tsm_str database)
 {
-    const struct tsm_user *u = user.n ? tsm_meta_user(m, user) : NULL;
+    const struct tsm_user *u = find_user(m, user);
     return u && may(u, privilege, database);
 }
 
@@ -233,7 +241,7 @@ int tsm_access_query(const struct tsm_meta *m, struct tsm_str user, const struct
             return TSM_OK;
         return tsm_err_set(err, TSM_EACCESS, "create admin user first or disable authentication");
     }
-    struct question q = {.user = user.n ? tsm_meta_user(m, user) : NULL, .err = err};
+    struct question q = {.user = find_user(m, user), .err = err};
     if (!q.user)
         return tsm_err_set(err, TSM_EACCESS, "no user provided");
     int rc = TSM_OK;

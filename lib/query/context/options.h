@@ -57,7 +57,6 @@ struct tsm_query_options {
     uint64_t task;                     /* number of this query in tasks */
     bool authenticate;                 /* each statement needs privileges of this user: */
     struct tsm_str user;               /* who has logged in; empty: nobody */
-    bool own_users;                    /* as in struct tsm_change */
     /* the request was a GET: influxd then adds a warning to statements that change something */
     bool read_only;
     /* For a daemon: gives the series of SHOW STATS and SHOW DIAGNOSTICS to the sink. NULL: there

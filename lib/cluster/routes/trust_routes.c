@@ -1,0 +1,83 @@
+/* cluster/routes/trust_routes.c: the endpoints for credentials. */
+#include <inttypes.h>
+
+#include "cluster/data_node_impl.h"
+#include "cluster/follower.h"
+#include "cluster/routes/cluster_routes.h"
+#include "cluster/trust.h"
+#include "meta/meta_credentials.h"
+#include "net/api/call.h"
+#include "base/banned.h"
+
+/* A credential must not bring about another one, which would outlast its revocation. */
+static bool may_change(struct tsm_request *r)
+{
+    const struct tsm_data_node *n = r->ctx;
+    if (!tsm_request_may_change(r) || !tsm_call_need_admin(r))
+        return false;
+    if (tsm_call(r)->enrolled)
+        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "this needs an administrator, not a credential");
+    else if (tsm_follower_is_elsewhere(n->follower))
+        tsm_request_failed(r, TSM_EBUSY, "this node is not of the first group");
+    return !r->status;
+}
+
+static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)
+{
+    if (rc == TSM_OK)
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    else if (rc == TSM_EQUERY)
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+    else
+        tsm_request_failed(r, rc, err->msg);
+}
+
+static void enrol(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    struct tsm_str hash = tsm_buf_view(&r->body),
+                   holder = tsm_parameter(&r->url, TSM_STR("holder"));
+    const struct tsm_credential_entry *own = tsm_call(r)->enrolled
+                                                 ? tsm_meta_credential(tsm_call(r)->meta, hash)
+                                                 : NULL;
+    if (own && !own->revoked) /* the first answer was lost */
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    else if (!tsm_call(r)->opt->auth_enabled) /* nobody has checked the password */
+        tsm_request_error(r, MHD_HTTP_NOT_FOUND, "without --auth there are no credentials");
+    else if (may_change(r))
+        answer(r, tsm_node_enrol(r->ctx, hash, holder, &err), &err);
+    tsm_request_done(r);
+}
+
+static void revoke_credential(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    if (may_change(r))
+        answer(r, tsm_node_revoke(r->ctx, tsm_parameter(&r->url, TSM_STR("credential")), &err),
+               &err);
+    tsm_request_done(r);
+}
+
+void tsm_cluster_post_enrol(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, enrol);
+}
+
+void tsm_cluster_post_revoke(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, revoke_credential);
+}
+
+void tsm_cluster_get_is_group(struct tsm_request *r)
+{
+    const struct tsm_data_node *n = r->ctx;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    const char *own = tsm_arena_printf(&r->arena, "%016" PRIx64, st.cluster);
+    if (!st.cluster)
+        tsm_request_failed(r, TSM_EBUSY, "this node has not joined its group yet");
+    else if (tsm_str_eq(tsm_parameter(&r->url, TSM_STR("id")), tsm_str_of(own)))
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    else
+        tsm_request_error(r, MHD_HTTP_CONFLICT, "this node is of another group");
+}
