@@ -213,8 +213,9 @@ struct load {
     struct tsm_str content; /* of several parcels */
     bool any;               /* see struct tsm_queue_options.moved */
     struct tsm_write_id id;
-    struct tsm_parcel *stay; /* what is left of it, when a part belongs to others; or NULL */
-    uint64_t rejected;       /* by others */
+    const struct list *batch; /* NULL: it is out of the backlog */
+    struct tsm_parcel *stay;  /* what is left of it, when a part belongs to others; or NULL */
+    uint64_t rejected;        /* by others */
     struct tsm_buf cause;
 };
 
@@ -230,6 +231,11 @@ static bool divide(struct tsm_queue *q, struct load *l, struct tsm_delivery *d,
 {
     struct tsm_parcel *stay = NULL;
     struct tsm_err err = {0};
+    if (l->batch && !l->any) { /* points that move back must not wait for themselves */
+        pthread_mutex_lock(&q->mutex);
+        land(q, l->batch);
+        pthread_mutex_unlock(&q->mutex);
+    }
     int rc = q->opt.moved(q->opt.ctx, q->opt.target, l->parcel, l->content, l->any, &stay,
                           &l->rejected, &l->cause, &err);
     if (rc == TSM_OK && stay) {
@@ -408,7 +414,8 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
     struct load load = {.parcel = p,
                         .content = content,
                         .any = batch->first->way == TSM_WAY_SPOOL,
-                        .id = batch->first->id};
+                        .id = batch->first->id,
+                        .batch = batch};
     enum tsm_delivery_end end = deliver(q, &load, d);
     release_load(&load);
     if (end == TSM_DELIVERY_FAILED) {

@@ -1,6 +1,8 @@
 /* query/query.c: runs the statements of a query, one after the other. */
 #include "query/query.h"
 
+#include "base/time.h"
+#include "base/wait.h"
 #include "query/context/access.h"
 #include "query/change/change.h"
 #include "query/change/directory.h"
@@ -15,7 +17,7 @@
 
 #include "base/banned.h"
 
-enum { MOVED_MOST = 10 /* times that a statement begins anew, as its points have moved */ };
+#define MOVED_PATIENCE (30 * TSM_SEC) /* for a statement whose points move again and again */
 
 /* Stands between the executors and the caller's sink. Counts rows. Also remembers an error of the
  * sink: this ends the query, while an error of a statement is part of the answer. */
@@ -254,6 +256,21 @@ static int refuse_rest(struct counter *c, size_t failed, size_t n, const char *m
     return rc;
 }
 
+/* A statement begins anew when its points have moved, unless a part of its answer has left. */
+static int run_settled(struct tsm_query_ctx *q, const struct tsm_statement *st, struct counter *c,
+                       struct tsm_err *err)
+{
+    int64_t until = tsm_monotonic() + MOVED_PATIENCE;
+    for (int64_t pause = 0;; pause += TSM_MSEC) {
+        int rc = tsm_control_check(c->control, 0, err);
+        if (rc == TSM_OK)
+            rc = run_statement(q, st, &c->base, err);
+        if (rc != TSM_EMOVED || c->begun || q->opt->group || tsm_monotonic() > until)
+            return rc;
+        tsm_sleep(pause, NULL);
+    }
+}
+
 static int run_all(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct counter *c,
                    struct tsm_err *err)
 {
@@ -264,12 +281,7 @@ static int run_all(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct co
         if (rc != TSM_OK)
             return rc;
         c->several = tsm_statement_several(st);
-        rc = tsm_control_check(c->control, 0, &cause);
-        if (rc == TSM_OK)
-            rc = run_statement(q, st, &c->base, &cause);
-        for (int again = 0; again < MOVED_MOST && rc == TSM_EMOVED && !c->begun && !q->opt->group;
-             again++)
-            rc = run_statement(q, st, &c->base, &cause);
+        rc = run_settled(q, st, c, &cause);
         if (rc == TSM_EMOVED && q->opt->group)
             return tsm_err_set(err, rc, "%s", cause.msg); /* who asks begins anew */
         if (rc == TSM_OK)
