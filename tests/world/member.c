@@ -152,12 +152,19 @@ static void open_node(void *arg)
     struct member *m = arg;
     static char identity; /* the network is simulated */
     struct tsm_data_node *node;
-    char address[8], join[8], url[24];
-    snprintf(address, sizeof address, "%u", m->number);
-    snprintf(join, sizeof join, "%u", m->join);
+    char address[24], url[24];
+    struct tsm_buf join = {0};
+    unsigned moves = sim_network_moves();
+    snprintf(address, sizeof address, "%u.%u", m->number, moves);
+    for (unsigned i = 0; i < m->listed && (m->bootstraps || moves); i++)
+        tsm_buf_printf(&join, "%u.%u,", m->first + i, moves);
+    if (m->join && !join.len)
+        tsm_buf_printf(&join, "%u.%u", m->join, moves);
     struct tsm_data_node_options opt = {
         .fs = power_disk_fs(m->disk),
-        .dir = m->alone ? m->alone : MEMBER_DIR,
+        .dir = m->alone       ? m->alone
+               : m->unmounted ? "/unmounted"
+                              : MEMBER_DIR,
         .memory = MEMORY,
         .log_bytes = LOG_BYTES,
         .entry_max = ENTRY_MOST,
@@ -168,7 +175,8 @@ static void open_node(void *arg)
         .query_memory = 1 << 20,
         .jobs = 1,
         .address = m->alone ? NULL : address,
-        .join = m->join ? join : NULL,
+        .join = join.len && !m->alone ? tsm_buf_cstr(&join) : NULL,
+        .expect = m->bootstraps ? m->listed : 0,
         .map = m->map,
         .url = url,
         .identity = m->alone ? NULL : (struct tsm_identity *)&identity,
@@ -177,6 +185,7 @@ static void open_node(void *arg)
     };
     snprintf(url, sizeof url, "http://m%u:8086", m->number);
     m->code = tsm_data_node_open(&opt, &node, &m->err);
+    tsm_buf_release(&join);
     if (m->code == TSM_OK && m->map)
         m->code = serve_http(m, node);
     m->node = m->code == TSM_OK ? node : NULL;
@@ -342,9 +351,9 @@ static void find(struct request *r, struct tsm_data_node *n)
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
     sim_enter_world();
-    TSM_GROW(r->values, 1, r->cap);
+    TSM_GROW(r->values, count + 1, r->cap);
     for (size_t i = 0; i < count; i++)
-        if (strcmp(members[i].address, r->text) == 0)
+        if (strtoul(members[i].address, NULL, 10) == strtoul(r->text, NULL, 10))
             r->values[r->n++] = (int64_t)members[i].id;
     sim_leave_world();
     request_finish(r, TSM_OK, NULL);

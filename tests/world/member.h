@@ -19,19 +19,22 @@ struct member {
     unsigned machine;            /* the how manieth at this address */
     struct sim_process *process; /* NULL: it is down */
     struct tsm_data_node *node;  /* NULL: it is not open */
-    const char *alone;   /* a directory that is opened without peers; NULL: it is a member */
-    unsigned join;       /* number of another member; 0: it begins a group */
-    const char *map;     /* URLs of the first group, if there are several; else NULL */
-    bool is_proxy;       /* in front of them */
-    struct tsm_api *api; /* with a map: serves HTTP */
-    uint64_t level;      /* that its program knows (cluster/state/entry.h); 0: the present one */
-    int64_t slow_until;  /* its disk hangs */
-    unsigned failures;   /* so many entries fail half-way, as the disk does */
-    int64_t back_at;     /* when it starts again, if it is down */
-    bool outdated;       /* its group needs a newer program */
-    bool talks;          /* prints what it tells */
-    int64_t skew;        /* of its clock */
-    int code;            /* of its last start */
+    const char *alone;      /* a directory that is opened without peers; NULL: it is a member */
+    unsigned join;          /* number of another member; 0: it begins a group */
+    unsigned first, listed; /* the members that its group began with: for a list in --join */
+    bool bootstraps;        /* with those */
+    bool unmounted;         /* it starts on another directory, which is empty at first */
+    const char *map;        /* URLs of the first group, if there are several; else NULL */
+    bool is_proxy;          /* in front of them */
+    struct tsm_api *api;    /* with a map: serves HTTP */
+    uint64_t level;         /* that its program knows (cluster/state/entry.h); 0: the present one */
+    int64_t slow_until;     /* its disk hangs */
+    unsigned failures;      /* so many entries fail half-way, as the disk does */
+    int64_t back_at;        /* when it starts again, if it is down */
+    bool outdated;          /* its group needs a newer program */
+    bool talks;             /* prints what it tells */
+    int64_t skew;           /* of its clock */
+    int code;               /* of its last start */
     struct tsm_err err;
     uint64_t starts;
     unsigned serves;  /* requests */

@@ -51,7 +51,7 @@ static struct {
     struct place places[SIM_PLACES + 1];
     bool cut[SIM_PLACES + 1][SIM_PLACES + 1];
     int64_t last[SIM_PLACES + 1][SIM_PLACES + 1]; /* when the last letter of a link arrives */
-    unsigned lossy;
+    unsigned lossy, moves;
     struct tsm_raft_answer *answers; /* all of this run */
 } net;
 
@@ -111,10 +111,21 @@ void sim_network_heal(void)
     net.lossy = 0;
 }
 
+void sim_network_move(void)
+{
+    net.moves++;
+}
+
+unsigned sim_network_moves(void)
+{
+    return net.moves;
+}
+
 static unsigned number_of(const char *address)
 {
-    unsigned long n = strtoul(address, NULL, 10);
-    return n <= SIM_PLACES ? (unsigned)n : 0;
+    char *rest;
+    unsigned long n = strtoul(address, &rest, 10);
+    return n <= SIM_PLACES && *rest && strtoul(rest + 1, NULL, 10) == net.moves ? (unsigned)n : 0;
 }
 
 /* ---- messages -------------------------------------------------------------------------------- */

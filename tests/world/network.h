@@ -2,7 +2,7 @@
  * tests/world/network.h: what members say to each other, in the place of raft/peers.c. Messages are
  * lost, late, doubled and reordered; links are cut, also one way.
  *
- * Addresses are the numbers of members, from 1.
+ * An address is "NUMBER.MOVES": the number of a member, from 1, and how often all have moved.
  */
 #ifndef WORLD_NETWORK_H
 #define WORLD_NETWORK_H
@@ -24,5 +24,8 @@ void sim_network_set_lossy(unsigned lossy);
 /* Nanoseconds that a request waits at its server. Some wait for longer than their client. */
 int64_t sim_network_wait(void);
 void sim_network_heal(void);
+/* All addresses change; nobody listens at the old ones. */
+void sim_network_move(void);
+unsigned sim_network_moves(void);
 
 #endif

@@ -12,6 +12,7 @@
 #include "clients.h"
 #include "backup/folder.h"
 #include "cluster/data_node_impl.h"
+#include "forming.h"
 #include "map.h"
 #include "member.h"
 #include "network.h"
@@ -26,7 +27,7 @@ enum {
     MACHINES = 6 + PROXIES, /* two groups of three */
     BACKUPS = 4,
     LEVELS = 4, /* of entries; programs of the past and of the future */
-    BEGIN_MS = 10000,
+    BEGIN_MS = 40000,
     LEARN_MS = 2000, /* until all proxies have asked whether there is a map */
     TROUBLE_MS = 25000,
     CALM_MS = 15000,  /* after the last fault every request must succeed */
@@ -83,6 +84,8 @@ const char *const world_count_names[WORLD_COUNTS] = {
     [MOVED] = "measurements moved",
     [REPLACED] = "members replaced",
     [RESIZED] = "groups that grew or shrank",
+    [FORMED] = "bootstraps",
+    [READDRESSED] = "changes of all addresses",
     [RESTORED] = "backups restored",
     [RENAMED] = "beside the original",
 };
@@ -222,6 +225,8 @@ static void add_member(void)
     else
         member_init(m, w.n + 1, join);
     m->talks = w.opt.talks;
+    m->first = 1;
+    m->listed = w.n;
     m->skew = m->slow_until = m->back_at = 0;
     set_size(w.n + 1);
 }
@@ -372,13 +377,24 @@ static struct member *any_victim(void)
     return any_machine();
 }
 
+/* Until then a file may be the only copy. */
+static bool has_formed(const struct member *m)
+{
+    for (unsigned i = 0; i < m->listed; i++) {
+        const struct member *other = &w.members[m->first - 1 + i];
+        if (other->node && other->node->raft->status.voters >= w.opt.members)
+            return true;
+    }
+    return false;
+}
+
 /* The disk forgets a bit of a file; the others have it sound. */
 static void damage_file(struct member *m)
 {
     struct tsm_snapshot list = {0};
     struct tsm_meta meta;
     const struct tsm_fs *fs = power_disk_fs(m->disk);
-    if (w.damaged || tsm_meta_load(fs, MEMBER_DIR, &meta, NULL) != TSM_OK)
+    if (w.damaged || !has_formed(m) || tsm_meta_load(fs, MEMBER_DIR, &meta, NULL) != TSM_OK)
         return;
     if (tsm_snapshot_list(fs, MEMBER_DIR, &meta, NULL, 0, &list, NULL) == TSM_OK && list.n) {
         const struct tsm_snapshot_shard *s = &list.shards[sim_below(list.n)];
@@ -397,6 +413,17 @@ static void damage_file(struct member *m)
     }
     tsm_snapshot_release(&list);
     tsm_meta_release(&meta);
+}
+
+/* All members come back at other addresses, as containers do. */
+static void move_all(void)
+{
+    for (struct member *m = w.members; m < w.members + w.n; m++) {
+        member_kill(m, false);
+        m->back_at = sim_now() + (int64_t)sim_below(2 * TSM_SEC);
+    }
+    sim_network_move();
+    w.result->counts[READDRESSED]++;
 }
 
 static void make_trouble(void)
@@ -462,6 +489,8 @@ static void make_trouble(void)
         w.result->counts[HELD_BACK] += m->failures;
         break;
     default:
+        if (sim_below(20) == 0)
+            move_all();
         power_disk_limit(m->disk, 0);
         sim_network_heal();
         power_disk_plan_failure(m->disk, 0, 0, false);
@@ -667,19 +696,25 @@ static void begin_cluster(void)
 static void begin(void)
 {
     unsigned odd = (unsigned)sim_below(2 * w.n); /* perhaps nobody */
+    bool bootstraps = w.opt.members > 1 && sim_below(2);
     sim_set_observer(w.opt.talks ? tell : NULL);
     sim_set_haste(sim_below(2) ? 0 : 2 + (unsigned)sim_below(200));
     for (unsigned i = 0; i < w.n; i++) {
         unsigned first = i + 1 - i % w.opt.members;
         member_init(&w.members[i], i + 1, first == i + 1 ? 0 : first);
         w.members[i].talks = w.opt.talks;
+        w.members[i].first = first;
+        w.members[i].listed = w.opt.members;
         w.members[i].odd = i == odd;
         w.members[i].map = w.opt.groups > 1 ? FIRST_GROUP : NULL;
         w.members[i].level = w.opt.groups > 1 ? 0 : 1 + sim_below(2);
         if (w.opt.sabotage == NO_FSYNC)
             power_disk_lie(w.members[i].disk);
-        member_start(&w.members[i]);
+        if (!bootstraps)
+            member_start(&w.members[i]);
     }
+    for (unsigned i = 0; i < w.n && bootstraps; i += w.opt.members)
+        forming_run(&w.members[i], w.opt.members);
     if (w.opt.groups > 1) {
         begin_cluster();
         return;

@@ -57,6 +57,8 @@ enum world_count {
     MOVED,
     REPLACED,
     RESIZED,
+    FORMED,
+    READDRESSED,
     RESTORED,
     RENAMED,
     WORLD_COUNTS
