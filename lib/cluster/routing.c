@@ -117,21 +117,19 @@ static const struct tsm_placement *find_foreign(const struct tsm_database *db, u
     return found;
 }
 
-/* Of a write that somebody has routed. One by an old map is left to the log: it may be the
- * repetition of a write that was stored. */
+/* Of a write that somebody has routed. A newer map than this one knows better. One from before the
+ * fence is left to the log: the write may be the repetition of one that was stored. */
 static int check_owner(const struct tsm_meta *m, const struct tsm_database *db, uint64_t own,
                        const struct tsm_map_version *by, const struct tsm_points *points,
                        struct tsm_err *err)
 {
-    const struct tsm_placement *p = tsm_map_version_is_old(&m->map, by)
-                                        ? NULL
-                                        : find_foreign(db, own, points);
-    if (!p)
+    if (by->epoch > m->map.epoch || by->version > m->map.version ||
+        tsm_map_version_is_old(&m->map, by))
         return TSM_OK;
-    bool behind = by->epoch > m->map.epoch || by->version > m->map.version;
-    return tsm_err_set(err, behind ? TSM_EBUSY : TSM_EMOVED,
-                       "points of %.*s belong to another group%s", (int)p->measurement.n,
-                       p->measurement.p, behind ? ", by the older map of this one" : "");
+    const struct tsm_placement *p = find_foreign(db, own, points);
+    return p ? tsm_err_set(err, TSM_EMOVED, "points of %.*s belong to another group",
+                           (int)p->measurement.n, p->measurement.p)
+             : TSM_OK;
 }
 
 static void service_write(void *node, const struct tsm_write_to *to, struct tsm_points *points,

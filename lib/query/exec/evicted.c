@@ -178,7 +178,7 @@ static void find_parts(struct asked *e, const struct tsm_agg *a)
         const struct tsm_unit *u = &p->units[i];
         uint64_t sum = 0;
         /* Rows show the order of equal times, which only the merge of the whole run knows. */
-        if (!is_evicted(u->shard) || (u->overlaps && e->r->shape->naux))
+        if (!is_evicted(u->shard) || u->measurement->hidden || (u->overlaps && e->r->shape->naux))
             continue;
         uint64_t *bytes = tsm_calloc(u->shard->nfiles, sizeof *bytes);
         find_bytes(a, u, bytes);

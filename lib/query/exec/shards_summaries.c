@@ -379,7 +379,7 @@ int tsm_shards_summaries(struct tsm_run *r, struct tsm_operator *next, bool *ans
     bool enough = is_simple(r);
     for (size_t i = 0; i < r->plan->nunits && enough; i++)
         enough = are_independent(r->plan->units[i].shard, r->c) &&
-                 !tsm_share_rule(&r->plan->units[i].shard->share, r->plan->units[i].name);
+                 !r->plan->units[i].measurement->hidden;
     *answered = false;
     if (!enough)
         return TSM_OK;

@@ -273,8 +273,7 @@ static int add_indexed(struct lister *l, const struct tsm_shard *s, struct tsm_s
 {
     const struct tsm_measurement *m;
     int rc = tsm_measurement_find(s, name, &m, l->s->err);
-    *known = rc == TSM_OK && m && m->indexed && !l->value && (!s->live || !s->live->nextras) &&
-             !tsm_share_rule(&s->share, name);
+    *known = rc == TSM_OK && m && m->indexed && !l->value && (!s->live || !s->live->nextras);
     struct tsm_buf escaped = {0};
     tsm_escape_measurement(&escaped, name);
     for (size_t i = 0; i < s->nfiles && *known && rc == TSM_OK; i++)

@@ -223,8 +223,6 @@ int tsm_choose_series(const struct tsm_shard *s, const struct tsm_measurement *m
         if (rc == TSM_OK && all)
             rc = choose_among(c, all, wanted, err);
     }
-    if (rc == TSM_OK)
-        rc = tsm_share_apply(&s->share, m->name, c, err);
     if (rc == TSM_OK && s->live && s->unread) {
         c->shard.views = tsm_live_views_new(c->shard.nkeys);
         c->viewed = true;

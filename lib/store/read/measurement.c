@@ -151,22 +151,22 @@ static int compare_fields(const void *x, const void *y)
 struct gather {
     const struct tsm_shard *shard;
     struct tsm_measurement *m;
+    struct tsm_share_rule rule;
     struct tsm_name_set fields, tags;
     struct tsm_shard_field *types; /* by number in fields */
     size_t captypes, capseries;
     struct tsm_tag_list parsed;
 };
 
-static int add_series(struct gather *g, size_t key, struct tsm_str series, struct tsm_err *err)
+/* Its tags have been parsed. */
+static void add_series(struct gather *g, size_t key, struct tsm_str series)
 {
     struct tsm_measurement *m = g->m;
     TSM_GROW(m->series, m->nseries + 1, g->capseries);
     m->series[m->nseries++] = (struct tsm_shard_series){(uint32_t)key, 1, (uint32_t)series.n};
-    int code = tsm_tag_list_parse(&g->parsed, series, &m->arena, err);
     g->tags.next = g->fields.next = 0;
-    for (size_t t = 0; t < g->parsed.n && !code; t++)
+    for (size_t t = 0; t < g->parsed.n; t++)
         tsm_name_set_add(&g->tags, g->parsed.items[t].key, 0);
-    return code;
 }
 
 static void add_field(struct gather *g, size_t key, struct tsm_str field)
@@ -197,8 +197,13 @@ static int walk(struct gather *g, struct tsm_str name, size_t from, size_t to, s
             if (!tsm_key_split(key, &series, &field) || !tsm_str_starts(series, name) ||
                 (series.n > name.n && series.p[name.n] != ','))
                 continue;
+            code = tsm_tag_list_parse(&g->parsed, series, &g->m->arena, err);
+            uint64_t hidden = code ? 0 : tsm_share_hides(&g->rule, &g->parsed);
+            g->m->hidden |= hidden;
+            if (code || hidden)
+                continue;
             last = tsm_str(series.p, series.n + TSM_FIELD_SEPARATOR.n);
-            code = add_series(g, i, series, err);
+            add_series(g, i, series);
         }
         add_field(g, i, tsm_str(key.p + last.n, key.n - last.n));
     }
@@ -238,7 +243,8 @@ static int load(const struct tsm_shard *s, struct tsm_str name, struct work *w,
                 struct tsm_measurement **m, struct tsm_err *err)
 {
     size_t from, to;
-    struct gather g = {.shard = s, .m = tsm_calloc(1, sizeof *g.m)};
+    struct gather g = {
+        .shard = s, .m = tsm_calloc(1, sizeof *g.m), .rule = tsm_share_rule(&s->share, name)};
     g.m->name = tsm_arena_str(&g.m->arena, name);
     tsm_shard_measurement(s, name, &from, &to);
     struct tsm_buf escaped = {0};
@@ -251,6 +257,12 @@ static int load(const struct tsm_shard *s, struct tsm_str name, struct work *w,
 static int damaged(const struct tsm_reader *r, struct tsm_err *err)
 {
     return tsm_err_set(err, TSM_ECORRUPT, "%s: the index of series is damaged", r->path);
+}
+
+/* As for damage, the keys are walked instead. */
+static int has_foreign(struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_ECORRUPT, "series of another group");
 }
 
 static int add_type(struct gather *g, struct tsm_str field, enum tsm_type type, struct tsm_err *err)
@@ -279,6 +291,8 @@ static int add_indexed(struct gather *g, const struct tsm_reader *r, struct tsm_
         return TSM_OK;
     if (!tsm_tag_index_names(&r->series, &m, &g->m->arena, &fields, &nfields, &tags, &ntags))
         return damaged(r, err);
+    if (!tsm_share_has_all(&g->rule, r, &m, tags, ntags))
+        return has_foreign(err);
     for (size_t i = 0; i < nfields; i++) {
         int code = add_type(g, fields[i].name, fields[i].type, err);
         if (code)
@@ -301,6 +315,8 @@ static int add_extra(struct gather *g, const struct tsm_extra_key *x, struct tsm
     int code = add_type(g, field, x->type, err);
     if (!code)
         code = tsm_tag_list_parse(&g->parsed, series, &g->m->arena, err);
+    if (!code && tsm_share_hides(&g->rule, &g->parsed))
+        code = has_foreign(err);
     g->tags.next = 0;
     for (size_t t = 0; t < g->parsed.n && !code; t++)
         tsm_name_set_add(&g->tags, g->parsed.items[t].key, 0);
@@ -311,7 +327,8 @@ static int add_extra(struct gather *g, const struct tsm_extra_key *x, struct tsm
 static int load_indexed(const struct tsm_shard *s, struct tsm_str name, struct tsm_measurement **m,
                         struct tsm_err *err)
 {
-    struct gather g = {.shard = s, .m = tsm_calloc(1, sizeof *g.m)};
+    struct gather g = {
+        .shard = s, .m = tsm_calloc(1, sizeof *g.m), .rule = tsm_share_rule(&s->share, name)};
     struct tsm_buf escaped = {0};
     int code = TSM_OK;
     g.m->indexed = true;
@@ -353,19 +370,22 @@ static int number_keys(const struct tsm_shard *s, struct tsm_shard *numbered, st
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-/* numbered: NULL: the indexes are enough. */
-static int find(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
-                const struct tsm_measurement **out, struct tsm_err *err)
+/* numbered: NULL: the indexes are enough. *out may have no series. */
+static int find_or_load(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
+                        const struct tsm_measurement **out, struct tsm_err *err)
 {
     struct tsm_measurements *all = s->measurements;
     struct tsm_measurement *m = NULL;
     struct tsm_shard local;
+    struct tsm_share_rule rule = tsm_share_rule(&s->share, name);
+    struct tsm_str split = rule.place ? rule.place->tag : TSM_STR("");
     pthread_mutex_lock(&all->mutex);
     int code = numbered ? number_keys(s, numbered, err) : TSM_OK;
     uint64_t hash = tsm_hash(name);
     for (uint32_t at = 0, i;
          !code && !m && (i = tsm_finder_next(&all->finder, hash, &at)) != TSM_FINDER_NONE;)
-        if (tsm_str_eq(all->items[i]->name, name) && (!numbered || !all->items[i]->indexed))
+        if (tsm_str_eq(all->items[i]->name, name) && (!numbered || !all->items[i]->indexed) &&
+            all->items[i]->own == rule.own && tsm_str_eq(all->items[i]->split, split))
             m = all->items[i];
     if (!code && !m) {
         struct work w = begin_work(all);
@@ -376,6 +396,8 @@ static int find(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard
                 code = load(&local, name, &w, &m, err);
         }
         if (!code) {
+            m->own = rule.own;
+            m->split = split.n ? tsm_arena_str(&m->arena, split) : TSM_STR("");
             TSM_GROW(all->items, all->n + 1, all->cap);
             tsm_finder_add(&all->finder, hash, (uint32_t)all->n);
             all->items[all->n++] = m;
@@ -386,7 +408,26 @@ static int find(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard
         end_work(&w);
     }
     pthread_mutex_unlock(&all->mutex);
-    *out = m && m->nseries ? m : NULL;
+    *out = m;
+    return code;
+}
+
+static int find(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
+                const struct tsm_measurement **m, struct tsm_err *err)
+{
+    int code = find_or_load(s, name, numbered, m, err);
+    if (*m && !(*m)->nseries)
+        *m = NULL;
+    return code;
+}
+
+int tsm_measurement_hidden(const struct tsm_shard *s, struct tsm_str name, uint64_t *slots,
+                           struct tsm_err *err)
+{
+    const struct tsm_measurement *m = NULL;
+    int code = tsm_share_rule(&s->share, name).place ? find_or_load(s, name, NULL, &m, err)
+                                                     : TSM_OK;
+    *slots = m ? m->hidden : 0;
     return code;
 }
 
@@ -467,8 +508,8 @@ static int names_by_keys(const struct tsm_shard *s, struct tsm_arena *a, struct 
     return code;
 }
 
-int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
-                          struct tsm_name_set *names, struct tsm_err *err)
+static int all_names(const struct tsm_shard *s, struct tsm_arena *a, struct tsm_name_set *names,
+                     struct tsm_err *err)
 {
     if (s->unread && names_by_index(s, a, names))
         return TSM_OK;
@@ -477,6 +518,23 @@ int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
     int code = number_keys(s, &numbered, err);
     pthread_mutex_unlock(&s->measurements->mutex);
     return code == TSM_OK ? names_by_keys(&numbered, a, names, err) : code;
+}
+
+int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
+                          struct tsm_name_set *names, struct tsm_err *err)
+{
+    struct tsm_name_set held = {0};
+    int code = all_names(s, a, s->share.db ? &held : names, err);
+    for (size_t i = 0; i < held.n && !code; i++) {
+        struct tsm_share_rule rule = tsm_share_rule(&s->share, held.items[i].s);
+        const struct tsm_measurement *m = NULL;
+        if (rule.place && rule.own)
+            code = find(s, held.items[i].s, NULL, &m, err);
+        if (m || !rule.place)
+            tsm_name_set_add(names, held.items[i].s, 0);
+    }
+    tsm_name_set_release(&held);
+    return code;
 }
 
 /* ---- the order by a tag ---------------------------------------------------------------------- */
@@ -628,8 +686,6 @@ bool tsm_measurement_values(const struct tsm_shard *s, const struct tsm_measurem
                             void (*each)(void *ctx, struct tsm_str value), void *ctx,
                             struct tsm_arena *a)
 {
-    if (tsm_share_rule(&s->share, m->name))
-        return false;
     if (m->indexed) {
         struct tsm_buf escaped = {0};
         bool known = !s->live || !s->live->nextras;

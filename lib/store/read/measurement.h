@@ -36,6 +36,10 @@ struct tsm_measurement {
     size_t nseries;                  /* SIZE_MAX: not known */
     struct tsm_tag_order *orders;    /* per tag */
     struct tsm_arena arena;          /* for texts */
+    /* All of the above is of these slots of this tag (store/read/share.h). */
+    uint64_t own;
+    struct tsm_str split;
+    uint64_t hidden; /* other slots that the shard has: its files must not be read as a whole */
 };
 
 /* The measurements of a shard that somebody has asked for. */
@@ -54,6 +58,9 @@ int tsm_measurement_find(const struct tsm_shard *s, struct tsm_str name,
  * was not read, its keys are numbered now. */
 int tsm_measurement_list(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
                          const struct tsm_measurement **m, struct tsm_err *err);
+/* The slots of a measurement that the shard has, and that its share hides. */
+int tsm_measurement_hidden(const struct tsm_shard *s, struct tsm_str name, uint64_t *slots,
+                           struct tsm_err *err);
 /* Numbers the keys of a shard that was not read, for those who go through all of them. */
 int tsm_shard_number(struct tsm_shard *s, struct tsm_err *err);
 /* Adds the names of all measurements (unescaped) to a set. Texts are in the arena or in the shard.

@@ -12,6 +12,7 @@
 #include "base/parallel.h"
 #include "format/series_key.h"
 #include "store/read/live.h"
+#include "store/read/measurement.h"
 #include "base/banned.h"
 
 enum {
@@ -231,7 +232,10 @@ int tsm_count_series(struct tsm_shard *const *shards, size_t n, struct tsm_str n
     tsm_escape_measurement(&buf, name);
     struct tsm_str escaped = tsm_buf_view(&buf);
     for (size_t i = 0; i < n && !code; i++) {
-        code = shards[i]->log || tsm_share_rule(&shards[i]->share, name) ? TSM_ENOTFOUND : TSM_OK;
+        uint64_t hidden;
+        code = tsm_measurement_hidden(shards[i], name, &hidden, err);
+        if (!code && (shards[i]->log || hidden))
+            code = TSM_ENOTFOUND;
         for (size_t f = 0; f < shards[i]->nfiles && !code; f++)
             code = add_file(&c, shards[i]->files[f], escaped, &untagged);
         if (shards[i]->live)

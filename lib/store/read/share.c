@@ -1,46 +1,46 @@
 /* store/read/share.c: looks at the tag by which a measurement is split. */
 #include "store/read/share.h"
 
-#include "base/account.h"
-#include "base/alloc.h"
-#include "format/tag_list.h"
-#include "store/read/choice.h"
+#include "store/read/tag_lookup.h"
 #include "base/banned.h"
 
-enum { ROUNDS = 1024 }; /* series between two questions whether the work may go on */
-
-const struct tsm_placement *tsm_share_rule(const struct tsm_share *s, struct tsm_str measurement)
+struct tsm_share_rule tsm_share_rule(const struct tsm_share *s, struct tsm_str measurement)
 {
     const struct tsm_placement *p = s->db ? tsm_placement_find(s->db, measurement) : NULL;
-    return p && p->move ? p : NULL;
+    uint64_t own = p ? tsm_placement_slots(p, s->group) : 0;
+    if (!p || (size_t)__builtin_popcountll(own) == p->slots.n)
+        return (struct tsm_share_rule){NULL, UINT64_MAX};
+    return (struct tsm_share_rule){p, own};
 }
 
-int tsm_share_apply(const struct tsm_share *s, struct tsm_str measurement, struct tsm_choice *c,
-                    struct tsm_err *err)
+static uint64_t hides_value(const struct tsm_share_rule *rule, struct tsm_str value)
 {
-    const struct tsm_placement *p = tsm_share_rule(s, measurement);
-    uint64_t own = p ? tsm_placement_slots(p, s->group) : 0;
-    struct tsm_tag_list tags = {0};
+    return (uint64_t)1 << tsm_placement_slot(rule->place, value) & ~rule->own;
+}
+
+uint64_t tsm_share_hides(const struct tsm_share_rule *rule, const struct tsm_tag_list *tags)
+{
+    return rule->place ? hides_value(rule, tsm_tag_value(tags->items, tags->n, rule->place->tag))
+                       : 0;
+}
+
+bool tsm_share_has_all(const struct tsm_share_rule *rule, const struct tsm_reader *r,
+                       const struct tsm_index_measurement *m, const struct tsm_index_tag *tags,
+                       size_t ntags)
+{
+    struct tsm_index_tag by = {0};
     struct tsm_arena a = {0};
-    size_t n = 0;
-    if (!p)
-        return TSM_OK;
-    int rc = tsm_account_fits_array(c->nseries, sizeof *c->own, err);
-    if (rc == TSM_OK && !c->own)
-        c->own = tsm_realloc_array(NULL, c->nseries + 1, sizeof *c->own);
-    for (size_t i = 0; i < c->nseries && rc == TSM_OK; i++) {
-        if (own >> tsm_placement_slot_of(p, tsm_choice_key(c, i), &tags, &a) & 1)
-            c->own[n++] = c->series[i];
-        if (i % ROUNDS == 0)
-            rc = tsm_account_step(err);
-        if (a.bytes > 1 << 20)
-            tsm_arena_release(&a);
+    if (!rule->place)
+        return true;
+    for (size_t i = 0; i < ntags; i++)
+        if (tsm_str_eq(tags[i].name, rule->place->tag))
+            by = tags[i];
+    bool has = by.nseries == m->nseries || !hides_value(rule, TSM_STR(""));
+    for (uint32_t v = 0; v < by.nvalues && has; v++) {
+        struct tsm_str value;
+        has = tsm_tag_lookup_value(r, m, &by, v, &a, &value, NULL) == TSM_OK &&
+              !hides_value(rule, value);
     }
-    if (rc == TSM_OK) {
-        c->series = c->own;
-        c->nseries = n;
-    }
-    tsm_tag_list_release(&tags);
     tsm_arena_release(&a);
-    return rc;
+    return has;
 }
