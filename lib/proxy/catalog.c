@@ -16,6 +16,7 @@
 enum {
     GROUP_SECONDS = 1,
     PLAIN_SECONDS = 5,
+    OTHERS_SECONDS = 4,   /* for an answer of another group than the first */
     CHECKED_SECONDS = 60, /* a password of a user without a hash counts for so long */
 };
 
@@ -362,6 +363,46 @@ static void keep_credential(struct tsm_catalog *c)
     tsm_meta_unref(m);
 }
 
+static void take_if_newer(struct tsm_catalog *c, struct tsm_meta *m)
+{
+    pthread_mutex_lock(&c->asking);
+    if (m->map.epoch == c->meta->map.epoch && m->map.version > c->meta->map.version) {
+        save(c, m);
+        pthread_mutex_lock(&c->mutex);
+        tsm_meta_unref(c->meta);
+        c->meta = tsm_meta_share(m);
+        pthread_mutex_unlock(&c->mutex);
+    } else {
+        tsm_meta_release(m);
+    }
+    pthread_mutex_unlock(&c->asking);
+}
+
+/* The map may have changed while this proxy did not run. Only ids tell that a copy is of this
+ * cluster. */
+static void ask_other_groups(struct tsm_catalog *c)
+{
+    const struct tsm_meta *known;
+    struct tsm_client_options client = c->opt.client;
+    client.stop = &c->thread.stop;
+    client.timeout = client.connect_timeout = OTHERS_SECONDS * TSM_SEC;
+    if (tsm_catalog_get(c, &known, NULL) != TSM_OK)
+        return;
+    for (size_t i = 0; known->map.cluster && i < known->map.ngroups; i++) {
+        const struct tsm_group_entry *g = &known->map.groups[i];
+        struct tsm_target *t = NULL;
+        struct tsm_meta m = {0};
+        struct tsm_err err;
+        bool same;
+        if (g->id != known->map.keeper &&
+            tsm_target_of_group(&known->map, g, &client, c->opt.jwt_secret, &t, &err) == TSM_OK &&
+            ask_group(t, known, &m, &same, &err) == TSM_OK && !same)
+            take_if_newer(c, &m);
+        tsm_target_free(t);
+    }
+    tsm_meta_unref(known);
+}
+
 static void *run(void *catalog)
 {
     struct tsm_catalog *c = catalog;
@@ -372,6 +413,8 @@ static void *run(void *catalog)
         if (rc != TSM_OK && !told)
             c->opt.log(c->opt.log_ctx, err.msg);
         told = rc != TSM_OK;
+        if (rc != TSM_OK)
+            ask_other_groups(c);
         keep_credential(c);
         pthread_mutex_lock(&c->mutex);
         slow = c->opt.plain && c->meta;

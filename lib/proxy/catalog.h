@@ -17,6 +17,9 @@ struct tsm_catalog_options {
     const struct tsm_servers *servers;
     const struct tsm_service *node; /* has the catalog: there is no copy, file or thread; or NULL */
     bool plain;                     /* they are influxd */
+    /* For the other groups, whose copy may be newer while the first one is down. */
+    struct tsm_client_options client;
+    const char *jwt_secret;
     const struct tsm_fs *fs;
     const char *path; /* of the file */
     void (*log)(void *ctx, const char *message);

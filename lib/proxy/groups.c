@@ -389,6 +389,17 @@ static uint64_t number_of(struct tsm_proxy_groups *g, const struct tsm_target *t
     return 0; /* the first group, from before there was a map */
 }
 
+static bool knows_other_map(struct tsm_proxy_groups *g, struct tsm_str than)
+{
+    const struct tsm_meta *m;
+    char version[TSM_MAP_VERSION_SIZE];
+    if (tsm_catalog_get(g->catalog, &m, NULL) != TSM_OK)
+        return false;
+    tsm_map_version_print(&m->map, version);
+    tsm_meta_unref(m);
+    return !tsm_str_eq(than, tsm_str_of(version));
+}
+
 /* By the newest map, when none of the points is moving any more. *m is for the caller. */
 static int route_anew(struct tsm_proxy_groups *g, struct tsm_str database,
                       const struct tsm_points *points, struct tsm_routing *routing,
@@ -400,7 +411,7 @@ static int route_anew(struct tsm_proxy_groups *g, struct tsm_str database,
     tsm_parcel_split(database, &name, &created, &map);
     for (;; tsm_sleep(MOMENT_MS * TSM_MSEC, NULL)) {
         int rc = tsm_catalog_refresh(g->catalog, err);
-        if (rc == TSM_OK)
+        if (rc == TSM_OK || knows_other_map(g, map))
             rc = get_map(g, m, err);
         if (rc != TSM_OK)
             return rc;
@@ -466,18 +477,27 @@ static size_t list_groups(struct tsm_proxy_groups *g, const struct tsm_meta *m,
                           struct tsm_scope_group *out)
 {
     size_t n = 0;
-    for (size_t i = 0; i < atomic_load(&g->n); i++)
-        if (tsm_group_find(&m->map, g->all[i]->number))
-            out[n++] = (struct tsm_scope_group){g->all[i]->number, g->all[i]->lane.target};
+    for (size_t i = 0; i < m->map.ngroups; i++) {
+        const struct group *known = find_lane(g, m->map.groups[i].number);
+        if (known)
+            out[n++] = (struct tsm_scope_group){known->number, known->lane.target};
+    }
     return n;
+}
+
+/* A node names the first group itself. */
+static int refresh(struct tsm_proxy_groups *g, struct tsm_err *err)
+{
+    int rc = tsm_catalog_refresh(g->catalog, err);
+    return rc == TSM_OK || g->opt->node ? rc
+                                        : tsm_err_wrap(err, rc, "the first group does not answer");
 }
 
 static int renew(void *ctx, bool strong, const struct tsm_meta **m, struct tsm_err *err)
 {
     struct tsm_proxy_groups *g = ctx;
-    int rc = strong ? tsm_catalog_refresh(g->catalog, err) : TSM_OK;
-    return rc == TSM_OK ? tsm_catalog_get(g->catalog, m, err)
-                        : tsm_err_wrap(err, rc, "the first group does not answer");
+    int rc = strong ? refresh(g, err) : TSM_OK;
+    return rc == TSM_OK ? tsm_catalog_get(g->catalog, m, err) : rc;
 }
 
 struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struct tsm_str database,
@@ -501,24 +521,27 @@ struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struc
     return s;
 }
 
-static bool deletes(const struct tsm_change *c)
+/* Another proxy may have placed a measurement a moment ago. */
+static int get_map_for(struct tsm_proxy_groups *g, const struct tsm_statement *st,
+                       struct tsm_str database, const struct tsm_meta **m, struct tsm_err *err)
 {
-    struct tsm_ast ast;
-    bool does = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-                tsm_statement_deletes(&ast.statements[0]);
-    tsm_ast_release(&ast);
-    return does;
+    int rc = get_map(g, m, err);
+    if (rc != TSM_OK || tsm_scope_knows(*m, st, database))
+        return rc;
+    tsm_meta_unref(*m);
+    rc = refresh(g, err);
+    return rc == TSM_OK ? get_map(g, m, err) : rc;
 }
 
-static int delete_points(struct tsm_proxy_groups *g, const struct tsm_change *c,
-                         struct tsm_err *err)
+static int delete_points(struct tsm_proxy_groups *g, const struct tsm_statement *st,
+                         const struct tsm_change *c, struct tsm_err *err)
 {
     const struct tsm_meta *m;
     struct tsm_scope_group groups[TSM_PROXY_GROUPS_MOST];
     int64_t until = tsm_monotonic() + PATIENCE;
-    int rc = get_map(g, &m, err);
+    int rc = get_map_for(g, st, c->database, &m, err);
     while (rc == TSM_OK) {
-        rc = tsm_scope_delete(m, groups, list_groups(g, m, groups), c, err);
+        rc = tsm_scope_delete(m, groups, list_groups(g, m, groups), st, c, err);
         tsm_meta_unref(m);
         if (rc != TSM_EMOVED || tsm_monotonic() > until)
             break;
@@ -533,8 +556,13 @@ static int delete_points(struct tsm_proxy_groups *g, const struct tsm_change *c,
 int tsm_proxy_groups_change(struct tsm_proxy_groups *g, const struct tsm_change *c,
                             struct tsm_err *err)
 {
-    if (deletes(c))
-        return delete_points(g, c, err);
+    struct tsm_ast ast;
+    bool deletes = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+                   tsm_statement_deletes(&ast.statements[0]);
+    int rc = deletes ? delete_points(g, &ast.statements[0], c, err) : TSM_OK;
+    tsm_ast_release(&ast);
+    if (deletes)
+        return rc;
     int changed = tsm_scope_change(g->first->target, NULL, c, err);
     int known = tsm_catalog_refresh(g->catalog, changed == TSM_OK ? err : NULL);
     return changed == TSM_OK ? known : changed;

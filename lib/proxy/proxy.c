@@ -571,6 +571,8 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
     struct tsm_catalog_options catalog = {
         .servers = &p->servers,
         .node = opt->node,
+        .client = opt->client,
+        .jwt_secret = opt->jwt_secret,
         .plain = p->plain,
         .fs = opt->fs,
         .path = tsm_buf_cstr(&path),

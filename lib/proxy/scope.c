@@ -7,6 +7,8 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
+#include "meta/meta_view.h"
+#include "proxy/shards.h"
 #include "query/change/change.h"
 #include "query/exec/source.h"
 #include "query/show/show_merge.h"
@@ -70,9 +72,9 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
     own.timeout = TSM_WEEK; /* the group knows how long a query may take */
     own.take = take;
     own.ctx = &taking;
-    char path[TSM_MAP_VERSION_SIZE + 80];
-    snprintf(path, sizeof path, "%s?consistency=strong&map=%s&group=%" PRIu64, r->path,
-             m->scope->map, m->group.number);
+    char path[TSM_MAP_VERSION_SIZE + 120];
+    snprintf(path, sizeof path, "%s?consistency=strong&map=%s&group=%" PRIu64 "&view=%" PRIu64,
+             r->path, m->scope->map, m->group.number, tsm_meta_view(m->scope->meta));
     own.path = path;
     int rc = tsm_target_ask(m->group.target, &own, &a, &cause);
     if (rc == TSM_OK && a.status / 100 != 2)
@@ -177,46 +179,70 @@ static bool has_source(const struct scope *s, const struct tsm_source *list, siz
     return false;
 }
 
-/* Whether the map may lack something of these sources. None stands for all measurements. */
-static bool is_open(const struct scope *scope, const struct tsm_source *list, size_t n,
-                    struct tsm_str database)
+/* What a map that is not the newest one may lack of some sources. */
+enum lack {
+    LACKS_NOTHING, /* a group refuses a map by which it is asked for something that has moved */
+    LACKS_NEWEST,  /* measurements that match, and were created a moment ago */
+    LACKS_NAME,
+};
+
+/* No source stands for all measurements. */
+static enum lack find_lack(const struct tsm_meta *m, const struct tsm_source *list, size_t n,
+                           struct tsm_str database)
 {
+    enum lack most = n ? LACKS_NOTHING : LACKS_NEWEST;
     for (size_t i = 0; i < n; i++) {
         const struct tsm_source *from = &list[i];
-        const struct tsm_database *db = tsm_meta_database(
-            scope->meta, from->database.n ? from->database : database);
-        if (from->subquery
-                ? is_open(scope, from->subquery->sources, from->subquery->nsources, database)
-                : from->regex || !db || !tsm_placement_find(db, from->name))
-            return true;
+        const struct tsm_database *db = tsm_meta_database(m, from->database.n ? from->database
+                                                                              : database);
+        enum lack lack = LACKS_NEWEST;
+        if (from->subquery)
+            lack = find_lack(m, from->subquery->sources, from->subquery->nsources, database);
+        else if (!db || !from->regex)
+            lack = db && tsm_placement_find(db, from->name) ? LACKS_NOTHING : LACKS_NAME;
+        most = lack > most ? lack : most;
     }
-    return n == 0;
+    return most;
 }
 
-/* Takes the newest map. While the first group is down the known one will do, if it has all of these
- * sources: a group refuses a map by which it is asked for something that has moved. */
-static int renew_for(struct scope *s, const struct tsm_source *list, size_t n,
-                     struct tsm_str database, struct tsm_err *err)
+static void warn_of_old_map(struct tsm_buf *warnings)
 {
+    static const char text[] = "the first group does not answer: the measurements that were "
+                               "created last may be missing";
+    if (!warnings->len)
+        tsm_buf_add(warnings, text, sizeof text);
+}
+
+/* Takes the map for a statement. The first group is asked only if the known map may not do.
+ * warnings: NULL: the answer has to be complete. */
+static int renew_for(struct scope *s, const struct tsm_source *list, size_t n,
+                     struct tsm_str database, struct tsm_buf *warnings, struct tsm_err *err)
+{
+    char before[TSM_MAP_VERSION_SIZE];
     struct tsm_err cause = {0};
-    int rc = renew(s, true, &cause);
-    if (rc == TSM_OK || (renew(s, false, NULL) == TSM_OK && !is_open(s, list, n, database)))
-        return TSM_OK;
-    *err = cause;
-    return rc;
+    memcpy(before, s->map, sizeof before);
+    int rc = renew(s, false, err);
+    if (rc != TSM_OK)
+        return rc;
+    bool refused = s->moved && strcmp(before, s->map) == 0;
+    enum lack lack = find_lack(s->meta, list, n, database);
+    s->moved = false;
+    if (refused || lack != LACKS_NOTHING)
+        rc = renew(s, true, &cause);
+    if (rc == TSM_OK)
+        return rc;
+    if (refused || lack == LACKS_NAME || !warnings || check_groups(s, NULL) != TSM_OK)
+        return tsm_err_set(err, rc, "%s", cause.msg);
+    warn_of_old_map(warnings);
+    return TSM_OK;
 }
 
 /* All SELECTs of a statement go by the same map. */
 static int begin(void *ctx, const struct tsm_select *outermost, struct tsm_err *err)
 {
-    struct scope *scope = ctx;
-    bool again = scope->moved;
-    int rc = renew(scope, again, err);
-    scope->moved = false;
-    if (rc == TSM_OK && !again &&
-        is_open(scope, outermost->sources, outermost->nsources, scope->database))
-        rc = renew(scope, true, err);
-    return rc;
+    struct scope *s = ctx;
+    return renew_for(s, outermost->sources, outermost->nsources, s->database,
+                     outermost->target ? NULL : s->base.warnings, err);
 }
 
 static bool may_have(void *ctx, size_t machine, const struct tsm_select *s)
@@ -250,6 +276,57 @@ static int show_group(struct machine *m, struct tsm_str statement, struct tsm_si
     return ask_rows(m, &r, sink, err);
 }
 
+/* A single group keeps its numbers, as its nodes route nothing. */
+static uint64_t shard_prefix(const struct scope *s, const struct machine *m)
+{
+    return s->meta->map.ngroups > 1 ? m->group.number : 0;
+}
+
+static int show_shards(struct scope *s, const struct tsm_statement *st, struct tsm_sink *sink,
+                       struct tsm_err *err)
+{
+    struct tsm_shard_list *list = tsm_shard_list_new();
+    struct tsm_str text = st->kind == TSM_STATEMENT_SHOW_SHARDS ? TSM_STR("SHOW SHARDS")
+                                                                : TSM_STR("SHOW SHARD GROUPS");
+    int rc = TSM_OK;
+    for (size_t i = 0; i < s->machines.n && rc == TSM_OK; i++)
+        rc = show_group(&s->list[i], text, tsm_shard_list_sink(list, shard_prefix(s, &s->list[i])),
+                        err);
+    if (rc == TSM_OK)
+        rc = tsm_shard_list_give(list, sink, err);
+    tsm_shard_list_free(list);
+    return rc;
+}
+
+/* A group never gives a number again, so the statement may reach it twice. */
+static int drop_shard(struct scope *s, uint64_t shard, struct tsm_err *err)
+{
+    size_t i = 0;
+    char text[40];
+    while (i < s->machines.n && shard_prefix(s, &s->list[i]) != shard / TSM_SHARDS_PER_GROUP)
+        i++;
+    if (i == s->machines.n)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "no group has the shard %" PRIu64 ": take its id from SHOW SHARDS",
+                           shard);
+    struct tsm_shard_list *none = tsm_shard_list_new();
+    snprintf(text, sizeof text, "DROP SHARD %" PRIu64, shard % TSM_SHARDS_PER_GROUP);
+    int rc = show_group(&s->list[i], tsm_str_of(text), tsm_shard_list_sink(none, 0), err);
+    tsm_shard_list_free(none);
+    return rc;
+}
+
+/* The known map will do without the first group: a new group is a fence. */
+static int run_on_shards(struct scope *s, const struct tsm_statement *st, struct tsm_sink *sink,
+                         struct tsm_err *err)
+{
+    int rc = renew(s, true, NULL) == TSM_OK ? TSM_OK : renew(s, false, err);
+    if (rc != TSM_OK)
+        return rc;
+    return st->kind == TSM_STATEMENT_DROP_SHARD ? drop_shard(s, st->u.ddl.shard, err)
+                                                : show_shards(s, st, sink, err);
+}
+
 static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_sink *sink,
                    struct tsm_err *err);
 
@@ -258,10 +335,12 @@ static int show(void *ctx, const struct tsm_statement *st, struct tsm_sink *sink
 {
     if (st->kind == TSM_STATEMENT_EXPLAIN)
         return explain(ctx, st, sink, err);
+    if (!tsm_show_reads_shards(st->kind))
+        return run_on_shards(ctx, st, sink, err);
     struct scope *s = ctx;
     const struct tsm_show *what = &st->u.show;
     int rc = renew_for(s, what->sources, what->nsources,
-                       what->database.n ? what->database : s->database, err);
+                       what->database.n ? what->database : s->database, s->base.warnings, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_show_merge *merge = tsm_show_merge_new(st);
@@ -342,7 +421,8 @@ static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_s
         .to = sink};
     struct tsm_buf text = {0};
     size_t asked = 0;
-    int rc = renew_for(s, st->u.select->sources, st->u.select->nsources, s->database, err);
+    int rc = renew_for(s, st->u.select->sources, st->u.select->nsources, s->database,
+                       s->base.warnings, err);
     tsm_statement_print_again(&text, st);
     for (size_t i = 0; i < s->machines.n && rc == TSM_OK; i++) {
         bool last = i + 1 == s->machines.n && !asked; /* it knows what is wrong */
@@ -424,8 +504,41 @@ int tsm_scope_change(struct tsm_target *t, const struct tsm_group_map *map,
     return rc;
 }
 
+/* The measurements of a delete; none: all. one: room for the result. */
+static size_t deleted_sources(const struct tsm_statement *st, struct tsm_source *one,
+                              const struct tsm_source **list)
+{
+    bool named = st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
+    *one = (struct tsm_source){.name = named ? st->u.ddl.name : TSM_STR("")};
+    *list = named ? one : st->u.show.sources;
+    return named ? 1 : st->u.show.nsources;
+}
+
+bool tsm_scope_knows(const struct tsm_meta *meta, const struct tsm_statement *st,
+                     struct tsm_str database)
+{
+    struct tsm_source one;
+    const struct tsm_source *list;
+    size_t n = deleted_sources(st, &one, &list);
+    return find_lack(meta, list, n, database) == LACKS_NOTHING;
+}
+
+/* Any group may have a measurement that the map lacks, until it has claimed it. */
+static bool may_lose(const struct tsm_database *db, const struct tsm_statement *st, uint64_t group)
+{
+    struct tsm_source one;
+    const struct tsm_source *list;
+    size_t n = deleted_sources(st, &one, &list);
+    for (size_t i = 0; i < n; i++)
+        if (has_match(db, &list[i], group) ||
+            (!list[i].regex && !tsm_placement_find(db, list[i].name) && has_any(db, group)))
+            return true;
+    return n == 0 && has_any(db, group);
+}
+
 int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *groups, size_t n,
-                     const struct tsm_change *c, struct tsm_err *err)
+                     const struct tsm_statement *st, const struct tsm_change *c,
+                     struct tsm_err *err)
 {
     const struct tsm_database *db = tsm_meta_database(meta, c->database);
     if (!db)
@@ -435,7 +548,7 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
         return tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
     int rc = tsm_change_check_groups(c, &meta->map, 0, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        if (has_any(db, groups[i].number))
+        if (may_lose(db, st, groups[i].number))
             rc = tsm_scope_change(groups[i].target, &meta->map, c, err);
     return rc;
 }

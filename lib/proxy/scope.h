@@ -27,10 +27,14 @@ struct tsm_query_scope *tsm_scope_new(tsm_scope_meta_fn *meta, void *ctx,
                                       struct tsm_str database, struct tsm_query_control *control);
 void tsm_scope_free(struct tsm_query_scope *s);
 
-/* Carries out a DELETE, DROP SERIES or DROP MEASUREMENT in all groups that have something of the
- * database. TSM_EMOVED: the map has changed, or something is moving: to be done again later. */
+/* Whether the map has every measurement that a delete can mean. */
+bool tsm_scope_knows(const struct tsm_meta *meta, const struct tsm_statement *st,
+                     struct tsm_str database);
+/* Carries out a DELETE, DROP SERIES or DROP MEASUREMENT in all groups that have something of its
+ * sources. TSM_EMOVED: the map has changed, or something is moving: to be done again later. */
 int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *groups, size_t n,
-                     const struct tsm_change *c, struct tsm_err *err);
+                     const struct tsm_statement *st, const struct tsm_change *c,
+                     struct tsm_err *err);
 /* Has a group carry out a change. map: by which the group was chosen; NULL: it is the first one.
  * TSM_EQUERY: it refuses. */
 int tsm_scope_change(struct tsm_target *t, const struct tsm_group_map *map,

@@ -163,7 +163,10 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         (void)tsm_continuous_repeated(q->meta, &st->u.continuous, c.text, &rounded);
     if (rc == TSM_OK) {
         tsm_query_ctx_forget(q);
-        rc = q->backend->change(q->backend->ctx, &c, err);
+        if (st->kind == TSM_STATEMENT_DROP_SHARD && opt->show) /* whoever lists the shards */
+            rc = opt->show(opt->show_ctx, st, sink, err);
+        else
+            rc = q->backend->change(q->backend->ctx, &c, err);
     }
     if (rc == TSM_OK && rounded)
         rc = sink->message(sink, "warning",

@@ -86,6 +86,11 @@ int tsm_show_run(struct tsm_query_ctx *q, const struct tsm_statement *st, struct
     case TSM_STATEMENT_SHOW_STATS:
     case TSM_STATEMENT_SHOW_DIAGNOSTICS:
         return show_stats(q, st, sink, err);
+    case TSM_STATEMENT_SHOW_SHARDS:
+    case TSM_STATEMENT_SHOW_SHARD_GROUPS:
+        if (q->opt->show)
+            return q->opt->show(q->opt->show_ctx, st, sink, err);
+        break;
     case TSM_STATEMENT_SHOW_QUERIES:
         return tsm_show_queries(q, sink, err);
     case TSM_STATEMENT_KILL_QUERY:
