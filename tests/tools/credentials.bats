@@ -1,0 +1,214 @@
+#!/usr/bin/env bats
+# tests/tools/credentials.bats: how nodes and proxies log in, and whom they admit.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own variables: nodes.bash
+bats_require_minimum_version 1.5.0
+
+load nodes
+
+bare() {
+    login='' at "$1"
+}
+
+# as LOGIN COMMAND…
+as() {
+    local login=$1
+    "${@:2}"
+}
+
+member() {
+    node "$1" --map "$(bare 0)" --auth "${@:2}"
+}
+
+proxy() {
+    serve 2 tsm-proxy --cluster "$(bare 0)" --auth "$@"
+}
+
+cluster() {
+    tsm-cluster -H "$(at 0)" "$@"
+}
+
+# The valid credential of server N.
+id_of() {
+    cluster credentials -f json | jq -er --arg port ":${ports[$1]}\\b" \
+        '.[] | select(.state == "valid" and (.holder | test($port))) | .id'
+}
+
+# admits STATUS N LOGIN
+admits() {
+    as "$3" gives "$1" "$2" 'query?q=SHOW+DATABASES'
+}
+
+# Node 0, which is given no password.
+first_group() {
+    echo word >password
+    member 0
+    must 0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
+    login=boss:word
+    must 0 "CREATE DATABASE x; CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"
+    wait_until cluster place x.n 1
+}
+
+# And node 1, which has x.m, and the proxy.
+enrolled_cluster() {
+    first_group
+    member 1 -u boss --password-file password
+    TSM_PASSWORD=word proxy -u boss
+    wait_until cluster place x.m 2
+    for n in 0 1 2; do wait_until id_of $n; done
+    wait_until put 204 2 '' 'm v=1 1' 'n v=2 1'
+}
+
+@test "changes of users reach all servers after the password of the enrolment has changed" {
+    enrolled_cluster
+    for n in 1 2; do wait_until admits 200 $n ann:a; done
+    must 0 "SET PASSWORD FOR boss = 'new'"
+    login=boss:new
+    must 0 'DROP USER ann'
+    for n in 1 2; do
+        wait_until admits 401 $n ann:a
+        admits 401 $n boss:word
+        [ "$(stat -c %a dir$n/credential)" = 600 ]
+        stop $n KILL
+    done
+    member 1
+    proxy
+    for n in 0 1 2; do wait_until holds $n 'm, n' '1 2'; done
+    [ "$(cluster credentials | grep -c ' valid ')" = 3 ]
+    tsm-cluster -d dir1 backup copy
+    run -1 grep -rFf dir1/credential copy dir0 dir2 log?
+    stop 0
+    sleep 4 # beyond the age for which a copy of the users counts as confirmed
+    for n in 1 2; do wait_until admits 200 $n "$login"; done
+}
+
+@test "a revoked holder refuses its clients, and stays out until its file is removed" {
+    enrolled_cluster
+    run -1 cluster revoke 0123
+    run -1 as ann:a cluster credentials
+    as ann:a gives 403 0 "cluster/revoke?credential=$(id_of 1)" -d ''
+    as '' gives 403 0 'cluster/enrol?holder=twin' -d "$(printf %032d 0)" \
+        -H "X-Tsm-Credential: $(cat dir2/credential)"
+    gives 400 0 'cluster/enrol?holder=short' -d 0
+    cluster revoke -n "$(id_of 1)"
+    for n in 1 2; do
+        cluster revoke "$(id_of $n)"
+        wait_until admits 503 $n ann:a
+        wait_until grep "was revoked: to enrol again, remove dir$n/credential" log$n
+    done
+    stop 2
+    proxy -u boss --password-file password
+    wait_until admits 503 2 ann:a
+    run ! id_of 2
+    stop 2
+    rm dir2/credential
+    proxy -u boss --password-file password
+    wait_until id_of 2
+    wait_until holds 2 n 2
+    stop 0
+    admits 503 1 ann:a
+}
+
+@test "after a restore a proxy enrols again, unless it was revoked" {
+    tsm-query -d dir0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
+    login=boss:word
+    node 0 --auth
+    tsm-cluster -d dir0 backup copy
+    for n in 2 3; do
+        serve $n tsm-proxy --cluster "$(at 0)" --auth
+        wait_until id_of $n
+    done
+    before=$(id_of 2)
+    cluster revoke "$(id_of 3)"
+    wait_until grep 'to enrol again' log3
+    stop 0
+    rm -r dir0
+    tsm-cluster restore copy dir0
+    node 0 --auth
+    wait_until id_of 2
+    [ "$(id_of 2)" = "$before" ]
+    wait_until admits 200 2 "$login"
+    admits 503 3 "$login"
+    run ! id_of 3
+    run -1 grep :word log2
+}
+
+@test "a routed request has the rights of its client" {
+    enrolled_cluster
+    must 0 "CREATE DATABASE y; GRANT READ ON x TO ann"
+    db=y wait_until put 204 2 '' 'hidden v=3 1'
+    login=ann:a
+    for n in 0 1 2; do
+        wait_until put 403 $n '' 'm v=1 1' 'n v=2 1'
+        wait_until holds $n 'm, n' '1 2'
+        for q in 'DELETE FROM m' 'SELECT v INTO n FROM m' 'SELECT v FROM (SELECT v FROM y..hidden)' \
+            'SHOW SERIES ON y' 'SHOW SHARDS' 'GRANT ALL TO ann'; do
+            gives 403 $n 'query?db=x' --data-urlencode "q=$q"
+        done
+        must $n 'SHOW MEASUREMENTS ON *.*'
+        [ "$(jq -c '[.results[0].series[0].values[][0]]' body)" = '["m","n"]' ]
+    done
+}
+
+@test "write ids count for each user" {
+    enrolled_cluster
+    for name in n m; do # at the owner, and routed
+        id=id=$((++sender)).1.1
+        as ann:a put 204 0 "$id" "$name v=5 1"
+        put 204 0 "$id" "$name v=6 2"
+        as ann:a put 204 0 "$id" "$name v=7 3"
+        holds 0 $name '5 6'
+    done
+}
+
+@test "the password of one URL counts for all, and a silent member is passed over" {
+    first_group
+    must 0 "CREATE USER odd WITH PASSWORD 'a@b,c' WITH ALL PRIVILEGES"
+    node 3
+    kill -STOP "${pids[3]}"
+    node 1 --auth --map "$(as odd:a%40b%2Cc at 3),$(as odd:a%40b%2Cc at 4),$(bare 0)"
+    wait_until id_of 1
+    stop 3 KILL
+}
+
+@test "a group of the last release is served by the password, and enrols after its upgrade" {
+    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip "the last release is not built"
+    first_group
+    stop 0
+    node 0 --auth --map "$(at 0)"
+    PATH=$BUILD/torture/last:$PATH node 1 --auth --map "$(at 0)"
+    wait_until cluster place x.m 2
+    TSM_PASSWORD=word proxy -u boss
+    wait_until id_of 2
+    wait_until put 204 2 '' 'm v=1 1'
+    wait_until holds 0 m 1
+    stop 1
+    node 1 --auth --map "$(at 0)"
+    wait_until id_of 1
+    must 0 "SET PASSWORD FOR boss = 'new'"
+    wait_until admits 401 1 boss:word
+    as boss:new wait_until holds 2 m 1
+}
+
+@test "a password file or a credential that is none stops the start" {
+    start=(timeout 60 tsm-proxy -d dir2 --bind "127.0.0.1:${ports[2]}" --cluster "$(at 0)")
+    run -1 "${start[@]}" -u boss --password-file missing
+    for text in '' 'one\ntwo\n' 'w\0o\0'; do
+        printf %b "$text" >password
+        run -2 "${start[@]}" -u boss --password-file password
+        [[ $output == *'password: a password file is one line'* ]]
+    done
+    mkdir dir2
+    echo 0123 >dir2/credential
+    run -5 "${start[@]}"
+    [[ $output == *'dir2/credential is damaged'* ]]
+}
+
+@test "a backup port beyond loopback gets a warning under --auth" {
+    node 0 --auth --backup-bind "127.0.0.1:${ports[1]}"
+    stop 0
+    run -1 grep 'backup port' log0
+    unshare -cn true || skip "no network namespace keeps the open port private"
+    unshare -cn tsm-raftd -d dir0 --bind none --auth --backup-bind :8088 -q 2>log0 3>&- &
+    pids[0]=$!
+    wait_until grep 'warning: --auth does not protect the backup port :8088' log0
+}
