@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 
+#include "backup/manifest.h"
 #include "base/buf.h"
 #include "cli/options.h"
 #include "meta/meta_db.h"
@@ -19,10 +20,11 @@ struct tsm_cluster {
     const char *format; /* of the status */
     int64_t timeout;    /* nanoseconds; 0: the default of the command */
     bool dry_run;
-    bool references;  /* backup, restore: evicted files stay in their pool */
-    const char *pool; /* restore: where that is now; or NULL */
-    const char *by;   /* place: the tag that splits the measurement; or NULL */
-    uint64_t parts;   /* move: so many of a measurement that is split; 0: all */
+    bool references;   /* backup, restore: evicted files stay in their pool */
+    const char *pool;  /* restore: where that is now; or NULL */
+    const char *group; /* restore: its number; NULL: all */
+    const char *by;    /* place: the tag that splits the measurement; or NULL */
+    uint64_t parts;    /* move: so many of a measurement that is split; 0: all */
     char **operands;
     int noperands;
 };
@@ -60,6 +62,20 @@ struct tsm_backup_run;
 int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
                           struct tsm_err *err);
 void tsm_cluster_end_run(struct tsm_backup_run *r);
+void tsm_cluster_tell_restored(const struct tsm_cluster *c, const struct tsm_backup_run *r);
+/* Pins the evicted files of m, and takes the backup. When it is decided which backup counts, the
+ * caller unpins the other one, and releases `earlier`. */
+struct tsm_cluster_renewal {
+    const char *folder, *pool;
+    struct tsm_manifest earlier;
+};
+int tsm_cluster_renew(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
+                      struct tsm_cluster_renewal *renewal, struct tsm_err *err);
+void tsm_cluster_unpin(struct tsm_cluster *c, const struct tsm_cluster_renewal *renewal,
+                       const struct tsm_manifest *m);
+/* cluster_whole.c */
+int tsm_cluster_backup_whole(struct tsm_cluster *c, struct tsm_err *err);
+int tsm_cluster_restore_whole(struct tsm_cluster *c, struct tsm_err *err);
 /* cluster_map.c: meta.db of the first group, with the map, which the caller releases. */
 int tsm_cluster_get_map(const void *c, struct tsm_meta *m, struct tsm_err *err);
 int tsm_cluster_edit_map(const void *c, const struct tsm_map_edit *e, struct tsm_err *err);

@@ -3,7 +3,7 @@
 #include <libgen.h>
 #include <stdlib.h>
 
-#include "backup/folder.h"
+#include "backup/cluster.h"
 #include "backup/pin.h"
 #include "tsm-cluster/cluster.h"
 #include "ship/ship.h"
@@ -75,31 +75,35 @@ static const char *label_of(const char *folder, struct tsm_arena *a)
     return tsm_arena_printf(a, "%.40s-%08" PRIx32, name, (uint32_t)hash);
 }
 
-static int pin(struct tsm_cluster *c, const char *url, struct tsm_manifest *m, struct tsm_err *err)
+static int pin(struct tsm_cluster *c, const struct tsm_cluster_renewal *renewal,
+               struct tsm_manifest *m, struct tsm_err *err)
 {
-    struct tsm_ship s = {.to = {.fs = &tsm_fs_posix, .url = url}, .say = say, .ctx = c};
+    struct tsm_ship s = {.to = {.fs = &tsm_fs_posix, .url = renewal->pool}, .say = say, .ctx = c};
     int rc = tsm_ship_start(&s, err);
     if (rc == TSM_OK)
-        rc = tsm_ship_pin(&s, m, label_of(c->operands[0], &m->arena), err);
+        rc = tsm_ship_pin(&s, m, label_of(renewal->folder, &m->arena), err);
     tsm_ship_end(&s);
     return rc;
 }
 
-/* Forgets the pin of m, unless the backup has it. url: where the pool is now; or NULL. */
-static void unpin(struct tsm_cluster *c, const char *url, const struct tsm_manifest *m)
+/* Forgets the pin of m, unless the backup has it. */
+void tsm_cluster_unpin(struct tsm_cluster *c, const struct tsm_cluster_renewal *renewal,
+                       const struct tsm_manifest *m)
 {
     struct tsm_ship s = {
-        .to = {.fs = &tsm_fs_posix, .url = url ? url : m->pool.p}, .say = say, .ctx = c};
+        .to = {.fs = &tsm_fs_posix, .url = renewal->pool ? renewal->pool : m->pool.p},
+        .say = say,
+        .ctx = c};
     struct tsm_manifest now;
     struct tsm_err err;
     if (!m->pin.n || c->dry_run)
         return;
-    int rc = tsm_backup_load(&tsm_fs_posix, c->operands[0], &now, NULL);
+    int rc = tsm_backup_load(&tsm_fs_posix, renewal->folder, &now, NULL);
     bool unused = rc == TSM_ENOTFOUND || (rc == TSM_OK && !tsm_str_eq(now.pin, m->pin));
     tsm_manifest_release(&now);
     if (!unused)
         return;
-    if (!strstr(m->pin.p, label_of(c->operands[0], &s.texts)))
+    if (!strstr(m->pin.p, label_of(renewal->folder, &s.texts)))
         tsm_complain(c->program,
                      "'%s' stays: it is the pin of the folder that this one was copied "
                      "or moved from",
@@ -113,20 +117,29 @@ static void unpin(struct tsm_cluster *c, const char *url, const struct tsm_manif
 /* ---- the commands ---------------------------------------------------------------------------- */
 
 /* The new pin is there before the backup is, and the earlier one goes after it. */
+int tsm_cluster_renew(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
+                      struct tsm_cluster_renewal *renewal, struct tsm_err *err)
+{
+    bool evicted = false;
+    renewal->folder = r->to;
+    renewal->pool = find_pool(m, &evicted, err);
+    int rc = evicted && !renewal->pool ? err->code : TSM_OK;
+    tsm_backup_load(&tsm_fs_posix, r->to, &renewal->earlier, NULL);
+    if (rc == TSM_OK && renewal->pool && c->references && !c->dry_run)
+        rc = pin(c, renewal, m, err);
+    return rc == TSM_OK ? tsm_backup_take(r, m, err) : rc;
+}
+
 static int take(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
                 struct tsm_err *err)
 {
-    struct tsm_manifest earlier;
-    bool evicted = false;
-    const char *url = find_pool(m, &evicted, err);
-    int rc = evicted && !url ? err->code : TSM_OK;
-    tsm_backup_load(&tsm_fs_posix, r->to, &earlier, NULL);
-    if (rc == TSM_OK && url && c->references && !c->dry_run)
-        rc = pin(c, url, m, err);
-    if (rc == TSM_OK)
-        rc = tsm_backup_take(r, m, err);
-    unpin(c, url, rc == TSM_OK ? &earlier : m);
-    tsm_manifest_release(&earlier);
+    struct tsm_cluster_renewal renewal;
+    int rc = tsm_cluster_renew(c, r, m, &renewal, err);
+    tsm_cluster_unpin(c, &renewal, rc == TSM_OK ? &renewal.earlier : m);
+    tsm_manifest_release(&renewal.earlier);
+    const char *warning = tsm_cluster_part_warning(&m->meta);
+    if (rc == TSM_OK && warning)
+        say(c, TSM_SHIP_NOTICE, warning);
     return rc;
 }
 
@@ -135,9 +148,10 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
     struct tsm_backup_run r = {.from = c->common.data, .to = c->operands[0]};
     struct tsm_manifest m = {0};
     (void)status;
+    if (c->group)
+        return tsm_err_set(err, TSM_EUSAGE, "--group is for restore: back one group up with -d");
     if (c->common.host)
-        return tsm_err_set(err, TSM_EUSAGE,
-                           "backup reads the directory of a member on this machine: use -d");
+        return tsm_cluster_backup_whole(c, err);
     int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
         rc = tsm_ship_take_moment(&tsm_fs_posix, r.from, c->timeout, &m, err);
@@ -153,20 +167,29 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
     return rc;
 }
 
+void tsm_cluster_tell_restored(const struct tsm_cluster *c, const struct tsm_backup_run *r)
+{
+    tell(c, r);
+    if (r->references && r->evicted)
+        tsm_complain(c->program,
+                     "%" PRIu64 " files stay evicted: keep the backup until 'tsm-ship -d %s --to "
+                     "URL --take-over' has run",
+                     r->evicted, r->to);
+}
+
 int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
     struct tsm_backup_run r = {.from = c->operands[0], .to = c->operands[1]};
     (void)status;
+    if (tsm_cluster_backup_is(&tsm_fs_posix, r.from))
+        return tsm_cluster_restore_whole(c, err);
+    if (c->group)
+        return tsm_err_set(err, TSM_EUSAGE, "%s: --group needs the backup of a cluster", r.from);
     int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
         rc = tsm_backup_restore(&r, err);
     if (rc == TSM_OK)
-        tell(c, &r);
-    if (rc == TSM_OK && r.references && r.evicted)
-        tsm_complain(c->program,
-                     "%" PRIu64 " files stay evicted: keep the backup until 'tsm-ship -d %s --to "
-                     "URL --take-over' has run",
-                     r.evicted, r.to);
+        tsm_cluster_tell_restored(c, &r);
     tsm_cluster_end_run(&r);
     return rc;
 }

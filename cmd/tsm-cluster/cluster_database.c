@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #include "backup/borders.h"
-#include "backup/folder.h"
+#include "backup/cluster.h"
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cli/asker.h"
@@ -21,6 +21,7 @@
 #include "cli/server.h"
 #include "influxql/ast.h"
 #include "net/client/remote_writer.h"
+#include "proxy/router.h"
 #include "store/disk/data_dir.h"
 #include "store/inspect/export.h"
 #include "base/banned.h"
@@ -29,10 +30,19 @@
 #define PATIENCE TSM_MINUTE
 enum { BATCH_BYTES = 1 << 20 };
 
+/* A backup folder. The backup of a cluster has several. */
+struct part {
+    const char *folder;
+    uint64_t group;
+    struct tsm_manifest m;
+    struct tsm_lock lock;
+};
+
 struct restoring {
     const struct tsm_cluster *cluster;
-    const char *backup;
-    const struct tsm_manifest *manifest;
+    struct part *parts, *part; /* all; the one that is read */
+    size_t nparts;
+    const struct tsm_database *placed; /* in the map of a cluster's backup; else NULL */
     struct tsm_away away;
     struct tsm_str name, from;
     struct tsm_client *client;
@@ -133,12 +143,27 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
         tsm_err_set(&r->cause, TSM_EQUERY, "%s", cause);
 }
 
+/* Leaves out strays, and the copies of a move. */
+static void keep_owned(struct restoring *r)
+{
+    struct tsm_routing routing = {0};
+    size_t n = 0;
+    tsm_route(r->placed, &r->points, &routing);
+    for (size_t i = 0; i < r->points.n; i++)
+        if (!routing.groups[i] || routing.groups[i] == r->part->group)
+            r->points.points[n++] = r->points.points[i];
+    r->points.n = n;
+    tsm_routing_release(&routing);
+}
+
 static int send(struct restoring *r, struct tsm_err *err)
 {
     struct tsm_line_options opt = {.unit = 1};
     tsm_points_reset(&r->points);
     tsm_line_parse(tsm_buf_view(&r->text), &opt, &r->points, on_reject, r);
-    int rc = r->target.write(r->target.ctx, &r->points, on_reject, r, err);
+    if (r->placed)
+        keep_owned(r);
+    int rc = r->points.n ? r->target.write(r->target.ctx, &r->points, on_reject, r, err) : TSM_OK;
     r->rows += r->points.n;
     tsm_buf_reset(&r->text);
     return rc;
@@ -157,14 +182,14 @@ static int copy_shard(struct restoring *r, const struct tsm_backup_file *f, stru
         .jobs = 1, .tmin = INT64_MIN, .tmax = INT64_MAX, .write = take_lines, .ctx = r};
     struct tsm_buf before = {0}, after = {0};
     struct tsm_shard *shard;
-    char *folder = tsm_path_shard(r->backup, f->db, f->rp, f->shard),
-         *wal = tsm_path_wal(r->backup, f->db, f->rp, f->shard);
+    char *folder = tsm_path_shard(r->part->folder, f->db, f->rp, f->shard),
+         *wal = tsm_path_wal(r->part->folder, f->db, f->rp, f->shard);
     int rc = tsm_shard_open(&r->away.fs, folder, wal, NULL, &shard, err);
     tsm_free(folder);
     tsm_free(wal);
     if (rc != TSM_OK)
         return rc;
-    if (tsm_borders_keep(&r->manifest->meta, f->shard, r->name, f->rp, &before, &after))
+    if (tsm_borders_keep(&r->part->m.meta, f->shard, r->name, f->rp, &before, &after))
         rc = tsm_remote_writer_statement(r->writer, tsm_buf_view(&before), err);
     if (rc == TSM_OK)
         rc = tsm_export_shard(&e, shard, err);
@@ -181,8 +206,8 @@ static int copy_shard(struct restoring *r, const struct tsm_backup_file *f, stru
 static int copy_policy(struct restoring *r, struct tsm_str rp, struct tsm_err *err)
 {
     int rc = r->target.use(r->target.ctx, r->name, rp, err);
-    for (size_t i = 0; i < r->manifest->n && rc == TSM_OK; i++) {
-        const struct tsm_backup_file *f = &r->manifest->files[i];
+    for (size_t i = 0; i < r->part->m.n && rc == TSM_OK; i++) {
+        const struct tsm_backup_file *f = &r->part->m.files[i];
         if (tsm_str_eq(f->db, r->from) && tsm_str_eq(f->rp, rp) &&
             (i == 0 || f[-1].shard != f->shard))
             rc = copy_shard(r, f, err);
@@ -200,7 +225,8 @@ static int copy_database(struct restoring *r, const struct tsm_database *db, boo
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         rc = make_policy(r, db, &db->rps[i], err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
-        rc = copy_policy(r, db->rps[i].name, err);
+        for (r->part = r->parts; r->part < r->parts + r->nparts && rc == TSM_OK; r->part++)
+            rc = copy_policy(r, db->rps[i].name, err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         rc = set_limits(r, &db->rps[i], err);
     tsm_buf_puts(&tail, " ON ");
@@ -231,7 +257,7 @@ static void tell(const struct restoring *r, const struct tsm_database *db,
 
 static int restore(struct restoring *r, const struct tsm_database *db, struct tsm_err *err)
 {
-    struct tsm_backup_run files = {.from = r->backup};
+    struct tsm_backup_run files = {0};
     struct tsm_client_options o = {.patience = r->cluster->timeout ? r->cluster->timeout
                                                                    : PATIENCE};
     bool there = false;
@@ -248,8 +274,10 @@ static int restore(struct restoring *r, const struct tsm_database *db, struct ts
     rc = look_at_name(r, &there, err);
     if (rc == TSM_OK)
         rc = tsm_cluster_begin_run(r->cluster, &files, err);
-    if (rc == TSM_OK)
+    for (size_t i = 0; i < r->nparts && rc == TSM_OK; i++) {
+        files.from = r->parts[i].folder;
         rc = tsm_backup_verify(&files, r->from, err);
+    }
     if (rc == TSM_OK && !r->cluster->dry_run)
         rc = copy_database(r, db, there, err);
     if (rc == TSM_OK)
@@ -260,30 +288,53 @@ static int restore(struct restoring *r, const struct tsm_database *db, struct ts
     return rc;
 }
 
+static int open_parts(struct restoring *r, struct tsm_cluster_backup *b, struct tsm_err *err)
+{
+    int rc = tsm_cluster_backup_is(b->fs, b->dir) ? tsm_cluster_backup_open(b, err) : TSM_OK;
+    r->nparts = b->n ? b->n : 1;
+    r->parts = tsm_calloc(r->nparts, sizeof *r->parts);
+    r->placed = tsm_meta_database(&b->meta, r->from);
+    for (size_t i = 0; i < r->nparts && rc == TSM_OK; i++) {
+        struct part *p = &r->parts[i];
+        p->folder = b->n ? b->parts[i].folder : b->dir;
+        if (b->n) {
+            p->group = b->parts[i].number;
+            rc = tsm_backup_settle(b->fs, p->folder, b->parts[i].seal, err);
+        }
+        if (rc == TSM_OK)
+            rc = tsm_backup_hold(b->fs, p->folder, &p->lock, err);
+        if (rc == TSM_OK)
+            rc = tsm_backup_load(b->fs, p->folder, &p->m, err);
+    }
+    return rc;
+}
+
 int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
     struct restoring r = {.cluster = c,
-                          .backup = c->operands[0],
+
                           .from = tsm_str_of(c->operands[1]),
                           .name = tsm_str_of(c->operands[2])};
-    struct tsm_manifest m = {0};
-    struct tsm_lock lock = {0};
-    r.manifest = &m;
+    struct tsm_cluster_backup b = {.fs = &tsm_fs_posix, .dir = c->operands[0]};
+    if (c->group)
+        return tsm_err_set(err, TSM_EUSAGE, "a database is restored from all groups: omit --group");
     tsm_away_start_at(&r.away, NULL, TSM_POOL_CACHE_DEFAULT, tsm_given(c->pool));
-    int rc = tsm_backup_hold(&tsm_fs_posix, r.backup, &lock, err);
-    if (rc == TSM_OK)
-        rc = tsm_backup_load(&tsm_fs_posix, r.backup, &m, err);
-    const struct tsm_database *db = tsm_meta_database(&m.meta, r.from);
+    int rc = open_parts(&r, &b, err);
+    const struct tsm_database *db = b.n ? r.placed : tsm_meta_database(&r.parts->m.meta, r.from);
     if (rc == TSM_OK)
         rc = db ? restore(&r, db, err)
-                : tsm_err_set(err, TSM_ENOTFOUND, "%s: has no database '%s'", r.backup,
+                : tsm_err_set(err, TSM_ENOTFOUND, "%s: has no database '%s'", b.dir,
                               c->operands[1]);
     if (rc == TSM_OK && r.rejected) {
         tsm_complain(c->program, "%" PRIu64 " rows were rejected: %s", r.rejected, r.cause.msg);
         *status = TSM_EXIT_REJECTED;
     }
-    tsm_manifest_release(&m);
-    tsm_lock_release(&lock);
+    for (size_t i = 0; i < r.nparts; i++) {
+        tsm_manifest_release(&r.parts[i].m);
+        tsm_lock_release(&r.parts[i].lock);
+    }
+    tsm_free(r.parts);
+    tsm_cluster_backup_release(&b);
     tsm_away_end(&r.away);
     tsm_buf_release(&r.text);
     tsm_points_release(&r.points);

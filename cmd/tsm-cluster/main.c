@@ -29,6 +29,8 @@ static const struct tsm_option options[] = {
      NULL, NULL, &cluster.references},
     {0, "pool", TSM_OPT_STRING, "URL", "restore: where the pool of such a backup is now", NULL,
      NULL, &cluster.pool},
+    {0, "group", TSM_OPT_STRING, "N", "restore: only this group of a cluster's backup", NULL, NULL,
+     &cluster.group},
     TSM_OPT_CONFIG(&cluster.common),
     TSM_OPT_QUIET(&cluster.common),
 };
@@ -44,10 +46,11 @@ static const struct tsm_program program = {
                "                 vote, and remove OLD\n"
                "recover          the majority is lost for good: make a group of one out of\n"
                "                 the directory of a stopped member (-d)\n"
-               "backup DIR       of the data directory (-d), whose daemon goes on working;\n"
+               "backup DIR       of the whole cluster (-H), or of one data directory (-d);\n"
                "                 only what is new when DIR has an older backup\n"
                "restore BACKUP DIR\n"
-               "                 check a backup, and make a new data directory out of it\n"
+               "                 check a backup, and make a new data directory out of it;\n"
+               "                 of a cluster: DIR/group-N for each group\n"
                "restore BACKUP DATABASE NEW\n"
                "                 bring one database of a backup back under the name NEW, while\n"
                "                 the daemon or group goes on working\n"

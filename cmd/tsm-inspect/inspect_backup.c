@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "backup/folder.h"
+#include "backup/cluster.h"
 #include "backup/layout.h"
 #include "tsm-inspect/inspect.h"
 #include "ship/ship.h"
@@ -82,8 +82,8 @@ static int verify_manifest(struct tsm_inspect *in, struct tsm_verify *v, const c
     return rc == TSM_ECORRUPT || rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
-int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
-                              struct tsm_err *err)
+static int verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
+                         struct tsm_err *err)
 {
     uint64_t before = v->stats.faults;
     /* A daemon that was started on a backup has made an ordinary directory of it. */
@@ -100,5 +100,33 @@ int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, cons
                         !whole                      ? "cannot be restored"
                         : v->stats.faults == before ? "can be restored"
                                                     : "can be restored, but has faults");
+    return rc;
+}
+
+/* Damage is a finding, not a failure. */
+static int note_damage(struct tsm_verify *v, int rc, const struct tsm_err *err)
+{
+    if (rc != TSM_ECORRUPT && rc != TSM_ENOTFOUND)
+        return rc;
+    report(v, err->msg);
+    return TSM_OK;
+}
+
+int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
+                              struct tsm_err *err)
+{
+    struct tsm_cluster_backup b = {.fs = in->fs, .dir = operand};
+    uint64_t before = v->stats.faults;
+    if (!tsm_cluster_backup_is(in->fs, operand))
+        return verify_folder(in, v, operand, err);
+    int rc = note_damage(v, tsm_cluster_backup_open(&b, err), err);
+    for (size_t i = 0; i < b.n && rc == TSM_OK; i++) {
+        rc = tsm_backup_settle(in->fs, b.parts[i].folder, b.parts[i].seal, err);
+        rc = rc == TSM_OK ? verify_folder(in, v, b.parts[i].folder, err) : note_damage(v, rc, err);
+    }
+    if (rc == TSM_OK)
+        tsm_inspect_say(in, "%s: the backup of the cluster %s", operand,
+                        v->stats.faults == before ? "can be restored" : "has faults");
+    tsm_cluster_backup_release(&b);
     return rc;
 }

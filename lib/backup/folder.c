@@ -6,6 +6,7 @@
 #include "backup/layout.h"
 #include "backup/pin.h"
 #include "base/alloc.h"
+#include "base/map.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -13,6 +14,7 @@
 #define LOCK "backup.lock"
 #define COMING "backup.new"
 #define NEXT_LIST COMING "/" LIST
+#define STAGED COMING "/staged"
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
@@ -273,13 +275,58 @@ static int gather(struct tsm_backup_run *r, struct tsm_manifest *m, const struct
     return conclude(r, rc, err);
 }
 
-static int commit(const char *dir, const struct tsm_manifest *m, struct tsm_err *err)
+static int read_seal(const struct tsm_fs *fs, const char *dir, const char *name, uint64_t *seal,
+                     struct tsm_err *err)
 {
+    struct tsm_buf bytes = {0};
+    char *path = tsm_path_join(dir, name);
+    int rc = tsm_fs_read_file(fs, path, TSM_MANIFEST_MAX, &bytes, err);
+    *seal = tsm_hash(tsm_buf_view(&bytes));
+    tsm_buf_release(&bytes);
+    tsm_free(path);
+    return rc;
+}
+
+static int promote(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    struct tsm_lock lock = {0};
+    char *from = tsm_path_join(dir, STAGED), *to = tsm_path_join(dir, NEXT_LIST);
+    int e = fs->rename(fs->ctx, from, to);
+    int rc = e ? tsm_err_sys(err, -e, "rename %s to %s", from, to)
+               : tsm_fs_sync_parent(fs, to, err);
+    if (rc == TSM_OK)
+        rc = tsm_backup_hold(fs, dir, &lock, err);
+    tsm_lock_release(&lock);
+    tsm_free(from);
+    tsm_free(to);
+    return rc;
+}
+
+int tsm_backup_settle(const struct tsm_fs *fs, const char *dir, uint64_t seal, struct tsm_err *err)
+{
+    uint64_t found;
+    int rc = read_seal(fs, dir, STAGED, &found, err);
+    if (rc == TSM_OK && found == seal)
+        return promote(fs, dir, err);
+    if (rc == TSM_OK || rc == TSM_ENOTFOUND)
+        rc = read_seal(fs, dir, tsm_backup_is_pending(fs, dir) ? NEXT_LIST : LIST, &found, err);
+    if (rc == TSM_ENOTFOUND || (rc == TSM_OK && found != seal))
+        rc = tsm_err_set(err, TSM_ECORRUPT,
+                         "%s: is missing, or not the backup that the cluster's manifest names",
+                         dir);
+    return rc;
+}
+
+static int commit(struct tsm_backup_run *r, const struct tsm_manifest *m, struct tsm_err *err)
+{
+    const char *dir = r->to;
     int rc = at(tsm_fs_sync_dir, m->fs, dir, COMING, err);
     if (rc == TSM_OK) /* an earlier try may have been killed when it had just made the folder */
         rc = at(tsm_fs_sync_way, m->fs, dir, COMING, err);
     if (rc == TSM_OK)
-        rc = save_manifest(m->fs, dir, NEXT_LIST, m, err);
+        rc = save_manifest(m->fs, dir, r->staged ? STAGED : NEXT_LIST, m, err);
+    if (rc == TSM_OK && r->staged)
+        return read_seal(m->fs, dir, STAGED, &r->seal, err);
     return rc == TSM_OK ? complete(m->fs, dir, m, err) : rc;
 }
 
@@ -303,7 +350,7 @@ int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm
     if (rc == TSM_OK)
         rc = gather(r, m, &old, err);
     if (rc == TSM_OK && !r->dry_run)
-        rc = commit(r->to, m, err);
+        rc = commit(r, m, err);
     tsm_lock_release(&lock);
     tsm_manifest_release(&old);
     return rc;
@@ -390,6 +437,13 @@ static int restore_files(struct tsm_backup_run *r, const struct tsm_manifest *m,
 
 int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err)
 {
+    return tsm_backup_restore_as(r, NULL, NULL, err);
+}
+
+int tsm_backup_restore_as(struct tsm_backup_run *r,
+                          void (*adapt)(const void *ctx, struct tsm_manifest *m), const void *ctx,
+                          struct tsm_err *err)
+{
     const struct tsm_fs *fs = r->content.opt.fs;
     struct tsm_manifest m;
     struct tsm_lock lock = {0};
@@ -398,6 +452,8 @@ int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err)
         rc = tsm_layout_check_new(fs, r->to, err);
     if (rc == TSM_OK)
         rc = open_backup(r, &m, tsm_str("", 0), r->references || r->dry_run, err);
+    if (rc == TSM_OK && adapt)
+        adapt(ctx, &m);
     if (rc == TSM_OK && !r->references)
         rc = tsm_pin_resolve(&m, err);
     if (rc == TSM_OK && !r->dry_run)

@@ -5,6 +5,7 @@
  *   DIR/backup.lock         held while the backup is renewed
  *   DIR/backup.new/N        the Nth file of the next manifest, if the backup lacks it
  *   DIR/backup.new/backup   the next manifest, when all its files are there
+ *   DIR/backup.new/staged   the same, but it counts only once a cluster's manifest names it
  *
  * Until the next manifest is written, the earlier backup is untouched. From then on the new one
  * counts, and each of its files is in one of two places. So a renewal may be killed at any time.
@@ -21,6 +22,8 @@ struct tsm_backup_run {
     const char *from, *to;
     bool dry_run;    /* only counts */
     bool references; /* tails stay tails */
+    bool staged;     /* the new backup waits for tsm_backup_settle() */
+    uint64_t seal;   /* of a staged backup: the hash of its manifest */
     /* Gets each file that is missing or damaged. NULL: the first one is the error. */
     void (*fault)(void *ctx, const char *message);
     void *ctx;
@@ -44,11 +47,18 @@ int tsm_backup_hold(const struct tsm_fs *fs, const char *dir, struct tsm_lock *l
 /* Makes r->to, which is new, empty or a backup, a backup of the pinned files of the directory
  * r->from. TSM_EEXISTS: there is something else. */
 int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_err *err);
+/* Lets the backup with this seal count, if it is still staged. TSM_ECORRUPT: the folder has another
+ * one, or none. */
+int tsm_backup_settle(const struct tsm_fs *fs, const char *dir, uint64_t seal, struct tsm_err *err);
 /* Reads and checks all files that the backup r->from has of this database (empty: of all), also the
  * objects that it refers to. Counts them: files, copied_bytes. Errors as tsm_backup_load(). */
 int tsm_backup_verify(struct tsm_backup_run *r, struct tsm_str database, struct tsm_err *err);
 /* Makes the new data directory r->to out of the backup r->from. Every file is read and checked.
  * After a failure or a kill it can be done again. */
 int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err);
+/* The same; adapt() may change meta.db and leave files out, after they were checked. */
+int tsm_backup_restore_as(struct tsm_backup_run *r,
+                          void (*adapt)(const void *ctx, struct tsm_manifest *m), const void *ctx,
+                          struct tsm_err *err);
 
 #endif

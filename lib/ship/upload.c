@@ -1,5 +1,6 @@
 /* ship/upload.c: a backup, and the upload of what is finished: the pool gets the files that it does
  * not have, then the list that names them. */
+#include "backup/cluster.h"
 #include "backup/layout.h"
 #include "backup/pin.h"
 #include "ship/impl.h"
@@ -153,8 +154,11 @@ int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
     if (rc == TSM_OK && s->totals.different)
         rc = tsm_err_set(err, TSM_ECORRUPT, "the backup '%s' is not made: it would lack files",
                          name);
+    const char *warning = tsm_cluster_part_warning(&m.meta);
     if (rc == TSM_OK)
         rc = tsm_ship_replace(s, name, &m, NULL, err);
+    if (rc == TSM_OK && warning)
+        tsm_ship_say(s, TSM_SHIP_NOTICE, "%s", warning);
     tsm_manifest_release(&m);
     return rc == TSM_OK ? tsm_ship_sweep(s, false, err) : rc;
 }

@@ -286,6 +286,7 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/vote", CHANGE, post_vote},
         {"POST", "/cluster/remove", CHANGE, post_remove},
         {"POST", "/cluster/copy", CHANGE, post_copy},
+        {"POST", "/cluster/backup", CHANGE, tsm_cluster_post_backup},
         {"POST", "/cluster/compact", CHANGE, post_compact},
         {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},

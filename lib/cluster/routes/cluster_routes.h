@@ -60,5 +60,7 @@ void tsm_cluster_post_revoke(struct tsm_request *r);
 /* store_routes.c */
 void tsm_cluster_post_store_add(struct tsm_request *r);
 void tsm_cluster_post_store_remove(struct tsm_request *r);
+/* backup_routes.c */
+void tsm_cluster_post_backup(struct tsm_request *r);
 
 #endif

@@ -260,3 +260,64 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
     tsm_free(path);
     return sent;
 }
+
+/* ---- for a backup on another machine ---- */
+
+static int is_gone(struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_EBUSY, "there is no such copy any more");
+}
+
+static int read_piece(const struct tsm_copies *c, const struct tsm_backup_file *f,
+                      const struct tsm_copy_piece *piece, struct tsm_buf *out, struct tsm_err *err)
+{
+    enum { MOST = 4 * PIECE };
+    struct tsm_map_file map;
+    char *path = tsm_pin_copy_path(c->raft, piece->copy, piece->file);
+    int rc = f->fd >= 0 ? tsm_pin_map(c->fs, f, &map, err) : tsm_map_open(c->fs, path, &map, err);
+    tsm_free(path);
+    if (rc != TSM_OK)
+        return rc;
+    if (piece->digest) {
+        tsm_put_be64(tsm_buf_room(out, 8), tsm_map_digest(&map));
+        out->len += 8;
+    } else if (piece->offset < map.size) {
+        uint64_t left = map.size - piece->offset;
+        tsm_buf_add(out, map.data + piece->offset, left < MOST ? (size_t)left : MOST);
+    }
+    tsm_map_close(&map);
+    return TSM_OK;
+}
+
+int tsm_copies_read(struct tsm_copies *c, const struct tsm_copy_piece *piece, struct tsm_buf *out,
+                    struct tsm_err *err)
+{
+    const struct copy *copy = use(c, piece->copy, 1, false);
+    if (!copy)
+        return is_gone(err);
+    const struct tsm_backup_file *f = piece->file < copy->list.n ? &copy->list.files[piece->file]
+                                                                 : NULL;
+    int rc = f && (uint64_t)f->mtime == piece->mtime ? read_piece(c, f, piece, out, err)
+                                                     : is_gone(err);
+    use(c, piece->copy, -1, false);
+    return rc;
+}
+
+int tsm_copies_check_shard(struct tsm_copies *c, uint64_t number, uint64_t shard,
+                           struct tsm_err *err)
+{
+    const struct copy *copy = use(c, number, 1, false);
+    if (!copy)
+        return is_gone(err);
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&copy->list.meta, &n);
+    struct tsm_manifest before = {.meta.cluster_id = copy->list.meta.cluster_id};
+    for (size_t i = 0; i < n; i++)
+        if (shards[i].shard == shard)
+            tsm_manifest_add(&before, &shards[i]);
+    int rc = tsm_pin_check_complete(&copy->list, c->dir, &before, err);
+    use(c, number, -1, false);
+    tsm_manifest_release(&before);
+    tsm_free(shards);
+    return rc;
+}

@@ -44,6 +44,18 @@ int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const ato
                     uint64_t least, struct tsm_buf *out, struct tsm_err *err);
 /* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */
 bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
+/* For a backup on another machine. A restart uses the numbers of copies again, so the file's time
+ * is named, too. */
+struct tsm_copy_piece {
+    uint64_t copy, file, mtime, offset;
+    bool digest; /* 8 bytes, in place of the content */
+};
+/* Appends up to 4 MiB. TSM_EBUSY: there is no such copy any more. Any thread. */
+int tsm_copies_read(struct tsm_copies *c, const struct tsm_copy_piece *piece, struct tsm_buf *out,
+                    struct tsm_err *err);
+/* As tsm_pin_check_complete(), for a shard that had files in an earlier backup. */
+int tsm_copies_check_shard(struct tsm_copies *c, uint64_t number, uint64_t shard,
+                           struct tsm_err *err);
 /* Removes copies that nobody has asked for lately. To be called now and then. */
 void tsm_copies_tidy(struct tsm_copies *c);
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "backup/pin.h"
+#include "backup/cluster.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/job.h"
@@ -151,6 +152,9 @@ static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
         rc = s->backend->meta(s->backend->ctx, &m, err);
     if (rc != TSM_OK)
         return rc;
+    const char *warning = tsm_cluster_part_warning(m);
+    if (warning)
+        b->opt.log(b->opt.log_ctx, warning);
     tsm_meta_encode(m, &text);
     tsm_meta_unref(m);
     tsm_put_be64(tsm_buf_room(&out, 8), TSM_BACKUP_MAGIC);

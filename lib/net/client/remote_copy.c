@@ -1,0 +1,215 @@
+/* net/client/remote_copy.c: the client of /cluster/backup. */
+#include "net/client/remote_copy.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "backup/folder.h"
+#include "backup/pin.h"
+#include "base/alloc.h"
+#include "base/bytes.h"
+#include "base/time.h"
+#include "base/banned.h"
+
+enum { NUMBER = 8, PATH_SIZE = 160 };
+
+static int ask(const struct tsm_remote_copy *c, const char *path, struct tsm_buf *out,
+               struct tsm_err *err)
+{
+    struct tsm_target_answer a = {0};
+    struct tsm_client_request r = {.path = path, .take = tsm_client_collect, .ctx = out};
+    tsm_buf_reset(out);
+    int rc = tsm_target_ask(c->member, &r, &a, err);
+    if (rc == TSM_OK && a.status / 100 != 2)
+        rc = tsm_err_set(err, a.status == 504 ? TSM_EBUSY : TSM_EIO, "%s: %s",
+                         tsm_target_name(c->member),
+                         a.status == 404 ? "needs a release after 0.3.0" : tsm_buf_cstr(&a.text));
+    tsm_target_answer_release(&a);
+    return rc;
+}
+
+/* If this fails, the node drops the copy after a while, and the next read says so. */
+static void tell(const struct tsm_remote_copy *c, const char *what)
+{
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    struct tsm_client_parameter p = {what, tsm_str_of(c->number)};
+    struct tsm_client_request r = {
+        .path = "/cluster/copy", .parameters = &p, .nparameters = 1, .timeout = 10 * TSM_SEC};
+    (void)tsm_target_ask(c->member, &r, &a, &err);
+    tsm_target_answer_release(&a);
+}
+
+static void *keep(void *copy)
+{
+    struct tsm_remote_copy *c = copy;
+    while (tsm_job_wait(&c->keeper, TSM_MINUTE))
+        tell(c, "keep");
+    return NULL;
+}
+
+void tsm_remote_copy_close(struct tsm_remote_copy *c)
+{
+    tsm_job_stop(&c->keeper);
+    if (c->number[0])
+        tell(c, "done");
+    tsm_target_free(c->member);
+    tsm_manifest_release(&c->m);
+    *c = (struct tsm_remote_copy){0};
+}
+
+static int take(struct tsm_remote_copy *c, bool last, struct tsm_err *err)
+{
+    struct tsm_buf out = {0};
+    struct tsm_snapshot s = {0};
+    struct tsm_target_answer a = {0};
+    /* A copy may take minutes. A member that hangs is not given that long, if there is another
+     * one. */
+    struct tsm_client_request ping = {.path = "/ping", .get = true, .timeout = 20 * TSM_SEC};
+    int rc = last ? TSM_OK : tsm_target_ask(c->member, &ping, &a, err);
+    if (rc == TSM_OK)
+        rc = ask(c, "/cluster/backup", &out, err);
+    if (rc == TSM_OK && out.len > NUMBER) {
+        snprintf(c->number, sizeof c->number, "%" PRIu64, tsm_get_be64(out.data));
+        rc = tsm_snapshot_decode(out.data + NUMBER, out.len - NUMBER, &s, err);
+    } else if (rc == TSM_OK) {
+        rc = tsm_err_set(err, TSM_EIO, "%s: its answer is no copy", tsm_target_name(c->member));
+    }
+    if (rc == TSM_OK)
+        rc = tsm_manifest_from_snapshot(&s, &c->m, err);
+    tsm_target_answer_release(&a);
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&out);
+    return rc == TSM_OK ? tsm_job_start(&c->keeper, keep, c, err) : rc;
+}
+
+int tsm_remote_copy_open(struct tsm_remote_copy *c, const struct tsm_group_map *map,
+                         const struct tsm_group_entry *g, const struct tsm_client_options *opt,
+                         struct tsm_err *err)
+{
+    int rc = tsm_err_set(err, TSM_EBUSY, "no member is known");
+    for (size_t i = 0; i < g->nmembers && rc != TSM_OK; i++) {
+        const struct tsm_group_entry one = {.id = g->id, .members = g->members + i, .nmembers = 1};
+        rc = tsm_target_of_group(map, &one, opt, NULL, &c->member, err);
+        if (rc == TSM_OK)
+            rc = take(c, i + 1 == g->nmembers, err);
+        if (rc != TSM_OK)
+            tsm_remote_copy_close(c);
+    }
+    return rc;
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+/* offset NULL: the digest. */
+static int read_piece(const struct tsm_remote_copy *c, const struct tsm_backup_file *f,
+                      const uint64_t *offset, struct tsm_buf *out, struct tsm_err *err)
+{
+    char path[PATH_SIZE];
+    int n = snprintf(path, sizeof path, "/cluster/backup?copy=%s&file=%td&time=%" PRIu64, c->number,
+                     f - c->m.files, (uint64_t)f->mtime);
+    if (offset)
+        snprintf(path + n, sizeof path - (size_t)n, "&offset=%" PRIu64, *offset);
+    int rc = ask(c, path, out, err);
+    if (rc == TSM_OK && (offset ? !out->len : out->len != NUMBER))
+        rc = tsm_err_set(err, TSM_EIO, "%s: %s is cut short", tsm_target_name(c->member), f->name);
+    return rc;
+}
+
+static int find_digest(const struct tsm_remote_copy *c, struct tsm_backup_file *f,
+                       const struct tsm_backup_file *known, struct tsm_err *err)
+{
+    struct tsm_buf out = {0};
+    if (known && known->size == f->size && known->mtime == f->mtime &&
+        tsm_file_kind(f->name) == TSM_KIND_TSM) {
+        f->digest = known->digest;
+        return TSM_OK;
+    }
+    int rc = read_piece(c, f, NULL, &out, err);
+    if (rc == TSM_OK)
+        f->digest = tsm_get_be64(out.data);
+    tsm_buf_release(&out);
+    return rc;
+}
+
+static int download(const struct tsm_remote_copy *c, const struct tsm_backup_file *f,
+                    const char *path, struct tsm_err *err)
+{
+    struct tsm_file file = {0};
+    struct tsm_buf piece = {0};
+    int rc = tsm_file_create(c->m.fs, path, &file, err);
+    for (uint64_t at = 0; at < f->size && rc == TSM_OK; at += piece.len) {
+        rc = read_piece(c, f, &at, &piece, err);
+        if (rc == TSM_OK)
+            rc = tsm_file_write(&file, piece.data, piece.len, err);
+    }
+    if (rc == TSM_OK)
+        rc = tsm_file_finish(&file, err);
+    if (rc == TSM_OK && !tsm_content_is_at(c->m.fs, f, path))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: shard %" PRIu64 ": %s has a wrong digest",
+                         tsm_target_name(c->member), f->shard, f->name);
+    tsm_file_abandon(&file);
+    tsm_buf_release(&piece);
+    return rc;
+}
+
+static int make_folder(const struct tsm_fs *fs, const char *scratch,
+                       const struct tsm_backup_file *f, struct tsm_err *err)
+{
+    char *folder = tsm_backup_file_folder(scratch, f);
+    int rc = tsm_fs_make_dirs(fs, folder, err);
+    tsm_free(folder);
+    return rc;
+}
+
+static int pin_file(struct tsm_remote_copy *c, struct tsm_backup_file *f, const char *folder,
+                    const char *scratch, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    char *old = tsm_backup_file_path(folder, f);
+    char *new = scratch ? tsm_backup_file_path(scratch, f) : NULL;
+    bool there = tsm_content_is_at(c->m.fs, f, old);
+    c->fetched += !there;
+    c->fetched_bytes += there ? 0 : f->size;
+    int rc = new ? make_folder(c->m.fs, scratch, f, err) : TSM_OK;
+    if (rc == TSM_OK && new && !there)
+        rc = download(c, f, new, err);
+    if (rc == TSM_OK && new)
+        rc = tsm_pin_open(&c->m, f, there ? old : new, &st, err);
+    tsm_free(old);
+    tsm_free(new);
+    return rc;
+}
+
+/* A shard that has lost all its files may be on a disk that is not mounted. Only the node knows. */
+static int check_shard(const struct tsm_remote_copy *c, const struct tsm_backup_file *f,
+                       const char *scratch, struct tsm_err *err)
+{
+    char path[PATH_SIZE];
+    struct tsm_buf out = {0};
+    snprintf(path, sizeof path, "/cluster/backup?copy=%s&shard=%" PRIu64, c->number, f->shard);
+    int rc = ask(c, path, &out, err);
+    tsm_buf_release(&out);
+    return rc == TSM_OK ? make_folder(c->m.fs, scratch, f, err) : rc;
+}
+
+int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, const char *folder,
+                          const char *scratch, struct tsm_err *err)
+{
+    struct tsm_manifest earlier;
+    int rc = TSM_OK;
+    c->m.fs = fs;
+    (void)tsm_backup_load(fs, folder, &earlier, NULL); /* without one, the node reads each file */
+    for (size_t i = 0; i < c->m.n && rc == TSM_OK; i++) {
+        struct tsm_backup_file *f = &c->m.files[i];
+        rc = find_digest(c, f, tsm_manifest_find(&earlier, f), err);
+        if (rc == TSM_OK)
+            rc = pin_file(c, f, folder, scratch, err);
+    }
+    tsm_manifest_sort(&c->m);
+    for (size_t i = 0; i < earlier.n && scratch && rc == TSM_OK; i++)
+        if (tsm_pin_lacks(&c->m, scratch, &earlier, &earlier.files[i]))
+            rc = check_shard(c, &earlier.files[i], scratch, err);
+    tsm_manifest_release(&earlier);
+    return rc;
+}
