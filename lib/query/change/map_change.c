@@ -47,6 +47,8 @@ static int take_over(void *ctx, struct tsm_meta *m, struct tsm_err *err)
         tsm_meta_follow_limits(m, &c->first);
     if (c->change->old_rules)
         m->credentials.n = 0;
+    if (c->change->old_rules)
+        m->map.cluster = m->map.keeper = 0;
     for (size_t i = 0; i < m->map.ngroups && c->change->old_rules; i++)
         m->map.groups[i].level = 0;
     return TSM_OK;
