@@ -26,8 +26,9 @@ ping-auth: false
 metrics-auth: false
 allow-origins: ""
 
-# ---- how the proxy logs in; the password is in the environment: TSM_PASSWORD ----
+# ---- how the proxy logs in; the password is in the file, or in TSM_PASSWORD ----
 user: ""
+password-file: ""
 jwt-secret: ""
 ca-file: ""
 insecure: false

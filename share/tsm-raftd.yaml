@@ -72,6 +72,9 @@ store-io-limit: 100M
 # ---- sharding: members of the first group; see docs/sharding.md ----
 map: ""
 url: ""
+# With auth: the administrator who enrols this node; see docs/security.md.
+user: ""
+password-file: ""
 
 # Takes what is in the log alone into files, and exits; for the command line.
 flush: false

@@ -44,8 +44,8 @@ stop() {
 # start PORT PROGRAM OPTION…: replaces the server of this machine, and waits until it is healthy.
 start() {
     local health=("http://$address:$1/health")
-    [[ $* != *--tls-key* ]] || health=(--cacert ca.pem "https://$address:$1/health")
     [[ $* != *'--role store'* ]] || health=("http://$address:$1/ping")
+    [[ $* != *--tls-key* ]] || health=(--cacert ca.pem "https://$address:$1/ping")
     stop "$host"
     "$BUILD/$2" --threads 2 --memory 64M "${@:3}" 2>>"$host.log" 3>&- &
     pids[number]=$!
@@ -187,16 +187,29 @@ END
 
 @test "docs/security.md: two groups and a proxy with TLS and users; keys" {
     open_page security.md
-    follow new.key
-    local curl="curl -s --cacert ca.pem -w '%{http_code}'"
-    local write="'https://p:7076/write?db=home' -d 'm v=4711'"
-    as_written <<<'TSM_PASSWORD=secret tsm-cluster -H https://a:8086 --ca-file ca.pem -u root \
-        place home.m 2'
+    follow revoke
+    local curl="curl -s --cacert ca.pem -w '%{http_code}'" reader='-u grafana:$(cat grafana.password)'
+    local write="'https://p:7076/write?db=home' -d 'm v=4711'" cluster='tsm-cluster -H https://a:8086'
+    wait_until shows '[5]' "$cluster credentials -f json | jq -c '[length]'"
+    for pid in "${pids[@]}"; do run -1 grep -Ff root.password "/proc/$pid/cmdline" ./*.log; done
+    as_written <<<"$cluster place home.m 2; $cluster place home.copy 2"
     shows 401 "$curl $write"
-    shows 403 "$curl -u grafana:another $write"
-    wait_until shows 204 "$curl -u root:secret $write"
-    shows ',4711]' "$curl -u grafana:another https://d:8086/query -d 'q=SELECT v FROM home..m'"
-    openssl rand -hex 32 >cluster.key
+    shows 403 "$curl $reader $write"
+    wait_until shows 204 "$curl -u root:$TSM_PASSWORD $write"
+    shows ',4711]' "$curl $reader https://d:8086/query -d 'q=SELECT v FROM home..m'"
+    # A move, a continuous query and a store use the authority, too.
+    as_written <<<"$cluster move home.m 1"
+    as_written <<<"tsm-query -H https://p:7076 -b home 'CREATE CONTINUOUS QUERY q ON home
+        RESAMPLE FOR 10m BEGIN SELECT max(v) INTO copy FROM m GROUP BY time(1s) END'"
+    wait_until shows ',4711]' "$curl $reader https://p:7076/query -d 'q=SELECT * FROM home..copy'"
+    follow new.key
+    wait_until shows 503 "$curl $reader $write"
+    as_written <<<"# on p
+        tsm-raftd --role store -d store --cluster-key cluster.key --tls-certificate p.pem --tls-key p.key
+        $cluster store add https://p:8086"
+    wait_until shows true "$cluster status -f json | jq '.stores[0].free_bytes > 0'"
+    stop b
+    rm -r b-data
     cp ca.pem group-ca.pem
     cp a.pem member.pem
     cp a.key member.key

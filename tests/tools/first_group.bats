@@ -81,11 +81,9 @@ refuses_everything() {
     wait_until tsm-cluster -H "$first" place x.pump 1
     kill -STOP "${pids[0]}"
     node 1 --map "$first" --auth
-    answers 1 "$visitor" 'status 503' -u former:f 3>&- &
-    local asker=$!
-    wait_until answers 1 'SHOW QUERIES' visitor -u former:f
+    answers 1 "$visitor" 'status 503' -u former:f
     kill -CONT "${pids[0]}"
-    wait "$asker"
+    wait_until answers 1 "$visitor" 'status 401' -u former:f
     answers 0 'SHOW USERS' '"values":[["boss",true]]' -u boss:word
 }
 
