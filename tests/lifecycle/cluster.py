@@ -10,10 +10,12 @@ import random
 import re
 import signal
 import ssl
+import threading
+import time
 from collections import Counter
 from urllib.parse import urlencode
 
-from machine import request, wait_for
+from machine import connect, exchange, wait_for
 from model import expect, parse
 from sites import results
 
@@ -35,6 +37,7 @@ class Server:
 
     def launch(self):
         """Returns whether the server answers. Otherwise it has exited."""
+        self.idle = {}  # for each thread a connection, and its last use
         program, *options = self.command()
         options += ["-d", self.dir, "--bind", f"127.0.0.1:{self.port}", *self.site.options]
         self.log = self.machine.root / f"{program}-{self.dir.name}.log"
@@ -56,7 +59,13 @@ class Server:
         user = (ADMIN, self.site.users[ADMIN]) if user is None else user
         basic = {"Authorization": b"Basic " + base64.b64encode(":".join(user).encode())}
         target = f"{path}?{urlencode(parameters)}"
-        return request(self.port, method, target, body, user and basic, self.site.tls)
+        connection, used = self.idle.pop(threading.get_ident(), (None, 0))
+        if not connection or time.monotonic() - used > 3:
+            connection = connect(self.port, self.site.tls)
+            self.machine.callback(connection.close)
+        response = exchange(connection, method, target, body, user and basic)
+        self.idle[threading.get_ident()] = connection, time.monotonic()
+        return response
 
     def query(self, text, db="", user=None, **more):
         more |= {"q": text, "db": db, "epoch": "ns", "consistency": "strong"}
@@ -197,6 +206,11 @@ class Cluster:
             group.settle()
         for server in self.servers:
             wait_for("a server to work", lambda s=server: s.query("SHOW DATABASES"))
+
+    def spread(self, show):
+        """Waits until all servers have the part of the catalog that this statement shows."""
+        newest = self.first.nodes[0].query(show)
+        wait_for(show, lambda: all(server.query(show) == newest for server in self.servers))
 
     def wait_for_level(self, level):
         """A new cluster has the newest level."""

@@ -35,17 +35,23 @@ def wait_for(what, condition):
         pause = min(pause * 1.3, 0.2)
 
 
-def request(port, method, path, body=None, headers=None, tls=None):
-    """Returns the response of a server on this machine, with its bytes as `body`."""
+def connect(port, tls=None):
     if tls:
-        connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE, context=tls)
-    else:
-        connection = http.client.HTTPConnection("127.0.0.1", port, PATIENCE)
-    with contextlib.closing(connection):
-        connection.request(method, path, body, headers or {})
-        response = connection.getresponse()
-        response.body = response.read()
-        return response
+        return http.client.HTTPSConnection("127.0.0.1", port, timeout=PATIENCE, context=tls)
+    return http.client.HTTPConnection("127.0.0.1", port, PATIENCE)
+
+
+def exchange(connection, method, path, body, headers):
+    connection.request(method, path, body, headers or {})
+    response = connection.getresponse()
+    response.body = response.read()
+    return response
+
+
+def request(port, method, path, body=None, headers=None):
+    """Returns the response of a server on this machine, with its bytes as `body`."""
+    with contextlib.closing(connect(port)) as connection:
+        return exchange(connection, method, path, body, headers)
 
 
 def fast_disk():

@@ -117,7 +117,7 @@ def subscribe(w, rng):
         f'CREATE SUBSCRIPTION s{subscriber.server_port} ON "{db}"."{rp}" '
         f"DESTINATIONS ALL 'http://127.0.0.1:{subscriber.server_port}'"
     )
-    w.site.settle()
+    w.site.spread("SHOW SUBSCRIPTIONS")
     data.store_batch(w, db, rp, rng)
     wanted = w.site.written - subscriber.before
     return wait_for("points at a subscriber", lambda: Counter(subscriber.received[:]) >= wanted)

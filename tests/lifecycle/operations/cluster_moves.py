@@ -237,5 +237,5 @@ def expire_in_groups(w, rng):
     w.model.remove(lambda k: k[:2] == key[:2] and k.time < limit)
     check_groups(w)
     w.site.query(f"{alter} INF")
-    w.site.settle()
+    w.site.spread(f'SHOW RETENTION POLICIES ON "{key.db}"')
     return True
