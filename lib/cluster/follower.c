@@ -11,6 +11,7 @@
 #include "cluster/standing.h"
 #include "cluster/successor.h"
 #include "meta/succession.h"
+#include "cluster/twin.h"
 #include "net/client/target.h"
 #include "cluster/trust.h"
 #include "meta/meta_credentials.h"
@@ -78,6 +79,8 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
     if (heard)
         r.hurry = TSM_FRESHNESS_HURRY;
     int rc = tsm_target_change(f->first, &r, &a, err);
+    if (rc == TSM_OK && a.status == TSM_HTTP_TWIN)
+        tsm_raft_shut_out(f->node->raft, tsm_buf_cstr(&a.text));
     if (heard && rc == TSM_OK && (a.status == 400 || a.status == 401 || a.status == 403))
         *heard = TSM_REPLY_REFUSAL;
     if (rc == TSM_OK && a.status / 100 != 2)
@@ -191,7 +194,9 @@ static bool has_same_users(struct tsm_data_node *n, const struct tsm_buf *answer
 static int probe(struct tsm_follower *f, struct tsm_err *err)
 {
     bool first = false;
-    if (!group_of(f->node))
+    struct tsm_raft_status st;
+    tsm_raft_status(f->node->raft, &st);
+    if (!st.cluster || !st.admitted) /* a copy of a member must not put its URL into the map */
         return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
     if (atomic_load(&f->probed))
         return TSM_OK;
@@ -368,6 +373,11 @@ static void end_moves(struct tsm_follower *f)
 const char *tsm_follower_first(const struct tsm_follower *f)
 {
     return f->map;
+}
+
+bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url)
+{
+    return f && tsm_str_eq(tsm_str_of(f->url), url);
 }
 
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f)

@@ -21,6 +21,8 @@ void tsm_follower_close(struct tsm_follower *f); /* NULL is allowed */
 
 /* Members of the first group, as they were given. */
 const char *tsm_follower_first(const struct tsm_follower *f);
+/* Whether this node advertises this URL. f may be NULL. */
+bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url);
 /* Whether this node belongs to another group than the first one, or does not know it yet. f may be
  * NULL. */
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f);

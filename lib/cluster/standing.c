@@ -107,10 +107,14 @@ int tsm_node_accept(void *node, struct tsm_str addressee, const struct tsm_map_v
     bool points = by && n->service.learn;
     if (!addressee.n && !points)
         return TSM_OK;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (st.shut_out)
+        return tsm_raft_health(n->raft, err);
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
-    uint64_t own = own_group(n);
+    uint64_t own = st.cluster;
     if (addressee.n)
         rc = check_addressee(m, own, addressee, err);
     if (rc == TSM_ECONFLICT)

@@ -113,7 +113,7 @@ static void publish(struct tsm_raft_node *n)
     n->status.members = st.members;
     n->status.voters = st.voters;
     n->status.members_agreed = st.members_agreed;
-    n->leads = n->status.leads = st.leads && !n->shut_out;
+    n->leads = n->status.leads = st.leads;
     if (st.committed > n->committed) {
         n->committed = st.committed;
         pthread_cond_signal(&n->entries);
@@ -337,6 +337,8 @@ static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
     if (rc == TSM_OK) {
         pthread_mutex_lock(&n->mutex);
         publish(n);
+        if (n->peers)
+            tsm_raft_publish_members(n);
         pthread_mutex_unlock(&n->mutex);
     }
     return rc;
@@ -781,6 +783,9 @@ void tsm_raft_status(struct tsm_raft_node *n, struct tsm_raft_status *st)
     pthread_mutex_lock(&n->mutex);
     *st = n->status;
     st->writable = n->writable;
+    st->shut_out = n->shut_out;
+    st->admitted &= !n->shut_out;
+    st->leads &= !n->shut_out;
     st->committed = n->committed;
     st->applied = n->applied;
     if (n->log) {

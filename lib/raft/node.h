@@ -147,6 +147,7 @@ struct tsm_raft_status {
     unsigned members, voters; /* of the group; voters are members, too */
     bool members_agreed;      /* no change of them is under way */
     bool admitted;            /* the group has this node, at its present address */
+    bool shut_out;            /* by tsm_raft_shut_out() */
     bool leads;
     uint64_t leader; /* id; 0: none is known */
     int64_t led_at;  /* monotonic: when one was known last, or since when this node is open */
@@ -191,6 +192,10 @@ int tsm_raft_transfer(struct tsm_raft_node *n, uint64_t id, struct tsm_err *err)
 /* Asks the member with this address (raft/peers.h). */
 int tsm_raft_ask_member(struct tsm_raft_node *n, const char *address, struct tsm_str question,
                         tsm_raft_take_fn *take, void *ctx, struct tsm_err *err);
+
+/* The node at `original` has the same id. This one takes no part any more, and says so. That lasts
+ * until it is closed: a copy that only waited would take over at the original's next restart. */
+void tsm_raft_shut_out(struct tsm_raft_node *n, const char *original);
 
 /* ---- health ---- */
 

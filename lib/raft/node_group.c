@@ -46,6 +46,8 @@ void tsm_raft_publish_members(struct tsm_raft_node *n)
     }
     n->nknown = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
     memcpy(n->known, known, n->nknown * sizeof *known);
+    const struct tsm_raft_known *self = tsm_raft_find_known(n, tsm_raft_log_member(n->log).id);
+    n->status.admitted = self && strcmp(self->member.address, n->address) == 0;
     if (n->watchers)
         pthread_cond_broadcast(&n->changed);
 }

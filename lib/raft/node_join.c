@@ -37,9 +37,7 @@ void tsm_raft_join_release(struct tsm_raft_join *j)
 static void look_at_self(struct tsm_raft_node *n, uint64_t now, uint64_t self)
 {
     const struct tsm_raft_known *k = tsm_raft_find_known(n, self);
-    bool here = k && strcmp(k->member.address, n->address) == 0;
-    bool moved = k && !here && strcmp(k->member.address, TSM_RAFT_NO_ADDRESS) != 0;
-    n->status.admitted = here && !n->join.original[0];
+    bool moved = k && !n->status.admitted && strcmp(k->member.address, TSM_RAFT_NO_ADDRESS) != 0;
     n->join.holds = n->join.original[0] || (moved && now < n->join.began + TSM_RAFT_SILENT_MS);
     if (moved)
         tsm_raft_greet(n, k->member.address, NOT_LISTED);
@@ -85,14 +83,15 @@ static void tell(struct tsm_raft_node *n, uint64_t now, struct tsm_str why)
     }
 }
 
-/* For good: a copy that only waited would take over at the original's next restart. */
-static void shut_out(struct tsm_raft_node *n)
+void tsm_raft_shut_out(struct tsm_raft_node *n, const char *original)
 {
     struct tsm_raft_queue refused;
     struct tsm_err err = {0};
     tsm_raft_queue_init(&refused);
     pthread_mutex_lock(&n->mutex);
     n->shut_out = true;
+    if (!n->join.original[0])
+        snprintf(n->join.original, sizeof n->join.original, "%s", original);
     int rc = tsm_raft_not_writable(n, &err);
     tsm_raft_queue_return(&refused, &n->waiting);
     pthread_cond_broadcast(&n->changed);
@@ -159,7 +158,7 @@ int tsm_raft_join_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *er
     tell(n, now, tsm_buf_view(&why));
     tsm_buf_release(&why);
     if (copy)
-        shut_out(n);
+        tsm_raft_shut_out(n, j->original);
     if (j->holds)
         return TSM_OK;
     if (step == TSM_BOOTSTRAP_WAIT)

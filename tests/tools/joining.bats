@@ -36,6 +36,10 @@ is_at() {
     curl -s "$(url "$1")/cluster/status" | grep -q "\"address\":\"$(raft "$1")\"[^}]*\"self\":true"
 }
 
+is_member() {
+    curl -s "$(url 0)/cluster/status" | grep -qF "$(raft "$1")"
+}
+
 in_map() {
     tsm-cluster -H "$(url 0)" groups | grep -qF "$1"
 }
@@ -107,6 +111,27 @@ in_map() {
     grep -F 'is a copy' body
 }
 
+@test "a copy of a node without peers does not take its URL in the map" {
+    local alone=(--cluster-key '' --backup-bind none --map "$(url 0)")
+    start 0 "${alone[@]}"
+    start 1 "${alone[@]}"
+    wait_until created 1
+    wait_until in_map "$(url 1)"
+    crash 1
+    cp -a node1 node2
+    start 1 "${alone[@]}"
+    wait_until write_point 1 1
+    start 2 "${alone[@]}"
+    logs 2 "the member at $(url 1)/ has the same id"
+    wait_until in_map "$(url 1)"
+    run ! write_point 2 2
+    grep -F 'is a copy' body
+    # Another name for the same port is no copy.
+    crash 1
+    start 1 "${alone[@]}" --url "http://localhost:${ports[1]}"
+    wait_until in_map "http://localhost:${ports[1]}"
+}
+
 @test "a node that is not let in logs why" {
     start 0 --backup-bind none
     head -c 32 /dev/urandom | base64 >other
@@ -114,6 +139,7 @@ in_map() {
     start 2 --backup-bind none --join "localhost:${ports[6]}"
     start 3 --backup-bind none --join "$(raft 0)"
     wait_until is_at 3
+    wait_until is_member 3
     wait_until tsm-cluster -H "$(url 0)" remove "$(raft 3)"
     logs 1 "the handshake with $(raft 0) fails: it has another cluster key"
     logs 2 '--join names only this node itself'

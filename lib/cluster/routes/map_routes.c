@@ -5,6 +5,7 @@
 #include "cluster/standing.h"
 #include "cluster/successor.h"
 #include "cluster/tap.h"
+#include "cluster/twin.h"
 #include "net/api/call.h"
 #include "base/banned.h"
 
@@ -91,6 +92,18 @@ static int apply_edit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t ow
     return rc == TSM_OK && reports ? tsm_node_check_current(n, err) : rc;
 }
 
+/* True: an answer has been set. */
+static bool refuses_twin(struct tsm_request *r, const struct tsm_map_edit *e)
+{
+    struct tsm_err err = {0};
+    int rc = e->kind == TSM_MAP_MEMBER ? tsm_node_check_twin(r->ctx, e, &err) : TSM_OK;
+    if (rc == TSM_ECONFLICT)
+        tsm_request_error(r, TSM_HTTP_TWIN, "%s", err.msg);
+    else
+        answer(r, rc, &err);
+    return rc != TSM_OK;
+}
+
 static void edit_map(struct tsm_request *r)
 {
     struct tsm_data_node *n = r->ctx;
@@ -107,7 +120,8 @@ static void edit_map(struct tsm_request *r)
     /* Only the first group creates the first admin. So its members are told before then that they
      * are its members, and nothing is changed. */
     bool only_told = own && tsm_call_asks_rights(r) && !r->user.n;
-    if (!tsm_request_may_change(r) || (!only_told && !tsm_call_need_admin(r))) {
+    if (!tsm_request_may_change(r) || (!only_told && !tsm_call_need_admin(r)) ||
+        (rc == TSM_OK && refuses_twin(r, &e))) {
         tsm_request_done(r);
         return;
     }

@@ -74,8 +74,11 @@ void tsm_cluster_get_is_group(struct tsm_request *r)
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
     const char *own = tsm_arena_printf(&r->arena, "%016" PRIx64, st.cluster);
+    struct tsm_str url = tsm_parameter(&r->url, TSM_STR("url"));
     if (!st.cluster)
         tsm_request_failed(r, TSM_EBUSY, "this node has not joined its group yet");
+    else if (url.n && (st.shut_out || !tsm_follower_has_url(n->follower, url)))
+        tsm_request_error(r, MHD_HTTP_CONFLICT, "this node has another URL");
     else if (tsm_str_eq(tsm_parameter(&r->url, TSM_STR("id")), tsm_str_of(own)))
         tsm_request_status(r, MHD_HTTP_NO_CONTENT);
     else
