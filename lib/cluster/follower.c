@@ -387,6 +387,33 @@ bool tsm_follower_is_elsewhere(const struct tsm_follower *f)
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
+/* A member of the first group that has lost its leader may still route writes to other groups. So
+ * it compares its users with those of the majority. */
+static void check_contact(struct tsm_follower *f)
+{
+    struct tsm_data_node *n = f->node;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (!n->grouped || need_admin(n, NULL) != TSM_OK ||
+        (st.leader &&
+         tsm_node_enter(n, TSM_STR(""), atomic_load(&f->users.cut_off), NULL) == TSM_OK)) {
+        atomic_store(&f->users.cut_off, false);
+        return;
+    }
+    struct tsm_buf meta = {0};
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    const struct tsm_client_request r = {.path = "/cluster/meta?consistency=strong",
+                                         .get = true,
+                                         .timeout = TSM_FRESHNESS_HURRY,
+                                         .take = tsm_client_collect,
+                                         .ctx = &meta};
+    if (tsm_target_ask(f->first, &r, &a, &err) == TSM_OK)
+        atomic_store(&f->users.cut_off, a.status != 200 || !has_same_users(n, &meta));
+    tsm_target_answer_release(&a);
+    tsm_buf_release(&meta);
+}
+
 static void *run(void *arg)
 {
     struct tsm_follower *f = arg;
@@ -397,6 +424,8 @@ static void *run(void *arg)
         int rc = probe(f, &err);
         if (rc == TSM_OK)
             rc = look(f, tsm_node_leads(f->node), &err);
+        if (atomic_load(&f->first_group))
+            check_contact(f);
         if (!atomic_load(&f->users.silent))
             tsm_node_keep_credential(f->node, tsm_follower_is_elsewhere(f) ? f->first : NULL);
         if (rc == TSM_OK && atomic_load(&f->first_group))

@@ -170,6 +170,36 @@ enrolled_cluster() {
     stop 3 KILL
 }
 
+@test "a member whose TLS handshake fails is passed over" {
+    node 0
+    serve 2 tsm-proxy --cluster "$(at 4),https://127.0.0.1:${ports[0]},$(at 0)"
+    wait_until must 2 'SHOW DATABASES'
+    run -1 grep -i ssl log2
+}
+
+@test "a member that is cut off from the first group's log does not admit an old password" {
+    read -ra ports < <(python3 "$root/tests/free_ports.py" 7)
+    (umask 077 && openssl rand -hex 32 >key && openssl rand -hex 32 >other)
+    map=$(at 0),$(at 1),$(at 2)
+    voter() {
+        node "$1" --auth --map "$map" --raft-address "127.0.0.1:${ports[$1 + 4]}" --cluster-key "${@:2}"
+    }
+    tsm-query -d dir0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES; CREATE DATABASE x;
+        CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"
+    login=boss:word
+    voter 0 key
+    for n in 1 2; do voter $n key --join "127.0.0.1:${ports[4]}"; done
+    wait_until id_of 2
+    wait_until cluster status
+    as ann:a wait_until must 2 'SHOW DATABASES'
+    stop 2
+    voter 2 other
+    as ann:a wait_until gives 200 2 cluster/status
+    wait_until must 0 "SET PASSWORD FOR ann = 'b'"
+    as ann:a wait_until gives 503 2 cluster/status
+    grep 'current users are not known' body
+}
+
 @test "a group of the last release is served by the password, and enrols after its upgrade" {
     [ -x "$BUILD/torture/last/tsm-raftd" ] || skip "the last release is not built"
     first_group

@@ -295,7 +295,9 @@ static bool refresh_users(struct tsm_request *r, bool *slow)
     if (tsm_freshness_wait(s->freshness))
         return true;
     struct tsm_err err = {0};
-    int rc = s->learn ? s->learn(s->ctx, &err) : s->enter(s->ctx, TSM_STR(""), true, &err);
+    int rc = s->learn && !atomic_load(&s->freshness->cut_off)
+                 ? s->learn(s->ctx, &err)
+                 : s->enter(s->ctx, TSM_STR(""), true, &err);
     if (rc == TSM_OK || tsm_freshness_holds(s->freshness))
         return true;
     tsm_err_wrap(&err, rc, "the current users are not known here");

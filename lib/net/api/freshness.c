@@ -33,7 +33,7 @@ bool tsm_freshness_holds(const struct tsm_freshness *f)
 {
     int64_t confirmed = atomic_load(&f->confirmed);
     if (atomic_load(&f->original))
-        return true;
+        return !atomic_load(&f->cut_off);
     return !atomic_load(&f->unusable) && ((confirmed && tsm_monotonic() - confirmed < AGE_MOST) ||
                                           atomic_load(&f->silent) || is_overdue(f));
 }

@@ -26,6 +26,7 @@ enum tsm_reply {
 /* Zeroed, it is that of a copy which was read from disk. */
 struct tsm_freshness {
     atomic_bool original; /* this node is of the first group */
+    atomic_bool cut_off;  /* but its log lacks a change of users that other members have */
     atomic_bool unusable; /* until it is confirmed: there is no copy yet, or a refusal came */
     atomic_bool silent, asking;
     atomic_llong asked, confirmed; /* monotonic: when the last question began; the last good one */

@@ -337,9 +337,12 @@ static struct curl_slist *add_header(const struct tsm_client *c, struct curl_sli
 }
 
 /* Nobody is there, or the connection broke when the request was on its way already. */
-static int code_of(CURLcode code)
+static int code_of(const struct tsm_client_request *r, CURLcode code)
 {
     switch (code) {
+    case CURLE_SSL_CONNECT_ERROR:
+    case CURLE_PEER_FAILED_VERIFICATION:
+        return r->of_member ? TSM_EBUSY : TSM_EIO;
     case CURLE_COULDNT_RESOLVE_HOST:
     case CURLE_COULDNT_RESOLVE_PROXY:
     case CURLE_COULDNT_CONNECT:
@@ -396,7 +399,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     if (done == CURLE_ABORTED_BY_CALLBACK)
         return tsm_err_set(err, TSM_ESTOP, "stopped by a signal");
     if (done != CURLE_OK)
-        return tsm_err_set(err, code_of(done), "%s: %s", c->shown,
+        return tsm_err_set(err, code_of(r, done), "%s: %s", c->shown,
                            *why ? why : c->curl.easy_strerror(done));
     if (*status / 100 != 2 && r->refusal)
         tsm_buf_str(r->refusal, tsm_buf_view(text));

@@ -76,6 +76,7 @@ struct tsm_client_request {
     void *ctx;
     struct tsm_buf *refusal; /* gets the body of an answer with another status; may be NULL */
     bool get;
+    bool of_member; /* a failed TLS handshake is TSM_EBUSY: another server may do */
     /* The request ends when this query has to end; may be NULL. */
     struct tsm_query_control *control;
 };

@@ -344,6 +344,7 @@ int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
     int rc = TSM_OK;
     for (size_t i = 0; i < n && again; i++) {
         struct tsm_client_request own = *r;
+        own.of_member = true;
         own.hurry = i == 0 && n > 1 ? r->hurry : 0;
         rc = ask_member(t, members[i], &own, a, &again, err);
         if (own.hurry && rc == TSM_EUNKNOWN)
