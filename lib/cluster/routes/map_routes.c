@@ -76,6 +76,31 @@ static int admit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own, st
     return rc;
 }
 
+static bool is_second_group(const struct tsm_data_node *n, uint64_t group, uint64_t own)
+{
+    const struct tsm_meta *m;
+    bool is = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK && m->map.ngroups == 1 &&
+              m->map.groups->id == own && group != own;
+    tsm_meta_unref(m);
+    return is;
+}
+
+static int edit_here(void *node, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    return tsm_node_edit_map(node, e, err);
+}
+
+/* A group that is alone takes new measurements without placing them. It claims them before the
+ * second group enters the map, and those that came meanwhile before that one is answered. */
+static int add_second_group(struct tsm_data_node *n, const struct tsm_map_edit *e, uint64_t own,
+                            struct tsm_err *err)
+{
+    int rc = tsm_node_claim(n, own, edit_here, n, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_edit_map(n, e, err);
+    return rc == TSM_OK ? tsm_node_claim(n, own, edit_here, n, err) : rc;
+}
+
 /* A member of this group reports, or anybody edits. The first edit makes the map. */
 static int apply_edit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own,
                       struct tsm_err *err)
@@ -85,7 +110,9 @@ static int apply_edit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t ow
     int rc = tsm_successor_look(n, err);
     if (rc == TSM_OK && reports && e->group != own)
         rc = admit(r, e, own, err);
-    if (rc == TSM_OK && !(reports && e->group == own && n->map_only))
+    if (rc == TSM_OK && reports && is_second_group(n, e->group, own))
+        rc = add_second_group(n, e, own, err);
+    else if (rc == TSM_OK && !(reports && e->group == own && n->map_only))
         rc = tsm_node_edit_map(n, e, err);
     if (rc == TSM_OK)
         rc = tsm_successor_look(n, err);

@@ -1,0 +1,227 @@
+#!/usr/bin/env bats
+# tests/tools/routing.bats: every node answers for the cluster, and a group shows only what it owns.
+# shellcheck disable=SC2154,SC2030,SC2031 # nodes.bash sets them; each test has its own
+bats_require_minimum_version 1.5.0
+load nodes
+
+cluster() {
+    tsm-cluster -H "$(at 0)" "$@"
+}
+
+# begin OPTION…: groups 1 and 2 are nodes 0 and 1, with x.a and x.b. x.s is split. 2 is a proxy.
+begin() {
+    node 0 --map "$(at 0)" "$@"
+    node 1 --map "$(at 0)" "$@"
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until cluster place x.b 2
+    cluster place x.a 1
+    cluster place x.s --by h
+    must 1 'SHOW DATABASES'
+    serve 2 tsm-proxy --cluster "$(at 0)"
+}
+
+# The last column of the response.
+values() {
+    jq -r '[.results[].series[]?.values[]?[-1]] | join(" ")' body
+}
+
+# is N QUERY VALUES
+is() {
+    must "$1" "$2" && [ "$(values)" = "$3" ]
+}
+
+own_is() {
+    db='x&local=true' is "$@"
+}
+
+# figure N NAME
+figure() {
+    curl -s "$(at "$1")/debug/vars" | jq "[.. | .$2? | numbers] | add"
+}
+
+@test "writes, queries and deletes at any node are those of the cluster" {
+    begin
+    put 204 0 '' 'b v=1 1' 'new v=7 1' s,h={1..20}' v=1 1'
+    put 204 1 consistency=all 'a v=2 1' s,h={1..20}' v=1 1'
+    gives 204 0 'api/v2/write?bucket=x&precision=s' -d 'b v=3 2'
+    for n in 0 1 2; do
+        is $n 'SELECT sum(v) FROM /./' '2 4 7 20'
+        is $n 'SHOW MEASUREMENTS' 'a b new s'
+    done
+    own_is 0 'SELECT v FROM a, b' 2
+    own_is 1 'SELECT v FROM a, b' '1 3'
+    gives 400 2 'query?db=x&local=true' -d 'q=SELECT v FROM a'
+    tsm-query -d dir0 -b x -f csv 'SELECT sum(v) FROM b' | grep ',4$'
+    own_is 0 'SELECT v INTO b FROM a' 1
+    own_is 1 'SELECT v FROM b' '2 3'
+    gives 200 0 'api/v2/delete?bucket=x/autogen' \
+        -d '{"start":"1970-01-01T00:00:02Z","stop":"1970-01-01T00:00:03Z"}'
+    own_is 1 'SELECT v FROM b' 2
+    must 1 'DELETE FROM a; DROP MEASUREMENT s; DROP SERIES FROM /^n/'
+    is 2 'SHOW MEASUREMENTS' b
+    stop 0
+    stop 1
+}
+
+@test "a write for the own group takes one request, and one for another group is not stored here" {
+    begin
+    put 204 0 '' 'a v=1 1'
+    [ "$(figure 0 writeReq)" = 1 ]
+    # A map that is too old gets another message.
+    for version in {1..200}; do
+        put 409 0 "map=1.$version" 'b v=1 1'
+        ! grep -q 'points of b belong to another group' body || break
+    done
+    grep 'points of b belong' body
+    own_is 0 'SELECT v FROM b' ''
+}
+
+@test "a routed write keeps its id, its rejected points and its freedom from limits" {
+    begin
+    put 204 0 id=7.1.1 'a v=1 1' 'b v=1 1'
+    put 204 0 id=7.2.1 'b v=1 2'
+    put 204 2 '' 'a v=2 1' 'b v=2 1' 'b v=2 2'
+    for n in 0 1; do
+        put 204 $n id=7.1.1 'a v=1 1' 'b v=1 1'
+        put 204 $n id=7.2.1 'b v=1 2'
+    done
+    is 2 'SELECT v FROM a, b' '2 2 2'
+    put 400 0 id=7.3.1 'a v=3 3' 'b v="x" 3' 'b v=3 4' 'a v="x" 4'
+    [ "$(jq -c '[.rejected[][0]]' body)" = '[2,4]' ]
+    wait_until must 1 'ALTER RETENTION POLICY autogen ON x PAST LIMIT 1h'
+    put 400 0 '' 'b v=5 5'
+    put 204 0 limits=ignore 'b v=5 5'
+}
+
+@test "UDP is routed, and a subscriber gets each point once" {
+    begin
+    stop 0
+    node 0 --map "$(at 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
+    node 3
+    must 3 'CREATE DATABASE x'
+    wait_until must 1 "CREATE SUBSCRIPTION c ON x.autogen DESTINATIONS ALL '$(at 3)'"
+    echo 'b v=1 1' >"/dev/udp/127.0.0.1/${ports[4]}"
+    wait_until own_is 1 'SELECT v FROM b' 1
+    put 204 0 '' 'a v=2 2' 'b v=2 2'
+    put 204 0 '' 'a v=3 3'
+    put 204 1 '' 'b v=3 3'
+    wait_until is 3 'SELECT v FROM a, b' '2 3 1 2 3'
+    five() { [ "$(figure 3 pointsWrittenOK)" = 5 ]; }
+    wait_until five
+}
+
+@test "queries that wait for their own node do not take its threads, or its limit" {
+    begin
+    put 204 0 '' 'a v=1 1' 'b v=2 1'
+    curl -sS -m 120 -Z --parallel-max 100 --parallel-immediate -o 'got#1' \
+        "$(at 0)/query?db=x&q=SELECT+v+FROM+a,b&n=[1-200]"
+    [ "$(grep -l ',1]].*,2]]' got* | wc -l)" = 200 ]
+    stop 0
+    node 0 --map "$(at 0)" --max-concurrent-queries 1
+    is 0 'SELECT v FROM a, b' '1 2'
+}
+
+@test "a query that waits for another group can be killed at its node" {
+    begin
+    put 204 0 '' 'b v=2 1'
+    kill -STOP "${pids[1]}"
+    curl -s -m 120 -o slow "$(at 0)/query?db=x&q=SELECT+v+FROM+b" 3>&- &
+    local client=$!
+    listed() { must 0 'SHOW QUERIES' && grep -q 'FROM b' body; }
+    wait_until listed
+    must 0 "KILL QUERY $(jq '.results[0].series[0].values[0][0]' body)"
+    wait $client
+    kill -CONT "${pids[1]}"
+    grep 'query interrupted' slow
+}
+
+@test "a node takes the index of another group" {
+    (umask 077 && echo 0123456789abcdef0123456789abcdef >key)
+    for n in 0 1; do
+        node $n --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[n + 4]}"
+    done
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until cluster place x.b 2
+    gives 204 1 'write?db=x' -d 'b v=1 1' -D head
+    local index
+    index=$(grep -i '^X-Tsm-Index' head | tr -d '\r')
+    gives 200 0 'query?db=x' -H "$index" -d 'q=SELECT v FROM b'
+    [ "$(values)" = 1 ]
+    gives 400 0 'query?db=x&local=true' -H "$index" -d 'q=SELECT v FROM b'
+}
+
+@test "a shard has one number at all nodes and proxies" {
+    begin
+    put 204 2 '' 'a v=1 1' 'b v=2 1' 'b v=3 1000000'
+    for n in 0 1 2; do
+        for what in SHARDS 'SHARD GROUPS'; do
+            must $n "SHOW $what"
+            [ "$(jq -c '[.results[0].series[0].values[][0]]' body)" = '[1000000001,2000000001,2000000002]' ]
+        done
+        fails $n 'DROP SHARD 1' 'take its id from SHOW SHARDS'
+    done
+    must 2 'DROP SHARD 2000000001'
+    is 2 'SELECT v FROM a, b' '1 3'
+    must 1 'DROP SHARD 1000000001'
+    is 2 'SELECT v FROM a, b' 3
+}
+
+@test "without the first group a node and a restarted proxy serve the others" {
+    begin
+    stop 2
+    cluster place x.late 2 # the proxy's copy of the map lacks it
+    put 204 1 '' 'a v=1 1' 'b v=1 1' 'late v=1 1'
+    stop 0 KILL
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until is 2 'SELECT v FROM late' 1
+    for n in 1 2; do
+        gives 200 $n health
+        put 204 $n '' 'b v=2 2' 'late v=2 2'
+        is $n 'SELECT v FROM b, late' '1 2 1 2'
+        must $n 'DELETE FROM b, late WHERE time = 2s'
+        is $n 'SELECT v FROM /^[bl]/' '1 1'
+        grep '"warning".*may be missing' body
+        gives 503 $n 'query?db=x' -d 'q=DELETE FROM /^b/'
+        fails $n 'SELECT v FROM a' 'group 1 does not answer'
+        gives 200 $n 'query?db=x' -H 'Accept: text/csv' -d 'q=SELECT v FROM b; SELECT v FROM a'
+        [[ $(cat body) == $'name,tags,time,v\nb,,1000000000,1\n\nerror\n'*'group 1 does not answer'* ]]
+    done
+    put 503 1 consistency=any 'a v=2 2' || grep 'no answer' body # a node has no spool
+}
+
+@test "what a single group has just got stays its own when a second one comes" {
+    node 0 --map "$(at 0)"
+    wait_until must 0 'CREATE DATABASE x'
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until cluster place x.a 1
+    put 204 0 '' m{1..4}' v=1 1'
+    node 1 --map "$(at 0)"
+    wait_until cluster place x.b 2
+    put 204 1 '' m{1..4}' v=1 2'
+    is 0 'SELECT count(v) FROM /^m/' '2 2 2 2'
+}
+
+# Group 1 gets points of b, and of all parts of s, behind the back of the cluster.
+make_strays() {
+    begin
+    put 204 2 '' 'a v=1 1' 'b v=1 1' s,h={1..20}' v=1 1'
+    db='x&local=true' must 1 'SHOW TAG VALUES FROM s WITH KEY = h'
+    foreign=$(values | cut -d' ' -f1)
+    stop 0
+    printf '%s\n' 'b v=5 1' 'b v=6 2' 'b,v=tag v="a b" 1000000' s,h={1..20}' v=1 1' \
+        "s,h=$foreign,odd=1 w=9i 3" | tsm-ingest -q -d dir0 -b x --precision s
+    node 0 --map "$(at 0)"
+}
+
+@test "a group shows only what the map gives it" {
+    make_strays
+    for n in 0 2; do
+        wait_until is $n 'SELECT count(v) FROM /./' '1 1 20'
+        is $n 'SHOW SERIES EXACT CARDINALITY' '1 1 20'
+        is $n 'SHOW SERIES CARDINALITY' 22
+        is $n 'SHOW TAG KEYS' h
+        is $n 'SHOW FIELD KEYS' 'float float float'
+        is $n "SELECT * FROM s WHERE h = '$foreign'" 1
+    done
+    own_is 0 'SELECT count(v) FROM s' 20
+}
