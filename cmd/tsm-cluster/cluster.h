@@ -42,6 +42,7 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_restore_database(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_measurements(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err);

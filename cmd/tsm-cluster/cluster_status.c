@@ -24,8 +24,9 @@ static void put_lag(struct tsm_buf *out, const json_t *member)
 static void put_seconds(struct tsm_buf *out, const json_t *member, const char *name)
 {
     const json_t *ms = json_object_get(member, name);
-    if (ms)
-        tsm_buf_printf(out, "%.1f s", (double)json_integer_value(ms) / 1e3);
+    json_int_t value = json_integer_value(ms);
+    if (ms) /* what is rounded to 0 has no sign */
+        tsm_buf_printf(out, "%.1f s", value > -50 && value < 0 ? 0 : (double)value / 1e3);
     else
         tsm_buf_puts(out, "-");
 }
@@ -113,6 +114,8 @@ static void print_table(const json_t *status)
     }
     print_cells(cells, n + 1, COLUMNS);
     print_stores(status);
+    if (json_object_get(status, "trouble"))
+        printf("trouble: %s\n", tsm_cluster_text(status, "trouble"));
     printf("the group is %s: %s\n", tsm_cluster_text(status, "group"),
            tsm_cluster_text(status, "state"));
 }

@@ -18,7 +18,7 @@ static const struct tsm_option options[] = {
      &cluster.dry_run},
     {0, "timeout", TSM_OPT_DURATION, "TIME", "give up after so long (default 20s; replace: 1h)",
      "1s..", NULL, &cluster.timeout},
-    {'f', "format", TSM_OPT_CHOICE, "FORMAT", "of the status: table or json (default table)",
+    {'f', "format", TSM_OPT_CHOICE, "FORMAT", "status, measurements: table or json (default table)",
      "table json", NULL, &cluster.format},
     {0, "by", TSM_OPT_STRING, "TAG", "place: split the measurement by the values of this tag", NULL,
      NULL, &cluster.by},
@@ -55,6 +55,7 @@ static const struct tsm_program program = {
                "                 bring one database of a backup back under the name NEW, while\n"
                "                 the daemon or group goes on working\n"
                "groups           of a cluster with several: who they are, and what they have\n"
+               "measurements     of each group, with sizes and unfinished moves\n"
                "place DB.MEASUREMENT GROUP\n"
                "                 this group gets the measurement; 'DB.': all new ones of DB\n"
                "place DB.MEASUREMENT --by TAG\n"
@@ -77,8 +78,8 @@ static const struct tsm_program program = {
                "  tsm-cluster -H http://a:8086 status\n"
                "  tsm-cluster -H http://a:8086 replace c:8090 d:8090\n"
                "\n"
-               "exit status: 0 healthy or done, 1 failed, 2 wrong usage, 3 degraded (the group\n"
-               "works, but a member is not well), 5 a file is missing or damaged,\n"
+               "exit status: 0 healthy or done, 1 failed, 2 wrong usage, 3 degraded (a member,\n"
+               "a disk or another group is not well), 5 a file is missing or damaged,\n"
                "75 no majority, or try again later\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,
@@ -104,6 +105,7 @@ static const struct command {
     {"backup", 1, 0, tsm_cluster_backup},
     {"restore", 2, 3, restore},
     {"groups", 0, 0, tsm_cluster_groups},
+    {"measurements", 0, 0, tsm_cluster_measurements},
     {"place", 1, 2, tsm_cluster_place},
     {"move", 2, 0, tsm_cluster_move},
     {"credentials", 0, 0, tsm_cluster_credentials},

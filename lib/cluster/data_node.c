@@ -22,6 +22,9 @@
 #include "cluster/scrub.h"
 #include "cluster/stores.h"
 #include "cluster/tap.h"
+#include "cluster/type_answers.h"
+#include "cluster/type_guard.h"
+#include "proxy/watch.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -305,6 +308,9 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
 
 static void release(struct tsm_data_node *n)
 {
+    tsm_type_guard_close(n->type_guard);
+    tsm_watch_close(n->watch);
+    tsm_reservations_free(n->reservations);
     if (n->apply_thread.runs)
         tsm_raft_leave(n->raft);
     tsm_job_stop(&n->apply_thread);
@@ -322,6 +328,15 @@ static void release(struct tsm_data_node *n)
     tsm_node_free(n);
 }
 
+static int watch_others(struct tsm_data_node *n, const char *first, struct tsm_err *err)
+{
+    const struct tsm_watch_options o = {
+        .backend = &n->backend, .first = first, .client = tsm_node_client(n)};
+    n->reservations = tsm_reservations_new();
+    int rc = tsm_watch_open(&o, &n->watch, err);
+    return rc == TSM_OK ? tsm_type_guard_open(n, &n->type_guard, err) : rc;
+}
+
 static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err)
 {
@@ -330,6 +345,8 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
         rc = tsm_job_start(&n->scrub_thread, tsm_node_scrub_main, n, err);
     if (rc == TSM_OK)
         rc = tsm_compactor_start(n->compactor, err);
+    if (rc == TSM_OK && opt->map)
+        rc = watch_others(n, opt->map, err);
     if (rc == TSM_OK && opt->map)
         rc = tsm_follower_open(n, opt, &n->follower, err);
     if (rc == TSM_OK && opt->map)

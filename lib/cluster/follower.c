@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/placing.h"
 #include "cluster/standing.h"
 #include "cluster/successor.h"
 #include "meta/succession.h"
@@ -15,6 +16,7 @@
 #include "net/client/target.h"
 #include "cluster/trust.h"
 #include "meta/meta_credentials.h"
+#include "meta/meta_growth.h"
 #include "net/api/freshness.h"
 #include "base/banned.h"
 
@@ -124,8 +126,10 @@ static int ask(struct tsm_follower *f, struct tsm_str own, struct tsm_buf *answe
     if (n->fs->space(n->fs->ctx, n->dir, &e.free, &total))
         e.free = 0;
     tsm_map_edit_encode(&e, &body);
-    const struct tsm_client_parameter parameter = {"known", tsm_str_of(known)};
-    rc = post(f, "/cluster/map", tsm_buf_view(&body), &parameter, 1, answer, heard, err);
+    const struct tsm_client_parameter parameters[] = {{"known", tsm_str_of(known)},
+                                                      {"growth", TSM_STR("true")}};
+    rc = post(f, "/cluster/map", tsm_buf_view(&body), parameters,
+              atomic_load(&n->level) < TSM_LEVEL_CLUSTER ? 1 : 2, answer, heard, err);
     tsm_buf_release(&body);
     return rc;
 }
@@ -143,12 +147,21 @@ static int need_admin(const struct tsm_data_node *n, struct tsm_err *err)
     return rc;
 }
 
+static int take_growth(struct tsm_data_node *n, struct tsm_str edit, struct tsm_err *err)
+{
+    const struct tsm_change c = {.now = tsm_now(), .map = edit};
+    int rc = tsm_node_propose_change(n, &c, err);
+    return rc == TSM_EQUERY ? TSM_OK : rc; /* another member was faster */
+}
+
 /* Proposes what the first group has. Its shards, and places in its log, are of no use here. */
 static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struct tsm_err *err)
 {
     struct tsm_data_node *n = f->node;
     struct tsm_buf meta = {0}, edit = {0};
     struct tsm_meta m;
+    if (tsm_meta_is_growth(tsm_buf_view(answer)))
+        return take_growth(n, tsm_buf_view(answer), err);
     int rc = tsm_meta_decode(answer->data, answer->len, &m, err);
     if (rc != TSM_OK)
         return rc;
@@ -276,7 +289,7 @@ static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *er
 {
     struct tsm_buf body = {0}, answer = {0};
     tsm_map_edit_encode(e, &body);
-    int rc = post(ctx, "/cluster/map", tsm_buf_view(&body), NULL, 0, &answer, NULL, err);
+    int rc = post(ctx, "/cluster/map?quiet=true", tsm_buf_view(&body), NULL, 0, &answer, NULL, err);
     tsm_buf_release(&body);
     tsm_buf_release(&answer);
     return rc;
@@ -331,7 +344,7 @@ static const struct tsm_placement *oldest_move(const struct tsm_meta *m,
 {
     const struct tsm_placement *oldest = NULL;
     for (size_t i = 0; i < m->ndatabases; i++)
-        for (size_t k = 0; k < m->databases[i].nplacements; k++) {
+        for (size_t k = 0; k < m->databases[i].nplacements && m->databases[i].placed.closed; k++) {
             const struct tsm_placement *p = &m->databases[i].placements[k];
             if (p->closed && (!oldest || p->move < oldest->move)) {
                 oldest = p;
@@ -499,7 +512,9 @@ static bool is_known(const struct tsm_meta *m, const struct tsm_map_edit *e)
     for (size_t i = 0; i < e->measurements.n && db; i++)
         if (!tsm_placement_find(db, e->measurements.items[i]))
             return false;
-    return e->kind == TSM_MAP_PLACE && db;
+    /* A group may bring a database that the cluster does not have. Its measurements stay
+     * unplaced. */
+    return e->kind == TSM_MAP_PLACE && (db || (e->group && e->measurements.n));
 }
 
 int tsm_node_edit_map(struct tsm_data_node *n, const struct tsm_map_edit *e, struct tsm_err *err)
@@ -524,9 +539,13 @@ int tsm_node_edit_map(struct tsm_data_node *n, const struct tsm_map_edit *e, str
         return rc;
     tsm_raft_status(n->raft, &st);
     edit.epoch = tsm_group_epoch(st.cluster);
+    struct tsm_arena arena = {0};
+    rc = tsm_node_choose_owners(n, &edit, &arena, err);
     tsm_map_edit_encode(&edit, &bytes);
     struct tsm_change c = {.now = tsm_now(), .map = tsm_buf_view(&bytes)};
-    rc = tsm_node_propose_change(n, &c, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_propose_change(n, &c, err);
+    tsm_arena_release(&arena);
     tsm_buf_release(&bytes);
     return rc;
 }

@@ -117,6 +117,8 @@ const char *tsm_member_trouble(const struct tsm_raft_group_member *m)
         return "its disk hangs";
     if (m->report.failing_ms)
         return "its disk fails";
+    if (m->report.full)
+        return "its disk is full";
     if (m->report.behind_ms > LAG_MS)
         return "behind";
     if (m->report.undone_ms > UNDONE_MS)

@@ -10,6 +10,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
+#include "cluster/health.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
@@ -117,6 +118,8 @@ void *tsm_node_keeper_main(void *arg)
         catch_up(n);
         tsm_node_raise_level(n);
         tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), atomic_load(&n->failing_since));
+        if (n->grouped)
+            tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);
         if (now >= neighbour_at) {
             look_for_neighbour(n, &told);
             tsm_copies_tidy(n->copies);

@@ -11,7 +11,9 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
+#include "cluster/health.h"
 #include "cluster/standing.h"
+#include "cluster/type_guard.h"
 #include "base/banned.h"
 
 /* A segment of the log holds so much, and an entry is in one. */
@@ -125,7 +127,9 @@ static void leave_out(struct tsm_write *w)
     int64_t latest = latest_time(w->node);
     for (size_t i = 0; i < all->n; i++) {
         const struct tsm_point *p = &all->points[i];
-        if (can_take(all, p, latest, &why)) {
+        if (w->conflicts && w->conflicts[i]) {
+            tsm_buf_puts(&why, w->conflicts[i]);
+        } else if (can_take(all, p, latest, &why)) {
             if (w->kept)
                 w->view.points[w->view.n++] = *p;
             continue;
@@ -207,19 +211,6 @@ static size_t memory_of(const struct tsm_points *points, size_t text)
            points->arena.bytes;
 }
 
-static int find_room(struct tsm_data_node *n, struct tsm_err *err)
-{
-    struct tsm_raft_status raft;
-    tsm_raft_status(n->raft, &raft);
-    /* What the log holds comes to the disk once more as files, of about its size. */
-    if (tsm_room_enough(&n->room, raft.log_bytes + n->pending)) {
-        tsm_room_found(&n->room);
-        return TSM_OK;
-    }
-    tsm_room_wait(&n->room, err);
-    return tsm_err_set(err, TSM_EBUSY, "%s", "no room on the disk: its reserve has been reached");
-}
-
 /* Counts a write as pending. With wait it waits for what is before it, instead of being refused. */
 static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
                  const struct tsm_points *points, size_t bytes, bool wait, struct tsm_err *err)
@@ -244,7 +235,7 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
     else if (n->pending && n->pending + bytes > n->pending_max)
         rc = tsm_err_set(err, TSM_EBUSY, "too many writes at once, try again");
     else
-        rc = find_room(n, err);
+        rc = tsm_node_find_room(n, err);
     if (rc == TSM_OK)
         n->pending += bytes;
     else
@@ -323,7 +314,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     w->done_ctx = done_ctx;
     *points = (struct tsm_points){0};
     *text = (struct tsm_buf){0};
-    propose_write(w);
+    tsm_type_guard_check(n->type_guard, w, propose_write);
 }
 
 static void on_written(void *ctx, const struct tsm_write_result *r)
@@ -347,7 +338,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
     w->reject_ctx = reject_ctx;
     w->done = on_written;
     w->done_ctx = &waiter;
-    propose_write(w);
+    tsm_type_guard_check(n->type_guard, w, propose_write);
     return tsm_waiter_wait(&waiter, err);
 }
 
@@ -387,21 +378,6 @@ static void backend_close_shard(void *node, struct tsm_shard *s)
     tsm_engine_release_shard(((struct tsm_data_node *)node)->engine, s);
 }
 
-/* ---- health ---- */
-
-static int service_health(void *node, struct tsm_err *err)
-{
-    struct tsm_data_node *n = node;
-    int rc = tsm_node_failure(n, err);
-    if (rc == TSM_OK)
-        rc = tsm_raft_health(n->raft, err);
-    if (rc == TSM_OK && n->service.enter)
-        rc = tsm_node_group_health(n, err);
-    if (rc == TSM_OK) /* the other shards can be written */
-        tsm_engine_trouble(n->engine, err);
-    return rc;
-}
-
 static int service_flush(void *node, struct tsm_err *err)
 {
     return tsm_data_node_flush(node, err);
@@ -430,7 +406,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .learn = opt->map ? service_learn : NULL,
         .wait_for_all = opt->identity ? tsm_node_wait_for_all : NULL,
         .flush = service_flush,
-        .health = service_health,
+        .health = tsm_node_health,
         .metrics = tsm_node_metrics,
         .vars = tsm_node_vars,
         .stats = tsm_node_stats,

@@ -11,10 +11,12 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "influxql/ast.h"
+#include "meta/meta_growth.h"
 #include "base/banned.h"
 
 enum {
     GROUP_SECONDS = 1,
+    UNSAVED_SECONDS = 30, /* of new placements in a large map */
     PLAIN_SECONDS = 5,
     OTHERS_SECONDS = 4,   /* for an answer of another group than the first */
     CHECKED_SECONDS = 60, /* a password of a user without a hash counts for so long */
@@ -31,6 +33,7 @@ struct tsm_catalog {
     const struct tsm_meta *meta; /* NULL: nobody has answered yet */
     struct tsm_freshness users;
     char why[256];
+    int64_t save_at;      /* monotonic; 0: the file has all placements */
     struct tsm_buf saved; /* the content of the file; by who asks */
 };
 
@@ -59,16 +62,19 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct ts
     if (old && old->map.version)
         tsm_map_version_print(&old->map, known);
     struct tsm_client_parameter parameters[] = {{"consistency", TSM_STR("strong")},
-                                                {"known", tsm_str_of(known)}};
+                                                {"known", tsm_str_of(known)},
+                                                {"growth", TSM_STR("true")}};
     struct tsm_client_request r = {.path = "/cluster/meta",
                                    .parameters = parameters,
-                                   .nparameters = 2,
+                                   .nparameters = 3,
                                    .get = true,
                                    .hurry = TSM_FRESHNESS_HURRY};
     struct tsm_buf body = {0};
     int rc = ask(t, &r, &body, err);
     *same = rc == TSM_OK && old && !body.len;
-    if (rc == TSM_OK && !*same)
+    if (rc == TSM_OK && old && tsm_meta_is_growth(tsm_buf_view(&body)))
+        rc = tsm_meta_copy_grown(old, tsm_buf_view(&body), m, err);
+    else if (rc == TSM_OK && !*same)
         rc = tsm_meta_decode(body.data, body.len, m, err);
     tsm_buf_release(&body);
     return rc;
@@ -285,6 +291,7 @@ static void save(struct tsm_catalog *c, const struct tsm_meta *m)
         c->opt.log(c->opt.log_ctx, err.msg);
     tsm_buf_release(&c->saved);
     c->saved = bytes;
+    c->save_at = 0;
 }
 
 /* What a server has; same: as in ask_group(). */
@@ -308,8 +315,13 @@ static int refresh(struct tsm_catalog *c, struct tsm_err *err)
     tsm_freshness_ask(&c->users);
     int rc = tsm_servers_ask(c->opt.servers, 0, ask_server, &a, err);
     bool news = rc == TSM_OK && !a.same;
+    if (c->save_at && tsm_monotonic() > c->save_at)
+        save(c, c->meta);
     if (news) {
-        save(c, &a.m);
+        if (!a.m.shared)
+            save(c, &a.m);
+        else if (!c->save_at)
+            c->save_at = tsm_monotonic() + UNSAVED_SECONDS * TSM_SEC;
         expect(c, &a.m);
     }
     pthread_mutex_lock(&c->mutex);
@@ -450,6 +462,8 @@ void tsm_catalog_close(struct tsm_catalog *c)
     if (!c)
         return;
     tsm_job_stop(&c->thread);
+    if (c->save_at)
+        save(c, c->meta);
     tsm_meta_unref(c->meta);
     tsm_buf_release(&c->saved);
     tsm_free((char *)c->opt.path);

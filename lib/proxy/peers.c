@@ -123,11 +123,19 @@ static void post_look(struct tsm_request *r)
     tsm_request_hand_over(r, TSM_POOL_LOCAL, look_now);
 }
 
+static void refer_to_nodes(struct tsm_request *r)
+{
+    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s",
+                      "this is a tsm-proxy: give tsm-cluster the address of a node");
+}
+
 struct tsm_routes tsm_peers_routes(struct tsm_peers *p)
 {
     static const struct tsm_route routes[] = {
         {"GET", "/proxy/status", TSM_API_LOGIN, get_status},
         {"POST", "/proxy/look", TSM_API_LOGIN | TSM_ROUTE_WAITS, post_look},
+        {"GET", "/cluster/", TSM_ROUTE_BELOW, refer_to_nodes},
+        {"POST", "/cluster/", TSM_ROUTE_BELOW, refer_to_nodes},
     };
     return (struct tsm_routes){.list = routes, .n = sizeof routes / sizeof *routes, .ctx = p};
 }

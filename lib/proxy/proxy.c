@@ -25,6 +25,7 @@
 #include "proxy/scope.h"
 #include "proxy/servers.h"
 #include "net/client/token.h"
+#include "proxy/watch.h"
 #include "proxy/writing.h"
 #include "query/change/change.h"
 #include "result/cell_text.h"
@@ -37,6 +38,7 @@ struct tsm_proxy {
     struct tsm_backend backend;
     struct tsm_catalog *catalog;
     struct tsm_proxy_groups *groups; /* NULL: plain */
+    struct tsm_watch *watch;         /* NULL: plain, or its node has one */
     struct tsm_routes routes;
     bool plain; /* servers that each have everything; else groups that share it */
     struct tsm_servers servers;
@@ -427,6 +429,7 @@ static int service_health(void *proxy, struct tsm_err *err)
             tsm_err_set(err, TSM_EBUSY, "%s gets what it missed: %" PRIu64 " bytes are left",
                         tsm_target_name(lanes[i]->target), s.spool_bytes);
     }
+    tsm_watch_trouble(((struct tsm_proxy *)proxy)->watch, err);
     return there ? TSM_OK : TSM_EBUSY;
 }
 
@@ -597,6 +600,10 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
     if (rc == TSM_OK && !p->plain)
         rc = tsm_proxy_groups_open(&p->opt, &p->stop, &p->servers.lanes[0], p->catalog, &p->groups,
                                    err);
+    const struct tsm_watch_options watch = {&p->backend, opt->cluster, p->opt.client,
+                                            p->opt.jwt_secret};
+    if (rc == TSM_OK && !p->plain && !opt->node)
+        rc = tsm_watch_open(&watch, &p->watch, err);
     tsm_buf_release(&path);
     if (rc == TSM_OK && opt->dir)
         look_for_strangers(p);
@@ -611,6 +618,7 @@ void tsm_proxy_close(struct tsm_proxy *p)
     if (!p)
         return;
     atomic_store(&p->stop, true);
+    tsm_watch_close(p->watch);
     tsm_proxy_groups_close(p->groups);
     tsm_catalog_close(p->catalog);
     for (size_t i = 0; i < p->servers.n; i++)

@@ -175,6 +175,8 @@ struct tsm_raft_group_member {
 /* For the reports: since when (monotonic) the machine cannot finish what entries have told it to
  * do, and since when it cannot apply entries. 0: it can. */
 void tsm_raft_set_undone(struct tsm_raft_node *n, int64_t undone, int64_t failing);
+/* For the report, too: the disk has reached its reserve. */
+void tsm_raft_set_full(struct tsm_raft_node *n, bool full);
 /* All members as this node knows them, at most so many; how many there are. It answers at once,
  * also while the disk hangs. */
 size_t tsm_raft_group(struct tsm_raft_node *n, struct tsm_raft_group_member *out, size_t most);

@@ -112,6 +112,7 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .applied = n->applied,
                                 .clock = tsm_now(),
                                 .free_bytes = n->free_bytes,
+                                .full = atomic_load(&n->disk_full),
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);
     snprintf(r.version, sizeof r.version, "%s", TSM_VERSION_TEXT);
@@ -121,6 +122,11 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
         r.failing_ms = (uint64_t)((now - n->failing_since) / TSM_MSEC) + 1;
     measure_lag(n, now, &r);
     return r;
+}
+
+void tsm_raft_set_full(struct tsm_raft_node *n, bool full)
+{
+    atomic_store(&n->disk_full, full);
 }
 
 void tsm_raft_set_undone(struct tsm_raft_node *n, int64_t undone, int64_t failing)

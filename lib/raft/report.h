@@ -21,6 +21,7 @@ struct tsm_raft_report {
     uint64_t level; /* the highest that its program knows (cluster/state/entry.h); 0: of none */
     uint64_t undone_ms;  /* since it tries to finish a delete, and cannot; 0: there is none */
     uint64_t failing_ms; /* since its disk does not let it apply entries; 0: it does */
+    uint64_t full;       /* 1: it refuses points, as its disk has reached the reserve */
     char version[32];    /* of its program */
 };
 

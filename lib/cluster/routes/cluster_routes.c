@@ -9,6 +9,7 @@
 #include "cluster/compactor.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/health.h"
 #include "cluster/standing.h"
 #include "cluster/stores.h"
 #include "net/api/call.h"
@@ -18,10 +19,22 @@
 
 /* ---- the status ------------------------------------------------------------------------------ */
 
-static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *m, uint64_t last)
+/* A fourth or sixth member gets no vote until another one joins. Once it has the data it is
+ * well. */
+static const char *trouble_of(const struct tsm_raft_group_member *m, size_t count, size_t voters)
+{
+    enum { FULL_GROUP = 3, CURRENT_MS = 2000 };
+    struct tsm_raft_group_member seen = *m;
+    if (voters >= FULL_GROUP && voters % 2 && count == voters + 1 && m->report.applied &&
+        m->report.behind_ms < CURRENT_MS)
+        seen.role = TSM_RAFT_VOTER;
+    return tsm_member_trouble(&seen);
+}
+
+static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *m,
+                       const char *trouble, uint64_t last)
 {
     const struct tsm_raft_report *r = &m->report;
-    const char *trouble = tsm_member_trouble(m);
     tsm_buf_printf(out, "{\"id\":\"%016" PRIx64 "\",\"address\":", m->id);
     tsm_json_string(out, tsm_str_of(m->address));
     tsm_buf_printf(out, ",\"role\":\"%s\",\"leader\":%s,\"self\":%s,\"trouble\":",
@@ -45,7 +58,7 @@ static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *
     tsm_buf_byte(out, '}');
 }
 
-static void get_status(struct tsm_request *r)
+static void give_status(struct tsm_request *r)
 {
     struct tsm_data_node *n = r->ctx;
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
@@ -60,8 +73,11 @@ static void get_status(struct tsm_request *r)
         last = members[i].report.committed > last ? members[i].report.committed : last;
         voters += votes;
         there += votes && members[i].heard_ms >= 0 && members[i].heard_ms <= TSM_MEMBER_SILENT_MS;
-        ill += tsm_member_trouble(&members[i]) != NULL;
     }
+    for (size_t i = 0; i < count; i++)
+        ill += trouble_of(&members[i], count, voters) != NULL;
+    struct tsm_err trouble = {0};
+    ill += tsm_node_health(n, &trouble) != TSM_OK || trouble.msg[0];
     struct tsm_buf stores = {0};
     ill += !tsm_stores_status(n->stores, &stores);
     const char *state = ill && count == 0 && !n->service.enter ? "degraded"
@@ -77,10 +93,25 @@ static void get_status(struct tsm_request *r)
     for (size_t i = 0; i < count; i++) {
         if (i)
             tsm_buf_byte(&r->text, ',');
-        put_member(&r->text, &members[i], last);
+        put_member(&r->text, &members[i], trouble_of(&members[i], count, voters), last);
+    }
+    if (trouble.msg[0]) {
+        tsm_buf_puts(&stores, ",\"trouble\":");
+        tsm_json_string(&stores, tsm_str_of(trouble.msg));
     }
     tsm_buf_printf(&r->text, "]%s}\n", tsm_buf_cstr(&stores));
     tsm_buf_release(&stores);
+}
+
+static void get_status(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    if (!tsm_parameter(&r->url, TSM_STR("ready")).n)
+        give_status(r);
+    else if (tsm_node_check_ready(r->ctx, &err) == TSM_OK)
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    else
+        tsm_request_busy(r, err.msg);
 }
 
 /* Who keeps a copy of the map gets no outdated one. tsm-cluster needs it to replace lost groups. */
@@ -104,8 +135,7 @@ static void give_meta(struct tsm_request *r)
         if (tsm_call_need_meta(r)) {
             tsm_request_status(r, MHD_HTTP_OK);
             r->type = "application/octet-stream";
-            if (!tsm_cluster_map_is_known(r, &call->meta->map))
-                tsm_meta_encode_sealed(call->meta, &r->text);
+            tsm_cluster_put_map(r, call->meta);
         }
     }
     tsm_request_done(r);
@@ -291,6 +321,8 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
         {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
+        {"POST", "/cluster/sizes", CHANGE, tsm_cluster_post_sizes},
+        {"POST", "/cluster/types", CHANGE, tsm_cluster_post_types},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},
         {"POST", "/cluster/read-object", CHANGE, tsm_cluster_post_read_object},
         {"GET", "/cluster/is-group", 0, tsm_cluster_get_is_group},

@@ -45,11 +45,14 @@
 struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n);
 
 /* map_routes.c */
-/* Whether the caller has this very map: parameter known=EPOCH.VERSION. */
-bool tsm_cluster_map_is_known(const struct tsm_request *r, const struct tsm_group_map *map);
+/* Answers with what the caller lacks of meta.db, by the parameters known, growth and quiet. */
+void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m);
 void tsm_cluster_post_map(struct tsm_request *r);
 void tsm_cluster_post_change(struct tsm_request *r);
 void tsm_cluster_post_tap(struct tsm_request *r);
+/* measurement_routes.c */
+void tsm_cluster_post_sizes(struct tsm_request *r);
+void tsm_cluster_post_types(struct tsm_request *r);
 /* ship_routes.c */
 void tsm_cluster_post_files(struct tsm_request *r);
 void tsm_cluster_post_read_object(struct tsm_request *r);

@@ -6,6 +6,7 @@
 #include "cluster/successor.h"
 #include "cluster/tap.h"
 #include "cluster/twin.h"
+#include "meta/meta_growth.h"
 #include "net/api/call.h"
 #include "base/banned.h"
 
@@ -26,12 +27,15 @@ static int read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct 
     return rc == TSM_OK ? tsm_engine_meta(n->engine, m, err) : rc;
 }
 
-bool tsm_cluster_map_is_known(const struct tsm_request *r, const struct tsm_group_map *map)
+void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m)
 {
-    char version[TSM_MAP_VERSION_SIZE];
-    tsm_map_version_print(map, version);
-    return map->version &&
-           tsm_str_eq(tsm_parameter(&r->url, TSM_STR("known")), tsm_str_of(version));
+    struct tsm_map_version known = tsm_map_version_parse(tsm_parameter(&r->url, TSM_STR("known")));
+    if (tsm_parameter(&r->url, TSM_STR("quiet")).n ||
+        (known.version && known.version == m->map.version && known.epoch == m->map.epoch))
+        return;
+    if (!tsm_parameter(&r->url, TSM_STR("growth")).n ||
+        !tsm_meta_encode_growth(m, &known, &r->text))
+        tsm_meta_encode_sealed(m, &r->text);
 }
 
 static int give_map(struct tsm_request *r, struct tsm_data_node *n, struct tsm_err *err)
@@ -42,8 +46,7 @@ static int give_map(struct tsm_request *r, struct tsm_data_node *n, struct tsm_e
         return rc;
     tsm_request_status(r, MHD_HTTP_OK);
     r->type = "application/octet-stream";
-    if (!tsm_cluster_map_is_known(r, &m->map))
-        tsm_meta_encode_sealed(m, &r->text);
+    tsm_cluster_put_map(r, m);
     tsm_meta_unref(m);
     return TSM_OK;
 }

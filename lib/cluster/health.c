@@ -1,0 +1,66 @@
+/* cluster/health.c: asks the engine, the log, the disk, the group and the watch. */
+#include "cluster/health.h"
+
+#include "cluster/data_node_impl.h"
+#include "cluster/group.h"
+#include "cluster/standing.h"
+#include "proxy/watch.h"
+#include "base/banned.h"
+
+int tsm_node_find_room(struct tsm_data_node *n, struct tsm_err *err)
+{
+    struct tsm_raft_status raft;
+    tsm_raft_status(n->raft, &raft);
+    /* What the log holds comes to the disk once more as files, of about its size. */
+    if (tsm_room_enough(&n->room, raft.log_bytes + n->pending)) {
+        tsm_room_found(&n->room);
+        return TSM_OK;
+    }
+    tsm_room_wait(&n->room, err);
+    return tsm_err_set(err, TSM_EBUSY, "%s", "no room on the disk: its reserve has been reached");
+}
+
+int tsm_node_check_room(struct tsm_data_node *n, struct tsm_err *err)
+{
+    pthread_mutex_lock(&n->flow);
+    int rc = n->map_only ? TSM_OK : tsm_node_find_room(n, err);
+    pthread_mutex_unlock(&n->flow);
+    return rc;
+}
+
+static int check_working(struct tsm_data_node *n, struct tsm_err *err)
+{
+    int rc = tsm_node_failure(n, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_health(n->raft, err);
+    return rc == TSM_OK && n->service.enter ? tsm_node_group_health(n, err) : rc;
+}
+
+/* Reasons for which writes are refused while /health still passes. */
+static int check_writing(struct tsm_data_node *n, struct tsm_err *err)
+{
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (n->grouped && !st.leader)
+        return tsm_err_set(err, TSM_ENOLEADER, "the group has no leader");
+    int rc = n->service.learn ? tsm_node_check_current(n, err) : TSM_OK;
+    return rc == TSM_OK ? tsm_node_check_room(n, err) : rc;
+}
+
+int tsm_node_check_ready(struct tsm_data_node *n, struct tsm_err *err)
+{
+    int rc = check_working(n, err);
+    return rc == TSM_OK ? check_writing(n, err) : rc;
+}
+
+int tsm_node_health(void *node, struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    int rc = check_working(n, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_engine_trouble(n->engine, err); /* the other shards can be written */
+    if (err->msg[0] || check_writing(n, err) == TSM_OK)
+        tsm_watch_trouble(n->watch, err);
+    return TSM_OK;
+}

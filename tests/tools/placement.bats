@@ -1,0 +1,159 @@
+#!/usr/bin/env bats
+# tests/tools/placement.bats: new measurements, the types of split ones, their list, and the status.
+# shellcheck disable=SC2154 # nodes.bash sets pids
+bats_require_minimum_version 1.5.0
+
+load nodes
+
+cluster() {
+    tsm-cluster -H "$(at 0)" "$@"
+}
+
+# health N TEXT
+health() {
+    gives 200 "$1" health && grep -q "$2" body
+}
+
+# listed FILTER: applies it to the array of all rows.
+listed() {
+    cluster measurements -f json | jq -sc "$1"
+}
+
+# hosts FIELDS TIME: a point of x.s for each of 12 hosts, which both groups share.
+hosts() {
+    seq -f "s,host=h%.0f $1 $2" 12
+}
+
+split() {
+    two_groups
+    cluster place x.s --by host
+    wait_until put 204 2 '' "$(hosts other=1 1)"
+    [ "$(listed 'map(select(.bytes + .unflushed > 0).group)')" = '[1,2]' ]
+}
+
+@test "a dead group gets no new measurements, and status, health and the list name it" {
+    two_groups
+    wait_until put 204 2 '' 'm v=1 1'
+    wait_until cluster status
+    stop 1 KILL
+    wait_until health 0 '"group 2 is not ready'
+    wait_until health 2 'group 2 is not ready'
+    run -3 cluster status
+    [[ $output == *"group 2 is not ready"*degraded ]]
+    put 204 2 '' "$(seq -f 'new%.0f v=1 1' 8)"
+    run -3 cluster measurements
+    [[ $output == *"no sizes of group 2"* && $output == *"-  x.m"* ]]
+    node 1 --map "$(at 0)"
+    wait_until cluster status
+    wait_until health 2 'ready for queries and writes'
+    run -1 tsm-cluster -H "$(at 2)" status
+    [[ $output == *"this is a tsm-proxy"* ]]
+}
+
+@test "a full disk shows in the status of each group" {
+    two_groups
+    stop 1
+    node 1 --map "$(at 0)" --reserve 100%
+    health 1 'no room on the disk'
+    run -3 tsm-cluster -H "$(at 1)" status
+    wait_until health 0 '"group 2 is not ready.*no room'
+    wait_until health 2 'group 2 is not ready.*no room'
+    run -3 cluster status
+    put 204 2 '' "$(seq -f 'new%.0f v=1 1' 8)"
+}
+
+@test "a group with a database of its own blocks nothing, and the list shows its points" {
+    node 1
+    must 1 'CREATE DATABASE older'
+    db=older put 204 1 '' 'a\ b v=1 1'
+    stop 1
+    two_groups
+    wait_until put 204 2 '' 'm v=1,w=1 1'
+    put 204 2 '' 'fresh v=1 1'
+    [ "$(listed 'map(select(.database == "older") | [.group, .measurement, .parts, .bytes > 0])')" \
+        = '[[2,"a b",0,true]]' ]
+    [ "$(listed 'map(select(.measurement == "m") | [.group, .parts, .bytes + .unflushed > 0])')" \
+        = '[[2,64,true]]' ]
+}
+
+@test "a large map grows by its new placements alone, and keeps them through a kill" {
+    two_groups
+    wait_until put 204 2 '' "$(seq -f 'a%.0f v=1 1' 2000)"
+    for i in 1 2 3 4 5 6; do
+        put 204 $((i % 3)) '' "b$i v=$i 1"
+        holds $(((i + 1) % 3)) "b$i" "$i"
+    done
+    listed 'map([.group, .measurement])' >before
+    [ "$(jq length before)" = 2007 ]
+    for n in 0 1 2; do
+        stop "$n" KILL
+    done
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)"
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until holds 2 /^b/ '1 2 3 4 5 6'
+    listed 'map([.group, .measurement])' | cmp - before
+}
+
+@test "a split measurement refuses a conflicting type as one server does" {
+    split
+    node 3
+    must 3 'CREATE DATABASE x'
+    put 204 3 '' "$(hosts other=1 1)"
+    both() {
+        put "$1" 3 '' "${@:2}"
+        mv body expected
+        put "$1" 2 '' "${@:2}"
+        cmp body expected
+    }
+    both 204 's,host=h1 v=1.5 1'
+    both 400 "$(hosts 'v="x"' 2)"
+    both 400 "$(hosts 'a=1,v=1i' 2)"
+    both 204 "$(hosts 'a=true' 2)"
+    both 204 "$(hosts 'v="next week"' 700000)"
+    for i in 1 2 3 4 5 6; do
+        both 400 "s,host=h$i w$i=1i 3" "$(hosts "w$i=true" 4)"
+    done
+    must 3 'SELECT * FROM s GROUP BY *'
+    mv body expected
+    must 2 'SELECT * FROM s GROUP BY *'
+    cmp body expected
+    must 3 'DROP MEASUREMENT s'
+    must 0 'DROP MEASUREMENT s'
+    both 204 's,host=h2 v=true,other=true 1'
+    both 400 "$(hosts other=1 1)"
+    gives 400 0 cluster/types --data-binary $'\x7fcut'
+}
+
+@test "of two types that come at the same time, one wins" {
+    split
+    local writers=() values=(1 true)
+    for i in {1..12}; do
+        curl -sS -o /dev/null -w '%{http_code}\n' "$(at 2)/write?db=x" \
+            -d "s,host=h$i v=${values[i % 2]} 1" >"code$i" 3>&- &
+        writers+=($!)
+    done
+    wait "${writers[@]}"
+    [ "$(sort code* | uniq -c | xargs)" = '6 204 6 400' ]
+    must 2 'SELECT count(v) FROM s'
+    grep -F ',6]' body
+}
+
+@test "a type that was stored while another group was down fails the query" {
+    split
+    stop 1 KILL
+    put 504 2 '' "$(hosts v=1 1)" || grep -F 'group 2' body
+    run ! grep -F 'no points were stored' body
+    for i in {1..12}; do
+        put 204 2 '' "s,host=h$i v=1 1" || other=h$i
+    done
+    node 1
+    put 204 1 '' "s,host=$other v=\"x\" 2"
+    stop 1
+    node 1 --map "$(at 0)"
+    wait_until fails 2 'SELECT * FROM s' 'type float in one group and type string in another'
+    fails 2 'SELECT count(v) FROM (SELECT v FROM s)' 'field type conflict'
+    fails 0 'SELECT count(v) FROM s' 'field type conflict'
+    must 2 'SELECT other FROM s; SELECT v::string FROM s'
+    grep -F '"x"]' body
+}
