@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "tsm-cluster/cluster.h"
 #include "meta/meta_db.h"
+#include "meta/placements.h"
 #include "base/banned.h"
 
 #define MAP_TIMEOUT (20 * TSM_SEC)
@@ -42,16 +43,6 @@ int tsm_cluster_edit_map(const void *c, const struct tsm_map_edit *e, struct tsm
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-static size_t count_measurements(const struct tsm_meta *m, uint64_t group)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < m->ndatabases; i++)
-        for (size_t k = 0; k < m->databases[i].nplacements; k++)
-            n += m->databases[i].placements[k].measurement.n &&
-                 tsm_placement_has(&m->databases[i].placements[k], group);
-    return n;
-}
-
 int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
     struct tsm_meta m;
@@ -65,8 +56,8 @@ int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err)
         uint64_t free = UINT64_MAX;
         for (size_t k = 0; k < g->nmembers; k++)
             free = g->members[k].free < free ? g->members[k].free : free;
-        printf("%-6" PRIu64 " %-12zu %6.1f GiB ", g->number, count_measurements(&m, g->number),
-               (double)free / (1 << 30));
+        printf("%-6" PRIu64 " %-12zu %6.1f GiB ", g->number,
+               tsm_placements_count_all(&m, g->number), (double)free / (1 << 30));
         for (size_t k = 0; k < g->nmembers; k++)
             printf("%s%.*s", k ? ", " : "", (int)g->members[k].url.n, g->members[k].url.p);
         putchar('\n');

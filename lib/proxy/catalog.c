@@ -54,9 +54,10 @@ static int ask(struct tsm_target *t, struct tsm_client_request *r, struct tsm_bu
     return rc;
 }
 
-/* old: what is known; or NULL. *same: nothing has changed, and *m stays empty. */
-static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct tsm_meta *m,
-                     bool *same, struct tsm_err *err)
+/* old: what is known; or NULL. *same: nothing has changed, and *m stays empty.
+ * grow: *m may share with old, which is the newest copy and will be replaced by it. */
+static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow,
+                     struct tsm_meta *m, bool *same, struct tsm_err *err)
 {
     char known[TSM_MAP_VERSION_SIZE] = "0.0";
     if (old && old->map.version)
@@ -66,13 +67,13 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct ts
                                                 {"growth", TSM_STR("true")}};
     struct tsm_client_request r = {.path = "/cluster/meta",
                                    .parameters = parameters,
-                                   .nparameters = 3,
+                                   .nparameters = grow ? 3 : 2,
                                    .get = true,
                                    .hurry = TSM_FRESHNESS_HURRY};
     struct tsm_buf body = {0};
     int rc = ask(t, &r, &body, err);
     *same = rc == TSM_OK && old && !body.len;
-    if (rc == TSM_OK && old && tsm_meta_is_growth(tsm_buf_view(&body)))
+    if (rc == TSM_OK && old && grow && tsm_meta_is_growth(tsm_buf_view(&body)))
         rc = tsm_meta_copy_grown(old, tsm_buf_view(&body), m, err);
     else if (rc == TSM_OK && !*same)
         rc = tsm_meta_decode(body.data, body.len, m, err);
@@ -235,7 +236,7 @@ int tsm_catalog_ask(struct tsm_target *t, bool plain, struct tsm_meta *m, struct
 {
     *m = (struct tsm_meta){0};
     bool same;
-    int rc = plain ? ask_influxd(t, m, err) : ask_group(t, NULL, m, &same, err);
+    int rc = plain ? ask_influxd(t, m, err) : ask_group(t, NULL, false, m, &same, err);
     if (rc != TSM_OK)
         tsm_meta_release(m);
     return rc;
@@ -305,7 +306,7 @@ static int ask_server(void *asked, struct tsm_target *t, struct tsm_err *err)
 {
     struct asked *a = asked;
     return a->c->opt.plain ? tsm_catalog_ask(t, true, &a->m, err)
-                           : ask_group(t, a->c->meta, &a->m, &a->same, err);
+                           : ask_group(t, a->c->meta, true, &a->m, &a->same, err);
 }
 
 /* With `asking`. */
@@ -408,7 +409,7 @@ static void ask_other_groups(struct tsm_catalog *c)
         bool same;
         if (g->id != known->map.keeper &&
             tsm_target_of_group(&known->map, g, &client, c->opt.jwt_secret, &t, &err) == TSM_OK &&
-            ask_group(t, known, &m, &same, &err) == TSM_OK && !same)
+            ask_group(t, known, false, &m, &same, &err) == TSM_OK && !same)
             take_if_newer(c, &m);
         tsm_target_free(t);
     }

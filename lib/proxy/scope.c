@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "meta/meta_view.h"
+#include "meta/placements.h"
 #include "proxy/shards.h"
 #include "query/change/change.h"
 #include "query/exec/source.h"
@@ -103,22 +104,6 @@ static int ask(void *ctx, struct tsm_str question, struct tsm_sink *answer, stru
 
 /* ---- which groups are concerned -------------------------------------------------------------- */
 
-static bool has_any(const struct tsm_database *db, uint64_t group)
-{
-    for (size_t i = 0; i < db->nplacements; i++)
-        if (db->placements[i].measurement.n && tsm_placement_has(&db->placements[i], group))
-            return true;
-    return false;
-}
-
-static bool has_measurements(const struct tsm_meta *m, uint64_t group)
-{
-    for (size_t i = 0; i < m->ndatabases; i++)
-        if (has_any(&m->databases[i], group))
-            return true;
-    return false;
-}
-
 /* A group may have been new a moment ago, or the disk was full when its spool was to be made. */
 static int check_groups(const struct scope *s, struct tsm_err *err)
 {
@@ -128,7 +113,7 @@ static int check_groups(const struct scope *s, struct tsm_err *err)
         while (k < s->machines.n && s->list[k].group.number != map->groups[i].number)
             k++;
         if (k == s->machines.n && map->groups[i].nmembers &&
-            has_measurements(s->meta, map->groups[i].number))
+            tsm_placements_count_all(s->meta, map->groups[i].number))
             return tsm_err_set(err, TSM_EQUERY,
                                "this proxy cannot ask group %" PRIu64 " yet: try again",
                                map->groups[i].number);
@@ -260,7 +245,7 @@ static bool shows(const struct scope *s, const struct tsm_show *show, uint64_t g
     struct tsm_str name = show->database.n ? show->database : s->database;
     const struct tsm_database *db = tsm_meta_database(s->meta, name);
     return show->nsources ? has_source(s, show->sources, show->nsources, name, group)
-                          : db && has_any(db, group);
+                          : db && tsm_placements_count(db, group);
 }
 
 static int show_group(struct machine *m, struct tsm_str statement, struct tsm_sink *sink,
@@ -531,9 +516,10 @@ static bool may_lose(const struct tsm_database *db, const struct tsm_statement *
     size_t n = deleted_sources(st, &one, &list);
     for (size_t i = 0; i < n; i++)
         if (has_match(db, &list[i], group) ||
-            (!list[i].regex && !tsm_placement_find(db, list[i].name) && has_any(db, group)))
+            (!list[i].regex && !tsm_placement_find(db, list[i].name) &&
+             tsm_placements_count(db, group)))
             return true;
-    return n == 0 && has_any(db, group);
+    return n == 0 && tsm_placements_count(db, group);
 }
 
 int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *groups, size_t n,
