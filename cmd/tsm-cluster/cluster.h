@@ -25,6 +25,8 @@ struct tsm_cluster {
     const char *group; /* restore: its number; NULL: all */
     const char *by;    /* place: the tag that splits the measurement; or NULL */
     uint64_t parts;    /* move: so many of a measurement that is split; 0: all */
+    uint64_t io_limit; /* move, drain: bytes in a second; 0: none */
+    bool cancel;       /* drain */
     char **operands;
     int noperands;
 };
@@ -45,6 +47,7 @@ int tsm_cluster_groups(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_measurements(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_drain(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err);
 
 /* ---- for cluster_*.c; c is a struct tsm_cluster, also in the callbacks of a move ---- */

@@ -25,6 +25,10 @@ static const struct tsm_option options[] = {
     {0, "parts", TSM_OPT_COUNT, "N",
      "move: only so many of the 64 parts of a measurement that is split", "1..64", NULL,
      &cluster.parts},
+    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "move, drain: copy at most so much per second", "0, 1K..",
+     NULL, &cluster.io_limit},
+    {0, "cancel", TSM_OPT_FLAG, NULL, "drain: let the group take measurements again", NULL, NULL,
+     &cluster.cancel},
     {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
      NULL, NULL, &cluster.references},
     {0, "pool", TSM_OPT_STRING, "URL", "restore: where the pool of such a backup is now", NULL,
@@ -64,6 +68,7 @@ static const struct tsm_program program = {
                "                 while it is written and read\n"
                "move DB.MEASUREMENT GROUP --parts N\n"
                "                 N of its 64 parts, when it is split\n"
+               "drain GROUP      move everything to other groups, so that it can be removed\n"
                "forget GROUP [HEIR]\n"
                "                 the group is gone for good; HEIR has its data, out of a backup\n"
                "credentials      the nodes and proxies that are enrolled\n"
@@ -108,6 +113,7 @@ static const struct command {
     {"measurements", 0, 0, tsm_cluster_measurements},
     {"place", 1, 2, tsm_cluster_place},
     {"move", 2, 0, tsm_cluster_move},
+    {"drain", 1, 0, tsm_cluster_drain},
     {"credentials", 0, 0, tsm_cluster_credentials},
     {"revoke", 1, 0, tsm_cluster_revoke},
     {"store", 2, 0, tsm_cluster_store},

@@ -14,6 +14,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/ingress.h"
 #include "cluster/tap.h"
+#include "store/engine/import.h"
 #include "base/banned.h"
 
 #define RETRY_FIRST (TSM_SEC / 10)
@@ -152,9 +153,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         rc = tsm_engine_policy(n->engine, entry->db, entry->rp, &policy, err);
     if (rc == TSM_OK)
         rc = tsm_engine_write_to(n->engine, policy, entry->now, points, on_reject, &w, err);
-    if (rc == TSM_OK && n->taps)
-        tsm_taps_written(n->taps, entry->db, entry->rp, points,
-                         tsm_engine_limits(n->engine, policy), entry->now);
+    if (rc == TSM_OK)
+        tsm_taps_written(n->taps, n->engine, entry->db, entry->rp, points, w.rejected);
     if (rc == TSM_OK) { /* what is refused has no effect, and may come again */
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
@@ -223,16 +223,41 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     /* An older member proposes what a proxy sends, though it cannot carry it out. */
     if (tsm_change_check_level(c, atomic_load(&n->level), err) != TSM_OK)
         return TSM_EQUERY;
-    if (n->taps && !c->map.n)
-        tsm_taps_changed(n->taps, c);
+    tsm_taps_changing(n->taps, n->engine, c);
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
     *later = rc == TSM_OK && run;
+    if (!*later)
+        tsm_taps_changed(n->taps, c->index, rc);
     if (*later)
         tsm_node_remove_later(n, run, own);
     else if (run) /* what is tried again makes fences of its own */
         tsm_change_end(run, is_refusal(rc) || may_pass(rc));
     return rc;
+}
+
+/* Nothing of a move is applied after a later step, or in a database that was made again. */
+static int apply_portion(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_own *own,
+                         bool *later, struct tsm_err *err)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(c->portion);
+    const struct tsm_meta *m = NULL;
+    struct tsm_portion p;
+    if (!tsm_portion_unpack(&u, &p))
+        return tsm_err_set(err, TSM_EQUERY, "the portion is malformed");
+    int rc = check_map(n, &(struct tsm_raft_entry){.map = p.map, .index = c->index}, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK && !tsm_portion_exists(&p, m))
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "the %s was dropped",
+                         p.rp.n ? "retention policy" : "database");
+    tsm_meta_unref(m);
+    if (rc != TSM_OK)
+        return rc;
+    if (!c->records.n)
+        return apply_change(n, c, own, later, err);
+    tsm_taps_changing(n->taps, n->engine, c);
+    return tsm_engine_import(n->engine, &p, c->records, err);
 }
 
 static int apply_change_once(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
@@ -246,12 +271,16 @@ static int apply_change_once(struct tsm_data_node *n, const struct tsm_raft_entr
             tsm_node_settle_removals(n);
         return TSM_OK;
     }
-    int rc = apply_change(n, &entry->change, own, later, err);
+    const struct tsm_change *c = &entry->change;
+    bool moves = c->portion.n || c->records.n;
+    int rc = moves ? apply_portion(n, c, own, later, err) : apply_change(n, c, own, later, err);
+    if (moves && (rc == TSM_EMOVED || rc == TSM_ENOTFOUND)) /* a copy meets the same refusal */
+        return rc;
     struct tsm_outcome outcome = {.refused = rc != TSM_OK};
     if (rc != TSM_OK)
         outcome.cause = tsm_str_of(err->msg);
     if (is_refusal(rc))
-        tsm_senders_add(n->senders, &entry->id, entry->change.now, &outcome);
+        tsm_senders_add(n->senders, &entry->id, entry->now, &outcome);
     return rc;
 }
 
@@ -301,6 +330,17 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         entry.change.stored = atomic_load(&n->stored);
         return apply_change_once(n, &entry, own, later, err);
     }
+}
+
+static int apply_tapped(struct tsm_data_node *n, const struct tsm_raft_committed *c, bool *later,
+                        struct tsm_err *err)
+{
+    tsm_taps_hold(n->taps);
+    int rc = apply_entry(n, c, later, err);
+    if (!is_refusal(rc) || rc == TSM_ELIMIT) /* a part of it may be applied */
+        tsm_taps_lose(n->taps);
+    tsm_taps_let_go(n->taps);
+    return rc;
 }
 
 /* ---- failures ---- */
@@ -393,7 +433,7 @@ void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *co
     int rc = tsm_node_failure(n, &err);
     atomic_store_explicit(&n->index, c.index, memory_order_release);
     if (rc == TSM_OK) {
-        while (!is_refusal(rc = apply_entry(n, &c, &later, &err)) && tsm_node_retry(n, rc, &err))
+        while (!is_refusal(rc = apply_tapped(n, &c, &later, &err)) && tsm_node_retry(n, rc, &err))
             answer_late(n, &c, &copy);
         if (is_refusal(rc))
             tsm_node_go_on(n);

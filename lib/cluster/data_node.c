@@ -138,6 +138,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         return rc;
     tsm_node_cancel_removals(n);
     atomic_store(&n->complete_from, UINT64_MAX);
+    tsm_taps_lose(n->taps);
     tsm_files_pause(n->files);
     rc = tsm_install_run(n->fs, n->dir, n->engine, s.meta, err);
     if (rc == TSM_OK)
@@ -149,6 +150,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     tsm_node_set_level(n, level);
+    tsm_taps_lose(n->taps); /* one may have begun meanwhile */
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     tsm_snapshot_release(&n->known);
     tsm_node_say(n, "has the files of another member now");

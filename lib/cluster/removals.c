@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/tap.h"
 #include "base/banned.h"
 
 #define RETRY_FIRST (TSM_SEC / 4)
@@ -83,6 +84,7 @@ static bool try_removal(struct tsm_data_node *n, struct tsm_removal *r)
     int rc = remove_values(n, r, &err);
     if (is_end(rc)) {
         tsm_change_end(r->run, true);
+        tsm_taps_changed(n->taps, r->index, rc);
         if (!r->own && r->tries)
             tsm_node_say(n, "a delete that had to wait is done");
         answer(r, rc, &err);

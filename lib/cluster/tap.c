@@ -1,198 +1,407 @@
-/* cluster/tap.c: a list of measurements with their points. There is mostly none. */
+/* cluster/tap.c: a list of taps, each with a queue of records. There is mostly none. */
 #include "cluster/tap.h"
 
 #include <pthread.h>
 
 #include "base/alloc.h"
-#include "base/pack.h"
 #include "base/time.h"
+#include "base/wait.h"
+#include "format/batch.h"
 #include "influxql/parser.h"
 #include "query/change/change.h"
+#include "store/memory/turn.h"
 #include "base/banned.h"
 
-enum { MOST_MB = 256 };
+enum { TAP_MOST = 256 << 20, TAKE_MOST = 16 << 20, RECORD_MOST = 1 << 20 }; /* bytes */
 #define FORGET (5 * TSM_MINUTE) /* nobody takes anything any more */
+
+struct record {
+    struct record *next;
+    uint64_t working; /* the index of a change that has not ended; or 0 */
+    size_t len;
+    uint8_t bytes[];
+};
 
 struct tap {
     struct tap *next;
-    char *names;
-    struct tsm_str database, measurement; /* the latter as in a key, with escapes */
-    int64_t used;                         /* monotonic */
-    struct part {
-        char *rp;
-        struct tsm_buf lines;
-    } * parts; /* in the order of their first points */
-    size_t n, cap, bytes;
+    struct tsm_portion portion;
+    struct tsm_arena names;
+    int64_t used; /* monotonic */
+    bool lost;
+    struct record *first, *last;
+    uint64_t forgotten; /* records before the first */
+    size_t bytes, working;
 };
 
 struct tsm_taps {
+    struct tsm_turn turn; /* taken before the mutex */
     pthread_mutex_t mutex;
+    pthread_cond_t changed;
     atomic_bool any;
     struct tap *all;
+    /* Working memory of who applies. */
+    struct tsm_batch_encoder *encoder;
+    struct tsm_tag_list tags;
+    struct tsm_buf key;
 };
 
 struct tsm_taps *tsm_taps_new(void)
 {
     struct tsm_taps *t = tsm_calloc(1, sizeof *t);
+    tsm_turn_init(&t->turn);
     pthread_mutex_init(&t->mutex, NULL);
+    pthread_cond_init(&t->changed, NULL);
+    t->encoder = tsm_batch_encoder_new();
     return t;
 }
 
-static void clear(struct tap *t)
+static void forget_first(struct tap *tap)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        tsm_free(t->parts[i].rp);
-        tsm_buf_release(&t->parts[i].lines);
-    }
-    t->n = t->bytes = 0;
+    struct record *r = tap->first;
+    tap->first = r->next;
+    tap->bytes -= sizeof *r + r->len;
+    tap->working -= r->working != 0;
+    tap->forgotten++;
+    tsm_free(r);
 }
 
-static void remove_tap(struct tsm_taps *t, struct tap **at)
+/* False: there are no taps, and the mutex is not held. */
+static bool lock(struct tsm_taps *t)
 {
-    struct tap *gone = *at;
-    *at = gone->next;
-    clear(gone);
-    tsm_free(gone->parts);
-    tsm_free(gone->names);
-    tsm_free(gone);
+    if (!t || !atomic_load(&t->any))
+        return false;
+    pthread_mutex_lock(&t->mutex);
+    return true;
+}
+
+/* Removes the taps that are lost. */
+static void unlock(struct tsm_taps *t)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    int64_t now = tsm_monotonic();
+    for (struct tap **at = &t->all, *tap; (tap = *at);) {
+        if (!tap->lost && tap->bytes <= TAP_MOST && now - tap->used <= FORGET) {
+            at = &tap->next;
+            continue;
+        }
+        *at = tap->next;
+        while (tap->first)
+            forget_first(tap);
+        tsm_arena_release(&tap->names);
+        tsm_free(tap);
+    }
     atomic_store(&t->any, t->all != NULL);
+    pthread_mutex_unlock(&t->mutex);
+    tsm_account_enter(account);
+}
+
+void tsm_taps_lose(struct tsm_taps *t)
+{
+    if (!lock(t))
+        return;
+    for (struct tap *tap = t->all; tap; tap = tap->next)
+        tap->lost = true;
+    unlock(t);
 }
 
 void tsm_taps_free(struct tsm_taps *t)
 {
     if (!t)
         return;
-    while (t->all)
-        remove_tap(t, &t->all);
+    tsm_taps_lose(t);
+    tsm_batch_encoder_free(t->encoder);
+    tsm_tag_list_release(&t->tags);
+    tsm_buf_release(&t->key);
+    pthread_cond_destroy(&t->changed);
     pthread_mutex_destroy(&t->mutex);
+    tsm_turn_destroy(&t->turn);
     tsm_free(t);
 }
 
-/* With the mutex. NULL: there is none. */
-static struct tap **find(struct tsm_taps *t, struct tsm_str database, struct tsm_str measurement)
+void tsm_taps_hold(struct tsm_taps *t)
 {
-    for (struct tap **at = &t->all; *at; at = &(*at)->next)
-        if (tsm_str_eq((*at)->database, database) && tsm_str_eq((*at)->measurement, measurement))
-            return at;
-    return NULL;
+    if (t)
+        tsm_turn_take(&t->turn);
 }
 
-static struct tsm_str escaped(struct tsm_buf *out, struct tsm_str measurement)
+void tsm_taps_let_go(struct tsm_taps *t)
 {
-    tsm_escape_measurement(out, measurement);
-    return tsm_buf_view(out);
+    if (t)
+        tsm_turn_give(&t->turn);
 }
 
-void tsm_taps_begin(struct tsm_taps *t, struct tsm_str database, struct tsm_str measurement)
+/* ---- for a move ------------------------------------------------------------------------------ */
+
+static struct tap *find(const struct tsm_taps *t, uint64_t id)
+{
+    struct tap *tap = t->all;
+    while (tap && tap->portion.tap != id)
+        tap = tap->next;
+    return tap;
+}
+
+static bool same_measurement(const struct tsm_portion *a, const struct tsm_portion *b)
+{
+    return tsm_str_eq(a->database, b->database) && tsm_str_eq(a->measurement, b->measurement);
+}
+
+void tsm_taps_begin(struct tsm_taps *t, const struct tsm_portion *p)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
-    struct tsm_buf names = {0}, name = {0};
-    struct tsm_str key = escaped(&name, measurement);
-    pthread_mutex_lock(&t->mutex);
-    struct tap **old = find(t, database, key);
-    if (old)
-        remove_tap(t, old);
     struct tap *new = tsm_calloc(1, sizeof *new);
-    tsm_buf_str(&names, database);
-    tsm_buf_str(&names, key);
-    new->names = tsm_buf_detach(&names, NULL);
-    new->database = tsm_str(new->names, database.n);
-    new->measurement = tsm_str(new->names + database.n, key.n);
+    new->portion.database = tsm_arena_str(&new->names, p->database);
+    new->portion.measurement = tsm_arena_str(&new->names, p->measurement);
+    new->portion.tag = tsm_arena_str(&new->names, p->tag);
+    new->portion.slots = p->slots;
+    new->portion.tap = p->tap;
+    tsm_taps_hold(t);
+    pthread_mutex_lock(&t->mutex);
+    for (struct tap *old = t->all; old; old = old->next)
+        old->lost = same_measurement(&old->portion, p);
     new->used = tsm_monotonic();
     new->next = t->all;
     t->all = new;
-    atomic_store(&t->any, true);
-    pthread_mutex_unlock(&t->mutex);
-    tsm_buf_release(&name);
+    unlock(t);
+    tsm_taps_let_go(t);
     tsm_account_enter(account);
 }
 
-int tsm_taps_take(struct tsm_taps *t, struct tsm_str database, struct tsm_str measurement, bool end,
-                  struct tsm_buf *out, struct tsm_err *err)
+void tsm_taps_end(struct tsm_taps *t, uint64_t id)
 {
-    struct tsm_buf name = {0};
     pthread_mutex_lock(&t->mutex);
-    struct tap **at = find(t, database, escaped(&name, measurement));
-    for (size_t i = 0; at && i < (*at)->n; i++) {
-        tsm_pack_text(out, tsm_str_of((*at)->parts[i].rp));
-        tsm_pack_text(out, tsm_buf_view(&(*at)->parts[i].lines));
-    }
+    struct tap *tap = find(t, id);
+    if (tap)
+        tap->lost = true;
+    unlock(t);
+}
+
+bool tsm_taps_has(struct tsm_taps *t, uint64_t id)
+{
+    pthread_mutex_lock(&t->mutex);
+    bool has = find(t, id);
+    unlock(t);
+    return has;
+}
+
+void tsm_taps_wait(struct tsm_taps *t, uint64_t id)
+{
+    pthread_mutex_lock(&t->mutex);
+    const struct tap *tap = find(t, id);
+    if (tap && tap->working)
+        tsm_cond_wait_for(&t->changed, &t->mutex, TSM_SEC);
+    unlock(t);
+}
+
+int tsm_taps_take(struct tsm_taps *t, uint64_t id, uint64_t taken, struct tsm_buf *out,
+                  bool *behind, struct tsm_err *err)
+{
     struct tsm_account *account = tsm_account_enter(NULL);
-    if (at) {
-        clear(*at);
-        (*at)->used = tsm_monotonic();
-    }
-    if (at && end)
-        remove_tap(t, at);
+    pthread_mutex_lock(&t->mutex);
+    struct tap *tap = find(t, id);
+    while (tap && tap->first && tap->forgotten < taken)
+        forget_first(tap);
     tsm_account_enter(account);
-    pthread_mutex_unlock(&t->mutex);
-    tsm_buf_release(&name);
-    return at ? TSM_OK
-              : tsm_err_set(err, TSM_ENOTFOUND,
-                            "points were deleted, or this node was started again: begin anew");
-}
-
-/* ---- what is applied ------------------------------------------------------------------------- */
-
-static struct tsm_buf *lines_of(struct tap *t, struct tsm_str rp)
-{
-    for (size_t i = 0; i < t->n; i++)
-        if (tsm_str_eq(tsm_str_of(t->parts[i].rp), rp))
-            return &t->parts[i].lines;
-    TSM_GROW(t->parts, t->n + 1, t->cap);
-    t->parts[t->n] = (struct part){.rp = tsm_strndup(rp.n ? rp.p : "", rp.n)};
-    return &t->parts[t->n++].lines;
-}
-
-static bool is_of(struct tsm_str key, struct tsm_str measurement)
-{
-    return tsm_str_starts(key, measurement) &&
-           (key.n == measurement.n || key.p[measurement.n] == ',');
-}
-
-void tsm_taps_written(struct tsm_taps *t, struct tsm_str database, struct tsm_str rp,
-                      const struct tsm_points *points, struct tsm_write_limits limits, int64_t now)
-{
-    if (!atomic_load_explicit(&t->any, memory_order_relaxed))
-        return;
-    pthread_mutex_lock(&t->mutex);
-    for (struct tap **at = &t->all; *at;) {
-        struct tap *tap = *at;
-        struct tsm_buf *lines = NULL;
-        for (size_t i = 0; i < points->n && tsm_str_eq(tap->database, database); i++) {
-            if (!is_of(points->points[i].raw_key, tap->measurement) ||
-                tsm_write_limits_check(&limits, now, points->points[i].time))
-                continue;
-            lines = lines ? lines : lines_of(tap, rp);
-            size_t before = lines->len;
-            tsm_line_point(lines, &points->points[i], points->fields);
-            tsm_buf_byte(lines, '\n');
-            tap->bytes += lines->len - before;
-        }
-        if (tap->bytes > (size_t)MOST_MB << 20 || tsm_monotonic() - tap->used > FORGET)
-            remove_tap(t, at);
-        else
-            at = &tap->next;
+    bool has = tap && tap->forgotten == taken;
+    if (has) {
+        const struct record *r = tap->first;
+        for (; r && !r->working && out->len < TAKE_MOST; r = r->next)
+            tsm_buf_add(out, r->bytes, r->len);
+        *behind = r != NULL;
+        tap->used = tsm_monotonic();
     }
-    pthread_mutex_unlock(&t->mutex);
+    unlock(t);
+    return has ? TSM_OK : tsm_err_set(err, TSM_ESTOP, "the record of recent changes is lost");
 }
 
-static bool may_delete(const struct tsm_change *c)
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+static void add_record(struct tap *tap, const struct tsm_portion_record *record, uint64_t working)
 {
-    struct tsm_ast ast;
-    bool deletes = tsm_parse_query(c->text, &ast, NULL) != TSM_OK || ast.nstatements != 1 ||
-                   tsm_statement_deletes(&ast.statements[0]) ||
-                   ast.statements[0].kind == TSM_STATEMENT_DROP_SHARD;
-    tsm_ast_release(&ast);
-    return deletes;
+    struct tsm_buf bytes = {0};
+    tsm_portion_record_pack(&bytes, record);
+    struct record *r = tsm_alloc(sizeof *r + bytes.len);
+    *r = (struct record){.working = working, .len = bytes.len};
+    memcpy(r->bytes, bytes.data, bytes.len);
+    tsm_buf_release(&bytes);
+    *(tap->first ? &tap->last->next : &tap->first) = r;
+    tap->last = r;
+    tap->bytes += sizeof *r + r->len;
+    tap->working += working != 0;
 }
 
-void tsm_taps_changed(struct tsm_taps *t, const struct tsm_change *c)
+static bool has_point(struct tsm_taps *t, const struct tap *tap, struct tsm_str key)
 {
-    if (!atomic_load(&t->any) || !may_delete(c))
+    tsm_buf_reset(&t->key);
+    if (memchr(key.p, '\\', key.n) && tsm_line_key(key, &t->key, NULL) == TSM_OK)
+        key = tsm_buf_view(&t->key);
+    return tsm_portion_has(&tap->portion, key, &t->tags);
+}
+
+/* The most bytes that a point takes in a record. */
+static size_t size_of(const struct tsm_points *points, const struct tsm_point *p)
+{
+    size_t size = p->raw_key.n + 4 * (size_t)TSM_VARINT_MAX;
+    for (size_t i = 0; i < p->nfields; i++) {
+        const struct tsm_field *f = &points->fields[p->first_field + i];
+        size += f->name.n + 2 * (size_t)TSM_VARINT_MAX + (f->type == TSM_STRING ? f->value.s.n : 0);
+    }
+    return size;
+}
+
+/* Records the first of n points, and those after it in the same shard. Returns how many. */
+static size_t add_run(struct tsm_taps *t, struct tap *tap, const struct tsm_rp *rp,
+                      const struct tsm_points *points, const uint32_t *which, size_t n)
+{
+    const struct tsm_shard_group *g = rp ? tsm_rp_group_at(rp, points->points[*which].time) : NULL;
+    struct tsm_buf body = {0};
+    size_t count = 0;
+    if (!g) {
+        tap->lost = true;
+        return n;
+    }
+    for (size_t size = 0; count < n && size < RECORD_MOST; count++) {
+        const struct tsm_point *p = &points->points[which[count]];
+        if (p->time < g->start || p->time >= g->end)
+            break;
+        size += size_of(points, p);
+    }
+    tsm_batch_encode(t->encoder, points, which, count, &body);
+    const struct tsm_portion_record r = {TSM_PORTION_POINTS, rp->name,   rp->created,
+                                         g->start,           g->end - 1, tsm_buf_view(&body)};
+    add_record(tap, &r, 0);
+    tsm_buf_release(&body);
+    return count;
+}
+
+/* NULL: none. The caller gives *m back. */
+static const struct tsm_rp *find_policy(struct tsm_engine *e, struct tsm_str database,
+                                        struct tsm_str rp, const struct tsm_meta **m)
+{
+    const struct tsm_database *db = NULL;
+    if (tsm_engine_meta(e, m, NULL) == TSM_OK)
+        db = tsm_meta_database(*m, database);
+    return db ? tsm_meta_rp(db, rp) : NULL;
+}
+
+void tsm_taps_written(struct tsm_taps *t, struct tsm_engine *e, struct tsm_str database,
+                      struct tsm_str rp, const struct tsm_points *points, const bool *rejected)
+{
+    const struct tsm_meta *m;
+    if (!lock(t))
         return;
-    pthread_mutex_lock(&t->mutex);
-    while (t->all)
-        remove_tap(t, &t->all);
-    pthread_mutex_unlock(&t->mutex);
+    const struct tsm_rp *policy = find_policy(e, database, rp, &m);
+    uint32_t *which = tsm_realloc_array(NULL, points->n + 1, sizeof *which);
+    for (struct tap *tap = t->all; tap; tap = tap->next) {
+        size_t n = 0;
+        if (!tsm_str_eq(tap->portion.database, database))
+            continue;
+        for (uint32_t i = 0; i < points->n; i++)
+            if (!(rejected && rejected[i]) && has_point(t, tap, points->points[i].raw_key))
+                which[n++] = i;
+        for (size_t i = 0; i < n;)
+            i += add_run(t, tap, policy, points, which + i, n - i);
+    }
+    tsm_free(which);
+    tsm_meta_unref(m);
+    unlock(t);
+}
+
+/* ---- changes --------------------------------------------------------------------------------- */
+
+/* Whether a list of portions has slots of the tap. *p is that portion. */
+static bool meets(const struct tap *tap, struct tsm_str list, struct tsm_portion *p)
+{
+    for (struct tsm_unpacker u = tsm_portion_bytes(list);
+         u.p != u.end && tsm_portion_unpack(&u, p);)
+        if (same_measurement(p, &tap->portion) && (p->slots & tap->portion.slots))
+            return true;
+    return false;
+}
+
+static bool may_delete(const struct tsm_statement *st, struct tsm_str measurement)
+{
+    if (st->kind == TSM_STATEMENT_DROP_MEASUREMENT)
+        return tsm_str_eq(st->u.ddl.name, measurement);
+    for (size_t i = 0; i < st->u.show.nsources; i++)
+        if (st->u.show.sources[i].regex || tsm_str_eq(st->u.show.sources[i].name, measurement))
+            return true;
+    return !st->u.show.nsources;
+}
+
+static void add_delete(struct tap *tap, const struct tsm_change *c, const struct tsm_statement *st)
+{
+    struct tsm_portion spared;
+    struct tsm_buf body = {0};
+    if (!tsm_str_eq(c->database, tap->portion.database) ||
+        !may_delete(st, tap->portion.measurement))
+        return;
+    if (meets(tap, c->spared, &spared)) {
+        tap->lost = (tap->portion.slots & ~spared.slots) ||
+                    !tsm_str_eq(spared.tag, tap->portion.tag);
+        return;
+    }
+    tsm_change_encode(&(struct tsm_change){.text = c->text, .now = c->now}, &body);
+    add_record(
+        tap, &(struct tsm_portion_record){.kind = TSM_PORTION_DELETE, .body = tsm_buf_view(&body)},
+        c->index);
+    tsm_buf_release(&body);
+}
+
+/* The move reads the range of the shard again, so a record too many does no harm. */
+static void add_drop(struct tap *tap, struct tsm_engine *e, const struct tsm_change *c,
+                     uint64_t shard)
+{
+    const struct tsm_meta *m;
+    tap->lost = tsm_engine_meta(e, &m, NULL) != TSM_OK;
+    const struct tsm_database *db = m ? tsm_meta_database(m, tap->portion.database) : NULL;
+    for (size_t i = 0; db && i < db->nrps; i++) {
+        const struct tsm_rp *rp = &db->rps[i];
+        bool named = tsm_str_eq(db->name, c->shard_db) && tsm_str_eq(rp->name, c->shard_rp);
+        for (size_t k = 0; k < rp->ngroups; k++) {
+            const struct tsm_shard_group *g = &rp->groups[k];
+            bool meant = named && g->start <= c->shard_start && c->shard_start < g->end;
+            for (size_t s = 0; s < g->nshards; s++)
+                meant = meant || g->shards[s] == shard;
+            if (meant && !g->deleted_at)
+                add_record(tap,
+                           &(struct tsm_portion_record){
+                               TSM_PORTION_DROP, rp->name, rp->created, g->start, g->end - 1, {0}},
+                           0);
+        }
+    }
+    tsm_meta_unref(m);
+}
+
+void tsm_taps_changing(struct tsm_taps *t, struct tsm_engine *e, const struct tsm_change *c)
+{
+    struct tsm_ast ast = {0};
+    struct tsm_portion p;
+    if (c->map.n || !lock(t))
+        return;
+    bool parsed = !c->portion.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK;
+    const struct tsm_statement *st = parsed && ast.nstatements == 1 ? ast.statements : NULL;
+    for (struct tap *tap = t->all; tap; tap = tap->next)
+        if (meets(tap, c->portion, &p))
+            tap->lost = p.tap != tap->portion.tap;
+        else if (st && tsm_statement_deletes(st))
+            add_delete(tap, c, st);
+        else if (st && st->kind == TSM_STATEMENT_DROP_SHARD)
+            add_drop(tap, e, c, st->u.ddl.shard);
+    tsm_ast_release(&ast);
+    unlock(t);
+}
+
+void tsm_taps_changed(struct tsm_taps *t, uint64_t index, int rc)
+{
+    if (!lock(t))
+        return;
+    for (struct tap *tap = t->all; tap; tap = tap->next)
+        for (struct record *r = tap->first; r && tap->working; r = r->next)
+            if (r->working == index) {
+                r->working = 0;
+                tap->working--;
+                tap->lost = rc != TSM_OK; /* it may have deleted a part */
+            }
+    pthread_cond_broadcast(&t->changed);
+    unlock(t);
 }

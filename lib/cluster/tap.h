@@ -1,31 +1,47 @@
 /*
- * cluster/tap.h: keeps the points of a measurement that come while the measurement moves to another
- * group (tsm-cluster move). Whoever moves it takes them away from time to time, in the order in
- * which they were applied. The memory is bounded.
+ * cluster/tap.h: a tap records what happens to a portion (meta/portion.h) while it moves, in the
+ * order of the log. What the move does itself is left out.
+ *
+ * A tap is in the bounded memory of one node. Whatever it cannot record makes it lost, and the move
+ * then compares both sides again.
  */
 #ifndef TSM_CLUSTER_TAP_H
 #define TSM_CLUSTER_TAP_H
 
 #include "cluster/data_node.h"
+#include "meta/portion.h"
 
 struct tsm_taps;
 
 struct tsm_taps *tsm_taps_new(void);
 void tsm_taps_free(struct tsm_taps *t); /* NULL is allowed */
 
-/* Begins to keep the points of a measurement, in all policies. */
-void tsm_taps_begin(struct tsm_taps *t, struct tsm_str database, struct tsm_str measurement);
-/* Appends what has come since the last call: for each policy its name and lines with times in
- * nanoseconds, each with its length (base/pack.h). An empty name is the default policy. end:
- * nothing more is wanted. TSM_ENOTFOUND: the tap is gone, because this node was started again, too
- * much came, or points were deleted meanwhile: the measurement has to be copied once more. */
-int tsm_taps_take(struct tsm_taps *t, struct tsm_str database, struct tsm_str measurement, bool end,
-                  struct tsm_buf *out, struct tsm_err *err);
+/* Entries are applied between these two. So who holds the taps finds the engine and the records at
+ * the same entry. NULL is allowed. */
+void tsm_taps_hold(struct tsm_taps *t);
+void tsm_taps_let_go(struct tsm_taps *t);
 
-/* By who applies entries: points were written; a statement is carried out, which may delete some.
- * Points beyond the limits are left out: the new group would take them. */
-void tsm_taps_written(struct tsm_taps *t, struct tsm_str database, struct tsm_str rp,
-                      const struct tsm_points *points, struct tsm_write_limits limits, int64_t now);
-void tsm_taps_changed(struct tsm_taps *t, const struct tsm_change *c);
+/* Begins the tap p->tap, for all policies and times. It replaces others of the measurement. */
+void tsm_taps_begin(struct tsm_taps *t, const struct tsm_portion *p);
+void tsm_taps_end(struct tsm_taps *t, uint64_t tap);
+bool tsm_taps_has(struct tsm_taps *t, uint64_t tap);
+/* Waits a moment for the deletes that the tap has recorded. */
+void tsm_taps_wait(struct tsm_taps *t, uint64_t tap);
+/* Forgets the first `taken` records, and appends the following ones. *behind: not all of them,
+ * because they are many or a delete is at work. TSM_ESTOP: the tap is lost. */
+int tsm_taps_take(struct tsm_taps *t, uint64_t tap, uint64_t taken, struct tsm_buf *out,
+                  bool *behind, struct tsm_err *err);
+
+/* ---- for who applies entries; t may be NULL ---- */
+
+/* rejected: a flag for each point, or NULL. */
+void tsm_taps_written(struct tsm_taps *t, struct tsm_engine *e, struct tsm_str database,
+                      struct tsm_str rp, const struct tsm_points *points, const bool *rejected);
+/* Before a change is carried out. */
+void tsm_taps_changing(struct tsm_taps *t, struct tsm_engine *e, const struct tsm_change *c);
+/* The change of this entry has ended with rc. Any thread. */
+void tsm_taps_changed(struct tsm_taps *t, uint64_t index, int rc);
+/* The data changes without an entry. */
+void tsm_taps_lose(struct tsm_taps *t);
 
 #endif

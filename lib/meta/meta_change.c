@@ -466,18 +466,17 @@ static int64_t group_end(int64_t start, int64_t t, int64_t duration)
     return end > TSM_TIME_MAX ? INT64_MAX : end;
 }
 
-static struct tsm_shard_group *add_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t, bool cut)
+static struct tsm_shard_group *insert_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t start,
+                                            int64_t end)
 {
     struct tsm_shard_group new = {
         .id = ++m->max_shard_group_id,
-        .start = tsm_time_truncate(t, rp->shard_group_duration),
+        .start = start,
+        .end = end,
         .nshards = 1,
         .shards = tsm_arena_alloc(&m->arena, sizeof *new.shards),
         .shard_bytes = tsm_arena_calloc(&m->arena, sizeof *new.shard_bytes),
     };
-    new.end = group_end(new.start, t, rp->shard_group_duration);
-    if (cut)
-        tsm_rp_group_range(rp, t, &new.start, &new.end);
     new.shards[0] = ++m->max_shard_id;
     TSM_META_ROOM(&m->arena, rp->groups, rp->ngroups, rp->capgroups);
     size_t at = rp->ngroups++;
@@ -485,6 +484,22 @@ static struct tsm_shard_group *add_group(struct tsm_meta *m, struct tsm_rp *rp, 
         rp->groups[at] = rp->groups[at - 1];
     rp->groups[at] = new;
     return &rp->groups[at];
+}
+
+static struct tsm_shard_group *add_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t, bool cut)
+{
+    int64_t start = tsm_time_truncate(t, rp->shard_group_duration);
+    int64_t end = group_end(start, t, rp->shard_group_duration);
+    if (cut)
+        tsm_rp_group_range(rp, t, &start, &end);
+    return insert_group(m, rp, start, end);
+}
+
+void tsm_meta_add_group_within(struct tsm_meta *m, struct tsm_rp *rp, int64_t t, int64_t start,
+                               int64_t end)
+{
+    tsm_rp_group_range(rp, t, &start, &end);
+    insert_group(m, rp, start, end);
 }
 
 struct tsm_shard_group *tsm_meta_add_whole_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t)

@@ -242,6 +242,9 @@ struct tsm_shard_group *tsm_rp_group_at(const struct tsm_rp *rp, int64_t t);
 void tsm_rp_group_range(const struct tsm_rp *rp, int64_t t, int64_t *start, int64_t *end);
 /* Adds a group for t with one shard and the full shard duration, even if it overlaps others. */
 struct tsm_shard_group *tsm_meta_add_whole_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t t);
+/* Adds a group for t, which has none. It covers [start, end), cut at its neighbours. */
+void tsm_meta_add_group_within(struct tsm_meta *m, struct tsm_rp *rp, int64_t t, int64_t start,
+                               int64_t end);
 /* Returns the group for t. When there is none, creates one with one shard, cut at its neighbours.
  * *created tells. */
 struct tsm_shard_group *tsm_meta_group_for(struct tsm_meta *m, struct tsm_rp *rp, int64_t t,

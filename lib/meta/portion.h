@@ -83,7 +83,6 @@ struct tsm_portion_page {
     struct tsm_portion_cursor next; /* within that range */
     uint64_t shards;                /* of the policy that end after it */
     uint64_t values, digest;        /* the digest depends on neither blocks nor shards */
-    uint64_t rows;                  /* for each series, the values of its first field */
     struct tsm_str records;         /* one of TSM_PORTION_BLOCKS, or none */
 };
 

@@ -1,423 +1,151 @@
 /*
- * move/move.c: tsm-cluster move: a measurement goes to another group, while it is written
- * and read. When it is split, the part of each old group goes after the other.
+ * move/move.c: a measurement goes to another group, while it is written and read. When it is split,
+ * the part of each old group goes after the other.
  *
- * 1. The map says that there will be copies. From now on groups show only what belongs to them.
- * 2. The old group keeps a second copy of the points that come from now on (cluster/tap.h). What it
- *    had before is copied. Then comes what it got meanwhile, again and again, until that is little.
+ * 1. The map says that the new group gets copies.
+ * 2. They are made equal to the old group's points, and kept so (mirror.c).
  * 3. The map closes what moves: proxies hold its points. When the old group knows that, too, it
- *    refuses those of proxies that do not. The rest is copied.
- * 4. The map says that it has moved. Proxies send what they held to the new group.
- * 5. The old points are dropped, and the map says that there are no copies any more.
+ *    refuses those of proxies that do not. The last changes are copied.
+ * 4. The map says that it has moved, and that the old group has copies now.
+ * 5. Those are dropped.
  *
- * A move that was interrupted begins anew: until the fourth step the old group has everything.
+ * Until the fourth step the old group has everything. Only what the map calls copies is dropped.
  */
-#include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 
-#include "base/alloc.h"
-#include "base/num.h"
-#include "base/pack.h"
 #include "base/time.h"
 #include "move/move_impl.h"
-#include "influxql/ast.h"
-#include "net/client/remote_query.h"
-#include "net/client/remote_writer.h"
-#include "result/writer.h"
 #include "base/banned.h"
 
-#define PATIENCE TSM_MINUTE
-#define KEEP (5 * TSM_SEC) /* copying, points that come are fetched each time */
-enum {
-    LITTLE = 64 << 10, /* bytes of one round */
-    ROUNDS_MOST = 1000,
-};
+#define HOLD_LONGEST (3 * TSM_SEC) /* for a delete that is at work */
+enum { TRIES_MOST = 10 };
 
-/* The part of one old group. */
-struct part {
-    struct tsm_move *move;
-    uint64_t from, to;               /* groups */
-    uint64_t slots;                  /* that move: a bit for each */
-    struct tsm_client *source, *tap; /* to the same node, as source is busy while it is copied */
-    struct tsm_client *target;
-    FILE *kept; /* what came while copying */
-    int64_t kept_at;
-    struct tsm_remote_writer *writer;
-    struct tsm_load_target load;
-    struct tsm_buf rest; /* a line that is not complete yet */
-    uint64_t points, rejected;
-    char why[256]; /* the first one was rejected */
-};
-
-/* ---- writing to the new group ---------------------------------------------------------------- */
-
-static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
+/* Drops the copies that the map names, but for the slots `keep`. */
+static int drop_copies(struct tsm_move *m, uint64_t keep, struct tsm_err *err)
 {
-    struct part *p = ctx;
-    (void)line, (void)text;
-    if (tsm_str_starts(tsm_str_of(cause), TSM_STR(TSM_EXPIRED)))
-        return; /* the old group would drop them soon */
-    if (!p->rejected++)
-        snprintf(p->why, sizeof p->why, "%s", cause);
-}
-
-/* Takes out the points of slots that stay. */
-static void leave_out_others(const struct part *p, struct tsm_points *points)
-{
-    struct tsm_tag_list tags = {0};
-    struct tsm_arena a = {0};
-    size_t n = 0;
-    for (size_t i = 0; i < points->n; i++) {
-        size_t slot = tsm_placement_slot_of(&p->move->place, points->points[i].raw_key, &tags, &a);
-        if (p->slots >> slot & 1)
-            points->points[n++] = points->points[i];
-    }
-    points->n = n;
-    tsm_tag_list_release(&tags);
-    tsm_arena_release(&a);
-}
-
-static int write_lines(struct part *p, struct tsm_str lines, struct tsm_err *err)
-{
-    struct tsm_points points = {0};
-    const struct tsm_line_options opt = {.unit = 1};
-    tsm_line_parse(lines, &opt, &points, on_reject, p);
-    leave_out_others(p, &points);
-    p->points += points.n;
-    unsigned times = 0;
-    int rc;
-    do /* without points there is no request */
-        rc = p->load.write(p->load.ctx, &points, on_reject, p, err);
-    while (tsm_move_again(p->move, &times, &rc, err));
-    tsm_points_release(&points);
-    return rc;
-}
-
-/* ---- what comes meanwhile -------------------------------------------------------------------- */
-
-static int ask_once(struct part *p, const char *what, struct tsm_buf *out, struct tsm_err *err)
-{
-    const struct tsm_move *m = p->move;
-    struct tsm_client_parameter parameters[] = {{"db", m->db->name},
-                                                {"measurement", m->measurement},
-                                                {what, TSM_STR("true")},
-                                                {"consistency", TSM_STR("strong")},
-                                                {"map", tsm_str_of(m->map)}};
-    struct tsm_client_request r = {.path = "/cluster/tap",
-                                   .parameters = parameters,
-                                   .nparameters = 5,
-                                   .take = tsm_client_collect,
-                                   .ctx = out};
-    struct tsm_buf text = {0};
-    long status;
-    int rc = tsm_client_do(p->tap, &r, &status, &text, err);
-    if (rc == TSM_OK && status / 100 != 2)
-        rc = tsm_err_set(err, status == 409 ? TSM_EMOVED : TSM_EBUSY, "%s: %s",
-                         tsm_client_name(p->tap), tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
-    return rc;
-}
-
-/* The old group knows the map of the last step, or a newer one, when it answers. */
-static int ask_tap(struct part *p, const char *what, struct tsm_buf *out, struct tsm_err *err)
-{
-    unsigned times = 0;
-    int rc;
-    do
-        rc = ask_once(p, what, out, err);
-    while (tsm_move_again(p->move, &times, &rc, err));
-    return rc;
-}
-
-static int write_taken(struct part *p, const struct tsm_buf *taken, struct tsm_err *err)
-{
-    struct tsm_unpacker u = {taken->data, taken->data + taken->len};
+    struct tsm_transit *t = &m->place.transit;
+    struct tsm_portion p = m->portion;
+    struct tsm_move_link link;
     int rc = TSM_OK;
-    while (rc == TSM_OK && u.p != u.end) {
-        struct tsm_str rp, lines;
-        if (!tsm_unpack_text(&u, &rp) || !tsm_unpack_text(&u, &lines))
-            return tsm_err_set(err, TSM_ECORRUPT, "the old group's answer cannot be read");
-        rc = p->load.use(p->load.ctx, p->move->db->name, rp, err);
+    p.slots = t->copy_slots & ~keep & ~tsm_placement_slots(&m->place, t->copy_group);
+    if (p.slots && tsm_group_find(&m->meta->map, t->copy_group)) {
+        rc = tsm_move_link_open(&link, m, t->copy_group, err);
         if (rc == TSM_OK)
-            rc = write_lines(p, lines, err);
+            rc = tsm_move_link_drop(&link, p, TSM_STR(""), err);
+        tsm_move_link_close(&link);
     }
-    return rc;
-}
-
-/* Copies what came since the last round. *bytes: how much that was. */
-static int catch_up(struct part *p, const char *what, size_t *bytes, struct tsm_err *err)
-{
-    struct tsm_buf out = {0};
-    int rc = ask_tap(p, what, &out, err);
-    *bytes = out.len;
     if (rc == TSM_OK)
-        rc = write_taken(p, &out, err);
-    tsm_buf_release(&out);
+        t->copy_slots &= keep;
     return rc;
 }
 
-/* ---- what comes while copying ---------------------------------------------------------------- */
+/* ---- the part of one old group --------------------------------------------------------------- */
 
-/* The old group keeps little, and not for long. These points are written after those that are
- * copied, which they may replace. */
-static int keep(struct part *p, struct tsm_err *err)
+static void give_slots(struct tsm_move *m, uint64_t slots, uint64_t owner, uint64_t other)
 {
-    struct tsm_buf out = {0};
-    int rc = ask_tap(p, "more", &out, err);
-    if (rc == TSM_OK && !p->kept && !(p->kept = tmpfile()))
-        rc = tsm_err_sys(err, errno, "a temporary file");
-    if (rc == TSM_OK && out.len &&
-        (fwrite(&out.len, sizeof out.len, 1, p->kept) != 1 ||
-         fwrite(out.data, out.len, 1, p->kept) != 1))
-        rc = tsm_err_sys(err, errno, "a temporary file");
-    tsm_buf_release(&out);
-    p->kept_at = tsm_monotonic();
-    return rc;
+    for (size_t i = 0; i < m->place.slots.n; i++)
+        if (slots >> i & 1)
+            m->groups[i] = owner;
+    m->place.transit.copy_group = other;
+    m->place.transit.copy_slots = slots;
 }
 
-static int write_kept(struct part *p, struct tsm_err *err)
+/* Proxies hold the points while this runs. TSM_ELOCKED: there is more to do first. */
+static int hand_over(struct tsm_mirror *r, struct tsm_err *err)
 {
-    struct tsm_buf taken = {0};
-    size_t n;
-    int rc = TSM_OK;
-    if (p->kept && (fflush(p->kept) != 0 || fseek(p->kept, 0, SEEK_SET) != 0))
-        rc = tsm_err_sys(err, errno, "a temporary file");
-    while (p->kept && rc == TSM_OK && fread(&n, sizeof n, 1, p->kept) == 1) {
-        tsm_buf_reset(&taken);
-        tsm_buf_grow(&taken, n);
-        if (fread(taken.data, n, 1, p->kept) != 1)
-            rc = tsm_err_sys(err, errno, "a temporary file");
-        taken.len = n;
-        if (rc == TSM_OK)
-            rc = write_taken(p, &taken, err);
-    }
-    tsm_buf_release(&taken);
-    return rc;
-}
-
-/* ---- copying --------------------------------------------------------------------------------- */
-
-/* For the answer of the old group: whole lines go on. */
-static int put(void *ctx, const void *bytes, size_t n, struct tsm_err *err)
-{
-    struct part *p = ctx;
-    tsm_buf_add(&p->rest, bytes, n);
-    const uint8_t *end = memrchr(p->rest.data, '\n', p->rest.len);
-    if (!end || p->rest.len < (size_t)LITTLE * 16)
-        return TSM_OK;
-    size_t whole = (size_t)(end + 1 - p->rest.data);
-    int rc = write_lines(p, tsm_str((char *)p->rest.data, whole), err);
-    if (rc == TSM_OK && tsm_monotonic() - p->kept_at > KEEP)
-        rc = keep(p, err);
-    memmove(p->rest.data, p->rest.data + whole, p->rest.len - whole);
-    p->rest.len -= whole;
-    return rc;
-}
-
-static void print_select(struct tsm_buf *out, const struct part *p, struct tsm_str rp)
-{
-    struct tsm_expr all = {.kind = TSM_EXPR_WILDCARD};
-    struct tsm_select_field field = {.expr = &all};
-    struct tsm_source source = {
-        .database = p->move->db->name, .rp = rp, .name = p->move->measurement};
-    struct tsm_select s = {
-        .fields = &field, .nfields = 1, .sources = &source, .nsources = 1, .raw = true};
-    tsm_select_print_again(out, &s);
-}
-
-static int copy_policy(struct part *p, struct tsm_str rp, struct tsm_err *err)
-{
-    struct tsm_buf text = {0};
-    struct tsm_output out;
-    uint64_t rows;
-    print_select(&text, p, rp);
-    tsm_output_init_put(&out, put, p);
-    struct tsm_sink *sink = tsm_result_writer_new(
-        &(struct tsm_result_options){.format = TSM_FORMAT_LINE}, &out);
-    /* A delete that came before the tap may still be at work. */
-    struct tsm_remote_query q = {
-        .text = tsm_buf_view(&text), .database = p->move->db->name, .strong = true};
-    int rc = p->load.use(p->load.ctx, p->move->db->name, rp, err);
-    if (rc == TSM_OK)
-        rc = tsm_remote_query_run(p->source, &q, sink, &rows, err);
-    if (rc == TSM_OK)
-        rc = tsm_result_writer_finish(sink, err);
-    else
-        tsm_result_writer_free(sink);
-    if (rc == TSM_OK)
-        rc = tsm_output_flush(&out, err);
-    if (rc == TSM_OK && p->rest.len)
-        rc = write_lines(p, tsm_buf_view(&p->rest), err);
-    tsm_buf_reset(&p->rest);
-    tsm_output_release(&out);
-    tsm_buf_release(&text);
-    return rc;
-}
-
-/* ---- the steps ------------------------------------------------------------------------------- */
-
-static int copy(struct part *p, struct tsm_err *err)
-{
-    const struct tsm_database *db = p->move->db;
-    struct tsm_buf nothing = {0};
-    size_t bytes = SIZE_MAX;
-    int rc = ask_tap(p, "begin", &nothing, err);
-    p->kept_at = tsm_monotonic();
-    for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
-        rc = copy_policy(p, db->rps[i].name, err);
-    if (rc == TSM_OK)
-        rc = write_kept(p, err);
-    for (int i = 0; i < ROUNDS_MOST && bytes > LITTLE && rc == TSM_OK; i++)
-        rc = catch_up(p, "more", &bytes, err);
-    tsm_buf_release(&nothing);
-    return rc;
-}
-
-/* A point that the new group refuses must not get lost. Groups have types of their own for the
- * fields of a measurement that is split. */
-static int check_rejected(const struct part *p, struct tsm_err *err)
-{
-    if (!p->rejected)
-        return TSM_OK;
-    return tsm_err_set(err, TSM_EQUERY, "group %" PRIu64 " refuses %" PRIu64 " points: %s", p->to,
-                       p->rejected, p->why);
-}
-
-static void give_slots(struct part *p, uint64_t group)
-{
-    for (size_t i = 0; i < p->move->place.slots.n; i++)
-        if (p->slots >> i & 1)
-            p->move->groups[i] = group;
-}
-
-/* Proxies hold the points while this runs. */
-static int hand_over(struct part *p, struct tsm_err *err)
-{
+    struct tsm_move *m = r->move;
     size_t bytes;
-    int rc = tsm_move_step(p->move, p->slots, err);
+    m->opt->say(m->opt->ctx, "%" PRIu64 " points are copied; proxies hold new ones now",
+                r->progress.copied + r->progress.equal);
+    int64_t held = tsm_monotonic();
+    int rc = tsm_move_step(m, r->portion.slots, err);
+    r->deadline = held + HOLD_LONGEST;
     if (rc == TSM_OK)
-        rc = catch_up(p, "end", &bytes, err);
-    if (rc == TSM_OK)
-        rc = check_rejected(p, err);
+        rc = tsm_mirror_follow(r, &bytes, err);
+    r->deadline = 0;
+    if (rc == TSM_OK && r->ndue)
+        rc = tsm_err_set(err, TSM_ELOCKED, "a shard was dropped meanwhile");
     if (rc == TSM_OK) {
-        give_slots(p, p->to);
-        rc = tsm_move_step(p->move, 0, err);
+        give_slots(m, r->portion.slots, r->target.group, r->source.group);
+        rc = tsm_move_step(m, 0, err);
     }
-    if (rc != TSM_OK) {
-        give_slots(p, p->from);
-        (void)tsm_move_step(p->move, 0, NULL);
+    if (rc == TSM_OK) {
+        m->opt->say(m->opt->ctx, "they have moved; new ones were held for %.1f s",
+                    (double)(tsm_monotonic() - held) / TSM_SEC);
+        return TSM_OK;
     }
-    return rc;
+    give_slots(m, r->portion.slots, r->source.group, r->target.group);
+    return tsm_move_step(m, 0, NULL) == TSM_OK || rc == TSM_ENOTFOUND ? rc : TSM_EBUSY;
 }
 
-static int run(struct part *p, struct tsm_err *err)
+/* anew: with new taps. */
+static int try_part(struct tsm_mirror *r, bool anew, struct tsm_err *err)
 {
-    int rc = copy(p, err);
+    const struct tsm_move_options *opt = r->move->opt;
+    int rc = anew ? tsm_mirror_begin(r, err) : TSM_OK;
     if (rc == TSM_OK)
-        rc = check_rejected(p, err);
+        rc = tsm_mirror_run(r, err);
+    if (rc == TSM_ECONFLICT && r->stale) { /* an outdated copy may have the other type */
+        rc = tsm_mirror_begin(r, err);
+        if (rc == TSM_OK)
+            rc = tsm_move_link_drop(&r->target, r->portion, TSM_STR(""), err);
+        r->stale = false;
+        if (rc == TSM_OK)
+            rc = tsm_mirror_run(r, err);
+    }
+    if (rc == TSM_OK && r->progress.equal)
+        opt->say(opt->ctx, "%" PRIu64 " points were there already", r->progress.equal);
+    return rc == TSM_OK ? hand_over(r, err) : rc;
+}
+
+/* kept: slots of which an earlier run has left copies in the new group. */
+static int run_part(struct tsm_mirror *r, uint64_t kept, struct tsm_err *err)
+{
+    struct tsm_move *m = r->move;
+    int rc = drop_copies(m, kept, err);
     if (rc != TSM_OK)
         return rc;
-    p->move->opt->say(p->move->opt->ctx, "%" PRIu64 " points are copied; proxies hold new ones now",
-                      p->points);
-    int64_t held = tsm_monotonic();
-    rc = hand_over(p, err);
+    give_slots(m, r->portion.slots, r->source.group, r->target.group);
+    r->stale = kept != 0;
+    rc = tsm_move_step(m, 0, err);
     if (rc == TSM_OK)
-        p->move->opt->say(p->move->opt->ctx, "they have moved; new ones were held for %.1f s",
-                          (double)(tsm_monotonic() - held) / TSM_SEC);
-    return rc;
-}
-
-/* ---- groups ---------------------------------------------------------------------------------- */
-
-static int connect_node(const struct tsm_move_options *opt, const char *url,
-                        struct tsm_client **client, struct tsm_err *err)
-{
-    bool ours;
-    struct tsm_client_options o = opt->client;
-    o.url = url;
-    o.patience = PATIENCE;
-    int rc = tsm_client_new(&o, client, err);
-    if (rc == TSM_OK)
-        rc = tsm_client_is_tsmkit(*client, &ours, err);
-    if (rc != TSM_OK) {
-        tsm_client_free(*client);
-        *client = NULL;
+        rc = try_part(r, true, err);
+    for (int i = 1; rc == TSM_ESTOP || rc == TSM_ELOCKED; i++) {
+        if (i == TRIES_MOST)
+            return tsm_err_wrap(err, TSM_EBUSY, "nothing is lost, but %d tries have failed", i);
+        m->opt->say(m->opt->ctx, "%s; comparing again", err->msg);
+        rc = try_part(r, rc == TSM_ESTOP, err);
     }
     return rc;
 }
 
-/* A member that answers. */
-static int connect_group(const struct tsm_move_options *opt, const struct tsm_group_entry *g,
-                         struct tsm_client **client, struct tsm_err *err)
+static int move_part(struct tsm_move *m, uint64_t from, uint64_t slots, struct tsm_err *err)
 {
-    int rc = tsm_err_set(err, TSM_EBUSY, "group %" PRIu64 " has no members", g->number);
-    for (size_t i = 0; i < g->nmembers && rc != TSM_OK; i++) {
-        char *url = tsm_strndup(g->members[i].url.p, g->members[i].url.n);
-        rc = connect_node(opt, url, client, err);
-        tsm_free(url);
-    }
+    const struct tsm_move_options *opt = m->opt;
+    const struct tsm_transit *t = &m->place.transit;
+    uint64_t copies = t->copy_group == opt->to ? t->copy_slots : 0;
+    uint64_t coming = t->slots & ~tsm_placement_slots(&m->place, opt->to);
+    struct tsm_mirror r;
+    if (m->place.tag.n)
+        opt->say(opt->ctx, "%d of 64 parts: from group %" PRIu64 " to %" PRIu64,
+                 __builtin_popcountll(slots), from, opt->to);
+    else
+        opt->say(opt->ctx, "from group %" PRIu64 " to %" PRIu64, from, opt->to);
+    int rc = tsm_mirror_open(&r, m, from, slots, err);
+    if (rc == TSM_OK)
+        rc = tsm_mirror_check_empty(&r, coming & ~copies, err);
+    if (rc == TSM_OK && !opt->dry_run)
+        rc = run_part(&r, copies & slots, err);
+    tsm_mirror_close(&r);
     return rc;
 }
 
-/* Whether both are the same machine. When its log was lost, the map has it as a new group, too. */
-static bool are_same(const struct tsm_group_entry *a, const struct tsm_group_entry *b)
-{
-    for (size_t i = 0; i < a->nmembers; i++)
-        if (tsm_group_has_url(b, a->members[i].url))
-            return true;
-    return false;
-}
+/* ---- all parts ------------------------------------------------------------------------------- */
 
-static int move_part(struct part *p, const struct tsm_group_map *map, struct tsm_err *err)
+/* Adds so many slots that go to a group: always one of the group that has most. */
+static uint64_t add_slots(const struct tsm_placement *p, uint64_t to, uint64_t chosen,
+                          uint64_t parts)
 {
-    const struct tsm_group_entry *from = tsm_group_find(map, p->from),
-                                 *to = tsm_group_find(map, p->to);
-    if (are_same(from, to))
-        return tsm_err_set(err, TSM_EUSAGE,
-                           "groups %" PRIu64 " and %" PRIu64 " are the same machine", p->from,
-                           p->to);
-    int rc = connect_group(p->move->opt, from, &p->source, err);
-    if (rc == TSM_OK)
-        rc = connect_node(p->move->opt, tsm_client_name(p->source), &p->tap, err);
-    if (rc == TSM_OK)
-        rc = connect_group(p->move->opt, to, &p->target, err);
-    if (rc == TSM_OK) {
-        p->writer = tsm_remote_writer_new(p->target, p->move->db->name, TSM_STR(""));
-        tsm_remote_writer_set_map(p->writer, p->move->map);
-        tsm_remote_writer_ignore_limits(p->writer);
-        p->load = tsm_load_into_server(p->writer);
-        rc = run(p, err);
-    }
-    tsm_remote_writer_free(p->writer);
-    tsm_client_free(p->source);
-    tsm_client_free(p->tap);
-    tsm_client_free(p->target);
-    if (p->kept)
-        fclose(p->kept);
-    tsm_buf_release(&p->rest);
-    return rc;
-}
-
-static int drop_copies(struct tsm_move *m, const struct tsm_group_map *map,
-                       const struct tsm_group_entry *g, uint64_t gone, struct tsm_err *err)
-{
-    struct tsm_client *client = NULL;
-    for (size_t i = 0; i < map->ngroups; i++)
-        if (&map->groups[i] != g && tsm_placement_has(&m->place, map->groups[i].number) &&
-            are_same(&map->groups[i], g))
-            return TSM_OK; /* they are no copies */
-    int rc = connect_group(m->opt, g, &client, err);
-    if (rc == TSM_OK)
-        rc = tsm_move_drop_copies(m, client, g->number, gone, err);
-    tsm_client_free(client);
-    return rc;
-}
-
-/* Chooses so many slots that go to a group: always one of the group that has most. */
-static uint64_t choose_slots(const struct tsm_placement *p, uint64_t to, uint64_t parts)
-{
-    uint64_t chosen = 0;
     for (; parts; parts--) {
         int most = 0;
         uint64_t best = 0;
@@ -433,57 +161,75 @@ static uint64_t choose_slots(const struct tsm_placement *p, uint64_t to, uint64_
     return chosen;
 }
 
-/* Goes through the groups that have some of the slots. */
-static int move_slots(struct tsm_move *m, const struct tsm_group_map *map, uint64_t slots,
-                      uint64_t to, struct tsm_err *err)
+/* The slots of an unfinished move to the same group count, also those that have arrived. */
+static uint64_t choose_slots(const struct tsm_move_options *opt, const struct tsm_placement *p)
 {
-    int rc = TSM_OK;
-    for (size_t i = 0; i < map->ngroups && rc == TSM_OK; i++) {
-        struct part p = {.move = m, .from = map->groups[i].number, .to = to};
-        p.slots = slots & tsm_placement_slots(&m->place, p.from);
-        if (!p.slots || p.from == to)
-            continue;
-        if (m->place.tag.n)
-            m->opt->say(m->opt->ctx, "%d of 64 parts: from group %" PRIu64 " to %" PRIu64,
-                        __builtin_popcountll(p.slots), p.from, to);
-        else
-            m->opt->say(m->opt->ctx, "from group %" PRIu64 " to %" PRIu64, p.from, to);
-        if (!m->opt->dry_run)
-            rc = move_part(&p, map, err);
-    }
-    return rc;
+    uint64_t parts = opt->parts ? opt->parts : p->slots.n;
+    uint64_t begun = (uint64_t)__builtin_popcountll(p->transit.slots);
+    uint64_t slots = p->transit.to == opt->to && begun <= parts
+                         ? add_slots(p, opt->to, p->transit.slots, parts - begun)
+                         : add_slots(p, opt->to, 0, parts);
+    return opt->only ? slots & opt->only : slots;
 }
 
-/* place: before the move. After a move that was interrupted there may be copies anywhere. Else what
- * the new group has is no copy, and stays. It is older than the map, or the first group was
- * recovered and has forgotten a move. */
-static int move_all(struct tsm_move *m, const struct tsm_group_map *map,
-                    const struct tsm_placement *place, uint64_t slots, uint64_t to,
-                    struct tsm_err *err)
+static int check_groups(const struct tsm_group_map *map, const struct tsm_placement *p,
+                        uint64_t slots, const struct tsm_group_entry *to, struct tsm_err *err)
 {
-    int rc = tsm_move_step(m, 0, err);
-    if (rc == TSM_OK && slots && place->move)
-        rc = drop_copies(m, map, tsm_group_find(map, to), UINT64_MAX, err);
-    if (rc == TSM_OK)
-        rc = move_slots(m, map, slots, to, err);
-    for (size_t i = 0; i < map->ngroups && rc == TSM_OK; i++) {
+    if (slots && to->draining)
+        return tsm_err_set(err, TSM_EUSAGE, "group %" PRIu64 " is being drained", to->number);
+    /* A node that has lost its log is in the map as a new group, too. */
+    for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
-        uint64_t gone = place->move ? UINT64_MAX : slots & tsm_placement_slots(place, g->number);
-        if (g->nmembers && gone)
-            rc = drop_copies(m, map, g, gone, err);
+        for (size_t k = 0; k < g->nmembers && (slots & tsm_placement_slots(p, g->number)); k++)
+            if (tsm_group_has_url(to, g->members[k].url))
+                return tsm_err_set(err, TSM_EUSAGE,
+                                   "groups %" PRIu64 " and %" PRIu64 " are the same machine",
+                                   g->number, to->number);
     }
+    return TSM_OK;
+}
+
+static int finish(struct tsm_move *m, struct tsm_err *err)
+{
+    if (m->opt->dry_run || !m->place.move)
+        return TSM_OK;
+    int rc = drop_copies(m, 0, err);
     return rc == TSM_OK ? tsm_move_end(m, err) : rc;
+}
+
+/* Repeating the move would not help, so it does not stay unfinished. */
+static int refuse(struct tsm_move *m, struct tsm_err *err)
+{
+    struct tsm_err cause = {0};
+    if (finish(m, &cause) != TSM_OK)
+        m->opt->say(m->opt->ctx, "the copies stay until the next move: %s", cause.msg);
+    return tsm_err_wrap(err, TSM_EQUERY, "the move would not be exact, so the points stay");
 }
 
 int tsm_move_run(const struct tsm_move_options *opt, const struct tsm_meta *meta,
                  const struct tsm_database *db, const struct tsm_placement *p, struct tsm_err *err)
 {
-    struct tsm_move m = {.opt = opt, .db = db, .measurement = p->measurement};
-    uint64_t slots = choose_slots(p, opt->to, opt->parts ? opt->parts : p->slots.n);
-    tsm_move_init(&m, p);
+    struct tsm_move m = {opt, tsm_portion_of(meta, db, p, 0), *p, .meta = meta};
+    const struct tsm_group_map *map = &meta->map;
+    memcpy(m.groups, p->slots.items, p->slots.n * sizeof *m.groups);
+    m.place.slots.items = m.groups;
+    m.place.transit.to = opt->to;
+    m.place.transit.slots = choose_slots(opt, p);
+    uint64_t slots = m.place.transit.slots & ~tsm_placement_slots(p, opt->to);
     if (!slots)
         opt->say(opt->ctx, "group %" PRIu64 " has it already", opt->to);
-    if (opt->dry_run)
-        return move_slots(&m, &meta->map, slots, opt->to, err);
-    return slots || p->move ? move_all(&m, &meta->map, p, slots, opt->to, err) : TSM_OK;
+    int rc = check_groups(map, p, slots, tsm_group_find(map, opt->to), err);
+    if (rc == TSM_OK && p->move && !opt->dry_run) /* shuts out the run that has begun it */
+        rc = tsm_move_step(&m, 0, err);
+    for (size_t i = 0; i < map->ngroups && rc == TSM_OK; i++) {
+        uint64_t from = map->groups[i].number, part = slots & tsm_placement_slots(p, from);
+        if (part)
+            rc = move_part(&m, from, part, err);
+    }
+    if (rc == TSM_OK)
+        rc = finish(&m, err);
+    else if (rc == TSM_ECONFLICT || rc == TSM_EEXISTS)
+        rc = refuse(&m, err);
+    tsm_meta_release(&m.newer);
+    return rc;
 }

@@ -1,6 +1,5 @@
 /*
- * move/move_impl.h: a measurement on its way from group to group, as the map has it. Private to
- * this folder.
+ * move/move_impl.h: a measurement on its way from group to group. Private to this folder.
  *
  * Each step changes the map, and names the step before it. So two who move the same measurement do
  * not get into each other's way: the second one goes on, and the first one fails.
@@ -9,31 +8,76 @@
 #define TSM_MOVE_MOVE_IMPL_H
 
 #include "move/move.h"
+#include "move/portion_client.h"
 
 struct tsm_move {
     const struct tsm_move_options *opt;
-    const struct tsm_database *db;
-    struct tsm_str measurement;
-    struct tsm_placement place;     /* slots.items is groups */
-    uint64_t groups[TSM_SLOTS];     /* place.move names the last step */
-    char map[TSM_MAP_VERSION_SIZE]; /* as of the last step, or newer */
+    struct tsm_portion portion; /* without slots; its map is that of `meta` */
+    struct tsm_placement place; /* slots.items is groups; move names the last step */
+    uint64_t groups[TSM_SLOTS];
+    const struct tsm_meta *meta; /* as of the last step, or newer; any request may replace it */
+    struct tsm_meta newer;
 };
 
-/* Begins with what the map has. */
-void tsm_move_init(struct tsm_move *m, const struct tsm_placement *p);
-/* Tells the map the slots, and which ones are closed. TSM_EBUSY: somebody else moves the
- * measurement, or the move took too long and was given up. */
+/* ---- move_map.c ---- */
+
+/* Reads the map. TSM_EBUSY: somebody else moves the measurement, or the move took too long and was
+ * given up. TSM_ENOTFOUND: the database was dropped. */
+int tsm_move_look(struct tsm_move *m, struct tsm_err *err);
+/* Tells the map m->place, and which slots are closed. Errors as above. */
 int tsm_move_step(struct tsm_move *m, uint64_t closed, struct tsm_err *err);
 /* No group has copies any more. */
 int tsm_move_end(struct tsm_move *m, struct tsm_err *err);
-/* After a request that returned *rc: whether to send it again. That is so after TSM_EMOVED, when
- * another measurement has moved. The map has been read again then. *times is 0 before the first
- * request. *rc becomes TSM_EBUSY as above. */
-bool tsm_move_again(struct tsm_move *m, unsigned *times, int *rc, struct tsm_err *err);
 
-/* move_copies.c: drops the series of the slots `gone` that a group has and that belong to others;
- * all series, when nothing belongs to it any more. */
-int tsm_move_drop_copies(struct tsm_move *m, struct tsm_client *client, uint64_t group,
-                         uint64_t gone, struct tsm_err *err);
+/* ---- move_link.c: as portion_client.h, with the newest map, and repeated while that may help
+ * ---- */
+
+struct tsm_move_link {
+    struct tsm_move *move;
+    uint64_t group;
+    /* Changes may fail over, while reads stay with the member that has the tap. */
+    struct tsm_target *reads, *changes;
+    struct tsm_buf room; /* of the last page */
+    uint64_t taken;      /* records of the tap */
+};
+
+/* The caller closes it, also after an error. */
+int tsm_move_link_open(struct tsm_move_link *l, struct tsm_move *m, uint64_t group,
+                       struct tsm_err *err);
+void tsm_move_link_close(struct tsm_move_link *l);
+int tsm_move_link_ask(struct tsm_move_link *l, struct tsm_portion_request r,
+                      struct tsm_portion_page *page, struct tsm_err *err);
+int tsm_move_link_import(struct tsm_move_link *l, struct tsm_portion p, struct tsm_str records,
+                         struct tsm_err *err);
+int tsm_move_link_drop(struct tsm_move_link *l, struct tsm_portion p, struct tsm_str change,
+                       struct tsm_err *err);
+
+/* ---- mirror.c: makes the new group's portion equal to the old group's, and keeps it so ---- */
+
+struct tsm_mirror {
+    struct tsm_move *move;
+    struct tsm_portion portion;
+    struct tsm_move_link source, target;
+    bool stale;              /* the target may have copies that no tap has kept current */
+    struct tsm_portion *due; /* ranges that are not known to be equal */
+    size_t ndue, capdue;
+    struct tsm_arena names;
+    struct tsm_move_progress progress;
+    int64_t rate;     /* for tsm_rate_delay() */
+    int64_t deadline; /* monotonic, for catching up; 0: none */
+};
+
+/* The caller closes it, also after an error. */
+int tsm_mirror_open(struct tsm_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
+                    struct tsm_err *err);
+void tsm_mirror_close(struct tsm_mirror *r);
+/* TSM_EEXISTS: the target has values of these slots. */
+int tsm_mirror_check_empty(struct tsm_mirror *r, uint64_t slots, struct tsm_err *err);
+/* Begins new taps, and makes everything due. After TSM_ESTOP of the others it is needed again. */
+int tsm_mirror_begin(struct tsm_mirror *r, struct tsm_err *err);
+/* Compares and copies what is due, and follows the taps until little comes. */
+int tsm_mirror_run(struct tsm_mirror *r, struct tsm_err *err);
+/* Follows the taps once. If nothing is due then, both sides were equal at the call. */
+int tsm_mirror_follow(struct tsm_mirror *r, size_t *bytes, struct tsm_err *err);
 
 #endif

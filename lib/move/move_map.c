@@ -1,54 +1,75 @@
 /* move/move_map.c: the steps of a move in the map. */
+#include <inttypes.h>
+
 #include "base/time.h"
+#include "base/wait.h"
 #include "move/move_impl.h"
+#include "query/change/change.h"
 #include "base/banned.h"
 
-void tsm_move_init(struct tsm_move *m, const struct tsm_placement *p)
+/* Every group keeps the map, and an older member would leave the move out of it. */
+static int check_levels(const struct tsm_group_map *map, struct tsm_err *err)
 {
-    m->place = *p;
-    memcpy(m->groups, p->slots.items, p->slots.n * sizeof *m->groups);
-    m->place.slots.items = m->groups;
+    for (size_t i = 0; i < map->ngroups; i++)
+        if (map->groups[i].nmembers && map->groups[i].level < TSM_LEVEL_CLUSTER)
+            return tsm_err_set(err, TSM_EQUERY,
+                               "group %" PRIu64 ": a move needs level %d: upgrade all nodes to a "
+                               "release after 0.3.0 first",
+                               map->groups[i].number, TSM_LEVEL_CLUSTER);
+    return TSM_OK;
 }
 
-/* Reads the map. */
-static int look(struct tsm_move *m, struct tsm_err *err)
+/* A group reports its level some seconds after it has begun, or was upgraded. */
+int tsm_move_get_map(const struct tsm_move_options *opt, struct tsm_meta *m, struct tsm_err *err)
+{
+    struct tsm_backoff b = {TSM_SEC / 10, TSM_SEC, .until = tsm_monotonic() + opt->patience};
+    for (;;) {
+        int rc = opt->get_map(opt->ctx, m, err);
+        if (rc != TSM_OK || check_levels(&m->map, err) == TSM_OK)
+            return rc;
+        tsm_meta_release(m);
+        if (!tsm_backoff_wait(&b, 0))
+            return TSM_EQUERY;
+    }
+}
+
+int tsm_move_look(struct tsm_move *m, struct tsm_err *err)
 {
     struct tsm_meta meta;
     int rc = m->opt->get_map(m->opt->ctx, &meta, err);
     if (rc != TSM_OK)
-        return rc;
-    const struct tsm_database *db = tsm_meta_database(&meta, m->db->name);
-    const struct tsm_placement *p = db ? tsm_placement_find(db, m->measurement) : NULL;
-    tsm_map_version_print(&meta.map, m->map);
-    if (!p || p->move != m->place.move)
+        return rc == TSM_ENOTFOUND ? TSM_EIO : rc;
+    const struct tsm_database *db = tsm_meta_database(&meta, m->portion.database);
+    const struct tsm_placement *p = db ? tsm_placement_find(db, m->portion.measurement) : NULL;
+    if (!tsm_portion_exists(&m->portion, &meta))
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "the database was dropped");
+    else if (!p || p->move != m->place.move)
         rc = tsm_err_set(
             err, TSM_EBUSY,
             "somebody else moves it, or this took too long: nothing is lost; try again");
-    tsm_meta_release(&meta);
-    return rc;
-}
-
-bool tsm_move_again(struct tsm_move *m, unsigned *times, int *rc, struct tsm_err *err)
-{
-    enum { MOST = 10 };
-    if (*rc != TSM_EMOVED || ++*times == MOST)
-        return false;
-    if (look(m, err) == TSM_OK)
-        return true;
-    *rc = TSM_EBUSY;
-    return false;
+    if (rc != TSM_OK) { /* the old version keeps this move behind the fence */
+        tsm_meta_release(&meta);
+        return rc;
+    }
+    tsm_meta_release(&m->newer);
+    m->newer = meta;
+    m->meta = &m->newer;
+    m->portion.map = (struct tsm_map_version){true, meta.map.epoch, meta.map.version};
+    return TSM_OK;
 }
 
 static int set(struct tsm_move *m, uint64_t closed, uint64_t step, struct tsm_err *err)
 {
     struct tsm_map_edit e = {.kind = TSM_MAP_SET,
-                             .database = m->db->name,
-                             .measurements = {&m->measurement, 1, 1},
+                             .database = m->portion.database,
+                             .measurements = {&m->portion.measurement, 1, 1},
                              .tag = m->place.tag,
                              .slots = m->place.slots,
                              .closed = closed,
                              .after = m->place.move,
                              .move = step};
+    if (step)
+        e.transit = m->place.transit;
     return m->opt->edit_map(m->opt->ctx, &e, err);
 }
 
@@ -58,7 +79,7 @@ int tsm_move_step(struct tsm_move *m, uint64_t closed, struct tsm_err *err)
     int told = set(m, closed, now > before ? now : before + 1, err);
     m->place.move = now > before ? now : before + 1;
     /* Without an answer it may have been done all the same. */
-    int rc = look(m, told == TSM_OK ? err : NULL);
+    int rc = tsm_move_look(m, told == TSM_OK ? err : NULL);
     if (rc != TSM_OK)
         m->place.move = before;
     return rc == TSM_OK || told == TSM_OK ? rc : told;

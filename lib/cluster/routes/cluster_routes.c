@@ -12,6 +12,7 @@
 #include "cluster/health.h"
 #include "cluster/standing.h"
 #include "cluster/stores.h"
+#include "cluster/routes/portion_routes.h"
 #include "net/api/call.h"
 #include "result/cell_text.h"
 #include "store/compact/compaction_report.h"
@@ -321,6 +322,8 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
         {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},
+        {"POST", "/cluster/portion-read", CHANGE, tsm_cluster_post_portion_read},
+        {"POST", "/cluster/portion-change", CHANGE, tsm_cluster_post_portion_change},
         {"POST", "/cluster/sizes", CHANGE, tsm_cluster_post_sizes},
         {"POST", "/cluster/types", CHANGE, tsm_cluster_post_types},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},

@@ -23,9 +23,6 @@
  *                                 (meta/meta_map.h). Answers with meta.db, or with nothing when
  *                                 the caller has the newest map, or with "1" to a member of this
  *                                 group
- * POST /cluster/tap?db=D&measurement=M&begin=true
- *                                 points of a measurement as they come (cluster/tap.h); without
- *                                 begin: those since the last call; with end: the last ones
  * POST /cluster/change            carries out a change (query/change/change.h): of databases,
  *                                 policies or users in the first group, a delete in any
  * POST /cluster/files             before and after tsm-ship changes the files of this node. 204: it
@@ -49,7 +46,6 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n);
 void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m);
 void tsm_cluster_post_map(struct tsm_request *r);
 void tsm_cluster_post_change(struct tsm_request *r);
-void tsm_cluster_post_tap(struct tsm_request *r);
 /* measurement_routes.c */
 void tsm_cluster_post_sizes(struct tsm_request *r);
 void tsm_cluster_post_types(struct tsm_request *r);

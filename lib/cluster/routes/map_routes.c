@@ -4,7 +4,6 @@
 #include "cluster/follower.h"
 #include "cluster/standing.h"
 #include "cluster/successor.h"
-#include "cluster/tap.h"
 #include "cluster/twin.h"
 #include "meta/meta_growth.h"
 #include "net/api/call.h"
@@ -194,6 +193,8 @@ static void change(struct tsm_request *r)
         int rc = tsm_change_decode(r->body.data, r->body.len, &c, &err);
         if (rc == TSM_OK && c.map.n)
             rc = tsm_err_set(&err, TSM_EQUERY, "the map is changed by /cluster/map");
+        if (rc == TSM_OK && (c.portion.n || c.records.n))
+            rc = tsm_err_set(&err, TSM_EQUERY, "a portion is changed by /cluster/portion-change");
         if (rc == TSM_OK && tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(&c))
             rc = tsm_err_set(&err, TSM_EBUSY, "this node is not of the first group");
         tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &c.id);
@@ -208,38 +209,6 @@ static void change(struct tsm_request *r)
         answer(r, rc, &err);
     }
     tsm_request_done(r);
-}
-
-static bool is_set(const struct tsm_request *r, struct tsm_str name)
-{
-    return tsm_parameter(&r->url, name).n > 0;
-}
-
-static void tap(struct tsm_request *r)
-{
-    struct tsm_data_node *n = r->ctx;
-    struct tsm_str db = tsm_parameter(&r->url, TSM_STR("db")),
-                   measurement = tsm_parameter(&r->url, TSM_STR("measurement"));
-    struct tsm_err err = {0};
-    if (tsm_call_need_admin(r) && tsm_call_enter(r)) {
-        int rc = TSM_OK;
-        tsm_request_status(r, MHD_HTTP_OK);
-        r->type = "application/octet-stream";
-        if (rc == TSM_OK && is_set(r, TSM_STR("begin")))
-            tsm_taps_begin(n->taps, db, measurement);
-        else if (rc == TSM_OK)
-            rc = tsm_taps_take(n->taps, db, measurement, is_set(r, TSM_STR("end")), &r->text, &err);
-        if (rc == TSM_ENOTFOUND)
-            tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", err.msg);
-        else if (rc != TSM_OK)
-            tsm_request_failed(r, rc, err.msg);
-    }
-    tsm_request_done(r);
-}
-
-void tsm_cluster_post_tap(struct tsm_request *r)
-{
-    tsm_request_hand_over(r, TSM_POOL_LOCAL, tap);
 }
 
 void tsm_cluster_post_map(struct tsm_request *r)

@@ -273,8 +273,9 @@ static int decode_change(const uint8_t *p, const uint8_t *end, uint8_t version,
     if (stamped && !get_id(&p, end, &entry->id))
         return corrupt(err, "a bad id");
     int rc = tsm_change_decode(p, (size_t)(end - p), &entry->change, err);
-    if (rc == TSM_OK && stamped)
-        entry->change.now = now;
+    entry->now = stamped ? now : entry->change.now;
+    if (!entry->change.portion.n) /* else now() is that of the group where it came first */
+        entry->change.now = entry->now;
     return rc;
 }
 

@@ -14,6 +14,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "format/tag_list.h"
+#include "meta/portion.h"
 #include "query/change/delete_check.h"
 #include "query/expr/reduce.h"
 #include "query/plan/catalogue.h"
@@ -48,10 +49,11 @@ struct deletion {
     size_t nregexes;
     struct tsm_expr *condition; /* on tags; NULL: none */
     int64_t tmin, tmax;
-    struct tsm_name_set names; /* names in the condition that may be fields */
-    struct tsm_name_set here;  /* those that are fields of the current measurement */
-    struct tsm_str raw;        /* the current measurement, as in series keys */
-    struct target *targets;    /* ascending by id */
+    struct tsm_portion portion; /* of the change, if it has one */
+    struct tsm_name_set names;  /* names in the condition that may be fields */
+    struct tsm_name_set here;   /* those that are fields of the current measurement */
+    struct tsm_str raw;         /* the current measurement, as in series keys */
+    struct target *targets;     /* ascending by id */
     size_t ntargets, captargets;
     struct tsm_arena arena; /* of the statement */
 
@@ -141,13 +143,25 @@ static int enter_series(struct deletion *d, struct tsm_str series)
     return enter_measurement(d, raw);
 }
 
+/* The copies of a move get their deletes from the move alone, in the order of the old group. */
+static bool is_in_reach(struct deletion *d, struct tsm_str series)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(d->change->spared);
+    for (struct tsm_portion p; u.p != u.end && tsm_portion_unpack(&u, &p);)
+        if (tsm_portion_has(&p, series, &d->tags))
+            return false;
+    return !d->change->portion.n || tsm_portion_has(&d->portion, series, &d->tags);
+}
+
 /* Whether the statement means a series of the current measurement: 1 or 0. *rows: that depends on
  * the values of its rows. */
 static int asks(struct deletion *d, struct tsm_str series, bool *rows)
 {
     *rows = false;
-    if (!d->selected || !d->condition)
-        return d->selected;
+    if (!d->selected || !is_in_reach(d, series))
+        return 0;
+    if (!d->condition)
+        return 1;
     if (d->texts.bytes > ARENA_MAX)
         tsm_arena_release(&d->texts);
     int rc = tsm_tag_list_parse(&d->tags, series, &d->texts, d->err);
@@ -279,6 +293,8 @@ static void find_targets(struct deletion *d, const struct tsm_database *db)
 {
     for (size_t i = 0; i < db->nrps; i++) {
         const struct tsm_rp *rp = &db->rps[i];
+        if (d->portion.rp.n && !tsm_str_eq(d->portion.rp, rp->name))
+            continue;
         bool reached = d->nsources == 0;
         for (size_t k = 0; k < d->nsources && !reached; k++)
             reached = reaches(&d->sources[k], rp->name);
@@ -343,6 +359,16 @@ static int prepare(struct deletion *d, const struct tsm_statement *st)
     return TSM_OK;
 }
 
+static int narrow_to_portion(struct deletion *d)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(d->change->portion);
+    if (!tsm_portion_unpack(&u, &d->portion))
+        return tsm_err_set(d->err, TSM_EQUERY, "the portion is malformed");
+    d->tmin = d->portion.tmin > d->tmin ? d->portion.tmin : d->tmin;
+    d->tmax = d->portion.tmax < d->tmax ? d->portion.tmax : d->tmax;
+    return TSM_OK;
+}
+
 static int run(struct deletion *d, const struct tsm_statement *st)
 {
     struct tsm_str name = d->change->database;
@@ -353,6 +379,8 @@ static int run(struct deletion *d, const struct tsm_statement *st)
     if (!db)
         return tsm_err_set(d->err, TSM_EQUERY, "database not found: %.*s", (int)name.n, name.p);
     rc = prepare(d, st);
+    if (rc == TSM_OK && d->change->portion.n)
+        rc = narrow_to_portion(d);
     if (rc != TSM_OK)
         return rc;
     find_targets(d, db);

@@ -214,6 +214,16 @@ static int keep_budget(struct tsm_engine *e, size_t budget, struct tsm_err *err)
     return bytes < budget / 3 * 2 ? TSM_OK : tsm_engine_freeze(e, err);
 }
 
+int tsm_engine_keep_limit(struct tsm_engine *e, struct tsm_err *err)
+{
+    size_t budget = 0;
+    int rc = find_budget(e, &budget, err);
+    if (rc != TSM_OK)
+        return rc;
+    atomic_store(&e->budget, budget);
+    return keep_budget(e, budget, err);
+}
+
 /* Waits until the disk has room for the points in memory and for the reserve. Before it waits, it
  * writes the points to files: encoded they take much less than the estimate. */
 static int find_room(struct tsm_engine *e, struct tsm_err *err)

@@ -194,6 +194,8 @@ struct tsm_engine_writing {
     struct tsm_write_limits limits;
 };
 
+/* After values were added: freezes the memtable, or waits, as the memory limit demands. */
+int tsm_engine_keep_limit(struct tsm_engine *e, struct tsm_err *err);
 /* Writes the points [from, from + n) of the batch into the active memtable. n is at most
  * TSM_MEMTABLE_GROUP. Bit i of *added: point from + i was added, to shard *shards[i]. */
 int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,

@@ -170,20 +170,24 @@ static void make_irregular(struct tsm_column_memory *m, struct tsm_column *c)
 }
 
 /* Turns the tail into a block. */
+static void keep_block(struct tsm_column_memory *m, struct tsm_column *c,
+                       const struct tsm_values *v, struct tsm_str bytes)
+{
+    struct tsm_encoded *block = tsm_arena_alloc(&m->arena, sizeof *block + bytes.n);
+    *block = (struct tsm_encoded){
+        .older = c->blocks, .tmin = v->t[0], .tmax = v->t[v->n - 1], .len = (uint32_t)bytes.n};
+    tsm_summarize(v, 0, v->n, &block->summary);
+    memcpy(block->bytes, bytes.p, bytes.n);
+    c->blocks = block;
+}
+
 static void encode_tail(struct tsm_column_memory *m, struct tsm_column *c)
 {
     tsm_column_tail(c, &m->values);
     tsm_buf_reset(&m->block);
     if (tsm_block_encode(&m->block, &m->values, 0, m->values.n, NULL) != TSM_OK)
         abort(); /* only NaN and the infinities cannot be encoded, and they are never added */
-    struct tsm_encoded *block = tsm_arena_alloc(&m->arena, sizeof *block + m->block.len);
-    *block = (struct tsm_encoded){.older = c->blocks,
-                                  .tmin = m->values.t[0],
-                                  .tmax = m->values.t[m->values.n - 1],
-                                  .len = (uint32_t)m->block.len};
-    tsm_summarize(&m->values, 0, m->values.n, &block->summary);
-    memcpy(block->bytes, m->block.data, m->block.len);
-    c->blocks = block;
+    keep_block(m, c, &m->values, tsm_buf_view(&m->block));
     free_chunks(&m->slab, c->tail);
     c->tail = NULL;
     c->n = 0;
@@ -238,6 +242,19 @@ void tsm_column_add(struct tsm_column_memory *m, struct tsm_column *c, int64_t t
     c->n++;
     if (c->n == TSM_BLOCK_POINTS || (c->side && c->side->text_bytes >= TSM_BLOCK_TEXT))
         encode_tail(m, c);
+}
+
+bool tsm_column_add_block(struct tsm_column_memory *m, struct tsm_column *c,
+                          const struct tsm_values *v, struct tsm_str block)
+{
+    enum { FEW = 32 };
+    if (v->n < FEW || v->t[0] <= c->newest || tsm_block_cut(v, 0) < v->n)
+        return false;
+    if (c->n)
+        encode_tail(m, c);
+    keep_block(m, c, v, block);
+    c->newest = v->t[v->n - 1];
+    return true;
 }
 
 void tsm_column_prefetch(const struct tsm_column *c)

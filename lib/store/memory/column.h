@@ -86,6 +86,10 @@ struct tsm_column_memory {
 
 void tsm_column_add(struct tsm_column_memory *m, struct tsm_column *c, int64_t t,
                     union tsm_value v);
+/* Keeps the encoded block of these ascending values as it is. False: they have to be added one by
+ * one, because they are late, or too few or too many for a block. */
+bool tsm_column_add_block(struct tsm_column_memory *m, struct tsm_column *c,
+                          const struct tsm_values *v, struct tsm_str block);
 /* Prefetches the memory for the next value. */
 void tsm_column_prefetch(const struct tsm_column *c);
 

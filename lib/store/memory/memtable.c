@@ -595,6 +595,14 @@ int tsm_memtable_add_field(struct tsm_memtable *m, const struct tsm_memtable_sha
                            struct tsm_str key, struct tsm_str field,
                            const struct tsm_values *values, struct tsm_err *err)
 {
+    return tsm_memtable_add_block(m, shard, key, field, values, TSM_STR(""), err);
+}
+
+int tsm_memtable_add_block(struct tsm_memtable *m, const struct tsm_memtable_shard *shard,
+                           struct tsm_str key, struct tsm_str field,
+                           const struct tsm_values *values, struct tsm_str block,
+                           struct tsm_err *err)
+{
     uint64_t hash = tsm_hash(key);
     struct tsm_mem_series *s = tsm_memtable_spelling(m, key, hash);
     if (!s)
@@ -610,10 +618,13 @@ int tsm_memtable_add_field(struct tsm_memtable *m, const struct tsm_memtable_sha
                            (int)field.n, field.p, (int)key.n, key.p, tsm_type_name(values->type),
                            tsm_type_name(def->type));
     uint32_t column = find_column(m, &s->slice, field, 0);
+    if (column == TSM_NO_COLUMN && s->slice.ncolumns && tsm_slab_is_held(&m->memory.slab))
+        tsm_memtable_keep_before(m, s);
     if (column == TSM_NO_COLUMN)
         column = add_column(m, s, shard, def);
     struct tsm_column *c = &s->slice.columns[column];
-    for (size_t i = 0; i < values->n; i++) {
+    bool kept = block.n && tsm_column_add_block(&m->memory, c, values, block);
+    for (size_t i = 0; i < values->n && !kept; i++) {
         union tsm_value v = tsm_values_get(values, i);
         if (values->type == TSM_FLOAT && !isfinite(v.f))
             return tsm_err_set(err, TSM_ECORRUPT,

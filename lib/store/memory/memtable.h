@@ -113,6 +113,11 @@ int tsm_memtable_add(struct tsm_memtable *m, const struct tsm_memtable_shard *sh
 int tsm_memtable_add_field(struct tsm_memtable *m, const struct tsm_memtable_shard *shard,
                            struct tsm_str series_key, struct tsm_str field,
                            const struct tsm_values *values, struct tsm_err *err);
+/* The same with the encoded block of the values, which ascend and are finite; or an empty one. */
+int tsm_memtable_add_block(struct tsm_memtable *m, const struct tsm_memtable_shard *shard,
+                           struct tsm_str series_key, struct tsm_str field,
+                           const struct tsm_values *values, struct tsm_str block,
+                           struct tsm_err *err);
 
 /* Removes the values of one TSM key with tmin <= t <= tmax. For a frozen memtable the shard's types
  * must be NULL: they belong to the thread that writes. */

@@ -66,6 +66,7 @@ struct tsm_scan {
     struct tsm_remote *remote;    /* held since the first block of one */
     struct tsm_expected expected; /* after the next start */
     struct tsm_buf room;          /* a block of one */
+    struct tsm_str loaded, block; /* the last whole block that was decoded; that of the batch */
     struct run pending;           /* c not NULL: to be handed out next */
     struct tsm_values out;        /* collected short runs */
     struct tsm_values view;       /* a run where it is; owns nothing */
@@ -299,7 +300,10 @@ static int read_values(struct tsm_scan *sc, struct cursor *c, struct tsm_err *er
     const uint8_t *p;
     size_t len;
     int rc = load(sc, c, &p, &len, err);
-    return rc == TSM_OK ? tsm_reader_decode_block(c->r, c->key, &c->e, p, len, &c->own, err) : rc;
+    if (rc != TSM_OK)
+        return rc;
+    sc->loaded = tsm_str((const char *)p, len);
+    return tsm_reader_decode_block(c->r, c->key, &c->e, p, len, &c->own, err);
 }
 
 static int read_times(struct tsm_scan *sc, struct cursor *c, struct tsm_err *err)
@@ -600,10 +604,12 @@ static int take_block(struct tsm_scan *sc, struct cursor *c, struct tsm_piece *p
         next_block(sc, c);
         return TSM_OK;
     }
-    bool empty;
+    bool empty, intact = c->r && !is_hurt(c) && c->e.tmin >= sc->tmin && c->e.tmax <= sc->tmax;
     int rc = decode(sc, c, &empty, err);
     if (rc)
         return rc;
+    if (!empty && intact)
+        sc->block = sc->loaded;
     if (!empty)
         piece->values = view(sc, c->column, c->i, c->n);
     next_block(sc, c);
@@ -618,6 +624,7 @@ int tsm_scan_piece(struct tsm_scan *sc, struct tsm_piece *piece, struct tsm_err 
     if (!err)
         err = &local;
     *piece = (struct tsm_piece){0};
+    sc->block.n = 0;
     out->n = 0;
     while (!piece->values && !piece->file && out->n < BATCH) {
         struct run run = sc->pending;
@@ -652,6 +659,11 @@ int tsm_scan_piece(struct tsm_scan *sc, struct tsm_piece *piece, struct tsm_err 
     else if (out->n)
         piece->values = out;
     return rc < 0 ? rc : TSM_OK;
+}
+
+struct tsm_str tsm_scan_block(const struct tsm_scan *sc)
+{
+    return sc->block;
 }
 
 int tsm_scan_next(struct tsm_scan *sc, const struct tsm_values **batch, struct tsm_err *err)

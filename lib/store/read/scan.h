@@ -28,6 +28,8 @@ int tsm_scan_start(struct tsm_scan *sc, const struct tsm_shard *shard, size_t ke
 /* The next batch, cut to [tmin, tmax]. It is never empty, and valid until the next call. *batch is
  * NULL at the end. */
 int tsm_scan_next(struct tsm_scan *sc, const struct tsm_values **batch, struct tsm_err *err);
+/* That batch as its file has it, valid as long. Empty: it is not one whole block of a file. */
+struct tsm_str tsm_scan_block(const struct tsm_scan *sc);
 
 /* For evicted files: which keys will probably be scanned after the one that is started next, in the
  * same range of time. They are fetched with it. next.keys must exist until the scan of that key has

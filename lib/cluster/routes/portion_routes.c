@@ -1,0 +1,258 @@
+/* cluster/routes/portion_routes.c: reads, stores and drops portions. */
+#include "cluster/routes/portion_routes.h"
+
+#include "cluster/data_node_impl.h"
+#include "cluster/follower.h"
+#include "cluster/health.h"
+#include "cluster/tap.h"
+#include "codec/block.h"
+#include "influxql/parser.h"
+#include "net/api/call.h"
+#include "store/engine/page.h"
+#include "base/banned.h"
+
+enum { DELETES_WAIT_MS = 5000, CHANGE_MOST = 7 << 20 };
+
+static void finish(struct tsm_request *r, int rc, const struct tsm_err *err)
+{
+    int status = rc == TSM_EQUERY      ? MHD_HTTP_BAD_REQUEST
+                 : rc == TSM_ENOTFOUND ? MHD_HTTP_GONE
+                 : rc == TSM_ESTOP     ? MHD_HTTP_PRECONDITION_FAILED
+                 : rc == TSM_ECONFLICT ? MHD_HTTP_UNPROCESSABLE_CONTENT
+                 : rc == TSM_ELOCKED   ? MHD_HTTP_LOCKED
+                                       : 0;
+    if (status)
+        tsm_request_error(r, status, "%s", err->msg);
+    else if (rc != TSM_OK)
+        tsm_request_failed(r, rc, err->msg);
+    tsm_request_done(r);
+}
+
+static int malformed(struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_EQUERY, "the request for a portion is malformed");
+}
+
+static bool is_behind(const struct tsm_meta *m, const struct tsm_portion *p)
+{
+    return p->map.epoch > m->map.epoch ||
+           (p->map.epoch == m->map.epoch && p->map.version > m->map.version);
+}
+
+/* A tap may have points of a policy that is newer than the portion's map. */
+static bool knows_policies(const struct tsm_meta *m, struct tsm_portion p, struct tsm_str records)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(records);
+    for (struct tsm_portion_record r; u.p != u.end && tsm_portion_record_unpack(&u, &r);) {
+        p.rp = r.rp;
+        p.created = r.created;
+        if (!tsm_portion_exists(&p, m))
+            return false;
+    }
+    return true;
+}
+
+/* Waits until this node has the portion's map, and all that its group has acknowledged. The caller
+ * gives *m back, also after an error. */
+static int enter(struct tsm_data_node *n, const struct tsm_portion *p, struct tsm_str records,
+                 const struct tsm_meta **m, struct tsm_err *err)
+{
+    int rc = tsm_engine_meta(n->engine, m, err);
+    if (rc == TSM_OK && (is_behind(*m, p) || !knows_policies(*m, *p, records)))
+        rc = tsm_follower_catch_up(n->follower, err);
+    if (rc == TSM_OK)
+        rc = n->service.enter ? n->service.enter(n, TSM_STR(""), true, err)
+                              : tsm_node_failure(n, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_meta_unref(*m);
+    rc = tsm_engine_meta(n->engine, m, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (tsm_map_version_is_old(&(*m)->map, &p->map))
+        return tsm_err_set(err, TSM_EMOVED, "another group may have this by now");
+    if (is_behind(*m, p))
+        return tsm_err_set(err, TSM_EBUSY, "this node does not have the newest map");
+    if (!tsm_portion_exists(p, *m))
+        return tsm_err_set(err, TSM_ENOTFOUND, "the %s was dropped",
+                           p->rp.n ? "retention policy" : "database");
+    return TSM_OK;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+struct reading {
+    struct tsm_portion_request request;
+    struct tsm_page_reader *reader; /* or NULL */
+    struct tsm_buf tapped;
+    bool behind;
+};
+
+/* Takes the tap, and opens the page at the same entry. Writes wait meanwhile. That is short,
+ * because the first reader has the files open. */
+static int take_tap(struct tsm_data_node *n, struct reading *g, struct tsm_err *err)
+{
+    const struct tsm_portion_request *q = &g->request;
+    struct tsm_page_reader *first = NULL;
+    tsm_taps_wait(n->taps, q->portion.tap);
+    tsm_taps_hold(n->taps);
+    int rc = tsm_taps_take(n->taps, q->portion.tap, q->taken, &g->tapped, &g->behind, err);
+    if (rc == TSM_OK && !g->behind && q->want < TSM_WANT_CHECK) {
+        first = g->reader;
+        rc = tsm_page_open(n->engine, q, &g->reader, err);
+        tsm_page_pin(g->reader);
+    }
+    tsm_taps_let_go(n->taps);
+    tsm_page_close(first);
+    return rc;
+}
+
+static int read_page(struct tsm_data_node *n, struct reading *g, struct tsm_portion_page *page,
+                     struct tsm_err *err)
+{
+    const struct tsm_portion_request *q = &g->request;
+    const struct tsm_meta *m;
+    int rc = enter(n, &q->portion, TSM_STR(""), &m, err);
+    tsm_meta_unref(m);
+    if (rc == TSM_OK && q->want == TSM_WANT_BEGIN) {
+        tsm_taps_begin(n->taps, &q->portion);
+        return tsm_node_wait_removed(n, atomic_load(&n->index), DELETES_WAIT_MS, err);
+    }
+    if (rc == TSM_OK && q->want < TSM_WANT_TAP)
+        rc = tsm_page_open(n->engine, q, &g->reader, err);
+    if (rc == TSM_OK && q->portion.tap)
+        rc = take_tap(n, g, err);
+    if (rc == TSM_OK && g->reader && !g->behind) {
+        rc = tsm_page_read(g->reader, page, err);
+        /* A missing object is no dropped policy. A reader that was too slow may come again. */
+        rc = rc == TSM_ENOTFOUND ? TSM_EIO : rc == TSM_ELIMIT ? TSM_EBUSY : rc;
+    }
+    page->tapped = tsm_buf_view(&g->tapped);
+    page->behind = g->behind;
+    return rc;
+}
+
+static int answer_page(struct tsm_request *r, struct tsm_err *err)
+{
+    struct tsm_data_node *n = r->ctx;
+    struct reading g = {0};
+    struct tsm_portion_page page = {0};
+    int rc = TSM_OK;
+    if (!tsm_portion_request_unpack(tsm_buf_view(&r->body), &g.request))
+        return malformed(err);
+    if (g.request.want == TSM_WANT_END)
+        tsm_taps_end(n->taps, g.request.portion.tap);
+    else
+        rc = read_page(n, &g, &page, err);
+    if (rc == TSM_OK) {
+        tsm_request_status(r, MHD_HTTP_OK);
+        r->type = "application/octet-stream";
+        tsm_portion_page_pack(&r->text, &page);
+    }
+    tsm_page_close(g.reader);
+    tsm_buf_release(&g.tapped);
+    /* After a 503 the caller would turn to a member without the tap. */
+    return rc == TSM_EBUSY && tsm_taps_has(n->taps, g.request.portion.tap) ? TSM_ELOCKED : rc;
+}
+
+static void read_portion(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    bool may = tsm_request_may_change(r) && tsm_call_need_admin(r);
+    finish(r, may ? answer_page(r, &err) : TSM_OK, &err);
+}
+
+void tsm_cluster_post_portion_read(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, read_portion);
+}
+
+/* ---- changing -------------------------------------------------------------------------------- */
+
+/* The fence of the portion keeps the result true until the entry is applied. */
+static int check_drop(struct tsm_data_node *n, const struct tsm_meta *m,
+                      const struct tsm_portion *p, struct tsm_str text, struct tsm_err *err)
+{
+    struct tsm_raft_status st;
+    struct tsm_ast ast;
+    bool deletes = tsm_parse_query(text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+                   tsm_statement_deletes(ast.statements);
+    tsm_ast_release(&ast);
+    if (!deletes)
+        return malformed(err);
+    tsm_raft_status(n->raft, &st);
+    const struct tsm_group_entry *g = tsm_group_by_id(&m->map, st.cluster);
+    const struct tsm_placement *place = tsm_placement_find(tsm_meta_database(m, p->database),
+                                                           p->measurement);
+    uint64_t own = g && place ? tsm_placement_slots(place, g->number) : 0;
+    if (own && ((own & p->slots) || !tsm_str_eq(place->tag, p->tag)))
+        return tsm_err_set(err, TSM_EQUERY, "this group owns the points that it is to drop");
+    return TSM_OK;
+}
+
+static int check_import(struct tsm_data_node *n, struct tsm_err *err)
+{
+    int rc = tsm_engine_trouble(n->engine, err);
+    return rc == TSM_OK ? tsm_node_check_room(n, err) : rc;
+}
+
+/* The values in the blocks of a page. */
+static size_t count_values(struct tsm_str records)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(records);
+    struct tsm_portion_record r;
+    struct tsm_str key, block;
+    size_t all = 0, n;
+    if (!tsm_portion_record_unpack(&u, &r) || r.kind != TSM_PORTION_BLOCKS)
+        return 0;
+    for (u = tsm_portion_bytes(r.body); tsm_unpack_text(&u, &key) && tsm_unpack_text(&u, &block);)
+        if (tsm_block_count((const uint8_t *)block.p, block.n, &n, NULL) == TSM_OK)
+            all += n;
+    return all;
+}
+
+static int propose(struct tsm_request *r, struct tsm_err *err)
+{
+    struct tsm_data_node *n = r->ctx;
+    const struct tsm_meta *m;
+    struct tsm_change c;
+    struct tsm_portion p;
+    if (r->body.len > CHANGE_MOST)
+        return tsm_err_set(err, TSM_EQUERY, "%zu bytes are too many for one entry", r->body.len);
+    if (!r->body.len || tsm_change_decode(r->body.data, r->body.len, &c, NULL) != TSM_OK || c.map.n)
+        return malformed(err);
+    struct tsm_unpacker u = tsm_portion_bytes(c.portion);
+    if (!tsm_portion_unpack(&u, &p))
+        return malformed(err);
+    c.database = p.database;
+    tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &c.id);
+    int rc = enter(n, &p, c.records, &m, err);
+    if (rc == TSM_OK)
+        rc = c.records.n ? check_import(n, err) : check_drop(n, m, &p, c.text, err);
+    tsm_meta_unref(m);
+    if (rc == TSM_OK)
+        rc = tsm_node_propose_change(n, &c, err);
+    if (rc == TSM_OK) {
+        TSM_API_COUNT(tsm_call(r)->api, points_written, count_values(c.records));
+        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    }
+    return rc;
+}
+
+static void change_portion(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    bool may = tsm_request_may_change(r) && tsm_call_need_admin(r);
+    finish(r, may ? propose(r, &err) : TSM_OK, &err);
+}
+
+void tsm_cluster_post_portion_change(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, change_portion);
+}
+
+void tsm_cluster_post_tap(struct tsm_request *r)
+{
+    tsm_request_error(r, MHD_HTTP_GONE, "a move by this tsm-cluster can lose values: upgrade it");
+    tsm_request_done(r);
+}
