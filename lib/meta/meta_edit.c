@@ -211,6 +211,12 @@ static int edit_place(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
     return TSM_OK;
 }
 
+static bool keeps_slots(const struct tsm_placement *old, const struct tsm_map_edit *e)
+{
+    return old && tsm_str_eq(old->tag, e->tag) &&
+           memcmp(old->slots.items, e->slots.items, e->slots.n * sizeof *e->slots.items) == 0;
+}
+
 /* A group that is drained gains nothing, and slots keep their meaning while they move. */
 static int check_set(const struct tsm_meta *m, const struct tsm_placement *old,
                      const struct tsm_map_edit *e, struct tsm_err *err)
@@ -222,6 +228,9 @@ static int check_set(const struct tsm_meta *m, const struct tsm_placement *old,
             return tsm_err_set(err, TSM_EQUERY, "group %llu is being drained",
                                (unsigned long long)group);
     }
+    /* A whole move may have passed since this one has read the map. */
+    if (e->transit.to && !e->after && !keeps_slots(old, e))
+        return tsm_err_set(err, TSM_EQUERY, "it was placed or moved meanwhile: try again");
     if (old && old->transit.to && !tsm_str_eq(old->tag, e->tag))
         return tsm_err_set(err, TSM_EQUERY, "its move to group %llu is unfinished: repeat it first",
                            (unsigned long long)old->transit.to);

@@ -522,6 +522,26 @@ static bool may_lose(const struct tsm_database *db, const struct tsm_statement *
     return n == 0 && tsm_placements_count(db, group);
 }
 
+/* Deletes wait like writes while a move hands slots over. */
+static bool is_closed(const struct tsm_database *db)
+{
+    for (size_t i = 0; i < db->nplacements; i++)
+        if (db->placements[i].closed)
+            return true;
+    return false;
+}
+
+static int delete_in(const struct tsm_meta *meta, const struct tsm_database *db,
+                     const struct tsm_scope_group *g, struct tsm_change c, struct tsm_err *err)
+{
+    struct tsm_buf copies = {0};
+    tsm_portion_pack_copies(&copies, meta, db, g->number);
+    c.spared = tsm_buf_view(&copies);
+    int rc = tsm_scope_change(g->target, &meta->map, &c, err);
+    tsm_buf_release(&copies);
+    return rc;
+}
+
 int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *groups, size_t n,
                      const struct tsm_statement *st, const struct tsm_change *c,
                      struct tsm_err *err)
@@ -530,11 +550,11 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
     if (!db)
         return tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)c->database.n,
                            c->database.p);
-    if (tsm_meta_moves(meta))
+    if (tsm_meta_moves(meta) && is_closed(db))
         return tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
     int rc = tsm_change_check_groups(c, &meta->map, 0, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         if (may_lose(db, st, groups[i].number))
-            rc = tsm_scope_change(groups[i].target, &meta->map, c, err);
+            rc = delete_in(meta, db, &groups[i], *c, err);
     return rc;
 }
