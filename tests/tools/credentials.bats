@@ -132,6 +132,26 @@ enrolled_cluster() {
     run -1 grep :word log2
 }
 
+@test "a restored cluster enrols its new directories" {
+    enrolled_cluster
+    cluster backup copy
+    for n in 0 1; do stop $n; done
+    tsm-cluster restore copy new
+    for n in 0 1; do rm -r dir$n && mv new/group-$((n + 1)) dir$n; done
+    member 0
+    member 1 -u boss --password-file password
+    for n in 0 1; do
+        wait_until test -s dir$n/credential
+        as '' wait_until gives 200 $((1 - n)) 'query?q=SHOW+USERS' \
+            -H "X-Tsm-Credential: $(cat dir$n/credential)"
+    done
+    wait_until must 0 'DROP USER ann'
+    for n in 0 1 2; do
+        wait_until holds $n 'm, n' '1 2'
+        wait_until admits 401 $n ann:a
+    done
+}
+
 @test "a routed request has the rights of its client" {
     enrolled_cluster
     must 0 "CREATE DATABASE y; GRANT READ ON x TO ann"
@@ -172,7 +192,8 @@ enrolled_cluster() {
 
 @test "a member whose TLS handshake fails is passed over" {
     node 0
-    serve 2 tsm-proxy --cluster "$(at 4),https://127.0.0.1:${ports[0]},$(at 0)"
+    wrong=https://127.0.0.1:${ports[0]}
+    serve 2 tsm-proxy --cluster "$wrong/1,$wrong/2,$wrong/3,$wrong/4,$(at 0)"
     wait_until must 2 'SHOW DATABASES'
     run -1 grep -i ssl log2
 }
