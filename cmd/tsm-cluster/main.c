@@ -1,8 +1,11 @@
 /* cmd/tsm-cluster/main.c: shows a group of tsm-raftd, and changes it. Any of its members
  * answers. */
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "cli/login.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 
@@ -128,6 +131,19 @@ static const struct command *find_command(const char *name)
     tsm_usage(&program, "unknown command '%s'", name);
 }
 
+/* A password in the URL of --host counts for the other nodes of the map, too. */
+static int spread_login(struct tsm_common *common, struct tsm_err *err)
+{
+    struct tsm_client_options o = {0};
+    if (common->user || !common->host || strncmp(common->host, "unix:", 5) == 0)
+        return TSM_OK;
+    int rc = tsm_login_find(common, NULL, common->host, &o, err);
+    if (rc != TSM_OK || !o.password)
+        return rc;
+    common->user = o.user;
+    return setenv("TSM_PASSWORD", o.password, 1) == 0 ? TSM_OK : tsm_err_sys(err, errno, "setenv");
+}
+
 int main(int argc, char **argv)
 {
     tsm_program_start();
@@ -140,7 +156,9 @@ int main(int argc, char **argv)
         tsm_usage(&program, "'%s' takes %d operands", command->name, command->operands);
     cluster.program = &program;
     cluster.operands = argv + first;
-    int rc = command->run(&cluster, &status, &err);
+    int rc = spread_login(&cluster.common, &err);
+    if (rc == TSM_OK)
+        rc = command->run(&cluster, &status, &err);
     if (rc == TSM_OK && (fflush(stdout) != 0 || ferror(stdout)))
         rc = tsm_err_set(&err, TSM_EIO, "cannot write to stdout");
     if (rc == TSM_OK)

@@ -28,7 +28,7 @@ static int read_password(struct tsm_arena *a, const char *path, const char **pas
     text[n] = 0;
     const char *p = text + (tsm_str_starts(tsm_str(text, n), mark) ? mark.n : 0);
     size_t length = strcspn(p, "\r\n");
-    if (!length || n == PASSWORD_MOST || p + length + strspn(p + length, "\r\n") != text + n)
+    if (!length || n == PASSWORD_MOST || p + length + strspn(p + length, " \t\r\n") != text + n)
         return tsm_err_set(err, TSM_EUSAGE, "%s: a password file is one line of UTF-8", path);
     *password = tsm_arena_str(a, tsm_str(p, length)).p;
     return TSM_OK;

@@ -1,4 +1,4 @@
-/* cli/login.h: how tsm-raftd and tsm-proxy log in to other servers. */
+/* cli/login.h: the name and the password for the servers of a cluster. */
 #ifndef TSM_CLI_LOGIN_H
 #define TSM_CLI_LOGIN_H
 

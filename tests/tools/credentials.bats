@@ -160,8 +160,8 @@ enrolled_cluster() {
     for n in 0 1 2; do
         wait_until put 403 $n '' 'm v=1 1' 'n v=2 1'
         wait_until holds $n 'm, n' '1 2'
-        for q in 'DELETE FROM m' 'SELECT v INTO n FROM m' 'SELECT v FROM (SELECT v FROM y..hidden)' \
-            'SHOW SERIES ON y' 'SHOW SHARDS' 'GRANT ALL TO ann'; do
+        for q in 'DELETE FROM m' 'SELECT v INTO n FROM m' 'SHOW SERIES ON y' \
+            'SELECT v FROM (SELECT v FROM y..hidden)' 'SHOW SHARDS' 'GRANT ALL TO ann'; do
             gives 403 $n 'query?db=x' --data-urlencode "q=$q"
         done
         must $n 'SHOW MEASUREMENTS ON *.*'
@@ -203,7 +203,8 @@ enrolled_cluster() {
     (umask 077 && openssl rand -hex 32 >key && openssl rand -hex 32 >other)
     map=$(at 0),$(at 1),$(at 2)
     voter() {
-        node "$1" --auth --map "$map" --raft-address "127.0.0.1:${ports[$1 + 4]}" --cluster-key "${@:2}"
+        node "$1" --auth --map "$map" --raft-address "127.0.0.1:${ports[$1 + 4]}" \
+            --cluster-key "${@:2}"
     }
     tsm-query -d dir0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES; CREATE DATABASE x;
         CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"

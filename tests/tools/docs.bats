@@ -188,8 +188,10 @@ END
 @test "docs/security.md: two groups and a proxy with TLS and users; keys" {
     open_page security.md
     follow revoke
-    local curl="curl -s --cacert ca.pem -w '%{http_code}'" reader='-u grafana:$(cat grafana.password)'
-    local write="'https://p:7076/write?db=home' -d 'm v=4711'" cluster='tsm-cluster -H https://a:8086'
+    local curl="curl -s --cacert ca.pem -w '%{http_code}'"
+    local reader='-u grafana:$(cat grafana.password)'
+    local write="'https://p:7076/write?db=home' -d 'm v=4711'"
+    local cluster='tsm-cluster -H https://a:8086'
     wait_until shows '[5]' "$cluster credentials -f json | jq -c '[length]'"
     for pid in "${pids[@]}"; do run -1 grep -Ff root.password "/proc/$pid/cmdline" ./*.log; done
     as_written <<<"$cluster place home.m 2; $cluster place home.copy 2"
@@ -205,7 +207,8 @@ END
     follow new.key
     wait_until shows 503 "$curl $reader $write"
     as_written <<<"# on p
-        tsm-raftd --role store -d store --cluster-key cluster.key --tls-certificate p.pem --tls-key p.key
+        tsm-raftd --role store -d store --cluster-key cluster.key \
+            --tls-certificate p.pem --tls-key p.key
         $cluster store add https://p:8086"
     wait_until shows true "$cluster status -f json | jq '.stores[0].free_bytes > 0'"
     stop b
