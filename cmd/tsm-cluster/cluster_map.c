@@ -115,9 +115,12 @@ static void spread(const struct tsm_meta *m, const struct tsm_map_edit *e, uint6
 {
     const struct tsm_placement *old = tsm_placement_find(tsm_meta_database(m, e->database),
                                                          e->measurements.items[0]);
-    for (size_t i = 0; i < TSM_SLOTS; i++)
-        slots[i] = old ? old->slots.items[old->slots.n == 1 ? 0 : i]
-                       : m->map.groups[i % m->map.ngroups].number;
+    const struct tsm_group_entry *groups = m->map.groups;
+    for (size_t i = 0, turn = 0, n = m->map.ngroups; i < TSM_SLOTS; i++, turn++) {
+        for (size_t passed = 0; passed < n && groups[turn % n].draining; passed++)
+            turn++;
+        slots[i] = old ? old->slots.items[old->slots.n == 1 ? 0 : i] : groups[turn % n].number;
+    }
 }
 
 int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err)

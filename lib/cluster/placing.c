@@ -28,6 +28,7 @@ int tsm_node_choose_owners(struct tsm_data_node *n, struct tsm_map_edit *e, stru
         return rc;
     const struct tsm_database *db = tsm_meta_database(m, e->database);
     bool *down = tsm_arena_calloc(a, m->map.ngroups + 1);
+    rc = tsm_placements_check_room(m, &e->measurements, err);
     for (size_t i = 0; i < m->map.ngroups && rc == TSM_OK; i++) {
         const struct tsm_group_entry *g = &m->map.groups[i];
         int64_t time = tsm_watch_group(n->watch, g->number).down;

@@ -136,7 +136,8 @@ struct tsm_placement_index {
     size_t appended;    /* so many at the end are not sorted */
     atomic_uint *cells; /* a hash table of their positions, from 1 */
     size_t ncells;
-    size_t closed, split; /* placements */
+    size_t closed, split, moving; /* placements */
+    size_t bytes;                 /* of them in meta.db, about */
     struct tsm_placement_tally {
         uint64_t group;
         size_t measurements;

@@ -9,6 +9,8 @@
 #include "meta/meta_rules.h"
 #include "base/banned.h"
 
+enum { FRAME_BYTES = 7 }; /* tags and lengths of an encoded placement */
+
 /* ---- finding --------------------------------------------------------------------------------- */
 
 static const struct tsm_placement *find_appended(const struct tsm_database *db, struct tsm_str name)
@@ -66,6 +68,22 @@ bool tsm_placements_are_many(const struct tsm_meta *m)
     return n >= TSM_PLACEMENTS_MANY;
 }
 
+int tsm_placements_check_room(const struct tsm_meta *m, const struct tsm_texts *more,
+                              struct tsm_err *err)
+{
+    enum { MOST_MB = 48 }; /* a meta.db of more than 64 MiB is not read */
+    size_t bytes = 0;
+    for (size_t i = 0; i < m->ndatabases; i++)
+        bytes += m->databases[i].placed.bytes;
+    for (size_t i = 0; i < more->n; i++)
+        bytes += more->items[i].n + FRAME_BYTES;
+    if (bytes > (size_t)MOST_MB << 20)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "the map is full: the names of all measurements may take %d MiB",
+                           MOST_MB);
+    return TSM_OK;
+}
+
 static struct tsm_placement_tally *find_tally(const struct tsm_placement_index *x, uint64_t group)
 {
     for (size_t i = 0; i < x->ntallies; i++)
@@ -100,6 +118,8 @@ static void count(struct tsm_arena *a, struct tsm_placement_index *x, const stru
 {
     uint64_t counted = 0;
     x->closed += p->closed != 0;
+    x->moving += p->move || p->transit.to;
+    x->bytes += p->measurement.n + p->tag.n + 2 * p->slots.n + FRAME_BYTES;
     x->split += p->tag.n != 0;
     for (size_t i = 0; i < p->slots.n && p->measurement.n; i++) {
         uint64_t group = p->slots.items[i];
@@ -120,7 +140,8 @@ void tsm_placements_tally(struct tsm_meta *m)
 {
     for (size_t i = 0; i < m->ndatabases; i++) {
         struct tsm_database *db = &m->databases[i];
-        db->placed.ntallies = db->placed.closed = db->placed.split = 0;
+        db->placed.ntallies = db->placed.closed = db->placed.split = db->placed.moving = 0;
+        db->placed.bytes = 0;
         for (size_t k = 0; k < db->nplacements; k++)
             count(&m->arena, &db->placed, &db->placements[k]);
     }

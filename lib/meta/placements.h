@@ -14,6 +14,9 @@
 /* A smaller map is copied, saved and sent as a whole. */
 enum { TSM_PLACEMENTS_MANY = 1024 };
 bool tsm_placements_are_many(const struct tsm_meta *m);
+/* TSM_EQUERY: meta.db would become too large with these measurements. */
+int tsm_placements_check_room(const struct tsm_meta *m, const struct tsm_texts *more,
+                              struct tsm_err *err);
 
 /* How many measurements a group has, whole or in part. */
 size_t tsm_placements_count(const struct tsm_database *db, uint64_t group);

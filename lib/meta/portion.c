@@ -108,7 +108,7 @@ bool tsm_portion_unpack(struct tsm_unpacker *u, struct tsm_portion *p)
 void tsm_portion_pack_copies(struct tsm_buf *out, const struct tsm_meta *m,
                              const struct tsm_database *db, uint64_t group)
 {
-    for (size_t i = 0; i < db->nplacements; i++) {
+    for (size_t i = 0; i < db->nplacements && db->placed.moving; i++) {
         const struct tsm_placement *p = &db->placements[i];
         if (p->transit.copy_group != group || !p->transit.copy_slots)
             continue;

@@ -76,7 +76,7 @@ split() {
         = '[[2,64,true]]' ]
 }
 
-@test "a large map grows by its new placements alone, and keeps them through a kill" {
+@test "a large map has its new placements at every node, and after a kill" {
     two_groups
     wait_until put 204 2 '' "$(seq -f 'a%.0f v=1 1' 2000)"
     for i in 1 2 3 4 5 6; do

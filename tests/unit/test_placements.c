@@ -131,12 +131,32 @@ static void only_new_placements_are_sent(void **state)
     tsm_meta_release(&new);
 }
 
+static void a_full_map_can_still_be_read(void **state)
+{
+    static char text[60000];
+    struct tsm_str name = tsm_str(text, sizeof text);
+    struct tsm_meta m;
+    struct tsm_buf file = {0};
+    (void)state;
+    make(&m);
+    for (unsigned i = 0;
+         i < 1200 && !tsm_placements_check_room(&m, &(struct tsm_texts){&name, 1, 1}, NULL); i++) {
+        snprintf(text, sizeof text, "%u", i);
+        tsm_placements_add(&m, m.databases, name, 1);
+    }
+    tsm_meta_encode(&m, &file);
+    assert_in_range(file.len, 47 << 20, 49 << 20);
+    tsm_buf_release(&file);
+    tsm_meta_release(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_group_that_is_down_is_a_last_resort),
         cmocka_unit_test(a_copy_shares_the_table_and_sees_nothing_later),
         cmocka_unit_test(only_new_placements_are_sent),
+        cmocka_unit_test(a_full_map_can_still_be_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

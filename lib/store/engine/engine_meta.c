@@ -131,20 +131,32 @@ static int save(struct tsm_engine *e, struct tsm_meta *m, struct tsm_err *err)
     return rc;
 }
 
+/* Copies meta.db, if wanted. The caller holds meta_mutex, which is released as early as
+ * possible. */
+static int copy_and_unlock(struct tsm_engine *e, bool wanted, struct tsm_meta *m,
+                           struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    int rc = TSM_OK;
+    if (wanted && e->meta.shared)
+        rc = tsm_meta_copy(&e->meta, m, err);
+    else if (wanted)
+        tsm_meta_encode(&e->meta, &bytes);
+    pthread_mutex_unlock(&e->meta_mutex);
+    if (bytes.len)
+        rc = tsm_meta_decode(bytes.data, bytes.len, m, err);
+    tsm_buf_release(&bytes);
+    return rc;
+}
+
 /* Copies meta.db for saving, if it has changed since it was saved last. */
 static int copy_changed(struct tsm_engine *e, struct tsm_meta *m, bool *changed,
                         struct tsm_err *err)
 {
-    struct tsm_buf bytes = {0};
     pthread_mutex_lock(&e->meta_mutex);
     *changed = e->meta_changed;
-    if (*changed)
-        tsm_meta_encode(&e->meta, &bytes);
     e->meta_changed = false;
-    pthread_mutex_unlock(&e->meta_mutex);
-    int rc = *changed ? tsm_meta_decode(bytes.data, bytes.len, m, err) : TSM_OK;
-    tsm_buf_release(&bytes);
-    return rc;
+    return copy_and_unlock(e, *changed, m, err);
 }
 
 int tsm_engine_save_meta(struct tsm_engine *e, struct tsm_err *err)
@@ -172,24 +184,12 @@ int tsm_engine_save_meta(struct tsm_engine *e, struct tsm_err *err)
  * thread copies, and the others who ask wait for it. Writers do not wait. */
 static int renew_copy(struct tsm_engine *e, struct tsm_err *err)
 {
-    struct tsm_buf bytes = {0};
     struct tsm_meta m;
     pthread_mutex_lock(&e->meta_mutex);
     uint64_t version = e->meta_version;
     bool current = e->meta_copy && e->meta_copied == version;
-    bool shared = e->meta.shared;
-    int rc = TSM_OK;
-    if (!current && shared)
-        rc = tsm_meta_copy(&e->meta, &m, err);
-    else if (!current)
-        tsm_meta_encode(&e->meta, &bytes);
-    pthread_mutex_unlock(&e->meta_mutex);
-    if (current)
-        return TSM_OK;
-    if (!shared)
-        rc = tsm_meta_decode(bytes.data, bytes.len, &m, err);
-    tsm_buf_release(&bytes);
-    if (rc != TSM_OK)
+    int rc = copy_and_unlock(e, !current, &m, err);
+    if (current || rc != TSM_OK)
         return rc;
     tsm_meta_unref(e->meta_copy);
     e->meta_copy = tsm_meta_share(&m);
