@@ -352,7 +352,7 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
     if (rc == TSM_OK && opt->map)
         rc = tsm_follower_open(n, opt, &n->follower, err);
     if (rc == TSM_OK && opt->map)
-        rc = tsm_node_routing_open(n, err);
+        rc = tsm_node_routing_open(n, opt->url, err);
     if (rc == TSM_OK && n->continuous_interval > 0)
         rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && opt->stores.timeout)

@@ -9,10 +9,12 @@
 #include "proxy/groups.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"
+#include "proxy/watch.h"
 #include "base/banned.h"
 
 struct tsm_node_routing {
     struct tsm_proxy *proxy;
+    char *url;                  /* of this node */
     struct tsm_service group;   /* the node's service without routing */
     struct tsm_backend local;   /* reads and deletes in the group; what it writes is routed */
     struct tsm_backend cluster; /* deletes are routed, too */
@@ -190,6 +192,19 @@ static int backend_change(void *node, const struct tsm_change *c, struct tsm_err
     return tsm_proxy_groups_change(groups_of(n), c, err);
 }
 
+static void learn_if_able(void *node)
+{
+    struct tsm_data_node *n = node;
+    const struct tsm_meta *m;
+    struct tsm_err err;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return;
+    const struct tsm_group_entry *first = tsm_group_by_id(&m->map, m->map.keeper);
+    if (!tsm_watch_group(n->watch, first ? first->number : 0).down)
+        (void)tsm_follower_catch_up(n->follower, &err); /* or the copy answers */
+    tsm_meta_unref(m);
+}
+
 /* Whether the node is so new that it has neither a map nor any data. */
 static bool knows_nothing(const struct tsm_data_node *n)
 {
@@ -205,7 +220,7 @@ static struct tsm_query_scope *begin_query(void *node, struct tsm_str database,
 {
     struct tsm_data_node *n = node;
     if (database.n && knows_nothing(n))
-        (void)tsm_follower_catch_up(n->follower, NULL); /* or the database is not found */
+        learn_if_able(n);
     struct tsm_query_scope *scope = routes(n)
                                         ? tsm_proxy_groups_query(groups_of(n), database, control)
                                         : NULL;
@@ -222,12 +237,14 @@ static void end_query(void *node, struct tsm_query_scope *scope)
 
 /* ---- opening and closing --------------------------------------------------------------------- */
 
-int tsm_node_routing_open(struct tsm_data_node *n, struct tsm_err *err)
+int tsm_node_routing_open(struct tsm_data_node *n, const char *url, struct tsm_err *err)
 {
     struct tsm_node_routing *r = n->routing = tsm_calloc(1, sizeof *r);
+    r->url = tsm_strdup(url);
     const struct tsm_proxy_options o = {
         .fs = n->fs,
         .node = &r->group,
+        .node_url = r->url,
         .cluster = tsm_follower_first(n->follower),
         .client = tsm_node_client(n),
         .pending = n->pending_max,
@@ -245,18 +262,16 @@ int tsm_node_routing_open(struct tsm_data_node *n, struct tsm_err *err)
     n->service.write = service_write;
     n->service.begin_query = begin_query;
     n->service.end_query = end_query;
+    n->service.learn_if_able = learn_if_able;
     return tsm_proxy_open(&o, &r->proxy, err);
 }
 
 void tsm_node_routing_close(struct tsm_data_node *n)
 {
-    if (n->routing)
-        tsm_proxy_close(n->routing->proxy);
+    if (!n->routing)
+        return;
+    tsm_proxy_close(n->routing->proxy);
+    tsm_free(n->routing->url);
     tsm_free(n->routing);
     n->routing = NULL;
-}
-
-struct tsm_proxy *tsm_node_proxy(const struct tsm_data_node *n)
-{
-    return n->routing ? n->routing->proxy : NULL;
 }

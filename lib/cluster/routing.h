@@ -10,14 +10,11 @@
 #include "cluster/data_node.h"
 
 struct tsm_node_routing;
-struct tsm_proxy;
 
 /* For a node with a follower. From now on n->service routes; n->backend stays that of the group.
  * n->routing is for tsm_node_routing_close() in any case. */
-int tsm_node_routing_open(struct tsm_data_node *n, struct tsm_err *err);
+int tsm_node_routing_open(struct tsm_data_node *n, const char *url, struct tsm_err *err);
 /* No request may be under way. */
 void tsm_node_routing_close(struct tsm_data_node *n);
-/* NULL: the node is not part of a cluster. */
-struct tsm_proxy *tsm_node_proxy(const struct tsm_data_node *n);
 
 #endif

@@ -97,6 +97,8 @@ static int follow_group(struct tsm_proxy_groups *g, const struct tsm_group_entry
                         const struct tsm_group_map *map, struct tsm_err *err)
 {
     struct tsm_buf urls = {0};
+    if (g->opt->node_url && tsm_group_has_url(entry, tsm_str_of(g->opt->node_url)))
+        tsm_buf_printf(&urls, "%s,", g->opt->node_url);
     for (size_t i = 0; i < entry->nmembers; i++) {
         tsm_buf_str(&urls, entry->members[i].url);
         tsm_buf_byte(&urls, ',');
@@ -154,8 +156,18 @@ bool tsm_proxy_groups_exist(struct tsm_proxy_groups *g)
     return exist;
 }
 
+/* Health and the spools must not wait for a client. A failure shows with the next request. */
+static void open_lanes(struct tsm_proxy_groups *g)
+{
+    const struct tsm_meta *m;
+    struct tsm_err err;
+    if (g && !g->opt->node && get_map(g, &m, &err) == TSM_OK)
+        tsm_meta_unref(m);
+}
+
 size_t tsm_proxy_groups_lanes(struct tsm_proxy_groups *g, const struct tsm_lane **lanes)
 {
+    open_lanes(g);
     size_t n = g ? atomic_load(&g->n) : 0;
     for (size_t i = 0; i < n; i++)
         lanes[i] = &g->all[i]->lane;
@@ -580,7 +592,10 @@ int tsm_proxy_groups_open(const struct tsm_proxy_options *opt, const atomic_bool
     g->first = first;
     g->catalog = catalog;
     pthread_mutex_init(&g->mutex, NULL);
-    return tsm_placer_open(first->target, catalog, &g->placer, err);
+    int rc = tsm_placer_open(first->target, catalog, &g->placer, err);
+    if (rc == TSM_OK)
+        open_lanes(g);
+    return rc;
 }
 
 void tsm_proxy_groups_close(struct tsm_proxy_groups *g)

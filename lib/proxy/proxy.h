@@ -29,6 +29,7 @@ struct tsm_proxy_options {
     /* The node that this proxy is part of, or NULL. It has the catalog. What its clients ask of a
  * write, such as an id, is handed on. */
     const struct tsm_service *node;
+    const char *node_url; /* it is asked before the other members of its group; or NULL */
     /* One of them is given: members of the first group, or servers that each have everything. URLs
      * or HOST:PORT, separated by commas. */
     const char *cluster, *backends;

@@ -173,6 +173,8 @@ figure() {
     put 204 1 '' 'a v=1 1' 'b v=1 1' 'late v=1 1'
     stop 0 KILL
     serve 2 tsm-proxy --cluster "$(at 0)"
+    misses_first() { gives 200 2 health && grep -q 'group 1' body; }
+    wait_until misses_first
     wait_until is 2 'SELECT v FROM late' 1
     for n in 1 2; do
         gives 200 $n health

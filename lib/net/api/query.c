@@ -421,10 +421,10 @@ static void look_at_catalog(const struct tsm_query_request *q)
                              st->kind == TSM_STATEMENT_EXPLAIN || tsm_show_reads_shards(st->kind) ||
                              tsm_statement_deletes(st);
     }
-    if (s->learn && !call->control.operation && !tsm_call_was_routed(q->r) &&
-        !tsm_call_wants_local(q->r) && !call->only_points &&
+    if (s->learn_if_able && !call->control.operation && !tsm_call_was_routed(q->r) &&
+        !tsm_call_wants_local(q->r) &&
         tsm_str_eq(tsm_request_value(q->r, TSM_STR("consistency")), TSM_STR("strong")))
-        (void)s->learn(s->ctx, NULL);
+        s->learn_if_able(s->ctx);
 }
 
 /* Reads and parses the query. False: an answer has been set. When the query cannot run, q->code

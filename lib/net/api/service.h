@@ -117,6 +117,8 @@ struct tsm_service {
     /* In a cluster of several groups: waits until this one knows the databases and users that were
      * made before. NULL: there is one group. */
     int (*learn)(void *ctx, struct tsm_err *err);
+    /* The same, unless the first group is down. May be NULL. */
+    void (*learn_if_able)(void *ctx);
     /* Of the users in the backend: net/api/freshness.h. NULL: they are no copy. */
     const struct tsm_freshness *freshness;
     /* Subscriptions: gets the points of a write that was stored, as line protocol with times in
