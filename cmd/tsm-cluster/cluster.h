@@ -48,6 +48,7 @@ int tsm_cluster_measurements(struct tsm_cluster *c, int *status, struct tsm_err 
 int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_move(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_drain(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_strays(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err);
 
 /* ---- for cluster_*.c; c is a struct tsm_cluster, also in the callbacks of a move ---- */

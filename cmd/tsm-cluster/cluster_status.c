@@ -88,6 +88,17 @@ static void print_stores(const json_t *status)
                (double)json_integer_value(json_object_get(status, "missing_bytes")) / 1e6);
 }
 
+static void print_strays(const json_t *strays)
+{
+    for (size_t i = 0; i < json_array_size(strays); i++) {
+        const json_t *s = json_array_get(strays, i);
+        printf("group %lld holds points of %lld measurements that it does not own: "
+               "see tsm-cluster strays\n",
+               (long long)json_integer_value(json_object_get(s, "group")),
+               (long long)json_integer_value(json_object_get(s, "measurements")));
+    }
+}
+
 static void print_table(const json_t *status)
 {
     enum { COLUMNS = 8 };
@@ -114,6 +125,7 @@ static void print_table(const json_t *status)
     }
     print_cells(cells, n + 1, COLUMNS);
     print_stores(status);
+    print_strays(json_object_get(status, "strays"));
     if (json_object_get(status, "trouble"))
         printf("trouble: %s\n", tsm_cluster_text(status, "trouble"));
     printf("the group is %s: %s\n", tsm_cluster_text(status, "group"),

@@ -72,6 +72,8 @@ static const struct tsm_program program = {
                "move DB.MEASUREMENT GROUP --parts N\n"
                "                 N of its 64 parts, when it is split\n"
                "drain GROUP      move everything to other groups, so that it can be removed\n"
+               "strays [list|export|merge|discard [DB.MEASUREMENT]]\n"
+               "                 points that a group holds, but does not own\n"
                "forget GROUP [HEIR]\n"
                "                 the group is gone for good; HEIR has its data, out of a backup\n"
                "credentials      the nodes and proxies that are enrolled\n"
@@ -120,6 +122,7 @@ static const struct command {
     {"credentials", 0, 0, tsm_cluster_credentials},
     {"revoke", 1, 0, tsm_cluster_revoke},
     {"store", 2, 0, tsm_cluster_store},
+    {"strays", 0, 2, tsm_cluster_strays},
     {"forget", 1, 2, tsm_cluster_forget},
 };
 

@@ -21,6 +21,7 @@
 #include "cluster/routing.h"
 #include "cluster/scrub.h"
 #include "cluster/stores.h"
+#include "cluster/strays.h"
 #include "cluster/tap.h"
 #include "cluster/type_answers.h"
 #include "cluster/type_guard.h"
@@ -353,6 +354,8 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
         rc = tsm_follower_open(n, opt, &n->follower, err);
     if (rc == TSM_OK && opt->map)
         rc = tsm_node_routing_open(n, opt->url, err);
+    if (rc == TSM_OK && opt->map)
+        rc = tsm_job_start(&n->strays_thread, tsm_node_strays_main, n, err);
     if (rc == TSM_OK && n->continuous_interval > 0)
         rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && opt->stores.timeout)
@@ -371,6 +374,7 @@ static void stop_keeping(struct tsm_data_node *n)
     tsm_job_stop(&n->keeper_thread);
     tsm_job_stop(&n->continuous_thread);
     tsm_job_stop(&n->scrub_thread);
+    tsm_job_stop(&n->strays_thread);
     tsm_node_routing_close(n);
     tsm_follower_close(n->follower);
     n->follower = NULL;

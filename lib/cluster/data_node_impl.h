@@ -196,7 +196,8 @@ struct tsm_data_node {
     atomic_llong dirty_since;  /* monotonic: the oldest point that may not be in a file; 0: none */
     struct tsm_snapshot known; /* the last one, for its digests; of the snapshots' thread */
 
-    struct tsm_job keeper_thread, continuous_thread, scrub_thread;
+    struct tsm_job keeper_thread, continuous_thread, scrub_thread, strays_thread;
+    atomic_ullong strays; /* measurements that have some (cluster/strays.h), as of late */
     struct tsm_query_control continuous; /* of the continuous query that runs */
     bool clock_told;                     /* that it is ahead; of the keeper */
 };

@@ -200,7 +200,7 @@ static void learn_if_able(void *node)
     if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
         return;
     const struct tsm_group_entry *first = tsm_group_by_id(&m->map, m->map.keeper);
-    if (!tsm_watch_group(n->watch, first ? first->number : 0).down)
+    if (!tsm_watch_group(n->watch, first ? first->number : 0).stalls)
         (void)tsm_follower_catch_up(n->follower, &err); /* or the copy answers */
     tsm_meta_unref(m);
 }

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/job.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "meta/meta_db.h"
 #include "base/banned.h"
@@ -16,6 +17,7 @@ struct group {
     uint64_t number;    /* 0: the first group */
     int64_t down_since; /* monotonic; 0: it is well */
     bool stalls;
+    uint64_t strays;
     char why[256];
     struct tsm_target *target;
 };
@@ -75,9 +77,12 @@ static int aim(const struct tsm_watch_options *o, const struct tsm_group_map *ma
 }
 
 static int ask(const struct tsm_watch *w, const struct tsm_group_map *map, struct group *g,
-               struct tsm_err *err)
+               struct tsm_buf *answer, struct tsm_err *err)
 {
-    const struct tsm_client_request r = {.path = "/cluster/status?ready=true", .get = true};
+    const struct tsm_client_request r = {.path = "/cluster/status?ready=true",
+                                         .get = true,
+                                         .take = tsm_client_collect,
+                                         .ctx = answer};
     struct tsm_target_answer a = {0};
     int rc = g->target ? TSM_OK : aim(&w->opt, map, g, err);
     if (rc == TSM_OK)
@@ -96,12 +101,16 @@ static void look(struct tsm_watch *w, const struct tsm_group_map *map, struct gr
 {
     struct tsm_err err = {0};
     int64_t began = tsm_monotonic();
-    int rc = ask(w, map, g, &err);
+    struct tsm_buf answer = {0};
+    int rc = ask(w, map, g, &answer, &err);
     pthread_mutex_lock(&w->mutex);
     if (rc == TSM_OK)
         g->down_since = 0;
     else if (!g->down_since)
         g->down_since = tsm_monotonic();
+    if (rc == TSM_OK && !tsm_parse_uint(tsm_buf_view(&answer), &g->strays))
+        g->strays = 0;
+    tsm_buf_release(&answer);
     g->stalls = tsm_monotonic() - began > TIMEOUT / 2;
     snprintf(g->why, sizeof g->why, "%.255s", err.msg);
     pthread_mutex_unlock(&w->mutex);
@@ -130,7 +139,8 @@ struct tsm_watched tsm_watch_group(struct tsm_watch *w, uint64_t number)
     pthread_mutex_lock(&w->mutex);
     const struct group *g = find(w, number);
     if (g && g->down_since)
-        state = (struct tsm_watched){tsm_monotonic() - g->down_since + 1, g->stalls};
+        state = (struct tsm_watched){tsm_monotonic() - g->down_since + 1, g->stalls, 0};
+    state.strays = g ? g->strays : 0;
     pthread_mutex_unlock(&w->mutex);
     return state;
 }

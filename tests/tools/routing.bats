@@ -227,3 +227,48 @@ make_strays() {
     done
     own_is 0 'SELECT count(v) FROM s' 20
 }
+
+@test "strays are reported, exported, and merged without replacing a value" {
+    make_strays
+    reported() { tsm-cluster -H "$(at "$1")" status | grep 'group 1 holds points of 2 measurements'; }
+    wait_until reported 0
+    wait_until reported 1
+    cluster strays | grep -x 'group 1 holds 3 values of x.b'
+    cluster strays export x.b >b.lp
+    [ "$(grep -v '^#' b.lp)" = $'b v=5 1000000000\nb v=6 2000000000\nb,v=tag v="a b" 1000000000000000' ]
+    tsm-ingest -q -d copy b.lp
+    tsm-query -d copy -b x -f csv 'SELECT sum(v) FROM b' | grep ',11$'
+    cluster -n strays discard
+    run -2 cluster strays drop
+    cluster strays merge | tee said
+    grep -x 'merged x.b of group 1: 2 of 3 values were new' said
+    is 2 'SELECT v::float FROM b' '1 6'
+    is 2 "SELECT v::string FROM b WHERE v::tag = 'tag'" 'a b'
+    is 2 'SELECT count(v) FROM s; SELECT w FROM s' '20 9'
+    [ "$(cluster strays)" = 'there are no strays' ]
+    cleared() { ! reported 1; }
+    wait_until cleared
+}
+
+@test "strays of another type stay until they are discarded, and many are merged page by page" {
+    begin
+    seq 1 2 20000 | awk '{print "s,h=" $1, "v=1,w=1 1"}' >odd
+    gives 204 2 'write?db=x' --data-binary @odd
+    put 204 2 '' 'b v=1 1'
+    db='x&local=true' must 1 'SELECT count(v) FROM s'
+    local kept
+    kept=$(values)
+    stop 0
+    { echo 'b v="text" 2' && seq 20000 | awk '{print "s,h=" $1, "v=0,w=0 1"}'; } | tsm-ingest -q -d dir0 -b x
+    node 0 --map "$(at 0)"
+    wait_until cluster strays
+    run ! cluster strays merge
+    [[ $output == *'x.b: merge into group 2: field type conflict'* ]]
+    is 2 'SELECT count(w) FROM s; SELECT sum(w) FROM s' "20000 $kept"
+    [ "$(cluster -f json strays)" = '{"group":1,"database":"x","measurement":"b","values":1}' ]
+    cluster strays discard x.b
+    own_is 0 'SHOW MEASUREMENTS' s
+    is 2 'SELECT v FROM b' 1
+    stop 1
+    run -75 cluster strays
+}

@@ -96,6 +96,7 @@ static void give_status(struct tsm_request *r)
             tsm_buf_byte(&r->text, ',');
         put_member(&r->text, &members[i], trouble_of(&members[i], count, voters), last);
     }
+    tsm_cluster_put_strays(n, st.cluster, &stores);
     if (trouble.msg[0]) {
         tsm_buf_puts(&stores, ",\"trouble\":");
         tsm_json_string(&stores, tsm_str_of(trouble.msg));
@@ -104,13 +105,21 @@ static void give_status(struct tsm_request *r)
     tsm_buf_release(&stores);
 }
 
+static void give_ready(struct tsm_request *r)
+{
+    uint64_t strays = atomic_load(&((struct tsm_data_node *)r->ctx)->strays);
+    tsm_request_status(r, strays ? MHD_HTTP_OK : MHD_HTTP_NO_CONTENT);
+    if (strays)
+        tsm_buf_printf(&r->text, "%" PRIu64, strays);
+}
+
 static void get_status(struct tsm_request *r)
 {
     struct tsm_err err = {0};
     if (!tsm_parameter(&r->url, TSM_STR("ready")).n)
         give_status(r);
     else if (tsm_node_check_ready(r->ctx, &err) == TSM_OK)
-        tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        give_ready(r);
     else
         tsm_request_busy(r, err.msg);
 }
@@ -325,6 +334,7 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/portion-read", CHANGE, tsm_cluster_post_portion_read},
         {"POST", "/cluster/portion-change", CHANGE, tsm_cluster_post_portion_change},
         {"POST", "/cluster/sizes", CHANGE, tsm_cluster_post_sizes},
+        {"POST", "/cluster/strays", CHANGE, tsm_cluster_post_strays},
         {"POST", "/cluster/types", CHANGE, tsm_cluster_post_types},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},
         {"POST", "/cluster/read-object", CHANGE, tsm_cluster_post_read_object},

@@ -1,0 +1,127 @@
+/* cluster/strays.c: asks each shard what its share hides. */
+#include "cluster/strays.h"
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "cluster/data_node_impl.h"
+#include "meta/portion.h"
+#include "store/read/measurement.h"
+#include "base/banned.h"
+
+enum { REST = 50 };            /* times as long as a search took, before the next one */
+#define SELDOM (600 * TSM_SEC) /* without strays, and with the same map */
+
+struct search { /* in one database */
+    struct tsm_data_node *node;
+    struct tsm_share share;
+    uint64_t *slots; /* for each placement */
+};
+
+/* A move below level 3 does not say where its copies are. */
+static uint64_t copies_of(const struct tsm_placement *p, uint64_t group)
+{
+    if (!p->transit.copy_group)
+        return p->move ? UINT64_MAX : 0;
+    return p->transit.copy_group == group ? p->transit.copy_slots : 0;
+}
+
+static int search_shard(struct search *s, struct tsm_str rp, uint64_t id, struct tsm_err *err)
+{
+    const struct tsm_database *db = s->share.db;
+    struct tsm_shard *shard;
+    struct tsm_name_set names = {0};
+    struct tsm_arena a = {0};
+    if (tsm_node_is_closing(s->node))
+        return tsm_err_set(err, TSM_ECLOSING, "shutting down");
+    int rc = tsm_engine_read_series(s->node->engine, db->name, rp, id, NULL, &shard, err);
+    if (rc != TSM_OK)
+        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+    rc = tsm_measurement_names(shard, &a, &names, err);
+    shard->share = s->share;
+    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
+        uint64_t hidden;
+        rc = tsm_measurement_hidden(shard, names.items[i].s, &hidden, err);
+        const struct tsm_placement *p = hidden ? tsm_placement_find(db, names.items[i].s) : NULL;
+        if (p)
+            s->slots[p - db->placements] |= hidden & ~copies_of(p, s->share.group);
+    }
+    tsm_name_set_release(&names);
+    tsm_arena_release(&a);
+    tsm_engine_release_shard(s->node->engine, shard);
+    return rc;
+}
+
+static int search_database(struct search *s, struct tsm_err *err)
+{
+    const struct tsm_database *db = s->share.db;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < db->nrps; i++)
+        for (size_t k = 0; k < db->rps[i].ngroups; k++) {
+            const struct tsm_shard_group *g = &db->rps[i].groups[k];
+            for (size_t j = 0; j < g->nshards && !g->deleted_at && rc == TSM_OK; j++)
+                rc = search_shard(s, db->rps[i].name, g->shards[j], err);
+        }
+    return rc;
+}
+
+static int search(struct tsm_data_node *n, const struct tsm_meta *m, struct tsm_buf *out,
+                  struct tsm_err *err)
+{
+    struct tsm_raft_status st;
+    uint64_t count = 0;
+    int rc = TSM_OK;
+    tsm_raft_status(n->raft, &st);
+    const struct tsm_group_entry *own = tsm_group_by_id(&m->map, st.cluster);
+    if (!own)
+        return tsm_err_set(err, TSM_EBUSY, "the map does not have this group");
+    for (size_t i = 0; m->map.ngroups > 1 && i < m->ndatabases && rc == TSM_OK; i++) {
+        const struct tsm_database *db = &m->databases[i];
+        struct search s = {n, {db, own->number}, tsm_calloc(db->nplacements + 1, sizeof *s.slots)};
+        rc = search_database(&s, err);
+        for (size_t k = 0; k < db->nplacements; k++) {
+            if (!s.slots[k])
+                continue;
+            struct tsm_portion p = tsm_portion_of(m, db, &db->placements[k], s.slots[k]);
+            tsm_portion_pack(out, &p);
+            count++;
+        }
+        tsm_free(s.slots);
+    }
+    if (rc == TSM_OK)
+        atomic_store(&n->strays, count);
+    return rc;
+}
+
+int tsm_node_find_strays(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK)
+        rc = search(n, m, out, err);
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* A search that fails is repeated. Its cause shows in queries, and in `tsm-cluster strays`. */
+void *tsm_node_strays_main(void *node)
+{
+    struct tsm_data_node *n = node;
+    struct tsm_map_version clean = {0};
+    for (int64_t took = 0, until = 0; tsm_job_wait(&n->strays_thread, TSM_SEC + REST * took);) {
+        const struct tsm_meta *m;
+        struct tsm_buf list = {0};
+        struct tsm_err err;
+        int64_t began = tsm_monotonic();
+        if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+            continue;
+        if (began > until || atomic_load(&n->strays) || clean.epoch != m->map.epoch ||
+            clean.version != m->map.version) {
+            clean = (struct tsm_map_version){true, m->map.epoch, m->map.version};
+            until = search(n, m, &list, &err) == TSM_OK ? began + SELDOM : 0;
+        }
+        took = tsm_monotonic() - began;
+        tsm_buf_release(&list);
+        tsm_meta_unref(m);
+    }
+    return NULL;
+}
