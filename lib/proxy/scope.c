@@ -532,10 +532,12 @@ static bool is_closed(const struct tsm_database *db)
 }
 
 static int delete_in(const struct tsm_meta *meta, const struct tsm_database *db,
-                     const struct tsm_scope_group *g, struct tsm_change c, struct tsm_err *err)
+                     const struct tsm_scope_group *g, const struct tsm_statement *st,
+                     struct tsm_change c, struct tsm_err *err)
 {
     struct tsm_buf copies = {0};
-    tsm_portion_pack_copies(&copies, meta, db, g->number);
+    if (st->kind != TSM_STATEMENT_DROP_MEASUREMENT) /* its copies would keep the old field types */
+        tsm_portion_pack_copies(&copies, meta, db, g->number);
     c.spared = tsm_buf_view(&copies);
     int rc = tsm_scope_change(g->target, &meta->map, &c, err);
     tsm_buf_release(&copies);
@@ -555,6 +557,6 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
     int rc = tsm_change_check_groups(c, &meta->map, 0, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         if (may_lose(db, st, groups[i].number))
-            rc = delete_in(meta, db, &groups[i], *c, err);
+            rc = delete_in(meta, db, &groups[i], st, *c, err);
     return rc;
 }

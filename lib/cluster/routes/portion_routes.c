@@ -190,8 +190,13 @@ static int check_drop(struct tsm_data_node *n, const struct tsm_meta *m,
     return TSM_OK;
 }
 
-static int check_import(struct tsm_data_node *n, struct tsm_err *err)
+static int check_import(struct tsm_data_node *n, const struct tsm_meta *m,
+                        const struct tsm_portion *p, struct tsm_err *err)
 {
+    const struct tsm_placement *place = tsm_placement_find(tsm_meta_database(m, p->database),
+                                                           p->measurement);
+    if (!p->tap && place && place->closed) /* the move may have taken its tap for the last time */
+        return tsm_err_set(err, TSM_EBUSY, "the measurement is moving to another group");
     int rc = tsm_engine_trouble(n->engine, err);
     return rc == TSM_OK ? tsm_node_check_room(n, err) : rc;
 }
@@ -228,7 +233,7 @@ static int propose(struct tsm_request *r, struct tsm_err *err)
     tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &c.id);
     int rc = enter(n, &p, c.records, &m, err);
     if (rc == TSM_OK)
-        rc = c.records.n ? check_import(n, err) : check_drop(n, m, &p, c.text, err);
+        rc = c.records.n ? check_import(n, m, &p, err) : check_drop(n, m, &p, c.text, err);
     tsm_meta_unref(m);
     if (rc == TSM_OK)
         rc = tsm_node_propose_change(n, &c, err);
