@@ -3,7 +3,7 @@
 
 Called by run.sh. Starts the cluster of runs.py. Each client writes a point after the other, and tries again what was refused: the
 longest time until a point is stored is the pause. Then all points have to be there, once. Environment: BUILD; DEVICES, ROWS (per
-device). Exit status 1: points are lost or doubled.
+device); BESIDE: a folder of other programs, which make the same move first. Exit status 1: points are lost or doubled.
 """
 
 import os
@@ -17,12 +17,15 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
-from results import BENCH, DEVICES, ROWS, WORK, Results, seconds  # noqa: E402
+from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, seconds  # noqa: E402
 from measure import run  # noqa: E402
-from runs import Cluster, Wrong, finish_load, load, tool  # noqa: E402
+from runs import Cluster, Wrong, finish_load, load  # noqa: E402
 
 CLIENTS = 8
 READERS = 2
+ROW_NAMES = ["time", "longest time until a point was stored (before the move)",
+             "points that came meanwhile; requests that were refused",
+             "counts meanwhile, all of them right; the slowest"]
 
 
 class Client(threading.Thread):
@@ -60,10 +63,11 @@ def count(cluster, field):
     return cluster.ask("SELECT count(%s) FROM devices" % field, "one")["series"][0]["values"][0][1]
 
 
-def measure(cluster, results, wrong, path):
+def measure(cluster, wrong, path):
+    """The time of the move, and a cell for each of ROW_NAMES."""
     cluster.ask("CREATE DATABASE one")
-    old, new = [line.split()[0] for line in tool("tsm-cluster", "-H", cluster.url(1), "groups")[1].splitlines()[1:]]
-    tool("tsm-cluster", "-H", cluster.url(1), "place", "one.devices", old)
+    old, new = [line.split()[0] for line in cluster.tool("tsm-cluster", "-H", cluster.url(1), "groups")[1].splitlines()[1:]]
+    cluster.tool("tsm-cluster", "-H", cluster.url(1), "place", "one.devices", old)
     finish_load(load(cluster, "one", path))
     clients = [Client(cluster, i) for i in range(CLIENTS)]
     readers = [Reader(cluster, i) for i in range(READERS)]
@@ -72,7 +76,7 @@ def measure(cluster, results, wrong, path):
     time.sleep(3)
     before = max(c.longest for c in clients)
     start = time.monotonic()
-    status, _, error = tool("tsm-cluster", "-H", cluster.url(1), "move", "one.devices", new)
+    status, _, error = cluster.tool("tsm-cluster", "-H", cluster.url(1), "move", "one.devices", new)
     took = time.monotonic() - start
     time.sleep(1)
     for c in clients + readers:
@@ -86,29 +90,47 @@ def measure(cluster, results, wrong, path):
         wrong.append("%s rows are there, not %s" % (found, (DEVICES * ROWS, stored)))
     if any(r.refused for r in readers):
         wrong.append("some counts were wrong meanwhile")
-    results.table("A measurement with %d rows moves to another group, while %d clients write to it" % (DEVICES * ROWS, CLIENTS), ["", ""])
-    results.row("time", [seconds(took)])
-    results.row("longest time until a point was stored (before the move)",
-                ["%s (%s)" % (seconds(max(c.longest for c in clients)), seconds(before))])
-    results.row("points that came meanwhile; requests that were refused", ["%d; %d" % (stored, sum(c.refused for c in clients))])
-    results.row("counts meanwhile, all of them right; the slowest",
-                ["%d; %s" % (sum(r.stored for r in readers), seconds(max(r.longest for r in readers)))])
+    return took, [seconds(took),
+                  "%s (%s)" % (seconds(max(c.longest for c in clients)), seconds(before)),
+                  "%d; %d" % (stored, sum(c.refused for c in clients)),
+                  "%d; %s" % (sum(r.stored for r in readers), seconds(max(r.longest for r in readers)))]
+
+
+def measure_programs(name, programs, wrong, path):
+    cluster = Cluster(os.path.join(WORK, name), "10s", programs)
+    try:
+        cluster.wait()
+        return measure(cluster, wrong, path)
+    finally:
+        cluster.end()
+
+
+def report(results, sides):
+    results.table("A measurement with %d rows moves to another group, while %d clients write to it"
+                  % (DEVICES * ROWS, CLIENTS), ["", *sides])
+    for i, name in enumerate(ROW_NAMES):
+        results.row(name, [cells[i] for _, cells in sides.values()])
+    if "beside" in sides:
+        results.row("times as fast", ["1", "%.1f" % (sides["beside"][0] / sides["tsmkit"][0])])
 
 
 def main():
     start, results, wrong = time.monotonic(), Results(), []
+    programs = {"tsmkit": BUILD}
+    if os.environ.get("BESIDE"):
+        programs = {"beside": os.path.abspath(os.environ["BESIDE"]), **programs}
+        if not os.path.exists(programs["beside"] + "/tsm-raftd"):
+            sys.exit("there is no tsm-raftd in " + programs["beside"])
     shutil.rmtree(WORK, ignore_errors=True)
     os.makedirs(WORK)
     path = os.path.join(WORK, "move.lp")
     run([os.path.join(BENCH, "generate"), "--order", "time", "--devices", str(DEVICES), "--rows", str(ROWS)], out_path=path)
-    cluster = Cluster(os.path.join(WORK, "cluster"), "10s")
     try:
-        cluster.wait()
-        measure(cluster, results, wrong, path)
+        report(results, {name: measure_programs(name, folder, wrong, path)
+                         for name, folder in programs.items()})
     except Wrong as e:
         wrong.append(str(e))
     finally:
-        cluster.end()
         if not os.environ.get("KEEP"):
             shutil.rmtree(WORK, ignore_errors=True)
     return results.finish("move", wrong, time.monotonic() - start)

@@ -6,7 +6,7 @@
 #   daemon   tsm-raftd over HTTP
 #   group    three tsm-raftd as one group
 #   proxy    what tsm-proxy costs
-#   move     a measurement moves to another group
+#   move     a measurement moves to another group; BESIDE=FOLDER compares with the programs there
 #   evict    old files in a bucket
 #   far      queries on a bucket that takes 40 ms for each request
 #   years    daily values over five years: memory and time beside influxd
