@@ -11,6 +11,8 @@
 #include "tsm-cluster/cluster.h"
 #include "meta/meta_db.h"
 #include "meta/placements.h"
+#include "cli/server.h"
+#include "net/client/target.h"
 #include "base/banned.h"
 
 #define MAP_TIMEOUT (20 * TSM_SEC)
@@ -165,15 +167,22 @@ static int need_group(const struct tsm_meta *m, const char *number,
     return *g ? TSM_OK : tsm_err_set(err, TSM_ENOTFOUND, "there is no group '%s'", number);
 }
 
-static bool answers(const struct tsm_cluster *c, struct tsm_str url)
+static bool answers(const struct tsm_cluster *c, const struct tsm_group_entry *g,
+                    struct tsm_str url)
 {
-    enum { ANSWER_SECONDS = 3 };
-    struct tsm_cluster member = *c;
-    char *host = tsm_strndup(url.p, url.n);
-    member.common.host = host;
-    int rc = tsm_cluster_ask(&member, "/ping", NULL, "", ANSWER_SECONDS * TSM_SEC, NULL, NULL);
-    tsm_free(host);
-    return rc == TSM_OK || rc == TSM_EIO; /* it may want a password */
+    struct tsm_target *t;
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    const struct tsm_client_options client = tsm_server_options(&c->common);
+    const struct tsm_client_request ping = {.path = "/ping", .get = true, .timeout = 3 * TSM_SEC};
+    int rc = tsm_target_new(url, &client, NULL, &t, &err);
+    if (rc == TSM_OK) {
+        tsm_target_expect(t, &(struct tsm_group_map){0}, g);
+        rc = tsm_target_ask(t, &ping, &a, &err);
+    }
+    tsm_target_answer_release(&a);
+    tsm_target_free(t);
+    return rc == TSM_OK || rc == TSM_EIO; /* its certificate may be unknown */
 }
 
 /* A group that still works would come back to the map, without its measurements. The heir may have
@@ -183,7 +192,7 @@ static int check_gone(const struct tsm_cluster *c, const struct tsm_group_entry 
 {
     for (size_t i = 0; i < g->nmembers; i++) {
         struct tsm_str url = g->members[i].url;
-        if (!(heir && tsm_group_has_url(heir, url)) && answers(c, url))
+        if (!(heir && tsm_group_has_url(heir, url)) && answers(c, g, url))
             return tsm_err_set(err, TSM_EUSAGE,
                                "%.*s of group %" PRIu64 " still answers: stop it first", (int)url.n,
                                url.p, g->number);
