@@ -78,7 +78,7 @@ tsm-cluster() {
 as_written() {
     local - h hosts=
     set -o pipefail
-    for h in a b c d e p; do
+    for h in a b c d e f g p; do
         hosts+=$(printf 's/\\b%s(:[78]0[0-9]{2})/127.0.0.%d\\1/g;' $h "'$h")
     done
     sed -E -e 's/\b(localhost|127.0.0.1|influx1):8086/a:8086/g; s/\bs1:8086/b:8086/g' \
@@ -183,6 +183,10 @@ END
     follow
     wait_until shows ',330$' "tsm-query -H http://p:7076 -b home 'SELECT sum(watts) FROM power'"
     shows ',[1-9]' "tsm-query -H http://e:8086 -b home 'SELECT count(watts) FROM power'"
+    open_page cluster-backup.md
+    follow
+    wait_until shows ',330$' "tsm-query -H http://g:8086 -b home 'SELECT sum(watts) FROM power'"
+    wait_until shows ',330$' "tsm-query -H http://p:7076 -b home_may 'SELECT sum(watts) FROM power'"
 }
 
 @test "docs/security.md: two groups and a proxy with TLS and users; keys" {
@@ -201,6 +205,7 @@ END
     shows ',4711]' "$curl $reader https://d:8086/query -d 'q=SELECT v FROM home..m'"
     # A move, a continuous query and a store use the authority, too.
     as_written <<<"$cluster move home.m 1"
+    as_written <<<"$cluster backup saved"
     as_written <<<"tsm-query -H https://p:7076 -b home 'CREATE CONTINUOUS QUERY q ON home
         RESAMPLE FOR 10m BEGIN SELECT max(v) INTO copy FROM m GROUP BY time(1s) END'"
     wait_until shows ',4711]' "$curl $reader https://p:7076/query -d 'q=SELECT * FROM home..copy'"
