@@ -326,6 +326,19 @@ static int forget_members(struct tsm_follower *f)
     return rc;
 }
 
+/* A claim lists all measurements, so it is made less often when there are many. */
+static int64_t claim_interval(const struct tsm_data_node *n)
+{
+    enum { MEASUREMENTS = 10000 };
+    const struct tsm_meta *m;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return CLAIM;
+    const struct tsm_group_entry *own = tsm_group_by_id(&m->map, group_of(n));
+    size_t count = own ? tsm_placements_count_all(m, own->number) : 0;
+    tsm_meta_unref(m);
+    return CLAIM * (int64_t)(1 + count / MEASUREMENTS);
+}
+
 /* From time to time, and at first when the map is here. */
 static void claim(struct tsm_follower *f, int64_t *next)
 {
@@ -333,7 +346,7 @@ static void claim(struct tsm_follower *f, int64_t *next)
     if (n->map_only || tsm_monotonic() < *next || !tsm_node_leads(n))
         return;
     if (tsm_node_claim(n, group_of(n), send_edit, f, NULL) == TSM_OK && forget_members(f) == TSM_OK)
-        *next = tsm_monotonic() + CLAIM;
+        *next = tsm_monotonic() + claim_interval(n);
 }
 
 /* ---- moves that nobody ends ------------------------------------------------------------------ */

@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "meta/meta_view.h"
 #include "meta/placements.h"
+#include "meta/portion.h"
 #include "proxy/shards.h"
 #include "query/change/change.h"
 #include "query/exec/source.h"
