@@ -157,3 +157,18 @@ split() {
     must 2 'SELECT other FROM s; SELECT v::string FROM s'
     grep -F '"x"]' body
 }
+
+@test "the list shows a move until it is finished" {
+    two_groups
+    wait_until put 204 2 '' "$(awk 'BEGIN {for (i = 0; i < 50000; i++) print "m v=" rand(), i}')"
+    moves() {
+        [ "$(listed 'map([.group, .parts, .to])')" = "$1" ]
+    }
+    tsm-cluster -H "$(at 0)" move x.m 1 --io-limit 1K 3>&- &
+    pids[3]=$!
+    wait_until moves '[[1,0,1],[2,64,1]]'
+    stop 3 KILL
+    cluster measurements | grep -F 'x.m  (unfinished move to group 1)'
+    cluster move x.m 1
+    wait_until moves '[[1,64,null]]'
+}
