@@ -263,7 +263,8 @@ make_strays() {
     node 0 --map "$(at 0)"
     wait_until cluster strays
     run ! cluster strays merge
-    [[ $output == *'x.b: merge into group 2: field type conflict'* ]]
+    echo "$output"
+    [[ $output == *'x.b: merge into group 2: '*'exists as type float'* ]]
     is 2 'SELECT count(w) FROM s; SELECT sum(w) FROM s' "20000 $kept"
     [ "$(cluster -f json strays)" = '{"group":1,"database":"x","measurement":"b","values":1}' ]
     cluster strays discard x.b
@@ -271,4 +272,38 @@ make_strays() {
     is 2 'SELECT v FROM b' 1
     stop 1
     run -75 cluster strays
+}
+
+@test "writes at both nodes succeed while their measurement moves back and forth" {
+    begin
+    local writers=() sent
+    keep_writing() {
+        for ((i = 1; i < 3000; i++)); do
+            curl -sS -m 120 -w '%{http_code}\n' "$(at "$1")/write?db=x" -d "a,n=$1 v=1 $i"
+            [ ! -e enough ] || break
+        done >"sent$1" 2>&1
+    }
+    for n in 0 1; do
+        keep_writing $n 3>&- &
+        writers+=($!)
+    done
+    for group in 2 1 2 1; do
+        cluster move x.a $group
+    done
+    touch enough
+    wait "${writers[@]}"
+    run -1 grep -vx 204 sent0 sent1
+    sent=$(cat sent0 sent1 | wc -l)
+    is 1 'SELECT count(v) FROM a' "$sent"
+    [ "$(cluster strays)" = 'there are no strays' ]
+}
+
+@test "Prometheus writes and reads at a node of another group" {
+    begin
+    # Uncompressed snappy. The sample of b is the float with the bytes ABCDEFGA.
+    printf '\x1f\x78\n\x1d\n\r\n\b__name__\x12\1b\x12\f\tABCDEFGA\x10\xe8\a' >sample
+    printf '\x18\x5c\n\x16\b\0\x10\xd0\x0f\x1a\x0f\b\0\x12\b__name__\x1a\1b' >question
+    gives 204 0 'api/v1/prom/write?db=x' --data-binary @sample
+    own_is 1 'SELECT count(value) FROM b' 1
+    curl -sSf "$(at 0)/api/v1/prom/read?db=x" --data-binary @question | grep -q ABCDEFGA
 }
