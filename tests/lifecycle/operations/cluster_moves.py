@@ -75,8 +75,7 @@ class Move:
         expect(holders(self.w, self.name) == [self.target], "a move leaves points behind")
 
     def unfinished(self):
-        rows = self.w.site.order("measurements").out.splitlines()
-        return any(split_series(self.key.series)[0] in row and "mov" in row for row in rows)
+        return "unfinished move" in self.w.site.order("measurements").out
 
     def pause(self, rng):
         """Returns the process, stopped while the cluster lists the move as unfinished."""
