@@ -102,8 +102,10 @@ class Client:
                     self.check(self.proxy)
 
     def check(self, server):
-        answer = server.query(f"SELECT count(n) FROM /^load/ WHERE client = '{self.name}'", LIVE)
-        counts = {series["name"]: series["values"][0][1] for series in answer[0]}
+        """A statement for each measurement: only such a one can always start over in a move."""
+        texts = (f"SELECT count(n) FROM {name} WHERE client = '{self.name}'" for name in PLACES)
+        answer = server.query(";".join(texts), LIVE)
+        counts = {series["name"]: series["values"][0][1] for part in answer for series in part}
         rows = self.requests * HOSTS
         expect(counts == dict.fromkeys(PLACES, rows), f"{server.dir.name}: not {rows} rows", counts)
 
