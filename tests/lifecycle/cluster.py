@@ -124,7 +124,7 @@ class Group:
         status = json.loads(self.nodes[0].ask("GET", "/cluster/status").body)
         voters = {m["address"]: m for m in status.get("members", ()) if m["role"] == "voter"}
         expect(voters.keys() == {node.raft for node in self.nodes}, "other voters", status)
-        expect(status["state"] == "healthy" or self.site.copies, "not healthy", status)
+        expect(status["state"] == "healthy", "not healthy", status)
         return next((node for node in self.nodes if voters[node.raft]["leader"]), None)
 
     def find_number(self):

@@ -6,7 +6,8 @@ between them leave room for what B needs, such as a write and an eviction after 
 
 from collections import Counter
 
-from registry import OPERATIONS
+from cluster import CLUSTERS
+from registry import OPERATIONS, REPLICATED
 
 WINDOW = 3
 
@@ -59,6 +60,23 @@ def draw(world, rng, names, uncovered, effects, length):
             goal = None
 
 
+def deal(rng, names, scenes):
+    """Returns for each scene its share of the operations."""
+    shares = [[] for _ in scenes]
+    for name in rng.sample(sorted(names), len(names)):
+        fitting = (shares[n] for n, scene in enumerate(scenes) if OPERATIONS[name].fits(scene))
+        min(fitting, key=len).append(name)
+    return shares
+
+
+def tour(world, rng, names):
+    """Yields these operations as steps, each after those that it needs."""
+    for name in names:
+        if provider := OPERATIONS[name].lacks(world):
+            yield from tour(world, rng, [provider.name])
+        yield name, rng.randrange(1000)
+
+
 def best(rng, names, wanted, recent, in_vain):
     """Prefers what completes wanted pairs, then what begins some. Rare scenes count more."""
     begins = Counter(first for first, _ in wanted)
@@ -69,7 +87,8 @@ def best(rng, names, wanted, recent, in_vain):
         gain += 2 * ((name, "upgrade") in wanted and name not in recent)
         if begins[name] and name not in recent:
             gain += 0.5 + begins[name] / len(names)
-        rarity = 1 + 1 / (len(op.sites) * len(op.pools))
+        sites = CLUSTERS if op.sites is REPLICATED else op.sites  # those take long
+        rarity = 1 + 1 / (len(sites) * len(op.pools))
         return gain * rarity / (1 + in_vain[name]) + rng.random() / 2
 
     return max(names, key=score)

@@ -43,6 +43,7 @@ def arguments():
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
     add("--shrink", type=int, default=60, metavar="SECONDS", help="for each kind of failure")
     add("--all-pairs", action="store_true", help="fail if a possible pair is not covered")
+    add("--each-once", action="store_true", help="deal the operations to a run for each scene")
     add("--replay", metavar="SCRIPT", help="play and shrink this script, and print its commands")
     args = parser.parse_args()
     if args.clusters:
@@ -88,6 +89,18 @@ def drawn_run(setup, scene, seed, names, uncovered, length):
     return script.play(setup, scene, steps)
 
 
+def dealt_run(setup, scene, seed, names):
+    return script.play(setup, scene, lambda world, _: pairs.tour(world, random.Random(seed), names))
+
+
+def each_once(args, setup, workers, scenes, uncovered):
+    shares = pairs.deal(random.Random(args.seed), {first for first, _ in uncovered}, scenes)
+    runs = zip(scenes, shares, strict=True)
+    for task in [workers.submit(dealt_run, setup, scene, args.seed, n) for scene, n in runs]:
+        uncovered -= pairs.covered(task.result().effects)
+        yield task.result()
+
+
 def outcomes(args, setup, workers, scenes, uncovered):
     """Yields the runs in order, and removes what they cover from `uncovered`."""
     names = {first for first, _ in uncovered}
@@ -128,7 +141,8 @@ def explore(args, setup, tap):
     uncovered = {pair for pair, reason in reasons.items() if not reason}
     done, shrinking = [], {}
     with ProcessPoolExecutor(args.jobs) as workers:
-        for outcome in outcomes(args, setup, workers, scenes, uncovered):
+        runs = each_once if args.each_once else outcomes
+        for outcome in runs(args, setup, workers, scenes, uncovered):
             done.append(outcome)
             tap.result(not outcome.failure, f"{' '.join(outcome.scene)} {outcome.failure}".strip())
             if outcome.failure:

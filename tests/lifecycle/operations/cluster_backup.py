@@ -4,6 +4,9 @@ import signal
 
 from checks import check_answers, check_groups
 from cluster import CLUSTERS, Proxy
+from machine import wait_for
+from model import compare, parse
+from points import LIVE
 from registry import POINTS, Need, operation
 
 from . import cluster_members, cluster_moves, data
@@ -81,11 +84,17 @@ def restore_older_group(w, rng):
     site.copies = True
     group.start()
     cluster_members.reconfigure(w, group)
-    if group.number != number:
-        site.order("forget", number, group.number)
-        site.settle()
+    heir = wait_for("the group in the map", group.find_number)
+    site.order("forget", number, heir, at=site.first.nodes[0])
+    site.settle()
     check_answers(w)
-    if back != then.keys():
-        site.order("strays", "discard", at=group.leader)
+    exported = parse(site.order("strays", "export").out)
+    strays = {key: value for key, value in exported.items() if key.db != LIVE}
+    compare("the export of strays", strays, {key: then[key] for key in then.keys() - back})
+    if rng.random() < 0.5:
+        site.order("strays", "discard")
+    else:
+        site.order("strays", "merge")
+        w.model.points = strays | w.model.points
     site.copies = False
     return check_groups(w)

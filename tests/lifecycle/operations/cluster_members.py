@@ -65,7 +65,6 @@ def reconfigure(w, group):
         for server in *w.site.other(group).nodes, *w.site.proxies:
             server.stop()
             server.start()
-    w.site.settle()
 
 
 @operation(sites=REPLICATED)
@@ -79,6 +78,7 @@ def replace(w, rng):
     w.site.order("replace", old.raft, new.raft, at=group.nodes[0])
     old.process.kill()
     reconfigure(w, group)
+    w.site.settle()
     return True
 
 
@@ -88,7 +88,6 @@ def recover(w, rng):
     group = w.site.largest()
     survivor = group.nodes.pop(rng.randrange(3))
     survivor.query("SHOW DATABASES")
-    data.ensure(w, "plant", "autogen")
     survivor.stop()
     wait_for("a leader", lambda: all(node.query("SHOW DATABASES") for node in group.nodes))
     cluster_moves.place_new(w, rng, w.site.other(group).number)
@@ -97,6 +96,7 @@ def recover(w, rng):
     group.nodes = [survivor, Node(group), Node(group)]
     group.start()
     reconfigure(w, group)
+    w.site.settle()
     return True
 
 

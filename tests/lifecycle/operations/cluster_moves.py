@@ -84,7 +84,7 @@ class Move:
         while process and not self.unfinished():
             process = machine.resume(process)
         expect(process, "a move is never listed as unfinished")
-        for _ in range(rng.randrange(8)):
+        for _ in range(rng.randrange(rng.choice((4, 16)))):
             process = process and machine.resume(process)
         return process
 
@@ -141,13 +141,13 @@ def during_move(w, rng, act):
         return False
     unfinished = moving.unfinished()
     # Near its end a move holds writes back.
-    timer = threading.Timer(3, w.machine.release, [process])
+    timer = threading.Timer(5, w.machine.release, [process])
     timer.start()
     try:
         w.site.copies = True
         act(moving)
-        check_answers(w)
         unfinished = unfinished and timer.is_alive()
+        check_answers(w)
     finally:
         timer.cancel()
     timer.join()
