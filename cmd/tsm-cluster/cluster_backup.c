@@ -148,10 +148,6 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
     struct tsm_backup_run r = {.from = c->common.data, .to = c->operands[0]};
     struct tsm_manifest m = {0};
     (void)status;
-    if (c->group)
-        return tsm_err_set(err, TSM_EUSAGE, "--group is for restore: back one group up with -d");
-    if (c->common.host)
-        return tsm_cluster_backup_whole(c, err);
     int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
         rc = tsm_ship_take_moment(&tsm_fs_posix, r.from, c->timeout, &m, err);
@@ -181,8 +177,6 @@ int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
     struct tsm_backup_run r = {.from = c->operands[0], .to = c->operands[1]};
     (void)status;
-    if (tsm_cluster_backup_is(&tsm_fs_posix, r.from))
-        return tsm_cluster_restore_whole(c, err);
     if (c->group)
         return tsm_err_set(err, TSM_EUSAGE, "%s: --group needs the backup of a cluster", r.from);
     int rc = tsm_cluster_begin_run(c, &r, err);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/login.h"
+#include "backup/cluster.h"
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 
@@ -96,10 +97,20 @@ static const struct tsm_program program = {
     .common = &cluster.common,
 };
 
+static int backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    if (c->group)
+        return tsm_err_set(err, TSM_EUSAGE, "--group is for restore: back one group up with -d");
+    return c->common.host ? tsm_cluster_backup_whole(c, err) : tsm_cluster_backup(c, status, err);
+}
+
 static int restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
-    return c->noperands == 3 ? tsm_cluster_restore_database(c, status, err)
-                             : tsm_cluster_restore(c, status, err);
+    if (c->noperands == 3)
+        return tsm_cluster_restore_database(c, status, err);
+    return tsm_cluster_backup_is(&tsm_fs_posix, c->operands[0])
+               ? tsm_cluster_restore_whole(c, err)
+               : tsm_cluster_restore(c, status, err);
 }
 
 static const struct command {
@@ -112,7 +123,7 @@ static const struct command {
     {"remove", 1, 0, tsm_cluster_remove},
     {"replace", 2, 0, tsm_cluster_replace},
     {"recover", 0, 0, tsm_cluster_recover},
-    {"backup", 1, 0, tsm_cluster_backup},
+    {"backup", 1, 0, backup},
     {"restore", 2, 3, restore},
     {"groups", 0, 0, tsm_cluster_groups},
     {"measurements", 0, 0, tsm_cluster_measurements},
