@@ -325,6 +325,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     default:
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);
+        atomic_fetch_add(&n->counts.statements, entry.change.text.n != 0);
         entry.change.index = c->index;
         entry.change.old_rules = atomic_load(&n->level) < TSM_LEVEL_LIMITS;
         entry.change.stored = atomic_load(&n->stored);

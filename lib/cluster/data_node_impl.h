@@ -107,7 +107,8 @@ struct tsm_waiter {
 
 struct tsm_node_counts {
     atomic_ullong writes, rows, values, rejected, refused, failed, changes;
-    atomic_ullong replayed; /* entries */
+    atomic_ullong statements; /* among the changes */
+    atomic_ullong replayed;   /* entries */
     atomic_ullong compactions;
     atomic_ullong scrubbed, damaged; /* files */
     atomic_ullong exchanged;         /* shards whose files were made those of another member */

@@ -76,7 +76,7 @@ static uint8_t reserve(struct tsm_data_node *n, struct tsm_reservations *r, cons
     struct tsm_buf key = {0};
     tsm_split_field_key(&key, rp, q->measurement, q->field, q->time);
     pthread_mutex_lock(&r->mutex);
-    uint64_t changes = atomic_load(&n->counts.changes);
+    uint64_t changes = atomic_load(&n->counts.statements);
     if (changes != r->changes || r->arena.bytes > RESERVATIONS_BYTES)
         forget(r);
     r->changes = changes;

@@ -42,7 +42,7 @@ struct tsm_type_guard {
 static bool is_cached(struct tsm_type_guard *g, const struct tsm_split_fields *s)
 {
     pthread_mutex_lock(&g->mutex);
-    bool is = g->changes == atomic_load(&g->node->counts.changes) && tsm_monotonic() < g->until;
+    bool is = g->changes == atomic_load(&g->node->counts.statements) && tsm_monotonic() < g->until;
     for (size_t i = 0; i < s->n && is; i++)
         is = tsm_name_set_find(&g->stored, s->keys.items[i].s, s->items[i].types) != SIZE_MAX;
     pthread_mutex_unlock(&g->mutex);
@@ -82,7 +82,7 @@ static void confirm(struct tsm_type_guard *g, struct held *h)
 {
     struct tsm_data_node *n = g->node;
     struct tsm_buf questions = {0}, types = {0};
-    uint64_t changes = atomic_load(&n->counts.changes), index = atomic_load(&n->index);
+    uint64_t changes = atomic_load(&n->counts.statements), index = atomic_load(&n->index);
     bool settled = tsm_raft_wait(n->raft, index, TIMEOUT / TSM_MSEC, NULL) == TSM_OK &&
                    tsm_node_wait_removed(n, index, 0, NULL) == TSM_OK;
     for (size_t i = 0; i < h->fields.n; i++)
