@@ -125,6 +125,44 @@ static void spread(const struct tsm_meta *m, const struct tsm_map_edit *e, uint6
     }
 }
 
+/* A request that names a map makes a group catch up with it. */
+static void tell_group(const struct tsm_cluster *c, const struct tsm_group_map *map,
+                       const struct tsm_group_entry *g)
+{
+    char version[TSM_MAP_VERSION_SIZE];
+    tsm_map_version_print(map, version);
+    const struct tsm_client_options client = tsm_server_options(&c->common);
+    const struct tsm_client_parameter p[] = {{"map", tsm_str_of(version)},
+                                             {"quiet", TSM_STR("true")}};
+    const struct tsm_client_request r = {.path = "/cluster/meta",
+                                         .parameters = p,
+                                         .nparameters = 2,
+                                         .get = true,
+                                         .timeout = MAP_TIMEOUT};
+    struct tsm_target *t = NULL;
+    struct tsm_target_answer a = {0};
+    struct tsm_err err = {0};
+    int rc = tsm_target_of_group(map, g, &client, NULL, &t, &err);
+    if (rc == TSM_OK)
+        rc = tsm_target_ask(t, &r, &a, &err);
+    if (rc != TSM_OK || a.status / 100 != 2)
+        tsm_cluster_say(c, "group %" PRIu64 " will learn of the split later: %s", g->number,
+                        rc == TSM_OK ? tsm_buf_cstr(&a.text) : err.msg);
+    tsm_target_answer_release(&a);
+    tsm_target_free(t);
+}
+
+/* Groups compare the types of a measurement only once they know that it is split. */
+static int tell_groups(const struct tsm_cluster *c, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    int rc = tsm_cluster_get_map(c, &m, err);
+    for (size_t i = 0; rc == TSM_OK && i < m.map.ngroups; i++)
+        tell_group(c, &m.map, &m.map.groups[i]);
+    tsm_meta_release(&m);
+    return rc;
+}
+
 int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
     struct tsm_meta m;
@@ -154,7 +192,7 @@ int tsm_cluster_place(struct tsm_cluster *c, int *status, struct tsm_err *err)
     else if (rc == TSM_OK)
         rc = tsm_cluster_edit_map(c, &e, err);
     tsm_meta_release(&m);
-    return rc;
+    return rc == TSM_OK && c->by && !c->dry_run ? tell_groups(c, err) : rc;
 }
 
 /* ---- forget ---------------------------------------------------------------------------------- */

@@ -26,7 +26,8 @@ hosts() {
 
 split() {
     two_groups
-    cluster place x.s --by host
+    wait_until must 1 'SHOW RETENTION POLICIES'
+    [ -z "$(cluster place x.s --by host 2>&1)" ]
     wait_until put 204 2 '' "$(hosts other=1 1)"
     [ "$(listed 'map(select(.bytes + .unflushed > 0).group)')" = '[1,2]' ]
 }
