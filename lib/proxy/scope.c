@@ -28,7 +28,8 @@ struct scope {
     struct tsm_query_scope base; /* first */
     tsm_scope_meta_fn *renew;
     void *renew_ctx;
-    const struct tsm_meta *meta; /* as of the statement */
+    const struct tsm_meta *meta;     /* as of the statement */
+    const struct tsm_select *select; /* the outermost one that runs */
     struct tsm_str database;
     struct tsm_query_control *control;
     /* Version of the map: a group that has an older one catches up. */
@@ -94,13 +95,6 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
     tsm_rows_reader_free(taking.reader);
     tsm_target_answer_release(&a);
     return rc;
-}
-
-static int ask(void *ctx, struct tsm_str question, struct tsm_sink *answer, struct tsm_err *err)
-{
-    struct machine *m = ctx;
-    struct tsm_client_request r = {.path = "/source", .body = question};
-    return ask_rows(m, &r, answer, err);
 }
 
 /* ---- which groups are concerned -------------------------------------------------------------- */
@@ -227,6 +221,7 @@ static int renew_for(struct scope *s, const struct tsm_source *list, size_t n,
 static int begin(void *ctx, const struct tsm_select *outermost, struct tsm_err *err)
 {
     struct scope *s = ctx;
+    s->select = outermost;
     return renew_for(s, outermost->sources, outermost->nsources, s->database,
                      outermost->target ? NULL : s->base.warnings, err);
 }
@@ -236,6 +231,76 @@ static bool may_have(void *ctx, size_t machine, const struct tsm_select *s)
     const struct scope *scope = ctx;
     return has_source(scope, s->sources, s->nsources, scope->database,
                       scope->list[machine].group.number);
+}
+
+/* ---- a map that changes while a SELECT runs -------------------------------------------------- */
+
+static bool stays(const struct tsm_placement *p, const struct tsm_database *newer)
+{
+    const struct tsm_placement *q = p ? tsm_placement_find(newer, p->measurement) : NULL;
+    return !p || (q && tsm_str_eq(p->tag, q->tag) && p->slots.n == q->slots.n &&
+                  memcmp(p->slots.items, q->slots.items, p->slots.n * sizeof *p->slots.items) == 0);
+}
+
+static bool source_stays(const struct scope *s, const struct tsm_source *from,
+                         const struct tsm_meta *newer)
+{
+    struct tsm_str name = from->database.n ? from->database : s->database;
+    const struct tsm_database *db = tsm_meta_database(s->meta, name),
+                              *now = tsm_meta_database(newer, name);
+    if (!db || !now || db->created != now->created)
+        return false;
+    if (!from->regex)
+        return stays(tsm_placement_find(db, from->name), now);
+    for (size_t i = 0; i < db->nplacements; i++) {
+        const struct tsm_placement *p = &db->placements[i];
+        if (p->measurement.n && !stays(p, now) &&
+            tsm_regex_match(from->regex->u.regex.re, p->measurement, NULL) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* Whether all that it reads has the same groups in a newer map. */
+static bool select_stays(const struct scope *s, const struct tsm_select *select,
+                         const struct tsm_meta *newer)
+{
+    for (size_t i = 0; i < select->nsources; i++) {
+        const struct tsm_source *from = &select->sources[i];
+        if (from->subquery ? !select_stays(s, from->subquery, newer)
+                           : !source_stays(s, from, newer))
+            return false;
+    }
+    return true;
+}
+
+/* True: the SELECT can go on by a newer map, which the scope has now. */
+static bool pass_fence(struct scope *s)
+{
+    const struct tsm_meta *m;
+    if (!s->select || s->renew(s->renew_ctx, true, &m, NULL) != TSM_OK)
+        return false;
+    bool passes = m->map.epoch == s->meta->map.epoch && m->map.version > s->meta->map.version &&
+                  select_stays(s, s->select, m);
+    tsm_meta_unref(passes ? s->meta : m);
+    if (passes) {
+        s->meta = m;
+        s->moved = false;
+        tsm_map_version_print(&m->map, s->map);
+    }
+    return passes;
+}
+
+/* A group refuses an old map before it sends rows, so the question can be repeated. */
+static int ask(void *ctx, struct tsm_str question, struct tsm_sink *answer, struct tsm_err *err)
+{
+    struct machine *m = ctx;
+    struct tsm_client_request r = {.path = "/source", .body = question};
+    int rc;
+    do
+        rc = ask_rows(m, &r, answer, err);
+    while (rc == TSM_EMOVED && pass_fence(m->scope));
+    return rc;
 }
 
 /* ---- SHOW ------------------------------------------------------------------------------------ */

@@ -225,6 +225,23 @@ place() {
     [[ $(ask 0 "SELECT count(v) FROM a") != *values* ]]
 }
 
+@test "a query that has begun to answer outlasts the move of another measurement" {
+    place x.a "$(group_of 0)"
+    place x.b "$(group_of 1)"
+    place x.c "$(group_of 1)"
+    for k in {1..30}; do # more than the sockets hold
+        seq -f "a s=\"$(printf %020000d 0)\" %.0f" "${k}00" "${k}49" >points
+        [ "$(write @points)" = 204 ]
+    done
+    [ "$(write $'b s="the end" 1\nc v=1 1')" = 204 ]
+    exec 5< <(curl -sS "127.0.0.1:${ports[2]}/query?db=x&chunked=true&chunk_size=10" \
+        -d "q=SELECT s FROM a, b")
+    read -r _ <&5
+    tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.c "$(group_of 0)"
+    [[ $(ask 2 "SHOW QUERIES") == *"SELECT s FROM a, b"* ]]
+    [[ $(tail -n 1 <&5) == *'"the end"'* ]]
+}
+
 @test "parts of a measurement that is split move while it is written and read" {
     place x.a --by n
     keep_writing() {
