@@ -28,7 +28,9 @@ programs() {
                 interop/{http,ddl,access,releases}.test
             programs unit | grep -vE "/test_($SLOW_UNITS)$"
             ;;
-        lifecycle | lint | growth | unit/test_* | */*.bats | */*.test) echo "$name" ;;
+        lifecycle) printf '%s\n' lifecycle/{sites,clusters,upgrade} ;;
+        lifecycle/sites | lifecycle/clusters | lifecycle/upgrade) echo "$name" ;;
+        lint | growth | unit/test_* | */*.bats | */*.test) echo "$name" ;;
         *) echo "tests/run.sh: no suite named '$name'" >&2 && return 2 ;;
         esac
     done
@@ -39,7 +41,9 @@ start() {
     unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP "$BUILD/$1" ;;
     *.bats) set -- bats --tap "tests/$1" ;;
     *.test) set -- "tests/$1" ;;
-    lifecycle) set -- python3 tests/lifecycle/run.py ;;
+    lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;
+    lifecycle/clusters) set -- python3 tests/lifecycle/run.py --clusters --each-once ;;
+    lifecycle/upgrade) set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' ;;
     lint) set -- bash tests/lint.sh ;;
     growth) set -- build-fuzz/growth ;;
     fuzz) set -- bash tests/fuzz/short.sh ;;

@@ -34,7 +34,7 @@ def arguments():
     add("programs", type=Path, nargs="?", default=BUILD, help="folder of the programs to test")
     add("--last", type=Path, default=BUILD / "torture/last", help="those of the last release")
     add("--runs", type=int, default=60)
-    add("--steps", type=int, default=24, help="of each run")
+    add("--steps", type=int, help="of each run (default 24; in clusters 8)")
     add("--seed", type=int, default=1)
     add("--jobs", type=int, default=min(LAG, 3 * os.cpu_count()), help="runs at a time")
     add("--sites", nargs="+", choices=SITES | CLUSTERS, default=list(SITES))
@@ -46,6 +46,7 @@ def arguments():
     add("--each-once", action="store_true", help="deal the operations to a run for each scene")
     add("--replay", metavar="SCRIPT", help="play and shrink this script, and print its commands")
     args = parser.parse_args()
+    args.steps = args.steps or (8 if args.clusters else 24)
     if args.clusters:
         args.sites, args.pools = list(CLUSTERS), ["folder"]
     return args

@@ -30,6 +30,8 @@ step "random queries to a follower" tests/interop/differential.py --group 4000 1
 step "random queries to aged directories" tests/interop/differential.py --aged 10000 1 250
 step "stores that die" python3 tests/torture/stores.py
 step "operations and mistakes" python3 tests/lifecycle/run.py --seed 2 --runs "${TORTURE_RUNS:-300}"
+step "the same in clusters" python3 tests/lifecycle/run.py --clusters --runs "${TORTURE_RUNS:-200}"
+step "upgrades of a cluster" python3 tests/lifecycle/upgrade.py
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 # A sanitizer has an allocator of its own.
 [ -n "$SANITIZER" ] || step "no memory" python3 tests/torture/alloc.py 1 "$TORTURE_SECONDS"
