@@ -305,6 +305,11 @@ place() {
     [[ $(ask 1 "SELECT count(v) FROM a") != *values* ]]
 }
 
+# The group that does not own x.old.
+other_group() {
+    tsm-cluster -H "http://127.0.0.1:${ports[0]}" groups | awk '$2 == "0" {print $1}'
+}
+
 @test "a move drops nothing that only the new group has" {
     kill -9 "${pids[@]}"
     wait 2>/dev/null || true
@@ -316,11 +321,14 @@ place() {
     tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" 2>proxy.log 3>&- &
     pids[2]=$!
     wait_until has_groups 2
-    wait_until eval '[[ $(ask 2 "SELECT v FROM old") == *values* ]]' # one of the two
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.old "$(group_of 0)"
-    tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.old "$(group_of 1)"
-    # In the first second of a map the proxy may not know it yet.
-    wait_until eval '[[ $(ask 2 "SELECT count(v) FROM old") == *",2]"* ]]'
+    wait_until eval '[ "$(other_group | wc -l)" = 1 ]'
+    run -1 tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.old "$(other_group)"
+    [[ $output == *"holds points of old that it does not own"* ]]
+    local n
+    for n in 0 1; do
+        curl -fsS "127.0.0.1:${ports[n]}/query?db=x&local=true&q=SELECT+sum(v)+FROM+old" |
+            grep ",$((n + 1))]"
+    done
 }
 
 # Damages the log of a node, and repairs it.

@@ -9,14 +9,6 @@ ALTER='ALTER RETENTION POLICY autogen ON x'
 LIMITS='FUTURE LIMIT 1h PAST LIMIT 3h'
 DAY=86400
 
-need_level_2() {
-    old=$BUILD/torture/last
-    [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
-    if "$old/tsm-query" -d probe 'CREATE DATABASE x WITH PAST LIMIT 1h'; then
-        skip 'the last release has write limits'
-    fi
-}
-
 has_limits() {
     put 400 "$1" "$2" "m v=-1 $((now - 4 * 3600))" "m v=-2 $((now + 2 * 3600))" &&
         grep -q 'partial write: points outside write window.* dropped=2' body

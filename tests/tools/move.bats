@@ -1,0 +1,381 @@
+#!/usr/bin/env bats
+# tests/tools/move.bats: a move is exact, whatever happens meanwhile. x.m moves from group 2 to
+# group 1. Its twin x.r gets the same writes and deletes, and stays.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own variables
+bats_require_minimum_version 1.5.0
+
+load nodes
+
+WEEK=604800
+
+cluster() {
+    tsm-cluster -H "$(at 0)" "$@"
+}
+
+twins() {
+    two_groups
+    cluster place x.r 2
+}
+
+# both LINE…: without the measurement.
+both() {
+    put 204 2 "rp=${rp-}" "${@/#/m}" "${@/#/r}"
+}
+
+# 6,000 values: 20 series in three shards.
+fill() {
+    local rows
+    mapfile -t rows < <(awk -v week=$WEEK 'BEGIN {
+        for (i = 0; i < 6000; i++) print ",host=h" i % 20 " v=" i " " i % 3 * week + i }')
+    both "${rows[@]}"
+}
+
+# dump MEASUREMENT: week by week, because a query has one type for each field.
+dump() {
+    local week text=
+    for week in 0 1 2 3 4; do
+        text+="SELECT *::field FROM ${rp:+$rp.}$1"
+        text+=" WHERE time >= ${week}w AND time < ${week}w + 2d GROUP BY *;"
+    done
+    must 2 "$text" >&2 && sed "s/\"name\":\"$1\"//g" body
+}
+
+same() {
+    dump m >moved
+    dump r >stayed
+    grep -q values stayed
+    cmp moved stayed
+}
+
+# stored N: how many values of x.m the node has, whether it owns them or not.
+stored() {
+    curl -fsS "$(at "$1")/query?db=x&local=true&q=SELECT+count(v)+FROM+m" |
+        jq '.results[0].error // .results[0].series[0].values[0][1] // 0'
+}
+
+has_copied() {
+    [ "$(stored 0)" -ge "$1" ]
+}
+
+says() {
+    grep -q "$1" said
+}
+
+# begin OPERAND…: a tsm-cluster that stops before each request.
+begin() {
+    touch stepping
+    ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0 LD_PRELOAD=$BUILD/torture/pause.so \
+        PAUSE_AT=1 PAUSE_WHILE=stepping tsm-cluster -H "$(at 0)" --timeout 5m "$@" >said 2>&1 3>&- &
+    pids[9]=$!
+}
+
+# Fails if the move has ended.
+is_held() {
+    local state tries
+    for ((tries = 0; tries < 6000; tries++)); do
+        read -r _ _ state _ <"/proc/${pids[9]}/stat" || break
+        [ "$state" != T ] || return 0
+        sleep 0.01
+    done
+    cat said
+    return 1
+}
+
+# advance_until CONDITION…: the move is unfinished then.
+advance_until() {
+    is_held
+    until "$@"; do
+        kill -CONT "${pids[9]}"
+        is_held
+    done
+}
+
+# Two of the three shards have arrived, and the first is verified.
+midway() {
+    advance_until has_copied "${1:-4000}"
+    run ! says 'are copied'
+}
+
+# ends STATUS
+ends() {
+    local got=0
+    rm stepping
+    kill -CONT "${pids[9]}"
+    wait "${pids[9]}" || got=$?
+    unset 'pids[9]'
+    cat said
+    [ "$got" = "$1" ]
+}
+
+arrived() {
+    same
+    [ "$(stored 1)" = 0 ]
+}
+
+# drop_first_shard N
+drop_first_shard() {
+    local id
+    gives 200 "$1" 'query?local=true' -d 'q=SHOW SHARDS'
+    id=$(jq '.results[0].series[] | select(.name == "x") | .values | min_by(.[4])[0]' body)
+    gives 200 "$1" 'query?local=true' -d "q=DROP SHARD $id"
+    run ! grep -q error body
+}
+
+@test "types, names and shard bounds stay, and subscribers see nothing" {
+    twins
+    both ',x=left x=1,v=1.5 1' " v=\"a \\\"text\\\"\" $WEEK" ",a\\ b=c\\,d v=true $((2 * WEEK))" \
+        " v=9007199254740993i $((3 * WEEK))" " v=-0,odd\\=name=1i $((4 * WEEK))"
+    cluster place 'x.m$' 2
+    put 204 2 '' 'm$ v=7 1'
+    must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
+    node 3
+    must 3 'CREATE DATABASE x'
+    must 2 "CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$(at 3)'"
+    run -0 cluster move x.m 1
+    [[ $output == *'7 points are copied'* ]]
+    arrived
+    grep -q 9007199254740993 moved
+    holds 2 '"m$"' 7
+    subscriber_has_only_new() {
+        put 204 2 '' 'm v=8 2' && holds 3 m 8
+    }
+    wait_until subscriber_has_only_new
+}
+
+@test "a shard of the new group that would get two types refuses the move" {
+    twins
+    both ' v=1.5 1' " v=2i $WEEK"
+    must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
+    cluster place x.other 1
+    put 204 2 '' 'other v=1 1'
+    run -1 cluster move x.m 1
+    [[ $output == *'would not be exact'*'is type integer, exists as type float'* ]]
+    same
+    [ "$(stored 0)" = 0 ]
+    cluster place x.m --by host # no move is unfinished
+}
+
+@test "evicted files, tombstones and long series move into shards of other bounds" {
+    awk 'BEGIN { for (i = 0; i < 9000; i++) for (k = 0; k < 2; k++)
+        print (k ? "m" : "r") " v=" sin(i) " " i "000000000" }' | tsm-ingest -q -d dir0 -b x
+    find dir0 -name '*.tsm' -exec touch -d '3 days ago' {} +
+    tsm-ship -d dir0 --to "file://$PWD/pool" --evict
+    [ -z "$(find dir0 -name '*.tsm')" ]
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)"
+    wait_until cluster place x.other 2
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until cluster -n move x.m 2
+    must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 1h'
+    wait_until must 1 'CREATE DATABASE x'
+    put 204 2 '' 'other v=1 4000'
+    must 2 'DELETE FROM m, r WHERE time > 100000000000 AND time <= 200000000000'
+    both ' v=5 2500' ,n={1..9000}' v=1 1'
+    local start=$SECONDS
+    run -0 cluster move x.m 2 --io-limit 128K
+    [ $((SECONDS - start)) -ge 2 ]
+    [[ $output == *'17900 points are copied'* ]]
+    same
+    cluster move x.m 1
+    arrived
+}
+
+@test "overlapping shards move, unless both have a value for one time" {
+    need_level_2
+    echo {m,r}' v=1 1000000000;' | tr ';' '\n' | "$old/tsm-ingest" -q -d dir0 -b x
+    "$old/tsm-query" -d dir0 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
+    printf '%s\n' {m,r}" v=2 ${WEEK}000000000" {m,r}' v=3 '{0,1000000000,2000000000} |
+        "$old/tsm-ingest" -q -d dir0 -b x
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)"
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until cluster -n move x.m 2
+    run -1 cluster move x.m 2
+    [[ $output == *'two overlapping shards have a value'* ]]
+    [ "$(stored 0)" = 5 ]
+    must 0 'DELETE WHERE time = 1000000000'
+    put 204 0 '' {m,r}' v=4 1'
+    cluster move x.m 2
+    wait_until holds 2 m '3 4 3 2'
+}
+
+@test "a move is refused while a group runs release 0.3.0" {
+    need_level_2
+    two_groups "$old"
+    put 204 2 '' 'm v=1 1'
+    run -1 cluster --timeout 1s move x.m 1
+    [[ $output == *'a move needs level 3'* ]]
+    holds 2 m 1
+}
+
+@test "writes and deletes during a move act on both sides in order" {
+    twins
+    fill
+    cluster place x.other 1 # so the new group gets deletes, too
+    begin move x.m 1
+    midway
+    both ',host=h0 v=-1 0' ",host=h1 v=-1 $((2 * WEEK))" ",host=new s=\"a\" $((3 * WEEK))"
+    must 2 "DROP SERIES WHERE host = 'h1' OR host = 'new'"
+    must 2 "DELETE WHERE time > 3000000000000 AND time < '1970-01-08'"
+    both ',host=h1 v=-2 4000' ",host=new s=1i $((3 * WEEK))"
+    put 400 2 '' 'm,host=h0 v="refused" 5'
+    must 2 'CREATE RETENTION POLICY late ON x DURATION INF REPLICATION 1'
+    rp=late both ' v=1 1'
+    cluster move x.other 2
+    same
+    advance_until says 'are copied'
+    both " v=3 $(($(date +%s) + 2))"
+    must 2 "DELETE FROM m, r WHERE time > '1971-01-01' AND time < now()"
+    sleep 2 # a later now() would delete the point
+    ends 0
+    run ! says 'comparing again'
+    arrived
+    rp=late same
+    must 2 'SELECT v FROM r WHERE time > 5w'
+    holds 2 'm WHERE time > 5w' "$(jq '.results[0].series[]?.values[][1]' body)"
+}
+
+@test "a shard that is dropped in the old group stays dropped, and a dropped copy is made again" {
+    twins
+    fill
+    begin move x.m 1
+    midway
+    drop_first_shard 1
+    both ',host=h0 v="another type" 7'
+    advance_until says 'are copied'
+    drop_first_shard 0
+    ends 0
+    says 'a shard was dropped meanwhile'
+    arrived
+}
+
+@test "a measurement, policy or database that is dropped during a move does not come back" {
+    local again='CREATE RETENTION POLICY autogen ON x DURATION INF REPLICATION 1 DEFAULT' drop
+    twins
+    for drop in 'MEASUREMENT m' "RETENTION POLICY autogen ON x; $again"; do
+        fill
+        begin move x.m 1
+        midway
+        must 1 "DROP $drop"
+        put 204 1 '' 'm v=1 1'
+        ends 0
+        holds 2 m 1
+        cluster move x.m 2
+    done
+    fill
+    begin move x.m 1
+    midway
+    must 2 'DROP DATABASE x; CREATE DATABASE x'
+    ends 1
+    says 'database was dropped'
+    [ "$(stored 0)" = 0 ]
+}
+
+@test "a killed move goes on: equal shards are skipped, and others are copied again" {
+    twins
+    fill
+    begin move x.m 1
+    midway
+    stop 9 KILL
+    run ! cluster place x.m --by host
+    must 2 "DELETE FROM m, r WHERE host = 'h1' AND time < 1w"
+    begin move x.m 1
+    advance_until says 'are copied'
+    says '^2000 points were there already'
+    stop 9 KILL
+    both ',host=h0 v=-1 0' # only the digest tells
+    run -0 cluster move x.m 1
+    [[ $output == *'4000 points were there already'* ]]
+    stop 0 KILL
+    node 0 --map "$(at 0)"
+    wait_until must 2 'SELECT count(v) FROM m'
+    arrived
+}
+
+@test "a move of parts that is killed before the drop moves no further parts" {
+    twins
+    fill
+    cluster place x.m --by host
+    begin move x.m 1 --parts 32
+    advance_until says 'have moved'
+    stop 9 KILL
+    local moved
+    moved=$(stored 0)
+    [ "$(stored 1)" = 6000 ]
+    same
+    cluster move x.m 1 --parts 32
+    [ "$(stored 0)" = "$moved" ]
+    [ "$(stored 1)" = $((6000 - moved)) ]
+    same
+}
+
+@test "a move survives a restart of its source, and outdated copies of another type" {
+    twins
+    fill
+    begin move x.m 1
+    midway
+    must 2 'DELETE FROM m, r WHERE time < 1w'
+    both ' v="text" 1'
+    stop 1
+    node 1 --map "$(at 0)"
+    ends 0
+    says 'comparing again'
+    wait_until must 2 'SELECT count(v) FROM r'
+    arrived
+}
+
+@test "a move that a second one has overtaken changes nothing" {
+    twins
+    fill
+    begin move x.m 1
+    midway
+    cluster move x.m 1
+    must 2 "DELETE FROM m, r WHERE time >= '1970-01-15'"
+    ends 75
+    arrived
+    begin move x.m 2
+    advance_until says 'from group' # it has read the map
+    cluster place x.m --by host
+    ends 1
+    arrived
+}
+
+@test "drain empties a group, which gets nothing new and can be removed" {
+    twins
+    fill
+    cluster place x. 2
+    cluster place x.split --by host
+    put 204 2 '' 'split,host='{a..h}' v=1 1'
+    cluster -n drain 2
+    [ "$(stored 0)" = 0 ]
+    begin drain 2
+    midway
+    stop 9 KILL
+    run ! cluster place x.new 2
+    [[ $output == *'group 2 is being drained'* ]]
+    run ! cluster drain 1
+    [[ $output == *'no other group'* ]]
+    cluster drain 2 --cancel
+    cluster place x.new 2
+    cluster drain 2
+    run -2 cluster move x.m 2
+    must 2 'CREATE DATABASE y'
+    db=y put 204 2 '' {a..h}' v=1 1'
+    put 204 2 '' 'newer v=1 1'
+    arrived
+    stop 1
+    cluster forget 2
+    wait_until holds 2 split '1 1 1 1 1 1 1 1'
+    same
+}
+
+@test "requests for portions that are malformed are refused" {
+    node 0 --map "$(at 0)"
+    local route text
+    for route in read change; do
+        for text in '' x $'\x01x\x01a\xff\xff' $'\x18\x01\xaa\x02\x01x'; do
+            gives 400 0 "cluster/portion-$route" --data-binary "$text"
+        done
+    done
+    gives 410 0 cluster/tap -d ''
+}
