@@ -239,10 +239,8 @@ static void take_map(const void *ctx, struct tsm_manifest *m)
     tsm_meta_follow_limits(&m->meta, r->first);
     map->heir_of = r->id;
     map->nfences = 0;
-    for (size_t i = 0; i < map->ngroups; i++) {
+    for (size_t i = 0; i < map->ngroups; i++)
         map->groups[i].nmembers = 0;
-        map->groups[i].told = 0; /* it may have measurements that are newer than the map */
-    }
     for (size_t i = 0; i < m->n; i++)
         if (!tsm_backup_file_is_live(&m->meta, &m->files[i])) {
             tsm_manifest_close(m, &m->files[i]);

@@ -456,6 +456,8 @@ static void *run(void *arg)
             tsm_node_keep_credential(f->node, tsm_follower_is_elsewhere(f) ? f->first : NULL);
         if (rc == TSM_OK && atomic_load(&f->first_group))
             rc = tsm_node_check_current(f->node, &err);
+        if (rc != TSM_OK) /* after a succession the first group waits for the claims */
+            next = 0;
         if (rc == TSM_OK) {
             claim(f, &next);
             if (atomic_load(&f->first_group))

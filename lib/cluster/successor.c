@@ -132,7 +132,7 @@ int tsm_successor_hear(struct tsm_data_node *n, const struct tsm_map_edit *e,
         rc = step(n, m, TSM_KEEP_BEGIN, err);
     /* A member may be behind its group, so its version alone does not show that there is no
      * news. */
-    bool needed = newer || (ours && map->succession && !(g && g->heard));
+    bool needed = newer || ((ours || !known->version) && map->succession && !(g && g->heard));
     if (rc == TSM_OK && needed && map->succession && e->meta.n)
         rc = adopt(n, map, e, err);
     else if (rc == TSM_OK && needed)

@@ -38,6 +38,8 @@ static void begin_epoch(struct tsm_meta *m, int64_t now, uint64_t index)
     map->epoch = seconds > map->epoch ? seconds : map->epoch + 1;
     map->version = map->fence = index;
     map->heir_of = 0;
+    for (size_t i = 0; i < map->ngroups; i++)
+        map->groups[i].told = 0; /* it may have measurements that are newer than any map */
     tsm_map_note_fence(&m->arena, map, index);
 }
 
@@ -64,10 +66,12 @@ int tsm_succession_step(struct tsm_meta *m, const struct tsm_map_edit *e, int64_
 
 void tsm_succession_seat(struct tsm_group_map *map, const struct tsm_map_edit *e)
 {
-    if (!map->succession || !e->heir_of || tsm_group_by_id(map, e->group))
+    /* A new member may report before it has its group's meta.db. */
+    uint64_t before = e->group == map->keeper ? map->heir_of : e->heir_of;
+    if (!map->succession || !before || tsm_group_by_id(map, e->group))
         return;
     for (struct tsm_group_entry *g = map->groups; g < map->groups + map->ngroups; g++)
-        if (g->id == e->heir_of && !g->heard) {
+        if (g->id == before && !g->heard) {
             g->id = e->group;
             g->nmembers = 0;
             g->heard = TSM_HEARD_HEIR;

@@ -50,6 +50,22 @@ static void give_slots(struct tsm_move *m, uint64_t slots, uint64_t owner, uint6
     m->place.transit.copy_slots = slots;
 }
 
+/* The new group stores the map at once, in case the first group is lost. If it does not answer, it
+ * fetches the map by itself. */
+static void tell_owner(const struct tsm_move_link *l)
+{
+    char version[TSM_MAP_VERSION_SIZE];
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    tsm_map_version_print(&l->move->meta->map, version);
+    const struct tsm_client_parameter all[] = {{"map", tsm_str_of(version)},
+                                               {"quiet", TSM_STR("true")}};
+    const struct tsm_client_request r = {
+        .path = "/cluster/meta", .parameters = all, .nparameters = 2, .get = true};
+    (void)tsm_target_ask(l->changes, &r, &a, &err);
+    tsm_target_answer_release(&a);
+}
+
 /* Proxies hold the points while this runs. TSM_ELOCKED: there is more to do first. */
 static int hand_over(struct tsm_mirror *r, struct tsm_err *err)
 {
@@ -72,6 +88,7 @@ static int hand_over(struct tsm_mirror *r, struct tsm_err *err)
     if (rc == TSM_OK) {
         m->opt->say(m->opt->ctx, "they have moved; new ones were held for %.1f s",
                     (double)(tsm_monotonic() - held) / TSM_SEC);
+        tell_owner(&r->target);
         return TSM_OK;
     }
     give_slots(m, r->portion.slots, r->source.group, r->target.group);

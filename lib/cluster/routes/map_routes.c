@@ -82,7 +82,7 @@ static bool is_second_group(const struct tsm_data_node *n, uint64_t group, uint6
 {
     const struct tsm_meta *m;
     bool is = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK && m->map.ngroups == 1 &&
-              m->map.groups->id == own && group != own;
+              m->map.groups->id == own && group != own && !m->map.succession;
     tsm_meta_unref(m);
     return is;
 }

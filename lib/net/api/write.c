@@ -315,14 +315,39 @@ static bool may_write(struct tsm_request *r, struct tsm_str database, struct tsm
            (!tsm_call_asks_rights(r) || tsm_access_write(meta, r->user, database, NULL) == TSM_OK);
 }
 
+static bool awaits_hand_over(const struct tsm_database *db)
+{
+    for (size_t i = 0; db->placed.moving && i < db->nplacements; i++) {
+        const struct tsm_transit *t = &db->placements[i].transit;
+        if (t->to && t->copy_group == t->to)
+            return true;
+    }
+    return false;
+}
+
+/* The caller's map may have ended a move. The new group stores that map before the points, so that
+ * a recovery of the first group finds it. Without the first group the write goes on all the
+ * same. */
+static void learn_hand_over(struct tsm_request *r)
+{
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    struct tsm_err err = {0};
+    tsm_call(r)->caught_up = true;
+    (void)s->learn(s->ctx, &err);
+    r->route->run(r);
+}
+
 bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_str rp)
 {
     struct tsm_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
-    if ((!s->enter && !s->learn) || call->caught_up || !database.n || !tsm_call_need_meta(r) ||
-        may_write(r, database, rp))
+    if ((!s->enter && !s->learn) || call->caught_up || !database.n || !tsm_call_need_meta(r))
         return false;
-    tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, catch_up);
+    bool may = may_write(r, database, rp);
+    if (may && !(awaits_hand_over(find_database(r, database)) && tsm_call_is_behind(r)))
+        return false;
+    tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES,
+                          may ? learn_hand_over : catch_up);
     return true;
 }
 
