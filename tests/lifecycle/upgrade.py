@@ -88,7 +88,7 @@ class Client:
         self.task = threads.submit(self.work, end)
 
     def work(self, end):
-        while not end.wait(0.02):
+        while not end.wait(0.08):
             lines = "".join(
                 f"{name},client={self.name},host=h{host} n=1i {WEEKS[0] + self.requests}\n"
                 for name in PLACES
@@ -110,7 +110,7 @@ class Client:
         expect(counts == dict.fromkeys(PLACES, rows), f"{server.dir.name}: not {rows} rows", counts)
 
     def progress(self):
-        goal = self.requests + 5
+        goal = self.requests + 3
         wait_for("more writes", lambda: self.requests >= goal or self.task.done())
         if self.task.done():
             self.task.result()

@@ -97,12 +97,14 @@ def move(w, rng):
 
 @operation(POINTS, sites=CLUSTERS)
 def move_parts(w, rng):
-    name = measurement(data.some_key(w, rng))
-    source, before = rng.choice(w.site.groups), check_groups(w)
+    key = data.some_key(w, rng)
+    name = measurement(key)
+    data.store(w, *key[:2], "".join(f"{key.series}{n} i={n}i {key.time}\n" for n in range(8)))
+    source = rng.choice(holders(w, name))
     w.site.order("move", name, source.number)
     w.site.order("place", name, "--by", "host")
     w.site.order("move", name, w.site.other(source).number, "--parts", rng.randint(20, 44))
-    return check_groups(w) != before
+    return holders(w, name) == w.site.groups
 
 
 def change(w, rng, key):
