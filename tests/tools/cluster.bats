@@ -370,7 +370,7 @@ repair_log() {
     wait_until has_groups 3
     run -2 tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a 3
     [[ $output == *"groups $old and 3 are the same machine"* ]]
-    [[ $(ask 2 "SELECT count(v) FROM a") == *',1]'* ]]
+    [[ $(ask 1 "SELECT count(v) FROM a") == *',1]'* ]]
     tsm-cluster -H "http://127.0.0.1:${ports[0]}" forget "$old" 3
     has_groups 2
     wait_until written 'a v=2 2'
@@ -433,7 +433,7 @@ has_members() {
 }
 
 takes_writes() {
-    curl -sSf "127.0.0.1:${ports[$1]}/write?db=x" --data-binary 'b v=1 1'
+    curl -sSf "127.0.0.1:${ports[$1]}/write?db=x" --data-binary 'a v=1 1'
 }
 
 @test "a group that came back out of a backup takes the place of the old one" {
