@@ -353,7 +353,7 @@ repair_log() {
         has_groups 2
     done
     [[ $(ask 2 "SELECT count(v) FROM a, b") == *',3]'*',3]'* ]]
-    ask 2 'CREATE DATABASE later' # the map of the first group still goes to all
+    wait_until eval '[[ $(ask 2 "CREATE DATABASE later") != *error* ]]' # after the new epoch
     wait_until knows 1 later
 }
 
