@@ -28,6 +28,7 @@ enum {
     BACKUPS = 4,
     LEVELS = 4, /* of entries; programs of the past and of the future */
     BEGIN_MS = 40000,
+    JOIN_MS = 4000,  /* less than a leader waits before it sends a snapshot again */
     LEARN_MS = 2000, /* until all proxies have asked whether there is a map */
     TROUBLE_MS = 25000,
     CALM_MS = 15000,  /* after the last fault every request must succeed */
@@ -722,6 +723,11 @@ static void begin(void)
     insist(REQUEST_CHANGE, "CREATE DATABASE db");
     insist(REQUEST_CHANGE, "CREATE RETENTION POLICY short ON db DURATION 1h REPLICATION 1");
     insist(REQUEST_WRITE_SHORT, SHORT_LIVED);
+    if (w.opt.seed % 10 == 0 && w.opt.sabotage == HONEST) { /* else trouble meets the joins */
+        pass(sim_now() / TSM_MSEC + JOIN_MS, false);
+        if (!all_vote())
+            world_blame("members have not joined, though nothing has failed");
+    }
 }
 
 static void run(void *ctx)
