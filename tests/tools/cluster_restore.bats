@@ -1,0 +1,326 @@
+#!/usr/bin/env bats
+# tests/tools/cluster_restore.bats: ids on requests, a first group that comes back, and the backup
+# of a whole cluster.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # variables are shared with nodes.bash
+bats_require_minimum_version 1.5.0
+
+load nodes
+
+# order N COMMAND…
+order() {
+    tsm-cluster -H "$(at "$1")" "${@:2}"
+}
+
+has_groups() {
+    [ "$(order "$1" groups | awk '/^[0-9]/ {print $1}' | xargs)" = "$2" ]
+}
+
+# Group 1 has x.a, group 2 has x.m.
+filled() {
+    two_groups
+    order 0 place x.a 1
+    wait_until put 204 2 '' 'a v=1 1' 'm v=2 1'
+}
+
+# from_backup FIRST [N]…: nodes for the groups 1, 2 … of the folder `saved`.
+from_backup() {
+    local n group=0
+    for n; do
+        tsm-cluster restore saved "dir$n" --group $((++group))
+        node "$n" --map "$(at "$1")"
+    done
+}
+
+lose() {
+    local n
+    for n; do
+        stop "$n" KILL
+        mv "dir$n" "lost$n"
+    done
+}
+
+waits_for() {
+    gives 503 "$1" query -d 'q=CREATE DATABASE early' && grep -q "map of group $2" body
+}
+
+@test "an empty node at a member's address gets no points and no place in the map" {
+    filled
+    lose 1
+    node 1 --map "$(at 0)"
+    wait_until grep -q 'is empty, but has the address of a member of group 2' log0
+    has_groups 0 '1 2'
+    wait_until fails 2 'SELECT v FROM m' 'not mounted'
+    grep -q 'a request is refused.*not mounted' log1
+    put 204 2 consistency=any 'm v=3 2'
+    stop 1
+    rm -r dir1
+    mv lost1 dir1
+    node 1 --map "$(at 0)"
+    wait_until holds 2 m '2 3'
+    gives 400 1 ping -H 'X-Tsm-For: 1:2'
+}
+
+@test "an empty node is not taken for the first group, also after a restart of the others" {
+    filled
+    wait_until holds 2 m 2
+    lose 0
+    stop 1
+    stop 2
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)"
+    wait_until grep -q 'is not of cluster' log0
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until grep -q 'is not of cluster' log2
+    wait_until holds 2 m 2
+    wait_until has_groups 0 1
+}
+
+@test "a proxy in front of one group without a map does not take an empty node for it" {
+    node 0
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until must 2 'CREATE DATABASE x'
+    wait_until put 204 2 '' 'm v=1 1'
+    lose 0
+    node 0
+    wait_until grep -q 'is not of cluster' log0
+    gives 503 2 query -d 'q=CREATE DATABASE x'
+}
+
+@test "an empty node founds no cluster beside the other nodes of its --map" {
+    node 0 --map "$(at 0),$(at 1)" --role meta
+    wait_until must 0 'CREATE DATABASE x'
+    node 1 --map "$(at 1),$(at 0)" --role meta
+    wait_until grep -q 'all requests are refused' log1
+    gives 503 1 query -d 'q=CREATE DATABASE y'
+}
+
+@test "a restored first group waits for the newest map, and its changes count again" {
+    filled
+    must 2 'CREATE DATABASE gone'
+    run -0 tsm-cluster -d dir0 backup saved
+    [[ $output == *"only one group"* ]]
+    run -0 tsm-ship -d dir0 --to "file://$PWD/pool" --backup one
+    [[ $output == *"only one group"* ]]
+    must 2 'DROP DATABASE gone'
+    order 0 place x.new 2
+    order 0 move x.a 2
+    wait_until put 204 2 '' 'a v=5 1' 'new v=6 1'
+    stop 1
+    lose 0
+    tsm-cluster restore saved dir0
+    node 0 --map "$(at 0)"
+    wait_until has_groups 0 '1 2 3'
+    order 0 forget 1 3
+    wait_until waits_for 0 2
+    run -75 order 0 place x.new 1
+    stop 0 KILL
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)" --backup-bind "127.0.0.1:${ports[5]}"
+    wait_until must 2 'CREATE DATABASE later'
+    printf '\3\1{"Type":1}\n' >"/dev/tcp/127.0.0.1/${ports[5]}" # influxd backup begins so
+    wait_until grep -q 'only one group' log1
+    has_groups 0 '1 2'
+    for n in 0 1 2; do
+        wait_until holds "$n" a,new '5 6'
+        db=later wait_until put 204 "$n" '' 'm v=1 1'
+        must "$n" 'SHOW DATABASES'
+        [ "$(jq -c '.results[0].series[0].values' body)" = '[["x"],["later"]]' ]
+    done
+}
+
+@test "a first group whose directory was set back takes the newest map" {
+    filled
+    stop 0
+    cp -a dir0 older
+    node 0 --map "$(at 0)"
+    for n in {0..29}; do
+        wait_until order 0 place "x.new$n" 2
+    done
+    wait_until put 204 2 '' 'new29 v=6 1'
+    wait_until holds 2 new29 6
+    lose 0
+    mv older dir0
+    node 0 --map "$(at 0)"
+    wait_until grep -q 'a new epoch' log0
+    run -2 order 0 place x.new0 1
+}
+
+@test "a cluster is restored beside the running one, and then in its place" {
+    filled
+    order 1 backup -n saved
+    [ ! -e saved ]
+    order 1 backup saved
+    put 204 2 '' 'm v=3 2'
+    run -0 order 0 backup saved
+    [[ ${lines[0]} == *'group-1: 1 files, 0 of them new'* ]]
+    tsm-inspect verify saved
+    order 0 move x.m 1
+    put 204 2 '' 'm v=4 3'
+    order 0 restore saved x again
+    db=again wait_until holds 2 a,m '1 2 3'
+
+    from_backup 3 4
+    wait_until put 204 3 '' 'm v=9 9'
+    wait_until holds 4 a,m '1 2 3 9'
+    has_groups 3 '1 2'
+    holds 2 a,m '1 2 3 4'
+
+    lose 0 1
+    tsm-cluster restore saved all
+    mv all/group-1 dir0
+    mv all/group-2 dir1
+    node 1 --map "$(at 0)"
+    node 0 --map "$(at 0)"
+    wait_until holds 2 a,m '1 2 3'
+    order 0 move x.a 2
+    wait_until holds 2 a,m '1 2 3'
+}
+
+has_copy() {
+    compgen -G "dir$1/raft/copy-*/0"
+}
+
+@test "a backup has a measurement that moves to a group whose files are pinned already" {
+    filled
+    node 3 --map "$(at 0)"
+    wait_until order 0 place x.far 3
+    wait_until put 204 2 '' 'far v=7 1'
+    kill -STOP "${pids[1]}"
+    tsm-cluster -H "$(at 0)" backup saved 3>&- &
+    pids[9]=$!
+    wait_until has_copy 0
+    kill -STOP "${pids[9]}"
+    kill -CONT "${pids[1]}"
+    order 0 move x.far 1
+    [ ! -e saved/cluster ]
+    kill -CONT "${pids[9]}"
+    wait "${pids[9]}"
+    unset 'pids[9]'
+    lose 0 1 3
+    from_backup 1 3 0
+    wait_until holds 0 '/./' '1 7 2'
+}
+
+@test "a cluster with users and a first group without points is restored" {
+    export TSM_USER=root TSM_PASSWORD=secret TSM_RAFTD_AUTH=true
+    node 0 --map "$(at 0)" --role meta
+    node 1 --map "$(at 0)"
+    wait_until must 0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
+    wait_until gives 401 1 cluster/backup -X POST
+    login=root:secret
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until put 204 1 '' 'm v=1 1'
+    run -2 order 1 backup saved
+    order 0 backup saved
+    tsm-cluster restore saved dir3 --group 0
+    tsm-cluster restore saved dir4 --group 1
+    node 3 --map "$(at 3)" --role meta
+    node 4 --map "$(at 3)"
+    wait_until holds 3 m 1
+}
+
+@test "a renewal counts for all groups or for none, and damage is found" {
+    filled
+    order 0 backup saved
+    cp -a saved before
+    put 204 2 '' 'a v=3 2' 'm v=4 2'
+    mkdir saved/group-2/raft # fails after group 1 is copied
+    run -1 order 0 backup saved
+    rmdir saved/group-2/raft
+    order 0 restore saved x old
+    db=old wait_until holds 2 a,m '1 2'
+
+    order 0 backup saved
+    mkdir saved/group-2/backup.new # as after a kill that follows the cluster's manifest
+    mv saved/group-2/backup saved/group-2/backup.new/staged
+    cp before/group-2/backup saved/group-2/
+    tsm-inspect verify saved
+
+    mv saved/group-2 aside
+    run -5 tsm-inspect verify saved
+    cp -a before/group-2 saved/
+    run -5 tsm-cluster restore saved new
+    [[ $output == *"group-2: is missing, or not the backup"* ]]
+    printf xx | dd of=saved/cluster bs=1 seek=30 conv=notrunc status=none
+    run -5 tsm-inspect verify saved
+    [[ $output == *"saved/cluster: is damaged"* ]]
+    truncate -s 10 saved/group-1/data/x/*/*/*.tsm
+    order 0 backup saved
+    tsm-cluster restore saved new
+    run -1 tsm-cluster restore saved new
+    run -1 order 0 backup new
+    stop 1
+    run -75 order 0 backup saved
+    [[ $output == *"group 2"* ]]
+    tsm-inspect verify saved
+}
+
+# member N RAFT OPTION…: of the first group, which is the nodes 0 and 3.
+member() {
+    node "$1" --raft-address "127.0.0.1:${ports[$2]}" --cluster-key key --map "$(at 0),$(at 3)" \
+        "${@:3}"
+}
+
+@test "a first group that is recovered from a member behind it forgets no move" {
+    (umask 077 && head -c 32 /dev/urandom | base64 >key)
+    member 0 4
+    member 3 5 --join "127.0.0.1:${ports[4]}"
+    node 1 --map "$(at 0),$(at 3)"
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until has_groups 0 '1 2'
+    wait_until order 0 place x.m 1
+    wait_until put 204 0 '' 'm v=1 1' 'm v=2 2'
+    wait_until holds 3 m '1 2'
+    stop 3 KILL
+    wait_until order 0 move x.m 2
+    wait_until put 204 1 '' 'm v=5 1'
+    wait_until must 1 'DELETE FROM m WHERE time = 2s'
+    lose 0
+    tsm-cluster -d dir3 recover
+    member 3 5
+    wait_until must 3 'SELECT v FROM m'
+    [ "$(jq -c '[.results[0].series[0].values[][1]]' body)" = '[5]' ]
+    wait_until must 1 'CREATE DATABASE later'
+    has_groups 3 '1 2'
+}
+
+@test "a group out of an older backup brings nothing back that has moved" {
+    filled
+    order 0 place x.stays 2
+    wait_until put 204 2 '' 'm v=3 2' 'stays v=4 1'
+    order 0 backup saved
+    order 0 move x.m 1
+    must 2 'DELETE FROM m WHERE time = 1s'
+    lose 1
+    tsm-cluster restore saved/group-2 dir3
+    node 3 --map "$(at 0)"
+    node 1 --map "$(at 0)" # an empty node at the old address is not the old group
+    wait_until order 0 forget 2 3
+    wait_until holds 2 '/./' '1 3 4'
+    wait_until holds 3 '/./' '1 3 4'
+}
+
+pins() {
+    tsm-ship --to "file://$PWD/pool" --list | grep -c pin/
+}
+
+@test "the backup of a cluster has large files and evicted ones" {
+    filled
+    head -c 4500000 /dev/urandom | base64 -w 50000 | awk '{print "a s=\"" $0 "\"", NR}' >large
+    gives 204 0 'write?db=x' --data-binary @large
+    gives 204 1 'write?db=x' --data-binary "$(sed 's/^a/m/; q' large)" # worth an eviction
+    order 0 backup saved # puts the points into files
+    find dir1 -name '*.tsm' -exec touch -d '3 days ago' {} +
+    tsm-ship -d dir1 --to "file://$PWD/pool" --evict
+    compgen -G 'dir1/data/x/*/*/*.tail'
+    order 0 backup saved --references
+    order 0 backup saved --references
+    [ "$(pins)" = 1 ]
+    order 0 backup saved
+    [ "$(pins)" = 0 ]
+    rm -r pool
+    from_backup 3 4
+    wait_until holds 3 m 2
+    must 4 'SELECT s FROM a'
+    jq -r '.results[0].series[0].values[][1]' body | cmp - <(cut -d'"' -f2 large)
+}
