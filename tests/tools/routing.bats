@@ -8,10 +8,10 @@ cluster() {
     tsm-cluster -H "$(at 0)" "$@"
 }
 
-# begin OPTION…: groups 1 and 2 are nodes 0 and 1, with x.a and x.b. x.s is split. 2 is a proxy.
+# Groups 1 and 2 are nodes 0 and 1, with x.a and x.b. x.s is split. 2 is a proxy.
 begin() {
-    node 0 --map "$(at 0)" "$@"
-    node 1 --map "$(at 0)" "$@"
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)"
     wait_until must 0 'CREATE DATABASE x'
     wait_until cluster place x.b 2
     cluster place x.a 1
