@@ -50,11 +50,11 @@ static int compare(const void *x, const void *y)
 
 const struct tsm_placement **tsm_placements_sorted(const struct tsm_database *db)
 {
-    const struct tsm_placement **list = tsm_calloc(db->nplacements + 1, sizeof *list);
+    const struct tsm_placement **list = tsm_calloc(db->nplacements + 1, sizeof(void *));
     for (size_t i = 0; i < db->nplacements; i++)
         list[i] = &db->placements[i];
     if (db->placed.appended)
-        tsm_sort(list, db->nplacements, sizeof *list, compare);
+        tsm_sort(list, db->nplacements, sizeof(void *), compare);
     return list;
 }
 

@@ -26,7 +26,7 @@ def cpu_ms(server):
 
 
 def post(proxy, path, body):
-    urllib.request.urlopen("http://127.0.0.1:%d/%s" % (proxy.port, path), body.encode(), 120).close()
+    urllib.request.urlopen("http://127.0.0.1:%d/%s" % (proxy.port, path), body.encode(), 90).close()
 
 
 def create(proxy, first, requests, each):

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/placement.bats: new measurements, the types of split ones, their list, and the status.
-# shellcheck disable=SC2154 # nodes.bash sets pids
+# shellcheck disable=SC2034 # nodes.bash uses pids
 bats_require_minimum_version 1.5.0
 
 load nodes
