@@ -270,6 +270,8 @@ static int mirror_shard(struct tsm_mirror *r, struct tsm_portion *range, struct 
             rc = tsm_move_link_drop(&r->target, *range, TSM_STR(""), err);
         if (rc != TSM_OK || equal)
             return rc;
+        r->move->opt->say(r->move->opt->ctx, "a shard of %.*s differs, and is copied again",
+                          (int)range->rp.n, range->rp.p);
         r->progress.copied = before.copied;
         r->progress.equal = before.equal;
     }

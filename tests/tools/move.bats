@@ -228,7 +228,7 @@ drop_first_shard() {
     must 2 "DELETE FROM m, r WHERE time > '1971-01-01' AND time < now()"
     sleep 2 # a later now() would delete the point
     ends 0
-    run ! says 'comparing again'
+    run ! says again
     arrived
     rp=late same
     must 2 'SELECT v FROM r WHERE time > 5w'
@@ -281,6 +281,7 @@ drop_first_shard() {
     must 2 "DELETE FROM m, r WHERE host = 'h1' AND time < 1w"
     begin move x.m 1
     advance_until says 'are copied'
+    says 'a shard of autogen differs'
     says '^2000 points were there already'
     stop 9 KILL
     both ',host=h0 v=-1 0' # only the digest tells

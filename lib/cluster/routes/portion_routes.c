@@ -28,6 +28,11 @@ static void finish(struct tsm_request *r, int rc, const struct tsm_err *err)
     tsm_request_done(r);
 }
 
+static unsigned pool_of(struct tsm_request *r)
+{
+    return tsm_call(r)->api->service->learn ? TSM_POOL_MOVES : TSM_POOL_LOCAL;
+}
+
 static int malformed(struct tsm_err *err)
 {
     return tsm_err_set(err, TSM_EQUERY, "the request for a portion is malformed");
@@ -52,16 +57,17 @@ static bool knows_policies(const struct tsm_meta *m, struct tsm_portion p, struc
     return true;
 }
 
-/* Waits until this node has the portion's map, and all that its group has acknowledged. The caller
- * gives *m back, also after an error. */
+/* Waits until this node has the portion's map, and with `strong` all that its group has
+ * acknowledged. The caller gives *m back, also after an error. */
 static int enter(struct tsm_data_node *n, const struct tsm_portion *p, struct tsm_str records,
-                 const struct tsm_meta **m, struct tsm_err *err)
+                 bool strong, const struct tsm_meta **m, struct tsm_err *err)
 {
     int rc = tsm_engine_meta(n->engine, m, err);
-    if (rc == TSM_OK && (is_behind(*m, p) || !knows_policies(*m, *p, records)))
+    bool behind = rc == TSM_OK && (is_behind(*m, p) || !knows_policies(*m, *p, records));
+    if (behind)
         rc = tsm_follower_catch_up(n->follower, err);
     if (rc == TSM_OK)
-        rc = n->service.enter ? n->service.enter(n, TSM_STR(""), true, err)
+        rc = n->service.enter ? n->service.enter(n, TSM_STR(""), strong || behind, err)
                               : tsm_node_failure(n, err);
     if (rc != TSM_OK)
         return rc;
@@ -112,7 +118,8 @@ static int read_page(struct tsm_data_node *n, struct reading *g, struct tsm_port
 {
     const struct tsm_portion_request *q = &g->request;
     const struct tsm_meta *m;
-    int rc = enter(n, &q->portion, TSM_STR(""), &m, err);
+    bool tapped = q->portion.tap && q->want < TSM_WANT_CHECK; /* what the page lacks comes later */
+    int rc = enter(n, &q->portion, TSM_STR(""), !tapped, &m, err);
     tsm_meta_unref(m);
     if (rc == TSM_OK && q->want == TSM_WANT_BEGIN) {
         tsm_taps_begin(n->taps, &q->portion);
@@ -164,7 +171,7 @@ static void read_portion(struct tsm_request *r)
 
 void tsm_cluster_post_portion_read(struct tsm_request *r)
 {
-    tsm_request_hand_over(r, TSM_POOL_LOCAL, read_portion);
+    tsm_request_hand_over(r, pool_of(r), read_portion);
 }
 
 /* ---- changing -------------------------------------------------------------------------------- */
@@ -231,7 +238,7 @@ static int propose(struct tsm_request *r, struct tsm_err *err)
         return malformed(err);
     c.database = p.database;
     tsm_write_id_parse(tsm_parameter(&r->url, TSM_STR("id")), &c.id);
-    int rc = enter(n, &p, c.records, &m, err);
+    int rc = enter(n, &p, c.records, false, &m, err);
     if (rc == TSM_OK)
         rc = c.records.n ? check_import(n, m, &p, err) : check_drop(n, m, &p, c.text, err);
     tsm_meta_unref(m);
@@ -253,7 +260,7 @@ static void change_portion(struct tsm_request *r)
 
 void tsm_cluster_post_portion_change(struct tsm_request *r)
 {
-    tsm_request_hand_over(r, TSM_POOL_LOCAL, change_portion);
+    tsm_request_hand_over(r, pool_of(r), change_portion);
 }
 
 void tsm_cluster_post_tap(struct tsm_request *r)

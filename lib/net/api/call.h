@@ -44,6 +44,7 @@ enum tsm_api_pool {
     /* Only a node of a cluster has these, see tsm_call_pool(): */
     TSM_POOL_ROUTING,
     TSM_POOL_LOCAL_ROUTING,
+    TSM_POOL_MOVES, /* writes wait for a move at times, so it does not yield as queries do */
     TSM_POOLS
 };
 
