@@ -370,6 +370,27 @@ drop_first_shard() {
     same
 }
 
+@test "a killed first group replays to the same map after a refused place and after a drain" {
+    replays() {
+        stop 0 KILL
+        node 0 --map "$(at 0)"
+        wait_until holds 0 a 1
+    }
+    two_groups
+    run ! cluster place x.a 3
+    wait_until put 204 2 '' 'a v=1 1'
+    node 3 --map "$(at 0)"
+    wait_until cluster -n move x.a 3
+    replays
+    cluster place x.b 3
+    wait_until put 204 2 '' 'b v=2 1'
+    cluster move x.b 2
+    cluster move x.b 1
+    cluster drain 2
+    replays
+    holds 0 b 2
+}
+
 @test "requests for portions that are malformed are refused" {
     node 0 --map "$(at 0)"
     local route text
