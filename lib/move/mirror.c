@@ -285,6 +285,10 @@ static int mirror_range(struct tsm_mirror *r, struct tsm_portion range, struct t
     for (;;) {
         struct tsm_portion shard = range;
         int rc = mirror_shard(r, &shard, err);
+        if (rc == TSM_ELOCKED) { /* the move goes on with the same taps */
+            TSM_GROW(r->due, r->ndue + 1, r->capdue);
+            r->due[r->ndue++] = range;
+        }
         if (rc != TSM_OK || shard.tmax >= range.tmax)
             return unless_dropped(rc);
         range.tmin = shard.tmax + 1;
