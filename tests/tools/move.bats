@@ -391,6 +391,28 @@ drop_first_shard() {
     holds 0 b 2
 }
 
+@test "points on a missing disk, or in a policy that the cluster lacks, stop a move and a merge" {
+    tsm-query -d dir1 'CREATE DATABASE x WITH NAME old'
+    printf '%s\n' {m,stray}' v=1 1' | tsm-ingest -q -d dir1 -b x
+    node 0 --map "$(at 0)"
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until cluster place x.stray 1
+    node 1 --map "$(at 0)"
+    wait_until cluster -n move x.m 1
+    run -1 cluster move x.m 1
+    [[ $output == *'policy old, which the cluster lacks'* ]]
+    run ! cluster strays merge
+    [[ $output == *'policy old, which the cluster lacks'* ]]
+    must 0 'CREATE RETENTION POLICY old ON x DURATION INF REPLICATION 1'
+    mv dir1/data/x/old aside
+    ln -s "$PWD/disk" dir1/data/x/old
+    run -75 cluster --timeout 1s move x.m 1
+    mv aside disk
+    cluster move x.m 1
+    cluster strays merge
+    wait_until holds 0 old.m,old.stray '1 1'
+}
+
 @test "requests for portions that are malformed are refused" {
     node 0 --map "$(at 0)"
     local route text

@@ -1,6 +1,8 @@
 /* cluster/routes/portion_routes.c: reads, stores and drops portions. */
 #include "cluster/routes/portion_routes.h"
 
+#include "backup/pin.h"
+#include "base/alloc.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/health.h"
@@ -8,6 +10,7 @@
 #include "codec/block.h"
 #include "influxql/parser.h"
 #include "net/api/call.h"
+#include "store/disk/data_dir.h"
 #include "store/engine/page.h"
 #include "base/banned.h"
 
@@ -113,6 +116,62 @@ static int take_tap(struct tsm_data_node *n, struct reading *g, struct tsm_err *
     return rc;
 }
 
+static int check_mounted(const struct tsm_data_node *n, struct tsm_str database,
+                         const struct tsm_rp *rp, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < rp->ngroups; i++) {
+        const struct tsm_shard_group *g = &rp->groups[i];
+        for (size_t k = 0; k < g->nshards && !g->deleted_at && rc == TSM_OK; k++) {
+            char *folder = tsm_path_shard(n->dir, database, rp->name, g->shards[k]);
+            rc = tsm_pin_check_links(n->fs, folder, err);
+            tsm_free(folder);
+        }
+    }
+    return rc;
+}
+
+/* For a policy that this group has brought along, and the cluster lacks. */
+static int check_unused(struct tsm_data_node *n, const struct tsm_portion *p, struct tsm_str rp,
+                        struct tsm_err *err)
+{
+    struct tsm_portion_request q = {.portion = *p, .want = TSM_WANT_CHECK};
+    struct tsm_portion_page page = {0};
+    struct tsm_page_reader *reader;
+    q.portion.rp = rp;
+    q.portion.created = 0;
+    int rc = tsm_page_open(n->engine, &q, &reader, err);
+    if (rc == TSM_OK)
+        rc = tsm_page_read(reader, &page, err);
+    tsm_page_close(reader);
+    if (rc == TSM_OK && page.values)
+        return tsm_err_set(err, TSM_ECONFLICT,
+                           "it has points in the retention policy %.*s, which the cluster lacks: "
+                           "create that first",
+                           (int)rp.n, rp.p);
+    return rc == TSM_ENOTFOUND ? TSM_EIO : rc;
+}
+
+/* Who reads all of a portion may drop it then, so the pages must miss nothing. */
+static int check_complete(struct tsm_data_node *n, const struct tsm_meta *m,
+                          const struct tsm_portion *p, struct tsm_err *err)
+{
+    const struct tsm_database *db = tsm_meta_database(m, p->database);
+    int rc = TSM_OK;
+    for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++) {
+        rc = check_mounted(n, db->name, &db->rps[i], err);
+        if (rc == TSM_OK && !db->rps[i].created && tsm_follower_is_elsewhere(n->follower))
+            rc = check_unused(n, p, db->rps[i].name, err);
+    }
+    return rc;
+}
+
+static bool is_first(const struct tsm_portion_request *q)
+{
+    return q->portion.tap ? q->want == TSM_WANT_BEGIN
+                          : q->portion.tmin == INT64_MIN && !q->from.key.n;
+}
+
 static int read_page(struct tsm_data_node *n, struct reading *g, struct tsm_portion_page *page,
                      struct tsm_err *err)
 {
@@ -120,6 +179,8 @@ static int read_page(struct tsm_data_node *n, struct reading *g, struct tsm_port
     const struct tsm_meta *m;
     bool tapped = q->portion.tap && q->want < TSM_WANT_CHECK; /* what the page lacks comes later */
     int rc = enter(n, &q->portion, TSM_STR(""), !tapped, &m, err);
+    if (rc == TSM_OK && is_first(q))
+        rc = check_complete(n, m, &q->portion, err);
     tsm_meta_unref(m);
     if (rc == TSM_OK && q->want == TSM_WANT_BEGIN) {
         tsm_taps_begin(n->taps, &q->portion);
