@@ -97,19 +97,26 @@ int tsm_move_drain(const struct tsm_move_options *opt, uint64_t group, struct ts
 {
     const struct tsm_map_edit e = {.kind = TSM_MAP_DRAIN, .group = group, .state = 1};
     int rc = opt->dry_run ? TSM_OK : opt->edit_map(opt->ctx, &e, err);
+    bool first = false;
     for (bool moved = true; moved && rc == TSM_OK;) {
         struct tsm_meta m;
         rc = tsm_move_get_map(opt, &m, err);
         if (rc != TSM_OK)
             return rc;
         const struct tsm_group_entry *g = tsm_group_find(&m.map, group);
+        first = g && g->id == m.map.keeper;
         rc = g && (g->draining || opt->dry_run)
                  ? move_next(opt, &m, group, &moved, err)
                  : tsm_err_set(err, TSM_EQUERY, "the drain was cancelled");
         tsm_meta_release(&m);
     }
-    if (rc == TSM_OK && !opt->dry_run)
-        opt->say(opt->ctx, "group %" PRIu64 " owns nothing: stop it, then run 'forget %" PRIu64 "'",
+    if (rc == TSM_OK && !opt->dry_run && first)
+        opt->say(opt->ctx, "group %" PRIu64 " owns nothing, but has the map: keep it running",
+                 group);
+    else if (rc == TSM_OK && !opt->dry_run)
+        opt->say(opt->ctx,
+                 "group %" PRIu64
+                 " owns nothing: check 'strays', stop it, then run 'forget %" PRIu64 "'",
                  group, group);
     return rc;
 }
