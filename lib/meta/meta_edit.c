@@ -84,6 +84,12 @@ static int inherit(struct tsm_meta *m, struct tsm_group_entry *g, uint64_t heir,
     for (size_t i = 0; i < m->ndatabases; i++)
         for (size_t k = 0; k < m->databases[i].nplacements; k++) {
             const struct tsm_numbers *slots = &m->databases[i].placements[k].slots;
+            struct tsm_transit *t = &m->databases[i].placements[k].transit;
+            /* The heir may lack what has just moved. The old group keeps it, as strays. */
+            if (t->to == g->number && t->copy_group != t->to)
+                t->copy_slots = 0;
+            t->to = t->to == heir ? g->number : t->to;
+            t->copy_group = t->copy_group == heir ? g->number : t->copy_group;
             for (size_t s = 0; s < slots->n; s++)
                 if (slots->items[s] == heir)
                     slots->items[s] = g->number;

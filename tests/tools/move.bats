@@ -413,6 +413,23 @@ drop_first_shard() {
     wait_until holds 0 old.m,old.stray '1 1'
 }
 
+@test "the old group keeps its points if the new one is restored before they are dropped" {
+    two_groups
+    cluster place x.a 1
+    wait_until put 204 2 '' 'a v=1 1' 'm v=2 1'
+    tsm-cluster -d dir1 backup saved
+    begin move x.a 2
+    advance_until says 'have moved'
+    stop 9 KILL
+    stop 1
+    tsm-cluster restore saved dir3
+    node 3 --map "$(at 0)"
+    wait_until cluster forget 2 3
+    cluster move x.a 2
+    wait_until cluster strays merge
+    wait_until holds 0 a 1
+}
+
 @test "requests for portions that are malformed are refused" {
     node 0 --map "$(at 0)"
     local route text
