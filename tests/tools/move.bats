@@ -92,7 +92,7 @@ advance_until() {
 
 # Two of the three shards have arrived, and the first is verified.
 midway() {
-    advance_until has_copied "${1:-4000}"
+    advance_until has_copied 4000
     run ! says 'are copied'
 }
 
@@ -247,6 +247,21 @@ drop_first_shard() {
     ends 0
     says 'a shard was dropped meanwhile'
     arrived
+}
+
+@test "shards expire during a move, which shows its progress" {
+    TSM_RAFTD_RETENTION_INTERVAL=200ms twins
+    fill
+    both " v=1 $now"
+    begin move x.m 1
+    midway
+    must 2 'ALTER RETENTION POLICY autogen ON x DURATION 52w'
+    sleep 5 # between two lines of progress
+    wait_until holds 2 m 1
+    ends 0
+    says 'points verified, .*B sent'
+    holds 2 m 1
+    [ "$(stored 0)" = 1 ]
 }
 
 @test "a measurement, policy or database that is dropped during a move does not come back" {
