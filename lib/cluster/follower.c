@@ -194,8 +194,10 @@ static bool has_same_users(struct tsm_data_node *n, const struct tsm_buf *answer
 {
     const struct tsm_meta *own = NULL;
     struct tsm_meta m;
-    if (answer->len <= 1 || tsm_meta_decode(answer->data, answer->len, &m, NULL) != TSM_OK)
-        return answer->len <= 1;
+    if (answer->len <= 1 || tsm_meta_is_growth(tsm_buf_view(answer)))
+        return true;
+    if (tsm_meta_decode(answer->data, answer->len, &m, NULL) != TSM_OK)
+        return false;
     bool same = tsm_engine_meta(n->engine, &own, NULL) == TSM_OK && tsm_meta_same_logins(own, &m);
     tsm_meta_unref(own);
     tsm_meta_release(&m);
