@@ -223,8 +223,12 @@ def do_run(number, cluster, lines, rows, most_stores):
     _, stores, nodes = RUNS[number]
     stores = min(stores, most_stores)
     loaded = threading.Event()
-    for db in DATABASES:
+    for group, db in enumerate(DATABASES, 1):  # one that has no leader would be passed over
         cluster.ask("CREATE DATABASE " + db)
+        status, _, error = cluster.tool(
+            "tsm-cluster", "-H", cluster.url(1), "place", db + ".", str(group))
+        if status:
+            raise Wrong("place: " + error)
 
     def kill():
         for node in nodes:
