@@ -135,6 +135,14 @@ static int ask_to_join(struct tsm_raft_node *n, uint64_t now, const struct tsm_l
     return rc;
 }
 
+static bool founds_nothing(const struct tsm_raft_join *j, const struct tsm_listed *list)
+{
+    for (size_t i = 0; i < j->n; i++)
+        if (list[i].has_members)
+            return true;
+    return !j->expect;
+}
+
 int tsm_raft_join_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err)
 {
     struct tsm_raft_join *j = &n->join;
@@ -155,11 +163,17 @@ int tsm_raft_join_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *er
     if (!led && !why.len && !n->nknown)
         step = tsm_bootstrap_next(list, j->n, j->expect, self.id, &self.cluster, &why);
     pthread_mutex_unlock(&n->mutex);
+    /* The files of the group would replace its own. */
+    bool loses = step == TSM_BOOTSTRAP_WAIT && j->has_data && !self.cluster;
+    if (loses && founds_nothing(j, list)) {
+        tsm_buf_reset(&why);
+        tsm_buf_puts(&why, "it has data, which it would lose by joining: use an empty directory");
+    }
     tell(n, now, tsm_buf_view(&why));
     tsm_buf_release(&why);
     if (copy)
         tsm_raft_shut_out(n, j->original);
-    if (j->holds)
+    if (j->holds || loses)
         return TSM_OK;
     if (step == TSM_BOOTSTRAP_WAIT)
         return ask_to_join(n, now, list, self.id, err);

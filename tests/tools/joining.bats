@@ -66,6 +66,17 @@ in_map() {
     [ "$(cat log? | grep -c 'has founded')" = 1 ]
 }
 
+@test "a directory with data does not join, and keeps its points" {
+    echo 'm value=7i 1' | tsm-ingest -q -d node1 -b x
+    start 0
+    start 1 --join "$(raft 0)"
+    logs 1 "it has data, which it would lose by joining"
+    run ! is_member 1
+    crash 1
+    start 1
+    wait_until counts 1 1
+}
+
 @test "all addresses change at once, also in the map" {
     for n in 0 1 2; do
         boot $n --map "$(url 0)"
