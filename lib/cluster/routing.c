@@ -134,6 +134,13 @@ static int check_owner(const struct tsm_meta *m, const struct tsm_database *db, 
              : TSM_OK;
 }
 
+/* A member that is behind may only think that its group is alone. Then the log has a fence. */
+static bool can_be_fenced(const struct tsm_data_node *n, const struct tsm_group_map *map,
+                          uint64_t own)
+{
+    return tsm_group_by_id(map, own) && atomic_load(&n->level) > 1;
+}
+
 static void service_write(void *node, const struct tsm_write_to *to, struct tsm_points *points,
                           struct tsm_buf *text, tsm_written_fn *done, void *ctx)
 {
@@ -152,9 +159,9 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
         tsm_points_release(points);
         tsm_buf_release(text);
         done(ctx, &(struct tsm_write_result){.code = rc, .message = err.msg});
-    } else if (!others || to->map.known) {
+    } else if (to->map.known || (!others && !can_be_fenced(n, &m->map, id))) {
         n->routing->group.write(n, to, points, text, done, ctx);
-    } else if (db && owns_all(db, own->number, points)) {
+    } else if (!others || (db && owns_all(db, own->number, points))) {
         take_shortcut(&s, &m->map, points, text);
     } else {
         write_by_proxy(&s, points, text);
