@@ -647,11 +647,12 @@ static int run(int argc, char **argv)
         wait_for_end(&(struct serving){.server = server, .socket_path = path}, argc, argv);
         tsm_monitor_stop(monitor);
         tsm_backup_stop(backup);
+        tsm_udp_stop(udp); /* its last points may be routed through the server */
         tsm_api_stop(server, GRACE_SECONDS * TSM_SEC);
     } else {
+        tsm_udp_stop(udp);
         status = failure(&err, rc);
     }
-    tsm_udp_stop(udp);
     tsm_subscribers_free(subscribers);
     status = close_node(node, status);
     tsm_tasks_free(tasks);

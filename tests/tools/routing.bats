@@ -307,3 +307,36 @@ make_strays() {
     own_is 1 'SELECT count(value) FROM b' 1
     curl -sSf "$(at 0)/api/v1/prom/read?db=x" --data-binary @question | grep -q ABCDEFGA
 }
+
+@test "a member that has missed the second group does not keep points of that group" {
+    (umask 077 && echo 0123456789abcdef0123456789abcdef >key)
+    member() {
+        node "$1" --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 3]}" "${@:2}"
+    }
+    member 0
+    wait_until must 0 'CREATE DATABASE x'
+    wait_until cluster place x.a 1
+    member 2 --join "127.0.0.1:${ports[3]}"
+    wait_until put 204 2 '' 'a v=1 1'
+    stop 2
+    node 1 --map "$(at 0)"
+    wait_until cluster place x.b 2
+    kill -STOP "${pids[0]}"
+    member 2
+    { sleep 1 && kill -CONT "${pids[0]}"; } 3>&- &
+    wait_until put 204 2 '' 'b v=2 2'
+    wait_until must 1 'SELECT v FROM b'
+    holds 1 b 2
+}
+
+@test "a node that is stopped routes its last UDP points" {
+    begin
+    stop 0
+    node 0 --map "$(at 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
+    cat <<<$'a v=1 1\nb v=2 1' >"/dev/udp/127.0.0.1/${ports[4]}"
+    was_read() { grep -q ": 0100007F:$(printf %04X "${ports[4]}") .* 07 0*:0* " /proc/net/udp; }
+    wait_until was_read
+    stop 0
+    node 0 --map "$(at 0)"
+    wait_until is 0 'SELECT v FROM a, b' '1 2'
+}
