@@ -213,21 +213,20 @@ static int admit(struct waiting *w, enum tsm_queue_way way, struct tsm_err *err)
 {
     struct tsm_proxy_groups *g = w->g;
     int rc = TSM_OK;
-    bool known = false;
+    size_t known = 0; /* points whose group has a lane */
     for (size_t i = 0; i < atomic_load(&g->n) && rc == TSM_OK; i++) {
-        size_t k = 0;
-        while (k < w->points.n && w->routing.groups[k] != g->all[i]->number)
-            k++;
-        if (k == w->points.n)
+        size_t before = known;
+        for (size_t k = 0; k < w->points.n; k++)
+            known += w->routing.groups[k] == g->all[i]->number;
+        if (known == before)
             continue;
-        known = true;
         rc = tsm_queue_admit(g->all[i]->lane.queue, way, w->text.len, err);
         if (rc != TSM_OK) {
             struct tsm_err cause = *err;
             tsm_err_set(err, rc, "group %" PRIu64 ": %.900s", g->all[i]->number, cause.msg);
         }
     }
-    if (rc == TSM_OK && !known)
+    if (rc == TSM_OK && (!known || known < w->points.n))
         rc = tsm_err_set(err, TSM_EBUSY, "the group of these points is not known");
     return rc;
 }
