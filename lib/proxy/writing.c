@@ -258,7 +258,8 @@ void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms 
 }
 
 /* An id must always stand for the same points in a group, or a repetition would lose some. So a
- * piece of a write has a sender of its own, and another one when the map divides differently. */
+ * piece of a write has a sender of its own, and another one when the map divides differently.
+ * to 0: up to the end. A group keeps few senders, so writes of any length share that one. */
 static uint64_t sender_of_piece(const struct tsm_writing *w, size_t from, size_t to)
 {
     char text[5 * TSM_NUM_MAX];
@@ -300,7 +301,7 @@ void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str 
         if (p->terms.id.sender)
             note_places(p, groups, group, first);
         if (p->terms.id.sender && p->points < points->n)
-            p->terms.id.sender = sender_of_piece(w, first, from);
+            p->terms.id.sender = sender_of_piece(w, first, from < points->n ? from : 0);
         if (p->points)
             tsm_writing_add(w, q, p);
         tsm_parcel_unref(p);
