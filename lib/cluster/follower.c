@@ -6,6 +6,7 @@
 #include "base/job.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "cluster/announce.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "cluster/placing.h"
@@ -284,7 +285,10 @@ int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err)
         if (rc != TSM_OK || tsm_follower_is_elsewhere(n->follower))
             return rc == TSM_OK ? forward(n->follower, c, err) : rc;
     }
-    return tsm_node_propose_change(n, c, err);
+    int rc = tsm_node_propose_change(n, c, err);
+    if (rc == TSM_OK)
+        tsm_node_announce(n, c);
+    return rc;
 }
 
 static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *err)

@@ -203,6 +203,8 @@ static void change(struct tsm_request *r)
         if (rc == TSM_OK)
             rc = tsm_node_propose_change(n, &c, &err);
         if (rc == TSM_OK)
+            tsm_node_announce(n, &c);
+        if (rc == TSM_OK)
             rc = tsm_call_check_map(r, false, &err);
         if (rc == TSM_OK)
             tsm_request_status(r, MHD_HTTP_NO_CONTENT);
