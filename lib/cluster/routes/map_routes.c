@@ -1,5 +1,6 @@
 /* cluster/routes/map_routes.c: what other groups and proxies ask of the first group. */
 #include "cluster/routes/cluster_routes.h"
+#include "cluster/announce.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/standing.h"
