@@ -544,7 +544,7 @@ static bool is_known(const struct tsm_meta *m, const struct tsm_map_edit *e)
 static int propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
                         const struct tsm_change *c, struct tsm_err *err)
 {
-    if (n->grouped)
+    if (n->grouped && atomic_load(&n->stored)) /* it replays on the map of its snapshot */
         return tsm_node_propose_change(n, c, err);
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_err cause = {0};
