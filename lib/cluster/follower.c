@@ -345,11 +345,22 @@ static int64_t claim_interval(const struct tsm_data_node *n)
     return CLAIM * (int64_t)(1 + count / MEASUREMENTS);
 }
 
-/* From time to time, and at first when the map is here. */
+static bool has_to_tell(const struct tsm_data_node *n)
+{
+    const struct tsm_meta *m;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return false;
+    const struct tsm_group_entry *own = tsm_group_by_id(&m->map, group_of(n));
+    bool has = own && !own->told;
+    tsm_meta_unref(m);
+    return has;
+}
+
+/* From time to time, and at once when the map waits for it. */
 static void claim(struct tsm_follower *f, int64_t *next)
 {
     struct tsm_data_node *n = f->node;
-    if (n->map_only || tsm_monotonic() < *next || !tsm_node_leads(n))
+    if (n->map_only || (tsm_monotonic() < *next && !has_to_tell(n)) || !tsm_node_leads(n))
         return;
     if (tsm_node_claim(n, group_of(n), send_edit, f, NULL) == TSM_OK && forget_members(f) == TSM_OK)
         *next = tsm_monotonic() + claim_interval(n);

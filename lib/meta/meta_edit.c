@@ -324,6 +324,9 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
     for (size_t i = 0; i < m->map.ngroups && e->kind == TSM_MAP_MEMBER && e->level; i++)
         if (m->map.groups[i].id == e->group)
             m->map.groups[i].level = e->level;
+    /* A group that was alone has not placed its newest measurements. The keeper claims its own. */
+    if (groups == 1 && m->map.ngroups == 2 && m->map.keeper && m->map.groups->id != m->map.keeper)
+        m->map.groups->told = 0;
     if (e->kind != TSM_MAP_PLACE)
         tsm_placements_tally(m);
     if (m->map.succession)
