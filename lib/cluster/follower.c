@@ -42,6 +42,7 @@ struct tsm_follower {
     atomic_bool known, first_group; /* whether the first group has told that it is this one */
     atomic_bool probed;             /* by tsm_node_find_first() */
     struct tsm_freshness users;
+    atomic_bool refused;
     pthread_mutex_t asking; /* one after the other */
     uint64_t moving;        /* the oldest move that holds points: struct tsm_placement.move */
     int64_t moves_since;    /* monotonic */
@@ -244,6 +245,8 @@ static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
     if (rc == TSM_OK)
         heard = has_same_users(f->node, &answer) ? TSM_REPLY_SAME : TSM_REPLY_NEWS;
     tsm_freshness_hear(&f->users, heard);
+    if (rc == TSM_OK || rc == TSM_EQUERY)
+        atomic_store(&f->refused, rc == TSM_EQUERY);
     if (rc == TSM_EQUERY || rc == TSM_EMOVED)
         rc = tsm_err_wrap(err, TSM_EBUSY, "the first group refuses this node");
     /* The first group answers its own members with one byte. */
@@ -421,6 +424,11 @@ const char *tsm_follower_first(const struct tsm_follower *f)
 bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url)
 {
     return f && tsm_str_eq(tsm_str_of(f->url), url);
+}
+
+bool tsm_follower_is_refused(const struct tsm_follower *f)
+{
+    return atomic_load(&f->refused);
 }
 
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f)

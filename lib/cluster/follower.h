@@ -26,6 +26,8 @@ bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url);
 /* Whether this node belongs to another group than the first one, or does not know it yet. f may be
  * NULL. */
 bool tsm_follower_is_elsewhere(const struct tsm_follower *f);
+/* Whether the first group has rejected this node, as when a recovery has left it behind. */
+bool tsm_follower_is_refused(const struct tsm_follower *f);
 /* Takes over all that the first group has acknowledged by now. TSM_EBUSY: it does not answer. */
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err);
 /* Carries out a change. The first group changes the catalog, and this node takes that over. */

@@ -155,6 +155,8 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     const struct tsm_database *db = own ? tsm_meta_database(m, to->database) : NULL;
     if (db && to->map.known)
         rc = check_owner(m, db, own->number, &to->map, points, &err);
+    else if (others && !to->map.known && tsm_follower_is_refused(n->follower))
+        rc = tsm_err_set(&err, TSM_EBUSY, "the first group refuses this node, whose log says why");
     if (rc != TSM_OK) {
         tsm_points_release(points);
         tsm_buf_release(text);

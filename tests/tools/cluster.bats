@@ -427,13 +427,18 @@ has_members() {
 
     # The proxy does not write to such members either, also when they are a majority.
     member 4
-    wait_until takes_writes 3
+    wait_until has_leader 3
+    wait_until refuses_writes 3
     kill -9 "${pids[5]}"
     run -28 curl -m 2 -sS "127.0.0.1:${ports[2]}/write?db=x" --data-binary 'a v=3 3' # nobody takes it
 }
 
-takes_writes() {
-    curl -sSf "127.0.0.1:${ports[$1]}/write?db=x" --data-binary 'a v=1 1'
+has_leader() {
+    [[ $(curl -sS "127.0.0.1:${ports[$1]}/cluster/status") == *'"leader":true'* ]]
+}
+
+refuses_writes() {
+    [[ $(curl -sS "127.0.0.1:${ports[$1]}/write?db=x" -d 'a v=1 1') == *'refuses this node'* ]]
 }
 
 @test "a group that came back out of a backup takes the place of the old one" {
