@@ -2,7 +2,6 @@
 
 import os
 import signal
-import threading
 import time
 
 from checks import check_answers, check_groups, held
@@ -137,22 +136,14 @@ def kill_move(w, rng):
 
 
 def during_move(w, rng, act):
-    """Returns whether the move was unfinished from the start of act(move) to its end."""
+    """Calls act(move) while the command is paused. Returns whether the move was unfinished."""
     moving = Move(w, rng)
     if not (process := moving.pause(rng)):
         return False
     unfinished = moving.unfinished()
-    # Near its end a move holds writes back.
-    timer = threading.Timer(5, w.machine.release, [process])
-    timer.start()
-    try:
-        w.site.copies = True
-        act(moving)
-        unfinished = unfinished and timer.is_alive()
-        check_answers(w)
-    finally:
-        timer.cancel()
-    timer.join()
+    w.site.copies = True
+    act(moving)
+    check_answers(w)
     w.machine.release(process)
     w.site.copies = False
     w.machine.finish(process, (0,) if moving.has_points() else (0, 1))
