@@ -340,3 +340,11 @@ make_strays() {
     node 0 --map "$(at 0)"
     wait_until is 0 'SELECT v FROM a, b' '1 2'
 }
+
+@test "rows of a split measurement do not join the series before them" {
+    begin
+    put 204 2 '' 'b v=1 1' s,h={1..20}' v=2 2' 't v=3 3'
+    is 2 'SELECT v FROM b, s, t LIMIT 1' '1 2 3'
+    must 2 'SELECT v FROM b, s, t'
+    [ "$(jq -c '[.results[0].series[].values | length]' body)" = '[1,20,1]' ]
+}

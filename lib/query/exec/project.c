@@ -184,6 +184,8 @@ struct project {
     struct tsm_tag *tags;
     const struct tsm_plan_group *group; /* of the last row; or NULL */
     uint32_t series;                    /* of the last row; UINT32_MAX: there was none */
+    /* `series` is a number of the run's table, as for a split measurement. Else it is a count. */
+    bool numbered;
     struct tsm_series_limit limits[2];
     size_t nlimits;
     bool fills;
@@ -223,6 +225,8 @@ static int next_series(struct project *k, const struct tsm_batch *b, size_t row,
     int code = out->end_series(out, err);
     k->group = b->group;
     k->series = b->series ? b->series[row] : k->series + 1;
+    k->numbered = b->series != NULL;
+    k->limits[0].any = false; /* the number may be the same as before */
     if (k->fills)
         tsm_row_fill_forget(&k->fill);
     if (out->mixed)
@@ -306,7 +310,7 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     }
     for (size_t i = 0, end; i < b->n && !code; i = end) {
         end = run_end(b, i);
-        if (b->series ? b->series[i] != k->series : b->group != k->group)
+        if (b->series ? !k->numbered || b->series[i] != k->series : b->group != k->group)
             code = next_series(k, b, i, err);
         size_t from = i, n = end - i;
         for (size_t l = 0; l < k->nlimits && n; l++) {
