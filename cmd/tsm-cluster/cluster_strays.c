@@ -91,7 +91,9 @@ static void handle(void *run, const struct tsm_strays *s)
     r->found = true;
     tsm_buf_printf(&name, "%.*s.%.*s", (int)p->database.n, p->database.p, (int)p->measurement.n,
                    p->measurement.p);
-    int rc = r->action == EXPORT ? tsm_strays_export(s, put, &err)
+    int rc = tsm_strays_check(s, &err);
+    if (rc == TSM_OK)
+        rc = r->action == EXPORT ? tsm_strays_export(s, put, &err)
                                  : tsm_strays_count(s, &values, &err);
     if (rc == TSM_OK && r->action != EXPORT)
         rc = (r->action == LIST ? list : clear)(r, s, tsm_buf_cstr(&name), values, &err);

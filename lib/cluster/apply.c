@@ -224,6 +224,8 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     if (tsm_change_check_level(c, atomic_load(&n->level), err) != TSM_OK)
         return TSM_EQUERY;
     tsm_taps_changing(n->taps, n->engine, c);
+    if (c->text.n)
+        atomic_store(&n->deleted, c->index);
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
     *later = rc == TSM_OK && run;

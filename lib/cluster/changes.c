@@ -4,6 +4,7 @@
 #include "cluster/group.h"
 #include "cluster/standing.h"
 #include "influxql/parser.h"
+#include "meta/placements.h"
 #include "base/banned.h"
 
 /* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
@@ -62,6 +63,23 @@ static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, 
 
 /* Other threads free what is proposed, and the log counts it. So the memory account of the request
  * is left here. */
+/* DROP SHARD neither begins nor is acknowledged while slots are closed, as the move may have taken
+ * its tap for the last time. So it reaches the copies, or counts as later than the move. */
+static int check_open(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    struct tsm_ast ast = {0};
+    if (!n->follower || !c->text.n)
+        return TSM_OK;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK && tsm_meta_moves(m) && tsm_parse_query(c->text, &ast, NULL) == TSM_OK &&
+        ast.nstatements == 1 && ast.statements[0].kind == TSM_STATEMENT_DROP_SHARD)
+        rc = tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
+    tsm_ast_release(&ast);
+    tsm_meta_unref(m);
+    return rc;
+}
+
 int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
                             struct tsm_err *err)
 {
@@ -74,10 +92,14 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
         rc = tsm_node_check_current(n, err);
     if (rc == TSM_OK)
         rc = check_statement(n, c, err);
+    if (rc == TSM_OK)
+        rc = check_open(n, c, err);
     if (rc == TSM_OK) {
         uint8_t *bytes = tsm_entry_change(atomic_load(&n->level), c, &len);
         rc = tsm_node_propose(n, bytes, len, err);
     }
+    if (rc == TSM_OK)
+        rc = check_open(n, c, err);
     tsm_account_enter(account);
     return rc;
 }

@@ -70,6 +70,14 @@ static int on_snapshot_take(void *ctx, void *snapshot, struct tsm_buf *out, stru
     return rc;
 }
 
+static void set_known(struct tsm_data_node *n, struct tsm_snapshot list)
+{
+    pthread_mutex_lock(&n->mutex);
+    tsm_snapshot_release(&n->known);
+    n->known = list;
+    pthread_mutex_unlock(&n->mutex);
+}
+
 static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
 {
     struct tsm_data_node *n = ctx;
@@ -81,8 +89,7 @@ static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
     }
     if (stored) {
         atomic_store(&n->stored, t->index);
-        tsm_snapshot_release(&n->known);
-        n->known = t->list;
+        set_known(n, t->list);
     } else {
         tsm_snapshot_release(&t->list);
     }
@@ -153,7 +160,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     tsm_node_set_level(n, level);
     tsm_taps_lose(n->taps); /* one may have begun meanwhile */
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
-    tsm_snapshot_release(&n->known);
+    set_known(n, (struct tsm_snapshot){0});
     tsm_node_say(n, "has the files of another member now");
     return TSM_OK;
 }

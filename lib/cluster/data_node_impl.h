@@ -195,7 +195,8 @@ struct tsm_data_node {
     unsigned nencoders;
 
     atomic_llong dirty_since;  /* monotonic: the oldest point that may not be in a file; 0: none */
-    struct tsm_snapshot known; /* the last one, for its digests; of the snapshots' thread */
+    struct tsm_snapshot known; /* the last one, for its digests; changed under `mutex` */
+    atomic_ullong deleted;     /* the last entry that may have removed files of a shard */
 
     struct tsm_job keeper_thread, continuous_thread, scrub_thread, strays_thread;
     atomic_ullong strays; /* measurements that have some (cluster/strays.h), as of late */

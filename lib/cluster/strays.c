@@ -14,7 +14,12 @@ enum { REST = 50 };            /* times as long as a search took, before the nex
 struct search { /* in one database */
     struct tsm_data_node *node;
     struct tsm_share share;
-    uint64_t *slots; /* for each placement */
+    uint64_t *slots;             /* for each placement */
+    bool follows;                /* another group has the map */
+    struct tsm_name_set unknown; /* measurements of the current policy, if the cluster lacks it */
+    struct tsm_arena names;
+    struct tsm_buf *out;
+    uint64_t count;
 };
 
 /* A move below level 3 does not say where its copies are. */
@@ -25,7 +30,7 @@ static uint64_t copies_of(const struct tsm_placement *p, uint64_t group)
     return p->transit.copy_group == group ? p->transit.copy_slots : 0;
 }
 
-static int search_shard(struct search *s, struct tsm_str rp, uint64_t id, struct tsm_err *err)
+static int search_shard(struct search *s, const struct tsm_rp *rp, uint64_t id, struct tsm_err *err)
 {
     const struct tsm_database *db = s->share.db;
     struct tsm_shard *shard;
@@ -33,10 +38,12 @@ static int search_shard(struct search *s, struct tsm_str rp, uint64_t id, struct
     struct tsm_arena a = {0};
     if (tsm_node_is_closing(s->node))
         return tsm_err_set(err, TSM_ECLOSING, "shutting down");
-    int rc = tsm_engine_read_series(s->node->engine, db->name, rp, id, NULL, &shard, err);
+    int rc = tsm_engine_read_series(s->node->engine, db->name, rp->name, id, NULL, &shard, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     rc = tsm_measurement_names(shard, &a, &names, err);
+    if (rc == TSM_OK && s->follows && !rp->created)
+        rc = tsm_measurement_names(shard, &s->names, &s->unknown, err);
     shard->share = s->share;
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
         uint64_t hidden;
@@ -51,16 +58,31 @@ static int search_shard(struct search *s, struct tsm_str rp, uint64_t id, struct
     return rc;
 }
 
+static void add_unknown(struct search *s, struct tsm_str rp)
+{
+    struct tsm_portion p = {.database = s->share.db->name, .rp = rp};
+    for (size_t i = 0; i < s->unknown.n; i++) {
+        p.measurement = s->unknown.items[i].s;
+        tsm_portion_pack(s->out, &p);
+        s->count++;
+    }
+    tsm_name_set_release(&s->unknown);
+    s->unknown = (struct tsm_name_set){0};
+}
+
 static int search_database(struct search *s, struct tsm_err *err)
 {
     const struct tsm_database *db = s->share.db;
     int rc = TSM_OK;
-    for (size_t i = 0; i < db->nrps; i++)
+    for (size_t i = 0; i < db->nrps; i++) {
         for (size_t k = 0; k < db->rps[i].ngroups; k++) {
             const struct tsm_shard_group *g = &db->rps[i].groups[k];
             for (size_t j = 0; j < g->nshards && !g->deleted_at && rc == TSM_OK; j++)
-                rc = search_shard(s, db->rps[i].name, g->shards[j], err);
+                rc = search_shard(s, &db->rps[i], g->shards[j], err);
         }
+        add_unknown(s, db->rps[i].name);
+    }
+    tsm_arena_release(&s->names);
     return rc;
 }
 
@@ -76,8 +98,13 @@ static int search(struct tsm_data_node *n, const struct tsm_meta *m, struct tsm_
         return tsm_err_set(err, TSM_EBUSY, "the map does not have this group");
     for (size_t i = 0; m->map.ngroups > 1 && i < m->ndatabases && rc == TSM_OK; i++) {
         const struct tsm_database *db = &m->databases[i];
-        struct search s = {n, {db, own->number}, tsm_calloc(db->nplacements + 1, sizeof *s.slots)};
+        struct search s = {n,
+                           {db, own->number},
+                           tsm_calloc(db->nplacements + 1, sizeof *s.slots),
+                           .follows = own->id != m->map.keeper,
+                           .out = out};
         rc = search_database(&s, err);
+        count += s.count;
         for (size_t k = 0; k < db->nplacements; k++) {
             if (!s.slots[k])
                 continue;

@@ -9,6 +9,7 @@
 #include "cluster/data_node.h"
 
 /* Appends a portion (meta/portion.h) for each measurement with strays, and renews n->strays.
+ * A portion that names a policy is of a database or policy that the cluster lacks.
  * TSM_EBUSY: the map does not have this group. */
 int tsm_node_find_strays(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_err *err);
 /* A thread that does so for the status. */

@@ -1,9 +1,13 @@
 /* move/drain.c: empties a group, one measurement after the other. */
 #include <inttypes.h>
 
+#include "base/time.h"
 #include "meta/placements.h"
 #include "move/move.h"
+#include "move/strays.h"
 #include "base/banned.h"
+
+#define READY_TIMEOUT (5 * TSM_SEC)
 
 /* Free bytes for each measurement that the group would have. */
 static double room_of(const struct tsm_meta *m, const struct tsm_group_entry *g)
@@ -14,11 +18,28 @@ static double room_of(const struct tsm_meta *m, const struct tsm_group_entry *g)
     return (double)least / (double)measurements;
 }
 
-/* The group of an unfinished move, or the one with the most room; 0: there is none. */
-static uint64_t choose_heir(const struct tsm_meta *m, const struct tsm_placement *p, uint64_t from)
+static bool is_up(const struct tsm_move_options *opt, const struct tsm_group_map *map,
+                  const struct tsm_group_entry *g)
+{
+    const struct tsm_client_request r = {
+        .path = "/cluster/status?ready=true", .get = true, .timeout = READY_TIMEOUT};
+    struct tsm_target *t = NULL;
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    bool up = tsm_target_of_group(map, g, &opt->client, NULL, &t, &err) == TSM_OK &&
+              tsm_target_ask(t, &r, &a, &err) == TSM_OK && a.status / 100 == 2;
+    tsm_target_answer_release(&a);
+    tsm_target_free(t);
+    return up;
+}
+
+/* The group of an unfinished move, or the one with the most room; 0: there is none. A group that is
+ * down comes last. */
+static uint64_t choose_heir(const struct tsm_move_options *opt, const struct tsm_meta *m,
+                            const struct tsm_placement *p, uint64_t from)
 {
     uint64_t best = 0;
-    double most = -1;
+    double most = -2;
     for (size_t i = 0; i < m->map.ngroups; i++) {
         const struct tsm_group_entry *g = &m->map.groups[i];
         if (g->number == from || g->draining || !g->nmembers)
@@ -26,6 +47,8 @@ static uint64_t choose_heir(const struct tsm_meta *m, const struct tsm_placement
         if (g->number == p->transit.to)
             return g->number;
         double room = room_of(m, g);
+        if (room > most && !is_up(opt, &m->map, g))
+            room = -1;
         if (room > most) {
             most = room;
             best = g->number;
@@ -57,7 +80,7 @@ static int move_away(struct tsm_move_options opt, const struct tsm_meta *m,
                      const struct tsm_database *db, const struct tsm_placement *p, uint64_t group,
                      struct tsm_err *err)
 {
-    opt.to = choose_heir(m, p, group);
+    opt.to = choose_heir(&opt, m, p, group);
     opt.only = tsm_placement_slots(p, group);
     if (!opt.to)
         return tsm_err_set(err, TSM_EQUERY, "no other group takes points");
@@ -93,6 +116,28 @@ static int move_next(const struct tsm_move_options *opt, const struct tsm_meta *
     return rc;
 }
 
+struct leftover {
+    int code;
+    struct tsm_err *err;
+};
+
+static void note_leftover(void *leftover, const struct tsm_strays *s)
+{
+    struct leftover *l = leftover;
+    if (l->code == TSM_OK)
+        l->code = tsm_strays_check(s, l->err);
+}
+
+/* The map says nothing of a database or policy that only this group has. */
+static int check_leftovers(const struct tsm_move_options *opt, const struct tsm_meta *m,
+                           const struct tsm_group_entry *g, struct tsm_err *err)
+{
+    struct leftover l = {TSM_OK, err};
+    int rc = tsm_strays_each(m, g, &opt->client, note_leftover, &l, err);
+    rc = rc == TSM_OK ? l.code : rc == TSM_EMOVED ? TSM_EBUSY : rc;
+    return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "group %" PRIu64, g->number);
+}
+
 int tsm_move_drain(const struct tsm_move_options *opt, uint64_t group, struct tsm_err *err)
 {
     const struct tsm_map_edit e = {.kind = TSM_MAP_DRAIN, .group = group, .state = 1};
@@ -108,6 +153,8 @@ int tsm_move_drain(const struct tsm_move_options *opt, uint64_t group, struct ts
         rc = g && (g->draining || opt->dry_run)
                  ? move_next(opt, &m, group, &moved, err)
                  : tsm_err_set(err, TSM_EQUERY, "the drain was cancelled");
+        if (rc == TSM_OK && !moved && !first && g && g->nmembers)
+            rc = check_leftovers(opt, &m, g, err);
         tsm_meta_release(&m);
     }
     if (rc == TSM_OK && !opt->dry_run && first)

@@ -47,7 +47,9 @@ static int take_next(struct tsm_strays *s, struct tsm_unpacker *list, struct tsm
     s->place = s->db ? tsm_placement_find(s->db, s->portion.measurement) : NULL;
     /* The owners are chosen by this map, so any later fence has to stop the work. */
     s->portion.map = (struct tsm_map_version){true, s->meta->map.epoch, s->meta->map.version};
-    return s->place ? TSM_OK : tsm_err_set(err, TSM_EMOVED, "the map has changed: try again");
+    return s->place || s->portion.rp.n
+               ? TSM_OK
+               : tsm_err_set(err, TSM_EMOVED, "the map has changed: try again");
 }
 
 int tsm_strays_each(const struct tsm_meta *m, const struct tsm_group_entry *g,
@@ -68,6 +70,17 @@ int tsm_strays_each(const struct tsm_meta *m, const struct tsm_group_entry *g,
     tsm_target_free(s.holder);
     tsm_buf_release(&list);
     return rc;
+}
+
+int tsm_strays_check(const struct tsm_strays *s, struct tsm_err *err)
+{
+    const struct tsm_portion *p = &s->portion;
+    if (!p->rp.n)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_ECONFLICT,
+                       "it has points in the database %.*s, retention policy %.*s, which the "
+                       "cluster lacks: create that first",
+                       (int)p->database.n, p->database.p, (int)p->rp.n, p->rp.p);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */

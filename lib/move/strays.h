@@ -23,6 +23,8 @@ int tsm_strays_each(const struct tsm_meta *m, const struct tsm_group_entry *g,
                     const struct tsm_client_options *client, tsm_strays_fn *each, void *ctx,
                     struct tsm_err *err);
 
+/* TSM_ECONFLICT: the cluster lacks their database or policy. Then nothing below may be called. */
+int tsm_strays_check(const struct tsm_strays *s, struct tsm_err *err);
 int tsm_strays_count(const struct tsm_strays *s, uint64_t *values, struct tsm_err *err);
 /* Line protocol with a value on each line. Comments name the database and the policy. */
 int tsm_strays_export(const struct tsm_strays *s,

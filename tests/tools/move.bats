@@ -428,6 +428,77 @@ drop_first_shard() {
     wait_until holds 0 old.m,old.stray '1 1'
 }
 
+@test "a shard that has lost its files stops a move" {
+    twins
+    fill
+    stop 1
+    node 1 --map "$(at 0)"
+    mv dir1/data/x/autogen/1 aside
+    run -75 cluster --timeout 1s move x.m 1
+    mkdir dir1/data/x/autogen/1
+    run -75 cluster --timeout 1s move x.m 1
+    [[ $output == *'autogen/1: files are missing'* ]]
+    mv aside/* dir1/data/x/autogen/1
+    cluster move x.m 1
+    arrived
+}
+
+@test "a database or policy that only one group has shows in status, strays and drain" {
+    is_reported() {
+        cluster status | grep 'group 2 holds points of 2 measurements'
+    }
+    tsm-query -d dir1 'CREATE DATABASE x WITH NAME old; CREATE DATABASE unused'
+    echo 'a v=1 1' | tsm-ingest -q -d dir1 -b x
+    printf 'b v=2 %s\n' 1 "${WEEK}000000000" | tsm-ingest -q -d dir1 -b y
+    two_groups
+    run -1 cluster strays
+    [[ $output == *'x.a: '*'policy old, which the cluster lacks'*'y.b: '* ]]
+    wait_until is_reported
+    must 0 'CREATE RETENTION POLICY old ON x DURATION INF REPLICATION 1'
+    wait_until holds 0 old.a 1
+    run -1 cluster drain 2
+    [[ $output == *'database y, retention policy autogen, which the cluster lacks'* ]]
+    must 0 'CREATE DATABASE y'
+    db=y wait_until holds 0 b '2 2'
+    cluster drain 2
+    stop 1
+    db=y holds 0 b '2 2'
+}
+
+@test "DROP SHARD waits while slots are closed" {
+    twins
+    fill
+    begin move x.m 1
+    advance_until says 'are copied'
+    for _ in close look tap; do
+        kill -CONT "${pids[9]}"
+        is_held
+    done
+    must 2 'DROP SHARD 2000000001' 3>&- &
+    local drop=$!
+    sleep 1
+    [ "$(stored 1)" = 6000 ]
+    ends 0
+    wait "$drop"
+    holds 2 'r WHERE time < 1d' ''
+    [ "$(stored 0)" = 6000 ]
+}
+
+@test "drain passes over a group that is down" {
+    two_groups
+    put 204 2 '' 'm v=1 1'
+    cluster place x.a 1
+    cluster place x.b 1
+    node 3 --map "$(at 0)"
+    chooses_third() {
+        cluster -n drain 2 2>&1 | grep 'from group 2 to 3'
+    }
+    wait_until chooses_third
+    stop 3
+    cluster drain 2
+    [ "$(stored 0)" = 1 ]
+}
+
 @test "the old group keeps its points if the new one is restored before they are dropped" {
     two_groups
     cluster place x.a 1

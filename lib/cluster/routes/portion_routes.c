@@ -1,16 +1,14 @@
 /* cluster/routes/portion_routes.c: reads, stores and drops portions. */
 #include "cluster/routes/portion_routes.h"
 
-#include "backup/pin.h"
-#include "base/alloc.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/health.h"
+#include "cluster/lost_files.h"
 #include "cluster/tap.h"
 #include "codec/block.h"
 #include "influxql/parser.h"
 #include "net/api/call.h"
-#include "store/disk/data_dir.h"
 #include "store/engine/page.h"
 #include "base/banned.h"
 
@@ -116,17 +114,14 @@ static int take_tap(struct tsm_data_node *n, struct reading *g, struct tsm_err *
     return rc;
 }
 
-static int check_mounted(const struct tsm_data_node *n, struct tsm_str database,
-                         const struct tsm_rp *rp, struct tsm_err *err)
+static int check_mounted(struct tsm_data_node *n, struct tsm_str database, const struct tsm_rp *rp,
+                         struct tsm_err *err)
 {
     int rc = TSM_OK;
     for (size_t i = 0; i < rp->ngroups; i++) {
         const struct tsm_shard_group *g = &rp->groups[i];
-        for (size_t k = 0; k < g->nshards && !g->deleted_at && rc == TSM_OK; k++) {
-            char *folder = tsm_path_shard(n->dir, database, rp->name, g->shards[k]);
-            rc = tsm_pin_check_links(n->fs, folder, err);
-            tsm_free(folder);
-        }
+        for (size_t k = 0; k < g->nshards && !g->deleted_at && rc == TSM_OK; k++)
+            rc = tsm_node_check_files(n, database, rp->name, g->shards[k], err);
     }
     return rc;
 }
