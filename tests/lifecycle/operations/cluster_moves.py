@@ -137,7 +137,7 @@ def kill_move(w, rng):
 
 def during_move(w, rng, act):
     """Calls act(move) while the command is paused. Returns whether the move was unfinished."""
-    moving = Move(w, rng)
+    moving, start = Move(w, rng), time.monotonic()
     if not (process := moving.pause(rng)):
         return False
     unfinished = moving.unfinished()
@@ -146,8 +146,13 @@ def during_move(w, rng, act):
     check_answers(w)
     w.machine.release(process)
     w.site.copies = False
-    w.machine.finish(process, (0,) if moving.has_points() else (0, 1))
-    if moving.has_points():
+    if w.machine.finish(process, (0, 1, 75)).returncode:
+        # The cluster gives up a move that has held writes back for ten seconds.
+        given_up = "given up" in process.err and time.monotonic() - start > 10
+        expect(given_up or not moving.has_points(), "a move fails", process.err)
+        data.write_late(w, rng, moving.key)
+        moving.run()
+    elif moving.has_points():
         moving.check()
     return unfinished
 
