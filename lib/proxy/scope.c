@@ -107,8 +107,7 @@ static int check_groups(const struct scope *s, struct tsm_err *err)
         size_t k = 0;
         while (k < s->machines.n && s->list[k].group.number != map->groups[i].number)
             k++;
-        if (k == s->machines.n && map->groups[i].nmembers &&
-            tsm_placements_count_all(s->meta, map->groups[i].number))
+        if (k == s->machines.n && tsm_placements_count_all(s->meta, map->groups[i].number))
             return tsm_err_set(err, TSM_EQUERY,
                                "this proxy cannot ask group %" PRIu64 " yet: try again",
                                map->groups[i].number);
