@@ -66,6 +66,19 @@ static int exchange_files(void *ctx, const char *dir, struct tsm_err *err)
     return rc;
 }
 
+static int keep_lost(const struct tsm_exchange *x, const struct tsm_files_item *item,
+                     struct tsm_err *err)
+{
+    const struct tsm_files *f = x->ctx;
+    struct tsm_buf folder = {0};
+    int rc = tsm_exchange_keep(x, &folder, err);
+    if (rc == TSM_OK && folder.len)
+        tsm_node_say(f->node, "the leader lacks files of %s/%s/%" PRIu64 "; they are kept in %s",
+                     item->db, item->rp, item->shard, tsm_buf_cstr(&folder));
+    tsm_buf_release(&folder);
+    return rc;
+}
+
 /* The shard is held. It may have been dropped before. */
 static int exchange_held(struct tsm_files *f, const struct tsm_files_item *item,
                          struct tsm_engine_fence *fence, struct tsm_exchange *x, bool *broken,
@@ -83,6 +96,8 @@ static int exchange_held(struct tsm_files *f, const struct tsm_files_item *item,
         rc = tsm_data_make_shard(n->fs, dir, err);
     if (rc == TSM_OK)
         rc = tsm_shard_lock_take(n->fs, dir, TSM_FILES_HOLDER, LOCK_MS, &lock, err);
+    if (rc == TSM_OK)
+        rc = keep_lost(x, item, err);
     if (rc == TSM_OK) {
         rc = tsm_engine_exchange(n->engine, fence, exchange_files, x, err);
         *broken = rc != TSM_OK;

@@ -267,6 +267,29 @@ damage() {
     [ "$(count 0) $(count 1) $(count 2)" = "1 1 1" ]
 }
 
+@test "members keep a file that the leader has lost" {
+    local options=(--flush-interval 100ms --compact-interval 0s) lost
+    start 0 "${options[@]}"
+    start 1 "${options[@]}" --join "$(raft 0)"
+    start 2 "${options[@]}" --join "$(raft 0)"
+    wait_until status_is 0 0
+    ask_all 0 'CREATE DATABASE x'
+    wait_until write_point 0 7
+    wait_until flushed_to 1
+    lost=$(cd node0 && echo data/x/autogen/*/*.tsm)
+    is_kept() { # whichever member leads by now; a write to another shard brings a flush
+        for n in 0 1 2; do
+            if curl -s "$(url $n)/cluster/status" | grep -q '"leader":true,"self":true'; then
+                rm -f "node$n/$lost"
+            fi
+        done
+        write_point 0 1000000000000000000
+        grep -q 'the leader lacks files of x/autogen/' log?
+    }
+    wait_until is_kept
+    tsm-inspect export node?/raft/found/*/*.tsm | grep -x 'm value=7i 7'
+}
+
 # put TEXT FILE…: as an editor or scp would.
 put() {
     local text=$1

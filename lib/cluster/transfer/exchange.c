@@ -117,6 +117,52 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
     return rc;
 }
 
+/* ---- keeping ---- */
+
+/* A TSM file, its tail and its tombstones have the same name up to the first dot. */
+static bool has_stem(const struct tsm_snapshot_shard *s, struct tsm_str name)
+{
+    const char *dot = memchr(name.p, '.', name.n);
+    struct tsm_str stem = tsm_str(name.p, dot ? (size_t)(dot - name.p) + 1 : name.n);
+    for (size_t i = 0; i < s->n; i++)
+        if (tsm_str_starts(s->files[i].name, stem))
+            return true;
+    return false;
+}
+
+static int keep_file(const struct tsm_exchange *x, struct tsm_str name, const char *folder,
+                     struct tsm_err *err)
+{
+    char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
+    char *from = path_in_shard(shard, name), *to = path_in_shard(folder, name);
+    int rc = tsm_fs_make_dirs(x->fs, folder, err);
+    if (rc == TSM_OK && !tsm_fs_exists(x->fs, to))
+        rc = tsm_fs_link_or_copy(x->fs, from, to, err);
+    tsm_free(to);
+    tsm_free(from);
+    tsm_free(shard);
+    return rc == TSM_OK ? tsm_fs_sync_dir(x->fs, folder, err) : rc;
+}
+
+int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err)
+{
+    const struct tsm_snapshot_shard *wanted = x->wanted->shards;
+    bool shrinks = x->own != NULL;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < wanted->n && shrinks; i++)
+        shrinks = has_stem(x->own, wanted->files[i].name);
+    for (size_t i = 0; shrinks && i < x->own->n && rc == TSM_OK; i++) {
+        const struct tsm_snapshot_file *f = &x->own->files[i];
+        if (has_stem(wanted, f->name))
+            continue;
+        if (!folder->len)
+            tsm_buf_printf(folder, "%s/raft/found/%" PRIu64 "-%016" PRIx64, x->dir, x->own->shard,
+                           f->digest);
+        rc = keep_file(x, f->name, tsm_buf_cstr(folder), err);
+    }
+    return rc;
+}
+
 /* ---- exchanging ---- */
 
 /* May be done again and again. */

@@ -25,6 +25,9 @@ struct tsm_exchange {
 
 /* What was gathered by an earlier try stays. */
 int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err);
+/* If files would go and none come in their place, the other member may have lost them. They are
+ * kept in a folder below DIR/raft/found, whose path is put into the empty `folder`. */
+int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err);
 /* The caller holds the shard still, and its locks. */
 int tsm_exchange_run(const struct tsm_exchange *x, struct tsm_err *err);
 /* At a start, before anybody uses the shards: completes what was interrupted. */
