@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/group_id.h"
 #include "base/num.h"
 #include "base/time.h"
 #include "tsm-cluster/cluster.h"
@@ -119,7 +120,9 @@ static void spread(const struct tsm_meta *m, const struct tsm_map_edit *e, uint6
                                                          e->measurements.items[0]);
     const struct tsm_group_entry *groups = m->map.groups;
     for (size_t i = 0, turn = 0, n = m->map.ngroups; i < TSM_SLOTS; i++, turn++) {
-        for (size_t passed = 0; passed < n && groups[turn % n].draining; passed++)
+        for (size_t passed = 0; passed < n && (groups[turn % n].draining ||
+                                               tsm_group_is_copy(&m->map, &groups[turn % n]));
+             passed++)
             turn++;
         slots[i] = old ? old->slots.items[old->slots.n == 1 ? 0 : i] : groups[turn % n].number;
     }
@@ -238,6 +241,28 @@ static int check_gone(const struct tsm_cluster *c, const struct tsm_group_entry 
     return TSM_OK;
 }
 
+/* Refuses what the map rules out. Only a group out of a cluster's backup tells its origin. */
+static int check_heir(const struct tsm_group_map *map, const struct tsm_group_entry *g,
+                      const struct tsm_group_entry *heir, struct tsm_err *err)
+{
+    const char *why = NULL;
+    bool same_address = false;
+    for (size_t i = 0; i < g->nmembers; i++)
+        same_address = same_address || tsm_group_has_url(heir, g->members[i].url);
+    if (tsm_group_is_copy(map, heir))
+        why = tsm_group_same_data(heir->copy_of, g->id) ? NULL : "was restored from another group";
+    else if (heir->id == map->keeper && !map->succession && !same_address)
+        why = "is the first group";
+    else if (heir->number < g->number && !same_address)
+        why = "is the older one";
+    if (!why)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EUSAGE,
+                       "group %" PRIu64 " %s, so it lacks the data of group %" PRIu64
+                       ": name a group out of its backup, or a new empty one",
+                       heir->number, why, g->number);
+}
+
 int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err)
 {
     struct tsm_meta m;
@@ -249,16 +274,19 @@ int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err)
     rc = need_group(&m, c->operands[0], &g, err);
     if (rc == TSM_OK && c->noperands == 2)
         rc = need_group(&m, c->operands[1], &heir, err);
+    if (rc == TSM_OK && heir)
+        rc = check_heir(&m.map, g, heir, err);
     if (rc == TSM_OK)
         rc = check_gone(c, g, heir, err);
-    if (rc == TSM_OK && c->dry_run) {
-        tsm_cluster_say(c, "group %" PRIu64 " would be forgotten", g->number);
-    } else if (rc == TSM_OK) {
+    if (rc == TSM_OK) {
         uint64_t number = heir ? heir->number : 0;
         struct tsm_map_edit e = {
             .kind = TSM_MAP_FORGET, .group = g->number, .slots = {&number, heir != NULL, 1}};
-        rc = tsm_cluster_edit_map(c, &e, err);
-        if (rc == TSM_OK && heir)
+        rc = c->dry_run ? tsm_meta_edit(&m, &e, tsm_now(), 0, err)
+                        : tsm_cluster_edit_map(c, &e, err);
+        if (rc == TSM_OK && c->dry_run)
+            tsm_cluster_say(c, "group %" PRIu64 " would be forgotten", e.group);
+        else if (rc == TSM_OK && heir)
             tsm_cluster_say(c, "group %" PRIu64 " is group %" PRIu64 " now", number, g->number);
     }
     tsm_meta_release(&m);

@@ -99,6 +99,14 @@ static void print_strays(const json_t *strays)
     }
 }
 
+static void print_copies(const json_t *groups)
+{
+    for (size_t i = 0; i < json_array_size(groups); i++)
+        printf("group %lld is a restored copy of another group, and gets no measurements: "
+               "see tsm-cluster forget\n",
+               (long long)json_integer_value(json_array_get(groups, i)));
+}
+
 static void print_table(const json_t *status)
 {
     enum { COLUMNS = 8 };
@@ -126,6 +134,7 @@ static void print_table(const json_t *status)
     print_cells(cells, n + 1, COLUMNS);
     print_stores(status);
     print_strays(json_object_get(status, "strays"));
+    print_copies(json_object_get(status, "restored_copies"));
     if (json_object_get(status, "trouble"))
         printf("trouble: %s\n", tsm_cluster_text(status, "trouble"));
     printf("the group is %s: %s\n", tsm_cluster_text(status, "group"),

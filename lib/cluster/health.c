@@ -2,6 +2,7 @@
 #include "cluster/health.h"
 
 #include "cluster/data_node_impl.h"
+#include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/standing.h"
 #include "proxy/watch.h"
@@ -59,6 +60,10 @@ int tsm_node_health(void *node, struct tsm_err *err)
     int rc = check_working(n, err);
     if (rc != TSM_OK)
         return rc;
+    if (n->follower && tsm_follower_is_refused(n->follower)) {
+        tsm_err_set(err, TSM_ECONFLICT, "the first group refuses this node, whose log says why");
+        return TSM_OK;
+    }
     tsm_engine_trouble(n->engine, err); /* the other shards can be written */
     if (err->msg[0] || check_writing(n, err) == TSM_OK)
         tsm_watch_trouble(n->watch, err);

@@ -41,10 +41,13 @@ static int edit_member(struct tsm_meta *m, const struct tsm_map_edit *e, struct 
     if (!e->group || !e->node || !e->url.n)
         return tsm_err_set(err, TSM_EQUERY, "a member has a group, an id and a URL");
     struct tsm_group_entry *g;
+    const size_t groups = m->map.ngroups;
     tsm_succession_seat(&m->map, e);
     int rc = need_group(m, e->group, &g, err);
     if (rc != TSM_OK)
         return rc;
+    if (m->map.ngroups > groups && m->map.keeper) /* there is no keeper below level 3 */
+        g->copy_of = e->heir_of;
     if (m->map.succession && !g->heard)
         g->heard = TSM_HEARD;
     struct tsm_group_member *member = g->members;
@@ -94,6 +97,10 @@ static int inherit(struct tsm_meta *m, struct tsm_group_entry *g, uint64_t heir,
                 if (slots->items[s] == heir)
                     slots->items[s] = g->number;
         }
+    for (size_t i = 0; i < map->ngroups; i++)
+        if (map->groups[i].copy_of && tsm_group_same_data(map->groups[i].copy_of, g->id))
+            map->groups[i].copy_of = from->id;
+    from->copy_of = 0;
     const uint64_t number = g->number;
     *g = *from;
     g->number = number;
@@ -135,7 +142,8 @@ static int edit_drain(struct tsm_meta *m, const struct tsm_map_edit *e, struct t
     if (!g)
         return tsm_err_set(err, TSM_EQUERY, "there is no group %llu", (unsigned long long)e->group);
     for (size_t i = 0; i < m->map.ngroups; i++)
-        others = others || (&m->map.groups[i] != g && !m->map.groups[i].draining);
+        others = others || (&m->map.groups[i] != g && !m->map.groups[i].draining &&
+                            !tsm_group_is_copy(&m->map, &m->map.groups[i]));
     if (e->state && !others)
         return tsm_err_set(err, TSM_EQUERY, "no other group takes points");
     g->draining = e->state != 0;
@@ -229,8 +237,13 @@ static int check_set(const struct tsm_meta *m, const struct tsm_placement *old,
 {
     for (size_t i = 0; i < e->slots.n; i++) {
         uint64_t group = e->slots.items[i];
-        if (tsm_group_find(&m->map, group)->draining &&
-            !(old && old->slots.items[i % old->slots.n] == group))
+        const struct tsm_group_entry *g = tsm_group_find(&m->map, group);
+        if (old && old->slots.items[i % old->slots.n] == group)
+            continue;
+        if (tsm_group_is_copy(&m->map, g))
+            return tsm_err_set(err, TSM_EQUERY, "group %llu is a restored copy of another group",
+                               (unsigned long long)group);
+        if (g->draining)
             return tsm_err_set(err, TSM_EQUERY, "group %llu is being drained",
                                (unsigned long long)group);
     }

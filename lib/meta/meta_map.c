@@ -11,6 +11,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "base/group_id.h"
 #include "base/num.h"
 #include "base/protobuf.h"
 #include "meta/meta_rules.h"
@@ -88,7 +89,7 @@ static const struct field member_fields[] = {
 };
 
 struct group_message {
-    uint64_t number, id, heard, told, level, draining;
+    uint64_t number, id, heard, told, level, draining, copy_of;
     struct tsm_texts members;
 };
 static const struct field group_fields[] = {
@@ -98,6 +99,7 @@ static const struct field group_fields[] = {
     {4, NUMBER, offsetof(struct group_message, told)},
     {5, NUMBER, offsetof(struct group_message, level)},
     {20, NUMBER, offsetof(struct group_message, heard)},
+    {21, NUMBER, offsetof(struct group_message, copy_of)},
     {35, NUMBER, offsetof(struct group_message, draining)},
 };
 
@@ -172,6 +174,7 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
                                       .id = g->id,
                                       .told = g->told,
                                       .heard = g->heard,
+                                      .copy_of = g->copy_of,
                                       .level = g->level,
                                       .draining = g->draining};
         for (size_t k = 0; k < g->nmembers; k++)
@@ -208,6 +211,7 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
                                       .id = group.id,
                                       .told = group.told,
                                       .heard = group.heard,
+                                      .copy_of = group.copy_of,
                                       .level = group.level,
                                       .draining = group.draining};
         for (size_t k = 0; k < group.members.n; k++) {
@@ -342,6 +346,14 @@ const struct tsm_group_entry *tsm_group_by_id(const struct tsm_group_map *map, u
         if (map->groups[i].id == id)
             return &map->groups[i];
     return NULL;
+}
+
+bool tsm_group_is_copy(const struct tsm_group_map *map, const struct tsm_group_entry *g)
+{
+    for (size_t i = 0; i < map->ngroups && g->copy_of; i++)
+        if (tsm_group_same_data(map->groups[i].id, g->copy_of))
+            return true;
+    return g->copy_of && tsm_group_same_data(map->keeper, g->copy_of);
 }
 
 bool tsm_group_has_url(const struct tsm_group_entry *g, struct tsm_str url)

@@ -51,6 +51,7 @@ struct tsm_group_entry {
         level; /* of its entries (cluster/state/entry.h), as its leader has told; 0: not told */
     uint64_t heard;    /* during a succession: enum tsm_heard */
     uint64_t draining; /* 1: it is being emptied, and gets no measurements */
+    uint64_t copy_of;  /* the `heir_of` with which it has joined */
 };
 
 /* A version of the map. Requests by an older map are refused. */
@@ -150,6 +151,8 @@ struct tsm_placement_index {
 /* NULL: there is no such group. */
 const struct tsm_group_entry *tsm_group_find(const struct tsm_group_map *map, uint64_t number);
 const struct tsm_group_entry *tsm_group_by_id(const struct tsm_group_map *map, uint64_t id);
+/* Whether it was restored from a group that the cluster still has. It gets no measurements then. */
+bool tsm_group_is_copy(const struct tsm_group_map *map, const struct tsm_group_entry *g);
 bool tsm_group_has_url(const struct tsm_group_entry *g, struct tsm_str url);
 /* NULL: no group has the measurement yet. */
 const struct tsm_placement *tsm_placement_find(const struct tsm_database *db,

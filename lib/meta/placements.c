@@ -162,7 +162,9 @@ static struct candidate candidate_of(const struct tsm_meta *m, const struct tsm_
     struct candidate c = {.group = g->number,
                           .free = g->nmembers ? UINT64_MAX : 0,
                           .shares = 1 + tsm_placements_count_all(m, g->number),
-                          .rank = g->draining ? 2 : down};
+                          .rank = tsm_group_is_copy(&m->map, g) ? 3
+                                  : g->draining                 ? 2
+                                                                : down};
     for (size_t i = 0; i < g->nmembers; i++)
         c.free = g->members[i].free < c.free ? g->members[i].free : c.free;
     for (size_t i = 0; i < m->ndatabases; i++) {

@@ -42,7 +42,7 @@ static uint64_t choose_heir(const struct tsm_move_options *opt, const struct tsm
     double most = -2;
     for (size_t i = 0; i < m->map.ngroups; i++) {
         const struct tsm_group_entry *g = &m->map.groups[i];
-        if (g->number == from || g->draining || !g->nmembers)
+        if (g->number == from || g->draining || tsm_group_is_copy(&m->map, g) || !g->nmembers)
             continue;
         if (g->number == p->transit.to)
             return g->number;

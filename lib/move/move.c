@@ -194,6 +194,9 @@ static int check_groups(const struct tsm_group_map *map, const struct tsm_placem
 {
     if (slots && to->draining)
         return tsm_err_set(err, TSM_EUSAGE, "group %" PRIu64 " is being drained", to->number);
+    if (slots && tsm_group_is_copy(map, to))
+        return tsm_err_set(err, TSM_EUSAGE, "group %" PRIu64 " is a restored copy of another group",
+                           to->number);
     /* A node that has lost its log is in the map as a new group, too. */
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];

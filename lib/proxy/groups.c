@@ -71,6 +71,7 @@ static int open_lane(struct tsm_proxy_groups *g, const struct tsm_group_map *map
     if (g->opt->dir)
         tsm_buf_printf(&dir, "%s/group-%" PRIu64, g->opt->dir, entry->number);
     struct tsm_queue_options o = {.dir = dir.len ? tsm_buf_cstr(&dir) : NULL,
+                                  .group = entry->number,
                                   .missing = missing,
                                   .moved = tsm_proxy_groups_moved,
                                   .falls_behind = ignore,

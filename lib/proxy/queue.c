@@ -468,6 +468,22 @@ static struct list take_late(struct tsm_queue *q)
     return late;
 }
 
+static void fail_late(struct tsm_queue *q, struct list *late)
+{
+    struct tsm_buf text = {0};
+    tsm_buf_puts(&text, "what was written before is still on its way to ");
+    if (q->opt.group)
+        tsm_buf_printf(&text, "group %llu", (unsigned long long)q->opt.group);
+    else
+        tsm_buf_puts(&text, tsm_target_name(q->opt.target));
+    pthread_mutex_lock(&q->mutex);
+    if (q->state.why[0])
+        tsm_buf_printf(&text, "; the last failure: %s", q->state.why);
+    pthread_mutex_unlock(&q->mutex);
+    fail(q, late, TSM_EBUSY, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
 /* Without writes nobody else would notice that the target is away, or back. */
 static void look_for_target(struct tsm_queue *q)
 {
@@ -509,8 +525,10 @@ static void *send_main(void *queue)
         q->looking |= looks;
         q->asked = q->asked && !looks;
         pthread_mutex_unlock(&q->mutex);
-        fail(q, &late, q->closing ? TSM_ECLOSING : TSM_EBUSY,
-             q->closing ? "shutting down" : "what was written before is still on its way");
+        if (late.first && !q->closing)
+            fail_late(q, &late);
+        else
+            fail(q, &late, TSM_ECLOSING, "shutting down");
         if (batch.first)
             send_batch(q, &batch, &joined, &d);
         if (looks)

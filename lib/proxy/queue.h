@@ -44,6 +44,7 @@ struct tsm_queue_options {
     const struct tsm_fs *fs;
     const char *dir; /* of the backlog and of rejects.lp; NULL: all is TSM_WAY_DIRECT */
     struct tsm_target *target;
+    uint64_t group;       /* its number, for messages; 0: it has none */
     bool single;          /* one request at a time: all goes in the order of tsm_queue_put() */
     uint64_t pending;     /* bytes in memory */
     uint64_t spool_size;  /* bytes on disk */

@@ -43,12 +43,17 @@ waits_for() {
     gives 503 "$1" query -d 'q=CREATE DATABASE early' && grep -q "map of group $2" body
 }
 
+is_refused() {
+    gives 200 "$1" health && grep -q 'refuses this node.*"fail"' body
+}
+
 @test "an empty node at a member's address gets no points and no place in the map" {
     filled
     lose 1
     node 1 --map "$(at 0)"
     wait_until grep -q 'is empty, but has the address of a member of group 2' log0
     has_groups 0 '1 2'
+    wait_until is_refused 1
     wait_until fails 2 'SELECT v FROM m' 'not mounted'
     grep -q 'a request is refused.*not mounted' log1
     put 204 2 consistency=any 'm v=3 2'
@@ -176,6 +181,36 @@ waits_for() {
     wait_until holds 2 a,m '1 2 3'
 }
 
+@test "copies that join the running cluster get nothing, and inherit only from their originals" {
+    filled
+    order 0 backup saved
+    for n in 3 4; do
+        tsm-cluster restore saved "dir$n" --group $((n - 2))
+        node "$n" --map "$(at 0)"
+        wait_until has_groups 0 "$(seq -s ' ' "$n")"
+    done
+    wait_until put 204 0 '' new{1..8}' v=1 1'
+    order 0 place x.split --by host
+    run -1 order 0 place x.other 3
+    run -2 order 0 move x.a 4
+    [ "$(order 0 groups | awk '/^[34]/ {print $2}' | xargs)" = '0 0' ]
+    run order 0 status
+    [[ $output == *"group 3 is a restored copy"*"group 4 is a restored copy"* ]]
+    lose 1
+    run -1 order 0 forget -n 2
+    [[ $output == *"still has x."* ]]
+    run -2 order 0 forget 2 1
+    [[ $output == *"is the first group"* ]]
+    run -2 order 0 forget -n 2 3
+    [[ $output == *"restored from another group"* ]]
+    run -2 order 0 forget 4 2
+    [[ $output == *"is the older one"* ]]
+    order 0 forget -n 2 4
+    order 0 forget 2 4
+    order 0 place x.other 2
+    wait_until holds 2 m 2
+}
+
 has_copy() {
     compgen -G "dir$1/raft/copy-*/0"
 }
@@ -300,6 +335,10 @@ member() {
     wait_until holds 3 '/./' '1 3 4'
 }
 
+misses_file() {
+    gives 503 "$1" 'query?db=x' -d 'q=SELECT * FROM m LIMIT 1' && grep -q 'tsm: cannot be read' body
+}
+
 pins() {
     tsm-ship --to "file://$PWD/pool" --list | grep -c pin/
 }
@@ -319,6 +358,7 @@ pins() {
     order 0 backup saved
     [ "$(pins)" = 0 ]
     rm -r pool
+    for n in 0 1 2; do wait_until misses_file "$n"; done
     from_backup 3 4
     wait_until holds 3 m 2
     must 4 'SELECT s FROM a'

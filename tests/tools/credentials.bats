@@ -81,6 +81,10 @@ enrolled_cluster() {
     for n in 1 2; do wait_until admits 200 $n "$login"; done
 }
 
+says_fail() {
+    curl -sS -m 60 "$(at "$1")/health" | grep '"status":"fail"'
+}
+
 @test "a revoked holder refuses its clients, and stays out until its file is removed" {
     enrolled_cluster
     run -1 cluster revoke 0123
@@ -94,6 +98,7 @@ enrolled_cluster() {
         cluster revoke "$(id_of $n)"
         wait_until admits 503 $n ann:a
         wait_until grep "was revoked: to enrol again, remove dir$n/credential" log$n
+        wait_until says_fail $n
     done
     stop 2
     proxy -u boss --password-file password

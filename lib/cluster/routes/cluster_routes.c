@@ -32,6 +32,21 @@ static const char *trouble_of(const struct tsm_raft_group_member *m, size_t coun
     return tsm_member_trouble(&seen);
 }
 
+static void put_copies(struct tsm_data_node *n, struct tsm_buf *out)
+{
+    const struct tsm_meta *m;
+    size_t count = 0;
+    if (!n->follower || tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return;
+    for (size_t i = 0; i < m->map.ngroups; i++)
+        if (tsm_group_is_copy(&m->map, &m->map.groups[i]))
+            tsm_buf_printf(out, ",%s%" PRIu64, count++ ? "" : "\"restored_copies\":[",
+                           m->map.groups[i].number);
+    if (count)
+        tsm_buf_byte(out, ']');
+    tsm_meta_unref(m);
+}
+
 static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *m,
                        const char *trouble, uint64_t last)
 {
@@ -96,6 +111,7 @@ static void give_status(struct tsm_request *r)
             tsm_buf_byte(&r->text, ',');
         put_member(&r->text, &members[i], trouble_of(&members[i], count, voters), last);
     }
+    put_copies(n, &stores);
     tsm_cluster_put_strays(n, st.cluster, &stores);
     if (trouble.msg[0]) {
         tsm_buf_puts(&stores, ",\"trouble\":");

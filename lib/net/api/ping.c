@@ -41,9 +41,10 @@ void tsm_api_health(struct tsm_request *r)
     bool stranger = tsm_call_asks_rights(r) && !r->user.n;
     const struct tsm_service *s = tsm_call(r)->api->service;
     bool well = !s->health || s->health(s->ctx, &err) == TSM_OK;
-    if (!err.msg[0] && tsm_call(r)->opt->auth_enabled && s->freshness &&
+    if (well && err.code != TSM_ECONFLICT && tsm_call(r)->opt->auth_enabled && s->freshness &&
         atomic_load(&s->freshness->unusable) && !tsm_freshness_holds(s->freshness))
-        tsm_err_set(&err, TSM_EBUSY, "the first group does not give its users: logins fail");
+        tsm_err_set(&err, TSM_ECONFLICT, "the first group does not give its users: logins fail");
+    bool passes = well && err.code != TSM_ECONFLICT;
     tsm_request_status(r, well ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE);
     tsm_buf_puts(&r->text, "{\"checks\":[],\"message\":");
     tsm_json_string(&r->text, !err.msg[0] ? TSM_STR("ready for queries and writes")
@@ -51,7 +52,7 @@ void tsm_api_health(struct tsm_request *r)
                                   ? TSM_STR("not everything can be written; the log says more")
                                   : tsm_str_of(err.msg));
     tsm_buf_puts(&r->text, ",\"name\":\"influxdb\",\"status\":");
-    tsm_buf_puts(&r->text, well ? "\"pass\"" : "\"fail\"");
+    tsm_buf_puts(&r->text, passes ? "\"pass\"" : "\"fail\"");
     tsm_buf_puts(&r->text, ",\"version\":");
     tsm_json_string(&r->text, tsm_str_of(tsm_dialect_release(tsm_call(r)->opt->dialect)));
     tsm_buf_byte(&r->text, '}');

@@ -132,7 +132,8 @@ struct tsm_service {
     /* Writes all acknowledged points to TSM files, and waits for that. NULL: there are no files. */
     int (*flush)(void *ctx, struct tsm_err *err);
     /* For /health: TSM_OK, or why writes cannot be taken in. With TSM_OK err->msg says what else is
-     * wrong; it stays as it was when nothing is. NULL: nothing ever is. */
+     * wrong; it stays as it was when nothing is. With the code TSM_ECONFLICT in *err the cluster
+     * refuses this server. NULL: nothing ever is wrong. */
     int (*health)(void *ctx, struct tsm_err *err);
     /* Appends the figures of the engine and of raft: for /metrics in Prometheus' text format, for
      * /debug/vars as members "name":{…}, separated by commas. NULL: there are none. */

@@ -428,9 +428,9 @@ static int take_frame(struct tsm_rows_reader *r, uint8_t type, struct tsm_unpack
         return take_message(r, c, err);
     if (type == 'q' && (r->state == IN_STATEMENT || r->state == IN_SERIES))
         return take_statement_end(r, c, err);
-    /* A group leaves a statement open that is to begin anew. */
-    bool moved = r->state == IN_STATEMENT && c->p != c->end && *c->p == -TSM_EMOVED;
-    if (type == 'E' && (r->state == OUTSIDE || moved))
+    /* A failure may leave a statement or a series open. */
+    bool failed = r->state != ENDED && c->p != c->end && *c->p != TSM_OK;
+    if (type == 'E' && (r->state == OUTSIDE || failed))
         return take_end(r, c, err);
     return bad(err, "its parts are not in order");
 }
