@@ -43,6 +43,8 @@ def spool(w, rng):
 
     write(down, 1)
     write(up, 1)
+    for node in groups[1].nodes:  # a group that has missed a `place` needs the first group
+        node.query("SELECT count(i) FROM /./", "plant")
     groups[0].stop(signal.SIGKILL)
     write(down, 2, consistency="any")
     write(down, 3, consistency="any")
