@@ -206,20 +206,24 @@ static void on_gone(struct tsm_request *r)
 static int start_listeners(struct tsm_http *s, const struct tsm_http_options *opt,
                            struct tsm_err *err)
 {
-    int fd = opt->tcp, rc = TSM_OK;
+    int fd = opt->tcp, local = -1, rc = TSM_OK;
     if (opt->bind && !fd)
         rc = tsm_listen_tcp(opt->bind, &fd, err);
+    if (rc != TSM_OK)
+        return rc;
+    /* Who has got an answer over TCP finds the socket, too. */
+    if (opt->socket_path && (rc = tsm_listen_unix(opt->socket_path, &local, err)) == TSM_OK)
+        s->socket_path = tsm_strdup(opt->socket_path);
     if (opt->bind && rc == TSM_OK) {
         s->port = tsm_listening_port(fd);
         rc = start_listener(s, opt, fd, false, err);
+    } else if (opt->bind) {
+        close(fd);
     }
-    if (rc == TSM_OK && opt->socket_path) {
-        rc = tsm_listen_unix(opt->socket_path, &fd, err);
-        if (rc == TSM_OK) {
-            s->socket_path = tsm_strdup(opt->socket_path);
-            rc = start_listener(s, opt, fd, true, err);
-        }
-    }
+    if (s->socket_path && rc == TSM_OK)
+        rc = start_listener(s, opt, local, true, err);
+    else if (s->socket_path)
+        close(local);
     return rc;
 }
 
