@@ -14,10 +14,10 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
-#include "base/utf8.h"
 #include "base/wait.h"
 #include "proxy/backlog.h"
 #include "proxy/delivery.h"
+#include "proxy/rejects.h"
 #include "base/banned.h"
 
 enum {
@@ -605,35 +605,16 @@ struct rejecting {
     struct tsm_buf cause; /* of the line before */
 };
 
-/* rejects.lp can be ingested again: comments say where its lines belong, and what was wrong. */
 static void reject(void *ctx, struct tsm_str lines, struct tsm_str cause)
 {
     struct rejecting *r = ctx;
     struct tsm_queue *q = r->q;
-    struct tsm_buf text = {0};
     struct tsm_err err = {0};
-    if (!tsm_str_eq(cause, tsm_buf_view(&r->cause))) {
-        const struct tsm_backlog_batch *b = r->batch;
-        if (!r->cause.len)
-            say(q, "%s refuses points for good, see %s: %.*s", tsm_target_name(q->opt.target),
-                q->rejects.path, (int)cause.n, cause.p);
-        tsm_buf_reset(&r->cause);
-        tsm_buf_str(&r->cause, cause);
-        struct tsm_str name, created, map;
-        tsm_parcel_split(b->database, &name, &created, &map);
-        tsm_buf_printf(&text, "# CONTEXT-DATABASE: %.*s\n", (int)name.n, name.p);
-        if (b->rp.n)
-            tsm_buf_printf(&text, "# CONTEXT-RETENTION-POLICY: %.*s\n", (int)b->rp.n, b->rp.p);
-        tsm_buf_puts(&text, "# ");
-        tsm_utf8_line(&text, cause);
-        tsm_buf_byte(&text, '\n');
-    }
-    tsm_buf_str(&text, lines);
-    if (lines.n && lines.p[lines.n - 1] != '\n')
-        tsm_buf_byte(&text, '\n');
-    if (tsm_file_write(&q->rejects, text.data, text.len, &err) != TSM_OK)
+    if (cause.n && !r->cause.len)
+        say(q, "%s refuses points for good, see %s: %.*s", tsm_target_name(q->opt.target),
+            q->rejects.path, (int)cause.n, cause.p);
+    if (tsm_rejects_add(&q->rejects, r->batch, lines, cause, &r->cause, &err) != TSM_OK)
         say(q, "%s", err.msg);
-    tsm_buf_release(&text);
     pthread_mutex_lock(&q->mutex);
     q->state.rejected++;
     pthread_mutex_unlock(&q->mutex);
@@ -804,15 +785,6 @@ void tsm_queue_state(struct tsm_queue *q, struct tsm_queue_state *out)
 
 /* ---- opening and closing --------------------------------------------------------------------- */
 
-static int open_rejects(struct tsm_queue *q, struct tsm_err *err)
-{
-    struct tsm_buf path = {0};
-    tsm_buf_printf(&path, "%s/rejects.lp", q->opt.dir);
-    int rc = tsm_file_create_output(q->opt.fs, tsm_buf_cstr(&path), true, &q->rejects, err);
-    tsm_buf_release(&path);
-    return rc;
-}
-
 static int start(struct tsm_queue *q, void *(*run)(void *), struct tsm_err *err)
 {
     return tsm_job_start(&q->threads[q->nthreads++], run, q, err);
@@ -831,7 +803,7 @@ int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **out, 
     pthread_cond_init(&q->to_drain, NULL);
     int rc = opt->dir ? tsm_backlog_open(&backlog, &q->backlog, err) : TSM_OK;
     if (rc == TSM_OK && opt->dir)
-        rc = open_rejects(q, err);
+        rc = tsm_rejects_open(opt->fs, opt->dir, &q->rejects, err);
     for (unsigned i = 0; i < (opt->single ? 1 : SENDERS) && rc == TSM_OK; i++)
         rc = start(q, send_main, err);
     if (rc == TSM_OK && opt->dir)

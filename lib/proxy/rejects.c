@@ -1,0 +1,39 @@
+/* proxy/rejects.c: appends lines and their comments. */
+#include "proxy/rejects.h"
+
+#include "base/utf8.h"
+#include "base/banned.h"
+
+int tsm_rejects_open(const struct tsm_fs *fs, const char *dir, struct tsm_file *f,
+                     struct tsm_err *err)
+{
+    struct tsm_buf path = {0};
+    tsm_buf_printf(&path, "%s/rejects.lp", dir);
+    int rc = tsm_file_create_output(fs, tsm_buf_cstr(&path), true, f, err);
+    tsm_buf_release(&path);
+    return rc;
+}
+
+int tsm_rejects_add(struct tsm_file *f, const struct tsm_backlog_batch *b, struct tsm_str lines,
+                    struct tsm_str cause, struct tsm_buf *last, struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    if (!tsm_str_eq(cause, tsm_buf_view(last))) {
+        struct tsm_str name, created, map;
+        tsm_buf_reset(last);
+        tsm_buf_str(last, cause);
+        tsm_parcel_split(b->database, &name, &created, &map);
+        tsm_buf_printf(&text, "# CONTEXT-DATABASE: %.*s\n", (int)name.n, name.p);
+        if (b->rp.n)
+            tsm_buf_printf(&text, "# CONTEXT-RETENTION-POLICY: %.*s\n", (int)b->rp.n, b->rp.p);
+        tsm_buf_puts(&text, "# ");
+        tsm_utf8_line(&text, cause);
+        tsm_buf_byte(&text, '\n');
+    }
+    tsm_buf_str(&text, lines);
+    if (lines.n && lines.p[lines.n - 1] != '\n')
+        tsm_buf_byte(&text, '\n');
+    int rc = tsm_file_write(f, text.data, text.len, err);
+    tsm_buf_release(&text);
+    return rc;
+}
