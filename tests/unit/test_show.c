@@ -148,7 +148,9 @@ static void test_case(void **state)
     char *got = query_answer(&o, c->query);
     assert_string_equal(got, want);
     tsm_free(got);
-    bool merges = !tsm_str_starts(c->query, TSM_STR("EXPLAIN"));
+    /* The proxy joins plans and lists of shards by itself. */
+    bool merges = !tsm_str_starts(c->query, TSM_STR("EXPLAIN")) &&
+                  !tsm_str_starts(c->query, TSM_STR("SHOW SHARD"));
     for (size_t way = 0; merges && way < 2; way++) {
         o.show = ask_machines;
         o.show_ctx = &way;
