@@ -314,8 +314,9 @@ static struct raft_entry *make_entries(struct tsm_replica *r, const struct tsm_r
     uint64_t index = st->last;
     for (size_t cap = 0; index > st->checkpoint; index--) {
         struct tsm_buf b = {0};
-        index = tsm_raft_log_members(r->log, index, &b);
-        if (index <= st->checkpoint || index < st->first) {
+        uint64_t asked = index;
+        index = tsm_raft_log_members(r->log, asked, &b);
+        if (index <= st->checkpoint || index < st->first || index > asked) {
             tsm_buf_release(&b);
             break;
         }
@@ -325,6 +326,17 @@ static struct raft_entry *make_entries(struct tsm_replica *r, const struct tsm_r
         entries[index - st->first].buf = (struct raft_buffer){b.data, b.len};
     }
     return entries;
+}
+
+/* Another thread may store a checkpoint. Then what was read of the log does not fit together. */
+static int check_unchanged(struct tsm_replica *r, const struct tsm_raft_log_state *st,
+                           struct tsm_err *err)
+{
+    struct tsm_raft_log_state now;
+    tsm_raft_log_state(r->log, &now);
+    return now.checkpoint == st->checkpoint && now.first == st->first
+               ? TSM_OK
+               : tsm_err_set(err, TSM_EBUSY, "a snapshot was stored while the log was read");
 }
 
 static int start(struct tsm_replica *r, struct tsm_err *err)
@@ -350,7 +362,11 @@ static int start(struct tsm_replica *r, struct tsm_err *err)
     if (rc == TSM_OK) {
         if (e.start.n_entries)
             e.start.entries = make_entries(r, &st, &members, &nmembers);
-        rc = step(r, &e, err);
+        rc = check_unchanged(r, &st, err);
+        if (rc == TSM_OK)
+            rc = step(r, &e, err);
+        else
+            raft_configuration_close(&metadata.configuration);
         raft_free(e.start.entries);
     }
     for (size_t i = 0; i < nmembers; i++)
