@@ -201,7 +201,7 @@ def round_of(writers, rng, number):
     stop = threading.Event()
     threads = [threading.Thread(target=w.run, args=(daemon.port, stop)) for w in writers]
     if rng.random() < 0.4:
-        threads.append(threading.Thread(target=compact, args=(stop,)))
+        threads.append(threading.Thread(target=compact, args=(stop,), daemon=True))
     for t in threads:
         t.start()
     time.sleep(rng.choice([0.02, 0.1, 0.3, 0.7, 1.5]) * rng.random() * 2)

@@ -156,6 +156,7 @@ int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
         }
         if (rc == TSM_OK)
             drop_vanished(s, &names);
+        bool gone = false;
         for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
             struct tsm_file_name name;
             if (parse_name(names.names[i], &name) && !known(s, name))
@@ -164,9 +165,12 @@ int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
              * name. */
             else if (tsm_file_name_parse(tsm_str_of(names.names[i]), ".tombstone", &name))
                 take_generation(s, name.generation);
+            /* A compaction removes its inputs in this order: each new start could miss one. */
+            gone |= rc == TSM_ENOTFOUND;
+            rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
         }
         tsm_names_release(&names);
-        if (rc != TSM_ENOTFOUND)
+        if (rc != TSM_OK || !gone)
             return rc;
     }
     if (err)
