@@ -201,6 +201,13 @@ def measure_pauses(results):
 
 # ---- a member that was away ---------------------------------------------------------------------
 
+def reads_all(node):
+    """Whether it has applied all that was acknowledged before this question."""
+    connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=60)
+    connection.request("GET", "/query?consistency=strong&q=SHOW+DATABASES")
+    return connection.getresponse().status == 200
+
+
 def measure_absence(results, path):
     with Group() as group:
         leader, away = group.leader(), group.others()[0]
@@ -213,8 +220,7 @@ def measure_absence(results, path):
         start = time.monotonic()
         away.start()
         writer.start()
-        wait_for("caught up", lambda: all(m.get("lag_entries", 999) < 50 and m["heard_ms"] < 1000
-                                          for m in status_of(group.nodes[0])["members"]))
+        wait_for("caught up", lambda: reads_all(away))
         took = time.monotonic() - start
         writer.ends = True
         writer.join(60)
