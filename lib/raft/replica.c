@@ -399,11 +399,14 @@ int tsm_replica_open(const struct tsm_replica_options *opt, uint64_t now, struct
     tsm_raft_log_state(opt->log, &st);
     /* The only voter leads at once, without an election. It may have sent entries before its last
      * end that its disk does not have, and it has forgotten which proposals of others it has
-     * written. So it goes on in a new term: no entry of the old one differs, or comes twice. */
+     * written. So it goes on in a new term: no entry of the old one differs, or comes twice.
+     * It commits all that its log has, so that must be durable first. */
     if (leads_others(r, st.last)) {
         r->member.term++;
         r->member.vote = r->member.id;
-        rc = tsm_raft_log_set_member(r->log, &r->member, err);
+        rc = tsm_raft_log_resume(r->log, err);
+        if (rc == TSM_OK)
+            rc = tsm_raft_log_set_member(r->log, &r->member, err);
     }
     if (rc == TSM_OK)
         rc = start(r, err);

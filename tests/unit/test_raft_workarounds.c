@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "power_fs.h"
+#include "raft/log_impl.h"
 #include "raft/replica_impl.h"
 #include "raft/workarounds.h"
 #include "base/banned.h"
@@ -19,6 +20,7 @@ static struct fixture {
     uint64_t now;
     struct raft_message sent;          /* the last message to member 2 */
     struct tsm_raft_log_state at_send; /* the log at that moment */
+    bool too_early;                    /* something was sent before the log was resumed */
 } f;
 
 static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str bytes)
@@ -31,6 +33,7 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
     assert_int_equal(tsm_raft_message_decode((const uint8_t *)bytes.p, bytes.n, &run, &m, NULL),
                      TSM_OK);
     f.sent = m.core;
+    f.too_early |= f.log->mark_fd < 0;
     tsm_raft_log_state(f.log, &f.at_send);
     tsm_raft_run_release(&run);
 }
@@ -201,6 +204,30 @@ static void a_membership_change_is_written_before_it_is_sent(void **state)
     assert_int_equal(f.at_send.last, index);
 }
 
+/* It commits its whole log at once, whose end a killed process may have left unsynced. */
+static void the_only_voter_syncs_its_log_before_it_leads(void **state)
+{
+    uint64_t index;
+    (void)state;
+    lead();
+    for (uint64_t id = 3; id >= 2; id--) {
+        assert_int_equal(tsm_replica_change(f.replica, f.now, id, id == 2 ? "2" : "3",
+                                            TSM_RAFT_LEARNER, &index, NULL),
+                         TSM_OK);
+        result_of_2(0, index);
+    }
+    tsm_replica_close(f.replica);
+    tsm_raft_log_close(f.log);
+    struct tsm_raft_log_options log = {.fs = power_disk_fs(f.disk), .dir = "/data/raft"};
+    assert_int_equal(tsm_raft_log_open(&log, &f.log, NULL), TSM_OK);
+    struct tsm_replica_options opt = {.log = f.log, .address = "1", .seed = 1, .send = on_send};
+    f.too_early = false;
+    f.sent = (struct raft_message){0};
+    assert_int_equal(tsm_replica_open(&opt, f.now, &f.replica, NULL), TSM_OK);
+    assert_int_equal(f.sent.type, RAFT_APPEND_ENTRIES);
+    assert_false(f.too_early);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -210,6 +237,7 @@ int main(void)
         cmocka_unit_test_teardown(a_refused_pre_vote_tells_the_newer_term, stop),
         cmocka_unit_test_teardown(a_late_refusal_does_not_move_the_leader_back, stop),
         cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
+        cmocka_unit_test_teardown(the_only_voter_syncs_its_log_before_it_leads, stop),
         cmocka_unit_test_teardown(a_membership_change_is_written_before_it_is_sent, stop),
     };
     return cmocka_run_group_tests_name("raft_workarounds", tests, NULL, NULL);
