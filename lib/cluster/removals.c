@@ -64,16 +64,19 @@ static void on_damage(void *ctx, const char *message)
 
 /* A member of a group does not wait for a damaged file: nothing can be read from it, and soon a
  * sound one takes its place, which has the delete. Nor can it tell which fields the damaged file
- * has. So the delete may mean other series here than elsewhere, in any shard. */
+ * has. So the delete may mean other series here than elsewhere, in any shard. The same holds
+ * for a dropped shard that it has skipped. */
 static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct tsm_err *err)
 {
     static const struct tsm_damage pass = {.skip = true, .report = on_damage};
     int rc = tsm_change_remove(r->run, err);
-    if (rc != TSM_ECORRUPT || !n->files || !n->damaged(n, false))
-        return rc;
-    tsm_change_set_damage(r->run, &pass);
-    rc = tsm_change_remove(r->run, err);
-    (void)n->damaged(n, true);
+    bool passes = rc == TSM_ECORRUPT && n->files && n->damaged(n, false);
+    if (passes) {
+        tsm_change_set_damage(r->run, &pass);
+        rc = tsm_change_remove(r->run, err);
+    }
+    if (passes || (n->files && tsm_change_has_skipped(r->run)))
+        (void)n->damaged(n, true);
     return rc;
 }
 

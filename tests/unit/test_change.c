@@ -565,6 +565,69 @@ static void damage_in_the_way(void **state)
     close_engine(e);
 }
 
+static void run_entry(struct tsm_engine *e, const char *text)
+{
+    struct entry entry;
+    make_entry(e, text, &entry);
+    assert_int_equal(carry_out(e, &entry), TSM_OK);
+    tsm_buf_release(&entry.bytes);
+}
+
+static struct tsm_change_run *begin_entry(struct tsm_engine *e, const char *text)
+{
+    struct entry entry;
+    struct tsm_change c;
+    struct tsm_change_run *run;
+    make_entry(e, text, &entry);
+    assert_int_equal(tsm_change_decode(entry.bytes.data, entry.bytes.len, &c, NULL), TSM_OK);
+    assert_int_equal(tsm_change_begin(e, &c, &run, NULL), TSM_OK);
+    tsm_buf_release(&entry.bytes);
+    return run;
+}
+
+/* A drop waits for earlier deletes. So these must not wait for a shard that it has dropped. */
+static void drop_behind_delete(const char *delete, const char *drop, size_t left)
+{
+    struct tsm_engine *e = open_engine();
+    run_entry(e, "CREATE DATABASE a");
+    run_entry(e, "+a m,h=x v=1 1577836800000000001");
+    run_entry(e, "+a m,h=x v=2 1578836800000000001");
+    run_entry(e, "+a n,h=x v=3 1579836800000000001");
+    assert_int_equal(tsm_engine_sync(e, NULL), TSM_OK);
+    write_bytes("data/a/autogen/1/000000009-000000001.tsm", "damage", 6);
+    struct tsm_change_run *deleting = begin_entry(e, delete);
+    assert_int_equal(tsm_change_remove(deleting, NULL), TSM_ECORRUPT);
+    assert_false(tsm_change_has_skipped(deleting));
+    struct tsm_change_run *dropping = begin_entry(e, drop);
+    assert_int_equal(tsm_change_remove(dropping, NULL), TSM_EBUSY);
+    assert_int_equal(tsm_change_remove(deleting, NULL), TSM_OK);
+    assert_true(tsm_change_has_skipped(deleting));
+    tsm_change_end(deleting, true);
+    assert_int_equal(tsm_change_remove(dropping, NULL), TSM_OK);
+    tsm_change_end(dropping, true);
+    assert_int_equal(tsm_engine_trouble(e, NULL), TSM_OK);
+    assert_false(tsm_fs_exists(&tsm_fs_posix, in_temp("data/a/autogen/1")));
+    if (left) {
+        assert_int_equal(count_files("data/a/autogen/2", ".tsm"), 0);
+        assert_int_equal(count_files("data/a/autogen/3", ".tsm"), left);
+    }
+    close_engine(e);
+}
+
+static void damage_in_a_dropped_shard(void **state)
+{
+    static const char *const deletes[] = {"a: DELETE FROM m WHERE h = 'x'",
+                                          "a: DROP MEASUREMENT m"};
+    static const char *const drops[] = {"DROP SHARD 1", "DROP RETENTION POLICY autogen ON a",
+                                        "DROP DATABASE a"};
+    for (size_t i = 0; i < 2; i++)
+        for (size_t k = 0; k < 3; k++) {
+            assert_int_equal(make_temp(state), 0);
+            drop_behind_delete(deletes[i], drops[k], k == 0);
+            assert_int_equal(remove_temp(state), 0);
+        }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -578,6 +641,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bytes, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(texts, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(damage_in_the_way, make_temp, remove_temp),
+        cmocka_unit_test(damage_in_a_dropped_shard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -103,6 +103,9 @@ int tsm_change_remove(struct tsm_change_run *run, struct tsm_err *err);
 void tsm_change_end(struct tsm_change_run *run, bool done);
 /* How tsm_change_remove() treats damage from now on. Without this call, it fails at damage. */
 void tsm_change_set_damage(struct tsm_change_run *run, const struct tsm_damage *damage);
+/* Whether a delete has left out a shard in which it failed, as that has been dropped since. The
+ * fields of that shard might have refused the statement. */
+bool tsm_change_has_skipped(const struct tsm_change_run *run);
 /* Whether readers see what is to be removed until it has been. What is dropped they do not. */
 bool tsm_change_is_seen(const struct tsm_change_run *run);
 

@@ -22,6 +22,7 @@ struct tsm_change_run {
     struct tsm_engine_fence **fences;
     size_t n, cap;
     const struct tsm_damage *damage;
+    bool skipped; /* tsm_change_has_skipped() */
 };
 
 static void free_run(struct tsm_change_run *run)
@@ -75,11 +76,28 @@ static int engine_drop(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t
     return rc;
 }
 
+/* Whether a delete goes on after this failure in a shard. It does if the shard has been dropped
+ * since: nobody repairs that one any more, and its removal waits for the delete. */
+static bool skips(struct tsm_change_run *run, uint64_t shard, int rc)
+{
+    const struct tsm_meta *now;
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *group;
+    if (rc == TSM_OK || tsm_engine_meta(run->engine, &now, NULL) != TSM_OK)
+        return false;
+    bool dropped = !tsm_meta_find_shard(now, shard, &db, &rp, &group) || group->deleted_at;
+    tsm_meta_unref(now);
+    run->skipped |= dropped;
+    return dropped;
+}
+
 static int engine_open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t id,
                              struct tsm_shard **s, struct tsm_err *err)
 {
-    const struct tsm_change_run *run = ctx;
-    return tsm_engine_read_shard(run->engine, db, rp, id, run->damage, s, err);
+    struct tsm_change_run *run = ctx;
+    int rc = tsm_engine_read_shard(run->engine, db, rp, id, run->damage, s, err);
+    return rc != TSM_ENOTFOUND && skips(run, id, rc) ? TSM_ENOTFOUND : rc;
 }
 
 static void engine_close_shard(void *ctx, struct tsm_shard *s)
@@ -91,9 +109,10 @@ static void engine_close_shard(void *ctx, struct tsm_shard *s)
 static int engine_delete(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t shard,
                          struct tsm_delete *d, struct tsm_err *err)
 {
-    const struct tsm_change_run *run = ctx;
+    struct tsm_change_run *run = ctx;
     (void)db; /* the fence's */
-    return tsm_engine_delete(run->engine, run->fences[0], rp, shard, d, err);
+    int rc = tsm_engine_delete(run->engine, run->fences[0], rp, shard, d, err);
+    return skips(run, shard, rc) ? TSM_OK : rc;
 }
 
 static struct tsm_change_place place_of(struct tsm_change_run *run)
@@ -186,6 +205,11 @@ void tsm_change_end(struct tsm_change_run *run, bool done)
 void tsm_change_set_damage(struct tsm_change_run *run, const struct tsm_damage *damage)
 {
     run->damage = damage;
+}
+
+bool tsm_change_has_skipped(const struct tsm_change_run *run)
+{
+    return run->skipped;
 }
 
 bool tsm_change_is_seen(const struct tsm_change_run *run)
