@@ -49,20 +49,40 @@ static int fetch(void *ctx, const struct tsm_snapshot_file *file, struct tsm_fil
     return rc;
 }
 
+/* Whether another try follows; then after a pause. The first failure is told. */
+static bool tries_again(struct tsm_files *f, int rc, unsigned tries, const struct tsm_err *err)
+{
+    if (rc == TSM_OK || tsm_files_is_closing(f))
+        return false;
+    if (!tries)
+        tsm_node_say(f->node, "files of the leader cannot be taken over: %s; trying again",
+                     err->msg);
+    tsm_sleep(TSM_SEC, NULL);
+    return true;
+}
+
 /* Once begun it has to be completed: a shard with some of its files would lack points. */
 static int exchange_files(void *ctx, const char *dir, struct tsm_err *err)
 {
-    const struct tsm_exchange *x = ctx;
-    struct tsm_files *f = x->ctx;
+    struct tsm_exchange *x = ctx;
+    unsigned tries = 0;
     int rc;
     (void)dir;
-    for (bool told = false; (rc = tsm_exchange_run(x, err)) != TSM_OK && !tsm_files_is_closing(f);
-         told = true) {
-        if (!told)
-            tsm_node_say(f->node, "files of the leader cannot be taken over: %s; trying again",
-                         err->msg);
-        tsm_sleep(TSM_SEC, NULL);
-    }
+    do
+        rc = tsm_exchange_run(x, err);
+    while (tries_again(x->ctx, rc, tries++, err));
+    return rc;
+}
+
+/* The engine may fail to read the new files. Flushes and deletes wait until it has. */
+static int exchange_in_engine(struct tsm_files *f, struct tsm_engine_fence *fence,
+                              struct tsm_exchange *x, struct tsm_err *err)
+{
+    unsigned tries = 0;
+    int rc;
+    do
+        rc = tsm_engine_exchange(f->node->engine, fence, exchange_files, x, err);
+    while (tries_again(f, rc, tries++, err));
     return rc;
 }
 
@@ -99,7 +119,7 @@ static int exchange_held(struct tsm_files *f, const struct tsm_files_item *item,
     if (rc == TSM_OK)
         rc = keep_lost(x, item, err);
     if (rc == TSM_OK) {
-        rc = tsm_engine_exchange(n->engine, fence, exchange_files, x, err);
+        rc = exchange_in_engine(f, fence, x, err);
         *broken = rc != TSM_OK;
     }
     tsm_shard_lock_release(&lock);

@@ -151,6 +151,44 @@ static void all_or_nothing_without_hard_links(void **state)
     interrupt_everywhere(false);
 }
 
+/* A member tries again until it succeeds, as flushes and deletes wait for it. */
+static void the_next_try_succeeds_wherever_one_fails(void **state)
+{
+    (void)state;
+    struct tsm_snapshot own = {0}, wanted = {0};
+    struct tsm_buf found = {0};
+    struct faulty_fs faulty;
+    struct tsm_err err = {0};
+    put("1.tsm", "new 1");
+    put("3.tsm", "new 3");
+    put("4.tsm", "same");
+    list(&wanted);
+    faulty_fs_init(&faulty);
+    for (unsigned at = 1, over = 0; !over; at++) {
+        make_old();
+        tsm_snapshot_release(&own);
+        list(&own);
+        struct tsm_exchange x = {.fs = &faulty.fs,
+                                 .dir = temp_dir,
+                                 .own = own.shards,
+                                 .wanted = &wanted,
+                                 .fetch = fetch};
+        assert_int_equal(tsm_exchange_gather(&x, &err), TSM_OK);
+        faulty.calls = 0;
+        faulty.fail_at = at;
+        (void)tsm_exchange_run(&x, &err);
+        over = faulty.calls < at;
+        faulty.fail_at = 0;
+        if (tsm_exchange_run(&x, &err) != TSM_OK)
+            fail_msg("after a failure of call %u: %s", at, err.msg);
+        look(&found);
+        assert_string_equal(tsm_buf_cstr(&found), NEW);
+    }
+    tsm_snapshot_release(&own);
+    tsm_snapshot_release(&wanted);
+    tsm_buf_release(&found);
+}
+
 static int fetch_wrong(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
                        struct tsm_err *err)
 {
@@ -182,6 +220,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(all_or_nothing_wherever_it_ends, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(all_or_nothing_without_hard_links, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(the_next_try_succeeds_wherever_one_fails, make_temp,
+                                        remove_temp),
         cmocka_unit_test_setup_teardown(content_with_another_digest_is_refused, make_temp,
                                         remove_temp),
     };

@@ -210,14 +210,15 @@ static int clean_up(const struct tsm_fs *fs, const char *dir, struct tsm_err *er
     return rc;
 }
 
-int tsm_exchange_run(const struct tsm_exchange *x, struct tsm_err *err)
+int tsm_exchange_run(struct tsm_exchange *x, struct tsm_err *err)
 {
     struct tsm_buf bytes = {0};
     char *list = list_of(x->dir);
     tsm_snapshot_encode(x->wanted, &bytes);
-    int rc = tsm_fs_write_file(x->fs, list, tsm_buf_view(&bytes), err);
-    if (rc == TSM_OK)
+    int rc = x->replaced ? TSM_OK : tsm_fs_write_file(x->fs, list, tsm_buf_view(&bytes), err);
+    if (rc == TSM_OK && !x->replaced)
         rc = replace(x->fs, x->dir, x->wanted->shards, err);
+    x->replaced = rc == TSM_OK;
     if (rc == TSM_OK)
         rc = clean_up(x->fs, x->dir, err);
     tsm_buf_release(&bytes);

@@ -21,6 +21,7 @@ struct tsm_exchange {
     int (*fetch)(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
                  struct tsm_err *err);
     void *ctx;
+    bool replaced; /* by tsm_exchange_run(): the shard has the new files; the gathered ones go */
 };
 
 /* What was gathered by an earlier try stays. */
@@ -28,8 +29,8 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err);
 /* If files would go and none come in their place, the other member may have lost them. They are
  * kept in a folder below DIR/raft/found, whose path is put into the empty `folder`. */
 int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err);
-/* The caller holds the shard still, and its locks. */
-int tsm_exchange_run(const struct tsm_exchange *x, struct tsm_err *err);
+/* The caller holds the shard still, and its locks. May be called again, with any result before. */
+int tsm_exchange_run(struct tsm_exchange *x, struct tsm_err *err);
 /* At a start, before anybody uses the shards: completes what was interrupted. */
 int tsm_exchange_finish(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
