@@ -70,3 +70,14 @@ void tsm_pb_put_bytes(struct tsm_buf *out, uint32_t number, struct tsm_str s)
     put_uvarint(out, s.n);
     tsm_buf_str(out, s);
 }
+
+void tsm_pb_wrap(struct tsm_buf *out, uint32_t number, size_t start)
+{
+    uint8_t head[2 * TSM_VARINT_MAX];
+    size_t size = out->len - start, n = tsm_put_uvarint(head, (uint64_t)number << 3 | TSM_PB_BYTES);
+    n += tsm_put_uvarint(head + n, size);
+    tsm_buf_room(out, n);
+    memmove(out->data + start + n, out->data + start, size);
+    memcpy(out->data + start, head, n);
+    out->len += n;
+}

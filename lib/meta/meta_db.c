@@ -17,7 +17,7 @@
 #include "base/protobuf.h"
 #include "base/time.h"
 #include "meta/meta_rules.h"
-#include "meta/placements.h"
+#include "meta/placements_encoded.h"
 #include "base/banned.h"
 
 enum {
@@ -37,7 +37,7 @@ enum {
     DATABASE_DEFAULT = 2,
     DATABASE_RP = 3,
     DATABASE_CONTINUOUS = 4,
-    DATABASE_PLACEMENT = 30, /* these two are ours */
+    DATABASE_PLACEMENT = TSM_DATABASE_PLACEMENT, /* these two are ours */
     DATABASE_CREATED = 31,
 
     RP_NAME = 1,
@@ -638,13 +638,7 @@ static void encode_database(const struct tsm_database *db, struct tsm_buf *out)
         tsm_buf_str(&part, db->continuous[i].unknown);
         tsm_pb_put_bytes(out, DATABASE_CONTINUOUS, tsm_buf_view(&part));
     }
-    const struct tsm_placement **placements = tsm_placements_sorted(db);
-    for (size_t i = 0; i < db->nplacements; i++) {
-        tsm_buf_reset(&part);
-        tsm_placement_encode(placements[i], &part);
-        tsm_pb_put_bytes(out, DATABASE_PLACEMENT, tsm_buf_view(&part));
-    }
-    tsm_free(placements);
+    tsm_placements_encode(db, out);
     if (db->created)
         tsm_pb_put_varint(out, DATABASE_CREATED, db->created);
     tsm_buf_str(out, db->unknown);
@@ -675,9 +669,9 @@ void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
     tsm_pb_put_varint(out, DATA_INDEX, m->index);
     tsm_pb_put_varint(out, DATA_CLUSTER, m->cluster_id);
     for (size_t i = 0; i < m->ndatabases; i++) {
-        tsm_buf_reset(&part);
-        encode_database(&m->databases[i], &part);
-        tsm_pb_put_bytes(out, DATA_DATABASE, tsm_buf_view(&part));
+        size_t start = out->len;
+        encode_database(&m->databases[i], out);
+        tsm_pb_wrap(out, DATA_DATABASE, start);
     }
     for (size_t i = 0; i < m->nusers; i++) {
         tsm_buf_reset(&part);
@@ -708,11 +702,14 @@ void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
 
 void tsm_meta_encode_sealed(const struct tsm_meta *m, struct tsm_buf *out)
 {
-    struct tsm_buf message = {0};
-    tsm_meta_encode(m, &message);
-    put_seal(tsm_buf_view(&message), out);
-    tsm_buf_str(out, tsm_buf_view(&message));
-    tsm_buf_release(&message);
+    size_t seal = out->len;
+    put_seal(TSM_STR(""), out);
+    size_t start = out->len;
+    tsm_meta_encode(m, out);
+    struct tsm_buf real = {0};
+    put_seal(tsm_str((const char *)out->data + start, out->len - start), &real);
+    memcpy(out->data + seal, real.data, real.len);
+    tsm_buf_release(&real);
 }
 
 /* ---- the file -------------------------------------------------------------------------------- */

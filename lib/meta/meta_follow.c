@@ -90,7 +90,7 @@ static void take_placements(struct tsm_arena *a, struct tsm_database *to,
     to->nplacements = to->capplacements = from->nplacements;
     to->placements = tsm_arena_alloc(a, (from->nplacements + 1) * sizeof *to->placements);
     to->placed = (struct tsm_placement_index){0};
-    const struct tsm_placement **sorted = tsm_placements_sorted(from);
+    const struct tsm_placement **sorted = tsm_placements_sorted(from, 0);
     for (size_t i = 0; i < to->nplacements; i++) {
         struct tsm_placement *p = &to->placements[i];
         *p = *sorted[i];

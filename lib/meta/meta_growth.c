@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/protobuf.h"
 #include "meta/meta_rules.h"
+#include "meta/placements_encoded.h"
 #include "base/banned.h"
 
 static int copy_whole(const struct tsm_meta *m, struct tsm_meta *copy, struct tsm_err *err)
@@ -63,6 +64,8 @@ int tsm_meta_share_placements(struct tsm_meta *m, struct tsm_err *err)
         return rc;
     }
     s->arena = m->arena;
+    for (size_t i = 0; i < rest.ndatabases; i++)
+        rest.databases[i].placed.encoded = tsm_encoded_placements_add(s);
     s->epoch = m->map.epoch;
     s->version = m->map.version;
     *m = rest;

@@ -268,6 +268,13 @@ void tsm_placement_encode(const struct tsm_placement *p, struct tsm_buf *out)
     encode(p, placement_fields, COUNT(placement_fields), out);
 }
 
+struct tsm_str tsm_placement_peek_name(struct tsm_str bytes)
+{
+    struct tsm_pb_reader r = {(const uint8_t *)bytes.p, (const uint8_t *)bytes.p + bytes.n};
+    struct tsm_pb_field f;
+    return tsm_pb_next(&r, &f) > 0 && f.number == placement_fields->number ? f.bytes : TSM_STR("");
+}
+
 bool tsm_placement_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_placement *p)
 {
     *p = (struct tsm_placement){0};

@@ -134,11 +134,13 @@ struct tsm_placement {
 
 /* What meta/placements.h knows about the placements of a database. It is not stored. */
 struct tsm_placement_index {
-    size_t appended;    /* so many at the end are not sorted */
-    atomic_uint *cells; /* a hash table of their positions, from 1 */
+    size_t appended; /* so many at the end are not sorted */
+    /* A hash table of their positions, from 1, below the upper half of the hash. */
+    _Atomic uint64_t *cells;
     size_t ncells;
-    size_t closed, split, moving; /* placements */
-    size_t bytes;                 /* of them in meta.db, about */
+    struct tsm_encoded_placements *encoded; /* NULL: the table is not shared */
+    size_t closed, split, moving;           /* placements */
+    size_t bytes;                           /* of them in meta.db, about */
     struct tsm_placement_tally {
         uint64_t group;
         size_t measurements;
@@ -263,6 +265,8 @@ void tsm_credential_entry_encode(const struct tsm_credential_entry *c, struct ts
 bool tsm_credential_entry_decode(struct tsm_str bytes, struct tsm_arena *a,
                                  struct tsm_credential_entry *c);
 void tsm_placement_encode(const struct tsm_placement *p, struct tsm_buf *out);
+/* The measurement of an encoded placement. */
+struct tsm_str tsm_placement_peek_name(struct tsm_str bytes);
 bool tsm_placement_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_placement *p);
 
 #endif

@@ -1,7 +1,6 @@
 /* meta/placements.c: a sorted array with a hashed tail. */
 #include "meta/placements.h"
 
-#include "base/account.h"
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/names.h"
@@ -16,11 +15,13 @@ enum { FRAME_BYTES = 7 }; /* tags and lengths of an encoded placement */
 static const struct tsm_placement *find_appended(const struct tsm_database *db, struct tsm_str name)
 {
     const struct tsm_placement_index *x = &db->placed;
-    for (size_t at = tsm_hash(name);; at++) {
-        size_t n = atomic_load_explicit(&x->cells[at & (x->ncells - 1)], memory_order_relaxed);
+    uint64_t hash = tsm_hash(name);
+    for (size_t at = hash;; at++) {
+        uint64_t cell = atomic_load_explicit(&x->cells[at & (x->ncells - 1)], memory_order_relaxed);
+        size_t n = (uint32_t)cell;
         if (!n || n > db->nplacements) /* the cell was empty when this copy was made */
             return NULL;
-        if (tsm_str_eq(db->placements[n - 1].measurement, name))
+        if (cell >> 32 == hash >> 32 && tsm_str_eq(db->placements[n - 1].measurement, name))
             return &db->placements[n - 1];
     }
 }
@@ -48,13 +49,14 @@ static int compare(const void *x, const void *y)
     return tsm_str_cmp((*a)->measurement, (*b)->measurement);
 }
 
-const struct tsm_placement **tsm_placements_sorted(const struct tsm_database *db)
+const struct tsm_placement **tsm_placements_sorted(const struct tsm_database *db, size_t from)
 {
-    const struct tsm_placement **list = tsm_calloc(db->nplacements + 1, sizeof(void *));
-    for (size_t i = 0; i < db->nplacements; i++)
-        list[i] = &db->placements[i];
+    size_t n = db->nplacements - from;
+    const struct tsm_placement **list = tsm_calloc(n + 1, sizeof(void *));
+    for (size_t i = 0; i < n; i++)
+        list[i] = &db->placements[from + i];
     if (db->placed.appended)
-        tsm_sort(list, db->nplacements, sizeof(void *), compare);
+        tsm_sort(list, n, sizeof(void *), compare);
     return list;
 }
 
@@ -222,10 +224,11 @@ static void index_last(struct tsm_arena *a, struct tsm_database *db)
         from = db->nplacements - x->appended;
     }
     for (size_t i = from; i < db->nplacements; i++) {
-        size_t at = tsm_hash(db->placements[i].measurement) & (x->ncells - 1);
+        uint64_t hash = tsm_hash(db->placements[i].measurement);
+        size_t at = hash & (x->ncells - 1);
         while (atomic_load_explicit(&x->cells[at], memory_order_relaxed))
             at = (at + 1) & (x->ncells - 1);
-        atomic_store_explicit(&x->cells[at], (unsigned)i + 1, memory_order_relaxed);
+        atomic_store_explicit(&x->cells[at], hash >> 32 << 32 | (i + 1), memory_order_relaxed);
     }
 }
 
@@ -245,14 +248,4 @@ struct tsm_placement *tsm_placements_add(struct tsm_meta *m, struct tsm_database
     index_last(a, db);
     count(&m->arena, &db->placed, p);
     return p;
-}
-
-void tsm_placements_unref(struct tsm_shared_placements *s)
-{
-    if (!s || atomic_fetch_sub(&s->users, 1) != 1)
-        return;
-    struct tsm_account *account = tsm_account_enter(NULL);
-    tsm_arena_release(&s->arena);
-    tsm_free(s);
-    tsm_account_enter(account);
 }

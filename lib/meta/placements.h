@@ -33,15 +33,15 @@ struct tsm_numbers tsm_placements_choose(const struct tsm_meta *m, const struct 
 /* Gives a measurement to a group, unless it has a placement. Returns the placement. */
 struct tsm_placement *tsm_placements_add(struct tsm_meta *m, struct tsm_database *db,
                                          struct tsm_str measurement, uint64_t group);
-/* The placements, ascending by name. The caller frees the list. */
-const struct tsm_placement **tsm_placements_sorted(const struct tsm_database *db);
+/* The placements from this position on, ascending by name. The caller frees the list. */
+const struct tsm_placement **tsm_placements_sorted(const struct tsm_database *db, size_t from);
 
 /* The memory of tables that copies share; see meta/meta_growth.h. */
 struct tsm_shared_placements {
     atomic_uint users;
     struct tsm_arena arena;
-    uint64_t epoch, version; /* since this map, placements were only added */
+    struct tsm_encoded_placements *encoded; /* a list */
+    uint64_t epoch, version;                /* since this map, placements were only added */
 };
-void tsm_placements_unref(struct tsm_shared_placements *s); /* NULL is allowed */
 
 #endif

@@ -131,6 +131,45 @@ static void only_new_placements_are_sent(void **state)
     tsm_meta_release(&new);
 }
 
+static void encodes_as(const struct tsm_meta *m, const struct tsm_buf *expected)
+{
+    struct tsm_buf got = {0};
+    tsm_meta_encode(m, &got);
+    assert_true(tsm_str_eq(tsm_buf_view(&got), tsm_buf_view(expected)));
+    tsm_buf_release(&got);
+}
+
+/* Older copies are encoded after newer ones, as a snapshot is after the next flush. */
+static void a_shared_table_has_the_bytes_of_a_plain_one(void **state)
+{
+    enum { STEPS = 12 };
+    struct tsm_meta m, plain, copies[STEPS];
+    struct tsm_buf expected[STEPS] = {0};
+    (void)state;
+    make(&m);
+    make(&plain);
+    assert_int_equal(tsm_meta_share_placements(&m, NULL), TSM_OK);
+    for (unsigned i = 0, n = 0; i < STEPS; n += i * i * i, i++) {
+        add(&m, n, n + i * i * i);
+        add(&plain, n, n + i * i * i);
+        if (i == 4) { /* the rule of the database has no name */
+            tsm_placements_add(&m, m.databases, TSM_STR(""), 1);
+            tsm_placements_add(&plain, plain.databases, TSM_STR(""), 1);
+        }
+        assert_int_equal(tsm_meta_copy(&m, &copies[i], NULL), TSM_OK);
+        tsm_meta_encode(&plain, &expected[i]);
+        if (i % 3)
+            encodes_as(&m, &expected[i]);
+    }
+    tsm_meta_release(&m);
+    tsm_meta_release(&plain);
+    for (unsigned i = 0; i < STEPS; i++) {
+        encodes_as(&copies[i], &expected[i]);
+        tsm_meta_release(&copies[i]);
+        tsm_buf_release(&expected[i]);
+    }
+}
+
 static void a_full_map_can_still_be_read(void **state)
 {
     static char text[60000];
@@ -156,6 +195,7 @@ int main(void)
         cmocka_unit_test(a_group_that_is_down_is_a_last_resort),
         cmocka_unit_test(a_copy_shares_the_table_and_sees_nothing_later),
         cmocka_unit_test(only_new_placements_are_sent),
+        cmocka_unit_test(a_shared_table_has_the_bytes_of_a_plain_one),
         cmocka_unit_test(a_full_map_can_still_be_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
