@@ -1,14 +1,18 @@
 #!/usr/bin/env python3
 """tests/bench/placement.py: the CPU time for new measurements, as their number grows.
 
-Starts two groups of one node and a proxy, and creates MEASUREMENTS (default 200,000) in batches of
-5,000. After 10,000 and at the end it creates 500 more, one in each request. The times include
-storing the points. Environment: BUILD, MEASUREMENTS. Exit status 1: measurements are missing.
+Starts two groups of one node and a proxy, and creates at least MEASUREMENTS (default 200,000) in
+batches of 5,000. A row of batches ends when both groups have stored another snapshot, so each row
+pays for its flushes. After 10,000 and at the end it creates 500 more, one in each request. The
+times include storing the points. Environment: BUILD, MEASUREMENTS, and MEMORY of a node (default
+64M, which holds the fields of about 290,000). Exit status 1: measurements are missing.
 """
 
 import os
+import re
 import sys
 import tempfile
+import urllib.error
 import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "interop"))
@@ -19,35 +23,51 @@ from cluster import Proxy  # noqa: E402
 BATCH, SINGLES = 5000, 500
 
 
-def cpu_ms(server):
+def cpu_us(server):
     with open("/proc/%d/stat" % server.process.pid) as f:
         fields = f.read().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) * 1000 / os.sysconf("SC_CLK_TCK")
+    return (int(fields[11]) + int(fields[12])) * 1e6 / os.sysconf("SC_CLK_TCK")
 
 
 def post(proxy, path, body):
-    urllib.request.urlopen("http://127.0.0.1:%d/%s" % (proxy.port, path), body.encode(), 90).close()
+    url = "http://127.0.0.1:%d/%s" % (proxy.port, path)
+    try:
+        urllib.request.urlopen(url, body.encode(), 90).close()
+    except urllib.error.HTTPError as error:
+        sys.exit("%s: %s" % (error, error.read().decode()))
+
+
+def snapshots(node):
+    with urllib.request.urlopen("http://127.0.0.1:%d/metrics" % node.port, timeout=90) as answer:
+        return int(re.search(rb"^tsmkit_raft_snapshots_total\S* (\d+)", answer.read(), re.M)[1])
+
+
+def until_snapshots(proxy):
+    before = [snapshots(node) for node in proxy.groups]
+    while any(snapshots(node) == old for node, old in zip(proxy.groups, before, strict=True)):
+        yield
 
 
 def create(proxy, first, requests, each):
-    """Prints the CPU time for one request. Returns the new number of measurements."""
-    servers = [*proxy.groups, proxy]
-    before = [cpu_ms(s) for s in servers]
-    for start in range(first, first + requests * each, each):
-        names = (i * 2654435761 % 2**32 for i in range(start, start + each))  # in no order
+    """Prints the CPU time for one measurement. Returns the new number of measurements."""
+    servers, n = [*proxy.groups, proxy], first
+    before = [cpu_us(s) for s in servers]
+    for _ in requests:
+        names = (i * 2654435761 % 2**32 for i in range(n, n + each))  # in no order
         post(proxy, "write?db=x", "".join("sensor_%08x v=1 1\n" % name for name in names))
-    used = [(cpu_ms(s) - old) / requests for s, old in zip(servers, before, strict=True)]
-    print("%8d %8d %12.2f %12.2f %12.2f" % (first, each, *used), flush=True)
-    return first + requests * each
+        n += each
+    used = [(cpu_us(s) - old) / (n - first) for s, old in zip(servers, before, strict=True)]
+    print("%8d %8d %8d %12.1f %12.1f %12.1f" % (first, n, each, *used), flush=True)
+    return n
 
 
 def measure(proxy, total):
     post(proxy, "query", "q=CREATE DATABASE x")
-    print("existing      new  first group  other group        proxy  (ms of CPU for a request)")
-    n = create(proxy, create(proxy, 0, 2, BATCH), SINGLES, 1)
+    print("    from       to    batch  first group  other group        proxy  (us of CPU for each)")
+    n = create(proxy, create(proxy, 0, range(2), BATCH), range(SINGLES), 1)
     while n < total:
-        n = create(proxy, n, min(8, (total - n - 1) // BATCH + 1), BATCH)
-    n = create(proxy, n, SINGLES, 1)
+        n = create(proxy, n, until_snapshots(proxy), BATCH)
+    n = create(proxy, n, range(SINGLES), 1)
     post(proxy, "query", "q=CREATE DATABASE y")  # sends the whole map
     rows = [line.split() for line in proxy.cluster("measurements").splitlines()[1:]]
     return sum(row[1] == "64" and int(row[2]) + int(row[3]) > 0 for row in rows) == n
@@ -55,7 +75,10 @@ def measure(proxy, total):
 
 def main():
     with tempfile.TemporaryDirectory() as directory:
-        proxy = Proxy(directory).start()
+        proxy = Proxy(directory)
+        for node in proxy.groups:
+            node.options += ("--memory", os.environ.get("MEMORY", "64M"))
+        proxy.start()
         try:
             complete = measure(proxy, int(os.environ.get("MEASUREMENTS", "200000")))
         finally:
