@@ -2,9 +2,12 @@
  * move/mirror.c: copies a portion page by page.
  *
  * A page is of one entry of the source's log, and comes with the records of the tap up to that
- * entry. The target gets the records, then the page. Now both have the same digest for the page,
- * whatever clients do, and later records keep it equal. The target's own tap tells if anybody else
- * has touched the copies.
+ * entry. The target gets the deletes among them before the page, and no later record until it has
+ * told its digest. So both have the same digest for the page, whatever clients do, and later
+ * records keep it equal. Written points may wait: the page has those before it, and repeating them
+ * in order changes nothing. So several pages are on their way until a delete comes.
+ *
+ * The target's own tap tells if anybody else has touched the copies.
  */
 #include <inttypes.h>
 
@@ -16,11 +19,14 @@
 #include "base/banned.h"
 
 #define BEHIND_LONGEST (10 * TSM_MINUTE)
+#define FOLLOW_EVERY (5 * TSM_SEC) /* an unused tap expires */
 enum {
     LITTLE = 64 << 10,     /* bytes of the tap in one round */
     IMPORT_MOST = 1 << 20, /* bytes of records that are joined */
-    COPIES_MOST = 4,       /* of one shard */
-    PAGES_A_SECOND = 4,    /* under a limit */
+    DEFERRED_MOST = 8 << 20,
+    PAGE_BYTES = 896 << 10, /* daemons take buffers of 1 MiB from the system each time */
+    COPIES_MOST = 4,        /* of one shard */
+    PAGES_A_SECOND = 4,     /* under a limit */
 };
 
 int tsm_mirror_open(struct tsm_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
@@ -36,6 +42,8 @@ void tsm_mirror_close(struct tsm_mirror *r)
 {
     const struct tsm_portion_request end = {.portion = r->portion, .want = TSM_WANT_END};
     struct tsm_portion_page page;
+    tsm_flights_release(r);
+    tsm_buf_release(&r->deferred);
     if (r->portion.tap) { /* or else they expire */
         (void)tsm_portion_ask(r->source.reads, &end, &r->source.room, &page, NULL);
         (void)tsm_portion_ask(r->target.reads, &end, &r->target.room, &page, NULL);
@@ -101,6 +109,8 @@ int tsm_mirror_begin(struct tsm_mirror *r, struct tsm_err *err)
     r->stale = r->stale || r->portion.tap;
     r->portion.tap = (tsm_hash(r->portion.measurement) ^ (uint64_t)tsm_now()) | 1;
     r->source.taken = r->target.taken = 0;
+    r->followed = tsm_monotonic();
+    tsm_buf_reset(&r->deferred);
     r->progress.copied = r->progress.equal = 0;
     const struct tsm_portion_request q = {.portion = r->portion, .want = TSM_WANT_BEGIN};
     int rc = tsm_move_link_ask(&r->target, q, &page, err);
@@ -137,12 +147,12 @@ static int import_between(struct tsm_mirror *r, const uint8_t *from, const uint8
 }
 
 /* Does to the target what has happened to the source. */
-static int repeat_records(struct tsm_mirror *r, struct tsm_str records, struct tsm_err *err)
+static int repeat_records(struct tsm_mirror *r, struct tsm_err *err)
 {
-    struct tsm_unpacker u = tsm_portion_bytes(records);
+    struct tsm_unpacker u = tsm_portion_bytes(tsm_buf_view(&r->deferred));
     const uint8_t *unsent = u.p;
-    int rc = TSM_OK;
-    for (; rc == TSM_OK && u.p != u.end; r->source.taken++) {
+    int rc = tsm_flights_land(r, 0, err);
+    while (rc == TSM_OK && u.p != u.end) {
         const uint8_t *start = u.p;
         struct tsm_portion_record record;
         if (!tsm_portion_record_unpack(&u, &record))
@@ -155,7 +165,25 @@ static int repeat_records(struct tsm_mirror *r, struct tsm_str records, struct t
         if (rc == TSM_OK && removes)
             rc = repeat_removal(r, &record, err);
     }
-    return rc == TSM_OK ? import_between(r, unsent, u.p, err) : rc;
+    if (rc == TSM_OK)
+        rc = import_between(r, unsent, u.p, err);
+    if (rc == TSM_OK)
+        tsm_buf_reset(&r->deferred);
+    return rc;
+}
+
+/* may_wait: written points need not be repeated yet. */
+static int take_records(struct tsm_mirror *r, struct tsm_str records, bool may_wait,
+                        struct tsm_err *err)
+{
+    for (struct tsm_unpacker u = tsm_portion_bytes(records); u.p != u.end; r->source.taken++) {
+        struct tsm_portion_record record;
+        if (!tsm_portion_record_unpack(&u, &record))
+            return malformed(err);
+        may_wait = may_wait && record.kind < TSM_PORTION_DELETE;
+    }
+    tsm_buf_str(&r->deferred, records);
+    return may_wait && r->deferred.len < DEFERRED_MOST ? TSM_OK : repeat_records(r, err);
 }
 
 /* What others have done to the copies makes them due. */
@@ -182,7 +210,7 @@ static int ask(struct tsm_mirror *r, struct tsm_move_link *side,
     for (;;) {
         int rc = tsm_move_link_ask(side, *q, page, err);
         if (rc == TSM_OK)
-            rc = side == &r->source ? repeat_records(r, page->tapped, err)
+            rc = side == &r->source ? take_records(r, page->tapped, q->want == TSM_WANT_BLOCKS, err)
                                     : note_records(r, page->tapped, err);
         if (rc != TSM_OK || !page->behind)
             return rc;
@@ -194,47 +222,46 @@ static int ask(struct tsm_mirror *r, struct tsm_move_link *side,
     }
 }
 
+static int follow_target(struct tsm_mirror *r, struct tsm_err *err)
+{
+    const struct tsm_portion_request q = {.portion = r->portion, .want = TSM_WANT_TAP};
+    struct tsm_portion_page page = {0};
+    r->followed = tsm_monotonic();
+    return ask(r, &r->target, &q, &page, err);
+}
+
 int tsm_mirror_follow(struct tsm_mirror *r, size_t *bytes, struct tsm_err *err)
 {
     const struct tsm_portion_request q = {.portion = r->portion, .want = TSM_WANT_TAP};
     struct tsm_portion_page page = {0};
     int rc = ask(r, &r->source, &q, &page, err);
     *bytes = page.tapped.n;
-    return rc == TSM_OK ? ask(r, &r->target, &q, &page, err) : rc;
+    return rc == TSM_OK ? follow_target(r, err) : rc;
 }
 
 /* ---- pages ----------------------------------------------------------------------------------- */
 
-/* Reads a page, sends its blocks if it has any, and compares. Cuts the range of q to the shard. */
+/* Reads a page, and sends it off. Cuts the range of q to the shard. */
 static int mirror_page(struct tsm_mirror *r, struct tsm_portion_request *q,
-                       struct tsm_portion_page *page, bool *equal, struct tsm_err *err)
+                       struct tsm_portion_page *page, struct tsm_err *err)
 {
     const struct tsm_move_options *opt = r->move->opt;
-    struct tsm_portion_page copy = {0};
-    q->most = q->want == TSM_WANT_BLOCKS ? opt->io_limit / PAGES_A_SECOND : 0;
+    uint64_t limited = opt->io_limit / PAGES_A_SECOND;
+    bool blocks = q->want == TSM_WANT_BLOCKS;
+    q->most = !blocks ? 0 : limited && limited < PAGE_BYTES ? limited : PAGE_BYTES;
     int rc = ask(r, &r->source, q, page, err);
     if (rc != TSM_OK)
         return rc;
     q->portion.tmax = page->tmax;
-    const struct tsm_portion_request check = {q->portion, TSM_WANT_CHECK, q->from, page->next,
-                                              .most = page->values};
-    rc = tsm_move_link_import(&r->target, r->portion, page->records, err);
-    if (rc == TSM_OK)
-        rc = ask(r, &r->target, &check, &copy, err);
-    if (rc != TSM_OK)
-        return rc;
-    *equal = copy.values == page->values && copy.digest == page->digest;
-    if (*equal)
-        *(page->records.n ? &r->progress.copied : &r->progress.equal) += page->values;
-    r->progress.bytes += page->records.n;
-    r->progress.rp = q->portion.rp;
-    r->progress.shards = page->shards;
-    opt->progress(opt->ctx, &r->progress);
+    tsm_flights_start(r, q, page);
     tsm_sleep(tsm_rate_delay(&r->rate, opt->io_limit, page->records.n), NULL);
-    return TSM_OK;
+    rc = tsm_flights_land(r, blocks && page->next.key.n ? TSM_FLIGHTS - 1 : 0, err);
+    if (rc == TSM_OK && tsm_monotonic() - r->followed > FOLLOW_EVERY)
+        rc = follow_target(r, err);
+    return rc;
 }
 
-/* The first shard of a range, to which it is cut. Stops at a page that differs after its copy. */
+/* The first shard of a range, to which it is cut. Stops when a page differs after its copy. */
 static int mirror_pages(struct tsm_mirror *r, struct tsm_portion *range, bool compare_first,
                         bool *equal, struct tsm_err *err)
 {
@@ -243,17 +270,21 @@ static int mirror_pages(struct tsm_mirror *r, struct tsm_portion *range, bool co
     struct tsm_portion_page page = {0};
     struct tsm_buf key = {0};
     int rc;
-    while ((rc = mirror_page(r, &q, &page, equal, err)) == TSM_OK) {
-        if (!*equal && q.want == TSM_WANT_DIGEST) {
+    r->differs = false;
+    while ((rc = mirror_page(r, &q, &page, err)) == TSM_OK) {
+        if (r->differs && q.want == TSM_WANT_DIGEST) {
+            r->differs = false;
             q.want = TSM_WANT_BLOCKS;
             continue;
         }
-        if (!*equal || !page.next.key.n)
+        if (r->differs || !page.next.key.n)
             break;
         tsm_buf_reset(&key);
         tsm_buf_str(&key, page.next.key);
         q.from = (struct tsm_portion_cursor){tsm_buf_view(&key), page.next.time};
     }
+    tsm_flights_abandon(r);
+    *equal = !r->differs;
     range->tmax = q.portion.tmax;
     tsm_buf_release(&key);
     return rc;
@@ -266,6 +297,8 @@ static int mirror_shard(struct tsm_mirror *r, struct tsm_portion *range, struct 
     for (int i = 0; i < COPIES_MOST; i++) {
         bool equal = false;
         int rc = mirror_pages(r, range, r->stale && !i, &equal, err);
+        if (rc == TSM_OK && !equal) /* the cause may be that the copies were changed */
+            rc = follow_target(r, err);
         if (rc == TSM_OK && !equal)
             rc = tsm_move_link_drop(&r->target, *range, TSM_STR(""), err);
         if (rc != TSM_OK || equal)

@@ -7,6 +7,7 @@
 #ifndef TSM_MOVE_MOVE_IMPL_H
 #define TSM_MOVE_MOVE_IMPL_H
 
+#include "base/job.h"
 #include "move/move.h"
 #include "move/portion_client.h"
 
@@ -54,6 +55,20 @@ int tsm_move_link_drop(struct tsm_move_link *l, struct tsm_portion p, struct tsm
 
 /* ---- mirror.c: makes the new group's portion equal to the old group's, and keeps it so ---- */
 
+enum { TSM_FLIGHTS = 8 };
+
+/* A page on its way: the new group stores it, and tells the digest of what it has then. */
+struct tsm_flight {
+    struct tsm_job job;
+    struct tsm_target *target;
+    struct tsm_portion portion;
+    struct tsm_portion_request check;
+    struct tsm_portion_page page, copy;
+    struct tsm_buf room, from, answer; /* of the page, the cursor of the check, and the copy */
+    int rc;
+    atomic_bool ended;
+};
+
 struct tsm_mirror {
     struct tsm_move *move;
     struct tsm_portion portion;
@@ -62,6 +77,11 @@ struct tsm_mirror {
     struct tsm_portion *due; /* ranges that are not known to be equal */
     size_t ndue, capdue;
     struct tsm_arena names;
+    struct tsm_flight flights[TSM_FLIGHTS]; /* a ring */
+    uint64_t started, landed;
+    bool differs;            /* the copy of a page that has landed */
+    struct tsm_buf deferred; /* records of the source's tap that the target does not have yet */
+    int64_t followed;        /* monotonic: when the target's tap was read */
     struct tsm_move_progress progress;
     int64_t rate;     /* for tsm_rate_delay() */
     int64_t deadline; /* monotonic, for catching up; 0: none */
@@ -79,5 +99,17 @@ int tsm_mirror_begin(struct tsm_mirror *r, struct tsm_err *err);
 int tsm_mirror_run(struct tsm_mirror *r, struct tsm_err *err);
 /* Follows the taps once. If nothing is due then, both sides were equal at the call. */
 int tsm_mirror_follow(struct tsm_mirror *r, size_t *bytes, struct tsm_err *err);
+
+/* ---- flights.c ---- */
+
+/* Sends off the page that the source has just given for q, and takes its room over. Fewer than
+ * TSM_FLIGHTS are on their way. */
+void tsm_flights_start(struct tsm_mirror *r, const struct tsm_portion_request *q,
+                       const struct tsm_portion_page *page);
+/* Takes the results of those that have ended, in order, and waits until at most `keep` are on their
+ * way. After an error none is. */
+int tsm_flights_land(struct tsm_mirror *r, unsigned keep, struct tsm_err *err);
+void tsm_flights_abandon(struct tsm_mirror *r); /* waits for all, and ignores their results */
+void tsm_flights_release(struct tsm_mirror *r);
 
 #endif

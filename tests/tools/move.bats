@@ -235,6 +235,30 @@ drop_first_shard() {
     holds 2 'm WHERE time > 5w' "$(jq '.results[0].series[]?.values[][1]' body)"
 }
 
+@test "pages of one shard are equal at once, with writes and deletes between them" {
+    twins
+    rewrite() { # VALUE
+        local rows
+        mapfile -t rows < <(awk -v v="$1" 'BEGIN {
+            for (i = 0; i < 4000; i += v) print ",host=h" i % 20 " v=" v "." i " " i }')
+        both "${rows[@]}"
+    }
+    rewrite 1
+    begin move x.m 1 --io-limit 16K
+    advance_until has_copied 500
+    rewrite 7
+    both ',host=h9 v=1 5000'
+    advance_until has_copied 1500
+    must 2 'DELETE WHERE time >= 100s AND time < 200s'
+    rewrite 11
+    advance_until has_copied 2500
+    rewrite 13
+    run ! says 'are copied'
+    ends 0
+    run ! says again
+    arrived
+}
+
 @test "a shard that is dropped in the old group stays dropped, and a dropped copy is made again" {
     twins
     fill

@@ -24,6 +24,7 @@ static bool run(cluster_command *command, const char *measurement, unsigned grou
                             .common = {.host = host, .quiet = true},
                             .by = by,
                             .parts = parts,
+                            .io_limit = sim_below(3) ? 0 : 1024 << sim_below(6), /* more pages */
                             .operands = operands,
                             .noperands = by ? 1 : 2};
     int64_t began = sim_now();
