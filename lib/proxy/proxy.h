@@ -8,6 +8,7 @@
  *   spool.c     what waits on disk for a target that does not answer
  *   target.c    a group or a server: members, connections
  *   servers.c   which server can be asked
+ *   mirrors.c   what keeps servers alike that each have everything
  *   token.c     JSON web tokens for them
  *   catalog.c   databases, policies and users, as the servers have them
  *   peers.c     other proxies in front of the same servers

@@ -45,6 +45,22 @@ void tsm_servers_behind(void *servers, struct tsm_buf *out)
     }
 }
 
+int tsm_servers_admit(const struct tsm_servers *s, enum tsm_queue_way way, bool answering,
+                      size_t bytes, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    size_t there = 0;
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
+        struct tsm_queue_state state;
+        tsm_queue_state(s->lanes[i].queue, &state);
+        there += !state.away;
+        rc = tsm_queue_admit(s->lanes[i].queue, way, bytes, err);
+    }
+    if (rc == TSM_OK && answering && !there)
+        rc = tsm_err_set(err, TSM_EBUSY, "no server answers");
+    return rc;
+}
+
 static const struct tsm_lane *choose(const struct tsm_servers *s, uint64_t who)
 {
     const struct tsm_lane *best = &s->lanes[who % s->n];

@@ -24,6 +24,10 @@ bool tsm_server_has_all(const struct tsm_servers *s, const struct tsm_lane *l);
 /* The function `behind` of struct tsm_peers_options. servers: a struct tsm_servers. */
 void tsm_servers_behind(void *servers, struct tsm_buf *out);
 
+/* tsm_queue_admit() for all servers. answering: one of them must not be away. */
+int tsm_servers_admit(const struct tsm_servers *s, enum tsm_queue_way way, bool answering,
+                      size_t bytes, struct tsm_err *err);
+
 /* TSM_EBUSY: the server cannot be reached, or has no time. TSM_EUNKNOWN: it broke off; as the
  * question may be the cause, no other server gets it. */
 typedef int tsm_ask_fn(void *ctx, struct tsm_target *t, struct tsm_err *err);
