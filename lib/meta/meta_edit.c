@@ -50,14 +50,14 @@ static int edit_member(struct tsm_meta *m, const struct tsm_map_edit *e, struct 
         g->copy_of = e->heir_of;
     if (m->map.succession && !g->heard)
         g->heard = TSM_HEARD;
-    struct tsm_group_member *member = g->members;
-    while (member < g->members + g->nmembers && member->node != e->node)
-        member++;
-    if (member == g->members + g->nmembers) {
+    size_t at = 0;
+    while (at < g->nmembers && g->members[at].node != e->node)
+        at++;
+    if (at == g->nmembers) {
         TSM_META_ROOM(&m->arena, g->members, g->nmembers, g->capmembers);
-        member = &g->members[g->nmembers++];
+        g->nmembers++;
     }
-    *member = (struct tsm_group_member){e->node, tsm_arena_str(&m->arena, e->url), e->free};
+    g->members[at] = (struct tsm_group_member){e->node, tsm_arena_str(&m->arena, e->url), e->free};
     return TSM_OK;
 }
 
