@@ -186,7 +186,7 @@ static int backend_restore(void *node, struct tsm_str db, struct tsm_str rp,
                            struct tsm_err *err)
 {
     struct tsm_data_node *n = node;
-    const struct tsm_write_to to = {.database = db, .rp = rp, .ignore_limits = true};
+    const struct tsm_write_to to = {.database = db, .rp = rp, .ignore_limits = TSM_IGNORE_ALL};
     return routes(n) ? tsm_proxy_groups_store(groups_of(n), &to, points, reject, reject_ctx, err)
                      : n->backend.restore(n, db, rp, points, reject, reject_ctx, err);
 }

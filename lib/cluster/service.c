@@ -354,7 +354,7 @@ static int backend_restore(void *node, struct tsm_str db, struct tsm_str rp,
                            const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                            struct tsm_err *err)
 {
-    const struct tsm_write_to to = {.database = db, .rp = rp, .ignore_limits = true};
+    const struct tsm_write_to to = {.database = db, .rp = rp, .ignore_limits = TSM_IGNORE_ALL};
     return write_and_wait(node, &to, points, reject, reject_ctx, err);
 }
 

@@ -96,6 +96,8 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
                                   struct tsm_str content, const struct tsm_write_id *id,
                                   struct tsm_delivery *d)
 {
+    static const char *const limits[] = {
+        [TSM_IGNORE_NONE] = "", [TSM_IGNORE_ALL] = "ignore", [TSM_IGNORE_SPOOLED] = "spooled"};
     bool points = kind == TSM_PARCEL_POINTS;
     struct tsm_str name, created, map;
     struct tsm_buf refusal = {0};
@@ -109,7 +111,7 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
         {"created", created},
         {"map", map},
         {"rp", rp},
-        {"limits", points && d->accepted ? TSM_STR("ignore") : TSM_STR("")},
+        {"limits", tsm_str_of(points ? limits[d->accepted] : "")},
         {"consistency", d->all ? TSM_STR("all") : TSM_STR("")},
         {"precision", points ? TSM_STR("ns") : TSM_STR("")},
         {"q", points ? TSM_STR("") : content},

@@ -16,8 +16,8 @@ enum tsm_delivery_end {
 };
 
 struct tsm_delivery {
-    /* Set by the caller: the points were acknowledged earlier, so no write limit applies. */
-    bool accepted;
+    /* Set by the caller: the points were acknowledged earlier, so these limits do not apply. */
+    enum tsm_ignored accepted;
     bool all;                        /* also set by the caller: consistency=all */
     struct tsm_target_answer answer; /* its text: the cause alone, without the number of points */
     struct tsm_buf body;             /* answer to a statement */

@@ -12,6 +12,7 @@
 #include "format/line.h"
 #include "format/write_id.h"
 #include "meta/meta_map.h"
+#include "net/api/rejected.h"
 
 enum tsm_parcel_kind {
     TSM_PARCEL_POINTS = 1, /* content: line protocol with times in nanoseconds */
@@ -24,7 +25,8 @@ enum { TSM_PARCEL_MOST = 1 << 20 };
 /* What the client of a node asks of a write, as in struct tsm_write_to. It is never spooled. */
 struct tsm_parcel_terms {
     struct tsm_write_id id; /* a parcel with one is not joined with others */
-    bool ignore_limits, all;
+    enum tsm_ignored ignore_limits;
+    bool all;
 };
 
 struct tsm_parcel {

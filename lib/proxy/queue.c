@@ -258,7 +258,7 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
 {
     enum tsm_delivery_end end;
     struct tsm_err err = {0};
-    d->accepted = l->any || l->parcel->terms.ignore_limits;
+    d->accepted = l->any ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
     d->all = l->parcel->terms.all;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;

@@ -13,6 +13,13 @@
 #include "base/arena.h"
 #include "base/buf.h"
 
+/* Which limits reject no point of a write: its parameter `limits`. */
+enum tsm_ignored {
+    TSM_IGNORE_NONE,
+    TSM_IGNORE_ALL,     /* "ignore": the points were stored earlier, elsewhere */
+    TSM_IGNORE_SPOOLED, /* "spooled": those that a proxy has checked, so not the limit on series */
+};
+
 struct tsm_rejected {
     uint32_t point; /* which one of the write, from 1 */
     struct tsm_str cause;

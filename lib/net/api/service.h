@@ -15,8 +15,8 @@ struct tsm_write_to {
     struct tsm_str database, rp; /* rp empty: the default policy */
     struct tsm_write_id id;
     struct tsm_map_version map; /* by which a proxy has chosen this group */
-    bool ignore_limits;         /* the points were accepted earlier, elsewhere */
-    bool all;                   /* consistency=all */
+    enum tsm_ignored ignore_limits;
+    bool all; /* consistency=all */
 };
 
 /* What became of a write. The texts are valid until tsm_written_fn returns. */

@@ -393,11 +393,15 @@ static void limit_times(struct tsm_request *r, const struct tsm_write_to *to,
 }
 
 /* Only who could remove the limits may pass them. A proxy does not hand that on. */
-static bool ignores_limits(const struct tsm_request *r)
+static enum tsm_ignored ignores_limits(const struct tsm_request *r)
 {
-    return tsm_str_eq(tsm_parameter(&r->url, TSM_STR("limits")), TSM_STR("ignore")) &&
-           !tsm_call(r)->api->service->relay &&
-           (!tsm_call_asks_rights(r) || tsm_access_is_admin(tsm_call(r)->meta, r->user));
+    struct tsm_str asked = tsm_parameter(&r->url, TSM_STR("limits"));
+    if (!asked.n || tsm_call(r)->api->service->relay ||
+        (tsm_call_asks_rights(r) && !tsm_access_is_admin(tsm_call(r)->meta, r->user)))
+        return TSM_IGNORE_NONE;
+    if (tsm_str_eq(asked, TSM_STR("spooled")))
+        return TSM_IGNORE_SPOOLED;
+    return tsm_str_eq(asked, TSM_STR("ignore")) ? TSM_IGNORE_ALL : TSM_IGNORE_NONE;
 }
 
 static void hand_to_service(struct tsm_request *r, struct tsm_str database, struct tsm_str rp,
