@@ -2,6 +2,17 @@
 #include "base/metric.h"
 #include "base/banned.h"
 
+static void print_label(struct tsm_buf *out, const char *name, const char *value)
+{
+    tsm_buf_printf(out, "{%s=\"", name);
+    for (const char *p = value; *p; p++) {
+        if (strchr("\"\\\n", *p))
+            tsm_buf_byte(out, '\\');
+        tsm_buf_byte(out, *p == '\n' ? 'n' : (uint8_t)*p);
+    }
+    tsm_buf_puts(out, "\"}");
+}
+
 void tsm_metrics_print(struct tsm_buf *out, struct tsm_metrics t)
 {
     for (size_t c = 0; c < t.columns && t.rows; c++) {
@@ -13,7 +24,7 @@ void tsm_metrics_print(struct tsm_buf *out, struct tsm_metrics t)
             double value = t.cells[r * t.columns + c].value;
             tsm_buf_printf(out, "%s%s", t.prefix, name);
             if (t.label)
-                tsm_buf_printf(out, "{%s=\"%s\"}", t.label, t.instances[r]);
+                print_label(out, t.label, t.instances[r]);
             tsm_buf_printf(out, value < 1e15 ? " %.15g\n" : " %.0f\n", value);
         }
     }
