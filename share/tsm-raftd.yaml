@@ -53,6 +53,7 @@ compact-interval: 1h
 compact-io-limit: 0
 scrub-interval: 7d
 future-limit: 0s
+max-series-per-database: 0
 monitor-interval: 0s
 reserve: ""
 

@@ -50,7 +50,7 @@ struct values {
         log_queries_after;
     uint64_t threads, max_connections, max_body, max_rows, query_memory, request_memory,
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
-        store_io_limit;
+        store_io_limit, database_series;
     struct tsm_reserve reserve;
 };
 
@@ -173,6 +173,9 @@ static const struct tsm_option options[] = {
     {0, "future-limit", TSM_OPT_DURATION, "TIME",
      "reject points that are further ahead of the clock (default 0s: take all)", "0, 1s..", NULL,
      &opt.future_limit},
+    {0, "max-series-per-database", TSM_OPT_COUNT, "N",
+     "reject points of new series beyond so many; 0: no limit (default 0)", NULL, NULL,
+     &opt.database_series},
     {0, "monitor-interval", TSM_OPT_DURATION, "INTERVAL",
      "how often to store the daemon's own figures in the database _internal (default 0s: never)",
      "0, 1s..", NULL, &opt.monitor_interval},
@@ -235,7 +238,7 @@ static const char *const reloaded[] = {
     "metrics-auth",      "jwt-secret",        "allow-origins",  "max-body-size",
     "max-row-limit",     "query-memory",      "request-memory", "query-timeout",
     "max-select-points", "max-select-series", "jobs",           "max-select-buckets",
-    "log-queries-after", "log-requests",      "quiet",
+    "log-queries-after", "log-requests",      "quiet",          "max-series-per-database",
 };
 
 static const struct tsm_program program = {
@@ -397,6 +400,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .compact_interval = opt.compact_interval,
         .scrub_interval = opt.scrub_interval,
         .future_limit = opt.future_limit,
+        .max_series = opt.database_series,
         .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
         .compact_io_limit = opt.compact_io_limit,
         .address = own.raft,
@@ -422,8 +426,9 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
 static struct tsm_watched_certificate certificate = {&opt.tls_certificate, &opt.tls_key, {0}};
 
 struct serving {
-    struct tsm_api *server;    /* NULL: it is a store */
-    struct tsm_objects *store; /* or NULL */
+    struct tsm_api *server;     /* NULL: it is a store */
+    struct tsm_objects *store;  /* or NULL */
+    struct tsm_data_node *node; /* with the server */
     const char *socket_path;
 };
 
@@ -435,6 +440,8 @@ static int take_options(void *ctx, struct tsm_err *err)
     tsm_watch_certificate(&certificate);
     int rc = s->store ? tsm_objects_reload(s->store, &http, err)
                       : tsm_api_reload(s->server, &http, &api, err);
+    if (rc == TSM_OK && s->node)
+        rc = tsm_data_node_limit_series(s->node, opt.database_series, err);
     if (rc == TSM_OK)
         limit_requests();
     return rc;
@@ -520,6 +527,7 @@ static int flush(void)
     struct tsm_data_node_options o = node_options(NULL);
     o.retention_interval = o.continuous_interval = o.compact_interval = o.scrub_interval = 0;
     o.stores.timeout = 0;
+    o.max_series = 0;
     rc = open_node(&o, &node, &err);
     return rc == TSM_OK ? close_node(node, TSM_EXIT_OK) : failure(&err, rc);
 }
@@ -644,7 +652,8 @@ static int run(int argc, char **argv)
                                           ? tsm_monitor_start(opt.monitor_interval, server, service,
                                                               log_line, NULL)
                                           : NULL;
-        wait_for_end(&(struct serving){.server = server, .socket_path = path}, argc, argv);
+        wait_for_end(&(struct serving){.server = server, .node = node, .socket_path = path}, argc,
+                     argv);
         tsm_monitor_stop(monitor);
         tsm_backup_stop(backup);
         tsm_udp_stop(udp); /* its last points may be routed through the server */

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/ingress.h"
+#include "cluster/series_limit.h"
 #include "cluster/tap.h"
 #include "store/engine/import.h"
 #include "base/banned.h"
@@ -92,7 +93,7 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
 }
 
 /* So many points have come before. Only how many were rejected is known of them, and one cause. If
- * they were fewer then, some were of the future: they are not stored now either. */
+ * they were fewer then, some were rejected before the log: they are not stored now either. */
 static void repeat_outcome(struct tsm_own *own, const struct tsm_outcome *outcome, size_t points)
 {
     struct tsm_write *w = own ? own->write : NULL;
@@ -101,7 +102,8 @@ static void repeat_outcome(struct tsm_own *own, const struct tsm_outcome *outcom
         return;
     pthread_mutex_lock(&w->mutex);
     *(outcome->expired ? &w->expired : &w->rejected) += outcome->rejected;
-    w->rejected += more;
+    if (more && !tsm_series_limit_repeat(w->node->series_limit, w, more))
+        w->rejected += more;
     if (!w->cause && outcome->rejected && !outcome->expired)
         w->cause = tsm_strndup(outcome->cause.p, outcome->cause.n);
     if (!w->cause && more)
@@ -155,6 +157,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         rc = tsm_engine_write_to(n->engine, policy, entry->now, points, on_reject, &w, err);
     if (rc == TSM_OK)
         tsm_taps_written(n->taps, n->engine, entry->db, entry->rp, points, w.rejected);
+    if (rc == TSM_OK)
+        tsm_census_written(n->census, entry->db, points, w.rejected);
     if (rc == TSM_OK) { /* what is refused has no effect, and may come again */
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
@@ -229,6 +233,8 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
     *later = rc == TSM_OK && run;
+    if (run)
+        tsm_census_removing(n->census);
     if (!*later)
         tsm_taps_changed(n->taps, c->index, rc);
     if (*later)
@@ -259,7 +265,10 @@ static int apply_portion(struct tsm_data_node *n, const struct tsm_change *c, st
     if (!c->records.n)
         return apply_change(n, c, own, later, err);
     tsm_taps_changing(n->taps, n->engine, c);
-    return tsm_engine_import(n->engine, &p, c->records, err);
+    rc = tsm_engine_import(n->engine, &p, c->records, err);
+    if (rc == TSM_OK || rc == TSM_ECONFLICT)
+        tsm_census_imported(n->census, p.database, c->records);
+    return rc;
 }
 
 static int apply_change_once(struct tsm_data_node *n, const struct tsm_raft_entry *entry,

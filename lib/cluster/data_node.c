@@ -20,6 +20,7 @@
 #include "cluster/transfer/install.h"
 #include "cluster/routing.h"
 #include "cluster/scrub.h"
+#include "cluster/series_limit.h"
 #include "cluster/stores.h"
 #include "cluster/strays.h"
 #include "cluster/tap.h"
@@ -147,6 +148,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     tsm_node_cancel_removals(n);
     atomic_store(&n->complete_from, UINT64_MAX);
     tsm_taps_lose(n->taps);
+    tsm_census_lose(n->census);
     tsm_files_pause(n->files);
     rc = tsm_install_run(n->fs, n->dir, n->engine, s.meta, err);
     if (rc == TSM_OK)
@@ -160,6 +162,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     tsm_node_set_level(n, level);
     tsm_taps_lose(n->taps); /* one may have begun meanwhile */
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
+    tsm_census_lose(n->census);
     set_known(n, (struct tsm_snapshot){0});
     tsm_node_say(n, "has the files of another member now");
     return TSM_OK;
@@ -305,6 +308,8 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->compactor = tsm_compactor_new(n, &compact);
     n->copies = tsm_copies_new(n->fs, n->dir);
     n->taps = tsm_taps_new();
+    n->series_limit = tsm_series_limit_new(n);
+    n->census = tsm_series_limit_census(n->series_limit);
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     if (rc == TSM_OK)
         rc = tsm_raft_open(&raft, &n->raft, err);
@@ -329,7 +334,10 @@ static void release(struct tsm_data_node *n)
     pthread_cond_broadcast(&n->removing);
     pthread_mutex_unlock(&n->mutex);
     tsm_job_stop(&n->removals_thread);
+    if (n->census) /* it waits for entries */
+        tsm_job_stop(&n->census->thread);
     tsm_raft_close(n->raft);
+    tsm_series_limit_free(n->series_limit);
     tsm_copies_free(n->copies);
     tsm_taps_free(n->taps);
     tsm_files_free(n->files);
@@ -350,7 +358,9 @@ static int watch_others(struct tsm_data_node *n, const char *first, struct tsm_e
 static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err)
 {
-    int rc = tsm_job_start(&n->keeper_thread, tsm_node_keeper_main, n, err);
+    int rc = tsm_data_node_limit_series(n, opt->max_series, err);
+    if (rc == TSM_OK)
+        rc = tsm_job_start(&n->keeper_thread, tsm_node_keeper_main, n, err);
     if (rc == TSM_OK && n->scrub_interval > 0)
         rc = tsm_job_start(&n->scrub_thread, tsm_node_scrub_main, n, err);
     if (rc == TSM_OK)
@@ -424,6 +434,11 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
 struct tsm_service *tsm_data_node_service(struct tsm_data_node *n)
 {
     return &n->service;
+}
+
+int tsm_data_node_limit_series(struct tsm_data_node *n, uint64_t most, struct tsm_err *err)
+{
+    return tsm_series_limit_set(n->series_limit, most, err);
 }
 
 /* ---- closing ---- */

@@ -84,6 +84,7 @@ struct tsm_data_node_options {
     int64_t scrub_interval;      /* all files are read again so often; 0: never */
     int64_t compact_interval;    /* files are compacted so often; 0: never */
     uint64_t compact_io_limit;   /* bytes that a compaction writes a second; 0: no limit */
+    uint64_t max_series;         /* of each database; 0: no limit */
     bool ingress;                /* counts points by measurement (cluster/ingress.h) */
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
     const char *address, *raft_bind, *join;
@@ -112,6 +113,8 @@ struct tsm_data_node;
 int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_node **n,
                        struct tsm_err *err);
 struct tsm_service *tsm_data_node_service(struct tsm_data_node *n);
+/* The most series of each database (cluster/series_limit.h); 0: no limit. By one thread only. */
+int tsm_data_node_limit_series(struct tsm_data_node *n, uint64_t most, struct tsm_err *err);
 /* Takes what has been written into files, and waits for it. */
 int tsm_data_node_flush(struct tsm_data_node *n, struct tsm_err *err);
 /* A clean stop: refuses new writes, waits for those on their way, writes all points to files, takes

@@ -64,7 +64,9 @@ struct tsm_write {
         owned; /* points is this, or the caller's who waits, or without some of them: */
     struct tsm_points view; /* shares all but the array of points with one of these */
     struct tsm_point *kept; /* that array, or NULL */
-    const char **conflicts; /* for each point why its type is refused, or NULL; may be NULL */
+    const char **conflicts; /* for each point why a guard refuses it, or NULL; may be NULL */
+    bool restores;          /* no limit on series holds */
+    struct tsm_series_claim *claim; /* of cluster/series_limit.h, or NULL */
     struct tsm_buf text;
     size_t bytes; /* counted as pending */
     tsm_written_fn *done;
@@ -129,13 +131,15 @@ struct tsm_data_node {
     struct tsm_watch *watch;          /* the same for these three */
     struct tsm_type_guard *type_guard;
     struct tsm_reservations *reservations;
-    struct tsm_taps *taps;     /* measurements that are moving */
-    bool map_only;             /* role meta: it takes no points */
-    struct tsm_stores *stores; /* or NULL */
-    atomic_ullong index;       /* of the last entry that the engine may have something of */
-    atomic_ullong level;       /* of the group (cluster/state/entry.h) */
-    atomic_llong clock;        /* the newest time that an entry has got */
-    atomic_bool caught_up;     /* with its group, since the start */
+    struct tsm_series_limit *series_limit; /* NULL: there is only a log */
+    struct tsm_census *census;             /* that of the limit */
+    struct tsm_taps *taps;                 /* measurements that are moving */
+    bool map_only;                         /* role meta: it takes no points */
+    struct tsm_stores *stores;             /* or NULL */
+    atomic_ullong index;   /* of the last entry that the engine may have something of */
+    atomic_ullong level;   /* of the group (cluster/state/entry.h) */
+    atomic_llong clock;    /* the newest time that an entry has got */
+    atomic_bool caught_up; /* with its group, since the start */
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
     struct tsm_client_options client;

@@ -8,6 +8,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "cluster/ingress.h"
+#include "cluster/series_census.h"
 #include "cluster/stores.h"
 #include "query/context/process_stats.h"
 #include "base/banned.h"
@@ -89,6 +90,7 @@ void tsm_node_metrics(void *node, struct tsm_buf *out)
         snprintf(prefix, sizeof prefix, "tsmkit_%s_", f[i].group);
         tsm_metrics_print(out, (struct tsm_metrics){prefix, NULL, NULL, &m, 1, 1});
     }
+    tsm_census_metrics(((struct tsm_data_node *)node)->census, out);
     if (((struct tsm_data_node *)node)->service.enter)
         tsm_node_group_metrics(node, out);
 }

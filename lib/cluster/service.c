@@ -12,6 +12,7 @@
 #include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/health.h"
+#include "cluster/series_limit.h"
 #include "cluster/standing.h"
 #include "cluster/type_guard.h"
 #include "base/banned.h"
@@ -64,6 +65,7 @@ static void finish_write(struct tsm_write *w)
         r.list = w->list;
         r.nlist = w->nlist;
     }
+    tsm_series_limit_end(n->series_limit, w);
     atomic_fetch_add(&n->counts.rejected, w->rejected + w->expired);
     if (w->code != TSM_OK)
         atomic_fetch_add(&n->counts.failed, 1);
@@ -187,7 +189,7 @@ static void propose_write(struct tsm_write *w)
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_data_node *n = w->node;
     leave_out(w);
-    size_t npoints = w->points->n;
+    size_t npoints = w->code == TSM_OK ? w->points->n : 0;
     const struct tsm_point *points = w->points->points;
     struct tsm_entry_encoder *e = npoints ? take_encoder(n) : NULL;
     for (size_t from = 0, to; from < npoints; from = to) {
@@ -203,6 +205,11 @@ static void propose_write(struct tsm_write *w)
         give_encoder(n, e);
     part_done(w, TSM_OK, NULL);
     tsm_account_enter(account);
+}
+
+static void check_series(struct tsm_write *w)
+{
+    tsm_series_limit_check(w->node->series_limit, w, latest_time(w->node), propose_write);
 }
 
 static size_t memory_of(const struct tsm_points *points, size_t text)
@@ -278,6 +285,7 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     w->rp = tsm_str(names + db.n, rp.n);
     if (w->level >= TSM_LEVEL_LIMITS && !to->ignore_limits)
         choose_limits(w);
+    w->restores = to->ignore_limits == TSM_IGNORE_ALL;
     w->bytes = bytes;
     atomic_init(&w->left, 1);
     pthread_mutex_init(&w->mutex, NULL);
@@ -314,7 +322,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     w->done_ctx = done_ctx;
     *points = (struct tsm_points){0};
     *text = (struct tsm_buf){0};
-    tsm_type_guard_check(n->type_guard, w, propose_write);
+    tsm_type_guard_check(n->type_guard, w, check_series);
 }
 
 static void on_written(void *ctx, const struct tsm_write_result *r)
@@ -338,7 +346,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
     w->reject_ctx = reject_ctx;
     w->done = on_written;
     w->done_ctx = &waiter;
-    tsm_type_guard_check(n->type_guard, w, propose_write);
+    tsm_type_guard_check(n->type_guard, w, check_series);
     return tsm_waiter_wait(&waiter, err);
 }
 

@@ -36,7 +36,7 @@ bind-address = "127.0.0.1:{rpc}"
   cache-snapshot-write-cold-duration = "{cold}"
   compact-full-write-cold-duration = "{full}"
   max-values-per-tag = 0
-  max-series-per-database = 0
+  max-series-per-database = {max_series}
   {data}
 [coordinator]
   query-timeout = "300s"
@@ -87,13 +87,14 @@ def available():
 
 class Influxd:
     def __init__(self, directory, cold="10m", full="4h", data="", processors=None, auth=False, continuous=False,
-                 http="", max_body=0, coordinator=""):
+                 http="", max_body=0, coordinator="", max_series=0):
         """cold: how soon an idle cache is written to a TSM file; full: how soon an idle shard is compacted
         fully; data: more lines of the [data] section; processors: how many it uses (None: all); auth: users
         have to log in; continuous: continuous queries are run; http, coordinator: more lines of their sections."""
         self.directory = os.path.abspath(directory)
         self.fixed = None
         self.settings = {"cold": cold, "full": full, "data": data, "http": http, "max_body": max_body, "coordinator": coordinator,
+                         "max_series": max_series,
                          "auth": "true" if auth else "false", "continuous": "true" if continuous else "false"}
         self.environment = dict(os.environ, **({"GOMAXPROCS": str(processors)} if processors else {}))
         self.process = None

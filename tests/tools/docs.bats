@@ -225,6 +225,7 @@ END
 }
 
 @test "docs/monitoring.md has each metric with its type and label; no page names another" {
+    export TSM_RAFTD_MAX_SERIES_PER_DATABASE=1000
     start_group
     follow lead
     open_page monitoring.md

@@ -194,7 +194,7 @@ refused() {
         refused tsm-compact memory "$value"
     done
     for option in threads max-connections max-concurrent-queries max-select-points max-select-series max-select-buckets \
-        max-row-limit; do
+        max-row-limit max-series-per-database; do
         refused tsm-raftd "$option" -1
         refused tsm-raftd "$option" 18446744073709551615
     done
