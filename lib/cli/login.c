@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/url.h"
 #include "cli/running.h"
 #include "sys/curl_library.h"
 #include "base/banned.h"
@@ -80,15 +81,11 @@ int tsm_login_find(struct tsm_common *common, const char *password_file, const c
 
 const char *tsm_login_hide(struct tsm_common *common, const char *urls)
 {
-    char *shown = tsm_arena_calloc(&common->texts, strlen(urls) + 1);
-    size_t n = 0, host = 0;
-    for (const char *p = urls; *p; p++) {
-        shown[n++] = *p;
-        if (*p == '@')
-            n = host;
-        else if (*p == ',' || *p == '/')
-            host = n;
-    }
-    shown[n] = 0;
+    struct tsm_buf text = {0};
+    tsm_url_redact(&text, tsm_str_of(urls));
+    char *shown = tsm_arena_printf(&common->texts, "%s", tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    for (char *p; (p = strstr(shown, TSM_REDACTED "@"));)
+        memmove(p, p + sizeof TSM_REDACTED, strlen(p + sizeof TSM_REDACTED) + 1);
     return shown;
 }

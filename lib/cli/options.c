@@ -17,6 +17,7 @@
 #include "base/num.h"
 #include "base/parallel.h"
 #include "base/time.h"
+#include "base/url.h"
 #include "base/utf8.h"
 #include "cli/bus_error.h"
 #include "cli/config.h"
@@ -31,9 +32,11 @@ enum { OPT_HELP = 0x1000, OPT_VERSION, OPT_TABLE, OPT_FIRST };
 void tsm_complain_list(const struct tsm_program *p, const char *fmt, va_list ap)
 {
     char text[MESSAGE_MAX];
-    struct tsm_buf line = {0};
+    struct tsm_buf line = {0}, shown = {0};
     vsnprintf(text, sizeof text, fmt, ap);
-    tsm_utf8_line(&line, tsm_str_of(text));
+    tsm_url_redact_text(&shown, tsm_str_of(text));
+    tsm_utf8_line(&line, tsm_buf_view(&shown));
+    tsm_buf_release(&shown);
     fprintf(stderr, "%s: %s\n", p->name, tsm_buf_cstr(&line));
     tsm_buf_release(&line);
 }

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "base/url.h"
 #include "influxql/parser_impl.h"
 
 #include "base/banned.h"
@@ -66,9 +67,12 @@ bool tsm_parser_accept(struct tsm_parser *p, enum tsm_token tok)
 int tsm_parser_expected(struct tsm_parser *p, struct tsm_lexeme found, const char *expected)
 {
     struct tsm_str text = found.lit.n ? found.lit : tsm_str_of(tsm_token_text(found.tok));
-    return tsm_err_set(p->err, TSM_EPARSE, "found %.*s, expected %s at line %d, char %d",
-                       text.n < 700 ? (int)text.n : 700, text.p, expected, found.pos.line + 1,
-                       found.pos.chr + 1);
+    struct tsm_buf shown = {0};
+    tsm_url_redact_text(&shown, text); /* as a destination in the wrong quotes */
+    tsm_err_set(p->err, TSM_EPARSE, "found %.700s, expected %s at line %d, char %d",
+                tsm_buf_cstr(&shown), expected, found.pos.line + 1, found.pos.chr + 1);
+    tsm_buf_release(&shown);
+    return TSM_EPARSE;
 }
 
 int tsm_parser_error_at(struct tsm_parser *p, struct tsm_pos pos, const char *fmt, ...)

@@ -8,6 +8,7 @@
 #include <inttypes.h>
 
 #include "base/time.h"
+#include "base/url.h"
 #include "influxql/ast.h"
 
 #include "base/banned.h"
@@ -234,21 +235,11 @@ static void print_continuous(const struct printer *p, const struct tsm_statement
     tsm_buf_puts(out, " END");
 }
 
-/* An address without the name and the password that it may have before '@'. */
 static void print_destination(const struct printer *p, struct tsm_str url)
 {
     struct tsm_buf text = {0};
-    const char *scheme = url.n ? memmem(url.p, url.n, "://", 3) : NULL;
-    size_t from = scheme ? (size_t)(scheme - url.p) + 3 : 0;
-    const char *slash = memchr(url.p + from, '/', url.n - from);
-    const char *at = memrchr(url.p + from, '@', (slash ? (size_t)(slash - url.p) : url.n) - from);
-    if (at && !p->again) {
-        tsm_buf_add(&text, url.p, from);
-        tsm_buf_puts(&text, "[REDACTED]");
-        tsm_buf_add(&text, at, url.n - (size_t)(at - url.p));
-        url = tsm_buf_view(&text);
-    }
-    tsm_quote_string(p->out, url);
+    tsm_url_redact(&text, url);
+    tsm_quote_string(p->out, p->again ? url : tsm_buf_view(&text));
     tsm_buf_release(&text);
 }
 

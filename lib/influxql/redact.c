@@ -19,6 +19,7 @@ static size_t harmless(struct tsm_str text)
          i++) { /* the fourth is NUL, which ends a query */
         struct tsm_str rest = tsm_str(text.p + i, text.n - i);
         if (tsm_str_starts(rest, TSM_STR("--")) || tsm_str_starts(rest, TSM_STR("/*")) ||
+            tsm_str_starts(rest, TSM_STR("://")) ||
             (rest.n >= 4 && strncasecmp(rest.p, "user", 4) == 0) ||
             (rest.n >= 8 && strncasecmp(rest.p, "password", 8) == 0))
             break;

@@ -2,15 +2,13 @@
 #ifndef TSM_INFLUXQL_REDACT_H
 #define TSM_INFLUXQL_REDACT_H
 
-#include "base/buf.h"
+#include "base/url.h"
 #include "influxql/binding.h"
-
-#define TSM_REDACTED "[REDACTED]"
 
 /*
  * Appends the statements as SHOW QUERIES has them: no password, no comment. Of a text that is no
  * query, or is longer than 64 KB, only the beginning is known to be harmless: it ends before the
- * first value, comment, or word that announces a password. bindings may be NULL.
+ * first value, URL, comment, or word that announces a password. bindings may be NULL.
  */
 void tsm_query_redact(struct tsm_buf *out, struct tsm_str text,
                       const struct tsm_bindings *bindings);

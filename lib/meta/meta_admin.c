@@ -4,6 +4,7 @@
  */
 #include <strings.h>
 
+#include "base/url.h"
 #include "meta/meta_rules.h"
 
 #include "base/banned.h"
@@ -220,6 +221,15 @@ static bool url_is_valid(struct tsm_str url)
            has_port(cut_at(tsm_str(rest.p + 3, rest.n - 3), "/?#", &rest));
 }
 
+static int refuse_url(struct tsm_str url, struct tsm_err *err)
+{
+    struct tsm_buf shown = {0};
+    tsm_url_redact(&shown, url);
+    tsm_err_set(err, TSM_EQUERY, "invalid subscription URL: %s", tsm_buf_cstr(&shown));
+    tsm_buf_release(&shown);
+    return TSM_EQUERY;
+}
+
 static int need_policy(const struct tsm_meta *m, struct tsm_str database, struct tsm_str name,
                        struct tsm_rp **rp, struct tsm_err *err)
 {
@@ -247,8 +257,7 @@ int tsm_meta_create_subscription(struct tsm_meta *m, struct tsm_str database, st
     struct tsm_rp *rp;
     for (size_t i = 0; i < s->ndestinations; i++)
         if (!url_is_valid(s->destinations[i]))
-            return tsm_err_set(err, TSM_EQUERY, "invalid subscription URL: %.*s",
-                               (int)s->destinations[i].n, s->destinations[i].p);
+            return refuse_url(s->destinations[i], err);
     int rc = need_policy(m, database, policy, &rp, err);
     if (rc)
         return rc;

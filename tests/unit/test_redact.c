@@ -36,6 +36,10 @@ static void test_texts(void **state)
         {"CREATE SUBSCRIPTION s ON d.r DESTINATIONS ALL 'http://me:" SECRET
          "@h:1/x@y', 'udp://h:2'",
          "CREATE SUBSCRIPTION s ON d.r DESTINATIONS ALL 'http://[REDACTED]@h:1/x@y', 'udp://h:2'"},
+        {"CREATE SUBSCRIPTION s ON d.r DESTINATIONS ANY 'http://h:1?u=me&p=" SECRET "'",
+         "CREATE SUBSCRIPTION s ON d.r DESTINATIONS ANY 'http://h:1?u=[REDACTED]&p=[REDACTED]'"},
+        {"CREATE SUBSCRIPTION s ON d.r DESTINATIONS ALL http://me:" SECRET "@h:1",
+         "CREATE SUBSCRIPTION s ON d.r DESTINATIONS ALL http[REDACTED]"},
         {"", ""},
     };
     struct tsm_buf b = {0};
@@ -92,12 +96,46 @@ static void test_one_line(void **state)
     tsm_buf_release(&b);
 }
 
+static void test_urls(void **state)
+{
+    static const struct {
+        void (*redact)(struct tsm_buf *, struct tsm_str);
+        const char *text, *shown;
+    } cases[] = {
+        {tsm_url_redact, "", ""},
+        {tsm_url_redact, "http://h:1/x@y?up=1", "http://h:1/x@y?up=1"},
+        {tsm_url_redact, "unix:/run/a@b", "unix:/run/a@b"},
+        {tsm_url_redact, "me:" SECRET "@h", "[REDACTED]@h"},
+        {tsm_url_redact, "http://me:a b/c?d#e,f@" SECRET "@h:1/x", "http://[REDACTED]@h:1/x"},
+        {tsm_url_redact, "http://me:a@[::1]:1?db=d&P=b@" SECRET "&x=1",
+         "http://[REDACTED]@[::1]:1?db=d&P=[REDACTED]&x=1"},
+        {tsm_url_redact, "http://a:1?p=" SECRET ",https://me:" SECRET "@b:2,udp://c:3",
+         "http://a:1?p=[REDACTED],https://[REDACTED]@b:2,udp://c:3"},
+        {tsm_url_redact_text, "me:a@b at file:///a@b, s3://c/d@e ://",
+         "me:a@b at file:///a@b, s3://c/d@e ://"},
+        {tsm_url_redact_text, "to 'http://me:" SECRET "@h/' or http://h?p=" SECRET ": me@home",
+         "to 'http://[REDACTED]@h/' or http://h?p=[REDACTED]: me@home"},
+    };
+    struct tsm_buf b = {0};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        tsm_buf_reset(&b);
+        cases[i].redact(&b, tsm_str_of(cases[i].text));
+        assert_string_equal(tsm_buf_cstr(&b), cases[i].shown);
+        tsm_buf_reset(&b); /* a line of the log passes twice */
+        tsm_url_redact_text(&b, tsm_str_of(cases[i].shown));
+        assert_string_equal(tsm_buf_cstr(&b), cases[i].shown);
+    }
+    tsm_buf_release(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_texts),
         cmocka_unit_test(test_miswritten),
         cmocka_unit_test(test_one_line),
+        cmocka_unit_test(test_urls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "base/url.h"
 #include "store/disk/data_dir.h"
 #include "sys/curl_library.h"
 #include "sys/unix_address.h"
@@ -25,6 +26,7 @@ enum {
 struct tsm_client {
     struct tsm_client_options opt;
     char *base;                /* URL without a slash at its end */
+    char *query;               /* what the URL had behind '?', as u and p; or NULL */
     char *bare;                /* the same without a user and a password */
     char *shown;               /* in messages: without a password */
     struct sockaddr_un socket; /* of a URL "unix:PATH" */
@@ -63,7 +65,10 @@ static int split_url(struct tsm_client *c, const char *url, struct tsm_err *err)
     struct tsm_buf b = {0};
     if (!strstr(url, "://"))
         tsm_buf_puts(&b, "http://");
-    tsm_buf_puts(&b, url);
+    size_t n = strcspn(url, "?");
+    tsm_buf_add(&b, url, n);
+    if (url[n] && url[n + 1])
+        c->query = tsm_strdup(url + n + 1);
     /* A name alone is that of an InfluxDB, as for its own client. */
     if (!strstr(url, "://") && !strchr(url, '/') && !has_port(url))
         tsm_buf_puts(&b, ":8086");
@@ -72,6 +77,15 @@ static int split_url(struct tsm_client *c, const char *url, struct tsm_err *err)
     tsm_buf_cstr(&b);
     c->base = tsm_buf_detach(&b, NULL);
     return TSM_OK;
+}
+
+static int refuse_url(const char *url, const char *why, struct tsm_err *err)
+{
+    struct tsm_buf shown = {0};
+    tsm_url_redact(&shown, tsm_str_of(url));
+    tsm_err_set(err, TSM_EUSAGE, "server '%s': %s", tsm_buf_cstr(&shown), why);
+    tsm_buf_release(&shown);
+    return TSM_EUSAGE;
 }
 
 static int check_url(struct tsm_client *c, const char *url, struct tsm_err *err)
@@ -95,9 +109,9 @@ static int check_url(struct tsm_client *c, const char *url, struct tsm_err *err)
     c->curl.free(scheme);
     c->curl.url_cleanup(u);
     if (bad)
-        return tsm_err_set(err, TSM_EUSAGE, "server '%s': %s", url, c->curl.url_strerror(bad));
+        return refuse_url(url, c->curl.url_strerror(bad), err);
     if (!http || !c->shown || !c->bare)
-        return tsm_err_set(err, TSM_EUSAGE, "server '%s': neither http, https nor unix", url);
+        return refuse_url(url, "neither http, https nor unix", err);
     return TSM_OK;
 }
 
@@ -133,6 +147,7 @@ void tsm_client_free(struct tsm_client *c)
     if (c->handle)
         c->curl.easy_cleanup(c->handle);
     tsm_free(c->base);
+    tsm_free(c->query);
     tsm_free(c->bare);
     tsm_free(c->shown);
     if (c->socket_folder >= 0)
@@ -368,6 +383,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     tsm_buf_reset(text);
     tsm_buf_printf(&url, "%s%s", r->anonymous || r->authorization.n ? c->bare : c->base, r->path);
     add_parameters(c, r, r->form ? &form : &url);
+    if (c->query && !r->anonymous && !r->authorization.n)
+        tsm_buf_printf(&url, "%c%s", memchr(url.data, '?', url.len) ? '&' : '?', c->query);
     c->request = r;
     c->text = text;
     c->err = err;

@@ -5,8 +5,8 @@
  *   remote_query.c   InfluxQL: the answer drives a sink, as a directory's does
  *   remote_writer.c  points: batches from tsm_load_run(), each acknowledged by the server
  *
- * A server is given as http://[user:password@]host[:port][/prefix], https://…, or unix:PATH for a
- * daemon's socket. One thread at a time.
+ * A server is given as http://[user:password@]host[:port][/prefix][?u=…&p=…], https://…, or
+ * unix:PATH for a daemon's socket. One thread at a time.
  */
 #ifndef TSM_NET_CLIENT_H
 #define TSM_NET_CLIENT_H
