@@ -206,6 +206,8 @@ static void propose_batch(struct tsm_raft_node *n, size_t count)
     bool writes = n->writing.first != NULL;
     for (struct tsm_raft_proposal *p = n->writing.first; p; p = p->next)
         on_stamp(n, p->bytes, p->len, true);
+    if (writes)
+        tsm_raft_pending_lead(&n->pending, &st);
     if (writes && n->peers)
         copy_batch(n, count);
     pthread_mutex_unlock(&n->mutex);

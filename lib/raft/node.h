@@ -106,7 +106,8 @@ struct tsm_raft_committed {
     const uint8_t *p; /* stays in place until the next call */
     size_t len;
     struct tsm_raft_proposal *own; /* this node has proposed it, and gets it back here; or NULL */
-    bool last;                     /* nothing else is committed by now */
+    bool ours; /* this process has proposed it, also if it has told its proposer TSM_EUNKNOWN */
+    bool last; /* nothing else is committed by now */
 };
 
 /* Waits for the next committed entry; the one before it has been applied. The first one follows the

@@ -200,6 +200,7 @@ int tsm_raft_next(struct tsm_raft_node *n, struct tsm_raft_committed *c, struct 
         pthread_mutex_lock(&n->mutex);
         if (rc == TSM_OK && e.type == TSM_RAFT_FORWARDED)
             c->own = tsm_raft_pending_find(&n->pending, &e);
+        c->ours = c->own || (rc == TSM_OK && tsm_raft_pending_is_ours(&n->pending, &e));
         if (rc == TSM_OK && c->own && c->own->len == 0)
             tsm_raft_barrier_reached(n, index);
         n->given += rc == TSM_OK;

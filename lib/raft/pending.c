@@ -58,7 +58,7 @@ void tsm_raft_queue_fail(struct tsm_raft_queue *q, int code, const char *message
 
 void tsm_raft_pending_init(struct tsm_raft_pending *p, uint64_t session)
 {
-    *p = (struct tsm_raft_pending){.sent = {.session = session}};
+    *p = (struct tsm_raft_pending){.sent = {.session = session}, .first_session = session};
     tsm_raft_queue_init(&p->queue);
 }
 
@@ -66,6 +66,12 @@ bool tsm_raft_pending_is_open(const struct tsm_raft_pending *p, const struct tsm
 {
     return st->leader && !st->hands_over && st->committed &&
            (!p->queue.first || p->term == st->term);
+}
+
+void tsm_raft_pending_lead(struct tsm_raft_pending *p, const struct tsm_replica_state *st)
+{
+    if (!p->nleads || p->leads[(p->nleads - 1) % TSM_RAFT_LEADS].term != st->term)
+        p->leads[p->nleads++ % TSM_RAFT_LEADS] = (struct tsm_raft_lead){st->term, st->last + 1};
 }
 
 void tsm_raft_pending_wrote(struct tsm_raft_pending *p, struct tsm_raft_queue *batch,
@@ -162,6 +168,18 @@ struct tsm_raft_proposal *tsm_raft_pending_find(struct tsm_raft_pending *p,
         own = tsm_get_be64(e->p) == p->sent.session && tsm_get_be64(e->p + 8) == first->number;
     p->moved |= own;
     return own ? tsm_raft_queue_pop(&p->queue) : NULL;
+}
+
+/* An entry without an origin is from the leader of its term. */
+bool tsm_raft_pending_is_ours(const struct tsm_raft_pending *p, const struct tsm_raft_log_entry *e)
+{
+    if (e->type == TSM_RAFT_FORWARDED)
+        return e->len >= TSM_RAFT_ORIGIN &&
+               tsm_get_be64(e->p) - p->first_session <= p->sent.session - p->first_session;
+    for (size_t i = 0; i < p->nleads && i < TSM_RAFT_LEADS; i++)
+        if (p->leads[i].term == e->term)
+            return e->index >= p->leads[i].from;
+    return false;
 }
 
 void tsm_raft_pending_drop(struct tsm_raft_pending *p, uint64_t committed,

@@ -26,10 +26,18 @@ void tsm_raft_queue_return(struct tsm_raft_queue *q, struct tsm_raft_queue *from
 /* Without a mutex of the caller: who proposed them may propose again. */
 void tsm_raft_queue_fail(struct tsm_raft_queue *q, int code, const char *message);
 
+enum { TSM_RAFT_LEADS = 16 };
+
 struct tsm_raft_pending {
     struct tsm_raft_queue queue; /* in the order in which they come out */
     uint64_t term;
     struct tsm_raft_origin sent; /* of the last one that was forwarded */
+    uint64_t first_session;
+    /* The terms in which this process has written proposals, each with the first index. */
+    struct tsm_raft_lead {
+        uint64_t term, from;
+    } leads[TSM_RAFT_LEADS];
+    size_t nleads; /* all there were; the array has the last ones */
     /* Since when nothing has come out, what was committed then, and when to send again (ms): */
     uint64_t since, committed, again;
     bool moved; /* something has come out since the last look */
@@ -40,6 +48,8 @@ void tsm_raft_pending_init(struct tsm_raft_pending *p, uint64_t session);
 /* Whether something can be proposed now. Else the leader is not known or hands over, the outcome of
  * an earlier term is open, or this member gets a checkpoint and would not see the outcome. */
 bool tsm_raft_pending_is_open(const struct tsm_raft_pending *p, const struct tsm_replica_state *st);
+/* A leader is about to write proposals. They may be committed even if its own write fails. */
+void tsm_raft_pending_lead(struct tsm_raft_pending *p, const struct tsm_replica_state *st);
 /* A leader has written the batch as these entries. The batch is empty then. */
 void tsm_raft_pending_wrote(struct tsm_raft_pending *p, struct tsm_raft_queue *batch,
                             const struct tsm_raft_log_entry *entries);
@@ -54,6 +64,9 @@ void tsm_raft_pending_settle(struct tsm_raft_pending *p, uint64_t term,
 /* The proposal that became this entry, which comes out now, or NULL. */
 struct tsm_raft_proposal *tsm_raft_pending_find(struct tsm_raft_pending *p,
                                                 const struct tsm_raft_log_entry *e);
+
+/* Whether this process has proposed the entry, also if the proposal was dropped since. */
+bool tsm_raft_pending_is_ours(const struct tsm_raft_pending *p, const struct tsm_raft_log_entry *e);
 
 /* Nobody will tell what becomes of those that are not committed by now. */
 void tsm_raft_pending_drop(struct tsm_raft_pending *p, uint64_t committed,
