@@ -18,7 +18,6 @@
 #include "net/api/api.h"
 #include "net/backup/backup.h"
 #include "net/client/credential.h"
-#include "net/client/subscribers.h"
 #include "net/http/listen.h"
 #include "net/inlet/monitor.h"
 #include "net/inlet/udp.h"
@@ -32,7 +31,7 @@
 
 enum {
     PENDING_SHARE = 8,     /* of the memory */
-    SUBSCRIBER_SHARE = 16, /* for each destination */
+    SUBSCRIBER_SHARE = 16, /* for each queue */
     REST_MB = 16,
     GRACE_SECONDS = 10,
     FIRST_WORD_SECONDS = 5,
@@ -47,7 +46,7 @@ struct values {
     bool auth, ping_auth, metrics_auth, log_requests, flush;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
         monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,
-        log_queries_after;
+        log_queries_after, subscriber_timeout;
     uint64_t threads, max_connections, max_body, max_rows, query_memory, request_memory,
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit, database_series;
@@ -72,6 +71,7 @@ static const struct values defaults = {
     .continuous_interval = TSM_SEC,
     .compact_interval = TSM_HOUR,
     .scrub_interval = 7 * TSM_DAY,
+    .subscriber_timeout = 10 * TSM_SEC,
     .store_timeout = 10 * TSM_MINUTE,
     .replicas = 2,
     .store_io_limit = (uint64_t)100 << 20,
@@ -176,6 +176,9 @@ static const struct tsm_option options[] = {
     {0, "max-series-per-database", TSM_OPT_COUNT, "N",
      "reject points of new series beyond so many; 0: no limit (default 0)", NULL, NULL,
      &opt.database_series},
+    {0, "subscriber-timeout", TSM_OPT_DURATION, "TIME",
+     "time limit of a request to a destination of a subscription (default 10s)", "1s..", NULL,
+     &opt.subscriber_timeout},
     {0, "monitor-interval", TSM_OPT_DURATION, "INTERVAL",
      "how often to store the daemon's own figures in the database _internal (default 0s: never)",
      "0, 1s..", NULL, &opt.monitor_interval},
@@ -401,6 +404,8 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .scrub_interval = opt.scrub_interval,
         .future_limit = opt.future_limit,
         .max_series = opt.database_series,
+        .subscriber_memory = opt.common.memory / SUBSCRIBER_SHARE,
+        .subscriber_timeout = opt.subscriber_timeout,
         .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
         .compact_io_limit = opt.compact_io_limit,
         .address = own.raft,
@@ -630,11 +635,7 @@ static int run(int argc, char **argv)
     }
     char *path = strcmp(opt.socket, "yes") == 0 ? tsm_path_socket(opt.common.data) : NULL;
     struct tsm_service *service = tsm_data_node_service(node);
-    struct tsm_subscribers *subscribers = tsm_subscribers_new(opt.common.memory / SUBSCRIBER_SHARE,
-                                                              log_line, NULL);
     struct tsm_udp *udp = NULL;
-    service->forward = tsm_subscribers_send;
-    service->forward_ctx = subscribers;
     struct tsm_http_options http = http_options(path);
     struct tsm_api_options api = api_options();
     struct tsm_routes page = tsm_page_routes(), cluster = tsm_cluster_routes(node);
@@ -662,7 +663,6 @@ static int run(int argc, char **argv)
         tsm_udp_stop(udp);
         status = failure(&err, rc);
     }
-    tsm_subscribers_free(subscribers);
     status = close_node(node, status);
     tsm_tasks_free(tasks);
     tsm_free(path);

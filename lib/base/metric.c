@@ -1,16 +1,30 @@
 /* base/metric.c: the text format of Prometheus. */
 #include "base/metric.h"
+#include "base/utf8.h"
 #include "base/banned.h"
 
-static void print_label(struct tsm_buf *out, const char *name, const char *value)
+void tsm_metric_label(struct tsm_buf *list, const char *name, struct tsm_str value)
 {
-    tsm_buf_printf(out, "{%s=\"", name);
-    for (const char *p = value; *p; p++) {
-        if (strchr("\"\\\n", *p))
-            tsm_buf_byte(out, '\\');
-        tsm_buf_byte(out, *p == '\n' ? 'n' : (uint8_t)*p);
+    struct tsm_buf clean = {0};
+    tsm_utf8_clean(&clean, value);
+    tsm_buf_printf(list, "%s%s=\"", list->len ? "," : "", name);
+    for (size_t i = 0; i < clean.len; i++) {
+        uint8_t c = clean.data[i];
+        if (c == '\\' || c == '"' || c == '\n')
+            tsm_buf_byte(list, '\\');
+        tsm_buf_byte(list, c == '\n' ? 'n' : c ? c : ' ');
     }
-    tsm_buf_puts(out, "\"}");
+    tsm_buf_byte(list, '"');
+    tsm_buf_release(&clean);
+}
+
+static void print_labels(struct tsm_buf *out, const char *label, const char *instance)
+{
+    struct tsm_buf list = {0};
+    if (*label)
+        tsm_metric_label(&list, label, tsm_str_of(instance));
+    tsm_buf_printf(out, "{%s}", *label ? tsm_buf_cstr(&list) : instance);
+    tsm_buf_release(&list);
 }
 
 void tsm_metrics_print(struct tsm_buf *out, struct tsm_metrics t)
@@ -24,7 +38,7 @@ void tsm_metrics_print(struct tsm_buf *out, struct tsm_metrics t)
             double value = t.cells[r * t.columns + c].value;
             tsm_buf_printf(out, "%s%s", t.prefix, name);
             if (t.label)
-                print_label(out, t.label, t.instances[r]);
+                print_labels(out, t.label, t.instances[r]);
             tsm_buf_printf(out, value < 1e15 ? " %.15g\n" : " %.0f\n", value);
         }
     }

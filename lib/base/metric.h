@@ -10,6 +10,7 @@ struct tsm_metric {
 };
 
 /* A row has the metrics of one instance, such as a member. All rows have the same names. */
+/* With the label "" an instance is a list of labels, made by tsm_metric_label(). */
 struct tsm_metrics {
     const char *prefix;           /* of every name */
     const char *label;            /* that tells instances apart; NULL: there is one row */
@@ -19,5 +20,7 @@ struct tsm_metrics {
 };
 
 void tsm_metrics_print(struct tsm_buf *out, struct tsm_metrics t);
+/* Adds a label to a list. Its value may be any bytes. */
+void tsm_metric_label(struct tsm_buf *list, const char *name, struct tsm_str value);
 
 #endif

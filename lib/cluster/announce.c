@@ -11,11 +11,13 @@
 #define MEMBER_PATIENCE TSM_SEC
 #define PATIENCE (2 * TSM_SEC) /* a proxy does not wait much longer for the change */
 
-static bool drops(const struct tsm_change *c)
+static bool is_urgent(const struct tsm_change *c)
 {
     struct tsm_ast ast;
     bool does = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
                 (ast.statements[0].kind == TSM_STATEMENT_DROP_DATABASE ||
+                 ast.statements[0].kind == TSM_STATEMENT_CREATE_SUBSCRIPTION ||
+                 ast.statements[0].kind == TSM_STATEMENT_DROP_SUBSCRIPTION ||
                  ast.statements[0].kind == TSM_STATEMENT_DROP_RETENTION_POLICY);
     tsm_ast_release(&ast);
     return does;
@@ -46,7 +48,7 @@ static void tell(const struct tsm_data_node *n, const struct tsm_group_map *map,
 void tsm_node_announce(struct tsm_data_node *n, const struct tsm_change *c)
 {
     const struct tsm_meta *m;
-    if (!n->follower || !drops(c) || tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+    if (!n->follower || !is_urgent(c) || tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
         return;
     struct tsm_account *account = tsm_account_enter(NULL);
     int64_t until = tsm_monotonic() + PATIENCE;

@@ -3,6 +3,7 @@
  *
  * The client may create the name again at once, and write. A node that has not heard of the drop
  * would acknowledge these points for the old database or policy, and then drop them with it.
+ * Subscriptions are announced too: from the answer on, they get each write, or none.
  */
 #ifndef TSM_CLUSTER_ANNOUNCE_H
 #define TSM_CLUSTER_ANNOUNCE_H

@@ -14,6 +14,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/ingress.h"
 #include "cluster/series_limit.h"
+#include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "store/engine/import.h"
 #include "base/banned.h"
@@ -137,7 +138,7 @@ static void count_ingress(struct tsm_data_node *n, const struct tsm_raft_entry *
     tsm_meta_unref(m);
 }
 
-/* entry: with its time, id, map, database, policy and index. */
+/* entry: with its time, id, map, database, policy, index and ours. */
 static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
                         const struct tsm_points *points, struct tsm_own *own, struct tsm_err *err)
 {
@@ -163,6 +164,8 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
     }
+    if (rc == TSM_OK && entry->ours.n)
+        tsm_subscribers_send(n->subscribers, entry->db, entry->rp, entry->ours, points->n);
     if (rc == TSM_OK && n->ingress)
         count_ingress(n, entry, &w);
     tsm_free(w.rejected);
@@ -181,7 +184,8 @@ static int apply_own(struct tsm_own *own, const struct tsm_raft_committed *c, st
                                    .limits = w->limits,
                                    .db = w->db,
                                    .rp = w->rp,
-                                   .index = c->index};
+                                   .index = c->index,
+                                   .ours = tsm_str((const char *)c->p, c->len)};
     struct tsm_points part = *w->points;
     part.points += own->from;
     part.n = part.cap = own->to - own->from;
@@ -232,6 +236,7 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
         atomic_store(&n->deleted, c->index);
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
+    tsm_node_subscriptions_changed(n, c);
     *later = rc == TSM_OK && run;
     if (run)
         tsm_census_removing(n->census);
@@ -323,6 +328,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
     if (rc != TSM_OK)
         return rc;
     entry.index = c->index;
+    entry.ours = tsm_str((const char *)c->p, c->ours ? c->len : 0);
     switch (entry.kind) {
     case TSM_ENTRY_BATCH:
         note_dirty(n);

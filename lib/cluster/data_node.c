@@ -23,6 +23,7 @@
 #include "cluster/series_limit.h"
 #include "cluster/stores.h"
 #include "cluster/strays.h"
+#include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "cluster/type_answers.h"
 #include "cluster/type_guard.h"
@@ -160,6 +161,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     tsm_node_set_level(n, level);
+    tsm_node_subscriptions_renew(n);
     tsm_taps_lose(n->taps); /* one may have begun meanwhile */
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     tsm_census_lose(n->census);
@@ -314,6 +316,8 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     if (rc == TSM_OK)
         rc = tsm_raft_open(&raft, &n->raft, err);
     if (rc == TSM_OK)
+        tsm_node_subscriptions_open(n, opt);
+    if (rc == TSM_OK)
         rc = tsm_job_start(&n->removals_thread, tsm_node_removals_main, n, err);
     if (rc == TSM_OK)
         rc = tsm_job_start(&n->apply_thread, apply_main, n, err);
@@ -338,6 +342,7 @@ static void release(struct tsm_data_node *n)
         tsm_job_stop(&n->census->thread);
     tsm_raft_close(n->raft);
     tsm_series_limit_free(n->series_limit);
+    tsm_subscribers_free(n->subscribers);
     tsm_copies_free(n->copies);
     tsm_taps_free(n->taps);
     tsm_files_free(n->files);
@@ -388,6 +393,7 @@ static void stop_keeping(struct tsm_data_node *n)
     pthread_cond_broadcast(&n->flowed);
     pthread_mutex_unlock(&n->flow);
     tsm_job_cancel(&n->apply_thread); /* it goes on, but waits for no disk that fails */
+    tsm_subscribers_detach(n->subscribers);
     tsm_job_stop(&n->keeper_thread);
     tsm_job_stop(&n->continuous_thread);
     tsm_job_stop(&n->scrub_thread);

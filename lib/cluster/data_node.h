@@ -12,6 +12,7 @@
  *   service.c        what HTTP asks: writes are encoded here and proposed, queries read the engine
  *   keeper.c         what the clock decides: flushes, retention
  *   continuous.c     continuous queries
+ *   subscriptions.[ch]  which member sends a write to subscribers
  *   figures.c        what there is to count
  *   salvage.[ch]     verifies and repairs a log without a daemon
  *
@@ -86,6 +87,8 @@ struct tsm_data_node_options {
     uint64_t compact_io_limit;   /* bytes that a compaction writes a second; 0: no limit */
     uint64_t max_series;         /* of each database; 0: no limit */
     bool ingress;                /* counts points by measurement (cluster/ingress.h) */
+    size_t subscriber_memory;    /* these two: net/client/subscribers.h */
+    int64_t subscriber_timeout;
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
     const char *address, *raft_bind, *join;
     unsigned expect;

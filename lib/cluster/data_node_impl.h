@@ -11,6 +11,7 @@
 #include "cluster/state/entry.h"
 #include "cluster/state/senders.h"
 #include "backup/snapshot.h"
+#include "net/client/subscribers.h"
 #include "raft/node.h"
 
 /* The cause for points of the future (struct tsm_data_node_options, future_limit). */
@@ -159,8 +160,9 @@ struct tsm_data_node {
 
     struct tsm_job apply_thread;
     struct tsm_senders *senders;
-    struct tsm_ingress *ingress; /* or NULL */
-    struct tsm_buf unpacked;     /* working memory of who applies */
+    struct tsm_subscribers *subscribers; /* NULL: there is only a log */
+    struct tsm_ingress *ingress;         /* or NULL */
+    struct tsm_buf unpacked;             /* working memory of who applies */
     struct tsm_points points;
     /* tsm_node_order(); NULL: there is only a log. */
     int (*order)(struct tsm_data_node *n, uint64_t index, const struct tsm_raft_entry *entry,

@@ -10,6 +10,7 @@
 #include "cluster/ingress.h"
 #include "cluster/series_census.h"
 #include "cluster/stores.h"
+#include "net/client/subscriber_figures.h"
 #include "query/context/process_stats.h"
 #include "base/banned.h"
 
@@ -91,6 +92,7 @@ void tsm_node_metrics(void *node, struct tsm_buf *out)
         tsm_metrics_print(out, (struct tsm_metrics){prefix, NULL, NULL, &m, 1, 1});
     }
     tsm_census_metrics(((struct tsm_data_node *)node)->census, out);
+    tsm_subscribers_metrics(((struct tsm_data_node *)node)->subscribers, out);
     if (((struct tsm_data_node *)node)->service.enter)
         tsm_node_group_metrics(node, out);
 }
@@ -107,7 +109,8 @@ void tsm_node_vars(void *node, struct tsm_buf *out)
                            i ? "}}," : "", f[i].group, f[i].group);
         tsm_buf_printf(out, "%s\"%s\":%" PRIu64, first ? "" : ",", f[i].name, f[i].value);
     }
-    tsm_buf_puts(out, "}}");
+    tsm_buf_puts(out, "}},");
+    tsm_subscribers_vars(((struct tsm_data_node *)node)->subscribers, out);
 }
 
 /* A group is a series of one row; its name is tsmkit_ and its own. */
@@ -138,6 +141,8 @@ int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct t
     struct tsm_ingress *ingress = ((struct tsm_data_node *)node)->ingress;
     if (rc == TSM_OK && ingress && (!module.n || tsm_str_eq(module, TSM_STR("ingress"))))
         rc = tsm_ingress_give(ingress, sink, err);
+    if (rc == TSM_OK && (!module.n || tsm_str_eq(module, TSM_STR("subscriber"))))
+        rc = tsm_subscribers_stats(((struct tsm_data_node *)node)->subscribers, sink, err);
     size_t n = collect(node, f), to;
     for (size_t from = 0; from < n && rc == TSM_OK; from = to) {
         char name[32];

@@ -268,6 +268,7 @@ int tsm_meta_create_subscription(struct tsm_meta *m, struct tsm_str database, st
         .mode = tsm_arena_str(&m->arena, s->mode),
         .destinations = tsm_arena_alloc(&m->arena, s->ndestinations * sizeof *new.destinations),
         .ndestinations = s->ndestinations,
+        .created = s->created,
     };
     for (size_t i = 0; i < s->ndestinations; i++)
         new.destinations[i] = tsm_arena_str(&m->arena, s->destinations[i]);

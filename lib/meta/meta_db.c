@@ -53,6 +53,7 @@ enum {
     SUBSCRIPTION_NAME = 1,
     SUBSCRIPTION_MODE = 2,
     SUBSCRIPTION_DESTINATION = 3,
+    SUBSCRIPTION_CREATED = 31, /* ours */
 
     CONTINUOUS_NAME = 1,
     CONTINUOUS_QUERY = 2,
@@ -216,13 +217,17 @@ static int decode_subscription(struct decoder *d, struct tsm_str bytes, struct t
     size_t cap = 0;
     int rc;
     const uint32_t required = BIT(SUBSCRIPTION_NAME) | BIT(SUBSCRIPTION_MODE);
-    while ((rc = next_field(&m, 0, required | BIT(SUBSCRIPTION_DESTINATION))) > 0) {
+    while ((rc = next_field(&m, BIT(SUBSCRIPTION_CREATED),
+                            required | BIT(SUBSCRIPTION_DESTINATION))) > 0) {
         switch (m.f.number) {
         case SUBSCRIPTION_NAME:
             s->name = m.f.bytes;
             break;
         case SUBSCRIPTION_MODE:
             s->mode = m.f.bytes;
+            break;
+        case SUBSCRIPTION_CREATED:
+            s->created = m.f.value;
             break;
         case SUBSCRIPTION_DESTINATION:
             TSM_META_ROOM(&d->m->arena, s->destinations, s->ndestinations, cap);
@@ -589,6 +594,8 @@ static void encode_subscription(const struct tsm_subscription *s, struct tsm_buf
     tsm_pb_put_bytes(out, SUBSCRIPTION_MODE, s->mode);
     for (size_t i = 0; i < s->ndestinations; i++)
         tsm_pb_put_bytes(out, SUBSCRIPTION_DESTINATION, s->destinations[i]);
+    if (s->created)
+        tsm_pb_put_varint(out, SUBSCRIPTION_CREATED, s->created);
     tsm_buf_str(out, s->unknown);
 }
 

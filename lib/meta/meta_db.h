@@ -36,6 +36,7 @@ struct tsm_subscription {
     struct tsm_str name, mode; /* "ALL" or "ANY" */
     struct tsm_str *destinations;
     size_t ndestinations;
+    uint64_t created; /* tells it from an earlier one of its name; 0: there is no map */
     struct tsm_str unknown;
 };
 

@@ -74,6 +74,7 @@ struct tsm_raft_entry {
     uint64_t level;
     struct tsm_str body; /* of the other kinds */
     uint64_t index;      /* its place in the log; the caller's */
+    struct tsm_str ours; /* its bytes, if this process has proposed it; the caller's */
 };
 
 /* Working memory, reusable; by one thread at a time. */

@@ -279,7 +279,6 @@ void tsm_call_release(struct tsm_request *r)
     if (!call)
         return;
     tsm_buf_release(&call->parse_errors);
-    tsm_buf_release(&call->forward);
     tsm_meta_unref(call->meta);
 }
 

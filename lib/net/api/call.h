@@ -81,10 +81,8 @@ struct tsm_call {
     /* Of a write (write.c): */
     uint64_t points;
     struct tsm_buf parse_errors;
-    uint64_t withheld;               /* points that the service does not get, */
-    const char *withheld_cause;      /* and why the first one is; in the arena */
-    const struct tsm_rp *subscribed; /* the policy, when it has subscriptions; else NULL */
-    struct tsm_buf forward;          /* the points for them */
+    uint64_t withheld;          /* points that the service does not get, */
+    const char *withheld_cause; /* and why the first one is; in the arena */
     /* Of a query (query.c): */
     struct tsm_query_request *query;
     bool only_points; /* its statements read or delete points, and need no fresh catalog */

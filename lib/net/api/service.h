@@ -33,7 +33,7 @@ struct tsm_write_result {
     /* Each of them, when the write has an id. NULL: not known. */
     const struct tsm_rejected *list;
     size_t nlist;
-    bool routed; /* other requests have stored it, and have served subscriptions and `all` */
+    bool routed; /* other requests have stored it, and have served `all` */
     /* What was written, or NULL. The callee may take both over, as write() does. */
     struct tsm_points *points;
     struct tsm_buf *text;
@@ -121,11 +121,6 @@ struct tsm_service {
     void (*learn_if_able)(void *ctx);
     /* Of the users in the backend: net/api/freshness.h. NULL: they are no copy. */
     const struct tsm_freshness *freshness;
-    /* Subscriptions: gets the points of a write that was stored, as line protocol with times in
-     * nanoseconds. Any thread calls, and is not kept waiting. NULL: nobody wants them. */
-    void (*forward)(void *ctx, struct tsm_str database, const struct tsm_rp *rp,
-                    struct tsm_str lines);
-    void *forward_ctx;
     /* Waits until all members that can be heard have what this one has now. TSM_EUNKNOWN: not in
      * time. */
     int (*wait_for_all)(void *ctx, struct tsm_err *err);

@@ -162,36 +162,6 @@ void tsm_write_finish(struct tsm_request *r)
     tsm_request_done(r);
 }
 
-/* Subscriptions get all points of the write, also those that were rejected, as from influxd. The
- * body may have times of another unit, or none: so the lines are written again. Points without a
- * time get one here, which is the same for everybody. */
-static void collect_forward(struct tsm_request *r, struct tsm_str database, struct tsm_str rp,
-                            struct tsm_points *points)
-{
-    struct tsm_call *call = tsm_call(r);
-    const struct tsm_rp *policy = tsm_meta_rp(tsm_meta_database(call->meta, database), rp);
-    struct tsm_buf *out = &call->forward;
-    if (!call->api->service->forward || policy->nsubscriptions == 0)
-        return;
-    call->subscribed = policy;
-    tsm_points_settle(points, tsm_now());
-    for (size_t i = 0; i < points->n; i++) {
-        tsm_line_point(out, &points->points[i], points->fields);
-        tsm_buf_byte(out, '\n');
-    }
-}
-
-static void forward(struct tsm_request *r)
-{
-    struct tsm_call *call = tsm_call(r);
-    const struct tsm_service *s = call->api->service;
-    for (size_t i = 0; i < call->meta->ndatabases; i++) {
-        const struct tsm_database *db = &call->meta->databases[i];
-        if (call->subscribed >= db->rps && call->subscribed < db->rps + db->nrps)
-            s->forward(s->forward_ctx, db->name, call->subscribed, tsm_buf_view(&call->forward));
-    }
-}
-
 /* On a thread for queries: consistency=all. */
 static void wait_for_all(struct tsm_request *r)
 {
@@ -212,8 +182,6 @@ static void written(void *ctx, const struct tsm_write_result *result)
 {
     struct tsm_request *r = ctx;
     bool stored_here = result->code == TSM_OK && !result->routed;
-    if (stored_here && tsm_call(r)->forward.len)
-        forward(r);
     answer(r, result);
     if (stored_here && tsm_call(r)->api->service->wait_for_all && wants_all(r) &&
         tsm_request_try_pool(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, wait_for_all))
@@ -416,7 +384,6 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
                               .ignore_limits = ignores_limits(r),
                               .all = wants_all(r)};
     to.id = tsm_call_write_id(r);
-    collect_forward(r, database, rp, points);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
         tsm_points_limit_strings(points, withhold, r);
     if (any || service->plain)

@@ -1,280 +1,599 @@
-/* net/client/subscribers.c: a queue and a thread for each destination. */
+/*
+ * net/client/subscribers.c: the queues of the subscriptions, and a thread for each destination.
+ *
+ * One mutex protects everything. A thread starts with the first write for its destination. It takes
+ * a write out of the queue for a request, and puts it back in front if that is to be tried again.
+ */
 #include "net/client/subscribers.h"
 
-#include <errno.h>
-#include <netdb.h>
-#include <pthread.h>
-#include <stdatomic.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
+#include <inttypes.h>
 
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
-#include "base/wait.h"
-#include "net/client/client.h"
+#include "base/url.h"
+#include "net/client/destination.h"
 #include "base/banned.h"
 
-enum { DATAGRAM_MAX = 60000, LAST_SECONDS = 2, COMPLAIN_SECONDS = 60 };
+#define TIMEOUT (10 * TSM_SEC)
+#define FIRST_PAUSE (TSM_SEC / 4) /* after a failure; it doubles */
+#define LONGEST_PAUSE (2 * TSM_SEC)
+#define SHUNNED (60 * TSM_SEC) /* ANY prefers others to one that has not answered */
+#define FRESH (TSM_SEC / 10)   /* for so long the catalog is believed */
+#define LOOK (TSM_SEC / 20)
+#define LAST (2 * TSM_SEC)
+#define COMPLAIN (60 * TSM_SEC)
+
+/* The queues of a subscription share it. */
+struct write {
+    size_t users, n;
+    uint64_t points;
+    int64_t came; /* monotonic, as all times here */
+    bool lost;    /* in some queue */
+    char bytes[];
+};
 
 struct item {
     struct item *next;
-    char *database, *rp;
-    struct tsm_buf lines;
+    struct write *write;
+    bool refused[]; /* by each lane of the queue */
 };
 
-struct destination {
-    struct destination *next;
-    struct tsm_subscribers *all;
-    char *url;
+struct lane {
+    struct queue *queue;
+    struct tsm_destination destination; /* the thread's own */
+    struct tsm_destination_state state;
     struct tsm_job thread;
-    pthread_cond_t changed; /* under the mutex of all */
+    bool busy;
+    int64_t pause, paused_until, shunned_until, complained;
+};
+
+struct queue {
+    struct feed *feed;
+    struct lane *lanes;
+    size_t nlanes, turn;
+    pthread_cond_t changed;
     struct item *first, **end;
-    size_t bytes;
-    uint64_t lost;
-    int64_t complained; /* monotonic; 0: never */
+    size_t bytes; /* also of items that are under way */
+    uint64_t lost_writes, lost_points, told;
+    int64_t complained;
+};
+
+/* A subscription. */
+struct feed {
+    struct feed *next;
+    struct tsm_subscribers *all;
+    struct tsm_arena arena;
+    struct tsm_str database, rp, name, mode;
+    uint64_t created;
+    bool is_default; /* its policy */
+    struct lane *lanes;
+    struct queue *queues;
+    size_t nlanes, nqueues, threads;
+    atomic_bool ended;
+    const char *why_ended;
 };
 
 struct tsm_subscribers {
-    size_t memory;
-    void (*log)(void *ctx, const char *message);
-    void *log_ctx;
+    struct tsm_subscribers_options opt;
     pthread_mutex_t mutex;
-    struct destination *destinations;
-    uint64_t turn; /* for ANY */
-    bool closing;
-    atomic_bool stop; /* ends requests */
+    pthread_cond_t changed;
+    struct feed *feeds, *ended; /* the second: until their threads are gone */
+    bool catching_up;
+    int64_t caught_up;
+    uint64_t points, lost_writes, start_failures;
 };
 
-static void free_item(struct item *i)
+/* ---- losses ---------------------------------------------------------------------------------- */
+
+/* Whether the log gets a line: one a minute is enough. */
+static bool is_due(int64_t *complained)
 {
-    tsm_free(i->database);
-    tsm_free(i->rp);
-    tsm_buf_release(&i->lines);
+    int64_t now = tsm_monotonic();
+    if (*complained && now - *complained < COMPLAIN)
+        return false;
+    *complained = now;
+    return true;
+}
+
+static void say(const struct feed *f, const struct lane *lanes, size_t n, const char *why,
+                const char *result)
+{
+    struct tsm_buf text = {0};
+    tsm_buf_puts(&text, "subscription to ");
+    for (size_t i = 0; i < n; i++) {
+        tsm_buf_puts(&text, i ? " or " : "");
+        tsm_buf_str(&text, lanes[i].state.url);
+    }
+    tsm_buf_printf(&text, ": %.*s on %.*s.%.*s: %s; %s", (int)f->name.n, f->name.p,
+                   (int)f->database.n, f->database.p, (int)f->rp.n, f->rp.p, why, result);
+    f->all->opt.log(f->all->opt.ctx, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
+static void tell_losses(struct queue *q, const char *why)
+{
+    struct tsm_buf text = {0};
+    tsm_buf_printf(&text, "%" PRIu64 " write%s lost so far, with %" PRIu64 " point%s",
+                   q->lost_writes, q->lost_writes == 1 ? "" : "s", q->lost_points,
+                   q->lost_points == 1 ? "" : "s");
+    say(q->feed, q->lanes, q->nlanes, why, tsm_buf_cstr(&text));
+    q->told = q->lost_writes;
+    tsm_buf_release(&text);
+}
+
+/* why NULL: the caller tells. */
+static void lose(struct queue *q, struct write *w, const char *why)
+{
+    w->lost = true;
+    q->lost_writes++;
+    q->lost_points += w->points;
+    if (why && is_due(&q->complained))
+        tell_losses(q, why);
+}
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+static void leave_write(struct tsm_subscribers *s, struct write *w)
+{
+    if (--w->users)
+        return;
+    s->lost_writes += w->lost;
+    s->points += w->lost ? 0 : w->points;
+    tsm_free(w);
+}
+
+static size_t cost(const struct queue *q, const struct write *w)
+{
+    return sizeof(struct item) + q->nlanes + sizeof *w + w->n;
+}
+
+static struct item *take_out(struct queue *q, struct item **at)
+{
+    struct item *i = *at;
+    *at = i->next;
+    if (!*at)
+        q->end = at;
+    return i;
+}
+
+static void put_in(struct queue *q, struct item **at, struct item *i)
+{
+    i->next = *at;
+    *at = i;
+    if (!i->next)
+        q->end = &i->next;
+}
+
+static void finish(struct queue *q, struct item *i)
+{
+    q->bytes -= cost(q, i->write);
+    leave_write(q->feed->all, i->write);
     tsm_free(i);
 }
 
-/* The caller holds the mutex. A broken destination is told of once a minute. */
-static void lose(struct destination *d, const char *why)
+/* Of a feed that has ended. The last request that comes back tells the log. */
+static void clear(struct queue *q)
 {
-    int64_t now = tsm_monotonic();
-    d->lost++;
-    if (d->complained && now - d->complained < COMPLAIN_SECONDS * TSM_SEC)
-        return;
-    d->complained = now;
-    struct tsm_buf text = {0};
-    tsm_buf_printf(&text, "subscription to %s: %s; %llu write%s lost so far", d->url, why,
-                   (unsigned long long)d->lost, d->lost == 1 ? "" : "s");
-    d->all->log(d->all->log_ctx, tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
+    while (q->first) {
+        lose(q, q->first->write, NULL);
+        finish(q, take_out(q, &q->first));
+    }
+    if (!q->bytes && q->told < q->lost_writes)
+        tell_losses(q, q->feed->why_ended);
+}
+
+/* ---- whose turn it is ------------------------------------------------------------------------ */
+
+static bool is_ready(const struct lane *l, int64_t now)
+{
+    const struct queue *q = l->queue;
+    if (!l->thread.runs || l->busy || now < l->paused_until)
+        return false;
+    for (size_t i = 0; i < q->nlanes && now < l->shunned_until; i++)
+        if (q->lanes[i].state.up)
+            return false;
+    return true;
+}
+
+/* The link to the item that this lane is to send now; NULL: there is none. */
+static struct item **find_item(struct lane *l, int64_t now)
+{
+    struct queue *q = l->queue;
+    size_t own = (size_t)(l - q->lanes);
+    struct item **at = &q->first;
+    if (!is_ready(l, now))
+        return NULL;
+    while (*at && (*at)->refused[own])
+        at = &(*at)->next;
+    for (size_t i = q->turn; *at && i != own; i = (i + 1) % q->nlanes)
+        if (!(*at)->refused[i] && is_ready(&q->lanes[i], now))
+            return NULL;
+    return *at ? at : NULL;
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static int send_http(struct tsm_client *c, const struct item *i, struct tsm_err *err)
+static bool may_be_dropped(const struct tsm_subscribers *s, const struct write *w, int64_t now)
 {
-    struct tsm_client_parameter parameters[] = {
-        {"db", tsm_str_of(i->database)}, {"rp", tsm_str_of(i->rp)}, {"precision", TSM_STR("ns")}};
-    struct tsm_client_request r = {.path = "/write",
-                                   .parameters = parameters,
-                                   .nparameters = 3,
-                                   .body = tsm_buf_view(&i->lines)};
-    struct tsm_buf text = {0};
-    long status;
-    int rc = tsm_client_do(c, &r, &status, &text, err);
-    if (rc == TSM_OK && status / 100 != 2)
-        rc = tsm_err_set(err, status == 503 ? TSM_EBUSY : TSM_EQUERY, "%s", tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
-    return rc;
+    return s->opt.catch_up && now - w->came > FRESH && now - s->caught_up > FRESH;
 }
 
-/* Whole lines in each datagram. */
-static int send_udp(int fd, struct tsm_str lines, struct tsm_err *err)
+/* One thread does it for all. */
+static void catch_up(struct tsm_subscribers *s)
 {
-    while (lines.n) {
-        size_t n = lines.n;
-        if (n > DATAGRAM_MAX) {
-            const char *newline = memrchr(lines.p, '\n', DATAGRAM_MAX);
-            newline = newline ? newline : memchr(lines.p, '\n', lines.n);
-            n = newline ? (size_t)(newline + 1 - lines.p) : lines.n;
-        }
-        if (send(fd, lines.p, n, MSG_NOSIGNAL) < 0)
-            return tsm_err_sys(err, errno, "send");
-        lines = tsm_str(lines.p + n, lines.n - n);
+    bool (*run)(void *) = s->opt.catch_up;
+    if (s->catching_up) {
+        pthread_cond_wait(&s->changed, &s->mutex);
+        return;
     }
-    return TSM_OK;
-}
-
-static int open_udp(const char *address, int *fd, struct tsm_err *err)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM}, *found;
-    const char *colon = strrchr(address, ':');
-    struct tsm_buf host = {0};
-    if (!colon)
-        return tsm_err_set(err, TSM_EUSAGE, "has no port");
-    bool brackets = address[0] == '[' && colon[-1] == ']';
-    tsm_buf_add(&host, address + brackets, (size_t)(colon - address) - 2 * brackets);
-    int rc = getaddrinfo(tsm_buf_cstr(&host), colon + 1, &hints, &found);
-    tsm_buf_release(&host);
-    if (rc != 0)
-        return tsm_err_set(err, TSM_EIO, "%s", gai_strerror(rc));
-    *fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    rc = *fd < 0 || connect(*fd, found->ai_addr, found->ai_addrlen) != 0
-             ? tsm_err_sys(err, errno, "connect")
-             : TSM_OK;
-    freeaddrinfo(found);
-    return rc;
-}
-
-static int send_item(struct destination *d, struct tsm_client **client, int *fd,
-                     const struct item *i, struct tsm_err *err)
-{
-    if (strncmp(d->url, "udp://", 6) == 0) {
-        int rc = *fd < 0 ? open_udp(d->url + 6, fd, err) : TSM_OK;
-        return rc == TSM_OK ? send_udp(*fd, tsm_buf_view(&i->lines), err) : rc;
-    }
-    struct tsm_client_options opt = {.url = d->url, .stop = &d->all->stop};
-    int rc = *client ? TSM_OK : tsm_client_new(&opt, client, err);
-    return rc == TSM_OK ? send_http(*client, i, err) : rc;
-}
-
-static void *run(void *arg)
-{
-    struct destination *d = arg;
-    struct tsm_subscribers *s = d->all;
-    struct tsm_client *client = NULL;
-    int fd = -1;
-    pthread_mutex_lock(&s->mutex);
-    while (d->first || !s->closing) {
-        struct item *i = d->first;
-        struct tsm_err err;
-        if (!i) {
-            pthread_cond_wait(&d->changed, &s->mutex);
-            continue;
-        }
-        pthread_mutex_unlock(&s->mutex);
-        int rc = atomic_load(&s->stop) ? tsm_err_set(&err, TSM_ECLOSING, "shutting down")
-                                       : send_item(d, &client, &fd, i, &err);
-        pthread_mutex_lock(&s->mutex);
-        if (rc == TSM_EBUSY && !s->closing) { /* nobody is there: maybe soon */
-            tsm_cond_wait_for(&d->changed, &s->mutex, TSM_SEC);
-            continue;
-        }
-        if (rc != TSM_OK)
-            lose(d, err.msg);
-        d->first = i->next;
-        if (!d->first)
-            d->end = &d->first;
-        d->bytes -= i->lines.len;
-        free_item(i);
-    }
+    s->catching_up = true;
     pthread_mutex_unlock(&s->mutex);
-    tsm_client_free(client);
-    if (fd >= 0)
-        close(fd);
+    bool done = run(s->opt.ctx);
+    if (!done)
+        tsm_sleep(FIRST_PAUSE, NULL);
+    pthread_mutex_lock(&s->mutex);
+    if (done)
+        s->caught_up = tsm_monotonic();
+    s->catching_up = false;
+    pthread_cond_broadcast(&s->changed);
+}
+
+/* Without the mutex. */
+static enum tsm_delivery deliver(struct lane *l, const struct write *w, struct tsm_err *err)
+{
+    const struct feed *f = l->queue->feed;
+    const struct tsm_subscribers_options *opt = &f->all->opt;
+    struct tsm_str lines = tsm_str(w->bytes, w->n);
+    struct tsm_buf text = {0};
+    enum tsm_delivery delivery = TSM_DELIVERY_SPOILT;
+    int rc = opt->render ? opt->render(opt->ctx, lines, &text, err) : TSM_OK;
+    if (rc == TSM_OK && !atomic_load(&f->ended))
+        delivery = tsm_destination_send(&l->destination, f->database, f->rp,
+                                        opt->render ? tsm_buf_view(&text) : lines, err);
+    tsm_buf_release(&text);
+    return delivery;
+}
+
+/* The write of a failed request stays in the queue. */
+static void pause_lane(struct lane *l, enum tsm_delivery delivery, const char *why)
+{
+    int64_t now = tsm_monotonic();
+    l->pause = !l->pause ? FIRST_PAUSE : l->pause < LONGEST_PAUSE ? 2 * l->pause : l->pause;
+    l->paused_until = now + l->pause;
+    l->shunned_until = delivery == TSM_DELIVERY_UNANSWERED ? now + SHUNNED : 0;
+    if (is_due(&l->complained))
+        say(l->queue->feed, l, 1, why,
+            l->queue->nlanes > 1 ? "trying the next destination" : "its writes wait");
+}
+
+static void settle(struct lane *l, struct item *i, enum tsm_delivery delivery, const char *why)
+{
+    struct queue *q = l->queue;
+    bool ended = atomic_load(&q->feed->ended);
+    i->refused[l - q->lanes] = delivery == TSM_DELIVERY_REFUSED;
+    l->state.up = delivery == TSM_DELIVERY_TAKEN;
+    l->state.failures += !l->state.up;
+    if (l->state.up) {
+        l->state.points += i->write->points;
+        l->pause = l->shunned_until = 0;
+        finish(q, i);
+    } else if (ended || delivery == TSM_DELIVERY_SPOILT || !memchr(i->refused, 0, q->nlanes)) {
+        lose(q, i->write, ended ? NULL : why);
+        finish(q, i);
+    } else {
+        pause_lane(l, delivery, why);
+        put_in(q, &q->first, i);
+    }
+}
+
+static void send_item(struct lane *l, struct item **at)
+{
+    struct queue *q = l->queue;
+    struct tsm_subscribers *s = q->feed->all;
+    struct item *i = take_out(q, at);
+    struct tsm_err err = {0};
+    q->turn = (size_t)(l - q->lanes + 1) % q->nlanes;
+    l->busy = true;
+    pthread_cond_broadcast(&q->changed);
+    pthread_mutex_unlock(&s->mutex);
+    enum tsm_delivery delivery = deliver(l, i->write, &err);
+    pthread_mutex_lock(&s->mutex);
+    l->busy = false;
+    settle(l, i, delivery, err.msg);
+    pthread_cond_broadcast(&q->changed);
+}
+
+static void *run(void *lane)
+{
+    struct lane *l = lane;
+    struct queue *q = l->queue;
+    struct tsm_subscribers *s = q->feed->all;
+    pthread_mutex_lock(&s->mutex);
+    while (!atomic_load(&q->feed->ended)) {
+        int64_t now = tsm_monotonic();
+        struct item **at = find_item(l, now);
+        if (q->told < q->lost_writes && is_due(&q->complained))
+            tell_losses(q, "further writes were refused or found no room");
+        if (at && may_be_dropped(s, (*at)->write, now))
+            catch_up(s);
+        else if (at)
+            send_item(l, at);
+        else
+            tsm_cond_wait_for(&q->changed, &s->mutex, q->first ? LOOK : COMPLAIN);
+    }
+    clear(q);
+    tsm_destination_release(&l->destination);
+    q->feed->threads--;
+    pthread_mutex_unlock(&s->mutex);
     return NULL;
 }
 
 /* ---- taking in ------------------------------------------------------------------------------- */
 
-/* The caller holds the mutex. NULL: there is no thread for it. */
-static struct destination *find_destination(struct tsm_subscribers *s, struct tsm_str url)
+/* False: the queue has no thread at all. */
+static bool start_threads(struct queue *q, struct tsm_err *err)
 {
-    for (struct destination *d = s->destinations; d; d = d->next)
-        if (tsm_str_eq(tsm_str_of(d->url), url))
-            return d;
-    struct tsm_buf text = {0};
-    tsm_buf_str(&text, url);
-    struct destination *d = tsm_calloc(1, sizeof *d);
-    d->all = s;
-    d->url = tsm_buf_cstr(&text);
-    d->end = &d->first;
-    pthread_cond_init(&d->changed, NULL);
-    if (tsm_job_start(&d->thread, run, d, NULL) != TSM_OK) {
-        lose(d, "no thread");
-        tsm_free(d->url);
-        tsm_free(d);
-        return NULL;
+    bool any = false;
+    for (struct lane *l = q->lanes; l < q->lanes + q->nlanes; l++) {
+        if (!l->thread.runs && tsm_job_start(&l->thread, run, l, err) == TSM_OK)
+            q->feed->threads++;
+        q->feed->all->start_failures += !l->thread.runs;
+        any |= l->thread.runs;
     }
-    d->next = s->destinations;
-    s->destinations = d;
-    return d;
+    return any;
 }
 
-static void add(struct tsm_subscribers *s, struct tsm_str url, struct tsm_str database,
-                struct tsm_str rp, struct tsm_str lines)
+static void add(struct queue *q, struct write *w)
 {
-    struct destination *d = find_destination(s, url);
-    if (!d)
-        return;
-    if (d->bytes && d->bytes + lines.n > s->memory) {
-        lose(d, "does not keep up, its queue is full");
-        return;
+    struct tsm_err err;
+    if (!start_threads(q, &err)) {
+        lose(q, w, err.msg);
+    } else if (q->bytes && q->bytes + cost(q, w) > q->feed->all->opt.memory) {
+        lose(q, w, "does not keep up, its queue is full");
+    } else {
+        struct item *i = tsm_calloc(1, sizeof *i + q->nlanes);
+        i->write = w;
+        w->users++;
+        q->bytes += cost(q, w);
+        put_in(q, q->end, i);
+        pthread_cond_broadcast(&q->changed);
     }
-    struct tsm_buf db = {0}, policy = {0};
-    struct item *i = tsm_calloc(1, sizeof *i);
-    tsm_buf_str(&db, database);
-    tsm_buf_str(&policy, rp);
-    tsm_buf_str(&i->lines, lines);
-    i->database = tsm_buf_cstr(&db);
-    i->rp = tsm_buf_cstr(&policy);
-    *d->end = i;
-    d->end = &i->next;
-    d->bytes += lines.n;
-    pthread_cond_signal(&d->changed);
 }
 
-void tsm_subscribers_send(void *subscribers, struct tsm_str database, const struct tsm_rp *rp,
-                          struct tsm_str lines)
+void tsm_subscribers_send(struct tsm_subscribers *s, struct tsm_str database, struct tsm_str rp,
+                          struct tsm_str write, uint64_t points)
 {
-    struct tsm_subscribers *s = subscribers;
     /* The memory outlives the request that is counted on this thread. */
     struct tsm_account *account = tsm_account_enter(NULL);
     pthread_mutex_lock(&s->mutex);
-    for (size_t i = 0; i < rp->nsubscriptions && !s->closing; i++) {
-        const struct tsm_subscription *sub = &rp->subscriptions[i];
-        bool any = tsm_str_eq(sub->mode, TSM_STR("ANY"));
-        size_t turn = any && sub->ndestinations ? s->turn++ % sub->ndestinations : 0;
-        for (size_t k = 0; k < sub->ndestinations; k++)
-            if (!any || k == turn)
-                add(s, sub->destinations[k], database, rp->name, lines);
+    for (struct feed *f = s->feeds; f && write.n; f = f->next) {
+        if (!tsm_str_eq(f->database, database) || !(rp.n ? tsm_str_eq(f->rp, rp) : f->is_default))
+            continue;
+        struct write *w = tsm_alloc(sizeof *w + write.n);
+        *w = (struct write){.users = 1, .n = write.n, .points = points, .came = tsm_monotonic()};
+        memcpy(w->bytes, write.p, write.n);
+        for (size_t i = 0; i < f->nqueues; i++)
+            add(&f->queues[i], w);
+        leave_write(s, w);
     }
     pthread_mutex_unlock(&s->mutex);
     tsm_account_enter(account);
 }
 
-struct tsm_subscribers *
-tsm_subscribers_new(size_t memory, void (*log)(void *ctx, const char *message), void *log_ctx)
+/* ---- the subscriptions ----------------------------------------------------------------------- */
+
+static void init_lane(struct lane *l, struct queue *q, struct tsm_str url)
+{
+    struct feed *f = q->feed;
+    struct tsm_buf shown = {0};
+    tsm_url_redact(&shown, url);
+    l->queue = q;
+    l->destination.url = tsm_arena_printf(&f->arena, "%.*s", (int)url.n, url.p);
+    l->destination.timeout = f->all->opt.timeout;
+    l->destination.stop = &f->ended;
+    l->state.url = tsm_arena_str(&f->arena, tsm_buf_view(&shown));
+    l->state.up = true;
+    tsm_buf_release(&shown);
+}
+
+static struct feed *new_feed(struct tsm_subscribers *s, struct tsm_str database, struct tsm_str rp,
+                             const struct tsm_subscription *sub)
+{
+    struct feed *f = tsm_calloc(1, sizeof *f);
+    bool any = tsm_str_eq(sub->mode, TSM_STR("ANY"));
+    f->all = s;
+    f->database = tsm_arena_str(&f->arena, database);
+    f->rp = tsm_arena_str(&f->arena, rp);
+    f->name = tsm_arena_str(&f->arena, sub->name);
+    f->mode = tsm_arena_str(&f->arena, sub->mode);
+    f->created = sub->created;
+    f->nlanes = sub->ndestinations;
+    f->nqueues = any && f->nlanes ? 1 : f->nlanes;
+    f->lanes = tsm_calloc(f->nlanes + 1, sizeof *f->lanes);
+    f->queues = tsm_calloc(f->nqueues + 1, sizeof *f->queues);
+    for (size_t i = 0; i < f->nqueues; i++) {
+        struct queue *q = &f->queues[i];
+        *q = (struct queue){
+            .feed = f, .lanes = &f->lanes[i], .nlanes = any ? f->nlanes : 1, .end = &q->first};
+        pthread_cond_init(&q->changed, NULL);
+    }
+    for (size_t i = 0; i < f->nlanes; i++)
+        init_lane(&f->lanes[i], &f->queues[any ? 0 : i], sub->destinations[i]);
+    return f;
+}
+
+/* Waits for its threads. */
+static void free_feed(struct feed *f)
+{
+    for (size_t i = 0; i < f->nlanes; i++)
+        tsm_job_stop(&f->lanes[i].thread);
+    for (size_t i = 0; i < f->nqueues; i++)
+        pthread_cond_destroy(&f->queues[i].changed);
+    tsm_free(f->lanes);
+    tsm_free(f->queues);
+    tsm_arena_release(&f->arena);
+    tsm_free(f);
+}
+
+static bool is_same(const struct feed *f, struct tsm_str database, struct tsm_str rp,
+                    const struct tsm_subscription *sub)
+{
+    bool same = tsm_str_eq(f->database, database) && tsm_str_eq(f->rp, rp) &&
+                tsm_str_eq(f->name, sub->name) && tsm_str_eq(f->mode, sub->mode) &&
+                f->created == sub->created && f->nlanes == sub->ndestinations;
+    for (size_t i = 0; i < f->nlanes && same; i++)
+        same = tsm_str_eq(tsm_str_of(f->lanes[i].destination.url), sub->destinations[i]);
+    return same;
+}
+
+/* Takes it out of s->feeds, or makes it. */
+static struct feed *take_feed(struct tsm_subscribers *s, struct tsm_str database, struct tsm_str rp,
+                              const struct tsm_subscription *sub)
+{
+    for (struct feed **at = &s->feeds, *f; (f = *at); at = &f->next)
+        if (is_same(f, database, rp, sub)) {
+            *at = f->next;
+            return f;
+        }
+    return new_feed(s, database, rp, sub);
+}
+
+static void end_feeds(struct tsm_subscribers *s, const char *why)
+{
+    for (struct feed *f; (f = s->feeds);) {
+        s->feeds = f->next;
+        f->next = s->ended;
+        s->ended = f;
+        f->why_ended = why;
+        atomic_store(&f->ended, true);
+        for (size_t i = 0; i < f->nqueues; i++) {
+            clear(&f->queues[i]);
+            pthread_cond_broadcast(&f->queues[i].changed);
+        }
+    }
+}
+
+/* Frees the feeds whose threads need the mutex no more. */
+static void sweep(struct tsm_subscribers *s)
+{
+    for (struct feed **at = &s->ended, *f; (f = *at);) {
+        if (f->threads) {
+            at = &f->next;
+        } else {
+            *at = f->next;
+            free_feed(f);
+        }
+    }
+}
+
+void tsm_subscribers_update(struct tsm_subscribers *s, const struct tsm_meta *m)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    struct feed *feeds = NULL, **end = &feeds;
+    pthread_mutex_lock(&s->mutex);
+    for (size_t d = 0; d < m->ndatabases; d++) {
+        const struct tsm_database *db = &m->databases[d];
+        for (size_t p = 0; p < db->nrps; p++) {
+            const struct tsm_rp *rp = &db->rps[p];
+            for (size_t i = 0; i < rp->nsubscriptions; i++, end = &(*end)->next) {
+                *end = take_feed(s, db->name, rp->name, &rp->subscriptions[i]);
+                (*end)->is_default = tsm_str_eq(rp->name, db->default_rp);
+            }
+        }
+    }
+    *end = NULL;
+    end_feeds(s, "it was dropped");
+    s->feeds = feeds;
+    sweep(s);
+    pthread_mutex_unlock(&s->mutex);
+    tsm_account_enter(account);
+}
+
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+static struct tsm_subscription_state state_of(const struct feed *f, struct tsm_arena *a)
+{
+    struct tsm_subscription_state st = {
+        .database = tsm_arena_str(a, f->database),
+        .rp = tsm_arena_str(a, f->rp),
+        .name = tsm_arena_str(a, f->name),
+        .mode = tsm_arena_str(a, f->mode),
+        .destinations = tsm_arena_calloc(a, (f->nlanes + 1) * sizeof *st.destinations),
+        .n = f->nlanes};
+    for (size_t i = 0; i < f->nqueues; i++) {
+        st.queue_bytes += f->queues[i].bytes;
+        st.lost_writes += f->queues[i].lost_writes;
+        st.lost_points += f->queues[i].lost_points;
+    }
+    for (size_t i = 0; i < f->nlanes; i++) {
+        st.destinations[i] = f->lanes[i].state;
+        st.destinations[i].url = tsm_arena_str(a, f->lanes[i].state.url);
+    }
+    return st;
+}
+
+struct tsm_subscribers_state tsm_subscribers_state(struct tsm_subscribers *s, struct tsm_arena *a)
+{
+    size_t n = 0;
+    pthread_mutex_lock(&s->mutex);
+    struct tsm_subscribers_state st = {
+        .points = s->points, .lost_writes = s->lost_writes, .start_failures = s->start_failures};
+    for (const struct feed *f = s->feeds; f; f = f->next)
+        n++;
+    st.subscriptions = tsm_arena_calloc(a, (n + 1) * sizeof *st.subscriptions);
+    for (const struct feed *f = s->feeds; f; f = f->next)
+        st.subscriptions[st.n++] = state_of(f, a);
+    pthread_mutex_unlock(&s->mutex);
+    return st;
+}
+
+struct tsm_subscribers *tsm_subscribers_new(const struct tsm_subscribers_options *opt)
 {
     struct tsm_subscribers *s = tsm_calloc(1, sizeof *s);
-    *s = (struct tsm_subscribers){.memory = memory, .log = log, .log_ctx = log_ctx};
+    s->opt = *opt;
+    s->opt.timeout = opt->timeout ? opt->timeout : TIMEOUT;
     pthread_mutex_init(&s->mutex, NULL);
+    pthread_cond_init(&s->changed, NULL);
     return s;
+}
+
+void tsm_subscribers_detach(struct tsm_subscribers *s)
+{
+    if (!s)
+        return;
+    pthread_mutex_lock(&s->mutex);
+    s->opt.catch_up = NULL;
+    while (s->catching_up)
+        pthread_cond_wait(&s->changed, &s->mutex);
+    pthread_mutex_unlock(&s->mutex);
+}
+
+static bool has_writes(const struct tsm_subscribers *s)
+{
+    for (const struct feed *f = s->feeds; f; f = f->next)
+        for (size_t i = 0; i < f->nqueues; i++)
+            if (f->queues[i].bytes)
+                return true;
+    return false;
 }
 
 void tsm_subscribers_free(struct tsm_subscribers *s)
 {
     if (!s)
         return;
-    int64_t end = tsm_monotonic() + LAST_SECONDS * TSM_SEC;
+    int64_t end = tsm_monotonic() + LAST;
     pthread_mutex_lock(&s->mutex);
-    s->closing = true;
-    for (struct destination *d = s->destinations; d; d = d->next) {
-        while (d->first && tsm_monotonic() < end)
-            tsm_cond_wait_for(&d->changed, &s->mutex, TSM_SEC / 20);
-        pthread_cond_signal(&d->changed);
-    }
+    while (has_writes(s) && tsm_monotonic() < end)
+        tsm_cond_wait_for(&s->changed, &s->mutex, LOOK);
+    end_feeds(s, "shutting down");
     pthread_mutex_unlock(&s->mutex);
-    atomic_store(&s->stop, true);
-    for (struct destination *d = s->destinations, *next; d; d = next) {
-        next = d->next;
-        tsm_job_stop(&d->thread);
-        pthread_cond_destroy(&d->changed);
-        tsm_free(d->url);
-        tsm_free(d);
+    for (struct feed *f; (f = s->ended);) {
+        s->ended = f->next;
+        free_feed(f);
     }
+    pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->mutex);
     tsm_free(s);
 }

@@ -20,7 +20,6 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
 struct sent {
     const struct tsm_inlet *in;
     uint64_t points;
-    bool stored; /* by this node, which then serves the subscriptions */
     atomic_uint pending;
 };
 
@@ -31,7 +30,6 @@ static void written(void *ctx, const struct tsm_write_result *r)
         s->in->lost(s->in->ctx, s->points, r->message);
     else if (r->rejected)
         s->in->lost(s->in->ctx, r->rejected, r->first_cause);
-    s->stored = r->code == TSM_OK && !r->routed;
     atomic_store(&s->pending, 0);
 }
 
@@ -65,28 +63,11 @@ static int make_database(const struct tsm_inlet *in, const struct tsm_meta **m, 
     return rc == TSM_OK ? b->meta(b->ctx, m, err) : rc;
 }
 
-/* The points as text for the subscriptions of their policy, which is NULL when there are none. */
-static const struct tsm_rp *find_subscribed(const struct tsm_inlet *in, const struct tsm_meta *m,
-                                            struct tsm_points *points, struct tsm_buf *text)
-{
-    const struct tsm_database *db = tsm_meta_database(m, tsm_str_of(in->database));
-    const struct tsm_rp *rp = db ? tsm_meta_rp(db, db->default_rp) : NULL;
-    if (!in->service->forward || !rp || rp->nsubscriptions == 0)
-        return NULL;
-    tsm_points_settle(points, tsm_now());
-    for (size_t i = 0; i < points->n; i++) {
-        tsm_line_point(text, &points->points[i], points->fields);
-        tsm_buf_byte(text, '\n');
-    }
-    return rp;
-}
-
 void tsm_inlet_write(const struct tsm_inlet *in, struct tsm_buf *text)
 {
     struct tsm_points points = {0};
     struct tsm_line_options opt = {.unit = 1, .now = TSM_TIME_OPEN};
     const struct tsm_meta *meta = NULL;
-    struct tsm_buf copy = {0};
     struct tsm_err err;
     tsm_line_parse(tsm_buf_view(text), &opt, &points, on_reject, (void *)in);
     check_keys(in, &points);
@@ -99,14 +80,9 @@ void tsm_inlet_write(const struct tsm_inlet *in, struct tsm_buf *text)
         tsm_buf_reset(text);
         return;
     }
-    const struct tsm_rp *rp = find_subscribed(in, meta, &points, &copy);
     const struct tsm_write_to to = {.database = tsm_str_of(in->database)};
     in->service->write(in->service->ctx, &to, &points, text, written, &s);
     while (atomic_load(&s.pending))
         tsm_sleep(TSM_MSEC, NULL);
-    if (rp && s.stored)
-        in->service->forward(in->service->forward_ctx, tsm_str_of(in->database), rp,
-                             tsm_buf_view(&copy));
-    tsm_buf_release(&copy);
     tsm_meta_unref(meta);
 }

@@ -150,6 +150,7 @@ static int change_subscription(struct ddl *run, struct tsm_meta *m, struct tsm_e
         .mode = c->any ? TSM_STR("ANY") : TSM_STR("ALL"),
         .destinations = c->destinations,
         .ndestinations = c->ndestinations,
+        .created = m->map.version && !run->change->old_rules ? (uint64_t)run->change->now : 0,
     };
     return tsm_meta_create_subscription(m, c->database, c->rp, &s, err);
 }

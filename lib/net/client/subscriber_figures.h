@@ -1,0 +1,16 @@
+/* net/client/subscriber_figures.h: the figures of subscriptions, as struct tsm_service wants
+ * them. */
+#ifndef TSM_NET_SUBSCRIBER_FIGURES_H
+#define TSM_NET_SUBSCRIBER_FIGURES_H
+
+#include "net/client/subscribers.h"
+#include "query/context/sink.h"
+
+/* tsmkit_subscriber_*, for Prometheus. */
+void tsm_subscribers_metrics(struct tsm_subscribers *s, struct tsm_buf *out);
+/* influxd's series "subscriber": one with the totals, and one for each destination. For SHOW STATS,
+ * and as members of /debug/vars, separated by commas. */
+int tsm_subscribers_stats(struct tsm_subscribers *s, struct tsm_sink *sink, struct tsm_err *err);
+void tsm_subscribers_vars(struct tsm_subscribers *s, struct tsm_buf *out);
+
+#endif
