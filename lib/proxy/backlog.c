@@ -225,7 +225,7 @@ void tsm_backlog_state(struct tsm_backlog *b, struct tsm_backlog_state *s)
 
 /* ---- appending ------------------------------------------------------------------------------- */
 
-static void add_record(struct tsm_backlog *b, const struct tsm_parcel *p, uint64_t sequence)
+static void add_record(struct tsm_buf *out, const struct tsm_parcel *p, uint64_t sequence)
 {
     struct tsm_buf payload = {0};
     uint8_t head[PARCEL_HEAD] = {(uint8_t)p->kind};
@@ -236,7 +236,7 @@ static void add_record(struct tsm_backlog *b, const struct tsm_parcel *p, uint64
     tsm_buf_str(&payload, p->database);
     tsm_buf_str(&payload, p->rp);
     tsm_buf_str(&payload, tsm_buf_view(&p->content));
-    tsm_wal_encode(&b->records, TSM_WAL_POINTS, sequence, tsm_buf_view(&payload));
+    tsm_wal_encode(out, TSM_WAL_POINTS, sequence, tsm_buf_view(&payload));
     tsm_buf_release(&payload);
 }
 
@@ -302,7 +302,7 @@ int tsm_backlog_append(struct tsm_backlog *b, struct tsm_parcel *const *parcels,
     b->used += n;
     tsm_buf_reset(&b->records);
     for (size_t i = 0; i < n; i++)
-        add_record(b, parcels[i], last + i + 1);
+        add_record(&b->records, parcels[i], last + i + 1);
     int rc = b->fd < 0 ? begin_segment(b, err) : TSM_OK;
     if (rc == TSM_OK)
         rc = write_records(b, err);
@@ -331,6 +331,17 @@ void tsm_backlog_batch_release(struct tsm_backlog_batch *b)
     tsm_buf_release(&b->names);
     tsm_buf_release(&b->content);
     *b = (struct tsm_backlog_batch){0};
+}
+
+void tsm_backlog_batch_rename(struct tsm_backlog_batch *b, struct tsm_str database)
+{
+    struct tsm_buf names = {0};
+    tsm_buf_str(&names, database);
+    tsm_buf_str(&names, b->rp);
+    tsm_buf_release(&b->names);
+    b->names = names;
+    b->database = tsm_str((const char *)names.data, database.n);
+    b->rp = tsm_str((const char *)names.data + database.n, b->rp.n);
 }
 
 /* All of the first segment has left. */
@@ -520,6 +531,8 @@ static int write_done(const struct tsm_backlog *b, uint64_t done, uint64_t sent,
 int tsm_backlog_send(struct tsm_backlog *b, const struct tsm_backlog_batch *batch,
                      struct tsm_err *err)
 {
+    b->sent = batch->last;
+    b->id = batch->id;
     return write_done(b, b->state.done, batch->last, &batch->id, err);
 }
 
@@ -535,4 +548,95 @@ int tsm_backlog_leave(struct tsm_backlog *b, const struct tsm_backlog_batch *bat
     b->state.taken = 0;
     pthread_mutex_unlock(&b->mutex);
     return TSM_OK;
+}
+
+/* ---- sifting --------------------------------------------------------------------------------- */
+
+/* Appends what is left of a record. */
+static int sift_record(const struct tsm_wal_record *record, struct tsm_str bytes,
+                       const struct tsm_sieve *sieve, struct tsm_buf *out, bool *changed,
+                       struct tsm_err *err)
+{
+    const uint8_t *head = (const uint8_t *)record->payload.p;
+    struct tsm_str database = tsm_str(record->payload.p + PARCEL_HEAD, tsm_get_be32(head + 1));
+    struct tsm_str rp = tsm_str(database.p + database.n, tsm_get_be32(head + 5));
+    struct tsm_parcel *p = tsm_parcel_new((enum tsm_parcel_kind)head[0], database, rp);
+    bool other = false;
+    tsm_buf_add(&p->content, rp.p + rp.n, record->payload.n - PARCEL_HEAD - database.n - rp.n);
+    int rc = p->kind == TSM_PARCEL_POINTS ? sieve->sift(sieve->ctx, p, &other, err) : TSM_OK;
+    if (!other)
+        tsm_buf_str(out, bytes);
+    else if (p->content.len)
+        add_record(out, p, record->sequence);
+    *changed |= other;
+    tsm_parcel_unref(p);
+    return rc;
+}
+
+/* Damage is copied: it is reported when its turn comes. */
+static int sift_records(const struct tsm_backlog *b, struct tsm_str old,
+                        const struct tsm_sieve *sieve, struct tsm_buf *out, bool *changed,
+                        struct tsm_err *err)
+{
+    struct tsm_wal_reader r = {.p = (const uint8_t *)old.p, .len = old.n};
+    struct tsm_wal_record record;
+    int rc = TSM_OK;
+    for (size_t from = 0; rc == TSM_OK; from = r.at) {
+        int found = tsm_wal_next(&r, &record, NULL);
+        struct tsm_str bytes = tsm_str(old.p + from, r.at - from);
+        if (found == TSM_ENOTFOUND)
+            break;
+        if (found != TSM_OK || !is_parcel(&record))
+            tsm_buf_str(out, bytes);
+        else if (record.sequence > b->state.done && record.sequence <= b->state.last)
+            rc = sift_record(&record, bytes, sieve, out, changed, err);
+    }
+    tsm_wal_reader_release(&r);
+    return rc;
+}
+
+static void set_size(struct tsm_backlog *b, struct segment *s, uint64_t size)
+{
+    pthread_mutex_lock(&b->mutex);
+    b->state.bytes += size - s->size;
+    s->size = size;
+    pthread_mutex_unlock(&b->mutex);
+}
+
+static int sift_segment(struct tsm_backlog *b, struct segment *s, const struct tsm_sieve *sieve,
+                        struct tsm_err *err)
+{
+    struct tsm_buf old = {0}, new = {0};
+    char *path = path_of(b, s->number, "");
+    bool changed = false;
+    int rc = tsm_fs_read_file(b->opt.fs, path, SIZE_MAX, &old, err);
+    if (rc == TSM_OK && old.len < s->size) /* it was replaced, although that seemed to fail */
+        set_size(b, s, old.len);
+    if (rc == TSM_OK)
+        rc = sift_records(b, tsm_str((const char *)old.data, s->size), sieve, &new, &changed, err);
+    if (rc == TSM_OK && changed)
+        rc = sieve->secure(sieve->ctx, err);
+    if (rc == TSM_OK && changed) {
+        set_size(b, s, new.len > s->size ? new.len : s->size); /* either file is read whole */
+        rc = tsm_fs_write_secret(b->opt.fs, path, tsm_buf_view(&new), err);
+    }
+    if (rc == TSM_OK && changed)
+        set_size(b, s, new.len);
+    tsm_buf_release(&old);
+    tsm_buf_release(&new);
+    tsm_free(path);
+    return rc;
+}
+
+int tsm_backlog_sift(struct tsm_backlog *b, const struct tsm_sieve *sieve, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    end_segment(b);
+    pthread_mutex_lock(&b->mutex);
+    b->state.bytes += b->at;
+    b->state.taken = b->at = 0;
+    pthread_mutex_unlock(&b->mutex);
+    for (size_t i = 0; i < b->n && rc == TSM_OK; i++)
+        rc = sift_segment(b, &b->segments[i], sieve, err);
+    return rc == TSM_OK ? tsm_fs_sync_dir(b->opt.fs, b->dir, err) : rc;
 }

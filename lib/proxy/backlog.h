@@ -58,6 +58,8 @@ struct tsm_backlog_batch {
     struct tsm_write_id id; /* sender 0: it was not sent before, and has none yet */
 };
 void tsm_backlog_batch_release(struct tsm_backlog_batch *b);
+/* Only in memory. */
+void tsm_backlog_batch_rename(struct tsm_backlog_batch *b, struct tsm_str database);
 
 /* One parcel, and more as long as the points take at most so many bytes. TSM_ENOTFOUND: nothing
  * waits. The batch before must have left. */
@@ -70,5 +72,16 @@ int tsm_backlog_send(struct tsm_backlog *b, const struct tsm_backlog_batch *batc
 /* The batch has left. Durable when this returns TSM_OK. */
 int tsm_backlog_leave(struct tsm_backlog *b, const struct tsm_backlog_batch *batch,
                       struct tsm_err *err);
+
+struct tsm_sieve {
+    /* May take points out of a parcel that waits, and sets *changed then. */
+    int (*sift)(void *ctx, struct tsm_parcel *p, bool *changed, struct tsm_err *err);
+    /* Makes what was taken out durable elsewhere. Then its segment is replaced. */
+    int (*secure)(void *ctx, struct tsm_err *err);
+    void *ctx;
+};
+/* For who takes out; nobody appends meanwhile. What is left of a batch that was taken comes out
+ * again, with its id. After an error some segments may be replaced. */
+int tsm_backlog_sift(struct tsm_backlog *b, const struct tsm_sieve *sieve, struct tsm_err *err);
 
 #endif

@@ -99,17 +99,17 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
     static const char *const limits[] = {
         [TSM_IGNORE_NONE] = "", [TSM_IGNORE_ALL] = "ignore", [TSM_IGNORE_SPOOLED] = "spooled"};
     bool points = kind == TSM_PARCEL_POINTS;
-    struct tsm_str name, created, map;
+    const struct tsm_parcel_address to = tsm_parcel_split(database);
     struct tsm_buf refusal = {0};
     char number[TSM_WRITE_ID_SIZE] = "";
-    tsm_parcel_split(database, &name, &created, &map);
     if (id->sender)
         tsm_write_id_print(id, number);
     struct tsm_client_parameter parameters[] = {
         {"id", tsm_str_of(number)},
-        {"db", name},
-        {"created", created},
-        {"map", map},
+        {"db", to.name},
+        {"created", to.created},
+        {"rp_created", to.rp_created},
+        {"map", to.map},
         {"rp", rp},
         {"limits", tsm_str_of(points ? limits[d->accepted] : "")},
         {"consistency", d->all ? TSM_STR("all") : TSM_STR("")},

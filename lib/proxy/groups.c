@@ -1,4 +1,4 @@
-/* proxy/groups.c: lanes by the map. */
+/* proxy/groups.c: writes, queries and changes by the map. */
 #include "proxy/groups.h"
 
 #include <inttypes.h>
@@ -12,28 +12,19 @@
 #include "proxy/placer.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"
+#include "proxy/shards.h"
+#include "proxy/sorter.h"
 #include "proxy/writing.h"
 #include "query/change/change.h"
 #include "base/banned.h"
 
 enum { MOMENT_MS = 50 };
-#define PATIENCE (30 * TSM_SEC) /* of a delete, while something moves */
-
-struct group {
-    uint64_t number;
-    atomic_ullong epoch, version; /* of the map by which the lane knows its members */
-    struct tsm_lane lane;
-};
+#define PATIENCE (30 * TSM_SEC) /* of a delete, while something moves or is spooled */
 
 struct tsm_proxy_groups {
-    const struct tsm_proxy_options *opt;
-    const atomic_bool *stop;
-    const struct tsm_lane *first;
-    struct tsm_catalog *catalog;
+    struct tsm_group_lanes lanes;
     struct tsm_placer *placer;
-    pthread_mutex_t mutex; /* for opening lanes */
-    struct group *all[TSM_PROXY_GROUPS_MOST];
-    atomic_size_t n; /* those below stay in place */
+    struct tsm_sorter *sorter; /* NULL: there is no spool */
 };
 
 /* ---- lanes ----------------------------------------------------------------------------------- */
@@ -51,128 +42,45 @@ static void ignore(void *ctx)
     (void)ctx;
 }
 
-static struct group *find_lane(struct tsm_proxy_groups *g, uint64_t number)
-{
-    size_t n = atomic_load(&g->n);
-    for (size_t i = 0; i < n; i++)
-        if (g->all[i]->number == number)
-            return g->all[i];
-    return NULL;
-}
-
-static int open_lane(struct tsm_proxy_groups *g, const struct tsm_group_map *map,
-                     const struct tsm_group_entry *entry, struct tsm_str urls, struct tsm_err *err)
-{
-    size_t n = atomic_load(&g->n);
-    if (n == TSM_PROXY_GROUPS_MOST)
-        return tsm_err_set(err, TSM_ELIMIT, "there are more than %zu groups", n);
-    struct group *new = tsm_calloc(1, sizeof *new);
-    struct tsm_buf dir = {0};
-    if (g->opt->dir)
-        tsm_buf_printf(&dir, "%s/group-%" PRIu64, g->opt->dir, entry->number);
-    struct tsm_queue_options o = {.dir = dir.len ? tsm_buf_cstr(&dir) : NULL,
-                                  .group = entry->number,
-                                  .missing = missing,
-                                  .moved = tsm_proxy_groups_moved,
-                                  .falls_behind = ignore,
-                                  .ctx = g};
-    new->number = entry->number;
-    int rc = tsm_lane_aim(&new->lane, g->opt, g->stop, urls, err);
-    if (rc == TSM_OK) {
-        tsm_target_expect(new->lane.target, map, entry);
-        rc = tsm_lane_open(&new->lane, g->opt, &o, err);
-    }
-    tsm_buf_release(&dir);
-    if (rc != TSM_OK) {
-        tsm_lane_close(&new->lane);
-        tsm_free(new);
-        return rc;
-    }
-    g->all[n] = new;
-    atomic_store(&g->n, n + 1);
-    return TSM_OK;
-}
-
-/* Opens the lane to a group, or tells it the members that the group has now. */
-static int follow_group(struct tsm_proxy_groups *g, const struct tsm_group_entry *entry,
-                        const struct tsm_group_map *map, struct tsm_err *err)
-{
-    struct tsm_buf urls = {0};
-    if (g->opt->node_url && tsm_group_has_url(entry, tsm_str_of(g->opt->node_url)))
-        tsm_buf_printf(&urls, "%s,", g->opt->node_url);
-    for (size_t i = 0; i < entry->nmembers; i++) {
-        tsm_buf_str(&urls, entry->members[i].url);
-        tsm_buf_byte(&urls, ',');
-    }
-    pthread_mutex_lock(&g->mutex);
-    struct group *known = find_lane(g, entry->number);
-    int rc = known ? tsm_target_aim(known->lane.target, tsm_buf_view(&urls), err)
-                   : open_lane(g, map, entry, tsm_buf_view(&urls), err);
-    if (rc == TSM_OK) {
-        known = find_lane(g, entry->number);
-        tsm_target_expect(known->lane.target, map, entry);
-        atomic_store(&known->epoch, map->epoch);
-        atomic_store(&known->version, map->version);
-    }
-    if (map->cluster)
-        tsm_target_expect(g->first->target, map, NULL);
-    pthread_mutex_unlock(&g->mutex);
-    tsm_buf_release(&urls);
-    return rc;
-}
-
-/* Sees to it that there is a lane to each group of the map. */
-static int follow_map(struct tsm_proxy_groups *g, const struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_account *account = tsm_account_enter(NULL);
-    int rc = TSM_OK;
-    for (size_t i = 0; i < m->map.ngroups && rc == TSM_OK; i++) {
-        const struct tsm_group_entry *entry = &m->map.groups[i];
-        struct group *known = find_lane(g, entry->number);
-        if (entry->nmembers && !(known && atomic_load(&known->version) == m->map.version &&
-                                 atomic_load(&known->epoch) == m->map.epoch))
-            rc = follow_group(g, entry, &m->map, err);
-    }
-    tsm_account_enter(account);
-    return rc;
-}
-
 static int get_map(struct tsm_proxy_groups *g, const struct tsm_meta **m, struct tsm_err *err)
 {
-    int rc = tsm_catalog_get(g->catalog, m, err);
-    if (rc == TSM_OK)
-        rc = follow_map(g, *m, err);
-    if (rc != TSM_OK)
-        tsm_meta_unref(*m);
-    return rc;
+    return tsm_group_lanes_map(&g->lanes, m, err);
 }
 
-bool tsm_proxy_groups_exist(struct tsm_proxy_groups *g)
+static bool groups_exist(struct tsm_proxy_groups *g)
 {
     const struct tsm_meta *m;
-    if (!g || tsm_catalog_get(g->catalog, &m, NULL) != TSM_OK)
+    if (tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
         return false;
     bool exist = m->map.ngroups > 0;
     tsm_meta_unref(m);
     return exist;
 }
 
-/* Health and the spools must not wait for a client. A failure shows with the next request. */
-static void open_lanes(struct tsm_proxy_groups *g)
-{
-    const struct tsm_meta *m;
-    struct tsm_err err;
-    if (g && !g->opt->node && get_map(g, &m, &err) == TSM_OK)
-        tsm_meta_unref(m);
-}
-
 size_t tsm_proxy_groups_lanes(struct tsm_proxy_groups *g, const struct tsm_lane **lanes)
 {
-    open_lanes(g);
-    size_t n = g ? atomic_load(&g->n) : 0;
-    for (size_t i = 0; i < n; i++)
-        lanes[i] = &g->all[i]->lane;
+    const struct tsm_meta *m;
+    size_t n = 0;
+    if (!g || tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
+        return 0;
+    if (g->sorter) /* a failure shows with the next request */
+        (void)tsm_group_lanes_follow(&g->lanes, m, NULL);
+    for (size_t i = 0; i < atomic_load(&g->lanes.n); i++)
+        if (tsm_group_find(&m->map, g->lanes.all[i]->number))
+            lanes[n++] = &g->lanes.all[i]->lane;
+    tsm_meta_unref(m);
     return n;
+}
+
+int tsm_proxy_groups_trouble(struct tsm_proxy_groups *g, struct tsm_err *err)
+{
+    return g ? tsm_sorter_trouble(g->sorter, err) : TSM_OK;
+}
+
+int tsm_proxy_groups_steer(void *ctx, uint64_t group, struct tsm_backlog_batch *b, bool refused,
+                           struct tsm_err *err)
+{
+    return tsm_sorter_steer(((struct tsm_proxy_groups *)ctx)->sorter, group, b, refused, err);
 }
 
 /* ---- writes ---------------------------------------------------------------------------------- */
@@ -215,16 +123,16 @@ static int admit(struct waiting *w, enum tsm_queue_way way, struct tsm_err *err)
     struct tsm_proxy_groups *g = w->g;
     int rc = TSM_OK;
     size_t known = 0; /* points whose group has a lane */
-    for (size_t i = 0; i < atomic_load(&g->n) && rc == TSM_OK; i++) {
+    for (size_t i = 0; i < atomic_load(&g->lanes.n) && rc == TSM_OK; i++) {
         size_t before = known;
         for (size_t k = 0; k < w->points.n; k++)
-            known += w->routing.groups[k] == g->all[i]->number;
+            known += w->routing.groups[k] == g->lanes.all[i]->number;
         if (known == before)
             continue;
-        rc = tsm_queue_admit(g->all[i]->lane.queue, way, w->text.len, err);
+        rc = tsm_queue_admit(g->lanes.all[i]->lane.queue, way, w->text.len, err);
         if (rc != TSM_OK) {
             struct tsm_err cause = *err;
-            tsm_err_set(err, rc, "group %" PRIu64 ": %.900s", g->all[i]->number, cause.msg);
+            tsm_err_set(err, rc, "group %" PRIu64 ": %.900s", g->lanes.all[i]->number, cause.msg);
         }
     }
     if (rc == TSM_OK && (!known || known < w->points.n))
@@ -232,24 +140,62 @@ static int admit(struct waiting *w, enum tsm_queue_way way, struct tsm_err *err)
     return rc;
 }
 
+/* A write that has entered the sorter's gate, to be spooled. */
+struct spooling {
+    struct tsm_sorter *sorter;
+    tsm_written_fn *done;
+    void *ctx;
+};
+
+static void end_spooling(void *spooling, const struct tsm_write_result *r)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    const struct spooling s = *(struct spooling *)spooling;
+    tsm_free(spooling);
+    tsm_account_enter(account);
+    tsm_sorter_leave(s.sorter);
+    s.done(s.ctx, r);
+}
+
+/* Before there is a map, all goes to the first group. */
+static bool is_undivided(const struct waiting *w, const struct tsm_meta *m)
+{
+    return !m->map.ngroups && !w->g->lanes.opt->node;
+}
+
 static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct tsm_database *db)
 {
     struct tsm_proxy_groups *g = w->g;
     struct tsm_err err = {0};
     enum tsm_queue_way way = w->any ? TSM_WAY_SPOOL : TSM_WAY_DIRECT;
-    int rc = admit(w, way, &err);
+    bool undivided = is_undivided(w, m);
+    if (w->any) {
+        struct spooling *s = tsm_alloc(sizeof *s);
+        *s = (struct spooling){g->sorter, w->done, w->ctx};
+        w->done = end_spooling;
+        w->ctx = s;
+    }
+    /* What waits in a spool is for the policy that this name means now. */
+    const struct tsm_rp *rp = w->any ? tsm_meta_rp(db, w->rp) : NULL;
+    int rc = w->any && !rp ? tsm_err_set(&err, TSM_EBUSY, "the retention policy was dropped")
+             : undivided   ? tsm_queue_admit(g->lanes.first->queue, way, w->text.len, &err)
+                           : admit(w, way, &err);
     if (rc != TSM_OK) {
         finish(w, rc, err.msg);
         return;
     }
     struct tsm_writing *writing = tsm_writing_new(true, w->any, w->done, w->ctx);
+    struct tsm_str policy = rp ? rp->name : w->rp;
     struct tsm_buf name = {0};
     tsm_writing_set_terms(writing, &w->terms, &m->map);
-    tsm_writing_find_rounds(writing, db, w->rp, &w->points);
-    tsm_parcel_database(&name, &m->map, db->name, db->created);
-    for (size_t i = 0; i < atomic_load(&g->n); i++)
-        tsm_writing_cut(writing, g->all[i]->lane.queue, tsm_buf_view(&name), w->rp, &w->points,
-                        w->routing.groups, g->all[i]->number);
+    tsm_writing_find_rounds(writing, db, policy, &w->points);
+    tsm_parcel_database(&name, &m->map, db->name, db->created, rp ? rp->created : 0);
+    if (undivided)
+        tsm_writing_cut(writing, g->lanes.first->queue, tsm_buf_view(&name), policy, &w->points,
+                        NULL, 0);
+    for (size_t i = 0; i < atomic_load(&g->lanes.n) && !undivided; i++)
+        tsm_writing_cut(writing, g->lanes.all[i]->lane.queue, tsm_buf_view(&name), policy,
+                        &w->points, w->routing.groups, g->lanes.all[i]->number);
     tsm_buf_release(&name);
     free_waiting(w);
     tsm_writing_send(writing, way);
@@ -264,13 +210,14 @@ static void try(struct tsm_placing *placing, int code, const char *message)
         finish(w, code, message);
         return;
     }
-    code = get_map(w->g, &m, &err);
+    code = atomic_load(w->g->lanes.stop) ? tsm_err_set(&err, TSM_ECLOSING, "shutting down")
+                                         : get_map(w->g, &m, &err);
     if (code != TSM_OK) {
         finish(w, code, err.msg);
         return;
     }
     const struct tsm_database *db = tsm_meta_database(m, w->db);
-    if (db)
+    if (db && !is_undivided(w, m))
         tsm_route(db, &w->points, &w->routing);
     if (!db) {
         finish(w, TSM_EBUSY, "the database was dropped");
@@ -278,8 +225,10 @@ static void try(struct tsm_placing *placing, int code, const char *message)
         w->placing.missing = w->routing.missing;
         w->placing.database = w->db;
         tsm_placer_add(w->g->placer, &w->placing);
-    } else {
+    } else if (tsm_sorter_enter(w->g->sorter, m, w->any)) {
         send_parts(w, m, db);
+    } else {
+        tsm_sorter_add(w->g->sorter, &w->placing);
     }
     tsm_meta_unref(m);
 }
@@ -289,7 +238,7 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_
 {
     struct waiting *w = tsm_calloc(1, sizeof *w);
     struct tsm_str db = to->database, rp = to->rp;
-    if (g->opt->node)
+    if (g->lanes.opt->node)
         w->terms = (struct tsm_parcel_terms){to->id, to->ignore_limits, to->all};
     w->placing.again = try;
     w->g = g;
@@ -297,7 +246,7 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_
     tsm_buf_str(&w->names, rp);
     w->db = tsm_str((char *)w->names.data, db.n);
     w->rp = tsm_str((char *)w->names.data + db.n, rp.n);
-    w->any = any;
+    w->any = any && g->sorter;
     w->done = done;
     w->ctx = ctx;
     return w;
@@ -346,11 +295,11 @@ static void stored(void *ctx, const struct tsm_write_result *r)
 
 /* Writes lines, which it takes over. *rejected, and the cause: of the first one. */
 static int store_lines(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
-                       struct tsm_buf *lines, bool any, uint64_t *rejected, struct tsm_buf *cause,
+                       struct tsm_buf *lines, uint64_t *rejected, struct tsm_buf *cause,
                        struct tsm_err *err)
 {
     struct storing s = {0};
-    struct waiting *w = new_waiting(g, to, any, stored, &s);
+    struct waiting *w = new_waiting(g, to, false, stored, &s);
     pthread_mutex_init(&s.mutex, NULL);
     pthread_cond_init(&s.changed, NULL);
     w->text = *lines;
@@ -383,7 +332,7 @@ int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to
         tsm_line_point(&lines, &points->points[i], points->fields);
         tsm_buf_byte(&lines, '\n');
     }
-    int rc = store_lines(g, to, &lines, false, &rejected, &cause, err);
+    int rc = store_lines(g, to, &lines, &rejected, &cause, err);
     for (uint64_t i = 0; i < rejected && reject; i++)
         reject(reject_ctx, 0, TSM_STR(""), tsm_buf_cstr(&cause));
     tsm_buf_release(&cause);
@@ -395,9 +344,9 @@ int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to
 
 static uint64_t number_of(struct tsm_proxy_groups *g, const struct tsm_target *t)
 {
-    for (size_t i = 0; i < atomic_load(&g->n); i++)
-        if (g->all[i]->lane.target == t)
-            return g->all[i]->number;
+    for (size_t i = 0; i < atomic_load(&g->lanes.n); i++)
+        if (g->lanes.all[i]->lane.target == t)
+            return g->lanes.all[i]->number;
     return 0; /* the first group, from before there was a map */
 }
 
@@ -405,7 +354,7 @@ static bool knows_other_map(struct tsm_proxy_groups *g, struct tsm_str than)
 {
     const struct tsm_meta *m;
     char version[TSM_MAP_VERSION_SIZE];
-    if (tsm_catalog_get(g->catalog, &m, NULL) != TSM_OK)
+    if (tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
         return false;
     tsm_map_version_print(&m->map, version);
     tsm_meta_unref(m);
@@ -418,17 +367,16 @@ static int route_anew(struct tsm_proxy_groups *g, struct tsm_str database,
                       const struct tsm_meta **m, struct tsm_err *err)
 {
     int64_t until = tsm_monotonic() + PATIENCE;
-    struct tsm_str name, created, map;
+    const struct tsm_parcel_address to = tsm_parcel_split(database);
     uint64_t known;
-    tsm_parcel_split(database, &name, &created, &map);
     for (;; tsm_sleep(MOMENT_MS * TSM_MSEC, NULL)) {
-        int rc = tsm_catalog_refresh(g->catalog, err);
-        if (rc == TSM_OK || knows_other_map(g, map))
+        int rc = tsm_catalog_refresh(g->lanes.catalog, err);
+        if (rc == TSM_OK || knows_other_map(g, to.map))
             rc = get_map(g, m, err);
         if (rc != TSM_OK)
             return rc;
-        const struct tsm_database *db = tsm_meta_database(*m, name);
-        if (!db || (tsm_parse_uint(created, &known) && known != db->created))
+        const struct tsm_database *db = tsm_meta_database(*m, to.name);
+        if (!db || (tsm_parse_uint(to.created, &known) && known != db->created))
             rc = tsm_err_set(err, TSM_ENOTFOUND, "the database was dropped");
         else
             tsm_route(db, points, routing);
@@ -437,23 +385,22 @@ static int route_anew(struct tsm_proxy_groups *g, struct tsm_str database,
         tsm_meta_unref(*m);
         if (rc != TSM_OK)
             return rc;
-        if (atomic_load(g->stop) || tsm_monotonic() > until)
+        if (atomic_load(g->lanes.stop) || tsm_monotonic() > until)
             return tsm_err_set(err, TSM_EBUSY, "a measurement is moving to another group");
     }
 }
 
 int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_parcel *p,
-                           struct tsm_str content, bool any, struct tsm_parcel **stay,
-                           uint64_t *rejected, struct tsm_buf *cause, struct tsm_err *err)
+                           struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
+                           struct tsm_buf *cause, struct tsm_err *err)
 {
     struct tsm_proxy_groups *g = ctx;
     const struct tsm_meta *m;
     struct tsm_points points = {0};
     struct tsm_routing routing = {0};
-    struct tsm_str name, created, map;
+    struct tsm_str name = tsm_parcel_split(p->database).name;
     struct tsm_buf others = {0}, database = {0};
     uint64_t own = number_of(g, t);
-    tsm_parcel_split(p->database, &name, &created, &map);
     tsm_parcel_parse(content, &points);
     int rc = route_anew(g, p->database, &points, &routing, &m, err);
     if (rc == TSM_OK) {
@@ -462,7 +409,7 @@ int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_par
                 tsm_buf_str(&others, points.points[i].text);
                 tsm_buf_byte(&others, '\n');
             }
-        tsm_parcel_database(&database, &m->map, name, tsm_meta_database(m, name)->created);
+        tsm_parcel_database(&database, &m->map, name, tsm_meta_database(m, name)->created, 0);
         *stay = tsm_writing_pack(tsm_buf_view(&database), p->rp, &points, routing.groups, own);
         (*stay)->terms = p->terms;
         const struct tsm_write_to to = {.database = name,
@@ -470,7 +417,7 @@ int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_par
                                         .ignore_limits = p->terms.ignore_limits,
                                         .all = p->terms.all};
         if (others.len)
-            rc = store_lines(g, &to, &others, any, rejected, cause, err);
+            rc = store_lines(g, &to, &others, rejected, cause, err);
         if (rc != TSM_OK || !own || !(*stay)->points) {
             tsm_parcel_unref(*stay);
             *stay = NULL;
@@ -490,9 +437,10 @@ static size_t list_groups(struct tsm_proxy_groups *g, const struct tsm_meta *m,
 {
     size_t n = 0;
     for (size_t i = 0; i < m->map.ngroups; i++) {
-        const struct group *known = find_lane(g, m->map.groups[i].number);
-        if (known)
-            out[n++] = (struct tsm_scope_group){known->number, known->lane.target};
+        uint64_t number = m->map.groups[i].number;
+        const struct tsm_lane *lane = tsm_group_lane(&g->lanes, number);
+        if (lane)
+            out[n++] = (struct tsm_scope_group){number, lane->target};
     }
     return n;
 }
@@ -500,16 +448,17 @@ static size_t list_groups(struct tsm_proxy_groups *g, const struct tsm_meta *m,
 /* A node names the first group itself. */
 static int refresh(struct tsm_proxy_groups *g, struct tsm_err *err)
 {
-    int rc = tsm_catalog_refresh(g->catalog, err);
-    return rc == TSM_OK || g->opt->node ? rc
-                                        : tsm_err_wrap(err, rc, "the first group does not answer");
+    int rc = tsm_catalog_refresh(g->lanes.catalog, err);
+    return rc == TSM_OK || g->lanes.opt->node
+               ? rc
+               : tsm_err_wrap(err, rc, "the first group does not answer");
 }
 
 static int renew(void *ctx, bool strong, const struct tsm_meta **m, struct tsm_err *err)
 {
     struct tsm_proxy_groups *g = ctx;
     int rc = strong ? refresh(g, err) : TSM_OK;
-    return rc == TSM_OK ? tsm_catalog_get(g->catalog, m, err) : rc;
+    return rc == TSM_OK ? tsm_catalog_get(g->lanes.catalog, m, err) : rc;
 }
 
 struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struct tsm_str database,
@@ -517,20 +466,69 @@ struct tsm_query_scope *tsm_proxy_groups_query(struct tsm_proxy_groups *g, struc
 {
     const struct tsm_meta *m;
     struct tsm_scope_group groups[TSM_PROXY_GROUPS_MOST];
-    if (!tsm_proxy_groups_exist(g) || tsm_catalog_get(g->catalog, &m, NULL) != TSM_OK)
+    if (!groups_exist(g) || tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
         return NULL;
     /* Another proxy may have made the database a moment ago. */
     if (database.n && !tsm_meta_database(m, database) &&
-        tsm_catalog_refresh(g->catalog, NULL) == TSM_OK) {
+        tsm_catalog_refresh(g->lanes.catalog, NULL) == TSM_OK) {
         tsm_meta_unref(m);
-        if (tsm_catalog_get(g->catalog, &m, NULL) != TSM_OK)
+        if (tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
             return NULL;
     }
-    (void)follow_map(g, m, NULL); /* the scope tells which group is missing */
+    (void)tsm_group_lanes_follow(&g->lanes, m, NULL); /* the scope tells which group is missing */
     struct tsm_query_scope *s = tsm_scope_new(renew, g, groups, list_groups(g, m, groups), database,
                                               control);
     tsm_meta_unref(m);
     return s;
+}
+
+/* Whether a statement would remove points that wait in the spool of a group; 0: before the map.
+ * Points for a dropped database or policy are known by its identity, once there is a map. */
+static bool overtakes(const struct tsm_meta *m, const struct tsm_statement *st,
+                      struct tsm_str database, uint64_t group)
+{
+    const struct tsm_database *db = tsm_meta_database(m, database);
+    uint64_t owner = st->kind == TSM_STATEMENT_DROP_SHARD ? st->u.ddl.shard / TSM_SHARDS_PER_GROUP
+                                                          : 0;
+    if (!group || st->kind == TSM_STATEMENT_DROP_SHARD)
+        return !group || owner == group || m->map.ngroups == 1;
+    return tsm_statement_deletes(st) && db && tsm_scope_may_lose(db, st, group);
+}
+
+static int await_spool(struct tsm_proxy_groups *g, uint64_t group, int64_t until,
+                       struct tsm_err *err)
+{
+    const struct tsm_lane *lane = tsm_group_lane(&g->lanes, group);
+    int rc = lane ? tsm_queue_await(lane->queue, until, err) : TSM_OK;
+    return rc == TSM_OK ? rc
+                        : tsm_err_wrap(err, rc,
+                                       "nothing was removed, as earlier writes are still in the "
+                                       "spool: repeat it later, or send it to a node");
+}
+
+int tsm_proxy_groups_await_spools(struct tsm_proxy_groups *g, const struct tsm_statement *st,
+                                  struct tsm_str database, struct tsm_err *err)
+{
+    int64_t until = tsm_monotonic() + PATIENCE;
+    bool removes = tsm_statement_deletes(st) || st->kind == TSM_STATEMENT_DROP_SHARD ||
+                   st->kind == TSM_STATEMENT_DROP_DATABASE ||
+                   st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY;
+    int rc = TSM_OK;
+    for (bool again = removes && g->sorter; again;) {
+        const struct tsm_meta *m;
+        rc = tsm_sorter_await(g->sorter, until, &m, err);
+        if (rc != TSM_OK)
+            break;
+        for (size_t i = 0; i <= m->map.ngroups && rc == TSM_OK; i++) {
+            uint64_t group = i ? m->map.groups[i - 1].number : 0;
+            if (overtakes(m, st, database, group))
+                rc = await_spool(g, group, until, err);
+        }
+        /* The points may have gone to another spool instead of their group. */
+        again = rc == TSM_OK && !tsm_sorter_enter(g->sorter, m, false);
+        tsm_meta_unref(m);
+    }
+    return rc;
 }
 
 /* Another proxy may have placed a measurement a moment ago. */
@@ -558,7 +556,7 @@ static int delete_points(struct tsm_proxy_groups *g, const struct tsm_statement 
         if (rc != TSM_EMOVED || tsm_monotonic() > until)
             break;
         tsm_sleep(MOMENT_MS * TSM_MSEC, NULL);
-        rc = tsm_catalog_refresh(g->catalog, err);
+        rc = tsm_catalog_refresh(g->lanes.catalog, err);
         if (rc == TSM_OK)
             rc = get_map(g, &m, err);
     }
@@ -569,14 +567,16 @@ int tsm_proxy_groups_change(struct tsm_proxy_groups *g, const struct tsm_change 
                             struct tsm_err *err)
 {
     struct tsm_ast ast;
-    bool deletes = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
-                   tsm_statement_deletes(&ast.statements[0]);
-    int rc = deletes ? delete_points(g, &ast.statements[0], c, err) : TSM_OK;
+    bool one = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1;
+    bool deletes = one && tsm_statement_deletes(ast.statements);
+    int rc = one ? tsm_proxy_groups_await_spools(g, ast.statements, c->database, err) : TSM_OK;
+    if (rc == TSM_OK && deletes)
+        rc = delete_points(g, ast.statements, c, err);
     tsm_ast_release(&ast);
-    if (deletes)
+    if (deletes || rc != TSM_OK)
         return rc;
-    int changed = tsm_scope_change(g->first->target, NULL, c, err);
-    int known = tsm_catalog_refresh(g->catalog, changed == TSM_OK ? err : NULL);
+    int changed = tsm_scope_change(g->lanes.first->target, NULL, c, err);
+    int known = tsm_catalog_refresh(g->lanes.catalog, changed == TSM_OK ? err : NULL);
     return changed == TSM_OK ? known : changed;
 }
 
@@ -587,26 +587,33 @@ int tsm_proxy_groups_open(const struct tsm_proxy_options *opt, const atomic_bool
                           struct tsm_proxy_groups **out, struct tsm_err *err)
 {
     struct tsm_proxy_groups *g = *out = tsm_calloc(1, sizeof *g);
-    g->opt = opt;
-    g->stop = stop;
-    g->first = first;
-    g->catalog = catalog;
-    pthread_mutex_init(&g->mutex, NULL);
+    g->lanes.opt = opt;
+    g->lanes.stop = stop;
+    g->lanes.first = first;
+    g->lanes.catalog = catalog;
+    g->lanes.queue = (struct tsm_queue_options){.missing = missing,
+                                                .moved = tsm_proxy_groups_moved,
+                                                .steer = tsm_proxy_groups_steer,
+                                                .falls_behind = ignore,
+                                                .ctx = g};
+    pthread_mutex_init(&g->lanes.mutex, NULL);
     int rc = tsm_placer_open(first->target, catalog, &g->placer, err);
-    if (rc == TSM_OK)
-        open_lanes(g);
-    return rc;
+    if (rc != TSM_OK || !opt->dir)
+        return rc;
+    g->sorter = tsm_sorter_new(&g->lanes, g->placer);
+    return tsm_sorter_start(g->sorter, err);
 }
 
 void tsm_proxy_groups_close(struct tsm_proxy_groups *g)
 {
     if (!g)
         return;
+    tsm_sorter_stop(g->sorter);
+    tsm_queue_stop(g->lanes.first->queue);
+    for (size_t i = 0; i < atomic_load(&g->lanes.n); i++)
+        tsm_queue_stop(g->lanes.all[i]->lane.queue);
     tsm_placer_close(g->placer);
-    for (size_t i = 0; i < atomic_load(&g->n); i++) {
-        tsm_lane_close(&g->all[i]->lane);
-        tsm_free(g->all[i]);
-    }
-    pthread_mutex_destroy(&g->mutex);
+    tsm_sorter_free(g->sorter);
+    tsm_group_lanes_release(&g->lanes);
     tsm_free(g);
 }

@@ -6,8 +6,7 @@
 #ifndef TSM_PROXY_GROUPS_H
 #define TSM_PROXY_GROUPS_H
 
-#include "proxy/catalog.h"
-#include "proxy/lane.h"
+#include "proxy/group_lanes.h"
 
 struct tsm_proxy_groups;
 
@@ -16,9 +15,6 @@ int tsm_proxy_groups_open(const struct tsm_proxy_options *opt, const atomic_bool
                           const struct tsm_lane *first, struct tsm_catalog *catalog,
                           struct tsm_proxy_groups **g, struct tsm_err *err);
 void tsm_proxy_groups_close(struct tsm_proxy_groups *g); /* NULL is allowed */
-
-/* Whether there are several groups: whether the first group has a map. g may be NULL. */
-bool tsm_proxy_groups_exist(struct tsm_proxy_groups *g);
 
 /* As write() of struct tsm_service. any: to be in the spool is enough. */
 void tsm_proxy_groups_write(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
@@ -34,13 +30,20 @@ int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to
                            const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                            struct tsm_err *err);
 
+/* Waits until no spool has earlier writes that the statement would remove. TSM_EBUSY: one still
+ * has, and the statement must not run. */
+int tsm_proxy_groups_await_spools(struct tsm_proxy_groups *g, const struct tsm_statement *st,
+                                  struct tsm_str database, struct tsm_err *err);
+
 /* For the queue to a target (queue.h); ctx is the groups. */
 int tsm_proxy_groups_moved(void *ctx, struct tsm_target *t, const struct tsm_parcel *p,
-                           struct tsm_str content, bool any, struct tsm_parcel **stay,
-                           uint64_t *rejected, struct tsm_buf *cause, struct tsm_err *err);
+                           struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
+                           struct tsm_buf *cause, struct tsm_err *err);
+tsm_steer_fn tsm_proxy_groups_steer;
 
-/* The lanes to all groups, at most `most`. Returns how many there are. */
-enum { TSM_PROXY_GROUPS_MOST = 64 };
+/* Why no write is taken, whatever the groups do; else TSM_OK. Here and below g may be NULL. */
+int tsm_proxy_groups_trouble(struct tsm_proxy_groups *g, struct tsm_err *err);
+/* The lanes to the groups of the map, at most TSM_PROXY_GROUPS_MOST. Returns how many. */
 size_t tsm_proxy_groups_lanes(struct tsm_proxy_groups *g, const struct tsm_lane **lanes);
 
 #endif

@@ -4,10 +4,11 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "base/banned.h"
 
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
-                         uint64_t created)
+                         uint64_t created, uint64_t rp_created)
 {
     char version[TSM_MAP_VERSION_SIZE];
     tsm_buf_str(out, name);
@@ -17,6 +18,10 @@ void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, s
     tsm_buf_byte(out, 0);
     tsm_map_version_print(map, version);
     tsm_buf_puts(out, version);
+    if (rp_created) {
+        tsm_buf_byte(out, 0);
+        tsm_buf_printf(out, "%" PRIu64, rp_created);
+    }
 }
 
 /* Up to the next zero byte. */
@@ -29,12 +34,33 @@ static struct tsm_str next_part(struct tsm_str *all)
     return part;
 }
 
-void tsm_parcel_split(struct tsm_str database, struct tsm_str *name, struct tsm_str *created,
-                      struct tsm_str *map)
+struct tsm_parcel_address tsm_parcel_split(struct tsm_str database)
 {
-    *name = next_part(&database);
-    *created = next_part(&database);
-    *map = next_part(&database);
+    struct tsm_parcel_address to;
+    to.name = next_part(&database);
+    to.created = next_part(&database);
+    to.map = next_part(&database);
+    to.rp_created = next_part(&database);
+    return to;
+}
+
+static bool is_other(struct tsm_str named, uint64_t created)
+{
+    uint64_t number;
+    return tsm_parse_uint(named, &number) && number != created;
+}
+
+int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
+                    const struct tsm_database **db, struct tsm_err *err)
+{
+    const struct tsm_parcel_address to = tsm_parcel_split(database);
+    *db = tsm_meta_database(m, to.name);
+    if (!*db || is_other(to.created, (*db)->created))
+        return tsm_err_set(err, TSM_ENOTFOUND, "the database was dropped");
+    const struct tsm_rp *policy = tsm_meta_rp(*db, rp);
+    if (!policy || is_other(to.rp_created, policy->created))
+        return tsm_err_set(err, TSM_ENOTFOUND, "the retention policy was dropped");
+    return TSM_OK;
 }
 
 static void ignore(void *ctx, uint32_t line, struct tsm_str text, const char *cause)

@@ -11,7 +11,7 @@
 #include "base/buf.h"
 #include "format/line.h"
 #include "format/write_id.h"
-#include "meta/meta_map.h"
+#include "meta/meta_db.h"
 #include "net/api/rejected.h"
 
 enum tsm_parcel_kind {
@@ -43,15 +43,21 @@ struct tsm_parcel {
     uint32_t *places; /* with an id: of each point in the client's write, from 1 */
 };
 
-/* The database of a parcel for a group has three parts, with zero bytes between them:
- * - its name;
- * - its `created` (meta/meta_db.h), which a later database with the same name does not share;
- * - EPOCH.VERSION of the map by which the group was chosen. */
+/* The database of a parcel for a group has these parts, with zero bytes between them. */
+struct tsm_parcel_address {
+    struct tsm_str name;
+    struct tsm_str created;    /* meta/meta_db.h: a later database with this name has another */
+    struct tsm_str map;        /* EPOCH.VERSION of the map by which the group was chosen */
+    struct tsm_str rp_created; /* of the policy, if the parcel may wait in a spool */
+};
+/* created, rp_created 0: not known. */
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
-                         uint64_t created);
+                         uint64_t created, uint64_t rp_created);
 /* Takes that apart; what is missing is empty. */
-void tsm_parcel_split(struct tsm_str database, struct tsm_str *name, struct tsm_str *created,
-                      struct tsm_str *map);
+struct tsm_parcel_address tsm_parcel_split(struct tsm_str database);
+/* Finds the very database and policy of a parcel. TSM_ENOTFOUND: m lacks one of them. */
+int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
+                    const struct tsm_database **db, struct tsm_err *err);
 
 /* Appends the points of a content, or of a part of it. Each line has been parsed before, when it
  * came from the client: none can be wrong. */

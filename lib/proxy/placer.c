@@ -38,6 +38,13 @@ static int place(struct tsm_placer *p, const struct tsm_placing *w, struct tsm_e
     return rc;
 }
 
+int tsm_placer_place(struct tsm_placer *p, struct tsm_str database, struct tsm_texts missing,
+                     struct tsm_err *err)
+{
+    int rc = place(p, &(struct tsm_placing){.database = database, .missing = missing}, err);
+    return rc == TSM_OK ? tsm_catalog_refresh(p->catalog, err) : rc;
+}
+
 /* Whether the write can be tried again; if not, it waits on. */
 static void settle(struct tsm_placer *p, struct tsm_placing *w)
 {

@@ -26,5 +26,8 @@ int tsm_placer_open(struct tsm_target *first, struct tsm_catalog *catalog, struc
                     struct tsm_err *err);
 void tsm_placer_close(struct tsm_placer *p); /* NULL is allowed; fails what waits */
 void tsm_placer_add(struct tsm_placer *p, struct tsm_placing *w);
+/* Places measurements now, and refreshes the catalog. Any thread. */
+int tsm_placer_place(struct tsm_placer *p, struct tsm_str database, struct tsm_texts missing,
+                     struct tsm_err *err);
 
 #endif

@@ -55,47 +55,57 @@ static int make_database(void *proxy, struct tsm_target *t, struct tsm_str datab
 
 /* The first group has a map by now. */
 static int moved(void *proxy, struct tsm_target *t, const struct tsm_parcel *parcel,
-                 struct tsm_str content, bool any, struct tsm_parcel **stay, uint64_t *rejected,
+                 struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
                  struct tsm_buf *cause, struct tsm_err *err)
 {
-    return tsm_proxy_groups_moved(((struct tsm_proxy *)proxy)->groups, t, parcel, content, any,
-                                  stay, rejected, cause, err);
+    return tsm_proxy_groups_moved(((struct tsm_proxy *)proxy)->groups, t, parcel, content, stay,
+                                  rejected, cause, err);
+}
+
+static int steer(void *proxy, uint64_t group, struct tsm_backlog_batch *b, bool refused,
+                 struct tsm_err *err)
+{
+    return tsm_proxy_groups_steer(((struct tsm_proxy *)proxy)->groups, group, b, refused, err);
 }
 
 /* ---- a write --------------------------------------------------------------------------------- */
+
+/* A server that gets it later may have another default policy by then. */
+static struct tsm_parcel *pack_for_all(struct tsm_proxy *p, const struct tsm_write_to *to,
+                                       const struct tsm_points *points)
+{
+    const struct tsm_meta *m;
+    const struct tsm_database *db = NULL;
+    if (tsm_catalog_get(p->catalog, &m, NULL) == TSM_OK)
+        db = tsm_meta_database(m, to->database);
+    struct tsm_parcel *parcel = tsm_writing_pack(
+        to->database, db && !to->rp.n ? db->default_rp : to->rp, points, NULL, 0);
+    tsm_meta_unref(m);
+    return parcel;
+}
 
 static void write_points(struct tsm_proxy *p, const struct tsm_write_to *to,
                          struct tsm_points *points, struct tsm_buf *text, bool any,
                          tsm_written_fn *done, void *done_ctx)
 {
     tsm_points_settle(points, tsm_now()); /* they may be sent several times, and to several */
-    if (tsm_proxy_groups_exist(p->groups)) {
+    if (!p->plain) {
         tsm_proxy_groups_write(p->groups, to, points, text, any, done, done_ctx);
         return;
     }
     struct tsm_err err = {0};
-    enum tsm_queue_way way = p->plain ? TSM_WAY_SAFE : any ? TSM_WAY_SPOOL : TSM_WAY_DIRECT;
-    size_t bytes = text->len;
-    int rc = tsm_servers_admit(&p->servers, way, p->plain && !any, bytes, &err);
+    int rc = tsm_servers_admit(&p->servers, TSM_WAY_SAFE, !any, text->len, &err);
     if (rc == TSM_OK) {
         struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
-        struct tsm_writing *w = tsm_writing_new(!p->plain, any, done, done_ctx);
-        if (p->plain) {
-            struct tsm_parcel *parcel = tsm_writing_pack(to->database, to->rp, points, NULL, 0);
-            for (size_t i = 0; i < p->servers.n; i++)
-                tsm_writing_add(w, p->servers.lanes[i].queue, parcel);
-            tsm_parcel_unref(parcel);
-        } else {
-            struct tsm_buf name = {0}; /* there may be a map by now */
-            tsm_parcel_database(&name, &(struct tsm_group_map){0}, to->database, 0);
-            tsm_writing_cut(w, p->servers.lanes[0].queue, tsm_buf_view(&name), to->rp, points, NULL,
-                            0);
-            tsm_buf_release(&name);
-        }
+        struct tsm_writing *w = tsm_writing_new(false, any, done, done_ctx);
+        struct tsm_parcel *parcel = pack_for_all(p, to, points);
+        for (size_t i = 0; i < p->servers.n; i++)
+            tsm_writing_add(w, p->servers.lanes[i].queue, parcel);
+        tsm_parcel_unref(parcel);
         tsm_account_enter(account);
         tsm_points_release(points);
         tsm_buf_release(text);
-        tsm_writing_send(w, way);
+        tsm_writing_send(w, TSM_WAY_SAFE);
     } else {
         struct tsm_write_result r = {.code = rc, .message = err.msg};
         tsm_points_release(points);
@@ -159,7 +169,12 @@ static int service_relay(void *proxy, struct tsm_request *r, const struct tsm_re
     bool changes = changes_something(what->ast);
     if (!p->plain || !changes) {
         struct question q = {r, what, changes, out};
-        int rc = tsm_servers_ask(&p->servers, who_asks(r), ask_question, &q, err);
+        int rc = TSM_OK;
+        for (size_t i = 0; changes && i < what->ast->nstatements && rc == TSM_OK; i++)
+            rc = tsm_proxy_groups_await_spools(p->groups, &what->ast->statements[i], what->database,
+                                               err);
+        if (rc == TSM_OK)
+            rc = tsm_servers_ask(&p->servers, who_asks(r), ask_question, &q, err);
         if (changes)
             (void)tsm_catalog_refresh(p->catalog, NULL);
         return rc;
@@ -248,7 +263,8 @@ static int service_health(void *proxy, struct tsm_err *err)
                         tsm_target_name(lanes[i]->target), s.spool_bytes);
     }
     tsm_watch_trouble(((struct tsm_proxy *)proxy)->watch, err);
-    return there ? TSM_OK : TSM_EBUSY;
+    int rc = tsm_proxy_groups_trouble(((struct tsm_proxy *)proxy)->groups, err);
+    return there ? rc : TSM_EBUSY;
 }
 
 static void service_metrics(void *proxy, struct tsm_buf *out)
@@ -313,6 +329,7 @@ static int open_lane(struct tsm_proxy *p, struct tsm_str urls, struct tsm_err *e
         .single = p->plain, /* all servers get everything in the same order */
         .missing = make_database,
         .moved = moved,
+        .steer = p->plain ? NULL : steer,
         .falls_behind = tell_peers,
         .ctx = p,
     };
@@ -420,6 +437,8 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
     if (rc == TSM_OK && !p->plain)
         rc = tsm_proxy_groups_open(&p->opt, &p->stop, &p->servers.lanes[0], p->catalog, &p->groups,
                                    err);
+    for (size_t i = 0; i < p->servers.n && rc == TSM_OK; i++)
+        rc = tsm_queue_start(p->servers.lanes[i].queue, err);
     const struct tsm_watch_options watch = {&p->backend, opt->cluster, p->opt.client,
                                             p->opt.jwt_secret};
     if (rc == TSM_OK && !p->plain && !opt->node)

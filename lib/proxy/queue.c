@@ -15,9 +15,6 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
-#include "proxy/backlog.h"
-#include "proxy/delivery.h"
-#include "proxy/rejects.h"
 #include "base/banned.h"
 
 enum {
@@ -26,7 +23,7 @@ enum {
      * take two seconds, and longer on a machine that has much to do. */
     PATIENCE_MS = 10000,
     RETRY_MS = 100,
-    RETRY_MOST_MS = 2000,
+    ELECTION_MS = 3000,
     MISSING_MOST = 3, /* times that a database is made for one request */
     MOVED_MOST = 10,  /* times that a request is divided anew */
     SENDERS = 8,
@@ -55,13 +52,13 @@ struct list {
 struct tsm_queue {
     struct tsm_queue_options opt;
     struct tsm_backlog *backlog;
-    struct tsm_file rejects;
+    struct tsm_drain *drain;
     atomic_bool closing;
-    struct tsm_job threads[SENDERS + 2];
+    struct tsm_job threads[SENDERS + 1];
     unsigned nthreads;
 
     pthread_mutex_t mutex; /* for all below */
-    pthread_cond_t to_send, to_keep, to_drain;
+    pthread_cond_t to_send, to_keep;
     struct list direct, keep;
     uint32_t *flying; /* points on their way to the target, by the hash of their series */
     bool asked;       /* somebody wants to know whether the target is there */
@@ -178,11 +175,20 @@ static void fail(struct tsm_queue *q, struct list *l, int code, const char *mess
 
 /* ---- whether the target is there ------------------------------------------------------------- */
 
+/* The caller holds the mutex. */
+static void wake_drain(struct tsm_queue *q)
+{
+    if (!q->closing)
+        tsm_drain_wake(q->drain);
+}
+
 static void note_answer(struct tsm_queue *q)
 {
     pthread_mutex_lock(&q->mutex);
     bool back = q->state.away;
     q->state.away = false;
+    if (back)
+        wake_drain(q);
     pthread_mutex_unlock(&q->mutex);
     if (back)
         say(q, "%s answers again", tsm_target_name(q->opt.target));
@@ -211,7 +217,6 @@ static bool is_long_away(const struct tsm_queue *q)
 struct load {
     const struct tsm_parcel *parcel;
     struct tsm_str content; /* of several parcels */
-    bool any;               /* see struct tsm_queue_options.moved */
     struct tsm_write_id id;
     const struct list *batch; /* NULL: it is out of the backlog */
     struct tsm_parcel *stay;  /* what is left of it, when a part belongs to others; or NULL */
@@ -231,13 +236,11 @@ static bool divide(struct tsm_queue *q, struct load *l, struct tsm_delivery *d,
 {
     struct tsm_parcel *stay = NULL;
     struct tsm_err err = {0};
-    if (l->batch && !l->any) { /* points that move back must not wait for themselves */
-        pthread_mutex_lock(&q->mutex);
-        land(q, l->batch);
-        pthread_mutex_unlock(&q->mutex);
-    }
-    int rc = q->opt.moved(q->opt.ctx, q->opt.target, l->parcel, l->content, l->any, &stay,
-                          &l->rejected, &l->cause, &err);
+    pthread_mutex_lock(&q->mutex);
+    land(q, l->batch); /* points that move back must not wait for themselves */
+    pthread_mutex_unlock(&q->mutex);
+    int rc = q->opt.moved(q->opt.ctx, q->opt.target, l->parcel, l->content, &stay, &l->rejected,
+                          &l->cause, &err);
     if (rc == TSM_OK && stay) {
         tsm_parcel_unref(l->stay);
         l->parcel = l->stay = stay;
@@ -258,7 +261,7 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
 {
     enum tsm_delivery_end end;
     struct tsm_err err = {0};
-    d->accepted = l->any ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
+    d->accepted = !l->batch ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
     d->all = l->parcel->terms.all;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;
@@ -267,6 +270,8 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
             note_answer(q);
         else if (d->code != TSM_ECLOSING)
             note_failure(q, tsm_buf_cstr(&d->answer.text));
+        if (end == TSM_DELIVERY_MOVED && !l->batch) /* the spool is sorted as a whole */
+            break;
         if (end == TSM_DELIVERY_MOVED && moved++ < MOVED_MOST) {
             if (!divide(q, l, d, &end))
                 break;
@@ -322,6 +327,16 @@ static struct item *pop_late(struct tsm_queue *q)
     return i;
 }
 
+/* Whether the first parcel in memory may leave. The caller holds the mutex. */
+static bool may_send(struct tsm_queue *q)
+{
+    struct tsm_backlog_state s;
+    if (!q->direct.first)
+        return false;
+    tsm_backlog_state(q->backlog, &s);
+    return s.done >= q->direct.first->after && !is_flying(q, q->direct.first->parcel);
+}
+
 /* Takes the parcels of the next request, which may leave. The caller holds the mutex. */
 static struct list take_batch(struct tsm_queue *q)
 {
@@ -332,8 +347,7 @@ static struct list take_batch(struct tsm_queue *q)
         bytes += q->direct.first->parcel->content.len;
         until = q->direct.first->until;
         append(&batch, pop(&q->direct));
-    } while (q->direct.first && belongs(batch.first, q->direct.first, bytes) &&
-             !is_flying(q, q->direct.first->parcel));
+    } while (may_send(q) && belongs(batch.first, q->direct.first, bytes));
     if (q->opt.moved && !batch.first->id.sender) {
         struct tsm_write_id id = tsm_target_take_id(q->opt.target);
         for (struct item *i = batch.first; i; i = i->next) {
@@ -411,11 +425,7 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
             tsm_buf_str(joined, tsm_buf_view(&i->parcel->content));
         content = tsm_buf_view(joined);
     }
-    struct load load = {.parcel = p,
-                        .content = content,
-                        .any = batch->first->way == TSM_WAY_SPOOL,
-                        .id = batch->first->id,
-                        .batch = batch};
+    struct load load = {.parcel = p, .content = content, .id = batch->first->id, .batch = batch};
     enum tsm_delivery_end end = deliver(q, &load, d);
     release_load(&load);
     if (end == TSM_DELIVERY_FAILED) {
@@ -447,16 +457,6 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
         }
     }
     return true;
-}
-
-/* Whether the first parcel in memory may leave. The caller holds the mutex. */
-static bool may_send(struct tsm_queue *q)
-{
-    struct tsm_backlog_state s;
-    if (!q->direct.first)
-        return false;
-    tsm_backlog_state(q->backlog, &s);
-    return s.done >= q->direct.first->after && !is_flying(q, q->direct.first->parcel);
 }
 
 /* Takes out what has waited too long for the backlog. The caller holds the mutex. */
@@ -591,7 +591,7 @@ static void *keep_main(void *queue)
         keep_list(q, &l);
         pthread_mutex_lock(&q->mutex);
         q->keeping = false;
-        pthread_cond_signal(&q->to_drain);
+        wake_drain(q);
     }
     pthread_mutex_unlock(&q->mutex);
     return NULL;
@@ -599,131 +599,51 @@ static void *keep_main(void *queue)
 
 /* ---- out of the backlog ---------------------------------------------------------------------- */
 
-struct rejecting {
-    struct tsm_queue *q;
-    const struct tsm_backlog_batch *batch;
-    struct tsm_buf cause; /* of the line before */
-};
-
-static void reject(void *ctx, struct tsm_str lines, struct tsm_str cause)
+static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backlog_batch *b,
+                                             struct tsm_delivery *d)
 {
-    struct rejecting *r = ctx;
-    struct tsm_queue *q = r->q;
-    struct tsm_err err = {0};
-    if (cause.n && !r->cause.len)
-        say(q, "%s refuses points for good, see %s: %.*s", tsm_target_name(q->opt.target),
-            q->rejects.path, (int)cause.n, cause.p);
-    if (tsm_rejects_add(&q->rejects, r->batch, lines, cause, &r->cause, &err) != TSM_OK)
-        say(q, "%s", err.msg);
+    const struct tsm_parcel p = {.kind = b->kind, .database = b->database, .rp = b->rp};
+    struct load load = {.parcel = &p, .content = tsm_buf_view(&b->content), .id = b->id};
+    return deliver(queue, &load, d);
+}
+
+static void wake_sender(void *queue)
+{
+    struct tsm_queue *q = queue;
     pthread_mutex_lock(&q->mutex);
-    q->state.rejected++;
+    pthread_cond_signal(&q->to_send);
     pthread_mutex_unlock(&q->mutex);
 }
 
-/* A statement that failed there has failed here, too, or the servers differ. */
-static void check_statement(struct tsm_queue *q, const struct tsm_delivery *d)
+static bool is_away(struct tsm_queue *q)
 {
-    if (d->body.len && memmem(d->body.data, d->body.len, "\"error\"", 7))
-        say(q, "%s: a statement out of the spool: %.*s", tsm_target_name(q->opt.target),
-            (int)d->body.len, (const char *)d->body.data);
+    pthread_mutex_lock(&q->mutex);
+    bool away = q->state.away;
+    pthread_mutex_unlock(&q->mutex);
+    return away;
 }
 
-/* Before a batch is sent. An id that could not be written to the disk may be there all the same: so
- * the batch keeps it. */
-static bool note_id(struct tsm_queue *q, struct tsm_backlog_batch *b)
+int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct tsm_err *err)
 {
-    struct tsm_err err;
-    if (!q->opt.moved)
-        return true;
-    if (!b->id.sender)
-        b->id = tsm_target_take_id(q->opt.target);
-    if (tsm_backlog_send(q->backlog, b, &err) == TSM_OK)
-        return true;
-    say(q, "%s", err.msg);
-    return false;
+    return tsm_drain_sift(q->drain, sieve, !is_away(q), err);
 }
 
-/* Others have their part. When it came to them again, it could replace what is newer. */
-static void keep_rest(struct tsm_backlog_batch *b, const struct tsm_parcel *rest)
+int tsm_queue_await(struct tsm_queue *q, int64_t until, struct tsm_err *err)
 {
-    tsm_buf_reset(&b->names);
-    tsm_buf_str(&b->names, rest->database);
-    tsm_buf_str(&b->names, rest->rp);
-    b->database = tsm_str((const char *)b->names.data, rest->database.n);
-    b->rp = tsm_str((const char *)b->names.data + rest->database.n, rest->rp.n);
-    tsm_buf_reset(&b->content);
-    tsm_buf_str(&b->content, tsm_buf_view(&rest->content));
-}
-
-/* True: the batch has left. */
-static bool drain(struct tsm_queue *q, struct tsm_backlog_batch *b, struct tsm_delivery *d)
-{
-    struct tsm_parcel p = {.kind = b->kind, .database = b->database, .rp = b->rp};
-    struct rejecting r = {q, b, {0}};
-    struct tsm_err err = {0};
-    if (!note_id(q, b))
-        return false;
-    struct load load = {
-        .parcel = &p, .content = tsm_buf_view(&b->content), .any = true, .id = b->id};
-    enum tsm_delivery_end end = deliver(q, &load, d);
-    if (end == TSM_DELIVERY_PARTIAL)
-        end = tsm_find_rejected(q->opt.target, load.parcel->database, load.parcel->rp, load.content,
-                                reject, &r, d);
-    if (end == TSM_DELIVERY_MOVED) { /* meanwhile: begins anew */
-        d->code = TSM_EBUSY;
-        end = TSM_DELIVERY_FAILED;
+    struct tsm_backlog_state first, s;
+    struct tsm_queue_state state;
+    int64_t patience = tsm_monotonic() + ELECTION_MS * TSM_MSEC;
+    tsm_backlog_state(q->backlog, &first);
+    for (s = first; s.done < first.last; tsm_backlog_state(q->backlog, &s)) {
+        tsm_queue_state(q, &state);
+        if (state.away && tsm_monotonic() > patience)
+            return tsm_err_set(err, TSM_EBUSY, "%s", state.why);
+        if (tsm_monotonic() > until || !tsm_sleep(10 * TSM_MSEC, &q->closing))
+            return tsm_err_set(err, TSM_EBUSY, "%llu bytes wait for %s",
+                               (unsigned long long)state.spool_bytes,
+                               tsm_target_name(q->opt.target));
     }
-    if (end == TSM_DELIVERY_MISSING)
-        reject(&r, load.content, tsm_buf_view(&d->answer.text));
-    if (end == TSM_DELIVERY_DONE && b->kind == TSM_PARCEL_STATEMENT)
-        check_statement(q, d);
-    if (end == TSM_DELIVERY_FAILED && load.stay)
-        keep_rest(b, load.stay);
-    int rc = end == TSM_DELIVERY_FAILED ? TSM_EBUSY : TSM_OK;
-    if (rc == TSM_OK && r.cause.len)
-        rc = tsm_file_sync(&q->rejects, &err);
-    if (rc == TSM_OK)
-        rc = tsm_backlog_leave(q->backlog, b, &err);
-    if (rc == TSM_OK)
-        tsm_target_end_id(q->opt.target, &b->id);
-    if (rc != TSM_OK && err.msg[0])
-        say(q, "%s", err.msg);
-    release_load(&load);
-    tsm_buf_release(&r.cause);
-    return rc == TSM_OK;
-}
-
-static void *drain_main(void *queue)
-{
-    struct tsm_queue *q = queue;
-    struct tsm_backlog_batch b = {0};
-    struct tsm_delivery d = {0};
-    struct tsm_err err;
-    int64_t pause = RETRY_MS;
-    while (!q->closing) {
-        int rc = b.last ? TSM_OK : tsm_backlog_next(q->backlog, TSM_PARCEL_MOST, &b, &err);
-        int64_t wait = TSM_SEC; /* until there is something */
-        if (rc == TSM_OK && drain(q, &b, &d)) {
-            wait = q->opt.drain_limit ? (int64_t)(b.content.len * TSM_SEC / q->opt.drain_limit) : 0;
-            b.last = 0;
-            pause = RETRY_MS;
-        } else if (rc == TSM_OK) {
-            wait = pause * TSM_MSEC;
-            pause = pause < RETRY_MOST_MS / 2 ? 2 * pause : RETRY_MOST_MS;
-        } else if (rc != TSM_ENOTFOUND) {
-            say(q, "%s", err.msg);
-        }
-        pthread_mutex_lock(&q->mutex);
-        pthread_cond_signal(&q->to_send);
-        struct tsm_backlog_state s;
-        tsm_backlog_state(q->backlog, &s);
-        if (wait && !q->closing && (rc != TSM_ENOTFOUND || s.done == s.last))
-            tsm_cond_wait_for(&q->to_drain, &q->mutex, wait);
-        pthread_mutex_unlock(&q->mutex);
-    }
-    tsm_backlog_batch_release(&b);
-    tsm_delivery_release(&d);
-    return NULL;
+    return TSM_OK;
 }
 
 /* ---- taking in ------------------------------------------------------------------------------- */
@@ -753,6 +673,7 @@ void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parce
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_backlog_state s;
     struct item *i = tsm_alloc(sizeof *i);
+    struct list refused = {0};
     pthread_mutex_lock(&q->mutex);
     tsm_backlog_state(q->backlog, &s);
     *i = (struct item){.parcel = tsm_parcel_ref(p),
@@ -764,10 +685,11 @@ void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parce
                        .ctx = ctx};
     bool behind = s.done < s.last || q->keeping || q->keep.first;
     bool spools = way == TSM_WAY_SPOOL || (way == TSM_WAY_SAFE && behind);
-    append(spools ? &q->keep : &q->direct, i);
+    append(q->closing ? &refused : spools ? &q->keep : &q->direct, i);
     q->state.pending_bytes += p->content.len;
     pthread_cond_signal(spools ? &q->to_keep : &q->to_send);
     pthread_mutex_unlock(&q->mutex);
+    fail(q, &refused, TSM_ECLOSING, "shutting down");
     tsm_account_enter(account);
 }
 
@@ -781,6 +703,7 @@ void tsm_queue_state(struct tsm_queue *q, struct tsm_queue_state *out)
     out->spool_bytes = s.bytes + s.taken;
     out->spool_parcels = s.last - s.done;
     out->damaged = s.damaged;
+    out->rejected = tsm_drain_rejected(q->drain);
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -790,52 +713,75 @@ static int start(struct tsm_queue *q, void *(*run)(void *), struct tsm_err *err)
     return tsm_job_start(&q->threads[q->nthreads++], run, q, err);
 }
 
+static int open_drain(struct tsm_queue *q, struct tsm_err *err)
+{
+    const struct tsm_queue_options *opt = &q->opt;
+    const struct tsm_drain_options drain = {.fs = opt->fs,
+                                            .dir = opt->dir,
+                                            .backlog = q->backlog,
+                                            .target = opt->target,
+                                            .limit = opt->drain_limit,
+                                            .numbered = opt->moved != NULL,
+                                            .group = opt->group,
+                                            .steer = opt->steer,
+                                            .steer_ctx = opt->ctx,
+                                            .deliver = deliver_spooled,
+                                            .moves_on = wake_sender,
+                                            .ctx = q,
+                                            .log = opt->log,
+                                            .log_ctx = opt->log_ctx};
+    return tsm_drain_open(&drain, &q->drain, err);
+}
+
 int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **out, struct tsm_err *err)
 {
     struct tsm_queue *q = tsm_calloc(1, sizeof *q);
     struct tsm_backlog_options backlog = {opt->fs, opt->dir, opt->log, opt->log_ctx};
     q->opt = *opt;
-    q->rejects.fd = -1;
     q->flying = tsm_calloc(SERIES, sizeof *q->flying);
     pthread_mutex_init(&q->mutex, NULL);
     pthread_cond_init(&q->to_send, NULL);
     pthread_cond_init(&q->to_keep, NULL);
-    pthread_cond_init(&q->to_drain, NULL);
     int rc = opt->dir ? tsm_backlog_open(&backlog, &q->backlog, err) : TSM_OK;
     if (rc == TSM_OK && opt->dir)
-        rc = tsm_rejects_open(opt->fs, opt->dir, &q->rejects, err);
+        rc = open_drain(q, err);
     for (unsigned i = 0; i < (opt->single ? 1 : SENDERS) && rc == TSM_OK; i++)
         rc = start(q, send_main, err);
     if (rc == TSM_OK && opt->dir)
         rc = start(q, keep_main, err);
-    if (rc == TSM_OK && opt->dir)
-        rc = start(q, drain_main, err);
     *out = rc == TSM_OK ? q : NULL;
     if (rc != TSM_OK)
         tsm_queue_close(q);
     return rc;
 }
 
-void tsm_queue_close(struct tsm_queue *q)
+int tsm_queue_start(struct tsm_queue *q, struct tsm_err *err)
 {
-    struct tsm_err err;
-    if (!q)
-        return;
+    return q->drain ? tsm_drain_start(q->drain, err) : TSM_OK;
+}
+
+void tsm_queue_stop(struct tsm_queue *q)
+{
     pthread_mutex_lock(&q->mutex);
     q->closing = true;
     pthread_cond_broadcast(&q->to_send);
     pthread_cond_broadcast(&q->to_keep);
-    pthread_cond_broadcast(&q->to_drain);
     pthread_mutex_unlock(&q->mutex);
     for (unsigned i = 0; i < q->nthreads; i++)
         tsm_job_stop(&q->threads[i]);
+    tsm_drain_stop(q->drain);
+}
+
+void tsm_queue_close(struct tsm_queue *q)
+{
+    if (!q)
+        return;
+    tsm_queue_stop(q);
     tsm_free(q->flying);
-    if (q->rejects.fd >= 0 && tsm_file_finish(&q->rejects, &err) != TSM_OK)
-        say(q, "%s", err.msg);
+    tsm_drain_close(q->drain);
     tsm_backlog_close(q->backlog);
     pthread_cond_destroy(&q->to_send);
     pthread_cond_destroy(&q->to_keep);
-    pthread_cond_destroy(&q->to_drain);
     pthread_mutex_destroy(&q->mutex);
     tsm_free(q);
 }

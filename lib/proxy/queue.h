@@ -8,12 +8,12 @@
  *   durable there. They leave in order, and before everything that came after they were
  *   acknowledged.
  *
- * Threads: some send from memory, one writes to the backlog, one sends out of it.
+ * Threads: some send from memory, one writes to the backlog, one sends out of it (drain.h).
  */
 #ifndef TSM_PROXY_QUEUE_H
 #define TSM_PROXY_QUEUE_H
 
-#include "proxy/parcel.h"
+#include "proxy/drain.h"
 #include "net/api/rejected.h"
 #include "net/client/target.h"
 #include "sys/fs.h"
@@ -53,14 +53,14 @@ struct tsm_queue_options {
      * Else: try again later. */
     int (*missing)(void *ctx, struct tsm_target *t, struct tsm_str database, struct tsm_str rp,
                    struct tsm_err *err);
-    /* The target has a newer map than the one by which the points came to it. Sends those points to
-     * other groups that belong there now. any: it is enough when they are in the spools of these
-     * groups. *stay: a new parcel with the rest, or NULL. *rejected, cause: how many points other
-     * groups have refused, and why. TSM_ENOTFOUND: the database was dropped. Any other error: try
-     * again later. NULL: there is no map. */
+    /* The target has a newer map than the one by which points in memory came to it. Sends those
+     * points to other groups that belong there now. *stay: a new parcel with the rest, or NULL.
+     * *rejected, cause: how many points other groups have refused, and why. TSM_ENOTFOUND: the
+     * database was dropped. Any other error: try again later. NULL: there is no map. */
     int (*moved)(void *ctx, struct tsm_target *t, const struct tsm_parcel *p,
-                 struct tsm_str content, bool any, struct tsm_parcel **stay, uint64_t *rejected,
+                 struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
                  struct tsm_buf *cause, struct tsm_err *err);
+    tsm_steer_fn *steer; /* for the backlog; NULL: there is no map */
     /* The first parcel has come into the backlog, and nothing in it was acknowledged yet. */
     void (*falls_behind)(void *ctx);
     void *ctx; /* for all of them */
@@ -71,7 +71,10 @@ struct tsm_queue_options {
 struct tsm_queue;
 
 int tsm_queue_open(const struct tsm_queue_options *opt, struct tsm_queue **q, struct tsm_err *err);
-/* Parcels in memory fail with TSM_ECLOSING. */
+/* The backlog begins to leave. */
+int tsm_queue_start(struct tsm_queue *q, struct tsm_err *err);
+/* Ends the threads. Parcels in memory, and later ones, fail with TSM_ECLOSING. */
+void tsm_queue_stop(struct tsm_queue *q);
 void tsm_queue_close(struct tsm_queue *q); /* NULL is allowed */
 
 struct tsm_queue_state {
@@ -90,5 +93,11 @@ int tsm_queue_admit(struct tsm_queue *q, enum tsm_queue_way way, size_t bytes, s
 /* Takes a parcel in any case; admit first. done is called exactly once, from any thread. */
 void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parcel *p,
                    tsm_delivered_fn *done, void *ctx);
+
+/* Waits until all that is in the backlog now has left it. until: monotonic. TSM_EBUSY: not by then,
+ * or the target is away for longer than an election. */
+int tsm_queue_await(struct tsm_queue *q, int64_t until, struct tsm_err *err);
+/* tsm_backlog_sift(). No parcel may be on its way into the backlog. */
+int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct tsm_err *err);
 
 #endif

@@ -19,10 +19,9 @@ int tsm_rejects_add(struct tsm_file *f, const struct tsm_backlog_batch *b, struc
 {
     struct tsm_buf text = {0};
     if (!tsm_str_eq(cause, tsm_buf_view(last))) {
-        struct tsm_str name, created, map;
+        struct tsm_str name = tsm_parcel_split(b->database).name;
         tsm_buf_reset(last);
         tsm_buf_str(last, cause);
-        tsm_parcel_split(b->database, &name, &created, &map);
         tsm_buf_printf(&text, "# CONTEXT-DATABASE: %.*s\n", (int)name.n, name.p);
         if (b->rp.n)
             tsm_buf_printf(&text, "# CONTEXT-RETENTION-POLICY: %.*s\n", (int)b->rp.n, b->rp.p);

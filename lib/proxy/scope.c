@@ -574,7 +574,8 @@ bool tsm_scope_knows(const struct tsm_meta *meta, const struct tsm_statement *st
 }
 
 /* Any group may have a measurement that the map lacks, until it has claimed it. */
-static bool may_lose(const struct tsm_database *db, const struct tsm_statement *st, uint64_t group)
+bool tsm_scope_may_lose(const struct tsm_database *db, const struct tsm_statement *st,
+                        uint64_t group)
 {
     struct tsm_source one;
     const struct tsm_source *list;
@@ -621,7 +622,7 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
         return tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
     int rc = tsm_change_check_groups(c, &meta->map, 0, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        if (may_lose(db, st, groups[i].number))
+        if (tsm_scope_may_lose(db, st, groups[i].number))
             rc = delete_in(meta, db, &groups[i], st, *c, err);
     return rc;
 }

@@ -30,6 +30,9 @@ void tsm_scope_free(struct tsm_query_scope *s);
 /* Whether the map has every measurement that a delete can mean. */
 bool tsm_scope_knows(const struct tsm_meta *meta, const struct tsm_statement *st,
                      struct tsm_str database);
+/* Whether a delete concerns a group. */
+bool tsm_scope_may_lose(const struct tsm_database *db, const struct tsm_statement *st,
+                        uint64_t group);
 /* Carries out a DELETE, DROP SERIES or DROP MEASUREMENT in all groups that have something of its
  * sources. TSM_EMOVED: the map has changed, or something is moving: to be done again later. */
 int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *groups, size_t n,

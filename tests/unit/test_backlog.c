@@ -206,6 +206,91 @@ static void test_failing_disk(void **state)
     }
 }
 
+enum { SIFTED = 24 };
+
+/* Takes the odd numbers out. They count as safe only from secure() on. */
+struct sifting {
+    bool taken[SIFTED], safe[SIFTED];
+};
+
+static int take_odd(void *sifting, struct tsm_parcel *p, bool *changed, struct tsm_err *err)
+{
+    uint64_t v;
+    (void)err;
+    assert_true(tsm_parse_uint(tsm_str((char *)p->content.data, p->content.len - 1), &v));
+    *changed = ((struct sifting *)sifting)->taken[v] = v % 2;
+    p->content.len *= !*changed;
+    return TSM_OK;
+}
+
+static int secure(void *sifting, struct tsm_err *err)
+{
+    struct sifting *s = sifting;
+    (void)err;
+    memcpy(s->safe, s->taken, sizeof s->safe);
+    return TSM_OK;
+}
+
+/* Three segments. 0 and 1 have left, and 2 to 4 are on their way. */
+static struct tsm_backlog *fill_for_sifting(const struct tsm_backlog_options *opt)
+{
+    struct tsm_backlog *b = NULL;
+    struct tsm_backlog_batch batch = {0};
+    for (unsigned from = 0; from < SIFTED; from += 8) {
+        tsm_backlog_close(b);
+        assert_int_equal(tsm_backlog_open(opt, &b, NULL), TSM_OK);
+        assert_int_equal(add(b, "d", from, from + 8), TSM_OK);
+    }
+    assert_int_equal(tsm_backlog_next(b, 4, &batch, NULL), TSM_OK);
+    assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
+    assert_int_equal(tsm_backlog_next(b, 6, &batch, NULL), TSM_OK);
+    batch.id = (struct tsm_write_id){7, 8, 0};
+    assert_int_equal(tsm_backlog_send(b, &batch, NULL), TSM_OK);
+    tsm_backlog_batch_release(&batch);
+    return b;
+}
+
+static void test_sifting_with_a_failing_disk(void **state)
+{
+    struct faulty_fs f;
+    (void)state;
+    faulty_fs_init(&f);
+    for (long at = 1, calls = 1; at <= calls + 1; at++) {
+        struct sifting sifting = {0};
+        const struct tsm_sieve sieve = {take_odd, secure, &sifting};
+        struct tsm_backlog_batch batch = {0};
+        struct tsm_backlog_state s;
+        bool seen[SIFTED] = {0};
+        char text[24];
+        snprintf(text, sizeof text, "%ld", at);
+        const struct tsm_backlog_options opt = {.fs = &f.fs, .dir = in_temp(text), .log = count};
+        struct tsm_backlog *b = fill_for_sifting(&opt);
+        f.calls = 0;
+        f.fail_at = at;
+        int rc = tsm_backlog_sift(b, &sieve, NULL);
+        calls = f.calls;
+        f.fail_at = 0;
+        if (at % 2) {
+            tsm_backlog_close(b);
+            assert_int_equal(tsm_backlog_open(&opt, &b, NULL), TSM_OK);
+        }
+        if (rc != TSM_OK)
+            assert_int_equal(tsm_backlog_sift(b, &sieve, NULL), TSM_OK);
+        assert_int_equal(tsm_backlog_next(b, 100, &batch, NULL), TSM_OK);
+        assert_string_equal(tsm_buf_cstr(&batch.content), "2\n4\n");
+        assert_int_equal(batch.id.number, 8);
+        assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
+        tsm_backlog_batch_release(&batch);
+        drain(b, seen, SIFTED);
+        tsm_backlog_state(b, &s);
+        tsm_backlog_close(b);
+        assert_true(s.done == s.last && s.bytes + s.taken == 0);
+        for (unsigned i = 5; i < SIFTED; i++)
+            if (seen[i] == i % 2 || sifting.safe[i] != i % 2)
+                fail_msg("fault %ld: %u is lost, or there twice", at, i);
+    }
+}
+
 /* A statement may have a password. So others cannot read the file, and it is removed when all of it
  * was sent. */
 static void test_secrets(void **state)
@@ -278,6 +363,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_what_was_sent, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_vanished, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_failing_disk, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_sifting_with_a_failing_disk, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_secrets, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_damage, make_temp, remove_temp),
     };

@@ -32,7 +32,8 @@ static struct {
     struct tsm_target *target;
     atomic_int failing; /* so many writes of `done` */
     atomic_int told;    /* parcels that have come to their end */
-    atomic_bool holds;  /* the first request waits */
+    atomic_bool refused;
+    atomic_bool holds; /* the first request waits */
 } group;
 
 static bool is_bad(const struct tsm_point *p)
@@ -80,14 +81,52 @@ static struct tsm_parcel *pack(const char *lines)
     return p;
 }
 
-/* All but the good point `stays` belong to others now. */
+/* Of points in memory. */
 static int divide(void *ctx, struct tsm_target *t, const struct tsm_parcel *p,
-                  struct tsm_str content, bool any, struct tsm_parcel **stay, uint64_t *rejected,
+                  struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
                   struct tsm_buf *cause, struct tsm_err *err)
 {
-    (void)ctx, (void)t, (void)p, (void)content, (void)any, (void)rejected, (void)cause, (void)err;
-    *stay = pack("stays v=1 1\n");
+    (void)ctx, (void)t, (void)p, (void)content, (void)stay, (void)rejected, (void)cause;
+    return tsm_err_set(err, TSM_EBUSY, "a spool is sifted, not divided");
+}
+
+/* Once the group has refused it, a batch waits until it is sifted. */
+static int steer(void *ctx, uint64_t number, struct tsm_backlog_batch *b, bool refused,
+                 struct tsm_err *err)
+{
+    (void)ctx, (void)number;
+    if (refused)
+        atomic_store(&group.refused, true);
+    if (tsm_str_starts(tsm_buf_view(&b->content), TSM_STR("dropped")))
+        return tsm_err_set(err, TSM_ENOTFOUND, "it was dropped");
+    return atomic_load(&group.refused) &&
+                   !tsm_str_starts(tsm_buf_view(&b->content), TSM_STR("stays"))
+               ? TSM_EBUSY
+               : TSM_OK;
+}
+
+/* All but the good point `stays` belong to others now. */
+static int sift(void *ctx, struct tsm_parcel *p, bool *changed, struct tsm_err *err)
+{
+    (void)ctx, (void)err;
+    tsm_buf_reset(&p->content);
+    tsm_buf_puts(&p->content, "stays v=1 1\n");
+    *changed = true;
     return TSM_OK;
+}
+
+static int secure(void *ctx, struct tsm_err *err)
+{
+    (void)ctx, (void)err;
+    return TSM_OK;
+}
+
+static void sift_when_refused(void)
+{
+    for (int i = 0; i < 3000 && !atomic_load(&group.refused); i++)
+        usleep(10000);
+    assert_int_equal(tsm_queue_sift(group.queue, &(struct tsm_sieve){sift, secure, NULL}, NULL),
+                     TSM_OK);
 }
 
 static void ignore(void *ctx)
@@ -129,9 +168,11 @@ static void start(const enum answer *answers, size_t n, int failing)
                                           .spool_size = 1 << 20,
                                           .missing = is_missing,
                                           .moved = divide,
+                                          .steer = steer,
                                           .falls_behind = ignore,
                                           .log = hear_log};
     assert_int_equal(tsm_queue_open(&opt, &group.queue, &err), TSM_OK);
+    assert_int_equal(tsm_queue_start(group.queue, &err), TSM_OK);
 }
 
 static void stop(void)
@@ -219,6 +260,7 @@ static void test_rest_that_comes_again(void **state)
     (void)state;
     start((enum answer[]){MOVED, AGAIN, ALL}, 3, 0);
     send_lines(TSM_WAY_SPOOL, "m bad=1 1\nstays v=1 1\n", &rejected);
+    sift_when_refused();
     wait_empty();
     stop();
     assert_int_equal(group.numbers[0], group.numbers[1]);
@@ -231,10 +273,27 @@ static void test_others_get_their_part_once(void **state)
     (void)state;
     start((enum answer[]){MOVED, AWAY, ALL}, 3, 0);
     send_lines(TSM_WAY_SPOOL, "m v=1 1\nstays v=1 1\n", &rejected);
+    sift_when_refused();
     wait_empty();
     stop();
     assert_true(group.points[0] == 2 && group.points[1] == 1 && group.points[2] == 1);
     assert_int_equal(group.numbers[0], group.numbers[2]);
+}
+
+static void test_each_dropped_point_counts(void **state)
+{
+    uint64_t rejected;
+    struct tsm_queue_state s;
+    (void)state;
+    start((enum answer[]){ALL}, 1, 0);
+    send_lines(TSM_WAY_SPOOL, "dropped s=\"a\nb\" 1\ndropped v=2 2\ndropped v=3 3\n", &rejected);
+    wait_empty();
+    tsm_queue_stop(group.queue);
+    tsm_queue_state(group.queue, &s);
+    stop();
+    assert_int_equal(s.rejected, 3);
+    assert_int_equal(group.requests, 0);
+    assert_rejects("# it was dropped\ndropped s=");
 }
 
 /* The id may be on the disk: so it must not end before the batch has left. */
@@ -256,6 +315,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_who_is_told, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_rest_that_comes_again, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_others_get_their_part_once, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_each_dropped_point_counts, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_id_that_was_not_written, make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, set_up_small, tear_down_served);

@@ -82,7 +82,7 @@ struct request {
     enum request_kind kind;
     struct member *member;
     char text[600];
-    bool weak; /* it may read what is old */
+    bool weak; /* it may read what is old, or be written to a spool */
     int64_t began, ended;
     bool done;
     int code; /* TSM_EUNKNOWN: nobody can tell what became of it */

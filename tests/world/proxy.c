@@ -58,9 +58,11 @@ static void write_lines(struct request *r, struct tsm_client *c)
 {
     struct tsm_err err = {0};
     struct tsm_buf text = {0};
-    struct tsm_client_parameter db = {"db", TSM_STR("db")};
-    struct tsm_client_request q = {
-        .path = "/write", .parameters = &db, .nparameters = 1, .body = tsm_str_of(r->text)};
+    struct tsm_client_parameter all[] = {{"db", TSM_STR("db")}, {"consistency", TSM_STR("any")}};
+    struct tsm_client_request q = {.path = "/write",
+                                   .parameters = all,
+                                   .nparameters = r->weak ? 2 : 1,
+                                   .body = tsm_str_of(r->text)};
     long status;
     int rc = tsm_client_do(c, &q, &status, &text, &err);
     if (rc == TSM_OK)

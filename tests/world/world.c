@@ -17,6 +17,7 @@
 #include "member.h"
 #include "network.h"
 #include "process.h"
+#include "spoolers.h"
 #include "raft/node_impl.h"
 #include "restore.h"
 #include "store/disk/data_dir.h"
@@ -83,6 +84,7 @@ const char *const world_count_names[WORLD_COUNTS] = {
     [DAMAGED] = "damaged files",
     [LED] = "changes of the leader",
     [MOVED] = "measurements moved",
+    [SPOOLED] = "writes spooled",
     [REPLACED] = "members replaced",
     [RESIZED] = "groups that grew or shrank",
     [FORMED] = "bootstraps",
@@ -735,6 +737,7 @@ static void run(void *ctx)
     (void)ctx;
     begin();
     clients_start(ask_any);
+    spoolers_start(&w.members[w.n], w.machines - w.n);
     sim_spawn(NULL, w.opt.groups > 1 ? mover : administrator, NULL);
     w.trouble = true;
     int64_t start = sim_now() / TSM_MSEC;
@@ -745,7 +748,7 @@ static void run(void *ctx)
     clients_expect_success();
     pass(start + TROUBLE_MS + CALM_MS + GOOD_MS, false);
     w.over = true;
-    while ((!clients_stop() || w.administered) && !w.result->fault[0])
+    while ((!clients_stop() || !spoolers_stop() || w.administered) && !w.result->fault[0])
         pass(sim_now() / TSM_MSEC + 100, false);
     for (unsigned i = w.opt.groups > 1 ? w.n : 0; i < w.machines && !w.result->fault[0]; i++)
         check_member(&w.members[i]);

@@ -55,6 +55,7 @@ enum world_count {
     SKEWED,
     LED,
     MOVED,
+    SPOOLED,
     REPLACED,
     RESIZED,
     FORMED,

@@ -228,15 +228,25 @@ static bool parse(struct write *w, int64_t unit)
     return true;
 }
 
-/* The database that the points are for. created: a proxy names the very one that it means; points
- * for one that was dropped must not come to another one with the same name. */
+/* A proxy names the very database or policy that it means: points for one that was dropped must not
+ * come to another one with the same name. */
+static bool is_other(const struct tsm_request *r, struct tsm_str parameter, uint64_t created)
+{
+    uint64_t meant;
+    return tsm_parse_uint(tsm_parameter(&r->url, parameter), &meant) && meant != created;
+}
+
 static const struct tsm_database *find_database(const struct tsm_request *r, struct tsm_str name)
 {
     const struct tsm_database *db = tsm_meta_database(tsm_call(r)->meta, name);
-    uint64_t created;
-    bool other = db && tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("created")), &created) &&
-                 created != db->created;
-    return other ? NULL : db;
+    return db && !is_other(r, TSM_STR("created"), db->created) ? db : NULL;
+}
+
+static bool knows_policy(const struct tsm_request *r, const struct tsm_database *db,
+                         struct tsm_str name)
+{
+    const struct tsm_rp *rp = db ? tsm_meta_rp(db, name) : NULL;
+    return rp && !is_other(r, TSM_STR("rp_created"), rp->created);
 }
 
 bool tsm_write_allowed(struct tsm_request *r, struct tsm_str database)
@@ -279,7 +289,7 @@ static bool may_write(struct tsm_request *r, struct tsm_str database, struct tsm
 {
     const struct tsm_meta *meta = tsm_call(r)->meta;
     const struct tsm_database *db = find_database(r, database);
-    return db && tsm_meta_rp(db, rp) &&
+    return knows_policy(r, db, rp) &&
            (!tsm_call_asks_rights(r) || tsm_access_write(meta, r->user, database, NULL) == TSM_OK);
 }
 
@@ -323,7 +333,7 @@ bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_
 static bool has_policy(struct tsm_request *r, struct tsm_str database, struct tsm_str rp)
 {
     const struct tsm_database *db = tsm_meta_database(tsm_call(r)->meta, database);
-    if (db && tsm_meta_rp(db, rp))
+    if (knows_policy(r, db, rp))
         return true;
     tsm_request_error(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "retention policy not found: %.*s",
                       (int)rp.n, rp.p);

@@ -8,8 +8,7 @@ import subprocess
 from checks import check_answers
 from cluster import CLUSTERS, Node
 from machine import wait_for
-from model import Difference, expect, parse
-from points import WEEKS
+from model import Difference, parse
 from registry import POINTS, REPLICATED, operation
 
 from . import cluster_moves, data
@@ -23,41 +22,6 @@ def restart_server(w, rng):
     server.stop(rng.choice(ENDS))
     server.start()
     w.site.settle()
-    return True
-
-
-@operation(sites=CLUSTERS)
-def spool(w, rng):
-    """While a group is down, the other one works. The spool is empty before the next step."""
-    groups, proxy = rng.sample(w.site.groups, 2), rng.choice(w.site.proxies)
-    down, up = (cluster_moves.place_new(w, rng, group.number) for group in groups)
-
-    def write(name, value, **more):
-        lines = f"{name},host=spool i={value}i {WEEKS[0]}\n"
-        w.site.write("plant", "autogen", lines, at=proxy, **more)
-        w.model.points |= parse(lines, "plant", "autogen")
-
-    def read(name):
-        text = f"SELECT i FROM autogen.{name} WHERE host = 'spool'"
-        return proxy.ask("GET", "/query", db="plant", q=text).body
-
-    write(down, 1)
-    write(up, 1)
-    for node in groups[1].nodes:  # a group that has missed a `place` needs the first group
-        node.query("SELECT count(i) FROM /./", "plant")
-    groups[0].stop(signal.SIGKILL)
-    write(down, 2, consistency="any")
-    write(down, 3, consistency="any")
-    write(up, 4)
-    expect(b",4]]" in (answer := read(up)), "the group that is up is not read", answer)
-    expect(proxy.metric("tsmkit_proxy_spool_bytes"), "nothing is in the spool")
-    if rng.random() < 0.5:
-        proxy.stop(rng.choice(ENDS))
-        proxy.start()
-    groups[0].start()
-    w.site.settle()
-    wait_for("the spooled points", lambda: b",3]]" in read(down))
-    wait_for("an empty spool", lambda: not proxy.metric("tsmkit_proxy_spool_bytes"))
     return True
 
 
