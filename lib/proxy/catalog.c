@@ -89,7 +89,7 @@ static int ask_results(struct tsm_target *t, struct tsm_str statements, json_t *
 {
     struct tsm_client_parameter q = {"q", statements};
     struct tsm_client_request r = {
-        .path = "/query", .parameters = &q, .nparameters = 1, .form = true};
+        .path = "/query", .parameters = &q, .nparameters = 1, .form = true, .watched = true};
     struct tsm_buf body = {0};
     *root = NULL;
     int rc = ask(t, &r, &body, err);

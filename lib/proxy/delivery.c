@@ -1,9 +1,14 @@
 /* proxy/delivery.c: a write or a statement as a request, and what its answer means. */
 #include "proxy/delivery.h"
 
+#include <jansson.h>
+
 #include "base/alloc.h"
 #include "base/num.h"
+#include "base/time.h"
+#include "base/utf8.h"
 #include "format/line.h"
+#include "influxql/redact.h"
 #include "base/banned.h"
 
 void tsm_delivery_release(struct tsm_delivery *d)
@@ -53,6 +58,14 @@ static enum tsm_delivery_end failed(struct tsm_delivery *d, int code)
     return TSM_DELIVERY_FAILED;
 }
 
+static enum tsm_delivery_end too_large(struct tsm_delivery *d, const char *what)
+{
+    tsm_buf_reset(&d->answer.text);
+    tsm_buf_printf(&d->answer.text, "%s is larger than a server accepts (status 413)", what);
+    d->rejected = 1;
+    return TSM_DELIVERY_PARTIAL;
+}
+
 static enum tsm_delivery_end judge_points(struct tsm_delivery *d, const struct tsm_buf *refusal)
 {
     long status = d->answer.status;
@@ -62,7 +75,9 @@ static enum tsm_delivery_end judge_points(struct tsm_delivery *d, const struct t
         return TSM_DELIVERY_MISSING;
     if (status == 409)
         return TSM_DELIVERY_MOVED;
-    if (status == 400 || status == 413) {
+    if (status == 413)
+        return too_large(d, "a line");
+    if (status == 400) {
         split_partial(d);
         if (refusal->len)
             d->nlist = tsm_rejected_parse(tsm_buf_view(refusal), &d->causes, &d->list);
@@ -71,12 +86,18 @@ static enum tsm_delivery_end judge_points(struct tsm_delivery *d, const struct t
     return failed(d, status == 504 ? TSM_EUNKNOWN : TSM_EBUSY);
 }
 
-/* A statement that the target refuses has been carried out as far as it ever will. */
+/* A statement that fails at the target has been carried out as far as it ever will. */
 static enum tsm_delivery_end judge_statement(struct tsm_delivery *d)
 {
     long status = d->answer.status;
-    if (status / 100 == 2 || status == 400)
+    if (status / 100 == 2)
         return TSM_DELIVERY_DONE;
+    if (status == 413)
+        return too_large(d, "the statement");
+    if (status == 400) {
+        d->rejected = 1;
+        return TSM_DELIVERY_PARTIAL;
+    }
     return failed(d, status == 504 ? TSM_EUNKNOWN : TSM_EBUSY);
 }
 
@@ -91,15 +112,16 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
     return TSM_OK;
 }
 
-enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kind,
-                                  struct tsm_str database, struct tsm_str rp,
-                                  struct tsm_str content, const struct tsm_write_id *id,
-                                  struct tsm_delivery *d)
+static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_kind kind,
+                                        struct tsm_str database, struct tsm_str rp,
+                                        struct tsm_str content, const struct tsm_write_id *id,
+                                        struct tsm_delivery *d)
 {
     static const char *const limits[] = {
         [TSM_IGNORE_NONE] = "", [TSM_IGNORE_ALL] = "ignore", [TSM_IGNORE_SPOOLED] = "spooled"};
     bool points = kind == TSM_PARCEL_POINTS;
     const struct tsm_parcel_address to = tsm_parcel_split(database);
+    const struct tsm_answer_form form = d->form ? *d->form : (struct tsm_answer_form){0};
     struct tsm_buf refusal = {0};
     char number[TSM_WRITE_ID_SIZE] = "";
     if (id->sender)
@@ -115,14 +137,24 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
         {"consistency", d->all ? TSM_STR("all") : TSM_STR("")},
         {"precision", points ? TSM_STR("ns") : TSM_STR("")},
         {"q", points ? TSM_STR("") : content},
+        {"epoch", form.epoch},
+        {"chunked", form.chunked},
+        {"chunk_size", form.chunk_size},
+        {"time_format", form.time_format},
     };
     struct tsm_client_request r = {
-        .path = points ? "/write" : "/query",
+        .path = points        ? "/write"
+                : form.pretty ? "/query?pretty=true"
+                              : "/query",
         .parameters = parameters,
         .nparameters = sizeof parameters / sizeof *parameters,
         .form = !points,
         .body = points ? content : TSM_STR(""),
         .refusal = id->sender ? &refusal : NULL,
+        .accept = form.accept,
+        .watched = !points,
+        .once = !points && !id->sender,
+        .timeout = points ? 0 : TSM_HOUR * 24 * 7, /* a delete takes as long as it takes */
         .take = points ? NULL : take,
         .ctx = d,
     };
@@ -147,6 +179,68 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
     return end;
 }
 
+/* ---- points that are too large for one request ----------------------------------------------- */
+
+static struct tsm_str lines_of(const struct tsm_point *first, size_t n)
+{
+    struct tsm_str last = first[n - 1].text;
+    return tsm_str(first->text.p, (size_t)(last.p + last.n - first->text.p));
+}
+
+/* In their order. A piece that is too large is halved, and the next ones are no larger. */
+static enum tsm_delivery_end send_pieces(struct tsm_target *t, struct tsm_str database,
+                                         struct tsm_str rp, const struct tsm_points *points,
+                                         struct tsm_delivery *d)
+{
+    static const struct tsm_write_id none = {0};
+    enum tsm_delivery_end end = TSM_DELIVERY_DONE;
+    struct tsm_buf cause = {0};
+    uint64_t rejected = 0;
+    size_t most = lines_of(points->points, points->n).n / 2;
+    for (size_t at = 0; at < points->n && end == TSM_DELIVERY_DONE;) {
+        const struct tsm_point *first = points->points + at;
+        size_t n = 1;
+        while (at + n < points->n && lines_of(first, n + 1).n <= most)
+            n++;
+        end = send_whole(t, TSM_PARCEL_POINTS, database, rp, lines_of(first, n), &none, d);
+        if (end == TSM_DELIVERY_FAILED && at && d->code == TSM_EBUSY)
+            d->code = TSM_EUNKNOWN;
+        if (end == TSM_DELIVERY_PARTIAL && d->answer.status == 413 && n > 1) {
+            most = lines_of(first, n).n / 2;
+            n = 0;
+        } else if (end == TSM_DELIVERY_PARTIAL) {
+            if (!rejected)
+                tsm_buf_str(&cause, tsm_buf_view(&d->answer.text));
+            rejected += d->rejected;
+        }
+        end = end == TSM_DELIVERY_PARTIAL ? TSM_DELIVERY_DONE : end;
+        at += n;
+    }
+    if (end == TSM_DELIVERY_DONE && rejected) {
+        tsm_buf_reset(&d->answer.text);
+        tsm_buf_str(&d->answer.text, tsm_buf_view(&cause));
+        d->rejected = rejected;
+        end = TSM_DELIVERY_PARTIAL;
+    }
+    tsm_buf_release(&cause);
+    return end;
+}
+
+enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kind,
+                                  struct tsm_str database, struct tsm_str rp,
+                                  struct tsm_str content, const struct tsm_write_id *id,
+                                  struct tsm_delivery *d)
+{
+    struct tsm_points points = {0};
+    enum tsm_delivery_end end = send_whole(t, kind, database, rp, content, id, d);
+    if (end == TSM_DELIVERY_PARTIAL && kind == TSM_PARCEL_POINTS && d->answer.status == 413)
+        tsm_parcel_parse(content, &points);
+    if (points.n > 1)
+        end = send_pieces(t, database, rp, &points, d);
+    tsm_points_release(&points);
+    return end;
+}
+
 /* ---- which points are rejected --------------------------------------------------------------- */
 
 struct search {
@@ -164,8 +258,7 @@ static enum tsm_delivery_end search(struct search *s, size_t from, size_t to)
 {
     static const struct tsm_write_id none = {0};
     const struct tsm_point *p = s->points->points;
-    struct tsm_str last = p[to - 1].text;
-    struct tsm_str lines = tsm_str(p[from].text.p, (size_t)(last.p + last.n - p[from].text.p));
+    struct tsm_str lines = lines_of(p + from, to - from);
     enum tsm_delivery_end end = tsm_deliver(s->t, TSM_PARCEL_POINTS, s->database, s->rp, lines,
                                             &none, s->d);
     if (end != TSM_DELIVERY_PARTIAL)
@@ -198,4 +291,26 @@ enum tsm_delivery_end tsm_find_rejected(struct tsm_target *t, struct tsm_str dat
         end = search(&s, 0, points.n);
     tsm_points_release(&points);
     return end;
+}
+
+void tsm_find_failure(struct tsm_str statements,
+                      void (*fn)(void *ctx, struct tsm_str line, struct tsm_str cause), void *ctx,
+                      const struct tsm_delivery *d)
+{
+    struct tsm_buf text = {0}, comment = {0};
+    json_t *root = json_loadb((const char *)d->body.data, d->body.len, JSON_DECODE_INT_AS_REAL,
+                              NULL);
+    const json_t *results = json_object_get(root, "results");
+    const char *error = json_string_value(json_object_get(root, "error"));
+    for (size_t i = 0; i < json_array_size(results) && !error; i++)
+        error = json_string_value(json_object_get(json_array_get(results, i), "error"));
+    if (error || d->rejected) {
+        tsm_query_redact(&text, statements, NULL);
+        tsm_buf_puts(&comment, "# ");
+        tsm_utf8_line(&comment, tsm_buf_view(&text));
+        fn(ctx, tsm_buf_view(&comment), error ? tsm_str_of(error) : tsm_buf_view(&d->answer.text));
+    }
+    json_decref(root);
+    tsm_buf_release(&text);
+    tsm_buf_release(&comment);
 }

@@ -9,7 +9,7 @@
 
 enum tsm_delivery_end {
     TSM_DELIVERY_DONE,
-    TSM_DELIVERY_PARTIAL, /* points were rejected for good; the others are stored */
+    TSM_DELIVERY_PARTIAL, /* points were rejected for good, the others are stored; or a statement */
     TSM_DELIVERY_MISSING, /* there is no such database, or no such policy: nothing is stored */
     TSM_DELIVERY_MOVED,   /* other groups may have these measurements by now */
     TSM_DELIVERY_FAILED,  /* try again; code says whether it may have been done */
@@ -18,7 +18,8 @@ enum tsm_delivery_end {
 struct tsm_delivery {
     /* Set by the caller: the points were acknowledged earlier, so these limits do not apply. */
     enum tsm_ignored accepted;
-    bool all;                        /* also set by the caller: consistency=all */
+    bool all;                           /* also set by the caller: consistency=all */
+    const struct tsm_answer_form *form; /* likewise; NULL: JSON */
     struct tsm_target_answer answer; /* its text: the cause alone, without the number of points */
     struct tsm_buf body;             /* answer to a statement */
     int code; /* TSM_DELIVERY_FAILED: TSM_EBUSY, TSM_EUNKNOWN, TSM_ECLOSING */
@@ -29,7 +30,8 @@ struct tsm_delivery {
 };
 void tsm_delivery_release(struct tsm_delivery *d);
 
-/* content: as in struct tsm_parcel. id: with sender 0 it has none. */
+/* content: as in struct tsm_parcel. id: with sender 0 it has none. Points that are too
+ * large for one request go in several, without the id. */
 enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kind,
                                   struct tsm_str database, struct tsm_str rp,
                                   struct tsm_str content, const struct tsm_write_id *id,
@@ -43,5 +45,11 @@ enum tsm_delivery_end tsm_find_rejected(struct tsm_target *t, struct tsm_str dat
                                         void (*reject)(void *ctx, struct tsm_str line,
                                                        struct tsm_str cause),
                                         void *ctx, struct tsm_delivery *d);
+
+/* Statements have just been delivered, and were answered in JSON. If they were refused or one has
+ * failed, reject() gets them as a comment of one line without passwords, and the cause. */
+void tsm_find_failure(struct tsm_str statements,
+                      void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause),
+                      void *ctx, const struct tsm_delivery *d);
 
 #endif

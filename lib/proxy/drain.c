@@ -39,8 +39,10 @@ static void reject(void *drain, struct tsm_str lines, struct tsm_str cause)
     struct tsm_drain *d = drain;
     struct tsm_err text;
     if (!d->lines) {
-        tsm_err_set(&text, TSM_EQUERY, "%s refuses points for good, see %s: %.*s",
-                    tsm_target_name(d->opt.target), d->rejects.path, (int)cause.n, cause.p);
+        tsm_err_set(&text, TSM_EQUERY, "%s refuses %s for good, see %s: %.*s",
+                    tsm_target_name(d->opt.target),
+                    d->batch.kind == TSM_PARCEL_POINTS ? "points" : "a statement", d->rejects.path,
+                    (int)cause.n, cause.p);
         say(d, text.msg);
     }
     d->lines++;
@@ -57,18 +59,6 @@ static void reject_all(struct tsm_drain *d, struct tsm_str cause)
         d->lines = points.n;
     }
     tsm_points_release(&points);
-}
-
-/* A statement that failed there has failed here, too, or the servers differ. */
-static void check_statement(struct tsm_drain *d)
-{
-    const struct tsm_buf *body = &d->delivery.body;
-    struct tsm_err text;
-    if (!body->len || !memmem(body->data, body->len, "\"error\"", 7))
-        return;
-    tsm_err_set(&text, TSM_EQUERY, "%s: a statement out of the spool: %.*s",
-                tsm_target_name(d->opt.target), (int)body->len, (const char *)body->data);
-    say(d, text.msg);
 }
 
 /* Before a batch is sent. An id that could not be written to the disk may be there all the same: so
@@ -95,11 +85,11 @@ static int offer(struct tsm_drain *d, bool refused, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     enum tsm_delivery_end end = d->opt.deliver(d->opt.ctx, b, &d->delivery);
-    if (end == TSM_DELIVERY_PARTIAL)
+    if (b->kind == TSM_PARCEL_STATEMENT && end != TSM_DELIVERY_FAILED)
+        tsm_find_failure(tsm_buf_view(&b->content), reject, d, &d->delivery);
+    else if (end == TSM_DELIVERY_PARTIAL)
         end = tsm_find_rejected(d->opt.target, b->database, b->rp, tsm_buf_view(&b->content),
                                 reject, d, &d->delivery);
-    else if (end == TSM_DELIVERY_DONE && b->kind == TSM_PARCEL_STATEMENT)
-        check_statement(d);
     if (end == TSM_DELIVERY_MISSING)
         reject_all(d, tsm_buf_view(&d->delivery.answer.text));
     return end == TSM_DELIVERY_MOVED ? TSM_EMOVED : end == TSM_DELIVERY_FAILED ? TSM_EBUSY : TSM_OK;

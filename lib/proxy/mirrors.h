@@ -8,6 +8,7 @@ struct tsm_mirrors {
     const struct tsm_proxy_options *opt;
     struct tsm_servers *servers;
     struct tsm_catalog *catalog;
+    atomic_ullong differences; /* times that the servers may have come to differ */
 };
 
 /* As missing() of struct tsm_queue_options. A server that is new, or whose disk was replaced, gets

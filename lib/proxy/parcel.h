@@ -22,6 +22,13 @@ enum tsm_parcel_kind {
 /* Bytes of points that go to a group in one request: it applies them as a whole. */
 enum { TSM_PARCEL_MOST = 1 << 20 };
 
+/* How a client wants the answer to its statement: the header Accept, and parameters of /query. */
+struct tsm_answer_form {
+    const char *accept; /* or NULL */
+    struct tsm_str epoch, chunked, chunk_size, time_format;
+    bool pretty;
+};
+
 /* What the client of a node asks of a write, as in struct tsm_write_to. It is never spooled. */
 struct tsm_parcel_terms {
     struct tsm_write_id id; /* a parcel with one is not joined with others */
@@ -40,6 +47,7 @@ struct tsm_parcel {
     uint64_t points;
     uint16_t *series; /* a part of the hash of each point's series; NULL: not known */
     struct tsm_parcel_terms terms;
+    const struct tsm_answer_form *form; /* of a statement, while its client waits; or NULL */
     uint32_t *places; /* with an id: of each point in the client's write, from 1 */
 };
 

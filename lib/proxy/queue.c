@@ -256,6 +256,20 @@ static bool divide(struct tsm_queue *q, struct load *l, struct tsm_delivery *d,
     return false;
 }
 
+static bool is_admitted(struct tsm_queue *q, struct tsm_delivery *d)
+{
+    struct tsm_err err = {0};
+    int rc = q->opt.admits ? q->opt.admits(q->opt.ctx, q->opt.target, &err) : TSM_OK;
+    if (rc == TSM_OK)
+        return true;
+    if (rc != TSM_ECONFLICT && rc != TSM_ESTOP)
+        note_failure(q, err.msg);
+    tsm_buf_reset(&d->answer.text);
+    tsm_buf_puts(&d->answer.text, err.msg);
+    d->code = TSM_EBUSY;
+    return false;
+}
+
 /* Delivers. Has a missing database made, and what has moved brought to its group. */
 static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct tsm_delivery *d)
 {
@@ -263,6 +277,9 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
     struct tsm_err err = {0};
     d->accepted = !l->batch ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
     d->all = l->parcel->terms.all;
+    d->form = l->parcel->form;
+    if (!is_admitted(q, d))
+        return TSM_DELIVERY_FAILED;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;
         end = tsm_deliver(q->opt.target, p->kind, p->database, p->rp, l->content, &l->id, d);
@@ -463,7 +480,8 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
 static struct list take_late(struct tsm_queue *q)
 {
     struct list late = {0};
-    while (q->direct.first && (q->closing || tsm_monotonic() > q->direct.first->until))
+    while (q->direct.first && (q->closing || (q->direct.first->way != TSM_WAY_SAFE &&
+                                              tsm_monotonic() > q->direct.first->until)))
         append(&late, pop_late(q));
     return late;
 }

@@ -61,6 +61,9 @@ struct tsm_queue_options {
                  struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
                  struct tsm_buf *cause, struct tsm_err *err);
     tsm_steer_fn *steer; /* for the backlog; NULL: there is no map */
+    /* Before each request. TSM_ECONFLICT: the target is to get nothing for now. Any other error: it
+     * does not answer. May be NULL. */
+    int (*admits)(void *ctx, struct tsm_target *t, struct tsm_err *err);
     /* The first parcel has come into the backlog, and nothing in it was acknowledged yet. */
     void (*falls_behind)(void *ctx);
     void *ctx; /* for all of them */

@@ -87,6 +87,7 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
         .index = tsm_request_field(r, "X-Tsm-Index"),
         .anonymous = true,
         .once = changes,
+        .watched = true,
         .timeout = TSM_HOUR * 24 * 7, /* the server knows how long a query may take */
         .control = changes ? NULL : &tsm_call(r)->control,
         .take = take,

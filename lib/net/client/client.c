@@ -21,6 +21,7 @@ enum {
     ERROR_MAX = 64 << 10, /* bytes of an error's body that are kept */
     CONNECT_SECONDS = 10,
     KEEPALIVE_SECONDS = 5,
+    SILENT_SECONDS = 2,
 };
 
 struct tsm_client {
@@ -39,8 +40,12 @@ struct tsm_client {
     const struct tsm_client_request *request;
     struct tsm_buf *text;
     struct tsm_err *err;
-    int code;    /* of take() */
-    int64_t due; /* monotonic: the answer has to begin by then; or 0 */
+    int code;      /* of take() */
+    int64_t due;   /* monotonic: the answer has to begin by then; or 0 */
+    int64_t heard; /* monotonic: the last sign of life */
+    bool hangs;
+    bool own; /* the answer is that of the server itself */
+    long status;
     char content_type[64], index[64];
     unsigned retry_after;
 };
@@ -170,6 +175,11 @@ unsigned tsm_client_retry_after(const struct tsm_client *c)
     return c->retry_after;
 }
 
+bool tsm_client_gateway_failed(const struct tsm_client *c)
+{
+    return c->status == 502 || (c->status == 504 && !c->own);
+}
+
 const char *tsm_client_index(const struct tsm_client *c)
 {
     return c->index;
@@ -195,6 +205,8 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
         c->retry_after = 0;
     } else if (tsm_curl_header(p, n, "X-Tsmkit-Version", &v)) {
         c->tsmkit = true;
+    } else if (tsm_curl_header(p, n, "X-Influxdb-Version", &v)) {
+        c->own = true;
     } else if (tsm_curl_header(p, n, "Content-Type", &v)) {
         keep(c->content_type, v);
     } else if (tsm_curl_header(p, n, "X-Tsm-Index", &v)) {
@@ -219,6 +231,7 @@ static size_t on_body(char *p, size_t size, size_t n, void *ctx)
     }
     if (c->request->take && n)
         c->code = c->request->take(c->request->ctx, c->content_type, (const uint8_t *)p, n, c->err);
+    c->heard = tsm_monotonic();
     return c->code == TSM_OK ? n : n + 1; /* anything but n ends the transfer */
 }
 
@@ -229,10 +242,14 @@ static bool is_late(const struct tsm_client *c)
 
 static int on_progress(void *ctx, curl_off_t a, curl_off_t b, curl_off_t d, curl_off_t e)
 {
-    const struct tsm_client *c = ctx;
+    struct tsm_client *c = ctx;
     (void)a, (void)b, (void)d, (void)e;
+    if (c->request->hangs && !c->hangs && tsm_monotonic() - c->heard > SILENT_SECONDS * TSM_SEC) {
+        c->hangs = c->request->hangs(c->request->ctx);
+        c->heard = tsm_monotonic();
+    }
     return (c->opt.stop && atomic_load(c->opt.stop)) || tsm_control_ended(c->request->control) ||
-           is_late(c);
+           is_late(c) || c->hangs;
 }
 
 /* The text of {"error": "…"}. */
@@ -391,6 +408,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     c->code = TSM_OK;
     c->due = r->hurry ? tsm_monotonic() + r->hurry : 0;
     c->retry_after = 0;
+    c->heard = tsm_monotonic();
+    c->hangs = c->own = false;
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
@@ -404,6 +423,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
 
     CURLcode done = c->curl.easy_perform(c->handle);
     c->curl.easy_getinfo(c->handle, CURLINFO_RESPONSE_CODE, status);
+    c->status = *status;
     c->curl.slist_free_all(headers);
     tsm_buf_release(&url);
     tsm_buf_release(&form);
@@ -413,6 +433,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
         return TSM_EQUERY;
     if (done == CURLE_ABORTED_BY_CALLBACK && is_late(c))
         return tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer yet", c->shown);
+    if (done == CURLE_ABORTED_BY_CALLBACK && c->hangs)
+        return tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer, and none to /ping", c->shown);
     if (done == CURLE_ABORTED_BY_CALLBACK)
         return tsm_err_set(err, TSM_ESTOP, "stopped by a signal");
     if (done != CURLE_OK)

@@ -69,6 +69,11 @@ struct tsm_client_request {
     /* Nanoseconds after which it is given up unless the answer has begun; 0: never. A target uses
      * this for the first of several members only, and asks that one again after the others. */
     int64_t hurry;
+    /* It may take long, as long as the server is alive: see net/client/target.h. */
+    bool watched;
+    /* Is called with ctx whenever nothing has come for two seconds. True: the request is given up,
+     * with TSM_EUNKNOWN. May be NULL. */
+    bool (*hangs)(void *ctx);
     /* Takes the body of an answer with status 2xx, piece by piece; an error ends the request and is
      * returned. */
     int (*take)(void *ctx, const char *content_type, const uint8_t *p, size_t n,
@@ -92,6 +97,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
 const struct tsm_client_options *tsm_client_settings(const struct tsm_client *c);
 /* Seconds that the last answer asked to wait (Retry-After); 0: it did not. */
 unsigned tsm_client_retry_after(const struct tsm_client *c);
+/* Whether the last answer was that of a web proxy which got none from the server: 502 or 504. */
+bool tsm_client_gateway_failed(const struct tsm_client *c);
 /* X-Tsm-Index of the last answer; empty: it had none. */
 const char *tsm_client_index(const struct tsm_client *c);
 

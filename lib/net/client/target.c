@@ -243,7 +243,34 @@ static void log_in(struct tsm_target *t, struct tsm_client_request *r, struct ts
 struct taking {
     const struct tsm_client_request *r;
     bool taken;
+    struct tsm_target *target;
+    size_t member;
+    bool hangs;
 };
+
+/* A server that takes no more connections may still finish what it has begun. */
+static bool hangs(void *ctx)
+{
+    struct taking *t = ctx;
+    const struct tsm_client_request ping = {.path = "/ping",
+                                            .get = true,
+                                            .anonymous = true,
+                                            .timeout = TSM_TARGET_PING_SECONDS * TSM_SEC,
+                                            .control = t->r->control};
+    struct tsm_client *c;
+    struct tsm_buf text = {0};
+    struct tsm_err err;
+    long status;
+    if (take_client(t->target, t->member, &c, &err) != TSM_OK)
+        return false;
+    int64_t began = tsm_monotonic();
+    int rc = tsm_client_do(c, &ping, &status, &text, &err);
+    t->hangs = rc == TSM_OK ? status == 504
+                            : rc == TSM_EUNKNOWN && tsm_monotonic() - began > TSM_SEC;
+    give_back(t->target, t->member, c, rc == TSM_OK);
+    tsm_buf_release(&text);
+    return t->hangs;
+}
 
 static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
                 struct tsm_err *err)
@@ -285,7 +312,7 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
                     struct tsm_target_answer *a, bool *again, bool *anew, struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL); /* connections outlive the request */
-    struct taking taking = {.r = r};
+    struct taking taking = {.r = r, .target = t, .member = member};
     struct tsm_client_request own = *r;
     struct tsm_client *c;
     struct tsm_buf own_token = {0};
@@ -298,14 +325,19 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     if (!r->index.n && seen[0])
         own.index = tsm_str_of(seen);
     log_in(t, &own, &own_token);
-    if (r->take) {
-        own.take = take;
-        own.ctx = &taking;
-    }
+    own.take = r->take ? take : NULL;
+    own.hangs = r->watched ? hangs : NULL;
+    own.ctx = &taking;
     int rc = take_client(t, member, &c, err);
     if (rc == TSM_OK) {
         rc = tsm_client_do(c, &own, &a->status, &a->text, err);
         memcpy(a->index, tsm_client_index(c), sizeof a->index);
+        bool lost = rc == TSM_OK && tsm_client_gateway_failed(c);
+        if (lost)
+            rc = tsm_err_set(err, TSM_EUNKNOWN, "%s: status %ld of a web proxy", tsm_client_name(c),
+                             a->status);
+        if (rc == TSM_EUNKNOWN && (lost || taking.hangs) && r->watched && !r->once && !taking.taken)
+            rc = err->code = TSM_EBUSY;
         if (rc == TSM_OK && (a->status == 503 || a->status == 421))
             rc = tsm_err_set(err, TSM_EBUSY, "%s: %.*s", tsm_client_name(c), (int)a->text.len,
                              (const char *)a->text.data);

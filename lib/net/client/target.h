@@ -14,6 +14,8 @@
 #include "format/write_id.h"
 #include "net/client/client.h"
 
+enum { TSM_TARGET_PING_SECONDS = 5 };
+
 struct tsm_meta;
 struct tsm_target;
 struct tsm_group_entry;
@@ -54,7 +56,11 @@ void tsm_target_answer_release(struct tsm_target_answer *a);
  * As tsm_client_do(). A member that cannot be reached, or that answers 503, is passed over: the
  * next one is asked, each once, beginning with the one that answered last. A request that has been
  * sent and got no answer goes to the next one, too, unless r->take has got a part of the answer, or
- * r->once is set.
+ * r->once is set. 502 or 504 of a web proxy in front of a member is no answer.
+ *
+ * While a member says nothing to a request with r->watched, it gets a /ping now and then, and has
+ * TSM_TARGET_PING_SECONDS for that. If it hangs, that is no answer, too. Without r->once such a
+ * request counts as one that changes nothing: after a hang, 502 or 504 it is TSM_EBUSY.
  *
  * TSM_EBUSY: no member takes the request, and none has done it. TSM_EUNKNOWN: one may have.
  */
