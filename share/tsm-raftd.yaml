@@ -49,6 +49,7 @@ memory: 512M
 flush-interval: 10m
 retention-interval: 30m
 continuous-interval: 1s
+continuous-catch-up: 1d
 compact-interval: 1h
 compact-io-limit: 0
 scrub-interval: 7d

@@ -46,18 +46,17 @@ int tsm_cli_continuous(const struct tsm_program *program, const struct tsm_query
     struct tsm_query_options over = *query;
     over.backend = tsm_directory_backend(directory);
     struct reporting reporting = {.program = program};
-    struct tsm_continuous_options opt = {
-        .query = &over, .at_once = true, .report = report, .ctx = &reporting};
-    struct tsm_continuous_runs *runs = NULL;
+    struct tsm_continuous_options opt = {.query = &over, .report = report, .ctx = &reporting};
+    struct tsm_last_runs runs = {0};
     struct tsm_err last = {0};
-    int rc = tsm_continuous_runs_load(query->fs, query->dir, &runs, err);
-    int ran = rc == TSM_OK ? tsm_continuous_run(&opt, query->now, runs, err) : rc;
+    int rc = tsm_last_runs_load(query->fs, query->dir, &runs, err);
+    int ran = rc == TSM_OK ? tsm_continuous_run(&opt, query->now, &runs, err) : rc;
     rc = tsm_directory_close(directory, &last);
     if (rc == TSM_OK && ran != TSM_ENOTFOUND) /* a run is remembered when its points are in files */
-        rc = tsm_continuous_runs_save(query->fs, query->dir, runs, &last);
+        rc = tsm_last_runs_save(query->fs, query->dir, &runs, &last);
     if (ran == TSM_OK && rc != TSM_OK && err)
         *err = last;
-    tsm_continuous_runs_free(runs);
+    tsm_last_runs_release(&runs);
     *rows = reporting.written;
     return ran == TSM_OK ? rc : ran;
 }

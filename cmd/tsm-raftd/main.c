@@ -44,6 +44,7 @@ struct values {
         *raft_bind, *cluster_key, *join, *map, *url, *raft_certificate, *raft_key, *raft_authority,
         *tls_certificate, *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file;
     bool auth, ping_auth, metrics_auth, log_requests, flush;
+    int64_t continuous_catch_up;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
         monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,
         log_queries_after, subscriber_timeout;
@@ -69,6 +70,7 @@ static const struct values defaults = {
     .flush_interval = 10 * TSM_MINUTE,
     .retention_interval = 30 * TSM_MINUTE,
     .continuous_interval = TSM_SEC,
+    .continuous_catch_up = TSM_DAY,
     .compact_interval = TSM_HOUR,
     .scrub_interval = 7 * TSM_DAY,
     .subscriber_timeout = 10 * TSM_SEC,
@@ -161,6 +163,9 @@ static const struct tsm_option options[] = {
     {0, "continuous-interval", TSM_OPT_DURATION, "INTERVAL",
      "how often to look for continuous queries that are due (default 1s; 0s: never)", "0, 100ms..",
      NULL, &opt.continuous_interval},
+    {0, "continuous-catch-up", TSM_OPT_DURATION, "TIME",
+     "how far back missed runs of continuous queries are made (default 1d)", "0, 1s..", NULL,
+     &opt.continuous_catch_up},
     {0, "compact-interval", TSM_OPT_DURATION, "INTERVAL",
      "how often to compact files, as tsm-compact does (default 1h; 0s: never)", "0, 100ms..", NULL,
      &opt.compact_interval},
@@ -399,6 +404,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .flush_interval = opt.flush_interval,
         .retention_interval = opt.retention_interval,
         .continuous_interval = opt.continuous_interval,
+        .continuous_catch_up = opt.continuous_catch_up,
         .query_memory = opt.query_memory,
         .compact_interval = opt.compact_interval,
         .scrub_interval = opt.scrub_interval,

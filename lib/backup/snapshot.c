@@ -65,8 +65,10 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
     }
     if (s->level > 1)
         tsm_pack_number(out, s->level);
-    if (s->level > 1 && s->senders.n)
+    if (s->level > 1 && (s->senders.n || s->runs.n))
         tsm_pack_text(out, s->senders);
+    if (s->level > 1 && s->runs.n)
+        tsm_pack_text(out, s->runs);
 }
 
 static bool get_file(struct tsm_unpacker *u, struct tsm_snapshot_file *f)
@@ -105,7 +107,9 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
     s->level = 1;
     if (u->p < u->end && (!tsm_unpack_number(u, UINT64_MAX, &s->level) || s->level <= 1))
         return false;
-    return u->p == u->end || (tsm_unpack_text(u, &s->senders) && u->p == u->end);
+    if (u->p < u->end && !tsm_unpack_text(u, &s->senders))
+        return false;
+    return u->p == u->end || (tsm_unpack_text(u, &s->runs) && u->p == u->end);
 }
 
 int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, struct tsm_err *err)

@@ -12,6 +12,7 @@
  *                 8 bytes XXH3-64 of its content, big-endian; 0: not known yet
  *   uvarint   level of the group (cluster/state/entry.h); missing: 1
  *   uvarint   length, senders (cluster/state/senders.h); missing: there are none
+ *   uvarint   length, last runs of continuous queries (query/last_runs.h); missing: there are none
  *
  * Each snapshot reads only some of the files that were there before the first one. So a digest may
  * come later than its file.
@@ -39,7 +40,7 @@ struct tsm_snapshot_shard {
 struct tsm_snapshot {
     uint64_t index;
     uint64_t level; /* 0 is 1 */
-    struct tsm_str meta, senders;
+    struct tsm_str meta, senders, runs;
     struct tsm_snapshot_shard *shards; /* in the order of meta.db */
     size_t n, cap;
     struct tsm_arena arena;

@@ -11,6 +11,7 @@
  */
 #include "base/alloc.h"
 #include "base/time.h"
+#include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/ingress.h"
 #include "cluster/series_limit.h"
@@ -234,9 +235,12 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     tsm_taps_changing(n->taps, n->engine, c);
     if (c->text.n)
         atomic_store(&n->deleted, c->index);
+    tsm_node_runs_before(n, c);
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
     tsm_node_subscriptions_changed(n, c);
+    if (rc == TSM_OK)
+        tsm_node_runs_after(n, c);
     *later = rc == TSM_OK && run;
     if (run)
         tsm_census_removing(n->census);
@@ -339,6 +343,9 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         return n->order ? n->order(n, c->index, &entry, own, later, err) : TSM_OK;
     case TSM_ENTRY_LEVEL:
         return apply_level(n, entry.level, err);
+    case TSM_ENTRY_RUNS:
+        note_dirty(n);
+        return tsm_node_runs_apply(n, entry.body, err);
     default:
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);
@@ -472,6 +479,7 @@ void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t)
         t->mark = n->flush.mark;
         t->list.level = n->flush.level;
         t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&n->flush.senders));
+        t->list.runs = tsm_arena_str(&t->list.arena, tsm_buf_view(&n->flush.runs));
         t->meta = tsm_meta_ref(n->flush.meta);
         return;
     }
@@ -483,8 +491,11 @@ void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t)
         atomic_store(&n->dirty_since, 0);
     t->mark = tsm_engine_mark(n->engine);
     t->list.level = atomic_load(&n->level);
-    struct tsm_buf senders = {0};
-    tsm_senders_encode(n->senders, &senders);
-    t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&senders));
-    tsm_buf_release(&senders);
+    struct tsm_buf bytes = {0};
+    tsm_senders_encode(n->senders, &bytes);
+    t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&bytes));
+    tsm_buf_reset(&bytes);
+    tsm_node_runs_encode(n, &bytes);
+    t->list.runs = tsm_arena_str(&t->list.arena, tsm_buf_view(&bytes));
+    tsm_buf_release(&bytes);
 }

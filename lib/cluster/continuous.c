@@ -3,56 +3,251 @@
  *
  * The leader runs them. In a cluster of several groups that is the leader of the first one. It
  * reads and writes the points of all groups as a proxy does.
+ *
+ * It works on a copy of the last runs, and proposes what has changed after the results are stored.
+ * So a failure in between repeats a run, and never skips one.
  */
-#include "cluster/data_node_impl.h"
+#include "cluster/continuous.h"
+
+#include <inttypes.h>
+
+#include "base/time.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
+#include "proxy/scope.h"
 #include "query/continuous.h"
-#include "base/time.h"
 #include "base/banned.h"
 
-static void report(void *ctx, const struct tsm_continuous_report *r)
+#define SLACK TSM_SEC /* beyond the time between two looks */
+
+struct runner {
+    struct tsm_data_node *node;
+    struct tsm_last_runs runs;
+};
+
+/* ---- the log and the metrics ---- */
+
+static void say(struct tsm_data_node *n, const struct tsm_continuous_report *r, const char *text)
 {
-    if (r->error)
-        tsm_node_say(ctx, "continuous query %.*s of database %.*s: %s", (int)r->name.n, r->name.p,
-                     (int)r->database.n, r->database.p, r->error);
+    tsm_node_say(n, "continuous query %.*s of database %.*s: %s", (int)r->name.n, r->name.p,
+                 (int)r->database.n, r->database.p, text);
 }
 
-static bool is_leaving(void *ctx)
+static void put_range(struct tsm_buf *out, int64_t start, int64_t end)
 {
-    return atomic_load(&((struct tsm_data_node *)ctx)->continuous.end) != TSM_END_NONE;
+    char from[TSM_TIME_TEXT_MAX], to[TSM_TIME_TEXT_MAX];
+    int n = (int)tsm_format_rfc3339(from, start), m = (int)tsm_format_rfc3339(to, end);
+    tsm_buf_printf(out, "from %.*s to %.*s", n, from, m, to);
 }
 
-static void run(struct tsm_data_node *n, struct tsm_continuous_runs *runs)
+static void report(void *node, const struct tsm_continuous_report *r)
 {
+    struct tsm_data_node *n = node;
+    struct tsm_buf text = {0};
+    atomic_fetch_add(&n->counts.intervals_skipped, r->skipped);
+    switch (r->event) {
+    case TSM_CONTINUOUS_DONE:
+        atomic_fetch_add(&n->counts.continuous_runs, 1);
+        break;
+    case TSM_CONTINUOUS_FAILED:
+    case TSM_CONTINUOUS_POSTPONED:
+        atomic_fetch_add(&n->counts.continuous_failures, 1);
+        tsm_buf_printf(&text, "%.700s", r->error);
+        if (r->end <= r->start)
+            break;
+        tsm_buf_puts(&text, "; the run ");
+        put_range(&text, r->start, r->end);
+        tsm_buf_puts(&text,
+                     r->event == TSM_CONTINUOUS_FAILED ? " is given up" : " will be repeated");
+        break;
+    case TSM_CONTINUOUS_TOO_LATE:
+    case TSM_CONTINUOUS_EXPIRED:
+        tsm_buf_printf(&text, "skipped %" PRIu64 " interval%s ", r->skipped,
+                       r->skipped == 1 ? "" : "s");
+        put_range(&text, r->start, r->end);
+        tsm_buf_puts(&text, r->event == TSM_CONTINUOUS_EXPIRED ? ": the source has expired"
+                                                               : ": beyond --continuous-catch-up");
+        break;
+    case TSM_CONTINUOUS_SET_BACK:
+        tsm_buf_puts(&text, "the clock was set back: repeating the runs ");
+        put_range(&text, r->start, r->end);
+        break;
+    }
+    if (text.len && !r->quiet)
+        say(n, r, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
+/* ---- one statement ---- */
+
+static bool must_stop(void *node)
+{
+    struct tsm_data_node *n = node;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    return !st.leads || st.term != n->continuous_term ||
+           atomic_load(&n->continuous.end) != TSM_END_NONE;
+}
+
+/* A leader that was replaced without knowing it reads old points. Asking a majority shows that it
+ * has led until now, and that it has applied all that is committed. */
+static int confirm_lead(struct tsm_data_node *n, struct tsm_err *err)
+{
+    int rc = n->grouped && !must_stop(n) ? tsm_node_enter(n, TSM_STR(""), true, err)
+                                         : tsm_node_failure(n, err);
+    if (rc == TSM_OK && must_stop(n))
+        rc = tsm_err_set(err, TSM_ENOLEADER, "this node no longer leads");
+    return rc;
+}
+
+static int write_as_leader(void *node, struct tsm_str db, struct tsm_str rp,
+                           const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
+                           struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    struct tsm_account *account = tsm_account_enter(NULL);
+    int rc = confirm_lead(n, err);
+    tsm_account_enter(account);
+    return rc == TSM_OK ? n->service.backend->write(n, db, rp, points, reject, reject_ctx, err)
+                        : rc;
+}
+
+/* Without a scope a statement sees this group alone. */
+static int check_alone(struct tsm_data_node *n, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (n->follower && m->map.ngroups > 1)
+        rc = tsm_err_set(err, TSM_EBUSY, "this node cannot ask the other groups yet");
+    tsm_meta_unref(m);
+    return rc;
+}
+
+static int run_statement(void *node, const struct tsm_query_options *opt, struct tsm_str text,
+                         struct tsm_sink *sink, struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
     const struct tsm_service *service = &n->service;
     struct tsm_query_scope *scope = service->begin_query
                                         ? service->begin_query(n, TSM_STR(""), &n->continuous)
                                         : NULL;
-    struct tsm_query_options query = {
+    struct tsm_backend backend = *service->backend;
+    struct tsm_query_options query = *opt;
+    backend.write = write_as_leader;
+    query.backend = &backend;
+    query.source = scope ? scope->source : NULL;
+    int rc = scope ? TSM_OK : check_alone(n, err);
+    if (rc == TSM_OK)
+        rc = tsm_query_run(&query, text, sink, NULL, err);
+    if (rc == TSM_EQUERY && (must_stop(n) || (scope && tsm_scope_misses_group(scope))))
+        rc = TSM_EBUSY;
+    if (scope)
+        service->end_query(service->ctx, scope);
+    return rc;
+}
+
+/* ---- rounds ---- */
+
+/* all: another leader may have gone on. Otherwise only new queries are taken. */
+static void take_runs(struct runner *r, bool all)
+{
+    struct tsm_data_node *n = r->node;
+    pthread_mutex_lock(&n->mutex);
+    for (size_t i = 0; i < n->last_runs.n; i++) {
+        const struct tsm_last_run *run = &n->last_runs.runs[i];
+        const struct tsm_last_run *own = tsm_last_runs_find(&r->runs, run->database, run->name);
+        if (all || !own || own->born != run->born)
+            tsm_last_runs_put(&r->runs, run);
+    }
+    pthread_mutex_unlock(&n->mutex);
+}
+
+/* What fails here goes with the next round. */
+static void propose_runs(struct runner *r)
+{
+    struct tsm_data_node *n = r->node;
+    struct tsm_buf body = {0};
+    size_t len;
+    tsm_last_runs_encode(&r->runs, true, &body);
+    if (body.len && atomic_load(&n->level) >= TSM_LEVEL_RUNS && confirm_lead(n, NULL) == TSM_OK) {
+        uint8_t *bytes = tsm_entry_body(TSM_ENTRY_RUNS, tsm_buf_view(&body), &len);
+        if (tsm_node_propose(n, bytes, len, NULL) == TSM_OK)
+            for (size_t i = 0; i < r->runs.n; i++)
+                r->runs.runs[i].changed = false;
+    }
+    tsm_buf_release(&body);
+}
+
+static bool has_queries(struct tsm_data_node *n)
+{
+    const struct tsm_meta *m;
+    bool has = false;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return false;
+    for (size_t i = 0; i < m->ndatabases; i++)
+        has = has || m->databases[i].ncontinuous;
+    tsm_meta_unref(m);
+    return has;
+}
+
+/* Whether this node is the one to run them, and has its copy of the last runs. */
+static bool begin_round(struct runner *r)
+{
+    struct tsm_data_node *n = r->node;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (!st.leads || !tsm_node_clock_agrees(n, false) || tsm_follower_is_elsewhere(n->follower))
+        return false;
+    if (!has_queries(n)) {
+        tsm_last_runs_release(&r->runs);
+        return false;
+    }
+    bool new_term = st.term != n->continuous_term;
+    n->continuous_term = st.term;
+    if (new_term && confirm_lead(n, NULL) != TSM_OK) {
+        n->continuous_term = 0;
+        return false;
+    }
+    take_runs(r, new_term);
+    return true;
+}
+
+/* Returns whether more runs are due. */
+static bool run_round(struct runner *r)
+{
+    struct tsm_data_node *n = r->node;
+    bool behind = false;
+    const struct tsm_query_options query = {
         .fs = n->fs,
-        .backend = service->backend,
-        .source = scope ? scope->source : NULL,
+        .backend = n->service.backend,
         .jobs = n->jobs,
         .memory = n->query_memory,
         .requests = n->service.requests,
         .control = &n->continuous,
     };
-    struct tsm_continuous_options opt = {
-        .query = &query, .report = report, .ctx = n, .stop = is_leaving};
-    tsm_continuous_run(&opt, tsm_now(), runs, NULL); /* errors have been reported */
-    if (scope)
-        service->end_query(service->ctx, scope);
+    const struct tsm_continuous_daemon daemon = {
+        .limit = n->continuous_catch_up,
+        .slack = n->continuous_interval + (n->continuous_interval < TSM_WEEK ? SLACK : 0),
+        .run = run_statement,
+        .stop = must_stop,
+        .behind = &behind,
+    };
+    const struct tsm_continuous_options opt = {
+        .query = &query, .daemon = &daemon, .report = report, .ctx = n};
+    tsm_continuous_run(&opt, tsm_now(), &r->runs, NULL); /* errors have been reported */
+    propose_runs(r);
+    return behind;
 }
 
-void *tsm_node_continuous_main(void *arg)
+void *tsm_node_continuous_main(void *node)
 {
-    struct tsm_data_node *n = arg;
-    struct tsm_continuous_runs *runs = tsm_continuous_runs_new();
-    while (tsm_job_wait(&n->continuous_thread, n->continuous_interval))
-        if (tsm_node_leads(n) && tsm_node_clock_agrees(n, false) &&
-            !tsm_follower_is_elsewhere(n->follower))
-            run(n, runs);
-    tsm_continuous_runs_free(runs);
+    struct tsm_data_node *n = node;
+    struct runner r = {.node = n};
+    bool behind = false;
+    while (tsm_job_wait(&n->continuous_thread, behind ? TSM_MSEC : n->continuous_interval))
+        behind = begin_round(&r) && run_round(&r);
+    tsm_last_runs_release(&r.runs);
     return NULL;
 }

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/compactor.h"
+#include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
 #include "cluster/readers.h"
@@ -154,6 +155,8 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     rc = tsm_install_run(n->fs, n->dir, n->engine, s.meta, err);
     if (rc == TSM_OK)
         rc = tsm_senders_decode(n->senders, s.senders, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_runs_restore(n, s.runs, err);
     uint64_t level = s.level;
     tsm_snapshot_release(&s);
     tsm_node_forget_flush(n);

@@ -12,6 +12,7 @@
  *   service.c        what HTTP asks: writes are encoded here and proposed, queries read the engine
  *   keeper.c         what the clock decides: flushes, retention
  *   continuous.c     continuous queries
+ *   last_runs.c      how far they have come
  *   subscriptions.[ch]  which member sends a write to subscribers
  *   figures.c        what there is to count
  *   salvage.[ch]     verifies and repairs a log without a daemon
@@ -81,6 +82,7 @@ struct tsm_data_node_options {
     int64_t
         retention_interval; /* what has fallen out of its policy is looked for so often; 0: never */
     int64_t continuous_interval; /* continuous queries are looked at so often; 0: never */
+    int64_t continuous_catch_up; /* their missed runs are made if they are no older than this */
     size_t query_memory;         /* of one of them */
     int64_t scrub_interval;      /* all files are read again so often; 0: never */
     int64_t compact_interval;    /* files are compacted so often; 0: never */

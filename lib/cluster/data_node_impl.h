@@ -12,6 +12,7 @@
 #include "cluster/state/senders.h"
 #include "backup/snapshot.h"
 #include "net/client/subscribers.h"
+#include "query/last_runs.h"
 #include "raft/node.h"
 
 /* The cause for points of the future (struct tsm_data_node_options, future_limit). */
@@ -30,6 +31,7 @@ struct tsm_node_flush {
     uint64_t index, mark, level;
     const struct tsm_meta *meta;
     struct tsm_buf senders; /* tsm_senders_encode() */
+    struct tsm_buf runs;    /* tsm_node_runs_encode() */
 };
 
 /* A snapshot that is being taken. */
@@ -115,6 +117,7 @@ struct tsm_node_counts {
     atomic_ullong compactions;
     atomic_ullong scrubbed, damaged; /* files */
     atomic_ullong exchanged;         /* shards whose files were made those of another member */
+    atomic_ullong continuous_runs, continuous_failures, intervals_skipped;
 };
 
 struct tsm_data_node {
@@ -152,6 +155,7 @@ struct tsm_data_node {
     struct tsm_backend backend;
     size_t pending_max, entry_max;
     int64_t future_limit, flush_interval, retention_interval, continuous_interval, scrub_interval;
+    int64_t continuous_catch_up;
     size_t query_memory;
     unsigned jobs;
     void (*log)(void *ctx, const char *message);
@@ -207,6 +211,8 @@ struct tsm_data_node {
     struct tsm_job keeper_thread, continuous_thread, scrub_thread, strays_thread;
     atomic_ullong strays; /* measurements that have some (cluster/strays.h), as of late */
     struct tsm_query_control continuous; /* of the continuous query that runs */
+    uint64_t continuous_term;            /* in which it runs; of that thread */
+    struct tsm_last_runs last_runs;      /* as the log has them; under `mutex` */
     bool clock_told;                     /* that it is ahead; of the keeper */
 };
 
@@ -328,6 +334,5 @@ int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct t
 /* ---- threads ---- */
 
 void *tsm_node_keeper_main(void *node);
-void *tsm_node_continuous_main(void *node);
 
 #endif

@@ -20,7 +20,7 @@ struct figure {
     uint64_t value;
 };
 
-enum { FIGURES = 34 };
+enum { FIGURES = 37 };
 
 static size_t collect(struct tsm_data_node *n, struct figure *f)
 {
@@ -58,6 +58,12 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
     FIGURE("scrub", "files_total", "files read again, to see whether they are sound",
            atomic_load(&n->counts.scrubbed));
     FIGURE("scrub", "damaged_total", "those that were damaged", atomic_load(&n->counts.damaged));
+    FIGURE("continuous", "runs_total", "runs of continuous queries that succeeded",
+           atomic_load(&n->counts.continuous_runs));
+    FIGURE("continuous", "failures_total", "those that failed",
+           atomic_load(&n->counts.continuous_failures));
+    FIGURE("continuous", "skipped_intervals_total", "intervals that will not be computed",
+           atomic_load(&n->counts.intervals_skipped));
     FIGURE("stores", "listed", "machines that keep finished files", stores.listed);
     FIGURE("stores", "silent", "those that do not answer", stores.silent);
     FIGURE("stores", "missing_copies", "of files, as the leader has counted them", stores.missing);

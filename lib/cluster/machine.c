@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/transfer/exchange.h"
 #include "cluster/ingress.h"
@@ -51,6 +52,7 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)
     n->flush_interval = opt->flush_interval;
     n->retention_interval = opt->retention_interval;
     n->continuous_interval = opt->continuous_interval;
+    n->continuous_catch_up = opt->continuous_catch_up;
     n->scrub_interval = opt->scrub_interval;
     n->query_memory = opt->query_memory ? opt->query_memory : (size_t)DEFAULT_QUERY_MB << 20;
     n->jobs = opt->jobs ? opt->jobs : 1;
@@ -68,6 +70,7 @@ void tsm_node_free(struct tsm_data_node *n)
     tsm_engine_close(n->engine);
     tsm_snapshot_release(&n->known);
     tsm_senders_free(n->senders);
+    tsm_last_runs_release(&n->last_runs);
     tsm_ingress_free(n->ingress);
     tsm_points_release(&n->points);
     tsm_buf_release(&n->unpacked);
@@ -181,6 +184,8 @@ int tsm_node_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_senders_decode(n->senders, s.senders, err);
     if (rc == TSM_OK)
+        rc = tsm_node_runs_restore(n, s.runs, err);
+    if (rc == TSM_OK)
         rc = tsm_meta_decode((const uint8_t *)s.meta.p, s.meta.n, &there, err);
     if (rc == TSM_OK)
         rc = tsm_engine_meta(n->engine, &here, err);
@@ -200,7 +205,7 @@ int tsm_node_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         for (size_t j = 0; j < s.shards[i].n; j++)
             s.shards[i].files[j].name = tsm_arena_str(&s.arena, s.shards[i].files[j].name);
     }
-    s.meta = s.senders = tsm_str(NULL, 0);
+    s.meta = s.senders = s.runs = tsm_str(NULL, 0);
     tsm_node_set_level(n, s.level);
     n->known = s;
     return rc;

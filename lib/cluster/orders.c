@@ -4,6 +4,7 @@
  */
 #include "base/alloc.h"
 #include "cluster/compactor.h"
+#include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
 #include "base/banned.h"
@@ -12,6 +13,7 @@ void tsm_node_forget_flush(struct tsm_data_node *n)
 {
     tsm_meta_unref(n->flush.meta);
     tsm_buf_release(&n->flush.senders);
+    tsm_buf_release(&n->flush.runs);
     n->flush = (struct tsm_node_flush){0};
 }
 
@@ -32,8 +34,9 @@ static int flush(struct tsm_data_node *n, uint64_t index, struct tsm_str body,
         return TSM_OK;
     }
     tsm_node_forget_flush(n);
-    n->flush = (struct tsm_node_flush){index, mark, atomic_load(&n->level), meta, {0}};
+    n->flush = (struct tsm_node_flush){index, mark, atomic_load(&n->level), meta, {0}, {0}};
     tsm_senders_encode(n->senders, &n->flush.senders);
+    tsm_node_runs_encode(n, &n->flush.runs);
     n->unflushed = 0;
     n->flush_proposed = false;
     atomic_store(&n->dirty_since, 0);

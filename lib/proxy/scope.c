@@ -525,6 +525,15 @@ void tsm_scope_free(struct tsm_query_scope *scope)
     tsm_free(s);
 }
 
+bool tsm_scope_misses_group(const struct tsm_query_scope *scope)
+{
+    const struct scope *s = (const struct scope *)scope;
+    for (size_t i = 0; i < s->machines.n; i++)
+        if (s->list[i].silent)
+            return true;
+    return s->meta && check_groups(s, NULL) != TSM_OK;
+}
+
 /* ---- changes --------------------------------------------------------------------------------- */
 
 int tsm_scope_change(struct tsm_target *t, const struct tsm_group_map *map,

@@ -7,151 +7,14 @@
  */
 #include "query/continuous.h"
 
-#include "base/alloc.h"
-#include "base/protobuf.h"
 #include "base/time.h"
 #include "influxql/parser.h"
-#include "query/schedule.h"
-#include "store/disk/data_dir.h"
 
 #include "base/banned.h"
 
-/* ---- last runs ------------------------------------------------------------------------------- */
-
-struct last_run {
-    char *names; /* database and query, one after the other */
-    struct tsm_str database, name;
-    int64_t last;
-    bool seen;
-};
-
-struct tsm_continuous_runs {
-    struct last_run *runs;
-    size_t n, cap;
-};
-
-struct tsm_continuous_runs *tsm_continuous_runs_new(void)
-{
-    return tsm_calloc(1, sizeof(struct tsm_continuous_runs));
-}
-
-void tsm_continuous_runs_free(struct tsm_continuous_runs *r)
-{
-    for (size_t i = 0; r && i < r->n; i++)
-        tsm_free(r->runs[i].names);
-    if (r)
-        tsm_free(r->runs);
-    tsm_free(r);
-}
-
-static struct last_run *find_run(const struct tsm_continuous_runs *r, struct tsm_str database,
-                                 struct tsm_str name)
-{
-    for (size_t i = 0; i < r->n; i++)
-        if (tsm_str_eq(r->runs[i].name, name) && tsm_str_eq(r->runs[i].database, database))
-            return &r->runs[i];
-    return NULL;
-}
-
-static void set_run(struct tsm_continuous_runs *r, struct tsm_str database, struct tsm_str name,
-                    int64_t last)
-{
-    struct last_run *run = find_run(r, database, name);
-    if (!run) {
-        TSM_GROW(r->runs, r->n + 1, r->cap);
-        run = &r->runs[r->n++];
-        *run = (struct last_run){.names = tsm_alloc(database.n + name.n + 1), .seen = true};
-        if (database.n)
-            memcpy(run->names, database.p, database.n);
-        if (name.n)
-            memcpy(run->names + database.n, name.p, name.n);
-        run->database = tsm_str(run->names, database.n);
-        run->name = tsm_str(run->names + database.n, name.n);
-    }
-    run->last = last;
-}
-
-static void forget_unseen(struct tsm_continuous_runs *r)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < r->n; i++)
-        if (r->runs[i].seen)
-            r->runs[kept++] = r->runs[i];
-        else
-            tsm_free(r->runs[i].names);
-    r->n = kept;
-}
-
-/* ---- in a file ------------------------------------------------------------------------------- */
-
-enum { RUN = 1, RUN_DATABASE = 1, RUN_NAME = 2, RUN_LAST = 3, FILE_MAX = 16 << 20 };
-
-static char *file_path(const char *dir)
-{
-    return tsm_path_join(dir, "continuous_runs");
-}
-
-static bool take_run(struct tsm_continuous_runs *r, struct tsm_str bytes)
-{
-    struct tsm_pb_reader reader = {(const uint8_t *)bytes.p, (const uint8_t *)bytes.p + bytes.n};
-    struct tsm_pb_field f;
-    struct tsm_str database = {"", 0}, name = {"", 0};
-    int64_t last = 0;
-    int more;
-    while ((more = tsm_pb_next(&reader, &f)) > 0) {
-        if (f.number == RUN_DATABASE && f.wire == TSM_PB_BYTES)
-            database = f.bytes;
-        else if (f.number == RUN_NAME && f.wire == TSM_PB_BYTES)
-            name = f.bytes;
-        else if (f.number == RUN_LAST && f.wire == TSM_PB_VARINT)
-            last = (int64_t)f.value;
-    }
-    if (more < 0 || !database.n)
-        return false;
-    set_run(r, database, name, last);
-    return true;
-}
-
-int tsm_continuous_runs_load(const struct tsm_fs *fs, const char *dir,
-                             struct tsm_continuous_runs **r, struct tsm_err *err)
-{
-    struct tsm_buf bytes = {0};
-    struct tsm_pb_field f;
-    char *path = file_path(dir);
-    int rc = tsm_fs_read_file(fs, path, FILE_MAX, &bytes, err);
-    *r = tsm_continuous_runs_new();
-    struct tsm_pb_reader reader = {bytes.data, bytes.data + bytes.len};
-    bool good = true;
-    int more = 0;
-    while (rc == TSM_OK && good && (more = tsm_pb_next(&reader, &f)) > 0)
-        good = f.number == RUN && f.wire == TSM_PB_BYTES && take_run(*r, f.bytes);
-    if (!good || more < 0) {
-        tsm_continuous_runs_free(*r);
-        *r = tsm_continuous_runs_new();
-    }
-    tsm_free(path);
-    tsm_buf_release(&bytes);
-    return rc == TSM_ENOTFOUND || rc == TSM_ELIMIT || rc == TSM_ECORRUPT ? TSM_OK : rc;
-}
-
-int tsm_continuous_runs_save(const struct tsm_fs *fs, const char *dir,
-                             const struct tsm_continuous_runs *r, struct tsm_err *err)
-{
-    struct tsm_buf bytes = {0}, run = {0};
-    for (size_t i = 0; i < r->n; i++) {
-        tsm_buf_reset(&run);
-        tsm_pb_put_bytes(&run, RUN_DATABASE, r->runs[i].database);
-        tsm_pb_put_bytes(&run, RUN_NAME, r->runs[i].name);
-        tsm_pb_put_varint(&run, RUN_LAST, (uint64_t)r->runs[i].last);
-        tsm_pb_put_bytes(&bytes, RUN, tsm_buf_view(&run));
-    }
-    char *path = file_path(dir);
-    int rc = tsm_fs_write_file(fs, path, tsm_buf_view(&bytes), err);
-    tsm_free(path);
-    tsm_buf_release(&run);
-    tsm_buf_release(&bytes);
-    return rc;
-}
+#define TURN (TSM_SEC / 4)     /* of one query that is behind; then the others have theirs */
+#define PATIENCE (5 * TSM_SEC) /* with an error that looks final, after runs that succeeded */
+#define QUIET TSM_MINUTE
 
 /* ---- the statement --------------------------------------------------------------------------- */
 
@@ -243,16 +106,32 @@ static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm
 
 struct running {
     const struct tsm_continuous_options *opt;
-    struct tsm_continuous_runs *runs;
+    struct tsm_last_runs *runs;
     int64_t now;
+    const struct tsm_meta *meta;
     const struct tsm_database *db;
     const struct tsm_continuous *cq;
-    struct tsm_arena arena; /* of one query */
+    const struct tsm_select *select;
+    struct tsm_schedule schedule;
 };
 
-static int run_select(struct running *r, const struct tsm_select *s,
-                      struct tsm_continuous_report *report, struct tsm_err *err)
+static struct tsm_continuous_report report_on(const struct running *r, int64_t start, int64_t end)
 {
+    return (struct tsm_continuous_report){
+        .database = r->db->name, .name = r->cq->name, .start = start, .end = end, .written = -1};
+}
+
+static bool is_final(int rc)
+{
+    return rc == TSM_EQUERY || rc == TSM_EACCESS || rc == TSM_EPARSE;
+}
+
+static int run_select(struct running *r, int64_t now, struct tsm_continuous_report *report,
+                      struct tsm_err *err)
+{
+    const struct tsm_continuous_daemon *daemon = r->opt->daemon;
+    const struct tsm_select *s = r->select;
+    struct tsm_arena arena = {0};
     struct tsm_query_options query = *r->opt->query;
     struct counter answer = {.sink = {no_begin, no_series, take_rows, no_series_end, no_end, NULL},
                              .written = -1};
@@ -263,120 +142,247 @@ static int run_select(struct running *r, const struct tsm_select *s,
     if (!target.rp.n)
         target.rp = r->db->default_rp;
     copy.target = &target;
-    int rc = print_run(&text, &r->arena, &copy, report->start, report->end, err);
+    int rc = print_run(&text, &arena, &copy, report->start, report->end, err);
     query.database = r->db->name;
     query.rp = tsm_str("", 0);
-    query.now = r->now;
+    query.now = now;
     query.read_only = false;
     /* the user may have lost a privilege since, or never had it on a database of that name */
     query.user = r->cq->owner;
     query.authenticate = query.user.n > 0;
     int64_t from = tsm_monotonic();
     if (rc == TSM_OK)
-        rc = tsm_query_run(&query, tsm_buf_view(&text), &answer.sink, NULL, err);
+        rc = daemon ? daemon->run(r->opt->ctx, &query, tsm_buf_view(&text), &answer.sink, err)
+                    : tsm_query_run(&query, tsm_buf_view(&text), &answer.sink, NULL, err);
     report->took = tsm_monotonic() - from;
     report->written = answer.written;
+    report->error = rc == TSM_OK ? NULL : err->msg;
+    report->event = rc == TSM_OK   ? TSM_CONTINUOUS_DONE
+                    : is_final(rc) ? TSM_CONTINUOUS_FAILED
+                                   : TSM_CONTINUOUS_POSTPONED;
     tsm_buf_release(&text);
+    tsm_arena_release(&arena);
     return rc;
 }
 
-static int run_due(struct running *r, const struct tsm_continuous_clauses *c,
-                   const struct tsm_schedule *s, struct tsm_continuous_report *report,
-                   struct tsm_err *err)
+static int run_for_cron(struct running *r, struct tsm_err *err)
 {
-    const struct last_run *known = find_run(r->runs, r->db->name, r->cq->name);
-    int64_t before = r->opt->at_once ? tsm_schedule_before(s, r->now) : 0;
-    const int64_t *last = known ? &known->last : r->opt->at_once ? &before : NULL;
-    struct tsm_schedule_run run = tsm_schedule_at(s, last, r->now);
-    if (!run.due)
-        return TSM_ESTOP;
-    report->start = run.start;
-    report->end = run.end;
-    int rc = run.end > run.start ? run_select(r, c->select, report, err) : TSM_ESTOP;
-    if (rc == TSM_OK || rc == TSM_ESTOP || rc == TSM_EQUERY || rc == TSM_EACCESS)
-        set_run(r->runs, r->db->name, r->cq->name, run.last);
+    const struct tsm_last_run *known = tsm_last_runs_find(r->runs, r->db->name, r->cq->name);
+    int64_t last = known ? known->progress.last : tsm_schedule_before(&r->schedule, r->now);
+    struct tsm_schedule_run run = tsm_schedule_at(&r->schedule, &last, r->now);
+    struct tsm_continuous_report report = report_on(r, run.start, run.end);
+    int rc = TSM_OK;
+    if (run.due && run.end > run.start) {
+        rc = run_select(r, r->now, &report, err);
+        r->opt->report(r->opt->ctx, &report);
+    }
+    if (run.due && report.event != TSM_CONTINUOUS_POSTPONED)
+        tsm_last_runs_put(r->runs, &(struct tsm_last_run){.database = r->db->name,
+                                                          .name = r->cq->name,
+                                                          .progress.last = run.last});
     return rc;
 }
 
-/* TSM_ESTOP: there was nothing to do. */
-static int run_continuous(struct running *r, struct tsm_continuous_report *report,
-                          struct tsm_err *err)
+/* ---- in a daemon ----------------------------------------------------------------------------- */
+
+/* Points expire with their shard group. */
+static int64_t select_kept_from(const struct running *r, const struct tsm_select *s, int64_t t)
+{
+    int64_t all = INT64_MIN;
+    for (size_t i = 0; i < s->nsources; i++) {
+        const struct tsm_source *from = &s->sources[i];
+        const struct tsm_database *db = from->database.n
+                                            ? tsm_meta_database(r->meta, from->database)
+                                            : r->db;
+        const struct tsm_rp *rp = db ? tsm_meta_rp(db, from->rp) : NULL;
+        int64_t kept = INT64_MIN;
+        if (from->subquery)
+            kept = select_kept_from(r, from->subquery, t);
+        else if (rp && rp->duration > 0 && rp->duration < t)
+            kept = tsm_time_truncate(t - rp->duration, rp->shard_group_duration);
+        all = kept > all ? kept : all;
+    }
+    return all;
+}
+
+static int64_t kept_from(void *running, int64_t t)
+{
+    const struct running *r = running;
+    return select_kept_from(r, r->select, t);
+}
+
+/* To the nearest number, as a day of local time may have 23 hours. */
+static uint64_t count_intervals(const struct running *r, int64_t from, int64_t to)
+{
+    uint64_t interval = (uint64_t)r->schedule.interval;
+    return to > from ? ((uint64_t)to - (uint64_t)from + interval / 2) / interval : 0;
+}
+
+static struct tsm_last_run *find_own(const struct running *r)
+{
+    struct tsm_last_run *known = tsm_last_runs_find(r->runs, r->db->name, r->cq->name);
+    return known ? known
+                 : tsm_last_runs_put(r->runs, &(struct tsm_last_run){
+                                                  .database = r->db->name,
+                                                  .name = r->cq->name,
+                                                  .digest = tsm_last_runs_digest(r->cq),
+                                                  .progress = {.last = r->now, .fresh = true}});
+}
+
+static bool keeps_quiet(struct tsm_last_run *own, enum tsm_continuous_event event)
+{
+    int64_t now = tsm_monotonic(), *until = &own->quiet_until[event == TSM_CONTINUOUS_FAILED];
+    if (now < *until)
+        return true;
+    *until = now + QUIET;
+    return false;
+}
+
+/* An error from another group arrives as text, so a passing one may look final. A run that waits
+ * long before it fails is repeated less often: the other queries wait with it. */
+static void note_failure(struct tsm_last_run *own, struct tsm_continuous_report *report)
+{
+    int64_t now = tsm_monotonic();
+    if (!own->failing_since || report->event == TSM_CONTINUOUS_POSTPONED)
+        own->failing_since = now;
+    if (now - own->failing_since < PATIENCE)
+        report->event = TSM_CONTINUOUS_POSTPONED;
+    if (report->event == TSM_CONTINUOUS_POSTPONED) {
+        own->retry_at = now + (report->took < QUIET ? report->took : QUIET);
+        own->pace = (struct tsm_pace){0};
+    }
+    report->quiet = keeps_quiet(own, report->event);
+}
+
+/* False: the step is still due. */
+static bool take_step(struct running *r, struct tsm_last_run *own,
+                      const struct tsm_catch_up_step *step, int *first, struct tsm_err *err)
+{
+    struct tsm_continuous_report report = report_on(r, step->start, step->end);
+    struct tsm_continuous_report lost = report_on(r, step->lost_from, step->lost_to);
+    struct tsm_err cause = {0};
+    if (step->end > step->start) {
+        int rc = run_select(r, step->at, &report, &cause);
+        if (rc != TSM_OK && *first == TSM_OK)
+            *first = tsm_err_set(err, rc, "%s", cause.msg);
+        if (rc != TSM_OK && r->opt->daemon->stop(r->opt->ctx))
+            return false;
+        if (rc == TSM_OK)
+            own->failing_since = 0;
+        else
+            note_failure(own, &report);
+        if (report.event == TSM_CONTINUOUS_FAILED)
+            report.skipped = count_intervals(r, step->lost_to, step->done_to);
+        r->opt->report(r->opt->ctx, &report);
+    }
+    if (report.event == TSM_CONTINUOUS_POSTPONED)
+        return false;
+    lost.event = step->expired ? TSM_CONTINUOUS_EXPIRED : TSM_CONTINUOUS_TOO_LATE;
+    lost.skipped = count_intervals(r, lost.start, lost.end);
+    if (lost.skipped)
+        r->opt->report(r->opt->ctx, &lost);
+    own->progress = step->next;
+    own->changed = true;
+    return true;
+}
+
+static void follow_clock(struct running *r, const struct tsm_catch_up *c, struct tsm_last_run *own)
+{
+    const struct tsm_progress before = own->progress;
+    if (tsm_catch_up_follow_clock(c, &own->progress) && own->progress.last < before.last) {
+        struct tsm_continuous_report report = report_on(r, own->progress.last, before.last);
+        report.event = TSM_CONTINUOUS_SET_BACK;
+        r->opt->report(r->opt->ctx, &report);
+    }
+    own->changed = own->changed || own->progress.last != before.last ||
+                   own->progress.anchor != before.anchor;
+}
+
+static int run_for_daemon(struct running *r, struct tsm_err *err)
+{
+    const struct tsm_continuous_daemon *daemon = r->opt->daemon;
+    const struct tsm_catch_up c = {&r->schedule,  r->now,    daemon->slack,
+                                   daemon->limit, kept_from, r};
+    struct tsm_last_run *own = find_own(r);
+    int64_t began = tsm_monotonic();
+    int rc = TSM_OK;
+    follow_clock(r, &c, own);
+    if (began < own->retry_at)
+        return TSM_OK;
+    unsigned runs = tsm_catch_up_pace(&c, &own->progress, &own->pace);
+    for (bool late = false;; late = tsm_monotonic() - began > TURN) {
+        struct tsm_catch_up_step step = tsm_catch_up_step(&c, &own->progress, runs);
+        if (step.due && late)
+            *daemon->behind = true;
+        if (!step.due || late || daemon->stop(r->opt->ctx) || !take_step(r, own, &step, &rc, err))
+            return rc;
+    }
+}
+
+/* ---- all queries ----------------------------------------------------------------------------- */
+
+static int read_query(struct running *r, struct tsm_ast *ast, struct tsm_err *err)
+{
+    int rc = tsm_parse_query(r->cq->query, ast, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (ast->nstatements != 1 || ast->statements[0].kind != TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        return tsm_err_set(err, TSM_EQUERY, "query isn't a valid continuous query");
+    r->select = ast->statements[0].u.continuous.select;
+    return tsm_schedule_of(&ast->statements[0].u.continuous, &r->schedule, err);
+}
+
+static int run_query(struct running *r, struct tsm_err *err)
 {
     struct tsm_ast ast;
-    struct tsm_schedule schedule;
-    int rc = tsm_parse_query(r->cq->query, &ast, err);
-    const struct tsm_statement *st = rc == TSM_OK && ast.nstatements == 1 ? &ast.statements[0]
-                                                                          : NULL;
-    if (rc == TSM_OK && (!st || st->kind != TSM_STATEMENT_CREATE_CONTINUOUS_QUERY))
-        rc = tsm_err_set(err, TSM_EQUERY, "query isn't a valid continuous query");
-    if (rc == TSM_OK)
-        rc = tsm_schedule_of(&st->u.continuous, &schedule, err);
-    if (rc == TSM_OK && schedule.interval <= 0)
-        rc = TSM_ESTOP;
-    if (rc == TSM_OK)
-        rc = run_due(r, &st->u.continuous, &schedule, report, err);
-    tsm_ast_release(&ast);
-    tsm_arena_release(&r->arena);
-    return rc;
-}
-
-static int run_and_report(struct running *r, struct tsm_err *err)
-{
-    struct tsm_continuous_report report = {
-        .database = r->db->name, .name = r->cq->name, .written = -1};
-    int rc = run_continuous(r, &report, err);
-    if (rc == TSM_ESTOP)
-        return TSM_OK;
-    report.error = rc == TSM_OK ? NULL : err->msg;
-    if (r->opt->report)
+    int rc = read_query(r, &ast, err);
+    if (rc != TSM_OK) {
+        struct tsm_continuous_report report = report_on(r, 0, 0);
+        report.event = TSM_CONTINUOUS_FAILED;
+        report.error = err->msg;
+        report.quiet = r->opt->daemon && keeps_quiet(find_own(r), report.event);
         r->opt->report(r->opt->ctx, &report);
+    } else if (r->schedule.interval > 0) {
+        rc = r->opt->daemon ? run_for_daemon(r, err) : run_for_cron(r, err);
+    }
+    tsm_ast_release(&ast);
     return rc;
 }
 
-static int run_all(struct running *r, const struct tsm_meta *m, struct tsm_err *err)
+static int run_all(struct running *r, struct tsm_err *err)
 {
     struct tsm_str only = r->opt->query->database;
     int first = TSM_OK;
-    for (size_t i = 0; i < m->ndatabases; i++) {
-        r->db = &m->databases[i];
+    for (size_t i = 0; i < r->meta->ndatabases; i++) {
+        r->db = &r->meta->databases[i];
+        if (only.n && !tsm_str_eq(only, r->db->name))
+            continue;
         for (size_t k = 0; k < r->db->ncontinuous; k++) {
             struct tsm_err cause = {0};
             r->cq = &r->db->continuous[k];
-            struct last_run *known = find_run(r->runs, r->db->name, r->cq->name);
-            if (known)
-                known->seen = true;
-            if ((only.n && !tsm_str_eq(only, r->db->name)) ||
-                (r->opt->stop && r->opt->stop(r->opt->ctx)))
-                continue;
-            int rc = run_and_report(r, &cause);
-            if (rc != TSM_OK && first == TSM_OK) {
-                first = rc;
-                if (err)
-                    *err = cause;
-            }
+            int rc = run_query(r, &cause);
+            if (rc != TSM_OK && first == TSM_OK)
+                first = tsm_err_set(err, rc, "%s", cause.msg);
         }
     }
     return first;
 }
 
 int tsm_continuous_run(const struct tsm_continuous_options *opt, int64_t now,
-                       struct tsm_continuous_runs *r, struct tsm_err *err)
+                       struct tsm_last_runs *r, struct tsm_err *err)
 {
     struct running running = {.opt = opt, .runs = r, .now = now};
     const struct tsm_backend *backend = opt->query->backend;
-    const struct tsm_meta *m;
-    int rc = backend->meta(backend->ctx, &m, err);
+    int rc = backend->meta(backend->ctx, &running.meta, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_str only = opt->query->database;
-    if (only.n && !tsm_meta_database(m, only)) {
-        tsm_meta_unref(m);
-        return tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)only.n, only.p);
+    if (only.n && !tsm_meta_database(running.meta, only)) {
+        rc = tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)only.n, only.p);
+    } else {
+        tsm_last_runs_prune(r, running.meta);
+        rc = run_all(&running, err);
     }
-    for (size_t i = 0; i < r->n; i++)
-        r->runs[i].seen = false;
-    rc = run_all(&running, m, err);
-    forget_unseen(r);
-    tsm_meta_unref(m);
+    tsm_meta_unref(running.meta);
     return rc;
 }

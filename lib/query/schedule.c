@@ -103,3 +103,20 @@ int64_t tsm_schedule_before(const struct tsm_schedule *s, int64_t now)
     int64_t last = add(floor_to(s, sub(now, s->offset), every), s->offset);
     return add(floor_to(s, sub(sub(last, s->offset), 1), every), s->offset);
 }
+
+int64_t tsm_schedule_after(const struct tsm_schedule *s, int64_t last)
+{
+    return next_run(s, last, s->every ? s->every : s->interval);
+}
+
+int64_t tsm_schedule_floor(const struct tsm_schedule *s, int64_t t)
+{
+    return add(floor_to(s, sub(t, s->offset), s->interval), s->offset);
+}
+
+int64_t tsm_schedule_ceiling(const struct tsm_schedule *s, int64_t t)
+{
+    int64_t start = tsm_schedule_floor(s, t);
+    /* the middle of the next one, whose start a change of local time may move */
+    return start == t ? t : tsm_schedule_floor(s, add(add(start, s->interval), s->interval / 2));
+}

@@ -34,5 +34,10 @@ struct tsm_schedule_run tsm_schedule_at(const struct tsm_schedule *s, const int6
 /* The last run but one of a query that has always been in time. If this is given as the last run,
  * the latest complete interval is due. */
 int64_t tsm_schedule_before(const struct tsm_schedule *s, int64_t now);
+/* When the run after this one is due. */
+int64_t tsm_schedule_after(const struct tsm_schedule *s, int64_t last);
+/* The last start of an interval that is not after t, and the first that is not before it. */
+int64_t tsm_schedule_floor(const struct tsm_schedule *s, int64_t t);
+int64_t tsm_schedule_ceiling(const struct tsm_schedule *s, int64_t t);
 
 #endif

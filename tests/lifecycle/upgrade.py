@@ -19,7 +19,7 @@ import script
 from cluster import ADMIN, Cluster
 from machine import Machine, wait_for
 from model import expect
-from operations import cluster_clients, data, ending
+from operations import cluster_continuous, data, ending
 from points import LIVE, WEEKS
 from registry import Scene
 from run import BUILD, Tap
@@ -152,7 +152,7 @@ def upgrade(setup, machine, order):
     """Returns the number of rows."""
     w, end = OldWorld(setup, Scene("cluster-3-1", "folder", "last"), machine), threading.Event()
     w.outdated = False  # the steps are chosen here
-    cluster_clients.continuous_query(w, random.Random(0))
+    cluster_continuous.continuous_query(w, random.Random(0))
     data.write(w, random.Random(0))
     for name, where in PLACES.items():
         w.site.order("place", f"{LIVE}.{name}", *where)

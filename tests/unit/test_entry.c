@@ -342,6 +342,10 @@ static void a_snapshot_lists_files_and_comes_back(void **state)
     assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_OK);
     assert_true(tsm_str_eq(back.senders, TSM_STR("who")));
     tsm_snapshot_release(&back);
+    tsm_buf_puts(&bytes, "\4when");
+    assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_OK);
+    assert_true(tsm_str_eq(back.runs, TSM_STR("when")));
+    tsm_snapshot_release(&back);
     bytes.len = level + 1;
     bytes.data[level] = 1;
     assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_ECORRUPT);

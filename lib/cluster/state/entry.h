@@ -24,6 +24,7 @@
  *   files     lists of files (cluster/files.h)
  *   compact   compactions (cluster/compactor.h)
  *   level     8 bytes, big-endian: what entries do from here on
+ *   runs      last runs of continuous queries (query/last_runs.h)
  *
  *   id        of a write or a change (format/write_id.h): uvarint number; 0: it has none, and
  *             nothing follows. uvarint number minus first; 8 bytes sender, big-endian
@@ -53,6 +54,7 @@ enum tsm_entry_kind {
     TSM_ENTRY_FILES = 4,
     TSM_ENTRY_COMPACT = 5,
     TSM_ENTRY_LEVEL = 6,
+    TSM_ENTRY_RUNS = 7,
 };
 
 /* The write limits that hold for a batch. A node without peers replays its log on a newer meta.db,
@@ -100,6 +102,8 @@ void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now);
 
 /* From this level on files have a list of their keys and an index of their series. */
 enum { TSM_LEVEL_SERIES = 2 };
+/* From this one on there are entries `runs`. */
+enum { TSM_LEVEL_RUNS = 3 };
 
 /* The highest level that this program knows. */
 uint64_t tsm_entry_level_known(void);

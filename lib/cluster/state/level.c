@@ -10,7 +10,7 @@
  * 2: the leader's time (cluster/state/entry.h); changes of the map (meta/meta_map.h); files with an
  * index of their series
  * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
- * levels of the groups in the map */
+ * levels of the groups in the map; the last runs of continuous queries */
 uint64_t tsm_entry_level_known(void)
 {
     return 3;

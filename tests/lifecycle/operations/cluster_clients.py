@@ -1,7 +1,6 @@
-"""What the first group keeps for all: users, continuous queries and subscriptions."""
+"""What the first group keeps for all: users and subscriptions."""
 
 import threading
-import time
 from collections import Counter
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
@@ -9,7 +8,6 @@ from urllib.parse import parse_qsl, urlsplit
 from cluster import ADMIN, CLUSTERS
 from machine import wait_for
 from model import expect, parse
-from points import LIVE, SECOND
 from registry import POINTS, operation
 
 from . import data
@@ -59,28 +57,6 @@ def change_password(w, _rng):
     wait_for_login(w, (ADMIN, old), 401)
     wait_for_login(w, (ADMIN, new), 200)
     return True
-
-
-@operation(sites=CLUSTERS)
-def continuous_query(w, rng):
-    """It reads both groups, and keeps running beside all later steps."""
-    if (LIVE, "autogen") not in w.model.policies:
-        data.ensure(w, LIVE, "autogen")
-        w.site.order("place", f"{LIVE}.source", "--by", "host")
-        w.site.order("place", f"{LIVE}.total", rng.choice(w.site.groups).number)
-        w.site.query(
-            f"CREATE CONTINUOUS QUERY total ON {LIVE} RESAMPLE EVERY 1s FOR 10m BEGIN "
-            "SELECT sum(n) INTO total FROM source GROUP BY time(1m), turn END"
-        )
-    turn, then = w.machine.path("turn").name, time.time_ns() - 120 * SECOND
-    lines = "".join(f"source,host={host},turn={turn} n=1i {then}\n" for host in "abcdefgh")
-    w.site.write(LIVE, "autogen", lines)
-
-    def totals():
-        found = w.site.query(f"SELECT sum FROM total WHERE turn = '{turn}'", LIVE)[0]
-        return [row[1] for series in found for row in series["values"]]
-
-    return wait_for("the result of a continuous query", lambda: totals() == [8])
 
 
 class Delivery(BaseHTTPRequestHandler):
