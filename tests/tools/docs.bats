@@ -228,6 +228,8 @@ END
     export TSM_RAFTD_MAX_SERIES_PER_DATABASE=1000
     start_group
     follow lead
+    tsm-query -H "http://127.0.0.97:$http" "CREATE DATABASE idle;
+        CREATE SUBSCRIPTION s ON idle.autogen DESTINATIONS ALL 'udp://127.0.0.1:$port'"
     open_page monitoring.md
     follow >scraped
     # Lines of NAME TYPE [LABEL]. A section of the page names the label of its metrics.

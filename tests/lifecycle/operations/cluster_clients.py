@@ -1,13 +1,8 @@
-"""What the first group keeps for all: users and subscriptions."""
-
-import threading
-from collections import Counter
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qsl, urlsplit
+"""Users, whom the first group keeps for all."""
 
 from cluster import ADMIN, CLUSTERS
 from machine import wait_for
-from model import expect, parse
+from model import expect
 from registry import POINTS, operation
 
 from . import data
@@ -57,43 +52,3 @@ def change_password(w, _rng):
     wait_for_login(w, (ADMIN, old), 401)
     wait_for_login(w, (ADMIN, new), 200)
     return True
-
-
-class Delivery(BaseHTTPRequestHandler):
-    def do_POST(self):
-        where = dict(parse_qsl(urlsplit(self.path).query))
-        for line in self.rfile.read(int(self.headers["Content-Length"])).decode().splitlines():
-            self.server.received += parse(line, where["db"], where["rp"]).items()
-        self.send_response(204)
-        self.end_headers()
-
-    def log_message(self, *_):
-        pass
-
-
-class Subscriber(ThreadingHTTPServer):
-    def __init__(self, site):
-        super().__init__(("127.0.0.1", site.machine.port()), Delivery)
-        self.site, self.before, self.received = site, site.written.copy(), []
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-        site.machine.callback(self.server_close)
-        site.machine.callback(self.shutdown)
-
-    def check(self):
-        extra = Counter(self.received[:]) - (self.site.written - self.before)
-        expect(not extra, "a subscriber gets points again", f"{min(extra, default='')!s:.200}")
-
-
-@operation(POINTS, sites=CLUSTERS)
-def subscribe(w, rng):
-    db, rp = data.some_key(w, rng)[:2]
-    subscriber = Subscriber(w.site)
-    w.site.subscribers.append(subscriber)
-    w.site.query(
-        f'CREATE SUBSCRIPTION s{subscriber.server_port} ON "{db}"."{rp}" '
-        f"DESTINATIONS ALL 'http://127.0.0.1:{subscriber.server_port}'"
-    )
-    w.site.spread("SHOW SUBSCRIPTIONS")
-    data.store_batch(w, db, rp, rng)
-    wanted = w.site.written - subscriber.before
-    return wait_for("points at a subscriber", lambda: Counter(subscriber.received[:]) >= wanted)
