@@ -20,6 +20,7 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
+#include "base/url.h"
 #include "tsm-query/hint.h"
 #include "tsm-query/line_editor.h"
 #include "influxql/parser.h"
@@ -377,8 +378,11 @@ static void remember(struct tsm_line_editor *e, struct tsm_buf *text)
     for (char *p = line; *p; p++)
         if (*p == '\n')
             *p = ' ';
-    if (!strcasestr(line, "password"))
+    struct tsm_buf shown = {0};
+    tsm_url_redact_text(&shown, tsm_str_of(line));
+    if (!strcasestr(line, "password") && strcmp(tsm_buf_cstr(&shown), line) == 0)
         tsm_line_editor_remember(e, line);
+    tsm_buf_release(&shown);
     tsm_free(line);
 }
 

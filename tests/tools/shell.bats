@@ -55,6 +55,8 @@ END_OF_KEYS
 
 @test "the history stays, without passwords" {
     shell -b plant <<<$'SHOW MEASUREMENTS\nCREATE USER u WITH PASSWORD \'secret\'\nexit'
+    shell <<<"CREATE SUBSCRIPTION s ON plant.autogen DESTINATIONS ALL 'http://u:secret@127.0.0.1:1'
+exit"
     [ "$(stat -c %a .tsm_history)" = 600 ]
     grep -q MEASUREMENTS .tsm_history
     run grep -q secret .tsm_history
