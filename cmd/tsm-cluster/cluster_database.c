@@ -178,8 +178,12 @@ static int take_lines(void *ctx, struct tsm_str text, struct tsm_err *err)
 
 static int copy_shard(struct restoring *r, const struct tsm_backup_file *f, struct tsm_err *err)
 {
-    struct tsm_export e = {
-        .jobs = 1, .tmin = INT64_MIN, .tmax = INT64_MAX, .write = take_lines, .ctx = r};
+    struct tsm_export e = {.jobs = 1,
+                           .tmin = INT64_MIN,
+                           .tmax = INT64_MAX,
+                           .write = take_lines,
+                           .reject = on_reject,
+                           .ctx = r};
     struct tsm_buf before = {0}, after = {0};
     struct tsm_shard *shard;
     char *folder = tsm_path_shard(r->part->folder, f->db, f->rp, f->shard),

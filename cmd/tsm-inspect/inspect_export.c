@@ -9,9 +9,27 @@
 #include "store/inspect/export.h"
 #include "base/banned.h"
 
+struct exporting {
+    struct tsm_inspect *in;
+    uint64_t misfits;    /* lines that are left out */
+    struct tsm_buf last; /* the cause that was told last */
+};
+
+static void leave_out(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
+{
+    struct exporting *x = ctx;
+    (void)line, (void)text;
+    x->misfits++;
+    if (tsm_str_eq(tsm_buf_view(&x->last), tsm_str_of(cause)))
+        return;
+    tsm_complain(x->in->program, "left out: %s", cause);
+    tsm_buf_reset(&x->last);
+    tsm_buf_puts(&x->last, cause);
+}
+
 static int write_lines(void *ctx, struct tsm_str text, struct tsm_err *err)
 {
-    struct tsm_inspect *in = ctx;
+    struct tsm_inspect *in = ((struct exporting *)ctx)->in;
     tsm_buf_str(&in->out.buf, text);
     return tsm_output_check(&in->out, err);
 }
@@ -57,11 +75,13 @@ static int export_source(struct tsm_inspect *in, struct tsm_export *e, const str
 int tsm_inspect_export(struct tsm_inspect *in, int *status, struct tsm_err *err)
 {
     struct tsm_sources s;
+    struct exporting x = {.in = in};
     struct tsm_export e = {
         .jobs = in->jobs,
         .damage = &in->damage,
         .write = write_lines,
-        .ctx = in,
+        .reject = leave_out,
+        .ctx = &x,
     };
     int c = read_range(in, &e, err);
     for (size_t i = 0; i < in->noperands && c == TSM_OK; i++)
@@ -77,11 +97,14 @@ int tsm_inspect_export(struct tsm_inspect *in, int *status, struct tsm_err *err)
         c = export_source(in, &e, &s.items[i], err);
     }
     tsm_sources_release(&s);
+    tsm_buf_release(&x.last);
+    if (x.misfits)
+        tsm_complain(in->program, "values that were left out: %" PRIu64, x.misfits);
     if (c == TSM_OK && in->common.summary)
         fprintf(stderr,
                 "{\"lines\":%" PRIu64 ",\"values\":%" PRIu64 ",\"shards\":%zu,\"left_out\":%" PRIu64
                 "}\n",
-                e.lines, e.values, s.n, in->skipped);
-    *status = in->skipped ? TSM_EXIT_CORRUPT : TSM_EXIT_OK;
+                e.lines - x.misfits, e.values, s.n, in->skipped);
+    *status = in->skipped ? TSM_EXIT_CORRUPT : x.misfits ? TSM_EXIT_REJECTED : TSM_EXIT_OK;
     return c;
 }

@@ -84,9 +84,9 @@ static const struct tsm_program program = {
                "  tsm-inspect diff -b db data backup | tsm-ingest -d data -b db\n"
                "  tsm-inspect diff -b db http://127.0.0.1:8086 http://old:8086\n"
                "\n"
-               "exit status: 0 done, 1 failed, 2 wrong usage, 4 no difference (diff -e),\n"
-               "5 damage found, or data lost in a repair, 75 another program works on files that\n"
-               "need repair\n",
+               "exit status: 0 done, 1 failed, 2 wrong usage, 3 export has left out values,\n"
+               "4 no difference (diff -e), 5 damage found, or data lost in a repair,\n"
+               "75 another program works on files that need repair\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,
     .common = &in.common,

@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "base/utf8.h"
 #include "format/line_exact.h"
+#include "format/line_fit.h"
 #include "format/scan_bytes.h"
 #include "base/banned.h"
 
@@ -313,18 +314,11 @@ static void order_tags(struct tsm_csv *csv)
     tsm_buf_release(&b);
 }
 
-/* As a line has it: tsm_line_key() takes away the backslash that stands before '=' and '"'. */
 static void add_measurement(struct tsm_buf *out, struct tsm_str name)
 {
     size_t from = out->len;
     tsm_escape_measurement(out, name);
-    for (size_t i = out->len; i > from + 1; i--) {
-        if (out->data[i - 2] == '\\' && (out->data[i - 1] == '=' || out->data[i - 1] == '"')) {
-            tsm_buf_byte(out, 0);
-            memmove(out->data + i, out->data + i - 1, out->len - i);
-            out->data[i - 1] = '\\';
-        }
-    }
+    tsm_line_guard_measurement(out, from);
 }
 
 static int set_measurement(struct tsm_csv *csv, struct tsm_str name, struct tsm_err *err)
@@ -604,12 +598,7 @@ static bool read_row(struct row *r, struct tsm_str record, uint32_t line)
     }
     if (nfields == out->nfields)
         return fault(r, "missing fields", TSM_STR(""));
-    if (later && r->twice) {
-        struct tsm_csv_twice twice = {(uint32_t)out->n, later};
-        tsm_buf_add(r->twice, &twice, sizeof twice);
-    }
-    TSM_GROW(out->points, out->n + 1, out->cap);
-    out->points[out->n++] = (struct tsm_point){
+    const struct tsm_point point = {
         .raw_key = r->last_key,
         .hash = r->last_hash,
         .time = t,
@@ -618,6 +607,14 @@ static bool read_row(struct row *r, struct tsm_str record, uint32_t line)
         .line = line,
         .text = record,
     };
+    if (!tsm_line_fits(&point, out->fields))
+        return fault(r, TSM_LINE_MISFIT, TSM_STR(""));
+    if (later && r->twice) {
+        struct tsm_csv_twice twice = {(uint32_t)out->n, later};
+        tsm_buf_add(r->twice, &twice, sizeof twice);
+    }
+    TSM_GROW(out->points, out->n + 1, out->cap);
+    out->points[out->n++] = point;
     out->nfields = nfields;
     return true;
 }

@@ -16,6 +16,7 @@
 #include "base/power10.h"
 #include "base/time.h"
 #include "format/line_exact.h"
+#include "format/line_fit.h"
 #include "format/scan_bytes.h"
 #include "base/banned.h"
 
@@ -368,6 +369,24 @@ static struct tsm_str trim_line(const char *p, const char *end)
     return tsm_str(p, p >= end ? 0 : (size_t)(end - p));
 }
 
+/* As tsm_line_exact(). A few lines are read so only where they stand, and are refused: a proxy
+ * hands on a point's text, or writes it anew. indented: a blank stands before the line. */
+static bool exact_line(struct parser *ps, struct tsm_str line, bool indented, struct tsm_buf *cause)
+{
+    struct tsm_points *out = ps->out;
+    if (!tsm_line_exact(line, ps->line, ps->opt, out, cause))
+        return false;
+    struct tsm_point *p = &out->points[out->n - 1];
+    if (indented && tsm_str_starts(line, TSM_UTF8_MARK)) /* the blank makes it part of the name */
+        p->text = tsm_str(line.p - 1, line.n + 1);
+    if (tsm_line_stands_alone(p->text) && tsm_line_fits(p, out->fields))
+        return true;
+    out->nfields = p->first_field;
+    out->n--;
+    tsm_buf_puts(cause, TSM_LINE_MISFIT);
+    return false;
+}
+
 /* Parses the line at p by the exact rules; returns the start of the next. */
 static const char *slow_line(struct parser *ps, const char *p, tsm_reject_fn *reject, void *ctx)
 {
@@ -380,7 +399,7 @@ static const char *slow_line(struct parser *ps, const char *p, tsm_reject_fn *re
     if (line.n > 0 && line.p[0] == '#') {
         if (ps->opt->comment)
             ps->opt->comment(ctx, ps->line, line);
-    } else if (line.n > 0 && !tsm_line_exact(line, ps->line, ps->opt, ps->out, &cause)) {
+    } else if (line.n > 0 && !exact_line(ps, line, line.p > p, &cause)) {
         if (open) {
             /* A string that never ends would take all that follows with it: only its first line is
              * wrong. From here on a newline ends a line in any case, which also keeps the time
@@ -399,7 +418,6 @@ static const char *slow_line(struct parser *ps, const char *p, tsm_reject_fn *re
     return end < ps->end ? end + 1 : end;
 }
 
-/* Windows marks a text as UTF-8 by these bytes. */
 static inline bool has_utf8_mark(const char *p, const char *end)
 {
     return __builtin_expect(*p == '\xef', 0) && end - p >= 3 && p[1] == '\xbb' && p[2] == '\xbf';
@@ -411,8 +429,10 @@ bool tsm_line_parse(struct tsm_str text, const struct tsm_line_options *opt, str
     struct parser ps = {.end = text.p + text.n, .opt = opt, .out = out, .line = 1};
     const char *p = text.p;
     while (p < ps.end) {
-        if (has_utf8_mark(p, ps.end) && (p += 3) == ps.end)
-            break;
+        if (has_utf8_mark(p, ps.end)) {
+            p += TSM_UTF8_MARK.n;
+            continue;
+        }
         if (tsm_account_alarmed() && tsm_account_check(NULL) != TSM_OK)
             return false;
         const char *next = ps.one_line_strings ? NULL : fast_line(&ps, p);
@@ -467,9 +487,16 @@ void tsm_line_error(struct tsm_buf *out, struct tsm_str line, const char *cause)
     tsm_buf_puts(out, cause);
 }
 
+void tsm_line_begin(struct tsm_buf *out, struct tsm_str key)
+{
+    if (tsm_str_starts(key, TSM_UTF8_MARK))
+        tsm_buf_byte(out, ' '); /* at the very start it would be skipped */
+    tsm_buf_str(out, key);
+}
+
 void tsm_line_point(struct tsm_buf *out, const struct tsm_point *p, const struct tsm_field *fields)
 {
-    tsm_buf_str(out, p->raw_key);
+    tsm_line_begin(out, p->raw_key);
     for (uint32_t i = 0; i < p->nfields; i++) {
         const struct tsm_field *f = &fields[p->first_field + i];
         tsm_buf_byte(out, i ? ',' : ' ');

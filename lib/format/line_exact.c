@@ -51,6 +51,20 @@ const char *tsm_line_find_end(const char *p, const char *end, bool *open)
     return p;
 }
 
+bool tsm_line_stands_alone(struct tsm_str line)
+{
+    const char *end = line.p + line.n, *start = tsm_line_skip_blanks(line.p, end);
+    if (start == end || *start == '#' || tsm_str_starts(line, TSM_UTF8_MARK))
+        return false;
+    struct tsm_buf ended = {0}; /* an escape at the very end of a text does not count */
+    tsm_buf_str(&ended, line);
+    tsm_buf_puts(&ended, "\n\n");
+    struct tsm_str text = tsm_buf_view(&ended);
+    bool open, alone = tsm_line_find_end(text.p, text.p + text.n, &open) == text.p + line.n;
+    tsm_buf_release(&ended);
+    return alone;
+}
+
 const char *tsm_line_key_end(const char *p, const char *end)
 {
     const char *start = p;

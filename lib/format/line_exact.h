@@ -12,9 +12,19 @@
 
 #include "format/line.h"
 
+/* Windows marks a text as UTF-8 by these bytes. */
+#define TSM_UTF8_MARK TSM_STR("\xef\xbb\xbf")
+
 /* The end of the line that starts at p: a newline, or end. *open: end was reached inside a quoted
  * string. A comment ends at its newline, even with an open quote. */
 const char *tsm_line_find_end(const char *p, const char *end, bool *open);
+
+/* Whether a text is one whole line and no comment, whatever lines stand around it. */
+bool tsm_line_stands_alone(struct tsm_str line);
+
+/* out has an escaped measurement from `from` on: adds the backslashes that tsm_line_key() takes
+ * away. */
+void tsm_line_guard_measurement(struct tsm_buf *out, size_t from);
 
 /* Parses a line without its end and without blanks before it. True: the point and its fields were
  * appended to out. False: the cause was appended to cause. */

@@ -5,7 +5,7 @@
 
 #include "base/time.h"
 #include "codec/block.h"
-#include "format/line.h"
+#include "format/line_fit.h"
 #include "base/banned.h"
 
 #define SEARCH_TIMEOUT (10 * TSM_MINUTE)
@@ -147,25 +147,27 @@ int tsm_strays_count(const struct tsm_strays *s, uint64_t *values, struct tsm_er
 struct exporting {
     struct tsm_str database;
     int (*put)(struct tsm_str text, struct tsm_err *err);
+    uint64_t misfits;     /* values that are left out, */
+    struct tsm_err cause; /* and why the first one is */
 };
 
-static int print_block(struct tsm_buf *out, const struct blocks *b, struct tsm_err *err)
+static int print_block(struct exporting *e, struct tsm_buf *out, const struct blocks *b,
+                       struct tsm_err *err)
 {
     struct tsm_str series, field;
     if (!tsm_key_split(b->key, &series, &field))
         return malformed(err);
     for (size_t i = 0; i < b->values.n; i++) {
         const struct tsm_field f = {field, b->values.type, tsm_values_get(&b->values, i)};
-        const struct tsm_point p = {.raw_key = series, .time = b->values.t[i], .nfields = 1};
-        tsm_line_point(out, &p, &f);
-        tsm_buf_byte(out, '\n');
+        if (!tsm_line_stored(out, series, &f, 1, b->values.t[i]) && e->misfits++ == 0)
+            tsm_line_misfit(series, &e->cause);
     }
     return TSM_OK;
 }
 
 static int export_page(void *exporting, const struct tsm_portion_page *page, struct tsm_err *err)
 {
-    const struct exporting *e = exporting;
+    struct exporting *e = exporting;
     struct blocks b = {0};
     struct tsm_buf text = {0};
     int rc = first_block(&b, page, err);
@@ -173,7 +175,7 @@ static int export_page(void *exporting, const struct tsm_portion_page *page, str
         tsm_buf_printf(&text, "# CONTEXT-DATABASE:%.*s\n# CONTEXT-RETENTION-POLICY:%.*s\n",
                        (int)e->database.n, e->database.p, (int)b.record.rp.n, b.record.rp.p);
     for (; rc == TSM_OK && b.key.n; tsm_buf_reset(&text)) {
-        rc = print_block(&text, &b, err);
+        rc = print_block(e, &text, &b, err);
         if (rc == TSM_OK)
             rc = e->put(tsm_buf_view(&text), err);
         if (rc == TSM_OK)
@@ -187,7 +189,12 @@ static int export_page(void *exporting, const struct tsm_portion_page *page, str
 int tsm_strays_export(const struct tsm_strays *s,
                       int (*put)(struct tsm_str text, struct tsm_err *err), struct tsm_err *err)
 {
-    return each_page(s, s->portion.slots, export_page, &(struct exporting){s->db->name, put}, err);
+    struct exporting e = {.database = s->db->name, .put = put};
+    int rc = each_page(s, s->portion.slots, export_page, &e, err);
+    if (rc == TSM_OK && e.misfits)
+        rc = tsm_err_set(err, TSM_EQUERY, "%llu values were left out: %s",
+                         (unsigned long long)e.misfits, e.cause.msg);
+    return rc;
 }
 
 /* ---- merge ----------------------------------------------------------------------------------- */

@@ -26,7 +26,8 @@ int tsm_strays_each(const struct tsm_meta *m, const struct tsm_group_entry *g,
 /* TSM_ECONFLICT: the cluster lacks their database or policy. Then nothing below may be called. */
 int tsm_strays_check(const struct tsm_strays *s, struct tsm_err *err);
 int tsm_strays_count(const struct tsm_strays *s, uint64_t *values, struct tsm_err *err);
-/* Line protocol with a value on each line. Comments name the database and the policy. */
+/* Line protocol with a value on each line. Comments name the database and the policy.
+ * TSM_EQUERY, after all others were put: line protocol cannot express some. */
 int tsm_strays_export(const struct tsm_strays *s,
                       int (*put)(struct tsm_str text, struct tsm_err *err), struct tsm_err *err);
 /* Gives the owners the values whose series, field and time they lack, and checks that they have

@@ -3,11 +3,12 @@
  *
  * The tags of GROUP BY and columns that are tags become tags, the time column the timestamp in
  * nanoseconds, all others fields. A row without any field gives no line. An answer without a time
- * column cannot be written so.
+ * column cannot be written so. Rows that line protocol cannot express are left out, and the answer
+ * fails at its end.
  */
 #include "base/alloc.h"
 #include "result/impl.h"
-#include "format/line.h"
+#include "format/line_fit.h"
 
 #include "base/banned.h"
 
@@ -22,6 +23,15 @@ struct line {
     } * columns;
     size_t ncolumns, capcolumns;
     size_t time; /* which column */
+    const struct tsm_series_head *head;
+    bool plain; /* prefix and fields are: format/line_fit.h */
+    /* A row that has to be checked: */
+    struct tsm_buf key;
+    struct tsm_tag *tags;
+    struct tsm_field *fields;
+    size_t captags, capfields;
+    uint64_t misfits;     /* rows that are left out, */
+    struct tsm_err cause; /* and why the first one is */
 };
 
 static bool grouped_by(const struct tsm_series_head *head, struct tsm_str key)
@@ -44,6 +54,7 @@ static void add_column(struct line *l, const struct tsm_series_head *head, size_
         tsm_escape_field(&l->names, head->columns[i].name);
     tsm_buf_byte(&l->names, '=');
     c->to = l->names.len;
+    l->plain = l->plain && tsm_line_is_plain(tsm_buf_view(&l->prefix), head->columns[i].name);
     if (c->role == TSM_ROLE_TIME)
         l->time = i;
 }
@@ -53,15 +64,9 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     struct line *l = (struct line *)s;
     tsm_buf_reset(&l->prefix);
     tsm_buf_reset(&l->names);
-    tsm_escape_measurement(&l->prefix, head->name);
-    for (size_t i = 0; i < head->ntags; i++) {
-        if (head->tags[i].value.n == 0)
-            continue;
-        tsm_buf_byte(&l->prefix, ',');
-        tsm_escape_tag(&l->prefix, head->tags[i].key);
-        tsm_buf_byte(&l->prefix, '=');
-        tsm_escape_tag(&l->prefix, head->tags[i].value);
-    }
+    l->head = head;
+    l->plain = tsm_line_make_key(
+        &l->prefix, &(struct tsm_series){head->name, (struct tsm_tag *)head->tags, head->ntags});
     TSM_GROW(l->columns, head->ncolumns, l->capcolumns);
     l->ncolumns = head->ncolumns;
     l->time = SIZE_MAX;
@@ -73,18 +78,36 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     return TSM_OK;
 }
 
-static void put_tags(struct line *l, struct tsm_buf *out, const struct tsm_rows *rows, size_t row)
+static bool is_tag(const struct line *l, const struct tsm_rows *rows, size_t i, size_t row)
 {
+    const struct tsm_cells *cells = &rows->columns[i];
+    return l->columns[i].role == TSM_ROLE_TAG && !l->columns[i].repeated &&
+           cells->type == TSM_STRING && !tsm_cell_is_null(cells, row) && cells->v.s[row].n;
+}
+
+static bool is_field(const struct line *l, const struct tsm_rows *rows, size_t i, size_t row)
+{
+    const struct tsm_cells *cells = &rows->columns[i];
+    return l->columns[i].role != TSM_ROLE_TAG && l->columns[i].role != TSM_ROLE_TIME &&
+           !tsm_cell_is_null(cells, row) &&
+           tsm_cell_is_finite(cells, row); /* infinity cannot be stored */
+}
+
+/* False: a value may not be plain. */
+static bool put_tags(struct line *l, struct tsm_buf *out, const struct tsm_rows *rows, size_t row)
+{
+    bool plain = true;
     for (size_t i = 0; i < l->ncolumns; i++) {
         const struct line_column *c = &l->columns[i];
-        const struct tsm_cells *cells = &rows->columns[i];
-        if (c->role != TSM_ROLE_TAG || c->repeated || cells->type != TSM_STRING ||
-            tsm_cell_is_null(cells, row) || cells->v.s[row].n == 0)
+        if (!is_tag(l, rows, i, row))
             continue;
+        struct tsm_str value = rows->columns[i].v.s[row];
         tsm_buf_byte(out, ',');
         tsm_buf_add(out, l->names.data + c->from, c->to - c->from);
-        tsm_escape_tag(out, cells->v.s[row]);
+        tsm_escape_tag(out, value);
+        plain = plain && !memchr(value.p, '\\', value.n) && !memchr(value.p, '\n', value.n);
     }
+    return plain;
 }
 
 static void put_value(struct line *l, struct tsm_buf *out, const struct tsm_cells *cells,
@@ -110,8 +133,7 @@ static bool put_fields(struct line *l, struct tsm_buf *out, const struct tsm_row
     for (size_t i = 0; i < l->ncolumns; i++) {
         const struct line_column *c = &l->columns[i];
         const struct tsm_cells *cells = &rows->columns[i];
-        if (c->role == TSM_ROLE_TAG || c->role == TSM_ROLE_TIME || tsm_cell_is_null(cells, row) ||
-            !tsm_cell_is_finite(cells, row)) /* infinity cannot be stored */
+        if (!is_field(l, rows, i, row))
             continue;
         tsm_buf_byte(out, before);
         before = ',';
@@ -121,15 +143,46 @@ static bool put_fields(struct line *l, struct tsm_buf *out, const struct tsm_row
     return before == ',';
 }
 
+/* Counts the row if it does not fit. Of its values only strings matter. */
+static bool row_fits(struct line *l, const struct tsm_rows *rows, size_t row)
+{
+    const struct tsm_series_head *head = l->head;
+    TSM_GROW(l->tags, head->ntags + l->ncolumns, l->captags);
+    TSM_GROW(l->fields, l->ncolumns, l->capfields);
+    struct tsm_series s = {head->name, l->tags, 0};
+    struct tsm_point p = {0};
+    for (size_t i = 0; i < head->ntags; i++)
+        s.tags[s.ntags++] = head->tags[i];
+    for (size_t i = 0; i < l->ncolumns; i++) {
+        const struct tsm_cells *cells = &rows->columns[i];
+        struct tsm_str name = head->columns[i].name;
+        if (is_tag(l, rows, i, row))
+            s.tags[s.ntags++] = (struct tsm_tag){name, cells->v.s[row]};
+        else if (is_field(l, rows, i, row))
+            l->fields[p.nfields++] =
+                cells->type == TSM_STRING
+                    ? (struct tsm_field){name, TSM_STRING, {.s = cells->v.s[row]}}
+                    : (struct tsm_field){name, TSM_INTEGER, {.i = 0}};
+    }
+    tsm_buf_reset(&l->key);
+    bool expressed = tsm_line_make_key(&l->key, &s);
+    p.raw_key = tsm_buf_view(&l->key);
+    if (expressed && tsm_line_fits(&p, l->fields))
+        return true;
+    if (l->misfits++ == 0)
+        tsm_line_misfit(p.raw_key, &l->cause);
+    return false;
+}
+
 static int write_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct line *l = (struct line *)s;
     struct tsm_buf *out = &l->w.out->buf;
     for (size_t row = 0; row < rows->n; row++) {
         size_t start = out->len;
-        tsm_buf_add(out, l->prefix.data, l->prefix.len);
-        put_tags(l, out, rows, row);
-        if (!put_fields(l, out, rows, row)) {
+        tsm_line_begin(out, tsm_buf_view(&l->prefix));
+        bool plain = put_tags(l, out, rows, row) && l->plain;
+        if (!put_fields(l, out, rows, row) || !(plain || row_fits(l, rows, row))) {
             out->len = start;
             continue;
         }
@@ -141,11 +194,22 @@ static int write_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
     return tsm_output_check(l->w.out, err);
 }
 
+static int finish(struct tsm_result_writer *w, struct tsm_err *err)
+{
+    const struct line *l = (struct line *)w;
+    return l->misfits ? tsm_err_set(err, TSM_EQUERY, "%llu rows were left out: %s",
+                                    (unsigned long long)l->misfits, l->cause.msg)
+                      : TSM_OK;
+}
+
 static void release(struct tsm_result_writer *w)
 {
     struct line *l = (struct line *)w;
     tsm_buf_release(&l->prefix);
     tsm_buf_release(&l->names);
+    tsm_buf_release(&l->key);
+    tsm_free(l->tags);
+    tsm_free(l->fields);
     tsm_free(l->columns);
 }
 
@@ -155,6 +219,7 @@ struct tsm_result_writer *tsm_result_line_new(const struct tsm_result_options *o
     (void)opt;
     l->w.sink.series_begin = series_begin;
     l->w.sink.rows = write_rows;
+    l->w.finish = finish;
     l->w.release = release;
     return &l->w;
 }

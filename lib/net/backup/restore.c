@@ -277,8 +277,12 @@ static int write_shard(const struct shard_run *run, struct tsm_export *e, struct
 /* name: db/rp/shard */
 static int store_points(struct shard_run *run, const char *dir, char *name, struct tsm_err *err)
 {
-    struct tsm_export e = {
-        .jobs = 1, .tmin = INT64_MIN, .tmax = INT64_MAX, .write = write_points, .ctx = run};
+    struct tsm_export e = {.jobs = 1,
+                           .tmin = INT64_MIN,
+                           .tmax = INT64_MAX,
+                           .write = write_points,
+                           .reject = on_reject,
+                           .ctx = run};
     struct tsm_shard *shard;
     struct tsm_buf said = {0};
     char *data = tsm_path_join(dir, "data"), *path = tsm_path_join(data, name);

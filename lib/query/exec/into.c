@@ -12,7 +12,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/sort.h"
-#include "format/line.h"
+#include "format/line_fit.h"
 #include "query/exec/exec.h"
 
 #include "base/banned.h"
@@ -36,6 +36,7 @@ struct into {
     struct tsm_tag *row_tags;
     size_t caprow_tags;
     struct tsm_buf key; /* of the series at hand */
+    bool expressed;     /* the key stands for its names */
     uint64_t hash;
     struct tsm_points points;
     /* Copies in points.arena, made anew when that has been emptied: */
@@ -44,7 +45,7 @@ struct into {
     const struct tsm_column_head *named;
     size_t bytes; /* in it */
     int64_t written;
-    /* What the backend refused of a batch. */
+    /* What was refused of a batch. */
     uint64_t refused, expired;
     char cause[900]; /* why the first one was refused */
 };
@@ -78,11 +79,10 @@ static int need_policy(struct into *w, struct tsm_err *err)
 static int flush(struct into *w, struct tsm_err *err)
 {
     const struct tsm_backend *b = w->q->backend;
-    if (w->points.n == 0)
+    if (w->points.n == 0 && !w->refused)
         return TSM_OK;
-    w->refused = w->expired = 0;
     int rc = need_policy(w, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && w->points.n)
         rc = b->write(b->ctx, w->database, w->rp, &w->points, on_reject, w, err);
     if (rc == TSM_OK && w->refused)
         rc = tsm_err_set(err, TSM_EQUERY, "partial write: %s dropped=%llu", w->cause,
@@ -126,7 +126,7 @@ static int on_series_begin(struct tsm_sink *s, const struct tsm_series_head *hea
     };
     (void)err;
     tsm_buf_reset(&w->key);
-    tsm_series_make(&w->key, &series);
+    w->expressed = tsm_line_make_key(&w->key, &series);
     w->hash = tsm_hash(tsm_buf_view(&w->key));
     w->series = (struct tsm_str){0};
     w->tags = head->tags;
@@ -223,7 +223,7 @@ static void enter_row(struct into *w, const struct tsm_rows *rows, size_t row)
     tsm_sort(w->row_tags, n, sizeof *w->row_tags, compare_tags);
     struct tsm_series series = {.measurement = w->name, .tags = w->row_tags, .ntags = n};
     tsm_buf_reset(&w->key);
-    tsm_series_make(&w->key, &series);
+    w->expressed = tsm_line_make_key(&w->key, &series);
     w->hash = tsm_hash(tsm_buf_view(&w->key));
     w->series = (struct tsm_str){0};
 }
@@ -253,14 +253,21 @@ static void add_row(struct into *w, const struct tsm_rows *rows, size_t row)
         p->nfields = first;
         return;
     }
-    TSM_GROW(p->points, p->n + 1, p->cap);
-    p->points[p->n++] = (struct tsm_point){
+    const struct tsm_point point = {
         .raw_key = w->series,
         .hash = w->hash,
         .time = rows->columns[0].v.i[row],
         .first_field = (uint32_t)first,
         .nfields = (uint32_t)(p->nfields - first),
     };
+    if (!w->expressed || !tsm_line_fits(&point, p->fields)) {
+        struct tsm_err why;
+        on_reject(w, 0, point.raw_key, tsm_line_misfit(point.raw_key, &why));
+        p->nfields = first;
+        return;
+    }
+    TSM_GROW(p->points, p->n + 1, p->cap);
+    p->points[p->n++] = point;
     w->written++;
 }
 

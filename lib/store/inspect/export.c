@@ -12,7 +12,7 @@
 #include "base/num.h"
 #include "base/parallel.h"
 #include "base/sort.h"
-#include "format/line.h"
+#include "format/line_fit.h"
 #include "store/read/key_facts.h"
 #include "store/read/scan.h"
 #include "base/banned.h"
@@ -33,7 +33,8 @@ struct field {
     struct tsm_scan *scan;
     const struct tsm_values *batch; /* NULL: at its end */
     size_t at;                      /* in batch */
-    struct tsm_buf prefix;          /* escaped name and '=' */
+    struct tsm_str name;
+    struct tsm_buf prefix; /* escaped name and '=' */
 };
 
 /* What one thread keeps between slices. */
@@ -46,6 +47,11 @@ struct worker {
 struct text {
     struct tsm_buf lines;
     uint64_t nlines, nvalues;
+    struct misfit {
+        struct tsm_str series;
+        uint64_t lines;
+    } * misfits; /* that are left out */
+    size_t nmisfits, capmisfits;
 };
 
 struct run {
@@ -103,6 +109,7 @@ static int start_fields(struct run *run, struct worker *w, const struct slice *s
         if (r != TSM_OK)
             return r;
         tsm_key_split(tsm_shard_key(run->shard, i), &series, &name);
+        f->name = name;
         tsm_buf_reset(&f->prefix);
         tsm_escape_field(&f->prefix, name);
         tsm_buf_byte(&f->prefix, '=');
@@ -155,6 +162,62 @@ static int format_series(struct tsm_str series, struct field *fields, size_t n, 
     return TSM_OK;
 }
 
+static void leave_out(struct text *out, struct tsm_str series)
+{
+    if (!out->nmisfits || out->misfits[out->nmisfits - 1].series.p != series.p) {
+        TSM_GROW(out->misfits, out->nmisfits + 1, out->capmisfits);
+        out->misfits[out->nmisfits++] = (struct misfit){series, 0};
+    }
+    out->misfits[out->nmisfits - 1].lines++;
+}
+
+/* A field whose name does not fit costs no others. */
+static void put_odd_line(struct tsm_str series, const struct tsm_field *values, size_t n, int64_t t,
+                         struct text *out)
+{
+    if (n > 1 && tsm_line_stored(&out->lines, series, values, n, t)) {
+        out->nlines++;
+        out->nvalues += n;
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        out->nlines++;
+        if (tsm_line_stored(&out->lines, series, &values[i], 1, t))
+            out->nvalues++;
+        else
+            leave_out(out, series);
+    }
+}
+
+/* With names that are not plain each line is checked. */
+static int format_odd_series(struct tsm_str series, struct field *fields, size_t n,
+                             struct text *out, struct tsm_err *err)
+{
+    struct tsm_field values[MAX_FIELDS];
+    int64_t t = 0;
+    int r = TSM_OK;
+    while (r == TSM_OK && next_time(fields, n, &t)) {
+        size_t found = 0;
+        for (struct field *f = fields; f < fields + n; f++)
+            if (f->batch && f->batch->t[f->at] == t)
+                values[found++] = (struct tsm_field){f->name, f->batch->type,
+                                                     tsm_values_get(f->batch, f->at++)};
+        put_odd_line(series, values, found, t, out);
+        for (struct field *f = fields; f < fields + n && r == TSM_OK; f++)
+            if (f->batch && f->at == f->batch->n)
+                r = next_batch(f, err);
+    }
+    return r;
+}
+
+static bool is_plain(struct tsm_str series, const struct field *fields, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!tsm_line_is_plain(series, fields[i].name))
+            return false;
+    return true;
+}
+
 /* A key that is none: the index is damaged where it has no checksum. */
 static int bad_key(const struct run *run, size_t key, struct tsm_err *err)
 {
@@ -188,7 +251,8 @@ static int format_slice(void *ctx, size_t number, unsigned thread, void **slot, 
         }
         r = start_fields(run, w, s, from, to, &n, err);
         if (r == TSM_OK)
-            r = format_series(series, w->fields, n, out, err);
+            r = is_plain(series, w->fields, n) ? format_series(series, w->fields, n, out, err)
+                                               : format_odd_series(series, w->fields, n, out, err);
     }
     return r;
 }
@@ -197,8 +261,10 @@ static void drop_text(void *ctx, void *slot)
 {
     (void)ctx;
     struct text *t = slot;
-    if (t)
-        tsm_buf_release(&t->lines);
+    if (!t)
+        return;
+    tsm_buf_release(&t->lines);
+    tsm_free(t->misfits);
     tsm_free(t);
 }
 
@@ -209,7 +275,17 @@ static int write_text(void *ctx, size_t number, void *slot, struct tsm_err *err)
     struct text *t = slot;
     run->e->lines += t->nlines;
     run->e->values += t->nvalues;
-    int r = t->lines.len ? run->e->write(run->e->ctx, tsm_buf_view(&t->lines), err) : TSM_OK;
+    int r = TSM_OK;
+    for (size_t i = 0; i < t->nmisfits && r == TSM_OK; i++) {
+        struct tsm_err why;
+        tsm_line_misfit(t->misfits[i].series, &why);
+        if (!run->e->reject)
+            r = tsm_err_set(err, TSM_EPARSE, "%s", why.msg);
+        for (uint64_t j = 0; j < t->misfits[i].lines && r == TSM_OK; j++)
+            run->e->reject(run->e->ctx, 0, TSM_STR(""), why.msg);
+    }
+    if (r == TSM_OK && t->lines.len)
+        r = run->e->write(run->e->ctx, tsm_buf_view(&t->lines), err);
     drop_text(NULL, t);
     return r;
 }

@@ -5,6 +5,7 @@
 #ifndef TSM_STORE_EXPORT_H
 #define TSM_STORE_EXPORT_H
 
+#include "format/line.h"
 #include "store/read/shard.h"
 
 struct tsm_export {
@@ -13,6 +14,9 @@ struct tsm_export {
     const struct tsm_damage *damage; /* the same as the shard's; may be NULL */
     /* Gets whole lines, in order. An error stops the run. */
     int (*write)(void *ctx, struct tsm_str text, struct tsm_err *err);
+    /* Gets each line that is left out as line protocol cannot express it, without number and text.
+     * It counts in `lines`. NULL: such a line stops the run, with TSM_EPARSE. */
+    tsm_reject_fn *reject;
     void *ctx;
     uint64_t lines, values; /* each call adds to these */
 };
