@@ -1,6 +1,7 @@
 /*
- * tests/fuzz/fuzz_prometheus.c: any bytes as remote write and as remote read. Points are
- * well-formed, and the parser takes or refuses what is asked.
+ * tests/fuzz/fuzz_prometheus.c: any bytes as remote write of both versions, as their Content-Type
+ * and as remote read. Points are well-formed and come back from their lines, and the parser takes
+ * or refuses what is asked.
  */
 #include <math.h>
 #include <stdlib.h>
@@ -23,6 +24,34 @@ static void check_points(const struct tsm_points *points)
     }
 }
 
+static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
+{
+    (void)ctx, (void)line, (void)text, (void)cause;
+    abort();
+}
+
+static void check_lines(const struct tsm_points *points)
+{
+    struct tsm_buf text = {0};
+    struct tsm_points back = {0};
+    for (size_t i = 0; i < points->n; i++) {
+        tsm_line_point(&text, &points->points[i], points->fields);
+        tsm_buf_byte(&text, '\n');
+    }
+    if (text.len)
+        tsm_line_parse(tsm_buf_view(&text), &(struct tsm_line_options){.unit = 1}, &back, on_reject,
+                       NULL);
+    if (back.n != points->n)
+        abort();
+    for (size_t i = 0; i < back.n; i++)
+        if (!tsm_str_eq(back.points[i].raw_key, points->points[i].raw_key) ||
+            back.points[i].time != points->points[i].time ||
+            back.fields[i].value.f != points->fields[i].value.f)
+            abort();
+    tsm_points_release(&back);
+    tsm_buf_release(&text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     struct tsm_points points = {0};
@@ -30,8 +59,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct tsm_buf text = {0};
     struct tsm_err err = {0};
     struct tsm_ast ast;
-    (void)tsm_prometheus_write(p, n, &points, &dropped, &err);
+    struct tsm_str bytes = tsm_str((const char *)p, n);
+    (void)tsm_prometheus_version_of(bytes);
+    (void)tsm_prometheus_write(TSM_PROMETHEUS_1, bytes, &points, &dropped, &err);
+    (void)tsm_prometheus_write(TSM_PROMETHEUS_2, bytes, &points, &dropped, &err);
     check_points(&points);
+    check_lines(&points);
     if (tsm_prometheus_read(p, n, &text, &err) == TSM_OK) {
         (void)tsm_parse_query(tsm_buf_view(&text), &ast,
                               &err); /* names may be empty, expressions none */

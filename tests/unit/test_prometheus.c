@@ -57,10 +57,9 @@ static void writes(void **state)
     struct tsm_points points = {0};
     struct tsm_prometheus_dropped dropped;
     struct tsm_err err = {0};
-    assert_int_equal(tsm_prometheus_write(request.data, request.len, &points, &dropped, &err), 0);
-    assert_int_equal(dropped.nan, 1);
-    assert_int_equal(dropped.positive, 1);
-    assert_int_equal(dropped.negative, 1);
+    assert_int_equal(
+        tsm_prometheus_write(TSM_PROMETHEUS_1, tsm_buf_view(&request), &points, &dropped, &err), 0);
+    assert_int_equal(dropped.not_finite, 3);
     assert_int_equal(points.n, 3);
     struct tsm_buf lines = {0};
     for (size_t i = 0; i < points.n; i++) {
@@ -77,13 +76,90 @@ static void writes(void **state)
     for (size_t cut = 1; cut < request.len;
          cut++) { /* whatever is left of it: no crash, and never more points */
         tsm_points_reset(&points);
-        (void)tsm_prometheus_write(request.data, cut, &points, &dropped, &err);
+        (void)tsm_prometheus_write(TSM_PROMETHEUS_1, tsm_str((char *)request.data, cut), &points,
+                                   &dropped, &err);
         assert_true(points.n <= 3);
     }
     tsm_buf_release(&lines);
     tsm_points_release(&points);
     tsm_buf_release(&request);
     tsm_buf_release(&series);
+}
+
+static void versions(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *type;
+        enum tsm_prometheus_version version;
+    } all[] = {
+        {"", TSM_PROMETHEUS_1},
+        {"application/x-protobuf", TSM_PROMETHEUS_1},
+        {"application/x-protobuf;", TSM_PROMETHEUS_1},
+        {"application/x-protobuf;proto=prometheus.WriteRequest", TSM_PROMETHEUS_1},
+        {"application/x-protobuf;proto=io.prometheus.write.v2.Request", TSM_PROMETHEUS_2},
+        {"application/x-protobuf; a=b ; Proto=\"io.prometheus.write.v2.Request\"",
+         TSM_PROMETHEUS_2},
+        {"application/x-protobuf;proto=io.prometheus.write.v3.Request", TSM_PROMETHEUS_UNKNOWN},
+        {"application/x-protobuf;proto=", TSM_PROMETHEUS_UNKNOWN},
+    };
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        assert_int_equal(tsm_prometheus_version_of(tsm_str_of(all[i].type)), all[i].version);
+}
+
+/* A series of 2.0 with one sample, behind these fields. */
+static void series_2(struct tsm_buf *request, struct tsm_str fields, double v, int64_t ms)
+{
+    struct tsm_buf series = {0};
+    tsm_buf_str(&series, fields);
+    sample(&series, v, ms);
+    tsm_pb_put_bytes(request, 5, tsm_buf_view(&series));
+    tsm_buf_release(&series);
+}
+
+static void writes_2(void **state)
+{
+    (void)state;
+    static const char *const symbols[] = {"", "__name__", "up", "job", "a b", "C:\\", "x\ny"};
+    struct tsm_buf request = {0}, lines = {0};
+    series_2(&request, TSM_STR("\x0a\x04\1\2\3\4"), 1, 1);
+    series_2(&request, TSM_STR("\x08\1\x0a\x02\2\3\x08\0"), 2, 2); /* in pieces; an empty value */
+    series_2(&request, TSM_STR("\x0a\x02\1\2\x1a\0\x22\0\x22\0\x2a\0"), 3, 3);
+    series_2(&request, TSM_STR("\x0a\x02\1\2"), NAN, 4);
+    series_2(&request, TSM_STR("\x0a\x02\1\2"), 5, INT64_MAX);
+    series_2(&request, TSM_STR("\x0a\x03\1\2\3"), 6, 6);     /* a name without a value */
+    series_2(&request, TSM_STR("\x0a\x04\1\2\3\7"), 7, 7);   /* no such symbol */
+    series_2(&request, TSM_STR("\x0a\x04\1\2\3\5"), 8, 8);   /* a backslash at the end */
+    series_2(&request, TSM_STR("\x0a\x04\1\2\3\6"), 9, 9);   /* a newline */
+    series_2(&request, TSM_STR("\x0a\x04\3\2\3\4"), 10, 10); /* a label twice */
+    series_2(&request, TSM_STR("\x0a\x04\1\2\0\4"), 11, 11); /* a value without a name */
+    series_2(&request, TSM_STR("\x0a\x7f"), 12, 12);         /* cut off */
+    series_2(&request, TSM_STR("\x0a\x02\1\3"), 13, 13);
+    for (size_t i = 0; i < sizeof symbols / sizeof *symbols; i++)
+        tsm_pb_put_bytes(&request, 4, tsm_str_of(symbols[i]));
+
+    struct tsm_points points = {0};
+    struct tsm_prometheus_dropped dropped;
+    struct tsm_str message = tsm_buf_view(&request);
+    assert_int_equal(tsm_prometheus_write(TSM_PROMETHEUS_2, message, &points, &dropped, NULL), 0);
+    for (size_t i = 0; i < points.n; i++) {
+        tsm_line_point(&lines, &points.points[i], points.fields);
+        tsm_buf_byte(&lines, '\n');
+    }
+    assert_string_equal(tsm_buf_cstr(&lines), "up,__name__=up,job=a\\ b value=1 1000000\n"
+                                              "up,__name__=up value=2 2000000\n"
+                                              "up,__name__=up value=3 3000000\n"
+                                              "job,__name__=job value=13 13000000\n");
+    assert_int_equal(dropped.not_finite, 1);
+    assert_int_equal(dropped.histograms, 1);
+    assert_int_equal(dropped.exemplars, 2);
+    assert_int_equal(dropped.invalid, 8);
+    assert_string_equal(dropped.cause.msg, "metric \"up\": time outside range");
+    assert_int_equal(tsm_prometheus_write(TSM_PROMETHEUS_1, message, &points, &dropped, NULL),
+                     TSM_EUSAGE);
+    tsm_points_release(&points);
+    tsm_buf_release(&request);
+    tsm_buf_release(&lines);
 }
 
 static void matcher(struct tsm_buf *query, uint64_t type, const char *name, const char *value)
@@ -197,9 +273,10 @@ static void test_limits(void **state)
 {
     (void)state;
     static const struct tsm_str query = {"\x0a\x00", 2}, matcher = {"\x1a\x00", 2};
-    struct tsm_buf queries = {0}, matchers = {0}, one = {0};
+    struct tsm_buf queries = {0}, matchers = {0}, one = {0}, samples = {0};
     for (int i = 0; i < 1 << 20; i++) {
-        tsm_buf_str(&queries, query); /* in a write request: a series */
+        tsm_buf_str(&queries, query);
+        tsm_buf_add(&samples, "\x0a\x02\x12\x00", 4); /* a series with one */
         tsm_buf_str(&matchers, matcher);
     }
     tsm_pb_put_bytes(&one, 1, tsm_buf_view(&matchers));
@@ -212,7 +289,9 @@ static void test_limits(void **state)
         tsm_account_init(&account, NULL, 1 << 20);
         tsm_account_enter(&account);
         int rc = i < 2 ? tsm_prometheus_read(request->data, request->len, &text, NULL)
-                       : tsm_prometheus_write(request->data, request->len, &points, &dropped, NULL);
+                       : tsm_prometheus_write(TSM_PROMETHEUS_1,
+                                              tsm_buf_view(i == 2 ? &samples : request), &points,
+                                              &dropped, NULL);
         tsm_buf_release(&text);
         tsm_points_release(&points);
         tsm_account_enter(NULL);
@@ -222,15 +301,14 @@ static void test_limits(void **state)
     tsm_buf_release(&queries);
     tsm_buf_release(&matchers);
     tsm_buf_release(&one);
+    tsm_buf_release(&samples);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(writes),
-        cmocka_unit_test(questions),
-        cmocka_unit_test(answers),
-        cmocka_unit_test(test_limits),
+        cmocka_unit_test(writes),    cmocka_unit_test(versions), cmocka_unit_test(writes_2),
+        cmocka_unit_test(questions), cmocka_unit_test(answers),  cmocka_unit_test(test_limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

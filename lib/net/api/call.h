@@ -32,6 +32,7 @@ struct tsm_api_figures {
 #define X(name, text) atomic_ullong name;
     TSM_API_FIGURES(X)
 #undef X
+    atomic_ullong prometheus_not_finite; /* influxd has no such figure */
 };
 
 /* Threads for different things, so that none of them keeps the others waiting. */
@@ -83,6 +84,7 @@ struct tsm_call {
     struct tsm_buf parse_errors;
     uint64_t withheld;          /* points that the service does not get, */
     const char *withheld_cause; /* and why the first one is; in the arena */
+    void (*tell_stored)(struct tsm_request *r, uint64_t points); /* adds headers; may be NULL */
     /* Of a query (query.c): */
     struct tsm_query_request *query;
     bool only_points; /* its statements read or delete points, and need no fresh catalog */

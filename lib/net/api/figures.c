@@ -61,6 +61,8 @@ void tsm_api_metrics(struct tsm_request *r)
          load(&c->prometheus_writes)},
         {"tsm_http_prometheus_read_requests_total", "Requests for remote read.",
          load(&c->prometheus_reads)},
+        {"tsm_http_prometheus_not_finite_total",
+         "Samples that were NaN or infinite, and not stored.", load(&c->prometheus_not_finite)},
         {"tsm_http_write_bytes_total", "Bytes of line protocol, unpacked.", load(&c->write_bytes)},
         {"tsm_http_query_response_bytes_total", "Bytes of answers, before packing.",
          load(&c->query_bytes)},

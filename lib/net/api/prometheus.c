@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <math.h>
 #include <snappy-c.h>
+#include <strings.h>
 
 #include "base/account.h"
 #include "base/alloc.h"
@@ -11,14 +12,23 @@
 #include "base/map.h"
 #include "base/protobuf.h"
 #include "base/time.h"
+#include "base/utf8.h"
+#include "format/line_fit.h"
 #include "influxql/ast.h"
 #include "base/banned.h"
 
 enum { /* field numbers */
        REQUEST_SERIES = 1,
+       REQUEST_METADATA = 3,
+       REQUEST_2_SYMBOLS = 4,
+       REQUEST_2_SERIES = 5,
        REQUEST_QUERIES = 1,
        SERIES_LABELS = 1,
        SERIES_SAMPLES = 2,
+       SERIES_EXEMPLARS = 3,
+       SERIES_HISTOGRAMS = 4,
+       SERIES_2_HISTOGRAMS = 3,
+       SERIES_2_EXEMPLARS = 4,
        LABEL_NAME = 1,
        LABEL_VALUE = 2,
        SAMPLE_VALUE = 1,
@@ -32,6 +42,10 @@ enum { /* field numbers */
        RESPONSE_RESULTS = 1,
        RESULT_SERIES = 1,
 };
+
+/* Bytes in all keys of a write. By its symbols a short one can name far more. */
+enum { KEYS_MOST = 1 << 30 };
+enum { NAME_SHOWN = 100 }; /* bytes of a metric's name in a message */
 
 enum match { MATCH_EQUAL, MATCH_NOT_EQUAL, MATCH_REGEX, MATCH_NOT_REGEX, MATCHES };
 
@@ -82,16 +96,78 @@ int tsm_prometheus_unpack(const uint8_t *p, size_t n, size_t limit, struct tsm_b
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-struct write_series {
+static struct tsm_str trim(const char *p, const char *end)
+{
+    while (p < end && (*p == ' ' || *p == '\t' || *p == '"'))
+        p++;
+    while (p < end && (end[-1] == ' ' || end[-1] == '\t' || end[-1] == '"'))
+        end--;
+    return tsm_str(p, (size_t)(end - p));
+}
+
+enum tsm_prometheus_version tsm_prometheus_version_of(struct tsm_str content_type)
+{
+    const char *p = content_type.n ? memchr(content_type.p, ';', content_type.n) : NULL;
+    while (p) {
+        const char *start = p + 1, *end = content_type.p + content_type.n;
+        p = memchr(start, ';', (size_t)(end - start));
+        end = p ? p : end;
+        const char *equals = memchr(start, '=', (size_t)(end - start));
+        struct tsm_str name = trim(start, equals ? equals : start);
+        if (name.n != strlen("proto") || strncasecmp(name.p, "proto", name.n) != 0)
+            continue;
+        struct tsm_str value = trim(equals + 1, end);
+        if (tsm_str_eq(value, TSM_STR("io.prometheus.write.v2.Request")))
+            return TSM_PROMETHEUS_2;
+        if (!tsm_str_eq(value, TSM_STR("prometheus.WriteRequest")))
+            return TSM_PROMETHEUS_UNKNOWN;
+    }
+    return TSM_PROMETHEUS_1;
+}
+
+struct writing {
+    bool second; /* version 2.0 */
     struct tsm_points *out;
     struct tsm_prometheus_dropped *dropped;
-    struct tsm_buf key, tags;
-    struct tsm_str name;
+    struct tsm_str *symbols;
+    size_t nsymbols, capsymbols;
+    uint64_t key_bytes;
+    /* The series at hand: */
+    struct tsm_series series;
+    size_t captags;
+    size_t length;          /* of its key, without escapes */
+    struct tsm_str pending; /* a label's name whose value comes next; p NULL: none */
+    struct tsm_buf key, sorted;
 };
 
-static int take_label(struct write_series *s, struct tsm_str label)
+static void drop(struct writing *w, uint64_t samples, const char *cause)
 {
-    struct tsm_pb_reader r = reader(label);
+    struct tsm_str name = w->series.measurement;
+    if (w->dropped->invalid == 0) {
+        struct tsm_buf shown = {0};
+        tsm_utf8_quote(&shown, tsm_str(name.p, name.n < NAME_SHOWN ? name.n : NAME_SHOWN));
+        tsm_err_set(&w->dropped->cause, TSM_EPARSE, "metric %s: %s", tsm_buf_cstr(&shown), cause);
+        tsm_buf_release(&shown);
+    }
+    w->dropped->invalid += samples;
+}
+
+static void add_label(struct writing *w, struct tsm_str name, struct tsm_str value)
+{
+    if (!value.n) /* an empty one is the same as none */
+        return;
+    if (tsm_str_eq(name, NAME_LABEL))
+        w->series.measurement = value;
+    w->length += name.n + value.n + strlen(",=");
+    if (w->length > TSM_KEY_MAX)
+        return;
+    TSM_GROW(w->series.tags, w->series.ntags + 1, w->captags);
+    w->series.tags[w->series.ntags++] = (struct tsm_tag){name, value};
+}
+
+static bool take_label(struct writing *w, const struct tsm_pb_field *label)
+{
+    struct tsm_pb_reader r = reader(label->bytes);
     struct tsm_pb_field f;
     struct tsm_str name = {"", 0}, value = {"", 0};
     int more;
@@ -101,101 +177,202 @@ static int take_label(struct write_series *s, struct tsm_str label)
         else if (is_bytes(&f, LABEL_VALUE))
             value = f.bytes;
     }
-    if (tsm_str_eq(name, NAME_LABEL) && value.n)
-        s->name = value;
-    if (name.n && value.n) { /* an empty one is the same as none */
-        tsm_buf_byte(&s->tags, ',');
-        tsm_escape_tag(&s->tags, name);
-        tsm_buf_byte(&s->tags, '=');
-        tsm_escape_tag(&s->tags, value);
-    }
-    return more;
+    add_label(w, name, value);
+    return more == 0;
 }
 
-static int take_sample(struct write_series *s, struct tsm_str sample, struct tsm_str key,
-                       uint64_t hash)
+static bool take_symbol(struct writing *w, uint64_t number)
 {
-    struct tsm_pb_reader r = reader(sample);
-    struct tsm_pb_field f;
+    if (number >= w->nsymbols)
+        return false;
+    if (w->pending.p)
+        add_label(w, w->pending, w->symbols[number]);
+    w->pending = w->pending.p ? tsm_str(NULL, 0) : w->symbols[number];
+    return true;
+}
+
+/* Protobuf allows a list of numbers packed, in pieces, or one by one. */
+static bool take_labels(struct writing *w, const struct tsm_pb_field *f)
+{
+    if (f->wire != TSM_PB_BYTES)
+        return w->second && f->wire == TSM_PB_VARINT && take_symbol(w, f->value);
+    if (!w->second)
+        return take_label(w, f);
+    for (size_t at = 0, n; at < f->bytes.n; at += n) {
+        uint64_t number;
+        n = tsm_get_uvarint((const uint8_t *)f->bytes.p + at, f->bytes.n - at, &number);
+        if (!n || !take_symbol(w, number))
+            return false;
+    }
+    return true;
+}
+
+struct sample {
     union {
         double f;
-        uint64_t u;
-    } v = {.u = 0};
-    uint64_t ms = 0;
+        uint64_t bits;
+    } value;
+    int64_t ms;
+};
+
+static bool read_sample(const struct tsm_pb_field *sample, struct sample *s)
+{
+    *s = (struct sample){0};
+    if (sample->wire != TSM_PB_BYTES)
+        return false;
+    struct tsm_pb_reader r = reader(sample->bytes);
+    struct tsm_pb_field f;
     int more;
     while ((more = next_field(&r, &f)) > 0) {
         if (f.number == SAMPLE_VALUE && f.wire == TSM_PB_FIXED64)
-            v.u = tsm_get_le64((const uint8_t *)f.bytes.p);
+            s->value.bits = tsm_get_le64((const uint8_t *)f.bytes.p);
         else if (f.number == SAMPLE_TIME && f.wire == TSM_PB_VARINT)
-            ms = f.value;
+            s->ms = (int64_t)f.value;
+        else if (f.number == SAMPLE_VALUE || f.number == SAMPLE_TIME)
+            return false;
     }
-    if (more < 0)
-        return more;
-    int64_t t;
-    if (isnan(v.f))
-        s->dropped->nan++;
-    else if (isinf(v.f))
-        *(v.f > 0 ? &s->dropped->positive : &s->dropped->negative) += 1;
-    else if (__builtin_mul_overflow((int64_t)ms, (int64_t)TSM_MSEC, &t) || t < TSM_TIME_MIN ||
-             t > TSM_TIME_MAX)
-        return -1;
-    else {
-        struct tsm_points *out = s->out;
-        TSM_GROW(out->points, out->n + 1, out->cap);
-        TSM_GROW(out->fields, out->nfields + 1, out->capfields);
-        out->points[out->n] = (struct tsm_point){
-            .raw_key = key, .hash = hash, .time = t, .text = key};
-        out->points[out->n].first_field = (uint32_t)out->nfields;
-        out->points[out->n].nfields = 1;
-        out->points[out->n].line = (uint32_t)out->n + 1;
-        out->n++;
-        out->fields[out->nfields] = (struct tsm_field){.name = FIELD, .type = TSM_FLOAT};
-        out->fields[out->nfields++].value.f = v.f;
-    }
-    return 0;
+    return more == 0;
 }
 
-static int take_series(struct write_series *s, struct tsm_str series)
+/* Reads the labels, and counts the rest. False: the series is malformed. */
+static bool look_at_series(struct writing *w, struct tsm_str series, uint64_t *samples)
 {
     struct tsm_pb_reader r = reader(series);
     struct tsm_pb_field f;
+    bool good = true;
     int more;
-    tsm_buf_reset(&s->key);
-    tsm_buf_reset(&s->tags);
-    s->name = NO_NAME;
-    while ((more = next_field(&r, &f)) > 0)
-        if (is_bytes(&f, SERIES_LABELS) && take_label(s, f.bytes) < 0)
-            return -1;
-    if (more < 0)
-        return more;
-    tsm_escape_measurement(&s->key, s->name);
-    tsm_buf_str(&s->key, tsm_buf_view(&s->tags));
-    if (s->key.len + TSM_FIELD_SEPARATOR.n + FIELD.n > TSM_KEY_MAX)
-        return -1;
-    struct tsm_str key = tsm_arena_str(&s->out->arena, tsm_buf_view(&s->key));
-    uint64_t hash = tsm_hash(key);
-    r = reader(series);
-    while ((more = next_field(&r, &f)) > 0)
-        if (is_bytes(&f, SERIES_SAMPLES) && take_sample(s, f.bytes, key, hash) < 0)
-            return -1;
-    return more;
+    w->series.measurement = NO_NAME;
+    w->series.ntags = w->length = 0;
+    w->pending = tsm_str(NULL, 0);
+    while ((more = next_field(&r, &f)) > 0) {
+        if (f.number == SERIES_LABELS)
+            good = good && take_labels(w, &f);
+        *samples += f.number == SERIES_SAMPLES;
+        w->dropped->histograms += f.number == (w->second ? SERIES_2_HISTOGRAMS : SERIES_HISTOGRAMS);
+        w->dropped->exemplars += f.number == (w->second ? SERIES_2_EXEMPLARS : SERIES_EXEMPLARS);
+    }
+    return good && more == 0 && !w->pending.p;
 }
 
-int tsm_prometheus_write(const uint8_t *p, size_t n, struct tsm_points *out,
-                         struct tsm_prometheus_dropped *dropped, struct tsm_err *err)
+/* Makes w->key. The cause of a fault, which may be in err; NULL: there is none. */
+static const char *make_key(struct writing *w, struct tsm_err *err)
 {
-    struct write_series s = {.out = out, .dropped = dropped};
-    struct tsm_pb_reader r = {p, p + n};
+    const struct tsm_field field = {.name = FIELD, .type = TSM_FLOAT};
+    size_t rest = TSM_FIELD_SEPARATOR.n + FIELD.n;
+    size_t length = w->series.measurement.n + w->length + rest;
+    bool expressed = false;
+    tsm_buf_reset(&w->key);
+    tsm_buf_reset(&w->sorted);
+    if (length <= TSM_KEY_MAX) {
+        expressed = tsm_line_make_key(&w->key, &w->series);
+        length = w->key.len + rest;
+        w->key_bytes += w->key.len;
+    }
+    const struct tsm_point p = {.raw_key = tsm_buf_view(&w->key), .nfields = 1};
+    if (length > TSM_KEY_MAX)
+        tsm_err_set(err, TSM_EPARSE, "max key length exceeded: %zu > %d", length, TSM_KEY_MAX);
+    else if (!expressed || !tsm_line_fits(&p, &field))
+        tsm_line_misfit(p.raw_key, err);
+    else if (tsm_line_key(p.raw_key, &w->sorted, err) == TSM_OK)
+        return NULL;
+    return err->msg;
+}
+
+static void add_sample(struct writing *w, const struct tsm_pb_field *f, struct tsm_str key,
+                       uint64_t hash)
+{
+    struct tsm_points *out = w->out;
+    struct sample s;
+    int64_t t;
+    if (!read_sample(f, &s)) {
+        drop(w, 1, "malformed sample");
+    } else if (!isfinite(s.value.f)) {
+        w->dropped->not_finite++;
+    } else if (__builtin_mul_overflow(s.ms, (int64_t)TSM_MSEC, &t) || t < TSM_TIME_MIN ||
+               t > TSM_TIME_MAX) {
+        drop(w, 1, "time outside range");
+    } else {
+        TSM_GROW(out->points, out->n + 1, out->cap);
+        TSM_GROW(out->fields, out->nfields + 1, out->capfields);
+        out->points[out->n] = (struct tsm_point){.raw_key = key,
+                                                 .hash = hash,
+                                                 .time = t,
+                                                 .first_field = (uint32_t)out->nfields,
+                                                 .nfields = 1,
+                                                 .line = (uint32_t)out->n + 1,
+                                                 .text = key};
+        out->n++;
+        out->fields[out->nfields++] = (struct tsm_field){FIELD, TSM_FLOAT, {.f = s.value.f}};
+    }
+}
+
+static void take_series(struct writing *w, struct tsm_str series)
+{
+    struct tsm_pb_reader r = reader(series);
     struct tsm_pb_field f;
+    struct tsm_err why;
+    uint64_t samples = 0;
+    const char *fault = !look_at_series(w, series, &samples) ? "malformed series"
+                        : samples                            ? make_key(w, &why)
+                                                             : NULL;
+    if (fault)
+        drop(w, samples ? samples : 1, fault);
+    if (fault || !samples)
+        return;
+    struct tsm_str key = tsm_arena_str(&w->out->arena, tsm_buf_view(&w->key));
+    uint64_t hash = tsm_hash(key);
+    while (next_field(&r, &f) > 0)
+        if (f.number == SERIES_SAMPLES)
+            add_sample(w, &f, key, hash);
+}
+
+/* Takes the symbols, which may stand behind the series. The two versions share no field number, so
+ * protobuf alone would read each as an empty message of the other. */
+static int look_at_request(struct writing *w, struct tsm_str message, struct tsm_err *err)
+{
+    struct tsm_pb_reader r = reader(message);
+    struct tsm_pb_field f;
+    bool first = false, second = false, known = message.n == 0;
     int more;
+    while ((more = next_field(&r, &f)) > 0) {
+        bool of_second = f.number == REQUEST_2_SYMBOLS || f.number == REQUEST_2_SERIES;
+        if ((w->second ? of_second : f.number == REQUEST_SERIES) && f.wire != TSM_PB_BYTES)
+            return malformed(err, "write request");
+        first |= is_bytes(&f, REQUEST_SERIES);
+        second |= is_bytes(&f, REQUEST_2_SERIES);
+        known |= w->second ? of_second : f.number >= REQUEST_SERIES && f.number <= REQUEST_METADATA;
+        if (w->second && f.number == REQUEST_2_SYMBOLS) {
+            TSM_GROW(w->symbols, w->nsymbols + 1, w->capsymbols);
+            w->symbols[w->nsymbols++] = f.bytes;
+        }
+    }
+    if (more == 0 && (w->second ? first : second))
+        return tsm_err_set(err, TSM_EUSAGE, "the body is remote write %s, but Content-Type says %s",
+                           w->second ? "1.0" : "2.0", w->second ? "2.0" : "1.0");
+    return more == 0 && known ? TSM_OK : malformed(err, "write request");
+}
+
+int tsm_prometheus_write(enum tsm_prometheus_version version, struct tsm_str message,
+                         struct tsm_points *out, struct tsm_prometheus_dropped *dropped,
+                         struct tsm_err *err)
+{
+    struct writing w = {.second = version == TSM_PROMETHEUS_2, .out = out, .dropped = dropped};
+    struct tsm_pb_reader r = reader(message);
+    struct tsm_pb_field f;
     *dropped = (struct tsm_prometheus_dropped){0};
-    while ((more = next_field(&r, &f)) > 0)
-        if (is_bytes(&f, REQUEST_SERIES) && (more = take_series(&s, f.bytes)) < 0)
-            break;
-    tsm_buf_release(&s.key);
-    tsm_buf_release(&s.tags);
+    int rc = look_at_request(&w, message, err);
+    while (rc == TSM_OK && next_field(&r, &f) > 0) {
+        if (f.number == (w.second ? REQUEST_2_SERIES : REQUEST_SERIES))
+            take_series(&w, f.bytes);
+        if (w.key_bytes > KEYS_MOST)
+            rc = tsm_err_set(err, TSM_ELIMIT, "the series have over %d bytes of labels", KEYS_MOST);
+    }
+    tsm_buf_release(&w.key);
+    tsm_buf_release(&w.sorted);
+    tsm_free(w.symbols);
+    tsm_free(w.series.tags);
     int held = tsm_account_check(err);
-    return held != TSM_OK ? held : more < 0 ? malformed(err, "write request") : TSM_OK;
+    return held != TSM_OK ? held : rc;
 }
 
 /* ---- reading: the question ------------------------------------------------------------------- */

@@ -2,6 +2,9 @@
  * net/api/prometheus_remote.c: /api/v1/prom/write and /api/v1/prom/read: Prometheus' messages
  * (prometheus.h) as writes and as queries.
  */
+#include <inttypes.h>
+#include <strings.h>
+
 #include "base/time.h"
 #include "net/api/call.h"
 #include "net/api/prometheus.h"
@@ -25,8 +28,17 @@ static void refuse(struct tsm_request *r, int rc, const struct tsm_err *err)
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
 }
 
-/* Unpacks the body in its place. False: an answer has been set. */
-static bool unpack(struct tsm_request *r)
+static void unsupported(struct tsm_request *r)
+{
+    tsm_request_error(r, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE,
+                      "unsupported content: remote write needs Content-Encoding snappy, and "
+                      "Content-Type application/x-protobuf with proto=prometheus.WriteRequest or "
+                      "proto=io.prometheus.write.v2.Request");
+}
+
+/* Unpacks the body in its place. False: an answer has been set. foreign: the headers have not said
+ * that it is Prometheus'. */
+static bool unpack(struct tsm_request *r, bool foreign)
 {
     uint64_t most = r->opt->max_body ? r->opt->max_body : UNPACKED_MAX;
     struct tsm_buf out = {0};
@@ -36,6 +48,8 @@ static bool unpack(struct tsm_request *r)
     r->body = out;
     if (rc == TSM_ELIMIT)
         tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "Request Entity Too Large");
+    else if (rc == TSM_EPARSE && foreign)
+        unsupported(r);
     else if (rc != TSM_OK)
         refuse(r, rc, &err);
     return rc == TSM_OK;
@@ -43,15 +57,79 @@ static bool unpack(struct tsm_request *r)
 
 /* ---- write ----------------------------------------------------------------------------------- */
 
+static bool begins(struct tsm_str s, const char *word)
+{
+    return s.n >= strlen(word) && strncasecmp(s.p, word, strlen(word)) == 0;
+}
+
+static bool is_encoding(const struct tsm_request *r, const char *name)
+{
+    return r->content_encoding.n == strlen(name) && begins(r->content_encoding, name);
+}
+
+/* Without these headers a sender of 2.0 takes a 204 for that of a receiver of 1.0. */
+static void tell_written(struct tsm_request *r, uint64_t samples)
+{
+    tsm_request_header(r, "X-Prometheus-Remote-Write-Samples-Written",
+                       tsm_str_of(tsm_arena_printf(&r->arena, "%" PRIu64, samples)));
+    tsm_request_header(r, "X-Prometheus-Remote-Write-Histograms-Written", TSM_STR("0"));
+    tsm_request_header(r, "X-Prometheus-Remote-Write-Exemplars-Written", TSM_STR("0"));
+}
+
+/* Makes the write a partial one. In 1.0 values that are not finite do not, as in influxd: every
+ * series ends with one. 2.0 forbids a success then. */
+static void withhold(struct tsm_request *r, enum tsm_prometheus_version version,
+                     const struct tsm_prometheus_dropped *d)
+{
+    struct tsm_call *call = tsm_call(r);
+    struct tsm_buf text = {0};
+    const struct {
+        uint64_t n;
+        const char *why;
+    } kinds[] = {
+        {d->invalid, d->cause.msg},
+        {version == TSM_PROMETHEUS_2 ? d->not_finite : 0, "NaN and infinities cannot be stored"},
+        {d->histograms, "native histograms cannot be stored"},
+        {d->exemplars, "exemplars cannot be stored"},
+    };
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        if (kinds[i].n)
+            tsm_buf_printf(&text, "%s%s (%" PRIu64 ")", text.len ? "; " : "", kinds[i].why,
+                           kinds[i].n);
+        call->withheld += kinds[i].n;
+    }
+    if (text.len)
+        call->withheld_cause = tsm_arena_str(&r->arena, tsm_buf_view(&text)).p;
+    tsm_buf_release(&text);
+    TSM_API_COUNT(call->api, prometheus_not_finite, d->not_finite);
+}
+
+/* influxd looks at no header. So a body of 1.0 is taken under any media type, as curl's default. */
 static bool read_points(struct tsm_request *r, struct tsm_points *points)
 {
+    enum tsm_prometheus_version version = tsm_prometheus_version_of(r->content_type);
+    bool snappy = is_encoding(r, "") || is_encoding(r, "snappy");
+    bool foreign = !snappy ||
+                   (r->content_type.n && !begins(r->content_type, "application/x-protobuf"));
     struct tsm_prometheus_dropped dropped;
     struct tsm_err err;
     TSM_API_COUNT(tsm_call(r)->api, write_bytes, r->body.len);
-    if (!unpack(r))
+    if (version == TSM_PROMETHEUS_UNKNOWN || (version == TSM_PROMETHEUS_2 && foreign) ||
+        !(snappy || is_encoding(r, "gzip") || is_encoding(r, "identity"))) {
+        unsupported(r);
         return false;
-    int rc = tsm_prometheus_write(r->body.data, r->body.len, points, &dropped, &err);
-    if (rc != TSM_OK)
+    }
+    if (!unpack(r, foreign))
+        return false;
+    int rc = tsm_prometheus_write(version, tsm_buf_view(&r->body), points, &dropped, &err);
+    tsm_call(r)->tell_stored = tell_written;
+    if (rc == TSM_OK)
+        withhold(r, version, &dropped);
+    else if (rc == TSM_EUSAGE)
+        tsm_request_error(r, MHD_HTTP_UNSUPPORTED_MEDIA_TYPE, "%s", err.msg);
+    else if (rc == TSM_EPARSE && foreign)
+        unsupported(r);
+    else
         refuse(r, rc, &err);
     return rc == TSM_OK;
 }
@@ -173,7 +251,8 @@ static void read_and_answer(struct tsm_request *r)
     if (tsm_call(r)->api->service->relay)
         tsm_buf_str(&packed, tsm_buf_view(&r->body));
     tsm_request_watch(r);
-    int rc = unpack(r) ? tsm_prometheus_read(r->body.data, r->body.len, &text, &err) : TSM_OK;
+    int rc = unpack(r, false) ? tsm_prometheus_read(r->body.data, r->body.len, &text, &err)
+                              : TSM_OK;
     if (rc == TSM_OK && !r->status)
         rc = tsm_parse_query(tsm_buf_view(&text), &ast, &err);
     if (rc == TSM_OK && !r->status && may_read(r, &ast, database)) {

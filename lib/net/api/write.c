@@ -134,6 +134,8 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
     struct tsm_api *api = call->api;
     uint64_t rejected = result->rejected + call->withheld;
     uint64_t stored = call->points - (rejected < call->points ? rejected : call->points);
+    if (call->tell_stored)
+        call->tell_stored(r, result->code == TSM_OK ? stored : 0);
     if (result->code == TSM_OK) {
         tsm_call_add_index(r);
         TSM_API_COUNT(api, points_written, stored);
@@ -411,8 +413,8 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
 void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm_str rp,
                       struct tsm_points *points)
 {
-    tsm_call(r)->points = points->n;
-    if (has_policy(r, database, rp) && points->n) {
+    tsm_call(r)->points = points->n + tsm_call(r)->withheld;
+    if (has_policy(r, database, rp) && (points->n || tsm_call(r)->tell_stored)) {
         hand_to_service(r, database, rp, points);
         return;
     }
