@@ -8,8 +8,11 @@ role: data
 bind: 127.0.0.1:8086
 socket: "yes"
 backup-bind: 127.0.0.1:8088
+# Several listeners: lists of the same length, as [":8089", ":8090"] and [plant, office].
 udp-bind: none
 udp-database: udp
+udp-retention-policy: ""
+udp-precision: ns
 page: "yes"
 tls-certificate: ""
 tls-key: ""

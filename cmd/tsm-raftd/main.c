@@ -27,6 +27,7 @@
 #include "store/disk/data_dir.h"
 #include "sys/changed.h"
 #include "sys/owner.h"
+#include "udp_options.h"
 #include "base/banned.h"
 
 enum {
@@ -40,9 +41,9 @@ enum {
 
 struct values {
     struct tsm_common common;
-    const char *role, *bind, *socket, *page, *backup_bind, *udp_bind, *udp_database, *address,
-        *raft_bind, *cluster_key, *join, *map, *url, *raft_certificate, *raft_key, *raft_authority,
-        *tls_certificate, *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file;
+    const char *role, *bind, *socket, *page, *backup_bind, *address, *raft_bind, *cluster_key,
+        *join, *map, *url, *raft_certificate, *raft_key, *raft_authority, *tls_certificate,
+        *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file;
     bool auth, ping_auth, metrics_auth, log_requests, flush;
     int64_t continuous_catch_up;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
@@ -52,6 +53,7 @@ struct values {
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit, database_series;
     struct tsm_reserve reserve;
+    struct udp_options udp;
 };
 
 static const struct values defaults = {
@@ -63,8 +65,7 @@ static const struct values defaults = {
     .bind = "127.0.0.1:8086",
     .socket = "yes",
     .backup_bind = "127.0.0.1:8088",
-    .udp_bind = "none",
-    .udp_database = "udp",
+    .udp = {.bind = "none", .database = "udp", .rp = "", .precision = "ns"},
     .page = "yes",
     .reserve = TSM_RESERVE_DEFAULT,
     .flush_interval = 10 * TSM_MINUTE,
@@ -98,11 +99,17 @@ static const struct tsm_option options[] = {
      "also serve the Unix socket DIR/raftd.sock (default yes)", "yes no", NULL, &opt.socket},
     {0, "backup-bind", TSM_OPT_ADDRESS, "ADDRESS",
      "address for 'influxd backup -host' (default 127.0.0.1:8088)", "none", NULL, &opt.backup_bind},
-    {0, "udp-bind", TSM_OPT_ADDRESS, "ADDRESS",
-     "address for line protocol by UDP, as :8089; none: no UDP (default none)", "none", NULL,
-     &opt.udp_bind},
-    {0, "udp-database", TSM_OPT_STRING, "NAME", "database of what comes by UDP (default udp)", NULL,
-     NULL, &opt.udp_database},
+    {0, "udp-bind", TSM_OPT_SEVERAL, "ADDRESS",
+     "address for line protocol by UDP, as :8089; may be repeated; none: no UDP (default none)",
+     "none", NULL, &opt.udp.bind},
+    {0, "udp-database", TSM_OPT_SEVERAL, "NAME",
+     "database of what comes by UDP; once, or for each --udp-bind (default udp)", NULL, NULL,
+     &opt.udp.database},
+    {0, "udp-retention-policy", TSM_OPT_SEVERAL, "NAME",
+     "its retention policy, likewise (default: the database's default)", NULL, NULL, &opt.udp.rp},
+    {0, "udp-precision", TSM_OPT_SEVERAL, "UNIT",
+     "unit of its timestamps, likewise: ns, u, ms, s, m or h (default ns)", NULL, NULL,
+     &opt.udp.precision},
     {0, "page", TSM_OPT_CHOICE, "WHETHER", "serve a page for browsers at / (default yes)", "yes no",
      NULL, &opt.page},
     {0, "tls-certificate", TSM_OPT_STRING, "FILE", "serve HTTPS with this certificate (PEM)", NULL,
@@ -310,7 +317,8 @@ static const char *fault_of_options(void)
         return "the option --join needs --cluster-key or --raft-tls-certificate";
     if (!serves_tcp() && (is_store() || strcmp(opt.socket, "no") == 0))
         return "with --bind none and --socket no, or --role store, there is nothing to serve";
-    return addresses_fault_of_join(tsm_given(opt.join), opt.expect);
+    const char *fault = udp_options_read(&opt.udp, &opt.common.texts, &(struct tsm_udp_options){0});
+    return fault ? fault : addresses_fault_of_join(tsm_given(opt.join), opt.expect);
 }
 
 static struct tsm_http_options http_options(const char *socket_path)
@@ -328,9 +336,13 @@ static struct tsm_http_options http_options(const char *socket_path)
     };
 }
 
+static struct tsm_udp *udp;
+
 static struct tsm_api_options api_options(void)
 {
     return (struct tsm_api_options){
+        .metrics = udp ? tsm_udp_metrics : NULL,
+        .metrics_ctx = udp,
         .auth_enabled = opt.auth,
         .jwt_secret = tsm_given(opt.jwt_secret),
         .ping_auth = opt.ping_auth,
@@ -588,12 +600,12 @@ static void *tell_of_start(void *job)
     return NULL;
 }
 
-static int start_udp(const struct tsm_service *service, struct tsm_udp **udp, struct tsm_err *err)
+static int start_udp(const struct tsm_service *service, struct tsm_arena *texts,
+                     struct tsm_err *err)
 {
-    struct tsm_udp_options o = {
-        .bind = opt.udp_bind, .database = opt.udp_database, .service = service, .log = log_line};
-    return *opt.udp_bind && strcmp(opt.udp_bind, "none") != 0 ? tsm_udp_start(&o, udp, err)
-                                                              : TSM_OK;
+    struct tsm_udp_options o = {.service = service, .log = log_line};
+    (void)udp_options_read(&opt.udp, texts, &o); /* they have been checked */
+    return tsm_udp_start(&o, &udp, err);
 }
 
 /* The daemon is ready. */
@@ -641,14 +653,14 @@ static int run(int argc, char **argv)
     }
     char *path = strcmp(opt.socket, "yes") == 0 ? tsm_path_socket(opt.common.data) : NULL;
     struct tsm_service *service = tsm_data_node_service(node);
-    struct tsm_udp *udp = NULL;
+    struct tsm_arena udp_texts = {0};
     struct tsm_http_options http = http_options(path);
-    struct tsm_api_options api = api_options();
     struct tsm_routes page = tsm_page_routes(), cluster = tsm_cluster_routes(node);
     cluster.next = strcmp(opt.page, "yes") == 0 ? &page : NULL;
     http.tcp = tcp;
     tsm_watch_certificate(&certificate);
-    rc = start_udp(service, &udp, &err);
+    rc = start_udp(service, &udp_texts, &err);
+    struct tsm_api_options api = api_options();
     if (rc == TSM_OK)
         rc = tsm_api_start(&http, &api, service, &cluster, &server, &err);
     if (rc == TSM_OK) {
@@ -666,9 +678,10 @@ static int run(int argc, char **argv)
         tsm_udp_stop(udp); /* its last points may be routed through the server */
         tsm_api_stop(server, GRACE_SECONDS * TSM_SEC);
     } else {
-        tsm_udp_stop(udp);
         status = failure(&err, rc);
     }
+    tsm_udp_free(udp);
+    tsm_arena_release(&udp_texts);
     status = close_node(node, status);
     tsm_tasks_free(tasks);
     tsm_free(path);

@@ -115,7 +115,8 @@ static int set_pair(struct reader *r, const yaml_node_t *key, const yaml_node_t 
         tsm_buf_release(&hint);
         return c;
     }
-    if (o->kind != TSM_OPT_LIST || value->type != YAML_SEQUENCE_NODE)
+    if ((o->kind != TSM_OPT_LIST && o->kind != TSM_OPT_SEVERAL) ||
+        value->type != YAML_SEQUENCE_NODE)
         return set_value(r, o, key, value, false, err);
     const yaml_node_item_t *first = value->data.sequence.items.start;
     int c = TSM_OK;

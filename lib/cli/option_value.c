@@ -135,6 +135,7 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
         break;
     case TSM_OPT_STRING:
     case TSM_OPT_LIST:
+    case TSM_OPT_SEVERAL:
         *(const char **)o->value = text;
         break;
     }
@@ -147,5 +148,7 @@ int tsm_option_add(const struct tsm_option *o, const char *text, struct tsm_aren
     const char *before = o->kind == TSM_OPT_LIST ? *(const char **)o->value : NULL;
     if (before && *before)
         text = tsm_arena_printf(texts, "%s,%s", before, text);
+    if (o->kind == TSM_OPT_SEVERAL)
+        text = tsm_arena_printf(texts, "%s\n%s", *(const char **)o->value, text);
     return tsm_option_set(o, text, err);
 }

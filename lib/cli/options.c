@@ -116,6 +116,11 @@ static void print_words(const char *text, size_t at)
     putchar('\n');
 }
 
+static bool takes_words(const struct tsm_option *o)
+{
+    return o->kind == TSM_OPT_CHOICE || o->kind == TSM_OPT_ADDRESS || o->kind == TSM_OPT_SEVERAL;
+}
+
 static void print_option(const struct tsm_option *o)
 {
     struct tsm_buf left = {0}, help = {0};
@@ -134,9 +139,9 @@ static void print_option(const struct tsm_option *o)
         printf("%-*s", HELP_COLUMN, tsm_buf_cstr(&left));
     print_words(tsm_buf_cstr(&help), HELP_COLUMN);
     if (o->choices) {
-        const char *what = o->kind == TSM_OPT_CHOICE    ? "one of:"
-                           : o->kind == TSM_OPT_ADDRESS ? "or:"
-                                                        : "range:";
+        const char *what = o->kind == TSM_OPT_CHOICE ? "one of:"
+                           : takes_words(o)          ? "or:"
+                                                     : "range:";
         printf("%*s%s", HELP_COLUMN, "", what);
         print_words(o->choices, HELP_COLUMN + strlen(what));
     }
@@ -166,7 +171,7 @@ static void print_table(const struct tsm_program *p)
 {
     for (size_t i = 0; i < p->noptions; i++) {
         const struct tsm_option *o = &p->options[i];
-        bool words = o->choices && (o->kind == TSM_OPT_CHOICE || o->kind == TSM_OPT_ADDRESS);
+        bool words = o->choices && takes_words(o);
         printf("%s\t%c\t%s\t%s\n", o->name, o->letter ? o->letter : '-',
                o->argument ? o->argument : "-", words ? o->choices : "-");
     }

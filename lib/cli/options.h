@@ -28,6 +28,9 @@ enum tsm_option_kind {
     /* const char **, separated by commas: the option may be given several times, and as a list in
      * the configuration file. */
     TSM_OPT_LIST,
+    /* The same, separated by newlines: for values that may be empty or have commas. The program
+     * checks them; `choices` are words as for ADDRESS. */
+    TSM_OPT_SEVERAL,
 };
 
 struct tsm_option {

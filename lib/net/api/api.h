@@ -30,6 +30,9 @@ struct tsm_api_options {
     int64_t log_queries_after;                                         /* nanoseconds; 0: never */
     bool log_requests; /* a line for each request, as influxd's */
     enum tsm_dialect dialect;
+    /* Appends more figures to /metrics; may be NULL. */
+    void (*metrics)(void *ctx, struct tsm_buf *out);
+    void *metrics_ctx;
 };
 
 /* What a route of the API may need besides TSM_ROUTE_BODY and the like. */

@@ -99,6 +99,8 @@ void tsm_api_metrics(struct tsm_request *r)
     tsm_metrics_print(out, (struct tsm_metrics){"", NULL, NULL, figures, 1, n});
     if (api->service->metrics)
         api->service->metrics(api->service->ctx, out);
+    if (tsm_call(r)->opt->metrics)
+        tsm_call(r)->opt->metrics(tsm_call(r)->opt->metrics_ctx, out);
 }
 
 void tsm_api_vars(struct tsm_request *r)

@@ -36,8 +36,9 @@ struct tsm_monitor {
     struct tsm_job thread;
 };
 
-static void lose(void *ctx, uint64_t n, const char *why)
+static void lose(void *ctx, uint64_t n, bool rejected, const char *why)
 {
+    (void)rejected;
     struct tsm_monitor *m = ctx;
     struct tsm_buf text = {0};
     tsm_buf_printf(&text, "_internal: %llu points lost: %s", (unsigned long long)n, why);
@@ -192,7 +193,7 @@ static void store(struct tsm_monitor *m)
         add_databases(m, &lines, now);
         m->next_count = began + COUNT_SHARE * (tsm_monotonic() - began);
     }
-    tsm_inlet_write(&m->inlet, &lines);
+    tsm_inlet_write(&m->inlet, tsm_buf_view(&lines), &(struct tsm_inlet_piece){lines.len, now}, 1);
     tsm_buf_release(&lines);
     tsm_buf_release(&vars);
 }
@@ -212,7 +213,13 @@ struct tsm_monitor *tsm_monitor_start(int64_t interval, const struct tsm_api *ap
     struct tsm_monitor *m = tsm_calloc(1, sizeof *m);
     m->interval = interval;
     m->api = api;
-    m->inlet = (struct tsm_inlet){service, "_internal", CREATE, lose, m};
+    m->inlet = (struct tsm_inlet){.service = service,
+                                  .database = "_internal",
+                                  .rp = "",
+                                  .create = CREATE,
+                                  .unit = 1,
+                                  .lost = lose,
+                                  .ctx = m};
     m->log = log;
     m->log_ctx = log_ctx;
     if (gethostname(m->host, sizeof m->host - 1) != 0 || !*m->host)

@@ -1,0 +1,179 @@
+#!/usr/bin/env bats
+# tests/tools/udp.bats: the UDP listeners of tsm-raftd.
+
+bats_require_minimum_version 1.5.0
+
+setup() {
+    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+    PATH=${BUILD:-$root/build}:$PATH
+    cd "$BATS_TEST_TMPDIR" || exit 1
+    read -r http one two raft0 raft1 raft2 < <(python3 "$root/tests/free_ports.py" 6)
+    A=127.0.0.1:$one B=127.0.0.1:$two
+    daemons=()
+}
+
+teardown() {
+    local pid
+    for pid in "${daemons[@]}"; do
+        kill -KILL "$pid" 2>/dev/null || :
+        wait "$pid" || :
+    done
+    cat log 2>/dev/null || :
+}
+
+wait_until() {
+    for _ in {1..300}; do
+        "$@" >/dev/null 2>&1 && return
+        sleep 0.1
+    done
+    "$@"
+}
+
+start() {
+    tsm-raftd -d data --bind "127.0.0.1:$http" --backup-bind none "$@" 2>>log 3>&- &
+    daemons+=($!)
+    wait_until curl -fsS "http://127.0.0.1:$http/ping"
+}
+
+stop() {
+    kill "${daemons[-1]}"
+    wait "${daemons[-1]}"
+    unset 'daemons[-1]'
+}
+
+# send PORT DATAGRAM…
+send() {
+    python3 -c '
+import socket, sys
+sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+for text in sys.argv[2:]:
+    sender.sendto(text.encode(), ("127.0.0.1", int(sys.argv[1])))' "$@"
+}
+
+lines() {
+    tsm-query -H "http://127.0.0.1:$http" -f line "$1"
+}
+
+# metric NAME ADDRESS
+metric() {
+    curl -fsS "http://127.0.0.1:$http/metrics" |
+        sed -n "s/^tsmkit_udp_$1_total{bind=\"$2\"} //p"
+}
+
+# is NAME ADDRESS VALUE
+is() {
+    [ "$(metric "$1" "$2")" = "$3" ]
+}
+
+# The second listener has another database, policy and precision.
+check_two() {
+    tsm-query -H "http://127.0.0.1:$http" \
+        'CREATE DATABASE e; CREATE RETENTION POLICY long ON e DURATION INF REPLICATION 1'
+    send "$one" 'm v=1 1'
+    send "$two" 'm v=2 2'
+    wait_until is points_written "$A" 1
+    wait_until is points_written "$B" 1
+    [ "$(lines 'SELECT * FROM d.autogen.m')" = 'm v=1 1' ]
+    [ "$(lines 'SELECT * FROM e.long.m')" = 'm v=2 2000000000' ]
+}
+
+@test "several listeners by arguments" {
+    start --udp-bind "$A" --udp-database d --udp-retention-policy '' --udp-precision n \
+        --udp-bind "$B" --udp-database e --udp-retention-policy long --udp-precision s
+    check_two
+}
+
+@test "several listeners by the configuration" {
+    printf '%s\n' "udp-bind: ['$A', '$B']" 'udp-database: [d, e]' \
+        'udp-retention-policy: ["", long]' 'udp-precision: [ns, s]' >conf.yaml
+    start -c conf.yaml
+    check_two
+}
+
+@test "several listeners by the environment" {
+    TSM_RAFTD_UDP_BIND=$A,$B TSM_RAFTD_UDP_DATABASE=d,e TSM_RAFTD_UDP_RETENTION_POLICY=,long \
+        TSM_RAFTD_UDP_PRECISION=ns,s start
+    check_two
+}
+
+@test "one listener takes the last name as it is; a stop writes what has come" {
+    start --udp-bind "$A" --udp-database x --udp-database a,b
+    send "$one" 'm v=1 1'
+    stop
+    [ "$(tsm-query -d data -b a,b -f line 'SELECT * FROM m')" = 'm v=1 1' ]
+}
+
+@test "options that do not match, and a port that is taken, end the start" {
+    refused() { timeout 20 tsm-raftd -d data --bind none --backup-bind none --udp-bind "$A" "$@"; }
+    run -2 refused --udp-bind "$B" --udp-database a,b,c
+    [[ $output == *'--udp-database: give one value, or one for each of the 2 addresses'* ]]
+    run -2 refused --udp-precision d
+    [[ $output == *"'d' is not one of"* ]]
+    run -2 refused --udp-bind nowhere
+    [[ $output == *"'nowhere' is not an address"* ]]
+    run -1 refused --udp-bind "$A"
+    [[ $output == *"udp $A: Address already in use"* ]]
+}
+
+@test "each datagram has the time of its arrival, and a bad one costs only itself" {
+    start --udp-bind "$A" --udp-bind "$B" --udp-retention-policy ,missing
+    before=$(date +%s%N)
+    send "$one" 'm s="open' 'm v='{1..50} 'm s="x"' "m\\" '' 'm v='{51..100} 'm,t v=1' 'm v="text"'
+    after=$(date +%s%N)
+    wait_until is points_written "$A" 101
+    range="time >= $before AND time <= $after"
+    diff <(lines "SELECT v FROM udp..m WHERE $range" | cut -d ' ' -f 2) <(printf 'v=%s\n' {1..100})
+    is datagrams "$A" 106
+    wait_until is points_rejected "$A" 4
+    send "$two" 'm v=1'
+    wait_until is points_failed "$B" 1
+    stop
+    grep -F "udp: unable to parse 'm s=\"open'" log
+    grep -F "points rejected at $A so far: 4" log
+    grep -F "udp: retention policy not found: missing; points lost at $B so far: 1" log
+}
+
+@test "what the kernel drops is counted" {
+    start --udp-bind "$A"
+    kill -STOP "${daemons[0]}"
+    python3 -c '
+import socket, sys
+sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+for _ in range(500):
+    sender.sendto(b"#" * 60000, ("127.0.0.1", int(sys.argv[1])))' "$one"
+    kill -CONT "${daemons[0]}"
+    all_counted() { [ $(($(metric datagrams "$A") + $(metric datagrams_dropped "$A"))) = 500 ]; }
+    wait_until all_counted
+    wait_until grep -F "datagrams dropped at $A" log
+}
+
+@test "points wait while the group has no majority" {
+    head -c 32 /dev/urandom | base64 >key
+    addresses=("127.0.0.1:$raft0" "127.0.0.1:$raft1" "127.0.0.1:$raft2")
+    group=(--cluster-key key --bootstrap-expect 3 "${addresses[@]/#/--join=}")
+    member() {
+        tsm-raftd -d "member$1" --bind none --backup-bind none --raft-address "${addresses[$1]}" \
+            "${group[@]}" 2>>log 3>&- &
+        daemons+=($!)
+    }
+    all_vote() {
+        curl -fsS "http://127.0.0.1:$http/cluster/status" | grep -o '"voter"' | grep -c . | grep 3
+    }
+    refuses() { [[ $(curl -s -w '%{http_code}' -d 'x v=1' "$1") == *503 ]]; }
+    start --udp-bind "$A" --raft-address "${addresses[0]}" "${group[@]}"
+    member 1
+    member 2
+    wait_until all_vote
+    send "$one" 'm v=1 1'
+    wait_until is points_written "$A" 1
+    kill -KILL "${daemons[@]:1}"
+    write="http://127.0.0.1:$http/write?db=udp"
+    wait_until refuses "$write"
+    send "$one" 'm v=2 2' 'wrong'
+    wait_until is points_rejected "$A" 1 # the first try has begun
+    refuses "$write"
+    member 1
+    wait_until is points_written "$A" 2
+    is points_failed "$A" 0
+    is points_rejected "$A" 1
+}
