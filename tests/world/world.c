@@ -60,7 +60,7 @@ static struct world {
     struct backup backups[BACKUPS];
     size_t nbackups;
     const struct backup *renamed; /* what the database "again" has; NULL: there is none */
-    bool trouble;
+    bool trouble, calm;           /* neither in the beginning */
     const struct member *damaged; /* has, or had, a damaged file */
     bool over, administered, renames;
     bool split[2]; /* whether the registers, and the lists, are split over the groups */
@@ -532,12 +532,13 @@ static void look_after(struct member *m)
             sim_process_print(m->process);
         world_blame("member %u does not stop", m->number);
     } else if (m->process && !m->stops_at && (m->code != TSM_OK || m->outdated)) {
-        m->level = m->outdated || m->code == TSM_EUSAGE ? LEVELS : m->level;
         if (m->code == TSM_ECORRUPT && w.opt.sabotage == HONEST)
             world_blame("member %u does not start: %s", m->number, m->err.msg);
-        if (m->code == TSM_OK && sim_below(100)) /* nobody is there at once */
+        /* Nobody is there at once. But an outdated program is a fault until it is replaced. */
+        if (m->code == TSM_OK && !w.calm && sim_below(100))
             return;
         member_kill(m, false);
+        m->level = m->outdated || m->code == TSM_EUSAGE ? LEVELS : m->level;
         m->back_at = sim_now() + TSM_SEC;
     } else if (!m->process && m->back_at <= sim_now()) {
         if (m->level && m->level < LEVELS && sim_below(3) == 0)
@@ -743,6 +744,7 @@ static void run(void *ctx)
     int64_t start = sim_now() / TSM_MSEC;
     pass(start + TROUBLE_MS, true);
     w.trouble = false;
+    w.calm = true;
     end_trouble();
     pass(start + TROUBLE_MS + CALM_MS, false);
     clients_expect_success();
