@@ -11,15 +11,15 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/group.h"
-#include "format/tail.h"
 #include "store/disk/data_dir.h"
-#include "store/inspect/verify.h"
 #include "base/banned.h"
 
 enum {
     LOOK_MS = 500,          /* between two looks at what is not settled */
     ASK_MS = 2000,          /* so long a shard may be in doubt before its list is asked for … */
     ASK_MOST_MS = 8000,     /* … and so long later */
+    STAY_MS = 2000,         /* so long a member with damage leads when its turn comes again … */
+    STAY_MOST_MS = 64000,   /* … and so long later */
     ASK_SHARDS = 1000,      /* in an entry */
     BODY_BYTES = 512 << 10, /* of an entry, about */
 };
@@ -62,7 +62,7 @@ static int tell_shard(struct tsm_files *f, struct tsm_files_item *item,
 {
     struct tsm_buf list = {0};
     pthread_mutex_lock(&f->mutex);
-    bool wanted = item->wanted, nothing = item->settled && !wanted, damaged = item->damaged;
+    bool wanted = item->wanted, nothing = item->settled && !wanted, damaged = item->damaged.n;
     pthread_mutex_unlock(&f->mutex);
     if (damaged)
         return tsm_err_set(err, TSM_EBUSY, "shard %" PRIu64 " has a damaged file", item->shard);
@@ -138,22 +138,10 @@ static void ask(struct tsm_files *f)
 
 /* ---- the thread ------------------------------------------------------------------------------ */
 
-bool tsm_files_has_damage(struct tsm_files *f)
-{
-    bool damaged = false;
-    if (!f)
-        return false;
-    pthread_mutex_lock(&f->mutex);
-    for (size_t i = 0; i < f->n; i++)
-        damaged |= f->items[i]->damaged;
-    pthread_mutex_unlock(&f->mutex);
-    return damaged;
-}
-
 /* All get the leader's files. So one with a damaged file lets somebody else lead, and gets the
  * others'. So does one whose disk fails. They go round: two of them may have the same damage, when
  * one has got its data from the other. */
-static void hand_over(struct tsm_files *f)
+static bool hand_over(struct tsm_files *f)
 {
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     size_t n = tsm_raft_group(f->node->raft, members, TSM_RAFT_MEMBERS_MOST), self = 0;
@@ -164,8 +152,23 @@ static void hand_over(struct tsm_files *f)
         const struct tsm_raft_group_member *m = &members[(self + i) % n];
         if (!m->self && !tsm_member_trouble(m) &&
             tsm_raft_transfer(f->node->raft, m->id, NULL) == TSM_OK)
-            return;
+            return true;
     }
+    return false;
+}
+
+/* When the lead comes back, all may have damage. Then each stays for a while, and tells the lists
+ * of its sound shards: without those nobody might ever be repaired. */
+static void give_way(struct tsm_files *f)
+{
+    if (atomic_load(&f->node->failing_since)) {
+        (void)hand_over(f);
+        return;
+    }
+    tsm_files_reread_damaged(f);
+    if (tsm_files_has_damage(f) && tsm_monotonic() - f->led_since >= f->stay && hand_over(f) &&
+        f->stay < STAY_MOST_MS * TSM_MSEC)
+        f->stay = f->stay ? 2 * f->stay : STAY_MS * TSM_MSEC;
 }
 
 static void work(struct tsm_files *f)
@@ -173,8 +176,12 @@ static void work(struct tsm_files *f)
     bool alone, leader = leads(f, &alone);
     if (alone || atomic_load(&f->node->complete_from))
         return;
-    if (leader && (tsm_files_has_damage(f) || atomic_load(&f->node->failing_since))) {
-        hand_over(f);
+    if (!f->led)
+        f->led_since = tsm_monotonic();
+    if (!tsm_files_has_damage(f))
+        f->stay = 0;
+    if (leader) {
+        give_way(f);
         leader = leads(f, &alone);
     }
     pthread_mutex_lock(&f->work);
@@ -351,117 +358,6 @@ void tsm_files_resume(struct tsm_files *f)
 }
 
 /* ---- any thread ------------------------------------------------------------------------------ */
-
-struct finding {
-    struct tsm_data_node *node;
-    const char *cure;
-    bool damaged;
-};
-
-static int on_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
-{
-    struct finding *f = ctx;
-    (void)err;
-    if (kind == TSM_FINDING_NOTE)
-        return TSM_OK;
-    if (!f->damaged)
-        tsm_node_say(f->node, "damage: %s%s", line, f->cure);
-    f->damaged = true;
-    return TSM_OK;
-}
-
-bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path)
-{
-    bool is_tail = strstr(path, ".tsm" TSM_TAIL_SUFFIX) != NULL;
-    struct finding found = {
-        .node = n,
-        .cure = is_tail ? "; tsm-inspect repair makes a tail again from its object" : ""};
-    struct tsm_fs local = *n->fs;
-    local.remote = NULL; /* a damaged object must not count against this node's disk */
-    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = &found};
-    /* One that has gone meanwhile is no damage. */
-    if (tsm_fs_exists(n->fs, path))
-        (void)tsm_verify_path(&v, path, NULL);
-    return found.damaged && tsm_fs_exists(n->fs, path);
-}
-
-/* What the file has now, which no list of others names. The caller holds `work`. */
-static uint64_t digest_now(struct tsm_files *f, const struct tsm_snapshot_shard *s,
-                           const struct tsm_snapshot_file *listed)
-{
-    enum { UNREADABLE = 1 };
-    struct tsm_snapshot_file file = *listed;
-    struct tsm_snapshot_shard one = *s;
-    uint64_t budget = UINT64_MAX;
-    one.files = &file;
-    one.n = 1;
-    file.digest = 0;
-    return tsm_snapshot_digest(f->node->fs, f->node->dir, NULL, &budget, &one) ? file.digest
-                                                                               : UNREADABLE;
-}
-
-/* Where a file is in the item's list; NULL: there is none. The list may be older than the file:
- * then a new one is made. The caller holds `work`. */
-static struct tsm_snapshot_file *find_listed(struct tsm_files *f, struct tsm_files_item *item,
-                                             struct tsm_str name)
-{
-    struct tsm_snapshot now = {0};
-    uint64_t nothing = 0;
-    for (bool again = false;; again = true) {
-        struct tsm_snapshot_shard *own = item->own.n ? item->own.shards : NULL;
-        for (size_t i = 0; own && i < own->n; i++)
-            if (tsm_str_eq(own->files[i].name, name))
-                return &own->files[i];
-        if (again ||
-            tsm_snapshot_list_shard(f->node->fs, f->node->dir, tsm_str_of(item->db),
-                                    tsm_str_of(item->rp), item->shard, &now, NULL) != TSM_OK)
-            return NULL;
-        if (now.n)
-            tsm_snapshot_digest(f->node->fs, f->node->dir, &item->own, &nothing, now.shards);
-        pthread_mutex_lock(&f->mutex);
-        tsm_snapshot_release(&item->own);
-        item->own = now;
-        item->mtime = 0;
-        pthread_mutex_unlock(&f->mutex);
-    }
-}
-
-/* From here on the list is not as agreed, so it gets settled. The caller holds `work`. */
-static void note_damage(struct tsm_files *f, uint64_t shard, struct tsm_str name)
-{
-    tsm_files_follow_meta(f);
-    pthread_mutex_lock(&f->mutex);
-    struct tsm_files_item *item = tsm_files_find(f, shard);
-    pthread_mutex_unlock(&f->mutex);
-    struct tsm_snapshot_file *file = item ? find_listed(f, item, name) : NULL;
-    if (file) {
-        uint64_t digest = digest_now(f, item->own.shards, file);
-        pthread_mutex_lock(&f->mutex);
-        file->digest = digest;
-        item->damaged = true;
-        item->settled = false;
-        pthread_cond_signal(&f->changed);
-        pthread_mutex_unlock(&f->mutex);
-    }
-}
-
-void tsm_files_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
-{
-    if (!f)
-        return;
-    pthread_mutex_lock(&f->work);
-    note_damage(f, shard, name);
-    pthread_mutex_unlock(&f->work);
-}
-
-bool tsm_files_try_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
-{
-    if (pthread_mutex_trylock(&f->work) != 0)
-        return false;
-    note_damage(f, shard, name);
-    pthread_mutex_unlock(&f->work);
-    return true;
-}
 
 void tsm_files_doubt(struct tsm_files *f)
 {

@@ -26,8 +26,9 @@ struct tsm_files_item {
     bool settled; /* own is as agreed */
     bool wanted;  /* some member wants the list once more */
     bool doubt;   /* nothing will come by itself */
-    bool damaged; /* own has a file that nobody is to get */
     bool unsure;  /* known digests may be wrong: all files are read again */
+
+    struct tsm_names damaged; /* files that nobody is to get; changed with both mutexes */
 };
 
 struct tsm_files {
@@ -43,6 +44,7 @@ struct tsm_files {
     /* The last flushes; the newest is at (ncuts - 1) % TSM_FILES_CUTS. */
     struct tsm_files_cut cuts[TSM_FILES_CUTS];
     size_t ncuts;
+    int64_t reread_at; /* monotonic: when a leader reads its damaged files again; with `work` */
 
     /* of the thread: */
     const struct tsm_meta *meta; /* of which items has all shards; NULL: of none */
@@ -50,6 +52,7 @@ struct tsm_files {
     struct tsm_buf before_bytes; /* its texts */
     bool led;                    /* at the last look */
     int64_t ask_at, ask_after;   /* monotonic; nanoseconds */
+    int64_t led_since, stay;     /* the same: so long it leads in spite of damage */
 };
 
 /* ---- files_list.c; the caller holds the mutex, unless it says otherwise ---- */
@@ -71,6 +74,12 @@ void tsm_files_follow_meta(struct tsm_files *f);
 bool tsm_files_is_unchanged(const struct tsm_files *f, const struct tsm_files_item *item);
 int tsm_files_examine(struct tsm_files *f, struct tsm_files_item *item, uint64_t mark,
                       struct tsm_err *err);
+
+/* ---- files_damage.c ---- */
+
+/* Without any mutex. Forgets damage that is not there any more: a read may fail only once, and a
+ * delete or an operator may remove or replace the file. Most calls do nothing. */
+void tsm_files_reread_damaged(struct tsm_files *f);
 
 /* ---- files_settle.c ---- */
 

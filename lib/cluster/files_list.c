@@ -50,6 +50,7 @@ struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, st
 void tsm_files_free_item(struct tsm_files_item *i)
 {
     tsm_snapshot_release(&i->own);
+    tsm_names_release(&i->damaged);
     tsm_free(i->agreed);
     tsm_free(i->db);
     tsm_free(i->rp);

@@ -179,7 +179,8 @@ static int settle(struct tsm_files *f, struct tsm_files_item *item, struct tsm_e
     for (int tries = 0; rc == TSM_OK; tries++) {
         pthread_mutex_lock(&f->mutex);
         item->settled = tsm_files_is_as_agreed(item);
-        item->damaged &= !item->settled;
+        if (item->settled)
+            tsm_names_release(&item->damaged);
         bool over = item->settled || item->cut != index;
         /* A disk may change bytes that no checksum covers, and the digest from before is known. */
         item->unsure = tries && !over;

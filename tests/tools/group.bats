@@ -237,10 +237,10 @@ write_to_policy() {
     run -75 tsm-cluster -H "$(url 3)" status
 }
 
-# damage N: a byte in the first file of a node changes, as disks do it: without a trace.
+# damage N [FILE]: a byte in the first, or this, file of a node changes, as disks do it: without a trace.
 damage() {
     local file
-    file=$(find "node$1/data" -name '*.tsm' | sort | head -n 1)
+    file=$(find "node$1/data" -name '*.tsm' | sort | sed -n "${2:-1}p")
     touch -r "$file" time
     printf '\377' | dd of="$file" bs=1 seek=12 conv=notrunc status=none
     touch -r time "$file"
@@ -264,6 +264,67 @@ damage() {
         grep "damage: .*\.tsm" "log$n"
         curl -s "$(url $n)/metrics" | grep -x 'tsmkit_scrub_damaged_total [1-9].*'
     done
+    [ "$(count 0) $(count 1) $(count 2)" = "1 1 1" ]
+}
+
+# stop_with_shards N: a stopped group of three, with the same file in each of N shards. Their
+# digests are in "sound".
+stop_with_shards() {
+    local n week=$((7 * 24 * 3600 * 1000000000)) options=(--flush-interval 100ms --compact-interval 0s)
+    start 0 "${options[@]}"
+    start 1 "${options[@]}" --join "$(raft 0)"
+    start 2 "${options[@]}" --join "$(raft 0)"
+    wait_until status_is 0 0
+    ask_all 0 'CREATE DATABASE x'
+    for ((n = 0; n < $1; n++)); do
+        wait_until write_point 0 $((n * week + 1))
+    done
+    has_all() { [ "$(find node0 -name '*.tsm' -path 'node0/data/*' | wc -l)" -eq "$1" ] && files_are_equal; }
+    wait_until has_all "$1"
+    kill "${pids[@]}"
+    wait "${pids[@]}"
+    files 0 >sound
+}
+
+# start_scrubbing: each member finds its damage before it meets the others.
+start_scrubbing() {
+    local n
+    for n in 0 1 2; do
+        start $n --compact-interval 0s --scrub-interval 1s
+        wait_until grep -q 'damage: ' "log$n"
+        kill -STOP "${pids[n]}"
+    done
+    kill -CONT "${pids[@]}"
+}
+
+all_are_sound() {
+    files_are_equal && [ "$(files 0)" = "$(cat sound)" ]
+}
+
+@test "members that all have damage, each in another shard, repair each other" {
+    stop_with_shards 3
+    for n in 0 1 2; do
+        damage $n $((n + 1))
+    done
+    start_scrubbing
+    wait_until all_are_sound
+    wait_until status_is 0 0
+    [ "$(count 0) $(count 1) $(count 2)" = "3 3 3" ]
+}
+
+@test "a member whose file can be read again gives it to the others" {
+    stop_with_shards 1
+    file=$(find node1/data -name '*.tsm')
+    cp -p "$file" before
+    for n in 0 1 2; do
+        damage $n
+    done
+    start_scrubbing
+    dd if=before of="$file" conv=notrunc status=none
+    touch -r before "$file"
+    wait_until all_are_sound
+    grep 'x/autogen/.*\.tsm is no longer damaged' log1
+    wait_until status_is 0 0
     [ "$(count 0) $(count 1) $(count 2)" = "1 1 1" ]
 }
 
