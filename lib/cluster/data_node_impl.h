@@ -249,6 +249,11 @@ bool tsm_node_retry(struct tsm_data_node *n, int rc, const struct tsm_err *err);
 void tsm_node_go_on(struct tsm_data_node *n);
 /* Why entries cannot be applied now. TSM_EBUSY: they are tried again. */
 int tsm_node_failure(struct tsm_data_node *n, struct tsm_err *err);
+
+/* ---- rejection.c ---- */
+
+/* Which point of a write begins at a line, from 1. */
+uint32_t tsm_write_find_point(const struct tsm_points *all, uint32_t line);
 /* A point of a write is rejected. The caller holds the mutex of w, when others may use it. */
 void tsm_write_reject(struct tsm_write *w, uint32_t line, struct tsm_str text, const char *cause);
 
