@@ -27,6 +27,7 @@ enum {
     PIECE = 1 << 20,    /* that is read at a time, at least */
     PARCEL_HEAD = 9,
     DONE = 5 * 8,
+    DONE_SLOT = 4096, /* a torn write spoils one page at most */
 };
 
 struct segment {
@@ -54,6 +55,7 @@ struct tsm_backlog {
     struct tsm_write_id id;
     struct tsm_buf piece;
     int done_fd;
+    unsigned slot; /* of `done` that is written next: not the newest sound one */
 };
 
 static void say(const struct tsm_backlog *b, const char *fmt, ...)
@@ -89,20 +91,37 @@ static char *path_of_done(const struct tsm_backlog *b)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-static int open_done(struct tsm_backlog *b, struct tsm_err *err)
+/* Takes the slot if it is sound, and not older than what is known. Returns as pread(). */
+static ssize_t read_done(struct tsm_backlog *b, unsigned slot, bool *found)
 {
     uint8_t bytes[DONE];
+    ssize_t n = b->opt.fs->pread(b->opt.fs->ctx, b->done_fd, bytes, DONE, (off_t)slot * DONE_SLOT);
+    if (n != DONE || tsm_get_be64(bytes + DONE - 8) != XXH3_64bits(bytes, DONE - 8))
+        return n;
+    uint64_t done = tsm_get_be64(bytes), sent = tsm_get_be64(bytes + 8);
+    if (done > b->state.done || (done == b->state.done && sent >= b->sent)) {
+        b->state.done = done;
+        b->sent = sent;
+        b->id = (struct tsm_write_id){tsm_get_be64(bytes + 16), tsm_get_be64(bytes + 24), 0};
+        b->slot = !slot;
+    }
+    *found = true;
+    return n;
+}
+
+static int open_done(struct tsm_backlog *b, struct tsm_err *err)
+{
     char *path = path_of_done(b);
+    bool found = false, empty = true;
     b->done_fd = tsm_fs_open_data(b->opt.fs, path, O_RDWR | O_CREAT);
     int rc = b->done_fd < 0 ? tsm_err_sys(err, -b->done_fd, "open %s", path) : TSM_OK;
-    ssize_t n = rc == TSM_OK ? b->opt.fs->pread(b->opt.fs->ctx, b->done_fd, bytes, DONE, 0) : 0;
-    if (n == DONE && tsm_get_be64(bytes + DONE - 8) == XXH3_64bits(bytes, DONE - 8)) {
-        b->state.done = tsm_get_be64(bytes);
-        b->sent = tsm_get_be64(bytes + 8);
-        b->id = (struct tsm_write_id){tsm_get_be64(bytes + 16), tsm_get_be64(bytes + 24), 0};
-    } else if (n > 0) {
-        say(b, "%s is damaged: what waits is sent from its beginning", path);
+    for (unsigned slot = 0; slot < 2 && rc == TSM_OK; slot++) {
+        ssize_t n = read_done(b, slot, &found);
+        rc = n < 0 ? tsm_err_sys(err, (int)-n, "read %s", path) : TSM_OK;
+        empty = empty && n == 0;
     }
+    if (rc == TSM_OK && !found && !empty)
+        say(b, "%s is damaged: what waits is sent from its beginning", path);
     tsm_free(path);
     return rc;
 }
@@ -513,7 +532,7 @@ int tsm_backlog_next(struct tsm_backlog *b, size_t most, struct tsm_backlog_batc
     return TSM_ENOTFOUND;
 }
 
-static int write_done(const struct tsm_backlog *b, uint64_t done, uint64_t sent,
+static int write_done(struct tsm_backlog *b, uint64_t done, uint64_t sent,
                       const struct tsm_write_id *id, struct tsm_err *err)
 {
     const struct tsm_fs *fs = b->opt.fs;
@@ -523,8 +542,9 @@ static int write_done(const struct tsm_backlog *b, uint64_t done, uint64_t sent,
     tsm_put_be64(bytes + 16, id->sender);
     tsm_put_be64(bytes + 24, id->number);
     tsm_put_be64(bytes + DONE - 8, XXH3_64bits(bytes, DONE - 8));
-    ssize_t n = fs->pwrite(fs->ctx, b->done_fd, bytes, DONE, 0);
+    ssize_t n = fs->pwrite(fs->ctx, b->done_fd, bytes, DONE, (off_t)b->slot * DONE_SLOT);
     int failed = n == DONE ? fs->fdatasync(fs->ctx, b->done_fd) : n < 0 ? (int)n : -EIO;
+    b->slot ^= !failed;
     return failed ? tsm_err_sys(err, -failed, "write %s/done", b->dir) : TSM_OK;
 }
 

@@ -6,7 +6,8 @@
  *                       names, the content
  *   DIR/done            5 numbers of 8 bytes, big-endian: the sequence of the last parcel that has
  *                       left; that of the last one on its way, sender and number of its id
- *                       (format/write_id.h); the XXH3-64 of those before
+ *                       (format/write_id.h); the XXH3-64 of those before. They are written in turn
+ *                       at the offsets 0 and 4096, so a loss of power spares the state before
  *
  * A segment is removed when all of it has left. Damage costs the damaged records alone: it is
  * reported, and the segment stays as NAME.damaged. Without a sound `done` all that is there leaves

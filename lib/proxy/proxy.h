@@ -5,11 +5,10 @@
  *   proxy.c     the service: splits a write by targets, waits for all of them
  *   parcel.c    what goes to a target
  *   queue.c     the way to one target: order, joining, trying again; delivery.c: one request
- *   spool.c     what waits on disk for a target that does not answer
- *   target.c    a group or a server: members, connections
+ *   backlog.c   what waits on disk for a target that does not answer; drain.c sends it
+ *   groups.c    writes, queries and changes by the map; sorter.c: spools follow the map
  *   servers.c   which server can be asked
  *   mirrors.c   what keeps servers alike that each have everything
- *   token.c     JSON web tokens for them
  *   catalog.c   databases, policies and users, as the servers have them
  *   peers.c     other proxies in front of the same servers
  *   relay.c     queries that another server answers

@@ -52,8 +52,9 @@ static int secure(void *pass, struct tsm_err *err)
 static int hand_on(struct pass *p, uint64_t owner, struct tsm_parcel *parcel, struct tsm_err *err)
 {
     const struct tsm_lane *lane = tsm_group_lane(p->opt->lanes, owner);
-    int rc = lane ? p->opt->begin(p->opt->ctx, err)
-                  : tsm_err_set(err, TSM_EBUSY, "no member of group %" PRIu64 " is known", owner);
+    if (!lane)
+        return tsm_err_set(err, TSM_EBUSY, "no member of group %" PRIu64 " is known", owner);
+    int rc = p->opt->begin(p->opt->ctx, err);
     if (rc != TSM_OK)
         return rc;
     pthread_mutex_lock(&p->mutex);

@@ -206,6 +206,31 @@ static void test_failing_disk(void **state)
     }
 }
 
+/* What has left must not come again: it may have been deleted or overwritten since. */
+static void test_torn_position(void **state)
+{
+    struct tsm_backlog_batch batch = {0};
+    (void)state;
+    for (unsigned torn = 0; torn < 2; torn++) {
+        struct tsm_backlog *b = open_backlog(&tsm_fs_posix);
+        assert_int_equal(add(b, "d", 1, 6), TSM_OK);
+        for (unsigned i = 0; i < 3 + torn; i++) {
+            assert_int_equal(tsm_backlog_next(b, 2, &batch, NULL), TSM_OK);
+            assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
+        }
+        tsm_backlog_close(b);
+        int fd = open(in_temp("b/done"), O_WRONLY);
+        assert_int_equal(pwrite(fd, "torn", 4, (off_t)torn * 4096), 4);
+        close(fd);
+        b = open_backlog(&tsm_fs_posix);
+        assert_int_equal(tsm_backlog_next(b, 100, &batch, NULL), TSM_OK);
+        assert_string_equal(tsm_buf_cstr(&batch.content), torn ? "4\n5\n" : "3\n4\n5\n");
+        tsm_backlog_close(b);
+        assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, in_temp("b"), NULL), TSM_OK);
+    }
+    tsm_backlog_batch_release(&batch);
+}
+
 enum { SIFTED = 24 };
 
 /* Takes the odd numbers out. They count as safe only from secure() on. */
@@ -364,6 +389,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_vanished, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_failing_disk, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_sifting_with_a_failing_disk, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_torn_position, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_secrets, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_damage, make_temp, remove_temp),
     };
