@@ -176,3 +176,37 @@ has_failed() {
     [ "$(metric 0 continuous_skipped_intervals_total)" = 0 ]
     [ "$(grep -c 'will be repeated' log0)" = 1 ]
 }
+
+# shifted N SECONDS OPTION…: a daemon whose clock is so far ahead as the file `offset` says.
+shifted() {
+    [ -z "${SANITIZER:-}" ] || skip "a sanitizer wants to be loaded first"
+    cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c" || skip "no compiler"
+    echo "$2" >offset
+    CLOCK_OFFSET=$PWD/offset LD_PRELOAD=$PWD/clock.so alone "$1" "${@:3}"
+}
+
+@test "intervals that pass while the clock is a year ahead are computed when it is set back" {
+    shifted 0 0 --continuous-catch-up 30s
+    succeeds 0 'CREATE DATABASE x'
+    fill 0
+    create 0
+    wait_until reaches 0 "$created"
+    echo 31536000 >ahead
+    mv ahead offset
+    wait_until grep -q 'beyond --continuous-catch-up' log0
+    pause 3
+    echo 0 >offset
+    is_complete 0
+    grep 'the clock was set back' log0
+}
+
+@test "intervals whose source has expired meanwhile are named" {
+    shifted 0 0
+    succeeds 0 'CREATE DATABASE x WITH DURATION 1h SHARD DURATION 1h'
+    create 0 "${COUNT/1s/1m}"
+    stop 0
+    shifted 0 14400
+    wait_until grep 'skipped [0-9]* intervals from .* to .*:00:00Z: the source has expired' log0
+    [ "$(metric 0 continuous_skipped_intervals_total)" -ge 120 ]
+    [ "$(metric 0 continuous_skipped_intervals_total)" -le 181 ]
+}
