@@ -2,6 +2,7 @@
 #include "cluster/subscriptions.h"
 
 #include "cluster/data_node_impl.h"
+#include "format/line_fit.h"
 #include "base/banned.h"
 
 static void log_line(void *node, const char *message)
@@ -14,16 +15,23 @@ static int render(void *node, struct tsm_str bytes, struct tsm_buf *lines, struc
     struct tsm_raft_entry entry;
     struct tsm_points points = {0};
     struct tsm_buf unpacked = {0};
-    (void)node;
+    struct tsm_err why;
+    size_t misfits = 0; /* a member of an older release may have accepted them */
     int rc = tsm_entry_decode((const uint8_t *)bytes.p, bytes.n, &entry, err);
     if (rc == TSM_OK)
         rc = tsm_entry_points(&entry, &unpacked, &points, err);
     if (rc == TSM_OK)
         tsm_points_settle(&points, entry.now);
     for (size_t i = 0; rc == TSM_OK && i < points.n; i++) {
-        tsm_line_point(lines, &points.points[i], points.fields);
-        tsm_buf_byte(lines, '\n');
+        if (tsm_line_fits(&points.points[i], points.fields)) {
+            tsm_line_point(lines, &points.points[i], points.fields);
+            tsm_buf_byte(lines, '\n');
+        } else if (misfits++ == 0) {
+            tsm_line_misfit(points.points[i].raw_key, &why);
+        }
     }
+    if (misfits)
+        tsm_node_say(node, "subscription: %zu points are not sent: %s", misfits, why.msg);
     tsm_points_release(&points);
     tsm_buf_release(&unpacked);
     return rc;

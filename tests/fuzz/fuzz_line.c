@@ -46,14 +46,15 @@ static void render(struct tsm_buf *out, const struct tsm_points *points, size_t 
 static void compare_with_exact(const struct tsm_points *points, size_t i)
 {
     const struct tsm_point *p = &points->points[i];
+    const char *end = p->text.p + p->text.n, *start = tsm_line_skip_blanks(p->text.p, end);
+    struct tsm_str line = tsm_str(start, (size_t)(end - start));
     struct tsm_points again = {0};
     struct tsm_buf a = {0}, b = {0}, cause = {0}, key = {0};
     if (tsm_line_key(p->raw_key, &key, NULL)) {
-        require(!tsm_line_exact(p->text, p->line, &options, &again, &cause),
+        require(!tsm_line_exact(line, p->line, &options, &again, &cause),
                 "a line with a bad key is rejected");
     } else {
-        require(tsm_line_exact(p->text, p->line, &options, &again, &cause),
-                "what is taken is right");
+        require(tsm_line_exact(line, p->line, &options, &again, &cause), "what is taken is right");
         render(&a, points, i);
         render(&b, &again, 0);
         require(tsm_str_eq(tsm_buf_view(&a), tsm_buf_view(&b)), "both parsers read the same");

@@ -10,7 +10,7 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
-#include "format/series_key.h"
+#include "format/line_fit.h"
 #include "influxql/ast.h"
 #include "net/inlet/inlet.h"
 #include "result/writer.h"
@@ -46,21 +46,41 @@ static void lose(void *ctx, uint64_t n, bool rejected, const char *why)
     tsm_buf_release(&text);
 }
 
+/* Tags may have names that users chose. False: no line can have them, which is told. */
+static bool add_key(const struct tsm_monitor *m, struct tsm_buf *out, const char *name,
+                    json_t *tags)
+{
+    const struct tsm_field field = {.name = TSM_STR("figure"), .type = TSM_INTEGER};
+    struct tsm_series s = {tsm_str_of(name), tsm_calloc(json_object_size(tags) + 1, sizeof *s.tags),
+                           0};
+    struct tsm_buf text = {0};
+    struct tsm_err why;
+    const char *key;
+    json_t *value;
+    json_object_foreach(tags, key, value)
+    {
+        s.tags[s.ntags++] = (struct tsm_tag){tsm_str_of(key), tsm_str_of(json_string_value(value))};
+    }
+    s.tags[s.ntags++] = (struct tsm_tag){TSM_STR("hostname"), tsm_str_of(m->host)};
+    bool fits = tsm_line_make_key(&text, &s) &&
+                tsm_line_fits(&(struct tsm_point){.raw_key = tsm_buf_view(&text), .nfields = 1},
+                              &field);
+    if (fits)
+        tsm_line_begin(out, tsm_buf_view(&text));
+    else
+        lose(m->inlet.ctx, 1, true, tsm_line_misfit(tsm_buf_view(&text), &why));
+    tsm_free(s.tags);
+    tsm_buf_release(&text);
+    return fits;
+}
+
 static void add_line(const struct tsm_monitor *m, struct tsm_buf *out, const char *name,
                      json_t *tags, json_t *values, int64_t now)
 {
     const char *key, *separator = " ";
     json_t *value;
-    tsm_escape_measurement(out, tsm_str_of(name));
-    json_object_foreach(tags, key, value)
-    {
-        tsm_buf_byte(out, ',');
-        tsm_escape_tag(out, tsm_str_of(key));
-        tsm_buf_byte(out, '=');
-        tsm_escape_tag(out, tsm_str_of(json_string_value(value)));
-    }
-    tsm_buf_puts(out, ",hostname=");
-    tsm_escape_tag(out, tsm_str_of(m->host));
+    if (!add_key(m, out, name, tags))
+        return;
     json_object_foreach(values, key, value)
     {
         tsm_buf_puts(out, separator);

@@ -193,7 +193,7 @@ static void *run_receiver(void *arg)
         count_drops(l);
         tell_losses(l, false);
     }
-    receive(l, WAITING_MOST + 2 * BUFFER, UINT_MAX); /* what the kernel has */
+    receive(l, WAITING_MOST + (size_t)2 * BUFFER, UINT_MAX); /* what the kernel has */
     count_drops(l);
     return NULL;
 }
