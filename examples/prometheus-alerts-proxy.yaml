@@ -26,6 +26,14 @@ groups:
         expr: increase(tsmkit_proxy_rejected_total[1h]) > 0
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.server }} has refused points out of the spool of {{ $labels.instance }}"}
+      - alert: TsmProxyServerLacksData
+        expr: tsmkit_proxy_lacks_data == 1
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.server }} has to be filled"}
+      - alert: TsmProxyServersDiffer
+        expr: increase(tsmkit_proxy_differences_total[1h]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "the servers behind {{ $labels.instance }} may differ"}
       - alert: TsmProxySpoolDamaged
         expr: increase(tsmkit_proxy_spool_damaged_total[1d]) > 0
         labels: {severity: warning}

@@ -308,11 +308,11 @@ static int run(int argc, char **argv, struct tsm_err *err)
         rc = lock_spool(&lock, err);
     if (rc == TSM_OK)
         rc = tsm_proxy_open(&o, &proxy, err);
-    struct tsm_routes page = tsm_page_routes(), routes;
+    struct tsm_routes page = tsm_page_routes();
     if (rc == TSM_OK) {
-        routes = *tsm_proxy_routes(proxy);
-        routes.next = strcmp(opt.page, "yes") == 0 ? &page : NULL;
-        rc = tsm_api_start(&http, &api, tsm_proxy_service(proxy), &routes, &server, err);
+        page.next = tsm_proxy_routes(proxy);
+        const struct tsm_routes *routes = strcmp(opt.page, "yes") == 0 ? &page : page.next;
+        rc = tsm_api_start(&http, &api, tsm_proxy_service(proxy), routes, &server, err);
     }
     if (rc == TSM_OK) {
         serve(server, argc, argv);

@@ -1,8 +1,11 @@
 /* proxy/mirrors.c: keeps the servers alike. */
 #include "proxy/mirrors.h"
 
-#include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
 
+#include "base/alloc.h"
+#include "base/job.h"
 #include "base/time.h"
 #include "base/utf8.h"
 #include "base/wait.h"
@@ -11,47 +14,37 @@
 #include "net/api/call.h"
 #include "net/client/token.h"
 #include "net/http/request.h"
+#include "proxy/asking.h"
+#include "proxy/copy.h"
 #include "proxy/delivery.h"
 #include "proxy/settle.h"
 #include "query/change/change.h"
 #include "sys/output.h"
 #include "base/banned.h"
 
+enum { NOTE_SECONDS = 5 };
+
+struct tsm_mirror {
+    struct tsm_mirrors *all;
+    size_t number;
+    struct tsm_job thread;
+    atomic_ullong refusals; /* of its queue, while it is filled */
+    atomic_bool spooled;    /* it has got something late */
+};
+
+static void say(const struct tsm_mirrors *p, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+static void say(const struct tsm_mirrors *p, const char *fmt, ...)
+{
+    char text[1200];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    p->opt->log(p->opt->log_ctx, text);
+}
+
 /* ---- a database that a server does not have -------------------------------------------------- */
-
-static void put_duration(struct tsm_buf *out, const char *word, int64_t d)
-{
-    char text[TSM_TIME_TEXT_MAX];
-    size_t n = tsm_format_duration_influxql(text, d);
-    tsm_buf_printf(out, " %s %.*s", word, d ? (int)n : 3, d ? text : "INF");
-}
-
-/* What makes a database as it is elsewhere; also when a part of it is there already. */
-static void describe_database(struct tsm_buf *out, const struct tsm_database *db)
-{
-    for (size_t i = 0; i < db->nrps; i++) {
-        const struct tsm_rp *rp = &db->rps[i];
-        tsm_buf_puts(out, i ? "CREATE RETENTION POLICY " : "CREATE DATABASE ");
-        tsm_quote_ident(out, i ? rp->name : db->name);
-        if (i) {
-            tsm_buf_puts(out, " ON ");
-            tsm_quote_ident(out, db->name);
-        } else {
-            tsm_buf_puts(out, " WITH");
-        }
-        put_duration(out, "DURATION", rp->duration);
-        tsm_buf_printf(out, " REPLICATION %u", rp->replica_n ? rp->replica_n : 1);
-        put_duration(out, "SHARD DURATION", rp->shard_group_duration);
-        tsm_write_limits_print(out, &rp->limits);
-        if (!i) {
-            tsm_buf_puts(out, " NAME ");
-            tsm_quote_ident(out, rp->name);
-        } else if (tsm_str_eq(rp->name, db->default_rp)) {
-            tsm_buf_puts(out, " DEFAULT");
-        }
-        tsm_buf_byte(out, ';');
-    }
-}
 
 /* What the servers have that miss nothing, other than t. TSM_ENOTFOUND: there is no other one. */
 static int ask_others(struct tsm_mirrors *p, const struct tsm_target *t, struct tsm_meta *m,
@@ -61,7 +54,8 @@ static int ask_others(struct tsm_mirrors *p, const struct tsm_target *t, struct 
     for (size_t i = 0; i < p->servers->n && rc != TSM_OK; i++) {
         if (p->servers->lanes[i].target == t)
             continue;
-        rc = tsm_server_has_all(p->servers, &p->servers->lanes[i])
+        rc = tsm_holdings_check(p->servers->holdings, i, err) == TSM_OK &&
+                     tsm_server_has_all(p->servers, &p->servers->lanes[i])
                  ? tsm_catalog_ask(p->servers->lanes[i].target, true, m, err)
                  : tsm_err_set(err, TSM_EBUSY, "no other server can tell about the database");
     }
@@ -83,7 +77,10 @@ int tsm_mirrors_make_database(struct tsm_mirrors *p, struct tsm_target *t, struc
         struct tsm_buf text = {0};
         const struct tsm_write_id none = {0};
         struct tsm_delivery d = {0};
-        describe_database(&text, db);
+        tsm_copy_describe(&text, db);
+        size_t server = tsm_server_number(p->servers, t);
+        if (!tsm_server_is_behind_elsewhere(p->servers, &p->servers->lanes[server]))
+            tsm_holdings_miss(p->servers->holdings, server, database);
         p->opt->log(p->opt->log_ctx, "a server has no such database: it is made there");
         if (tsm_deliver(t, TSM_PARCEL_STATEMENT, TSM_STR(""), TSM_STR(""), tsm_buf_view(&text),
                         &none, &d) != TSM_DELIVERY_DONE)
@@ -100,21 +97,58 @@ int tsm_mirrors_make_database(struct tsm_mirrors *p, struct tsm_target *t, struc
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-/* A statement that all servers carry out; its caller waits. */
+/* A statement that all servers carry out. Its caller waits, but may leave before the end. */
 struct changing {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    size_t left, answers;
+    size_t users; /* the queues that have it, and the caller */
+    size_t answers;
     bool differ;                    /* the answers */
     bool refused;                   /* the answer is the text of status 400 */
     struct tsm_buf answer, message; /* of the first server that takes it; of the first failure */
+    struct tsm_answer_form form;
+    struct tsm_arena arena;
 };
 
-static void changed(void *ctx, const struct tsm_delivered *d)
+/* Whom a queue tells. */
+struct receipt {
+    struct changing *changing;
+    const struct tsm_servers *servers;
+    const struct tsm_lane *lane;
+};
+
+static struct changing *new_changing(void)
 {
-    struct changing *c = ctx;
+    struct changing *c = tsm_calloc(1, sizeof *c);
+    pthread_mutex_init(&c->mutex, NULL);
+    pthread_cond_init(&c->changed, NULL);
+    return c;
+}
+
+/* With the mutex, which it unlocks. */
+static void leave(struct changing *c)
+{
+    bool last = --c->users == 0;
+    pthread_cond_signal(&c->changed);
+    pthread_mutex_unlock(&c->mutex);
+    if (!last)
+        return;
+    tsm_buf_release(&c->answer);
+    tsm_buf_release(&c->message);
+    tsm_arena_release(&c->arena);
+    pthread_cond_destroy(&c->changed);
+    pthread_mutex_destroy(&c->mutex);
+    tsm_free(c);
+}
+
+/* What a server says that lacks data does not count. */
+static void changed(void *receipt, const struct tsm_delivered *d)
+{
+    const struct receipt *from = receipt;
+    struct changing *c = from->changing;
+    bool whole = tsm_server_is_whole(from->servers, from->lane);
     pthread_mutex_lock(&c->mutex);
-    if (d->code == TSM_OK && !d->spooled) {
+    if (d->code == TSM_OK && !d->spooled && whole) {
         struct tsm_str answer = d->rejected ? d->message : d->answer;
         c->differ |= c->answers && !tsm_str_eq(answer, tsm_buf_view(&c->answer));
         if (!c->answers++ || c->refused) {
@@ -125,36 +159,41 @@ static void changed(void *ctx, const struct tsm_delivered *d)
     } else if (d->code != TSM_OK && !c->message.len) {
         tsm_buf_str(&c->message, d->message);
     }
-    c->left--;
-    pthread_cond_signal(&c->changed);
-    pthread_mutex_unlock(&c->mutex);
+    leave(c);
 }
 
-/* Returns when each server has the statement, or its spool. */
-static void send_to_all(struct tsm_mirrors *p, struct tsm_str database, struct tsm_str rp,
-                        struct tsm_str text, const struct tsm_answer_form *form, struct changing *c)
+/* Returns when each server or its spool has the statement; then nobody else uses c. TSM_EUNKNOWN:
+ * the request has to end before that. The caller calls finish() in any case. */
+static int send_to_all(struct tsm_mirrors *p, struct changing *c, struct tsm_str database,
+                       struct tsm_str rp, struct tsm_str text, struct tsm_query_control *control,
+                       struct tsm_err *err)
 {
     struct tsm_parcel *parcel = tsm_parcel_new(TSM_PARCEL_STATEMENT, database, rp);
+    struct receipt *receipts = tsm_arena_calloc(&c->arena, p->n * sizeof *receipts);
     tsm_buf_str(&parcel->content, text);
-    parcel->form = form;
-    *c = (struct changing){.left = p->servers->n};
-    pthread_mutex_init(&c->mutex, NULL);
-    pthread_cond_init(&c->changed, NULL);
-    for (size_t i = 0; i < p->servers->n; i++)
-        tsm_queue_put(p->servers->lanes[i].queue, TSM_WAY_SAFE, parcel, changed, c);
+    parcel->form = &c->form;
+    c->users = p->n + 1;
+    pthread_mutex_lock(&p->order);
+    for (size_t i = 0; i < p->n; i++) {
+        receipts[i] = (struct receipt){c, p->servers, &p->servers->lanes[i]};
+        tsm_queue_put(p->servers->lanes[i].queue, TSM_WAY_SAFE, parcel, changed, &receipts[i]);
+    }
+    pthread_mutex_unlock(&p->order);
     tsm_parcel_unref(parcel);
     pthread_mutex_lock(&c->mutex);
-    while (c->left)
-        tsm_cond_wait_for(&c->changed, &c->mutex, TSM_SEC);
+    while (c->users > 1 && !tsm_control_ended(control))
+        tsm_cond_wait_for(&c->changed, &c->mutex, 100 * TSM_MSEC);
+    bool done = c->users == 1;
     pthread_mutex_unlock(&c->mutex);
+    return done ? TSM_OK
+                : tsm_err_set(err, TSM_EUNKNOWN,
+                              "the request has ended; the servers go on with the statement");
 }
 
-static void release_changing(struct changing *c)
+static void finish(struct changing *c)
 {
-    tsm_buf_release(&c->answer);
-    tsm_buf_release(&c->message);
-    pthread_cond_destroy(&c->changed);
-    pthread_mutex_destroy(&c->mutex);
+    pthread_mutex_lock(&c->mutex);
+    leave(c);
 }
 
 /* What cannot mean the same to several servers; NULL: there is nothing. */
@@ -196,16 +235,42 @@ static void tell_difference(struct tsm_mirrors *p, struct tsm_str statements)
     tsm_buf_release(&line);
 }
 
-static struct tsm_answer_form form_of(struct tsm_request *r)
+static void take_form(struct changing *c, struct tsm_request *r)
 {
-    return (struct tsm_answer_form){
-        .accept = r->type,
-        .epoch = tsm_request_value(r, TSM_STR("epoch")),
+    struct tsm_arena *a = &c->arena;
+    c->form = (struct tsm_answer_form){
+        .accept = tsm_arena_str(a, tsm_str_of(r->type)).p,
+        .epoch = tsm_arena_str(a, tsm_request_value(r, TSM_STR("epoch"))),
         .pretty = tsm_call(r)->pretty,
-        .chunked = tsm_request_value(r, TSM_STR("chunked")),
-        .chunk_size = tsm_request_value(r, TSM_STR("chunk_size")),
-        .time_format = tsm_request_value(r, TSM_STR("time_format")),
+        .chunked = tsm_arena_str(a, tsm_request_value(r, TSM_STR("chunked"))),
+        .chunk_size = tsm_arena_str(a, tsm_request_value(r, TSM_STR("chunk_size"))),
+        .time_format = tsm_arena_str(a, tsm_request_value(r, TSM_STR("time_format"))),
     };
+}
+
+/* Of the servers that are there: a start just after the change is measured against this. */
+static void note_changes(struct tsm_mirrors *p)
+{
+    struct tsm_err later; /* the server's thread tries again */
+    for (size_t i = 0; i < p->n; i++)
+        if (tsm_server_has_all(p->servers, &p->servers->lanes[i]))
+            (void)tsm_holdings_note(p->servers->holdings, i, &later);
+    (void)tsm_catalog_refresh(p->catalog, NULL);
+}
+
+static int answer_with(const struct changing *c, struct tsm_request *r, struct tsm_buf *answer,
+                       struct tsm_err *err)
+{
+    struct tsm_str why = c->message.len
+                             ? tsm_buf_view(&c->message)
+                             : TSM_STR("no server has answered; the statement waits for them");
+    if (!c->answers)
+        return tsm_err_set(err, TSM_EUNKNOWN, "%.*s", (int)why.n, why.p);
+    if (c->refused)
+        tsm_request_error_text(r, MHD_HTTP_BAD_REQUEST, tsm_buf_view(&c->answer));
+    else
+        tsm_buf_str(answer, tsm_buf_view(&c->answer));
+    return c->refused ? TSM_EACCESS : TSM_OK;
 }
 
 static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
@@ -214,26 +279,22 @@ static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct
     int rc = tsm_servers_admit(p->servers, TSM_WAY_SAFE, true, text.n, err);
     if (rc != TSM_OK)
         return rc;
-    struct changing c;
-    struct tsm_answer_form form = form_of(r);
-    struct tsm_account *account = tsm_account_enter(NULL);
-    send_to_all(p, what->database, tsm_request_value(r, TSM_STR("rp")), text,
-                what->own ? NULL : &form, &c);
-    if (c.differ && has_one_answer(what->ast))
+    struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
+    struct changing *c = new_changing();
+    if (!what->own)
+        take_form(c, r);
+    rc = send_to_all(p, c, what->database, tsm_request_value(r, TSM_STR("rp")), text,
+                     &tsm_call(r)->control, err);
+    if (rc == TSM_OK && c->differ && has_one_answer(what->ast))
         tell_difference(p, text);
-    (void)tsm_catalog_refresh(p->catalog, NULL);
+    if (rc == TSM_OK)
+        note_changes(p);
     tsm_account_enter(account);
-    if (c.refused) {
-        tsm_request_error_text(r, MHD_HTTP_BAD_REQUEST, tsm_buf_view(&c.answer));
-        rc = TSM_EACCESS;
-    } else if (c.answers) {
-        tsm_buf_str(answer, tsm_buf_view(&c.answer));
-    } else {
-        rc = tsm_err_set(err, TSM_EUNKNOWN, "%s",
-                         c.message.len ? tsm_buf_cstr(&c.message)
-                                       : "no server has answered; the statement waits for them");
-    }
-    release_changing(&c);
+    if (rc == TSM_OK)
+        rc = answer_with(c, r, answer, err);
+    tsm_account_enter(NULL);
+    finish(c);
+    tsm_account_enter(account);
     return rc;
 }
 
@@ -278,7 +339,7 @@ int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struc
 
 /* ---- passwords ------------------------------------------------------------------------------- */
 
-/* ctx: the credentials. TSM_EACCESS: they are wrong. */
+/* ctx: the credentials. A server that was filled may not have the password. */
 static int ask_password(void *ctx, struct tsm_target *t, struct tsm_err *err)
 {
     struct tsm_client_parameter q = {"q", TSM_STR("SHOW DATABASES")}; /* needs no right */
@@ -291,7 +352,7 @@ static int ask_password(void *ctx, struct tsm_target *t, struct tsm_err *err)
     struct tsm_target_answer a = {0};
     int rc = tsm_target_ask(t, &r, &a, err);
     if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, TSM_EACCESS, "%s refuses the password", tsm_target_name(t));
+        rc = tsm_err_set(err, TSM_EMOVED, "%s refuses the password", tsm_target_name(t));
     tsm_target_answer_release(&a);
     return rc;
 }
@@ -304,4 +365,198 @@ bool tsm_mirrors_check_password(struct tsm_mirrors *p, struct tsm_str user, stru
     int rc = tsm_servers_ask(p->servers, 0, ask_password, &credentials, &err);
     tsm_buf_release(&credentials);
     return rc == TSM_OK;
+}
+
+/* ---- a server that lacks data ---------------------------------------------------------------- */
+
+int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, enum tsm_holding state,
+                           int64_t timeout, struct tsm_err *err)
+{
+    struct tsm_buf name = {0};
+    tsm_server_name(&name, p->servers->lanes[server].target);
+    const struct tsm_client_parameter parameters[] = {
+        {"server", tsm_buf_view(&name)}, {"state", tsm_str_of(tsm_holding_name(state))}};
+    const struct tsm_client_request r = {
+        .path = "/proxy/mark", .parameters = parameters, .nparameters = 2, .timeout = timeout};
+    int rc = tsm_peers_send(p->servers->peers, &r, err);
+    tsm_buf_release(&name);
+    return rc;
+}
+
+static void describe_lack(const struct tsm_mirrors *p, size_t server, struct tsm_err *err)
+{
+    const struct tsm_target *t = p->servers->lanes[server].target;
+    struct tsm_buf name = {0};
+    tsm_server_name(&name, t);
+    if (tsm_holdings_get(p->servers->holdings, server) == TSM_HOLDING_FILLING)
+        tsm_err_set(err, TSM_EBUSY,
+                    "%s is not read and gets no writes until POST /proxy/fill?server=%s has ended",
+                    tsm_target_name(t), tsm_buf_cstr(&name));
+    else
+        tsm_err_set(err, TSM_EBUSY,
+                    "%s lacks data and is not read; POST /proxy/fill?server=%s fills it",
+                    tsm_target_name(t), tsm_buf_cstr(&name));
+    tsm_buf_release(&name);
+}
+
+void tsm_mirrors_trouble(const struct tsm_mirrors *p, struct tsm_err *err)
+{
+    for (size_t i = 0; i < p->n; i++)
+        if (!tsm_server_is_whole(p->servers, &p->servers->lanes[i]))
+            describe_lack(p, i, err);
+}
+
+/* A peer that does not hear it now finds it in /proxy/status. */
+static void lost(void *mirrors, size_t server, const char *why)
+{
+    struct tsm_mirrors *p = mirrors;
+    struct tsm_err text;
+    describe_lack(p, server, &text);
+    say(p, "%s: %s", text.msg, why);
+    if (tsm_mirrors_tell_peers(p, server, TSM_HOLDING_LACKING, 0, &text) != TSM_OK)
+        say(p, "%s", text.msg);
+}
+
+int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, struct tsm_err *err)
+{
+    struct tsm_holdings *h = p->servers->holdings;
+    struct tsm_mirror *m = p->list[tsm_server_number(p->servers, t)];
+    struct tsm_queue_state state;
+    tsm_queue_state(p->servers->lanes[m->number].queue, &state);
+    if (state.spool_parcels)
+        atomic_store(&m->spooled, true);
+    int rc = tsm_holdings_get(h, m->number) == TSM_HOLDING_FILLING
+                 ? TSM_OK
+                 : tsm_holdings_check(h, m->number, err);
+    enum tsm_holding holding = tsm_holdings_get(h, m->number);
+    if (holding == TSM_HOLDING_FILLING || (holding == TSM_HOLDING_LACKING && rc == TSM_EACCESS)) {
+        atomic_fetch_add(&m->refusals, 1);
+        return tsm_err_set(err, TSM_ECONFLICT, "%s waits to be filled", tsm_target_name(t));
+    }
+    return rc == TSM_EACCESS ? TSM_OK : rc; /* this may be CREATE USER */
+}
+
+/* A statement that does nothing goes behind all that was put so far. For this server it ends in the
+ * spool, as all that follows. When the spool is refused next, it has nothing on its way either. */
+int tsm_mirrors_hold(struct tsm_mirrors *p, size_t server, struct tsm_query_control *control,
+                     struct tsm_err *err)
+{
+    struct tsm_holdings *h = p->servers->holdings;
+    int rc = tsm_holdings_set(h, server, TSM_HOLDING_FILLING, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_account *account = tsm_account_enter(NULL);
+    struct changing *c = new_changing();
+    rc = send_to_all(p, c, TSM_STR(""), TSM_STR(""), TSM_STR("SHOW DATABASES"), control, err);
+    if (rc == TSM_OK && c->message.len)
+        rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&c->message));
+    finish(c);
+    tsm_account_enter(account);
+    uint64_t before = atomic_load(&p->list[server]->refusals);
+    while (rc == TSM_OK && atomic_load(&p->list[server]->refusals) == before) {
+        rc = tsm_holdings_get(h, server) == TSM_HOLDING_FILLING
+                 ? tsm_control_check(control, 0, err)
+                 : tsm_err_set(err, TSM_EBUSY, "another proxy fills the server, too");
+        tsm_sleep(20 * TSM_MSEC, NULL);
+    }
+    return rc;
+}
+
+/* ---- looking after a server ------------------------------------------------------------------ */
+
+/* Each server runs them by itself, over the points that it has at that moment. since: when it had
+ * everything last; 0: before this proxy started. False: it did not answer. */
+static bool warn_of_continuous(struct tsm_mirror *m, int64_t since)
+{
+    struct tsm_mirrors *p = m->all;
+    const struct tsm_asking a = {.target = p->servers->lanes[m->number].target};
+    struct tsm_listing queries = {0};
+    struct tsm_err err;
+    char time[TSM_TIME_TEXT_MAX + 1] = "the start of its outage";
+    if (since)
+        time[tsm_format_rfc3339_seconds(time, since / TSM_SEC)] = 0;
+    int rc = tsm_asking_list(&a, TSM_STR("SHOW CONTINUOUS QUERIES"), &queries, &err);
+    if (queries.n) {
+        say(p,
+            "the servers may differ, as continuous queries on %s did not see all points since %s: "
+            "run their SELECT INTO for that time through the proxy",
+            tsm_target_name(a.target), time);
+        atomic_fetch_add(&p->differences, 1);
+    }
+    tsm_listing_release(&queries);
+    return rc == TSM_OK;
+}
+
+static void *look_after(void *mirror)
+{
+    struct tsm_mirror *m = mirror;
+    const struct tsm_servers *s = m->all->servers;
+    const struct tsm_lane *l = &s->lanes[m->number];
+    uint64_t starts = 0;
+    int64_t even = 0;
+    do {
+        struct tsm_err err;
+        int64_t began = tsm_now();
+        int rc = tsm_holdings_note(s->holdings, m->number, &err);
+        if (rc == TSM_EBUSY || rc == TSM_EUNKNOWN)
+            tsm_queue_look(l->queue);
+        if (rc != TSM_OK || s->n == 1 || !tsm_server_has_all(s, l))
+            continue;
+        uint64_t now = tsm_holdings_starts(s->holdings, m->number);
+        if ((atomic_exchange(&m->spooled, false) || starts != now) && !warn_of_continuous(m, even))
+            atomic_store(&m->spooled, true);
+        else
+            even = began;
+        starts = now;
+    } while (tsm_job_wait(&m->thread, NOTE_SECONDS * TSM_SEC));
+    return NULL;
+}
+
+int tsm_mirrors_add(struct tsm_mirrors *p, struct tsm_target *t, const char *dir,
+                    struct tsm_err *err)
+{
+    const struct tsm_holdings_options holdings = {p->opt->fs, lost, p, p->opt->log,
+                                                  p->opt->log_ctx};
+    if (!p->n) {
+        pthread_mutex_init(&p->order, NULL);
+        p->servers->holdings = tsm_holdings_new(&holdings);
+    }
+    struct tsm_mirror *m = tsm_calloc(1, sizeof *m);
+    m->all = p;
+    m->number = p->n;
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
+    TSM_GROW(p->list, p->n + 1, p->cap);
+    p->list[p->n++] = m;
+    return tsm_holdings_add(p->servers->holdings, t, dir, err);
+}
+
+int tsm_mirrors_start(struct tsm_mirrors *p, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < p->n && rc == TSM_OK; i++) {
+        struct tsm_err text;
+        if (!tsm_server_is_whole(p->servers, &p->servers->lanes[i])) {
+            describe_lack(p, i, &text);
+            say(p, "%s", text.msg);
+        }
+        rc = tsm_job_start(&p->list[i]->thread, look_after, p->list[i], err);
+    }
+    return rc;
+}
+
+void tsm_mirrors_stop(struct tsm_mirrors *p)
+{
+    for (size_t i = 0; i < p->n; i++)
+        tsm_job_stop(&p->list[i]->thread);
+}
+
+void tsm_mirrors_release(struct tsm_mirrors *p)
+{
+    if (!p->n)
+        return;
+    for (size_t i = 0; i < p->n; i++)
+        tsm_free(p->list[i]);
+    tsm_free(p->list);
+    tsm_holdings_free(p->servers->holdings);
+    pthread_mutex_destroy(&p->order);
 }

@@ -18,7 +18,7 @@ enum { PATIENCE_MS = 1000 };
 
 struct peer {
     struct tsm_target *target;
-    json_t *behind; /* what it said last, or NULL */
+    json_t *status; /* what it said last, or NULL */
 };
 
 struct tsm_peers {
@@ -43,21 +43,19 @@ static void look_at(struct tsm_peers *p, struct peer *peer)
     json_t *root = rc == TSM_OK && a.status == 200
                        ? json_loadb((const char *)body.data, body.len, 0, NULL)
                        : NULL;
-    json_t *behind = json_incref(json_object_get(root, "behind"));
-    if (json_is_array(behind)) {
+    if (json_is_array(json_object_get(root, "behind"))) {
         pthread_mutex_lock(&p->mutex);
-        json_t *before = peer->behind;
-        peer->behind = behind;
+        json_t *before = peer->status;
+        peer->status = root;
         pthread_mutex_unlock(&p->mutex);
-        behind = before;
+        root = before;
     }
-    json_decref(behind);
     json_decref(root);
     tsm_buf_release(&body);
     tsm_target_answer_release(&a);
 }
 
-static void look(struct tsm_peers *p)
+void tsm_peers_look(struct tsm_peers *p)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     pthread_mutex_lock(&p->looking);
@@ -67,36 +65,50 @@ static void look(struct tsm_peers *p)
     tsm_account_enter(account);
 }
 
-bool tsm_peers_have(struct tsm_peers *p, const char *server)
+bool tsm_peers_have(struct tsm_peers *p, bool lagging, const char *server)
 {
     bool found = false;
     pthread_mutex_lock(&p->mutex);
-    for (size_t i = 0; i < p->n; i++)
-        for (size_t k = 0; k < json_array_size(p->list[i].behind) && !found; k++) {
-            const char *name = json_string_value(json_array_get(p->list[i].behind, k));
+    for (size_t i = 0; i < p->n; i++) {
+        const json_t *names = json_object_get(p->list[i].status, lagging ? "lagging" : "behind");
+        for (size_t k = 0; k < json_array_size(names) && !found; k++) {
+            const char *name = json_string_value(json_array_get(names, k));
             found = name && strcmp(name, server) == 0;
         }
+    }
     pthread_mutex_unlock(&p->mutex);
     return found;
+}
+
+int tsm_peers_send(struct tsm_peers *p, const struct tsm_client_request *r, struct tsm_err *err)
+{
+    int first = TSM_OK;
+    for (size_t i = 0; i < p->n; i++) {
+        struct tsm_target_answer a = {0};
+        struct tsm_err cause;
+        int rc = tsm_target_ask(p->list[i].target, r, &a, &cause);
+        if (rc == TSM_OK && a.status / 100 != 2)
+            rc = tsm_err_set(&cause, TSM_EBUSY, "%s: %s", tsm_target_name(p->list[i].target),
+                             a.status == 404 ? "needs a release after 0.3.0"
+                                             : tsm_buf_cstr(&a.text));
+        if (rc != TSM_OK && first == TSM_OK)
+            first = tsm_err_set(err, TSM_EBUSY, "the peer %s", cause.msg);
+        tsm_target_answer_release(&a);
+    }
+    return first;
 }
 
 void tsm_peers_tell(struct tsm_peers *p)
 {
     const struct tsm_client_request r = {.path = "/proxy/look"};
-    for (size_t i = 0; i < p->n; i++) {
-        struct tsm_target_answer a = {0};
-        struct tsm_err err;
-        (void)tsm_target_ask(p->list[i].target, &r, &a, &err);
-        tsm_target_answer_release(&a);
-    }
+    (void)tsm_peers_send(p, &r, NULL);
 }
 
 static void *run(void *peers)
 {
     struct tsm_peers *p = peers;
-    do
-        look(p);
-    while (tsm_job_wait(&p->thread, TSM_SEC));
+    while (tsm_job_wait(&p->thread, TSM_SEC))
+        tsm_peers_look(p);
     return NULL;
 }
 
@@ -107,13 +119,15 @@ static void get_status(struct tsm_request *r)
     const struct tsm_peers *p = r->ctx;
     tsm_request_status(r, MHD_HTTP_OK);
     tsm_buf_puts(&r->text, "{\"behind\":[");
-    p->opt.behind(p->opt.ctx, &r->text);
+    p->opt.list(p->opt.ctx, false, &r->text);
+    tsm_buf_puts(&r->text, "],\"lagging\":[");
+    p->opt.list(p->opt.ctx, true, &r->text);
     tsm_buf_puts(&r->text, "]}\n");
 }
 
 static void look_now(struct tsm_request *r)
 {
-    look(r->ctx);
+    tsm_peers_look(r->ctx);
     tsm_request_status(r, MHD_HTTP_NO_CONTENT);
     tsm_request_done(r);
 }
@@ -160,6 +174,8 @@ int tsm_peers_open(const struct tsm_peers_options *opt, struct tsm_peers **out, 
         p->n += n && rc == TSM_OK;
         at += n;
     }
+    if (rc == TSM_OK)
+        tsm_peers_look(p);
     if (rc == TSM_OK && p->n)
         rc = tsm_job_start(&p->thread, run, p, err);
     *out = rc == TSM_OK ? p : NULL;
@@ -175,7 +191,7 @@ void tsm_peers_close(struct tsm_peers *p)
     tsm_job_stop(&p->thread);
     for (size_t i = 0; i < p->n; i++) {
         tsm_target_free(p->list[i].target);
-        json_decref(p->list[i].behind);
+        json_decref(p->list[i].status);
     }
     tsm_free(p->list);
     pthread_mutex_destroy(&p->mutex);

@@ -17,6 +17,7 @@
 #include "net/http/request.h"
 #include "proxy/backlog.h"
 #include "proxy/catalog.h"
+#include "proxy/fill.h"
 #include "proxy/groups.h"
 #include "proxy/mirrors.h"
 #include "proxy/relay.h"
@@ -36,10 +37,11 @@ struct tsm_proxy {
     struct tsm_catalog *catalog;
     struct tsm_proxy_groups *groups; /* NULL: plain */
     struct tsm_watch *watch;         /* NULL: plain, or its node has one */
-    struct tsm_routes routes;
+    struct tsm_routes routes, fill_routes;
     bool plain; /* servers that each have everything; else groups that share it */
     struct tsm_servers servers;
     struct tsm_mirrors mirrors; /* plain */
+    size_t strangers;           /* folders that look_for_strangers() has found */
     atomic_bool stop;
 };
 
@@ -51,6 +53,11 @@ static int make_database(void *proxy, struct tsm_target *t, struct tsm_str datab
     struct tsm_proxy *p = proxy;
     return p->plain ? tsm_mirrors_make_database(&p->mirrors, t, database, rp, err)
                     : tsm_err_set(err, TSM_ENOTFOUND, "the group has no such database");
+}
+
+static int admits(void *proxy, struct tsm_target *t, struct tsm_err *err)
+{
+    return tsm_mirrors_admit(&((struct tsm_proxy *)proxy)->mirrors, t, err);
 }
 
 /* The first group has a map by now. */
@@ -105,7 +112,9 @@ static void write_points(struct tsm_proxy *p, const struct tsm_write_to *to,
         tsm_account_enter(account);
         tsm_points_release(points);
         tsm_buf_release(text);
+        pthread_mutex_lock(&p->mirrors.order);
         tsm_writing_send(w, TSM_WAY_SAFE);
+        pthread_mutex_unlock(&p->mirrors.order);
     } else {
         struct tsm_write_result r = {.code = rc, .message = err.msg};
         tsm_points_release(points);
@@ -154,12 +163,16 @@ struct question {
     const struct tsm_relayed *what;
     bool changes;
     struct tsm_output *out;
+    size_t nheaders; /* of r, before any server has answered */
 };
 
 static int ask_question(void *question, struct tsm_target *t, struct tsm_err *err)
 {
     const struct question *q = question;
-    return tsm_relay_query(t, q->r, q->what, q->changes, q->out, err);
+    tsm_request_status(q->r, 0); /* of the server before */
+    q->r->nheaders = q->nheaders;
+    int rc = tsm_relay_query(t, q->r, q->what, q->changes, q->out, err);
+    return q->r->status == MHD_HTTP_UNAUTHORIZED ? TSM_EMOVED : rc;
 }
 
 static int service_relay(void *proxy, struct tsm_request *r, const struct tsm_relayed *what,
@@ -168,7 +181,7 @@ static int service_relay(void *proxy, struct tsm_request *r, const struct tsm_re
     struct tsm_proxy *p = proxy;
     bool changes = changes_something(what->ast);
     if (!p->plain || !changes) {
-        struct question q = {r, what, changes, out};
+        struct question q = {r, what, changes, out, r->nheaders};
         int rc = TSM_OK;
         for (size_t i = 0; changes && i < what->ast->nstatements && rc == TSM_OK; i++)
             rc = tsm_proxy_groups_await_spools(p->groups, &what->ast->statements[i], what->database,
@@ -177,7 +190,7 @@ static int service_relay(void *proxy, struct tsm_request *r, const struct tsm_re
             rc = tsm_servers_ask(&p->servers, who_asks(r), ask_question, &q, err);
         if (changes)
             (void)tsm_catalog_refresh(p->catalog, NULL);
-        return rc;
+        return rc != TSM_OK && r->status == MHD_HTTP_UNAUTHORIZED ? TSM_EACCESS : rc;
     }
     return tsm_mirrors_change(&p->mirrors, r, what, out, err);
 }
@@ -262,6 +275,7 @@ static int service_health(void *proxy, struct tsm_err *err)
             tsm_err_set(err, TSM_EBUSY, "%s gets what it missed: %" PRIu64 " bytes are left",
                         tsm_target_name(lanes[i]->target), s.spool_bytes);
     }
+    tsm_mirrors_trouble(&((struct tsm_proxy *)proxy)->mirrors, err);
     tsm_watch_trouble(((struct tsm_proxy *)proxy)->watch, err);
     int rc = tsm_proxy_groups_trouble(((struct tsm_proxy *)proxy)->groups, err);
     return there ? rc : TSM_EBUSY;
@@ -269,7 +283,8 @@ static int service_health(void *proxy, struct tsm_err *err)
 
 static void service_metrics(void *proxy, struct tsm_buf *out)
 {
-    enum { COLUMNS = 6 };
+    enum { COLUMNS = 7 };
+    struct tsm_proxy *p = proxy;
     struct tsm_metric cells[LANES_MOST * COLUMNS];
     const char *names[LANES_MOST];
     const struct tsm_lane *lanes[LANES_MOST];
@@ -282,14 +297,24 @@ static void service_metrics(void *proxy, struct tsm_buf *out)
             {"pending_bytes", "of points in memory, on their way", s.pending_bytes},
             {"spool_bytes", "on disk, for a server that did not answer", s.spool_bytes},
             {"spool_writes", "the same as a number of writes", s.spool_parcels},
-            {"rejected_total", "points out of the spool that it refused", s.rejected},
+            {"rejected_total", "points and statements out of the spool that it refused",
+             s.rejected},
             {"spool_damaged_total", "stretches of the spool", s.damaged},
+            {"lacks_data", "whether it is not read until it is filled",
+             !tsm_server_is_whole(&p->servers, lanes[i])},
         };
         memcpy(cells + i * COLUMNS, row, sizeof row);
         names[i] = tsm_target_name(lanes[i]->target);
     }
     tsm_metrics_print(
         out, (struct tsm_metrics){"tsmkit_proxy_", "server", names, cells, count, COLUMNS});
+    const struct tsm_metric own[] = {
+        {"differences_total", "times that the servers may have come to differ",
+         atomic_load(&p->mirrors.differences)},
+        {"abandoned_spools", "with writes for a server that is not given any more", p->strangers},
+    };
+    tsm_metrics_print(
+        out, (struct tsm_metrics){"tsmkit_proxy_", NULL, NULL, own, 1, sizeof own / sizeof *own});
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -330,10 +355,13 @@ static int open_lane(struct tsm_proxy *p, struct tsm_str urls, struct tsm_err *e
         .missing = make_database,
         .moved = moved,
         .steer = p->plain ? NULL : steer,
+        .admits = p->plain ? admits : NULL,
         .falls_behind = tell_peers,
         .ctx = p,
     };
     rc = tsm_lane_open(l, &p->opt, &o, err);
+    if (rc == TSM_OK && p->plain)
+        rc = tsm_mirrors_add(&p->mirrors, l->target, dir, err);
     tsm_free(dir);
     return rc;
 }
@@ -348,11 +376,13 @@ static int open_lanes(struct tsm_proxy *p, struct tsm_err *err)
         rc = n ? open_lane(p, tsm_str(at, n), err) : TSM_OK;
         at += n;
     }
-    return rc;
+    if (rc == TSM_OK && !p->servers.n)
+        rc = tsm_err_set(err, TSM_EUSAGE, "no server is given");
+    return rc == TSM_OK ? tsm_holdings_begin(p->servers.holdings, err) : rc;
 }
 
 /* Says which folders have writes for servers that are not given any more. */
-static void look_for_strangers(const struct tsm_proxy *p)
+static void look_for_strangers(struct tsm_proxy *p)
 {
     struct tsm_names names = {0};
     if (tsm_fs_list(p->opt.fs, p->opt.dir, &names, NULL) != TSM_OK)
@@ -367,7 +397,10 @@ static void look_for_strangers(const struct tsm_proxy *p)
             tsm_free(dir);
         }
         if (!known && tsm_backlog_exists(p->opt.fs, tsm_buf_cstr(&path))) {
-            tsm_buf_printf(&text, "%s has writes for a server that is not given any more",
+            p->strangers++;
+            tsm_buf_printf(&text,
+                           "%s has writes for a server that is not given any more: give it again, "
+                           "or remove the folder",
                            tsm_buf_cstr(&path));
             p->opt.log(p->opt.log_ctx, tsm_buf_cstr(&text));
         }
@@ -422,7 +455,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
         .urls = opt->peers,
         .client = opt->client,
         .jwt_secret = opt->jwt_secret,
-        .behind = tsm_servers_behind,
+        .list = tsm_servers_list,
         .ctx = &p->servers,
     };
     peers.client.stop = &p->stop;
@@ -439,6 +472,8 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
                                    err);
     for (size_t i = 0; i < p->servers.n && rc == TSM_OK; i++)
         rc = tsm_queue_start(p->servers.lanes[i].queue, err);
+    if (rc == TSM_OK)
+        rc = tsm_mirrors_start(&p->mirrors, err);
     const struct tsm_watch_options watch = {&p->backend, opt->cluster, p->opt.client,
                                             p->opt.jwt_secret};
     if (rc == TSM_OK && !p->plain && !opt->node)
@@ -457,11 +492,13 @@ void tsm_proxy_close(struct tsm_proxy *p)
     if (!p)
         return;
     atomic_store(&p->stop, true);
+    tsm_mirrors_stop(&p->mirrors);
     tsm_watch_close(p->watch);
     tsm_proxy_groups_close(p->groups);
     tsm_catalog_close(p->catalog);
     for (size_t i = 0; i < p->servers.n; i++)
         tsm_lane_close(&p->servers.lanes[i]);
+    tsm_mirrors_release(&p->mirrors);
     tsm_peers_close(p->servers.peers);
     tsm_free(p->servers.lanes);
     tsm_free(p);
@@ -480,5 +517,7 @@ struct tsm_proxy_groups *tsm_proxy_groups_of(struct tsm_proxy *p)
 const struct tsm_routes *tsm_proxy_routes(struct tsm_proxy *p)
 {
     p->routes = tsm_peers_routes(p->servers.peers);
+    p->fill_routes = tsm_fill_routes(&p->mirrors);
+    p->routes.next = p->plain ? &p->fill_routes : NULL;
     return &p->routes;
 }

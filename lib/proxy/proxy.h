@@ -9,6 +9,8 @@
  *   groups.c    writes, queries and changes by the map; sorter.c: spools follow the map
  *   servers.c   which server can be asked
  *   mirrors.c   what keeps servers alike that each have everything
+ *   settle.c    a statement with the time and the policies of its acceptance
+ *   holdings.c  which server has lost its data; fill.c and copy.c bring it back
  *   catalog.c   databases, policies and users, as the servers have them
  *   peers.c     other proxies in front of the same servers
  *   relay.c     queries that another server answers

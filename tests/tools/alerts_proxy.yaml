@@ -25,7 +25,19 @@ tests:
       - {series: 'tsmkit_proxy_spool_bytes{job="tsm-proxy", instance="p", server="b"}', values: '900x240'}
       - {series: 'tsmkit_proxy_rejected_total{job="tsm-proxy", instance="p", server="b"}', values: '0x180 3x59'}
       - {series: 'tsmkit_proxy_spool_damaged_total{job="tsm-proxy", instance="p", server="b"}', values: '0x180 1x59'}
+      - {series: 'tsmkit_proxy_lacks_data{job="tsm-proxy", instance="p", server="b"}', values: '0x180 1x59'}
+      - {series: 'tsmkit_proxy_differences_total{job="tsm-proxy", instance="p"}', values: '0x180 1x59'}
     alert_rule_test:
+      - eval_time: 50m
+        alertname: TsmProxyServerLacksData
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tsm-proxy, instance: p, server: b}
+            exp_annotations: {summary: "b has to be filled"}
+      - eval_time: 50m
+        alertname: TsmProxyServersDiffer
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tsm-proxy, instance: p}
+            exp_annotations: {summary: "the servers behind p may differ"}
       - eval_time: 50m
         alertname: TsmProxySilent
         exp_alerts:

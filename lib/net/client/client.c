@@ -170,6 +170,27 @@ const char *tsm_client_name(const struct tsm_client *c)
     return c->shown;
 }
 
+static void put_login(const struct tsm_client *c, const char *given, CURLUPart part,
+                      struct tsm_buf *out)
+{
+    CURLU *u = c->curl.url();
+    char *text = NULL;
+    if (given)
+        tsm_buf_puts(out, given);
+    else if (!c->curl.url_set(u, CURLUPART_URL, c->base, 0) &&
+             !c->curl.url_get(u, part, &text, CURLU_URLDECODE))
+        tsm_buf_puts(out, text);
+    c->curl.free(text);
+    c->curl.url_cleanup(u);
+}
+
+bool tsm_client_login(const struct tsm_client *c, struct tsm_buf *user, struct tsm_buf *password)
+{
+    put_login(c, c->opt.user, CURLUPART_USER, user);
+    put_login(c, c->opt.password, CURLUPART_PASSWORD, password);
+    return user->len > 0;
+}
+
 unsigned tsm_client_retry_after(const struct tsm_client *c)
 {
     return c->retry_after;

@@ -42,6 +42,9 @@ void tsm_client_free(struct tsm_client *c); /* NULL is allowed */
 /* The server as it was given, without a password. */
 const char *tsm_client_name(const struct tsm_client *c);
 
+/* Appends the user and the password of the options, or else of the URL. False: there is no user. */
+bool tsm_client_login(const struct tsm_client *c, struct tsm_buf *user, struct tsm_buf *password);
+
 /* Whether the server is a daemon of ours, which is asked at the first call (/ping). TSM_EBUSY,
  * TSM_EUNKNOWN: it does not answer. */
 int tsm_client_is_tsmkit(struct tsm_client *c, bool *is, struct tsm_err *err);

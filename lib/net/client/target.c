@@ -206,6 +206,16 @@ const char *tsm_target_name(const struct tsm_target *t)
     return t->name;
 }
 
+bool tsm_target_login(struct tsm_target *t, struct tsm_buf *user, struct tsm_buf *password)
+{
+    struct tsm_client *c;
+    if (take_client(t, 0, &c, NULL) != TSM_OK)
+        return false;
+    bool has = tsm_client_login(c, user, password);
+    give_back(t, 0, c, true);
+    return has;
+}
+
 /* ---- asking ---------------------------------------------------------------------------------- */
 
 void tsm_target_answer_release(struct tsm_target_answer *a)

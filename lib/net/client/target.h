@@ -44,6 +44,9 @@ int tsm_target_of_group(const struct tsm_group_map *map, const struct tsm_group_
 /* The first member as it was given, without a password. */
 const char *tsm_target_name(const struct tsm_target *t);
 
+/* tsm_client_login() for the first member. */
+bool tsm_target_login(struct tsm_target *t, struct tsm_buf *user, struct tsm_buf *password);
+
 /* Which answer it was: for tsm_target_ask(). */
 struct tsm_target_answer {
     long status;

@@ -1,0 +1,171 @@
+/* proxy/asking.c: one POST of /query, in chunks: these have no limit of rows. */
+#include "proxy/asking.h"
+
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "net/client/answer_msgpack.h"
+#include "query/context/rows_stream.h"
+#include "base/banned.h"
+
+static int ask(const struct tsm_asking *a, struct tsm_str query, struct tsm_client_request r,
+               struct tsm_err *err)
+{
+    const struct tsm_client_parameter parameters[] = {{"q", query}, {"chunked", TSM_STR("true")}};
+    struct tsm_target_answer answer = {0};
+    r.path = "/query";
+    r.parameters = parameters;
+    r.nparameters = sizeof parameters / sizeof *parameters;
+    r.form = true;
+    r.watched = !a->timeout;
+    r.timeout = a->timeout ? a->timeout : TSM_HOUR * 24 * 7;
+    r.control = a->control;
+    int rc = tsm_target_ask(a->target, &r, &answer, err);
+    if (rc == TSM_OK && answer.status / 100 != 2) {
+        const char *text = tsm_buf_cstr(&answer.text);
+        rc = tsm_err_set(err, strstr(text, "create admin user first") ? TSM_EACCESS : TSM_EQUERY,
+                         "%s", text);
+    }
+    tsm_target_answer_release(&answer);
+    return rc;
+}
+
+static int take_type(void *rows, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    (void)p, (void)n, (void)err;
+    *(bool *)rows = strcmp(type, TSM_ROWS_CONTENT_TYPE) == 0;
+    return TSM_OK;
+}
+
+int tsm_asking_begin(struct tsm_asking *a, struct tsm_err *err)
+{
+    const struct tsm_client_request r = {
+        .accept = TSM_ROWS_CONTENT_TYPE, .take = take_type, .ctx = &a->rows};
+    return ask(a, TSM_STR("SHOW DATABASES"), r, err);
+}
+
+struct reading {
+    struct tsm_rows_reader *rows; /* one of them */
+    struct tsm_answer_msgpack *msgpack;
+};
+
+static int take(void *reading, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    struct reading *r = reading;
+    (void)type;
+    return r->rows ? tsm_rows_reader_feed(r->rows, p, n, err)
+                   : tsm_answer_msgpack_feed(r->msgpack, p, n, err);
+}
+
+int tsm_asking_run(const struct tsm_asking *a, struct tsm_str query, struct tsm_sink *sink,
+                   uint64_t *rows, struct tsm_err *err)
+{
+    const struct tsm_answer_options options = {.sink = sink};
+    struct reading reading = {a->rows ? tsm_rows_reader_new(sink) : NULL,
+                              a->rows ? NULL : tsm_answer_msgpack_new(&options)};
+    const struct tsm_client_request r = {.accept = a->rows ? TSM_ROWS_CONTENT_TYPE
+                                                           : "application/x-msgpack",
+                                         .take = take,
+                                         .ctx = &reading};
+    uint64_t n = 0;
+    int rc = ask(a, query, r, err);
+    if (rc == TSM_OK)
+        rc = a->rows ? tsm_rows_reader_end(reading.rows, &n, err)
+                     : tsm_answer_msgpack_end(reading.msgpack, &n, err);
+    *rows += n;
+    tsm_rows_reader_free(reading.rows);
+    tsm_answer_msgpack_free(reading.msgpack);
+    return rc;
+}
+
+/* ---- an answer as texts ---------------------------------------------------------------------- */
+
+struct lister {
+    struct tsm_sink sink;
+    struct tsm_listing *out;
+    struct tsm_listed row; /* without cells */
+};
+
+static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
+{
+    (void)err;
+    ((struct lister *)s)->row.statement = id;
+    return TSM_OK;
+}
+
+static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    struct lister *l = (struct lister *)s;
+    struct tsm_str *columns = tsm_arena_calloc(&l->out->texts,
+                                               (head->ncolumns + 1) * sizeof *columns);
+    (void)err;
+    for (size_t i = 0; i < head->ncolumns; i++)
+        columns[i] = tsm_arena_str(&l->out->texts, head->columns[i].name);
+    l->row.series = tsm_arena_str(&l->out->texts, head->name);
+    l->row.columns = columns;
+    l->row.n = head->ncolumns;
+    return TSM_OK;
+}
+
+static struct tsm_str text_of(struct tsm_arena *a, const struct tsm_cells *c, size_t row)
+{
+    if (c->nulls && c->nulls[row])
+        return TSM_STR("");
+    if (c->type == TSM_TIME || c->type == TSM_INTEGER)
+        return tsm_str_of(tsm_arena_printf(a, "%" PRId64, c->v.i[row]));
+    return c->type == TSM_STRING ? tsm_arena_str(a, c->v.s[row]) : TSM_STR("");
+}
+
+static int add_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    struct lister *l = (struct lister *)s;
+    struct tsm_listing *out = l->out;
+    (void)err;
+    for (size_t i = 0; i < rows->n; i++) {
+        struct tsm_str *cells = tsm_arena_calloc(&out->texts, (l->row.n + 1) * sizeof *cells);
+        for (size_t k = 0; k < l->row.n; k++)
+            cells[k] = text_of(&out->texts, &rows->columns[k], i);
+        TSM_GROW(out->rows, out->n + 1, out->cap);
+        out->rows[out->n] = l->row;
+        out->rows[out->n++].cells = cells;
+    }
+    return TSM_OK;
+}
+
+static int end_series(struct tsm_sink *s, struct tsm_err *err)
+{
+    (void)s, (void)err;
+    return TSM_OK;
+}
+
+static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
+{
+    (void)s, (void)error, (void)err; /* the reader returns it at the end */
+    return TSM_OK;
+}
+
+int tsm_asking_list(const struct tsm_asking *a, struct tsm_str query, struct tsm_listing *out,
+                    struct tsm_err *err)
+{
+    struct lister l = {
+        .sink = {begin_statement, begin_series, add_rows, end_series, end_statement, NULL},
+        .out = out};
+    uint64_t rows = 0;
+    return tsm_asking_run(a, query, &l.sink, &rows, err);
+}
+
+void tsm_listing_release(struct tsm_listing *l)
+{
+    tsm_free(l->rows);
+    tsm_arena_release(&l->texts);
+    *l = (struct tsm_listing){0};
+}
+
+struct tsm_str tsm_listed_cell(const struct tsm_listed *row, const char *column)
+{
+    for (size_t i = 0; i < row->n; i++)
+        if (tsm_str_eq(row->columns[i], tsm_str_of(column)))
+            return row->cells[i];
+    return TSM_STR("");
+}
