@@ -14,7 +14,7 @@
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/ingress.h"
-#include "cluster/series_limit.h"
+#include "cluster/series_census.h"
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "store/engine/import.h"
@@ -68,7 +68,7 @@ static void repeat_outcome(struct tsm_own *own, const struct tsm_outcome *outcom
         return;
     pthread_mutex_lock(&w->mutex);
     *(outcome->expired ? &w->expired : &w->rejected) += outcome->rejected;
-    if (more && !tsm_series_limit_repeat(w->node->series_limit, w, more))
+    if (more && !(w->reject_again && w->reject_again(w, more)))
         w->rejected += more;
     if (!w->cause && outcome->rejected && !outcome->expired)
         w->cause = tsm_strndup(outcome->cause.p, outcome->cause.n);

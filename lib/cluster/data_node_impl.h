@@ -70,6 +70,10 @@ struct tsm_write {
     const char **conflicts; /* for each point why a guard refuses it, or NULL; may be NULL */
     bool restores;          /* no limit on series holds */
     struct tsm_series_claim *claim; /* of cluster/series_limit.h, or NULL */
+    /* Of that, too, or NULL. The write has come again under its id, and `more` of its points did
+     * not reach the log the first time. If just so many have no series, rejects them and returns
+     * true. Else it may set `cause`. The caller holds the mutex. */
+    bool (*reject_again)(struct tsm_write *w, uint64_t more);
     struct tsm_buf text;
     size_t bytes; /* counted as pending */
     tsm_written_fn *done;

@@ -14,7 +14,6 @@
 enum {
     TURN = 1024, /* series that a count adds while it holds the mutex once */
     REST = 50,   /* times as long as a count took, before one that no write waits for */
-    SETTLE_MS = 2000,
 };
 #define PATIENCE (5 * TSM_SEC) /* of writes that wait for a count */
 #define RETRY (10 * TSM_SEC)
@@ -255,14 +254,6 @@ static int count_shards(struct tsm_census *c, struct tsm_census_database *d, str
     return rc;
 }
 
-/* Whether readers see nothing of what the entries so far remove. */
-static bool settle(struct tsm_data_node *n)
-{
-    uint64_t index = atomic_load(&n->index);
-    return tsm_raft_wait(n->raft, index, SETTLE_MS, NULL) == TSM_OK &&
-           tsm_node_wait_removed(n, index, SETTLE_MS, NULL) == TSM_OK;
-}
-
 /* Gives up the mutex meanwhile. The applier adds to the new set only after the deletes are done,
  * but before the shards are listed: so it has all series, and none that has gone. */
 static void count(struct tsm_census *c, struct tsm_census_database *d)
@@ -271,7 +262,7 @@ static void count(struct tsm_census *c, struct tsm_census_database *d)
     uint64_t version = c->version;
     bool told = d->again_at && d->tried > d->counted;
     pthread_mutex_unlock(&c->mutex);
-    bool settled = settle(c->node);
+    bool settled = c->settle(c->node);
     pthread_mutex_lock(&c->mutex);
     d->counting = true;
     pthread_mutex_unlock(&c->mutex);
@@ -374,9 +365,10 @@ int tsm_census_switch(struct tsm_census *c, bool on, struct tsm_err *err)
     return TSM_OK;
 }
 
-void tsm_census_init(struct tsm_census *c, struct tsm_data_node *n, struct tsm_job *waiter)
+void tsm_census_init(struct tsm_census *c, struct tsm_data_node *n, struct tsm_job *waiter,
+                     tsm_census_settle_fn *settle)
 {
-    *c = (struct tsm_census){.node = n, .waiter = waiter};
+    *c = (struct tsm_census){.node = n, .waiter = waiter, .settle = settle};
     pthread_mutex_init(&c->mutex, NULL);
 }
 

@@ -22,7 +22,12 @@ struct tsm_census_database {
     int64_t wanted_since;    /* monotonic: writes wait for a count; 0: none does */
 };
 
+/* Waits until readers see nothing of what the entries so far remove. False: not in time. It is
+ * handed in, so that programs which only apply entries need no raft. */
+typedef bool tsm_census_settle_fn(struct tsm_data_node *n);
+
 struct tsm_census {
+    tsm_census_settle_fn *settle;
     struct tsm_data_node *node;
     struct tsm_job thread;
     struct tsm_job *waiter; /* is woken after each count */
@@ -34,7 +39,8 @@ struct tsm_census {
     size_t n, cap;
 };
 
-void tsm_census_init(struct tsm_census *c, struct tsm_data_node *n, struct tsm_job *waiter);
+void tsm_census_init(struct tsm_census *c, struct tsm_data_node *n, struct tsm_job *waiter,
+                     tsm_census_settle_fn *settle);
 void tsm_census_release(struct tsm_census *c);
 /* Off, it keeps nothing. The thread starts when it is first switched on. By one thread only. */
 int tsm_census_switch(struct tsm_census *c, bool on, struct tsm_err *err);

@@ -9,7 +9,7 @@
 #include "cluster/data_node_impl.h"
 #include "base/banned.h"
 
-enum { LOOK_MS = 100, CATCH_UP_MS = 5000 };
+enum { LOOK_MS = 100, CATCH_UP_MS = 5000, SETTLE_MS = 2000 };
 
 /* The new series of a write that is on its way through the log. */
 struct tsm_series_claim {
@@ -240,6 +240,29 @@ static void read_policy(struct tsm_data_node *n, struct check *c)
     tsm_meta_unref(m);
 }
 
+static bool reject_again(struct tsm_write *w, uint64_t more)
+{
+    struct tsm_series_limit *l = w->node->series_limit;
+    const struct tsm_points *points = w->points;
+    struct tsm_buf key = {0};
+    uint64_t most = atomic_load(&l->most), found = 0, hash;
+    if (most && !w->cause && w->node->future_limit <= 0)
+        w->cause = tsm_strdup(cause_of(w, most));
+    if (!most || !w->claim)
+        return false;
+    pthread_mutex_lock(&l->census.mutex);
+    const struct tsm_series_set *stored = &tsm_census_database(&l->census, w->db)->series;
+    for (size_t i = 0; tsm_series_set_next_new(stored, points, &i, &key, &hash); i++)
+        found += tsm_series_set_has(&w->claim->series, hash);
+    const char *cause = found == more ? cause_of(w, most) : NULL;
+    for (size_t i = 0; cause && tsm_series_set_next_new(stored, points, &i, &key, &hash); i++)
+        if (tsm_series_set_has(&w->claim->series, hash))
+            tsm_write_reject(w, points->points[i].line, points->points[i].text, cause);
+    pthread_mutex_unlock(&l->census.mutex);
+    tsm_buf_release(&key);
+    return cause;
+}
+
 void tsm_series_limit_check(struct tsm_series_limit *l, struct tsm_write *w, int64_t latest,
                             void (*go_on)(struct tsm_write *w))
 {
@@ -255,6 +278,7 @@ void tsm_series_limit_check(struct tsm_series_limit *l, struct tsm_write *w, int
                       .latest = latest,
                       .caught_up = !w->node->grouped};
     read_policy(w->node, &c);
+    w->reject_again = reject_again;
     pthread_mutex_lock(&l->census.mutex);
     bool done = decide(l, &c);
     if (!done) {
@@ -284,28 +308,6 @@ void tsm_series_limit_end(struct tsm_series_limit *l, struct tsm_write *w)
     w->claim = NULL;
 }
 
-bool tsm_series_limit_repeat(struct tsm_series_limit *l, struct tsm_write *w, uint64_t more)
-{
-    const struct tsm_points *points = w->points;
-    struct tsm_buf key = {0};
-    uint64_t most = atomic_load(&l->most), found = 0, hash;
-    if (most && !w->cause && w->node->future_limit <= 0)
-        w->cause = tsm_strdup(cause_of(w, most));
-    if (!most || !w->claim)
-        return false;
-    pthread_mutex_lock(&l->census.mutex);
-    const struct tsm_series_set *stored = &tsm_census_database(&l->census, w->db)->series;
-    for (size_t i = 0; tsm_series_set_next_new(stored, points, &i, &key, &hash); i++)
-        found += tsm_series_set_has(&w->claim->series, hash);
-    const char *cause = found == more ? cause_of(w, most) : NULL;
-    for (size_t i = 0; cause && tsm_series_set_next_new(stored, points, &i, &key, &hash); i++)
-        if (tsm_series_set_has(&w->claim->series, hash))
-            tsm_write_reject(w, points->points[i].line, points->points[i].text, cause);
-    pthread_mutex_unlock(&l->census.mutex);
-    tsm_buf_release(&key);
-    return cause;
-}
-
 /* ---- the whole ------------------------------------------------------------------------------- */
 
 int tsm_series_limit_set(struct tsm_series_limit *l, uint64_t most, struct tsm_err *err)
@@ -323,10 +325,17 @@ struct tsm_census *tsm_series_limit_census(struct tsm_series_limit *l)
     return &l->census;
 }
 
+static bool settle(struct tsm_data_node *n)
+{
+    uint64_t index = atomic_load(&n->index);
+    return tsm_raft_wait(n->raft, index, SETTLE_MS, NULL) == TSM_OK &&
+           tsm_node_wait_removed(n, index, SETTLE_MS, NULL) == TSM_OK;
+}
+
 struct tsm_series_limit *tsm_series_limit_new(struct tsm_data_node *n)
 {
     struct tsm_series_limit *l = tsm_calloc(1, sizeof *l);
-    tsm_census_init(&l->census, n, &l->thread);
+    tsm_census_init(&l->census, n, &l->thread, settle);
     l->last = &l->held;
     return l;
 }

@@ -28,9 +28,5 @@ void tsm_series_limit_check(struct tsm_series_limit *l, struct tsm_write *w, int
                             void (*go_on)(struct tsm_write *w));
 /* Every write that was checked ends here. The room that it has not used is free again. */
 void tsm_series_limit_end(struct tsm_series_limit *l, struct tsm_write *w);
-/* A write with an id has come again, and `more` of its points did not reach the log the first time.
- * If just so many have no series, rejects them and returns true. Else it may set w->cause. The
- * caller holds w->mutex. */
-bool tsm_series_limit_repeat(struct tsm_series_limit *l, struct tsm_write *w, uint64_t more);
 
 #endif
