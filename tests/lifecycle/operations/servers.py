@@ -1,8 +1,13 @@
-"""Restarts, changes of the leader, and the upgrade."""
+"""Restarts, changes of the leader, a limit on series, and the upgrade."""
 
 import signal
+from urllib.parse import urlencode
 
-from registry import SERVERS, operation
+from machine import request
+from model import expect
+from registry import POINTS, SERVERS, operation
+
+from . import data
 
 
 @operation(sites=SERVERS, early=True)
@@ -19,6 +24,29 @@ def change_leader(w, rng):
     w.machine.run("tsm-cluster", "-d", w.site.dir, "lead", heir.raft)
     w.site.settle()
     return w.site.leader is heir
+
+
+@operation(POINTS, sites=SERVERS, modern=True)
+def limit_series(w, rng):
+    """Series count wherever they are. One that several deletes have emptied may count, too."""
+    key, name = data.some_key(w, rng), w.machine.path("limited").name
+    stored = len({k.series for k in w.model.points if k.db == key.db})
+    most = len(w.site.query("SHOW SERIES", key.db)[0][0]["values"]) + 1
+    options = {node: node.options for node in w.site.nodes}
+    with w.site.stopped():
+        for node in w.site.nodes:
+            node.options = [*options[node], "--max-series-per-database", most]
+    data.store(w, key.db, key.rp, f"{name},host=a i=1i {key.time}\n")
+    w.site.settle()
+    data.write_late(w, rng, key)
+    path = "/write?" + urlencode({"db": key.db, "rp": key.rp})
+    lines = "".join(f"{name},host=b{n} i=1i {key.time}\n" for n in range(most - stored))
+    response = request(w.site.next_node().port, "POST", path, lines.encode())
+    expect(b"limit exceeded" in response.body, "a series beyond the limit is taken", response.body)
+    with w.site.stopped():
+        for node in w.site.nodes:
+            node.options = options[node]
+    return True
 
 
 @operation(early=True)
