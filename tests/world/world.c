@@ -701,6 +701,8 @@ static void begin(void)
 {
     unsigned odd = (unsigned)sim_below(2 * w.n); /* perhaps nobody */
     bool bootstraps = w.opt.members > 1 && sim_below(2);
+    /* Else trouble meets the joins, and a program may be too old for the founder's level. */
+    bool joins_in_peace = w.opt.seed % 10 == 0 && w.opt.sabotage == HONEST;
     sim_set_observer(w.opt.talks ? tell : NULL);
     sim_set_haste(sim_below(2) ? 0 : 2 + (unsigned)sim_below(200));
     for (unsigned i = 0; i < w.n; i++) {
@@ -711,7 +713,7 @@ static void begin(void)
         w.members[i].listed = w.opt.members;
         w.members[i].odd = i == odd;
         w.members[i].map = w.opt.groups > 1 ? FIRST_GROUP : NULL;
-        w.members[i].level = w.opt.groups > 1 ? 0 : 1 + sim_below(2);
+        w.members[i].level = w.opt.groups > 1 ? 0 : joins_in_peace ? 1 : 1 + sim_below(2);
         if (w.opt.sabotage == NO_FSYNC)
             power_disk_lie(w.members[i].disk);
         if (!bootstraps)
@@ -726,7 +728,7 @@ static void begin(void)
     insist(REQUEST_CHANGE, "CREATE DATABASE db");
     insist(REQUEST_CHANGE, "CREATE RETENTION POLICY short ON db DURATION 1h REPLICATION 1");
     insist(REQUEST_WRITE_SHORT, SHORT_LIVED);
-    if (w.opt.seed % 10 == 0 && w.opt.sabotage == HONEST) { /* else trouble meets the joins */
+    if (joins_in_peace) {
         pass(sim_now() / TSM_MSEC + JOIN_MS, false);
         if (!all_vote())
             world_blame("members have not joined, though nothing has failed");
