@@ -382,6 +382,8 @@ int tsm_raft_log_load_checkpoint(const struct tsm_raft_log *l, struct tsm_buf *b
 int tsm_raft_log_install(struct tsm_raft_log *l, const struct tsm_raft_checkpoint *c,
                          struct tsm_err *err)
 {
+    if (c->term && tsm_raft_log_term(l, c->index) == c->term)
+        return tsm_raft_log_checkpoint(l, c->index, c->bytes, err);
     int rc = tsm_raft_log_resume(l, err);
     if (rc == TSM_OK)
         rc = tsm_raft_checkpoint_store(l->fs, l->dir, TSM_RAFT_CHECKPOINT, c, err);

@@ -95,7 +95,8 @@ int tsm_raft_log_checkpoint(struct tsm_raft_log *l, uint64_t index, struct tsm_s
 /* The last one; index 0: there is none. Its texts borrow from bytes, which the caller releases. */
 int tsm_raft_log_load_checkpoint(const struct tsm_raft_log *l, struct tsm_buf *bytes,
                                  struct tsm_raft_checkpoint *c, struct tsm_err *err);
-/* A checkpoint of another member takes the place of the whole log. */
+/* A checkpoint of another member takes the place of the whole log. If the log has its last entry,
+ * those that follow stay: they may have been acknowledged. */
 int tsm_raft_log_install(struct tsm_raft_log *l, const struct tsm_raft_checkpoint *c,
                          struct tsm_err *err);
 /* Forgets entries that the checkpoint has, in whole segments, as long as files of at least `keep`

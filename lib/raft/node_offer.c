@@ -37,14 +37,17 @@ void tsm_raft_offer_publish(struct tsm_raft_node *n)
     pthread_cond_signal(&n->entries);
 }
 
-static void remove_file(const struct tsm_raft_node *n)
+/* If it stayed, a later start would go back to this checkpoint. */
+static int remove_file(const struct tsm_raft_node *n, struct tsm_err *err)
 {
     char *path = tsm_raft_path(n->dir, TSM_RAFT_OFFER);
-    tsm_fs_remove(n->fs, path, NULL);
+    int rc = tsm_fs_remove(n->fs, path, err);
     tsm_free(path);
+    return rc == TSM_OK ? tsm_fs_sync_dir(n->fs, n->dir, err) : rc;
 }
 
-/* The log begins with the offer now. The replica may be another one than at its beginning. */
+/* The log begins with the offer now. After a failed write the replica is another one than at its
+ * beginning, and may have taken entries since. */
 static int accept(struct tsm_raft_node *n, struct tsm_err *err)
 {
     const struct tsm_raft_checkpoint *c = tsm_replica_offer(n->replica, NULL);
@@ -60,10 +63,10 @@ int tsm_raft_offer_settle(struct tsm_raft_node *n, struct tsm_err *err)
     uint64_t index = n->offer.checkpoint.index;
     bool taken = n->offer.state == TSM_OFFER_TAKEN;
     int rc = taken ? accept(n, err) : tsm_raft_reopen_replica(n, err);
+    if (rc == TSM_OK && taken)
+        rc = remove_file(n, err);
     if (rc != TSM_OK)
         return rc;
-    if (taken)
-        remove_file(n);
     tsm_raft_queue_init(&unknown);
     pthread_mutex_lock(&n->mutex);
     if (taken) {
@@ -92,7 +95,7 @@ int tsm_raft_offer_finish(struct tsm_raft_node *n, struct tsm_raft_log *log, str
     if (rc == TSM_OK)
         rc = tsm_raft_log_install(log, &c, err);
     if (rc == TSM_OK)
-        remove_file(n);
+        rc = remove_file(n, err);
     tsm_buf_release(&bytes);
     return there ? rc : TSM_OK;
 }

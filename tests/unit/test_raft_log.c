@@ -502,6 +502,33 @@ static void a_checkpoint_of_others_replaces_the_log(void **state)
     }
 }
 
+/* Entries may have come, and been acknowledged, while its files were fetched. */
+static void a_checkpoint_of_others_keeps_the_entries_that_follow_it(void **state)
+{
+    struct model m;
+    (void)state;
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        struct tsm_err err;
+        begin(&m, seed);
+        for (int i = 0; i < 30; i++)
+            assert_true(append(&m));
+        uint64_t index = m.last - power_below(&m.random, 20);
+        struct tsm_raft_checkpoint c = {index, m.entries[index].term, 1, TSM_STR("others"),
+                                        TSM_STR("bytes")};
+        m.checkpoint = m.next_checkpoint = index;
+        for (int starts = 0; starts < 2; starts++) { /* the next start may install it again */
+            assert_int_equal(tsm_raft_log_install(m.log, &c, NULL), TSM_OK);
+            check_log(&m);
+            tsm_raft_log_close(m.log);
+            power_disk_cut(m.disk, seed);
+            if (open_log(&m, &err) != TSM_OK)
+                fail_msg("%s", err.msg);
+            check_log(&m);
+        }
+        end(&m);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -513,6 +540,7 @@ int main(void)
         cmocka_unit_test(segments_that_are_nearly_empty_are_forgotten),
         cmocka_unit_test(damage_is_named),
         cmocka_unit_test(a_checkpoint_of_others_replaces_the_log),
+        cmocka_unit_test(a_checkpoint_of_others_keeps_the_entries_that_follow_it),
     };
     return cmocka_run_group_tests_name("raft_log", tests, NULL, NULL);
 }
