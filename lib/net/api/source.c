@@ -9,7 +9,7 @@
 #include "net/api/routed.h"
 #include "net/api/routes.h"
 #include "net/http/stream.h"
-#include "query/exec/source.h"
+#include "query/exec/evicted.h"
 #include "query/context/rows_stream.h"
 
 #include "base/banned.h"
@@ -29,6 +29,7 @@ static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *
     struct tsm_query_options qo = {
         .fs = &tsm_fs_posix,
         .backend = service->backend,
+        .source = tsm_source_evicted(),
         .now = tsm_now(),
         .jobs = call->opt->query_threads ? call->opt->query_threads : 1,
         .memory = (size_t)call->opt->query_memory,

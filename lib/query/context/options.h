@@ -21,7 +21,7 @@ struct tsm_query_options {
     char *const *files;
     size_t nfiles;
     /* gives the points of measurements (query/exec/source.h); NULL: the shards of the backend */
-    struct tsm_select_source *source;
+    const struct tsm_select_source *source;
     /* Answers EXPLAIN, and SHOW about what is in the shards (query/show/show_merge.h).
      * NULL: the shards of the backend are read. */
     int (*show)(void *ctx, const struct tsm_statement *st, struct tsm_sink *sink,

@@ -425,8 +425,9 @@ static void free_asked(struct asked *e)
     tsm_free(e);
 }
 
-/* Asks the stores for what r reads; its series have been listed. NULL: all shards are read here. */
-static struct asked *ask_stores(struct tsm_run *r)
+/* Asks the stores for what r reads; its series have been listed. alone: no other machine has values
+ * of these intervals. NULL: all shards are read here. */
+static struct asked *ask_stores(struct tsm_run *r, bool alone)
 {
     struct tsm_agg a;
     if (!is_simple(r))
@@ -436,7 +437,7 @@ static struct asked *ask_stores(struct tsm_run *r)
     bool good = tsm_agg_init(&a, r, NULL) == TSM_OK;
     if (good)
         find_parts(e, &a);
-    bool whole = good && e->nparts && are_whole(e);
+    bool whole = good && alone && e->nparts && are_whole(e);
     for (size_t i = 0; i < a.ncalls && good; i++)
         good = is_short(&a.calls[i], whole);
     tsm_agg_release(&a);
@@ -466,7 +467,7 @@ static int evicted_rows(const struct tsm_select_source *s, struct tsm_run *r,
 {
     (void)s;
     int code = tsm_shards_find_rows(r, err);
-    struct asked *e = code ? NULL : ask_stores(r);
+    struct asked *e = code ? NULL : ask_stores(r, true);
     if (!e)
         return code ? code : tsm_shards_read(r, next, err);
     code = e->machines.source.rows(&e->machines.source, r, next, err);
@@ -475,23 +476,34 @@ static int evicted_rows(const struct tsm_select_source *s, struct tsm_run *r,
     return overflow ? tsm_shards_read(r, next, err) : code;
 }
 
+/* states NULL: the results go to the output of r. */
+static int evicted_states(const struct tsm_select_source *s, struct tsm_run *r,
+                          struct tsm_operator *states, struct tsm_err *err)
+{
+    bool answered, whole = r->whole;
+    int code = tsm_shards_find_values(r, states, &answered, err);
+    if (answered || code)
+        return code;
+    struct asked *e = ask_stores(r, !states || whole);
+    bool here = !e;
+    if (e) {
+        s = &e->machines.source;
+        code = states ? s->states(s, r, states, err) : s->fold(s, r, err);
+        here = e->overflow;
+        free_asked(e);
+    }
+    r->whole = whole;
+    return here ? tsm_shards_fold(r, states, err) : code;
+}
+
 static int evicted_fold(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err)
 {
-    (void)s;
-    bool answered;
-    int code = tsm_shards_find_values(r, &answered, err);
-    struct asked *e = answered || code ? NULL : ask_stores(r);
-    if (!e)
-        return answered || code ? code : tsm_shards_fold(r, NULL, err);
-    code = e->machines.source.fold(&e->machines.source, r, err);
-    bool overflow = e->overflow;
-    free_asked(e);
-    return overflow ? tsm_shards_fold(r, NULL, err) : code;
+    return evicted_states(s, r, NULL, err);
 }
 
 const struct tsm_select_source *tsm_source_evicted(void)
 {
     static const struct tsm_select_source evicted = {
-        .open = evicted_open, .rows = evicted_rows, .fold = evicted_fold};
+        .open = evicted_open, .rows = evicted_rows, .fold = evicted_fold, .states = evicted_states};
     return &evicted;
 }

@@ -360,10 +360,10 @@ static int ask_one(const struct tsm_machines *m, const struct span *s, struct ts
     return ask_machine(m->all[i], r, next, err);
 }
 
-static int machines_rows(const struct tsm_select_source *source, struct tsm_run *r,
-                         struct tsm_operator *next, struct tsm_err *err)
+/* join: for a measurement that several machines have. */
+static int ask_spans(const struct tsm_machines *m, struct tsm_run *r, round_fn *join,
+                     struct tsm_operator *next, struct tsm_err *err)
 {
-    const struct tsm_machines *m = (const struct tsm_machines *)source;
     struct spans spans = {0};
     int code = tsm_conflict_check(r, err);
     find_spans(m, r, &spans);
@@ -371,11 +371,17 @@ static int machines_rows(const struct tsm_select_source *source, struct tsm_run 
         const struct span *s = span_at(&spans, r, i);
         r->first = s->first;
         r->last = s->last;
-        code = s->nmachines > 1 ? ask_several(m, s, r, merge_rows, next, err)
+        code = s->nmachines > 1 ? ask_several(m, s, r, join, next, err)
                                 : ask_one(m, s, r, next, err);
     }
     release_spans(&spans);
     return code;
+}
+
+static int machines_rows(const struct tsm_select_source *source, struct tsm_run *r,
+                         struct tsm_operator *next, struct tsm_err *err)
+{
+    return ask_spans((const struct tsm_machines *)source, r, merge_rows, next, err);
 }
 
 /* ---- states ---------------------------------------------------------------------------------- */
@@ -392,6 +398,7 @@ struct keeping {
     struct tsm_run *r;
     struct round *round;
     unsigned machine; /* among those that are asked */
+    bool as_one;      /* points, too, are merged by time, so that they are of one source */
     struct kept *items;
     size_t n, cap;
     struct tsm_arena a;
@@ -437,9 +444,10 @@ static int keep(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     *to = (struct kept){.batch = *b, .series = b->series[0], .number = k->n++};
     to->answer = k->r->groups.all[to->series].outer;
     to->batch.columns = columns;
-    to->batch.source += k->machine * (unsigned)k->r->nsources;
+    if (!k->as_one)
+        to->batch.source += k->machine * (unsigned)k->r->nsources;
     int code = TSM_OK;
-    if (has_values(k->r, b))
+    if (k->as_one || has_values(k->r, b))
         code = note_values(k->round, k->r, b->columns[0].v.i, b->n, k->a.bytes - before, err);
     return !code && k->a.bytes > k->r->memory ? tsm_memory_error(k->r, err) : code;
 }
@@ -523,7 +531,7 @@ static int give_kept(struct keeping *k, struct tsm_operator *next, struct tsm_er
         for (size_t j = i + 1; j < k->n && k->items[j].answer == one->answer; j++) {
             struct kept *other = &k->items[j];
             if (other->series != one->series || other->batch.state != one->batch.state ||
-                !has_values(k->r, &one->batch))
+                !(k->as_one || has_values(k->r, &one->batch)))
                 continue;
             pieces[n++] = other->batch;
             other->batch.n = 0;
@@ -537,10 +545,11 @@ static int give_kept(struct keeping *k, struct tsm_operator *next, struct tsm_er
     return code;
 }
 
+/* Without r->parts whoever gets the states has no place for those of each machine. */
 static int join_states(const struct tsm_machines *m, const struct span *s, struct tsm_run *r,
                        struct round *round, struct tsm_operator *next, struct tsm_err *err)
 {
-    struct keeping k = {.op.take = keep, .r = r, .round = round};
+    struct keeping k = {.op.take = keep, .r = r, .round = round, .as_one = !r->parts};
     struct counting counting = begin_counting(r, &r->groups, next);
     int code = TSM_OK;
     for (size_t i = 0; i < m->n && !code; i++) {
@@ -581,10 +590,16 @@ static int machines_fold(const struct tsm_select_source *source, struct tsm_run 
     return tsm_state_fold_end(&f, code, err);
 }
 
+static int machines_states(const struct tsm_select_source *source, struct tsm_run *r,
+                           struct tsm_operator *next, struct tsm_err *err)
+{
+    return ask_spans((const struct tsm_machines *)source, r, join_states, next, err);
+}
+
 void tsm_machines_init(struct tsm_machines *m)
 {
     m->source = (struct tsm_select_source){.begin = machines_begin,
                                            .open = machines_open,
                                            .rows = machines_rows,
-                                           .fold = machines_fold};
+                                           .fold = machines_fold, .states = machines_states};
 }

@@ -395,6 +395,12 @@ void tsm_question_write(struct tsm_buf *out, enum tsm_question kind, struct tsm_
     whole(&p, &kind, r);
 }
 
+/* No marks stand for all. */
+static bool *all_or(struct tsm_arena *a, bool *list, size_t n)
+{
+    return list ? list : memset(tsm_arena_alloc(a, n + 1), true, n + 1);
+}
+
 int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_question *kind,
                       struct tsm_run **out, struct tsm_err *err)
 {
@@ -413,6 +419,10 @@ int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_qu
     r->memory = q->opt->memory;
     whole(&p, kind, r);
     r->nsources = r->c->stmt->nsources;
+    r->groups.dims = r->plan->dimensions;
+    r->groups.ndims = r->plan->ndimensions;
+    r->groups.outer = all_or(p.a, r->plan->outer, r->groups.ndims);
+    r->series.outer = all_or(p.a, r->series.outer, r->series.ndims);
     if (p.bad || p.in.p != p.in.end)
         return tsm_err_set(err, TSM_ECORRUPT, "a question of another machine cannot be read");
     return TSM_OK;

@@ -22,6 +22,8 @@ struct teller {
     struct tsm_run *r;
     struct tsm_sink *sink;
     const struct tsm_plan_group *group; /* whose series is open; or NULL */
+    struct tsm_plan_group *made;        /* by group_of(), last; or NULL */
+    uint32_t made_for;                  /* its number among the series of the answer */
     struct tsm_column_head *heads;      /* no names: both ends know the columns */
     struct tsm_arena a;                 /* of a batch */
 };
@@ -37,16 +39,37 @@ static int begin_series(struct teller *k, const struct tsm_plan_group *g, size_t
     return k->sink->series_begin(k->sink, &head, err);
 }
 
+/* What has been joined from stores comes by the number of its series. */
+static const struct tsm_plan_group *group_of(struct teller *k, const struct tsm_batch *b)
+{
+    if (b->group)
+        return b->group;
+    const struct tsm_series_table *t = b->state ? &k->r->groups : &k->r->series;
+    const struct tsm_table_series *s = &t->all[b->series[0]];
+    if (!b->state && k->made && k->made_for == s->outer)
+        return k->made;
+    struct tsm_arena *a = b->state ? &k->a : &k->r->arena;
+    k->made = tsm_arena_calloc(a, sizeof *k->made);
+    k->made->name = s->name;
+    k->made->tags = tsm_arena_calloc(a, (t->ndims + k->r->plan->ndimensions + 1) * sizeof *k->made->tags);
+    k->made_for = s->outer;
+    for (size_t i = 0, n = 0; i < t->ndims; i++)
+        if (b->state || t->outer[i])
+            k->made->tags[n++] = (struct tsm_tag){t->dims[i], s->values[i]};
+    return k->made;
+}
+
 static int take_state(struct teller *k, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct tsm_sink *s = k->sink;
     int code = s->statement_begin(s, b->state - 1 + b->source * (unsigned)k->r->shape->ncalls, err);
     if (!code)
-        code = begin_series(k, b->group, b->ncolumns, err);
+        code = begin_series(k, group_of(k, b), b->ncolumns, err);
     if (!code)
         code = s->rows(s, &(struct tsm_rows){b->n, b->columns}, err);
     if (!code)
         code = s->series_end(s, err);
+    tsm_arena_release(&k->a);
     return code ? code : s->statement_end(s, NULL, err);
 }
 
@@ -78,12 +101,13 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     for (size_t i = 0; i < k->r->series.ndims && k->r->nested; i++)
         columns[n++] = dimension(k, b, i);
     int code = TSM_OK;
-    if (b->group != k->group) {
+    const struct tsm_plan_group *group = group_of(k, b);
+    if (group != k->group) {
         if (k->group)
             code = k->sink->series_end(k->sink, err);
         if (!code)
-            code = begin_series(k, b->group, n, err);
-        k->group = b->group;
+            code = begin_series(k, group, n, err);
+        k->group = group;
     }
     if (!code)
         code = k->sink->rows(k->sink, &(struct tsm_rows){b->n, columns}, err);
@@ -91,12 +115,11 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     return code;
 }
 
-static int tell_rows(struct teller *k, struct tsm_err *err)
+static int tell_rows(struct teller *k, const struct tsm_select_source *from, struct tsm_err *err)
 {
-    const struct tsm_select_source *shards = tsm_source_shards();
     int code = k->sink->statement_begin(k->sink, 0, err);
     if (!code)
-        code = shards->rows(shards, k->r, &k->op, err);
+        code = from->rows(from, k->r, &k->op, err);
     if (!code && k->group)
         code = k->sink->series_end(k->sink, err);
     return code ? code : k->sink->statement_end(k->sink, NULL, err);
@@ -197,31 +220,36 @@ static void forget_databases(const struct tsm_run *r)
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-int tsm_source_answer_rest(struct tsm_query_ctx *q, const uint64_t *without, size_t n,
+static int answer(const struct tsm_select_source *from, struct tsm_query_ctx *q, const uint64_t *without, size_t n,
                            struct tsm_str question, struct tsm_sink *sink, struct tsm_err *err)
 {
     struct tsm_run *r;
     enum tsm_question kind = TSM_ASK_NAMES;
-    const struct tsm_select_source *shards = tsm_source_shards();
     int code = tsm_question_read(question, q, &kind, &r, err);
     struct teller k = {.op = {.take = take}, .r = r, .sink = sink};
     if (!code && q->loose)
         forget_databases(r);
     if (!code)
-        code = shards->open(shards, r, err);
+        code = from->open(from, r, err);
     leave_out_others(r);
     leave_out_shards(r->plan, without, n);
     k.heads = tsm_calloc(r->shape->naux + r->series.ndims + 4, sizeof *k.heads);
     if (!code && kind == TSM_ASK_NAMES)
         code = tell_names(&k, err);
     if (!code && kind == TSM_ASK_ROWS)
-        code = tell_rows(&k, err);
+        code = tell_rows(&k, from, err);
     if (!code && kind == TSM_ASK_STATES)
-        code = tsm_source_shards_states(r, &k.op, err);
+        code = from->states(from, r, &k.op, err);
     tsm_free(k.heads);
     tsm_arena_release(&k.a);
     tsm_question_free(r);
     return code;
+}
+
+int tsm_source_answer_rest(struct tsm_query_ctx *q, const uint64_t *without, size_t n,
+                           struct tsm_str question, struct tsm_sink *sink, struct tsm_err *err)
+{
+    return answer(tsm_source_shards(), q, without, n, question, sink, err);
 }
 
 int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str question,
@@ -229,7 +257,7 @@ int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str questi
 {
     struct tsm_query_ctx q;
     tsm_query_ctx_init(&q, opt);
-    int code = tsm_source_answer_rest(&q, NULL, 0, question, sink, err);
+    int code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink, err);
     tsm_query_ctx_release(&q);
     return code;
 }

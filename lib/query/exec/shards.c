@@ -77,10 +77,10 @@ int tsm_shards_find_rows(struct tsm_run *r, struct tsm_err *err)
     return find_series(r, err);
 }
 
-int tsm_shards_find_values(struct tsm_run *r, bool *answered, struct tsm_err *err)
+int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool *answered, struct tsm_err *err)
 {
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
-    int code = tsm_shards_summaries(r, &f.op, answered, err);
+    int code = tsm_shards_summaries(r, states ? states : &f.op, answered, err);
     code = tsm_state_fold_end(&f, code, err);
     return *answered || code ? code : find_series(r, err);
 }
@@ -104,23 +104,22 @@ static int shards_fold(const struct tsm_select_source *s, struct tsm_run *r, str
 {
     bool answered;
     (void)s;
-    int code = tsm_shards_find_values(r, &answered, err);
+    int code = tsm_shards_find_values(r, NULL, &answered, err);
     return answered || code ? code : tsm_shards_fold(r, NULL, err);
 }
 
-int tsm_source_shards_states(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err)
+static int shards_states(const struct tsm_select_source *s, struct tsm_run *r,
+                         struct tsm_operator *next, struct tsm_err *err)
 {
     bool answered;
-    int code = tsm_shards_summaries(r, next, &answered, err);
-    if (answered || code)
-        return code;
-    code = find_series(r, err);
-    return code ? code : tsm_shards_fold(r, next, err);
+    (void)s;
+    int code = tsm_shards_find_values(r, next, &answered, err);
+    return answered || code ? code : tsm_shards_fold(r, next, err);
 }
 
 const struct tsm_select_source *tsm_source_shards(void)
 {
     static const struct tsm_select_source shards = {
-        .open = shards_open, .rows = shards_rows, .fold = shards_fold};
+        .open = shards_open, .rows = shards_rows, .fold = shards_fold, .states = shards_states};
     return &shards;
 }

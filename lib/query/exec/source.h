@@ -29,6 +29,10 @@ struct tsm_select_source {
                 struct tsm_err *err);
     /* Computes the functions of a SELECT and gives their results to its output. */
     int (*fold)(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err);
+    /* For another machine, in place of fold(): gives the states of the functions to next, group by
+     * group, as batches with `state` set. */
+    int (*states)(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_operator *next,
+                  struct tsm_err *err);
     /* Is called once for a statement, before all others; may be NULL. */
     int (*begin)(const struct tsm_select_source *s, const struct tsm_select *outermost,
                  struct tsm_err *err);
@@ -36,9 +40,6 @@ struct tsm_select_source {
 
 /* The shards that the query's backend opens. */
 const struct tsm_select_source *tsm_source_shards(void);
-/* Gives the states of the functions over shards to next, group by group, as batches with `state`
- * set. */
-int tsm_source_shards_states(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 
 /* ---- another machine ------------------------------------------------------------------------- */
 
@@ -51,7 +52,7 @@ struct tsm_remote_source {
     int (*ask)(void *ctx, struct tsm_str question, struct tsm_sink *answer, struct tsm_err *err);
 };
 
-/* Sets the functions in s->source. The caller sets ctx and ask. */
+/* Sets the functions in s->source, but for states(). The caller sets ctx and ask. */
 void tsm_remote_source_init(struct tsm_remote_source *s);
 
 /* ---- several machines (machines.c) ----------------------------------------------------------- */
@@ -75,15 +76,16 @@ struct tsm_machines {
     bool *overflow;
 };
 
-/* Sets the functions in m->source. The caller sets the rest. */
+/* Sets the functions in m->source. The caller sets the rest. states() is for a SELECT of one
+ * measurement: it gives them as if one machine had all series. */
 void tsm_machines_init(struct tsm_machines *m);
 
 /* ---- the other side -------------------------------------------------------------------------- */
 
 struct tsm_query_options;
 
-/* Answers a question from the shards of opt->backend, or from loose files. TSM_ECORRUPT: the
- * question cannot be read. Other errors are those of tsm_select_run(). */
+/* Answers a question from opt->source; without one from the shards of opt->backend, or from loose
+ * files. TSM_ECORRUPT: the question cannot be read. Other errors are those of tsm_select_run(). */
 int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str question,
                       struct tsm_sink *sink, struct tsm_err *err);
 
