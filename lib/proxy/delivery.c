@@ -71,7 +71,8 @@ static enum tsm_delivery_end judge_points(struct tsm_delivery *d, const struct t
     long status = d->answer.status;
     if (status / 100 == 2)
         return TSM_DELIVERY_DONE;
-    if (says(d, "database not found") || says(d, "retention policy not found"))
+    if ((status == 404 || status == 500) && /* 400 quotes lines */
+        (says(d, "database not found") || says(d, "retention policy not found")))
         return TSM_DELIVERY_MISSING;
     if (status == 409)
         return TSM_DELIVERY_MOVED;

@@ -29,7 +29,7 @@ static int open_lane(struct tsm_group_lanes *l, const struct tsm_group_map *map,
 {
     size_t n = atomic_load(&l->n);
     if (n == TSM_PROXY_GROUPS_MOST)
-        return tsm_err_set(err, TSM_ELIMIT, "there are more than %zu groups", n);
+        return tsm_err_set(err, TSM_EBUSY, "there are more than %zu groups", n);
     struct tsm_group_lane *new = tsm_calloc(1, sizeof *new);
     struct tsm_buf dir = {0};
     if (l->opt->dir)

@@ -673,7 +673,9 @@ int tsm_queue_admit(struct tsm_queue *q, enum tsm_queue_way way, size_t bytes, s
     tsm_backlog_state(q->backlog, &s);
     pthread_mutex_lock(&q->mutex);
     uint64_t pending = q->state.pending_bytes;
-    if (pending && pending + bytes > q->opt.pending)
+    if (way != TSM_WAY_DIRECT && bytes > q->opt.spool_size)
+        rc = tsm_err_set(err, TSM_ELIMIT, "the request is larger than --spool-size");
+    else if (pending && pending + bytes > q->opt.pending)
         rc = tsm_err_set(err, TSM_EBUSY, "too many points wait for %s",
                          tsm_target_name(q->opt.target));
     else if (way != TSM_WAY_DIRECT && s.bytes + pending + bytes > q->opt.spool_size)

@@ -78,11 +78,11 @@ static bool find_lost(struct tsm_writing *w)
 }
 
 /* Some groups have their part, others do not. The client has to send all of it again. */
-static void tell_partial(struct tsm_writing *w)
+static void tell_incomplete(struct tsm_writing *w)
 {
     struct tsm_buf text = {0};
-    tsm_buf_puts(&text, find_lost(w) ? "partial write: no points were stored of "
-                                     : "partial write: points may be missing of ");
+    tsm_buf_puts(&text, find_lost(w) ? "write incomplete, send it again: no points were stored of "
+                                     : "write incomplete, send it again: points may be missing of ");
     for (size_t i = 0; i < w->lost.n && i < LOST_MOST; i++) {
         tsm_buf_puts(&text, i ? ", " : "");
         tsm_buf_str(&text, w->lost.items[i].s);
@@ -108,7 +108,7 @@ static void note_rejected(struct tsm_writing *w, const struct tsm_delivered *d)
 static void finish_write(struct tsm_writing *w)
 {
     if (w->code != TSM_OK && w->parts && w->stored + w->spooled)
-        tell_partial(w);
+        tell_incomplete(w);
     struct tsm_write_result r = {.code = w->code, .routed = true};
     if (r.code == TSM_OK && !w->stored && !w->any) {
         r.code = TSM_EUNKNOWN;

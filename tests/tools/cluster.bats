@@ -115,7 +115,7 @@ place() {
     [[ $(ask 2 "SELECT v FROM a") == *'1]'* ]]
     [[ $(ask 2 "SELECT v FROM b") == *"group $(group_of 1) does not answer"* ]]
     [ "$(write $'a v=4 4\nb,t=x v=4 4')" = 504 ] # a part of it is stored
-    grep -E 'partial write: (no points were stored|points may be missing) of b: ' answer
+    grep -E 'send it again: (no points were stored|points may be missing) of b: ' answer
     [ "$(write 'a v=2 2')" = 204 ]
     [ "$(write 'b v=2 2')" = 503 ]
     [ "$(write 'b v=3 3' consistency=any)" = 204 ]

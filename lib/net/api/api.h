@@ -44,6 +44,8 @@ enum {
     /* Nodes learn the users by this route. Its login must not wait for that: it may be this node
      * that asks. */
     TSM_API_GIVES_USERS = TSM_ROUTE_APPLICATION << 4,
+    /* Collectors decide by the words of its errors whether they send again. */
+    TSM_API_WRITES = TSM_ROUTE_APPLICATION << 5,
 };
 
 struct tsm_api;

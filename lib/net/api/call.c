@@ -282,16 +282,45 @@ void tsm_call_release(struct tsm_request *r)
     tsm_meta_unref(call->meta);
 }
 
+/* Telegraf looks for these words anywhere in an error. The first make it create the database and
+ * send again; after the others it drops the batch, whatever the status. So they stay only where the
+ * answer means them. In a name or a quoted cause they get hyphens. */
+static void mask_signal_words(int status, char *text, size_t n)
+{
+    static const struct {
+        const char *words;
+        int meant; /* the status whose text may begin with them */
+    } signals[] = {
+        {"database not found", MHD_HTTP_NOT_FOUND},
+        {"retention policy not found", MHD_HTTP_INTERNAL_SERVER_ERROR},
+        {"hinted handoff queue not empty", 0},
+        {"points beyond retention policy", 0},
+        {"partial write", 0},
+        {"unable to parse", 0},
+    };
+    size_t count = status / 100 == 4 ? 1 : sizeof signals / sizeof *signals; /* 4xx is dropped */
+    for (size_t i = 0; i < count && n; i++) {
+        size_t len = strlen(signals[i].words);
+        char *at = text + (status == signals[i].meant);
+        while ((at = memmem(at, n - (size_t)(at - text), signals[i].words, len)))
+            for (const char *end = at + len; at < end; at++)
+                *at = *at == ' ' ? '-' : *at;
+    }
+}
+
 void tsm_call_error(struct tsm_request *r, struct tsm_str message)
 {
     const struct tsm_call *call = tsm_call(r);
+    char *text = tsm_strndup(message.p, message.n);
+    message = tsm_str(text, message.n);
+    if (r->route && (r->route->needs & TSM_API_WRITES))
+        mask_signal_words(r->status, text, message.n);
     if (r->status != MHD_HTTP_UNAUTHORIZED)
         tsm_request_header(r, "X-Influxdb-Error",
                            tsm_str(message.p, message.n < ERROR_HEADER ? message.n : ERROR_HEADER));
     else if (!tsm_request_field(r, "X-Requested-With")
                   .n) /* a script asks for the password itself */
         tsm_request_header(r, "WWW-Authenticate", TSM_STR("Basic realm=\"InfluxDB\""));
-    char *text = tsm_strndup(message.p, message.n);
     tsm_result_error(&r->text, call->format, call->pretty, text);
     tsm_free(text);
 }

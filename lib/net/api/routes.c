@@ -14,6 +14,7 @@ enum {
     PING = TSM_API_PING,
     METRICS = TSM_API_METRICS,
     QUIET = TSM_API_QUIET,
+    WRITES = TSM_API_WRITES,
 };
 
 /* The methods of a path stand in the order of influxd's Allow header. */
@@ -23,8 +24,8 @@ static const struct tsm_route routes[] = {
     {"POST", "/query", LOGIN | BODY | WAITS | GZIP, tsm_api_query},
     {"POST", "/source", LOGIN | BODY | WAITS, tsm_api_source},
     {"OPTIONS", "/write", 0, tsm_api_preflight},
-    {"POST", "/write", LOGIN | BODY | WAITS, tsm_api_write},
-    {"POST", "/api/v2/write", LOGIN | BODY | WAITS, tsm_api_write_v2},
+    {"POST", "/write", LOGIN | BODY | WAITS | WRITES, tsm_api_write},
+    {"POST", "/api/v2/write", LOGIN | BODY | WAITS | WRITES, tsm_api_write_v2},
     {"OPTIONS", "/api/v2/write", 0, tsm_api_preflight},
     {"POST", "/api/v2/delete", LOGIN | BODY | WAITS, tsm_api_delete},
     {"POST", "/api/v2/buckets", LOGIN | BODY | WAITS, tsm_api_buckets},

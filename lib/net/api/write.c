@@ -128,6 +128,19 @@ static void partial(struct tsm_request *r, struct tsm_str reason, uint64_t dropp
     tsm_buf_release(&text);
 }
 
+/* Collectors drop a batch at 4xx, and send it again at 5xx. Only who names a map knows 409. */
+static void refuse(struct tsm_request *r, int code, const char *message)
+{
+    if (code == TSM_ELIMIT)
+        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "%s", message);
+    else if ((code == TSM_ENOTFOUND || code == TSM_EQUERY) && tsm_str_starts(tsm_str_of(message), TSM_STR("database not found")))
+        tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", message);
+    else if (code == TSM_EMOVED && !tsm_parameter(&r->url, TSM_STR("map")).n)
+        tsm_request_busy(r, message);
+    else
+        tsm_request_failed(r, code, message);
+}
+
 static void answer(struct tsm_request *r, const struct tsm_write_result *result)
 {
     struct tsm_call *call = tsm_call(r);
@@ -153,7 +166,7 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
         return;
     }
     TSM_API_COUNT(api, points_failed, call->points);
-    tsm_request_failed(r, result->code, result->message);
+    refuse(r, result->code, result->message);
 }
 
 void tsm_write_finish(struct tsm_request *r)
@@ -212,7 +225,8 @@ static bool parse(struct write *w, int64_t unit)
     TSM_API_COUNT(call->api, write_bytes, r->body.len);
     if (!tsm_line_parse(tsm_buf_view(&r->body), &opt, &w->points, on_reject, w)) {
         struct tsm_err err = {0};
-        tsm_request_failed(r, tsm_account_check(&err), err.msg);
+        (void)tsm_account_check(&err);
+        tsm_request_lacks_memory(r, err.msg);
         return false;
     }
     check_keys(w);

@@ -255,7 +255,7 @@ void tsm_request_receive(struct tsm_request *r, const uint8_t *p, size_t n)
     if (rc == TSM_ELIMIT)
         too_large(r);
     else if (rc == TSM_EBUSY)
-        tsm_request_busy(r, err.msg);
+        tsm_request_lacks_memory(r, err.msg);
     else
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
     refuse(r);
@@ -362,6 +362,17 @@ void tsm_request_busy(struct tsm_request *r, const char *text)
     TSM_HTTP_COUNT(r, refused_busy, 1);
     tsm_request_header(r, "Retry-After", TSM_STR("1"));
     tsm_request_error(r, MHD_HTTP_SERVICE_UNAVAILABLE, "%s", text);
+}
+
+void tsm_request_lacks_memory(struct tsm_request *r, const char *text)
+{
+    size_t all = r->account.parent ? atomic_load(&r->account.parent->limit) : 0;
+    if (all && atomic_load(&r->account.leaving) > (long long)all)
+        tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE,
+                          "the request needs more than the %zu bytes of memory that all requests "
+                          "may have together", all);
+    else
+        tsm_request_busy(r, text);
 }
 
 void tsm_request_failed(struct tsm_request *r, int code, const char *text)

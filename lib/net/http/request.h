@@ -116,6 +116,9 @@ void tsm_request_error_text(struct tsm_request *r, int status, struct tsm_str me
 void tsm_request_plain(struct tsm_request *r, int status, const char *text);
 /* 503 with Retry-After: nothing was done, and the client may try again. */
 void tsm_request_busy(struct tsm_request *r, const char *text);
+/* The same after its account has failed with TSM_EBUSY; but 413 if the request alone needs more
+ * than all may have. */
+void tsm_request_lacks_memory(struct tsm_request *r, const char *text);
 /* The answer to a failure with this code: 503 when nothing was done and it may succeed later, 504
  * when nobody can tell whether it was done, 409 when another group has to be asked, else 500. */
 void tsm_request_failed(struct tsm_request *r, int code, const char *text);
