@@ -238,8 +238,7 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_
 {
     struct waiting *w = tsm_calloc(1, sizeof *w);
     struct tsm_str db = to->database, rp = to->rp;
-    if (g->lanes.opt->node)
-        w->terms = (struct tsm_parcel_terms){to->id, to->ignore_limits, to->all};
+    w->terms = tsm_writing_terms(to, any);
     w->placing.again = try;
     w->g = g;
     tsm_buf_str(&w->names, db);

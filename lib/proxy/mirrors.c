@@ -242,6 +242,7 @@ static void take_form(struct changing *c, struct tsm_request *r)
         .accept = tsm_arena_str(a, tsm_str_of(r->type)).p,
         .epoch = tsm_arena_str(a, tsm_request_value(r, TSM_STR("epoch"))),
         .pretty = tsm_call(r)->pretty,
+        .get = tsm_str_eq(r->method, TSM_STR("GET")),
         .chunked = tsm_arena_str(a, tsm_request_value(r, TSM_STR("chunked"))),
         .chunk_size = tsm_arena_str(a, tsm_request_value(r, TSM_STR("chunk_size"))),
         .time_format = tsm_arena_str(a, tsm_request_value(r, TSM_STR("time_format"))),

@@ -27,9 +27,10 @@ struct tsm_answer_form {
     const char *accept; /* or NULL */
     struct tsm_str epoch, chunked, chunk_size, time_format;
     bool pretty;
+    bool get; /* the answer then warns of that method */
 };
 
-/* What the client of a node asks of a write, as in struct tsm_write_to. It is never spooled. */
+/* What the client asks of a write, as in struct tsm_write_to. It is never spooled. */
 struct tsm_parcel_terms {
     struct tsm_write_id id; /* a parcel with one is not joined with others */
     enum tsm_ignored ignore_limits;

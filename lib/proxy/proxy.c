@@ -228,7 +228,24 @@ static int backend_write(void *proxy, struct tsm_str db, struct tsm_str rp,
 static struct tsm_query_scope *service_begin_query(void *proxy, struct tsm_str database,
                                                    struct tsm_query_control *control)
 {
-    return tsm_proxy_groups_query(((struct tsm_proxy *)proxy)->groups, database, control);
+    const struct tsm_proxy *p = proxy;
+    struct tsm_query_scope *scope = tsm_proxy_groups_query(p->groups, database, control);
+    if (scope)
+        tsm_target_limits(p->servers.lanes[0].target, scope->limits);
+    return scope;
+}
+
+/* With a map each query reads all that was acknowledged, and needs no index. */
+static void service_index(void *proxy, char text[TSM_INDEX_TEXT])
+{
+    const struct tsm_proxy *p = proxy;
+    const struct tsm_meta *m;
+    text[0] = 0;
+    if (tsm_catalog_get(p->catalog, &m, NULL) != TSM_OK)
+        return;
+    if (!m->map.ngroups)
+        tsm_target_index(p->servers.lanes[0].target, text);
+    tsm_meta_unref(m);
 }
 
 static void service_end_query(void *proxy, struct tsm_query_scope *scope)
@@ -434,6 +451,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
         .check_password = p->plain ? check_password : NULL,
         .plain = p->plain,
         .enter = service_enter,
+        .index = p->plain ? NULL : service_index,
         .health = service_health,
         .metrics = service_metrics,
     };

@@ -5,6 +5,7 @@
 #include "base/time.h"
 #include "net/api/call.h"
 #include "net/client/token.h"
+#include "query/change/change.h"
 #include "sys/output.h"
 #include "base/banned.h"
 
@@ -31,7 +32,8 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
     return rc;
 }
 
-/* Parameters of the URL and of the form; of those in both, the form's. */
+/* Parameters of the URL and of the form; of those in both, the form's. Some count only in the URL,
+ * or are the proxy's matter. */
 static size_t join_parameters(struct tsm_request *r, struct tsm_client_parameter *out)
 {
     size_t n = 0;
@@ -41,6 +43,7 @@ static size_t join_parameters(struct tsm_request *r, struct tsm_client_parameter
             const struct tsm_parameter *p = &lists[k]->items[i];
             if (tsm_str_eq(p->name, TSM_STR("q")) || tsm_str_eq(p->name, TSM_STR("async")) ||
                 tsm_str_eq(p->name, TSM_STR("u")) || tsm_str_eq(p->name, TSM_STR("p")) ||
+                tsm_str_eq(p->name, TSM_STR("pretty")) ||
                 (k == 1 && tsm_parameter_find(&r->form, p->name)))
                 continue;
             out[n++] = (struct tsm_client_parameter){
@@ -62,6 +65,15 @@ static struct tsm_str credentials(const struct tsm_request *r, struct tsm_buf *s
     return tsm_buf_view(scratch);
 }
 
+/* Of other statements that change something the client has to learn the result. */
+static bool can_end(const struct tsm_ast *ast)
+{
+    for (size_t i = 0; i < ast->nstatements; i++)
+        if (tsm_statement_changes(&ast->statements[i]))
+            return false;
+    return true;
+}
+
 int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct tsm_relayed *what,
                     bool changes, struct tsm_output *out, struct tsm_err *err)
 {
@@ -69,6 +81,9 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
     struct tsm_client_parameter *parameters = tsm_arena_alloc(
         &r->arena, (r->form.n + r->url.n + 2) * sizeof *parameters);
     size_t n = what->own ? 0 : join_parameters(r, parameters);
+    /* The server warns of a change by GET. Others go in a body, which may be longer. */
+    bool get = changes && !what->own && tsm_str_eq(r->method, TSM_STR("GET"));
+    const char *path = !what->own && tsm_call(r)->pretty ? "/query?pretty=true" : "/query";
     if (what->own)
         parameters[n++] = (struct tsm_client_parameter){"db", what->database};
     bool as_it_came = what->body.n > 0;
@@ -77,10 +92,12 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
     struct tsm_str accept = tsm_request_field(r, "Accept");
     struct tsm_buf scratch = {0};
     struct tsm_client_request request = {
-        .path = as_it_came ? tsm_arena_str(&r->arena, r->path).p : "/query",
+        .path = as_it_came ? tsm_arena_str(&r->arena, r->path).p : path,
         .parameters = parameters,
         .nparameters = n,
-        .form = !as_it_came,
+        .form = !as_it_came && !get,
+        .get = get,
+        .id = r->id,
         .body = what->body,
         .accept = accept.n && !what->own ? tsm_arena_str(&r->arena, accept).p : NULL,
         .authorization = credentials(r, &scratch),
@@ -89,14 +106,12 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
         .once = changes,
         .watched = true,
         .timeout = TSM_HOUR * 24 * 7, /* the server knows how long a query may take */
-        .control = changes ? NULL : &tsm_call(r)->control,
+        .control = can_end(what->ast) ? &tsm_call(r)->control : NULL,
         .take = take,
         .ctx = &relay,
     };
     struct tsm_target_answer a = {0};
     int rc = tsm_target_ask(t, &request, &a, err);
-    if (a.index[0] && !r->stream)
-        tsm_request_header(r, "X-Tsm-Index", tsm_str_of(a.index));
     if (rc == TSM_OK && a.status / 100 != 2) {
         tsm_request_error_text(r, (int)a.status, tsm_buf_view(&a.text));
         rc = TSM_EACCESS;

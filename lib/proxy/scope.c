@@ -58,6 +58,15 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
     return rc;
 }
 
+/* What a group has left out. It may say so in the answer to each question. */
+static void keep_skipped(void *ctx, const char *text)
+{
+    struct tsm_buf *texts = ctx;
+    size_t n = strlen(text) + 1;
+    if (!texts->len || !memmem(texts->data, texts->len, text, n))
+        tsm_buf_add(texts, text, n);
+}
+
 /* The group answers for what belongs to it by the map of the statement. Its errors are those of the
  * statement. */
 static int ask_rows(struct machine *m, const struct tsm_client_request *r, struct tsm_sink *answer,
@@ -69,15 +78,19 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
     struct tsm_target_answer a = {0};
     struct tsm_err cause = {0};
     uint64_t rows;
+    struct tsm_buf *skipped = m->scope->base.skipped;
+    if (skipped)
+        tsm_rows_reader_divert(taking.reader, keep_skipped, skipped);
     struct tsm_client_request own = *r;
     own.accept = TSM_ROWS_CONTENT_TYPE;
     own.control = m->scope->control;
     own.timeout = TSM_WEEK; /* the group knows how long a query may take */
     own.take = take;
     own.ctx = &taking;
-    char path[TSM_MAP_VERSION_SIZE + 120];
-    snprintf(path, sizeof path, "%s?consistency=strong&map=%s&group=%" PRIu64 "&view=%" PRIu64,
-             r->path, m->scope->map, m->group.number, tsm_meta_view(m->scope->meta));
+    char path[TSM_MAP_VERSION_SIZE + 140];
+    snprintf(path, sizeof path, "%s?consistency=strong&map=%s&group=%" PRIu64 "&view=%" PRIu64 "%s",
+             r->path, m->scope->map, m->group.number, tsm_meta_view(m->scope->meta),
+             skipped ? "&skip_missing=true" : "");
     own.path = path;
     int rc = tsm_target_ask(m->group.target, &own, &a, &cause);
     if (rc == TSM_OK && a.status / 100 != 2)
@@ -319,10 +332,11 @@ static int show_group(struct machine *m, struct tsm_str statement, struct tsm_si
     const struct tsm_client_parameter parameters[] = {
         {"q", statement},
         {"db", m->scope->database},
+        {"rp", m->scope->base.rp},
         {"items", TSM_STR("true")},
     };
     struct tsm_client_request r = {
-        .path = "/query", .parameters = parameters, .nparameters = 3, .form = true};
+        .path = "/query", .parameters = parameters, .nparameters = 4, .form = true};
     return ask_rows(m, &r, sink, err);
 }
 

@@ -81,8 +81,9 @@ static bool find_lost(struct tsm_writing *w)
 static void tell_incomplete(struct tsm_writing *w)
 {
     struct tsm_buf text = {0};
-    tsm_buf_puts(&text, find_lost(w) ? "write incomplete, send it again: no points were stored of "
-                                     : "write incomplete, send it again: points may be missing of ");
+    tsm_buf_puts(&text, find_lost(w)
+                            ? "write incomplete, send it again: no points were stored of "
+                            : "write incomplete, send it again: points may be missing of ");
     for (size_t i = 0; i < w->lost.n && i < LOST_MOST; i++) {
         tsm_buf_puts(&text, i ? ", " : "");
         tsm_buf_str(&text, w->lost.items[i].s);
@@ -247,6 +248,13 @@ void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parc
 {
     TSM_GROW(w->all, w->n + 1, w->cap);
     w->all[w->n++] = (struct part){w, q, tsm_parcel_ref(p), w->round, false};
+}
+
+struct tsm_parcel_terms tsm_writing_terms(const struct tsm_write_to *to, bool any)
+{
+    return (struct tsm_parcel_terms){.id = any ? (struct tsm_write_id){0} : to->id,
+                                     .ignore_limits = to->ignore_limits,
+                                     .all = to->all};
 }
 
 void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,

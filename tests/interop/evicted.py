@@ -2,11 +2,13 @@
 """tests/interop/evicted.py: random queries (generator.py) to a directory, and to a copy of it whose files have been evicted to three
 stores, of which one is killed half-way; the answers are compared byte for byte.
 
-    evicted.py [QUERIES [SEED [QUERIES-PER-WORLD]]]
+    evicted.py [--proxy] [QUERIES [SEED [QUERIES-PER-WORLD]]]
 
+With --proxy each directory is a group with a map, and its proxy is asked.
 Prints TAP, one result for every world, and how many bytes have left the stores.
 """
 
+import contextlib
 import json
 import os
 import shutil
@@ -20,8 +22,11 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
+from fronts import node, until  # noqa: E402
 from generator import FIELDS, SECOND, Measurement, World  # noqa: E402
-from harness import BUILD, excerpt, must, query, report  # noqa: E402
+from harness import BUILD, excerpt, must, query, report, tool  # noqa: E402
+from influxd import _free_port  # noqa: E402
+from tsmproxy import Proxy  # noqa: E402
 
 ROWS = 120000  # of a world: small files are not worth a question to a store
 
@@ -81,20 +86,31 @@ def fill(world, path, rng):
             must("tsm-ingest", "-q", "-d", path, "-b", "d", *(["-p", policy] if policy else []), stdin="\n".join(part).encode())
 
 
-def compare(world, local, evicted):
+def through_proxy(stack, directory):
+    """What asks the directory, with the result of harness.query()."""
+    port = _free_port()
+    group = node(directory, "--map", "127.0.0.1:%d" % port, "--retention-interval", "0s", "--pool-cache", "0")
+    group.fixed = port
+    stack.enter_context(group)
+    until(lambda: len(tool("tsm-cluster", "-H", "http://127.0.0.1:%d" % port, "measurements")[1].splitlines()) > 1)
+    proxy = stack.enter_context(Proxy(directory + "-spool", "--cluster", "127.0.0.1:%d" % port, "--query-memory", "512M"))
+    return lambda text: (*proxy.query(text, "d"), b"")
+
+
+def compare(world, askers, evicted):
     text = world.query()
     if "holt_winters" in text or text.startswith("SHOW"):  # slow over many points, or needs none
         return []
     if world.rng.random() < 0.5:
         shutil.rmtree(os.path.join(evicted, "cache"), ignore_errors=True)
-    want, got = query(local, text, "d"), query(evicted, text, "d")
+    want, got = (ask(text) for ask in askers)
     if want == got:
         return []
     at = next((i for i, (a, b) in enumerate(zip(want[1], got[1])) if a != b), min(len(want[1]), len(got[1])))
     return [text, "  local:   %d %s" % (want[0], excerpt(want[1], at)), "  evicted: %d %s %s" % (got[0], excerpt(got[1], at), got[2][-300:])]
 
 
-def run(seed, queries, work):
+def run(seed, queries, work, proxy):
     """What is wrong, and the figures of the stores."""
     world = World(seed)
     local, evicted = os.path.join(work, "local"), os.path.join(work, "evicted")
@@ -103,28 +119,31 @@ def run(seed, queries, work):
         for name in files:
             os.utime(os.path.join(folder, name), (time.time() - 3 * 86400,) * 2)
     shutil.copytree(local, evicted)
-    stores, found = Stores(work), []
+    stores, found, stack = Stores(work), [], contextlib.ExitStack()
     try:
         must("tsm-ship", "-q", "-d", evicted, "--to", ",".join(stores.urls), "--evict")
+        askers = [through_proxy(stack, d) if proxy else lambda text, d=d: query(d, text, "d") for d in (local, evicted)]
         before = stores.figures()
         for i in range(queries):
             if i == queries // 2:
                 middle = stores.figures()
                 stores.kill(seed % 3)
-            found += compare(world, local, evicted)
+            found += compare(world, askers, evicted)
     finally:
+        stack.close()
         for i in range(3):
             stores.kill(i)
     return found, middle[0] - before[0], middle[1] - before[1]
 
 
 def main():
-    queries, seed, each = [int(a) for a in sys.argv[1:]] + [600, 1, 100][len(sys.argv) - 1:]
+    numbers = [int(a) for a in sys.argv[1:] if a != "--proxy"]
+    queries, seed, each = numbers + [600, 1, 100][len(numbers):]
     results, scans, sent = [], 0, 0
     for number in range(seed, seed + queries // each):
         work = tempfile.mkdtemp()
         try:
-            found, questions, size = run(number, each, work)
+            found, questions, size = run(number, each, work, "--proxy" in sys.argv)
         finally:
             shutil.rmtree(work, ignore_errors=True)
         results.append(("world %d" % number, found or None))

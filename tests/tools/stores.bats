@@ -158,6 +158,56 @@ figure() {
     ask | diff after -
 }
 
+@test "stores read evicted files for the queries of a proxy, also of a split measurement" {
+    for n in 0 1; do start "$n"; done
+    for n in 3 4; do
+        tsm-raftd -d "data$n" --bind "127.0.0.1:${ports[n]}" --backup-bind none --map "$(url 3)" --pool-cache 0 2>"log$n" 3>&- &
+        pids[n]=$!
+    done
+    tsm-proxy -d spool --bind "127.0.0.1:${ports[5]}" --cluster "$(url 3)" 2>log5 3>&- &
+    pids[5]=$!
+    wait_until curl -sf "$(url 5)/query" -d 'q=CREATE DATABASE db'
+    wait_until tsm-cluster -H "$(url 3)" place db.m 2
+    tsm-cluster -H "$(url 3)" place db.s --by host
+    awk 'BEGIN {srand(1); for (i = 0; i < 200000; i++) for (k = 0; k < 2; k++)
+        printf "%s,host=h%d x=%.16f,y=%di %d000000000\n", k ? "s" : "m", i % 20, rand(), rand() * 1000, 1600000000 + i * 10}' |
+        tsm-ingest -q -H "$(url 5)" -b db
+    ask() { # PARAMETERS STATEMENT…
+        for q in "${@:2}"; do curl -sSf "$(url 5)/query?db=db&$1" --data-urlencode "q=$q"; done
+    }
+    local pushed=('SELECT percentile(x, 90), median(y) FROM m GROUP BY time(1d), host fill(none)')
+    for m in m s; do
+        pushed+=("SELECT mean(x), count(x), spread(y), first(x) FROM $m WHERE y > 500 GROUP BY host"
+            "SELECT sum(x), min(y) FROM $m WHERE y > 500 GROUP BY time(5d) fill(none) ORDER BY time DESC"
+            "SELECT max(x), host FROM $m WHERE y > 500" "SELECT * FROM $m WHERE y = 7" "SELECT x FROM $m WHERE y = 7 GROUP BY host"
+            "SELECT sum(x) FROM (SELECT x FROM $m WHERE y = 7 GROUP BY host)"
+            "SELECT max(c) FROM (SELECT count(x) AS c FROM $m WHERE y > 500 GROUP BY host)")
+    done
+    local fetched='SELECT median(x) FROM s WHERE y > 500 GROUP BY time(1d) fill(none)' # no store has all values of a day
+    ask '' "${pushed[@]}" "$fetched" >before
+    [ "$(grep -c '"values"' before)" -eq 16 ]
+    for n in 3 4; do
+        curl -sf -X POST --unix-socket "data$n/raftd.sock" http://localhost/flush
+        find "data$n" -name '*.tsm' -exec touch -d '3 days ago' {} +
+        tsm-ship -q --to "$(pool 2)/$n" -d "data$n" --evict
+    done
+    for q in "${pushed[@]}"; do
+        scans=$(figure scans) sent=$(figure sent)
+        ask '' "$q" >>after
+        echo "$(($(figure scans) - scans)) scans, $(($(figure sent) - sent)) bytes: $q"
+        [ "$(figure scans)" -gt "$scans" ]
+        [ $(($(figure sent) - sent)) -lt 300000 ] # of 2 MB
+    done
+    ask '' "$fetched" >>after
+    cmp before after
+
+    stop 0
+    stop 1
+    run -22 ask '' 'SELECT stddev(x) FROM m'
+    [[ $output == *503 ]]
+    [[ $(ask skip_missing=true 'SELECT stddev(x) FROM m') == *'"level":"warning","text":"left out: '* ]]
+}
+
 @test "answers of stores that do not fit into memory together: the blocks are read instead" {
     for n in 0 1; do start "$n"; done
     rows 0 400000

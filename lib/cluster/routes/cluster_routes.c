@@ -161,6 +161,7 @@ static void give_meta(struct tsm_request *r)
         if (tsm_call_need_meta(r)) {
             tsm_request_status(r, MHD_HTTP_OK);
             r->type = "application/octet-stream";
+            tsm_call_add_limits(r);
             tsm_cluster_put_map(r, call->meta);
         }
     }

@@ -2,6 +2,9 @@
  * limits. */
 #include "net/api/call.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/num.h"
@@ -259,7 +262,8 @@ void tsm_call_add_index(struct tsm_request *r)
     if (!s->index)
         return;
     s->index(s->ctx, text);
-    tsm_request_header(r, "X-Tsm-Index", tsm_str_of(text));
+    if (text[0])
+        tsm_request_header(r, "X-Tsm-Index", tsm_str_of(text));
 }
 
 void tsm_call_stream(struct tsm_request *r)
@@ -350,9 +354,39 @@ void tsm_call_enter_query(struct tsm_request *r)
     control->max_points = opt->max_select_points;
     control->max_series = opt->max_select_series;
     control->max_buckets = opt->max_select_buckets;
+    tsm_call(r)->row_limit = opt->max_row_limit;
     tsm_control_ends(control, &r->account);
     atomic_store(&r->account.limit, (size_t)opt->query_memory);
     tsm_account_enter(&r->account);
+}
+
+void tsm_call_add_limits(struct tsm_request *r)
+{
+    const struct tsm_api_options *opt = tsm_call(r)->opt;
+    char text[64];
+    snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64 " %" PRId64, opt->max_row_limit,
+             opt->max_select_buckets, opt->query_timeout);
+    tsm_request_header(r, "X-Tsm-Limits", tsm_str_of(text));
+}
+
+static void keep_skipped(void *ctx, const char *message)
+{
+    struct tsm_call_skipped *s = ctx;
+    pthread_mutex_lock(&s->mutex);
+    tsm_buf_printf(&s->texts, "left out: %s", message);
+    tsm_buf_byte(&s->texts, '\0');
+    pthread_mutex_unlock(&s->mutex);
+}
+
+void tsm_call_skip_missing(const struct tsm_request *r, struct tsm_call_skipped *s,
+                           struct tsm_query_options *opt)
+{
+    *s = (struct tsm_call_skipped){.mutex = PTHREAD_MUTEX_INITIALIZER};
+    opt->damage.skip_missing = tsm_str_eq(tsm_request_value(r, TSM_STR("skip_missing")),
+                                          TSM_STR("true"));
+    opt->damage.report = keep_skipped;
+    opt->damage.ctx = s;
+    opt->skipped = &s->texts;
 }
 
 bool tsm_call_need_meta(struct tsm_request *r)

@@ -3,6 +3,8 @@
 #ifndef TSM_NET_API_CALL_H
 #define TSM_NET_API_CALL_H
 
+#include <pthread.h>
+
 #include "net/api/api.h"
 #include "net/http/request.h"
 #include "result/writer.h"
@@ -87,7 +89,8 @@ struct tsm_call {
     void (*tell_stored)(struct tsm_request *r, uint64_t points); /* adds headers; may be NULL */
     /* Of a query (query.c): */
     struct tsm_query_request *query;
-    bool only_points; /* its statements read or delete points, and need no fresh catalog */
+    uint64_t row_limit; /* of an answer without chunks; 0: none */
+    bool only_points;   /* its statements read or delete points, and need no fresh catalog */
 };
 
 static inline struct tsm_call *tsm_call(const struct tsm_request *r)
@@ -136,6 +139,18 @@ void tsm_call_stream(struct tsm_request *r);
 /* This thread works on the query of the request from here on. The limits of queries hold, also
  * while its text is parsed: query_memory for all memory of the request, query_timeout … */
 void tsm_call_enter_query(struct tsm_request *r);
+/* The header X-Tsm-Limits: those limits that only the process can keep which runs the whole
+ * query. */
+void tsm_call_add_limits(struct tsm_request *r);
+
+/* For skip_missing=true: what cannot be read becomes a warning in the answer. */
+struct tsm_call_skipped {
+    pthread_mutex_t mutex; /* threads of the query report */
+    struct tsm_buf texts;  /* as `skipped` of the options; the caller releases it */
+};
+/* Sets `damage` and `skipped` of the options by the request. */
+void tsm_call_skip_missing(const struct tsm_request *r, struct tsm_call_skipped *s,
+                           struct tsm_query_options *opt);
 
 /* For struct tsm_application. */
 void tsm_call_begin(void *api, struct tsm_request *r);

@@ -7,7 +7,6 @@
  * always begins with 200.
  */
 #include <inttypes.h>
-#include <pthread.h>
 #include <strings.h>
 
 #include "base/alloc.h"
@@ -125,7 +124,7 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
         .pretty = call->pretty,
         .time_strings = q->rfc3339,
         .plain_tags = opt->dialect == TSM_DIALECT_1_12,
-        .row_limit = opt->max_row_limit,
+        .row_limit = call->row_limit,
         .document_max = (size_t)opt->query_memory,
         .chunking = chunking,
         .ctx = q,
@@ -218,25 +217,10 @@ static void remove_task(struct tsm_query_request *q)
     q->task = 0;
 }
 
-/* For skip_missing=true: what cannot be read becomes a warning in the answer. */
-struct skipped {
-    pthread_mutex_t mutex; /* threads of the query report */
-    struct tsm_buf texts;
-};
-
-static void keep_skipped(void *ctx, const char *message)
-{
-    struct skipped *s = ctx;
-    pthread_mutex_lock(&s->mutex);
-    tsm_buf_printf(&s->texts, "left out: %s", message);
-    tsm_buf_byte(&s->texts, '\0');
-    pthread_mutex_unlock(&s->mutex);
-}
-
 static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
                     struct tsm_sink *sink)
 {
-    struct skipped skipped = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+    struct tsm_call_skipped skipped;
     struct tsm_request *r = q->r;
     struct tsm_call *call = tsm_call(r);
     struct tsm_service *service = call->api->service;
@@ -259,19 +243,17 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         .dialect = opt->dialect,
         .stats = service->stats,
         .stats_ctx = service->ctx,
-        .damage = {.skip_missing = tsm_str_eq(tsm_request_value(r, TSM_STR("skip_missing")),
-                                              TSM_STR("true")),
-                   .report = keep_skipped,
-                   .ctx = &skipped},
-        .skipped = &skipped.texts,
         .list_items = tsm_str_eq(tsm_request_value(r, TSM_STR("items")), TSM_STR("true")),
     };
     tsm_call_name_group(r, &qo);
+    tsm_call_skip_missing(r, &skipped, &qo);
     if (scope) {
         qo.source = scope->source;
         qo.show = scope->show;
         qo.show_ctx = scope->show_ctx;
         scope->warnings = call->format == TSM_FORMAT_HTTP_CSV ? NULL : &skipped.texts;
+        scope->skipped = qo.damage.skip_missing ? &skipped.texts : NULL;
+        scope->rp = qo.rp;
     }
     if (q->code != TSM_OK) { /* the query was ended while it was parsed, or there are too many */
         q->code = q->code == TSM_EBUSY ? q->code : tsm_query_refuse(sink, q->err.msg);
@@ -294,8 +276,16 @@ static void relay(struct tsm_query_request *q)
     };
     tsm_output_init_put(&q->out, put, q);
     q->code = service->relay(service->ctx, q->r, &what, &q->out, &q->err);
-    if (q->code != TSM_OK && !q->r->status && !q->async)
+    if (q->code != TSM_OK && q->r->stream) {
+        q->code = TSM_EUNKNOWN; /* the client must see that the answer is cut short */
+    } else if (q->code == TSM_EQUERY && !q->async) { /* it was ended here */
+        tsm_output_release(&q->out);
+        struct tsm_sink *sink = make_sink(q);
+        q->code = tsm_query_refuse(sink, q->err.msg);
+        finish_sink(q, sink);
+    } else if (q->code != TSM_OK && !q->r->status && !q->async) {
         tsm_request_failed(q->r, q->code, q->err.msg);
+    }
     note_slow(q);
 }
 

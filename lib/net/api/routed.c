@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/num.h"
+#include "base/time.h"
 #include "base/banned.h"
 
 static bool is_node_of_cluster(const struct tsm_request *r)
@@ -35,13 +37,38 @@ static bool is_for_cluster(const struct tsm_request *r)
     return !tsm_call_was_routed(r) && !tsm_call_wants_local(r);
 }
 
+/* Takes the next number off the text, and returns it or `own`, whichever is tighter. 0: none. */
+static uint64_t tighter(struct tsm_str *text, uint64_t own)
+{
+    const char *space = text->n ? memchr(text->p, ' ', text->n) : NULL;
+    size_t n = space ? (size_t)(space - text->p) : text->n;
+    uint64_t other;
+    bool counts = tsm_parse_uint(tsm_str(text->p, n), &other) && other && (!own || other < own);
+    *text = space ? tsm_str(space + 1, text->n - n - 1) : TSM_STR("");
+    return counts ? other : own;
+}
+
+/* Those of tsm_call_add_limits() hold for this query, too. */
+static void take_limits(struct tsm_request *r, struct tsm_str limits)
+{
+    struct tsm_call *call = tsm_call(r);
+    call->row_limit = tighter(&limits, call->row_limit);
+    call->control.max_buckets = tighter(&limits, call->control.max_buckets);
+    uint64_t own = (uint64_t)call->opt->query_timeout, timeout = tighter(&limits, own);
+    if (timeout != own && timeout < INT64_MAX / 2)
+        call->control.deadline = tsm_monotonic() + (int64_t)timeout;
+}
+
 struct tsm_query_scope *tsm_call_scope(struct tsm_request *r, struct tsm_str database)
 {
     struct tsm_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
     if (!s->begin_query || call->control.operation || (is_node_of_cluster(r) && !is_for_cluster(r)))
         return NULL;
-    return s->begin_query(s->ctx, database, &call->control);
+    struct tsm_query_scope *scope = s->begin_query(s->ctx, database, &call->control);
+    if (scope)
+        take_limits(r, tsm_str_of(scope->limits));
+    return scope;
 }
 
 const struct tsm_backend *tsm_call_backend(const struct tsm_request *r,

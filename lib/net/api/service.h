@@ -63,6 +63,10 @@ struct tsm_query_scope {
     const struct tsm_backend *backend; /* for its statements; NULL: that of the service */
     /* Set by the caller, as `skipped` of the options. NULL: what needs a warning fails. */
     struct tsm_buf *warnings;
+    struct tsm_buf *skipped; /* likewise, with skip_missing=true; else NULL */
+    struct tsm_str rp;       /* likewise: the query's default policy */
+    /* Set by a proxy: X-Tsm-Limits of the first group, which hold as if a node were asked. */
+    char limits[64];
 };
 
 struct tsm_service {
@@ -110,7 +114,7 @@ struct tsm_service {
      * this member may answer a query. seen: the X-Tsm-Index that the client sends, or empty.
      * strong: nothing may be missing that was acknowledged before, by whichever member. TSM_EUSAGE:
      * seen is not of this group. TSM_EBUSY, TSM_ENOLEADER: this member cannot answer now. index()
-     * tells how new an answer is that begins now.
+     * tells how new an answer is that begins now; a proxy may give an empty text.
      */
     int (*enter)(void *ctx, struct tsm_str seen, bool strong, struct tsm_err *err);
     void (*index)(void *ctx, char text[TSM_INDEX_TEXT]);

@@ -22,6 +22,15 @@ static int put(void *ctx, const void *p, size_t n, struct tsm_err *err)
     return tsm_stream_put(r->stream, p, n, err);
 }
 
+/* In a statement of their own, which has no rows. */
+static int tell_skipped(const struct tsm_buf *texts, struct tsm_sink *sink, struct tsm_err *err)
+{
+    int code = sink->statement_begin(sink, 0, err);
+    for (size_t at = 0; at < texts->len && !code; at += strlen((char *)texts->data + at) + 1)
+        code = sink->message(sink, "warning", (char *)texts->data + at, err);
+    return code ? code : sink->statement_end(sink, NULL, err);
+}
+
 static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *err)
 {
     struct tsm_call *call = tsm_call(r);
@@ -38,12 +47,17 @@ static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *
         .user = r->user,
     };
     int code = TSM_OK;
+    struct tsm_call_skipped skipped;
     tsm_call_name_group(r, &qo);
+    tsm_call_skip_missing(r, &skipped, &qo);
     if (service->tasks)
         code = tsm_tasks_add(service->tasks, r->user, TSM_STR("(part of another machine's query)"),
                              TSM_STR(""), &call->control, &qo.task, err);
     if (!code)
         code = tsm_source_answer(&qo, tsm_buf_view(&r->body), sink, err);
+    if (!code && qo.damage.skip_missing && skipped.texts.len)
+        code = tell_skipped(&skipped.texts, sink, err);
+    tsm_buf_release(&skipped.texts);
     if (qo.task)
         tsm_tasks_remove(service->tasks, qo.task);
     return code;

@@ -133,7 +133,8 @@ static void refuse(struct tsm_request *r, int code, const char *message)
 {
     if (code == TSM_ELIMIT)
         tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "%s", message);
-    else if ((code == TSM_ENOTFOUND || code == TSM_EQUERY) && tsm_str_starts(tsm_str_of(message), TSM_STR("database not found")))
+    else if ((code == TSM_ENOTFOUND || code == TSM_EQUERY) &&
+             tsm_str_starts(tsm_str_of(message), TSM_STR("database not found")))
         tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", message);
     else if (code == TSM_EMOVED && !tsm_parameter(&r->url, TSM_STR("map")).n)
         tsm_request_busy(r, message);
@@ -386,12 +387,16 @@ static void limit_times(struct tsm_request *r, const struct tsm_write_to *to,
     points->n = kept;
 }
 
-/* Only who could remove the limits may pass them. A proxy does not hand that on. */
+/* Only who could remove the limits may pass them. A proxy writes as an administrator, so without
+ * a login of its own it hands this on only while the cluster has none. */
 static enum tsm_ignored ignores_limits(const struct tsm_request *r)
 {
     struct tsm_str asked = tsm_parameter(&r->url, TSM_STR("limits"));
-    if (!asked.n || tsm_call(r)->api->service->relay ||
-        (tsm_call_asks_rights(r) && !tsm_access_is_admin(tsm_call(r)->meta, r->user)))
+    const struct tsm_call *call = tsm_call(r);
+    const struct tsm_service *s = call->api->service;
+    if (!asked.n || s->plain ||
+        (tsm_call_asks_rights(r) ? !tsm_access_is_admin(call->meta, r->user)
+                                 : s->relay && tsm_access_has_admin(call->meta)))
         return TSM_IGNORE_NONE;
     if (tsm_str_eq(asked, TSM_STR("spooled")))
         return TSM_IGNORE_SPOOLED;
@@ -412,7 +417,7 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
     to.id = tsm_call_write_id(r);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
         tsm_points_limit_strings(points, withhold, r);
-    if (any || service->plain)
+    if ((any && !to.ignore_limits) || service->plain)
         limit_times(r, &to, points);
     if (!points->n) {
         tsm_points_release(points);

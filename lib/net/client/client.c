@@ -46,7 +46,7 @@ struct tsm_client {
     bool hangs;
     bool own; /* the answer is that of the server itself */
     long status;
-    char content_type[64], index[64];
+    char content_type[64], index[64], limits[64];
     unsigned retry_after;
 };
 
@@ -206,6 +206,11 @@ const char *tsm_client_index(const struct tsm_client *c)
     return c->index;
 }
 
+const char *tsm_client_limits(const struct tsm_client *c)
+{
+    return c->limits;
+}
+
 /* ---- what comes in --------------------------------------------------------------------------- */
 
 static void keep(char text[64], struct tsm_str v)
@@ -222,7 +227,7 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     n *= size;
     c->due = 0;
     if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* a new answer; the one before was 100 Continue */
-        c->content_type[0] = c->index[0] = 0;
+        c->content_type[0] = c->index[0] = c->limits[0] = 0;
         c->retry_after = 0;
     } else if (tsm_curl_header(p, n, "X-Tsmkit-Version", &v)) {
         c->tsmkit = true;
@@ -232,6 +237,8 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
         keep(c->content_type, v);
     } else if (tsm_curl_header(p, n, "X-Tsm-Index", &v)) {
         keep(c->index, v);
+    } else if (tsm_curl_header(p, n, "X-Tsm-Limits", &v)) {
+        keep(c->limits, v);
     } else if (tsm_curl_header(p, n, "Retry-After", &v)) {
         for (size_t i = 0; i < v.n && v.p[i] >= '0' && v.p[i] <= '9' && c->retry_after < 3600; i++)
             c->retry_after = c->retry_after * 10 + (unsigned)(v.p[i] - '0');
@@ -301,12 +308,26 @@ static bool msgpack_error(const struct tsm_buf *doc, struct tsm_buf *out)
     return found;
 }
 
+/* The line "error", and one field. */
+static bool csv_error(const struct tsm_buf *doc, struct tsm_buf *out)
+{
+    static const char head[] = "error\n";
+    if (!tsm_str_starts(tsm_buf_view(doc), TSM_STR(head)) || doc->len < sizeof head)
+        return false;
+    size_t at = sizeof head - 1, end = doc->len - (doc->data[doc->len - 1] == '\n');
+    bool quoted = end - at >= 2 && doc->data[at] == '"';
+    for (at += quoted; at < end - quoted; at += 1u + (quoted && doc->data[at] == '"'))
+        tsm_buf_byte(out, doc->data[at]);
+    return true;
+}
+
 /* The error in a document takes the place of the document; else its first line stays. */
 static void find_error(const char *content_type, const char *advice, struct tsm_buf *text,
                        long status)
 {
     struct tsm_buf error = {0};
     bool found = strstr(content_type, "msgpack") ? msgpack_error(text, &error)
+                 : strstr(content_type, "csv")   ? csv_error(text, &error)
                                                  : json_error(text, &error);
     if (found) {
         tsm_buf_reset(text);
@@ -328,14 +349,16 @@ static void find_error(const char *content_type, const char *advice, struct tsm_
 static void add_parameters(struct tsm_client *c, const struct tsm_client_request *r,
                            struct tsm_buf *out)
 {
-    bool first = true;
+    bool first = r->form || !strchr(r->path, '?');
     for (size_t i = 0; i < r->nparameters; i++) {
         const struct tsm_client_parameter *p = &r->parameters[i];
         if (p->value.n == 0)
             continue;
+        char *name = c->curl.easy_escape(c->handle, p->name, 0);
         char *value = c->curl.easy_escape(c->handle, p->value.p, (int)p->value.n);
         tsm_buf_puts(out, first ? (r->form ? "" : "?") : "&");
-        tsm_buf_printf(out, "%s=%s", p->name, value ? value : "");
+        tsm_buf_printf(out, "%s=%s", name ? name : "", value ? value : "");
+        c->curl.free(name);
         c->curl.free(value);
         first = false;
     }
@@ -434,6 +457,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
+    headers = add_header(c, headers, "X-Request-Id", r->id);
     headers = add_header(c, headers, "X-Tsm-For", r->addressee);
     headers = add_header(c, headers, "Authorization", r->authorization);
     headers = add_header(c, headers, "X-Tsm-Credential", r->credential);

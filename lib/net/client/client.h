@@ -57,7 +57,7 @@ struct tsm_client_parameter {
 };
 
 struct tsm_client_request {
-    const char *path; /* "/write" */
+    const char *path; /* "/write"; it may end in parameters */
     const struct tsm_client_parameter *parameters;
     size_t nparameters;
     bool form; /* parameters go into the body of a POST, not into the URL */
@@ -65,6 +65,7 @@ struct tsm_client_request {
     const char *accept; /* or NULL */
     /* Headers of the request, which take the place of the client's own; empty: none. */
     struct tsm_str authorization, index, credential;
+    struct tsm_str id;        /* X-Request-Id */
     struct tsm_str addressee; /* X-Tsm-For: meta/addressee.h */
     bool anonymous;           /* without the client's own credentials */
     bool once;                /* it would do harm when it is done twice: see net/client/target.h */
@@ -104,5 +105,7 @@ unsigned tsm_client_retry_after(const struct tsm_client *c);
 bool tsm_client_gateway_failed(const struct tsm_client *c);
 /* X-Tsm-Index of the last answer; empty: it had none. */
 const char *tsm_client_index(const struct tsm_client *c);
+/* The same of X-Tsm-Limits. */
+const char *tsm_client_limits(const struct tsm_client *c);
 
 #endif

@@ -33,6 +33,7 @@ struct tsm_target {
     pthread_mutex_t mutex;
     size_t last;   /* the member that answered last */
     char seen[64]; /* the newest X-Tsm-Index of any answer */
+    char limits[64];
     char addressee[TSM_ADDRESSEE_SIZE];
     const char *jwt_secret;
     struct tsm_buf token;
@@ -249,12 +250,49 @@ static void log_in(struct tsm_target *t, struct tsm_client_request *r, struct ts
         r->authorization = token(t, scratch);
 }
 
+/* Whether an index is newer than another one: its last number counts, unless they are of two
+ * groups. */
+static bool is_newer(const char *index, const char *than)
+{
+    const char *a = strrchr(index, ':'), *b = strrchr(than, ':');
+    uint64_t x, y;
+    if (!a || !tsm_parse_uint(tsm_str_of(a + 1), &x))
+        return false;
+    return !b || a - index != b - than || memcmp(index, than, (size_t)(a - index)) != 0 ||
+           !tsm_parse_uint(tsm_str_of(b + 1), &y) || x > y;
+}
+
+static void note_headers(struct tsm_target *t, const struct tsm_client *c)
+{
+    pthread_mutex_lock(&t->mutex);
+    if (is_newer(tsm_client_index(c), t->seen))
+        memcpy(t->seen, tsm_client_index(c), sizeof t->seen);
+    if (*tsm_client_limits(c))
+        memcpy(t->limits, tsm_client_limits(c), sizeof t->limits);
+    pthread_mutex_unlock(&t->mutex);
+}
+
+void tsm_target_index(struct tsm_target *t, char text[64])
+{
+    pthread_mutex_lock(&t->mutex);
+    memcpy(text, t->seen, sizeof t->seen);
+    pthread_mutex_unlock(&t->mutex);
+}
+
+void tsm_target_limits(struct tsm_target *t, char text[64])
+{
+    pthread_mutex_lock(&t->mutex);
+    memcpy(text, t->limits, sizeof t->limits);
+    pthread_mutex_unlock(&t->mutex);
+}
+
 /* Notes whether a part of the answer has been handed on. */
 struct taking {
     const struct tsm_client_request *r;
     bool taken;
     struct tsm_target *target;
     size_t member;
+    struct tsm_client *client;
     bool hangs;
 };
 
@@ -286,20 +324,10 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
                 struct tsm_err *err)
 {
     struct taking *t = ctx;
+    if (!t->taken)
+        note_headers(t->target, t->client);
     t->taken = true;
     return t->r->take(t->r->ctx, content_type, p, n, err);
-}
-
-/* Whether an index is newer than another one: its last number counts, unless they are of two
- * groups. */
-static bool is_newer(const char *index, const char *than)
-{
-    const char *a = strrchr(index, ':'), *b = strrchr(than, ':');
-    uint64_t x, y;
-    if (!a || !tsm_parse_uint(tsm_str_of(a + 1), &x))
-        return false;
-    return !b || a - index != b - than || memcmp(index, than, (size_t)(a - index)) != 0 ||
-           !tsm_parse_uint(tsm_str_of(b + 1), &y) || x > y;
 }
 
 /* The group has begun anew, after a recovery: its old indexes mean nothing any more. */
@@ -310,8 +338,6 @@ static bool forgets_index(struct tsm_target *t, const struct tsm_target_answer *
     pthread_mutex_lock(&t->mutex);
     if (forgets)
         t->seen[0] = 0;
-    else if (is_newer(a->index, t->seen))
-        memcpy(t->seen, a->index, sizeof t->seen);
     pthread_mutex_unlock(&t->mutex);
     return forgets;
 }
@@ -340,8 +366,11 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     own.ctx = &taking;
     int rc = take_client(t, member, &c, err);
     if (rc == TSM_OK) {
+        taking.client = c;
         rc = tsm_client_do(c, &own, &a->status, &a->text, err);
         memcpy(a->index, tsm_client_index(c), sizeof a->index);
+        if (rc == TSM_OK)
+            note_headers(t, c);
         bool lost = rc == TSM_OK && tsm_client_gateway_failed(c);
         if (lost)
             rc = tsm_err_set(err, TSM_EUNKNOWN, "%s: status %ld of a web proxy", tsm_client_name(c),

@@ -46,6 +46,10 @@ const char *tsm_target_name(const struct tsm_target *t);
 
 /* tsm_client_login() for the first member. */
 bool tsm_target_login(struct tsm_target *t, struct tsm_buf *user, struct tsm_buf *password);
+/* The newest X-Tsm-Index of all answers, also of those that have only begun; or empty. */
+void tsm_target_index(struct tsm_target *t, char text[64]);
+/* X-Tsm-Limits of the last answer that had it; or empty. */
+void tsm_target_limits(struct tsm_target *t, char text[64]);
 
 /* Which answer it was: for tsm_target_ask(). */
 struct tsm_target_answer {

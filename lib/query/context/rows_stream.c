@@ -216,6 +216,8 @@ enum state { OUTSIDE, IN_STATEMENT, IN_SERIES, ENDED };
 
 struct tsm_rows_reader {
     struct tsm_sink *sink;
+    void (*divert)(void *ctx, const char *text);
+    void *divert_ctx;
     struct tsm_buf buf; /* bytes that are no whole frame yet */
     enum state state;
     bool begun;             /* the magic has been read */
@@ -367,9 +369,11 @@ static int take_message(struct tsm_rows_reader *r, struct tsm_unpacker *c, struc
     struct tsm_str level, text;
     if (!tsm_unpack_text(c, &level) || !tsm_unpack_text(c, &text))
         return bad(err, "a message is damaged");
-    if (!r->sink->message)
-        return TSM_OK;
     tsm_arena_release(&r->cells);
+    if (r->divert)
+        r->divert(r->divert_ctx, tsm_arena_str(&r->cells, text).p);
+    if (r->divert || !r->sink->message)
+        return TSM_OK;
     return r->sink->message(r->sink, tsm_arena_str(&r->cells, level).p,
                             tsm_arena_str(&r->cells, text).p, err);
 }
@@ -467,6 +471,13 @@ struct tsm_rows_reader *tsm_rows_reader_new(struct tsm_sink *sink)
     struct tsm_rows_reader *r = tsm_calloc(1, sizeof *r);
     r->sink = sink;
     return r;
+}
+
+void tsm_rows_reader_divert(struct tsm_rows_reader *r, void (*fn)(void *ctx, const char *text),
+                            void *ctx)
+{
+    r->divert = fn;
+    r->divert_ctx = ctx;
 }
 
 void tsm_rows_reader_free(struct tsm_rows_reader *r)

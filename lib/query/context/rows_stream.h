@@ -38,6 +38,9 @@ struct tsm_rows_reader;
 /* The reader borrows sink. */
 struct tsm_rows_reader *tsm_rows_reader_new(struct tsm_sink *sink);
 void tsm_rows_reader_free(struct tsm_rows_reader *r); /* NULL is allowed */
+/* The texts of messages go to fn, not to the sink. */
+void tsm_rows_reader_divert(struct tsm_rows_reader *r, void (*fn)(void *ctx, const char *text),
+                            void *ctx);
 /* Takes the next bytes, and calls the sink for every complete frame. TSM_ECORRUPT when the bytes
  * are no such stream; else the sink's result. */
 int tsm_rows_reader_feed(struct tsm_rows_reader *r, const uint8_t *p, size_t n,

@@ -601,5 +601,6 @@ void tsm_machines_init(struct tsm_machines *m)
     m->source = (struct tsm_select_source){.begin = machines_begin,
                                            .open = machines_open,
                                            .rows = machines_rows,
-                                           .fold = machines_fold, .states = machines_states};
+                                           .fold = machines_fold,
+                                           .states = machines_states};
 }

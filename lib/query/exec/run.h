@@ -80,7 +80,8 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
 /* The steps of that source, for evicted.c. First the series are listed; or the functions have been
  * answered by summaries. */
 int tsm_shards_find_rows(struct tsm_run *r, struct tsm_err *err);
-int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool *answered, struct tsm_err *err);
+int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool *answered,
+                           struct tsm_err *err);
 int tsm_shards_read(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 int tsm_shards_fold(struct tsm_run *r, struct tsm_operator *states, struct tsm_err *err);
 

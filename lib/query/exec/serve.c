@@ -51,7 +51,8 @@ static const struct tsm_plan_group *group_of(struct teller *k, const struct tsm_
     struct tsm_arena *a = b->state ? &k->a : &k->r->arena;
     k->made = tsm_arena_calloc(a, sizeof *k->made);
     k->made->name = s->name;
-    k->made->tags = tsm_arena_calloc(a, (t->ndims + k->r->plan->ndimensions + 1) * sizeof *k->made->tags);
+    k->made->tags = tsm_arena_calloc(a, (t->ndims + k->r->plan->ndimensions + 1) *
+                                            sizeof *k->made->tags);
     k->made_for = s->outer;
     for (size_t i = 0, n = 0; i < t->ndims; i++)
         if (b->state || t->outer[i])
@@ -220,8 +221,9 @@ static void forget_databases(const struct tsm_run *r)
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-static int answer(const struct tsm_select_source *from, struct tsm_query_ctx *q, const uint64_t *without, size_t n,
-                           struct tsm_str question, struct tsm_sink *sink, struct tsm_err *err)
+static int answer(const struct tsm_select_source *from, struct tsm_query_ctx *q,
+                  const uint64_t *without, size_t n, struct tsm_str question, struct tsm_sink *sink,
+                  struct tsm_err *err)
 {
     struct tsm_run *r;
     enum tsm_question kind = TSM_ASK_NAMES;
@@ -257,7 +259,8 @@ int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str questi
 {
     struct tsm_query_ctx q;
     tsm_query_ctx_init(&q, opt);
-    int code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink, err);
+    int code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink,
+                      err);
     tsm_query_ctx_release(&q);
     return code;
 }

@@ -77,7 +77,8 @@ int tsm_shards_find_rows(struct tsm_run *r, struct tsm_err *err)
     return find_series(r, err);
 }
 
-int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool *answered, struct tsm_err *err)
+int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool *answered,
+                           struct tsm_err *err)
 {
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
     int code = tsm_shards_summaries(r, states ? states : &f.op, answered, err);
