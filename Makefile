@@ -108,7 +108,7 @@ $(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(UNIT_SUPPORT:%.c=$(BUILD)/%.o) $(LIB)
 # A group with simulated threads, clocks, memory and network.
 WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthread_join pthread_mutex_init pthread_mutex_destroy \
 	pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock pthread_cond_init pthread_cond_destroy pthread_cond_signal \
-	pthread_cond_broadcast pthread_cond_wait pthread_cond_clockwait clock_gettime nanosleep usleep getrandom setpriority \
+	pthread_cond_broadcast pthread_cond_wait pthread_cond_clockwait clock_gettime nanosleep usleep getrandom getpid setpriority \
 	tsm_raft_peers_open tsm_raft_peers_close tsm_raft_peers_send tsm_raft_peers_ask tsm_raft_answer_write tsm_raft_random \
 	tsm_raft_log_open tsm_raft_log_set_member tsm_raft_pending_settle tsm_raft_pending_find tsm_raft_read_index tsm_node_apply \
 	tsm_engine_write_to tsm_senders_find tsm_map_digest tsm_entry_level_known snappy_compress tsm_curl_load tsm_listen_tcp tsm_cpu_count \

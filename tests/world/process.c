@@ -548,6 +548,13 @@ ssize_t __wrap_getrandom(void *p, size_t n, unsigned flags)
     return (ssize_t)n;
 }
 
+/* Lock files have it as text, whose length would decide when a disk is full. */
+pid_t __wrap_getpid(void);
+pid_t __wrap_getpid(void)
+{
+    return 1;
+}
+
 int __wrap_setpriority(int which, id_t who, int priority)
 {
     (void)which;
