@@ -103,7 +103,7 @@ static const struct tsm_option options[] = {
      "address for line protocol by UDP, as :8089; may be repeated; none: no UDP (default none)",
      "none", NULL, &opt.udp.bind},
     {0, "udp-database", TSM_OPT_SEVERAL, "NAME",
-     "database of what comes by UDP; once, or for each --udp-bind (default udp)", NULL, NULL,
+     "database of what comes by UDP; once, or for each address (default udp)", NULL, NULL,
      &opt.udp.database},
     {0, "udp-retention-policy", TSM_OPT_SEVERAL, "NAME",
      "its retention policy, likewise (default: the database's default)", NULL, NULL, &opt.udp.rp},
