@@ -34,7 +34,7 @@ struct tsm_api_figures {
 #define X(name, text) atomic_ullong name;
     TSM_API_FIGURES(X)
 #undef X
-    atomic_ullong prometheus_not_finite; /* influxd has no such figure */
+    atomic_ullong prometheus_not_finite, prometheus_exemplars; /* influxd has no such figures */
 };
 
 /* Threads for different things, so that none of them keeps the others waiting. */

@@ -63,6 +63,8 @@ void tsm_api_metrics(struct tsm_request *r)
          load(&c->prometheus_reads)},
         {"tsm_http_prometheus_not_finite_total",
          "Samples that were NaN or infinite, and not stored.", load(&c->prometheus_not_finite)},
+        {"tsm_http_prometheus_exemplars_total", "Exemplars, which are not stored.",
+         load(&c->prometheus_exemplars)},
         {"tsm_http_write_bytes_total", "Bytes of line protocol, unpacked.", load(&c->write_bytes)},
         {"tsm_http_query_response_bytes_total", "Bytes of answers, before packing.",
          load(&c->query_bytes)},

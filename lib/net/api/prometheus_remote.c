@@ -76,8 +76,8 @@ static void tell_written(struct tsm_request *r, uint64_t samples)
     tsm_request_header(r, "X-Prometheus-Remote-Write-Exemplars-Written", TSM_STR("0"));
 }
 
-/* Makes the write a partial one. In 1.0 values that are not finite do not, as in influxd: every
- * series ends with one. 2.0 forbids a success then. */
+/* Makes the write a partial one. In 1.0 exemplars and values that are not finite do not, as in
+ * influxd: every series ends with such a value. 2.0 forbids a success then. */
 static void withhold(struct tsm_request *r, enum tsm_prometheus_version version,
                      const struct tsm_prometheus_dropped *d)
 {
@@ -90,7 +90,7 @@ static void withhold(struct tsm_request *r, enum tsm_prometheus_version version,
         {d->invalid, d->cause.msg},
         {version == TSM_PROMETHEUS_2 ? d->not_finite : 0, "NaN and infinities cannot be stored"},
         {d->histograms, "native histograms cannot be stored"},
-        {d->exemplars, "exemplars cannot be stored"},
+        {version == TSM_PROMETHEUS_2 ? d->exemplars : 0, "exemplars cannot be stored"},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         if (kinds[i].n)
@@ -102,6 +102,7 @@ static void withhold(struct tsm_request *r, enum tsm_prometheus_version version,
         call->withheld_cause = tsm_arena_str(&r->arena, tsm_buf_view(&text)).p;
     tsm_buf_release(&text);
     TSM_API_COUNT(call->api, prometheus_not_finite, d->not_finite);
+    TSM_API_COUNT(call->api, prometheus_exemplars, d->exemplars);
 }
 
 /* influxd looks at no header. So a body of 1.0 is taken under any media type, as curl's default. */
