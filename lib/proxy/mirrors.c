@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/job.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "base/utf8.h"
 #include "base/wait.h"
@@ -196,15 +197,53 @@ static void finish(struct changing *c)
     leave(c);
 }
 
-/* What cannot mean the same to several servers; NULL: there is nothing. */
-static const char *fault_of(const struct tsm_ast *ast)
+/* Appends what a shard is at a server; nothing if it has none. False: it cannot tell. */
+static bool describe_shard(const struct tsm_lane *lane, uint64_t shard, struct tsm_buf *out)
+{
+    static const char *const columns[] = {"database", "retention_policy", "start_time", "end_time"};
+    const struct tsm_asking a = {.target = lane->target};
+    struct tsm_listing l = {0};
+    struct tsm_err err;
+    int rc = tsm_asking_list(&a, TSM_STR("SHOW SHARDS"), &l, &err);
+    for (size_t i = 0; i < l.n; i++) {
+        uint64_t id;
+        if (!tsm_parse_uint(tsm_listed_cell(&l.rows[i], "id"), &id) || id != shard)
+            continue;
+        for (size_t k = 0; k < sizeof columns / sizeof *columns; k++) {
+            tsm_buf_str(out, tsm_listed_cell(&l.rows[i], columns[k]));
+            tsm_buf_byte(out, 0);
+        }
+    }
+    tsm_listing_release(&l);
+    return rc == TSM_OK;
+}
+
+/* Each server numbers its shards itself. */
+static bool is_one_shard(const struct tsm_servers *s, uint64_t shard)
+{
+    struct tsm_buf first = {0}, other = {0};
+    bool same = true;
+    for (size_t i = 0; i < s->n && same; i++) {
+        tsm_buf_reset(&other);
+        same = tsm_server_has_all(s, &s->lanes[i]) &&
+               describe_shard(&s->lanes[i], shard, i ? &other : &first) &&
+               (!i || tsm_str_eq(tsm_buf_view(&first), tsm_buf_view(&other)));
+    }
+    tsm_buf_release(&first);
+    tsm_buf_release(&other);
+    return same;
+}
+
+/* What would not mean the same to several servers; NULL: there is nothing. */
+static const char *fault_of(const struct tsm_servers *s, const struct tsm_ast *ast)
 {
     for (size_t i = 0; i < ast->nstatements; i++) {
-        if (ast->statements[i].kind == TSM_STATEMENT_CREATE_SUBSCRIPTION)
+        const struct tsm_statement *st = &ast->statements[i];
+        if (st->kind == TSM_STATEMENT_CREATE_SUBSCRIPTION)
             return "every server behind this proxy would send each point: "
                    "create the subscription directly on one of the servers";
-        if (ast->statements[i].kind == TSM_STATEMENT_DROP_SHARD)
-            return "every server behind this proxy numbers its shards itself: "
+        if (st->kind == TSM_STATEMENT_DROP_SHARD && !is_one_shard(s, st->u.ddl.shard))
+            return "this id is not the same shard on all servers, or one of them is behind: "
                    "use DELETE, or drop the shard directly on each server";
     }
     return NULL;
@@ -326,7 +365,7 @@ int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struc
                        struct tsm_output *out, struct tsm_err *err)
 {
     struct tsm_buf text = {0};
-    const char *fault = p->servers->n > 1 ? fault_of(what->ast) : NULL;
+    const char *fault = p->servers->n > 1 ? fault_of(p->servers, what->ast) : NULL;
     if (fault) {
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", fault);
         return TSM_EACCESS;
