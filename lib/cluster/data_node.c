@@ -126,8 +126,7 @@ static int decode(struct tsm_str checkpoint, struct tsm_snapshot *s, struct tsm_
     return rc;
 }
 
-/* Only the level is taken from the checkpoint: the files of the other member are at least as
- * new. */
+/* The files of the other member are at least as new as the checkpoint. */
 static int on_fetch(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
 {
     struct tsm_data_node *n = ctx;
@@ -135,9 +134,10 @@ static int on_fetch(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     int rc = decode(checkpoint, &s, err);
     if (rc != TSM_OK)
         return rc;
-    tsm_snapshot_release(&s);
     tsm_node_say(n, "too far behind: fetching the files of another member");
-    return tsm_install_fetch(n->fs, n->dir, n->raft, !checkpoint.n, err);
+    rc = tsm_install_fetch(n->fs, n->dir, n->raft, &s, !checkpoint.n, err);
+    tsm_snapshot_release(&s);
+    return rc;
 }
 
 static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)

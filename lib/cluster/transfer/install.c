@@ -68,6 +68,57 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     return rc;
 }
 
+/* What the sender's checkpoint knows of this very file; 0: nothing. */
+static uint64_t find_digest(const struct tsm_snapshot_shard *known,
+                            const struct tsm_snapshot_file *f)
+{
+    for (size_t i = 0; i < known->n; i++) {
+        const struct tsm_snapshot_file *k = &known->files[i];
+        if (tsm_str_eq(k->name, f->name) && k->size == f->size && k->mtime == f->mtime)
+            return k->digest;
+    }
+    return 0;
+}
+
+/* The link is read, as the shard may change meanwhile. What fails here is fetched. */
+static void take_own_file(const struct tsm_fs *fs, const char *dir,
+                          const struct tsm_snapshot_shard *s, const struct tsm_snapshot_file *f,
+                          uint64_t digest)
+{
+    struct tsm_buf own = {0};
+    struct tsm_map_file map;
+    char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard), *path = path_of(dir, s, f);
+    char *link = tsm_incoming_path(dir, "own.tmp");
+    tsm_buf_printf(&own, "%s/%.*s", shard, (int)f->name.n, f->name.p);
+    if (tsm_fs_exists(fs, tsm_buf_cstr(&own)) && !tsm_fs_exists(fs, path) &&
+        tsm_fs_remove(fs, link, NULL) == TSM_OK &&
+        tsm_fs_link_or_copy(fs, tsm_buf_cstr(&own), link, NULL) == TSM_OK &&
+        tsm_map_open(fs, link, &map, NULL) == TSM_OK) {
+        bool same = map.size == f->size && XXH3_64bits(map.data, map.size) == digest;
+        tsm_map_close(&map);
+        if (same)
+            (void)fs->rename(fs->ctx, link, path);
+    }
+    tsm_buf_release(&own);
+    tsm_free(link);
+    tsm_free(path);
+    tsm_free(shard);
+}
+
+void tsm_install_take_own(const struct tsm_fs *fs, const char *dir,
+                          const struct tsm_snapshot *checkpoint, const struct tsm_snapshot *copy)
+{
+    for (size_t i = 0; i < copy->n; i++)
+        for (size_t k = 0; k < checkpoint->n; k++) {
+            const struct tsm_snapshot_shard *s = &copy->shards[i];
+            for (size_t j = 0; j < s->n && checkpoint->shards[k].shard == s->shard; j++) {
+                uint64_t digest = find_digest(&checkpoint->shards[k], &s->files[j]);
+                if (digest)
+                    take_own_file(fs, dir, s, &s->files[j], digest);
+            }
+        }
+}
+
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(*(char *const *)a, *(char *const *)b);
@@ -115,7 +166,7 @@ static int fetch_all(const struct tsm_fs *fs, const char *dir, struct tsm_raft_n
 }
 
 int tsm_install_fetch(const struct tsm_fs *fs, const char *dir, struct tsm_raft_node *raft,
-                      bool first, struct tsm_err *err)
+                      const struct tsm_snapshot *checkpoint, bool first, struct tsm_err *err)
 {
     struct tsm_buf copy = {0};
     struct tsm_snapshot s = {0};
@@ -133,8 +184,10 @@ int tsm_install_fetch(const struct tsm_fs *fs, const char *dir, struct tsm_raft_
         number = tsm_get_be64(copy.data);
         rc = tsm_snapshot_decode(copy.data + 8, copy.len - 8, &s, err);
     }
-    if (rc == TSM_OK)
+    if (rc == TSM_OK) {
+        tsm_install_take_own(fs, dir, checkpoint, &s);
         rc = fetch_all(fs, dir, raft, number, &s, err);
+    }
     if (rc == TSM_OK)
         rc = tsm_fs_write_file(fs, list, tsm_str((char *)copy.data + 8, copy.len - 8), err);
     if (number) {

@@ -20,7 +20,11 @@
  * first: that checkpoint is empty, as the group has just begun. TSM_ENOTFOUND: the other member
  * does not answer, or not completely. */
 int tsm_install_fetch(const struct tsm_fs *fs, const char *dir, struct tsm_raft_node *raft,
-                      bool first, struct tsm_err *err);
+                      const struct tsm_snapshot *checkpoint, bool first, struct tsm_err *err);
+/* A part of that. Own files with the digests of the checkpoint count as fetched. The sender's may
+ * have been damaged since, and must not replace sound ones. */
+void tsm_install_take_own(const struct tsm_fs *fs, const char *dir,
+                          const struct tsm_snapshot *checkpoint, const struct tsm_snapshot *copy);
 /* By the thread that writes to the engine. meta: meta.db as of the checkpoint after which entries
  * are applied; empty: that of the other member. The files may be newer, and have shards that it
  * does not know yet. After an error it has to be called again: until then the data is neither the
