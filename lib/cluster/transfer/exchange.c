@@ -91,7 +91,9 @@ static bool link_own(const struct tsm_exchange *x, const struct tsm_snapshot_fil
             continue;
         char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
         char *from = path_in_shard(shard, o->name);
-        int rc = tsm_fs_link_or_copy(x->fs, from, path, NULL);
+        int rc = check_content(x->fs, from, f, NULL); /* its digest may be older than damage */
+        if (rc == TSM_OK)
+            rc = tsm_fs_link_or_copy(x->fs, from, path, NULL);
         tsm_free(from);
         tsm_free(shard);
         return rc == TSM_OK;
