@@ -190,7 +190,8 @@ static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer 
     }
     /* What came from another member itself can be given on, before there is a checkpoint of it. */
     uint64_t from = atomic_load(&n->complete_from);
-    if (from == UINT64_MAX || tsm_engine_meta(n->engine, &meta, NULL) != TSM_OK)
+    if (from == UINT64_MAX || tsm_files_withhold(n->files) ||
+        tsm_engine_meta(n->engine, &meta, NULL) != TSM_OK)
         return false;
     bool made = tsm_copies_make(n->copies, meta, &n->index, from, answer);
     tsm_meta_unref(meta);

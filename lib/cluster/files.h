@@ -55,6 +55,10 @@ void tsm_files_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
 bool tsm_files_try_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name);
 /* Whether a file is known to be damaged, and no sound one has come yet. */
 bool tsm_files_has_damage(struct tsm_files *f);
+/* Whether a member that asks for a copy of all files has to wait, because one is damaged. With that
+ * member the group would leave behind the voter that has the points, which then gets the damage,
+ * too. The wait is bounded, as nobody may have them. */
+bool tsm_files_withhold(struct tsm_files *f);
 /* Something was done to files here that may differ from what others did: all lists are compared. */
 void tsm_files_doubt(struct tsm_files *f);
 /* Answers "bytes". */

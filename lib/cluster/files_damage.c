@@ -12,6 +12,7 @@
 enum {
     UNREADABLE = 1, /* in place of a digest */
     REREAD_MS = 1000,
+    WITHHOLD_MINUTES = 10,
     REREAD_RESTS = 20, /* times as long as it has read */
 };
 
@@ -196,6 +197,28 @@ static struct tsm_files_item *next_damaged(struct tsm_files *f, uint64_t shard)
 bool tsm_files_has_damage(struct tsm_files *f)
 {
     return f && next_damaged(f, 0);
+}
+
+bool tsm_files_withhold(struct tsm_files *f)
+{
+    struct tsm_raft_status st;
+    if (!tsm_files_has_damage(f))
+        return false;
+    tsm_raft_status(f->node->raft, &st);
+    if (st.voters < 2)
+        return false;
+    int64_t now = tsm_monotonic();
+    pthread_mutex_lock(&f->mutex);
+    bool begins = !f->withheld_at || now - f->withheld_at > 2 * WITHHOLD_MINUTES * TSM_MINUTE;
+    f->withheld_at = begins ? now : f->withheld_at;
+    bool withholds = now - f->withheld_at < WITHHOLD_MINUTES * TSM_MINUTE;
+    pthread_mutex_unlock(&f->mutex);
+    if (begins)
+        tsm_node_say(f->node,
+                     "a file is damaged: a member that is too far behind gets no files until it "
+                     "is repaired, for %d minutes at most",
+                     WITHHOLD_MINUTES);
+    return withholds;
 }
 
 void tsm_files_reread_damaged(struct tsm_files *f)

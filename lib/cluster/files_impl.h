@@ -44,7 +44,8 @@ struct tsm_files {
     /* The last flushes; the newest is at (ncuts - 1) % TSM_FILES_CUTS. */
     struct tsm_files_cut cuts[TSM_FILES_CUTS];
     size_t ncuts;
-    int64_t reread_at; /* monotonic: when a leader reads its damaged files again; with `work` */
+    int64_t reread_at;   /* monotonic: when a leader reads its damaged files again; with `work` */
+    int64_t withheld_at; /* monotonic, under the mutex: since when no copy is given; 0: never */
 
     /* of the thread: */
     const struct tsm_meta *meta; /* of which items has all shards; NULL: of none */
