@@ -69,6 +69,7 @@ struct tsm_write {
     struct tsm_point *kept; /* that array, or NULL */
     const char **conflicts; /* for each point why a guard refuses it, or NULL; may be NULL */
     bool restores;          /* no limit on series holds */
+    bool spooled;           /* it may be many writes, which a proxy has acknowledged */
     struct tsm_series_claim *claim; /* of cluster/series_limit.h, or NULL */
     /* Of that, too, or NULL. The write has come again under its id, and `more` of its points did
      * not reach the log the first time. If just so many have no series, rejects them and returns

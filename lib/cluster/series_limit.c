@@ -55,13 +55,14 @@ static bool needs_room(const struct check *c, size_t i)
            (t >= c->earliest && t <= c->latest && !tsm_write_limits_check(&c->limits, c->now, t));
 }
 
-static void find_new(const struct check *c, const struct tsm_series_set *stored,
+/* The first `most` new series. */
+static void find_new(const struct check *c, const struct tsm_series_set *stored, uint64_t most,
                      struct tsm_series_set *out)
 {
     struct tsm_buf key = {0};
     uint64_t hash;
     for (size_t i = 0; tsm_series_set_next_new(stored, c->write->points, &i, &key, &hash); i++)
-        if (needs_room(c, i))
+        if (needs_room(c, i) && out->n < most)
             tsm_series_set_add(out, hash);
     tsm_buf_release(&key);
 }
@@ -76,17 +77,23 @@ static bool is_claimed(const struct tsm_series_limit *l, const struct tsm_series
     return false;
 }
 
+/* The stored series and those of all claims; some may count twice. */
+static uint64_t count_all(const struct tsm_series_limit *l, const struct tsm_census_database *d)
+{
+    uint64_t all = d->series.n;
+    for (const struct tsm_series_claim *c = l->claims; c; c = c->next)
+        all += tsm_str_eq(c->db, d->name) ? c->series.n : 0;
+    return all;
+}
+
 /* Whether the stored series and all claims fit. Claims may have the same series, and stored ones;
  * that is only looked at near the limit. */
 static bool fits(const struct tsm_series_limit *l, const struct tsm_census_database *d,
                  uint64_t most)
 {
-    uint64_t all = d->series.n;
-    for (const struct tsm_series_claim *c = l->claims; c; c = c->next)
-        all += tsm_str_eq(c->db, d->name) ? c->series.n : 0;
-    if (all <= most)
+    if (count_all(l, d) <= most)
         return true;
-    all = d->series.n;
+    uint64_t all = d->series.n;
     for (const struct tsm_series_claim *c = l->claims; c; c = c->next)
         for (size_t i = 0; i < c->series.cap && all <= most && tsm_str_eq(c->db, d->name); i++) {
             uint64_t hash = c->series.slots[i];
@@ -95,12 +102,20 @@ static bool fits(const struct tsm_series_limit *l, const struct tsm_census_datab
     return all <= most;
 }
 
-/* False: there is no room for the new series of the write. */
+/* At least so many more series fit. */
+static uint64_t room_in(const struct tsm_series_limit *l, const struct tsm_census_database *d,
+                        uint64_t most)
+{
+    uint64_t all = count_all(l, d);
+    return all < most ? most - all : 0;
+}
+
+/* False: there is no room for the first `some` new series of the write. */
 static bool claim(struct tsm_series_limit *l, const struct check *c,
-                  const struct tsm_census_database *d, uint64_t most)
+                  const struct tsm_census_database *d, uint64_t most, uint64_t some)
 {
     struct tsm_series_claim own = {.next = l->claims, .db = c->write->db};
-    find_new(c, &d->series, &own.series);
+    find_new(c, &d->series, some, &own.series);
     if (!own.series.n)
         return true;
     l->claims = &own;
@@ -155,7 +170,7 @@ static bool decide(struct tsm_series_limit *l, struct check *c)
         return !tsm_census_awaits(census, d, census->lost);
     if (c->version && tsm_census_awaits(census, d, c->version))
         return false;
-    if (claim(l, c, d, most))
+    if (claim(l, c, d, most, UINT64_MAX))
         return true;
     if (!c->caught_up)
         return false;
@@ -163,8 +178,11 @@ static bool decide(struct tsm_series_limit *l, struct check *c)
         c->version = census->version;
     if (tsm_census_awaits(census, d, c->version))
         return false;
-    if (!is_fenced(c->write))
-        reject_new(l, c, d, most);
+    if (is_fenced(c->write))
+        return true;
+    if (c->write->spooled)
+        (void)claim(l, c, d, most, room_in(l, d, most));
+    reject_new(l, c, d, most);
     return true;
 }
 

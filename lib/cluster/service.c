@@ -286,6 +286,7 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     if (w->level >= TSM_LEVEL_LIMITS && !to->ignore_limits)
         choose_limits(w);
     w->restores = to->ignore_limits == TSM_IGNORE_ALL;
+    w->spooled = to->ignore_limits == TSM_IGNORE_SPOOLED;
     w->bytes = bytes;
     atomic_init(&w->left, 1);
     pthread_mutex_init(&w->mutex, NULL);
