@@ -499,10 +499,11 @@ static int await_spool(struct tsm_proxy_groups *g, uint64_t group, int64_t until
 {
     const struct tsm_lane *lane = tsm_group_lane(&g->lanes, group);
     int rc = lane ? tsm_queue_await(lane->queue, until, err) : TSM_OK;
-    return rc == TSM_OK ? rc
-                        : tsm_err_wrap(err, rc,
-                                       "nothing was removed, as earlier writes are still in the "
-                                       "spool: repeat it later, or send it to a node");
+    return rc == TSM_OK
+               ? rc
+               : tsm_err_wrap(err, rc,
+                              "a delete or drop has not begun, as earlier writes are still in the "
+                              "spool: repeat it later, or send it to a node");
 }
 
 int tsm_proxy_groups_await_spools(struct tsm_proxy_groups *g, const struct tsm_statement *st,

@@ -63,6 +63,7 @@ struct tsm_queue {
     uint32_t *flying; /* points on their way to the target, by the hash of their series */
     bool asked;       /* somebody wants to know whether the target is there */
     bool looking;     /* a thread looks */
+    bool refuses;     /* it answers, but does not take the backlog: only that tells when it does */
     bool keeping;     /* parcels are on their way into the backlog */
     struct tsm_queue_state state;
 };
@@ -186,6 +187,7 @@ static void note_answer(struct tsm_queue *q)
 {
     pthread_mutex_lock(&q->mutex);
     bool back = q->state.away;
+    q->refuses = false;
     q->state.away = false;
     if (back)
         wake_drain(q);
@@ -489,7 +491,7 @@ static struct list take_late(struct tsm_queue *q)
 static void fail_late(struct tsm_queue *q, struct list *late)
 {
     struct tsm_buf text = {0};
-    tsm_buf_puts(&text, "what was written before is still on its way to ");
+    tsm_buf_puts(&text, "earlier writes still wait for ");
     if (q->opt.group)
         tsm_buf_printf(&text, "group %llu", (unsigned long long)q->opt.group);
     else
@@ -534,7 +536,7 @@ static void *send_main(void *queue)
         struct list late = take_late(q), batch = {0};
         if (may_send(q))
             batch = take_batch(q);
-        bool looks = !batch.first && (q->state.away || q->asked) && !q->looking;
+        bool looks = !batch.first && (q->state.away || q->asked) && !q->looking && !q->refuses;
         if (!late.first && !batch.first && !looks) {
             bool soon = q->direct.first || q->state.away;
             tsm_cond_wait_for(&q->to_send, &q->mutex, soon ? RETRY_MS * TSM_MSEC : TSM_SEC);
@@ -622,13 +624,22 @@ static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backl
 {
     const struct tsm_parcel p = {.kind = b->kind, .database = b->database, .rp = b->rp};
     struct load load = {.parcel = &p, .content = tsm_buf_view(&b->content), .id = b->id};
-    return deliver(queue, &load, d);
+    struct tsm_queue *q = queue;
+    enum tsm_delivery_end end = deliver(q, &load, d);
+    long status = d->answer.status;
+    pthread_mutex_lock(&q->mutex);
+    q->refuses = end == TSM_DELIVERY_FAILED && (status / 100 == 4 || status == 500);
+    pthread_mutex_unlock(&q->mutex);
+    return end;
 }
 
 static void wake_sender(void *queue)
 {
     struct tsm_queue *q = queue;
     pthread_mutex_lock(&q->mutex);
+    struct tsm_backlog_state s;
+    tsm_backlog_state(q->backlog, &s);
+    q->refuses = q->refuses && s.done < s.last;
     pthread_cond_signal(&q->to_send);
     pthread_mutex_unlock(&q->mutex);
 }

@@ -157,7 +157,7 @@ move_unseen() {
     cluster place x.other 1
     wait_until put 204 2 '' 'other v=1 1'
     gives 503 2 'query?db=x' -d 'q=DELETE WHERE time = 1s'
-    grep -q 'nothing was removed, as earlier writes are still in the spool' body
+    grep -q 'has not begun, as earlier writes are still in the spool' body
     holds 0 other 1
     must 2 'DELETE FROM other'
     stop 2
@@ -187,6 +187,27 @@ move_unseen() {
     grep -q 'refuses points for good, see dir2/group-2/rejects.lp: the retention policy was' log2
     grep -q '^# CONTEXT-RETENTION-POLICY: r$' dir2/group-2/rejects.lp
     put 500 1 'rp=r&rp_created=1' 'm v=8 4'
+}
+
+@test "a proxy whose spool is refused says so once, and does not count the group as up" {
+    node 0 --auth
+    wait_until tsm-query -d dir0 "CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"
+    tsm-query -d dir0 'CREATE DATABASE x'
+    TSM_USER=root TSM_PASSWORD=p proxy
+    wait_until put 204 2 '' 'm v=0 0'
+    stop 0
+    spool 'm v=1 1'
+    stop 2
+    node 0 --auth
+    rm -f dir2/credential
+    TSM_USER=root TSM_PASSWORD=wrong proxy
+    wait_until grep -q 'does not answer' log2
+    sleep 2 # several tries
+    [ "$(grep -c 'answers again' log2)" -le 1 ]
+    [ "$(metric up)" = 0 ]
+    stop 2
+    TSM_USER=root TSM_PASSWORD=p proxy
+    login=root:p wait_until holds 0 m '0 1'
 }
 
 @test "without a map, deletes and drops wait for the spool" {
