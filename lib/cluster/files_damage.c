@@ -98,11 +98,18 @@ static struct tsm_snapshot_file *find_listed(struct tsm_files *f, struct tsm_fil
     }
 }
 
-static void add_name(struct tsm_names *l, struct tsm_str name)
+static bool has_name(const struct tsm_names *l, struct tsm_str name)
 {
     for (size_t i = 0; i < l->n; i++)
         if (tsm_str_eq(tsm_str_of(l->names[i]), name))
-            return;
+            return true;
+    return false;
+}
+
+static void add_name(struct tsm_names *l, struct tsm_str name)
+{
+    if (has_name(l, name))
+        return;
     TSM_GROW(l->names, l->n + 1, l->cap);
     l->names[l->n++] = tsm_strndup(name.p, name.n);
 }
@@ -133,10 +140,20 @@ void tsm_files_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
     pthread_mutex_unlock(&f->work);
 }
 
+static bool is_noted(struct tsm_files *f, uint64_t shard, struct tsm_str name)
+{
+    pthread_mutex_lock(&f->mutex);
+    const struct tsm_files_item *item = tsm_files_find(f, shard);
+    bool is = item && has_name(&item->damaged, name);
+    pthread_mutex_unlock(&f->mutex);
+    return is;
+}
+
+/* The repair of this very file may hold `work` for long, while a member is slow to send it. */
 bool tsm_files_try_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
 {
     if (pthread_mutex_trylock(&f->work) != 0)
-        return false;
+        return is_noted(f, shard, name);
     note_damage(f, shard, name);
     pthread_mutex_unlock(&f->work);
     return true;
