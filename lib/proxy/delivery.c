@@ -99,7 +99,7 @@ static enum tsm_delivery_end judge_statement(struct tsm_delivery *d)
         d->rejected = 1;
         return TSM_DELIVERY_PARTIAL;
     }
-    return failed(d, status == 504 ? TSM_EUNKNOWN : TSM_EBUSY);
+    return failed(d, status >= 500 ? TSM_EUNKNOWN : TSM_EBUSY);
 }
 
 /* ---- the request ----------------------------------------------------------------------------- */
@@ -295,24 +295,30 @@ enum tsm_delivery_end tsm_find_rejected(struct tsm_target *t, struct tsm_str dat
     return end;
 }
 
+void tsm_statements_comment(struct tsm_buf *out, struct tsm_str statements)
+{
+    struct tsm_buf text = {0};
+    tsm_query_redact(&text, statements, NULL);
+    tsm_buf_puts(out, "# ");
+    tsm_utf8_line(out, tsm_buf_view(&text));
+    tsm_buf_release(&text);
+}
+
 void tsm_find_failure(struct tsm_str statements,
                       void (*fn)(void *ctx, struct tsm_str line, struct tsm_str cause), void *ctx,
                       const struct tsm_delivery *d)
 {
-    struct tsm_buf text = {0}, comment = {0};
     json_t *root = json_loadb((const char *)d->body.data, d->body.len, JSON_DECODE_INT_AS_REAL,
                               NULL);
     const json_t *results = json_object_get(root, "results");
     const char *error = json_string_value(json_object_get(root, "error"));
     for (size_t i = 0; i < json_array_size(results) && !error; i++)
         error = json_string_value(json_object_get(json_array_get(results, i), "error"));
+    struct tsm_buf comment = {0};
     if (error || d->rejected) {
-        tsm_query_redact(&text, statements, NULL);
-        tsm_buf_puts(&comment, "# ");
-        tsm_utf8_line(&comment, tsm_buf_view(&text));
+        tsm_statements_comment(&comment, statements);
         fn(ctx, tsm_buf_view(&comment), error ? tsm_str_of(error) : tsm_buf_view(&d->answer.text));
     }
     json_decref(root);
-    tsm_buf_release(&text);
     tsm_buf_release(&comment);
 }

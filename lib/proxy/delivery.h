@@ -46,8 +46,10 @@ enum tsm_delivery_end tsm_find_rejected(struct tsm_target *t, struct tsm_str dat
                                                        struct tsm_str cause),
                                         void *ctx, struct tsm_delivery *d);
 
+/* Appends them as a comment of one line without passwords. */
+void tsm_statements_comment(struct tsm_buf *out, struct tsm_str statements);
 /* Statements have just been delivered, and were answered in JSON. If they were refused or one has
- * failed, reject() gets them as a comment of one line without passwords, and the cause. */
+ * failed, reject() gets them as such a comment, and the cause. */
 void tsm_find_failure(struct tsm_str statements,
                       void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause),
                       void *ctx, const struct tsm_delivery *d);

@@ -11,6 +11,10 @@
 
 #define RETRY (100 * TSM_MSEC)
 #define RETRY_LONGEST (2 * TSM_SEC)
+#define LONG_TRY (500 * TSM_MSEC) /* a web proxy tells sooner that its server is down */
+#define SENT_ONCE UINT64_MAX      /* in the place of a sender: docs/format/spool.md */
+
+enum { LONG_TRIES = 3 };
 
 struct tsm_drain {
     struct tsm_drain_options opt;
@@ -22,6 +26,7 @@ struct tsm_drain {
     struct tsm_file rejects;
     struct tsm_backlog_batch batch; /* last 0: none is in hand */
     struct tsm_delivery delivery;
+    unsigned long_tries;  /* of the batch, without an answer */
     struct tsm_buf cause; /* of the batch's last line in the file of rejects */
     uint64_t lines;       /* of the batch in that file */
     struct tsm_err lost;  /* the first that could not be written there */
@@ -72,10 +77,91 @@ static int note_id(struct tsm_drain *d, struct tsm_err *err)
     return tsm_backlog_send(d->opt.backlog, &d->batch, err);
 }
 
+static void tell_difference(const struct tsm_drain *d)
+{
+    if (d->opt.differs)
+        d->opt.differs(d->opt.steer_ctx);
+}
+
+/* Writes a statement with an unknown outcome to the log and to the file of rejects. */
+static int give_up(struct tsm_drain *d, const struct tsm_backlog_batch *b, struct tsm_str why,
+                   struct tsm_err *err)
+{
+    struct tsm_buf comment = {0}, cause = {0}, last = {0}, text = {0};
+    tsm_statements_comment(&comment, tsm_buf_view(&b->content));
+    tsm_buf_printf(&cause, "nobody can tell whether it was carried out: %.*s", (int)why.n, why.p);
+    tsm_buf_printf(&text,
+                   "the servers may differ, as %s does not get a statement again, see %s: %s %s",
+                   tsm_target_name(d->opt.target), d->rejects.path, tsm_buf_cstr(&cause),
+                   tsm_buf_cstr(&comment));
+    say(d, tsm_buf_cstr(&text));
+    int rc = tsm_rejects_add(&d->rejects, b, tsm_buf_view(&comment), tsm_buf_view(&cause), &last,
+                             err);
+    tsm_buf_release(&comment);
+    tsm_buf_release(&cause);
+    tsm_buf_release(&last);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+void tsm_drain_give_up(struct tsm_drain *d, const struct tsm_parcel *p, struct tsm_str why)
+{
+    const struct tsm_backlog_batch b = {
+        .database = p->database, .rp = p->rp, .content = p->content};
+    struct tsm_err err;
+    pthread_mutex_lock(&d->working);
+    if (give_up(d, &b, why, &err) != TSM_OK || tsm_file_sync(&d->rejects, &err) != TSM_OK)
+        say(d, err.msg);
+    pthread_mutex_unlock(&d->working);
+    atomic_fetch_add(&d->rejected, 1);
+    tell_difference(d);
+}
+
+/* Into both slots of `done`: with the same sequences either may count. */
+static int note_sent(struct tsm_drain *d, bool sent, struct tsm_err *err)
+{
+    struct tsm_backlog_batch b = {.last = d->batch.last, .id.sender = sent ? SENT_ONCE : 0};
+    int rc = tsm_backlog_send(d->opt.backlog, &b, err);
+    return rc == TSM_OK ? tsm_backlog_send(d->opt.backlog, &b, err) : rc;
+}
+
+/* As offer(). A statement goes without an id, which a server of InfluxDB does not know. */
+static int offer_statement(struct tsm_drain *d, struct tsm_err *err)
+{
+    struct tsm_backlog_batch *b = &d->batch;
+    struct tsm_delivery *got = &d->delivery;
+    struct tsm_str why = TSM_STR("the proxy has not seen the answer");
+    if (b->id.sender != SENT_ONCE) {
+        if (!d->opt.is_ready(d->opt.ctx, got))
+            return TSM_EBUSY;
+        bool once = !tsm_may_repeat(tsm_buf_view(&b->content));
+        int rc = once ? note_sent(d, true, err) : TSM_OK;
+        if (rc != TSM_OK)
+            return rc;
+        int64_t began = tsm_monotonic();
+        enum tsm_delivery_end end = d->opt.deliver(d->opt.ctx, b, got);
+        if (end == TSM_DELIVERY_FAILED && got->code == TSM_EBUSY)
+            return once && note_sent(d, false, err) != TSM_OK ? err->code : TSM_EBUSY;
+        b->id.sender = once ? SENT_ONCE : b->id.sender;
+        if (end != TSM_DELIVERY_FAILED) {
+            tsm_find_failure(tsm_buf_view(&b->content), reject, d, got);
+            return TSM_OK;
+        }
+        d->long_tries += got->code == TSM_EUNKNOWN && tsm_monotonic() - began > LONG_TRY;
+        if (!once && d->long_tries < LONG_TRIES)
+            return TSM_EBUSY;
+        why = tsm_buf_view(&got->answer.text);
+    }
+    d->lines++;
+    return give_up(d, b, why, err);
+}
+
 /* TSM_EBUSY: later, and nothing needs to be said. */
 static int offer(struct tsm_drain *d, bool refused, struct tsm_err *err)
 {
     struct tsm_backlog_batch *b = &d->batch;
+    if (b->kind == TSM_PARCEL_STATEMENT && !d->opt.steer)
+        return offer_statement(d, err);
     int rc = d->opt.steer ? d->opt.steer(d->opt.steer_ctx, d->opt.group, b, refused, err) : TSM_OK;
     if (rc == TSM_ENOTFOUND)
         reject_all(d, tsm_str_of(err->msg));
@@ -95,32 +181,47 @@ static int offer(struct tsm_drain *d, bool refused, struct tsm_err *err)
     return end == TSM_DELIVERY_MOVED ? TSM_EMOVED : end == TSM_DELIVERY_FAILED ? TSM_EBUSY : TSM_OK;
 }
 
-/* True: the batch has left. It does not while its rejects cannot be written. */
-static bool send_batch(struct tsm_drain *d)
+static void forget_rejects(struct tsm_drain *d)
 {
-    struct tsm_err err = {0};
     tsm_buf_reset(&d->cause);
     d->lines = 0;
     d->lost.code = TSM_OK;
+}
+
+/* The batch does not leave while its rejects cannot be written. */
+static int leave(struct tsm_drain *d, struct tsm_err *err)
+{
+    int rc = d->lost.code ? tsm_err_set(err, d->lost.code, "%s", d->lost.msg) : TSM_OK;
+    if (rc == TSM_OK && d->lines)
+        rc = tsm_file_sync(&d->rejects, err);
+    if (rc == TSM_OK)
+        rc = tsm_backlog_leave(d->opt.backlog, &d->batch, err);
+    if (rc != TSM_OK)
+        return rc;
+    atomic_fetch_add(&d->rejected, d->lines);
+    if (d->lines)
+        tell_difference(d);
+    tsm_target_end_id(d->opt.target, &d->batch.id);
+    d->batch.last = 0;
+    d->long_tries = 0;
+    return TSM_OK;
+}
+
+/* True: the batch has left. */
+static bool send_batch(struct tsm_drain *d)
+{
+    struct tsm_err err = {0};
+    forget_rejects(d);
     int rc = offer(d, false, &err);
     if (rc == TSM_EMOVED)
         rc = offer(d, true, &err);
     if (rc == TSM_EMOVED || rc == TSM_EBUSY)
         return false;
-    if (rc == TSM_OK && d->lost.code)
-        rc = tsm_err_set(&err, d->lost.code, "%s", d->lost.msg);
-    if (rc == TSM_OK && d->lines)
-        rc = tsm_file_sync(&d->rejects, &err);
     if (rc == TSM_OK)
-        rc = tsm_backlog_leave(d->opt.backlog, &d->batch, &err);
-    if (rc != TSM_OK) {
+        rc = leave(d, &err);
+    if (rc != TSM_OK)
         say(d, err.msg);
-        return false;
-    }
-    atomic_fetch_add(&d->rejected, d->lines);
-    tsm_target_end_id(d->opt.target, &d->batch.id);
-    d->batch.last = 0;
-    return true;
+    return rc == TSM_OK;
 }
 
 /* False: there is no batch. */
@@ -175,6 +276,26 @@ int tsm_drain_sift(struct tsm_drain *d, const struct tsm_sieve *sieve, bool ask,
     d->opt.moves_on(d->opt.ctx);
     tsm_drain_wake(d);
     return rc;
+}
+
+int tsm_drain_shed(struct tsm_drain *d, uint64_t last, const struct tsm_before_copy *c,
+                   struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    pthread_mutex_lock(&d->working);
+    while (rc == TSM_OK) {
+        if (!d->batch.last)
+            rc = tsm_backlog_next(d->opt.backlog, TSM_PARCEL_MOST, &d->batch, err);
+        if (rc != TSM_OK || d->batch.last > last)
+            break;
+        forget_rejects(d);
+        if (d->batch.kind == TSM_PARCEL_STATEMENT)
+            rc = tsm_send_before_copy(c, &d->batch, reject, d, err);
+        if (rc == TSM_OK)
+            rc = leave(d, err);
+    }
+    pthread_mutex_unlock(&d->working);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
 void tsm_drain_wake(struct tsm_drain *d)

@@ -1,12 +1,12 @@
 /*
  * proxy/drain.h: a thread that sends a backlog to its target, batch by batch. What the target
- * refuses for good goes to rejects.lp (rejects.h).
+ * refuses for good goes to rejects.lp (rejects.h). So does a statement that got no answer and must
+ * not be repeated (repeat.h), or that has outlasted the wait for its answer several times.
  */
 #ifndef TSM_PROXY_DRAIN_H
 #define TSM_PROXY_DRAIN_H
 
-#include "proxy/backlog.h"
-#include "proxy/delivery.h"
+#include "proxy/repeat.h"
 
 /* Whether a batch may go to this group now; it may get the version of a newer map. refused: the
  * group has a newer map than the batch. TSM_ENOTFOUND: its database or policy was dropped. Any
@@ -22,11 +22,13 @@ struct tsm_drain_options {
     uint64_t limit; /* bytes a second; 0: none */
     bool numbered;  /* batches get ids */
     uint64_t group;
-    tsm_steer_fn *steer; /* or NULL */
-    void *steer_ctx;
+    tsm_steer_fn *steer;        /* or NULL */
+    void (*differs)(void *ctx); /* the target may lack what others have; or NULL */
+    void *steer_ctx;            /* for both */
     enum tsm_delivery_end (*deliver)(void *ctx, const struct tsm_backlog_batch *b,
                                      struct tsm_delivery *d);
-    void (*moves_on)(void *ctx); /* something may have left */
+    bool (*is_ready)(void *ctx, struct tsm_delivery *d); /* deliver() would send now */
+    void (*moves_on)(void *ctx);                         /* something may have left */
     void *ctx;
     void (*log)(void *ctx, const char *message);
     void *log_ctx;
@@ -48,5 +50,11 @@ uint64_t tsm_drain_rejected(const struct tsm_drain *d); /* points, since the sta
  * more, so that its points do not reach a second group. */
 int tsm_drain_sift(struct tsm_drain *d, const struct tsm_sieve *sieve, bool ask,
                    struct tsm_err *err);
+/* Takes the batches up to a sequence out, as a copy will bring their effect. Statements go to
+ * tsm_send_before_copy(). */
+int tsm_drain_shed(struct tsm_drain *d, uint64_t last, const struct tsm_before_copy *c,
+                   struct tsm_err *err);
+/* A statement that was not in the backlog got no answer, and is not sent again. */
+void tsm_drain_give_up(struct tsm_drain *d, const struct tsm_parcel *p, struct tsm_str why);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "base/time.h"
 #include "net/api/api.h"
 #include "net/api/call.h"
 #include "net/http/request.h"
@@ -11,6 +12,8 @@
 #include "base/banned.h"
 
 enum { PEER_SECONDS = 60 }; /* it waits for requests that are on their way */
+
+#define SHED "shed" /* in the place of a state */
 
 /* The server that the request names. False: an answer has been set. */
 static bool find_server(struct tsm_request *r, size_t *server)
@@ -52,7 +55,8 @@ static int mark_everywhere(struct tsm_mirrors *p, size_t server, enum tsm_holdin
     int rc = mark_here(p, server, state, control, err);
     if (rc != TSM_OK && state != TSM_HOLDING_LACKING)
         return rc;
-    int told = tsm_mirrors_tell_peers(p, server, state, PEER_SECONDS * TSM_SEC, &other);
+    int told = tsm_mirrors_tell_peers(p, server, tsm_holding_name(state), PEER_SECONDS * TSM_SEC,
+                                      &other);
     return rc == TSM_OK && told != TSM_OK ? tsm_err_set(err, told, "%s", other.msg) : rc;
 }
 
@@ -73,12 +77,18 @@ static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
     struct tsm_holdings *h = p->servers->holdings;
     size_t source;
     int rc = find_source(p, server, &source, err);
+    if (rc == TSM_OK)
+        rc = tsm_copy_log_in(c, err);
+    if (rc == TSM_OK)
+        rc = tsm_mirrors_shed(p, server, c->control, err);
+    if (rc == TSM_OK) /* a delete takes as long as it takes */
+        rc = tsm_mirrors_tell_peers(p, server, SHED, 24 * TSM_HOUR, err);
+    if (rc == TSM_OK) /* it must have all that was shed */
+        rc = find_source(p, server, &source, err);
     if (rc != TSM_OK)
         return rc;
     c->from = p->servers->lanes[source].target;
-    rc = tsm_copy_log_in(c, err);
-    if (rc == TSM_OK)
-        rc = tsm_holdings_note(h, server, err);
+    rc = tsm_holdings_note(h, server, err);
     uint64_t starts = tsm_holdings_starts(h, server) + tsm_holdings_starts(h, source);
     if (rc == TSM_OK)
         rc = tsm_copy_run(c, err);
@@ -185,17 +195,24 @@ static void run_fill(struct tsm_request *r)
 static void run_mark(struct tsm_request *r)
 {
     struct tsm_mirrors *p = r->ctx;
-    enum tsm_holding state = tsm_holding_of(tsm_parameter(&r->url, TSM_STR("state")));
+    struct tsm_str name = tsm_parameter(&r->url, TSM_STR("state"));
+    enum tsm_holding state = tsm_holding_of(name);
+    bool sheds = tsm_str_eq(name, TSM_STR(SHED));
+    struct tsm_query_control *control = &tsm_call(r)->control;
     struct tsm_err err = {0};
     size_t server;
     if (!find_server(r, &server)) {
         /* the answer has been set */
-    } else if (state == TSM_HOLDINGS) {
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "the state must be whole, lacking or filling");
+    } else if (state == TSM_HOLDINGS && !sheds) {
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST,
+                          "the state must be whole, lacking, filling or shed");
     } else if (atomic_load(&p->fills) &&
                tsm_holdings_get(p->servers->holdings, server) == TSM_HOLDING_FILLING) {
         tsm_request_error(r, MHD_HTTP_CONFLICT, "this proxy fills a server already");
-    } else if (mark_here(p, server, state, &tsm_call(r)->control, &err) == TSM_OK) {
+    } else if (sheds && tsm_holdings_get(p->servers->holdings, server) != TSM_HOLDING_FILLING) {
+        tsm_request_error(r, MHD_HTTP_CONFLICT, "the server is not being filled");
+    } else if ((sheds ? tsm_mirrors_shed(p, server, control, &err)
+                      : mark_here(p, server, state, control, &err)) == TSM_OK) {
         tsm_request_status(r, MHD_HTTP_NO_CONTENT);
     } else {
         tsm_request_error(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "%s", err.msg);

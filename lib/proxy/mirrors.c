@@ -104,6 +104,7 @@ struct changing {
     pthread_cond_t changed;
     size_t users; /* the queues that have it, and the caller */
     size_t answers;
+    bool waits_for_fills;           /* it must not follow a copy */
     bool differ;                    /* the answers */
     bool refused;                   /* the answer is the text of status 400 */
     struct tsm_buf answer, message; /* of the first server that takes it; of the first failure */
@@ -163,6 +164,17 @@ static void changed(void *receipt, const struct tsm_delivered *d)
     leave(c);
 }
 
+/* With p->order, so that tsm_mirrors_hold() comes wholly before or after the statement. */
+static int check_fills(const struct tsm_mirrors *p, struct tsm_err *err)
+{
+    for (size_t i = 0; i < p->n; i++)
+        if (tsm_holdings_get(p->servers->holdings, i) == TSM_HOLDING_FILLING)
+            return tsm_err_set(err, TSM_EBUSY,
+                               "a server is being filled: repeat SELECT INTO, CREATE USER and "
+                               "requests with several statements when POST /proxy/fill has ended");
+    return TSM_OK;
+}
+
 /* Returns when each server or its spool has the statement; then nobody else uses c. TSM_EUNKNOWN:
  * the request has to end before that. The caller calls finish() in any case. */
 static int send_to_all(struct tsm_mirrors *p, struct changing *c, struct tsm_str database,
@@ -173,9 +185,10 @@ static int send_to_all(struct tsm_mirrors *p, struct changing *c, struct tsm_str
     struct receipt *receipts = tsm_arena_calloc(&c->arena, p->n * sizeof *receipts);
     tsm_buf_str(&parcel->content, text);
     parcel->form = &c->form;
-    c->users = p->n + 1;
     pthread_mutex_lock(&p->order);
-    for (size_t i = 0; i < p->n; i++) {
+    int rc = c->waits_for_fills ? check_fills(p, err) : TSM_OK;
+    c->users = rc == TSM_OK ? p->n + 1 : 1;
+    for (size_t i = 0; i < p->n && rc == TSM_OK; i++) {
         receipts[i] = (struct receipt){c, p->servers, &p->servers->lanes[i]};
         tsm_queue_put(p->servers->lanes[i].queue, TSM_WAY_SAFE, parcel, changed, &receipts[i]);
     }
@@ -186,7 +199,7 @@ static int send_to_all(struct tsm_mirrors *p, struct changing *c, struct tsm_str
         tsm_cond_wait_for(&c->changed, &c->mutex, 100 * TSM_MSEC);
     bool done = c->users == 1;
     pthread_mutex_unlock(&c->mutex);
-    return done ? TSM_OK
+    return done ? rc
                 : tsm_err_set(err, TSM_EUNKNOWN,
                               "the request has ended; the servers go on with the statement");
 }
@@ -321,6 +334,7 @@ static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct
         return rc;
     struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
     struct changing *c = new_changing();
+    c->waits_for_fills = !tsm_may_follow_copy(what->ast);
     if (!what->own)
         take_form(c, r);
     rc = send_to_all(p, c, what->database, tsm_request_value(r, TSM_STR("rp")), text,
@@ -409,13 +423,13 @@ bool tsm_mirrors_check_password(struct tsm_mirrors *p, struct tsm_str user, stru
 
 /* ---- a server that lacks data ---------------------------------------------------------------- */
 
-int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, enum tsm_holding state,
-                           int64_t timeout, struct tsm_err *err)
+int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, const char *state, int64_t timeout,
+                           struct tsm_err *err)
 {
     struct tsm_buf name = {0};
     tsm_server_name(&name, p->servers->lanes[server].target);
-    const struct tsm_client_parameter parameters[] = {
-        {"server", tsm_buf_view(&name)}, {"state", tsm_str_of(tsm_holding_name(state))}};
+    const struct tsm_client_parameter parameters[] = {{"server", tsm_buf_view(&name)},
+                                                      {"state", tsm_str_of(state)}};
     const struct tsm_client_request r = {
         .path = "/proxy/mark", .parameters = parameters, .nparameters = 2, .timeout = timeout};
     int rc = tsm_peers_send(p->servers->peers, &r, err);
@@ -453,7 +467,8 @@ static void lost(void *mirrors, size_t server, const char *why)
     struct tsm_err text;
     describe_lack(p, server, &text);
     say(p, "%s: %s", text.msg, why);
-    if (tsm_mirrors_tell_peers(p, server, TSM_HOLDING_LACKING, 0, &text) != TSM_OK)
+    if (tsm_mirrors_tell_peers(p, server, tsm_holding_name(TSM_HOLDING_LACKING), 0, &text) !=
+        TSM_OK)
         say(p, "%s", text.msg);
 }
 
@@ -499,6 +514,26 @@ int tsm_mirrors_hold(struct tsm_mirrors *p, size_t server, struct tsm_query_cont
                  : tsm_err_set(err, TSM_EBUSY, "another proxy fills the server, too");
         tsm_sleep(20 * TSM_MSEC, NULL);
     }
+    return rc;
+}
+
+static bool is_password(void *mirrors, struct tsm_str user, struct tsm_str password)
+{
+    return tsm_mirrors_check_password(mirrors, user, password);
+}
+
+int tsm_mirrors_shed(struct tsm_mirrors *p, size_t server, struct tsm_query_control *control,
+                     struct tsm_err *err)
+{
+    const struct tsm_lane *l = &p->servers->lanes[server];
+    const struct tsm_before_copy before = {l->target, is_password, p};
+    struct tsm_queue_state state;
+    tsm_queue_state(l->queue, &state);
+    int rc = tsm_mirrors_hold(p, server, control, err); /* the others get all up to there */
+    struct tsm_account *account = tsm_account_enter(NULL);
+    if (rc == TSM_OK)
+        rc = tsm_queue_shed(l->queue, state.spool_last, &before, err);
+    tsm_account_enter(account);
     return rc;
 }
 

@@ -39,9 +39,13 @@ int tsm_mirrors_make_database(struct tsm_mirrors *p, struct tsm_target *t, struc
  * others have all that was put before, or have it in their spools. */
 int tsm_mirrors_hold(struct tsm_mirrors *p, size_t server, struct tsm_query_control *control,
                      struct tsm_err *err);
-/* POST /proxy/mark to all peers. timeout: nanoseconds; 0: a moment. */
-int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, enum tsm_holding state,
-                           int64_t timeout, struct tsm_err *err);
+/* After every proxy holds the server, and before the copy: takes out of its spool what the others
+ * have got so far. */
+int tsm_mirrors_shed(struct tsm_mirrors *p, size_t server, struct tsm_query_control *control,
+                     struct tsm_err *err);
+/* POST /proxy/mark to all peers. state: its parameter. timeout: nanoseconds; 0: a moment. */
+int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, const char *state, int64_t timeout,
+                           struct tsm_err *err);
 
 /* As relay() of struct tsm_service, for a query that changes something: all servers get it. */
 int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,

@@ -60,6 +60,12 @@ static int admits(void *proxy, struct tsm_target *t, struct tsm_err *err)
     return tsm_mirrors_admit(&((struct tsm_proxy *)proxy)->mirrors, t, err);
 }
 
+static void differs(void *proxy)
+{
+    struct tsm_proxy *p = proxy;
+    atomic_fetch_add(&p->mirrors.differences, p->servers.n > 1);
+}
+
 /* The first group has a map by now. */
 static int moved(void *proxy, struct tsm_target *t, const struct tsm_parcel *parcel,
                  struct tsm_str content, struct tsm_parcel **stay, uint64_t *rejected,
@@ -374,6 +380,7 @@ static int open_lane(struct tsm_proxy *p, struct tsm_str urls, struct tsm_err *e
         .steer = p->plain ? NULL : steer,
         .admits = p->plain ? admits : NULL,
         .falls_behind = tell_peers,
+        .differs = p->plain ? differs : NULL,
         .ctx = p,
     };
     rc = tsm_lane_open(l, &p->opt, &o, err);

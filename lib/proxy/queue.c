@@ -324,6 +324,12 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
 
 /* ---- from memory ----------------------------------------------------------------------------- */
 
+/* A statement for a server that has everything. It goes without an id, as in drain.c. */
+static bool is_for_mirror(const struct tsm_queue *q, enum tsm_parcel_kind kind)
+{
+    return kind == TSM_PARCEL_STATEMENT && q->drain && !q->opt.steer;
+}
+
 static bool belongs(const struct item *first, const struct item *i, size_t bytes)
 {
     const struct tsm_parcel *a = first->parcel, *b = i->parcel;
@@ -367,7 +373,7 @@ static struct list take_batch(struct tsm_queue *q)
         until = q->direct.first->until;
         append(&batch, pop(&q->direct));
     } while (may_send(q) && belongs(batch.first, q->direct.first, bytes));
-    if (q->opt.moved && !batch.first->id.sender) {
+    if (q->opt.moved && !batch.first->id.sender && !is_for_mirror(q, batch.first->parcel->kind)) {
         struct tsm_write_id id = tsm_target_take_id(q->opt.target);
         for (struct item *i = batch.first; i; i = i->next) {
             i->id = id;
@@ -447,6 +453,12 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
     struct load load = {.parcel = p, .content = content, .id = batch->first->id, .batch = batch};
     enum tsm_delivery_end end = deliver(q, &load, d);
     release_load(&load);
+    if (end == TSM_DELIVERY_FAILED && d->code != TSM_EBUSY && is_for_mirror(q, p->kind) &&
+        !tsm_may_repeat(content)) {
+        tsm_drain_give_up(q->drain, p, tsm_buf_view(&d->answer.text));
+        fail(q, batch, TSM_EUNKNOWN, tsm_buf_cstr(&d->answer.text));
+        return false;
+    }
     if (end == TSM_DELIVERY_FAILED) {
         keep_for_later(q, batch, d);
         return false;
@@ -625,12 +637,19 @@ static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backl
     const struct tsm_parcel p = {.kind = b->kind, .database = b->database, .rp = b->rp};
     struct load load = {.parcel = &p, .content = tsm_buf_view(&b->content), .id = b->id};
     struct tsm_queue *q = queue;
+    if (is_for_mirror(q, b->kind))
+        load.id = (struct tsm_write_id){0};
     enum tsm_delivery_end end = deliver(q, &load, d);
     long status = d->answer.status;
     pthread_mutex_lock(&q->mutex);
     q->refuses = end == TSM_DELIVERY_FAILED && (status / 100 == 4 || status == 500);
     pthread_mutex_unlock(&q->mutex);
     return end;
+}
+
+static bool is_ready(void *queue, struct tsm_delivery *d)
+{
+    return is_admitted(queue, d);
 }
 
 static void wake_sender(void *queue)
@@ -655,6 +674,12 @@ static bool is_away(struct tsm_queue *q)
 int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct tsm_err *err)
 {
     return tsm_drain_sift(q->drain, sieve, !is_away(q), err);
+}
+
+int tsm_queue_shed(struct tsm_queue *q, uint64_t last, const struct tsm_before_copy *c,
+                   struct tsm_err *err)
+{
+    return tsm_drain_shed(q->drain, last, c, err);
 }
 
 int tsm_queue_await(struct tsm_queue *q, int64_t until, struct tsm_err *err)
@@ -733,6 +758,7 @@ void tsm_queue_state(struct tsm_queue *q, struct tsm_queue_state *out)
     pthread_mutex_unlock(&q->mutex);
     out->spool_bytes = s.bytes + s.taken;
     out->spool_parcels = s.last - s.done;
+    out->spool_last = s.last;
     out->damaged = s.damaged;
     out->rejected = tsm_drain_rejected(q->drain);
 }
@@ -756,7 +782,9 @@ static int open_drain(struct tsm_queue *q, struct tsm_err *err)
                                             .group = opt->group,
                                             .steer = opt->steer,
                                             .steer_ctx = opt->ctx,
+                                            .differs = opt->differs,
                                             .deliver = deliver_spooled,
+                                            .is_ready = is_ready,
                                             .moves_on = wake_sender,
                                             .ctx = q,
                                             .log = opt->log,

@@ -66,6 +66,9 @@ struct tsm_queue_options {
     int (*admits)(void *ctx, struct tsm_target *t, struct tsm_err *err);
     /* The first parcel has come into the backlog, and nothing in it was acknowledged yet. */
     void (*falls_behind)(void *ctx);
+    /* The target has refused something out of the backlog, or may have missed a statement. May be
+     * NULL. */
+    void (*differs)(void *ctx);
     void *ctx; /* for all of them */
     void (*log)(void *ctx, const char *message);
     void *log_ctx;
@@ -85,6 +88,7 @@ struct tsm_queue_state {
     int64_t since; /* monotonic: when it did last, if it is away */
     char why[256]; /* it does not */
     uint64_t pending_bytes, spool_bytes, spool_parcels, rejected, damaged;
+    uint64_t spool_last; /* sequence of the last parcel that came into the backlog */
 };
 void tsm_queue_state(struct tsm_queue *q, struct tsm_queue_state *s);
 /* Somebody has asked the target, and got no answer: the queue looks whether it is there. */
@@ -102,5 +106,8 @@ void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parce
 int tsm_queue_await(struct tsm_queue *q, int64_t until, struct tsm_err *err);
 /* tsm_backlog_sift(). No parcel may be on its way into the backlog. */
 int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct tsm_err *err);
+/* tsm_drain_shed(). */
+int tsm_queue_shed(struct tsm_queue *q, uint64_t last, const struct tsm_before_copy *c,
+                   struct tsm_err *err);
 
 #endif

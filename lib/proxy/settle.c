@@ -119,7 +119,7 @@ static void settle_statement(struct settler *t, struct tsm_statement *st)
     }
 }
 
-static void print(struct tsm_buf *out, const struct tsm_statement *st)
+void tsm_settle_print(struct tsm_buf *out, const struct tsm_statement *st)
 {
     bool creates = st->kind == TSM_STATEMENT_CREATE_USER;
     if (!creates && st->kind != TSM_STATEMENT_SET_PASSWORD) {
@@ -144,7 +144,7 @@ int tsm_settle_query(struct tsm_str text, const struct tsm_settling *s, struct t
         settle_statement(&t, &ast.statements[i]);
     for (size_t i = 0; i < ast.nstatements && rc == TSM_OK && t.changed; i++) {
         tsm_buf_puts(out, i ? "; " : "");
-        print(out, &ast.statements[i]);
+        tsm_settle_print(out, &ast.statements[i]);
     }
     if (rc == TSM_OK && !t.changed)
         tsm_buf_str(out, text);

@@ -25,5 +25,7 @@ struct tsm_settling {
  */
 int tsm_settle_query(struct tsm_str text, const struct tsm_settling *s, struct tsm_buf *out,
                      struct tsm_err *err);
+/* Appends a statement for a server: with its password. */
+void tsm_settle_print(struct tsm_buf *out, const struct tsm_statement *st);
 
 #endif

@@ -1,0 +1,108 @@
+/* proxy/repeat.c: judges by the kinds of the statements. */
+#include "proxy/repeat.h"
+
+#include "influxql/parser.h"
+#include "proxy/settle.h"
+#include "base/banned.h"
+
+static bool selects_into(const struct tsm_statement *st)
+{
+    return st->kind == TSM_STATEMENT_SELECT && st->u.select->target;
+}
+
+static bool deletes(const struct tsm_statement *st)
+{
+    return st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES ||
+           st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
+}
+
+static bool removes(const struct tsm_statement *st)
+{
+    return deletes(st) || st->kind == TSM_STATEMENT_DROP_SHARD ||
+           st->kind == TSM_STATEMENT_DROP_DATABASE ||
+           st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY || st->kind == TSM_STATEMENT_DROP_USER ||
+           st->kind == TSM_STATEMENT_REVOKE || st->kind == TSM_STATEMENT_DROP_CONTINUOUS_QUERY ||
+           st->kind == TSM_STATEMENT_DROP_SUBSCRIPTION;
+}
+
+bool tsm_may_repeat(struct tsm_str statements)
+{
+    struct tsm_ast ast = {0};
+    struct tsm_err err;
+    bool may = tsm_parse_query(statements, &ast, &err) == TSM_OK;
+    for (size_t i = 0; i < ast.nstatements && may; i++)
+        may = !selects_into(&ast.statements[i]);
+    tsm_ast_release(&ast);
+    return may;
+}
+
+/* CREATE USER would find its user with a random password. A server stops at a statement that fails,
+ * and one may fail only because the copy has its effect; deletes do not. */
+bool tsm_may_follow_copy(const struct tsm_ast *ast)
+{
+    for (size_t i = 0; i < ast->nstatements; i++) {
+        const struct tsm_statement *st = &ast->statements[i];
+        if (selects_into(st) || st->kind == TSM_STATEMENT_CREATE_USER ||
+            (ast->nstatements > 1 && !deletes(st)))
+            return false;
+    }
+    return true;
+}
+
+/* ---- before a copy --------------------------------------------------------------------------- */
+
+struct sending {
+    struct tsm_target *target;
+    const struct tsm_backlog_batch *batch;
+    void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause);
+    void *ctx;
+};
+
+/* The server may have anything of the past, or nothing. */
+static void reject_unexpected(void *sending, struct tsm_str line, struct tsm_str cause)
+{
+    const struct sending *s = sending;
+    if (!memmem(cause.p, cause.n, "not found", 9) && !memmem(cause.p, cause.n, "exists", 6))
+        s->reject(s->ctx, line, cause);
+}
+
+static int send_one(struct sending *s, const struct tsm_statement *st, struct tsm_err *err)
+{
+    static const struct tsm_write_id none = {0};
+    struct tsm_delivery d = {0};
+    struct tsm_buf text = {0};
+    int rc = TSM_OK;
+    tsm_settle_print(&text, st);
+    if (tsm_deliver(s->target, TSM_PARCEL_STATEMENT, s->batch->database, s->batch->rp,
+                    tsm_buf_view(&text), &none, &d) == TSM_DELIVERY_FAILED)
+        rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&d.answer.text));
+    else
+        tsm_find_failure(tsm_buf_view(&text), reject_unexpected, s, &d);
+    tsm_buf_release(&text);
+    tsm_delivery_release(&d);
+    return rc;
+}
+
+int tsm_send_before_copy(const struct tsm_before_copy *c, const struct tsm_backlog_batch *b,
+                         void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause),
+                         void *ctx, struct tsm_err *err)
+{
+    struct sending s = {c->target, b, reject, ctx};
+    struct tsm_ast ast = {0};
+    int rc = tsm_parse_query(tsm_buf_view(&b->content), &ast, err);
+    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++) {
+        const struct tsm_statement *st = &ast.statements[i];
+        bool sets = st->kind == TSM_STATEMENT_SET_PASSWORD;
+        if ((sets || st->kind == TSM_STATEMENT_CREATE_USER) &&
+            c->is_password(c->ctx, st->u.user.name, st->u.user.password)) {
+            struct tsm_statement create = *st;
+            create.kind = TSM_STATEMENT_CREATE_USER;
+            create.u.user.admin = false; /* the copy has the rights */
+            rc = send_one(&s, &create, err);
+        }
+        if (rc == TSM_OK && (sets || removes(st)))
+            rc = send_one(&s, st, err);
+    }
+    tsm_ast_release(&ast);
+    return rc;
+}
