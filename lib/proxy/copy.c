@@ -215,8 +215,11 @@ static int copy_stretch(struct copier *k, struct tsm_str measurement, int64_t fr
         tsm_result_writer_free(sink);
     if (rc == TSM_OK)
         rc = tsm_output_flush(&out, err);
+    if (rc == TSM_OK)
+        rc = send_lines(k, k->lines.len, err);
     if (rc != TSM_OK)
-        tsm_err_wrap(err, rc, "%.*s", (int)measurement.n, measurement.p);
+        tsm_err_wrap(err, rc, "database %.*s, policy %.*s, measurement %.*s", (int)k->database.n,
+                     k->database.p, (int)k->rp.n, k->rp.p, (int)measurement.n, measurement.p);
     tsm_output_release(&out);
     tsm_buf_reset(&k->text);
     return rc;
@@ -258,7 +261,7 @@ static int copy_policy(struct copier *k, const struct tsm_listing *measurements,
             rc = copy_stretch(k, tsm_listed_cell(&measurements->rows[m], "name"), borders[i],
                               borders[i + 1], err);
     tsm_free(borders);
-    return rc == TSM_OK ? send_lines(k, k->lines.len, err) : rc;
+    return rc;
 }
 
 static int copy_database(struct copier *k, const struct tsm_database *db, struct tsm_err *err)

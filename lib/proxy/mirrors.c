@@ -287,6 +287,19 @@ static void tell_difference(struct tsm_mirrors *p, struct tsm_str statements)
     tsm_buf_release(&line);
 }
 
+void tsm_mirrors_write_differs(void *mirrors, struct tsm_str database, struct tsm_str cause)
+{
+    struct tsm_mirrors *p = mirrors;
+    struct tsm_buf line = {0};
+    tsm_buf_puts(&line, "the servers may differ, as not all reject the same points of a write to ");
+    tsm_utf8_line(&line, database);
+    tsm_buf_puts(&line, ": ");
+    tsm_utf8_line(&line, cause);
+    say(p, "%s", tsm_buf_cstr(&line));
+    atomic_fetch_add(&p->differences, 1);
+    tsm_buf_release(&line);
+}
+
 static void take_form(struct changing *c, struct tsm_request *r)
 {
     struct tsm_arena *a = &c->arena;

@@ -51,6 +51,9 @@ int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, const char *sta
 int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
                        struct tsm_output *out, struct tsm_err *err);
 
+/* For tsm_writing_compare(). */
+void tsm_mirrors_write_differs(void *mirrors, struct tsm_str database, struct tsm_str cause);
+
 bool tsm_mirrors_check_password(struct tsm_mirrors *p, struct tsm_str user,
                                 struct tsm_str password);
 /* For /health: sets *err if a server is not read for lack of data. */

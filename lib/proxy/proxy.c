@@ -111,6 +111,7 @@ static void write_points(struct tsm_proxy *p, const struct tsm_write_to *to,
     if (rc == TSM_OK) {
         struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
         struct tsm_writing *w = tsm_writing_new(false, any, done, done_ctx);
+        tsm_writing_compare(w, tsm_mirrors_write_differs, &p->mirrors);
         struct tsm_parcel *parcel = pack_for_all(p, to, points);
         for (size_t i = 0; i < p->servers.n; i++)
             tsm_writing_add(w, p->servers.lanes[i].queue, parcel);

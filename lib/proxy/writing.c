@@ -46,6 +46,9 @@ struct tsm_writing {
     uint64_t epoch, fence;     /* of the map */
     struct tsm_rejected *list; /* of a write with an id; causes in the arena */
     size_t nlist, caplist;
+    uint64_t fewest; /* points that a target has rejected */
+    void (*differs)(void *ctx, struct tsm_str database, struct tsm_str cause);
+    void *differs_ctx;
     tsm_written_fn *done;
     void *ctx;
 };
@@ -106,8 +109,18 @@ static void note_rejected(struct tsm_writing *w, const struct tsm_delivered *d)
     }
 }
 
+/* Who gets the points out of the spool will reject a wrong type as well, but has its own limit of
+ * size. */
+static bool may_differ(struct tsm_writing *w)
+{
+    return w->rejected && (w->fewest < w->rejected ||
+                           (w->spooled && strstr(tsm_buf_cstr(&w->cause), TSM_TOO_LARGE)));
+}
+
 static void finish_write(struct tsm_writing *w)
 {
+    if (w->differs && may_differ(w))
+        w->differs(w->differs_ctx, w->all[0].parcel->database, tsm_buf_view(&w->cause));
     if (w->code != TSM_OK && w->parts && w->stored + w->spooled)
         tell_incomplete(w);
     struct tsm_write_result r = {.code = w->code, .routed = true};
@@ -174,6 +187,7 @@ static void delivered(void *ctx, const struct tsm_delivered *d)
     } else if (d->spooled) {
         w->spooled++;
     } else {
+        w->fewest = !w->stored || d->rejected < w->fewest ? d->rejected : w->fewest;
         w->stored++;
     }
     if (d->parcel->places)
@@ -242,6 +256,14 @@ struct tsm_writing *tsm_writing_new(bool parts, bool any, tsm_written_fn *done, 
     *w = (struct tsm_writing){.any = any, .parts = parts, .done = done, .ctx = ctx};
     pthread_mutex_init(&w->mutex, NULL);
     return w;
+}
+
+void tsm_writing_compare(struct tsm_writing *w,
+                         void (*differs)(void *ctx, struct tsm_str database, struct tsm_str cause),
+                         void *ctx)
+{
+    w->differs = differs;
+    w->differs_ctx = ctx;
 }
 
 void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parcel *p)

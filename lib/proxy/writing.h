@@ -15,6 +15,11 @@ struct tsm_parcel_terms tsm_writing_terms(const struct tsm_write_to *to, bool an
 /* Before the points are cut: the terms go along with them. map: by which they are divided. */
 void tsm_writing_set_terms(struct tsm_writing *w, const struct tsm_parcel_terms *terms,
                            const struct tsm_group_map *map);
+/* All targets get the same points. differs() is called before done() if they may not have stored
+ * the same ones. */
+void tsm_writing_compare(struct tsm_writing *w,
+                         void (*differs)(void *ctx, struct tsm_str database, struct tsm_str cause),
+                         void *ctx);
 /* A parcel for one target. */
 void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parcel *p);
 /* Before the points are cut: if they give two types to a field of a split measurement, they are

@@ -47,10 +47,12 @@ void tsm_api_health(struct tsm_request *r)
     bool passes = well && err.code != TSM_ECONFLICT;
     tsm_request_status(r, well ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE);
     tsm_buf_puts(&r->text, "{\"checks\":[],\"message\":");
-    tsm_json_string(&r->text, !err.msg[0] ? TSM_STR("ready for queries and writes")
-                              : stranger
-                                  ? TSM_STR("not everything can be written; the log says more")
-                                  : tsm_str_of(err.msg));
+    const char *vague = !passes    ? "not everything can be written; the log says more"
+                        : s->plain ? "a server is away, behind or lacks data; the log says more"
+                                   : "not everything is in order; the log says more";
+    tsm_json_string(&r->text, tsm_str_of(!err.msg[0] ? "ready for queries and writes"
+                                         : stranger  ? vague
+                                                     : err.msg));
     tsm_buf_puts(&r->text, ",\"name\":\"influxdb\",\"status\":");
     tsm_buf_puts(&r->text, passes ? "\"pass\"" : "\"fail\"");
     tsm_buf_puts(&r->text, ",\"version\":");
