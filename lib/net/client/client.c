@@ -386,6 +386,8 @@ static void set_options(struct tsm_client *c, const struct tsm_client_request *r
     c->curl.easy_setopt(h, CURLOPT_TCP_KEEPALIVE, 1L); /* notices a machine that is gone */
     c->curl.easy_setopt(h, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_SECONDS);
     c->curl.easy_setopt(h, CURLOPT_TCP_KEEPINTVL, (long)KEEPALIVE_SECONDS);
+    if (r->once) /* libcurl repeats a request when a connection that it has kept ends */
+        c->curl.easy_setopt(h, CURLOPT_FRESH_CONNECT, 1L);
     if (c->socket.sun_path[0])
         c->curl.easy_setopt(h, CURLOPT_UNIX_SOCKET_PATH, c->socket.sun_path);
     if (c->opt.user && basic)
