@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/udp.bats: the UDP listeners of tsm-raftd.
+# shellcheck disable=SC2030,SC2031 # each test has its own variables
 
 bats_require_minimum_version 1.5.0
 
@@ -176,4 +177,79 @@ for _ in range(500):
     wait_until is points_written "$A" 2
     is points_failed "$A" 0
     is points_rejected "$A" 1
+}
+
+cluster() {
+    tsm-cluster -H "http://127.0.0.1:$http" "$@"
+}
+
+second() {
+    tsm-raftd -d second --bind "127.0.0.1:$raft0" --backup-bind none \
+        --map "http://127.0.0.1:$http" 2>>log 3>&- &
+    daemons+=($!)
+}
+
+# Group 1 listens and has udp.up. Group 2 has udp.down. Each has a half of udp.split.
+two_groups() {
+    start --udp-bind "$A" --map "http://127.0.0.1:$http" "$@"
+    second
+    wait_until lines 'CREATE DATABASE udp'
+    wait_until cluster place udp.down 2
+    cluster place udp.up 1
+    cluster place udp.split --by h
+    send "$one" 'down v=0 0' 'up v=0 0' 'split,h='{1..20}' v=0 0'
+    wait_until is points_written "$A" 22
+}
+
+# own QUERY: the number of rows that group 1 has.
+own() {
+    curl -fsS "http://127.0.0.1:$http/query?local=true" --data-urlencode "q=$1" |
+        jq '[.results[0].series[]?.values[]] | length'
+}
+
+@test "a group that is down or hangs holds up only its own points, which keep their order" {
+    two_groups
+    half=$(own 'SELECT * FROM udp..split')
+    ((half > 0 && half < 20))
+    kill -STOP "${daemons[1]}"
+    for v in 1 2 3; do
+        send "$one" "down v=$v 1"$'\n'"up v=$v 1" 'split,h='{1..20}" v=$v 1"
+        wait_until is points_written "$A" $((22 + v * (1 + half)))
+        [ "$v" != 1 ] || kill -KILL "${daemons[1]}"
+    done
+    second
+    wait_until is points_written "$A" 88
+    is points_failed "$A" 0
+    [ "$(lines 'SELECT v FROM udp..down, udp..split, udp..up WHERE time = 1' | grep -c v=3)" = 22 ]
+}
+
+@test "points for a group that is down take bounded room, and all that are lost are counted" {
+    two_groups
+    stop
+    # 10 MB, in steps that fit the smallest buffer of a kernel.
+    python3 -c '
+import re, socket, sys, urllib.request
+sender = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+for sent in range(23, 203):
+    sender.sendto(b"down s=\"%060000d\"" % 0, ("127.0.0.1", int(sys.argv[1])))
+    for _ in range(10000):
+        text = urllib.request.urlopen(sys.argv[2]).read().decode()
+        if re.search(f"udp_datagrams_total.* {sent}\n", text):
+            break' "$one" "http://127.0.0.1:$http/metrics"
+    send "$one" 'up v=1 1'
+    wait_until is points_written "$A" 23
+    wait_until grep -F 'udp: too many points wait for a group' log
+    stop
+    grep -F "points lost at $A so far: 180" log
+}
+
+@test "_internal gets the figures of a group that is up while another is down" {
+    two_groups --monitor-interval 1s
+    wait_until cluster move _internal.httpd 2
+    wait_until cluster move _internal.runtime 1
+    stop
+    since=$(date +%s%N)
+    goes_on() { (($(own "SELECT * FROM _internal..runtime WHERE time > $since") > 1)); }
+    wait_until goes_on
+    wait_until grep '_internal: .* points lost' log
 }

@@ -213,7 +213,7 @@ static void store(struct tsm_monitor *m)
         add_databases(m, &lines, now);
         m->next_count = began + COUNT_SHARE * (tsm_monotonic() - began);
     }
-    tsm_inlet_write(&m->inlet, tsm_buf_view(&lines), &(struct tsm_inlet_piece){lines.len, now}, 1);
+    tsm_inlet_add(&m->inlet, tsm_buf_view(&lines), &(struct tsm_inlet_piece){lines.len, now}, 1);
     tsm_buf_release(&lines);
     tsm_buf_release(&vars);
 }
@@ -221,8 +221,15 @@ static void store(struct tsm_monitor *m)
 static void *run(void *arg)
 {
     struct tsm_monitor *m = arg;
-    while (tsm_job_wait(&m->thread, m->interval - tsm_now() % m->interval))
-        store(m);
+    int64_t last = tsm_now() / m->interval;
+    while (tsm_job_wait(&m->thread,
+                        tsm_inlet_work(&m->inlet, m->interval - tsm_now() % m->interval))) {
+        int64_t present = tsm_now() / m->interval;
+        if (present != last)
+            store(m);
+        last = present;
+    }
+    tsm_inlet_finish(&m->inlet);
     return NULL;
 }
 

@@ -1,6 +1,6 @@
 /*
- * net/inlet/udp.c: each listener has two threads. One receives, also while the other waits for a
- * write. When too much waits for the writer, the receiver pauses, and the kernel drops and counts.
+ * net/inlet/udp.c: each listener has two threads. One receives, also while the other is
+ * busy. When too much waits for the writer, the receiver pauses, and the kernel drops and counts.
  */
 #include "net/inlet/udp.h"
 
@@ -58,7 +58,7 @@ struct listener {
     struct tsm_job receiver, writer;
     int64_t last;   /* arrival of a datagram */
     uint32_t drops; /* the kernel's count, which wraps */
-    atomic_ullong received, stored;
+    atomic_ullong received;
     pthread_mutex_t mutex; /* for the rest */
     struct datagrams waiting;
     struct losses rejected, failed, dropped;
@@ -211,20 +211,34 @@ static void write_waiting(struct listener *l)
         size_t bytes = 0;
         while (to < d.n && bytes < BATCH_BYTES)
             bytes += d.pieces[to++].length;
-        atomic_fetch_add(&l->stored, tsm_inlet_write(&l->inlet, tsm_str(text, bytes),
-                                                     d.pieces + from, to - from));
+        tsm_inlet_add(&l->inlet, tsm_str(text, bytes), d.pieces + from, to - from);
         text += bytes;
     }
     tsm_buf_release(&d.text);
     tsm_free(d.pieces);
 }
 
+static bool has_batch(struct listener *l)
+{
+    pthread_mutex_lock(&l->mutex);
+    bool has = weight(&l->waiting) >= BATCH_BYTES;
+    pthread_mutex_unlock(&l->mutex);
+    return has;
+}
+
 static void *run_writer(void *arg)
 {
     struct listener *l = arg;
-    while (tsm_job_wait(&l->writer, BATCH_MS * TSM_MSEC))
-        write_waiting(l);
+    int64_t due = 0, now;
+    do {
+        now = tsm_monotonic();
+        if (now >= due || has_batch(l)) {
+            write_waiting(l);
+            due = now + BATCH_MS * TSM_MSEC;
+        }
+    } while (tsm_job_wait(&l->writer, tsm_inlet_work(&l->inlet, due - now)));
     write_waiting(l);
+    tsm_inlet_finish(&l->inlet);
     return NULL;
 }
 
@@ -273,7 +287,7 @@ static int start_listener(struct listener *l, const struct tsm_udp_listener *o,
                                   .unit = o->unit,
                                   .patience = RETRY_SECONDS * TSM_SEC,
                                   .stop = &l->writer.stop,
-                                  .id.sender = tsm_write_id_sender(),
+                                  .sender = tsm_write_id_sender(),
                                   .lost = lose,
                                   .ctx = l};
     int rc = listen_udp(o->bind, &l->fd, err);
@@ -309,7 +323,8 @@ void tsm_udp_metrics(void *udp, struct tsm_buf *out)
         const struct tsm_metric row[COLUMNS] = {
             {"datagrams_total", "Datagrams that were received.", (double)atomic_load(&l->received)},
             {"datagrams_dropped_total", "Datagrams that the kernel dropped.", (double)l->dropped.n},
-            {"points_written_total", "Points that were stored.", (double)atomic_load(&l->stored)},
+            {"points_written_total", "Points that were stored.",
+             (double)atomic_load(&l->inlet.stored)},
             {"points_rejected_total", "Lines and points that were wrong.", (double)l->rejected.n},
             {"points_failed_total", "Points of writes that failed.", (double)l->failed.n},
         };
