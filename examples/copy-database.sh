@@ -10,5 +10,6 @@ from=$1 old=$2 to=$3 new=${4:-$2}
     tsm-query -d "$from" -b "$old" -f csv --no-header 'SHOW RETENTION POLICIES' | sort -t, -k5,5r |
         awk -F, -v db="$new" '{printf "CREATE DATABASE \"%s\" WITH DURATION %s REPLICATION %s SHARD DURATION %s NAME \"%s\"\n", db, $2, $4, $3, $1}'
     tsm-inspect export --header -b "$old" "$from" |
-        awk -v old="# CONTEXT-DATABASE:$old" -v new="# CONTEXT-DATABASE:$new" '$0 == old {$0 = new} {print}'
+        awk -v old="$old" -v new="$new" -v head='# CONTEXT-DATABASE:' -v quote='\\"' \
+            '$0 == head old || $0 == head quote old quote {$0 = head quote new quote} {print}'
 } | tsm-ingest -q -d "$to" --wal off

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "tsm-inspect/list_json.h"
+#include "format/import_line.h"
 #include "net/client/daemon.h"
 #include "result/writer.h"
 #include "store/disk/data_dir.h"
@@ -96,8 +97,8 @@ void tsm_inspect_add_header(struct tsm_inspect *in, const struct tsm_source *s, 
         tsm_buf_puts(out, "# DML\n");
     if (s->db.n == 0)
         return;
-    tsm_buf_printf(out, "# CONTEXT-DATABASE:%.*s\n", (int)s->db.n, s->db.p);
-    tsm_buf_printf(out, "# CONTEXT-RETENTION-POLICY:%.*s\n", (int)s->rp.n, s->rp.p);
+    tsm_import_line_add(out, TSM_IMPORT_DATABASE, "", s->db);
+    tsm_import_line_add(out, TSM_IMPORT_POLICY, "", s->rp);
 }
 
 struct tsm_sink *tsm_inspect_open_sink(struct tsm_inspect *in, const char *format)

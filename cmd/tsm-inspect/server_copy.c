@@ -17,6 +17,7 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "cli/asker.h"
+#include "format/import_line.h"
 #include "influxql/ast.h"
 #include "result/writer.h"
 #include "store/disk/data_dir.h"
@@ -69,8 +70,8 @@ static int copy_policy(struct asker *a, struct tsm_str db, struct tsm_str rp)
 {
     const char *from = NULL, *latest = NULL;
     int rc = TSM_OK;
-    tsm_buf_printf(&a->out.buf, "# CONTEXT-DATABASE:%.*s\n# CONTEXT-RETENTION-POLICY:%.*s\n",
-                   (int)db.n, db.p, (int)rp.n, rp.p);
+    tsm_import_line_add(&a->out.buf, TSM_IMPORT_DATABASE, "", db);
+    tsm_import_line_add(&a->out.buf, TSM_IMPORT_POLICY, "", rp);
     for (size_t i = 0; i + 3 <= a->groups.n && rc == TSM_OK; i += 3) {
         char **group = a->groups.names + i;
         if (!tsm_str_eq(db, tsm_str_of(group[0])) || !tsm_str_eq(rp, tsm_str_of(group[1])) ||

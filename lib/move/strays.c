@@ -5,6 +5,7 @@
 
 #include "base/time.h"
 #include "codec/block.h"
+#include "format/import_line.h"
 #include "format/line_fit.h"
 #include "base/banned.h"
 
@@ -171,9 +172,10 @@ static int export_page(void *exporting, const struct tsm_portion_page *page, str
     struct blocks b = {0};
     struct tsm_buf text = {0};
     int rc = first_block(&b, page, err);
-    if (rc == TSM_OK)
-        tsm_buf_printf(&text, "# CONTEXT-DATABASE:%.*s\n# CONTEXT-RETENTION-POLICY:%.*s\n",
-                       (int)e->database.n, e->database.p, (int)b.record.rp.n, b.record.rp.p);
+    if (rc == TSM_OK) {
+        tsm_import_line_add(&text, TSM_IMPORT_DATABASE, "", e->database);
+        tsm_import_line_add(&text, TSM_IMPORT_POLICY, "", b.record.rp);
+    }
     for (; rc == TSM_OK && b.key.n; tsm_buf_reset(&text)) {
         rc = print_block(e, &text, &b, err);
         if (rc == TSM_OK)

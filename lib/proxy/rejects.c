@@ -2,6 +2,7 @@
 #include "proxy/rejects.h"
 
 #include "base/utf8.h"
+#include "format/import_line.h"
 #include "base/banned.h"
 
 int tsm_rejects_open(const struct tsm_fs *fs, const char *dir, struct tsm_file *f,
@@ -22,9 +23,9 @@ int tsm_rejects_add(struct tsm_file *f, const struct tsm_backlog_batch *b, struc
         struct tsm_str name = tsm_parcel_split(b->database).name;
         tsm_buf_reset(last);
         tsm_buf_str(last, cause);
-        tsm_buf_printf(&text, "# CONTEXT-DATABASE: %.*s\n", (int)name.n, name.p);
+        tsm_import_line_add(&text, TSM_IMPORT_DATABASE, " ", name);
         if (b->rp.n)
-            tsm_buf_printf(&text, "# CONTEXT-RETENTION-POLICY: %.*s\n", (int)b->rp.n, b->rp.p);
+            tsm_import_line_add(&text, TSM_IMPORT_POLICY, " ", b->rp);
         tsm_buf_puts(&text, "# ");
         tsm_utf8_line(&text, cause);
         tsm_buf_byte(&text, '\n');

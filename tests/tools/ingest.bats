@@ -713,6 +713,24 @@ b",v=3 1800000000000000000' ]
     [ "$(stored three)" = 'm v=4 4' ]
 }
 
+@test "an export and rejected lines: names with outer blanks or quotes come back as themselves" {
+    for name in ' x' 'x ' ' ' '"x"' '" x"'; do
+        rm -rf from to bad.lp
+        tsm-ingest -q -d from -b "$name" -p "$name" - <<<'m v=1 1'
+        tsm-inspect export --header from >a
+        case $name in
+        \"*) grep -Fx "# CONTEXT-DATABASE:$name" a ;;
+        *) grep -Fx "# CONTEXT-DATABASE:\\\"$name\\\"" a ;;
+        esac
+        echo 'm v=bad 2' >>a
+        run -3 tsm-ingest -q -d to --rejects bad.lp a
+        sed 's/=bad/=2/' bad.lp | tsm-ingest -q -d to
+        [ "$(echo to/data/*/*/)" = "to/data/$name/$name/" ]
+        [ "$(tsm-query -d to -b "$name" -f line "SELECT v FROM \"${name//\"/\\\"}\".m")" = \
+            $'m v=1 1\nm v=2 2' ]
+    done
+}
+
 @test "an export with a checkpoint: the places are remembered" {
     { two_places; lines 200000; } >a
     tsm-ingest --checkpoint c a

@@ -210,6 +210,20 @@ move_unseen() {
     login=root:p wait_until holds 0 m '0 1'
 }
 
+@test "rejects.lp goes back to a database and a policy whose names have outer blanks" {
+    two_groups
+    must 2 'CREATE DATABASE " y" WITH NAME "r "'
+    wait_until cluster place ' y.m' 2
+    export db=%20y
+    wait_until put 204 2 '' 'm v=0 0'
+    stop 1
+    spool 'm v=1i 1'
+    second
+    wait_until grep -q v=1i dir2/group-2/rejects.lp
+    sed s/v=1i/v=1/ dir2/group-2/rejects.lp | tsm-ingest -H "$(at 2)"
+    wait_until holds 2 m '0 1'
+}
+
 @test "without a map, deletes and drops wait for the spool" {
     node 0
     wait_until must 0 'CREATE DATABASE x'

@@ -283,10 +283,9 @@ static void make_header(struct load *l)
     if (!l->named && !h->len)
         return;
     tsm_buf_reset(h);
-    tsm_buf_puts(h, "# CONTEXT-DATABASE:");
-    tsm_buf_str(h, tsm_buf_view(&l->database));
-    tsm_buf_puts(h, "\n# CONTEXT-RETENTION-POLICY:");
-    tsm_buf_str(h, tsm_buf_view(&l->rp));
+    tsm_import_line_add(h, TSM_IMPORT_DATABASE, "", tsm_buf_view(&l->database));
+    tsm_import_line_add(h, TSM_IMPORT_POLICY, "", tsm_buf_view(&l->rp));
+    h->len--; /* a header has no end of line */
 }
 
 static void set_name(struct load *l, struct tsm_buf *at, struct tsm_str name)
