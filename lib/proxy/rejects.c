@@ -24,8 +24,7 @@ int tsm_rejects_add(struct tsm_file *f, const struct tsm_backlog_batch *b, struc
         tsm_buf_reset(last);
         tsm_buf_str(last, cause);
         tsm_import_line_add(&text, TSM_IMPORT_DATABASE, " ", name);
-        if (b->rp.n)
-            tsm_import_line_add(&text, TSM_IMPORT_POLICY, " ", b->rp);
+        tsm_import_line_add(&text, TSM_IMPORT_POLICY, b->rp.n ? " " : "", b->rp);
         tsm_buf_puts(&text, "# ");
         tsm_utf8_line(&text, cause);
         tsm_buf_byte(&text, '\n');

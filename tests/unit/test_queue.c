@@ -229,7 +229,7 @@ static void test_rejected_out_of_the_spool(void **state)
     send_lines(TSM_WAY_SPOOL, "m s=\"a\nb\nc\" 1\nm bad=1 2\nm v=1 3\nm v=1 4\n", &rejected);
     wait_empty();
     stop();
-    assert_rejects("# no\nm bad=1 2\n");
+    assert_rejects("# CONTEXT-RETENTION-POLICY:\n# no\nm bad=1 2\n");
 }
 
 static void test_who_is_told(void **state)
