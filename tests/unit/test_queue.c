@@ -76,7 +76,10 @@ static struct tsm_parcel *pack(const char *lines)
 {
     struct tsm_points points = {0};
     tsm_parcel_parse(tsm_str_of(lines), &points);
-    struct tsm_parcel *p = tsm_writing_pack(TSM_STR("db"), TSM_STR(""), &points, NULL, 0);
+    struct tsm_buf name = {0}; /* only who names a map is told of a move */
+    tsm_parcel_database(&name, &(struct tsm_group_map){0}, TSM_STR("db"), 0, 0);
+    struct tsm_parcel *p = tsm_writing_pack(tsm_buf_view(&name), TSM_STR(""), &points, NULL, 0);
+    tsm_buf_release(&name);
     tsm_points_release(&points);
     return p;
 }
@@ -125,6 +128,7 @@ static void sift_when_refused(void)
 {
     for (int i = 0; i < 3000 && !atomic_load(&group.refused); i++)
         usleep(10000);
+    assert_true(group.refused);
     assert_int_equal(tsm_queue_sift(group.queue, &(struct tsm_sieve){sift, secure, NULL}, NULL),
                      TSM_OK);
 }
