@@ -436,6 +436,8 @@ not_run_here() {
 ^(backup|tiering).md: sh:
 # tests/interop/from-influxdb.test runs them, with a stand-in for systemctl.
 ^from-influxdb.md: sh: [2-5]\.
+# tests/interop/backends.test runs it.
+^man/tsm-proxy.1: roff: DESCRIPTION: curl .*/proxy/fill
 # Installation needs root; the build and the tests cannot run inside a test.
 ^(../README|from-influxdb).md: indented: .*: (sudo|apt|make)\b
 ^design/tests.md:
