@@ -473,6 +473,8 @@ static void finish(struct tsm_query_request *q)
 /* Runs on a thread of TSM_POOL_BACKGROUND. */
 static void work_in_background(struct tsm_request *r)
 {
+    if (tsm_call(r)->api->service->relay) /* it reads the head, and sets an answer */
+        tsm_request_outlive(r);
     tsm_call_enter_query(r);
     run(tsm_call(r)->query);
     finish(tsm_call(r)->query);

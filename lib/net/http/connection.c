@@ -14,6 +14,7 @@
 
 #include "base/map.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "net/http/head.h"
 #include "net/http/impl.h"
 #include "net/http/stream.h"
@@ -102,6 +103,13 @@ void tsm_request_share(struct tsm_request *r)
     r->workers++;
     pthread_mutex_unlock(&r->server->mutex);
     tsm_request_ref(r);
+}
+
+void tsm_request_outlive(struct tsm_request *r)
+{
+    while (atomic_load(&r->phase) != TSM_PHASE_ENDED)
+        tsm_sleep(TSM_MSEC, NULL);
+    r->connection = NULL;
 }
 
 /* ---- threads --------------------------------------------------------------------------------- */
@@ -398,5 +406,6 @@ void tsm_on_completed(void *cls, struct MHD_Connection *c, void **request,
                                         (unsigned)TSM_IDLE_TIMEOUT);
         look_for_end(c);
     }
+    atomic_store(&r->phase, TSM_PHASE_ENDED);
     tsm_request_unref(r);
 }

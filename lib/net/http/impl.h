@@ -50,6 +50,7 @@ enum tsm_phase {
     TSM_PHASE_RUNNING, /* threads work on the request; the connection is suspended */
     TSM_PHASE_ANSWER,  /* the answer has been set */
     TSM_PHASE_SENDING,
+    TSM_PHASE_ENDED, /* the connection is gone, or serves another request */
 };
 
 struct tsm_request *tsm_request_new(struct tsm_listener *l, struct MHD_Connection *c,

@@ -94,13 +94,15 @@ void tsm_request_unref(struct tsm_request *r)
 
 struct tsm_str tsm_request_field(const struct tsm_request *r, const char *name)
 {
-    return tsm_str_of(MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name));
+    return tsm_str_of(
+        r->connection ? MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name) : NULL);
 }
 
 void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r)
 {
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        r->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS);
+    const union MHD_ConnectionInfo *info =
+        r->connection ? MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)
+                      : NULL;
     char host[INET6_ADDRSTRLEN] = "";
     const struct sockaddr *a = info ? info->client_addr : NULL;
     if (a && a->sa_family == AF_INET)

@@ -141,6 +141,9 @@ void tsm_request_answer(struct tsm_request *r);
 /* One more thread works on the request: each ends with tsm_request_done() or
  * tsm_request_leave(). */
 void tsm_request_share(struct tsm_request *r);
+/* For a thread that goes on after the answer: waits until that has been sent. Then the request is
+ * this thread's alone, and has neither header fields nor a client's address. */
+void tsm_request_outlive(struct tsm_request *r);
 /* The caller has nothing to do with the request any more. Gives its reference up. */
 void tsm_request_leave(struct tsm_request *r);
 
