@@ -178,6 +178,15 @@ static bool is_forgotten(const struct member *m)
 }
 
 /* Whether the group can do without one of them. */
+/* Until others have joined, a founder's clock is that of the majority. */
+static bool votes_alone(const struct member *m)
+{
+    struct tsm_raft_status st = {0};
+    if (m->node)
+        tsm_raft_status(m->node->raft, &st);
+    return st.voters == 1;
+}
+
 static bool all_vote(void)
 {
     for (unsigned i = 0; i < w.n; i++) {
@@ -479,7 +488,7 @@ static void make_trouble(void)
         w.result->counts[FILLED]++;
         break;
     case 10: /* a minority has another time */
-        if (2 * place_in_group(m) + 2 < w.opt.members && m->process) {
+        if (2 * place_in_group(m) + 2 < w.opt.members && m->process && !votes_alone(m)) {
             set_skew(m, (int64_t)(sim_below(5) - 1) * 2 * TSM_DAY);
             w.result->counts[SKEWED]++;
         }
