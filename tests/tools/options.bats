@@ -19,7 +19,7 @@ table() {
 
 # The long options that a manual page names, each once.
 manual_options() {
-    sed 's/\\-/-/g; s/\\f[BIRP]//g' "$root/docs/man/$1.1" | grep -oE -- '--[a-z][a-z-]+' | sort -u
+    sed 's/\\-/-/g; s/\\f[BIRP]//g; /^ *curl /d' "$root/docs/man/$1.1" | grep -oE -- '--[a-z][a-z-]+' | sort -u
 }
 
 @test "there are programs, each with a table, a manual page and a completion" {
