@@ -31,7 +31,11 @@ def limit_series(w, rng):
     """Series count wherever they are. One that several deletes have emptied may count, too."""
     key, name = data.some_key(w, rng), w.machine.path("limited").name
     stored = len({k.series for k in w.model.points if k.db == key.db})
-    most = len(w.site.query("SHOW SERIES", key.db)[0][0]["values"]) + 1
+    # Without FROM, SHOW SERIES is empty while the default policy has no shard, as in influxd.
+    shown = w.site.query(f'SHOW SERIES FROM "{key.rp}"./.*/', key.db)[0]
+    listed = sum(len(series["values"]) for series in shown)
+    expect(listed >= stored, "SHOW SERIES lacks series", f"{listed} of {stored}")
+    most = listed + 1
     options = {node: node.options for node in w.site.nodes}
     with w.site.stopped():
         for node in w.site.nodes:
