@@ -226,7 +226,7 @@ bool tsm_files_withhold(struct tsm_files *f)
         return false;
     int64_t now = tsm_monotonic();
     pthread_mutex_lock(&f->mutex);
-    bool begins = !f->withheld_at || now - f->withheld_at > 2 * WITHHOLD_MINUTES * TSM_MINUTE;
+    bool begins = !f->withheld_at || now - f->withheld_at > TSM_MINUTE * WITHHOLD_MINUTES * 2;
     f->withheld_at = begins ? now : f->withheld_at;
     bool withholds = now - f->withheld_at < WITHHOLD_MINUTES * TSM_MINUTE;
     pthread_mutex_unlock(&f->mutex);
