@@ -132,6 +132,18 @@ static size_t choose(const struct tsm_servers *s, uint64_t who, const bool *trie
     return best;
 }
 
+/* What a peer said may be a second old: the server may have caught up since. */
+static size_t choose_by_news(const struct tsm_servers *s, uint64_t who, const bool *tried)
+{
+    for (size_t i = 0; i < s->n; i++) {
+        if (!tried[i] && !is_lagging(s, &s->lanes[i])) {
+            tsm_peers_look(s->peers);
+            return choose(s, who, tried, UNFIT);
+        }
+    }
+    return s->n;
+}
+
 static int ask_one(const struct tsm_servers *s, size_t server, tsm_ask_fn *ask, void *ctx,
                    struct tsm_err *err)
 {
@@ -153,6 +165,8 @@ int tsm_servers_ask(const struct tsm_servers *s, uint64_t who, tsm_ask_fn *ask, 
     int rc = tsm_err_set(&cause, TSM_EBUSY, "every server lacks something that another one has");
     while (rc == TSM_EBUSY || rc == TSM_EMOVED) {
         size_t server = choose(s, who, tried, rc == TSM_EBUSY ? UNFIT : NOT_LAGGING);
+        if (server == s->n && rc == TSM_EBUSY)
+            server = choose_by_news(s, who, tried);
         if (server == s->n)
             break;
         tried[server] = true;
