@@ -31,7 +31,7 @@ static const char help_text[] =
     "A statement may have several lines; an empty line ends it.\n"
     "\n"
     "  use DB          queries are about this database (or DB.POLICY)\n"
-    "  format NAME     table, chart, csv, tsv, json, jsonl or line\n"
+    "  format NAME     table, chart, csv, sheet, tsv, json, jsonl or line\n"
     "  precision UNIT  rfc3339, or numbers: ns, u, ms, s, m, h\n"
     "  exit            or Ctrl-D\n"
     "\n"

@@ -65,7 +65,7 @@ int tsm_asking_run(const struct tsm_asking *a, struct tsm_str query, struct tsm_
     struct reading reading = {a->rows ? tsm_rows_reader_new(sink) : NULL,
                               a->rows ? NULL : tsm_answer_msgpack_new(&options)};
     const struct tsm_client_request r = {.accept = a->rows ? TSM_ROWS_CONTENT_TYPE
-                                                           : "application/x-msgpack",
+                                                           : TSM_MSGPACK_CONTENT_TYPE,
                                          .take = take,
                                          .ctx = &reading};
     uint64_t n = 0;

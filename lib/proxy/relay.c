@@ -4,6 +4,7 @@
 #include "base/account.h"
 #include "base/time.h"
 #include "net/api/call.h"
+#include "net/client/answer_msgpack.h"
 #include "net/client/token.h"
 #include "query/change/change.h"
 #include "sys/output.h"
@@ -14,6 +15,7 @@ struct relay {
     const struct tsm_relayed *what;
     struct tsm_output *out;
     bool begun;
+    struct tsm_answer_msgpack *reader; /* for the sink, or NULL */
 };
 
 static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
@@ -32,9 +34,46 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
     return rc;
 }
 
+static int take_for_sink(void *ctx, const char *content_type, const uint8_t *p, size_t n,
+                         struct tsm_err *err)
+{
+    struct relay *relay = ctx;
+    struct tsm_account *account = tsm_account_enter(&relay->r->account);
+    (void)content_type;
+    relay->begun = true;
+    int rc = tsm_answer_msgpack_feed(relay->reader, p, n, err);
+    tsm_account_enter(account);
+    return rc;
+}
+
+/* Asks in MessagePack, which every InfluxDB has. */
+static int ask_for_sink(struct tsm_target *t, struct tsm_client_request *request,
+                        struct relay *relay, struct tsm_target_answer *a, struct tsm_err *err)
+{
+    const struct tsm_answer_options options = {.sink = relay->what->sink, .ast = relay->what->ast};
+    uint64_t rows;
+    relay->reader = tsm_answer_msgpack_new(&options);
+    request->accept = TSM_MSGPACK_CONTENT_TYPE;
+    request->take = take_for_sink;
+    int rc = tsm_target_ask(t, request, a, err);
+    if (rc == TSM_OK && a->status / 100 == 2)
+        rc = tsm_answer_msgpack_end(relay->reader, &rows, err);
+    if (rc == TSM_EBUSY && relay->begun) /* no other server can go on with this answer */
+        rc = err->code = TSM_EUNKNOWN;
+    tsm_answer_msgpack_free(relay->reader);
+    return rc;
+}
+
+static bool is_about_form(struct tsm_str name)
+{
+    return tsm_str_eq(name, TSM_STR("epoch")) || tsm_str_eq(name, TSM_STR("time_format")) ||
+           tsm_str_eq(name, TSM_STR("chunked"));
+}
+
 /* Parameters of the URL and of the form; of those in both, the form's. Some count only in the URL,
  * or are the proxy's matter. */
-static size_t join_parameters(struct tsm_request *r, struct tsm_client_parameter *out)
+static size_t join_parameters(struct tsm_request *r, bool for_sink,
+                              struct tsm_client_parameter *out)
 {
     size_t n = 0;
     const struct tsm_parameters *lists[] = {&r->form, &r->url};
@@ -43,7 +82,7 @@ static size_t join_parameters(struct tsm_request *r, struct tsm_client_parameter
             const struct tsm_parameter *p = &lists[k]->items[i];
             if (tsm_str_eq(p->name, TSM_STR("q")) || tsm_str_eq(p->name, TSM_STR("async")) ||
                 tsm_str_eq(p->name, TSM_STR("u")) || tsm_str_eq(p->name, TSM_STR("p")) ||
-                tsm_str_eq(p->name, TSM_STR("pretty")) ||
+                tsm_str_eq(p->name, TSM_STR("pretty")) || (for_sink && is_about_form(p->name)) ||
                 (k == 1 && tsm_parameter_find(&r->form, p->name)))
                 continue;
             out[n++] = (struct tsm_client_parameter){
@@ -51,6 +90,8 @@ static size_t join_parameters(struct tsm_request *r, struct tsm_client_parameter
                 p->value,
             };
         }
+    if (for_sink) /* chunks have no limit of rows */
+        out[n++] = (struct tsm_client_parameter){"chunked", TSM_STR("true")};
     return n;
 }
 
@@ -77,10 +118,10 @@ static bool can_end(const struct tsm_ast *ast)
 int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct tsm_relayed *what,
                     bool changes, struct tsm_output *out, struct tsm_err *err)
 {
-    struct relay relay = {r, what, out, false};
+    struct relay relay = {.r = r, .what = what, .out = out};
     struct tsm_client_parameter *parameters = tsm_arena_alloc(
         &r->arena, (r->form.n + r->url.n + 2) * sizeof *parameters);
-    size_t n = what->own ? 0 : join_parameters(r, parameters);
+    size_t n = what->own ? 0 : join_parameters(r, what->sink != NULL, parameters);
     /* The server warns of a change by GET. Others go in a body, which may be longer. */
     bool get = changes && !what->own && tsm_str_eq(r->method, TSM_STR("GET"));
     const char *path = !what->own && tsm_call(r)->pretty ? "/query?pretty=true" : "/query";
@@ -111,7 +152,8 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
         .ctx = &relay,
     };
     struct tsm_target_answer a = {0};
-    int rc = tsm_target_ask(t, &request, &a, err);
+    int rc = what->sink ? ask_for_sink(t, &request, &relay, &a, err)
+                        : tsm_target_ask(t, &request, &a, err);
     if (rc == TSM_OK && a.status / 100 != 2) {
         tsm_request_error_text(r, (int)a.status, tsm_buf_view(&a.text));
         rc = TSM_EACCESS;

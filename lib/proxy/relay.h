@@ -1,5 +1,5 @@
 /* proxy/relay.h: a query that another server answers: its parameters go there, and the bytes of the
- * answer come back as they are. */
+ * answer come back as they are. For a sink they are read first. */
 #ifndef TSM_PROXY_RELAY_H
 #define TSM_PROXY_RELAY_H
 

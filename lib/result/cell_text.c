@@ -35,6 +35,18 @@ static char *fraction(char *p, unsigned ns)
     return p;
 }
 
+static size_t offset_text(const struct tsm_time_text *t, char *p)
+{
+    static const char zero[6] = {'+', '0', '0', ':', '0', '0'};
+    if (t->readable && !t->zone)
+        return 0;
+    if (t->readable && t->offset / 60 == 0) {
+        memcpy(p, zero, sizeof zero);
+        return sizeof zero;
+    }
+    return tsm_format_offset(p, t->zone ? t->offset : 0);
+}
+
 static size_t time_text(struct tsm_time_text *t, char *p, int64_t ns)
 {
     if (t->unit)
@@ -44,7 +56,8 @@ static size_t time_text(struct tsm_time_text *t, char *p, int64_t ns)
     if (t->zone) {
         if (seconds < t->from || seconds >= t->to)
             t->offset = tsm_zone_lookup(t->zone, seconds, &t->from, &t->to);
-        seconds += t->offset;
+        /* An offset is printed without its seconds, as of Monrovia until 1972. */
+        seconds += t->readable ? t->offset - t->offset % 60 : t->offset;
     }
     int64_t day = seconds / DAY_SECONDS - (seconds % DAY_SECONDS < 0);
     unsigned second = (unsigned)(seconds - day * DAY_SECONDS);
@@ -62,10 +75,9 @@ static size_t time_text(struct tsm_time_text *t, char *p, int64_t ns)
     *w++ = ':';
     w = two_digits(w, second % 60);
     w = fraction(w, nanos);
-    if (t->zone)
-        return (size_t)(w - p) + tsm_format_offset(w, t->offset);
-    *w++ = 'Z';
-    return (size_t)(w - p);
+    if (t->readable)
+        p[sizeof t->date - 1] = ' ';
+    return (size_t)(w - p) + offset_text(t, w);
 }
 
 size_t tsm_plain_text(struct tsm_time_text *t, char *p, const struct tsm_cells *c, size_t row)

@@ -14,6 +14,8 @@
  * before. */
 struct tsm_time_text {
     int64_t unit; /* nanoseconds per unit of an epoch; 0: RFC 3339 */
+    /* Instead of RFC 3339: "2006-01-02 15:04:05", and only with a zone "+01:00" behind it. */
+    bool readable;
     const struct tsm_zone *zone;
     int64_t from, to; /* seconds; `offset` is valid in [from, to) */
     int32_t offset;

@@ -6,6 +6,10 @@
  * change, after an empty line when something was printed before. A null is an empty cell, an empty
  * string is "" in CSV.
  *
+ * A sheet is CSV for spreadsheets. It begins with a byte order mark, ends lines with "\r\n", always
+ * has the column name, and keeps its header across statements. Times are readable, and text that
+ * would be a formula has an apostrophe before it.
+ *
  * csv_format() turns a batch into bytes and touches nothing but its arguments, so batches can be
  * formatted by several threads at once, each with a layout of its own.
  */
@@ -16,7 +20,7 @@
 
 /* The parts of a row. */
 struct csv_layout {
-    bool tabs;
+    bool tabs, sheet;
     struct tsm_str prefix; /* name and tags, with the separators after them */
     size_t ncolumns;
     struct tsm_time_text time;
@@ -36,9 +40,28 @@ struct csv {
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-static bool is_plain(struct tsm_str s, bool tabs)
+/* Also behind apostrophes: so a reader knows which first apostrophe is none of the text. */
+static bool is_formula(struct tsm_str s)
 {
-    if (tabs) {
+    static const char starts[] = "=+-@\t\r";
+    size_t i = 0;
+    while (i < s.n && s.p[i] == '\'')
+        i++;
+    return i < s.n && memchr(starts, s.p[i], sizeof starts - 1);
+}
+
+/* A spreadsheet may trim a cell, and split it at a semicolon or a tab, unless it has quotes. */
+static bool is_fragile(struct tsm_str s)
+{
+    return s.n && (s.p[0] == ' ' || s.p[s.n - 1] == ' ' || memchr(s.p, ';', s.n) ||
+                   memchr(s.p, '\t', s.n));
+}
+
+static bool is_plain(const struct csv_layout *l, struct tsm_str s)
+{
+    if (l->sheet && is_fragile(s))
+        return false;
+    if (l->tabs) {
         for (size_t i = 0; i < s.n; i++)
             if (s.p[i] == '\t' || s.p[i] == '\n' || s.p[i] == '\r' || s.p[i] == '\\')
                 return false;
@@ -50,9 +73,11 @@ static bool is_plain(struct tsm_str s, bool tabs)
     return s.n > 0;
 }
 
-static uint8_t *quote(uint8_t *w, struct tsm_str s)
+static uint8_t *quote(uint8_t *w, struct tsm_str s, bool apostrophe)
 {
     *w++ = '"';
+    if (apostrophe)
+        *w++ = '\'';
     for (size_t i = 0; i < s.n; i++) {
         if (s.p[i] == '"')
             *w++ = '"';
@@ -75,14 +100,25 @@ static uint8_t *escape(uint8_t *w, struct tsm_str s)
     return w;
 }
 
-static void put_string(struct tsm_buf *out, struct tsm_str s, bool tabs, bool plain)
+static void put_string(const struct csv_layout *l, struct tsm_buf *out, struct tsm_str s,
+                       bool plain)
 {
+    bool apostrophe = l->sheet && is_formula(s);
     if (plain) {
+        if (apostrophe)
+            tsm_buf_byte(out, '\'');
         tsm_buf_add(out, s.p, s.n);
         return;
     }
-    uint8_t *from = tsm_buf_room(out, 2 * s.n + 2);
-    out->len += (size_t)((tabs ? escape(from, s) : quote(from, s)) - from);
+    uint8_t *from = tsm_buf_room(out, 2 * s.n + 3);
+    out->len += (size_t)((l->tabs ? escape(from, s) : quote(from, s, apostrophe)) - from);
+}
+
+static void end_line(const struct csv_layout *l, struct tsm_buf *out)
+{
+    if (l->sheet)
+        tsm_buf_byte(out, '\r');
+    tsm_buf_byte(out, '\n');
 }
 
 /* ---- rows ------------------------------------------------------------------------------------ */
@@ -98,11 +134,13 @@ static void put_cell(struct csv_layout *l, struct tsm_buf *out, const struct tsm
         struct csv_column *k = &l->columns[column];
         if (s.p != k->last.p || s.n != k->last.n) {
             k->last = s;
-            k->plain = is_plain(s, l->tabs);
+            k->plain = is_plain(l, s);
         }
-        put_string(out, s, l->tabs, k->plain);
+        put_string(l, out, s, k->plain);
         return;
     }
+    if (l->sheet && c->type == TSM_FLOAT && isinf(c->v.f[row])) /* +Inf is no number there */
+        tsm_buf_byte(out, '\'');
     out->len += tsm_plain_text(&l->time, (char *)tsm_buf_room(out, TSM_NUM_MAX), c, row);
 }
 
@@ -114,9 +152,11 @@ static void csv_format(struct csv_layout *l, const struct tsm_rows *rows, struct
     for (size_t row = 0; row < rows->n; row++) {
         tsm_buf_str(out, l->prefix);
         for (size_t i = 0; i < l->ncolumns; i++) {
+            if (i)
+                tsm_buf_byte(out, separator);
             put_cell(l, out, rows, i, row);
-            tsm_buf_byte(out, i + 1 < l->ncolumns ? separator : '\n');
         }
+        end_line(l, out);
     }
 }
 
@@ -127,13 +167,14 @@ static int statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
     struct csv *c = (struct csv *)s;
     (void)id;
     (void)err;
-    tsm_buf_reset(&c->last_header);
+    if (!c->layout.sheet)
+        tsm_buf_reset(&c->last_header);
     return TSM_OK;
 }
 
 static void add_text(struct csv *c, struct tsm_buf *out, struct tsm_str s)
 {
-    put_string(out, s, c->layout.tabs, is_plain(s, c->layout.tabs));
+    put_string(&c->layout, out, s, is_plain(&c->layout, s));
     tsm_buf_byte(out, c->layout.tabs ? '\t' : ',');
 }
 
@@ -143,9 +184,12 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     (void)err;
     tsm_buf_reset(&c->prefix);
     tsm_buf_reset(&c->header);
-    if (head->several) {
+    if (head->several || c->layout.sheet) {
         add_text(c, &c->header, TSM_STR("name"));
-        add_text(c, &c->prefix, head->name);
+        if (head->name.n || !c->layout.sheet)
+            add_text(c, &c->prefix, head->name);
+        else
+            tsm_buf_byte(&c->prefix, ',');
     }
     for (size_t i = 0; i < head->ntags; i++) {
         add_text(c, &c->header, head->tags[i].key);
@@ -156,12 +200,14 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     }
     for (size_t i = 0; i < head->ncolumns; i++)
         add_text(c, &c->header, head->columns[i].name);
-    c->header.data[c->header.len - 1] = '\n';
+    c->header.len--; /* the last separator */
+    end_line(&c->layout, &c->header);
     c->layout.prefix = tsm_buf_view(&c->prefix);
     c->layout.ncolumns = head->ncolumns;
     TSM_GROW(c->layout.columns, head->ncolumns, c->capcolumns);
     tsm_time_text_zone(&c->w.time, head->zone);
     c->layout.time = c->w.time;
+    c->layout.time.readable = c->layout.sheet;
     return TSM_OK;
 }
 
@@ -171,7 +217,9 @@ static void write_header(struct csv *c)
         return;
     if (c->w.opt.header) {
         if (c->written)
-            tsm_buf_byte(&c->w.out->buf, '\n');
+            end_line(&c->layout, &c->w.out->buf);
+        else if (c->layout.sheet)
+            tsm_buf_puts(&c->w.out->buf, "\xef\xbb\xbf");
         tsm_buf_str(&c->w.out->buf, tsm_buf_view(&c->header));
         c->written = true;
     }
@@ -204,5 +252,6 @@ struct tsm_result_writer *tsm_result_csv_new(const struct tsm_result_options *op
     c->w.sink.rows = write_rows;
     c->w.release = release;
     c->layout.tabs = opt->format == TSM_FORMAT_TSV;
+    c->layout.sheet = opt->format == TSM_FORMAT_SHEET;
     return &c->w;
 }

@@ -16,8 +16,9 @@ struct tsm_result_writer {
 };
 
 /* Each function allocates its writer, and sets finish, release and the sink's functions. For
- * functions that it leaves NULL, the caller sets ones that do nothing. */
-struct tsm_result_writer *tsm_result_csv_new(const struct tsm_result_options *opt); /* also TSV */
+ * functions that it leaves NULL, the caller sets ones that do nothing. The first one is for TSV and
+ * SHEET, too. */
+struct tsm_result_writer *tsm_result_csv_new(const struct tsm_result_options *opt);
 struct tsm_result_writer *tsm_result_json_new(const struct tsm_result_options *opt);
 struct tsm_result_writer *tsm_result_jsonl_new(const struct tsm_result_options *opt);
 struct tsm_result_writer *tsm_result_line_new(const struct tsm_result_options *opt);

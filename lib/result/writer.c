@@ -15,6 +15,7 @@ static const struct {
     [TSM_FORMAT_JSONL] = {"jsonl", tsm_result_jsonl_new},
     [TSM_FORMAT_LINE] = {"line", tsm_result_line_new},
     [TSM_FORMAT_CHART] = {"chart", tsm_result_chart_new},
+    [TSM_FORMAT_SHEET] = {"sheet", tsm_result_csv_new},
     [TSM_FORMAT_HTTP_CSV] = {NULL, tsm_result_http_csv_new},
     [TSM_FORMAT_MSGPACK] = {NULL, tsm_result_msgpack_new},
 };

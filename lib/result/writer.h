@@ -15,6 +15,7 @@ enum tsm_format {
     TSM_FORMAT_JSONL,
     TSM_FORMAT_LINE,
     TSM_FORMAT_CHART, /* numbers over time, drawn for a terminal */
+    TSM_FORMAT_SHEET, /* CSV for spreadsheets */
     /* Only a server has these; they have no name for options: */
     TSM_FORMAT_HTTP_CSV, /* influxd's CSV: name, tags, columns */
     TSM_FORMAT_MSGPACK,  /* influxd's MessagePack; each document is held until it is complete */
@@ -32,7 +33,7 @@ struct tsm_result_options {
     enum tsm_format format;
     int64_t epoch_unit; /* nanoseconds per unit; 0: RFC 3339 */
     bool pretty;        /* JSON: influxd's pretty=true */
-    bool header;        /* CSV and TSV */
+    bool header;        /* CSV, TSV and SHEET */
     bool colour;        /* of a chart */
     unsigned width;     /* of a chart, in characters; 0: 80 */
     /* The rest is for a server: for JSON and MessagePack, and row_limit and chunk_rows also for

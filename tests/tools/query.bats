@@ -142,6 +142,19 @@ END
     [ "$output" = '{"error":"error parsing query: found EOF, expected identifier, string, number, bool at line 1, char 8"}' ]
 }
 
+@test "a sheet has exact times: both hours of a night that repeats one, and odd offsets" {
+    tsm-ingest -q -d "$work/zones" -b db --precision ms <<<$'m v=0.30000000000000004 0\nm v=-2 1729989000000\nm v=3 1729992600250'
+    query -d "$work/zones" -f sheet 'SELECT v FROM m'
+    printf '\xef\xbb\xbf' >"$work/expected"
+    printf '%s\r\n' name,time,v 'm,1970-01-01 00:00:00,0.30000000000000004' \
+        'm,2024-10-27 00:30:00,-2' 'm,2024-10-27 01:30:00.25,3' >>"$work/expected"
+    cmp "$work/out" "$work/expected"
+    query -d "$work/zones" -f sheet --no-header "SELECT v FROM m WHERE time > 0 tz('Europe/Berlin')"
+    [ "$output" = $'m,2024-10-27 02:30:00+02:00,-2\r\nm,2024-10-27 02:30:00.25+01:00,3\r' ]
+    query -d "$work/zones" -f sheet --no-header "SELECT v FROM m tz('Africa/Monrovia')"
+    [[ $output == 'm,1969-12-31 23:16:00-00:44,'*'m,2024-10-27 00:30:00+00:00,'* ]]
+}
+
 @test "jsonl is an object a row" {
     query -f jsonl "SELECT usage, big FROM cpu WHERE host = 'b' GROUP BY host"
     [ "$(jq -c . <"$work/out" | wc -l)" -eq 2 ]

@@ -187,6 +187,10 @@ figure() {
         fails $n 'SELECT v FROM a' 'group 1 does not answer'
         gives 200 $n 'query?db=x' -H 'Accept: text/csv' -d 'q=SELECT v FROM b; SELECT v FROM a'
         [[ $(cat body) == $'name,tags,time,v\nb,,1000000000,1\n\nerror\n'*'group 1 does not answer'* ]]
+        gives 503 $n 'query?db=x' -H 'Accept: application/x-tsm-sheet' -d 'q=SELECT v FROM /^[bl]/'
+        grep 'first group does not answer' body
+        gives 200 $n 'query?db=x' -H 'Accept: application/x-tsm-sheet' -d 'q=SELECT v FROM b'
+        [ "$(tail -n 1 body)" = $'b,1970-01-01 00:00:01,1\r' ]
     done
     put 503 1 consistency=any 'a v=2 2' || grep 'no answer' body # a node has no spool
 }

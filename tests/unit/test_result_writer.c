@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -380,6 +381,60 @@ static void test_tsv(void **state)
                       "name\ndb\nhöher\n");
 }
 
+static void test_sheet(void **state)
+{
+    struct fixture f;
+    (void)state;
+    start(&f, TSM_FORMAT_SHEET);
+    whole(&f);
+    begin(&f, 2);
+    series(&f, &databases, &name_rows);
+    end(&f, NULL);
+    assert_output(&f, "\xef\xbb\xbf"
+                      "name,dc,host,time,f,i,u,b x,s,t\r\n"
+                      "cpu,\"eu,1\",,1970-01-01 00:00:00,1.5,-5,0,false,plain,x\r\n"
+                      "cpu,\"eu,1\",,2017-07-14 02:40:00.123456789,1e+21,-9223372036854775808,"
+                      "18446744073709551615,true,\"a,\"\"b\"\"\n\\\",y z\r\n"
+                      "cpu,\"eu,1\",,1969-12-31 23:59:59.999999999,1e-7,,1,true,\"\",\r\n"
+                      "\r\n"
+                      "name,name\r\n"
+                      "databases,db\r\ndatabases,höher\r\ndatabases,db\r\ndatabases,höher\r\n");
+}
+
+static void test_sheet_formulas(void **state)
+{
+    static const char *const cases[][2] = {
+        {"=1+1", "'=1+1"},    {"+1", "'+1"},       {"-5", "'-5"},
+        {"@a", "'@a"},        {"\tx", "\"'\tx\""}, {"\rx", "\"'\rx\""},
+        {"'=1", "''=1"},      {"''-", "'''-"},     {"'a", "'a"},
+        {"'", "'"},           {"a=1", "a=1"},      {"=\"a\"", "\"'=\"\"a\"\"\""},
+        {"a;=1", "\"a;=1\""}, {" =1", "\" =1\""},  {"a\t=1", "\"a\t=1\""},
+    };
+    static const double infinite = -INFINITY;
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct tsm_str s = tsm_str_of(cases[i][0]);
+        const char *t = cases[i][1];
+        const struct tsm_tag tag = {s, s};
+        const struct tsm_column_head heads[] = {{s, TSM_ROLE_FIELD}, {{"f", 1}, TSM_ROLE_OTHER}};
+        const struct tsm_cells values[] = {{.type = TSM_STRING, .v.s = &s},
+                                           {.type = TSM_FLOAT, .v.f = &infinite}};
+        const struct tsm_series_head h = {
+            .name = s, .tags = &tag, .ntags = 1, .columns = heads, .ncolumns = 2};
+        struct fixture f;
+        char expected[128];
+        start(&f, TSM_FORMAT_SHEET);
+        begin(&f, 0);
+        series(&f, &h, &(struct tsm_rows){1, values});
+        end(&f, NULL);
+        snprintf(expected, sizeof expected,
+                 "\xef\xbb\xbf"
+                 "name,%s,%s,f\r\n%s,%s,%s,'-Inf\r\n",
+                 t, t, t, t, t);
+        assert_output(&f, expected);
+    }
+}
+
 static void test_jsonl(void **state)
 {
     struct fixture f;
@@ -528,6 +583,8 @@ int main(void)
         cmocka_unit_test(test_csv_blocks),
         cmocka_unit_test(test_csv_reused_memory),
         cmocka_unit_test(test_tsv),
+        cmocka_unit_test(test_sheet),
+        cmocka_unit_test(test_sheet_formulas),
         cmocka_unit_test(test_jsonl),
         cmocka_unit_test(test_line),
         cmocka_unit_test(test_line_without_fields_or_times),

@@ -68,6 +68,7 @@ static bool choose(struct tsm_request *r, struct tsm_str accept)
         {"application/csv", TSM_FORMAT_HTTP_CSV, false},
         {"text/csv", TSM_FORMAT_HTTP_CSV, false},
         {"application/x-msgpack", TSM_FORMAT_MSGPACK, false},
+        {"application/x-tsm-sheet", TSM_FORMAT_SHEET, false},
         {TSM_ROWS_CONTENT_TYPE, TSM_FORMAT_JSON, true},
     };
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)

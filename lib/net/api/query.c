@@ -47,10 +47,17 @@ struct tsm_query_request {
     struct tsm_err err;
 };
 
+static bool wants_sheet(const struct tsm_query_request *q)
+{
+    return tsm_call(q->r)->format == TSM_FORMAT_SHEET;
+}
+
 /* Whether the client gets the answer that the writer has made. It may report that a statement
- * failed. */
+ * failed. A sheet cannot, and must not look complete. */
 static bool is_answer(const struct tsm_query_request *q)
 {
+    if (wants_sheet(q))
+        return q->code == TSM_OK;
     return q->code == TSM_OK || q->code == TSM_EQUERY || q->code == TSM_ESTOP ||
            q->code == TSM_ECORRUPT || tsm_call(q->r)->rows_stream;
 }
@@ -122,6 +129,7 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
         .format = call->format,
         .epoch_unit = epoch_unit(trim(tsm_request_value(r, TSM_STR("epoch")))),
         .pretty = call->pretty,
+        .header = true,
         .time_strings = q->rfc3339,
         .plain_tags = opt->dialect == TSM_DIALECT_1_12,
         .row_limit = call->row_limit,
@@ -251,7 +259,8 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         qo.source = scope->source;
         qo.show = scope->show;
         qo.show_ctx = scope->show_ctx;
-        scope->warnings = call->format == TSM_FORMAT_HTTP_CSV ? NULL : &skipped.texts;
+        bool complete = call->format == TSM_FORMAT_HTTP_CSV || wants_sheet(q);
+        scope->warnings = complete ? NULL : &skipped.texts;
         scope->skipped = qo.damage.skip_missing ? &skipped.texts : NULL;
         scope->rp = qo.rp;
     }
@@ -275,8 +284,11 @@ static void relay(struct tsm_query_request *q)
         .chunked = tsm_str_eq(tsm_request_value(q->r, TSM_STR("chunked")), TSM_STR("true")),
     };
     tsm_output_init_put(&q->out, put, q);
+    what.sink = wants_sheet(q) ? make_sink(q) : NULL;
     q->code = service->relay(service->ctx, q->r, &what, &q->out, &q->err);
-    if (q->code != TSM_OK && q->r->stream) {
+    if (what.sink) {
+        finish_sink(q, what.sink);
+    } else if (q->code != TSM_OK && q->r->stream) {
         q->code = TSM_EUNKNOWN; /* the client must see that the answer is cut short */
     } else if (q->code == TSM_EQUERY && !q->async) { /* it was ended here */
         tsm_output_release(&q->out);
@@ -342,6 +354,8 @@ static void run(struct tsm_query_request *q)
         r->text = q->out.buf;
         q->out.buf = (struct tsm_buf){0};
         TSM_API_COUNT(tsm_call(r)->api, query_bytes, r->text.len);
+    } else if (q->code == TSM_EQUERY) { /* of a sheet */
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);
     } else {
         tsm_request_failed(r, q->code, q->err.msg);
     }
@@ -371,9 +385,14 @@ static bool is_allowed(struct tsm_query_request *q)
 {
     struct tsm_request *r = q->r;
     struct tsm_err err = {0};
-    for (size_t i = 0; i < q->ast.nstatements; i++)
-        if (changes(&q->ast.statements[i]) && !tsm_request_may_change(r))
+    for (size_t i = 0; i < q->ast.nstatements; i++) {
+        if (!changes(&q->ast.statements[i]))
+            continue;
+        if (wants_sheet(q)) /* saving an answer must not repeat a change */
+            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "a sheet is for queries that only read");
+        if (wants_sheet(q) || !tsm_request_may_change(r))
             return false;
+    }
     if (!tsm_call_asks_rights(r))
         return true;
     int rc = tsm_access_query(tsm_call(r)->meta, r->user, &q->ast, q->database, &err);

@@ -44,6 +44,7 @@ enum { TSM_INDEX_TEXT = 64 };
 
 struct tsm_request;
 struct tsm_output;
+struct tsm_sink;
 
 /* A query for others. */
 struct tsm_relayed {
@@ -52,6 +53,9 @@ struct tsm_relayed {
     struct tsm_str body; /* not empty: the request goes on as it came, with this body */
     bool chunked;        /* what has come of the answer is handed on at once */
     bool own; /* the API has made the text: no parameters go along, and the answer is JSON */
+    /* Not NULL: it gets the answer, in place of the output. For a form that only we can write. The
+     * query changes nothing. */
+    struct tsm_sink *sink;
 };
 
 /* Who answers for the points of a query: as in struct tsm_query_options. */

@@ -266,7 +266,11 @@ static int begin_series(struct tsm_answer_msgpack *a, const msgpack_object *seri
                                        .columns = heads};
     a->head.ncolumns = a->ncolumns = n;
     a->head.tags = make_tags(a, member(series, "tags"), &a->head.ntags);
-    a->head.several = a->opt.several && a->opt.several(a->opt.ctx, (unsigned)a->statement);
+    if (a->opt.ast && (uint64_t)a->statement < a->opt.ast->nstatements) {
+        const struct tsm_statement *st = &a->opt.ast->statements[a->statement];
+        a->head.several = tsm_statement_several(st);
+        a->head.zone = st->kind == TSM_STATEMENT_SELECT ? st->u.select->location : NULL;
+    }
     bool points = has_time(values);
     for (size_t i = 0; i < n; i++) {
         heads[i].name = tsm_arena_str(&a->texts, text_of(&columns->via.array.ptr[i]));

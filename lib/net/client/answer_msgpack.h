@@ -9,13 +9,16 @@
 #ifndef TSM_NET_ANSWER_MSGPACK_H
 #define TSM_NET_ANSWER_MSGPACK_H
 
+#include "influxql/ast.h"
 #include "query/context/sink.h"
+
+#define TSM_MSGPACK_CONTENT_TYPE "application/x-msgpack"
 
 struct tsm_answer_msgpack;
 
 struct tsm_answer_options {
     struct tsm_sink *sink;
-    bool (*several)(void *ctx, unsigned statement); /* for struct tsm_series_head; may be NULL */
+    const struct tsm_ast *ast; /* the query, for `zone` and `several` of the heads; may be NULL */
     bool (*is_tag)(void *ctx, struct tsm_str measurement, struct tsm_str column); /* may be NULL */
     void *ctx;
 };

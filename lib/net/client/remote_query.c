@@ -10,12 +10,9 @@
 #include "query/context/rows_stream.h"
 #include "base/banned.h"
 
-#define MSGPACK_TYPE "application/x-msgpack"
-
 struct remote_query {
     struct tsm_answer_msgpack *answer;
-    struct tsm_ast ast; /* of our own parser, which may know less than the server */
-    bool parsed;
+    struct tsm_ast ast;  /* of our own parser, which may know less than the server */
     struct tsm_map tags; /* "measurement NUL tag key" */
     struct tsm_arena texts;
     struct tsm_buf key; /* scratch */
@@ -92,7 +89,7 @@ static int take_msgpack(void *ctx, const char *content_type, const uint8_t *p, s
                         struct tsm_err *err)
 {
     struct remote_query *q = ctx;
-    if (strncasecmp(content_type, MSGPACK_TYPE, strlen(MSGPACK_TYPE)) != 0)
+    if (strncasecmp(content_type, TSM_MSGPACK_CONTENT_TYPE, strlen(TSM_MSGPACK_CONTENT_TYPE)) != 0)
         return tsm_err_set(err, TSM_ECORRUPT, "the server answers in '%s', not in MessagePack",
                            content_type);
     return tsm_answer_msgpack_feed(q->answer, p, n, err);
@@ -173,7 +170,7 @@ static int ask_msgpack(struct tsm_client *c, struct remote_query *q,
 {
     struct tsm_client_parameter space[PARAMETERS];
     struct tsm_client_request r = query_request(what, space);
-    r.accept = MSGPACK_TYPE;
+    r.accept = TSM_MSGPACK_CONTENT_TYPE;
     r.take = take_msgpack;
     r.ctx = q;
     q->answer = tsm_answer_msgpack_new(opt);
@@ -199,21 +196,14 @@ static int learn_tags(struct tsm_client *c, struct remote_query *q,
     return rc == TSM_EQUERY ? TSM_OK : rc;
 }
 
-static bool several(void *ctx, unsigned statement)
-{
-    const struct remote_query *q = ctx;
-    return q->parsed && statement < q->ast.nstatements &&
-           tsm_statement_several(&q->ast.statements[statement]);
-}
-
 /* Asks an InfluxDB that is none of ours. */
 static int ask_foreign(struct tsm_client *c, const struct tsm_remote_query *what,
                        struct tsm_sink *sink, uint64_t *rows, struct tsm_err *err)
 {
     struct remote_query q = {0};
-    q.parsed = tsm_parse_query(what->text, &q.ast, NULL) == TSM_OK;
+    bool parsed = tsm_parse_query(what->text, &q.ast, NULL) == TSM_OK;
     int rc = what->needs_tags ? learn_tags(c, &q, what, err) : TSM_OK;
-    struct tsm_answer_options opt = {.sink = sink, .several = several, .ctx = &q};
+    struct tsm_answer_options opt = {.sink = sink, .ast = parsed ? &q.ast : NULL, .ctx = &q};
     if (what->needs_tags)
         opt.is_tag = is_tag;
     if (rc == TSM_OK)

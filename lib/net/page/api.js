@@ -132,13 +132,21 @@ export async function rows(query, options = {}) {
     );
 }
 
-export async function csv(query, options = {}) {
+// The whole answer as a file for spreadsheets. Throws an ApiError instead of giving a part of it.
+export async function sheet(query, options = {}) {
     const response = await request("query", {
         method: "POST",
         body: form(query, options),
-        headers: { Accept: "text/csv" },
+        headers: { Accept: "application/x-tsm-sheet" },
     });
-    return response.blob();
+    if (!response.ok) {
+        const { error } = await response.json().catch(() => ({}));
+        throw new ApiError(error || `The server answers with status ${response.status}.`);
+    }
+    const blob = await response.blob().catch(() => {
+        throw new ApiError("The answer broke off.");
+    });
+    return blob.slice(0, blob.size, "text/csv");
 }
 
 // The members of the group that this server is in; see cluster/group.h.

@@ -2,7 +2,7 @@
 //
 // What the address has behind "#" (db, q, last or from and to, view) is all that a link needs.
 import { $, el, save } from "./dom.js";
-import { ApiError, ask, csv, logOut, onLogin, rows, user } from "./api.js";
+import { ApiError, ask, logOut, onLogin, rows, sheet, user } from "./api.js";
 import { remember, setDatabase, setQuery, showEditor, showError } from "./editor.js";
 import { measurementOf, onlyReads, quote, usesRange } from "./influxql.js";
 import { bounds, fromAddress, parameters, setRange, showRange, toAddress } from "./range.js";
@@ -66,7 +66,7 @@ function showAnswer(query, { results, cut }, took) {
         count
             ? el(
                   "button",
-                  { type: "button", id: "save", onclick: () => saveCsv(query) },
+                  { type: "button", id: "save", onclick: () => attempt(() => saveCsv(query)) },
                   "Save CSV",
               )
             : "",
@@ -81,11 +81,19 @@ function showAnswer(query, { results, cut }, took) {
     $("answer").replaceChildren(...tables(results));
 }
 
+// What the server refuses is shown as an error.
+async function attempt(action) {
+    try {
+        await action();
+    } catch (e) {
+        if (!(e instanceof ApiError)) throw e;
+        showError(e.message);
+    }
+}
+
 async function saveCsv(query) {
-    save(
-        (measurementOf(query) || "answer").replace(/[^\w.-]+/g, "_").slice(0, 60) + ".csv",
-        await csv(query, options()),
-    );
+    const name = (measurementOf(query) || "answer").replace(/[^\p{L}\p{N}.-]+/gu, "_");
+    save([...name].slice(0, 60).join("") + ".csv", await sheet(query, options()));
 }
 
 // Old data is outside of every range that ends now.
