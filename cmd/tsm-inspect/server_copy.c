@@ -5,6 +5,7 @@
  */
 #include "tsm-inspect/server_copy.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -24,42 +25,69 @@
 #include "store/engine/load.h"
 #include "base/banned.h"
 
-enum { MEMORY = 256 << 20 };
+enum { MEMORY = 256 << 20, REQUEST_BYTES = 16 << 10 };
 
 /* ---- the thread that asks -------------------------------------------------------------------- */
 
 struct asker {
     struct tsm_asker asker;
     struct tsm_str database, rp;
-    struct tsm_names groups; /* database, policy and start time of each shard group */
+    struct tsm_names groups;       /* database, policy and start time of each shard group */
+    struct tsm_names measurements; /* of the present database */
     struct tsm_output out;
     int rc;
     struct tsm_err err;
 };
 
-/* Copies the points in [from, to). NULL: no bound. */
+/* Names such as _series are only read by a regular expression. */
+static void add_measurement(struct tsm_buf *text, const char *name)
+{
+    size_t letters = *name == '_';
+    while (letters && isalpha((unsigned char)name[letters]))
+        letters++;
+    if (letters && !name[letters])
+        tsm_buf_printf(text, "/^%s$/", name);
+    else
+        tsm_quote_ident(text, tsm_str_of(name));
+}
+
+static int copy_answer(struct asker *a, struct tsm_str text)
+{
+    struct tsm_result_options opt = {.format = TSM_FORMAT_LINE, .epoch_unit = 1};
+    struct tsm_sink *sink = tsm_result_writer_new(&opt, &a->out);
+    uint64_t rows;
+    /* With GROUP BY * no column is a tag. */
+    int rc = tsm_ask(&a->asker, text, false, sink, &rows, &a->err);
+    if (rc == TSM_OK)
+        return tsm_result_writer_finish(sink, &a->err);
+    tsm_result_writer_free(sink);
+    return rc;
+}
+
+/* Copies the points in [from, to). NULL: no bound. One statement for each measurement, because
+ * SELECT casts fields of the same name to one type. */
 static int copy_range(struct asker *a, struct tsm_str db, struct tsm_str rp, const char *from,
                       const char *to)
 {
-    struct tsm_result_options opt = {.format = TSM_FORMAT_LINE, .epoch_unit = 1};
     struct tsm_buf text = {0};
-    uint64_t rows;
-    tsm_buf_puts(&text, "SELECT * FROM ");
-    tsm_quote_ident(&text, db);
-    tsm_buf_byte(&text, '.');
-    tsm_quote_ident(&text, rp);
-    tsm_buf_puts(&text, "./.*/");
-    if (from)
-        tsm_buf_printf(&text, " WHERE time >= '%s'", from);
-    if (to)
-        tsm_buf_printf(&text, " %s time < '%s'", from ? "AND" : "WHERE", to);
-    tsm_buf_puts(&text, " GROUP BY *");
-    struct tsm_sink *sink = tsm_result_writer_new(&opt, &a->out);
-    int rc = tsm_ask(&a->asker, tsm_buf_view(&text), true, sink, &rows, &a->err);
-    if (rc == TSM_OK)
-        rc = tsm_result_writer_finish(sink, &a->err);
-    else
-        tsm_result_writer_free(sink);
+    int rc = TSM_OK;
+    for (size_t i = 0; i < a->measurements.n && rc == TSM_OK; i++) {
+        tsm_buf_puts(&text, "SELECT * FROM ");
+        tsm_quote_ident(&text, db);
+        tsm_buf_byte(&text, '.');
+        tsm_quote_ident(&text, rp);
+        tsm_buf_byte(&text, '.');
+        add_measurement(&text, a->measurements.names[i]);
+        if (from)
+            tsm_buf_printf(&text, " WHERE time >= '%s'", from);
+        if (to)
+            tsm_buf_printf(&text, " %s time < '%s'", from ? "AND" : "WHERE", to);
+        tsm_buf_puts(&text, " GROUP BY *;");
+        if (text.len >= REQUEST_BYTES || i + 1 == a->measurements.n) {
+            rc = copy_answer(a, tsm_buf_view(&text));
+            tsm_buf_reset(&text);
+        }
+    }
     tsm_buf_release(&text);
     return rc;
 }
@@ -93,9 +121,15 @@ static int copy_database(struct asker *a, struct tsm_str db)
     tsm_buf_puts(&text, "SHOW RETENTION POLICIES ON ");
     tsm_quote_ident(&text, db);
     int rc = tsm_ask_names(&a->asker, tsm_buf_cstr(&text), 0, &rps, &a->err);
+    tsm_buf_reset(&text);
+    tsm_buf_puts(&text, "SHOW MEASUREMENTS ON ");
+    tsm_quote_ident(&text, db);
+    if (rc == TSM_OK)
+        rc = tsm_ask_names(&a->asker, tsm_buf_cstr(&text), 0, &a->measurements, &a->err);
     for (size_t i = 0; i < rps.n && rc == TSM_OK; i++)
         if (!a->rp.n || tsm_str_eq(a->rp, tsm_str_of(rps.names[i])))
             rc = copy_policy(a, db, tsm_str_of(rps.names[i]));
+    tsm_names_release(&a->measurements);
     tsm_names_release(&rps);
     tsm_buf_release(&text);
     return rc;
