@@ -23,8 +23,9 @@
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
-static struct tsm_common common = {
-    .data = "tsm-data", .memory = 512 << 20, .pool_cache = TSM_POOL_CACHE_DEFAULT};
+enum { DEFAULT_MEMORY = 512 << 20 }; /* a daemon has its own */
+
+static struct tsm_common common = {.data = "tsm-data", .pool_cache = TSM_POOL_CACHE_DEFAULT};
 static struct tsm_away away;
 static struct {
     const char *format, *precision, *file;
@@ -181,8 +182,8 @@ static void choose_format(struct run *r)
 static int run_continuous(struct run *r, const struct tsm_asker *a, struct tsm_err *err)
 {
     if (a->client)
-        return tsm_err_set(err, TSM_ELOCKED,
-                           "a daemon has the directory, and runs continuous queries itself");
+        return tsm_err_set(err, TSM_ELOCKED, "%s runs continuous queries itself",
+                           common.host ? "a server" : "a daemon has the directory, and");
     return tsm_cli_continuous(&program, &a->options, &r->rows, err);
 }
 
@@ -348,6 +349,20 @@ static int run_shell(struct run *r, struct tsm_asker *a, atomic_bool *stop, stru
     return tsm_shell_run(&shell, err);
 }
 
+/* A daemon takes the options that are given on its socket. The others are explained. */
+static const char *server_settings(void)
+{
+    static const char *const by_socket[] = {"skip-corrupt", "jobs", "memory", "influxdb-version"};
+    tsm_option_idle(&program, "pool-cache", "the server has its own cache");
+    if (!common.host || tsm_str_starts(tsm_str_of(common.host), TSM_STR("unix:")))
+        return tsm_arena_printf(&common.texts, "jobs=%llu&memory=%llu&influxdb_version=%s",
+                                (unsigned long long)common.jobs, (unsigned long long)common.memory,
+                                common.influxdb_version ? common.influxdb_version : "");
+    for (size_t i = 0; i < sizeof by_socket / sizeof *by_socket; i++)
+        tsm_option_idle(&program, by_socket[i], "a server takes it only on its Unix socket");
+    return NULL;
+}
+
 /* text NULL: the shell. */
 static int run_query(struct run *r, char **files, const struct tsm_buf *text, struct tsm_err *err)
 {
@@ -363,7 +378,7 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
                               .rp = nfiles ? tsm_str("", 0) : tsm_str_of(common.rp),
                               .now = tsm_now(),
                               .jobs = tsm_jobs(&program),
-                              .memory = common.memory,
+                              .memory = common.memory ? common.memory : DEFAULT_MEMORY,
                               .dialect = tsm_dialect_of(common.influxdb_version),
                               .damage = {.skip = given.skip_corrupt,
                                          .skip_missing = given.skip_missing,
@@ -373,6 +388,8 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
     atomic_bool stop = false;
     struct tsm_client_options client_options = {.stop = &stop};
     int rc = nfiles ? TSM_OK : tsm_server_client(&common, &client_options, &a.client, err);
+    if (a.client)
+        a.settings = server_settings();
     if (rc == TSM_OK && nfiles == 0 && !a.client)
         rc = tsm_data_unflushed(&tsm_fs_posix, common.data, err);
     if (rc == TSM_OK)
@@ -417,6 +434,8 @@ int main(int argc, char **argv)
     struct tsm_err err = {0};
     if (given.continuous && argv[first])
         tsm_usage(&program, "--run-continuous-queries takes no query");
+    if (given.continuous && given.dry_run)
+        tsm_usage(&program, "option --dry-run does not know what continuous queries would do");
     bool shell = !given.continuous && !given.file && !argv[first] && isatty(STDIN_FILENO) &&
                  isatty(STDOUT_FILENO);
     char **files = given.continuous || shell ? argv + first : take_query(argv + first, &text);

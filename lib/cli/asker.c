@@ -1,6 +1,8 @@
 /* cli/asker.c: asks, and collects names. */
 #include "cli/asker.h"
 
+#include <ctype.h>
+
 #include "base/alloc.h"
 #include "base/time.h"
 #include "net/client/remote_query.h"
@@ -14,8 +16,14 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
         .database = a->options.database,
         .rp = a->options.rp,
         .needs_tags = needs_tags,
-        .skip_missing = a->options.damage.skip_missing,
+        .damage = a->options.damage,
+        .settings = a->settings,
     };
+    size_t blanks = 0;
+    while (blanks < text.n && isspace((unsigned char)text.p[blanks]))
+        blanks++;
+    if (blanks == text.n) /* a server would miss the query */
+        q.text = TSM_STR(";");
     a->options.now = tsm_now();
     return a->client ? tsm_remote_query_run(a->client, &q, sink, rows, err)
                      : tsm_query_run(&a->options, text, sink, rows, err);

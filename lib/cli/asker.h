@@ -11,6 +11,7 @@
 struct tsm_asker {
     struct tsm_query_options options; /* database and policy also count for a server */
     struct tsm_client *client;        /* NULL: options say what is read */
+    const char *settings;             /* see net/client/remote_query.h */
 };
 
 /* As tsm_query_run(). needs_tags: see net/client/remote_query.h. */

@@ -59,6 +59,19 @@ void tsm_usage(const struct tsm_program *p, const char *fmt, ...)
     exit(TSM_EXIT_USAGE);
 }
 
+void tsm_option_idle(const struct tsm_program *p, const char *name, const char *why)
+{
+    for (size_t i = 0; i < p->noptions && i < TSM_OPTIONS_MAX && !p->common->quiet; i++)
+        if (p->common->named[i] && strcmp(p->options[i].name, name) == 0)
+            tsm_complain(p, "warning: option --%s has no effect: %s", name, why);
+}
+
+static void note_named(const struct tsm_program *p, const struct tsm_option *o)
+{
+    if (o - p->options < TSM_OPTIONS_MAX)
+        p->common->named[o - p->options] = true;
+}
+
 int tsm_exit_status(int code)
 {
     if (tsm_is_passing(code))
@@ -263,6 +276,7 @@ static int parse_arguments(const struct tsm_program *p, int argc, char **argv,
             rc = *again ? tsm_option_add(o, text, &p->common->texts, err)
                         : tsm_option_set(o, text, err);
             *again = true;
+            note_named(p, o);
         } else if (c == OPT_HELP || c == 'h') {
             print_help(p);
             finish_stdout(p);
@@ -302,6 +316,8 @@ static int read_environment(const struct tsm_program *p, const struct tsm_option
 {
     char *own = variable_of(p, o->name);
     int rc = read_variable(o, tsm_given(getenv(own)) ? own : o->env, err);
+    if (tsm_given(getenv(own)))
+        note_named(p, o);
     tsm_free(own);
     return rc;
 }

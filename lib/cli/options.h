@@ -47,6 +47,8 @@ struct tsm_option {
     void *value;
 };
 
+enum { TSM_OPTIONS_MAX = 128 }; /* rows of a table */
+
 /* The options that every program has. TSM_OPT_DATA(c) and so on are their rows in the table. */
 struct tsm_common {
     const char *data, *database, *rp, *config, *summary;
@@ -58,6 +60,9 @@ struct tsm_common {
     uint64_t pool_cache; /* bytes; see cli/away.h */
     bool quiet, verbose;
     struct tsm_arena texts; /* values from the configuration file */
+    /* For each row of the table: an argument or a variable gives it. The configuration file does
+     * not count, as its keys may be meant for other programs. */
+    bool named[TSM_OPTIONS_MAX];
 };
 
 /* Rows for the standard options, so that they are the same in every program. */
@@ -183,6 +188,10 @@ void tsm_complain_list(const struct tsm_program *p, const char *fmt, va_list ap)
 /* Prints the message and a hint to --help, and exits with 2. */
 void tsm_usage(const struct tsm_program *p, const char *fmt, ...)
     __attribute__((format(printf, 2, 3), noreturn));
+
+/* For an option that cannot work here: if an argument or a variable gives it, prints "warning:
+ * option --NAME has no effect: WHY", unless -q. */
+void tsm_option_idle(const struct tsm_program *p, const char *name, const char *why);
 
 /* The value of a text option. NULL: it is not given, or empty, as in the example configurations. */
 static inline const char *tsm_given(const char *text)

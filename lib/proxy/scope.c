@@ -59,12 +59,13 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
 }
 
 /* What a group has left out. It may say so in the answer to each question. */
-static void keep_skipped(void *ctx, const char *text)
+static bool keep_skipped(void *ctx, const char *text)
 {
     struct tsm_buf *texts = ctx;
     size_t n = strlen(text) + 1;
     if (!texts->len || !memmem(texts->data, texts->len, text, n))
         tsm_buf_add(texts, text, n);
+    return true;
 }
 
 /* The group answers for what belongs to it by the map of the statement. Its errors are those of the

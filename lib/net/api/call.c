@@ -347,6 +347,24 @@ int tsm_call_check(struct tsm_request *r, struct tsm_err *err)
     return tsm_control_check(&tsm_call(r)->control, 0, err);
 }
 
+void tsm_call_take_settings(struct tsm_request *r)
+{
+    enum { MOST_JOBS = 1024 };
+    uint64_t n;
+    if (!r->local)
+        return;
+    struct tsm_api_options *own = tsm_arena_calloc(&r->arena, sizeof *own);
+    struct tsm_str version = tsm_parameter(&r->url, TSM_STR("influxdb_version"));
+    *own = *tsm_call(r)->opt;
+    if (tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("memory")), &n) && n)
+        own->query_memory = n;
+    if (tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("jobs")), &n) && n && n <= MOST_JOBS)
+        own->query_threads = (unsigned)n;
+    if (version.n)
+        own->dialect = tsm_dialect_of(tsm_arena_str(&r->arena, version).p);
+    tsm_call(r)->opt = own;
+}
+
 void tsm_call_enter_query(struct tsm_request *r)
 {
     const struct tsm_api_options *opt = tsm_call(r)->opt;
@@ -374,7 +392,7 @@ static void keep_skipped(void *ctx, const char *message)
 {
     struct tsm_call_skipped *s = ctx;
     pthread_mutex_lock(&s->mutex);
-    tsm_buf_printf(&s->texts, "left out: %s", message);
+    tsm_buf_printf(&s->texts, TSM_LEFT_OUT "%s", message);
     tsm_buf_byte(&s->texts, '\0');
     pthread_mutex_unlock(&s->mutex);
 }
@@ -385,6 +403,8 @@ void tsm_call_skip_missing(const struct tsm_request *r, struct tsm_call_skipped 
     *s = (struct tsm_call_skipped){.mutex = PTHREAD_MUTEX_INITIALIZER};
     opt->damage.skip_missing = tsm_str_eq(tsm_request_value(r, TSM_STR("skip_missing")),
                                           TSM_STR("true"));
+    opt->damage.skip = r->local &&
+                       tsm_str_eq(tsm_request_value(r, TSM_STR("skip_corrupt")), TSM_STR("true"));
     opt->damage.report = keep_skipped;
     opt->damage.ctx = s;
     opt->skipped = &s->texts;

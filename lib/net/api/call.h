@@ -136,6 +136,9 @@ void tsm_call_add_index(struct tsm_request *r);
 /* The answer to a query has become longer than one buffer: it begins with status 200, and goes to
  * r->stream from here on. The caller ends with tsm_request_leave(). */
 void tsm_call_stream(struct tsm_request *r);
+/* On the Unix socket, the parameters memory, jobs and influxdb_version replace the daemon's own
+ * settings for this call. Whoever may use the socket may read the files with any settings, too. */
+void tsm_call_take_settings(struct tsm_request *r);
 /* This thread works on the query of the request from here on. The limits of queries hold, also
  * while its text is parsed: query_memory for all memory of the request, query_timeout … */
 void tsm_call_enter_query(struct tsm_request *r);
@@ -143,7 +146,8 @@ void tsm_call_enter_query(struct tsm_request *r);
  * query. */
 void tsm_call_add_limits(struct tsm_request *r);
 
-/* For skip_missing=true: what cannot be read becomes a warning in the answer. */
+/* For skip_missing=true, and skip_corrupt=true on the Unix socket: what cannot be read becomes a
+ * warning in the answer. */
 struct tsm_call_skipped {
     pthread_mutex_t mutex; /* threads of the query report */
     struct tsm_buf texts;  /* as `skipped` of the options; the caller releases it */

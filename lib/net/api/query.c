@@ -559,6 +559,7 @@ void tsm_api_query(struct tsm_request *r)
 {
     TSM_API_COUNT(tsm_call(r)->api, query_requests, 1);
     tsm_request_track(r, false);
+    tsm_call_take_settings(r);
     tsm_call(r)->control.part = tsm_call_was_routed(r);
     tsm_call(r)->control.operation = is_operation(r);
     if (tsm_call(r)->control.operation)

@@ -127,10 +127,21 @@ static int send_request(struct tsm_client *c, const struct tsm_client_request *r
     return rc;
 }
 
-int tsm_remote_rows(struct tsm_client *c, struct tsm_client_request *r, struct tsm_sink *sink,
-                    uint64_t *rows, struct tsm_err *err)
+static bool report_skipped(void *ctx, const char *text)
+{
+    const struct tsm_damage *damage = ctx;
+    bool skipped = (damage->skip || damage->skip_missing) && damage->report &&
+                   tsm_str_starts(tsm_str_of(text), TSM_STR(TSM_LEFT_OUT));
+    if (skipped)
+        damage->report(damage->ctx, text + strlen(TSM_LEFT_OUT));
+    return skipped;
+}
+
+static int ask_rows(struct tsm_client *c, struct tsm_client_request *r, struct tsm_damage damage,
+                    struct tsm_sink *sink, uint64_t *rows, struct tsm_err *err)
 {
     struct tsm_rows_reader *reader = tsm_rows_reader_new(sink);
+    tsm_rows_reader_divert(reader, report_skipped, &damage);
     r->accept = TSM_ROWS_CONTENT_TYPE;
     r->take = take_rows;
     r->ctx = reader;
@@ -141,7 +152,13 @@ int tsm_remote_rows(struct tsm_client *c, struct tsm_client_request *r, struct t
     return rc;
 }
 
-enum { PARAMETERS = 7 };
+int tsm_remote_rows(struct tsm_client *c, struct tsm_client_request *r, struct tsm_sink *sink,
+                    uint64_t *rows, struct tsm_err *err)
+{
+    return ask_rows(c, r, (struct tsm_damage){0}, sink, rows, err);
+}
+
+enum { PARAMETERS = 8 };
 
 static struct tsm_client_request query_request(const struct tsm_remote_query *what,
                                                struct tsm_client_parameter space[PARAMETERS])
@@ -152,7 +169,8 @@ static struct tsm_client_request query_request(const struct tsm_remote_query *wh
         {"rp", what->rp},
         {"chunked", TSM_STR("true")},
         {"chunk_size", TSM_STR("10000")},
-        {"skip_missing", tsm_str_of(what->skip_missing ? "true" : "")},
+        {"skip_missing", tsm_str_of(what->damage.skip_missing ? "true" : "")},
+        {"skip_corrupt", tsm_str_of(what->damage.skip ? "true" : "")},
         {"consistency", tsm_str_of(what->strong ? "strong" : "")},
     };
     memcpy(space, all, sizeof all);
@@ -227,5 +245,12 @@ int tsm_remote_query_run(struct tsm_client *c, const struct tsm_remote_query *wh
         return ask_foreign(c, what, sink, rows ? rows : &none, err);
     struct tsm_client_parameter space[PARAMETERS];
     struct tsm_client_request r = query_request(what, space);
-    return tsm_remote_rows(c, &r, sink, rows ? rows : &none, err);
+    struct tsm_buf path = {0};
+    if (what->settings) {
+        tsm_buf_printf(&path, "%s?%s", r.path, what->settings);
+        r.path = tsm_buf_cstr(&path);
+    }
+    rc = ask_rows(c, &r, what->damage, sink, rows ? rows : &none, err);
+    tsm_buf_release(&path);
+    return rc;
 }

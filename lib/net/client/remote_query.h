@@ -8,12 +8,15 @@
 
 #include "net/client/client.h"
 #include "query/context/sink.h"
+#include "store/disk/damage.h"
 
 struct tsm_remote_query {
     struct tsm_str text, database, rp;
     /* Ask a foreign server which columns are tags: line protocol needs to know. */
     bool needs_tags;
-    bool skip_missing; /* a daemon of ours answers without evicted files that it cannot read */
+    /* What a daemon of ours leaves out, and who is told of it; damaged data only on its socket. */
+    struct tsm_damage damage;
+    const char *settings; /* for a daemon of ours: parameters of the URL, as "jobs=2"; or NULL */
     bool strong; /* a member of a group waits for all that was acknowledged before, also deletes */
 };
 

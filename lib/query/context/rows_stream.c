@@ -216,7 +216,7 @@ enum state { OUTSIDE, IN_STATEMENT, IN_SERIES, ENDED };
 
 struct tsm_rows_reader {
     struct tsm_sink *sink;
-    void (*divert)(void *ctx, const char *text);
+    bool (*divert)(void *ctx, const char *text);
     void *divert_ctx;
     struct tsm_buf buf; /* bytes that are no whole frame yet */
     enum state state;
@@ -370,9 +370,8 @@ static int take_message(struct tsm_rows_reader *r, struct tsm_unpacker *c, struc
     if (!tsm_unpack_text(c, &level) || !tsm_unpack_text(c, &text))
         return bad(err, "a message is damaged");
     tsm_arena_release(&r->cells);
-    if (r->divert)
-        r->divert(r->divert_ctx, tsm_arena_str(&r->cells, text).p);
-    if (r->divert || !r->sink->message)
+    if ((r->divert && r->divert(r->divert_ctx, tsm_arena_str(&r->cells, text).p)) ||
+        !r->sink->message)
         return TSM_OK;
     return r->sink->message(r->sink, tsm_arena_str(&r->cells, level).p,
                             tsm_arena_str(&r->cells, text).p, err);
@@ -473,7 +472,7 @@ struct tsm_rows_reader *tsm_rows_reader_new(struct tsm_sink *sink)
     return r;
 }
 
-void tsm_rows_reader_divert(struct tsm_rows_reader *r, void (*fn)(void *ctx, const char *text),
+void tsm_rows_reader_divert(struct tsm_rows_reader *r, bool (*fn)(void *ctx, const char *text),
                             void *ctx)
 {
     r->divert = fn;

@@ -25,6 +25,8 @@
 #include "sys/output.h"
 
 #define TSM_ROWS_CONTENT_TYPE "application/x-tsm-rows"
+/* A message about data that the query has skipped begins like this. */
+#define TSM_LEFT_OUT "left out: "
 
 /* The writer borrows out. */
 struct tsm_sink *tsm_rows_writer_new(struct tsm_output *out);
@@ -38,8 +40,8 @@ struct tsm_rows_reader;
 /* The reader borrows sink. */
 struct tsm_rows_reader *tsm_rows_reader_new(struct tsm_sink *sink);
 void tsm_rows_reader_free(struct tsm_rows_reader *r); /* NULL is allowed */
-/* The texts of messages go to fn, not to the sink. */
-void tsm_rows_reader_divert(struct tsm_rows_reader *r, void (*fn)(void *ctx, const char *text),
+/* The texts of messages go to fn. Only those for which it returns false reach the sink. */
+void tsm_rows_reader_divert(struct tsm_rows_reader *r, bool (*fn)(void *ctx, const char *text),
                             void *ctx);
 /* Takes the next bytes, and calls the sink for every complete frame. TSM_ECORRUPT when the bytes
  * are no such stream; else the sink's result. */
