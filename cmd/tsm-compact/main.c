@@ -6,6 +6,7 @@
 
 #include "base/time.h"
 #include "cli/compact.h"
+#include "cli/server.h"
 #include "cli/stop.h"
 #include "net/client/client.h"
 #include "store/disk/data_dir.h"
@@ -95,6 +96,13 @@ static void check_options(void)
         tsm_usage(&program, "options --plan and --run exclude each other");
 }
 
+static void explain_group(void)
+{
+    static const char *const theirs[] = {"jobs", "memory", "reserve"};
+    for (size_t i = 0; i < sizeof theirs / sizeof *theirs; i++)
+        tsm_option_idle(&program, theirs[i], "the members of the group compact, with their own");
+}
+
 int main(int argc, char **argv)
 {
     tsm_program_start();
@@ -119,6 +127,10 @@ int main(int argc, char **argv)
         rc = tsm_data_abandoned(compact.fs, compact.common.data, &err);
     if (rc == TSM_OK && !compact.plan && !compact.dry_run)
         rc = tsm_compact_find_group(&compact, &err);
+    if (compact.group)
+        explain_group();
+    if (rc == TSM_OK && !compact.run) /* a plan names its files */
+        tsm_server_settle(&program, compact.fs, compact.common.data);
     if (rc == TSM_OK)
         tsm_compact_look_at_clock(&compact);
     if (rc == TSM_OK)

@@ -6,9 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "tsm-inspect/list_json.h"
+#include "base/alloc.h"
+#include "cli/server.h"
 #include "format/import_line.h"
 #include "net/client/daemon.h"
 #include "result/writer.h"
@@ -43,10 +46,45 @@ struct tsm_str tsm_inspect_database(const struct tsm_inspect *in, const char *op
     return tsm_str_of(name);
 }
 
+/* The directory of a running daemon that the operand is a folder of, down to DIR/data/DB/RP/SHARD;
+ * else the operand itself. Of tsm_alloc(). */
+static char *directory_of(const char *operand)
+{
+    static const char *const ups[] = {"..", "../..", "../../..", "../../../.."};
+    for (size_t i = 0; i < sizeof ups / sizeof *ups; i++) {
+        char *dir = tsm_path_join(operand, ups[i]), *data = tsm_path_join(dir, "data");
+        char *top = tsm_path_join(operand, i ? ups[i - 1] : ".");
+        struct stat a, b;
+        bool lives = false;
+        if (stat(data, &a) == 0 && stat(top, &b) == 0 && a.st_dev == b.st_dev &&
+            a.st_ino == b.st_ino)
+            (void)tsm_daemon_find(dir, &lives, NULL, NULL);
+        tsm_free(top);
+        tsm_free(data);
+        if (lives)
+            return dir;
+        tsm_free(dir);
+    }
+    return tsm_strdup(operand);
+}
+
+void tsm_inspect_try_settle(const struct tsm_inspect *in, bool reads_log)
+{
+    for (size_t i = 0; i < in->noperands; i++) {
+        char *dir = directory_of(in->operands[i]);
+        if (tsm_data_unflushed(in->fs, dir, NULL) == TSM_EUNFLUSHED &&
+            (!reads_log || tsm_data_abandoned(in->fs, dir, NULL) == TSM_OK))
+            tsm_server_settle(in->program, in->fs, dir);
+        tsm_free(dir);
+    }
+}
+
 int tsm_inspect_settle(struct tsm_inspect *in, const char *operand, struct tsm_err *err)
 {
     struct tsm_err cause;
-    int rc = tsm_daemon_settle(in->fs, operand, &cause);
+    char *dir = directory_of(operand);
+    int rc = tsm_daemon_settle(in->fs, dir, &cause);
+    tsm_free(dir);
     if (rc == TSM_OK)
         return rc;
     if (!in->skip_corrupt)

@@ -56,10 +56,13 @@ int tsm_inspect_verify_influx_backup(struct tsm_inspect *in, struct tsm_verify *
 /* The database of -b. A database that comes only from TSM_DB is ignored for operands that have no
  * databases. */
 struct tsm_str tsm_inspect_database(const struct tsm_inspect *in, const char *operand);
-/* Call this before reading all points of a data directory. If a daemon has it, the daemon writes
- * its newest points to files. If that fails the error says why; with --skip-corrupt it is only
- * reported, and counts as skipped damage. Does nothing for other operands. */
+/* Call this before reading all points of a data directory, or of a folder in it. If a daemon has
+ * it, the daemon writes its newest points to files. If that fails the error says why; with
+ * --skip-corrupt it is only reported, and counts as skipped damage. */
 int tsm_inspect_settle(struct tsm_inspect *in, const char *operand, struct tsm_err *err);
+/* The same for all operands, for commands that are also wanted when the disk is full: a failure is
+ * a warning. reads_log: the command reads the log of a daemon that does not run. */
+void tsm_inspect_try_settle(const struct tsm_inspect *in, bool reads_log);
 /* The shards that the operands, -b and -p stand for. */
 int tsm_inspect_sources(struct tsm_inspect *in, struct tsm_sources *s, struct tsm_err *err);
 /* Whether both belong to the same database and policy. */

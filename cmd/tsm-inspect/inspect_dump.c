@@ -382,6 +382,7 @@ int tsm_inspect_dump(struct tsm_inspect *in, int *status, struct tsm_err *err)
 {
     struct tsm_sources s;
     const char *format = in->out.limit == 0 ? "table" : "tsv"; /* a terminal or not */
+    tsm_inspect_try_settle(in, false);
     int c = tsm_inspect_sources(in, &s, err);
     if (c != TSM_OK)
         return c;

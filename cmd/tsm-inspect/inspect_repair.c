@@ -100,6 +100,7 @@ int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
         .ctx = &p,
     };
     int rc = TSM_OK;
+    tsm_inspect_try_settle(in, true);
     p.sink = tsm_inspect_open_sink(in, "table");
     for (size_t i = 0; i < in->noperands && rc == TSM_OK; i++) {
         r.db = tsm_inspect_database(in, in->operands[i]);

@@ -128,11 +128,7 @@ static int print_report(struct tsm_inspect *in, const struct tsm_report_view *v,
 int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err)
 {
     struct tsm_sources s;
-    struct tsm_err cause;
-    /* who takes the space is asked when the disk is full, too */
-    for (size_t i = 0; i < in->noperands; i++)
-        if (tsm_inspect_settle(in, in->operands[i], &cause) != TSM_OK)
-            tsm_inspect_say(in, "warning: %s", cause.msg);
+    tsm_inspect_try_settle(in, false);
     int c = tsm_inspect_sources(in, &s, err);
     if (c != TSM_OK)
         return c;

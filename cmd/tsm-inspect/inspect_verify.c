@@ -87,6 +87,7 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
         .report = print_finding,
         .ctx = &p,
     };
+    tsm_inspect_try_settle(in, true);
     for (size_t i = 0; i < in->noperands; i++) {
         struct tsm_err failure = {.msg = "cannot write to stdout"};
         if (in->common.verbose)

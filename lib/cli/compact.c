@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "cli/server.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
@@ -318,7 +319,14 @@ int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, 
         .done = on_expired,
         .ctx = c,
     };
-    return tsm_retention_run(&r, shards, n, err);
+    if (!c->beside_daemon)
+        return tsm_retention_run(&r, shards, n, err);
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_err cause = {0};
+        int code = tsm_server_drop_shard(&c->common, c->stop, shards[i].shard, &cause);
+        on_expired(c, &shards[i], code, &cause);
+    }
+    return TSM_OK;
 }
 
 /* ---- the end --------------------------------------------------------------------------------- */

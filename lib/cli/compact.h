@@ -43,8 +43,9 @@ struct tsm_compact {
     bool plan, dry_run, sections;
     atomic_bool *stop; /* a signal has come */
     struct tsm_client
-        *group; /* the directory belongs to a member of a group, which runs everything; or
+        *group;         /* the directory belongs to a member of a group, which runs everything; or
                                  NULL */
+    bool beside_daemon; /* one without peers has the directory, and answers */
 
     /* filled by tsm_compact_start() */
     unsigned jobs;
@@ -61,7 +62,8 @@ struct tsm_compact {
 /* Completes the options. c must stay in place from then on. */
 void tsm_compact_start(struct tsm_compact *c);
 
-/* Sets c->group if there is one: its members run the compactions that are planned here. */
+/* Sets c->group if there is one: its members run the compactions that are planned here. Else sets
+ * c->beside_daemon. */
 int tsm_compact_find_group(struct tsm_compact *c, struct tsm_err *err);
 /* Finds the time by which shards expire. Call this before the functions below. */
 void tsm_compact_look_at_clock(struct tsm_compact *c);
@@ -120,7 +122,7 @@ int tsm_compact_ask_group(struct tsm_compact_shard *s, const struct tsm_compacti
 /* Prints why a compaction was not done, and counts that. */
 void tsm_compact_note(struct tsm_compact *c, const char *shard, int code,
                       const struct tsm_err *err);
-/* Removes expired shards. */
+/* Removes expired shards. With c->beside_daemon that one does it: only it may change meta.db. */
 int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
                        struct tsm_err *err);
 

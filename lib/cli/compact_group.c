@@ -52,6 +52,7 @@ int tsm_compact_find_group(struct tsm_compact *c, struct tsm_err *err)
     if (rc == TSM_OK && c->group)
         rc = ask(c, tsm_str(NULL, 0), &ignored, &status, err);
     tsm_buf_release(&ignored);
+    c->beside_daemon = rc == TSM_OK && status == 409;
     if (rc == TSM_OK && status == 204)
         return connect_daemon(c, 0, err);
     tsm_client_free(c->group);

@@ -16,4 +16,11 @@ struct tsm_client_options tsm_server_options(const struct tsm_common *common);
 int tsm_server_client(const struct tsm_common *common, const struct tsm_client_options *opt,
                       struct tsm_client **c, struct tsm_err *err);
 
+/* For work on the files of a data directory that can do without the newest points: a daemon writes
+ * them to files first. If that fails, a warning says why, unless -q. */
+void tsm_server_settle(const struct tsm_program *p, const struct tsm_fs *fs, const char *dir);
+/* Has the daemon of the data directory drop one of its shards. stop may be NULL. */
+int tsm_server_drop_shard(const struct tsm_common *common, const atomic_bool *stop, uint64_t shard,
+                          struct tsm_err *err);
+
 #endif

@@ -13,6 +13,8 @@
 #include "sys/unix_address.h"
 #include "base/banned.h"
 
+enum { PING_SECONDS = 5 };
+
 /* Connects to the daemon's socket, of which *path gets the name. *fd is -1 when nobody listens. */
 static int connect_to(const char *dir, int *fd, char **path, struct tsm_err *err)
 {
@@ -67,7 +69,9 @@ static int ask(int fd, const char *request, char *answer, size_t size)
     return 0;
 }
 
-int tsm_daemon_flush(const char *dir, struct tsm_err *err)
+/* Has the daemon write all that it has acknowledged to TSM files, and waits for it. TSM_ENOTFOUND:
+ * none listens. */
+static int flush(const char *dir, struct tsm_err *err)
 {
     static const char request[] =
         "POST /flush HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
@@ -92,6 +96,25 @@ int tsm_daemon_settle(const struct tsm_fs *fs, const char *dir, struct tsm_err *
     int rc = tsm_data_unflushed(fs, dir, err);
     if (rc != TSM_EUNFLUSHED)
         return rc;
-    rc = tsm_daemon_flush(dir, err);
+    rc = flush(dir, err);
     return rc == TSM_ENOTFOUND ? tsm_data_unflushed(fs, dir, err) : rc;
+}
+
+int tsm_daemon_try_settle(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    static const char ping[] = "GET /ping HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+    static const struct timeval patience = {.tv_sec = PING_SECONDS};
+    char *path, answer[16];
+    int fd, rc = tsm_data_unflushed(fs, dir, err);
+    if (rc != TSM_EUNFLUSHED)
+        return rc;
+    rc = connect_to(dir, &fd, &path, err);
+    if (fd >= 0) {
+        (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+        if (ask(fd, ping, answer, sizeof answer) != 0)
+            rc = tsm_err_set(err, TSM_EBUSY, "%s: the daemon does not answer", path);
+        close(fd);
+    }
+    tsm_free(path);
+    return rc == TSM_OK ? tsm_daemon_settle(fs, dir, err) : rc;
 }

@@ -11,13 +11,12 @@
  * for tsm_client_new(). TSM_EACCESS: this user may not use the socket. */
 int tsm_daemon_find(const char *dir, bool *lives, struct tsm_buf *url, struct tsm_err *err);
 
-/* Has the daemon write all that it has acknowledged to TSM files, and waits for it. TSM_ENOTFOUND:
- * none listens. */
-int tsm_daemon_flush(const char *dir, struct tsm_err *err);
-
 /* Makes sure that all points of a data directory are in TSM files: if some are only in a daemon's
  * log, the daemon is asked to flush. TSM_EUNFLUSHED: it does not run; the message says what to
  * do. */
 int tsm_daemon_settle(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* The same for work that can do without the newest points. TSM_EBUSY after a few seconds if the
+ * daemon gives no sign of life. */
+int tsm_daemon_try_settle(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif
