@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # tests/run.sh [NAME...]: runs test programs side by side, and counts. A name is a suite (unit,
-# tools, interop, page, fuzz, lifecycle, lint), a program as it is printed, or check: the quick part.
+# tools, daemon, interop, page, fuzz, lifecycle, lint), a program as it is printed, or check: the
+# quick part. The suite daemon is tests of tools once more, beside daemons (tools/both_ways.bash).
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The last line is "N passed, N failed, N skipped".
 # Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS.
@@ -21,6 +22,7 @@ programs() {
         case $name in
         unit) (cd tests && printf '%s\n' unit/test_world unit/test_*.c | sed 's/\.c$//') ;;
         tools) (cd tests && printf '%s\n' tools/*.bats) ;;
+        daemon) (cd tests/tools && grep -l '^load both_ways' -- *.bats | sed 's|^|daemon/|') ;;
         interop | page) (cd tests && printf '%s\n' "$name"/*.test) ;;
         fuzz) [ -n "$SANITIZER" ] || printf '%s\n' fuzz growth ;;
         check)
@@ -39,6 +41,7 @@ programs() {
 start() {
     case $1 in
     unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP "$BUILD/$1" ;;
+    daemon/*) set -- env BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
     *.bats) set -- bats --tap "tests/$1" ;;
     *.test) set -- "tests/$1" ;;
     lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;
@@ -88,7 +91,7 @@ if [ $# -gt 0 ]; then
     programs "$@" >"$work/named" || exit
 else
     # Tests of tools mostly wait, and the others mostly compute: they take turns.
-    paste -d '\n' <(programs tools/{group,tasks}.bats tools) \
+    paste -d '\n' <(programs tools/{group,tasks}.bats tools daemon) \
         <(programs fuzz page interop lifecycle ${LINT:+lint} unit) >"$work/named"
 fi
 awk 'NF && !seen[$0]++' "$work/named" >"$work/list"

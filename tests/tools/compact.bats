@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/compact.bats: tsm-compact: plans and what runs them, levels, locks, damage, retention, limits, signals, exit status.
 bats_require_minimum_version 1.5.0
+load both_ways
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -10,6 +11,7 @@ setup() {
     cd "$BATS_TEST_TMPDIR" || exit 1
     export TSM_DATA=data
     shard=data/data/db/autogen/1
+    in_files
 }
 
 teardown() {
@@ -320,12 +322,14 @@ END
     [[ ${lines[1]} == *,2,3 ]]
     [ "$(find data/data/db/day -name '*.tsm' | wc -l)" -eq 2 ]
     tsm-inspect dump data/meta/meta.db >groups
-    [ "$(grep -c day groups)" -eq 2 ]
+    [ "$(grep -c 'day.*0$' groups)" -eq 2 ] # a daemon keeps the others, marked as deleted
+    [ -n "${BESIDE_DAEMON:-}" ] || [ "$(grep -c day groups)" -eq 2 ]
     run --separate-stderr tsm-compact --summary json
     [ "$(json expired)" -eq 0 ]
 }
 
 @test "beside a writer the files of an expired shard go, meta.db follows" {
+    no_daemon "a writer beside a daemon does not have the directory"
     tsm-query 'CREATE DATABASE db'
     tsm-query 'CREATE RETENTION POLICY day ON db DURATION 1000d REPLICATION 1 SHARD DURATION 1h DEFAULT'
     now=$(date +%s)

@@ -3,6 +3,7 @@
 # beside deletes and late points, after kills, and with a bad network.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
 bats_require_minimum_version 1.5.0
+load both_ways
 load s3/store
 
 setup_file() {

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/examples.bats: the examples of docs/tools.md and examples/ do what they say.
+load both_ways
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -158,6 +159,7 @@ run_blocks() {
 }
 
 @test "compact-now.sh compacts everything to its end and prints figures" {
+    in_files
     some_data
     some_data
     run compact-now.sh data plant

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/inspect.bats: tsm-inspect: every command and option, exit status, damage, closed and full outputs.
 bats_require_minimum_version 1.5.0
+load both_ways
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -51,6 +52,7 @@ damage() {
 }
 
 @test "verify: sound files: nothing on stdout, a summary on stderr, exit 0" {
+    no_daemon "a daemon makes one more TSM file of influxd's log"
     influxd_data
     sealed 000000001-000000001.tsm
     run --separate-stderr tsm-inspect verify data 000000001-000000001.tsm
@@ -139,6 +141,7 @@ damage() {
 }
 
 @test "verify: a name that no seal protects, and SHOW reads it as influxd does" {
+    in_files
     tsm-ingest -q -d damaged -b db <<<'m,host=a v=1 1'
     shard=damaged/data/db/autogen/1
     rm $shard/*.tsm
@@ -190,6 +193,7 @@ END
 }
 
 @test "verify --summary json" {
+    no_daemon "a daemon makes one more TSM file of influxd's log"
     influxd_data
     run --separate-stderr tsm-inspect verify -q --summary json data
     echo "$stderr"
@@ -220,6 +224,7 @@ END
 }
 
 @test "--summary json of the other commands, and -v" {
+    no_daemon "a daemon makes one more TSM file of influxd's log"
     influxd_data
     run --separate-stderr tsm-inspect dump --summary json data
     [ "$(jq .files <<<"$stderr")" -eq 2 ]
@@ -265,6 +270,7 @@ END
 }
 
 @test "dump --origins: the files that a compaction made this one from" {
+    in_files
     run tsm-inspect dump --origins "$golden/influxd-types.tsm"
     [ -z "$output" ]
     seq 1 3 | sed 's/.*/m v=& 157783680000000000&/' | tsm-ingest -q -d data -b db
@@ -275,6 +281,7 @@ END
 }
 
 @test "dump --summaries: what is known of blocks without reading them" {
+    in_files
     run tsm-inspect dump --summaries "$golden/influxd-types.tsm"
     [ -z "$output" ]
     printf 'm v=%s 1577836800%02d0000000\n' 2.5 1 -1 2 7 3 | tsm-ingest -q -d data -b db
@@ -283,6 +290,7 @@ END
 }
 
 @test "dump --series: measurements and tags; report counts the files that know them" {
+    in_files
     run tsm-inspect dump --series "$golden/influxd-types.tsm"
     [ -z "$output" ]
     printf 'm,a=%s v=1 1\n' "1,b=x" "2,b=x" 2 | tsm-ingest -q -d data -b db
@@ -481,6 +489,7 @@ tsm-inspect: exporting data/data/one/autogen/10" ]
 }
 
 @test "report: series, cardinality, values, bytes; --top" {
+    no_daemon "a daemon makes one more TSM file of influxd's log"
     influxd_data
     tsm-inspect report -f json data >report.json
     jq . report.json
@@ -549,6 +558,7 @@ m,t=a g="x y" 1' ]
 }
 
 @test "diff: directories of several databases, loose files, wrong operands" {
+    in_files
     two_directories
     printf 'm f=1 1\n' | tsm-ingest -q -d b -b other
     run tsm-inspect diff a b
@@ -626,6 +636,7 @@ m,t=a g="x y" 1' ]
 }
 
 @test "repair: tombstones, logs and meta.db of a data directory" {
+    no_daemon "repairing a log needs the lock that the daemon has"
     influxd_data
     run tsm-inspect repair -q data
     [ "$status" -eq 0 ]
@@ -664,6 +675,7 @@ m,t=a g="x y" 1' ]
 }
 
 @test "repair: operands that are none" {
+    in_files
     for operand in nowhere "$root/README.md"; do
         run tsm-inspect repair "$operand"
         [ "$status" -ne 0 ]

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/query.bats: tsm-query from the outside: every option, format and exit status.
 # shellcheck disable=SC2030,SC2031 # each test has its own environment
+load both_ways
 
 setup_file() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -269,6 +270,7 @@ END
 # ---- statements ---------------------------------------------------------------------------------
 
 @test "databases and policies are created, altered and dropped" {
+    in_files
     d=$work/new
     query -d "$d" 'CREATE DATABASE one WITH DURATION 3d NAME short; CREATE DATABASE two'
     [ -z "$output" ]
@@ -295,8 +297,8 @@ END
 @test "a drop that was killed before the files were gone is finished by the next one" {
     cp -r "$DATA" "$work/data"
     query -d "$work/data" 'CREATE DATABASE left'
-    mkdir -p "$work/data/data/left/autogen/9"
-    touch "$work/data/data/left/autogen/9/000000001-000000001.tsm"
+    mkdir -p "$work/data/data/left/autogen/1"
+    touch "$work/data/data/left/autogen/1/000000001-000000001.tsm"
     query -d "$work/data" 'DROP DATABASE left; DROP DATABASE left'
     [ ! -e "$work/data/data/left" ]
     [ -e "$work/data/data/db" ]
@@ -432,6 +434,7 @@ END
 }
 
 @test "a locked directory exits 75 for statements that write, and answers the others" {
+    no_daemon "writers take no lock: the daemon has it"
     cp -r "$DATA" "$work/data"
     mkfifo "$work/pipe"
     tsm-ingest -q -d "$work/data" -b db <"$work/pipe" &
@@ -450,6 +453,7 @@ END
 }
 
 @test "damage exits 5 and names the file; --skip-corrupt goes on and still exits 5" {
+    in_files
     cp -r "$DATA" "$work/data"
     tsm-ingest -q -d "$work/data" -b db <<<'cpu,host=c usage=7 1577836800000000000'
     mapfile -t files < <(find "$work/data/data" -name '*.tsm' | sort)
@@ -460,7 +464,7 @@ END
     expect_status 5 -d "$work/data" --no-header --skip-corrupt 'SELECT * FROM /.*/'
     grep -q '^cpu,2020-01-01T00:00:00Z,.*,c,' <<<"$output"
     expect_status 0 -d "$work/data" --no-header "SELECT usage FROM cpu WHERE host = 'c'" # untouched
-    : >"${files[0]}"
+    cp /dev/null "${files[0]}"
     expect_status 5 -d "$work/data" 'SELECT usage FROM cpu'
     expect_status 5 -d "$work/data" --skip-corrupt --no-header 'SELECT usage FROM cpu'
     [ "$output" = 2020-01-01T00:00:00Z,7 ]
@@ -568,6 +572,7 @@ END
 }
 
 @test "--run-continuous-queries names a database that is not there" {
+    no_daemon "a daemon runs continuous queries itself"
     expect_status 1 --run-continuous-queries -b unknown
     [[ $error == *"database not found: unknown" ]]
 }
@@ -636,7 +641,7 @@ END
     mv "$work/out" "$work/due"
     for section in SUMMARY1 SERIES_1 KEYLIST1; do
         for part in 1 3 5 7 9; do
-            python3 - "$work/whole" "$file" $section $part <<'END'
+            python3 - "$work/whole" "$work/damaged" $section $part <<'END'
 import sys
 data = bytearray(open(sys.argv[1], "rb").read())
 at = data.index(sys.argv[3].encode())
@@ -644,8 +649,10 @@ size = int.from_bytes(data[at + 8:at + 16], "big")
 data[at + 32 + size * int(sys.argv[4]) // 10] ^= 4
 open(sys.argv[2], "wb").write(data)
 END
+            cp "$work/damaged" "$file"
             local status=0
             query -d "$dir" "SELECT $functions" || status=$?
+            echo "$section $part: $status $error"
             [ $status -eq 0 ] || [ "$section $status" = "KEYLIST1 5" ] # then the keys cannot be read
             [ $status -ne 0 ] || diff "$work/due" "$work/out"
         done

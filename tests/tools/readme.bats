@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/readme.bats: the README, followed from its top to its bottom.
 # shellcheck disable=SC2154 # prepare sets root and http
+load both_ways
 load s3/store
 
 teardown() {

@@ -3,6 +3,7 @@
 # evicted files is in evict.bats.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
 bats_require_minimum_version 1.5.0
+load both_ways
 
 load s3/store
 
@@ -99,6 +100,7 @@ whole_life() {
 }
 
 @test "killed again and again, each run goes on where the last one ended" {
+    in_files
     start_store
     for i in 0 1 2 3 4 5; do rows $((i * 15000)) 15000; done
     for i in 1 2 3 4; do

@@ -1,0 +1,145 @@
+#!/usr/bin/env bats
+# tests/tools/beside.bats: the tools beside a daemon, where the tests that run both ways
+# (both_ways.bash) do not reach: the same commands on twin directories, servers, options without effect.
+# shellcheck disable=SC2016,SC2154 # lines for other shells; bats sets stderr, and prepare http
+bats_require_minimum_version 1.5.0
+load s3/store
+
+setup() {
+    prepare
+    url=http://127.0.0.1:$http
+    mkdir alone served
+}
+
+teardown() {
+    end_all
+}
+
+# serve OPTION…: a daemon on served/data.
+serve() {
+    (cd served && exec tsm-raftd -d data --bind "127.0.0.1:$http" --backup-bind none \
+        --retention-interval 0 "$@") 2>log 3>&- &
+    pids+=($!)
+    wait_until grep -qs 'ready on' log
+}
+
+# same STATUS COMMAND: a line of the shell gives this status and the same output in both folders.
+same() {
+    local place status
+    for place in alone served; do
+        status=0
+        (cd $place && TSM_DATA=data TSM_DB=db bash -o pipefail -c "$2") >$place.out 2>$place.err ||
+            status=$?
+        echo "$place: $2: $status"
+        cat $place.err
+        [ "$status" -eq "$1" ]
+    done
+    diff alone.out served.out
+    diff alone.err served.err
+}
+
+# A new point, which the daemon has only in its log.
+more() {
+    same 0 "echo 'm,t=a v=$((++points)) $points' | tsm-ingest"
+}
+
+@test "both ways: the second one has a daemon with the points in its log" {
+    cp "$BATS_TEST_DIRNAME"/{both_ways.bash,with_daemon.sh} .
+    printf '%s\n' 'load both_ways' '@test "one" {' 'cd "$BATS_TEST_TMPDIR"; PATH=$BUILD:$PATH' \
+        'tsm-ingest -d data -b db <<<"m v=1 1"' '[[ -S data/raftd.sock && ! -e data/data ]]' \
+        in_files '[ -e data/data ]' '}' >inner.bats
+    BESIDE_DAEMON=1 run -0 bats inner.bats
+    run -1 bats inner.bats
+}
+
+@test "commands that read files see the points that are only in the log" {
+    serve --auth
+    for command in 'verify data' 'verify -b db -p autogen' 'dump' 'dump --blocks data/data/db' \
+        'export' 'export data/data/db/autogen/1' 'report' 'repair -n' 'repair'; do
+        more
+        same 0 "tsm-inspect $command"
+    done
+    for options in --plan -n '--shard 1' '--plan | tsm-compact --run -' '-b db'; do
+        more
+        same 0 "tsm-compact --cold 0 $options"
+        same 0 'ls data/data/db/autogen/1/*.tsm'
+    done
+    more
+    same 0 'mkdir pool; tsm-ship --to "file://$PWD/pool" --evict --plan | cut -f 1-4'
+}
+
+@test "a daemon that cannot be asked for its newest points gets a warning" {
+    serve --socket no
+    tsm-ingest -H "$url" -b db <<<'m v=1 1'
+    for command in 'tsm-inspect verify' 'tsm-inspect dump' 'tsm-inspect repair' tsm-compact; do
+        # shellcheck disable=SC2086
+        run -0 $command -d served/data
+        [[ $output == *"warning: the newest points may be left out: "*"in the memory of tsm-raftd"* ]]
+    done
+}
+
+@test "a repair counts for the daemon at once" {
+    serve
+    same 0 "printf 'm,t=a v=1 1\nm,t=b v=2 2\n' | tsm-ingest; tsm-inspect verify -q"
+    same 0 'printf X | dd of=data/data/db/autogen/1/000000001-000000001.tsm bs=1 seek=20 conv=notrunc status=none'
+    same 5 'tsm-query "SELECT * FROM m"'
+    same 5 'tsm-query -f json --skip-corrupt "SELECT * FROM m"'
+    same 5 'tsm-inspect repair'
+    same 0 'tsm-query "SELECT * FROM m"'
+    grep -q ,b,2 served.out
+}
+
+@test "tsm-query: the daemon takes the options of the tool on its socket" {
+    serve --auth -j 1 --query-memory 1M --request-memory 1G
+    same 0 "seq 30000 | sed 's/.*/m,t=& v=1 1/' | tsm-ingest"
+    run -1 tsm-query -d served/data -b db 'SHOW SERIES'
+    same 0 'tsm-query -j 3 --memory 256M "SHOW SERIES"'
+    same 0 'tsm-query --influxdb-version 1.12 "SHOW RETENTION POLICIES"'
+    grep -q futureWriteLimit served.out
+    same 2 'tsm-query --influxdb-version 1.12 "SELECT past FROM m"'
+    same 0 'tsm-query "SELECT past FROM m"'
+    same 0 'tsm-query ""'
+    same 0 'tsm-query -f json " "'
+    same 2 'tsm-query -n --run-continuous-queries'
+}
+
+@test "an option that cannot work is explained in one line, unless it is from a file" {
+    serve
+    tsm-ingest -d served/data -b db <<<'m v=1 1'
+    idle() {
+        local option=$1
+        shift
+        run -0 --separate-stderr "$@" -b db <<<'m v=1 1'
+        [[ $stderr == *": warning: option --$option has no effect: "* && $stderr != *$'\n'* ]]
+        run -0 --separate-stderr "$@" -q -b db <<<'m v=1 1'
+        [ -z "$stderr" ]
+    }
+    idle pool-cache tsm-query -d served/data --pool-cache 1M 'SHOW SERIES'
+    idle skip-corrupt tsm-query -H "$url" --skip-corrupt 'SHOW SERIES'
+    idle jobs tsm-query -H "$url" -j 2 'SHOW SERIES'
+    idle influxdb-version tsm-query -H "$url" --influxdb-version 1.12 'SHOW SERIES'
+    TSM_QUERY_MEMORY=1M idle memory tsm-query -H "$url" 'SHOW SERIES'
+    printf 'pool-cache: 1M\n' >all.yaml
+    run -0 --separate-stderr tsm-query -c all.yaml -d served/data -b db 'SHOW SERIES'
+    [ -z "$stderr" ]
+    run -0 curl -s "$url/query?db=db&influxdb_version=1.12" -d 'q=SHOW RETENTION POLICIES'
+    [[ $output == *replicaN* && $output != *futureWriteLimit* ]]
+}
+
+@test "diff with a server keeps the types of fields that have the same name" {
+    serve
+    same 0 "printf 'a v=9007199254740993i 1\nb v=1.5 1\nc,w=x v=\"text\" 1\nd v=true,w=1i 1\n_name v=1i 1\n' | tsm-ingest"
+    same 0 "seq 700 | sed 's/.*/m& v=&i 1/' | tsm-ingest"
+    run -4 tsm-inspect diff -e -b db alone/data "$url"
+    [[ $output == *"706 values are equal"* ]]
+}
+
+@test "a restore does not go into the directory of a daemon" {
+    serve
+    tsm-ingest -d alone/data -b db <<<'m v=1 1'
+    folder -d alone/data --backup a
+    run folder --restore a -d served/data
+    echo "$output"
+    [ "$status" -ne 0 ]
+    [ ! -e served/data/data/db ]
+}
