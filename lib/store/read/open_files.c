@@ -298,7 +298,7 @@ void tsm_open_files_number(struct tsm_open_files *o)
         return;
     pthread_mutex_lock(&o->numbering);
     if (atomic_load(&o->unread)) {
-        unite(o, NULL);
+        unite(o, &(struct tsm_err){0}); /* the faults get its text */
         count_bytes(o);
         atomic_store(&o->unread, false);
     }
