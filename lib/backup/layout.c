@@ -3,12 +3,12 @@
 
 #include "base/alloc.h"
 #include "base/names.h"
+#include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "base/banned.h"
 
 enum { AS_FILE, AS_FOLDER };
-#define RESTORING "restore.new"
 
 struct wanted {
     struct tsm_name_set paths;
@@ -128,7 +128,7 @@ int tsm_layout_check_new(const struct tsm_fs *fs, const char *dir, struct tsm_er
     bool empty, used = tsm_layout_has(fs, dir, "meta/meta.db") && tsm_layout_has(fs, dir, "lock");
     int rc = tsm_layout_is_empty(fs, dir, &empty, err);
     if (rc != TSM_OK || empty ||
-        (tsm_layout_has(fs, dir, RESTORING) && !used && !tsm_layout_has(fs, dir, "raft")))
+        (tsm_layout_has(fs, dir, TSM_RESTORING) && !used && !tsm_layout_has(fs, dir, "raft")))
         return rc;
     return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty; restore makes a new data directory",
                        dir);
@@ -138,7 +138,7 @@ int tsm_layout_begin_restore(const struct tsm_fs *fs, const char *dir, struct ts
                              struct tsm_err *err)
 {
     struct tsm_manifest nothing = {0};
-    char *mark = tsm_path_join(dir, RESTORING), *path = tsm_path_lock(mark),
+    char *mark = tsm_path_join(dir, TSM_RESTORING), *path = tsm_path_lock(mark),
          *meta = tsm_path_meta(dir);
     int rc = tsm_layout_check_new(fs, dir, err);
     if (rc == TSM_OK)
@@ -159,7 +159,7 @@ int tsm_layout_end_restore(const char *dir, struct tsm_lock *lock, int rc, struc
     tsm_lock_release(lock);
     if (rc != TSM_OK || !fs)
         return rc;
-    char *mark = tsm_path_join(dir, RESTORING);
+    char *mark = tsm_path_join(dir, TSM_RESTORING);
     rc = tsm_fs_remove_tree(fs, mark, err);
     tsm_free(mark);
     return rc == TSM_OK ? tsm_fs_sync_dir(fs, dir, err) : rc;

@@ -8,7 +8,6 @@
 #include "meta/meta_db.h"
 
 #include <stdatomic.h>
-#include <sys/random.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -16,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/protobuf.h"
 #include "base/time.h"
+#include "meta/meta_new.h"
 #include "meta/meta_rules.h"
 #include "meta/placements_encoded.h"
 #include "base/banned.h"
@@ -728,17 +728,6 @@ static char *meta_path(const char *dir, const char *tail, struct tsm_buf *b)
     return tsm_buf_cstr(b);
 }
 
-/* What influxd has before its first write: index 1 and a cluster id of its own. */
-static void start_empty(struct tsm_meta *m)
-{
-    *m = (struct tsm_meta){.index = 1};
-    while (m->cluster_id == 0) {
-        if (getrandom(&m->cluster_id, sizeof m->cluster_id, 0) != (ssize_t)sizeof m->cluster_id)
-            m->cluster_id = (uint64_t)tsm_now();
-        m->cluster_id &= INT64_MAX;
-    }
-}
-
 /* Sets *has if path is a file, or a folder with one below it. */
 static int find_file(const struct tsm_fs *fs, struct tsm_buf *path, int levels, bool *has,
                      struct tsm_err *err)
@@ -809,11 +798,15 @@ int tsm_meta_load(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, 
             tsm_err_wrap(err, rc, "%s", name);
     } else if (found == TSM_ELIMIT) {
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: too large to be a meta.db", name);
+    } else if (found == TSM_ENOTFOUND && tsm_meta_is_being_restored(fs, dir)) {
+        rc = tsm_err_set(err, TSM_ECORRUPT,
+                         "%s: missing, as a restore has not finished: wait, or run it again", name);
     } else if (has && found == TSM_ENOTFOUND) {
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: missing, although there are databases in %s/data",
                          name, dir);
     } else if (found == TSM_ENOTFOUND && rc == TSM_OK) {
-        start_empty(m);
+        /* What influxd has before its first write. */
+        *m = (struct tsm_meta){.index = 1, .cluster_id = tsm_meta_new_cluster_id()};
     }
     tsm_buf_release(&bytes);
     tsm_buf_release(&path);
