@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/foreign.h"
 #include "cli/login.h"
 #include "backup/cluster.h"
 #include "tsm-cluster/cluster.h"
@@ -168,6 +169,7 @@ int main(int argc, char **argv)
     if (cluster.noperands < command->operands ||
         cluster.noperands > (command->most ? command->most : command->operands))
         tsm_usage(&program, "'%s' takes %d operands", command->name, command->operands);
+    tsm_foreign_refuse(&program, cluster.common.host ? NULL : cluster.common.data);
     cluster.program = &program;
     cluster.operands = argv + first;
     int rc = spread_login(&cluster.common, &err);

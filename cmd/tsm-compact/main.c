@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/time.h"
+#include "cli/foreign.h"
 #include "cli/compact.h"
 #include "cli/server.h"
 #include "cli/stop.h"
@@ -110,6 +111,7 @@ int main(int argc, char **argv)
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
     check_options();
+    tsm_foreign_refuse(&program, compact.common.data);
     if (!compact.plan)
         tsm_stop_on_signals(on_signal);
     /* Large pieces of memory go back to the system when freed, so that the limit on memory is

@@ -17,6 +17,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "tsm-ingest/import.h"
+#include "cli/foreign.h"
 #include "cli/options.h"
 #include "cli/progress.h"
 #include "tsm-ingest/rejects.h"
@@ -562,6 +563,7 @@ int main(int argc, char **argv)
     struct tsm_load_result result = {0};
     struct tsm_err err;
     check_options(&load);
+    tsm_foreign_refuse(&program, opt.common.host ? NULL : opt.common.data);
     check_rejects_file(argv + first, argc - first);
     check_checkpoint(argv + first, argc - first);
     tsm_stop_on_signals(on_signal);

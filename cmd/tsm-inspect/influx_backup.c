@@ -2,6 +2,7 @@
  * numbers. */
 #include "tsm-inspect/influx_backup.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "base/sort.h"
+#include "tsm-inspect/buckets_manifest.h"
 #include "tsm-inspect/inspect.h"
 #include "store/inspect/verify_tsm.h"
 #include "base/banned.h"
@@ -21,6 +23,7 @@ struct listing {
     struct tsm_names names;
     bool *listed; /* for each name: a manifest has it */
     struct tsm_influx_backup *b;
+    size_t manifest; /* of InfluxDB 2: the number of the one that is being read */
 };
 
 /* ---- names ----------------------------------------------------------------------------------- */
@@ -63,11 +66,26 @@ static bool is_portable_archive(const char *name)
     return cut_end(&s, ".tar.gz") && cut_number(&s, ".s", 1, &shard);
 }
 
+static bool is_bucket_archive(const char *name)
+{
+    return fnmatch("[0-9]*T[0-9]*Z.[0-9]*.tar", name, 0) == 0 ||
+           fnmatch("[0-9]*T[0-9]*Z.[0-9]*.tar.gz", name, 0) == 0;
+}
+
+static bool has_buckets(const struct tsm_names *names)
+{
+    for (size_t i = 0; i < names->n; i++)
+        if (is_bucket_archive(names->names[i]) ||
+            fnmatch("[0-9]*T[0-9]*Z.bolt*", names->names[i], 0) == 0)
+            return true;
+    return false;
+}
+
 static bool has_backup(const struct tsm_names *names, bool *portable)
 {
     struct tsm_influx_part part;
     bool legacy = false, archives = false;
-    *portable = false;
+    *portable = has_buckets(names);
     for (size_t i = 0; i < names->n; i++) {
         *portable |= ends_with(names->names[i], ".manifest");
         archives |= is_portable_archive(names->names[i]);
@@ -110,6 +128,15 @@ static int by_shard(const void *a, const void *b)
 
 /* ---- portable -------------------------------------------------------------------------------- */
 
+/* names.n: there is no such file. */
+static size_t find_name(const struct listing *l, const char *name)
+{
+    size_t i = 0;
+    while (i < l->names.n && strcmp(l->names.names[i], name) != 0)
+        i++;
+    return i;
+}
+
 /* manifest: its number among the names. */
 static int add_entry(struct listing *l, size_t manifest, const json_t *entry, bool is_shard,
                      struct tsm_err *err)
@@ -121,9 +148,7 @@ static int add_entry(struct listing *l, size_t manifest, const json_t *entry, bo
         return tsm_verify_report(l->v, TSM_FINDING_FAULT, err, "%s/%s: %s has no valid %s", l->dir,
                                  from, is_shard ? "an entry of 'files'" : "'meta'",
                                  name ? "shardID" : "fileName");
-    size_t i = 0;
-    while (i < l->names.n && strcmp(l->names.names[i], name) != 0)
-        i++;
+    size_t i = find_name(l, name);
     if (i == l->names.n)
         return tsm_verify_report(l->v, TSM_FINDING_FAULT, err, "%s/%s: is missing; %s lists it",
                                  l->dir, name, from);
@@ -144,7 +169,8 @@ static int read_manifest(struct listing *l, const char *path, json_t **manifest,
         const json_t *files = json_object_get(*manifest, "files");
         if (!*manifest)
             rc = tsm_err_set(err, TSM_ECORRUPT, "%s: line %d: %s", path, e.line, e.text);
-        else if (!json_is_array(files) && !json_is_null(files)) /* null: there was no shard */
+        else if (!l->b->of_buckets && !json_is_array(files) &&
+                 !json_is_null(files)) /* null: there was no shard */
             rc = tsm_err_set(err, TSM_ECORRUPT, "%s: has no list 'files'", path);
     }
     tsm_buf_release(&text);
@@ -166,7 +192,18 @@ static int add_manifest(struct listing *l, size_t number, struct tsm_err *err)
 }
 
 /* Names begin with the time. So an archive behind the last manifest is of the newest backup, or of
- * a later one whose manifest was lost or never written. */
+ * a later one whose manifest was lost or never written. One from `needed` on is a fault. */
+static int report_unlisted(struct listing *l, size_t needed, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < l->names.n && rc == TSM_OK; i++)
+        if (!l->listed[i] &&
+            (l->b->of_buckets ? is_bucket_archive : is_portable_archive)(l->names.names[i]))
+            rc = tsm_verify_report(l->v, i >= needed ? TSM_FINDING_FAULT : TSM_FINDING_NOTE, err,
+                                   "%s/%s: no manifest lists it", l->dir, l->names.names[i]);
+    return rc;
+}
+
 static int list_portable(struct listing *l, bool incremental, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -176,13 +213,92 @@ static int list_portable(struct listing *l, bool incremental, struct tsm_err *er
             last = i;
             rc = add_manifest(l, i, err);
         }
-    for (size_t i = 0; i < l->names.n && rc == TSM_OK; i++)
-        if (!l->listed[i] && is_portable_archive(l->names.names[i]))
-            rc = tsm_verify_report(l->v,
-                                   i >= last || incremental ? TSM_FINDING_FAULT : TSM_FINDING_NOTE,
-                                   err, "%s/%s: no manifest lists it", l->dir, l->names.names[i]);
     tsm_sort(l->b->parts, l->b->n, sizeof *l->b->parts, by_shard);
+    return rc == TSM_OK ? report_unlisted(l, incremental ? 0 : last, err) : rc;
+}
+
+/* ---- InfluxDB 2 ------------------------------------------------------------------------------ */
+
+static int add_shard(void *ctx, const char *bucket, uint64_t shard, const char *file,
+                     struct tsm_err *err)
+{
+    struct listing *l = ctx;
+    size_t i = find_name(l, file);
+    struct tsm_influx_part part = {.shard = shard, .backup = l->manifest, .bucket = bucket};
+    (void)err;
+    l->listed[i] = true;
+    if (i == l->names.n)
+        part.missing_in = path_of(l, l->names.names[l->manifest]);
+    if (bucket)
+        add_part(l, file, part);
+    return TSM_OK;
+}
+
+/* The file has tokens, so its owner may well have removed it. */
+static int add_mappings(struct listing *l, const json_t *manifest, struct tsm_err *err)
+{
+    struct tsm_err failure;
+    const char *name = json_string_value(
+        json_object_get(json_object_get(manifest, "kv"), "fileName"));
+    if (!name || find_name(l, name) == l->names.n)
+        return tsm_verify_report(l->v, TSM_FINDING_NOTE, err,
+                                 "%s/%s: is missing, so mappings to databases are not known",
+                                 l->dir, name ? name : "*.bolt");
+    return tsm_buckets_read_mappings(path_of(l, name), &l->b->buckets, &failure) == TSM_OK
+               ? TSM_OK
+               : tsm_verify_failure(l->v, &failure, err);
+}
+
+static int add_buckets(struct listing *l, const char *path, const json_t *manifest,
+                       struct tsm_err *err)
+{
+    const json_t *version = json_object_get(manifest, "manifestVersion"),
+                 *buckets = json_object_get(manifest, "buckets");
+    if (!version && json_object_get(manifest, "meta"))
+        return tsm_verify_report(l->v, TSM_FINDING_NOTE, err,
+                                 "%s: left out: a backup of 1.x needs a folder of its own", path);
+    if (json_integer_value(version) != 2 || !json_is_array(buckets))
+        return tsm_verify_report(l->v, TSM_FINDING_UNREADABLE, err,
+                                 "%s: is no manifest of version 2, which 'influx backup' writes "
+                                 "from 2.1 on; the directory of 2.0 can be restored instead",
+                                 path);
+    int rc = l->b->buckets.n ? TSM_OK : add_mappings(l, manifest, err);
+    for (size_t i = 0; i < json_array_size(buckets) && rc == TSM_OK; i++) {
+        struct tsm_err failure;
+        if (tsm_buckets_add_item(&l->b->buckets, json_array_get(buckets, i), add_shard, l,
+                                 &failure) != TSM_OK)
+            rc = tsm_verify_report(l->v, TSM_FINDING_FAULT, err, "%s: %s", path, failure.msg);
+    }
     return rc;
+}
+
+static int list_buckets(struct listing *l, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    size_t last = 0;
+    for (l->manifest = l->names.n; rc == TSM_OK && l->manifest-- > 0;) {
+        struct tsm_err failure;
+        json_t *manifest = NULL;
+        if (!ends_with(l->names.names[l->manifest], ".manifest"))
+            continue;
+        const char *path = path_of(l, l->names.names[l->manifest]);
+        last = last > l->manifest ? last : l->manifest;
+        rc = read_manifest(l, path, &manifest, &failure) == TSM_OK
+                 ? add_buckets(l, path, manifest, err)
+                 : tsm_verify_failure(l->v, &failure, err);
+        json_decref(manifest);
+    }
+    if (rc == TSM_OK && l->b->buckets.n == 0)
+        return tsm_err_set(err, l->v->stats.faults ? TSM_ECORRUPT : TSM_ENOTFOUND,
+                           "%s: has no manifest with a bucket", l->dir);
+    tsm_sort(l->b->parts, l->b->n, sizeof *l->b->parts, by_shard);
+    for (size_t i = 1; i < l->b->n && rc == TSM_OK; i++)
+        if (l->b->parts[i - 1].shard == l->b->parts[i].shard)
+            rc = tsm_err_set(err, TSM_EUSAGE,
+                             "%s and %s are the same shard: move the backups of each server to a "
+                             "folder of their own",
+                             l->b->parts[i - 1].path, l->b->parts[i].path);
+    return rc == TSM_OK ? report_unlisted(l, last, err) : rc;
 }
 
 /* ---- legacy ---------------------------------------------------------------------------------- */
@@ -218,10 +334,14 @@ int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool increment
     *b = (struct tsm_influx_backup){0};
     int rc = tsm_fs_list(v->fs, dir, &l.names, err);
     if (rc == TSM_OK && !has_backup(&l.names, &b->portable))
-        rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: is not a backup of influxd", dir);
+        rc = tsm_err_set(err, TSM_ENOTFOUND,
+                         "%s: is not a backup of influxd, nor a directory of InfluxDB 2", dir);
+    b->of_buckets = has_buckets(&l.names);
     l.listed = tsm_calloc(l.names.n + 1, sizeof *l.listed);
     if (rc == TSM_OK)
-        rc = b->portable ? list_portable(&l, incremental, err) : list_legacy(&l, err);
+        rc = b->of_buckets ? list_buckets(&l, err)
+             : b->portable ? list_portable(&l, incremental, err)
+                           : list_legacy(&l, err);
     tsm_free(l.listed);
     tsm_names_release(&l.names);
     return rc;
@@ -230,6 +350,7 @@ int tsm_influx_backup_list(struct tsm_verify *v, const char *dir, bool increment
 void tsm_influx_backup_release(struct tsm_influx_backup *b)
 {
     tsm_free(b->parts);
+    tsm_buckets_release(&b->buckets);
     tsm_arena_release(&b->arena);
     *b = (struct tsm_influx_backup){0};
 }

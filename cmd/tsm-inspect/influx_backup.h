@@ -9,21 +9,29 @@
  *
  * Without -portable it leaves meta.NN (see net/backup/backup.h, answer 1) and db.rp.SHARD.NN, tar
  * archives. NN counts from 00 for each name. Neither kind records whether it was made with -since.
+ *
+ * For `influx backup` of InfluxDB 2 see tsm-inspect/buckets_manifest.h.
  */
 #ifndef TSM_CMD_INSPECT_INFLUX_BACKUP_H
 #define TSM_CMD_INSPECT_INFLUX_BACKUP_H
 
 #include "base/arena.h"
 #include "store/inspect/verify.h"
+#include "tsm-inspect/buckets.h"
 
 struct tsm_influx_part {
     const char *path;
     uint64_t shard;  /* 0: it has meta.db */
     uint64_t backup; /* a later one has a larger number */
+    /* Of InfluxDB 2, where it depends on the bucket whether a part is needed: */
+    const char *bucket;     /* its id */
+    const char *missing_in; /* the manifest that lists it in vain; NULL: it is there */
 };
 
 struct tsm_influx_backup {
     bool portable;
+    bool of_buckets;               /* of InfluxDB 2: one part for each shard, none for meta.db */
+    struct tsm_buckets buckets;    /* of each the newest backup */
     struct tsm_influx_part *parts; /* those that are there, by shard, then the oldest first */
     size_t n, cap;
     struct tsm_arena arena;

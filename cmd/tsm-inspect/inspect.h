@@ -14,7 +14,8 @@ struct tsm_inspect {
     struct tsm_common common;
     const char *format; /* NULL: the default of the command */
     const char *start, *end;
-    const char *pool; /* verify: where the pool of a backup with references is now; or NULL */
+    const char *pool;    /* verify: where the pool of a backup with references is now; or NULL */
+    const char *renames; /* restore: a line for each --rename; or NULL */
     uint64_t top;
     unsigned jobs; /* filled by tsm_inspect_start() */
     bool blocks, origins, series, summaries, header, skip_corrupt, exit_status, dry_run;
@@ -47,7 +48,7 @@ int tsm_inspect_verify_pool(struct tsm_inspect *in, struct tsm_verify *v, const 
                             struct tsm_err *err);
 int tsm_inspect_verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const char *operand,
                               struct tsm_err *err);
-/* Whether path is a folder of `influxd backup`, complete or not. */
+/* Whether path is a folder of `influxd backup` or `influx backup`, complete or not. */
 bool tsm_inspect_is_influx_backup(const struct tsm_fs *fs, const char *path);
 /* As tsm_verify_path() for such a folder: reports all that tsm_inspect_restore() would. */
 int tsm_inspect_verify_influx_backup(struct tsm_inspect *in, struct tsm_verify *v, const char *path,

@@ -1,6 +1,7 @@
 /*
  * tsm-inspect/inspect_restore.c: tsm-inspect restore: a data directory made of a backup of influxd
- * (tsm-inspect/influx_backup.h). tsm-inspect verify takes the same steps, and keeps nothing.
+ * (tsm-inspect/influx_backup.h), or of a directory of InfluxDB 2 (tsm-inspect/influx_engine.h).
+ * With -n, and as tsm-inspect verify, it takes the same steps, and keeps nothing.
  *
  * Several backups may be in the folder. The newest meta.db counts. Of a portable backup the newest
  * archive of each shard counts, as for `influxd restore`; else, and with --incremental, all do.
@@ -21,6 +22,7 @@
 #include "base/num.h"
 #include "base/protobuf.h"
 #include "tsm-inspect/influx_backup.h"
+#include "tsm-inspect/influx_engine.h"
 #include "cli/progress.h"
 #include "meta/meta_db.h"
 #include "net/backup/shard_archive.h"
@@ -44,6 +46,7 @@ struct restore {
     const char *from;
     const char *to;      /* NULL: only verify */
     const char *scratch; /* for files that are checked and not kept */
+    const char *told;    /* the new directory for messages; NULL: it is not the user's subject */
     struct tsm_archive api;
     struct tsm_influx_backup backup;
     struct member *members; /* in the order of the parts */
@@ -136,6 +139,12 @@ static int on_file(void *ctx, struct archive_entry *e, struct tsm_err *err)
     return rc;
 }
 
+/* NULL in a backup of 1.x. */
+static const struct tsm_bucket *bucket_of(const struct restore *r, const struct tsm_influx_part *p)
+{
+    return p->bucket ? tsm_buckets_find(&r->backup.buckets, p->bucket) : NULL;
+}
+
 static int unpack(struct restore *r, const struct tsm_influx_part *part, bool keep,
                   struct tsm_err *err)
 {
@@ -144,6 +153,9 @@ static int unpack(struct restore *r, const struct tsm_influx_part *part, bool ke
         return tsm_err_sys(err, errno, "open %s", part->path);
     const char *dir = keep ? r->to : r->scratch;
     struct tsm_unpacked u = {.left_out = on_left_out, .unpacked = on_file, .ctx = &g};
+    const struct tsm_bucket *b = bucket_of(r, part);
+    if (b)
+        u.policy = tsm_arena_printf(&r->backup.arena, "%s/%s", b->db, b->rp);
     g.data = tsm_path_join(dir, "data");
     g.piece = tsm_alloc(PIECE);
     struct archive *a = r->api.read_new();
@@ -321,6 +333,62 @@ static int restore_meta(struct restore *r, struct tsm_err *err)
     return rc;
 }
 
+/* ---- InfluxDB 2 ------------------------------------------------------------------------------ */
+
+static int place_buckets(const struct restore *r, struct tsm_buckets *l, struct tsm_err *err)
+{
+    int rc = tsm_buckets_place(r->in, l, err);
+    if (rc == TSM_OK && r->told)
+        tsm_buckets_tell(r->in->program, l, r->told);
+    return rc;
+}
+
+/* Comes last. An empty shard without a folder would look like a disk that is not mounted. */
+static int save_buckets(const struct restore *r, struct tsm_buckets *l, struct tsm_err *err)
+{
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&l->meta, &n);
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && r->to && rc == TSM_OK; i++) {
+        char *folder = tsm_backup_file_folder(r->to, &shards[i]);
+        rc = tsm_fs_make_dirs(r->in->fs, folder, err);
+        tsm_free(folder);
+    }
+    tsm_free(shards);
+    return rc == TSM_OK && r->to ? tsm_meta_save(r->in->fs, r->to, &l->meta, err) : rc;
+}
+
+static int run_engine(struct restore *r, struct tsm_influx2 from, struct tsm_err *err)
+{
+    struct tsm_influx_engine e = {.v = r->v, .from = from, .to = r->to};
+    struct tsm_buckets buckets = {0};
+    struct tsm_lock lock = {0};
+    int rc = tsm_influx_engine_open(&e, &buckets, err);
+    if (rc == TSM_OK)
+        rc = place_buckets(r, &buckets, err);
+    if (rc == TSM_OK && r->to)
+        rc = tsm_layout_begin_restore(r->in->fs, r->to, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_influx_engine_copy(&e, &buckets, err);
+    if (rc == TSM_OK)
+        rc = save_buckets(r, &buckets, err);
+    r->files = e.files;
+    r->bytes = e.bytes;
+    tsm_buckets_release(&buckets);
+    return tsm_layout_end_restore(r->to, &lock, rc, err);
+}
+
+/* A backup of 1.x has users and continuous queries that name its databases. */
+static int check_whole(const struct restore *r, struct tsm_err *err)
+{
+    const struct tsm_inspect *in = r->in;
+    if (tsm_given(in->renames) && !in->common.config)
+        return tsm_err_set(err, TSM_EUSAGE, "option --rename is for the buckets of InfluxDB 2");
+    if (r->told && (tsm_inspect_database(in, r->from).n || tsm_given(in->common.rp)))
+        tsm_inspect_say(in, "note: a backup of 1.x is restored whole, whatever -b and -p say");
+    return TSM_OK;
+}
+
 /* ---- the folder ------------------------------------------------------------------------------ */
 
 static int unpack_all(struct restore *r, struct tsm_err *err)
@@ -329,7 +397,12 @@ static int unpack_all(struct restore *r, struct tsm_err *err)
     for (size_t i = 0; i < r->backup.n && rc == TSM_OK; i++) {
         const struct tsm_influx_part *p = &r->backup.parts[i];
         struct tsm_err failure;
-        if (p->shard)
+        if (p->bucket && !bucket_of(r, p)->taken)
+            continue;
+        if (p->missing_in)
+            rc = tsm_err_set(&failure, TSM_ECORRUPT, "%s: is missing; %s lists it", p->path,
+                             p->missing_in);
+        else if (p->shard)
             rc = unpack(r, p, r->to && (takes_all(r) || p == newest_of(r, p)), &failure);
         if (rc != TSM_OK)
             rc = rc == TSM_ECORRUPT ? tsm_verify_failure(r->v, &failure, err)
@@ -342,6 +415,8 @@ static int run(struct restore *r, struct tsm_err *err)
 {
     struct tsm_lock lock = {0};
     int rc = tsm_influx_backup_list(r->v, r->from, r->in->incremental, &r->backup, err);
+    if (rc == TSM_OK)
+        rc = r->backup.of_buckets ? place_buckets(r, &r->backup.buckets, err) : check_whole(r, err);
     if (rc == TSM_OK && r->to)
         rc = tsm_layout_begin_restore(r->in->fs, r->to, &lock, err);
     if (rc == TSM_OK)
@@ -354,22 +429,29 @@ static int run(struct restore *r, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = check_earlier(r, err);
     if (rc == TSM_OK)
-        rc = restore_meta(r, err);
+        rc = r->backup.of_buckets ? save_buckets(r, &r->backup.buckets, err) : restore_meta(r, err);
     tsm_influx_backup_release(&r->backup);
     tsm_free(r->members);
     return tsm_layout_end_restore(r->to, &lock, rc, err);
 }
 
+static int run_backup(struct restore *r, struct tsm_err *err)
+{
+    const char *tmp = getenv("TMPDIR");
+    char *scratch = r->to ? tsm_path_join(r->to, "restore.tmp")
+                          : tsm_path_join(tmp && *tmp ? tmp : "/var/tmp", "tsm-inspect.XXXXXX");
+    r->scratch = scratch;
+    int rc = r->to || mkdtemp(scratch) ? run(r, err)
+                                       : tsm_err_sys(err, errno, "create directory %s", scratch);
+    r->scratch = NULL;
+    tsm_free(scratch);
+    return rc;
+}
+
 int tsm_inspect_verify_influx_backup(struct tsm_inspect *in, struct tsm_verify *v, const char *path,
                                      struct tsm_err *err)
 {
-    const char *tmp = getenv("TMPDIR");
-    char *scratch = tsm_path_join(tmp && *tmp ? tmp : "/var/tmp", "tsm-inspect.XXXXXX");
-    struct restore r = {.in = in, .v = v, .from = path, .scratch = scratch};
-    int rc = mkdtemp(scratch) ? run(&r, err)
-                              : tsm_err_sys(err, errno, "create directory %s", scratch);
-    tsm_free(scratch);
-    return rc;
+    return run_backup(&(struct restore){.in = in, .v = v, .from = path}, err);
 }
 
 static int complain(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
@@ -389,13 +471,13 @@ int tsm_inspect_restore(struct tsm_inspect *in, int *status, struct tsm_err *err
         return tsm_err_set(err, TSM_EUSAGE,
                            "restore needs two operands: tsm-inspect restore BACKUP DIR");
     struct tsm_verify v = {.fs = in->fs, .jobs = in->jobs, .report = complain, .ctx = in};
-    char *scratch = tsm_path_join(in->operands[1], "restore.tmp");
-    struct restore r = {
-        .in = in, .v = &v, .from = in->operands[0], .to = in->operands[1], .scratch = scratch};
-    int rc = tsm_layout_check_new(in->fs, r.to, err);
+    struct restore r = {.in = in, .v = &v, .from = in->operands[0], .told = in->operands[1]};
+    r.to = in->dry_run ? NULL : r.told;
+    struct tsm_influx2 found = tsm_influx2_find(in->fs, r.from);
+    int rc = tsm_layout_check_new(in->fs, r.told, err);
     if (rc == TSM_OK)
-        rc = run(&r, err);
-    tsm_free(scratch);
+        rc = found.kind ? run_engine(&r, found, err) : run_backup(&r, err);
+    tsm_influx2_release(&found);
     if (rc != TSM_OK)
         return rc;
     *status = v.stats.faults       ? TSM_EXIT_CORRUPT
@@ -406,9 +488,13 @@ int tsm_inspect_restore(struct tsm_inspect *in, int *status, struct tsm_err *err
         return TSM_OK;
     }
     struct tsm_buf text = {0};
-    tsm_add_count(&text, "", r.files, "file");
-    tsm_add_count(&text, ", ", r.bytes, "byte");
-    tsm_inspect_say(in, "%s: %s%s", r.to, tsm_buf_cstr(&text),
+    if (r.to) {
+        tsm_add_count(&text, "", r.files, "file");
+        tsm_add_count(&text, ", ", r.bytes, "byte");
+    } else {
+        tsm_buf_puts(&text, "nothing was written");
+    }
+    tsm_inspect_say(in, "%s: %s%s", r.told, tsm_buf_cstr(&text),
                     *status == TSM_EXIT_OK ? "" : "; points may be missing");
     tsm_buf_release(&text);
     return TSM_OK;

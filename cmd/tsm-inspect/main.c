@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/away.h"
+#include "cli/foreign.h"
 #include "tsm-inspect/inspect.h"
 #include "base/banned.h"
 
@@ -44,11 +45,14 @@ static const struct tsm_option options[] = {
     TSM_OPT_POOL_CACHE(&in.common),
     {'e', "exit-status", TSM_OPT_FLAG, NULL, "diff: exit with status 4 when there is no difference",
      NULL, NULL, &in.exit_status},
-    {'n', "dry-run", TSM_OPT_FLAG, NULL, "repair: only print what would be done", NULL, NULL,
-     &in.dry_run},
+    {'n', "dry-run", TSM_OPT_FLAG, NULL, "repair and restore: only print what would be done", NULL,
+     NULL, &in.dry_run},
     {0, "incremental", TSM_OPT_FLAG, NULL,
      "restore and verify: later portable backups were made with -since", NULL, NULL,
      &in.incremental},
+    {0, "rename", TSM_OPT_SEVERAL, "BUCKET=DB",
+     "restore: the database, or DB/POLICY, for a bucket of InfluxDB 2; may be repeated", NULL, NULL,
+     &in.renames},
     TSM_OPT_JOBS(&in.common),
     TSM_OPT_CONFIG(&in.common),
     TSM_OPT_SUMMARY(&in.common),
@@ -71,7 +75,8 @@ static const struct tsm_program program = {
                "  repair    write damaged files again with their sound parts; keep the old ones\n"
                "            as *.bad\n"
                "  restore BACKUP DIR\n"
-               "            make a data directory DIR of a folder of 'influxd backup'\n"
+               "            make a data directory DIR of a folder of 'influxd backup', or of\n"
+               "            a backup or a directory of InfluxDB 2\n"
                "\n"
                "An operand is a data directory, any directory with TSM files, or a file; without\n"
                "one it is the data directory of -d.\n"
@@ -129,7 +134,8 @@ static void check_options(const struct command *c)
     refuse(c, "header", in.header, "export and diff");
     refuse(c, "exit-status", in.exit_status, "diff");
     refuse(c, "insecure", in.common.insecure, "diff");
-    refuse(c, "dry-run", in.dry_run, "repair");
+    refuse(c, "dry-run", in.dry_run, "repair and restore");
+    refuse(c, "rename", in.renames, "restore");
     refuse(c, "incremental", in.incremental, "restore and verify");
     refuse(c, "top", in.top, "report");
     refuse(c, "skip-corrupt", in.skip_corrupt, "dump, export, report and diff");
@@ -154,6 +160,11 @@ int main(int argc, char **argv)
     in.operands = argv + first + 1;
     in.noperands = (size_t)(argc - first - 1);
     tsm_inspect_start(&in);
+    for (size_t i = 0; i < in.noperands; i++)
+        if (command->run == tsm_inspect_repair && !in.dry_run)
+            tsm_foreign_refuse(&program, in.operands[i]);
+        else if (command->run != tsm_inspect_restore)
+            tsm_foreign_tell(&program, in.operands[i]);
 
     struct tsm_err err = {0};
     int status = TSM_EXIT_OK;

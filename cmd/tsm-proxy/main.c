@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/time.h"
+#include "cli/foreign.h"
+#include "cli/influx_env.h"
 #include "cli/login.h"
 #include "cli/running.h"
 #include "net/api/api.h"
@@ -336,6 +338,8 @@ int main(int argc, char **argv)
     const char *fault = fault_of_options(NULL);
     if (fault)
         tsm_usage(&program, "%s", fault);
+    tsm_foreign_refuse(&program, opt.common.data);
+    tsm_influx_env_warn(&program);
     tsm_running_start();
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
     mallopt(M_TRIM_THRESHOLD, 32 << 20);

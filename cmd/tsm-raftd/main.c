@@ -10,6 +10,8 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
+#include "cli/foreign.h"
+#include "cli/influx_env.h"
 #include "cli/away.h"
 #include "cli/login.h"
 #include "cli/running.h"
@@ -728,6 +730,8 @@ int main(int argc, char **argv)
     const char *fault = fault_of_options();
     if (fault)
         tsm_usage(&program, "%s", fault);
+    tsm_foreign_refuse(&program, opt.common.data);
+    tsm_influx_env_warn(&program);
     tsm_running_start();
     /* Large pieces of memory go back to the system when freed; what a write takes is wanted again
      * at once. */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/time.h"
+#include "cli/foreign.h"
 #include "cli/compact.h"
 #include "cli/stop.h"
 #include "net/client/client.h"
@@ -252,6 +253,7 @@ int main(int argc, char **argv)
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
     check_options();
+    tsm_foreign_refuse(&program, opt.common.data);
     tsm_stop_on_signals(on_signal);
     signal(SIGPIPE, SIG_IGN); /* a reader of our messages may go away */
     static struct tsm_output out;

@@ -436,6 +436,8 @@ not_run_here() {
 ^(backup|tiering).md: sh:
 # tests/interop/from-influxdb.test runs them, with a stand-in for systemctl.
 ^from-influxdb.md: sh: [2-5]\.
+# tests/tools/influx2.bats runs them.
+^from-influxdb2.md: sh:
 # tests/interop/backends.test runs it.
 ^man/tsm-proxy.1: roff: DESCRIPTION: curl .*/proxy/fill
 # Installation needs root; the build and the tests cannot run inside a test.

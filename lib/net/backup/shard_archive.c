@@ -300,6 +300,12 @@ int tsm_shard_archive_read(const struct tsm_fs *fs, const struct tsm_archive *ap
             u->left_out(u->ctx, name ? name : "");
             continue;
         }
+        if (u->policy) {
+            char *renamed = tsm_path_join(u->policy, strchr(strchr(name, '/') + 1, '/') + 1);
+            api->entry_set_pathname(e, renamed);
+            tsm_free(renamed);
+            name = api->entry_pathname(e);
+        }
         rc = read_member(fs, api, archive, dir, name, u, err);
         u->files += rc == TSM_OK;
         if (rc == TSM_OK && u->unpacked)

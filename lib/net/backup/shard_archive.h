@@ -22,6 +22,7 @@ int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm
 struct tsm_unpacked {
     uint64_t files, bytes;
     struct tsm_buf shard; /* db/rp/shard of the last file; the caller releases it */
+    const char *policy;   /* "db/rp" that takes the place of the archive's own; may be NULL */
     /* Gets the name of a file that does not belong into a shard. */
     void (*left_out)(void *ctx, const char *name);
     /* Gets each file when it is in its place; may be NULL. An error ends the unpacking. */

@@ -12,6 +12,7 @@
 #include "meta/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/influx2.h"
 #include "store/disk/evict.h"
 #include "store/read/sources.h"
 #include "store/inspect/verify_log.h"
@@ -471,7 +472,10 @@ static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err
     char *path = tsm_path_meta(dir);
     bool missing = v->fs->stat(v->fs->ctx, path, &st) == -ENOENT;
     v->stats.metas += !missing;
-    if (tsm_meta_load(v->fs, dir, &meta, &failure) != TSM_OK)
+    struct tsm_influx2 found = tsm_influx2_find(v->fs, dir); /* its meta.db is in influxd.bolt */
+    bool is_engine = found.kind == TSM_INFLUX2_ENGINE;
+    tsm_influx2_release(&found);
+    if (!is_engine && tsm_meta_load(v->fs, dir, &meta, &failure) != TSM_OK)
         r = tsm_verify_failure(v, &failure, err);
     else if (missing)
         r = tsm_verify_report(v, TSM_FINDING_NOTE, err, "%s: not there, no database is known",

@@ -1,9 +1,15 @@
 """Making, restoring and forgetting backups."""
 
 import signal
+import sys
+from pathlib import Path
 
 from backups import FolderBackup, InfluxdBackup, PoolBackup
+from checks import export
+from model import compare
 from registry import BACKUP, FOLDER_BACKUP, POINTS, POOL_BACKUP, SERVERS, TAILS, operation
+
+INFLUX2 = Path(__file__).parents[2] / "tools/influx2.py"
 
 
 def in_pool(w, rng):
@@ -81,6 +87,20 @@ def go_back(w, rng):
     if w.pool.used:
         w.ship(ok=(75,))
         w.ship("--take-over")
+    return True
+
+
+@operation(BACKUP, modern=True)
+def restore_from_influxdb2(w, rng):
+    """The shards of a backup, as a directory or a backup of InfluxDB 2."""
+    backup = rng.choice(w.kept())
+    shards, old, new = (w.machine.path(name) for name in ("shards", "influxdb2", "restored"))
+    backup.check(shards)
+    if not backup.model.points or w.tails(shards):
+        return False
+    w.machine.run(sys.executable, INFLUX2, shards, old, *rng.choice(([], ["--backup"])))
+    w.machine.run("tsm-inspect", "restore", old, new)
+    compare("a restored InfluxDB 2", export(w.machine, new), backup.model.points)
     return True
 
 

@@ -1,0 +1,14 @@
+/* cli/foreign.h: tells of a folder that looks like an empty data directory, and is none. */
+#ifndef TSM_CLI_FOREIGN_H
+#define TSM_CLI_FOREIGN_H
+
+#include "cli/options.h"
+
+/* Every program calls this before it uses dir, which may be NULL. If dir belongs to InfluxDB 2, it
+ * says so, names the command that converts it, and exits with 1. If dir is a data directory as
+ * well, it only tells. */
+void tsm_foreign_refuse(const struct tsm_program *p, const char *dir);
+/* Only tells, unless there is -q: for commands that read shards wherever they are. */
+void tsm_foreign_tell(const struct tsm_program *p, const char *dir);
+
+#endif

@@ -1,0 +1,84 @@
+/* store/disk/influx2.c: by influxd.bolt, or by databases that are all named like ids. */
+#include "store/disk/influx2.h"
+
+#include "base/alloc.h"
+#include "meta/meta_new.h"
+#include "store/disk/data_dir.h"
+#include "base/banned.h"
+
+bool tsm_influx2_is_id(struct tsm_str name)
+{
+    size_t n = 0;
+    while (n < name.n && name.p[n] && strchr("0123456789abcdef", name.p[n]))
+        n++;
+    return n == 16 && name.n == 16;
+}
+
+/* 0: there is no such file. */
+static uint64_t node_of(const struct tsm_fs *fs, const char *dir, const char *name)
+{
+    struct tsm_fs_stat st;
+    char *path = tsm_path_join(dir, name);
+    int e = fs->stat(fs->ctx, path, &st);
+    tsm_free(path);
+    return e == 0 ? st.node + 1 : 0;
+}
+
+static bool is_ours(const struct tsm_fs *fs, const char *dir)
+{
+    return node_of(fs, dir, "meta") || node_of(fs, dir, "raft") || node_of(fs, dir, TSM_RESTORING);
+}
+
+static bool has_only_buckets(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_names names = {0};
+    char *data = tsm_path_join(dir, "data");
+    size_t ids = 0, others = 0;
+    if (tsm_fs_list(fs, data, &names, NULL) == TSM_OK)
+        for (size_t i = 0; i < names.n; i++) {
+            bool is_id = tsm_influx2_is_id(tsm_str_of(names.names[i]));
+            ids += is_id;
+            others += !is_id && !tsm_fs_is_foreign(names.names[i]);
+        }
+    tsm_names_release(&names);
+    tsm_free(data);
+    return ids && !others;
+}
+
+static bool is_same(const struct tsm_fs *fs, const char *dir, const char *other)
+{
+    uint64_t node = node_of(fs, dir, other);
+    return node && node == node_of(fs, dir, ".");
+}
+
+static bool is_engine(const struct tsm_fs *fs, const char *dir)
+{
+    return !is_ours(fs, dir) &&
+           ((node_of(fs, dir, "../influxd.bolt") && is_same(fs, dir, "../engine")) ||
+            has_only_buckets(fs, dir));
+}
+
+struct tsm_influx2 tsm_influx2_find(const struct tsm_fs *fs, const char *dir)
+{
+    if (node_of(fs, dir, "influxd.bolt"))
+        return (struct tsm_influx2){TSM_INFLUX2_HOME, is_ours(fs, dir),
+                                    tsm_path_join(dir, "influxd.bolt"),
+                                    tsm_path_join(dir, "engine")};
+    if (is_engine(fs, dir))
+        return (struct tsm_influx2){TSM_INFLUX2_ENGINE, false,
+                                    tsm_path_join(dir, "../influxd.bolt"), tsm_strdup(dir)};
+    char *up = tsm_path_join(dir, "..");
+    if (!is_ours(fs, dir) && (is_same(fs, dir, "../data") || is_same(fs, dir, "../wal")) &&
+        is_engine(fs, up))
+        return (struct tsm_influx2){TSM_INFLUX2_SHARDS, false, tsm_path_join(up, "../influxd.bolt"),
+                                    up};
+    tsm_free(up);
+    return (struct tsm_influx2){0};
+}
+
+void tsm_influx2_release(struct tsm_influx2 *f)
+{
+    tsm_free(f->bolt);
+    tsm_free(f->engine);
+    *f = (struct tsm_influx2){0};
+}
