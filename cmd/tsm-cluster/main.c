@@ -170,6 +170,8 @@ int main(int argc, char **argv)
         cluster.noperands > (command->most ? command->most : command->operands))
         tsm_usage(&program, "'%s' takes %d operands", command->name, command->operands);
     tsm_foreign_refuse(&program, cluster.common.host ? NULL : cluster.common.data);
+    if (strcmp(command->name, "backup") == 0 || strcmp(command->name, "restore") == 0)
+        tsm_foreign_refuse(&program, argv[first]);
     cluster.program = &program;
     cluster.operands = argv + first;
     int rc = spread_login(&cluster.common, &err);

@@ -443,7 +443,7 @@ int main(int argc, char **argv)
     tsm_output_init(&r.out, STDOUT_FILENO);
     choose_format(&r);
 
-    tsm_foreign_refuse(&program, common.host || *files ? NULL : common.data);
+    tsm_foreign_refuse(&program, *files ? *files : common.host ? NULL : common.data);
     tsm_away_start(&away, common.data, common.pool_cache);
     int rc = run_query(&r, files, shell ? NULL : &text, &err);
     if (rc != TSM_OK)

@@ -332,7 +332,9 @@ tsm-ingest -b db
 tsm-compact
 tsm-inspect repair
 tsm-ship --to $PWD/pool
+tsm-query SHOW $dir
 tsm-cluster status
+tsm-cluster -H http://127.0.0.1:$http restore $dir new
 tsm-raftd --bind none --backup-bind none
 tsm-raftd --flush
 tsm-proxy --backend http://127.0.0.1:$http --bind 127.0.0.1:$port
