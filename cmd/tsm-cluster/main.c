@@ -4,11 +4,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/foreign.h"
 #include "cli/login.h"
 #include "backup/cluster.h"
 #include "tsm-cluster/cluster.h"
+#include "sys/output.h"
 #include "base/banned.h"
 
 static struct tsm_cluster cluster = {.common = {.data = "./tsm-data"}, .format = "table"};
@@ -159,10 +161,29 @@ static int spread_login(struct tsm_common *common, struct tsm_err *err)
     return setenv("TSM_PASSWORD", o.password, 1) == 0 ? TSM_OK : tsm_err_sys(err, errno, "setenv");
 }
 
+static ssize_t show_lines(void *output, const char *p, size_t n)
+{
+    struct tsm_output *out = output;
+    tsm_buf_add(&out->buf, p, n);
+    return n && p[n - 1] == '\n' && tsm_output_flush(out, NULL) != TSM_OK ? 0 : (ssize_t)n;
+}
+
+/* The commands print stored names with stdio. A terminal gets them with escapes. */
+static void guard_terminal(void)
+{
+    static struct tsm_output out;
+    tsm_output_init(&out, STDOUT_FILENO);
+    FILE *f = out.escapes ? fopencookie(&out, "w", (cookie_io_functions_t){.write = show_lines})
+                          : NULL;
+    if (f && setvbuf(f, NULL, _IOLBF, 0) == 0)
+        stdout = f;
+}
+
 int main(int argc, char **argv)
 {
     tsm_program_start();
     int first = tsm_options_parse(&program, argc, argv), status = TSM_EXIT_OK;
+    guard_terminal();
     const struct command *command = first < argc ? find_command(argv[first++]) : &commands[0];
     struct tsm_err err = {0};
     cluster.noperands = argc - first;

@@ -11,7 +11,9 @@
 
 #include "base/alloc.h"
 #include "base/sort.h"
+#include "result/cell_text.h"
 #include "sys/dlopen_note.h"
+#include "sys/ruler.h"
 #include "base/banned.h"
 
 #define SONAME "libedit.so.2"
@@ -80,83 +82,68 @@ static unsigned char interrupt(EditLine *line, int key)
     return CC_NEWLINE;
 }
 
-struct words {
-    char **items;
-    size_t n, cap;
-};
-
-static void add_word(void *list, const char *word)
-{
-    struct words *w = list;
-    TSM_GROW(w->items, w->n + 1, w->cap);
-    w->items[w->n++] = tsm_strdup(word);
-}
-
 static int compare_words(const void *a, const void *b)
 {
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* The words in columns, as wide as the terminal. */
-static void list_words(const struct words *w)
+/* Sets `shown`, and returns its width. */
+static size_t show_word(struct tsm_ruler *ruler, const char *word, struct tsm_buf *shown)
+{
+    tsm_buf_reset(shown);
+    tsm_printable(shown, tsm_str_of(word));
+    return tsm_ruler_width(ruler, tsm_buf_view(shown));
+}
+
+/* The choices in columns, as wide as the terminal. */
+static void list_choices(struct tsm_completion *c)
 {
     struct winsize size = {0};
+    struct tsm_ruler ruler = {0};
+    struct tsm_buf shown = {0};
     size_t longest = 0,
            width = ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col ? size.ws_col : 80;
-    for (size_t i = 0; i < w->n; i++)
-        if (strlen(w->items[i]) > longest)
-            longest = strlen(w->items[i]);
+    tsm_sort(c->choices, c->n, sizeof *c->choices, compare_words);
+    for (size_t i = 0; i < c->n; i++) {
+        size_t cells = show_word(&ruler, c->choices[i], &shown);
+        longest = cells > longest ? cells : longest;
+    }
     size_t columns = width / (longest + 2) ? width / (longest + 2) : 1,
-           rows = (w->n + columns - 1) / columns;
+           rows = (c->n + columns - 1) / columns;
     putchar('\n');
     for (size_t row = 0; row < rows; row++) {
-        for (size_t i = row; i < w->n; i += rows)
-            printf("%-*s", i + rows < w->n ? (int)longest + 2 : 0, w->items[i]);
+        for (size_t i = row; i < c->n; i += rows) {
+            size_t pad = longest + 2 - show_word(&ruler, c->choices[i], &shown);
+            printf("%s%*s", tsm_buf_cstr(&shown), i + rows < c->n ? (int)pad : 0, "");
+        }
         putchar('\n');
     }
     fflush(stdout);
+    tsm_buf_release(&shown);
+    tsm_ruler_release(&ruler);
 }
 
-/* Adds what all words begin with; with one word also a space. Lists them when that adds nothing. */
 static unsigned char complete(EditLine *line, int key)
 {
     struct tsm_line_editor *e = reading;
-    struct words w = {0};
+    struct tsm_completion c = {0};
     const LineInfo *info = e->el_line(line);
     struct tsm_buf text = {0};
     unsigned char result = CC_ERROR;
     (void)key;
     tsm_buf_add(&text, info->buffer, (size_t)(info->cursor - info->buffer));
-    const char *whole = tsm_buf_cstr(&text);
-    size_t start = text.len;
-    while (start > 0 && !strchr(" \t,();=<>!+-*/%\"'", whole[start - 1]))
-        start--;
-    e->complete(e->ctx, whole, start, add_word, &w);
-    tsm_sort(w.items, w.n, sizeof *w.items, compare_words);
-    if (w.n) {
-        size_t same = strlen(w.items[0]), typed = text.len - start;
-        for (size_t i = 1; i < w.n; i++)
-            for (size_t k = 0; k < same; k++)
-                if (w.items[i][k] != w.items[0][k])
-                    same = k;
+    e->complete(e->ctx, tsm_buf_cstr(&text), &c);
+    if (c.text.len) {
+        /* libedit counts characters, not bytes. */
+        e->el_deletestr(line, (int)mbstowcs(NULL, tsm_buf_cstr(&text) + c.start, 0));
+        e->el_insertstr(line, tsm_buf_cstr(&c.text));
         result = CC_REFRESH;
-        if (same > typed || w.n == 1) {
-            struct tsm_buf word = {0};
-            tsm_buf_add(&word, w.items[0], same);
-            if (w.n == 1)
-                tsm_buf_byte(&word, ' ');
-            if (typed)
-                e->el_deletestr(line, (int)typed); /* the case of letters may differ */
-            e->el_insertstr(line, tsm_buf_cstr(&word));
-            tsm_buf_release(&word);
-        } else {
-            list_words(&w);
-            result = CC_REDISPLAY;
-        }
+    } else if (c.n) {
+        list_choices(&c);
+        result = CC_REDISPLAY;
     }
-    for (size_t i = 0; i < w.n; i++)
-        tsm_free(w.items[i]);
-    tsm_free(w.items);
+    tsm_free(c.choices);
+    tsm_buf_release(&c.text);
     tsm_buf_release(&text);
     return result;
 }

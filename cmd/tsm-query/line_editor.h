@@ -9,10 +9,16 @@
 
 struct tsm_line_editor;
 
-/* Appends the words that may follow, for a text up to the cursor whose last word begins at
- * `start`; add() copies them. */
-typedef void tsm_complete_fn(void *ctx, const char *text, size_t start,
-                             void (*add)(void *list, const char *word), void *list);
+struct tsm_completion {
+    /* Replaces the line from `start` up to the cursor. Empty: the choices are listed instead. */
+    struct tsm_buf text;
+    size_t start;
+    const char **choices; /* of tsm_alloc(); the words themselves are borrowed */
+    size_t n, cap;
+};
+
+/* Fills a zeroed completion, for the line up to the cursor. */
+typedef void tsm_complete_fn(void *ctx, const char *text, struct tsm_completion *out);
 
 /* history: a file; NULL: none is kept. The process has one editor at a time. */
 struct tsm_line_editor *tsm_line_editor_new(const char *history, tsm_complete_fn *complete,

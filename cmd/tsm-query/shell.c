@@ -21,6 +21,9 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "base/url.h"
+#include "base/utf8.h"
+#include "sys/ruler.h"
+#include "tsm-query/completer.h"
 #include "tsm-query/hint.h"
 #include "tsm-query/line_editor.h"
 #include "influxql/parser.h"
@@ -37,91 +40,10 @@ static const char help_text[] =
     "\n"
     "Tab completes names, Ctrl-R searches in the history, Ctrl-C ends a query.\n";
 
-static const char *const words[] = {
-    "ALL",
-    "ALTER",
-    "AND",
-    "ASC",
-    "BY",
-    "CARDINALITY",
-    "CONTINUOUS",
-    "CREATE",
-    "DATABASE",
-    "DATABASES",
-    "DELETE",
-    "DESC",
-    "DISTINCT",
-    "DROP",
-    "EXPLAIN",
-    "FIELD",
-    "FROM",
-    "GRANT",
-    "GROUP",
-    "INTO",
-    "KEY",
-    "KEYS",
-    "KILL",
-    "LIMIT",
-    "MEASUREMENT",
-    "MEASUREMENTS",
-    "OFFSET",
-    "ON",
-    "OR",
-    "ORDER",
-    "POLICIES",
-    "POLICY",
-    "QUERIES",
-    "QUERY",
-    "RETENTION",
-    "REVOKE",
-    "SELECT",
-    "SERIES",
-    "SHARDS",
-    "SHOW",
-    "SLIMIT",
-    "SOFFSET",
-    "TAG",
-    "USERS",
-    "VALUES",
-    "WHERE",
-    "WITH",
-    "bottom(",
-    "count(",
-    "cumulative_sum(",
-    "derivative(",
-    "difference(",
-    "distinct(",
-    "elapsed(",
-    "exit",
-    "fill(",
-    "first(",
-    "format",
-    "help",
-    "last(",
-    "max(",
-    "mean(",
-    "median(",
-    "min(",
-    "mode(",
-    "moving_average(",
-    "non_negative_derivative(",
-    "now()",
-    "percentile(",
-    "precision",
-    "sample(",
-    "spread(",
-    "stddev(",
-    "sum(",
-    "time(",
-    "top(",
-    "use",
-};
-
 struct session {
     struct tsm_shell *shell;
     struct tsm_buf database, rp; /* what use has set */
-    struct tsm_names names; /* measurements, fields and tags of the database, for the completion */
-    bool known;             /* names have been asked for */
+    struct tsm_completer completer;
 };
 
 /* ---- Ctrl-C ---------------------------------------------------------------------------------- */
@@ -180,6 +102,19 @@ static FILE *open_pager(void)
     return f;
 }
 
+/* Each line of the text, which may have stored names. */
+static void tell(const char *text)
+{
+    struct tsm_buf shown = {0};
+    for (size_t n; *text; text += n + (text[n] != 0)) {
+        n = strcspn(text, "\n");
+        tsm_utf8_line(&shown, tsm_str(text, n));
+        tsm_buf_byte(&shown, '\n');
+    }
+    fputs(tsm_buf_cstr(&shown), stderr);
+    tsm_buf_release(&shown);
+}
+
 static void answer(struct session *s, struct tsm_str text)
 {
     struct tsm_shell *shell = s->shell;
@@ -189,6 +124,7 @@ static void answer(struct session *s, struct tsm_str text)
     uint64_t rows = 0;
     FILE *pager = open_pager();
     tsm_output_init(&out, pager ? fileno(pager) : STDOUT_FILENO);
+    out.escapes = true; /* a pager may hand on what it gets */
     struct tsm_sink *sink = tsm_result_writer_new(&shell->result, &out);
     watch_start(&w, shell);
     int rc = tsm_ask(shell->asker, text, shell->result.format == TSM_FORMAT_LINE, sink, &rows,
@@ -204,78 +140,33 @@ static void answer(struct session *s, struct tsm_str text)
     tsm_output_release(&out);
     if (rc != TSM_OK && rc != TSM_EPIPE) {
         tsm_hint_error(shell->asker, &err);
-        fprintf(stderr, "%s\n", err.msg);
+        tell(err.msg);
     } else if (flushed != TSM_OK && flushed != TSM_EPIPE) {
-        fprintf(stderr, "%s\n", late.msg);
+        tell(late.msg);
     } else if (rows == 0) {
         struct tsm_buf hints = {0};
         tsm_hint_names(shell->asker, text, &hints);
-        fprintf(stderr, "%s", hints.len ? tsm_buf_cstr(&hints) : "");
+        tell(tsm_buf_cstr(&hints));
         tsm_buf_release(&hints);
-    }
-}
-
-/* ---- completion ------------------------------------------------------------------------------ */
-
-static void add_names(struct session *s, const char *query)
-{
-    struct tsm_names more;
-    if (tsm_ask_names(s->shell->asker, query, 0, &more, NULL) == TSM_OK)
-        for (size_t i = 0; i < more.n; i++) {
-            TSM_GROW(s->names.names, s->names.n + 1, s->names.cap);
-            s->names.names[s->names.n++] = tsm_strdup(more.names[i]);
-        }
-    tsm_names_release(&more);
-}
-
-static void forget_names(struct session *s)
-{
-    tsm_names_release(&s->names);
-    s->names = (struct tsm_names){0};
-    s->known = false;
-}
-
-static void learn_names(struct session *s)
-{
-    if (s->known)
-        return;
-    s->known = true;
-    add_names(s, "SHOW DATABASES");
-    if (s->shell->asker->options.database.n || s->shell->asker->options.nfiles) {
-        add_names(s, "SHOW MEASUREMENTS");
-        add_names(s, "SHOW FIELD KEYS");
-        add_names(s, "SHOW TAG KEYS");
-    }
-}
-
-static void complete(void *ctx, const char *text, size_t start,
-                     void (*add)(void *list, const char *word), void *list)
-{
-    struct session *s = ctx;
-    const char *begun = text + start;
-    size_t n = strlen(begun);
-    if (n) /* all words are no help */
-        for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-            if (strncasecmp(words[i], begun, n) == 0)
-                add(list, words[i]);
-    learn_names(s);
-    for (size_t i = 0; i < s->names.n; i++) {
-        bool again = false;
-        for (size_t k = 0; k < i && !again; k++)
-            again = strcmp(s->names.names[k], s->names.names[i]) == 0;
-        if (!again && strncmp(s->names.names[i], begun, n) == 0)
-            add(list, s->names.names[i]);
     }
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */
 
-static void use(struct session *s, const char *name)
+/* Appends the name that the text begins with: in double quotes, or up to one of `ends`. Returns
+ * what follows it; NULL: its quotes do not end. */
+static const char *take_name(const char *p, const char *ends, struct tsm_buf *name)
+{
+    if (*p == '"')
+        return tsm_name_unquote(p, name);
+    tsm_buf_add(name, p, strcspn(p, ends));
+    return p + strcspn(p, ends);
+}
+
+static void use(struct session *s, struct tsm_str db, struct tsm_str rp)
 {
     struct tsm_names dbs;
     struct tsm_err err = {0};
-    const char *dot = strchr(name, '.');
-    struct tsm_str db = tsm_str(name, dot ? (size_t)(dot - name) : strlen(name));
     bool found = false;
     if (tsm_ask_names(s->shell->asker, "SHOW DATABASES", 0, &dbs, &err) == TSM_OK) {
         for (size_t i = 0; i < dbs.n; i++)
@@ -286,16 +177,31 @@ static void use(struct session *s, const char *name)
     tsm_names_release(&dbs);
     if (!found) {
         tsm_hint_error(s->shell->asker, &err);
-        fprintf(stderr, "%s\n", err.msg);
+        tell(err.msg);
         return;
     }
     tsm_buf_reset(&s->database);
     tsm_buf_str(&s->database, db);
     tsm_buf_reset(&s->rp);
-    tsm_buf_puts(&s->rp, dot ? dot + 1 : "");
+    tsm_buf_str(&s->rp, rp);
     s->shell->asker->options.database = tsm_buf_view(&s->database);
     s->shell->asker->options.rp = tsm_buf_view(&s->rp);
-    forget_names(s);
+    tsm_completer_forget(&s->completer);
+}
+
+/* Whether the text is DB or DB.POLICY. */
+static bool use_named(struct session *s, const char *text)
+{
+    struct tsm_buf db = {0}, rp = {0};
+    const char *p = take_name(text + strspn(text, " \t"), ".; \t", &db);
+    if (p && *p == '.')
+        p = take_name(p + 1, "; \t", &rp);
+    bool named = p && db.len && (p += strspn(p, " \t"), !*p || *p == ';');
+    if (named)
+        use(s, tsm_buf_view(&db), tsm_buf_view(&rp));
+    tsm_buf_release(&db);
+    tsm_buf_release(&rp);
+    return named;
 }
 
 /* Whether the line was one of ours. *done: the shell ends. */
@@ -309,8 +215,8 @@ static bool command(struct session *s, const char *line, bool *done)
         *done = true;
     else if (n == 1 && strcasecmp(name, "help") == 0)
         fputs(help_text, stdout);
-    else if (n == 2 && strcasecmp(name, "use") == 0)
-        use(s, argument);
+    else if (n >= 2 && strcasecmp(name, "use") == 0)
+        return use_named(s, strcasestr(line, "use") + strlen("use"));
     else if (n == 2 && strcasecmp(name, "format") == 0) {
         if (!tsm_format_by_name(tsm_str_of(argument), &o->format))
             fprintf(stderr, "no format '%s'\n", argument);
@@ -342,7 +248,9 @@ static enum tsm_line_end read_statement(struct session *s, struct tsm_line_edito
 {
     struct tsm_buf prompt = {0};
     const struct tsm_str db = s->shell->asker->options.database;
-    tsm_buf_printf(&prompt, "%.*s> ", (int)db.n, db.p ? db.p : "");
+    if (db.n)
+        tsm_utf8_line(&prompt, db);
+    tsm_buf_puts(&prompt, "> ");
     enum tsm_line_end end = TSM_LINE_READ;
     for (bool first = true;; first = false) {
         struct tsm_buf line = {0};
@@ -362,7 +270,9 @@ static enum tsm_line_end read_statement(struct session *s, struct tsm_line_edito
         if (!goes_on(text, empty))
             break;
         if (first) {
-            size_t n = prompt.len;
+            struct tsm_ruler ruler = {0};
+            size_t n = tsm_ruler_width(&ruler, tsm_buf_view(&prompt));
+            tsm_ruler_release(&ruler);
             tsm_buf_reset(&prompt);
             tsm_buf_printf(&prompt, "%*s", (int)n, "> ");
         }
@@ -388,18 +298,21 @@ static void remember(struct tsm_line_editor *e, struct tsm_buf *text)
 
 int tsm_shell_run(struct tsm_shell *shell, struct tsm_err *err)
 {
-    struct session s = {.shell = shell};
+    struct session s = {.shell = shell, .completer = {.asker = shell->asker}};
     struct tsm_buf history = {0}, text = {0};
     const char *home = getenv("HOME"), *file = getenv("TSM_HISTORY");
     (void)err;
-    setlocale(LC_CTYPE, "");  /* for the editor */
+    /* For the editor. Without a locale, as in a container, it would drop all but ASCII. */
+    const char *locale = setlocale(LC_CTYPE, "");
+    if (!locale || strcmp(locale, "C") == 0)
+        setlocale(LC_CTYPE, "C.UTF-8");
     signal(SIGPIPE, SIG_IGN); /* a pager may end early */
     if (file && *file)
         tsm_buf_puts(&history, file);
     else if (!file && home)
         tsm_buf_printf(&history, "%s/.tsm_history", home);
     struct tsm_line_editor *e = tsm_line_editor_new(history.len ? tsm_buf_cstr(&history) : NULL,
-                                                    complete, &s);
+                                                    tsm_complete, &s.completer);
     printf("%s; 'help' tells more, 'exit' ends\n", shell->place);
     for (bool done = false; !done;) {
         tsm_buf_reset(&text);
@@ -410,10 +323,10 @@ int tsm_shell_run(struct tsm_shell *shell, struct tsm_err *err)
             continue;
         remember(e, &text);
         answer(&s, tsm_buf_view(&text));
-        forget_names(&s); /* it may have made or dropped some */
+        tsm_completer_forget(&s.completer); /* it may have made or dropped some */
     }
     tsm_line_editor_free(e);
-    forget_names(&s);
+    tsm_completer_forget(&s.completer);
     tsm_buf_release(&s.database);
     tsm_buf_release(&s.rp);
     tsm_buf_release(&history);

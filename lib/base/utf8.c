@@ -83,6 +83,12 @@ void tsm_utf8_line(struct tsm_buf *out, struct tsm_str s)
 {
     const uint8_t *p = (const uint8_t *)s.p, *end = p + s.n;
     for (size_t len; p < end; p += len ? len : 1) {
+        for (len = 0; p + len < end && p[len] >= ' ' && p[len] < 0x7f;)
+            len++;
+        if (len) {
+            tsm_buf_add(out, p, len);
+            continue;
+        }
         len = tsm_utf8_length(p, (size_t)(end - p));
         unsigned mark = len == 3 ? harmful_mark(p) : 0;
         if (*p == '\n' || *p == '\r')

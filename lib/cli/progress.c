@@ -7,6 +7,8 @@
 #include <unistd.h>
 
 #include "base/time.h"
+#include "base/utf8.h"
+#include "sys/ruler.h"
 #include "base/banned.h"
 
 enum { PERIOD_MS = 200, LINE_MAX_LEN = 256 };
@@ -31,13 +33,17 @@ void tsm_progress_show(struct tsm_progress *p, const char *fmt, ...)
     int n = snprintf(line, sizeof line, "%s: ", p->program);
     va_list ap;
     va_start(ap, fmt);
-    n += vsnprintf(line + n, sizeof line - (size_t)n, fmt, ap);
+    vsnprintf(line + n, sizeof line - (size_t)n, fmt, ap);
     va_end(ap);
-    if (n >= (int)sizeof line)
-        n = sizeof line - 1;
-    if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 && n >= size.ws_col)
-        n = size.ws_col - 1; /* a line that wraps could not be overwritten */
-    fprintf(stderr, "\r%.*s\033[K", n, line);
+    struct tsm_buf shown = {0};
+    struct tsm_ruler ruler = {0};
+    tsm_utf8_line(&shown, tsm_str_of(line));
+    /* A line that wraps could not be overwritten. */
+    if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0)
+        shown.len = tsm_ruler_fit(&ruler, tsm_buf_view(&shown), size.ws_col - 1u);
+    fprintf(stderr, "\r%s\033[K", tsm_buf_cstr(&shown));
+    tsm_ruler_release(&ruler);
+    tsm_buf_release(&shown);
     fflush(stderr);
     p->shown = tsm_monotonic();
 }

@@ -99,6 +99,19 @@ size_t tsm_plain_text(struct tsm_time_text *t, char *p, const struct tsm_cells *
     }
 }
 
+void tsm_printable(struct tsm_buf *out, struct tsm_str s)
+{
+    size_t from = 0;
+    for (size_t i = 0; i < s.n; i++)
+        if (s.p[i] == '\t' || s.p[i] == '\r') {
+            tsm_utf8_line(out, tsm_str(s.p + from, i - from));
+            tsm_buf_printf(out, "\\x%02x", s.p[i]);
+            from = i + 1;
+        }
+    if (from < s.n)
+        tsm_utf8_line(out, tsm_str(s.p + from, s.n - from));
+}
+
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
 static bool is_plain(uint8_t c)

@@ -38,6 +38,9 @@ static inline void tsm_time_text_zone(struct tsm_time_text *t, const struct tsm_
 /* Any value but a string, at most TSM_NUM_MAX bytes: numbers as in JSON, true, false. */
 size_t tsm_plain_text(struct tsm_time_text *t, char *p, const struct tsm_cells *c, size_t row);
 
+/* Text for a table or a chart: one line without control characters, tabs included. */
+void tsm_printable(struct tsm_buf *out, struct tsm_str s);
+
 /* A JSON string with its quotes, escaped as Go's encoding/json does (<, >, &, U+2028 and U+2029
  * too). */
 void tsm_json_string(struct tsm_buf *out, struct tsm_str s);

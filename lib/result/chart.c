@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "result/impl.h"
+#include "sys/ruler.h"
 
 #include "base/banned.h"
 
@@ -101,14 +102,6 @@ static void add_point(struct curve *c, int64_t t, double v)
     c->buckets[c->n++] = (struct bucket){t, v, v, v, v};
 }
 
-static char *printable(struct tsm_buf *text)
-{
-    for (size_t i = 0; i < text->len; i++)
-        if (text->data[i] < ' ' || text->data[i] == 0x7f)
-            text->data[i] = '?';
-    return tsm_buf_cstr(text);
-}
-
 static struct panel *find_panel(struct chart *c, const char *name)
 {
     for (size_t i = 0; i < c->n; i++)
@@ -141,10 +134,13 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     c->w.head = head;
     c->series = true;
     tsm_time_text_zone(&c->w.time, head->zone);
-    for (size_t i = 0; i < head->ntags; i++)
-        tsm_buf_printf(&tags, "%s%.*s=%.*s", i ? " " : "", (int)head->tags[i].key.n,
-                       head->tags[i].key.p, (int)head->tags[i].value.n, head->tags[i].value.p);
-    printable(&tags);
+    c->w.out->escapes = false; /* the colours are meant, and the names are printable */
+    for (size_t i = 0; i < head->ntags; i++) {
+        tsm_buf_puts(&tags, i ? " " : "");
+        tsm_printable(&tags, head->tags[i].key);
+        tsm_buf_byte(&tags, '=');
+        tsm_printable(&tags, head->tags[i].value);
+    }
     TSM_GROW(c->columns, head->ncolumns, c->capcolumns);
     for (size_t i = 0; i < head->ncolumns; i++) {
         c->columns[i].curve = SIZE_MAX;
@@ -152,9 +148,10 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
             head->columns[i].role == TSM_ROLE_TAG)
             continue;
         tsm_buf_reset(&name);
-        tsm_buf_printf(&name, "%.*s: %.*s", (int)head->name.n, head->name.p,
-                       (int)head->columns[i].name.n, head->columns[i].name.p);
-        struct panel *p = find_panel(c, printable(&name));
+        tsm_printable(&name, head->name);
+        tsm_buf_puts(&name, ": ");
+        tsm_printable(&name, head->columns[i].name);
+        struct panel *p = find_panel(c, tsm_buf_cstr(&name));
         if (p)
             c->columns[i] = (struct column){(size_t)(p - c->panels),
                                             add_curve(p, tsm_buf_cstr(&tags))};
@@ -335,9 +332,10 @@ static void put_time_axis(struct chart *c, const struct canvas *canvas)
 static void put_names(const struct chart *c, const struct panel *p, size_t width)
 {
     struct tsm_buf *out = &c->w.out->buf;
+    struct tsm_ruler ruler = {0};
     size_t at = 0;
     for (size_t i = 0; i < p->n; i++) {
-        size_t n = strlen(p->curves[i].name) + 4;
+        size_t n = tsm_ruler_width(&ruler, tsm_str_of(p->curves[i].name)) + 4;
         if (!*p->curves[i].name || !p->curves[i].n)
             continue;
         tsm_buf_puts(out, at == 0 ? "            " : at + n > width ? "\n            " : "");
@@ -347,6 +345,7 @@ static void put_names(const struct chart *c, const struct panel *p, size_t width
         put_colour(c, 0);
         tsm_buf_printf(out, "%s  ", p->curves[i].name);
     }
+    tsm_ruler_release(&ruler);
     if (p->more)
         tsm_buf_printf(out, "and %zu more", p->more);
     if (at || p->more)

@@ -5,6 +5,7 @@
  */
 #include "base/alloc.h"
 #include "result/impl.h"
+#include "sys/ruler.h"
 
 #include "base/banned.h"
 
@@ -24,29 +25,12 @@ struct table {
     size_t ncolumns, capcolumns;
     bool header_due; /* the header of the series is not printed yet */
     bool written;
+    struct tsm_ruler ruler;
 };
 
-/* Code points, near enough to columns on the screen. */
-static size_t width_of(const uint8_t *p, size_t n)
+static size_t width_of(struct table *t, const uint8_t *p, size_t n)
 {
-    size_t width = 0;
-    for (size_t i = 0; i < n; i++)
-        width += (p[i] & 0xc0) != 0x80;
-    return width;
-}
-
-/* A line end would break the table, and a terminal obeys what other control characters say. */
-static void put_printable(struct tsm_buf *out, struct tsm_str s)
-{
-    for (size_t i = 0; i < s.n; i++) {
-        uint8_t c = (uint8_t)s.p[i];
-        if (c == '\n')
-            tsm_buf_puts(out, "\\n");
-        else if (c < ' ' || c == 0x7f)
-            tsm_buf_printf(out, "\\x%02x", c);
-        else
-            tsm_buf_byte(out, c);
-    }
+    return tsm_ruler_width(&t->ruler, tsm_str((const char *)p, n));
 }
 
 static void spaces(struct tsm_buf *out, size_t n, int c)
@@ -59,7 +43,7 @@ static void put_aligned(struct table *t, size_t column, const uint8_t *p, size_t
 {
     struct tsm_buf *out = &t->w.out->buf;
     const struct table_column *c = &t->columns[column];
-    size_t width = width_of(p, n), pad = c->width > width ? c->width - width : 0;
+    size_t width = width_of(t, p, n), pad = c->width > width ? c->width - width : 0;
     bool last = column + 1 == t->ncolumns;
     if (c->right)
         spaces(out, pad, ' ');
@@ -94,14 +78,14 @@ static void put_header(struct table *t)
     t->header_due = false;
     if (head->name.n) {
         tsm_buf_puts(out, "name: ");
-        put_printable(out, head->name);
+        tsm_printable(out, head->name);
         tsm_buf_byte(out, '\n');
     }
     for (size_t i = 0; i < head->ntags; i++) {
         tsm_buf_puts(out, i ? ", " : "tags: ");
-        put_printable(out, head->tags[i].key);
+        tsm_printable(out, head->tags[i].key);
         tsm_buf_byte(out, '=');
-        put_printable(out, head->tags[i].value);
+        tsm_printable(out, head->tags[i].value);
     }
     if (head->ntags)
         tsm_buf_byte(out, '\n');
@@ -112,7 +96,7 @@ static void put_header(struct table *t)
     for (size_t i = 0; i < t->ncolumns; i++) {
         uint8_t dashes[WIDEST];
         struct tsm_str name = name_of(t, i);
-        size_t n = width_of((const uint8_t *)name.p, name.n);
+        size_t n = width_of(t, (const uint8_t *)name.p, name.n);
         n = n < sizeof dashes ? n : sizeof dashes;
         memset(dashes, '-', n);
         put_aligned(t, i, dashes, n);
@@ -123,7 +107,7 @@ static int flush_window(struct table *t, struct tsm_err *err)
 {
     for (size_t i = 0; i < t->ncells; i++) {
         size_t from = i ? t->ends[i - 1] : 0,
-               width = width_of(t->text.data + from, t->ends[i] - from);
+               width = width_of(t, t->text.data + from, t->ends[i] - from);
         struct table_column *c = &t->columns[i % t->ncolumns];
         if (width > c->width)
             c->width = width < WIDEST ? width : WIDEST;
@@ -150,10 +134,10 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     TSM_GROW(t->columns, head->ncolumns, t->capcolumns);
     tsm_buf_reset(&t->names);
     for (size_t i = 0; i < head->ncolumns; i++) {
-        put_printable(&t->names, head->columns[i].name);
+        tsm_printable(&t->names, head->columns[i].name);
         t->columns[i] = (struct table_column){.name_end = t->names.len};
         struct tsm_str name = name_of(t, i);
-        t->columns[i].width = width_of((const uint8_t *)name.p, name.n);
+        t->columns[i].width = width_of(t, (const uint8_t *)name.p, name.n);
     }
     return TSM_OK;
 }
@@ -161,7 +145,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
 static void put_cell(struct table *t, const struct tsm_cells *c, size_t row)
 {
     if (c->type == TSM_STRING && !tsm_cell_is_null(c, row))
-        put_printable(&t->text, c->v.s[row]);
+        tsm_printable(&t->text, c->v.s[row]);
     else if (!tsm_cell_is_null(c, row))
         t->text.len += tsm_plain_text(&t->w.time, (char *)tsm_buf_room(&t->text, TSM_NUM_MAX), c,
                                       row);
@@ -211,6 +195,7 @@ static void release(struct tsm_result_writer *w)
     struct table *t = (struct table *)w;
     tsm_buf_release(&t->text);
     tsm_buf_release(&t->names);
+    tsm_ruler_release(&t->ruler);
     tsm_free(t->ends);
     tsm_free(t->columns);
 }

@@ -18,9 +18,12 @@ struct tsm_output {
     struct tsm_buf buf;
     size_t limit;     /* flushed when buf holds more */
     uint64_t written; /* bytes written so far */
+    /* For a terminal: what it would obey is written as by tsm_utf8_line(), except for line ends.
+     * So buf must hold whole characters when it is flushed. */
+    bool escapes;
 };
 
-/* The limit is 64 KiB. On a terminal it is 0, so that each check writes. */
+/* The limit is 64 KiB. On a terminal it is 0, so that each check writes, and `escapes` is set. */
 void tsm_output_init(struct tsm_output *o, int fd);
 void tsm_output_init_put(struct tsm_output *o, tsm_put_fn *put, void *ctx);
 /* Writes buf when it has grown over the limit. Call this after appending to o->buf. */

@@ -122,6 +122,35 @@ END
     [[ $output == *'a\x1b[31mb\nc\x7f' ]]
 }
 
+@test "table aligns wide and combining characters, in any locale" {
+    printf 'm,部屋=%b v=1 %d\n' 寝室 1 hall 2 'e\xcc\x81' 3 🔥 4 '\xc2\x9b\t' 5 '\xe2\x80\xae' 6 |
+        tsm-ingest -q -d "$work/wide" -b db
+    LC_ALL=C query -d "$work/wide" -f table --precision ns 'SELECT "部屋", v FROM m'
+    diff <(tail -n +2 "$work/out") <(printf '%b\n' \
+        'time  部屋        v' \
+        '----  ----        -' \
+        '1     寝室        1' \
+        '2     hall        1' \
+        '3     e\xcc\x81           1' \
+        '4     🔥          1' \
+        '5     \\u009b\\x09  1' \
+        '6     \\u202e      1')
+}
+
+@test "no format and no export sends control characters to a terminal; a pipe gets them" {
+    local command
+    printf 'm,t=\033[5m\xc2\x9b v=1,s="\a\r" 1\n' | tsm-ingest -q -d "$work/control" -b db
+    export TSM_DATA=$work/control NO_COLOR=1
+    for command in "tsm-inspect export $TSM_DATA" "tsm-inspect dump $(echo "$TSM_DATA"/data/db/*/*/*.tsm)" \
+        "tsm-query -f "{table,chart,csv,sheet,tsv,json,jsonl,line}" 'SELECT * FROM m GROUP BY t'"; do
+        script -qec "$command" /dev/null </dev/null | sed 's/\r*$//' | tee "$work/shown"
+        grep -F '[5m\u009b' "$work/shown"
+        [ "$(LC_ALL=C grep -c $'[\033\a\r]' "$work/shown")" -eq 0 ]
+    done
+    query -f csv 'SELECT t, v FROM m'
+    [[ $output == *$'\033[5m\xc2\x9b,1' ]]
+}
+
 @test "table is the default on a terminal" {
     run script -qec "tsm-query 'SHOW MEASUREMENTS'" /dev/null
     [[ $output == "name: measurements"* ]]

@@ -38,6 +38,49 @@ END_OF_KEYS
     [[ $output == *"no measurement 'machin'; did you mean 'machine'?"* ]]
 }
 
+@test "Tab gives a name its quotes, also without a locale" {
+    tsm-ingest -q -d data -b 'my.home' <<'END'
+°C v=4701 1
+km/h v=4702 1
+living\ room v=4703 1
+寝室 v=4704 1
+寝具 v=4705 1
+say"x" v=4706 1
+counts 1st=4707,privileges=4708 1
+END
+    LC_ALL=C run shell <<'END_OF_KEYS'
+use my.^I
+SELECT v FROM °^I
+SELECT v FROM km/^I
+SELECT v FROM living r^I
+SELECT v FROM "寝^I室^I
+SELECT v FROM 寝^I具^I
+SELECT v FROM "say\"^I
+SELECT 1s^I, priv^I FROM autogen.counts^I
+exit
+END_OF_KEYS
+    echo "$output"
+    for value in {4701..4708}; do
+        [[ $output == *" $value"* ]]
+    done
+    [[ $output == *"寝具  寝室"* ]]
+}
+
+@test "hints, lists of names and a pager get no control characters" {
+    printf 'valve\a1 v=1 1\nvalve\xc2\x9b2 v=1 1\n' | tsm-ingest -q -d data -b plant
+    PAGER='cat' run shell -b plant <<'END_OF_KEYS'
+SELECT v FROM valve1
+SELECT v FROM valve^I^C\
+format csv
+SHOW MEASUREMENTS
+exit
+END_OF_KEYS
+    echo "$output"
+    [[ $output == *"did you mean 'valve\x071'?"* ]]
+    [[ $output == *'valve\x071    valve\u009b2'* ]]
+    [[ $output == *$'\n''valve\x071'$'\n''valve\u009b2'$'\n'* ]]
+}
+
 @test "who gets no rows learns why" {
     run shell -b plant <<'END_OF_KEYS'
 SELECT site FROM machine
