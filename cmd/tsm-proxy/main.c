@@ -87,7 +87,7 @@ static const struct tsm_option options[] = {
      NULL, &opt.ping_auth},
     {0, "metrics-auth", TSM_OPT_FLAG, NULL, "with --auth: /metrics and /debug/vars need them, too",
      NULL, NULL, &opt.metrics_auth},
-    {0, "allow-origins", TSM_OPT_STRING, "LIST",
+    {0, "allow-origins", TSM_OPT_NAMES, "LIST",
      "web pages that may change data, as 'http://grafana:3000'; *: all (default: none)", NULL, NULL,
      &opt.allow_origins},
     {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: online CPUs)", "0..1024",

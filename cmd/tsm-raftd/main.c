@@ -127,7 +127,7 @@ static const struct tsm_option options[] = {
      NULL, NULL, &opt.metrics_auth},
     {0, "jwt-secret", TSM_OPT_STRING, "TEXT", "accept JSON web tokens that are signed with this",
      NULL, "TSM_JWT_SECRET", &opt.jwt_secret},
-    {0, "allow-origins", TSM_OPT_STRING, "LIST",
+    {0, "allow-origins", TSM_OPT_NAMES, "LIST",
      "web pages that may change data, as 'http://grafana:3000'; *: all (default: none)", NULL, NULL,
      &opt.allow_origins},
     {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: online CPUs)", "0..1024",

@@ -34,7 +34,7 @@ static struct tsm_progress progress;
 
 static const struct tsm_option options[] = {
     TSM_OPT_DATA(&opt.common),
-    {0, "to", TSM_OPT_STRING, "URL",
+    {0, "to", TSM_OPT_NAMES, "URL",
      "the pool: s3://BUCKET/PREFIX, file:///PATH or http://STORE,http://STORE", NULL, "TSM_POOL",
      &ship.to.url},
     {0, "replicas", TSM_OPT_COUNT, "N", "copies of each file in different stores (default 2)",

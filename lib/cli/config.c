@@ -3,16 +3,20 @@
  *
  * Whatever is not understood is an error with its line: a key that is misspelt, given twice or
  * without a value would otherwise leave its option as it is by default, and nobody would know.
+ * Who writes null or ~ asks for just that.
  */
 #include "cli/config.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <yaml.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "cli/option_hint.h"
 #include "cli/option_value.h"
 #include "base/banned.h"
@@ -21,7 +25,7 @@ struct reader {
     const struct tsm_program *p;
     const char *path;
     yaml_document_t doc;
-    bool any; /* an option was set */
+    bool any; /* an option was named */
 };
 
 static bool is_among(const char *const *names, size_t n, const char *name)
@@ -78,8 +82,49 @@ static const char *text_of(const yaml_node_t *node)
 static bool is_null(const yaml_node_t *value)
 {
     static const char *const nulls[] = {"", "~", "null", "Null", "NULL"};
-    return value->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+    return value->type == YAML_SCALAR_NODE && value->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
            is_among(nulls, sizeof nulls / sizeof *nulls, text_of(value));
+}
+
+/* 0x1f, 0o17 or 0b11. */
+static bool parse_radix(const char *text, uint64_t *v)
+{
+    int base = text[0] != '0'   ? 0
+               : text[1] == 'x' ? 16
+               : text[1] == 'o' ? 8
+               : text[1] == 'b' ? 2
+                                : 0;
+    if (!base || !text[2] || strspn(text + 2, "0123456789abcdefABCDEF") != strlen(text + 2))
+        return false;
+    char *end;
+    errno = 0;
+    *v = strtoull(text + 2, &end, base);
+    return !errno && !*end;
+}
+
+/* YAML's other forms of a whole number, as digits: +4, 1_000, 0x10, 4.0, 1e6. Any other text stays,
+ * and so does every text of an option that takes no number. */
+static const char *in_digits(const struct tsm_option *o, const char *text, struct tsm_arena *texts)
+{
+    if (o->kind != TSM_OPT_COUNT && o->kind != TSM_OPT_SIZE && o->kind != TSM_OPT_DURATION &&
+        o->kind != TSM_OPT_RESERVE)
+        return text;
+    const char *from = text + (*text == '+');
+    if (*from < '0' || *from > '9')
+        return text;
+    struct tsm_buf bare = {0};
+    for (; *from; from++)
+        if (*from != '_')
+            tsm_buf_byte(&bare, (uint8_t)*from);
+    uint64_t v = 0;
+    double real;
+    bool whole = tsm_parse_uint(tsm_buf_view(&bare), &v) || parse_radix(tsm_buf_cstr(&bare), &v);
+    if (!whole && tsm_parse_float(tsm_buf_view(&bare), &real) && real < 0x1p53) {
+        v = (uint64_t)real;
+        whole = (double)v == real;
+    }
+    tsm_buf_release(&bare);
+    return whole ? tsm_arena_printf(texts, "%" PRIu64, v) : text;
 }
 
 /* again: the option has got a value from this list already. */
@@ -95,10 +140,30 @@ static int set_value(struct reader *r, const struct tsm_option *o, const yaml_no
         return fault(r, value, err, "option --%s: there is a zero byte in the value", o->name);
     /* Lives as long as the program, as option values do, also when the environment gives another
      * one later. */
-    struct tsm_str text = tsm_arena_str(texts, tsm_str_of(text_of(value)));
-    r->any = true;
-    int c = again ? tsm_option_add(o, text.p, texts, err) : tsm_option_set(o, text.p, err);
+    const char *text = tsm_arena_str(texts, tsm_str_of(text_of(value))).p;
+    if (value->data.scalar.style == YAML_PLAIN_SCALAR_STYLE)
+        text = in_digits(o, text, texts);
+    int c = again ? tsm_option_add(o, text, texts, err) : tsm_option_set(o, text, err);
     return c ? tsm_err_wrap(err, c, "%s:%zu", r->path, value->start_mark.line + 1) : TSM_OK;
+}
+
+static int set_list(struct reader *r, const struct tsm_option *o, const yaml_node_t *key,
+                    const yaml_node_t *list, struct tsm_err *err)
+{
+    struct tsm_option adding = *o;
+    const yaml_node_item_t *first = list->data.sequence.items.start;
+    int c = TSM_OK;
+    if (o->kind == TSM_OPT_NAMES)
+        adding.kind = TSM_OPT_LIST;
+    if (adding.kind == TSM_OPT_LIST) /* also an empty list wins over one at the top */
+        *(const char **)o->value = NULL;
+    for (const yaml_node_item_t *i = first; i < list->data.sequence.items.top && !c; i++) {
+        const yaml_node_t *item = yaml_document_get_node(&r->doc, *i);
+        c = set_value(r, &adding, key, item, i > first, err);
+        if (!c && o->kind == TSM_OPT_NAMES && strchr(text_of(item), ','))
+            c = fault(r, item, err, "option --%s: an item of the list has a comma", o->name);
+    }
+    return c;
 }
 
 static int set_pair(struct reader *r, const yaml_node_t *key, const yaml_node_t *value, bool top,
@@ -115,14 +180,14 @@ static int set_pair(struct reader *r, const yaml_node_t *key, const yaml_node_t 
         tsm_buf_release(&hint);
         return c;
     }
-    if ((o->kind != TSM_OPT_LIST && o->kind != TSM_OPT_SEVERAL) ||
-        value->type != YAML_SEQUENCE_NODE)
-        return set_value(r, o, key, value, false, err);
-    const yaml_node_item_t *first = value->data.sequence.items.start;
-    int c = TSM_OK;
-    for (const yaml_node_item_t *i = first; i < value->data.sequence.items.top && !c; i++)
-        c = set_value(r, o, key, yaml_document_get_node(&r->doc, *i), i > first, err);
-    return c;
+    r->any = true;
+    if (is_null(value) && *text_of(value))
+        return TSM_OK;
+    bool takes_list = o->kind == TSM_OPT_LIST || o->kind == TSM_OPT_SEVERAL ||
+                      o->kind == TSM_OPT_NAMES;
+    return takes_list && value->type == YAML_SEQUENCE_NODE
+               ? set_list(r, o, key, value, err)
+               : set_value(r, o, key, value, false, err);
 }
 
 /* Every key is a text, and there once. */
@@ -155,6 +220,8 @@ static int read_mapping(struct reader *r, const yaml_node_t *map, bool top, stru
         const yaml_node_t *value = yaml_document_get_node(&r->doc, i->value);
         if (!top || !is_program(text_of(key)))
             c = set_pair(r, key, value, top, err);
+        else if (is_null(value)) /* as when its options are comments */
+            continue;
         else if (value->type != YAML_MAPPING_NODE)
             c = fault(r, key, err, "'%.80s' has no options below it", text_of(key));
         else if (strcmp(text_of(key), r->p->name) == 0)
@@ -179,7 +246,7 @@ static int read_document(struct reader *r, yaml_parser_t *parser, bool first, bo
         return tsm_err_set(err, TSM_EUSAGE, "%s:%zu: %s", r->path, parser->problem_mark.line + 1,
                            parser->problem ? parser->problem : "not YAML");
     const yaml_node_t *root = yaml_document_get_root_node(&r->doc);
-    int c = !root                             ? TSM_OK
+    int c = !root || is_null(root)            ? TSM_OK
             : !first                          ? fault(r, root, err, "a second document")
             : root->type != YAML_MAPPING_NODE ? refuse_root(r, root, err)
                                               : read_mapping(r, root, true, err);
@@ -200,7 +267,7 @@ int tsm_config_read(const struct tsm_program *p, const char *path, bool *any, st
         yaml_parser_set_input_file(&parser, f);
         bool there;
         c = read_document(&r, &parser, true, &there, err);
-        if (c == TSM_OK && there)
+        while (c == TSM_OK && there)
             c = read_document(&r, &parser, false, &there, err);
         yaml_parser_delete(&parser);
     } else {

@@ -21,6 +21,26 @@ static bool is_word(const char *words, const char *text)
     return false;
 }
 
+/* ---- booleans ---- */
+
+/* As YAML 1.1 and 1.2 spell them. */
+static bool parse_boolean(const char *text, bool *v)
+{
+    *v = is_word("true True TRUE yes Yes YES on On ON", text);
+    return *v || is_word("false False FALSE no No NO off Off OFF", text);
+}
+
+/* The option's own word for a boolean. Any other text stays. */
+static const char *own_word(const struct tsm_option *o, const char *text)
+{
+    bool v;
+    if (o->kind != TSM_OPT_CHOICE || !parse_boolean(text, &v))
+        return text;
+    return is_word(o->choices, "yes")  ? (v ? "yes" : "no")
+           : is_word(o->choices, "on") ? (v ? "on" : "off")
+                                       : text;
+}
+
 /* ---- numbers ---- */
 
 static bool parse_number(enum tsm_option_kind kind, struct tsm_str s, uint64_t *v)
@@ -107,13 +127,13 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
 {
     struct tsm_address address;
     struct tsm_reserve reserve = TSM_RESERVE_DEFAULT;
-    bool ok = true;
+    bool ok = true, flag = true;
     int rc = TSM_OK;
     switch (o->kind) {
     case TSM_OPT_FLAG:
-        ok = !text || strcmp(text, "true") == 0 || strcmp(text, "false") == 0;
+        ok = !text || parse_boolean(text, &flag);
         if (ok)
-            *(bool *)o->value = !text || strcmp(text, "true") == 0;
+            *(bool *)o->value = flag;
         break;
     case TSM_OPT_SIZE:
     case TSM_OPT_COUNT:
@@ -128,6 +148,7 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
         break;
     case TSM_OPT_CHOICE:
     case TSM_OPT_ADDRESS:
+        text = own_word(o, text);
         ok = is_word(o->choices, text) ||
              (o->kind == TSM_OPT_ADDRESS && (!*text || tsm_address_parse(text, &address)));
         if (ok)
@@ -136,6 +157,7 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
     case TSM_OPT_STRING:
     case TSM_OPT_LIST:
     case TSM_OPT_SEVERAL:
+    case TSM_OPT_NAMES:
         *(const char **)o->value = text;
         break;
     }

@@ -31,6 +31,8 @@ enum tsm_option_kind {
     /* The same, separated by newlines: for values that may be empty or have commas. The program
      * checks them; `choices` are words as for ADDRESS. */
     TSM_OPT_SEVERAL,
+    /* A STRING of names with commas between them; it may be a list in the configuration file. */
+    TSM_OPT_NAMES,
 };
 
 struct tsm_option {

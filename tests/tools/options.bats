@@ -233,15 +233,55 @@ config_fault() {
     config_fault 3 "no option is named 'verbose'" $'quiet: true\ntsm-raftd:\n  verbose: true'
     config_fault 1 "no option is named 'tsm-raft'" $'tsm-raft:\n  auth: true'
     config_fault 3 "'auth' is there twice, in line 1 too" $'auth: true\nquiet: true\nauth: false'
-    config_fault 1 "option --auth: 'yes' is not true or false" 'auth: yes'
+    config_fault 1 "option --auth: 'yse' is not true or false" 'auth: yse'
+    config_fault 1 "option --jobs: '1.5' is not a number" 'jobs: 1.5'
+    config_fault 1 "option --jobs: '0o8' is not a number" 'jobs: 0o8'
+    config_fault 1 "an item of the list has a comma" 'allow-origins: ["a,b"]'
     config_fault 1 "option --auth has no value" 'auth:'
-    config_fault 1 "option --data has no value" 'data: ~'
+    config_fault 1 "option --join has no value" 'join: [a, ~]'
     config_fault 1 "option --auth: a list or a mapping is not a value" 'auth: [true]'
     config_fault 2 "option --jobs: a list or a mapping is not a value" $'jobs:\n  most: 5'
     config_fault 1 "'tsm-raftd' has no options below it" 'tsm-raftd: true'
     config_fault 1 "option --data: there is a zero byte" 'data: "a\0b"'
     config_fault 1 "not a mapping of options" '- auth'
     config_fault 3 "a second document" $'quiet: true\n---\nauth: true'
+}
+
+# loads TEXT: the points of a small CSV file, loaded with this configuration.
+loads() {
+    rm -rf data
+    printf '%b\n' "$1" >c.yaml
+    printf 'time,a,b,v\n1,x,y,1\n' |
+        "$BUILD/tsm-ingest" -c c.yaml -d data -b db -f csv --measurement m 2>said
+    "$BUILD/tsm-query" -d data -b db -f line 'SELECT * FROM m'
+}
+
+@test "a configuration file has YAML's ordinary forms" {
+    cd "$BATS_TEST_TMPDIR"
+    for text in 'tags: [a, b]' 'tags:\n- a\n- "b"' 'tags: a,b\nrp: ~\nfields: NULL' \
+        '\xef\xbb\xbftags:\r\n  - a\r\n  - b\r\nwal: False\r' \
+        '---\ntags: [a, b]\ntsm-ingest:\n  # tags: a\n---'; do
+        [ "$(loads "$text")" = 'm,a=x,b=y v=1 1' ]
+    done
+    for text in '---\n# nothing' 'tags: null' 'tags: [a]\ntsm-ingest: {tags: []}'; do
+        [ "$(loads "$text")" = "$(loads '')" ]
+    done
+    [ "$(loads 'tags: [a]\nfields: [b, "v:integer"]')" = 'm,a=x b="y",v=1i 1' ]
+    for word in true True TRUE yes Yes YES on On ON false False FALSE no No NO off Off OFF; do
+        echo "no-header: $word" >c.yaml
+        run -0 "$BUILD/tsm-query" -c c.yaml -d data 'SHOW DATABASES'
+        case ${word,,} in
+        true | yes | on) [ "$output" = db ] ;;
+        *) [ "$output" = $'name\ndb' ] ;;
+        esac
+    done
+    for number in 2_000 +2000 2e3 2.0E+3 2000.0 0x7d0 0o3720 0b111_1101_0000; do
+        config_fault 1 "option --jobs: '2000' is out of range" "jobs: $number"
+    done
+    config_fault 4 "no option is named 'end'" $'page: false\nsocket: ON\nallow-origins: [a, b]\nend: 1'
+    echo 'database: 0x10' >c.yaml # a name is no number
+    run -1 "$BUILD/tsm-query" -c c.yaml -d data 'SELECT * FROM m'
+    [[ $output == *"database not found: 0x10"* ]]
 }
 
 @test "a configuration file may have a section for every program" {
