@@ -5,6 +5,9 @@
  * A character of Braille has 2 x 4 dots, so a panel of 70 x 12 characters has 140 x 48 dots. A
  * curve keeps at most BUCKETS ranges of values, whatever the number of points: when there are more,
  * two neighbours become one.
+ *
+ * A curve has a gap at a row without values, and where two points are more than GAP times as far
+ * apart as is usual on both sides. The page has the same rule (net/page/chart.js).
  */
 #include <math.h>
 #include <stdio.h>
@@ -23,17 +26,21 @@ enum {
     ROWS = 12,
     LABEL = 10,
     WIDTH_MIN = 40,
-    WIDTH_MAX = 400
+    WIDTH_MAX = 400,
+    NEIGHBOURS = 8 /* distances on each side that say what is usual */
 };
+#define GAP 2.5
 
 struct bucket {
     int64_t t; /* of its first point */
     double first, last, min, max;
+    bool after_gap;
 };
 
 struct curve {
     char *name;     /* its tags; empty: none */
     unsigned shift; /* times with the same t >> shift are in one bucket */
+    bool in_gap;    /* the last row had no values */
     struct bucket *buckets;
     size_t n, cap;
 };
@@ -90,6 +97,8 @@ static void add_point(struct curve *c, int64_t t, double v)
     struct bucket *last = c->n ? &c->buckets[c->n - 1] : NULL;
     if (!isfinite(v))
         return;
+    bool after_gap = c->in_gap;
+    c->in_gap = false;
     if (last && last->t >> c->shift == t >> c->shift) {
         last->last = v;
         last->min = fmin(last->min, v);
@@ -99,7 +108,7 @@ static void add_point(struct curve *c, int64_t t, double v)
     while (c->n == BUCKETS)
         halve(c);
     TSM_GROW(c->buckets, c->n + 1, c->cap);
-    c->buckets[c->n++] = (struct bucket){t, v, v, v, v};
+    c->buckets[c->n++] = (struct bucket){t, v, v, v, v, after_gap};
 }
 
 static struct panel *find_panel(struct chart *c, const char *name)
@@ -161,6 +170,15 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
     return TSM_OK;
 }
 
+/* As of fill(null). A single null may only mean that another field has a point at that time. */
+static bool is_empty(const struct chart *c, const struct tsm_rows *rows, size_t row)
+{
+    for (size_t i = 1; i < c->w.head->ncolumns; i++)
+        if (!tsm_cell_is_null(&rows->columns[i], row))
+            return false;
+    return true;
+}
+
 static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct chart *c = (struct chart *)s;
@@ -173,8 +191,8 @@ static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm
         for (size_t row = 0; row < rows->n && curve; row++) {
             int64_t t = rows->columns[0].v.i[row];
             if (tsm_cell_is_null(cells, row))
-                continue;
-            if (cells->type == TSM_FLOAT)
+                curve->in_gap = curve->in_gap || is_empty(c, rows, row);
+            else if (cells->type == TSM_FLOAT)
                 add_point(curve, t, cells->v.f[row]);
             else if (cells->type == TSM_INTEGER)
                 add_point(curve, t, (double)cells->v.i[row]);
@@ -219,13 +237,42 @@ static long y_of(const struct canvas *c, double v)
     return lround((c->high - v) / (c->high - c->low) * (ROWS * 4 - 1));
 }
 
+static double distance_before(const struct curve *k, size_t i)
+{
+    uint64_t a = (uint64_t)k->buckets[i - 1].t, b = (uint64_t)k->buckets[i].t;
+    return (double)(k->buckets[i].t > k->buckets[i - 1].t ? b - a : a - b);
+}
+
+/* The upper quartile of the distances before the buckets [from, to): a few gaps do not change it. */
+static double usual_distance(const struct curve *k, size_t from, size_t to)
+{
+    double sorted[NEIGHBOURS] = {0};
+    size_t n = 0;
+    for (size_t i = from; i < to; i++) {
+        double d = distance_before(k, i);
+        size_t at = n++;
+        for (; at && sorted[at - 1] > d; at--)
+            sorted[at] = sorted[at - 1];
+        sorted[at] = d;
+    }
+    return n ? sorted[3 * (n - 1) / 4] : 0;
+}
+
+static bool follows_gap(const struct curve *k, size_t i)
+{
+    size_t from = i > NEIGHBOURS ? i - NEIGHBOURS : 1, to = i + 1 + NEIGHBOURS;
+    double usual = fmax(usual_distance(k, from, i),
+                        usual_distance(k, i + 1, to < k->n ? to : k->n));
+    return k->buckets[i].after_gap || (k->n > 2 && distance_before(k, i) > GAP * usual);
+}
+
 static void draw_curve(struct canvas *c, const struct curve *k, uint8_t colour)
 {
     for (size_t i = 0; i < k->n; i++) {
         const struct bucket *b = &k->buckets[i];
         long x = x_of(c, b->t);
         draw_line(c, x, y_of(c, b->min), x, y_of(c, b->max), colour);
-        if (i)
+        if (i && !follows_gap(k, i))
             draw_line(c, x_of(c, b[-1].t), y_of(c, b[-1].last), x, y_of(c, b->first), colour);
     }
 }

@@ -621,6 +621,25 @@ END
     [ "$output" = "no numbers over time" ]
 }
 
+# pieces QUERY: of how many pieces the line of a chart consists, whose values are all the same.
+pieces() {
+    query -d "$work/gap" -f chart "$1"
+    cat "$work/out" >&2
+    sed -nE 's/.*(┤|│)//p' "$work/out" | wc -w
+}
+
+@test "-f chart shows a gap as a gap, and a slower rate as a line" {
+    { printf 'gap v=1 %d\n' {0..300..10} {600..900..10} && printf 'gap w=1 %d\n' {5..900..10} &&
+        printf 'slower v=1 %d\n' {0..100} {150..900..50}; } | tsm-ingest -q -d "$work/gap" -b db --precision s
+    [ "$(pieces 'SELECT v FROM gap')" -eq 2 ]
+    [ "$(pieces 'SELECT v, w FROM gap ORDER BY time DESC')" -eq 3 ]
+    for fill in none null; do
+        [ "$(pieces "SELECT mean(v) FROM gap WHERE time >= 0 AND time < 900s GROUP BY time(30s) fill($fill)")" -eq 2 ]
+    done
+    [ "$(pieces 'SELECT mean(v) FROM gap WHERE time >= 0 AND time < 900s GROUP BY time(200s)')" -eq 2 ]
+    [ "$(pieces 'SELECT v FROM slower')" -eq 1 ]
+}
+
 # Functions over whole files are answered from summaries and the index of series. A condition that all series pass
 # lets them be read one by one.
 @test "functions give the same from summaries as from the series, also when these are damaged" {

@@ -3,6 +3,10 @@ import { $, el, name } from "./dom.js";
 import { formatTime, formatNumber } from "./table.js";
 
 const MOST_LINES = 50;
+// A gap is so many times as long as the usual distance of so many points on each side. The chart
+// of tsm-query has the same rule (lib/result/chart.c).
+const GAP = 2.5,
+    NEIGHBOURS = 8;
 
 let graph = null;
 let lines = []; // {label, last, hidden}
@@ -13,9 +17,25 @@ const css = (variable) =>
     getComputedStyle(document.documentElement).getPropertyValue(variable).trim();
 const isNumber = (v) => typeof v === "number" || (typeof v === "string" && /^-?\d{16,}$/.test(v));
 
+// The upper quartile: a few gaps nearby do not change it.
+const usual = (distances) =>
+    distances.sort((a, b) => a - b)[Math.floor((3 * (distances.length - 1)) / 4)] ?? 0;
+
+// A time in each gap between the points of a line.
+function gaps(points) {
+    const times = [...new Set(points)].sort((a, b) => a - b);
+    const distances = times.slice(1).map((t, i) => t - times[i]);
+    const isGap = (d, i) =>
+        d > GAP * usual(distances.slice(Math.max(0, i - NEIGHBOURS), i)) &&
+        d > GAP * usual(distances.slice(i + 1, i + 1 + NEIGHBOURS));
+    if (distances.length < 2) return [];
+    return distances.flatMap((d, i) => (isGap(d, i) ? [times[i] + d / 2] : []));
+}
+
 // A row for each time, [time, value of each line]. null: no point; NaN: a gap. Returns {lines, data,
-// more}; more: how many lines were left out.
-export function pivot(results) {
+// more}; more: how many lines were left out. intervals: each row is one, so a null in it is a gap.
+// Among raw points a null only means that another field has a point at that time.
+export function pivot(results, intervals) {
     const found = [],
         byTime = new Map();
     let more = 0;
@@ -30,11 +50,17 @@ export function pivot(results) {
             if (found.length === MOST_LINES) return void more++;
             const line = { name: series.name, column, tags, last: null },
                 at = found.push(line);
-            for (const row of series.values) {
-                const time = Date.parse(row[0]);
+            const times = [];
+            const put = (time, value) => {
                 if (!byTime.has(time)) byTime.set(time, [time]);
-                byTime.get(time)[at] = isNumber(row[c]) ? (line.last = Number(row[c])) : NaN;
+                byTime.get(time)[at] = value;
+            };
+            for (const row of series.values) {
+                if (!intervals && !isNumber(row[c])) continue;
+                times.push(Date.parse(row[0]));
+                put(times.at(-1), isNumber(row[c]) ? (line.last = Number(row[c])) : NaN);
             }
+            for (const time of gaps(times)) put(time, NaN);
         });
     }
     const differ = (part) => new Set(found.map((l) => l[part])).size > 1;

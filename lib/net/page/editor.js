@@ -4,7 +4,15 @@
 // and tells where the cursor is.
 import { $, el, name } from "./dom.js";
 import { schema, learn } from "./tree.js";
-import { FUNCTIONS, KEYWORDS, errorPlace, measurementOf, quote, wordBefore } from "./influxql.js";
+import {
+    FUNCTIONS,
+    KEYWORDS,
+    errorPlace,
+    measurementOf,
+    needsQuotes,
+    quote,
+    wordBefore,
+} from "./influxql.js";
 
 const MOST_EARLIER = 100,
     MOST_CHOICES = 12;
@@ -91,7 +99,8 @@ function replaceWord(word, text) {
 
 function complete() {
     const cursor = box.selectionStart,
-        word = wordBefore(box.value, cursor);
+        known = [...schema.measurements, ...schema.fields, ...schema.tags],
+        word = wordBefore(box.value, cursor, known);
     const before = box.value.slice(0, word.start);
     if (!word.text && !word.quoted && !/\b(FROM|SELECT|BY|WHERE|AND|OR)\s+$/i.test(before))
         return close();
@@ -99,7 +108,7 @@ function complete() {
         list.map((text) => ({
             text,
             note,
-            insert: /^[A-Za-z_]\w*$/.test(text) && !word.quoted ? text : quote(text),
+            insert: needsQuotes(text) || word.quoted ? quote(text) : text,
         }));
     const words = (list, note) =>
         word.quoted
@@ -117,7 +126,7 @@ function complete() {
           ];
     const wanted = word.text.toLowerCase();
     const found = all.filter(
-        (c) => c.text.toLowerCase().startsWith(wanted) && c.text.toLowerCase() !== wanted,
+        (c) => c.text.toLowerCase().startsWith(wanted) && c.insert.trim().toLowerCase() !== wanted,
     );
     open(
         found.slice(0, MOST_CHOICES).map((c) => ({ ...c, use: () => replaceWord(word, c.insert) })),

@@ -11,7 +11,18 @@ export const FUNCTIONS = (
     "moving_average( cumulative_sum( exponential_moving_average( holt_winters( abs( round( floor( " +
     "ceil( sqrt( log10( pow("
 ).split(" ");
+const RESERVED = (
+    "ALL ALTER ANALYZE AND ANY AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES " +
+    "DEFAULT DELETE DESC DESTINATIONS DIAGNOSTICS DISTINCT DROP DURATION END EVERY EXACT " +
+    "EXPLAIN FALSE FIELD FOR FROM FUTURE GRANT GRANTS GROUP GROUPS IN INF INSERT INTO KEY KEYS " +
+    "KILL LIMIT MEASUREMENT MEASUREMENTS NAME OFFSET ON OR ORDER PASSWORD PAST POLICIES POLICY " +
+    "PRIVILEGES QUERIES QUERY READ REPLICATION RESAMPLE RETENTION REVOKE SELECT SERIES SET " +
+    "SHARD SHARDS SHOW SLIMIT SOFFSET STATS SUBSCRIPTION SUBSCRIPTIONS TAG TO TRUE USER USERS " +
+    "VALUES VERBOSE WHERE WITH WRITE"
+).split(" ");
 
+export const needsQuotes = (name) =>
+    !/^[A-Za-z_]\w*$/.test(name) || RESERVED.includes(name.toUpperCase());
 export const quote = (name) =>
     '"' + name.replace(/\\/g, "\\\\").replace(/"/g, '\\"').replace(/\n/g, "\\n") + '"';
 export const quoteText = (text) =>
@@ -44,12 +55,18 @@ export function errorPlace(message, query) {
 const bare = (query) =>
     query.replace(/"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/g, (m) => "\0".repeat(m.length));
 
-// The word that ends at the cursor: {start, text, quoted}.
-export function wordBefore(query, cursor) {
+const unescape = (text) => text.replace(/\\(.)/g, (_, c) => (c === "n" ? "\n" : c));
+
+// The word that ends at the cursor: {start, text, quoted}. names: those that it may be the start of.
+export function wordBefore(query, cursor, names) {
     const text = query.slice(0, cursor);
     const open = /"((?:[^"\\]|\\.)*)$/.exec(bare(text));
-    if (open) return { start: open.index, text: open[1], quoted: true };
-    const word = /[\w$.]*$/.exec(text)[0];
+    if (open) return { start: open.index, text: unescape(open[1]), quoted: true };
+    // A name may hold operators, as "km/h" does.
+    const whole = /[^\s,()\0]*$/.exec(bare(text))[0];
+    const word = names.some((n) => n.toLowerCase().startsWith(whole.toLowerCase()))
+        ? whole
+        : /[\w$.\P{ASCII}]*$/u.exec(text)[0];
     return { start: cursor - word.length, text: word, quoted: false };
 }
 
@@ -58,7 +75,46 @@ export function measurementOf(query) {
     const from = /\bFROM\s+/i.exec(bare(query) + " ");
     const rest = from ? query.slice(from.index + from[0].length) : "";
     const name = /^(?:(?:"(?:[^"\\]|\\.)*"|\w+)?\.)*(?:"((?:[^"\\]|\\.)*)"|([\w:-]+))/.exec(rest);
-    return name ? (name[2] || name[1] || "").replace(/\\(.)/g, "$1") : "";
+    return name ? unescape(name[2] || name[1] || "") : "";
 }
+
+// The fields, wildcards and regular expressions that a list of columns reads.
+function fieldsOf(columns) {
+    const found = [];
+    // Each kind of word in turn; only the last two are wanted.
+    const word =
+        /\bAS\s+(?:"(?:[^"\\]|\\.)*"|\w+)|(?:::|\$)\w+|'(?:[^'\\]|\\.)*'|\w+\s*\(|\bDISTINCT\b|("(?:[^"\\]|\\.)*"|\b[a-z_][\w.]*)|(\*|\/(?:[^/\\]|\\.)+\/)/giy;
+    for (let at = 0; at < columns.length; ) {
+        word.lastIndex = at;
+        const [all, name, several] = word.exec(columns) || [];
+        const operator = several && !/(^|[(,])\s*$/.test(columns.slice(0, at));
+        if (!operator && (name || several)) found.push(all);
+        at += all && !operator ? all.length : 1;
+    }
+    return found;
+}
+
+// A query for the bare points that the SELECT with $from reads: its fields, its sources and its
+// condition. Of nested ones, the innermost. "" when there is none.
+export function pointsOf(query) {
+    const text = bare(query);
+    const select = [...text.slice(0, text.search(/\$from\b/)).matchAll(/\bSELECT\b/gi)].at(-1);
+    const begin = select ? select.index + select[0].length : text.length,
+        from = begin + text.slice(begin).search(/\bFROM\b/i);
+    if (from < begin) return "";
+    let end = text.length,
+        depth = 0;
+    const marks = /[();]|\b(GROUP|ORDER|S?LIMIT|S?OFFSET)\b|\b(fill|tz)\s*\(/gi;
+    for (const m of text.slice(from).matchAll(marks)) {
+        depth += m[0] === "(" ? 1 : m[0] === ")" ? -1 : 0;
+        if (depth >= 0 && (m[0] === "(" || m[0] === ")")) continue;
+        end = from + m.index;
+        break;
+    }
+    const fields = fieldsOf(query.slice(begin, from));
+    return `SELECT ${fields.join(", ") || "*"} ${query.slice(from, end)}\n`;
+}
+
+export const groupsByTime = (query) => /\btime\s*\(/i.test(bare(query));
 
 export const usesRange = (query) => /\$from\b/.test(bare(query));

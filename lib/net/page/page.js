@@ -4,8 +4,8 @@
 import { $, el, save } from "./dom.js";
 import { ApiError, ask, logOut, onLogin, rows, sheet, user } from "./api.js";
 import { remember, setDatabase, setQuery, showEditor, showError } from "./editor.js";
-import { measurementOf, onlyReads, quote, usesRange } from "./influxql.js";
-import { bounds, fromAddress, parameters, setRange, showRange, toAddress } from "./range.js";
+import { groupsByTime, measurementOf, onlyReads, pointsOf, usesRange } from "./influxql.js";
+import { bounds, fromAddress, parameters, setRange, showRange, step, toAddress } from "./range.js";
 import { pivot, prepareChart, showChart } from "./chart.js";
 import { schema, showTree } from "./tree.js";
 import { showServer, hideServer } from "./server.js";
@@ -48,9 +48,12 @@ async function run({ keepAddress = false } = {}) {
 function showAnswer(query, { results, cut }, took) {
     const all = results.flatMap((r) => r.series),
         count = all.reduce((n, s) => n + s.values.length, 0);
-    const lines = pivot(results),
+    const lines = pivot(results, groupsByTime(query)),
         ranged = usesRange(query);
-    showChart(lines, ranged ? bounds() : null);
+    // The first interval may begin before the range.
+    const range = bounds(),
+        first = lines.data.find((row) => row[0] > range.from - step(range))?.[0] ?? range.from;
+    showChart(lines, ranged ? { from: Math.min(first, range.from), to: range.to } : null);
     showError(
         results
             .map((r) => r.error)
@@ -73,7 +76,7 @@ function showAnswer(query, { results, cut }, took) {
         !count && ranged
             ? el(
                   "button",
-                  { type: "button", id: "find", onclick: findData },
+                  { type: "button", id: "find", onclick: () => attempt(() => findData(query)) },
                   "Go to where the data is",
               )
             : "",
@@ -97,19 +100,16 @@ async function saveCsv(query) {
 }
 
 // Old data is outside of every range that ends now.
-async function findData() {
-    const from = ` FROM ${quote(measurementOf($("query").value))}`,
-        db = { db: $("database").value };
-    const fields = await rows("SHOW FIELD KEYS" + from, db);
-    const times = fields.length
-        ? await Promise.all(
-              ["first", "last"].map((f) =>
-                  rows(`SELECT ${f}(${quote(fields[0].fieldKey)})${from}`, db),
-              ),
-          )
-        : [[], []];
-    if (times[0].length)
-        setRange(Date.parse(times[0][0].time), Date.parse(times[1][0].time) + 1000);
+async function findData(query) {
+    const points = pointsOf(query),
+        always = { ...options(), params: parameters({ from: -9e12, to: 9e12 }) };
+    const ends = await Promise.all(
+        (points ? ["ASC", "DESC"] : []).map((order) =>
+            rows(`${points}ORDER BY time ${order} LIMIT 1`, always),
+        ),
+    );
+    const times = ends.flat().map((row) => Date.parse(row.time));
+    if (times.length) setRange(Math.min(...times), Math.max(...times) + 1000);
     else $("status").textContent = "There is no data.";
 }
 

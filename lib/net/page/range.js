@@ -4,9 +4,10 @@ import { $, el } from "./dom.js";
 
 const UNITS = { m: 60, h: 3600, d: 86400, y: 365 * 86400 };
 const CHOICES = ["5m", "15m", "1h", "6h", "24h", "7d", "30d", "90d", "1y", "5y"];
+// In seconds. Those below one divide it, so that whole seconds stay whole.
 const STEPS = [
-    1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 14400, 21600, 43200, 86400,
-    604800, 2592000,
+    0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, 600,
+    900, 1800, 3600, 7200, 14400, 21600, 43200, 86400, 604800, 2592000,
 ];
 const LINES = 300; // intervals in a range, about
 
@@ -22,16 +23,15 @@ export function bounds() {
     return { from: to - seconds(range.last) * 1000, to };
 }
 
+// $step, in milliseconds.
+export const step = ({ from, to }) =>
+    Math.round(1000 * (STEPS.find((s) => s >= (to - from) / 1000 / LINES) || STEPS.at(-1)));
+
 // The parameter `params` of /query: nanoseconds, which are too long for a number of JavaScript.
-export function parameters() {
-    const { from, to } = bounds();
-    const wanted = (to - from) / 1000 / LINES;
-    const step =
-        wanted < 1
-            ? Math.max(1, Math.ceil(wanted * 1000)) + "ms"
-            : (STEPS.find((s) => s >= wanted) || STEPS.at(-1)) + "s";
+export function parameters({ from, to } = bounds()) {
     const nanoseconds = (t) => BigInt(Math.round(t)) * 1000000n;
-    return `{"from":${nanoseconds(from)},"to":${nanoseconds(to)},"step":{"duration":"${step}"}}`;
+    const interval = `{"duration":"${step({ from, to })}ms"}`;
+    return `{"from":${nanoseconds(from)},"to":${nanoseconds(to)},"step":${interval}}`;
 }
 
 export const toAddress = () =>
