@@ -242,9 +242,12 @@ static int refuse_root(struct reader *r, const yaml_node_t *root, struct tsm_err
 static int read_document(struct reader *r, yaml_parser_t *parser, bool first, bool *there,
                          struct tsm_err *err)
 {
-    if (!yaml_parser_load(parser, &r->doc))
-        return tsm_err_set(err, TSM_EUSAGE, "%s:%zu: %s", r->path, parser->problem_mark.line + 1,
-                           parser->problem ? parser->problem : "not YAML");
+    if (!yaml_parser_load(parser, &r->doc)) {
+        bool tab = parser->error == YAML_SCANNER_ERROR && *parser->buffer.pointer == '\t';
+        return tsm_err_set(err, TSM_EUSAGE, "%s:%zu: %s%s", r->path, parser->problem_mark.line + 1,
+                           parser->problem ? parser->problem : "not YAML",
+                           tab ? "; YAML is indented with blanks, not tabs" : "");
+    }
     const yaml_node_t *root = yaml_document_get_root_node(&r->doc);
     int c = !root || is_null(root)            ? TSM_OK
             : !first                          ? fault(r, root, err, "a second document")
@@ -265,7 +268,7 @@ int tsm_config_read(const struct tsm_program *p, const char *path, bool *any, st
     int c;
     if (yaml_parser_initialize(&parser)) {
         yaml_parser_set_input_file(&parser, f);
-        bool there;
+        bool there = false;
         c = read_document(&r, &parser, true, &there, err);
         while (c == TSM_OK && there)
             c = read_document(&r, &parser, false, &there, err);

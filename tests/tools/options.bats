@@ -234,6 +234,7 @@ config_fault() {
     config_fault 1 "no option is named 'tsm-raft'" $'tsm-raft:\n  auth: true'
     config_fault 3 "'auth' is there twice, in line 1 too" $'auth: true\nquiet: true\nauth: false'
     config_fault 1 "option --auth: 'yse' is not true or false" 'auth: yse'
+    config_fault 2 "with blanks, not tabs" $'tsm-raftd:\n\tauth: true'
     config_fault 1 "option --jobs: '1.5' is not a number" 'jobs: 1.5'
     config_fault 1 "option --jobs: '0o8' is not a number" 'jobs: 0o8'
     config_fault 1 "an item of the list has a comma" 'allow-origins: ["a,b"]'
