@@ -212,8 +212,8 @@ static void complete_bare(struct tsm_completer *c, const char *text, size_t from
 void tsm_complete(void *completer, const char *text, struct tsm_completion *out)
 {
     struct tsm_buf begun = {0};
-    const char *rest = text, *quote = NULL; /* what follows the last quotes; NULL: they are open */
-    while (rest && (quote = strpbrk(rest, "\"'"))) {
+    const char *rest = text, *quote = text; /* what follows the last quotes; NULL: they are open */
+    while (rest && *(quote = rest + strcspn(rest, "\"'"))) {
         tsm_buf_reset(&begun);
         rest = tsm_name_unquote(quote, &begun);
     }

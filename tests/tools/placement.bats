@@ -173,3 +173,12 @@ split() {
     cluster move x.m 1
     wait_until moves '[[1,64,null]]'
 }
+
+@test "the list of measurements sends no control characters to a terminal" {
+    two_groups
+    wait_until put 204 2 '' $'a\033[5m v=1 1'
+    shown() {
+        script -qec "tsm-cluster -H $(at 0) measurements" /dev/null </dev/null | grep -F 'x.a\x1b[5m'
+    }
+    wait_until shown
+}
