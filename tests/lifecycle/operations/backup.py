@@ -96,9 +96,11 @@ def restore_from_influxdb2(w, rng):
     backup = rng.choice(w.kept())
     shards, old, new = (w.machine.path(name) for name in ("shards", "influxdb2", "restored"))
     backup.check(shards)
-    if not backup.model.points or w.tails(shards):
-        return False
-    w.machine.run(sys.executable, INFLUX2, shards, old, *rng.choice(([], ["--backup"])))
+    if not backup.model.points or w.tails(shards) or any(shards.glob("wal/*/*/*/*.log")):
+        return False  # InfluxDB has neither tails nor our kind of log
+    # A backup has no WAL: the server would write it to files first.
+    as_backup = rng.random() < 0.5 and not any(shards.glob("wal/*/*/*/*"))
+    w.machine.run(sys.executable, INFLUX2, shards, old, *(["--backup"] if as_backup else []))
     w.machine.run("tsm-inspect", "restore", old, new)
     compare("a restored InfluxDB 2", export(w.machine, new), backup.model.points)
     return True
