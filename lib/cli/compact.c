@@ -319,6 +319,11 @@ int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, 
         .done = on_expired,
         .ctx = c,
     };
+    if (c->group) { /* it takes the clocks of a majority, and all members drop at the same entry */
+        if (n && !c->common.quiet)
+            tsm_compact_say(c, "expired shards are left to the leader of the group: %zu", n);
+        return TSM_OK;
+    }
     if (!c->beside_daemon)
         return tsm_retention_run(&r, shards, n, err);
     for (size_t i = 0; i < n; i++) {

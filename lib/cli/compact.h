@@ -122,7 +122,8 @@ int tsm_compact_ask_group(struct tsm_compact_shard *s, const struct tsm_compacti
 /* Prints why a compaction was not done, and counts that. */
 void tsm_compact_note(struct tsm_compact *c, const char *shard, int code,
                       const struct tsm_err *err);
-/* Removes expired shards. With c->beside_daemon that one does it: only it may change meta.db. */
+/* Removes expired shards. With c->beside_daemon that one does it: only it may change meta.db. A
+ * group does it by itself. */
 int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
                        struct tsm_err *err);
 

@@ -161,6 +161,18 @@ with open(sys.argv[1], "a") as file:
     [ "$(count 2)" = 7 ]
 }
 
+@test "tsm-compact says what is up to the group: its settings, and expired shards" {
+    start 0 --retention-interval 0s
+    wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    write_point 0 1
+    tsm-query -d node0 'ALTER RETENTION POLICY autogen ON x DURATION 2w'
+    run -0 tsm-compact -d node0 --reserve 0
+    [ "${#lines[@]}" -eq 2 ]
+    [[ ${lines[0]} == *"warning: option --reserve has no effect: "* ]]
+    [[ ${lines[1]} == *"expired shards are left to the leader of the group: 1" ]]
+    ls node0/data/x/autogen/1/*.tsm
+}
+
 shards() {
     ask_all "$1" 'SHOW SHARDS' | grep -o '"p",' | wc -l
 }
