@@ -46,7 +46,7 @@ start() {
     rm -f "$name.log"
     (keep "$1" </dev/null >"$name.log" 2>&1 &)
     for ((i = 0; i < 6000; i++)); do
-        grep -qsE 'ready on|^ended' "$name.log" && break
+        [ -s "$name.pid" ] && grep -qsE 'ready on|^ended' "$name.log" && break
         sleep 0.01
     done
     grep -q 'ready on' "$name.log" && ln -f "$1/raftd.sock" "$name.sock" && return
@@ -103,7 +103,7 @@ for dir in "${dirs[@]}"; do
             : >"$name.own"
             stop
         else
-            start "$dir"
+            (start "$dir") || exit # goes on, with the lock, if a test kills this process
         fi
     } 9>"$name.lock"
 done
