@@ -213,9 +213,11 @@ void tsm_complete(void *completer, const char *text, struct tsm_completion *out)
 {
     struct tsm_buf begun = {0};
     const char *rest = text, *quote = text; /* what follows the last quotes; NULL: they are open */
-    while (rest && *(quote = rest + strcspn(rest, "\"'"))) {
+    while (*(quote = rest + strcspn(rest, "\"'"))) {
         tsm_buf_reset(&begun);
         rest = tsm_name_unquote(quote, &begun);
+        if (!rest)
+            break;
     }
     learn_names(completer);
     if (rest) {

@@ -243,7 +243,7 @@ static double distance_before(const struct curve *k, size_t i)
     return (double)(k->buckets[i].t > k->buckets[i - 1].t ? b - a : a - b);
 }
 
-/* The upper quartile of the distances before the buckets [from, to): a few gaps do not change it. */
+/* The upper quartile of the distances before the buckets [from, to). */
 static double usual_distance(const struct curve *k, size_t from, size_t to)
 {
     double sorted[NEIGHBOURS] = {0};

@@ -57,7 +57,7 @@ const bare = (query) =>
 
 const unescape = (text) => text.replace(/\\(.)/g, (_, c) => (c === "n" ? "\n" : c));
 
-// The word that ends at the cursor: {start, text, quoted}. names: those that it may be the start of.
+// The word that ends at the cursor: {start, text, quoted}. names: what it may become.
 export function wordBefore(query, cursor, names) {
     const text = query.slice(0, cursor);
     const open = /"((?:[^"\\]|\\.)*)$/.exec(bare(text));
