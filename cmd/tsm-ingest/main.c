@@ -16,6 +16,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "tsm-ingest/csv_input.h"
 #include "tsm-ingest/import.h"
 #include "cli/foreign.h"
 #include "cli/options.h"
@@ -26,7 +27,6 @@
 #include "net/client/remote_writer.h"
 #include "store/disk/data_dir.h"
 #include "store/engine/load.h"
-#include "sys/zone_file.h"
 #include "base/banned.h"
 
 enum {
@@ -37,16 +37,13 @@ enum {
 
 static struct {
     struct tsm_common common;
-    const char *format, *precision, *measurement, *measurement_column, *tags, *fields, *time,
-        *time_format, *time_zone, *decimal, *separator, *rejects, *wal, *checkpoint;
+    struct tsm_csv_arguments csv;
+    const char *format, *precision, *rejects, *wal, *checkpoint;
     int64_t sync, flush_interval, patience;
     struct tsm_reserve reserve;
     bool dry_run, ignore_limits;
 } opt = {
     .common = {.data = "./tsm-data", .memory = (uint64_t)DEFAULT_MEMORY_MB << 20},
-    .format = "line",
-    .precision = "ns",
-    .separator = ",",
     .wal = "auto",
     .sync = TSM_SEC,
     .flush_interval = 10 * TSM_MINUTE,
@@ -62,33 +59,49 @@ static const struct tsm_option options[] = {
     TSM_OPT_USER(&opt.common),
     TSM_OPT_CA_FILE(&opt.common),
     TSM_OPT_INSECURE(&opt.common),
-    {'f', "format", TSM_OPT_CHOICE, "NAME", "input format (default line)", "line csv", NULL,
-     &opt.format},
+    {'f', "format", TSM_OPT_CHOICE, "NAME", "input format (default: csv for *.csv, else line)",
+     "line csv", NULL, &opt.format},
     {0, "precision", TSM_OPT_CHOICE, "UNIT", "unit of integer timestamps (default ns)",
      "ns us ms s m h", NULL, &opt.precision},
-    {0, "measurement", TSM_OPT_STRING, "NAME", "csv: measurement of all rows", NULL, NULL,
-     &opt.measurement},
+    {0, "measurement", TSM_OPT_STRING, "NAME",
+     "csv: measurement of all rows (default: the name of the file)", NULL, NULL,
+     &opt.csv.measurement},
     {0, "measurement-column", TSM_OPT_STRING, "NAME", "csv: column that holds the measurement",
-     NULL, NULL, &opt.measurement_column},
+     NULL, NULL, &opt.csv.measurement_column},
     {0, "tags", TSM_OPT_NAMES, "NAMES", "csv: columns that are tags, separated by commas", NULL,
-     NULL, &opt.tags},
+     NULL, &opt.csv.tags},
     {0, "fields", TSM_OPT_NAMES, "NAMES",
      "csv: columns that are fields, each as NAME or NAME:TYPE (default: all others)", NULL, NULL,
-     &opt.fields},
-    {0, "time", TSM_OPT_STRING, "NAME",
-     "csv: column of the timestamps (default time); now: use the time at which a row is read", NULL,
-     NULL, &opt.time},
+     &opt.csv.fields},
+    {0, "types", TSM_OPT_NAMES, "NAMES", "csv: types of some fields, each as NAME:TYPE", NULL, NULL,
+     &opt.csv.types},
+    {0, "time", TSM_OPT_NAMES, "NAME",
+     "csv: column of the timestamps, or DATE,CLOCK; now: use the time at which a row is read", NULL,
+     NULL, &opt.csv.time},
     {0, "time-format", TSM_OPT_STRING, "FORMAT",
      "csv: how times are written, as '%d/%m/%Y %H:%M' (default: numbers and usual forms are "
      "recognised)",
-     NULL, NULL, &opt.time_format},
+     NULL, NULL, &opt.csv.time_format},
+    {0, "date-order", TSM_OPT_CHOICE, "ORDER", "csv: of day, month and year in dates as 03/04/24",
+     "dmy mdy ymd", NULL, &opt.csv.date_order},
     {0, "time-zone", TSM_OPT_STRING, "NAME",
      "csv: zone of times without an offset, as Europe/Berlin or Local (default UTC)", NULL, NULL,
-     &opt.time_zone},
-    {0, "decimal", TSM_OPT_STRING, "CHAR",
-     "csv: '.' or ',' before the fraction of a number (default '.')", NULL, NULL, &opt.decimal},
-    {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells (default ',')", NULL,
-     NULL, &opt.separator},
+     &opt.csv.time_zone},
+    {0, "decimal", TSM_OPT_STRING, "CHAR", "csv: '.' or ',' before the fraction of a number", NULL,
+     NULL, &opt.csv.decimal},
+    {0, "null", TSM_OPT_NAMES, "WORDS",
+     "csv: words for no value (default: NaN, N/A, NULL and the like)", NULL, NULL, &opt.csv.null},
+    {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells", NULL, NULL,
+     &opt.csv.separator},
+    {0, "trim", TSM_OPT_CHOICE, "WHEN", "csv: remove the blanks around text", "yes no", NULL,
+     &opt.csv.trim},
+    {0, "skip", TSM_OPT_STRING, "N", "csv: lines before the header", NULL, NULL, &opt.csv.skip},
+    {0, "columns", TSM_OPT_NAMES, "NAMES", "csv: names of the columns, when there is no header",
+     NULL, NULL, &opt.csv.columns},
+    {0, "encoding", TSM_OPT_STRING, "NAME", "csv: encoding, as UTF-8 or WINDOWS-1252", NULL, NULL,
+     &opt.csv.encoding},
+    {0, "line-end", TSM_OPT_CHOICE, "NAME", "csv: what ends a line; lf also stands for CR LF",
+     "lf cr", NULL, &opt.csv.line_end},
     {0, "rejects", TSM_OPT_STRING, "FILE", "save rejected lines to FILE", NULL, NULL, &opt.rejects},
     {0, "wal", TSM_OPT_CHOICE, "WHEN",
      "keep a log, so that new points are soon visible and durable (default auto: not for files)",
@@ -111,8 +124,8 @@ static const struct tsm_option options[] = {
     {0, "ignore-limits", TSM_OPT_FLAG, NULL,
      "store points beyond the write limits of the policy, as for a backfill", NULL, NULL,
      &opt.ignore_limits},
-    {'n', "dry-run", TSM_OPT_FLAG, NULL, "check the input, write nothing", NULL, NULL,
-     &opt.dry_run},
+    {'n', "dry-run", TSM_OPT_FLAG, NULL,
+     "check the input, write nothing; csv: print what was decided", NULL, NULL, &opt.dry_run},
     TSM_OPT_INFLUXDB_VERSION(&opt.common),
     TSM_OPT_CONFIG(&opt.common),
     TSM_OPT_JOBS(&opt.common),
@@ -132,7 +145,8 @@ static const struct tsm_program program = {
                "  zcat *.lp.gz | tsm-ingest -d data -b home --rejects bad.lp\n"
                "  tail -F app.lp | tsm-ingest -d data -b app --sync always\n"
                "  tsm-ingest -H http://127.0.0.1:8086 -b home sensors.lp\n"
-               "  tsm-ingest -b home -f csv --measurement air --tags room --precision s air.csv\n"
+               "  tsm-ingest -b home --tags room air.csv\n"
+               "  tsm-ingest -b home -n air.csv     # prints the options that fit the file\n"
                "\n"
                "exit status: 0 everything is stored and fsynced, 1 failed (the message says what\n"
                "is stored), 2 wrong usage, 3 stored, but some lines were rejected, 5 damaged\n"
@@ -152,16 +166,6 @@ static void on_signal(int sig)
 }
 
 /* ---- options ---- */
-
-static char separator_char(void)
-{
-    if (strcmp(opt.separator, "\\t") == 0 || strcmp(opt.separator, "tab") == 0)
-        return '\t';
-    if (strlen(opt.separator) != 1 || strchr("\"\r\n", opt.separator[0]))
-        tsm_usage(&program, "option --separator: '%s' is not a character that can separate cells",
-                  opt.separator);
-    return opt.separator[0];
-}
 
 /* Opening it for writing would empty it before it is read. */
 static void check_rejects_file(char *const *paths, int n)
@@ -210,47 +214,22 @@ static void check_checkpoint(char *const *paths, int n)
     }
 }
 
-static void check_options(struct tsm_load_options *load)
+static void check_options(struct tsm_load_options *load, char *const *paths, int n)
 {
-    bool csv = strcmp(opt.format, "csv") == 0;
-    const char *csv_only[][2] = {{"measurement", opt.measurement},
-                                 {"measurement-column", opt.measurement_column},
-                                 {"tags", opt.tags},
-                                 {"fields", opt.fields},
-                                 {"time", opt.time},
-                                 {"time-format", opt.time_format},
-                                 {"time-zone", opt.time_zone},
-                                 {"decimal", opt.decimal}};
-    for (size_t i = 0; i < sizeof csv_only / sizeof *csv_only && !csv; i++)
-        if (csv_only[i][1])
-            tsm_usage(&program, "option --%s needs --format csv", csv_only[i][0]);
-    if (csv && (!opt.common.database || !*opt.common.database))
-        tsm_usage(&program, "no database given (option --database)");
-    if (csv && opt.measurement && opt.measurement_column)
-        tsm_usage(&program, "csv needs one of the options --measurement and --measurement-column");
-    if (opt.decimal && strcmp(opt.decimal, ".") != 0 && strcmp(opt.decimal, ",") != 0)
-        tsm_usage(&program, "option --decimal: '%s' is neither '.' nor ','", opt.decimal);
-    static struct tsm_zone *zone; /* lives as long as the program */
-    if (opt.time_zone && tsm_zone_load(&tsm_fs_posix, tsm_str_of(opt.time_zone), &zone) != TSM_OK)
-        tsm_usage(&program, "option --time-zone: there is no time zone '%s'", opt.time_zone);
+    int64_t unit = opt.precision ? tsm_precision_unit(tsm_str_of(opt.precision)) : 0;
     *load = (struct tsm_load_options){
+        .paths = paths,
+        .npaths = (size_t)n,
         .database = tsm_str_of(opt.common.database),
         .rp = tsm_str_of(opt.common.rp),
-        .csv = csv,
-        .csv_options = {.measurement = tsm_str_of(csv && opt.measurement ? opt.measurement
-                                                                         : opt.measurement_column),
-                        .measurement_column = opt.measurement_column != NULL,
-                        .tags = tsm_str_of(opt.tags),
-                        .fields = tsm_str_of(opt.fields),
-                        .time = tsm_str_of(opt.time),
-                        .separator = separator_char(),
-                        .decimal_comma = opt.decimal && *opt.decimal == ',',
-                        .time_format = opt.time_format,
-                        .zone = zone},
-        .unit = tsm_precision_unit(tsm_str_of(opt.precision)),
+        .csv = opt.format && strcmp(opt.format, "csv") == 0,
+        .csv_by_name = !opt.format,
+        .csv_options.times.unit = unit,
+        .unit = unit ? unit : 1,
         .jobs = tsm_jobs(&program),
         .stop = &stop,
     };
+    tsm_csv_arguments_check(&program, &opt.csv, load);
 }
 
 /* ---- telling ---- */
@@ -260,6 +239,7 @@ struct run {
     struct tsm_rejects rejects;
     struct destination *to;
     struct tsm_checkpoint *checkpoint; /* NULL: none is kept */
+    bool like_csv;                     /* the first line of line protocol */
 };
 
 static void clear_progress(void *ctx)
@@ -285,7 +265,11 @@ static void show_progress(void *ctx, const struct tsm_load_progress *p)
 
 static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *err)
 {
-    return tsm_rejects_add(&((struct run *)ctx)->rejects, r, err);
+    struct run *run = ctx;
+    run->like_csv |= !r->csv && r->line == 1 && r->text.n && !memchr(r->text.p, '=', r->text.n) &&
+                     (memchr(r->text.p, ',', r->text.n) || memchr(r->text.p, ';', r->text.n) ||
+                      memchr(r->text.p, '\t', r->text.n));
+    return tsm_rejects_add(&run->rejects, r, err);
 }
 
 static int sync_rejects(void *ctx, struct tsm_err *err)
@@ -297,6 +281,15 @@ static void warn(void *ctx, const char *message)
 {
     (void)ctx; /* called by any thread: one write, and the progress line heals itself */
     tsm_complain(&program, "warning: %s", message); /* of damage: also with -q */
+}
+
+static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
+{
+    if (news == TSM_CSV_DECIDED ? !opt.dry_run && !opt.common.verbose
+                                : news == TSM_CSV_HINT && opt.common.quiet)
+        return;
+    clear_progress(ctx);
+    tsm_complain(&program, "%s%s", news == TSM_CSV_DECIDED ? "" : "warning: ", message);
 }
 
 static bool wait_for_room(void *ctx, enum tsm_room_event event, const char *message)
@@ -445,6 +438,27 @@ static int run_statement(void *ctx, struct tsm_str text, struct tsm_err *err)
     return tsm_import_statement(d->engine, d->writer, opt.dry_run, text, err);
 }
 
+/* Without an answer the file alone decides. What is wrong with the place shows when it is written
+ * to. */
+static void describe(void *ctx, struct tsm_str database, struct tsm_str measurement,
+                     struct tsm_csv_known *known)
+{
+    struct tsm_asker asker = {.client = ((struct run *)ctx)->to->client,
+                              .options = {.fs = &tsm_fs_posix,
+                                          .dir = opt.common.data,
+                                          .database = database,
+                                          .rp = tsm_str_of(opt.common.rp),
+                                          .jobs = tsm_jobs(&program),
+                                          .memory = opt.common.memory}};
+    struct tsm_err err;
+    if (!asker.client && !tsm_fs_exists(&tsm_fs_posix, opt.common.data))
+        return;
+    int rc = tsm_csv_describe(&asker, measurement, !opt.csv.tags && !opt.csv.fields, known, &err);
+    if (rc != TSM_OK && rc != TSM_ENOTFOUND && !opt.common.quiet)
+        tsm_complain(&program, "warning: csv: the tags and types that exist are not known: %s",
+                     err.msg);
+}
+
 /* What a server has taken is durable. */
 static int sync_destination(struct destination *d, struct tsm_err *err)
 {
@@ -548,7 +562,12 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
         if (status == TSM_EXIT_OK)
             status = TSM_EXIT_REJECTED;
     }
-    if (tells() && (d->made_database || tsm_remote_writer_made_database(d->writer)))
+    if (run->like_csv && st.rows == 0)
+        tsm_complain(&program, "the input was read as line protocol; for CSV give -f csv");
+    if (result->csv_database && !opt.common.quiet)
+        tsm_complain(&program, "no database was given (-b): CSV goes to '%s'",
+                     result->csv_database);
+    else if (tells() && (d->made_database || tsm_remote_writer_made_database(d->writer)))
         tsm_complain(&program, "created database '%s'", opt.common.database);
     print_summary(&st, result, tsm_progress_seconds(&run->progress));
     return status;
@@ -562,7 +581,7 @@ int main(int argc, char **argv)
     struct tsm_load_options load;
     struct tsm_load_result result = {0};
     struct tsm_err err;
-    check_options(&load);
+    check_options(&load, argv + first, argc - first);
     tsm_foreign_refuse(&program, opt.common.host ? NULL : opt.common.data);
     check_rejects_file(argv + first, argc - first);
     check_checkpoint(argv + first, argc - first);
@@ -571,8 +590,6 @@ int main(int argc, char **argv)
     /* Large pieces of memory go back to the system when freed, so that the limit on memory is
      * kept. */
     mallopt(M_MMAP_THRESHOLD, 256 << 10);
-    load.paths = argv + first;
-    load.npaths = (size_t)(argc - first);
     load.memory = opt.common.memory / 8;
     load.limit_strings = !opt.ignore_limits &&
                          tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12;
@@ -580,6 +597,8 @@ int main(int argc, char **argv)
     load.sync_rejects = sync_rejects;
     load.warn = warn;
     load.statement = run_statement;
+    load.describe = describe;
+    load.csv_news = tell_of_csv;
     load.ctx = &run;
     if (!opt.common.quiet)
         load.progress = show_progress;

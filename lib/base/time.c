@@ -86,6 +86,14 @@ static int days_in_month(int year, int month)
     return days[month - 1] + (month == 2 && leap);
 }
 
+bool tsm_date_days(int year, int month, int day, int64_t *days)
+{
+    if (month < 1 || month > 12 || day < 1 || day > days_in_month(year, month))
+        return false;
+    *days = days_from_date(year, month, day);
+    return true;
+}
+
 /* ---- instants -------------------------------------------------------------------------------- */
 
 static char *put_2(char *p, int v)
@@ -209,10 +217,7 @@ static bool take_date(struct cursor *c, int64_t *days)
     if (!take_digits(c, 4, &year) || !take(c, '-') || !take_digits(c, 2, &month) || !take(c, '-') ||
         !take_digits(c, 2, &day))
         return false;
-    if (month < 1 || month > 12 || day < 1 || day > days_in_month(year, month))
-        return false;
-    *days = days_from_date(year, month, day);
-    return true;
+    return tsm_date_days(year, month, day, days);
 }
 
 /* hh:mm:ss with up to nine digits of a fraction. As in Go an hour may have one digit, and a comma

@@ -30,6 +30,9 @@ int64_t tsm_monotonic(void); /* nanoseconds since some moment, for measuring */
  * these. */
 int64_t tsm_precision_unit(struct tsm_str name);
 
+/* Days since 1970. False: the calendar has no such day. */
+bool tsm_date_days(int year, int month, int day, int64_t *days);
+
 enum { TSM_TIME_TEXT_MAX = 40 };
 
 /* RFC 3339 in UTC with as many fractional digits as needed (Go's RFC3339Nano):

@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "format/archive_library.h"
+#include "format/recode.h"
 #include "base/banned.h"
 
 enum {
@@ -127,7 +128,7 @@ static bool is_packed(const uint8_t *p, size_t n)
 /* What begins like text may need more bytes until it is known to be that. */
 static bool may_be_packed(uint8_t first)
 {
-    return first == 0x1f || first == 0x04 || first == 'B' || first == 0xfd || first == 0x28;
+    return first == 0x1f || first == 0x04 || first == 'B' || first >= 0xfd || first == 0x28;
 }
 
 static la_ssize_t give_raw(struct archive *a, void *ctx, const void **p)
@@ -163,8 +164,8 @@ static int open_packed(struct tsm_input *in)
 /* Files that are no text get one message, instead of one for each of their lines. */
 static const char *foreign(const uint8_t *p, size_t n)
 {
-    if (n >= 2 && (memcmp(p, "\xff\xfe", 2) == 0 || memcmp(p, "\xfe\xff", 2) == 0))
-        return "is UTF-16: convert it by iconv -f UTF-16 -t UTF-8";
+    if (tsm_utf16_of(tsm_str((const char *)p, n)))
+        return NULL;
     if (n >= 4 && memcmp(p, "PK\x03\x04", 4) == 0)
         return "is a ZIP file or a workbook: save the table as CSV";
     if (n >= 4 && memcmp(p, "\x16\xd1\x16\xd1", 4) == 0)

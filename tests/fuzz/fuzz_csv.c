@@ -1,11 +1,19 @@
 /*
- * tests/fuzz/fuzz_csv.c: CSV from any bytes. The first byte chooses options, the first line is the
- * header. A text gives the same when it is cut where tsm_csv_records() says.
+ * tests/fuzz/fuzz_csv.c: CSV from any bytes. The first two bytes choose options; the rest is a file
+ * whose layout, time and types are decided. With the same sample it gives the same when it is cut
+ * where tsm_csv_records() says, and when its second piece is parsed ahead.
  */
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "format/csv.h"
+#include "csv/csv.h"
+#include "format/recode.h"
+
+struct outcome {
+    struct tsm_buf points;
+    size_t rejects;
+    bool failed, one_header;
+};
 
 static void require(int ok, const char *what)
 {
@@ -21,57 +29,118 @@ static void note_reject(void *ctx, uint32_t line, struct tsm_str text, const cha
     ++*(size_t *)ctx;
 }
 
-static void check_points(const struct tsm_points *points)
+static void forget(void *ctx)
 {
-    struct tsm_buf key = {0};
+    *(size_t *)ctx = 0;
+}
+
+static void hear(void *ctx, enum tsm_csv_news news, const char *message)
+{
+    (void)ctx, (void)news;
+    require(*message, "news has a text");
+}
+
+static void take_points(const struct tsm_points *points, struct tsm_buf *out)
+{
     for (size_t i = 0; i < points->n; i++) {
-        const struct tsm_point *p = &points->points[i];
-        require(p->nfields > 0, "a point has a field");
-        tsm_buf_reset(&key);
-        require(tsm_line_key(p->raw_key, &key, NULL) == TSM_OK, "a key is valid");
-        bool odd = memmem(p->raw_key.p, p->raw_key.n, "\\\\=", 3) ||
-                   memmem(p->raw_key.p, p->raw_key.n, "\\\\\"", 3);
-        require(odd || tsm_str_eq(tsm_buf_view(&key), p->raw_key), "a key is canonical");
+        require(points->points[i].nfields > 0, "a point has a field");
+        tsm_line_point(out, &points->points[i], points->fields);
     }
-    tsm_buf_release(&key);
+}
+
+static struct outcome load(const struct tsm_csv_options *opt, const struct tsm_csv_layout *layout,
+                           struct tsm_str text, size_t cut, bool sampled, bool ahead)
+{
+    struct outcome o = {0};
+    struct tsm_csv_known known = {0};
+    const struct tsm_csv_context context = {
+        .name = "f", .stem = TSM_STR("my m"), .now = 42, .known = &known, .tell = hear};
+    struct tsm_str rows = tsm_str(text.p + layout->rows, text.n - layout->rows);
+    struct tsm_csv *csv = tsm_csv_open(opt, layout, tsm_str(text.p, layout->rows),
+                                       tsm_str(rows.p, sampled ? rows.n : 0), sampled, &context);
+    struct tsm_points points[3] = {0};
+    struct tsm_csv_part parts[3];
+    size_t rejects[3] = {0};
+    const size_t ends[] = {0, 0, cut, rows.n};
+    for (size_t i = 0; i < 3; i++)
+        parts[i] = (struct tsm_csv_part){.text = tsm_str(rows.p + ends[i], ends[i + 1] - ends[i]),
+                                         .points = &points[i],
+                                         .reject = note_reject,
+                                         .forget = forget,
+                                         .ctx = &rejects[i]};
+    for (size_t i = 0; i < 3 && !o.failed; i++) {
+        struct tsm_err err;
+        if (i == 1 && ahead)
+            tsm_csv_parse(csv, &parts[2]);
+        do {
+            o.failed = tsm_csv_settle(csv, &parts[i], 0, &err) != TSM_OK;
+            take_points(&points[i], &o.points);
+            o.rejects += rejects[i];
+        } while (!o.failed && parts[i].text.n);
+    }
+    o.one_header = tsm_csv_has_one_header(csv);
+    for (size_t i = 0; i < 3; i++) {
+        tsm_points_release(&points[i]);
+        tsm_buf_release(&parts[i].notes);
+    }
+    tsm_csv_close(csv);
+    tsm_csv_known_release(&known);
+    return o;
+}
+
+static void compare(struct outcome a, struct outcome b, bool must, const char *what)
+{
+    require(!must || (a.failed == b.failed && a.rejects == b.rejects &&
+                      tsm_str_eq(tsm_buf_view(&a.points), tsm_buf_view(&b.points))),
+            what);
+    tsm_buf_release(&a.points);
+    tsm_buf_release(&b.points);
+}
+
+static void read_file(const struct tsm_csv_options *opt, struct tsm_str text)
+{
+    struct tsm_csv_layout layout = {0};
+    struct tsm_err err;
+    (void)tsm_csv_line_end(text, true);
+    if (tsm_csv_find_layout(opt, text, true, &layout, &err) != TSM_OK)
+        return;
+    require(layout.header <= layout.rows && layout.rows <= text.n, "the header is in the text");
+    struct tsm_str rows = tsm_str(text.p + layout.rows, text.n - layout.rows);
+    size_t cut = tsm_csv_records(&layout.shape, tsm_str(rows.p, rows.n * 2 / 3));
+    require(cut == 0 || rows.p[cut - 1] == '\n', "whole records end with a newline");
+    struct outcome whole = load(opt, &layout, text, 0, true, false);
+    compare(whole, load(opt, &layout, text, cut, true, true), whole.one_header,
+            "parts give the same");
+    compare(load(opt, &layout, text, cut, false, false), load(opt, &layout, text, cut, false, true),
+            true, "parsing ahead changes nothing");
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (size < 2)
+    static const char *const formats[] = {NULL, "%s", "%d/%m/%y %I:%M:%S.%f %p %Z", "spreadsheet"};
+    if (size < 3)
         return 0;
-    struct tsm_str text = {(const char *)data + 1, size - 1};
-    const char *newline = memchr(text.p, '\n', text.n);
-    if (!newline)
-        return 0;
-    struct tsm_str header = {text.p, (size_t)(newline - text.p)};
-    text = tsm_str(newline + 1, text.n - header.n - 1);
-    struct tsm_csv_options opt = {
-        .measurement = data[0] & 1 ? TSM_STR("m") : TSM_STR("my m"),
+    struct tsm_str text = {(const char *)data + 2, size - 2};
+    const struct tsm_csv_options opt = {
+        .measurement = data[0] & 1 ? TSM_STR("m") : TSM_STR(""),
         .measurement_column = data[0] & 1,
         .tags = data[0] & 2 ? TSM_STR("a,b c") : TSM_STR(""),
         .fields = data[0] & 4 ? TSM_STR("v:integer,w,x:string,y:boolean,z:unsigned") : TSM_STR(""),
         .time = data[0] & 8 ? TSM_STR("t") : TSM_STR(""),
-        .separator = data[0] & 16 ? ';' : ',',
-        .line = {.unit = data[0] & 32 ? 1000000000 : 1, .now = 42},
+        .separator = data[0] & 16 ? ';' : '\0',
+        .decimal = data[0] & 64 ? ',' : '\0',
+        .columns = data[1] & 1 ? TSM_STR("t,v,") : TSM_STR(""),
+        .nulls = data[1] & 2 ? TSM_STR("-1,x") : tsm_str(NULL, 0),
+        .times = {.unit = data[0] & 128 ? 1000000000 : 0, .format = formats[data[1] >> 2 & 3]},
     };
-    struct tsm_csv *csv;
-    if (tsm_csv_open(header, &opt, &csv, NULL))
-        return 0;
-    struct tsm_points all = {0}, parts = {0};
-    size_t rejects = 0, part_rejects = 0;
-    tsm_csv_parse(csv, text, &all, NULL, note_reject, &rejects);
-    check_points(&all);
-    size_t whole = tsm_csv_records(text);
-    require(whole <= text.n && (whole == 0 || text.p[whole - 1] == '\n'),
-            "whole records end with a newline");
-    tsm_csv_parse(csv, tsm_str(text.p, whole), &parts, NULL, note_reject, &part_rejects);
-    tsm_csv_parse(csv, tsm_str(text.p + whole, text.n - whole), &parts, NULL, note_reject,
-                  &part_rejects);
-    require(parts.n == all.n && parts.nfields == all.nfields && part_rejects == rejects,
-            "parts give the same");
-    tsm_points_release(&all);
-    tsm_points_release(&parts);
-    tsm_csv_close(csv);
+    struct tsm_recoder r = {0};
+    struct tsm_buf narrow = {0};
+    if (tsm_utf16_of(text) && tsm_recoder_open(&r, tsm_utf16_of(text))) {
+        tsm_recode(&r, text, true, &narrow);
+        text = tsm_buf_view(&narrow);
+    }
+    read_file(&opt, text);
+    tsm_recoder_release(&r);
+    tsm_buf_release(&narrow);
     return 0;
 }

@@ -160,13 +160,13 @@ json() {
     ingest -f csv --measurement m --tags place --time when --decimal , --time-zone Europe/Berlin a.csv
     run tsm-query -d data -b db --no-header 'SELECT t FROM m'
     [ "$output" = $'2026-12-17T07:15:00Z,1234.5\n2026-12-17T07:16:30Z,7\n2026-12-17T07:17:00Z,-3.25' ]
-    printf 'time,v\n12/17/2026 08:15,1\n' >b.csv
+    printf 'time,v\n12/11/2026 08:15,1\n' >b.csv
     run ingest -f csv --measurement n b.csv
-    [[ $output == *"say with --time-format whether the day or the month is first"* ]]
+    [[ $status -eq 2 && $output == *"whether the day or the month is first"*--time-format* ]]
     ingest -f csv --measurement n --time-format '%m/%d/%Y %H:%M' b.csv
     printf 'time,v\n1600000000.25,2\n' | ingest -f csv --measurement n --precision s
     run tsm-query -d data -b db --no-header 'SELECT v FROM n'
-    [ "$output" = $'2020-09-13T12:26:40.25Z,2\n2026-12-17T08:15:00Z,1' ]
+    [ "$output" = $'2020-09-13T12:26:40.25Z,2\n2026-12-11T08:15:00Z,1' ]
 }
 
 @test "csv: the hour that comes twice in October: the order of a series' rows tells which one is meant" {
@@ -195,19 +195,6 @@ json() {
     [ "$output" = "$(printf '2026-10-%s:00Z,%s\n' 24T23:00 1 25T00:00 2 25T01:00 3 25T02:00 4)" ]
 }
 
-@test "csv in an old encoding is refused, with the command that converts it" {
-    printf 'time,place,v\n1,K\xfche,1\n2,cellar,2\n' >a.csv
-    run ingest -f csv --measurement m --tags place a.csv
-    echo "$output"
-    [ "$status" -eq 3 ]
-    [[ $output == *"a.csv:2: "*"not UTF-8: convert the file by iconv -f WINDOWS-1252 -t UTF-8"* ]]
-    iconv -f WINDOWS-1252 -t UTF-8 a.csv | ingest -f csv --measurement m --tags place
-    printf 'time,Ger\xe4t\n1,1\n' >b.csv
-    run ingest -f csv --measurement m b.csv
-    [ "$status" -ne 0 ]
-    [[ $output == *"the header is not UTF-8: convert"* ]]
-}
-
 @test "csv: a day that the calendar does not have is rejected, also with --time-format" {
     printf 'time,v\n31.02.2026 10:00,1\n28.02.2026 10:00,2\n' >a.csv
     run ingest -f csv --measurement n --time-format '%d.%m.%Y %H:%M' a.csv
@@ -234,8 +221,8 @@ json() {
     run ingest short
     [ "$status" -eq 5 ]
     printf 'm v=1\n' | iconv -t UTF-16 >wide
-    run ingest wide
-    [[ $status -eq 5 && $output == *"wide is UTF-16: convert it by iconv"* ]]
+    ingest wide
+    [ "$(tsm-query -d data -b db --no-header 'SELECT v FROM m' | wc -l)" -eq 4 ]
     run ingest "$(command -v tsm-query)"
     [[ $status -eq 5 && $output == *"is a binary file, not text" && ${#lines[@]} -eq 1 ]]
 }
@@ -753,9 +740,9 @@ b",v=3 1800000000000000000' ]
     [ "$(tsm-query -b two --no-header 'SELECT v FROM m' | cut -d, -f2)" = 3 ]
 }
 
-@test "csv without a column of times is refused, and its columns are named" {
+@test "csv without the given column of times is refused, and its columns are named" {
     printf 'Datum,temp\n2020-01-01,1\n2020-01-02,2\n' >a.csv
-    run --separate-stderr ingest -f csv --measurement hall a.csv
+    run --separate-stderr ingest -f csv --measurement hall --time Tag a.csv
     [ "$status" -eq 2 ]
     [[ $stderr == *"The columns are: Datum, temp"* ]]
     ingest -f csv --measurement hall --time Datum a.csv

@@ -8,7 +8,10 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
-#include "format/csv.h"
+#include "csv/csv.h"
+#include "csv/number.h"
+#include "csv/repeats.h"
+#include "format/recode.h"
 
 static void note_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
@@ -16,41 +19,55 @@ static void note_reject(void *ctx, uint32_t line, struct tsm_str text, const cha
     tsm_buf_printf(ctx, "!%u %s\n", line, cause);
 }
 
-/* All points as line protocol, then the rejects, in one text. */
+static void forget_rejects(void *ctx)
+{
+    tsm_buf_reset(ctx);
+}
+
+static void add_points(struct tsm_buf *out, const struct tsm_points *points)
+{
+    for (size_t i = 0; i < points->n; i++) {
+        tsm_buf_printf(out, "%u ", points->points[i].line);
+        tsm_line_point(out, &points->points[i], points->fields);
+        tsm_buf_byte(out, '\n');
+    }
+}
+
+/* All points as line protocol, then the rejects, in one text. Lines count from the first row. */
 static char *convert(const char *header, const char *rows, struct tsm_csv_options opt)
 {
-    struct tsm_buf out = {0}, rejects = {0};
+    struct tsm_buf text = {0}, out = {0}, rejects = {0};
+    struct tsm_csv_layout layout = {0};
+    struct tsm_csv_known known = {0};
+    struct tsm_points points = {0};
     struct tsm_err err;
-    struct tsm_csv *csv;
-    if (!opt.separator)
-        opt.separator = ',';
     if (!opt.time.n && !strstr(header, "time")) /* most of the tests are about other columns */
         opt.time = TSM_STR("now");
-    if (!opt.line.unit)
-        opt.line = (struct tsm_line_options){.unit = 1, .now = 42};
-    if (tsm_csv_open(tsm_str_of(header), &opt, &csv, &err)) {
-        assert_null(csv);
-        return tsm_strdup(err.msg);
-    }
-    struct tsm_points points = {0};
-    tsm_csv_parse(csv, tsm_str_of(rows), &points, NULL, note_reject, &rejects);
-    for (size_t i = 0; i < points.n; i++) {
-        const struct tsm_point *p = &points.points[i];
-        tsm_buf_printf(&out, "%u ", p->line);
-        tsm_buf_str(&out, p->raw_key);
-        for (size_t j = 0; j < p->nfields; j++) {
-            const struct tsm_field *f = &points.fields[p->first_field + j];
-            tsm_buf_byte(&out, j ? ',' : ' ');
-            tsm_escape_field(&out, f->name);
-            tsm_buf_byte(&out, '=');
-            tsm_line_value(&out, f->type, f->value);
+    opt.nanoseconds = opt.has_skip = true;
+    tsm_buf_printf(&text, "%s\n%s", header, rows);
+    assert_int_equal(tsm_csv_find_layout(&opt, tsm_buf_view(&text), true, &layout, &err), TSM_OK);
+    struct tsm_csv_part part = {.text = tsm_str_of(rows),
+                                .points = &points,
+                                .reject = note_reject,
+                                .forget = forget_rejects,
+                                .ctx = &rejects};
+    const struct tsm_csv_context context = {.name = "f", .now = 42, .known = &known};
+    struct tsm_csv *csv = tsm_csv_open(&opt, &layout, tsm_str((char *)text.data, layout.rows),
+                                       part.text, true, &context);
+    do {
+        if (tsm_csv_settle(csv, &part, 0, &err) != TSM_OK) {
+            tsm_buf_puts(&out, strchr(err.msg, ' ') + 1);
+            break;
         }
-        tsm_buf_printf(&out, " %lld\n", (long long)p->time);
-    }
-    tsm_buf_str(&out, tsm_buf_view(&rejects));
+        add_points(&out, &points);
+        tsm_buf_str(&out, tsm_buf_view(&rejects));
+    } while (part.text.n);
     tsm_points_release(&points);
     tsm_csv_close(csv);
+    tsm_csv_known_release(&known);
+    tsm_buf_release(&part.notes);
     tsm_buf_release(&rejects);
+    tsm_buf_release(&text);
     return tsm_buf_detach(&out, NULL);
 }
 
@@ -71,9 +88,8 @@ static void columns_get_their_roles(void **state)
           .tags = TSM_STR("host"), .fields = TSM_STR("w"), .time = TSM_STR("when"));
     CHECK("name;v", "a b;1\n;2\n", "1 a\\ b v=1 42\n!2 unable to parse ';2': missing measurement\n",
           .measurement = TSM_STR("name"), .measurement_column = true, .separator = ';');
-    CHECK("name,v", "a\\=b\\\\\"\"c,1\na\\=b\\c,1\n",
-          "2 a\\\\=b\\c v=1 42\n!1 unable to parse 'a\\=b\\\\\"\"c,1': wrong quotes\n",
-          .measurement = TSM_STR("name"), .measurement_column = true);
+    CHECK("name,v", "a\\=b\\c,1\n", "1 a\\\\=b\\c v=1 42\n", .measurement = TSM_STR("name"),
+          .measurement_column = true);
     CHECK("\xef\xbb\xbftime,v\r", "5,1\r\n\r\n6,2\r\n", "1 m v=1 5\n3 m v=2 6\n",
           .measurement = TSM_STR("m"));
 }
@@ -104,20 +120,63 @@ static void tags_are_in_key_order_and_escaped(void **state)
           .measurement = TSM_STR("m"), .tags = TSM_STR("t"));
 }
 
-static void types_come_from_the_text(void **state)
+#define M .measurement = TSM_STR("m")
+
+static void types_come_from_the_column(void **state)
 {
     (void)state;
-    CHECK("v",
-          "1\n-1.5e3\n12i\n12u\ntrue\nFALSE\nabc\nt\n12x\n\"say "
-          "\"\"hi\"\"\"\n2024-01-01\n-\n9223372036854775808i\n",
-          "1 m v=1 42\n2 m v=-1500 42\n3 m v=12i 42\n4 m v=12u 42\n5 m v=true 42\n6 m v=false "
-          "42\n7 m "
-          "v=\"abc\" 42\n"
-          "8 m v=\"t\" 42\n9 m v=\"12x\" 42\n10 m v=\"say \\\"hi\\\"\" 42\n11 m v=\"2024-01-01\" "
-          "42\n12 m "
-          "v=\"-\" 42\n"
-          "13 m v=\"9223372036854775808i\" 42\n",
-          .measurement = TSM_STR("m"));
+    CHECK("f,i,u,b,s,t", "-1.5e3,12i,12u,true,7,t\n2,13,1u,FALSE,abc,f\n3,4i,,True,-,t\n,,,,x,\n",
+          "1 m f=-1500,i=12i,u=12u,b=true,s=\"7\",t=\"t\" 42\n"
+          "2 m f=2,i=13i,u=1u,b=false,s=\"abc\",t=\"f\" 42\n"
+          "3 m f=3,i=4i,b=true,s=\"-\",t=\"t\" 42\n4 m s=\"x\" 42\n",
+          M);
+    CHECK("v,w", "N/A,1\n 1.5 ,1\nunknown,1\nbroken,1\n2,1\n",
+          "1 m w=1 42\n2 m v=1.5,w=1 42\n3 m w=1 42\n5 m v=2,w=1 42\n"
+          "!4 unable to parse 'broken,1': invalid float: broken\n",
+          M);
+    CHECK("v,w", "-999,1\n5,1\n", "1 m w=1 42\n2 m v=5,w=1 42\n", M, .nulls = TSM_STR("-999"));
+    CHECK("region,ip", "NA,10.100.200.100\n", "1 m region=\"NA\",ip=\"10.100.200.100\" 42\n", M);
+    /* each measurement has its own */
+    CHECK("k,v", "a,1\nb,x\nb,y\n", "1 a v=1 42\n2 b v=\"x\" 42\n3 b v=\"y\" 42\n",
+          .measurement = TSM_STR("k"), .measurement_column = true);
+}
+
+static void no_digit_is_lost(void **state)
+{
+    (void)state;
+    CHECK("a,b,c,d",
+          "9007199254740992,9007199254740993,18446744073709551615,18446744073709551617\n1,1,1,1\n",
+          "1 m a=9007199254740992,b=9007199254740993i,c=18446744073709551615u,"
+          "d=\"18446744073709551617\" 42\n2 m a=1,b=1i,c=1u,d=\"1\" 42\n",
+          M);
+    CHECK("v", "1.5\n9007199254740993\n",
+          "1 m v=1.5 42\n!2 unable to parse '9007199254740993': a float would lose digits; give "
+          "--types 'v:integer', or float: 9007199254740993\n",
+          M);
+    assert_false(tsm_csv_loses_digits(TSM_STR("100000000000000000000000"), 1e23));
+    assert_false(tsm_csv_is_rounded(TSM_STR("1.000000000000000056e-01"), 0.1));
+    assert_true(tsm_csv_is_rounded(TSM_STR("0.10000000000000000001"), 0.1));
+}
+
+static void decimal_marks_come_from_the_column(void **state)
+{
+    (void)state;
+    CHECK("a;b;c", "1.234,5;0.125;1,234\n1.234;1.234;7\n",
+          "csv: 1,234 in 'c' may have a fraction or thousands: say which mark is before a "
+          "fraction, by --decimal . or --decimal ,",
+          M);
+    CHECK("a;b;c", "1.234,5;0.125;1,234\n1.234;1.234;7\n",
+          "1 m a=1234.5,b=0.125,c=1.234 42\n2 m a=1234,b=1.234,c=7 42\n", M, .decimal = ',');
+    CHECK("a,b", "\"1,234\",2.5\n", "1 m a=1234,b=2.5 42\n", M);
+    CHECK("a,b", "\"1,2\",2.5\n", "1 m a=\"1,2\",b=2.5 42\n", M);
+    CHECK("a;b",
+          "\xe2\x88\x92"
+          "1 234,5;1'234'567.5\n",
+          "1 m a=-1234.5,b=1234567.5 42\n", M);
+    CHECK("a;b", "1,5;1\n0.12;1\n1.234;1\n",
+          "1 m a=1.5,b=1 42\n2 m a=0.12,b=1 42\n!3 unable to parse '1.234;1': its column has both "
+          "decimal marks, so this is ambiguous: 1.234\n",
+          M, .decimal = ',');
 }
 
 static void types_come_from_the_options(void **state)
@@ -130,8 +189,7 @@ static void types_come_from_the_options(void **state)
           "!2 unable to parse '1e400,1,1,t,1': invalid float: 1e400\n"
           "!3 unable to parse '1,1.5,1,t,1': invalid integer: 1.5\n"
           "!4 unable to parse '1,1,-1,t,1': invalid unsigned: -1\n"
-          "!5 unable to parse '1,1,1,yes,1': invalid boolean: yes\n"
-          "!8 unable to parse ',,,,': missing fields\n",
+          "!5 unable to parse '1,1,1,yes,1': invalid boolean: yes\n",
           .measurement = TSM_STR("m"),
           .fields = TSM_STR("f:float,i:integer,u:unsigned,b:boolean,s:string"));
     CHECK("a:integer,b", "1,2\n", "1 m a:integer=1 42\n", .measurement = TSM_STR("m"),
@@ -141,26 +199,77 @@ static void types_come_from_the_options(void **state)
 static void times_have_units_or_dates(void **state)
 {
     (void)state;
-    struct tsm_line_options seconds = {.unit = 1000000000, .now = 0};
     CHECK("time,v", "3,1\n2000-01-01T00:00:00Z,1\n9223372037,1\nx,1\n,1\n",
-          "1 m v=1 3000000000\n2 m v=1 946684800000000000\n5 m v=1 0\n"
+          "1 m v=1 3000000000\n2 m v=1 946684800000000000\n"
           "!3 unable to parse '9223372037,1': time outside range: 9223372037\n"
-          "!4 unable to parse 'x,1': bad timestamp: x\n",
-          .measurement = TSM_STR("m"), .line = seconds);
+          "!4 unable to parse 'x,1': bad timestamp: x\n"
+          "!5 unable to parse ',1': the row has no time\n",
+          M, .times.unit = 1000000000);
+}
+
+static void times_have_many_forms(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *format, *text;
+        bool wrong;
+    } cases[] = {
+        {NULL, "2024-03-05 20:15", false},
+        {NULL, "2024-03-05T21:15:00+0100", false},
+        {NULL, "2024-03-05 15:15:00.000-05", false},
+        {NULL, "2024/3/5 8:15 pm", false},
+        {NULL, "5.3.24, 20:15", false},
+        {NULL, "Tue, 05 Mar 2024 20:15:00 GMT", false},
+        {NULL, "March 5, 2024 12:15 PM PST", false},
+        {NULL, "05-Mar-24 21:15 GMT+1", false},
+        {NULL, "20240305T201500Z", false},
+        {NULL, "2024-03-05 21:15:00 +0100 CET", false},
+        {NULL, "2024-03-05 14:15 CST", true},
+        {NULL, "03/05/2024 20:15", true},
+        {NULL, "2024-03-05 20:15 AM", true},
+        {NULL, "2024-03-05 24:15", true},
+        {NULL, "2024-02-30", true},
+        {"%s", "1709669700", false},
+        {"%Y-%m-%d %H:%M %p", "2024-03-05 8:15 PM", false},
+        {"%Y-%m-%d %I:%M %p %Z", "2024-03-05 12:15 PM PST", false},
+        {"%Y-%m-%d %H:%M:%S.%f", "2024-03-05 20:15:00.000", false},
+        {"%Y-%m-%d %H:%M %Z", "2024-03-05 20:15 IST", true},
+        {TSM_CSV_DAY_NUMBERS, "45356.84375", false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct tsm_csv_time how = {.format = cases[i].format, .unit = 1};
+        int64_t t = 0, later;
+        const char *cause;
+        bool read = tsm_csv_time(&how, tsm_str_of(cases[i].text), &t, &later, &cause);
+        if (read == cases[i].wrong || (read && t != INT64_C(1709669700000000000)))
+            fail_msg("%s: %lld", cases[i].text, (long long)t);
+    }
+    CHECK("day,time,v", "2024-03-04,24:00,1\n", "1 m v=1 1709596800000000000\n", M);
+    CHECK("time,v", "03/04/2024,1\n13/04/2024,1\n",
+          "1 m v=1 1712102400000000000\n2 m v=1 1712966400000000000\n", M);
+    CHECK("time,v", "04/13/2024,1\n13/04/2024,1\n",
+          "csv: the dates, as 04/13/2024, disagree on whether the day or the month is first: say "
+          "it with --date-order dmy, mdy or ymd, or with --time-format",
+          M);
 }
 
 static void quotes_and_shapes(void **state)
 {
     (void)state;
-    CHECK("a,b", "\"1,2\",\"line\nline\"\n3,4\n",
-          "1 m a=\"1,2\",b=\"line\nline\" 42\n3 m a=3,b=4 42\n", .measurement = TSM_STR("m"));
-    CHECK("a,b", "1\n1,2,3\n\"x\"y,1\nx\"\"y,1\n5,6\n",
-          "5 m a=5,b=6 42\n"
+    CHECK("a,b", "\"x,y\",\"line\nline\"\nz, \"\" ,\n",
+          "1 m a=\"x,y\",b=\"line\nline\" 42\n3 m a=\"z\",b=\"\" 42\n",
+          .measurement = TSM_STR("m"));
+    CHECK("a,b", "1\n1,2,3\n\"x\"y,1\nx\"\"y,1\nz,6\n",
+          "4 m a=\"x\\\"\\\"y\",b=1 42\n5 m a=\"z\",b=6 42\n"
           "!1 unable to parse '1': fewer columns than the header's 2\n"
           "!2 unable to parse '1,2,3': more columns than the header's 2\n"
-          "!3 unable to parse '\"x\"y,1': wrong quotes\n"
-          "!4 unable to parse 'x\"\"y,1': wrong quotes\n",
+          "!3 unable to parse '\"x\"y,1': wrong quotes\n",
           .measurement = TSM_STR("m"));
+    /* a second stray quote does not close the first */
+    CHECK("time,s", "1600000001,\"a\n1600000002,b\n1600000003,5\"\n",
+          "2 m s=\"b\" 1600000002\n3 m s=\"5\\\"\" 1600000003\n"
+          "!1 unable to parse '1600000001,\"a': wrong quotes\n",
+          M);
     /* a quote that is never closed costs its own line */
     CHECK("a,b", "1,2\n3,\"4\n5,6\n",
           "1 m a=1,b=2 42\n3 m a=5,b=6 42\n!2 unable to parse '3,\"4': wrong quotes\n",
@@ -176,8 +285,9 @@ static void wrong_options_are_named(void **state)
     CHECK("a,b", "", "csv: no column 'c'", .measurement = TSM_STR("c"), .measurement_column = true);
     CHECK("a,b", "", "csv: column 'a' is used twice", .measurement = TSM_STR("m"),
           .tags = TSM_STR("a"), .fields = TSM_STR("a"));
-    CHECK("a,a", "", "csv: two columns are named 'a'", .measurement = TSM_STR("m"));
-    CHECK("a,", "", "csv: column 2 has no name", .measurement = TSM_STR("m"));
+    CHECK("a,a", "",
+          "csv: two columns are named 'a': give other names by --columns, and --skip the header",
+          .measurement = TSM_STR("m"));
     CHECK("a,\"b", "", "csv: wrong quotes in the header line", .measurement = TSM_STR("m"));
     CHECK("a", "", "csv: 'm\\' cannot be a measurement's name", .measurement = TSM_STR("m\\"));
     CHECK("a,b\\", "", "csv: column 'b\\' cannot be a tag's name", .measurement = TSM_STR("m"),
@@ -211,8 +321,52 @@ static void records_end_outside_quotes(void **state)
     } cases[] = {{"", 0},          {"a", 0},        {"a\n", 2},         {"a\nb", 2},
                  {"a\nb\n", 4},    {"\"a\nb", 0},   {"\"a\nb\"\nc", 6}, {"a\n\"b\n", 2},
                  {"a\n\"b\nc", 2}, {"a\"\"\nb", 4}, {"\"\"\"\n", 0},    {"x\n\"a\"\"\n", 2}};
+    const struct tsm_csv_shape shape = {.separator = ','};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        assert_int_equal(tsm_csv_records(tsm_str_of(cases[i].text)), cases[i].n);
+        assert_int_equal(tsm_csv_records(&shape, tsm_str_of(cases[i].text)), cases[i].n);
+}
+
+/* Against a table of all rows. With little memory repeats are missed, but none is made up. */
+static void repeats_are_found(void **state)
+{
+    (void)state;
+    enum { SERIES = 40, TIMES = 500 };
+    for (unsigned seed = 0; seed < 8; seed++) {
+        struct tsm_csv_repeats r = {.memory = seed % 2 ? 4 << 20 : 20000};
+        uint8_t(*had)[TIMES] = tsm_calloc(SERIES, TIMES);
+        unsigned random = seed, repeats = 0, found = 0;
+        for (int i = 0; i < SERIES * TIMES; i++) {
+            bool ordered = i < (int)seed * 2000;
+            int series = ordered ? i % SERIES : rand_r(&random) % SERIES;
+            int time = ordered ? i / SERIES : rand_r(&random) % TIMES;
+            uint8_t fields = (uint8_t)(1 + rand_r(&random) % 3);
+            uint64_t hash = tsm_hash(tsm_str((const char *)&series, sizeof series));
+            bool is = had[series][time] & fields, said = tsm_csv_is_repeat(&r, hash, time, fields);
+            assert_true(said == is || (is && r.forgot));
+            had[series][time] |= fields;
+            repeats += is;
+            found += said;
+        }
+        assert_true(found > 0 && (seed % 2 ? found == repeats : r.forgot));
+        tsm_csv_repeats_release(&r);
+        tsm_free(had);
+    }
+}
+
+static void utf16_may_be_cut_anywhere(void **state)
+{
+    (void)state;
+    const struct tsm_str wide = TSM_STR("a\0\xe4\0\x3d\xd8\x00\xde\x00\xdez\0z");
+    for (size_t cut = 0; cut <= wide.n; cut++) {
+        struct tsm_recoder r;
+        struct tsm_buf out = {0};
+        assert_true(tsm_recoder_open(&r, "UTF-16LE"));
+        tsm_recode(&r, tsm_str(wide.p, cut), false, &out);
+        tsm_recode(&r, tsm_str(wide.p + cut, wide.n - cut), true, &out);
+        assert_string_equal(tsm_buf_cstr(&out), "a\xc3\xa4\xf0\x9f\x98\x80\xffz\xff");
+        tsm_recoder_release(&r);
+        tsm_buf_release(&out);
+    }
 }
 
 int main(void)
@@ -221,7 +375,12 @@ int main(void)
         cmocka_unit_test(columns_get_their_roles),
         cmocka_unit_test(rows_without_a_column_of_times_are_refused),
         cmocka_unit_test(tags_are_in_key_order_and_escaped),
-        cmocka_unit_test(types_come_from_the_text),
+        cmocka_unit_test(types_come_from_the_column),
+        cmocka_unit_test(no_digit_is_lost),
+        cmocka_unit_test(decimal_marks_come_from_the_column),
+        cmocka_unit_test(times_have_many_forms),
+        cmocka_unit_test(repeats_are_found),
+        cmocka_unit_test(utf16_may_be_cut_anywhere),
         cmocka_unit_test(types_come_from_the_options),
         cmocka_unit_test(times_have_units_or_dates),
         cmocka_unit_test(quotes_and_shapes),

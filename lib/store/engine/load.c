@@ -17,7 +17,6 @@
 #include "base/time.h"
 #include "format/import_line.h"
 #include "format/string_limit.h"
-#include "store/engine/load_hour.h"
 #include "store/engine/load_reader.h"
 #include "base/banned.h"
 
@@ -49,7 +48,7 @@ struct batch {
     struct mark *marks;
     size_t nmarks, capmarks;
     struct tsm_points points;
-    struct tsm_buf twice; /* struct tsm_csv_twice */
+    struct tsm_csv_part csv;
     struct reject *rejects;
     size_t nrejects, caprejects;
     struct tsm_buf causes; /* each terminated */
@@ -74,9 +73,7 @@ struct load {
     bool named;                  /* by the file */
     struct tsm_buf header;       /* the comments that name them, once a file has named some */
     bool statements;             /* the lines are no points */
-    struct tsm_load_hour hour;   /* of file */
-    bool told_of_hour;
-    int64_t saved; /* when the checkpoint was: monotonic */
+    int64_t saved;               /* when the checkpoint was: monotonic */
 };
 
 /* ---- reading and parsing --------------------------------------------------------------------- */
@@ -87,6 +84,13 @@ static void add_reject(void *ctx, uint32_t line, struct tsm_str text, const char
     TSM_GROW(b->rejects, b->nrejects + 1, b->caprejects);
     b->rejects[b->nrejects++] = (struct reject){line, text, b->causes.len};
     tsm_buf_add(&b->causes, cause, strlen(cause) + 1);
+}
+
+static void forget_rejects(void *ctx)
+{
+    struct batch *b = ctx;
+    b->nrejects = 0;
+    tsm_buf_reset(&b->causes);
 }
 
 static void note_comment(void *ctx, uint32_t line, struct tsm_str text)
@@ -135,13 +139,20 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
     (void)err;
     struct batch *b = read_piece(l, task);
     *slot = b;
-    if (b->piece.text.len == 0)
-        return TSM_OK;
     struct tsm_str text = tsm_buf_view(&b->piece.text);
     struct tsm_line_options line = {l->opt->unit, b->piece.now - b->piece.now % l->opt->unit,
                                     note_comment};
-    if (b->piece.file->csv)
-        tsm_csv_parse(b->piece.file->csv, text, &b->points, &b->twice, add_reject, b);
+    b->csv = (struct tsm_csv_part){.text = text,
+                                   .now = line.now,
+                                   .points = &b->points,
+                                   .reject = add_reject,
+                                   .forget = forget_rejects,
+                                   .ctx = b,
+                                   .notes = b->csv.notes};
+    if (text.n == 0)
+        return TSM_OK;
+    if (b->piece.csv)
+        tsm_csv_parse(b->piece.csv, &b->csv);
     else
         tsm_line_parse(text, &line, &b->points, add_reject, b);
     return TSM_OK;
@@ -160,7 +171,7 @@ static void give_back(struct load *l, struct batch *b)
     tsm_points_reset(&b->points);
     tsm_buf_reset(&b->piece.text);
     tsm_buf_reset(&b->causes);
-    tsm_buf_reset(&b->twice);
+    tsm_buf_reset(&b->csv.notes);
     b->nrejects = b->nmarks = 0;
     b->piece = (struct tsm_load_piece){.text = b->piece.text};
     pthread_mutex_lock(&l->lock);
@@ -178,7 +189,7 @@ static void free_batch(void *ctx, void *slot)
     tsm_buf_release(&b->piece.text);
     tsm_points_release(&b->points);
     tsm_buf_release(&b->causes);
-    tsm_buf_release(&b->twice);
+    tsm_buf_release(&b->csv.notes);
     tsm_free(b->rejects);
     tsm_free(b->marks);
     tsm_free(b);
@@ -227,8 +238,8 @@ static int report_rejects(struct load *l, struct batch *b, struct tsm_err *err)
             .line = l->lines + b->rejects[i].line,
             .text = b->rejects[i].text,
             .cause = (const char *)b->causes.data + b->rejects[i].cause,
-            .csv = b->piece.file->csv != NULL,
-            .header = b->piece.file->csv ? b->piece.file->header : header,
+            .csv = b->piece.csv != NULL,
+            .header = b->piece.csv ? tsm_csv_header(b->piece.csv) : header,
         };
         rc = l->opt->reject(l->opt->ctx, &r, err);
     }
@@ -255,8 +266,9 @@ static void report_progress(struct load *l, const struct batch *b)
 static int keep_checkpoint(struct load *l, const struct batch *b, struct tsm_err *err)
 {
     struct tsm_checkpoint *c = l->opt->checkpoint;
-    /* statements are run again by the next run */
-    if (b->piece.text.len && !b->piece.too_long && !l->statements) {
+    /* The next run would not know them: it runs statements again, and reads further headers. */
+    if (b->piece.text.len && !b->piece.too_long && !l->statements &&
+        (!b->piece.csv || tsm_csv_has_one_header(b->piece.csv))) {
         struct tsm_checkpoint_place place = b->piece.place;
         place.lines = l->lines;
         if (l->named) {
@@ -299,10 +311,13 @@ static void set_name(struct load *l, struct tsm_buf *at, struct tsm_str name)
 
 static void begin_file(struct load *l, struct tsm_load_file *f)
 {
+    if (l->file && l->file != f) {
+        tsm_csv_close(l->file->csv);
+        l->file->csv = NULL;
+    }
     l->file = f;
     l->lines = f->lines;
     l->statements = false;
-    tsm_load_hour_release(&l->hour);
     l->named = f->database.n > 0;
     set_name(l, &l->database, f->database.n ? f->database : l->opt->database);
     set_name(l, &l->rp, f->database.n ? f->rp : l->opt->rp);
@@ -336,26 +351,6 @@ static void obey(struct load *l, const struct mark *m)
         l->named = true;
     }
     make_header(l);
-}
-
-static void settle_hour(struct load *l, struct batch *b)
-{
-    const struct tsm_csv_twice *twice = (const struct tsm_csv_twice *)b->twice.data;
-    struct tsm_buf text = {0};
-    if (!b->twice.len)
-        return;
-    if (!l->told_of_hour && l->opt->warn) {
-        const struct tsm_point *p = &b->points.points[twice->point];
-        tsm_buf_printf(
-            &text,
-            "%s:%llu: this local time happens twice, as clocks are put back: the rows of a "
-            "series are taken to be in order of time",
-            l->file->name, (unsigned long long)(l->lines + p->line));
-        l->opt->warn(l->opt->ctx, tsm_buf_cstr(&text));
-        tsm_buf_release(&text);
-    }
-    l->told_of_hour = true;
-    tsm_load_hour_settle(&l->hour, &b->points, twice, b->twice.len / sizeof *twice);
 }
 
 /* The parser has rejected statements as points. Those of the lines [from, to) are run; the ones
@@ -435,23 +430,32 @@ static int write_parts(struct load *l, struct batch *b, struct tsm_err *err)
     return rc;
 }
 
-static int write_batch(struct load *l, struct batch *b, struct tsm_err *err)
+/* Writes the piece, and reports its rejected lines. Of CSV it takes what has one header. */
+static int write_and_report(struct load *l, struct batch *b, struct tsm_err *err)
 {
-    if (b->piece.first && b->piece.file)
-        begin_file(l, b->piece.file);
+    int rc = b->piece.csv ? tsm_csv_settle(b->piece.csv, &b->csv, l->lines, err) : TSM_OK;
     if (b->piece.too_long) {
         char cause[80];
         snprintf(cause, sizeof cause, "line is longer than %zu bytes", l->reader.longest);
         add_reject(b, 1, (struct tsm_str){0}, cause);
     }
-    settle_hour(l, b);
-    int rc = write_parts(l, b, err);
+    if (rc == TSM_OK)
+        rc = write_parts(l, b, err);
+    return rc == TSM_OK ? report_rejects(l, b, err) : rc;
+}
+
+static int write_batch(struct load *l, struct batch *b, struct tsm_err *err)
+{
+    int rc;
+    if (b->piece.first && b->piece.file)
+        begin_file(l, b->piece.file);
+    do
+        rc = write_and_report(l, b, err);
+    while (rc == TSM_OK && b->piece.csv && b->csv.text.n);
     if (rc == TSM_ENOSPC && l->opt->stop && atomic_load(l->opt->stop)) {
         l->result->no_room = true;
         return TSM_ESTOP;
     }
-    if (rc == TSM_OK)
-        rc = report_rejects(l, b, err);
     l->lines += count_lines(b);
     if (rc == TSM_OK && l->opt->checkpoint)
         rc = keep_checkpoint(l, b, err);
@@ -548,10 +552,11 @@ int tsm_load_run(const struct tsm_fs *fs, const struct tsm_load_target *target,
     result->stopped = l.reader.stopped || result->no_room;
     result->file = l.file ? tsm_strdup(l.file->name) : NULL;
     result->lines = l.lines;
+    if (!opt->database.n && l.reader.csv_database.n)
+        result->csv_database = tsm_strndup(l.reader.csv_database.p, l.reader.csv_database.n);
     tsm_buf_release(&l.database);
     tsm_buf_release(&l.rp);
     tsm_buf_release(&l.header);
-    tsm_load_hour_release(&l.hour);
     while (l.free) {
         struct batch *b = l.free;
         l.free = b->next;
@@ -564,5 +569,6 @@ int tsm_load_run(const struct tsm_fs *fs, const struct tsm_load_target *target,
 void tsm_load_result_release(struct tsm_load_result *r)
 {
     tsm_free(r->file);
+    tsm_free(r->csv_database);
     *r = (struct tsm_load_result){0};
 }

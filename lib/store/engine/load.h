@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "format/csv.h"
+#include "csv/csv.h"
 #include "store/disk/checkpoint.h"
 #include "store/engine/engine.h"
 
@@ -49,13 +49,21 @@ struct tsm_load_options {
     char *const *paths; /* "-" is stdin */
     size_t npaths;      /* 0: stdin */
     /* The database and policy at the beginning. Comments in a file may name others
-     * (format/import_line.h). */
+     * (format/import_line.h). Without one, CSV goes to a database that has the name of the first
+     * such file. */
     struct tsm_str database, rp;
     bool csv;
-    struct tsm_csv_options csv_options; /* without its line options */
-    bool limit_strings;                 /* format/string_limit.h */
-    /* Of timestamps: tsm_precision_unit(). Lines without a timestamp get the time at which they
-     * were read. */
+    /* Also without `csv`, a file is CSV when its name says so and it has no line protocol. */
+    bool csv_by_name;
+    struct tsm_csv_options csv_options;
+    /* Calls tsm_csv_known_add() for the names in a measurement; if that is empty, in all. The thread
+     * that writes calls it. May be NULL. */
+    void (*describe)(void *ctx, struct tsm_str database, struct tsm_str measurement,
+                     struct tsm_csv_known *known);
+    void (*csv_news)(void *ctx, enum tsm_csv_news news, const char *message); /* may be NULL */
+    bool limit_strings; /* format/string_limit.h */
+    /* Of timestamps in line protocol: tsm_precision_unit(). Lines without a timestamp get the time
+     * at which they were read, in whole units. */
     int64_t unit;
     unsigned jobs;
     size_t memory; /* for text and points that are being worked on */
@@ -86,7 +94,12 @@ struct tsm_load_result {
     bool no_room; /* stopped because the disk was full: the rest was not loaded */
     char *file;   /* the last input (tsm_free), and how many of its lines were written */
     uint64_t lines;
+    char *csv_database; /* where CSV went for want of a database; else NULL */
 };
+
+/* Whether the name ends in .csv or .tsv, before a suffix of compression. *stem: the name without
+ * its folders and suffixes. */
+bool tsm_load_names_csv(const char *path, struct tsm_str *stem);
 
 /* Writes all points; afterwards the caller syncs the target. *result is filled also after a
  * failure. */

@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -17,6 +18,7 @@
 
 enum {
     LONGEST_LINE = 32 << 20,
+    SAMPLE = 1 << 20, /* of a CSV file, from which its options are decided */
     WAIT_MS = 100,    /* of a silent pipe, after which an empty piece is handed out */
     SILENCE_MS = 10,  /* of a pipe, after which what has come is taken */
     PATIENCE_MS = 50, /* with a pipe that is never silent so long, but slow */
@@ -54,11 +56,42 @@ static int check_paths(struct tsm_load_reader *r, struct tsm_err *err)
     return TSM_OK;
 }
 
+static bool cut_suffix(struct tsm_str *name, const char *suffix)
+{
+    size_t n = strlen(suffix);
+    bool has = name->n > n && tsm_csv_is_word(tsm_str(name->p + name->n - n, n), suffix);
+    name->n -= has ? n : 0;
+    return has;
+}
+
+bool tsm_load_names_csv(const char *path, struct tsm_str *stem)
+{
+    const char *slash = strrchr(path, '/');
+    struct tsm_str name = tsm_str_of(slash ? slash + 1 : path);
+    (void)(cut_suffix(&name, ".gz") || cut_suffix(&name, ".lz4") || cut_suffix(&name, ".zst") ||
+           cut_suffix(&name, ".xz") || cut_suffix(&name, ".bz2"));
+    bool csv = cut_suffix(&name, ".csv") || cut_suffix(&name, ".tsv");
+    (void)(csv || cut_suffix(&name, ".txt"));
+    /* What a shell makes of <(command) has no name of its own. */
+    *stem = is_stdin(path) || strncmp(path, "/dev/fd/", 8) == 0 || strcmp(path, "/dev/stdin") == 0
+                ? TSM_STR("")
+                : name;
+    return csv;
+}
+
+static void describe(void *reader, struct tsm_str measurement, struct tsm_csv_known *known)
+{
+    const struct tsm_load_reader *r = reader;
+    r->opt->describe(r->opt->ctx, r->csv_database, measurement, known);
+}
+
 int tsm_load_reader_init(struct tsm_load_reader *r, const struct tsm_fs *fs,
                          const struct tsm_load_options *opt, size_t piece, struct tsm_err *err)
 {
     *r = (struct tsm_load_reader){.fs = fs, .opt = opt, .piece = piece, .fd = -1};
     r->longest = opt->memory < LONGEST_LINE ? opt->memory : LONGEST_LINE;
+    r->csv_database = opt->database;
+    r->known = (struct tsm_csv_known){.ask = opt->describe ? describe : NULL, .ctx = r};
     return check_paths(r, err);
 }
 
@@ -78,6 +111,29 @@ static bool wait_for_text(const struct tsm_load_reader *r, int ms)
         return true;
     int n = poll(&p, 1, ms);
     return n > 0 || (n < 0 && errno != EINTR);
+}
+
+/* Turns what has come behind `from` into UTF-8, if the file begins like UTF-16. */
+static void narrow_text(struct tsm_load_reader *r, struct tsm_buf *text, size_t from, bool eof)
+{
+    struct tsm_str fresh = tsm_str(text->len > from ? (char *)text->data + from : "",
+                                   text->len - from);
+    if (r->text == 0 && !r->wide.open && fresh.n) {
+        const char *given = r->opt->csv_options.encoding, *wide = tsm_utf16_of(fresh);
+        if (!wide && r->before_header && given && strncasecmp(given, "UTF-16", 6) == 0)
+            wide = given;
+        r->layout.wide = wide && tsm_recoder_open(&r->wide, wide) ? wide : NULL;
+    }
+    if (!r->wide.open)
+        return;
+    text->len = from; /* the recoder copies it first */
+    tsm_recode(&r->wide, fresh, eof, text);
+}
+
+static void replace_cr(struct tsm_buf *text, size_t from)
+{
+    for (size_t i = from; i < text->len; i++)
+        text->data[i] = text->data[i] == '\r' ? '\n' : text->data[i];
 }
 
 /* Text behind `from` is new. */
@@ -111,7 +167,10 @@ static int read_more(struct tsm_load_reader *r, struct tsm_buf *text, size_t max
         bool waiting = wait_for_text(r, text->len > start ? SILENCE_MS : WAIT_MS);
         int rc = waiting ? tsm_input_read(r->input, text, max - (text->len - start), eof, err)
                          : tsm_input_drain(r->input, text, max - (text->len - start), err);
+        narrow_text(r, text, before, *eof);
         note_text(r, text, before);
+        if (r->layout.cr)
+            replace_cr(text, before);
         if (rc != TSM_OK)
             return rc;
         if (!waiting && text->len == before)
@@ -189,6 +248,12 @@ static int pass_over(struct tsm_load_reader *r, uint64_t offset, bool *all, stru
     int rc = TSM_OK;
     drop_text(&r->carry, n);
     *all = true;
+    while (r->wide.open && r->text < offset && rc == TSM_OK && *all && !want_stop(r)) {
+        bool eof;
+        rc = read_more(r, &r->carry, r->piece, &eof, err);
+        drop_text(&r->carry, r->carry.len - (size_t)(r->text > offset ? r->text - offset : 0));
+        *all = !eof || r->text >= offset;
+    }
     while (r->text < offset && rc == TSM_OK && *all && !want_stop(r)) {
         uint64_t want = offset - r->text < STEP ? offset - r->text : STEP, got;
         rc = tsm_input_skip(r->input, want, &got, err);
@@ -236,48 +301,124 @@ static int go_on(struct tsm_load_reader *r, struct tsm_err *err)
                                "%s ends before the place that the checkpoint knows", r->file->name);
         r->whole = r->from.offset;
         r->file->lines = r->from.lines;
-        r->file->database = r->from.database;
-        r->file->rp = r->from.rp;
+        if (!r->file->csv) {
+            r->file->database = r->from.database;
+            r->file->rp = r->from.rp;
+        }
     }
     return look_at_open_line(r, err);
 }
 
-/* Reads the header of a CSV file. The text after it goes to carry. before_header stays set until
- * the whole header has come. */
-static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
+/* ---- the beginning of a CSV file ------------------------------------------------------------- */
+
+static size_t whole_records(const struct tsm_load_reader *r, struct tsm_str text)
 {
-    bool eof = false;
-    size_t n = 0;
-    uint64_t lines = 0;
-    while (!eof && n == 0) {
-        size_t before = r->carry.len;
-        int rc = read_more(r, &r->carry, r->piece, &eof, err);
-        if (rc != TSM_OK || (!eof && r->carry.len == before))
-            return rc;
-        n = tsm_csv_header(tsm_buf_view(&r->carry), &lines);
-        if (n == 0 && r->carry.len > r->longest)
-            return tsm_err_set(err, TSM_EPARSE, "%s:1: the header is longer than %zu bytes",
-                               r->file->name, r->longest);
+    return r->layout.shape.separator ? tsm_csv_records(&r->layout.shape, text)
+                                     : tsm_line_records(text);
+}
+
+static void count_reject(void *count, uint32_t line, struct tsm_str text, const char *cause)
+{
+    (void)line, (void)text, (void)cause;
+    ++*(size_t *)count;
+}
+
+static bool has_line_protocol(struct tsm_str text)
+{
+    enum { LOOK = 64 << 10 };
+    const struct tsm_line_options opt = {.unit = 1};
+    struct tsm_points points = {0};
+    size_t rejected = 0, n = text.n > LOOK ? tsm_line_records(tsm_str(text.p, LOOK)) : 0;
+    tsm_line_parse(tsm_str(text.p, n ? n : text.n), &opt, &points, count_reject, &rejected);
+    bool has = (points.n && points.n >= rejected) || tsm_str_starts(text, TSM_STR("# DDL"));
+    tsm_points_release(&points);
+    return has;
+}
+
+/* The lines in carry that are known to be whole. complete: the last one is. */
+static struct tsm_str whole_lines(struct tsm_load_reader *r, bool complete)
+{
+    struct tsm_str text = tsm_buf_view(&r->carry);
+    char end = r->layout.cr ? '\r' : r->opt->csv_options.line_end;
+    if (!end)
+        end = tsm_csv_line_end(text, complete || text.n >= SAMPLE);
+    r->layout.cr = end == '\r';
+    if (r->layout.cr)
+        replace_cr(&r->carry, 0);
+    const char *last = end && text.n ? memrchr(text.p, '\n', text.n) : NULL;
+    return complete ? text : tsm_str(text.p, last ? (size_t)(last + 1 - text.p) : 0);
+}
+
+static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool complete,
+                     struct tsm_err *err)
+{
+    const size_t n = r->layout.rows;
+    const int64_t now = tsm_now();
+    struct tsm_str rows = tsm_str(text.p + n, text.n - n);
+    const struct tsm_csv_context context = {
+        .name = r->file->name,
+        .stem = r->stem,
+        .now = now - now % r->opt->unit,
+        .live = !r->regular,
+        .memory = r->opt->memory / 2,
+        .known = &r->known,
+        .tell = r->opt->csv_news,
+        .ctx = r->opt->ctx,
+    };
+    rows.n = complete ? rows.n : whole_records(r, rows);
+    r->file->csv = tsm_csv_open(&r->opt->csv_options, &r->layout, tsm_str(text.p, n), rows,
+                                complete, &context);
+    if (!r->csv_database.n)
+        r->csv_database = r->stem;
+    if (!r->opt->database.n) {
+        r->file->database = r->csv_database;
+        r->file->rp = r->opt->rp;
     }
-    r->before_header = false;
-    if (want_stop(r))
-        tsm_buf_reset(&r->carry);
-    if (r->carry.len == 0)
-        return TSM_OK; /* an empty file has no records either */
-    n = n ? n : r->carry.len;
-    struct tsm_csv_options opt = r->opt->csv_options;
-    int64_t now = tsm_now();
-    opt.line = (struct tsm_line_options){.unit = r->opt->unit, .now = now - now % r->opt->unit};
-    const char *text = (const char *)r->carry.data;
-    r->file->header = tsm_arena_str(&r->arena, tsm_str(text, n - (text[n - 1] == '\n')));
-    int rc = tsm_csv_open(r->file->header, &opt, &r->file->csv, err);
-    if (rc != TSM_OK)
-        return tsm_err_wrap(err, rc, "%s:%llu", r->file->name, (unsigned long long)lines);
     drop_text(&r->carry, n);
     r->whole = n;
-    r->file->lines = lines;
+    r->file->lines = r->layout.lines;
     return go_on(r, err);
 }
+
+/* Reads a sample into carry, and takes the header off it. Of a pipe the sample is what has come.
+ * before_header stays set until that has a row. */
+static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
+{
+    size_t sample = r->opt->memory / 16 < SAMPLE ? r->opt->memory / 16 : SAMPLE;
+    size_t before = r->carry.len;
+    bool eof;
+    int read = read_more(r, &r->carry, before > sample ? before : sample, &eof, err);
+    if (read == TSM_OK && !eof && r->carry.len == before)
+        return TSM_OK;
+    bool complete = eof && !r->stopped;
+    if (!r->opt->csv && has_line_protocol(tsm_buf_view(&r->carry))) {
+        r->before_header = false;
+        return go_on(r, err);
+    }
+    struct tsm_str text = whole_lines(r, complete);
+    struct tsm_err cause;
+    int rc = text.n && !(r->stopped && r->opt->checkpoint)
+                 ? tsm_csv_find_layout(&r->opt->csv_options, text,
+                                       complete || r->carry.len > r->longest, &r->layout, &cause)
+                 : TSM_EBUSY;
+    if (rc == TSM_EBUSY && r->carry.len > r->longest)
+        return tsm_err_set(err, TSM_EPARSE, "%s:1: the header is longer than %zu bytes",
+                           r->file->name, r->longest);
+    if (rc == TSM_EBUSY && !eof)
+        return read;
+    if (rc != TSM_OK && rc != TSM_EBUSY)
+        return tsm_err_set(err, rc, "%s: %s", r->file->name, cause.msg);
+    r->before_header = false;
+    if (rc == TSM_OK && (r->layout.rows > r->layout.header || r->opt->csv_options.columns.n))
+        return begin_csv(r, text, complete, err); /* a fault of reading comes again */
+    if (r->opt->csv_options.skip && complete && r->layout.skip)
+        return tsm_err_set(err, TSM_EUSAGE, "%s: csv: no header follows the lines of --skip",
+                           r->file->name);
+    tsm_buf_reset(&r->carry); /* it is empty, or was stopped */
+    return TSM_OK;
+}
+
+/* ---- files and pieces ------------------------------------------------------------------------ */
 
 /* Opens the next file. *opened is false when there is none. */
 static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *err)
@@ -302,7 +443,8 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     f->name = tsm_arena_str(&r->arena, tsm_str_of(name)).p;
     f->next = r->files;
     r->files = r->file = f;
-    r->before_header = r->opt->csv;
+    r->before_header = (tsm_load_names_csv(path, &r->stem) && r->opt->csv_by_name) || r->opt->csv;
+    r->layout = (struct tsm_csv_layout){0};
     r->text = r->whole = r->nhead = 0;
     r->from = (struct tsm_checkpoint_place){0};
     if (!r->opt->checkpoint)
@@ -312,10 +454,11 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
         return tsm_err_sys(err, errno, "open %s", path);
     f->path = tsm_arena_str(&r->arena, tsm_str_of(resolved));
     r->skip_file = !tsm_checkpoint_begin(r->opt->checkpoint, f->path, &r->from);
+    r->before_header &= !r->skip_file;
     if (r->skip_file)
         return TSM_OK;
     int rc = compare_file(r, path, err);
-    return rc == TSM_OK && !r->opt->csv ? go_on(r, err) : rc;
+    return rc == TSM_OK && !r->before_header ? go_on(r, err) : rc;
 }
 
 static void close_current(struct tsm_load_reader *r)
@@ -324,6 +467,7 @@ static void close_current(struct tsm_load_reader *r)
     r->input = NULL;
     r->fd = -1;
     r->skipping = false;
+    tsm_recoder_release(&r->wide);
     tsm_buf_reset(&r->carry);
 }
 
@@ -363,8 +507,7 @@ static int fill(struct tsm_load_reader *r, struct tsm_load_piece *p, bool *end, 
             r->whole = r->text;
             return rc;
         }
-        size_t whole = r->file->csv ? tsm_csv_records(tsm_buf_view(text))
-                                    : tsm_line_records(tsm_buf_view(text));
+        size_t whole = whole_records(r, tsm_buf_view(text));
         if (rc != TSM_OK || *end || whole ||
             silent) { /* an unfinished last line is not known to be whole */
             if (!*end && rc == TSM_OK)
@@ -388,7 +531,7 @@ static void note_place(struct tsm_load_reader *r, struct tsm_load_piece *p, bool
     struct tsm_str text = tsm_buf_view(&p->text);
     uint64_t open = 0;
     if (end && !r->stopped && text.n && text.p[text.n - 1] != '\n')
-        open = text.n - (r->file->csv ? tsm_csv_records(text) : tsm_line_records(text));
+        open = text.n - whole_records(r, text);
     p->place = (struct tsm_checkpoint_place){
         .offset = r->whole - open,
         .open = open,
@@ -414,9 +557,10 @@ void tsm_load_reader_next(struct tsm_load_reader *r, struct tsm_load_piece *p)
         p->end = p->code != TSM_OK;
         p->first = true;
     }
-    p->file = r->file;
+    p->file = r->before_header ? NULL : r->file;
     if (p->end || r->before_header)
         return;
+    p->csv = r->file->csv;
     if (r->skip_file) {
         close_current(r);
         r->skip_file = false;
@@ -436,6 +580,8 @@ void tsm_load_reader_release(struct tsm_load_reader *r)
     tsm_input_close(r->input);
     for (struct tsm_load_file *f = r->files; f; f = f->next)
         tsm_csv_close(f->csv);
+    tsm_recoder_release(&r->wide);
+    tsm_csv_known_release(&r->known);
     tsm_buf_release(&r->carry);
     tsm_arena_release(&r->arena);
 }

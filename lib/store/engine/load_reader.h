@@ -2,16 +2,15 @@
 #ifndef TSM_STORE_LOAD_READER_H
 #define TSM_STORE_LOAD_READER_H
 
-#include "format/csv.h"
 #include "format/input.h"
+#include "format/recode.h"
 #include "store/disk/checkpoint.h"
 #include "store/engine/load.h"
 
 /* An input file; it lives as long as the reader. */
 struct tsm_load_file {
     const char *name;
-    struct tsm_csv *csv; /* NULL: line protocol */
-    struct tsm_str header;
+    struct tsm_csv *csv; /* NULL: line protocol; or the writer is done with it */
     struct tsm_str path; /* absolute; empty without a checkpoint */
     uint64_t lines;      /* before the text: the header, and lines that were loaded earlier */
     /* for the text that follows, as an earlier run has found; empty: none */
@@ -33,6 +32,11 @@ struct tsm_load_reader {
     struct tsm_buf carry;              /* text after the last whole line */
     bool skipping;                     /* skips the rest of a line that is too long */
     bool before_header;                /* the header of a CSV file has not been read yet */
+    struct tsm_csv_layout layout;      /* of a CSV file; zeroed for line protocol */
+    struct tsm_str stem;               /* of the file's name */
+    struct tsm_recoder wide;           /* of UTF-16; the text is what it gives */
+    struct tsm_str csv_database;       /* where CSV goes */
+    struct tsm_csv_known known;        /* of that; only for the thread that writes */
     uint64_t text;                     /* bytes of text read or skipped in this file */
     uint64_t whole;                    /* the same, up to the end of the last complete line */
     uint8_t head[TSM_CHECKPOINT_HEAD]; /* the beginning of the text; only with a checkpoint */
@@ -51,7 +55,8 @@ struct tsm_load_reader {
 struct tsm_load_piece {
     struct tsm_buf text; /* whole lines */
     struct tsm_load_file *file;
-    bool first; /* the first piece of its file */
+    struct tsm_csv *csv; /* that of the file, as it was then */
+    bool first;          /* the first piece of its file */
     /* the place after it, without the number of lines; only with a checkpoint */
     struct tsm_checkpoint_place place;
     bool too_long; /* there was a line that is too long; text is empty */

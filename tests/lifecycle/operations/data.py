@@ -1,7 +1,7 @@
 """Writes, deletes, policies and compaction."""
 
 import time
-from datetime import datetime
+from datetime import UTC, datetime
 
 from machine import wait_for
 from model import parse, split_series
@@ -63,6 +63,25 @@ def write_late(w, rng, key):
 @operation(POINTS, early=True, cluster=True)
 def overwrite(w, rng):
     return write_late(w, rng, some_key(w, rng))
+
+
+@operation(POINTS, modern=True)
+def load_csv(w, rng):
+    """The measurement says which columns are tags, and that i has integers."""
+    key = some_key(w, rng)
+    write_late(w, rng, key)
+    name, tags = split_series(key.series)
+    if "f" in tags:  # also the name of a field
+        return False
+    n = rng.randrange(99)
+    path = w.machine.path("table").with_suffix(".csv")
+    when = datetime.fromtimestamp(key.time // SECOND, UTC).strftime("%d.%m.%Y;%H:%M:%S")
+    text = f"Export\r\n\r\nDate;Time;host;i;s\r\n{when};{tags['host']}; {n};grüße\r\n"
+    path.write_bytes(text.encode(rng.choice(("utf-8-sig", "utf-16", "cp1252"))))
+    place = ["-d", w.site.dir, "-b", key.db, "-p", key.rp]
+    w.machine.run("tsm-ingest", *place, "--measurement", name, path)
+    w.model.points |= parse(f'{key.series} s="grüße",i={n}i {key.time}\n', key.db, key.rp)
+    return True
 
 
 @operation(POINTS, early=True, cluster=True)

@@ -1,0 +1,192 @@
+/* tsm-ingest/csv_input.c: checks the options for CSV, and asks by SHOW which names exist. */
+#include "tsm-ingest/csv_input.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "base/num.h"
+#include "format/recode.h"
+#include "influxql/ast.h"
+#include "sys/zone_file.h"
+#include "base/banned.h"
+
+/* ---- options --------------------------------------------------------------------------------- */
+
+static char separator_of(const struct tsm_program *p, const char *text)
+{
+    if (!text)
+        return '\0';
+    if (strcmp(text, "\\t") == 0 || strcmp(text, "tab") == 0)
+        return '\t';
+    if (strlen(text) != 1 || strchr("\"\r\n", text[0]))
+        tsm_usage(p, "option --separator: '%s' is not a character that can separate cells", text);
+    return text[0];
+}
+
+/* Rows are cut before they are converted, so quotes and line ends have to be those of ASCII. */
+static void check_encoding(const struct tsm_program *p, const char *encoding)
+{
+    const struct tsm_str marks = TSM_STR("\",;\n01ab");
+    struct tsm_recoder r;
+    struct tsm_buf text = {0};
+    if (!encoding)
+        return;
+    if (!tsm_recoder_open(&r, encoding))
+        tsm_usage(p, "option --encoding: '%s' is not known; iconv -l lists the names", encoding);
+    tsm_recode(&r, marks, true, &text);
+    bool plain = tsm_str_eq(tsm_buf_view(&text), marks) && !strcasestr(encoding, "2022") &&
+                 strcasecmp(encoding, "UTF-7") != 0;
+    tsm_buf_release(&text);
+    tsm_recoder_release(&r);
+    if (!plain && strncasecmp(encoding, "UTF-16", 6) != 0)
+        tsm_usage(p, "option --encoding: convert the file by iconv -f %s -t UTF-8", encoding);
+}
+
+static void check_types(const struct tsm_program *p, struct tsm_str list)
+{
+    struct tsm_arena arena = {0};
+    for (struct tsm_str name; tsm_csv_take_name(&list, &arena, &name);)
+        if (tsm_csv_split_type(&name) == TSM_NONE)
+            tsm_usage(p,
+                      "option --types: '%.*s' does not end in :float, :integer, :unsigned, "
+                      ":boolean or :string",
+                      (int)name.n, name.p);
+    tsm_arena_release(&arena);
+}
+
+/* Whether some input may be CSV. */
+static bool check_inputs(const struct tsm_program *p, const struct tsm_load_options *load)
+{
+    bool any = load->csv, named = load->npaths > 0;
+    for (size_t i = 0; i < load->npaths; i++) {
+        struct tsm_str stem;
+        any |= tsm_load_names_csv(load->paths[i], &stem) && load->csv_by_name;
+        named &= stem.n > 0;
+    }
+    if (load->csv && !named && !load->database.n)
+        tsm_usage(p, "no database given (option --database)");
+    return any;
+}
+
+static void check_unused(const struct tsm_program *p, const struct tsm_csv_arguments *a)
+{
+    for (size_t i = 0; i < p->noptions; i++) {
+        const char *const *value = p->options[i].value;
+        if (strncmp(p->options[i].help, "csv:", 4) == 0 && value != &a->separator && *value)
+            tsm_usage(p, "option --%s needs --format csv", p->options[i].name);
+    }
+}
+
+void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_arguments *a,
+                             struct tsm_load_options *load)
+{
+    static struct tsm_zone *zone; /* lives as long as the program */
+    struct tsm_csv_options *o = &load->csv_options;
+    if (!check_inputs(p, load))
+        check_unused(p, a);
+    if (a->measurement && a->measurement_column)
+        tsm_usage(p, "csv needs one of the options --measurement and --measurement-column");
+    if (a->decimal && strcmp(a->decimal, ".") != 0 && strcmp(a->decimal, ",") != 0)
+        tsm_usage(p, "option --decimal: '%s' is neither '.' nor ','", a->decimal);
+    if (a->time_zone && tsm_zone_load(&tsm_fs_posix, tsm_str_of(a->time_zone), &zone) != TSM_OK)
+        tsm_usage(p, "option --time-zone: there is no time zone '%s'", a->time_zone);
+    if (a->skip && !tsm_parse_uint(tsm_str_of(a->skip), &o->skip))
+        tsm_usage(p, "option --skip: '%s' is not a number of lines", a->skip);
+    check_encoding(p, a->encoding);
+    check_types(p, tsm_str_of(a->types));
+    o->encoding = a->encoding;
+    o->line_end = !a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n';
+    o->separator = separator_of(p, a->separator);
+    o->trim = a->trim ? a->trim[0] : '\0';
+    o->has_skip = a->skip != NULL;
+    o->columns = tsm_str_of(a->columns);
+    o->measurement = tsm_str_of(a->measurement ? a->measurement : a->measurement_column);
+    o->measurement_column = a->measurement_column != NULL;
+    o->tags = tsm_str_of(a->tags);
+    o->fields = tsm_str_of(a->fields);
+    o->types = tsm_str_of(a->types);
+    o->decimal = a->decimal ? a->decimal[0] : '\0';
+    o->nulls = tsm_str_of(a->null);
+    o->time = tsm_str_of(a->time);
+    o->times.format = a->time_format;
+    o->times.zone = zone;
+    o->nanoseconds = load->csv;
+    for (unsigned order = 1; a->date_order && order <= TSM_CSV_YMD; order *= 2)
+        if (strcmp(a->date_order, tsm_csv_order_name(order)) == 0)
+            o->times.order = order;
+}
+
+/* ---- the names that exist -------------------------------------------------------------------- */
+
+struct names_sink {
+    struct tsm_sink sink;
+    struct tsm_csv_known *known;
+    const struct tsm_series_head *head;
+};
+
+static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
+{
+    (void)s, (void)id, (void)err;
+    return TSM_OK;
+}
+
+static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    (void)err;
+    ((struct names_sink *)s)->head = head;
+    return TSM_OK;
+}
+
+/* Tags have one column. Fields have a second one, with the type. */
+static int take_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    const struct names_sink *s = (struct names_sink *)sink;
+    const size_t n = s->head->ncolumns;
+    (void)err;
+    if (n == 0 || rows->columns[0].type != TSM_STRING || rows->columns[n - 1].type != TSM_STRING)
+        return TSM_OK;
+    for (size_t i = 0; i < rows->n; i++) {
+        unsigned bits = n == 1 ? TSM_CSV_KNOWN_TAG : 0;
+        for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES && n > 1; t++)
+            bits |= (unsigned)tsm_str_eq(rows->columns[n - 1].v.s[i], tsm_str_of(tsm_type_name(t)))
+                    << t;
+        tsm_csv_known_add(s->known, s->head->name, rows->columns[0].v.s[i], bits);
+    }
+    return TSM_OK;
+}
+
+static int end_series(struct tsm_sink *s, struct tsm_err *err)
+{
+    (void)s, (void)err;
+    return TSM_OK;
+}
+
+static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
+{
+    (void)s;
+    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
+}
+
+int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
+                     struct tsm_csv_known *known, struct tsm_err *err)
+{
+    struct names_sink s = {
+        .sink = {begin_statement, begin_series, take_rows, end_series, end_statement, NULL},
+        .known = known};
+    struct tsm_buf q = {0};
+    uint64_t rows = 0;
+    for (int i = 0; i <= tags; i++) {
+        tsm_buf_puts(&q, i ? "; SHOW TAG KEYS FROM " : "SHOW FIELD KEYS FROM ");
+        if (a->options.rp.n) {
+            tsm_quote_ident(&q, a->options.rp);
+            tsm_buf_byte(&q, '.');
+        }
+        if (measurement.n)
+            tsm_quote_ident(&q, measurement);
+        else
+            tsm_buf_puts(&q, "/.*/");
+    }
+    int rc = tsm_ask(a, tsm_buf_view(&q), false, &s.sink, &rows, err);
+    tsm_buf_release(&q);
+    return rc == TSM_EQUERY && strstr(err->msg, "not found") ? TSM_ENOTFOUND : rc;
+}

@@ -1,0 +1,235 @@
+/* csv/csv.c: makes the tables of a file, and settles its pieces. */
+#include "base/alloc.h"
+#include "csv/table.h"
+#include "base/banned.h"
+
+/* ---- tables ---------------------------------------------------------------------------------- */
+
+static void free_table(struct tsm_csv_table *t)
+{
+    if (!t)
+        return;
+    tsm_map_release(&t->names);
+    tsm_map_release(&t->groups);
+    tsm_free(t->group);
+    tsm_arena_release(&t->arena);
+    tsm_free(t);
+}
+
+/* With the lock for writing. line: that of the header. */
+static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, struct tsm_str rows,
+                       uint64_t line, struct tsm_err *err)
+{
+    struct tsm_csv_table *t = tsm_calloc(1, sizeof *t);
+    t->shape = csv->layout.shape;
+    t->encoding = csv->layout.encoding;
+    t->time = t->clock = t->measurement_column = TSM_CSV_NO_COLUMN;
+    t->tags_column = t->name_column = t->value_column = TSM_CSV_NO_COLUMN;
+    int rc = tsm_csv_read_header(csv, t, text, at, err);
+    if (rc == TSM_OK)
+        rc = tsm_csv_find_time(csv, t, rows, err);
+    if (rc == TSM_OK)
+        rc = tsm_csv_assign_roles(csv, t, rows, err);
+    if (rc != TSM_OK) {
+        free_table(t);
+        return tsm_err_wrap(err, rc, "%s:%llu", csv->context.name, (unsigned long long)line);
+    }
+    if (csv->table && !t->maker)
+        tsm_csv_tell(csv, TSM_CSV_HINT, line, "this line is the header of the rows below it");
+    free_table(csv->table);
+    csv->table = t;
+    csv->tables++;
+    return TSM_OK;
+}
+
+static int begin_first_table(struct tsm_csv *csv, struct tsm_err *err)
+{
+    struct tsm_str sample = tsm_buf_view(&csv->sample);
+    struct tsm_err cause;
+    if (csv->layout.titles)
+        tsm_csv_tell(csv, TSM_CSV_HINT, csv->layout.skip + 1,
+                     "this line is the header, and those before it are passed over (--skip)");
+    int rc = begin_table(csv, tsm_buf_view(&csv->header), csv->layout.header, sample,
+                         csv->layout.skip + 1, err);
+    if (rc == TSM_OK && (rc = tsm_csv_learn(csv, sample, csv->complete, &cause)) != TSM_OK)
+        tsm_err_set(err, rc, "%s: %s", csv->context.name, cause.msg);
+    if (rc == TSM_OK)
+        tsm_csv_tell_decisions(csv);
+    tsm_buf_release(&csv->header);
+    tsm_buf_release(&csv->sample);
+    return rc;
+}
+
+/* Takes annotations off the text, and the header if that is in this piece. */
+static int take_header(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                       struct tsm_err *err)
+{
+    while (part->text.n) {
+        uint32_t lines;
+        struct tsm_str record = tsm_csv_take_record(&csv->layout.shape, &part->text, &lines);
+        size_t at = csv->preface.len;
+        part->lines += lines;
+        record = tsm_csv_after_mark(record);
+        if (record.n == 0)
+            continue;
+        tsm_buf_str(&csv->preface, record);
+        tsm_buf_byte(&csv->preface, '\n');
+        if (record.n > 1 && record.p[0] == '#' && record.p[1] >= 'a' && record.p[1] <= 'z')
+            continue;
+        int rc = begin_table(csv, tsm_buf_view(&csv->preface), at, part->text, line + part->lines,
+                             err);
+        tsm_buf_reset(&csv->preface);
+        csv->awaits_header = false;
+        return rc;
+    }
+    return TSM_OK;
+}
+
+/* ---- pieces ---------------------------------------------------------------------------------- */
+
+void tsm_csv_parse(struct tsm_csv *csv, struct tsm_csv_part *part)
+{
+    pthread_rwlock_rdlock(&csv->lock);
+    if (csv->table)
+        tsm_csv_parse_rows(csv, part);
+    pthread_rwlock_unlock(&csv->lock);
+}
+
+static void take_back(struct tsm_csv_part *part)
+{
+    tsm_points_reset(part->points);
+    tsm_buf_reset(&part->notes);
+    part->forget(part->ctx);
+}
+
+static bool holds(const struct tsm_csv *csv, const struct tsm_csv_outcome *o)
+{
+    return csv->table && !csv->awaits_header && o->table == csv->tables && !o->undecided &&
+           (!o->guessed || o->decisions == csv->decisions);
+}
+
+/* Only this thread changes the tables, so it reads them without the lock. */
+static int parse_again(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                       struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    take_back(part);
+    if (!csv->table || csv->awaits_header) {
+        pthread_rwlock_wrlock(&csv->lock);
+        rc = csv->table ? take_header(csv, part, line, err) : begin_first_table(csv, err);
+        pthread_rwlock_unlock(&csv->lock);
+    }
+    if (rc == TSM_OK)
+        tsm_csv_parse_rows(csv, part);
+    if (rc != TSM_OK || !part->outcome.undecided)
+        return rc;
+    take_back(part);
+    pthread_rwlock_wrlock(&csv->lock);
+    rc = tsm_csv_learn(csv, part->text, false, NULL);
+    pthread_rwlock_unlock(&csv->lock);
+    tsm_csv_parse_rows(csv, part);
+    return rc;
+}
+
+static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line)
+{
+    const struct tsm_csv_note *notes = (const struct tsm_csv_note *)(void *)part->notes.data;
+    for (size_t i = 0; i < part->points->n; i++) {
+        struct tsm_point *p = &part->points->points[i];
+        if (notes[i].later) {
+            if (!csv->told_of_hour)
+                tsm_csv_tell(csv, TSM_CSV_LOSS, line + p->line,
+                             "this local time happens twice, as clocks are put back: the rows of a "
+                             "series are taken to be in order of time");
+            csv->told_of_hour = true;
+            tsm_csv_hour_settle(&csv->hour, p, notes[i].later);
+        }
+        if (!tsm_csv_is_repeat(&csv->repeats, notes[i].series, p->time, notes[i].fields) ||
+            csv->repeated++)
+            continue;
+        csv->first_repeat = line + p->line;
+        if (csv->context.live) /* its end may never come */
+            tsm_csv_tell(csv, TSM_CSV_LOSS, csv->first_repeat,
+                         "this row replaces an earlier one with the same series and time");
+    }
+}
+
+int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line,
+                   struct tsm_err *err)
+{
+    const struct tsm_csv_outcome *o = &part->outcome;
+    int rc = holds(csv, o) ? TSM_OK : parse_again(csv, part, line, err);
+    if (rc != TSM_OK)
+        return rc;
+    settle_points(csv, part, line);
+    csv->valueless += o->valueless;
+    csv->dropped += o->dropped;
+    csv->awaits_header |= o->used < part->text.n;
+    part->text = o->used ? tsm_str(part->text.p + o->used, part->text.n - o->used) : part->text;
+    part->lines = o->lines;
+    part->outcome = (struct tsm_csv_outcome){0};
+    return TSM_OK;
+}
+
+struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
+{
+    return csv->table ? csv->table->text : TSM_STR("");
+}
+
+bool tsm_csv_has_one_header(const struct tsm_csv *csv)
+{
+    return csv->tables <= 1 && !csv->awaits_header;
+}
+
+/* ---- opening and closing --------------------------------------------------------------------- */
+
+static void read_lists(struct tsm_csv *csv)
+{
+    struct tsm_str list = csv->opt->nulls, name;
+    csv->nulls = tsm_arena_alloc(&csv->arena, (list.n + 1) * sizeof *csv->nulls);
+    while (tsm_csv_take_name(&list, &csv->arena, &name))
+        csv->nulls[csv->nnulls++] = tsm_csv_trim(name);
+    for (list = csv->opt->types; tsm_csv_take_name(&list, &csv->arena, &name);) {
+        enum tsm_type type = tsm_csv_split_type(&name);
+        if (tsm_map_get(&csv->types, name, tsm_hash(name)) == TSM_MAP_NONE)
+            tsm_map_put(&csv->types, name, tsm_hash(name), (uint32_t)type);
+    }
+}
+
+struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm_csv_layout *layout,
+                             struct tsm_str header, struct tsm_str sample, bool complete,
+                             const struct tsm_csv_context *context)
+{
+    struct tsm_csv *csv = tsm_calloc(1, sizeof *csv);
+    csv->opt = opt;
+    csv->layout = *layout;
+    csv->context = *context;
+    csv->complete = complete;
+    csv->repeats.memory = context->memory;
+    tsm_buf_str(&csv->header, header);
+    tsm_buf_str(&csv->sample, sample);
+    read_lists(csv);
+    pthread_rwlock_init(&csv->lock, NULL);
+    return csv;
+}
+
+void tsm_csv_close(struct tsm_csv *csv)
+{
+    if (!csv)
+        return;
+    if (csv->table)
+        tsm_csv_tell_losses(csv);
+    free_table(csv->table);
+    tsm_buf_release(&csv->header);
+    tsm_buf_release(&csv->sample);
+    tsm_buf_release(&csv->preface);
+    tsm_map_release(&csv->types);
+    tsm_map_release(&csv->kind_places);
+    tsm_map_release(&csv->field_bits);
+    tsm_free(csv->kinds);
+    tsm_csv_hour_release(&csv->hour);
+    tsm_csv_repeats_release(&csv->repeats);
+    tsm_arena_release(&csv->arena);
+    pthread_rwlock_destroy(&csv->lock);
+    tsm_free(csv);
+}

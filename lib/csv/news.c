@@ -1,0 +1,205 @@
+/* csv/news.c: what the user is told about a file. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/time.h"
+#include "csv/table.h"
+#include "base/banned.h"
+
+enum { HINTS = 10 }; /* for one file */
+
+void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, const char *fmt, ...)
+{
+    char text[1000], place[32] = "";
+    struct tsm_buf message = {0};
+    va_list ap;
+    csv->hints += news == TSM_CSV_HINT;
+    if (!csv->context.tell || (news == TSM_CSV_HINT && csv->hints > HINTS))
+        return;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    if (line)
+        snprintf(place, sizeof place, ":%" PRIu64, line);
+    tsm_buf_printf(&message, "%s%s: %s", csv->context.name, place, text);
+    csv->context.tell(csv->context.ctx, news, tsm_buf_cstr(&message));
+    tsm_buf_release(&message);
+}
+
+/* ---- options to paste ------------------------------------------------------------------------ */
+
+static void add_option(struct tsm_buf *out, const char *name, struct tsm_str value)
+{
+    static const char safe[] = "%+,-./:=@_";
+    bool plain = value.n > 0;
+    for (size_t i = 0; i < value.n; i++) {
+        char c = value.p[i];
+        plain &= ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c >= '0' && c <= '9') ||
+                 memchr(safe, c, sizeof safe - 1);
+    }
+    tsm_buf_printf(out, " --%s %s", name, plain ? "" : "'");
+    for (size_t i = 0; i < value.n; i++) {
+        if (value.p[i] == '\'')
+            tsm_buf_puts(out, "'\\''");
+        else
+            tsm_buf_byte(out, (uint8_t)value.p[i]);
+    }
+    tsm_buf_puts(out, plain ? "" : "'");
+}
+
+static void add_word(struct tsm_buf *out, const char *name, const char *value)
+{
+    if (value)
+        add_option(out, name, tsm_str_of(value));
+}
+
+static void add_name(struct tsm_buf *list, struct tsm_str name)
+{
+    tsm_buf_puts(list, list->len ? "," : "");
+    for (size_t i = 0; i < name.n; i++) {
+        tsm_buf_puts(list, name.p[i] == ',' ? "\\" : "");
+        tsm_buf_byte(list, (uint8_t)name.p[i]);
+    }
+}
+
+/* Empties the list. */
+static void add_list(struct tsm_buf *out, const char *name, struct tsm_buf *list)
+{
+    if (list->len)
+        add_option(out, name, tsm_buf_view(list));
+    tsm_buf_reset(list);
+}
+
+static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
+{
+    const struct tsm_csv_layout *l = &csv->layout;
+    add_word(out, "encoding", l->wide ? l->wide : l->encoding ? l->encoding : "UTF-8");
+    add_word(out, "line-end", l->cr ? "cr" : "lf");
+    add_option(out, "separator",
+               l->shape.separator == '\t' ? TSM_STR("tab") : tsm_str(&l->shape.separator, 1));
+    tsm_buf_printf(out, " --skip %" PRIu64, l->skip);
+    if (csv->opt->columns.n)
+        add_option(out, "columns", csv->opt->columns);
+    if (csv->table->trim || csv->opt->trim)
+        add_word(out, "trim", csv->table->trim ? "yes" : "no");
+}
+
+static void add_time(const struct tsm_csv_table *t, struct tsm_buf *out, struct tsm_buf *list)
+{
+    static const char *const units[] = {"ns", "us", "ms", "s", "m", "h"};
+    add_name(list, t->time == TSM_CSV_NO_COLUMN ? TSM_STR("now") : t->columns[t->time].name);
+    if (t->clock != TSM_CSV_NO_COLUMN)
+        add_name(list, t->columns[t->clock].name);
+    add_list(out, "time", list);
+    add_word(out, "time-format", t->times.format);
+    add_word(out, "date-order", t->times.order ? tsm_csv_order_name(t->times.order) : NULL);
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        if (t->times.unit > 1 && t->times.unit == tsm_precision_unit(tsm_str_of(units[i])))
+            add_word(out, "precision", units[i]);
+    add_option(out, "time-zone", t->times.zone ? tsm_zone_name(t->times.zone) : TSM_STR("UTC"));
+}
+
+/* TSM_NONE: it has no value yet, or another type in another measurement. */
+static enum tsm_type type_of_column(const struct tsm_csv_table *t, size_t column)
+{
+    enum tsm_type type = TSM_NONE;
+    for (size_t i = 0; i < t->ngroups; i++) {
+        enum tsm_type other = t->group[i].kinds[column]->type;
+        if (type != TSM_NONE && other != TSM_NONE && other != type)
+            return TSM_NONE;
+        type = other == TSM_NONE ? type : other;
+    }
+    return type;
+}
+
+/* An answer of a database tells the roles itself, and each of its tables may have others. */
+static void add_columns(const struct tsm_csv *csv, struct tsm_buf *out, struct tsm_buf *list)
+{
+    const struct tsm_csv_options *opt = csv->opt;
+    const struct tsm_csv_table *t = csv->table;
+    if (t->measurement.n)
+        add_option(out, "measurement", t->measurement);
+    else if (opt->measurement_column)
+        add_option(out, "measurement-column", opt->measurement);
+    tsm_buf_str(list, opt->tags);
+    for (size_t i = 0; i < t->ntags && !t->maker && !opt->tags.n; i++)
+        add_name(list, t->columns[t->tags[i].column].name);
+    add_list(out, "tags", list);
+    if (opt->fields.n)
+        add_option(out, "fields", opt->fields);
+    tsm_buf_str(list, t->maker ? opt->types : TSM_STR(""));
+    for (size_t i = 0; i < t->ncolumns && !t->maker; i++) {
+        enum tsm_type type = t->columns[i].role == TSM_CSV_FIELD ? type_of_column(t, i) : TSM_NONE;
+        if (type == TSM_NONE)
+            continue;
+        add_name(list, t->columns[i].name);
+        tsm_buf_printf(list, ":%s", tsm_type_name(type));
+    }
+    add_list(out, "types", list);
+}
+
+void tsm_csv_tell_decisions(struct tsm_csv *csv)
+{
+    struct tsm_buf out = {0}, list = {0};
+    tsm_buf_printf(&out, "%s: --format csv", csv->context.name);
+    add_layout(csv, &out);
+    add_time(csv->table, &out, &list);
+    if (csv->opt->decimal)
+        add_option(&out, "decimal", tsm_str(&csv->opt->decimal, 1));
+    else if (csv->comma_seen != csv->point_seen)
+        add_word(&out, "decimal", csv->comma_seen ? "," : ".");
+    if (csv->opt->nulls.p)
+        add_option(&out, "null", csv->opt->nulls);
+    tsm_csv_nulls_seen(csv, &list);
+    add_list(&out, "null", &list);
+    add_columns(csv, &out, &list);
+    if (csv->context.tell)
+        csv->context.tell(csv->context.ctx, TSM_CSV_DECIDED, tsm_buf_cstr(&out));
+    tsm_buf_release(&out);
+    tsm_buf_release(&list);
+}
+
+/* ---- at the end ------------------------------------------------------------------------------ */
+
+/* Text columns are the likely tags. */
+static void add_remedy(const struct tsm_csv_table *t, struct tsm_buf *out)
+{
+    struct tsm_buf list = {0};
+    for (size_t i = 0; i < t->ncolumns && list.len < 200; i++)
+        if (t->columns[i].role == TSM_CSV_FIELD && type_of_column(t, i) == TSM_STRING)
+            add_name(&list, t->columns[i].name);
+    tsm_buf_puts(out, list.len ? "columns that tell rows apart belong in" : "see --tags,");
+    add_list(out, "tags", &list);
+    tsm_buf_puts(out, t->times.zone ? " or --time DATE,CLOCK"
+                                    : " or --time DATE,CLOCK; local times need --time-zone");
+    tsm_buf_release(&list);
+}
+
+void tsm_csv_tell_losses(struct tsm_csv *csv)
+{
+    struct tsm_buf remedy = {0};
+    if (csv->hints > HINTS) {
+        unsigned more = csv->hints - HINTS;
+        csv->hints = 0;
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "there are %u more hints; -n shows the types", more);
+    }
+    csv->hints = 0;
+    if (csv->valueless)
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "%" PRIu64 " %s no value to store", csv->valueless,
+                     csv->valueless == 1 ? "row has" : "rows have");
+    if (csv->dropped)
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
+                     "%" PRIu64 " %s taken for \"no value\" before %s column had a value; "
+                     "--types NAME:string stores them as text",
+                     csv->dropped, csv->dropped == 1 ? "word was" : "words were",
+                     csv->dropped == 1 ? "its" : "their");
+    if (!csv->repeated)
+        return;
+    add_remedy(csv->table, &remedy);
+    tsm_csv_tell(csv, TSM_CSV_LOSS, csv->first_repeat,
+                 "this row replaces an earlier one with the same series and time (%s%" PRIu64
+                 " in all); %s",
+                 csv->repeats.forgot ? "at least " : "", csv->repeated, tsm_buf_cstr(&remedy));
+    tsm_buf_release(&remedy);
+}

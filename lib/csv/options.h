@@ -1,0 +1,33 @@
+/* csv/options.h: what the user says about CSV files. What is zero or empty is decided. */
+#ifndef TSM_CSV_OPTIONS_H
+#define TSM_CSV_OPTIONS_H
+
+#include "csv/time.h"
+
+/* Lists are as tsm_csv_take_name() takes them. */
+struct tsm_csv_options {
+    const char *encoding; /* as iconv(3) names it */
+    char line_end;        /* '\n' or '\r' */
+    char separator;
+    char trim; /* 'y' or 'n': whether text loses the blanks around it */
+    bool has_skip;
+    uint64_t skip;          /* lines before the header */
+    struct tsm_str columns; /* their names; the file has no header */
+
+    /* A name; with measurement_column, that of the column which has it. */
+    struct tsm_str measurement;
+    bool measurement_column;
+    struct tsm_str tags;
+    struct tsm_str fields; /* each with an optional type, temp:integer. Empty: all other columns */
+    struct tsm_str types;  /* the same, but other columns stay fields */
+    char decimal;          /* '.' or ',' */
+    struct tsm_str nulls;  /* words for "no value"; p NULL: the usual ones */
+
+    /* A column; two, for a date and a clock; or "now", unless a column has that name. */
+    struct tsm_str time;
+    struct tsm_csv_time times;
+    /* Numbers in the column "time", or in that of `time`, are nanoseconds whatever their size. */
+    bool nanoseconds;
+};
+
+#endif

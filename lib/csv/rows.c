@@ -1,0 +1,300 @@
+/* csv/rows.c: rows into points. A point's raw key has its tag columns in order, so that rows of the
+ * same series have the same key. */
+#include "base/alloc.h"
+#include "csv/number.h"
+#include "csv/table.h"
+#include "format/line_exact.h"
+#include "format/line_fit.h"
+#include "base/banned.h"
+
+struct parsing {
+    const struct tsm_csv *csv;
+    const struct tsm_csv_table *t;
+    struct tsm_csv_part *part;
+    struct tsm_csv_scan s;
+    struct tsm_buf key;      /* scratch */
+    struct tsm_str last_key; /* of the row before, in the arena; rows often come series by series */
+    uint64_t last_hash;
+};
+
+enum reading { VALUE, NO_VALUE, WRONG, UNDECIDED };
+
+static bool fault(struct parsing *p, const char *what, struct tsm_str text)
+{
+    tsm_buf_puts(&p->s.cause, what);
+    tsm_buf_str(&p->s.cause, text);
+    return false;
+}
+
+/* ---- the key --------------------------------------------------------------------------------- */
+
+/* The first c in s that has no backslash before it, or s.n. */
+static size_t find_plain(struct tsm_str s, size_t from, char c)
+{
+    while (from < s.n && (s.p[from] != c || (from && s.p[from - 1] == '\\')))
+        from++;
+    return from;
+}
+
+/* "host=a,region=eu". influxd 1.8 escapes as in line protocol; 1.12 escapes nothing, so a comma
+ * that no "name=" follows belongs to the value. */
+static bool add_tags(struct parsing *p, struct tsm_str cell)
+{
+    while (cell.n) {
+        size_t equals = find_plain(cell, 0, '='), end = find_plain(cell, equals, ',');
+        for (size_t next; end < cell.n; end = next) {
+            next = find_plain(cell, end + 1, ',');
+            if (find_plain(tsm_str(cell.p, next), end, '=') < next)
+                break;
+        }
+        if (equals == cell.n)
+            return fault(p, "invalid tags: ", cell);
+        struct tsm_str name = tsm_str(cell.p, equals);
+        struct tsm_str value = tsm_str(cell.p + equals + 1, end - equals - 1);
+        if (!tsm_csv_fits_key(name))
+            return fault(p, "invalid tags: ", cell);
+        if (value.n && !tsm_csv_fits_key(value))
+            return fault(p, "invalid tag value: ", value);
+        if (value.n) {
+            tsm_buf_byte(&p->key, ',');
+            tsm_escape_tag(&p->key, tsm_unescape(name, TSM_TAG_SPECIALS, p->s.arena));
+            tsm_buf_byte(&p->key, '=');
+            tsm_escape_tag(&p->key, tsm_unescape(value, TSM_TAG_SPECIALS, p->s.arena));
+        }
+        end += end < cell.n;
+        cell = tsm_str(cell.p + end, cell.n - end);
+    }
+    return true;
+}
+
+static bool make_key(struct parsing *p)
+{
+    const struct tsm_csv_table *t = p->t;
+    tsm_buf_reset(&p->key);
+    if (t->measurement.n) {
+        tsm_buf_str(&p->key, t->measurement_key);
+    } else {
+        struct tsm_str name = p->s.cells[t->measurement_column];
+        if (name.n == 0)
+            return fault(p, "missing measurement", TSM_STR(""));
+        if (!tsm_csv_fits_key(name))
+            return fault(p, "invalid measurement: ", name);
+        tsm_csv_add_measurement(&p->key, name);
+    }
+    for (size_t i = 0; i < t->ntags; i++) {
+        struct tsm_str value = p->s.cells[t->tags[i].column];
+        if (value.n == 0)
+            continue;
+        if (!tsm_csv_fits_key(value))
+            return fault(p, "invalid tag value: ", value);
+        tsm_buf_str(&p->key, t->tags[i].prefix);
+        tsm_escape_tag(&p->key, value);
+    }
+    if (t->tags_column != TSM_CSV_NO_COLUMN && !add_tags(p, p->s.cells[t->tags_column]))
+        return false;
+    if (p->key.len > TSM_KEY_MAX) {
+        tsm_buf_printf(&p->s.cause, "max key length exceeded: %zu > %d", p->key.len, TSM_KEY_MAX);
+        return false;
+    }
+    if (!p->last_key.p || !tsm_str_eq(tsm_buf_view(&p->key), p->last_key)) {
+        p->last_key = tsm_arena_str(p->s.arena, tsm_buf_view(&p->key));
+        p->last_hash = tsm_hash(p->last_key);
+    }
+    return true;
+}
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+/* The number before a suffix letter that may be there. */
+static struct tsm_str strip(struct tsm_str s, char suffix)
+{
+    return tsm_str(s.p, s.n - (s.p[s.n - 1] == suffix));
+}
+
+static bool read_plain(struct tsm_str s, struct tsm_field *f)
+{
+    return f->type == TSM_FLOAT      ? tsm_parse_float(s, &f->value.f)
+           : f->type == TSM_INTEGER  ? tsm_parse_int(strip(s, 'i'), &f->value.i)
+           : f->type == TSM_UNSIGNED ? tsm_parse_uint(strip(s, 'u'), &f->value.u)
+                                     : tsm_line_boolean(s, &f->value.b);
+}
+
+static enum reading check_digits(struct parsing *p, const struct tsm_csv_kind *k,
+                                 struct tsm_str plain, const struct tsm_field *f)
+{
+    if (plain.n < 16 || f->type != TSM_FLOAT || k->given ||
+        !tsm_csv_loses_digits(plain, f->value.f))
+        return VALUE;
+    tsm_buf_printf(&p->s.cause,
+                   "a float would lose digits; give --types '%.*s:integer', or float: ",
+                   TSM_CSV_SHOWN(k->name));
+    fault(p, "", plain);
+    return WRONG;
+}
+
+/* False: the cell is no number for this field; the cause may have been said. */
+static bool make_plain(struct parsing *p, const struct tsm_csv_kind *k, struct tsm_str cell,
+                       struct tsm_csv_plain *number)
+{
+    if (k->point_by == ',' && tsm_csv_plain(cell, ',', number))
+        return true;
+    enum tsm_csv_number_form form = tsm_csv_number_form(cell);
+    bool either = form == TSM_CSV_EITHER_POINT || form == TSM_CSV_EITHER_COMMA;
+    char mark = '.';
+    if (either)
+        mark = form == TSM_CSV_EITHER_POINT ? k->point_by : k->comma_by;
+    else if (form == TSM_CSV_COMMA && k->takes_commas)
+        mark = ',';
+    if (!mark)
+        return fault(p,
+                     p->csv->opt->decimal
+                         ? "its column has both decimal marks, so this is ambiguous: "
+                         : "say with --decimal whether this has a fraction or thousands: ",
+                     cell);
+    return tsm_csv_plain(cell, mark, number);
+}
+
+static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k,
+                                 struct tsm_str cell, struct tsm_field *f)
+{
+    struct tsm_csv_plain number;
+    cell = tsm_csv_trim(cell);
+    if (cell.n == 0 || (p->csv->opt->nulls.p && tsm_csv_is_null(p->csv, cell)))
+        return NO_VALUE;
+    if (f->type != TSM_BOOLEAN && make_plain(p, k, cell, &number)) {
+        struct tsm_str plain = tsm_str(number.text, number.n);
+        if (read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
+            return check_digits(p, k, plain, f);
+    } else if (f->type != TSM_FLOAT && read_plain(cell, f)) {
+        return VALUE;
+    } else if (tsm_csv_is_null(p->csv, cell)) {
+        return NO_VALUE;
+    }
+    if (p->s.cause.len == 0) {
+        tsm_buf_printf(&p->s.cause, "invalid %s: ", tsm_type_name(f->type));
+        fault(p, "", cell);
+    }
+    return WRONG;
+}
+
+static enum reading read_value(struct parsing *p, const struct tsm_csv_kind *k, struct tsm_str cell,
+                               struct tsm_field *f)
+{
+    if (cell.n == 0 && !(p->t->empty_text && tsm_csv_is_empty_text(cell)))
+        return NO_VALUE;
+    if (!k->decided) {
+        cell = tsm_csv_trim(cell);
+        if (cell.n && !tsm_csv_is_null(p->csv, cell))
+            return UNDECIDED;
+        p->part->outcome.guessed = true;
+        p->part->outcome.dropped += cell.n && !k->given && !k->known && !p->csv->opt->nulls.p;
+        return NO_VALUE;
+    }
+    f->name = k->name;
+    f->type = k->type;
+    if (k->type == TSM_STRING) {
+        f->value.s = cell;
+        return VALUE;
+    }
+    if (cell.n && (k->point_by == '.' || k->type != TSM_FLOAT) && !p->csv->opt->nulls.p &&
+        read_plain(cell, f))
+        return check_digits(p, k, cell, f);
+    return read_unusual(p, k, cell, f);
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+/* Appends the fields behind those of the batch; *n is their number. */
+static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *kinds, size_t *n,
+                                struct tsm_csv_note *note)
+{
+    struct tsm_points *out = p->part->points;
+    TSM_GROW(out->fields, out->nfields + p->t->ncolumns, out->capfields);
+    for (size_t i = 0; i < p->t->ncolumns; i++) {
+        if (!kinds[i])
+            continue;
+        enum reading r = read_value(p, kinds[i], p->s.cells[i], &out->fields[out->nfields + *n]);
+        if (r == NO_VALUE)
+            continue;
+        if (r != VALUE)
+            return r;
+        size_t length = p->key.len + TSM_FIELD_SEPARATOR.n + kinds[i]->name.n;
+        if (length > TSM_KEY_MAX)
+            tsm_buf_printf(&p->s.cause, "max key length exceeded: %zu > %d", length, TSM_KEY_MAX);
+        else if (kinds[i]->name.n == 0)
+            fault(p, "missing field key", TSM_STR(""));
+        if (p->s.cause.len)
+            return WRONG;
+        note->fields |= p->t->columns[i].bit;
+        ++*n;
+    }
+    return *n ? VALUE : NO_VALUE;
+}
+
+static enum reading read_row(struct parsing *p)
+{
+    const struct tsm_csv_table *t = p->t;
+    struct tsm_points *out = p->part->points;
+    uint32_t group = t->ngroups ? 0 : TSM_MAP_NONE;
+    size_t n = 0;
+    if (!t->measurement.n || t->name_column != TSM_CSV_NO_COLUMN) {
+        struct tsm_str key = tsm_csv_scan_group(&p->s);
+        group = tsm_map_get(&t->groups, key, tsm_hash(key));
+    }
+    if (group == TSM_MAP_NONE)
+        return UNDECIDED;
+    if (!make_key(p))
+        return WRONG;
+    struct tsm_csv_note note = {.series = p->last_hash, .later = p->s.later};
+    enum reading r = read_fields(p, t->group[group].kinds, &n, &note);
+    if (r != VALUE)
+        return r;
+    const int64_t now = p->csv->context.live ? p->part->now : p->csv->context.now;
+    const struct tsm_point point = {
+        .raw_key = p->last_key,
+        .hash = p->last_hash,
+        .time = p->s.time_text.n ? p->s.time : now,
+        .first_field = (uint32_t)out->nfields,
+        .nfields = (uint32_t)n,
+        .line = p->s.line,
+        .text = p->s.record,
+    };
+    if (!tsm_line_fits(&point, out->fields)) {
+        fault(p, TSM_LINE_MISFIT, TSM_STR(""));
+        return WRONG;
+    }
+    if (t->name_column != TSM_CSV_NO_COLUMN)
+        note.series += 3 * tsm_hash(p->s.cells[t->name_column]);
+    tsm_buf_add(&p->part->notes, &note, sizeof note);
+    TSM_GROW(out->points, out->n + 1, out->cap);
+    out->points[out->n++] = point;
+    out->nfields += n;
+    return VALUE;
+}
+
+void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
+{
+    struct parsing p = {.csv = csv, .t = csv->table, .part = part};
+    struct tsm_buf message = {0};
+    part->outcome = (struct tsm_csv_outcome){.table = csv->tables, .decisions = csv->decisions};
+    tsm_csv_scan_begin(&p.s, p.t, part->text, &part->points->arena);
+    p.s.lines = part->lines;
+    for (enum tsm_csv_step step; (step = tsm_csv_scan_next(&p.s)) && step != TSM_CSV_HEADER;) {
+        enum reading r = step == TSM_CSV_ROW ? read_row(&p) : WRONG;
+        part->outcome.valueless += r == NO_VALUE;
+        if (r == UNDECIDED) {
+            part->outcome.undecided = true;
+            break;
+        }
+        if (r != WRONG)
+            continue;
+        tsm_buf_reset(&message);
+        tsm_line_error(&message, p.s.record, tsm_buf_cstr(&p.s.cause));
+        part->reject(part->ctx, p.s.line, p.s.record, tsm_buf_cstr(&message));
+    }
+    part->outcome.used = part->text.n - p.s.rest.n;
+    part->outcome.lines = p.s.lines;
+    tsm_buf_release(&message);
+    tsm_buf_release(&p.key);
+    tsm_csv_scan_end(&p.s);
+}

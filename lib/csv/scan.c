@@ -1,0 +1,195 @@
+/* csv/scan.c: goes through the rows of a table: their cells and their time. */
+#include "base/alloc.h"
+#include "base/utf8.h"
+#include "csv/table.h"
+#include "base/banned.h"
+
+struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_str name)
+{
+    uint32_t at = tsm_map_get(&t->names, name, tsm_hash(name));
+    if (at == TSM_MAP_NONE) {
+        name = tsm_csv_trim(name);
+        at = tsm_map_get(&t->names, name, tsm_hash(name));
+    }
+    return at == TSM_MAP_NONE ? NULL : &t->columns[at];
+}
+
+struct tsm_str tsm_csv_unguard(struct tsm_str text)
+{
+    size_t n = 0;
+    while (n < text.n && text.p[n] == '\'')
+        n++;
+    bool guarded = n && n < text.n && memchr("=+-@\t\r", text.p[n], 6);
+    return guarded ? tsm_str(text.p + 1, text.n - 1) : text;
+}
+
+void tsm_csv_scan_begin(struct tsm_csv_scan *s, const struct tsm_csv_table *t, struct tsm_str text,
+                        struct tsm_arena *a)
+{
+    *s = (struct tsm_csv_scan){.table = t, .rest = text, .arena = a};
+    s->cells = tsm_alloc(t->ncolumns * sizeof *s->cells);
+}
+
+void tsm_csv_scan_end(struct tsm_csv_scan *s)
+{
+    tsm_free(s->cells);
+    tsm_buf_release(&s->cause);
+    tsm_buf_release(&s->text);
+    tsm_buf_release(&s->key);
+    tsm_recoder_release(&s->recoder);
+}
+
+static bool is_ascii(struct tsm_str s)
+{
+    uint8_t all = 0;
+    for (size_t i = 0; i < s.n; i++)
+        all |= (uint8_t)s.p[i];
+    return all < 0x80;
+}
+
+bool tsm_csv_scan_decode(struct tsm_csv_scan *s, struct tsm_str *record)
+{
+    if (s->table->encoding && !is_ascii(*record)) {
+        if (!s->recoder.open && !tsm_recoder_open(&s->recoder, s->table->encoding))
+            return false;
+        tsm_buf_reset(&s->text);
+        tsm_recode(&s->recoder, *record, true, &s->text);
+        *record = tsm_arena_str(s->arena, tsm_buf_view(&s->text));
+    }
+    return tsm_utf8_valid(*record);
+}
+
+static bool fault(struct tsm_csv_scan *s, const char *what, struct tsm_str text)
+{
+    tsm_buf_puts(&s->cause, what);
+    tsm_buf_str(&s->cause, text);
+    return false;
+}
+
+static bool read_time(struct tsm_csv_scan *s)
+{
+    const struct tsm_csv_table *t = s->table;
+    const char *cause = "";
+    if (t->time == TSM_CSV_NO_COLUMN)
+        return true;
+    s->time_text = tsm_csv_trim(s->cells[t->time]);
+    if (t->clock != TSM_CSV_NO_COLUMN && s->time_text.n) {
+        tsm_buf_reset(&s->text);
+        tsm_buf_str(&s->text, s->time_text);
+        tsm_buf_byte(&s->text, ' ');
+        tsm_buf_str(&s->text, tsm_csv_trim(s->cells[t->clock]));
+        s->time_text = tsm_buf_view(&s->text);
+    }
+    if (!t->times_known)
+        return tsm_csv_time_form(s->time_text, NULL) != TSM_CSV_NO_TIME;
+    s->later = 0;
+    if (t->arrivals && s->time_text.n == 0)
+        return true;
+    return tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause) ||
+           fault(s, cause, s->time_text);
+}
+
+static bool read_row(struct tsm_csv_scan *s, struct tsm_str *text)
+{
+    const struct tsm_csv_table *t = s->table;
+    if (!tsm_csv_scan_decode(s, text)) {
+        tsm_buf_printf(&s->cause, "not %s: name the encoding by --encoding%s",
+                       t->encoding ? t->encoding : "UTF-8", t->encoding ? "" : ", as WINDOWS-1252");
+        return false;
+    }
+    size_t n = tsm_csv_split(*text, t->shape.separator, t->trim, s->arena, s->cells, t->ncolumns);
+    if (n == 0)
+        return fault(s, "wrong quotes", TSM_STR(""));
+    if (n < t->nneeded || n > t->ncolumns) {
+        tsm_buf_printf(&s->cause, "%s columns than the header's %zu",
+                       n < t->ncolumns ? "fewer" : "more", t->ncolumns);
+        return false;
+    }
+    for (; n < t->ncolumns; n++)
+        s->cells[n] = tsm_str(text->p, 0);
+    for (size_t i = 0; (t->presets || t->guarded) && i < n; i++) {
+        if (t->guarded)
+            s->cells[i] = tsm_csv_unguard(s->cells[i]);
+        if (s->cells[i].n == 0 && t->columns[i].preset.n)
+            s->cells[i] = t->columns[i].preset;
+    }
+    return read_time(s);
+}
+
+static bool is_annotation(struct tsm_str record)
+{
+    return tsm_str_starts(record, TSM_STR("#datatype")) ||
+           tsm_str_starts(record, TSM_STR("#group")) || tsm_str_starts(record, TSM_STR("#default"));
+}
+
+static bool is_blank(struct tsm_str record, char separator)
+{
+    for (size_t i = 0; i < record.n; i++)
+        if (record.p[i] != separator && !memchr(" \t\r", record.p[i], 3))
+            return false;
+    return true;
+}
+
+/* A further header has the name of the time, and no date. A row of sums that has the same word is
+ * told from it by its empty time. */
+static bool is_header(struct tsm_csv_scan *s, struct tsm_str text)
+{
+    const struct tsm_csv_table *t = s->table;
+    if (t->time == TSM_CSV_NO_COLUMN || !t->header.n || !tsm_utf8_valid(text))
+        return false;
+    struct tsm_str name = tsm_csv_trim(t->columns[t->time].name);
+    if (!memmem(text.p, text.n, name.p, name.n))
+        return false;
+    struct tsm_arena arena = {0};
+    struct tsm_str *cells = tsm_arena_alloc(&arena, (text.n + 1) * sizeof *cells);
+    size_t n = tsm_csv_split(text, t->shape.separator, true, &arena, cells, text.n + 1);
+    bool named = false, other = n < 2 || (n == t->ncolumns && cells[t->time].n == 0);
+    for (size_t i = 0; i < n; i++) {
+        named |= tsm_str_eq(cells[i], name);
+        other |= tsm_csv_resembles_time(cells[i]);
+    }
+    tsm_arena_release(&arena);
+    return named && !other;
+}
+
+enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
+{
+    const struct tsm_csv_table *t = s->table;
+    while (s->rest.n) {
+        uint32_t lines;
+        const struct tsm_str before = s->rest;
+        struct tsm_str text = s->record = tsm_csv_take_record(&t->shape, &s->rest, &lines);
+        s->line = s->lines + 1;
+        s->lines += lines;
+        tsm_buf_reset(&s->cause);
+        if (text.n == 0)
+            continue;
+        if (read_row(s, &text))
+            return TSM_CSV_ROW;
+        text = tsm_csv_after_mark(text);
+        if (is_blank(text, t->shape.separator) ||
+            (t->maker != TSM_CSV_FLUX && tsm_str_eq(tsm_csv_after_mark(s->record), t->header)))
+            continue;
+        if (!is_annotation(text) && !is_header(s, text))
+            return TSM_CSV_BAD;
+        s->rest = before;
+        s->lines -= lines;
+        return TSM_CSV_HEADER;
+    }
+    return TSM_CSV_END;
+}
+
+struct tsm_str tsm_csv_scan_group(struct tsm_csv_scan *s)
+{
+    const struct tsm_csv_table *t = s->table;
+    struct tsm_str measurement = t->measurement_column == TSM_CSV_NO_COLUMN
+                                     ? TSM_STR("")
+                                     : s->cells[t->measurement_column];
+    if (t->name_column == TSM_CSV_NO_COLUMN)
+        return measurement;
+    tsm_buf_reset(&s->key);
+    tsm_buf_add(&s->key, &measurement.n, sizeof measurement.n);
+    tsm_buf_str(&s->key, measurement);
+    tsm_buf_str(&s->key, s->cells[t->name_column]);
+    return tsm_buf_view(&s->key);
+}

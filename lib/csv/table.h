@@ -1,0 +1,197 @@
+/*
+ * csv/table.h: what the files of this folder share: a file, its present table, and a scan over
+ * rows. A table is a header with the rows below it.
+ */
+#ifndef TSM_CSV_TABLE_H
+#define TSM_CSV_TABLE_H
+
+#include <pthread.h>
+
+#include "csv/csv.h"
+#include "csv/hour.h"
+#include "csv/repeats.h"
+#include "format/recode.h"
+
+enum tsm_csv_role {
+    TSM_CSV_FREE, /* so far; in the end such a column is not read */
+    TSM_CSV_IGNORED,
+    TSM_CSV_TAG,
+    TSM_CSV_TAGS, /* "host=a,region=eu" */
+    TSM_CSV_FIELD,
+    TSM_CSV_TIME,
+    TSM_CSV_MEASUREMENT,
+    TSM_CSV_FIELD_NAME, /* names the field of the column _value */
+};
+
+struct tsm_csv_column {
+    struct tsm_str name;
+    bool unnamed; /* the name is ours */
+    enum tsm_csv_role role;
+    /* What annotations say. */
+    enum tsm_csv_role annotated;
+    enum tsm_type type;    /* TSM_NONE: nothing */
+    struct tsm_str preset; /* stands for an empty cell */
+    uint64_t bit;          /* of the name, in sets of fields */
+};
+
+/* How the cells of a field of a measurement are read. Once it is decided, it stays so. */
+struct tsm_csv_kind {
+    struct tsm_str measurement, name;
+    enum tsm_type type; /* TSM_NONE: open */
+    bool given;         /* by an option or an annotation */
+    bool decided;
+    unsigned known; /* bits of csv/known.h */
+    /* The decimal mark by which 1.234 is read, and 1,234; 0: such a cell is ambiguous. */
+    char point_by, comma_by;
+    bool takes_commas;           /* 1,5 is a number */
+    struct tsm_csv_tally *tally; /* while it is being decided */
+};
+
+/* Who has written the table. The last three tell their measurements and tags. */
+enum tsm_csv_maker { TSM_CSV_ANYBODY, TSM_CSV_INFLUXD, TSM_CSV_TSM_QUERY, TSM_CSV_FLUX };
+
+struct tsm_csv_table {
+    struct tsm_csv_shape shape;
+    const char *encoding;
+    struct tsm_str text;   /* the header and what is before it, as written */
+    struct tsm_str header; /* its record; empty: the options name the columns */
+    struct tsm_csv_column *columns;
+    size_t ncolumns, nneeded; /* a row may lack the unnamed columns at the end */
+    struct tsm_map names;
+    enum tsm_csv_maker maker;
+    bool trim, presets;
+    bool guarded;    /* text that a spreadsheet would run has an apostrophe before it */
+    bool empty_text; /* "" is an empty string; else it is no value */
+
+    size_t time, clock; /* TSM_CSV_NO_COLUMN, as the following: there is none */
+    struct tsm_csv_time times;
+    bool times_known;
+    bool arrivals; /* a row may have an empty time, and gets that of its arrival */
+    size_t measurement_column, tags_column, name_column, value_column;
+    struct tsm_str measurement, measurement_key; /* without such a column; the second is escaped */
+    struct tsm_csv_tag {
+        struct tsm_str prefix; /* ",name=" with escapes */
+        size_t column;
+    } * tags; /* in the order of a series key */
+    size_t ntags;
+
+    /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
+    struct tsm_map groups;
+    struct tsm_csv_group {
+        struct tsm_csv_kind **kinds;
+    } * group;
+    size_t ngroups, capgroups;
+    struct tsm_arena arena;
+};
+
+/* What settling needs to know about a point. */
+struct tsm_csv_note {
+    uint64_t series; /* a hash, with the field's name if a column has that */
+    uint64_t fields; /* bits */
+    int64_t later;   /* as of tsm_csv_time() */
+};
+
+struct tsm_csv {
+    const struct tsm_csv_options *opt;
+    struct tsm_csv_layout layout;
+    struct tsm_csv_context context;
+    struct tsm_buf header, sample; /* until the first table is made */
+    bool complete;
+    struct tsm_str *nulls; /* of the options, as types */
+    size_t nnulls;
+    struct tsm_map types;
+    struct tsm_arena arena;
+
+    pthread_rwlock_t lock;       /* parsers read these three, and the kinds */
+    struct tsm_csv_table *table; /* NULL: not made yet */
+    uint64_t tables, decisions;  /* how many there were */
+
+    /* Only for the thread that settles. */
+    struct tsm_map kind_places, field_bits;
+    struct tsm_csv_kind **kinds;
+    size_t nkinds, capkinds;
+    bool point_seen, comma_seen; /* as the decimal mark of some column */
+    unsigned nulls_seen;         /* a bit for each of the usual words */
+    bool awaits_header;
+    struct tsm_buf preface; /* annotations of the header that is awaited */
+    unsigned hints;
+    struct tsm_csv_hour hour;
+    bool told_of_hour;
+    struct tsm_csv_repeats repeats;
+    uint64_t repeated, first_repeat, valueless, dropped;
+};
+
+void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+/* For "%.*s" in messages. */
+#define TSM_CSV_SHOWN(s) (int)((s).n < 200 ? (s).n : 200), ((s).n ? (s).p : "")
+
+/* ---- scan.c ---- */
+
+enum tsm_csv_step { TSM_CSV_END, TSM_CSV_ROW, TSM_CSV_BAD, TSM_CSV_HEADER };
+
+struct tsm_csv_scan {
+    const struct tsm_csv_table *table;
+    struct tsm_str rest; /* after a header was met, it begins with that */
+    uint32_t lines;      /* before rest */
+    struct tsm_arena *arena;
+
+    struct tsm_str record;
+    uint32_t line;
+    struct tsm_str *cells;    /* one for each column, in UTF-8 */
+    struct tsm_str time_text; /* of one or two of them */
+    int64_t time, later;      /* if the table's times are known */
+    struct tsm_buf cause;     /* of a bad row */
+
+    struct tsm_buf text, key;
+    struct tsm_recoder recoder;
+};
+
+void tsm_csv_scan_begin(struct tsm_csv_scan *s, const struct tsm_csv_table *t, struct tsm_str text,
+                        struct tsm_arena *a);
+/* Passes over empty rows, and over the same header. */
+enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s);
+/* The key of the row in tsm_csv_table.groups; valid until the next call. */
+struct tsm_str tsm_csv_scan_group(struct tsm_csv_scan *s);
+void tsm_csv_scan_end(struct tsm_csv_scan *s);
+/* A record in UTF-8: itself, or a copy in the arena. False: it is not of its encoding. */
+bool tsm_csv_scan_decode(struct tsm_csv_scan *s, struct tsm_str *record);
+struct tsm_str tsm_csv_unguard(struct tsm_str text);
+/* NULL: there is none. Blanks around the name do not count unless they tell columns apart. */
+struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_str name);
+
+/* ---- header.c, time_column.c, roles.c: make a table, in this order ---- */
+
+/* `at` is where the header's record begins in text. */
+int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str text,
+                        size_t at, struct tsm_err *err);
+/* rows: a sample. csv->table is the table before. */
+int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
+                      struct tsm_err *err);
+int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
+                         struct tsm_err *err);
+/* Whether a name or tag value can stand in a key. */
+bool tsm_csv_fits_key(struct tsm_str s);
+void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
+
+/* ---- types.c ---- */
+
+/* Decides the kinds of all fields that have a value in the rows up to the next header. With err an
+ * ambiguous number is an error; else its row is rejected later. */
+int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err);
+/* Whether a cell without blanks around it is a word for "no value". */
+bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell);
+/* Appends the usual words that were met, separated by commas. */
+void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
+
+/* ---- rows.c ---- */
+
+/* Parses part->text by the present table, and sets part->outcome. */
+void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
+
+/* ---- news.c ---- */
+
+void tsm_csv_tell_decisions(struct tsm_csv *csv);
+void tsm_csv_tell_losses(struct tsm_csv *csv);
+
+#endif

@@ -1,0 +1,64 @@
+/* csv/text.c: small operations on cells and names. */
+#include "csv/text.h"
+
+#include "format/series_key.h"
+#include "base/banned.h"
+
+struct tsm_str tsm_csv_trim(struct tsm_str s)
+{
+    const char *p = s.p, *end = s.n ? p + s.n : p;
+    for (;;) {
+        if (p < end && (*p == ' ' || *p == '\t'))
+            p++;
+        else if (p < end && (end[-1] == ' ' || end[-1] == '\t'))
+            end--;
+        else if (end - p >= 2 && p[0] == '\xc2' && p[1] == '\xa0')
+            p += 2;
+        else if (end - p >= 2 && end[-2] == '\xc2' && end[-1] == '\xa0')
+            end -= 2;
+        else
+            return tsm_str(p, (size_t)(end - p));
+    }
+}
+
+struct tsm_str tsm_csv_after_mark(struct tsm_str text)
+{
+    return tsm_str_starts(text, TSM_STR("\xef\xbb\xbf")) ? tsm_str(text.p + 3, text.n - 3) : text;
+}
+
+bool tsm_csv_take_name(struct tsm_str *list, struct tsm_arena *a, struct tsm_str *name)
+{
+    size_t n = 0;
+    if (list->n == 0)
+        return false;
+    while (n < list->n && (list->p[n] != ',' || (n && list->p[n - 1] == '\\')))
+        n++;
+    *name = tsm_unescape(tsm_str(list->p, n), ",", a);
+    n += n < list->n;
+    *list = tsm_str(list->p + n, list->n - n);
+    return true;
+}
+
+enum tsm_type tsm_csv_split_type(struct tsm_str *name)
+{
+    const char *colon = name->n ? memrchr(name->p, ':', name->n) : NULL;
+    if (!colon)
+        return TSM_NONE;
+    struct tsm_str word = tsm_str(colon + 1, (size_t)(name->p + name->n - colon - 1));
+    for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES; t++) {
+        if (tsm_str_eq(word, tsm_str_of(tsm_type_name(t)))) {
+            name->n = (size_t)(colon - name->p);
+            return t;
+        }
+    }
+    return TSM_NONE;
+}
+
+bool tsm_csv_is_word(struct tsm_str s, const char *word)
+{
+    size_t i = 0;
+    for (; i < s.n && word[i]; i++)
+        if ((s.p[i] >= 'A' && s.p[i] <= 'Z' ? s.p[i] + ('a' - 'A') : s.p[i]) != word[i])
+            return false;
+    return i == s.n && !word[i];
+}

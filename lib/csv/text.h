@@ -1,0 +1,20 @@
+/* csv/text.h: the text of cells, and the lists of names in options. */
+#ifndef TSM_CSV_TEXT_H
+#define TSM_CSV_TEXT_H
+
+#include "base/arena.h"
+#include "codec/values.h"
+
+/* Without spaces, tabs and no-break spaces around it. */
+struct tsm_str tsm_csv_trim(struct tsm_str s);
+/* Without a byte order mark. */
+struct tsm_str tsm_csv_after_mark(struct tsm_str text);
+
+/* Takes the next name off a list of the options. Commas separate; "\," is a comma in a name. */
+bool tsm_csv_take_name(struct tsm_str *list, struct tsm_arena *a, struct tsm_str *name);
+/* Splits "temp:integer". TSM_NONE: there is no type. */
+enum tsm_type tsm_csv_split_type(struct tsm_str *name);
+/* Compares without regard to the case of ASCII letters. word is in lower case. */
+bool tsm_csv_is_word(struct tsm_str s, const char *word);
+
+#endif

@@ -1,0 +1,61 @@
+/*
+ * csv/time.h: times as people, spreadsheets and programs write them.
+ *
+ * Without a format these are recognised:
+ *   number   of units since 1970, also with a fraction
+ *   date     2024-03-05, 2024/3/5, 5.3.2024, 3/5/24, 5 Mar 2024, Tue, March 5, 2024
+ *   clock    after a date and a space or T: 8:15, 08:15:00.25, 8:15 PM, 24:00
+ *   zone     after a clock: Z, +01, +0100, +01:00, UTC, CET
+ *   and      20240305T081500Z
+ */
+#ifndef TSM_CSV_TIME_H
+#define TSM_CSV_TIME_H
+
+#include <stdbool.h>
+
+#include "base/zone.h"
+
+/* Bits: in which order a date has day, month and year. */
+enum { TSM_CSV_DMY = 1, TSM_CSV_MDY = 2, TSM_CSV_YMD = 4, TSM_CSV_ANY_ORDER = 7 };
+const char *tsm_csv_order_name(unsigned order); /* of one bit: "dmy" */
+
+/* The format of days since 30 December 1899, with a fraction. */
+#define TSM_CSV_DAY_NUMBERS "spreadsheet"
+
+struct tsm_csv_time {
+    const char *format;          /* as for strptime(3), and %f; NULL: recognise */
+    const struct tsm_zone *zone; /* of times without an offset; NULL: UTC */
+    int64_t unit;                /* nanoseconds per unit of a number */
+    unsigned order;              /* 0: dots mean the day first; else a date must tell by itself */
+};
+
+/* On false *cause says why, and is a constant.
+ *
+ * When clocks are put back, a local time happens twice: *t is the first one, and the second one
+ * comes *later nanoseconds after it. Else *later is 0. */
+bool tsm_csv_time(const struct tsm_csv_time *how, struct tsm_str text, int64_t *t, int64_t *later,
+                  const char **cause);
+
+enum tsm_csv_time_form {
+    TSM_CSV_NO_TIME,
+    TSM_CSV_TIME_NUMBER,
+    TSM_CSV_CLOCK,   /* without a date */
+    TSM_CSV_DATE,    /* without a clock */
+    TSM_CSV_INSTANT, /* with both */
+    TSM_CSV_TIME_FORMS,
+};
+
+struct tsm_csv_orders {
+    unsigned fit; /* those that make it a day; 0: it needs none */
+    bool differ;  /* they make it different days */
+};
+/* orders may be NULL. */
+enum tsm_csv_time_form tsm_csv_time_form(struct tsm_str text, struct tsm_csv_orders *orders);
+/* Whether it has a date, or is a number as long as seconds since 1970. */
+bool tsm_csv_resembles_time(struct tsm_str text);
+
+enum tsm_csv_time_name { TSM_CSV_OTHER_NAME, TSM_CSV_MENTIONS_TIME, TSM_CSV_NAMES_TIME };
+/* What the name of a column suggests: "Timestamp (UTC)" names the time, "end_date" mentions it. */
+enum tsm_csv_time_name tsm_csv_time_name(struct tsm_str name);
+
+#endif

@@ -1,0 +1,174 @@
+#!/usr/bin/env bats
+# tests/tools/csv.bats: what tsm-ingest decides and reports about CSV files. interop/dialects.test has the dialects.
+bats_require_minimum_version 1.5.0
+load both_ways
+
+setup() {
+    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+    BUILD=${BUILD:-$root/build}
+    PATH=$BUILD:$PATH
+    cd "$BATS_TEST_TMPDIR" || exit 1
+    export TSM_DATA=data TSM_DB=db
+}
+
+# table TEXT OPTION...: loads TEXT as m.csv.
+table() {
+    printf %b "$1" >m.csv
+    run tsm-ingest "${@:2}" m.csv
+    echo "$status: $output"
+}
+
+stored() {
+    tsm-inspect export -b "${1:-db}" data | grep -v '^#' | sort
+}
+
+has_rows() {
+    [ "$(stored | wc -l)" -eq "$1" ]
+}
+
+await() {
+    for _ in $(seq 300); do
+        "$@" && return
+        sleep 0.1
+    done
+    return 1
+}
+
+# rows FROM TO TEXT: a row for each second, with TEXT after its time.
+rows() {
+    seq "$((1600000000 + $1))" "$((1600000000 + $2))" | sed "s/\$/$3/"
+}
+
+@test "a file needs no option: its name gives the measurement and the database" {
+    printf 'Datum;Wert\n05.03.2024;1,5\n' | gzip >Power.CSV.gz
+    TSM_DB='' run tsm-ingest Power.CSV.gz
+    [[ $status -eq 0 && $output == *"CSV goes to 'Power'"* ]]
+    [ "$(stored Power)" = 'Power Wert=1.5 1709596800000000000' ]
+}
+
+@test "line protocol in a file named .csv stays that; CSV under another name gets a hint" {
+    table 'x,a=b v=1 1\n'
+    [ "$(stored)" = 'x,a=b v=1 1' ]
+    printf 'time;v\n2024-03-05;1\n' >a.txt
+    run tsm-ingest a.txt
+    [[ $status -eq 3 && $output == *"for CSV give -f csv"* ]]
+}
+
+@test "-n prints the decisions as options, and stores nothing" {
+    tsm-ingest <<<'other v=1 1'
+    table 'Meter 7\r\rDate;Time;K\xfcche;n\r3/15/2024;8:15;1,5;N/A\r3/16/2024;8:15;2;4\r' -n
+    [ "${lines[-1]}" = "tsm-ingest: m.csv: --format csv --encoding WINDOWS-1252 --line-end cr --separator ';' --skip 2 --time Date,Time --date-order mdy --time-zone UTC --decimal , --null N/A --measurement m --types 'Küche:float,n:float'" ]
+    [[ $output == *"m.csv:3: this line is the header, and those before it are passed over"* ]]
+    has_rows 1
+}
+
+@test "what is ambiguous stores nothing, and names its option" {
+    check() {
+        table "$2"
+        [[ $status -eq 2 && $output == *"$1"* ]]
+        has_rows 0
+    }
+    check --date-order 'time,v\n03/04/2024,1\n'
+    check --decimal 'time;v\n2024-03-05;1,234\n'
+    check --decimal 'time;v;w\n2024-03-05;1.234;1,5\n'
+    check --columns '2024-03-05,1\n2024-03-06,2\n'
+    check --encoding 'time,v\n2024-03-05,\xcf\xf0\xe8\xe2\xe5\xf2\n'
+    check '--time-format spreadsheet' 'Date,v\n45356.5,1\n'
+    check DATE,CLOCK 'Uhrzeit,v\n08:15,1\n'
+    table '2024-03-05,\xcf\xf0\xe8\n' --columns time,v --encoding WINDOWS-1251
+    [ "$(stored)" = 'm v="При" 1709596800000000000' ]
+}
+
+@test "numbers as times get their unit by their size; with -f csv they stay nanoseconds, with a hint" {
+    for time in 1709625600 1709625600000 1709625600000000 2024030508; do
+        table "time,v\n$time,1\n"
+        [[ $status -eq 0 && -z $output ]]
+    done
+    [ "$(stored)" = 'm v=1 1709625600000000000' ]
+    table 'time,v\n1709625600000,2\n' -f csv
+    [[ $status -eq 0 && $output == *"are in 1970"*"--precision ms"* ]]
+    [ "$(stored | tail -n 1)" = 'm v=2 1709625600000' ]
+}
+
+@test "%s does not depend on a zone" {
+    printf 'time,v\n1709626500,1\n' >m.csv
+    TZ=JST-9 tsm-ingest --time-format %s --time-zone Europe/Berlin m.csv
+    [ "$(stored)" = 'm v=1 1709626500000000000' ]
+}
+
+@test "rows that replace each other, and rows without a time, are reported, also with -q" {
+    table 'time,room,v\n2024-03-05,a,1\n2024-03-06,a,1\n2024-03-05,b,2\n2024-03-06,b,2\n,sum,6\n' -q
+    [[ $status -eq 3 && $output == *"m.csv:4: this row replaces"*"(2 in all)"*"--tags room"* ]]
+    [[ $output == *"1 line was rejected"* ]]
+    table 'time,a,b\n2024-03-07,1,\n2024-03-07,,2\n'
+    [[ $status -eq 0 && -z $output ]]
+    table 'a,b\n1,2\n' -q
+    [[ $status -eq 0 && $output == *"no column resembles a time"* ]]
+    has_rows 4
+}
+
+@test "the measurement tells tags and types" {
+    tsm-ingest <<<'m,host=a n=1i,code="x" 1'
+    table 'time,host,n,code\n2024-03-05,b,2.0,007\n'
+    [ "$(stored | tail -n 1)" = 'm,host=b code="007",n=2i 1709596800000000000' ]
+}
+
+@test "a column that is empty in the sample is decided at its first value, with any number of threads" {
+    { echo time,a,v,s && rows 1 90000 ,1,NaN, && rows 90001 90001 ,1,2.5,on && rows 90002 190000 ,1,-,unknown; } >m.csv
+    for jobs in 1 4; do
+        tsm-ingest -q -b "db$jobs" -j $jobs m.csv
+        run tsm-query -b "db$jobs" --no-header 'SELECT count(a), sum(v), count(s) FROM m'
+        [ "${output#*,}" = 190000,2.5,100000 ]
+    done
+}
+
+@test "a stray quote costs its row, wherever the pieces end" {
+    seq 1600000000 1600059999 | awk 'BEGIN {print "time,s"} {print $1 "," (NR % 1000 == 1 ? "\"open" : NR % 1000 ? "sound" : "5\"")}' >m.csv
+    run tsm-ingest --rejects bad.csv --memory 32M m.csv
+    [[ $status -eq 3 && $output == *"60 lines were rejected"* ]]
+    [ "$(grep -c '"open$' bad.csv)" -eq 60 ]
+    has_rows 59940
+}
+
+@test "joined files: each rejected row is saved below its own header, and a checkpoint loses none" {
+    table 'time,a\n2024-03-05,1\nx,1\ntime,a\n2024-03-06,2\nb,time\n3,2024-03-07\n4,y\n' --rejects bad.csv --checkpoint c
+    [[ $status -eq 3 && $output == *"m.csv:6: this line is the header"* && $output == *m.csv:8:* ]]
+    [ "$(cat bad.csv)" = $'time,a\nx,1\nb,time\n4,y' ]
+    echo 5,2024-03-08 >>m.csv
+    run -3 tsm-ingest --checkpoint c m.csv
+    [ "$(stored | cut -d' ' -f2 | xargs)" = 'a=1 a=2 b=3 b=5' ]
+}
+
+@test "a checkpoint goes on in UTF-16 with CR line ends" {
+    { echo time,ü && rows 1 90000 ,1; } | tr '\n' '\r' | iconv -f UTF-8 -t UTF-16 >m.csv
+    tsm-ingest --checkpoint c m.csv
+    rows 90001 90002 ,1 | tr '\n' '\r' | iconv -t UTF-16LE >>m.csv
+    run tsm-ingest --checkpoint c --summary json m.csv
+    [ "$(jq .rows <<<"$output")" -eq 2 ]
+    has_rows 90002
+}
+
+@test "a live pipe: the first row is stored before a second comes, and SIGTERM ends the wait" {
+    tsm-ingest <<<'other v=1 1'
+    mkfifo pipe
+    tsm-ingest -f csv --measurement m <pipe 2>log 3>&- &
+    exec 7>pipe
+    printf 'Logger 7\nwhen;v\n' >&7
+    printf '2024-03-05 08:15;1,5\n' >&7
+    await has_rows 2
+    printf '2024-03-05 08:16;2' >&7
+    kill $!
+    wait $! || status=$?
+    exec 7>&-
+    [ "$status" -eq 1 ]
+    [ "$(stored | head -n 1)" = 'm v=1.5 1709626500000000000' ]
+    has_rows 2
+}
+
+@test "wrong options for CSV write nothing" {
+    no_daemon "it would make the directory"
+    for option in --types=v --skip=x --encoding=none --encoding=UTF-32 --date-order=dym --trim=1; do
+        table 'time,v\n2024-03-05,1\n' "$option"
+        [[ $status -eq 2 && ! -e data ]]
+    done
+}
