@@ -17,6 +17,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "tsm-ingest/csv_input.h"
+#include "tsm-ingest/dry_server.h"
 #include "tsm-ingest/import.h"
 #include "cli/foreign.h"
 #include "cli/options.h"
@@ -311,7 +312,7 @@ static bool tells(void)
 }
 
 static void print_summary(const struct tsm_engine_stats *st, const struct tsm_load_result *result,
-                          double seconds)
+                          bool has_files, double seconds)
 {
     double rate = seconds > 0 ? (double)st->rows / seconds : 0;
     if (opt.common.summary) {
@@ -338,8 +339,11 @@ static void print_summary(const struct tsm_engine_stats *st, const struct tsm_lo
     tsm_add_count(&text, ", ", st->points, "value");
     tsm_buf_printf(&text, ", %" PRIu64 " series in %.2f s (%s rows/s)", st->series, seconds,
                    per_second);
-    tsm_add_count(&text, "; ", st->files, "file");
-    tsm_complain(&program, "%s, %sB", tsm_buf_cstr(&text), bytes);
+    if (has_files) {
+        tsm_add_count(&text, "; ", st->files, "file");
+        tsm_buf_printf(&text, ", %sB", bytes);
+    }
+    tsm_complain(&program, "%s", tsm_buf_cstr(&text));
     tsm_buf_release(&text);
     if (st->replayed)
         fprintf(stderr, "%s: %" PRIu64 " rows were in the log of an earlier run\n", program.name,
@@ -365,6 +369,7 @@ struct destination {
     struct tsm_engine *engine; /* or NULL */
     struct tsm_client *client;
     struct tsm_remote_writer *writer;
+    struct tsm_dry_server *dry; /* in place of the writer, with an engine */
     struct tsm_load_target target;
     bool made_database; /* in a directory; of a server its writer knows */
 };
@@ -375,8 +380,15 @@ static int open_server(struct destination *d, struct tsm_err *err)
     int rc = tsm_server_client(&opt.common, &client, &d->client, err);
     if (rc != TSM_OK || !d->client)
         return rc;
-    d->writer = tsm_remote_writer_new(opt.dry_run ? NULL : d->client,
-                                      tsm_str_of(opt.common.database), tsm_str_of(opt.common.rp));
+    if (strcmp(opt.wal, "off") == 0)
+        tsm_option_idle(&program, "wal", "the server always keeps a log");
+    tsm_option_idle(&program, "flush-interval", "the server writes the files, by its own settings");
+    tsm_option_idle(&program, "reserve", "the server writes the files, by its own settings");
+    if (opt.dry_run)
+        return TSM_OK;
+    d->writer = tsm_remote_writer_new(d->client, tsm_str_of(opt.common.database),
+                                      tsm_str_of(opt.common.rp));
+    tsm_remote_writer_make_empty(d->writer);
     if (opt.ignore_limits)
         tsm_remote_writer_ignore_limits(d->writer);
     d->target = tsm_load_into_server(d->writer);
@@ -414,6 +426,10 @@ static int open_directory(struct destination *d, const struct tsm_load_options *
         .room = wait_for_room,
         .reserve = opt.reserve,
     };
+    if (d->client) {
+        engine.dir = TSM_DRY_DIRECTORY;
+        engine.database = TSM_STR("");
+    }
     bool known = knows_database(engine.dir, engine.database);
     int rc = tsm_engine_open(&tsm_fs_posix, &engine, &d->engine, err);
     if (rc == TSM_OK) {
@@ -422,11 +438,16 @@ static int open_directory(struct destination *d, const struct tsm_load_options *
         d->target = tsm_load_into_engine(d->engine);
         d->made_database = !known && !opt.dry_run;
     }
-    return rc;
+    if (rc != TSM_OK || !d->client)
+        return rc;
+    d->dry = tsm_dry_server_new(d->client, d->engine, warn);
+    d->target = tsm_load_into_dry_server(d->dry);
+    return load->database.n ? d->target.use(d->dry, load->database, load->rp, err) : TSM_OK;
 }
 
 static void close_destination(struct destination *d)
 {
+    tsm_dry_server_free(d->dry);
     tsm_engine_close(d->engine);
     tsm_remote_writer_free(d->writer);
     tsm_client_free(d->client);
@@ -467,35 +488,66 @@ static int sync_destination(struct destination *d, struct tsm_err *err)
 
 /* ---- the work ---- */
 
-/* What an earlier run has loaded counts only as long as it is there. */
-static int open_checkpoint(const struct destination *d, struct tsm_checkpoint **c,
-                           struct tsm_err *err)
+/* The policy that points go to, as a daemon's meta.db tells. *near: they are in this directory; in
+ * a cluster they may be in another group. */
+static struct tsm_str policy_of_daemon(const struct tsm_meta *m, bool *near)
 {
-    char dir[PATH_MAX];
-    if (!opt.checkpoint)
-        return TSM_OK;
-    if (d->engine && !realpath(opt.common.data, dir))
-        return tsm_err_sys(err, errno, "%s", opt.common.data);
-    struct tsm_checkpoint_target target = {
-        .dir = tsm_str_of(d->engine ? dir : tsm_client_name(d->client)),
-        .database = tsm_str_of(opt.common.database),
-        .rp = d->engine ? tsm_engine_rp(d->engine) : tsm_str_of(opt.common.rp),
-    };
-    int rc = tsm_checkpoint_open(&tsm_fs_posix, opt.checkpoint, &target, c, err);
-    if (rc == TSM_OK) /* a folder that is not there shows now, not when all is loaded */
-        rc = tsm_fs_sync_parent(&tsm_fs_posix, opt.checkpoint, err);
-    if (rc != TSM_OK || !d->engine)
-        return rc;
-    char *data = tsm_path_rp(dir, target.database, target.rp);
-    if (!tsm_checkpoint_empty(*c) && !tsm_fs_exists(&tsm_fs_posix, data)) {
+    const struct tsm_database *db = tsm_meta_database(m, tsm_str_of(opt.common.database));
+    const struct tsm_rp *rp = db ? tsm_meta_rp(db, tsm_str_of(opt.common.rp)) : NULL;
+    *near = m->map.ngroups <= 1 || (!rp && tsm_given(opt.common.database));
+    return !tsm_given(opt.common.database) ? TSM_STR("")
+           : rp                            ? rp->name
+           : tsm_given(opt.common.rp)      ? tsm_str_of(opt.common.rp)
+                                           : TSM_STR("autogen");
+}
+
+/* What an earlier run has loaded counts only as long as it is there. */
+static void check_loaded(const struct destination *d, struct tsm_checkpoint *c, const char *dir,
+                         struct tsm_str rp)
+{
+    char *data = tsm_path_rp(dir, tsm_str_of(opt.common.database), rp);
+    if (d->client && !tsm_fs_exists(&tsm_fs_posix, data))
+        tsm_server_settle(&program, &tsm_fs_posix, dir);
+    if (!tsm_fs_exists(&tsm_fs_posix, data)) {
         tsm_complain(
             &program,
             "warning: what %s says is loaded is not in %s: all files are loaded from the start",
             opt.checkpoint, dir);
-        tsm_checkpoint_clear(*c);
+        tsm_checkpoint_clear(c);
     }
     tsm_free(data);
-    return TSM_OK;
+}
+
+/* A directory has the same checkpoint with and without a daemon. One that names the daemon's socket
+ * counts, too. */
+static int open_checkpoint(const struct destination *d, struct tsm_checkpoint **c,
+                           struct tsm_err *err)
+{
+    char dir[PATH_MAX];
+    struct tsm_meta m = {0};
+    if (!opt.checkpoint)
+        return TSM_OK;
+    bool near = d->engine || (!opt.common.host &&
+                              tsm_meta_load(&tsm_fs_posix, opt.common.data, &m, NULL) == TSM_OK);
+    struct tsm_checkpoint_target target = {.database = tsm_str_of(opt.common.database)};
+    int rc = TSM_EUSAGE;
+    if (near && !realpath(opt.common.data, dir)) {
+        rc = tsm_err_sys(err, errno, "%s", opt.common.data);
+    } else if (near) {
+        target.dir = tsm_str_of(dir);
+        target.rp = d->engine ? tsm_engine_rp(d->engine) : policy_of_daemon(&m, &near);
+        rc = tsm_checkpoint_open(&tsm_fs_posix, opt.checkpoint, &target, c, err);
+    }
+    if (rc == TSM_OK && near && !tsm_checkpoint_empty(*c))
+        check_loaded(d, *c, dir, target.rp);
+    if (rc == TSM_EUSAGE && d->client) {
+        target.dir = tsm_str_of(tsm_client_name(d->client));
+        target.rp = tsm_str_of(opt.common.rp);
+        rc = tsm_checkpoint_open(&tsm_fs_posix, opt.checkpoint, &target, c, err);
+    }
+    tsm_meta_release(&m);
+    /* a folder that is not there shows now, not when all is loaded */
+    return rc == TSM_OK ? tsm_fs_sync_parent(&tsm_fs_posix, opt.checkpoint, err) : rc;
 }
 
 /* After the last sync. */
@@ -513,6 +565,8 @@ static int load_and_sync(struct destination *d, const struct tsm_load_options *l
 {
     struct tsm_err err;
     int rc = tsm_load_run(&tsm_fs_posix, &d->target, load, result, &err);
+    if (rc == TSM_OK && d->writer && !result->stopped)
+        rc = tsm_remote_writer_finish(d->writer, &err);
     clear_progress(load->ctx);
     int status = tsm_exit_status(rc);
     if (rc != TSM_OK)
@@ -569,7 +623,7 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
                      result->csv_database);
     else if (tells() && (d->made_database || tsm_remote_writer_made_database(d->writer)))
         tsm_complain(&program, "created database '%s'", opt.common.database);
-    print_summary(&st, result, tsm_progress_seconds(&run->progress));
+    print_summary(&st, result, !d->client, tsm_progress_seconds(&run->progress));
     return status;
 }
 
@@ -609,7 +663,7 @@ int main(int argc, char **argv)
     struct destination d = {0};
     run.to = &d;
     int rc = open_server(&d, &err);
-    if (rc == TSM_OK && !d.client)
+    if (rc == TSM_OK && !d.writer)
         rc = open_directory(&d, &load, &err);
     if (rc != TSM_OK) {
         tsm_complain(&program, "%s", err.msg);

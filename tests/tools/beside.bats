@@ -119,6 +119,9 @@ more() {
     idle jobs tsm-query -H "$url" -j 2 'SHOW SERIES'
     idle influxdb-version tsm-query -H "$url" --influxdb-version 1.12 'SHOW SERIES'
     TSM_QUERY_MEMORY=1M idle memory tsm-query -H "$url" 'SHOW SERIES'
+    idle wal tsm-ingest -d served/data --wal off --sync always
+    idle flush-interval tsm-ingest -d served/data --flush-interval 1s
+    idle reserve tsm-ingest -H "$url" --reserve 1G
     printf 'pool-cache: 1M\n' >all.yaml
     run -0 --separate-stderr tsm-query -c all.yaml -d served/data -b db 'SHOW SERIES'
     [ -z "$stderr" ]
@@ -142,4 +145,62 @@ more() {
     echo "$output"
     [ "$status" -ne 0 ]
     [ ! -e served/data/data/db ]
+}
+
+@test "tsm-ingest makes the same databases and policies, and counts the same" {
+    serve
+    same 0 'tsm-ingest -b one -p long <<<"m v=1 1"; tsm-ingest -b one -p empty </dev/null'
+    same 0 'printf "# CONTEXT-DATABASE:three\nm v=1 1\n" | tsm-ingest -b two'
+    same 0 'tsm-query "SHOW DATABASES; SHOW RETENTION POLICIES ON one"'
+    same 0 'printf "m,a=1,b=2 v=1,time=1 1\nm,b=2,a=1 v=2 2\nn v=1 1\n" |
+        tsm-ingest -q --summary json 2>&1 | jq -c "[.rows, .points, .series]"'
+    [ "$(cat served.out)" = '[3,3,2]' ]
+}
+
+@test "a dry run rejects what the load rejects: on a directory, beside a daemon and with -H" {
+    serve --auth
+    same 0 "tsm-query \"CREATE USER admin WITH PASSWORD 'secret' WITH ALL PRIVILEGES\""
+    same 0 'tsm-query "CREATE DATABASE db WITH SHARD DURATION 1d NAME days;
+        CREATE RETENTION POLICY short ON db DURATION 1d REPLICATION 1"'
+    printf '%s\n' 'm\ x,t=a v=1i 1' 'm\ x,t=a v="s" 86401' 'n w=t 1' >input
+    same 0 'tsm-ingest --precision s ../input'
+    cat >input <<'END'
+m\ x,t=b v=1.5 2
+m\ x,t=b v=2i 2
+m\ x,t=b v=2i 86402
+m\ x,t=b v=true 172802
+m\ x,t=b v=2i 172803
+n v=1,w=1 3
+n,time=1 v=1 3
+# CONTEXT-RETENTION-POLICY:short
+n w=t 1
+n w=1
+# CONTEXT-DATABASE:new
+n w=1 1
+END
+    same 3 'tsm-ingest -n --precision s ../input'
+    [ "$(grep '^../input:' served.err | cut -d: -f2 | paste -sd' ')" = '1 3 5 6 7 9' ]
+    cp served.err dry
+    (cd served && TSM_PASSWORD=secret tsm-ingest -H "$url" -u admin -b db -n --precision s ../input) \
+        2>by-url || [ $? -eq 3 ]
+    diff dry by-url
+    same 0 'tsm-query "SHOW DATABASES; SHOW SERIES"'
+    same 3 'tsm-ingest --precision s ../input'
+    diff <(grep input: dry) <(grep input: served.err)
+    run -0 tsm-ingest -H "$url" -b db -n <<<'n w=1 1'
+    [[ $output == *"warning: the input is not checked against the server's field types: "* ]]
+}
+
+@test "a checkpoint goes on when a daemon comes, and one that names its socket counts" {
+    seq 3 | sed 's/.*/m v=& &/' >input
+    go_on() {
+        run -0 --separate-stderr tsm-ingest -d served/data -b db --checkpoint "$1" --summary json input
+        [ "$(json rows)" -eq "$2" ]
+    }
+    go_on first 3
+    serve
+    echo 'm v=4 4' >>input
+    go_on first 1
+    tsm-ingest -H unix:served/data/raftd.sock -b db --checkpoint second input
+    go_on second 0
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/checkpoint.bats: loads that were killed or stopped go on where they were.
 bats_require_minimum_version 1.5.0
+load both_ways
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/ingest.bats: tsm-ingest: every option and exit status, bad lines, damaged input, full disks, signals.
 bats_require_minimum_version 1.5.0
+load both_ways
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -223,7 +224,7 @@ json() {
     printf 'm v=1\n' | iconv -t UTF-16 >wide
     ingest wide
     [ "$(tsm-query -d data -b db --no-header 'SELECT v FROM m' | wc -l)" -eq 4 ]
-    run ingest "$(command -v tsm-query)"
+    run ingest "$BASH"
     [[ $status -eq 5 && $output == *"is a binary file, not text" && ${#lines[@]} -eq 1 ]]
 }
 
@@ -314,6 +315,7 @@ json() {
 }
 
 @test "-d, -b, -p, environment and configuration file" {
+    in_files
     mkdir one
     echo 'm f=1 1' | TSM_DB=db tsm-ingest
     echo 'm f=2 2' | tsm-ingest -d data -b db -p long
@@ -334,6 +336,7 @@ json() {
 }
 
 @test "usage errors exit 2 and write nothing" {
+    no_daemon "the directory must not exist"
     check() {
         run "$@" </dev/null
         echo "$* -> $status $output"
@@ -411,6 +414,7 @@ json() {
     [ "$(json rejected)" -eq 1 ]
     [ "$(json late)" -eq 0 ]
     [ "$(json bytes)" -eq "$(wc -c <a)" ]
+    no_daemon "the other figures are of files, which the daemon writes"
     [ "$(json files)" -eq "$(find data -name '*.tsm' | wc -l)" ]
     [ "$(json file_bytes)" -eq "$(find data -name '*.tsm' -printf '%s\n' | awk '{n += $1} END {print n}')" ]
     [ "$(json 'seconds >= 0')" = true ]
@@ -421,7 +425,8 @@ json() {
 
 @test "-v says what was done" {
     run --separate-stderr ingest -v <<<'m f=1 1'
-    [[ $stderr == *"tsm-ingest: 1 row, 1 value, 1 series in "*" file, "* ]]
+    [[ $stderr == *"tsm-ingest: 1 row, 1 value, 1 series in "* ]]
+    [[ -n ${BESIDE_DAEMON:-} || $stderr == *" file, "* ]]
 }
 
 @test "on a terminal: a progress line, and in the end what was done" {
@@ -489,6 +494,7 @@ wait_held() {
 }
 
 @test "a directory that another process holds: exit 75, which names it" {
+    no_daemon "writers take no lock: the daemon has it"
     start_held
     run ingest <<<'m f=1 1'
     echo "$output"
@@ -546,6 +552,7 @@ wait_held() {
 }
 
 @test "a limit on the size of files: exit 1, what was there is not harmed" {
+    no_daemon "the limit would have to be the daemon's"
     lines 10 | ingest
     before=$(stored)
     awk 'BEGIN {srand(3); for (i = 0; i < 60000; i++) printf "m,host=h%d f=%f,s=\"%d\" %d\n", i % 500, rand(), rand() * 1e9, i}' >a
@@ -561,6 +568,7 @@ wait_held() {
 }
 
 @test "a signal while the disk is full: exit 1, the message says what is durable, nothing is harmed" {
+    no_daemon "the daemon writes the files: see disk.bats"
     mkdir small
     mount -t tmpfs -o size=1m none small 2>/dev/null || skip "mounting is not allowed here"
     mounted=$PWD/small
@@ -588,6 +596,7 @@ wait_held() {
 }
 
 @test "a damaged file in the shard is told, and ingest goes on" {
+    no_daemon "the daemon tells of damage in its own log"
     echo 'm f=1 1' | ingest
     file=$(find data -name '*.tsm')
     : >"$file"
@@ -701,6 +710,7 @@ b",v=3 1800000000000000000' ]
 }
 
 @test "an export and rejected lines: names with outer blanks or quotes come back as themselves" {
+    in_files
     for name in ' x' 'x ' ' ' '"x"' '" x"'; do
         rm -rf from to bad.lp
         tsm-ingest -q -d from -b "$name" -p "$name" - <<<'m v=1 1'

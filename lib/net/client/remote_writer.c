@@ -4,16 +4,19 @@
 #include <jansson.h>
 
 #include "base/alloc.h"
+#include "base/map.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "format/write_id.h"
 #include "influxql/ast.h"
 #include "net/api/rejected.h"
+#include "store/memory/distinct.h"
 #include "base/banned.h"
 
 enum {
     SHORTEST_WAIT_MS = 100,
     LONGEST_WAIT_MS = 5000,
+    EXACT_SERIES = 1 << 17, /* more are estimated */
 };
 
 struct tsm_remote_writer {
@@ -26,7 +29,10 @@ struct tsm_remote_writer {
     struct tsm_write_id id;
     struct tsm_buf refusal; /* of the last batch, as the server said it */
     struct tsm_engine_stats stats;
+    struct tsm_distinct spellings, series; /* keys as they are written, and with sorted tags */
+    struct tsm_buf key;
     uint64_t mark;
+    bool makes_empty, posted;        /* to the present database and policy */
     bool made_database, made_policy; /* once; if the server still refuses, the cause is another */
 };
 
@@ -37,6 +43,7 @@ struct tsm_remote_writer *tsm_remote_writer_new(struct tsm_client *c, struct tsm
     w->client = c;
     w->database = database;
     w->rp = rp;
+    w->spellings.limit = w->series.limit = EXACT_SERIES;
     w->id.sender = tsm_write_id_sender();
     return w;
 }
@@ -51,6 +58,11 @@ void tsm_remote_writer_ignore_limits(struct tsm_remote_writer *w)
     w->limits = "ignore";
 }
 
+void tsm_remote_writer_make_empty(struct tsm_remote_writer *w)
+{
+    w->makes_empty = true;
+}
+
 bool tsm_remote_writer_made_database(const struct tsm_remote_writer *w)
 {
     return w && w->made_database;
@@ -63,6 +75,9 @@ void tsm_remote_writer_free(struct tsm_remote_writer *w)
     tsm_buf_release(&w->body);
     tsm_buf_release(&w->text);
     tsm_buf_release(&w->refusal);
+    tsm_buf_release(&w->key);
+    tsm_distinct_release(&w->spellings);
+    tsm_distinct_release(&w->series);
     tsm_arena_release(&w->names);
     tsm_free(w);
 }
@@ -115,15 +130,34 @@ int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str stat
     return rc == TSM_OK ? failure_in_results(w, err) : rc;
 }
 
+/* Says which names the server has refused. */
+static int name_place(const struct tsm_remote_writer *w, int rc, struct tsm_err *err)
+{
+    if (rc != TSM_EQUERY)
+        return rc;
+    if (!w->rp.n)
+        return tsm_err_wrap(err, rc, "database '%.*s'", (int)w->database.n, w->database.p);
+    return tsm_err_wrap(err, rc, "database '%.*s', policy '%.*s'", (int)w->database.n,
+                        w->database.p, (int)w->rp.n, w->rp.p);
+}
+
 static int make_database(struct tsm_remote_writer *w, struct tsm_err *err)
 {
+    static const char conflict[] = "retention policy conflicts with an existing policy";
     struct tsm_buf s = {0};
     tsm_buf_puts(&s, "CREATE DATABASE ");
     tsm_quote_ident(&s, w->database);
+    if (w->rp.n) {
+        tsm_buf_puts(&s, " WITH NAME ");
+        tsm_quote_ident(&s, w->rp);
+    }
     int rc = tsm_remote_writer_statement(w, tsm_buf_view(&s), err);
     tsm_buf_release(&s);
     w->made_database = true;
-    return rc;
+    /* Another writer has made it meanwhile, with another policy. */
+    if (rc == TSM_EQUERY && memmem(w->text.data, w->text.len, conflict, sizeof conflict - 1))
+        return TSM_OK;
+    return name_place(w, rc, err);
 }
 
 static int make_policy(struct tsm_remote_writer *w, struct tsm_err *err)
@@ -137,7 +171,7 @@ static int make_policy(struct tsm_remote_writer *w, struct tsm_err *err)
     int rc = tsm_remote_writer_statement(w, tsm_buf_view(&s), err);
     tsm_buf_release(&s);
     w->made_policy = true;
-    return rc;
+    return name_place(w, rc, err);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
@@ -148,6 +182,7 @@ static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
 {
     const struct tsm_client_options *opt = tsm_client_settings(w->client);
     char id[TSM_WRITE_ID_SIZE];
+    w->posted = true;
     w->id.first = ++w->id.number;
     tsm_write_id_print(&w->id, id);
     struct tsm_client_parameter parameters[] = {{"db", w->database},
@@ -211,9 +246,6 @@ static int post_points(const struct sending *s, size_t from, size_t to, long *st
                        struct tsm_err *err)
 {
     struct tsm_remote_writer *w = s->w;
-    *status = 204;
-    if (!w->client)
-        return TSM_OK;
     tsm_buf_reset(&w->body);
     for (size_t i = from; i < to; i++) {
         tsm_line_point(&w->body, &s->batch->points[i], s->batch->fields);
@@ -234,11 +266,29 @@ static const char *bare_cause(struct tsm_buf *text)
     return strncmp(p, head, sizeof head - 1) == 0 ? p + sizeof head - 1 : p;
 }
 
+static void count_series(struct tsm_remote_writer *w, const struct tsm_point *p)
+{
+    size_t before = w->spellings.used;
+    tsm_distinct_add(&w->spellings, p->hash);
+    if (w->spellings.used == before || w->spellings.skipped)
+        return;
+    tsm_buf_reset(&w->key);
+    if (tsm_line_key(p->raw_key, &w->key, &(struct tsm_err){0}) == TSM_OK)
+        tsm_distinct_add(&w->series, tsm_hash(tsm_buf_view(&w->key)));
+}
+
 static void count_stored(const struct sending *s, size_t from, size_t to)
 {
     struct tsm_engine_stats *stats = &s->w->stats;
-    for (size_t i = from; i < to; i++)
-        stats->points += s->batch->points[i].nfields;
+    for (const struct tsm_point *p = s->batch->points + from; p < s->batch->points + to; p++) {
+        count_series(s->w, p);
+        for (uint32_t i = 0; i < p->nfields; i++) {
+            bool dropped = tsm_str_eq(s->batch->fields[p->first_field + i].name, TSM_STR("time"));
+            stats->dropped_fields += dropped;
+            stats->points += !dropped;
+        }
+    }
+    stats->series = tsm_distinct_count(s->w->spellings.skipped ? &s->w->spellings : &s->w->series);
     stats->rows += to - from;
     stats->durable_rows = stats->rows;
 }
@@ -301,13 +351,23 @@ static int write_batch(void *ctx, const struct tsm_points *batch, tsm_reject_fn 
     return rc;
 }
 
+/* A write without points needs no other rights than one with points. */
+int tsm_remote_writer_finish(struct tsm_remote_writer *w, struct tsm_err *err)
+{
+    long status;
+    tsm_buf_reset(&w->body);
+    return w->makes_empty && !w->posted && w->database.n ? post(w, &status, err) : TSM_OK;
+}
+
 static int use_policy(void *ctx, struct tsm_str database, struct tsm_str rp, struct tsm_err *err)
 {
     struct tsm_remote_writer *w = ctx;
-    (void)err;
+    int rc = tsm_remote_writer_finish(w, err);
+    if (rc != TSM_OK)
+        return rc;
     w->database = tsm_arena_str(&w->names, database);
     w->rp = tsm_arena_str(&w->names, rp);
-    w->made_database = w->made_policy = false;
+    w->made_database = w->made_policy = w->posted = false;
     return TSM_OK;
 }
 

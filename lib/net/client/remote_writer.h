@@ -15,8 +15,7 @@
 
 struct tsm_remote_writer;
 
-/* The names and the client are borrowed. c NULL: nothing is sent, all is taken for stored (a dry
- * run). */
+/* The names and the client are borrowed. */
 struct tsm_remote_writer *tsm_remote_writer_new(struct tsm_client *c, struct tsm_str database,
                                                 struct tsm_str rp);
 /* Whether the server did not know the database; NULL: false. */
@@ -26,6 +25,10 @@ bool tsm_remote_writer_made_database(const struct tsm_remote_writer *w);
 void tsm_remote_writer_set_map(struct tsm_remote_writer *w, const char *map);
 /* For points that were accepted earlier: asks the daemon not to apply its write limits. */
 void tsm_remote_writer_ignore_limits(struct tsm_remote_writer *w);
+/* Database and policy are also made if no points come for them: when use() names others, and by
+ * tsm_remote_writer_finish(). */
+void tsm_remote_writer_make_empty(struct tsm_remote_writer *w);
+int tsm_remote_writer_finish(struct tsm_remote_writer *w, struct tsm_err *err);
 void tsm_remote_writer_free(struct tsm_remote_writer *w); /* NULL is allowed */
 
 /* Runs a statement on the server. TSM_EACCESS, TSM_EQUERY with the server's text. */

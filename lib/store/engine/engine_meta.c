@@ -121,6 +121,8 @@ static int save(struct tsm_engine *e, struct tsm_meta *m, struct tsm_err *err)
 {
     struct tsm_err cause = {0};
     int rc;
+    if (e->dry_run)
+        return TSM_OK;
     do
         rc = tsm_meta_save(e->fs, e->dir, m, &cause);
     while (rc == TSM_ENOSPC && !e->read && tsm_room_wait_after(&e->room, &cause));
