@@ -92,6 +92,7 @@ json() {
 }
 
 @test "lines without a time from a pipe get that of their arrival" {
+    ingest </dev/null # a daemon starts now, not while the lines come
     mkfifo pipe
     ingest <pipe &
     exec 4>pipe # when this goes on, the program reads
@@ -514,10 +515,9 @@ wait_held() {
         lines 1000 >&7
         printf 'm,host=a v=1 16000' >&7 # half a line
         for _ in $(seq 500); do # until it has been read
-            [ "$(awk '/^rchar/ {print $2}' "/proc/$held/io" 2>/dev/null || echo 99999)" -gt 30000 ] && break
+            [ "$(stored 2>/dev/null | wc -l)" -eq 1000 ] && break
             sleep 0.02
         done
-        sleep 0.2
         kill -$signal "$held"
         wait_held
         cat err
