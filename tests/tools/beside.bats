@@ -4,6 +4,7 @@
 # shellcheck disable=SC2016,SC2154 # lines for other shells; bats sets stderr, and prepare http
 bats_require_minimum_version 1.5.0
 load s3/store
+load influxd
 
 setup() {
     prepare
@@ -203,4 +204,19 @@ END
     go_on first 1
     tsm-ingest -H unix:served/data/raftd.sock -b db --checkpoint second input
     go_on second 0
+}
+
+@test "influxd: an empty input, a dry run and diff do as on a directory" {
+    start_influxd
+    tsm-ingest -H "$url" -b db -p long </dev/null
+    tsm-query -H "$url" --no-header 'SHOW RETENTION POLICIES ON db' | diff - <(echo long,0s,168h0m0s,1,true)
+    printf '%s\n' 'a,t=x v=1i 1' 'b v=1.5 1' 'c,v=x w="s" 1' >points
+    tsm-ingest -H "$url" -b db points
+    tsm-ingest -d alone/data -b db -p long points
+    printf '%s\n' 'a v=1 2' 'a v=1 1600000000000000000' 'b v=2i 2' 'b v=2 2' >input
+    run -3 tsm-ingest -n -d alone/data -b db input
+    local due=$output
+    run -3 tsm-ingest -n -H "$url" -b db input
+    [[ $output == "$due" && $output == *"2 lines were rejected" ]]
+    run -4 tsm-inspect diff -e -b db alone/data "$url"
 }
