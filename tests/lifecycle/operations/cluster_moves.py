@@ -147,8 +147,10 @@ def during_move(w, rng, act):
     w.machine.release(process)
     w.site.copies = False
     if w.machine.finish(process, (0, 1, 75)).returncode:
-        # The cluster gives up a move that has held writes back for ten seconds.
-        given_up = "given up" in process.err and time.monotonic() - start > 10
+        # The cluster gives up a move that has held writes back for ten seconds, or is silent for
+        # longer. So long a pause may also outlast the time limit of a request.
+        given_up = process.returncode == 75 or "given up" in process.err
+        given_up &= time.monotonic() - start > 10
         expect(given_up or not moving.has_points(), "a move fails", process.err)
         data.write_late(w, rng, moving.key)
         moving.run()
