@@ -271,6 +271,18 @@ static void find_by_width(struct survey *s)
     s->proof = SAME_WIDTH;
 }
 
+/* A first line that names the time is the header at least, even if no row fits it. */
+static void fall_back(struct survey *s)
+{
+    const struct look *l = &s->looks[0];
+    if ((!s->headerless && s->proof != FIRST_LINE) || l->name == TSM_CSV_NO_COLUMN ||
+        l->filled < 2 || l->words < l->filled)
+        return;
+    s->header = 0;
+    s->headerless = false;
+    s->proof = s->proof == FIRST_LINE ? SAME_WIDTH : s->proof;
+}
+
 static void find_header(struct survey *s)
 {
     size_t rows;
@@ -283,8 +295,10 @@ static void find_header(struct survey *s)
                                                   : SAME_WIDTH;
         if (l->date != TSM_CSV_NO_COLUMN && l->width >= 2 && s->opt->columns.n)
             s->proof = NAMES_TIME;
-    } else if (!find_by_name(s, false) && !find_by_name(s, true) && !find_above_dates(s)) {
-        find_by_width(s);
+    } else if (!find_by_name(s, false) && !find_by_name(s, true)) {
+        if (!find_above_dates(s))
+            find_by_width(s);
+        fall_back(s);
     }
     s->fitting = count_fitting(s, s->header, &rows);
 }

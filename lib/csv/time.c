@@ -494,6 +494,8 @@ enum tsm_csv_time_name tsm_csv_time_name(struct tsm_str name)
                                         "begin", "utc",  "changed", "updated", "seconds"};
     struct cursor c = {name.p, name.p + name.n};
     bool named = false, hinted = false, other = false;
+    if (name.n > LONGEST)
+        return TSM_CSV_OTHER_NAME;
     while (c.p < c.end && *c.p != '(' && *c.p != '[') {
         struct tsm_str word = take_word(&c);
         bool known = word.n == 0;

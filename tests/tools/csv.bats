@@ -90,6 +90,13 @@ rows() {
     [ "$(stored | tail -n 1)" = 'm v=2 1709625600000' ]
 }
 
+@test "rows that do not fit the header are rejected, and not read in another way" {
+    for rows in '2024-03-05,21,5\n2024-03-06,22,5\n' 'a\nb\n'; do
+        table "time,v\n$rows"
+        [[ $status -eq 3 && $output == *"columns than the header's 2"*"2 lines were rejected"* ]]
+    done
+}
+
 @test "%s does not depend on a zone" {
     printf 'time,v\n1709626500,1\n' >m.csv
     TZ=JST-9 tsm-ingest --time-format %s --time-zone Europe/Berlin m.csv
