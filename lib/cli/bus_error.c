@@ -59,7 +59,7 @@ static const char *read_hex(const char *s, uint64_t *v)
  * the line, and where in the file the address is. */
 static bool is_here(const char *line, uint64_t address, const char **path, uint64_t *offset)
 {
-    uint64_t from, to, start;
+    uint64_t from, to, start = 0;
     const char *s = read_hex(line, &from);
     if (*s++ != '-')
         return false;
