@@ -1,5 +1,6 @@
 # The configuration of tsm-proxy: a key for every option, with its default. See tsm-proxy(1).
 # Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty text means: not given.
+# Keys after a # have a lower default in a small cgroup, as long as they are not given.
 
 # ---- what is behind it: one of the two ----
 cluster: ""             # members of the first group: [a:8086, b:8086, c:8086]
@@ -35,7 +36,7 @@ insecure: false
 
 # ---- queries ----
 influxdb-version: 1.8
-query-memory: 64M
+#query-memory: 64M
 query-timeout: 0s
 max-concurrent-queries: 0
 
@@ -43,4 +44,4 @@ max-concurrent-queries: 0
 log-queries-after: 0s
 log-requests: false
 quiet: false
-memory: 1G
+#memory: 1G

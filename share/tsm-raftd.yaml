@@ -1,5 +1,6 @@
 # The configuration of tsm-raftd: a key for every option, with its default. See tsm-raftd(1).
 # Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty text means: not given.
+# Keys after a # have a lower default in a small cgroup, as long as they are not given.
 
 data: ./tsm-data
 role: data
@@ -31,7 +32,7 @@ allow-origins: ""
 
 # ---- queries ----
 influxdb-version: 1.8
-query-memory: 512M
+#query-memory: 512M
 request-memory: 0
 query-timeout: 0s
 pool-cache: 1G
@@ -48,7 +49,7 @@ log-requests: false
 quiet: false
 
 # ---- memory and disk ----
-memory: 512M
+#memory: 512M
 flush-interval: 10m
 retention-interval: 30m
 continuous-interval: 1s

@@ -14,10 +14,6 @@
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
 
-enum {
-    DEFAULT_MEMORY_MB = 512,
-};
-
 static atomic_bool stop;
 
 static void on_signal(int sig)
@@ -27,7 +23,7 @@ static void on_signal(int sig)
 }
 
 static struct tsm_compact compact = {
-    .common = {.data = "./tsm-data", .memory = (uint64_t)DEFAULT_MEMORY_MB << 20},
+    .common = {.data = "./tsm-data"},
     .cold = 4 * TSM_HOUR,
     .max_file = TSM_MAX_FILE_SIZE,
     .reserve = TSM_RESERVE_DEFAULT,
@@ -107,6 +103,7 @@ static void explain_group(void)
 int main(int argc, char **argv)
 {
     tsm_program_start();
+    compact.common.memory = tsm_tool_memory();
     int first = tsm_options_parse(&program, argc, argv);
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);

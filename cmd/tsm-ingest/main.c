@@ -31,7 +31,6 @@
 #include "base/banned.h"
 
 enum {
-    DEFAULT_MEMORY_MB = 512,
     REST = 16 << 20, /* of the memory: what the program itself takes */
     SHOWN_REJECTS = 10,
 };
@@ -44,7 +43,7 @@ static struct {
     struct tsm_reserve reserve;
     bool dry_run, ignore_limits;
 } opt = {
-    .common = {.data = "./tsm-data", .memory = (uint64_t)DEFAULT_MEMORY_MB << 20},
+    .common = {.data = "./tsm-data"},
     .wal = "auto",
     .sync = TSM_SEC,
     .flush_interval = 10 * TSM_MINUTE,
@@ -630,6 +629,7 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
 int main(int argc, char **argv)
 {
     tsm_program_start();
+    opt.common.memory = tsm_tool_memory();
     int first = tsm_options_parse(&program, argc, argv);
     struct run run = {0};
     struct tsm_load_options load;

@@ -25,7 +25,7 @@
 #include "store/engine/load.h"
 #include "base/banned.h"
 
-enum { MEMORY = 256 << 20, REQUEST_BYTES = 16 << 10 };
+enum { REQUEST_BYTES = 16 << 10 };
 
 /* ---- the thread that asks -------------------------------------------------------------------- */
 
@@ -176,12 +176,13 @@ static int load(const struct tsm_fs *fs, const char *dir, int fd, unsigned jobs,
 {
     char path[32];
     char *paths[] = {path};
+    uint64_t memory = tsm_tool_memory() / 2;
     struct tsm_engine *engine;
     struct tsm_engine_options options = {
         .dir = dir,
         .only_writes = true,
         .holder = "tsm-inspect",
-        .memory = MEMORY,
+        .memory = memory,
         .jobs = jobs,
     };
     struct tsm_load_options opt = {
@@ -189,7 +190,7 @@ static int load(const struct tsm_fs *fs, const char *dir, int fd, unsigned jobs,
         .npaths = 1,
         .unit = 1,
         .jobs = jobs,
-        .memory = MEMORY / 8,
+        .memory = memory / 8,
         .reject = refuse,
     };
     struct tsm_load_result result = {0};

@@ -17,6 +17,7 @@
 #include "net/page/page.h"
 #include "proxy/proxy.h"
 #include "sys/changed.h"
+#include "sys/machine.h"
 #include "sys/owner.h"
 #include "base/banned.h"
 
@@ -34,7 +35,8 @@ struct values {
     uint64_t threads, max_connections, max_body, max_queries, query_memory, spool_size, drain_limit;
 };
 
-static const struct values defaults = {
+/* main() fits those for memory to the machine. */
+static struct values defaults = {
     .common = {.influxdb_version = "1.8", .data = "./tsm-spool", .memory = (uint64_t)1 << 30},
     .bind = "127.0.0.1:7076",
     .page = "yes",
@@ -90,7 +92,7 @@ static const struct tsm_option options[] = {
     {0, "allow-origins", TSM_OPT_NAMES, "LIST",
      "web pages that may change data, as 'http://grafana:3000'; *: all (default: none)", NULL, NULL,
      &opt.allow_origins},
-    {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: online CPUs)", "0..1024",
+    {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: usable CPUs)", "0..1024",
      NULL, &opt.threads},
     {0, "max-connections", TSM_OPT_COUNT, "N", "most connections at a time (default 2500)",
      "16..1000000", NULL, &opt.max_connections},
@@ -100,15 +102,16 @@ static const struct tsm_option options[] = {
      "most queries at a time, others are refused; 0: others wait (default 0)", "0..1000000", NULL,
      &opt.max_queries},
     TSM_OPT_INFLUXDB_VERSION(&opt.common),
-    {0, "query-memory", TSM_OPT_SIZE, "SIZE", "memory limit of one query (default 64M)", "1M..",
-     NULL, &opt.query_memory},
+    {0, "query-memory", TSM_OPT_SIZE, "SIZE",
+     "memory limit of one query (default 64M; less in a small cgroup)", "1M..", NULL,
+     &opt.query_memory},
     {0, "query-timeout", TSM_OPT_DURATION, "INTERVAL",
      "longest time for a query; 0: no limit (default 0)", "0, 1ms..", NULL, &opt.query_timeout},
     {0, "log-queries-after", TSM_OPT_DURATION, "INTERVAL",
      "log queries that take longer; 0: none (default 0)", NULL, NULL, &opt.log_queries_after},
     {0, "log-requests", TSM_OPT_FLAG, NULL, "log every request", NULL, NULL, &opt.log_requests},
-    {0, "memory", TSM_OPT_SIZE, "SIZE", "memory limit (default 1G)", "64M..", NULL,
-     &opt.common.memory},
+    {0, "memory", TSM_OPT_SIZE, "SIZE", "memory limit (default 1G; less in a small cgroup)",
+     "64M..", NULL, &opt.common.memory},
     TSM_OPT_QUIET(&opt.common),
 };
 
@@ -331,6 +334,8 @@ int main(int argc, char **argv)
 {
     struct tsm_err err = {0};
     tsm_program_start();
+    bool tight = tsm_memory_fit(&defaults.common.memory, 2, 64);
+    tight |= tsm_memory_fit(&defaults.query_memory, 8, 16);
     opt = defaults;
     int first = tsm_options_parse(&program, argc, argv);
     if (first < argc)
@@ -341,6 +346,8 @@ int main(int argc, char **argv)
     tsm_foreign_refuse(&program, opt.common.data);
     tsm_influx_env_warn(&program);
     tsm_running_start();
+    if (tight)
+        tsm_running_say_memory(&program, opt.query_memory);
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
     mallopt(M_TRIM_THRESHOLD, 32 << 20);
     int rc = run(argc, argv, &err);

@@ -24,8 +24,6 @@
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
-enum { DEFAULT_MEMORY = 512 << 20 }; /* a daemon has its own */
-
 static struct tsm_common common = {.data = "tsm-data", .pool_cache = TSM_POOL_CACHE_DEFAULT};
 static struct tsm_away away;
 static struct {
@@ -379,7 +377,7 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
                               .rp = nfiles ? tsm_str("", 0) : tsm_str_of(common.rp),
                               .now = tsm_now(),
                               .jobs = tsm_jobs(&program),
-                              .memory = common.memory ? common.memory : DEFAULT_MEMORY,
+                              .memory = common.memory ? common.memory : tsm_tool_memory(),
                               .dialect = tsm_dialect_of(common.influxdb_version),
                               .damage = {.skip = given.skip_corrupt,
                                          .skip_missing = given.skip_missing,

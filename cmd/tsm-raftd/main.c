@@ -28,6 +28,7 @@
 #include "raft/identity.h"
 #include "store/disk/data_dir.h"
 #include "sys/changed.h"
+#include "sys/machine.h"
 #include "sys/owner.h"
 #include "udp_options.h"
 #include "base/banned.h"
@@ -58,7 +59,8 @@ struct values {
     struct udp_options udp;
 };
 
-static const struct values defaults = {
+/* main() fits those for memory to the machine. */
+static struct values defaults = {
     .common = {.influxdb_version = "1.8",
                .data = "./tsm-data",
                .memory = (uint64_t)512 << 20,
@@ -130,7 +132,7 @@ static const struct tsm_option options[] = {
     {0, "allow-origins", TSM_OPT_NAMES, "LIST",
      "web pages that may change data, as 'http://grafana:3000'; *: all (default: none)", NULL, NULL,
      &opt.allow_origins},
-    {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: online CPUs)", "0..1024",
+    {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: usable CPUs)", "0..1024",
      NULL, &opt.threads},
     {0, "max-connections", TSM_OPT_COUNT, "N", "most connections at a time (default 2500)",
      "16..1000000", NULL, &opt.max_connections},
@@ -139,8 +141,9 @@ static const struct tsm_option options[] = {
     {0, "max-row-limit", TSM_OPT_COUNT, "N",
      "most rows in an answer without chunks; 0: no limit (default 0)", NULL, NULL, &opt.max_rows},
     TSM_OPT_INFLUXDB_VERSION(&opt.common),
-    {0, "query-memory", TSM_OPT_SIZE, "SIZE", "memory limit of one query (default 512M)", "1M..",
-     NULL, &opt.query_memory},
+    {0, "query-memory", TSM_OPT_SIZE, "SIZE",
+     "memory limit of one query (default 512M; less in a small cgroup)", "1M..", NULL,
+     &opt.query_memory},
     {0, "request-memory", TSM_OPT_SIZE, "SIZE",
      "memory limit of all requests together: bodies, queries, answers; 0: twice --query-memory "
      "(default 0)",
@@ -723,6 +726,9 @@ static int run_store(int argc, char **argv)
 int main(int argc, char **argv)
 {
     tsm_program_start();
+    /* Requests may hold three times the memory of a query. So a quarter of the cgroup stays free. */
+    bool tight = tsm_memory_fit(&defaults.common.memory, 4, 64);
+    tight |= tsm_memory_fit(&defaults.query_memory, 6, 16);
     opt = defaults;
     int first = tsm_options_parse(&program, argc, argv);
     if (first < argc)
@@ -733,6 +739,8 @@ int main(int argc, char **argv)
     tsm_foreign_refuse(&program, opt.common.data);
     tsm_influx_env_warn(&program);
     tsm_running_start();
+    if (tight)
+        tsm_running_say_memory(&program, opt.query_memory);
     /* Large pieces of memory go back to the system when freed; what a write takes is wanted again
      * at once. */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);

@@ -166,13 +166,14 @@ static void on_moved(void *ctx, uint64_t bytes)
 /* As tsm-compact --cold 0 --shard N. */
 static int compact(void *ctx, uint64_t shard, struct tsm_err *err)
 {
-    struct tsm_compact c = {.program = &program,
-                            .fs = &tsm_fs_posix,
-                            .common = {.data = opt.common.data, .memory = 512 << 20, .quiet = true},
-                            .shard = shard,
-                            .max_file = TSM_MAX_FILE_SIZE,
-                            .reserve = TSM_RESERVE_DEFAULT,
-                            .stop = &stop};
+    struct tsm_compact c = {
+        .program = &program,
+        .fs = &tsm_fs_posix,
+        .common = {.data = opt.common.data, .memory = tsm_tool_memory(), .quiet = true},
+        .shard = shard,
+        .max_file = TSM_MAX_FILE_SIZE,
+        .reserve = TSM_RESERVE_DEFAULT,
+        .stop = &stop};
     (void)ctx;
     tsm_compact_start(&c);
     int rc = tsm_compact_find_group(&c, err);

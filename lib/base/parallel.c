@@ -3,7 +3,6 @@
 
 #include <pthread.h>
 #include <stdbool.h>
-#include <unistd.h>
 
 #include "base/account.h"
 #include "base/alloc.h"
@@ -128,10 +127,4 @@ int tsm_parallel_run(const struct tsm_parallel *p, struct tsm_err *err)
     pthread_cond_destroy(&r.moved);
     pthread_mutex_destroy(&r.lock);
     return r.code;
-}
-
-unsigned tsm_cpu_count(void)
-{
-    long n = sysconf(_SC_NPROCESSORS_ONLN);
-    return n > 0 ? (unsigned)n : 1;
 }

@@ -29,7 +29,4 @@ struct tsm_parallel {
 
 int tsm_parallel_run(const struct tsm_parallel *p, struct tsm_err *err);
 
-/* Online CPUs, at least 1. */
-unsigned tsm_cpu_count(void);
-
 #endif

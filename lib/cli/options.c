@@ -15,7 +15,6 @@
 #include "base/alloc.h"
 #include "base/buf.h"
 #include "base/num.h"
-#include "base/parallel.h"
 #include "base/time.h"
 #include "base/url.h"
 #include "base/utf8.h"
@@ -24,9 +23,11 @@
 #include "cli/option_hint.h"
 #include "cli/option_value.h"
 #include "sys/curl_library.h"
+#include "sys/machine.h"
 #include "base/banned.h"
 
 enum { MOST_JOBS = 1024, MESSAGE_MAX = 8192 };
+enum { TOOL_MB = 512, TOOL_LEAST_MB = 32 };
 enum { OPT_HELP = 0x1000, OPT_VERSION, OPT_TABLE, OPT_FIRST };
 
 void tsm_complain_list(const struct tsm_program *p, const char *fmt, va_list ap)
@@ -92,6 +93,13 @@ int tsm_exit_status(int code)
 unsigned tsm_jobs(const struct tsm_program *p)
 {
     return p->common->jobs ? (unsigned)p->common->jobs : tsm_cpu_count();
+}
+
+uint64_t tsm_tool_memory(void)
+{
+    uint64_t bytes = (uint64_t)TOOL_MB << 20;
+    tsm_memory_fit(&bytes, 2, TOOL_LEAST_MB);
+    return bytes;
 }
 
 /* TSM_RAFTD_MAX_BODY_SIZE for --max-body-size of tsm-raftd; of tsm_alloc(). */

@@ -117,14 +117,14 @@ struct tsm_common {
     }
 #define TSM_OPT_JOBS(c)                                                                            \
     {                                                                                              \
-        'j', "jobs", TSM_OPT_COUNT, "N", "worker threads (default: online CPUs)", "0..1024", NULL, \
+        'j', "jobs", TSM_OPT_COUNT, "N", "worker threads (default: usable CPUs)", "0..1024", NULL, \
             &(c)->jobs                                                                             \
     }
 /* range: what the program needs at least, as "32M.." */
-#define TSM_OPT_MEMORY(c, range)                                                       \
-    {                                                                                  \
-        0, "memory", TSM_OPT_SIZE, "SIZE", "memory limit (default 512M)", range, NULL, \
-            &(c)->memory                                                               \
+#define TSM_OPT_MEMORY(c, range)                                                                  \
+    {                                                                                             \
+        0, "memory", TSM_OPT_SIZE, "SIZE", "memory limit (default 512M; less in a small cgroup)", \
+            range, NULL, &(c)->memory                                                             \
     }
 #define TSM_OPT_SUMMARY(c)                                                                     \
     {                                                                                          \
@@ -201,8 +201,10 @@ static inline const char *tsm_given(const char *text)
     return text && *text ? text : NULL;
 }
 
-/* The number of threads: that of --jobs, or else the number of CPUs. */
+/* The number of threads: that of --jobs, or else tsm_cpu_count(). */
 unsigned tsm_jobs(const struct tsm_program *p);
+/* The default of a tool's --memory: 512M, or half of the cgroup's memory if that is less. */
+uint64_t tsm_tool_memory(void);
 
 /* Every program calls this first. SIGPIPE ends the program quietly, and SIGBUS with a message
  * (cli/bus_error.h). When a standard descriptor is closed it is opened again, so that no data file

@@ -1,6 +1,7 @@
 /* cli/running.c: telling, signals, and reading the options again. */
 #include "cli/running.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +15,7 @@
 #include "base/time.h"
 #include "base/url.h"
 #include "base/utf8.h"
+#include "sys/machine.h"
 #include "base/banned.h"
 
 enum { LOOK_SECONDS = 2 };
@@ -40,6 +42,15 @@ void tsm_running_say(const struct tsm_program *p, const char *fmt, ...)
     ssize_t n = write(STDERR_FILENO, b.data, b.len); /* at once: several threads tell */
     (void)n;
     tsm_buf_release(&b);
+}
+
+void tsm_running_say_memory(const struct tsm_program *p, uint64_t query_memory)
+{
+    if (!p->common->quiet)
+        tsm_running_say(p,
+                        "the cgroup allows %" PRIu64 "M: --memory is %" PRIu64
+                        "M, --query-memory %" PRIu64 "M",
+                        tsm_cgroup_memory("") >> 20, p->common->memory >> 20, query_memory >> 20);
 }
 
 void tsm_running_notify(const char *state)

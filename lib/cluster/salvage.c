@@ -6,6 +6,7 @@
 #include "raft/recover.h"
 #include "raft/salvage.h"
 #include "store/disk/data_dir.h"
+#include "sys/machine.h"
 #include "base/banned.h"
 
 struct faults {
@@ -146,12 +147,10 @@ static int save_entries(struct tsm_repair *r, struct saving *s, const char *log,
 static int repair(struct tsm_repair *r, const char *dir, unsigned jobs, struct tsm_repaired *what,
                   char **aside, struct tsm_err *err)
 {
-    enum { MEMORY_MB = 256 };
-    struct tsm_data_node_options opt = {.fs = r->fs,
-                                        .dir = dir,
-                                        .holder = r->holder,
-                                        .memory = (size_t)MEMORY_MB << 20,
-                                        .jobs = jobs};
+    uint64_t memory = 256 << 20;
+    tsm_memory_fit(&memory, 4, 64);
+    struct tsm_data_node_options opt = {
+        .fs = r->fs, .dir = dir, .holder = r->holder, .memory = memory, .jobs = jobs};
     struct saving s = {.node = tsm_node_new(&opt)};
     char *log = tsm_path_raft(dir);
     int rc = tsm_node_open_engine(s.node, &opt, err);

@@ -51,7 +51,7 @@ start_proxy() {
 }
 
 @test "the example configuration has every option with its default" {
-    keys=$(sed -n 's/^\([a-z-]*\):.*/\1/p' "$root/share/tsm-proxy.yaml" | sort)
+    keys=$(sed -n 's/^#\?\([a-z-]*\):.*/\1/p' "$root/share/tsm-proxy.yaml" | sort)
     options=$(tsm-proxy --help-options | cut -f 1 | grep -vx -e config -e help -e version | sort)
     diff <(echo "$keys") <(echo "$options")
     run -2 tsm-proxy -c "$root/share/tsm-proxy.yaml"

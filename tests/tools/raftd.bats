@@ -326,13 +326,13 @@ last_segment() {
 }
 
 @test "the example configuration has every option with its default" {
-    keys=$(sed -n 's/^\([a-z-]*\):.*/\1/p' "$root/share/tsm-raftd.yaml" | sort)
+    keys=$(sed -n 's/^#\?\([a-z-]*\):.*/\1/p' "$root/share/tsm-raftd.yaml" | sort)
     options=$(tsm-raftd --help-options | cut -f 1 | grep -vx -e config -e help -e version | sort)
     diff <(echo "$keys") <(echo "$options")
     tsm-raftd --help | grep -oE -- '--[a-z-]+ .*\(default [^)]*\)' | while read -r name rest; do
         default=${rest##*(default }
         default=${default%%[ );]*}
-        value=$(sed -n "s/^${name#--}: *\"\{0,1\}\([^\"]*\)\"\{0,1\}\$/\1/p" "$root/share/tsm-raftd.yaml")
+        value=$(sed -n "s/^#\?${name#--}: *\"\{0,1\}\([^\"]*\)\"\{0,1\}\$/\1/p" "$root/share/tsm-raftd.yaml")
         echo "$name: $default: $value"
         case $name in
         --reserve) [ -z "$value" ] ;;

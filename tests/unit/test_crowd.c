@@ -15,9 +15,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/parallel.h"
 #include "base/time.h"
 #include "query/change/password.h"
+#include "sys/machine.h"
 #include "served.h"
 
 enum { MANY = 200, SOCKETS = 4096 };

@@ -4,7 +4,6 @@
 #include <jansson.h>
 
 #include "base/alloc.h"
-#include "base/parallel.h"
 #include "base/time.h"
 #include "net/api/auth.h"
 #include "net/api/call.h"
@@ -13,6 +12,7 @@
 #include "net/api/password_cache.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routes.h"
+#include "sys/machine.h"
 
 #include "base/banned.h"
 

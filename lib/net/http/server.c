@@ -6,13 +6,13 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/parallel.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "net/http/impl.h"
 #include "net/http/listen.h"
 #include "net/http/watch.h"
 #include "sys/fs.h"
+#include "sys/machine.h"
 
 #include "base/banned.h"
 
@@ -32,8 +32,7 @@ static void on_mhd_log(void *cls, const char *fmt, va_list ap)
 
 static unsigned thread_count(const struct tsm_http_options *opt)
 {
-    unsigned n = opt->threads ? opt->threads : tsm_cpu_count();
-    return n < 2 ? 2 : n;
+    return opt->threads ? opt->threads : tsm_cpu_count();
 }
 
 static uint64_t connections_wanted(const struct tsm_http_options *opt)
@@ -155,7 +154,8 @@ static void retire(struct tsm_listener *l)
 static bool start_pools(struct tsm_http *s, const struct tsm_http_options *opt)
 {
     unsigned cpus = tsm_cpu_count(), threads = thread_count(opt), half = cpus < 4 ? 1 : cpus / 2;
-    s->large = tsm_workers_new(&(struct tsm_workers_options){threads, threads, threads, QUEUE, 0});
+    unsigned large = threads < 2 ? 2 : threads; /* one long body does not hold up all others */
+    s->large = tsm_workers_new(&(struct tsm_workers_options){large, large, large, QUEUE, 0});
     s->logins = tsm_workers_new(
         &(struct tsm_workers_options){half, half, half, QUEUE, TSM_WORKERS_YIELD});
     s->pools = tsm_calloc(s->app->npools + 1, sizeof *s->pools);

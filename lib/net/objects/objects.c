@@ -10,7 +10,6 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/num.h"
-#include "base/parallel.h"
 #include "base/time.h"
 #include "net/http/request.h"
 #include "net/objects/object_dir.h"
@@ -19,6 +18,7 @@
 #include "pool/remote.h"
 #include "pool/store_client.h"
 #include "pool/store_token.h"
+#include "sys/machine.h"
 #include "base/banned.h"
 
 enum {

@@ -3,13 +3,13 @@
 
 #include "base/alloc.h"
 #include "base/pack.h"
-#include "base/parallel.h"
 #include "base/time.h"
 #include "query/context/options.h"
 #include "query/exec/source.h"
+#include "sys/machine.h"
 #include "base/banned.h"
 
-enum { MEMORY = 256 << 20 }; /* bytes, for one question */
+enum { MEMORY = 256 << 20 }; /* bytes, for one question; less in a small cgroup */
 
 struct scan {
     size_t most; /* bytes of the answer */
@@ -59,13 +59,15 @@ int tsm_objects_scan(const struct tsm_fs *fs, const struct tsm_object_dir *d,
     tsm_output_init_put(&out, put, &s);
     int rc = find_files(d, question, &s, err);
     if (rc == TSM_OK) {
+        uint64_t memory = MEMORY;
+        tsm_memory_fit(&memory, 6, 16);
         struct tsm_query_options opt = {
             .fs = fs,
             .files = s.paths,
             .nfiles = s.npaths,
             .now = tsm_now(),
             .jobs = tsm_cpu_count(),
-            .memory = MEMORY,
+            .memory = memory,
             .control = control,
         };
         struct tsm_sink *sink = tsm_rows_writer_new(&out);

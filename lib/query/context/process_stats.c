@@ -8,8 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "base/parallel.h"
 #include "base/time.h"
+#include "sys/machine.h"
 
 #include "base/banned.h"
 

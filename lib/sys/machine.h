@@ -1,0 +1,24 @@
+/*
+ * sys/machine.h: how much of the machine this process may use. All defaults for threads and memory
+ * come from here. Each call reads a few small files, so do not make one for every point.
+ */
+#ifndef TSM_SYS_MACHINE_H
+#define TSM_SYS_MACHINE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* What the cgroups of the process allow, in version 1 or 2: the least limit of its own group and of
+ * those above it that it can see. UINT64_MAX: there is none, or none that can be read. `root` is
+ * put before every path, also before /proc: "" for this machine. */
+uint64_t tsm_cgroup_cpus(const char *root);   /* the quota, rounded up to whole CPUs */
+uint64_t tsm_cgroup_memory(const char *root); /* bytes, beyond which it is throttled or killed */
+
+/* The CPUs of the process's affinity, or its quota if that is less. At least 1. */
+unsigned tsm_cpu_count(void);
+
+/* Lowers *bytes, a default, to one of `parts` equal parts of the cgroup's memory, in whole MiB and
+ * not below least_mb. Returns whether it is lower than it was. */
+bool tsm_memory_fit(uint64_t *bytes, unsigned parts, unsigned least_mb);
+
+#endif
