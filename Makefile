@@ -13,8 +13,10 @@
 #   make install      DESTDIR, PREFIX, SYSCONFDIR; make uninstall
 #   make deb          Debian packages, for the Debian that this runs on
 #   make test-deb     builds, installs and removes them in bare roots of Debian 12 and 13 (long, as root)
+#   make test-arm64   the tests of formats and queries, cross-compiled and under qemu; part of make torture
 #   make clean
 #
+# Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, DYGRAPHS=FILE: see docs/install.md.
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 
 VERSION = 0.3.0
@@ -42,22 +44,45 @@ override CPPFLAGS += -D_GNU_SOURCE -DTSM_VERSION_TEXT='"$(VERSION)"' -Ilib -Icmd
 CFLAGS ?= -g
 override CFLAGS := -std=c11 $(OPTIMIZE) $(WARNINGS) -fno-math-errno -pthread $(CFLAGS)
 override LDFLAGS += -pthread -Wl,--as-needed
+# The same results on every processor: char has a sign, and a * b + c is rounded twice, which gcc does by -std=c11.
+MACROS := $(shell $(CC) -dM -E -x c /dev/null 2>/dev/null)
+override CFLAGS += $(if $(filter __CHAR_UNSIGNED__,$(MACROS)),-fsigned-char) $(if $(filter __clang__,$(MACROS)),-ffp-contract=off)
+
+# ---- libraries ----------------------------------------------------------------------------------
+APT := $(shell command -v apt-get)
+PKG_CONFIG ?= pkg-config
+# msgpack-c has this name since its version 6.
+MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
+MSGPACK = $(if $(filter msgpack,$(MSGPACK_MODULE)),-lmsgpackc,-lmsgpack-c)
+MODULES = zlib libdeflate snappy liblz4 libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson $(MSGPACK_MODULE) libjwt \
+	libarchive libedit openssl libcrypt
+MODULE_FLAGS := $(filter -I/% -L/%,$(shell $(PKG_CONFIG) --cflags --libs $(MODULES) 2>/dev/null))
+DYGRAPHS ?= /usr/share/javascript/dygraphs/dygraph.min.js
+# $(call archive,NAME): the path of a static library that the compiler finds, or nothing.
+archive = $(filter /%,$(shell $(CC) -print-file-name=$(1) 2>/dev/null))
+
+# libraft 0.22.1: Debian 13 has it, for Debian 12 it comes from the backports; see "libraft" below.
+# A given folder has the two files, or is a prefix of an installation, or libraft's built source.
+LIBRAFT ?= $(if $(and $(APT),$(filter bookworm,$(shell . /etc/os-release && echo $$VERSION_CODENAME))),.libraft)
+LIBRAFT := $(LIBRAFT)
+FETCHED = $(filter .libraft,$(LIBRAFT))
+ifneq ($(LIBRAFT),)
+LIBRAFT_INCLUDE := $(firstword $(wildcard $(LIBRAFT)/include) $(LIBRAFT))
+LIBRAFT_A := $(firstword $(wildcard $(patsubst %,$(LIBRAFT)/%/libraft.a,lib lib64 lib/* .libs)) $(LIBRAFT)/libraft.a)
+LIBRAFT_FLAGS = -isystem $(LIBRAFT_INCLUDE)
+else
+LIBRAFT_A := $(call archive,libraft.a)
+endif
+
 # libsnappy is C++, whose runtime takes a filter 2 ms at each start unless both are linked in. SNAPPY=-lsnappy: the shared one.
 ifndef SNAPPY
-SNAPPY := $(if $(SANITIZER)$(filter-out /%,$(shell $(CC) -print-file-name=libstdc++.a)),-lsnappy,-l:libsnappy.a \
-	-l:libstdc++.a -static-libgcc)
+SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(call archive,libsnappy.a)),-l:libsnappy.a \
+	-l:libstdc++.a -static-libgcc,-lsnappy)
 endif
+override CPPFLAGS += $(LIBRAFT_FLAGS) $(filter -I%,$(MODULE_FLAGS))
+override LDFLAGS += $(filter -L%,$(MODULE_FLAGS))
 override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -ljansson $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
-# libraft 0.22.1: Debian 13 has it, for Debian 12 it comes from the backports; see "libraft" below.
-ifeq ($(shell . /etc/os-release && echo $$VERSION_CODENAME),bookworm)
-LIBRAFT = .libraft
-LIBRAFT_A = $(LIBRAFT)/libraft.a
-MSGPACK = -lmsgpackc
-override CPPFLAGS += -isystem $(LIBRAFT)
-else
-LIBRAFT_A = -l:libraft.a
-MSGPACK = -lmsgpack-c
-endif
+
 ifneq ($(SANITIZER),)
 override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-frame-pointer
 override LDFLAGS += -fsanitize=$(SANITIZER)
@@ -82,13 +107,21 @@ LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	releases lifecycle deb test-deb clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
+	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
 .DELETE_ON_ERROR:
 .SECONDARY:
 
 all: $(PROGRAMS:%=$(BUILD)/%)
 
-$(BUILD)/%.o: %.c Makefile | $(LIBRAFT)
+# Nothing is made before this, so that a machine that cannot build gets one message.
+READY = $(BUILD)/prerequisites
+PREREQUISITES = COMPILE='$(CC) $(CFLAGS) $(LIBRAFT_FLAGS) $(filter -I%,$(CPPFLAGS))' PKG_CONFIG='$(PKG_CONFIG)' \
+	LIBRAFT_A='$(LIBRAFT_A)' DYGRAPHS='$(DYGRAPHS)' sh scripts/prerequisites.sh $(MODULES)
+$(READY): Makefile | $(FETCHED)
+	@$(PREREQUISITES)
+	@mkdir -p $(@D) && touch $@
+
+$(BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
@@ -145,7 +178,7 @@ RELEASES = $(shell sed -n 's/^Commit: //p' CHANGELOG.md)
 releases: $(BUILD)/torture/last $(BUILD)/torture/before-last
 $(BUILD)/torture/last: COMMIT = $(word 1,$(RELEASES))
 $(BUILD)/torture/before-last: COMMIT = $(word 2,$(RELEASES))
-$(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(LIBRAFT)
+$(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(READY)
 	@if git cat-file -e $(COMMIT)^{commit} 2>/dev/null; then \
 	    $(MAKE) --no-print-directory $(@D)/release-$(COMMIT) && ln -sfn release-$(COMMIT) $@ && touch $@; \
 	else \
@@ -153,11 +186,13 @@ $(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(LIBRAFT)
 	fi
 
 RELEASE = $(BUILD)-release-$*
-$(BUILD)/torture/release-%: | $(LIBRAFT)
+$(BUILD)/torture/release-%: | $(READY)
 	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
 	$(call brief,MK)git archive $* | tar -x -C $(RELEASE)
-	$(if $(LIBRAFT),@cp -r $(LIBRAFT) $(RELEASE))
-	@$(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= all
+	@$(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= \
+	    $(if $(LIBRAFT),LIBRAFT=$(abspath $(LIBRAFT_INCLUDE))) LIBRAFT_A=$(abspath $(LIBRAFT_A)) MSGPACK=$(MSGPACK) SNAPPY='$(SNAPPY)' \
+	    CPPFLAGS='$(if $(LIBRAFT),-isystem $(abspath $(LIBRAFT_INCLUDE))) $(filter -I%,$(MODULE_FLAGS))' \
+	    LDFLAGS='$(filter -L%,$(MODULE_FLAGS))' all
 	@mv $(RELEASE)/build/tsm-* $(RELEASE)/programs && mv $(RELEASE)/programs $@
 	@rm -rf $(RELEASE)
 
@@ -174,18 +209,18 @@ $(BUILD)/torture/requests: $(BUILD)/tests/torture/requests.o $(BUILD)/tests/fuzz
 PAGE_FILES := $(wildcard $(addprefix lib/net/page/*.,html css js svg))
 PAGE := $(PAGE_FILES:lib/net/page/%=$(BUILD)/page/%.gz) $(BUILD)/page/dygraph.js.gz
 
-$(BUILD)/page/%.gz: lib/net/page/%
+$(BUILD)/page/%.gz: lib/net/page/% | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,GZ)gzip -9nc $< >$@
-$(BUILD)/page/dygraph.js.gz: /usr/share/javascript/dygraphs/dygraph.min.js
+$(BUILD)/page/dygraph.js.gz: $(wildcard $(DYGRAPHS)) | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,GZ)grep -v '^//# sourceMappingURL=' $< | gzip -9n >$@
+	$(call brief,GZ)grep -v '^//# sourceMappingURL=' $(DYGRAPHS) | gzip -9n >$@
 
 %/lib/net/page/page.o: override CPPFLAGS += -DTSM_PAGE='"$(BUILD)/page"'
 $(BUILD)/lib/net/page/page.o: $(PAGE)
 
 # Preloaded into programs, so without sanitizers.
-$(BUILD)/torture/%.so: tests/torture/%.c
+$(BUILD)/torture/%.so: tests/torture/%.c | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)$(CC) -std=c11 -D_GNU_SOURCE -O2 $(WARNINGS) -shared -fPIC -o $@ $<
 
@@ -198,20 +233,22 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # ---- Debian packages ----------------------------------------------------------------------------
-DEBIAN_BUILD = gcc libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
-	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev libjs-dygraphs tzdata \
-	$(if $(LIBRAFT),,libraft-dev)
-DEBIAN_TEST = $(DEBIAN_BUILD) clang libclang-rt-14-dev libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
+DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
+	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev $(if $(LIBRAFT),,libraft-dev)
+DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
+DEBIAN_TEST = $(DEBIAN_BUILD) clang libclang-rt-dev libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-influxdb python3-msgpack prometheus nginx-light chromium fonts-dejavu-core $(DEBIAN_NPM)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
-DEBIAN_DEB = $(DEBIAN_BUILD) build-essential debhelper dpkg-dev lintian
+DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper dpkg-dev lintian
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
+DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,gcc-aarch64-linux-gnu) qemu-user
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
 
 # $(call need,packages): installs those that dpkg does not know, after saying so.
 define need
-	@missing=$$(for p in $(1); do \
+	@[ -n "$(APT)" ] || { echo "no apt-get here: nothing is installed"; exit; }; \
+	missing=$$(for p in $(1); do \
 	    dpkg-query -W -f='$${db:Status-Abbrev}' "$$p" 2>/dev/null | grep -q '^ii' || printf '%s ' "$$p"; done); \
 	if [ -n "$$missing" ]; then \
 	    echo "installing Debian packages: $$missing"; \
@@ -223,9 +260,10 @@ endef
 
 deps-build:
 	$(call need,$(DEBIAN_BUILD))
-	@$(if $(LIBRAFT),$(MAKE) --no-print-directory $(LIBRAFT))
+	@$(if $(FETCHED),$(MAKE) -s --no-print-directory $(FETCHED))
 deps-test:
 	$(call need,$(DEBIAN_TEST))
+	@$(if $(APT),,$(PREREQUISITES) cmocka)
 deps-lint:
 	$(call need,$(DEBIAN_LINT))
 deps-bench:
@@ -284,11 +322,15 @@ bench: deps-bench
 	@$(MAKE) --no-print-directory $(PARALLEL) all $(BENCH_TOOLS:%=$(BUILD)/bench/%)
 	@BUILD=$(abspath $(BUILD)) bash tests/bench/run.sh
 
+test-arm64:
+	$(call need,$(DEBIAN_ARM64))
+	@MAKEFLAGS= bash tests/arm64.sh $(DEBIAN_LIBRARIES) libcmocka-dev
+
 # ---- fuzzing: the library again, by clang with libFuzzer ----------------------------------------
 FUZZ_BUILD = build-fuzz
 FUZZ_FLAGS = -std=c11 -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread -w
 
-$(FUZZ_BUILD)/%.o: %.c Makefile | $(LIBRAFT)
+$(FUZZ_BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
 	$(call brief,CC)clang $(CPPFLAGS) $(FUZZ_FLAGS) -MMD -MP -c -o $@ $<
 
@@ -385,5 +427,5 @@ test-deb:
 clean:
 	rm -rf build build-*
 
--include $(shell [ -d $(BUILD) ] && find $(BUILD) -name '*.d')
--include $(shell [ -d $(FUZZ_BUILD) ] && find $(FUZZ_BUILD) -name '*.d')
+-include $(shell [ -d $(BUILD) ] && find $(BUILD) -type f -name '*.d')
+-include $(shell [ -d $(FUZZ_BUILD) ] && find $(FUZZ_BUILD) -type f -name '*.d')

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# tests/bare-root.sh [DIRECTORY]: do `make demo` and `make test` work on a bare Debian 12? Makes one with
+# tests/bare-root.sh [DIRECTORY]: do `make demo` and `make test` work on a bare Debian? Makes one with
 # debootstrap (nothing but git and make in it), clones this repository's HEAD into it, and runs both
-# there. Needs root, debootstrap and a network; about 15 minutes. Everything is removed in the end; with
-# DIRECTORY the logs (demo.log, test.log) are kept there. Exit status 0 when both commands succeed.
+# there. RELEASE is bookworm (Debian 12, the default) or trixie (13). Needs root, debootstrap and a
+# network, and as long as `make test`. Everything is removed in the end; with DIRECTORY the logs
+# (demo.log, test.log) are kept there. Exit status 0 when both commands succeed.
 set -eu
 cd "$(dirname "$0")/.."
 logs=${1:-}
@@ -16,7 +17,7 @@ trap 'rm -rf --one-file-system "$work"' EXIT
 trap 'exit 1' INT TERM HUP
 
 echo "making a bare root"
-make_root bookworm "$root" git,make,ca-certificates
+make_root "${RELEASE:-bookworm}" "$root" git,make,ca-certificates
 if registry=$(npm config get registry 2>/dev/null) && [ -n "$registry" ]; then
     echo "registry=$registry" >"$root/root/.npmrc"
 fi

@@ -7,14 +7,20 @@ need_root() {
     command -v debootstrap >/dev/null || { echo "$0: needs debootstrap" >&2 && exit 2; }
 }
 
+# Prints the mirror of Debian that this machine itself uses.
+find_mirror() {
+    local mirror
+    # shellcheck disable=SC2016 # $(…) is apt-get's
+    mirror=$(apt-get indextargets --format '$(COMPONENT) $(REPO_URI)' 'Created-By: Packages' |
+        awk '$1 == "main" && $2 !~ /security/ {print $2; exit}')
+    echo "${mirror:?no sources in this machine\'s apt}"
+}
+
 # make_root RELEASE FOLDER PACKAGES: a minimal system with these packages (separated by commas), from the mirror that this machine
 # itself uses. Its apt has this machine's proxy.
 make_root() {
     local mirror setting value
-    # shellcheck disable=SC2016 # $(…) is apt-get's
-    mirror=$(apt-get indextargets --format '$(COMPONENT) $(REPO_URI)' 'Created-By: Packages' |
-        awk '$1 == "main" && $2 !~ /security/ {print $2; exit}')
-    : "${mirror:?no sources in this machine\'s apt}"
+    mirror=$(find_mirror) || return
     debootstrap --variant=minbase --include="$3" "$1" "$2" "$mirror" >"$2.log" 2>&1 || { tail -20 "$2.log" && return 1; }
     cp /etc/resolv.conf /etc/hosts "$2/etc/"
     for setting in Acquire::http::Proxy Acquire::https::Proxy; do
@@ -23,14 +29,16 @@ make_root() {
     done
 }
 
-# inside FOLDER COMMAND: runs it there in /root, with what a running system has: /proc and a /dev.
+# inside FOLDER COMMAND: runs it there in /root, with what a running system has: /proc, a /dev, and a first process that
+# collects orphans. The folder is a true root, since a chroot would refuse the namespaces that tests make.
 inside() {
     # shellcheck disable=SC2016 # the inner shell expands it
     unshare --mount --pid --fork --kill-child bash -c '
-        mount --make-rprivate / &&
+        mount --make-rprivate / && mount --bind "$0" "$0" &&
         mount -t proc proc "$0/proc" && mount --rbind /dev "$0/dev" && mount -t tmpfs tmpfs "$0/tmp" &&
-        exec chroot "$0" /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 \
-            DEBIAN_FRONTEND=noninteractive bash -c "cd /root && $1"' "$1" "$2"
+        cd "$0" && pivot_root . mnt && cd / && umount -l /mnt &&
+        exec /usr/bin/env -i HOME=/root PATH=/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 \
+            DEBIAN_FRONTEND=noninteractive bash -c "cd /root && $1; exit"' "$1" "$2"
 }
 
 # boot FOLDER: starts the systemd that is there, with a network of its own that has no way out. `booted COMMAND` runs something in

@@ -4,7 +4,8 @@
 # quick part. The suite daemon is tests of tools once more, beside daemons (tools/both_ways.bash).
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The last line is "N passed, N failed, N skipped".
-# Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS.
+# Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS,
+# EMULATOR (a program that runs the unit tests).
 set -u
 cd "$(dirname "$0")/.." || exit 1
 # Two programs for each CPU, as many tests wait more than they work.
@@ -40,8 +41,8 @@ programs() {
 
 start() {
     case $1 in
-    unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP "$BUILD/$1" ;;
     daemon/*) set -- env BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
+    unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP ${EMULATOR:+"$EMULATOR"} "$BUILD/$1" ;;
     *.bats) set -- bats --tap "tests/$1" ;;
     *.test) set -- "tests/$1" ;;
     lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;

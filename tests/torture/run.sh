@@ -33,6 +33,7 @@ step "operations and mistakes" python3 tests/lifecycle/run.py --seed 2 --runs "$
 step "the same in clusters" python3 tests/lifecycle/run.py --clusters --runs "${TORTURE_RUNS:-200}"
 step "upgrades of a cluster" python3 tests/lifecycle/upgrade.py
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
+step "formats and queries on arm64" make --no-print-directory test-arm64
 # A sanitizer has an allocator of its own.
 [ -n "$SANITIZER" ] || step "no memory" python3 tests/torture/alloc.py 1 "$TORTURE_SECONDS"
 if [ "$failed" -eq 0 ]; then
