@@ -277,8 +277,16 @@ static double exp_near(double x, double k)
     return x + 1.0;
 }
 
+/* Other processors give the digits of today's amd64, so that the members of a group agree. */
 #if defined(__x86_64__)
-__attribute__((target("fma"))) static double exp_near_fused(double x, double k)
+#define WITH_FMA __attribute__((target("fma")))
+#define HAS_FMA (__builtin_cpu_supports("avx") && __builtin_cpu_supports("fma"))
+#else
+#define WITH_FMA
+#define HAS_FMA true
+#endif
+
+WITH_FMA static double exp_near_fused(double x, double k)
 {
     x = __builtin_fma(-LN2_UPPER, k, x);
     x = __builtin_fma(-LN2_LOWER, k, x);
@@ -289,18 +297,6 @@ __attribute__((target("fma"))) static double exp_near_fused(double x, double k)
     return __builtin_fma(x, 2.0 + x, 1.0);
 }
 
-static bool has_fma(void)
-{
-    return __builtin_cpu_supports("avx") && __builtin_cpu_supports("fma");
-}
-#else
-#define exp_near_fused exp_near
-static bool has_fma(void)
-{
-    return false;
-}
-#endif
-
 double tsm_math_exp(double x)
 {
     if (isnan(x))
@@ -310,7 +306,7 @@ double tsm_math_exp(double x)
     if (x < -800)
         return 0;
     int k = (int)lrint(x * LOG2_E);
-    double y = has_fma() ? exp_near_fused(x, k) : exp_near(x, k);
+    double y = HAS_FMA ? exp_near_fused(x, k) : exp_near(x, k);
     k += 1023;
     if (k >= 0x7ff)
         return INFINITY;
