@@ -8,7 +8,7 @@
 
 static const char empty_text[] = "";
 
-static const char *find_quote_or_newline(const char *p, const char *end)
+static inline const char *find_quote_or_newline(const char *p, const char *end)
 {
     return tsm_find_any(p, end, '"', '\n', '\n', '\n', '\n');
 }
@@ -113,7 +113,10 @@ struct tsm_str tsm_csv_take_record(const struct tsm_csv_shape *shape, struct tsm
                                    uint32_t *lines)
 {
     bool open;
-    const char *p = text->p, *end = p + text->n, *stop = record_end(shape, p, end, lines, &open);
+    const char *p = text->p, *end = p + text->n, *stop = find_quote_or_newline(p, end);
+    *lines = 1;
+    if (stop < end && *stop == '"')
+        stop = record_end(shape, p, end, lines, &open);
     const char *next = stop < end ? stop + 1 : end;
     *text = tsm_str(next, (size_t)(end - next));
     return tsm_str(p, (size_t)(stop - p) - (stop > p && stop[-1] == '\r'));

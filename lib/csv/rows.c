@@ -5,6 +5,7 @@
 #include "csv/table.h"
 #include "format/line_exact.h"
 #include "format/line_fit.h"
+#include "format/scan_bytes.h"
 #include "base/banned.h"
 
 struct parsing {
@@ -15,7 +16,10 @@ struct parsing {
     struct tsm_buf key;      /* scratch */
     struct tsm_str last_key; /* of the row before, in the arena; rows often come series by series */
     uint64_t last_hash;
+    bool plain_names, plain; /* all of the table; those of the row: it fits a line for sure */
 };
+
+enum { SHORT = TSM_KEY_MAX / 4 }; /* a key and a name so long fit a line, also with escapes */
 
 enum reading { VALUE, NO_VALUE, WRONG, UNDECIDED };
 
@@ -71,6 +75,7 @@ static bool make_key(struct parsing *p)
 {
     const struct tsm_csv_table *t = p->t;
     tsm_buf_reset(&p->key);
+    p->plain = p->plain_names;
     if (t->measurement.n) {
         tsm_buf_str(&p->key, t->measurement_key);
     } else {
@@ -85,10 +90,16 @@ static bool make_key(struct parsing *p)
         struct tsm_str value = p->s.cells[t->tags[i].column];
         if (value.n == 0)
             continue;
+        tsm_buf_str(&p->key, t->tags[i].prefix);
+        const char *end = value.p + value.n;
+        if (tsm_find_any(value.p, end, ',', '=', ' ', '\\', '\n') == end) {
+            tsm_buf_str(&p->key, value);
+            continue;
+        }
         if (!tsm_csv_fits_key(value))
             return fault(p, "invalid tag value: ", value);
-        tsm_buf_str(&p->key, t->tags[i].prefix);
         tsm_escape_tag(&p->key, value);
+        p->plain = false;
     }
     if (t->tags_column != TSM_CSV_NO_COLUMN && !add_tags(p, p->s.cells[t->tags_column]))
         return false;
@@ -259,7 +270,7 @@ static enum reading read_row(struct parsing *p)
         .line = p->s.line,
         .text = p->s.record,
     };
-    if (!tsm_line_fits(&point, out->fields)) {
+    if (!(p->plain && p->key.len <= SHORT) && !tsm_line_fits(&point, out->fields)) {
         fault(p, TSM_LINE_MISFIT, TSM_STR(""));
         return WRONG;
     }
@@ -272,6 +283,16 @@ static enum reading read_row(struct parsing *p)
     return VALUE;
 }
 
+static bool has_plain_names(const struct tsm_csv_table *t)
+{
+    bool plain = t->measurement.n && t->name_column == TSM_CSV_NO_COLUMN;
+    for (size_t i = 0; i < t->ncolumns && plain; i++) {
+        struct tsm_str name = t->columns[i].name;
+        plain = name.n <= SHORT && tsm_line_is_plain(t->measurement_key, name);
+    }
+    return plain;
+}
+
 void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
 {
     struct parsing p = {.csv = csv, .t = csv->table, .part = part};
@@ -279,6 +300,7 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
     part->outcome = (struct tsm_csv_outcome){.table = csv->tables, .decisions = csv->decisions};
     tsm_csv_scan_begin(&p.s, p.t, part->text, &part->points->arena);
     p.s.lines = part->lines;
+    p.plain_names = has_plain_names(p.t);
     for (enum tsm_csv_step step; (step = tsm_csv_scan_next(&p.s)) && step != TSM_CSV_HEADER;) {
         enum reading r = step == TSM_CSV_ROW ? read_row(&p) : WRONG;
         part->outcome.valueless += r == NO_VALUE;

@@ -41,15 +41,22 @@ void tsm_csv_scan_end(struct tsm_csv_scan *s)
 
 static bool is_ascii(struct tsm_str s)
 {
-    uint8_t all = 0;
-    for (size_t i = 0; i < s.n; i++)
+    uint64_t all = 0, word;
+    size_t i = 0;
+    for (; i + sizeof word <= s.n; i += sizeof word) {
+        memcpy(&word, s.p + i, sizeof word);
+        all |= word;
+    }
+    for (; i < s.n; i++)
         all |= (uint8_t)s.p[i];
-    return all < 0x80;
+    return !(all & UINT64_C(0x8080808080808080));
 }
 
 bool tsm_csv_scan_decode(struct tsm_csv_scan *s, struct tsm_str *record)
 {
-    if (s->table->encoding && !is_ascii(*record)) {
+    if (is_ascii(*record))
+        return true;
+    if (s->table->encoding) {
         if (!s->recoder.open && !tsm_recoder_open(&s->recoder, s->table->encoding))
             return false;
         tsm_buf_reset(&s->text);
@@ -72,7 +79,9 @@ static bool read_time(struct tsm_csv_scan *s)
     const char *cause = "";
     if (t->time == TSM_CSV_NO_COLUMN)
         return true;
-    s->time_text = tsm_csv_trim(s->cells[t->time]);
+    struct tsm_str cell = s->cells[t->time];
+    bool bare = cell.n && (signed char)cell.p[0] > ' ' && (signed char)cell.p[cell.n - 1] > ' ';
+    s->time_text = bare ? cell : tsm_csv_trim(cell);
     if (t->clock != TSM_CSV_NO_COLUMN && s->time_text.n) {
         tsm_buf_reset(&s->text);
         tsm_buf_str(&s->text, s->time_text);

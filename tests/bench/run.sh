@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|group|proxy|move|evict|far|years|ship|large|placement]...: measures tsmkit and prints tables, which are
+# tests/bench/run.sh [compare|storage|daemon|group|proxy|move|evict|far|years|ship|large|placement|dialects]...: measures tsmkit and prints tables, which are
 # also in $BUILD/bench/*.md and *.json. Without an argument it runs the first ten.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
@@ -13,6 +13,7 @@
 #   ship     backups in a bucket and in stores, and stores that die
 #   large    compaction of a shard of 20 GB; needs 42 GB of disk
 #   placement  CPU time for new measurements in a cluster, up to 200,000; only printed
+#   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
 # The whole data (10,000 devices x 1,000 rows) takes about 20 minutes each and 8 GB of disk; DEVICES
 # and ROWS shrink it. GIB shrinks the large shard.
 set -eu
