@@ -11,6 +11,7 @@
 
 #include "cluster/transfer/exchange.h"
 #include "faulty_fs.h"
+#include "power_fs.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"
 #include "base/banned.h"
@@ -189,6 +190,38 @@ static void the_next_try_succeeds_wherever_one_fails(void **state)
     tsm_buf_release(&found);
 }
 
+/* The only wanted file is one of its own, so nothing is fetched and synced on the way. */
+static void a_kept_file_survives_every_cut_of_power(void **state)
+{
+    (void)state;
+    static const char path[] = "/d/data/db/rp/7/1.tsm";
+    struct tsm_buf found = {0};
+    struct tsm_err err = {0};
+    for (long run = 0, over = 0; !over; run++) {
+        struct power_disk *disk = power_disk_new();
+        const struct tsm_fs *fs = power_disk_fs(disk);
+        struct tsm_snapshot own = {0};
+        uint64_t budget = UINT64_MAX;
+        assert_int_equal(tsm_fs_make_dirs(fs, "/d/data/db/rp/7", NULL), TSM_OK);
+        assert_int_equal(tsm_fs_write_file(fs, path, TSM_STR("same"), NULL), TSM_OK);
+        assert_int_equal(tsm_snapshot_list_shard(fs, "/d", DB, RP, 7, &own, NULL), TSM_OK);
+        assert_true(tsm_snapshot_digest(fs, "/d", NULL, &budget, own.shards));
+        struct tsm_exchange x = {.fs = fs, .dir = "/d", .own = own.shards, .wanted = &own};
+        x.fetch = fetch;
+        power_disk_plan_cut(disk, 1 + run / 32);
+        over = tsm_exchange_gather(&x, &err) == TSM_OK && tsm_exchange_run(&x, &err) == TSM_OK;
+        power_disk_cut(disk, (uint64_t)run);
+        tsm_buf_reset(&found);
+        if (tsm_exchange_finish(fs, "/d", &err) != TSM_OK ||
+            tsm_fs_read_file(fs, path, 100, &found, &err) != TSM_OK)
+            fail_msg("run %ld: %s", run, err.msg);
+        assert_string_equal(tsm_buf_cstr(&found), "same");
+        tsm_snapshot_release(&own);
+        power_disk_free(disk);
+    }
+    tsm_buf_release(&found);
+}
+
 static int fetch_wrong(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
                        struct tsm_err *err)
 {
@@ -222,6 +255,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(all_or_nothing_without_hard_links, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(the_next_try_succeeds_wherever_one_fails, make_temp,
                                         remove_temp),
+        cmocka_unit_test(a_kept_file_survives_every_cut_of_power),
         cmocka_unit_test_setup_teardown(content_with_another_digest_is_refused, make_temp,
                                         remove_temp),
     };

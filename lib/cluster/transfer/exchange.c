@@ -115,6 +115,8 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
             rc = fetch(x, &s->files[i], path, err);
         tsm_free(path);
     }
+    if (rc == TSM_OK) /* else a power cut may keep the list, and lose a link that is older */
+        rc = tsm_fs_sync_dir(x->fs, folder, err);
     tsm_free(folder);
     return rc;
 }
@@ -202,8 +204,12 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
 static int clean_up(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     char *folder = folder_of(dir), *list = list_of(dir);
-    int rc = tsm_fs_remove(fs, list, err);
-    if (rc == TSM_OK && tsm_fs_exists(fs, folder))
+    struct tsm_fs_stat st;
+    bool there;
+    int rc = tsm_fs_look(fs, folder, &st, &there, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(fs, list, err);
+    if (rc == TSM_OK && there)
         rc = tsm_fs_sync_dir(fs, folder, err);
     if (rc == TSM_OK)
         rc = tsm_fs_remove_tree(fs, folder, err);
@@ -233,7 +239,11 @@ int tsm_exchange_finish(const struct tsm_fs *fs, const char *dir, struct tsm_err
     struct tsm_buf bytes = {0};
     struct tsm_snapshot s = {0};
     char *list = list_of(dir);
-    int rc = tsm_fs_exists(fs, list) ? tsm_fs_read_file(fs, list, LIST_MOST, &bytes, err) : TSM_OK;
+    struct tsm_fs_stat st;
+    bool there;
+    int rc = tsm_fs_look(fs, list, &st, &there, err);
+    if (rc == TSM_OK && there)
+        rc = tsm_fs_read_file(fs, list, LIST_MOST, &bytes, err);
     if (rc == TSM_OK && bytes.len)
         rc = tsm_snapshot_decode(bytes.data, bytes.len, &s, err);
     if (rc == TSM_OK && s.n)
