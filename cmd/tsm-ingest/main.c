@@ -90,7 +90,7 @@ static const struct tsm_option options[] = {
     {0, "decimal", TSM_OPT_STRING, "CHAR", "csv: '.' or ',' before the fraction of a number", NULL,
      NULL, &opt.csv.decimal},
     {0, "null", TSM_OPT_NAMES, "WORDS",
-     "csv: words for no value (default: NaN, N/A, NULL and the like)", NULL, NULL, &opt.csv.null},
+     "csv: words for no value, beside NaN, N/A, NULL and the like", NULL, NULL, &opt.csv.null},
     {0, "separator", TSM_OPT_STRING, "CHAR", "csv: character between cells", NULL, NULL,
      &opt.csv.separator},
     {0, "trim", TSM_OPT_CHOICE, "WHEN", "csv: remove the blanks around text", "yes no", NULL,
@@ -139,7 +139,7 @@ static const struct tsm_program program = {
     .name = "tsm-ingest",
     .synopsis = "[OPTION]... [FILE]...",
     .summary = "Load line protocol or CSV into a data directory or a server. Without FILE, or\n"
-               "when FILE is -, read stdin. The input may be packed with gzip or LZ4.",
+               "when FILE is -, read stdin. The input may be compressed.",
     .details = "examples:\n"
                "  tsm-ingest -d data -b home sensors.lp\n"
                "  zcat *.lp.gz | tsm-ingest -d data -b home --rejects bad.lp\n"
@@ -239,6 +239,7 @@ struct run {
     struct tsm_rejects rejects;
     struct destination *to;
     struct tsm_checkpoint *checkpoint; /* NULL: none is kept */
+    struct tsm_buf decided;            /* about the CSV file, until it has a rejected row */
     bool like_csv;                     /* the first line of line protocol */
 };
 
@@ -269,7 +270,12 @@ static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *er
     run->like_csv |= !r->csv && r->line == 1 && r->text.n && !memchr(r->text.p, '=', r->text.n) &&
                      (memchr(r->text.p, ',', r->text.n) || memchr(r->text.p, ';', r->text.n) ||
                       memchr(r->text.p, '\t', r->text.n));
-    return tsm_rejects_add(&run->rejects, r, err);
+    int rc = tsm_rejects_add(&run->rejects, r, err);
+    if (r->csv && opt.rejects && run->decided.len && !opt.common.quiet)
+        tsm_complain(&program, "to load %s again, give the options of %s", opt.rejects,
+                     tsm_buf_cstr(&run->decided));
+    tsm_buf_reset(&run->decided);
+    return rc;
 }
 
 static int sync_rejects(void *ctx, struct tsm_err *err)
@@ -285,6 +291,11 @@ static void warn(void *ctx, const char *message)
 
 static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
 {
+    struct run *run = ctx;
+    if (news == TSM_CSV_DECIDED) {
+        tsm_buf_reset(&run->decided);
+        tsm_buf_puts(&run->decided, message);
+    }
     if (news == TSM_CSV_DECIDED ? !opt.dry_run && !opt.common.verbose
                                 : news == TSM_CSV_HINT && opt.common.quiet)
         return;
@@ -691,6 +702,7 @@ int main(int argc, char **argv)
     if (rc == TSM_OK)
         status = finish(&run, &d, &result, load_and_sync(&d, &load, &result));
     tsm_load_result_release(&result);
+    tsm_buf_release(&run.decided);
     tsm_checkpoint_free(run.checkpoint);
     close_destination(&d);
     return status;

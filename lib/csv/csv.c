@@ -46,6 +46,9 @@ static int begin_first_table(struct tsm_csv *csv, struct tsm_err *err)
 {
     struct tsm_str sample = tsm_buf_view(&csv->sample);
     struct tsm_err cause;
+    if (csv->layout.units)
+        tsm_csv_tell(csv, TSM_CSV_HINT, csv->layout.lines,
+                     "the words between the header and the first row are passed over");
     if (csv->layout.titles)
         tsm_csv_tell(csv, TSM_CSV_HINT, csv->layout.skip + 1,
                      "this line is the header, and those before it are passed over (--skip)");
@@ -128,6 +131,9 @@ static int parse_again(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t 
     rc = tsm_csv_learn(csv, part->text, false, NULL);
     pthread_rwlock_unlock(&csv->lock);
     tsm_csv_parse_rows(csv, part);
+    if (part->outcome.undecided)
+        return tsm_err_set(err, TSM_EIO, "%s: csv: no type was found for a column",
+                           csv->context.name);
     return rc;
 }
 
@@ -136,6 +142,7 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
     const struct tsm_csv_note *notes = (const struct tsm_csv_note *)(void *)part->notes.data;
     for (size_t i = 0; i < part->points->n; i++) {
         struct tsm_point *p = &part->points->points[i];
+        csv->in_hour = notes[i].later != 0;
         if (notes[i].later) {
             if (!csv->told_of_hour)
                 tsm_csv_tell(csv, TSM_CSV_LOSS, line + p->line,
@@ -162,6 +169,13 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
     if (rc != TSM_OK)
         return rc;
     settle_points(csv, part, line);
+    if (o->hasty && !o->hasty->told) {
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
+                     "'%.*s' began with text, so its numbers are stored as strings; --null names "
+                     "words for no value",
+                     TSM_CSV_SHOWN(o->hasty->name));
+        o->hasty->told = true;
+    }
     csv->valueless += o->valueless;
     csv->dropped += o->dropped;
     csv->awaits_header |= o->used < part->text.n;
@@ -176,9 +190,9 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
     return csv->table ? csv->table->text : TSM_STR("");
 }
 
-bool tsm_csv_has_one_header(const struct tsm_csv *csv)
+bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
-    return csv->tables <= 1 && !csv->awaits_header;
+    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */

@@ -5,6 +5,7 @@
 #include "csv/layout.h"
 
 #include <iconv.h>
+#include <strings.h>
 
 #include "base/alloc.h"
 #include "base/utf8.h"
@@ -18,6 +19,7 @@ struct look {
     uint64_t line, lines;
     size_t width, filled; /* cells: all, and up to the last that is not empty */
     size_t words;         /* cells that are neither empty, nor numbers, nor times */
+    size_t values;        /* numbers and times */
     size_t date;          /* the first cell with a date */
     size_t number;        /* the first with a number as long as a time */
     size_t name;          /* the first that names the time */
@@ -127,6 +129,7 @@ static void look_at(const struct survey *s, struct tsm_str record, struct look *
             continue;
         l->filled = l->filled ? l->filled : i + 1;
         l->words += form == TSM_CSV_NO_TIME;
+        l->values += form != TSM_CSV_NO_TIME;
         if (form >= TSM_CSV_DATE)
             l->date = i;
         else if (form == TSM_CSV_TIME_NUMBER && tsm_csv_resembles_time(cells[i]))
@@ -170,7 +173,7 @@ static size_t count_fitting(const struct survey *s, size_t header, size_t *rows)
     for (size_t i = header + 1; i < s->n; i++) {
         const struct look *row = &s->looks[i];
         if (row->name != TSM_CSV_NO_COLUMN && row->date == TSM_CSV_NO_COLUMN &&
-            row->number == TSM_CSV_NO_COLUMN && row->words == row->filled)
+            row->number == TSM_CSV_NO_COLUMN && row->words == row->filled && (n || !fits(h, row)))
             break;
         *rows += !row->comment;
         n += fits(h, row) && !row->comment;
@@ -237,7 +240,8 @@ static bool find_above_dates(struct survey *s)
     row = first_row(s, row);
     for (size_t i = (size_t)(row - s->looks); i-- > 0;) {
         const struct look *l = &s->looks[i];
-        bool candidate = fits(l, row) && l->words && l->date != row->date &&
+        bool candidate = fits(l, row) && (l->words || (i == 0 && l->number == row->number)) &&
+                         l->date != row->date &&
                          (2 * l->filled > row->filled || l->width == row->width);
         if (best && (!candidate || l->comment || l->line + l->lines < l[1].line))
             break;
@@ -266,6 +270,8 @@ static void find_by_width(struct survey *s)
     /* Rows have no title above them just because they have more cells. */
     if (i > s->header && s->looks[i].words < s->looks[i].filled)
         return;
+    if (i && s->looks[i].words == 0 && s->looks[i - 1].comment && fits(&s->looks[i - 1], row))
+        i--;
     s->header = i;
     s->headerless = s->looks[i].words == 0 && s->looks[i].number != TSM_CSV_NO_COLUMN;
     s->proof = SAME_WIDTH;
@@ -359,15 +365,28 @@ static void take_shape(const struct survey *s, struct tsm_csv_layout *layout)
     }
 }
 
+/* Loggers write units below the names. Returns the last line of the header. */
+static const struct look *pass_units(const struct survey *s)
+{
+    const struct look *h = &s->looks[s->header], *l = h + 1, *end = s->looks + s->n;
+    while (l < end && l <= h + 3 && !l->values && fits(h, l))
+        l++;
+    bool numbers = l < end && l->values >= 2 &&
+                   (l->date != TSM_CSV_NO_COLUMN || l->number != TSM_CSV_NO_COLUMN);
+    return numbers && fits(h, l) ? l - 1 : h;
+}
+
 static void take_header(const struct survey *s, struct tsm_str text, size_t offset, uint64_t line,
                         struct tsm_csv_layout *layout)
 {
     const struct look *h = &s->looks[s->header];
     bool none = s->n == 0 || s->opt->columns.n;
     layout->header = none ? offset : h->offset;
-    layout->rows = none ? offset : h->end;
+    const struct look *last = none ? h : pass_units(s);
+    layout->units = last != h;
+    layout->rows = none ? offset : last->end;
     layout->skip = none ? line : h->line;
-    layout->lines = none ? line : h->line + h->lines;
+    layout->lines = none ? line : last->line + last->lines;
     layout->excel = tsm_csv_after_mark(text).n < text.n && layout->rows >= 2 &&
                     memcmp(text.p + layout->rows - 2, "\r\n", 2) == 0;
     for (size_t i = 0; i < s->header; i++)
@@ -388,6 +407,13 @@ static struct tsm_str as_written(struct tsm_str name, const char *encoding, stru
     return rc == (size_t)-1 ? name : tsm_str((const char *)out->data, 4 * name.n - room);
 }
 
+/* UTF-16 has become UTF-8 before it comes here, and in a file of rejected rows. */
+static bool is_unicode(const char *encoding)
+{
+    return encoding &&
+           (strcasecmp(encoding, "UTF-8") == 0 || strncasecmp(encoding, "UTF-16", 6) == 0);
+}
+
 int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text, bool complete,
                         struct tsm_csv_layout *layout, struct tsm_err *err)
 {
@@ -398,9 +424,7 @@ int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text
     uint64_t line;
     if (!pass_preface(&opt, text, &offset, &line, &separator) && !complete)
         return TSM_EBUSY;
-    layout->encoding = layout->wide || tsm_csv_is_word(tsm_str_of(opt.encoding), "utf-8")
-                           ? NULL
-                           : opt.encoding;
+    layout->encoding = layout->wide || is_unicode(opt.encoding) ? NULL : opt.encoding;
     int rc = layout->wide || opt.encoding ? TSM_OK : find_encoding(text, &layout->encoding, err);
     if (rc != TSM_OK)
         return rc;

@@ -16,6 +16,7 @@ struct tsm_csv_layout {
     bool excel;     /* it begins with a byte order mark, and lines end in CR LF */
     uint64_t skip;  /* lines before the header */
     bool titles;    /* some of them are no comments, and no option has named them */
+    bool units;     /* lines of words below the header count as part of it */
     uint64_t lines; /* up to the end of the header */
     size_t header;  /* offset of the header's record */
     size_t rows;    /* offset of what follows it */

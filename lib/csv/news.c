@@ -149,8 +149,7 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
         add_option(&out, "decimal", tsm_str(&csv->opt->decimal, 1));
     else if (csv->comma_seen != csv->point_seen)
         add_word(&out, "decimal", csv->comma_seen ? "," : ".");
-    if (csv->opt->nulls.p)
-        add_option(&out, "null", csv->opt->nulls);
+    tsm_buf_str(&list, csv->opt->nulls);
     tsm_csv_nulls_seen(csv, &list);
     add_list(&out, "null", &list);
     add_columns(csv, &out, &list);
@@ -167,12 +166,14 @@ static void add_remedy(const struct tsm_csv_table *t, struct tsm_buf *out)
 {
     struct tsm_buf list = {0};
     for (size_t i = 0; i < t->ncolumns && list.len < 200; i++)
-        if (t->columns[i].role == TSM_CSV_FIELD && type_of_column(t, i) == TSM_STRING)
+        if (t->columns[i].role == TSM_CSV_FIELD && type_of_column(t, i) == TSM_STRING &&
+            !tsm_csv_time_name(t->columns[i].name))
             add_name(&list, t->columns[i].name);
-    tsm_buf_puts(out, list.len ? "columns that tell rows apart belong in" : "see --tags,");
+    tsm_buf_puts(out, "to keep all, delete what was loaded, and tell them apart by");
+    tsm_buf_puts(out, list.len ? "" : " --tags");
     add_list(out, "tags", &list);
-    tsm_buf_puts(out, t->times.zone ? " or --time DATE,CLOCK"
-                                    : " or --time DATE,CLOCK; local times need --time-zone");
+    tsm_buf_puts(out,
+                 t->times.zone ? " or --time DATE,CLOCK" : ", --time DATE,CLOCK or --time-zone");
     tsm_buf_release(&list);
 }
 

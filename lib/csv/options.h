@@ -21,7 +21,7 @@ struct tsm_csv_options {
     struct tsm_str fields; /* each with an optional type, temp:integer. Empty: all other columns */
     struct tsm_str types;  /* the same, but other columns stay fields */
     char decimal;          /* '.' or ',' */
-    struct tsm_str nulls;  /* words for "no value"; p NULL: the usual ones */
+    struct tsm_str nulls;  /* words for "no value"; beside the usual ones */
 
     /* A column; two, for a date and a clock; or "now", unless a column has that name. */
     struct tsm_str time;

@@ -41,19 +41,21 @@ static bool ends_cell(const char *p, const char *end, char separator)
     return p == end || *p == separator || *p == '\n';
 }
 
-/* Whether the line at p has the cells of a row, and its time before any quote. */
+/* Whether the line at p has the cells of a row, and no quote. */
 static bool is_row(const struct tsm_csv_shape *shape, const char *p, const char *end)
 {
     if (!shape->width)
         return false;
-    const char *quote = find_quote_or_newline(p, end);
+    const char *newline = find_quote_or_newline(p, end);
     bool timed = false;
-    end = line_end(quote, end);
+    if (newline == end || *newline != '\n')
+        return false;
+    end = newline;
     for (size_t n = 0; n < shape->width; n++) {
         const char *stop = memchr(p, shape->separator, (size_t)(end - p));
         const char *last = stop ? stop : end - (end > p && end[-1] == '\r');
         if (n == shape->time)
-            timed = last <= quote && tsm_csv_resembles_time(tsm_str(p, (size_t)(last - p)));
+            timed = tsm_csv_resembles_time(tsm_str(p, (size_t)(last - p)));
         if (!stop)
             return timed && n + 1 == shape->width;
         p = stop + 1;

@@ -137,7 +137,7 @@ static enum reading check_digits(struct parsing *p, const struct tsm_csv_kind *k
         !tsm_csv_loses_digits(plain, f->value.f))
         return VALUE;
     tsm_buf_printf(&p->s.cause,
-                   "a float would lose digits; give --types '%.*s:integer', or float: ",
+                   "a float would lose digits; give --types '%.*s:float' to round, or integer: ",
                    TSM_CSV_SHOWN(k->name));
     fault(p, "", plain);
     return WRONG;
@@ -170,7 +170,7 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
 {
     struct tsm_csv_plain number;
     cell = tsm_csv_trim(cell);
-    if (cell.n == 0 || (p->csv->opt->nulls.p && tsm_csv_is_null(p->csv, cell)))
+    if (cell.n == 0 || (p->csv->nnulls && tsm_csv_is_null(p->csv, cell)))
         return NO_VALUE;
     if (f->type != TSM_BOOLEAN && make_plain(p, k, cell, &number)) {
         struct tsm_str plain = tsm_str(number.text, number.n);
@@ -188,7 +188,7 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     return WRONG;
 }
 
-static enum reading read_value(struct parsing *p, const struct tsm_csv_kind *k, struct tsm_str cell,
+static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct tsm_str cell,
                                struct tsm_field *f)
 {
     if (cell.n == 0 && !(p->t->empty_text && tsm_csv_is_empty_text(cell)))
@@ -198,16 +198,20 @@ static enum reading read_value(struct parsing *p, const struct tsm_csv_kind *k, 
         if (cell.n && !tsm_csv_is_null(p->csv, cell))
             return UNDECIDED;
         p->part->outcome.guessed = true;
-        p->part->outcome.dropped += cell.n && !k->given && !k->known && !p->csv->opt->nulls.p;
+        p->part->outcome.dropped += cell.n && !k->given && !k->known && !p->csv->nnulls;
         return NO_VALUE;
     }
     f->name = k->name;
     f->type = k->type;
     if (k->type == TSM_STRING) {
         f->value.s = cell;
+        if (k->hasty && !p->part->outcome.hasty && tsm_csv_number_form(cell))
+            p->part->outcome.hasty = k;
         return VALUE;
     }
-    if (cell.n && (k->point_by == '.' || k->type != TSM_FLOAT) && !p->csv->opt->nulls.p &&
+    if (k->unmarked && tsm_csv_has_mark(cell))
+        return UNDECIDED;
+    if (cell.n && (k->point_by == '.' || k->type != TSM_FLOAT) && !p->csv->nnulls &&
         read_plain(cell, f))
         return check_digits(p, k, cell, f);
     return read_unusual(p, k, cell, f);

@@ -34,7 +34,7 @@ struct tsm_csv_column {
     uint64_t bit;          /* of the name, in sets of fields */
 };
 
-/* How the cells of a field of a measurement are read. Once it is decided, it stays so. */
+/* How the cells of a field of a measurement are read. What is decided stays so. */
 struct tsm_csv_kind {
     struct tsm_str measurement, name;
     enum tsm_type type; /* TSM_NONE: open */
@@ -43,7 +43,10 @@ struct tsm_csv_kind {
     unsigned known; /* bits of csv/known.h */
     /* The decimal mark by which 1.234 is read, and 1,234; 0: such a cell is ambiguous. */
     char point_by, comma_by;
-    bool takes_commas;           /* 1,5 is a number */
+    bool takes_commas; /* 1,5 is a number */
+    bool unmarked; /* no cell had either mark so far: the three above are decided by the first */
+    bool hasty;    /* it has strings because of its first few cells */
+    bool told;     /* of that; only for the thread that settles */
     struct tsm_csv_tally *tally; /* while it is being decided */
 };
 
@@ -116,7 +119,7 @@ struct tsm_csv {
     struct tsm_buf preface; /* annotations of the header that is awaited */
     unsigned hints;
     struct tsm_csv_hour hour;
-    bool told_of_hour;
+    bool told_of_hour, in_hour; /* the second: the last point is in it */
     struct tsm_csv_repeats repeats;
     uint64_t repeated, first_repeat, valueless, dropped;
 };
@@ -181,6 +184,13 @@ void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
 int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err);
 /* Whether a cell without blanks around it is a word for "no value". */
 bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell);
+static inline bool tsm_csv_has_mark(struct tsm_str cell)
+{
+    for (size_t i = 0; i < cell.n; i++)
+        if ((cell.p[i] | 2) == '.') /* or a comma */
+            return true;
+    return false;
+}
 /* Appends the usual words that were met, separated by commas. */
 void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
 

@@ -436,6 +436,10 @@ bool tsm_csv_time(const struct tsm_csv_time *how, struct tsm_str s, int64_t *t, 
     *cause = s.n ? "bad timestamp: " : "the row has no time";
     if (s.n == 0)
         return false;
+    /* The commonest dates have a faster parser. */
+    if (!how->format && s.n >= 19 && s.p[4] == '-' && (!how->zone || s.p[10] == 'T') &&
+        tsm_parse_time(s, t) && *t >= TSM_TIME_MIN && *t <= TSM_TIME_MAX)
+        return true;
     if (how->format || !read_number(s, how->unit, &wide)) {
         struct moment m = {0};
         bool read = !how->format ? take_apart(s, &m)

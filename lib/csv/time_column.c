@@ -107,7 +107,7 @@ static int merit(const struct tsm_csv_table *t, size_t i, const struct candidate
         return 20 + 2 * name + (c->forms[TSM_CSV_INSTANT] ? 3 : 0);
     if (numbers && mostly(c, c->resembling) &&
         (name || column->unnamed || tsm_csv_is_word(column->name, "t")))
-        return 10 + name;
+        return name == TSM_CSV_NAMES_TIME ? 26 : 10 + name;
     if (name == TSM_CSV_NAMES_TIME && !mostly(c, c->forms[TSM_CSV_CLOCK]))
         return 2;
     return name == TSM_CSV_NAMES_TIME || mostly(c, c->forms[TSM_CSV_CLOCK]);
@@ -333,6 +333,29 @@ static int decide_writing(struct tsm_csv *csv, struct tsm_csv_table *t, const st
     return rc == TSM_OK && numbers > dates ? decide_unit(csv, t, w, named, err) : rc;
 }
 
+/* A zone in the header, or a column with the zone or with AM and PM, is not followed. */
+static void tell_of_zones(struct tsm_csv *csv, const struct tsm_csv_table *t)
+{
+    static const char *const parts[] = {"am/pm",     "ampm",      "timezone",
+                                        "time zone", "time_zone", "tz"};
+    const char *name = tsm_arena_str(&csv->arena, t->columns[t->time].name).p;
+    const char *zone = strcasestr(name, "UTC") ? strcasestr(name, "UTC") : strcasestr(name, "GMT");
+    bool local = (zone && strpbrk(zone, "123456789")) || strcasestr(name, "local") ||
+                 strstr(name, "CET") || strstr(name, "MEZ") || strstr(name, "ST)");
+    if (local && !t->times.zone)
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
+                     "times in '%.200s' are taken for UTC unless they have an offset; give "
+                     "--time-zone",
+                     name);
+    for (size_t i = 0; i < t->ncolumns; i++)
+        for (size_t k = 0; k < (t->times.zone ? 2 : sizeof parts / sizeof *parts); k++)
+            if (tsm_csv_is_word(t->columns[i].name, parts[k]))
+                tsm_csv_tell(csv, TSM_CSV_HINT, 0,
+                             "the column '%.*s' does not change the times; %s",
+                             TSM_CSV_SHOWN(t->columns[i].name),
+                             k < 2 ? "join it to the clock" : "give --time-zone");
+}
+
 /* ---- the whole ------------------------------------------------------------------------------- */
 
 /* A further table has the times of the one before, if it has its columns. */
@@ -367,6 +390,8 @@ static int find(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str row
         return rc;
     const struct tsm_csv_column *c = &t->columns[t->time];
     look_at_times(t, rows, &w);
+    if (w.forms[TSM_CSV_INSTANT] || t->times.format)
+        tell_of_zones(csv, t);
     rc = decide_writing(csv, t, &w,
                         csv->opt->time.n || tsm_str_eq(c->name, TSM_STR("time")) ||
                             c->annotated == TSM_CSV_TIME,

@@ -29,6 +29,7 @@ struct tsm_csv_tally {
     size_t units; /* texts that are a number and a little more */
     struct tsm_str example[TSM_CSV_NUMBER_FORMS], rounded, zeros;
     unsigned words;
+    bool any_mark;
 };
 
 static int usual_null(struct tsm_str cell)
@@ -40,12 +41,24 @@ static int usual_null(struct tsm_str cell)
     return -1;
 }
 
+/* -999 also stands for -999.0 and -999,0. */
+static bool is_given_null(const struct tsm_csv *csv, struct tsm_str cell)
+{
+    size_t n = cell.n;
+    while (csv->nnulls && n && cell.p[n - 1] == '0')
+        n--;
+    n = n > 1 && n + 3 != cell.n && (cell.p[n - 1] | 2) == '.' ? n - 1 : cell.n;
+    for (size_t i = 0; i < csv->nnulls; i++) {
+        struct tsm_str word = csv->nulls[i];
+        if (word.n && (word.n == cell.n || word.n == n) && strncasecmp(cell.p, word.p, word.n) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell)
 {
-    for (size_t i = 0; i < csv->nnulls; i++)
-        if (csv->nulls[i].n == cell.n && strncasecmp(cell.p, csv->nulls[i].p, cell.n) == 0)
-            return true;
-    return !csv->opt->nulls.p && usual_null(cell) >= 0;
+    return is_given_null(csv, cell) || usual_null(cell) >= 0;
 }
 
 void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out)
@@ -130,13 +143,14 @@ static bool count_number(struct tsm_csv_tally *n, struct tsm_str cell)
 static void count(const struct tsm_csv *csv, struct tsm_csv_tally *n, struct tsm_str cell)
 {
     bool truth;
+    n->any_mark |= tsm_csv_has_mark(cell);
     n->empty_texts += csv->table->empty_text && tsm_csv_is_empty_text(cell);
     n->empty_texts += cell.n && tsm_csv_trim(cell).n == 0;
     cell = tsm_csv_trim(cell);
     if (cell.n == 0)
         return;
     if (tsm_csv_is_null(csv, cell)) {
-        int word = csv->opt->nulls.p ? -1 : usual_null(cell);
+        int word = is_given_null(csv, cell) ? -1 : usual_null(cell);
         n->nulls++;
         n->plain_words += word >= PLAIN_WORDS;
         n->words |= word >= 0 ? 1u << word : 0;
@@ -182,11 +196,10 @@ static bool has_numbers(const struct tsm_csv *csv, const struct tsm_csv_kind *k)
            (n->numbers >= others(n) && (n->lists < n->numbers || csv->opt->decimal == ','));
 }
 
-/* Where commas separate cells and points are decimal marks, "1,2" is a list. */
+/* Where commas separate cells, "1,2" may well be a list. */
 static bool refuses_commas(const struct tsm_csv *csv)
 {
-    return csv->opt->decimal == '.' ||
-           (!csv->opt->decimal && csv->point_seen && csv->table->shape.separator == ',');
+    return csv->opt->decimal == '.' || (!csv->opt->decimal && csv->table->shape.separator == ',');
 }
 
 static bool has_commas(const struct tsm_csv_tally *n)
@@ -199,6 +212,7 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
     const size_t *forms = k->tally->forms;
     bool points = forms[TSM_CSV_POINT] > 0;
     k->takes_commas = !refuses_commas(csv);
+    k->unmarked = !k->decided && !points && !forms[TSM_CSV_COMMA] && !k->tally->any_mark;
     if (csv->opt->decimal == ',' || (k->takes_commas && has_commas(k->tally))) {
         bool commas = forms[TSM_CSV_COMMA] || forms[TSM_CSV_EITHER_COMMA];
         k->comma_by = ',';
@@ -210,6 +224,7 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
     } else {
         bool english = csv->point_seen && !csv->comma_seen && csv->table->shape.separator != ';';
         k->point_by = csv->comma_seen ? '\0' : '.';
+        k->takes_commas &= csv->comma_seen || !forms[TSM_CSV_EITHER_POINT];
         k->comma_by = english ? '.' : csv->comma_seen && !csv->point_seen ? ',' : '\0';
     }
 }
@@ -254,15 +269,29 @@ static struct tsm_str some_number(const struct tsm_csv_tally *n)
     return n->example[form];
 }
 
+static void tell_of_points(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    struct tsm_str cell = k->tally->example[TSM_CSV_EITHER_POINT];
+    if (cell.n && k->point_by == '.' && !csv->point_seen && !csv->opt->decimal &&
+        csv->table->shape.separator == ';')
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
+                     "'%.*s' has cells as '%.*s', and the point is taken for a decimal mark; if it "
+                     "marks thousands, give --decimal ,",
+                     TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(cell));
+}
+
 static void tell_doubts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
 {
     const struct tsm_csv_tally *n = k->tally;
-    if (k->type == TSM_STRING && n->numbers && 4 * n->numbers >= others(n))
+    bool numbers = k->type == TSM_STRING && n->numbers && 4 * n->numbers >= others(n);
+    if (numbers && knows(k, TSM_STRING))
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "'%.*s' is a string field, so its numbers are strings",
+                     TSM_CSV_SHOWN(k->name));
+    else if (numbers)
         hint(csv, k, some_number(n),
              n->forms[TSM_CSV_COMMA] && refuses_commas(csv)
                  ? ", and is stored as strings; for numbers give --decimal , and"
-             : knows(k, TSM_STRING) ? ", and is a string field already; for numbers give"
-                                    : ", and is stored as strings; for numbers give",
+                 : ", and is stored as strings; for numbers give",
              "float");
     else if (k->type == TSM_STRING && n->units &&
              n->units >= (n->texts < ENOUGH ? n->texts : ENOUGH))
@@ -276,10 +305,8 @@ static void tell_doubts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
         hint(csv, k, n->rounded, ", which a float rounds; all digits are kept by", "string");
     else if (k->type != TSM_STRING && n->zeros.n)
         hint(csv, k, n->zeros, "; the zeros before them are kept by", "string");
-    else if (k->type == TSM_FLOAT && n->forms[TSM_CSV_EITHER_POINT] && k->point_by == '.' &&
-             !csv->point_seen && !csv->opt->decimal && csv->table->shape.separator == ';')
-        hint(csv, k, n->example[TSM_CSV_EITHER_POINT],
-             ", and the point is taken for a decimal mark; say it with --decimal or", "float");
+    if (k->type == TSM_FLOAT)
+        tell_of_points(csv, k);
 }
 
 static int check_marks(const struct tsm_csv_kind *k, struct tsm_err *err)
@@ -299,6 +326,13 @@ static int decide(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete, st
 {
     const struct tsm_csv_tally *n = k->tally;
     bool numbers = has_numbers(csv, k);
+    if (k->decided) { /* but for its marks */
+        if (n->any_mark) {
+            decide_marks(csv, k);
+            tell_of_points(csv, k);
+        }
+        return TSM_OK;
+    }
     if (!n->numbers && !others(n)) {
         bool words = n->nulls && n->plain_words == n->nulls && (complete || n->nulls >= ENOUGH) &&
                      !(k->known & ~(unsigned)TSM_CSV_KNOWN_TAG);
@@ -317,6 +351,7 @@ static int decide(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete, st
     if (!k->given && rc == TSM_OK)
         tell_doubts(csv, k);
     csv->nulls_seen |= k->type == TSM_STRING ? 0 : n->words;
+    k->hasty = k->type == TSM_STRING && !k->known && !complete && !n->numbers && others(n) < 5;
     tsm_csv_known_add(csv->context.known, k->measurement, k->name, 1u << k->type);
     k->decided = true;
     csv->decisions++;
@@ -404,7 +439,8 @@ int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struc
         struct tsm_csv_kind **kinds = step == TSM_CSV_ROW ? kinds_of_row(csv, &s) : NULL;
         for (size_t i = 0; kinds && i < csv->table->ncolumns; i++) {
             struct tsm_csv_kind *k = kinds[i];
-            if (!k || k->decided || (s.cells[i].n == 0 && !tsm_csv_is_empty_text(s.cells[i])))
+            if (!k || (k->decided && !k->unmarked) ||
+                (s.cells[i].n == 0 && !tsm_csv_is_empty_text(s.cells[i])))
                 continue;
             if (!k->tally) {
                 k->tally = tsm_arena_calloc(&arena, sizeof *k->tally);

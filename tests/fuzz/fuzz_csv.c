@@ -78,7 +78,7 @@ static struct outcome load(const struct tsm_csv_options *opt, const struct tsm_c
             o.rejects += rejects[i];
         } while (!o.failed && parts[i].text.n);
     }
-    o.one_header = tsm_csv_has_one_header(csv);
+    o.one_header = tsm_csv_may_resume(csv);
     for (size_t i = 0; i < 3; i++) {
         tsm_points_release(&points[i]);
         tsm_buf_release(&parts[i].notes);

@@ -97,6 +97,41 @@ rows() {
     done
 }
 
+@test "loggers: units below the header, a header as a comment, a zone in the header" {
+    table 'TOA5,x\nTIMESTAMP,BattV\nTS,Volts\n,Avg\n2024-03-05 08:15,12.5\n'
+    [[ $status -eq 0 && $output == *"m.csv:4: the words between"* ]]
+    table 'installed,timestamp,v\n2020-01-01,1709626501,1\n' --fields v
+    table '"Date Time, GMT-05:00",v\n2024-03-05 08:15:02,2\n'
+    [[ $output == *"taken for UTC"*--time-zone* ]]
+    table ',0\n2024-03-05 08:15:03,3\n'
+    [ "$(stored | cut -d' ' -f2- | xargs)" = '0=3 1709626503000000000 BattV=12.5 1709626500000000000 v=1 1709626501000000000 v=2 1709626502000000000' ]
+    table '#YY,v\n2024,1\n' -n
+    [[ $output == *"--types '#YY:float,v:float'"* ]]
+}
+
+@test "a decimal mark that first comes after the sample is decided then" {
+    { echo 'time;a;b' && rows 1 90000 ';950;950' && rows 90001 90001 ';1.200;1.200,5' && rows 90002 90002 ';1;1.300'; } >m.csv
+    run -3 tsm-ingest m.csv
+    [[ $output == *"say with --decimal whether this has a fraction or thousands: 1.200"* ]]
+    [ "$(tsm-query --no-header 'SELECT last(b) FROM m' | cut -d, -f2)" = 1300 ]
+}
+
+@test "rejected rows load again by the options of the message" {
+    printf 'Zeit;W\n15.03.2024;1,5\n16.03.2024 x;1.240\n' | iconv -t UTF-16 >m.csv
+    run -3 tsm-ingest --rejects bad.csv m.csv
+    sed -i 's/ x//' bad.csv
+    sed -n 's/.*give the options of m.csv: //p' <<<"$output" | xargs tsm-ingest bad.csv
+    [ "$(stored | cut -d' ' -f1,2 | xargs)" = 'm W=1.5 m W=1240' ]
+}
+
+@test "a checkpoint does not end inside the hour that comes twice" {
+    printf 'time,v\n2024-10-27 02:00,1\n2024-10-27 02:30,2\n' >m.csv
+    tsm-ingest --time-zone Europe/Berlin --checkpoint c m.csv
+    printf '2024-10-27 02:00,3\n2024-10-27 02:30,4\n' >>m.csv
+    tsm-ingest --time-zone Europe/Berlin --checkpoint c m.csv
+    has_rows 4
+}
+
 @test "%s does not depend on a zone" {
     printf 'time,v\n1709626500,1\n' >m.csv
     TZ=JST-9 tsm-ingest --time-format %s --time-zone Europe/Berlin m.csv
@@ -160,16 +195,18 @@ rows() {
     mkfifo pipe
     tsm-ingest -f csv --measurement m <pipe 2>log 3>&- &
     exec 7>pipe
-    printf 'Logger 7\nwhen;v\n' >&7
-    printf '2024-03-05 08:15;1,5\n' >&7
+    printf 'Logger 7\nwhen;v;w\n' >&7
+    printf '2024-03-05 08:15;1,5;ERR\n' >&7
     await has_rows 2
-    printf '2024-03-05 08:16;2' >&7
+    printf '2024-03-05 08:16;2;7\n2024-03-05 08:17;3;8' >&7
+    await has_rows 3
     kill $!
     wait $! || status=$?
     exec 7>&-
     [ "$status" -eq 1 ]
-    [ "$(stored | head -n 1)" = 'm v=1.5 1709626500000000000' ]
-    has_rows 2
+    [ "$(stored | head -n 1)" = 'm v=1.5,w="ERR" 1709626500000000000' ]
+    has_rows 3
+    grep -q "'w' began with text" log
 }
 
 @test "wrong options for CSV write nothing" {

@@ -134,7 +134,7 @@ static void types_come_from_the_column(void **state)
           "1 m w=1 42\n2 m v=1.5,w=1 42\n3 m w=1 42\n5 m v=2,w=1 42\n"
           "!4 unable to parse 'broken,1': invalid float: broken\n",
           M);
-    CHECK("v,w", "-999,1\n5,1\n", "1 m w=1 42\n2 m v=5,w=1 42\n", M, .nulls = TSM_STR("-999"));
+    CHECK("v,w", "-999.0,1\n5,NA\n", "1 m w=1 42\n2 m v=5 42\n", M, .nulls = TSM_STR("-999"));
     CHECK("region,ip", "NA,10.100.200.100\n", "1 m region=\"NA\",ip=\"10.100.200.100\" 42\n", M);
     /* each measurement has its own */
     CHECK("k,v", "a,1\nb,x\nb,y\n", "1 a v=1 42\n2 b v=\"x\" 42\n3 b v=\"y\" 42\n",
@@ -151,7 +151,7 @@ static void no_digit_is_lost(void **state)
           M);
     CHECK("v", "1.5\n9007199254740993\n",
           "1 m v=1.5 42\n!2 unable to parse '9007199254740993': a float would lose digits; give "
-          "--types 'v:integer', or float: 9007199254740993\n",
+          "--types 'v:float' to round, or integer: 9007199254740993\n",
           M);
     assert_false(tsm_csv_loses_digits(TSM_STR("100000000000000000000000"), 1e23));
     assert_false(tsm_csv_is_rounded(TSM_STR("1.000000000000000056e-01"), 0.1));
@@ -169,6 +169,7 @@ static void decimal_marks_come_from_the_column(void **state)
           "1 m a=1234.5,b=0.125,c=1.234 42\n2 m a=1234,b=1.234,c=7 42\n", M, .decimal = ',');
     CHECK("a,b", "\"1,234\",2.5\n", "1 m a=1234,b=2.5 42\n", M);
     CHECK("a,b", "\"1,2\",2.5\n", "1 m a=\"1,2\",b=2.5 42\n", M);
+    CHECK("a", "\"+0072,5\"\n", "1 m a=\"+0072,5\" 42\n", M);
     CHECK("a;b",
           "\xe2\x88\x92"
           "1 234,5;1'234'567.5\n",
@@ -269,6 +270,8 @@ static void quotes_and_shapes(void **state)
     CHECK("time,s", "1600000001,\"a\n1600000002,b\n1600000003,5\"\n",
           "2 m s=\"b\" 1600000002\n3 m s=\"5\\\"\" 1600000003\n"
           "!1 unable to parse '1600000001,\"a': wrong quotes\n",
+          M);
+    CHECK("time,s", "1600000001,\"a\n1600000002,b\"\n", "1 m s=\"a\n1600000002,b\" 1600000001\n",
           M);
     /* a quote that is never closed costs its own line */
     CHECK("a,b", "1,2\n3,\"4\n5,6\n",

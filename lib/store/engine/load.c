@@ -266,9 +266,9 @@ static void report_progress(struct load *l, const struct batch *b)
 static int keep_checkpoint(struct load *l, const struct batch *b, struct tsm_err *err)
 {
     struct tsm_checkpoint *c = l->opt->checkpoint;
-    /* The next run would not know them: it runs statements again, and reads further headers. */
+    /* statements are run again by the next run */
     if (b->piece.text.len && !b->piece.too_long && !l->statements &&
-        (!b->piece.csv || tsm_csv_has_one_header(b->piece.csv))) {
+        (!b->piece.csv || tsm_csv_may_resume(b->piece.csv))) {
         struct tsm_checkpoint_place place = b->piece.place;
         place.lines = l->lines;
         if (l->named) {

@@ -120,7 +120,8 @@ static void narrow_text(struct tsm_load_reader *r, struct tsm_buf *text, size_t 
                                    text->len - from);
     if (r->text == 0 && !r->wide.open && fresh.n) {
         const char *given = r->opt->csv_options.encoding, *wide = tsm_utf16_of(fresh);
-        if (!wide && r->before_header && given && strncasecmp(given, "UTF-16", 6) == 0)
+        if (!wide && r->before_header && given && strncasecmp(given, "UTF-16", 6) == 0 &&
+            memchr(fresh.p, 0, fresh.n))
             wide = given;
         r->layout.wide = wide && tsm_recoder_open(&r->wide, wide) ? wide : NULL;
     }
