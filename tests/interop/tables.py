@@ -152,7 +152,17 @@ def exported(directory):
 
 def stored(directory):
     """The points of the measurement "table", as Table.points() gives them."""
-    query = ["-d", directory, "-b", "db", "-f", "json", "--precision", "ns", 'SELECT * FROM "table"']
+    query = [
+        "-d",
+        directory,
+        "-b",
+        "db",
+        "-f",
+        "json",
+        "--precision",
+        "ns",
+        'SELECT * FROM "table"',
+    ]
     answer = json.loads(tool("tsm-query", *query)[1] or "{}", parse_int=lambda s: (s,))
     return {
         (name, int(row[0][0])): float(value[0]) if isinstance(value, tuple) else value
