@@ -95,9 +95,9 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
     check_encoding(p, a->encoding);
     check_types(p, tsm_str_of(a->types));
     o->encoding = a->encoding;
-    o->line_end = !a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n';
+    o->line_end = (char)(!a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n');
     o->separator = separator_of(p, a->separator);
-    o->trim = a->trim ? a->trim[0] : '\0';
+    o->trim = (char)(a->trim ? a->trim[0] : '\0');
     o->has_skip = a->skip != NULL;
     o->columns = tsm_str_of(a->columns);
     o->measurement = tsm_str_of(a->measurement ? a->measurement : a->measurement_column);
@@ -105,7 +105,7 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
     o->tags = tsm_str_of(a->tags);
     o->fields = tsm_str_of(a->fields);
     o->types = tsm_str_of(a->types);
-    o->decimal = a->decimal ? a->decimal[0] : '\0';
+    o->decimal = (char)(a->decimal ? a->decimal[0] : '\0');
     o->nulls = tsm_str_of(a->null);
     o->time = tsm_str_of(a->time);
     o->times.format = a->time_format;
@@ -175,7 +175,7 @@ int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
         .known = known};
     struct tsm_buf q = {0};
     uint64_t rows = 0;
-    for (int i = 0; i <= tags; i++) {
+    for (int i = 0; i < (tags ? 2 : 1); i++) {
         tsm_buf_puts(&q, i ? "; SHOW TAG KEYS FROM " : "SHOW FIELD KEYS FROM ");
         if (a->options.rp.n) {
             tsm_quote_ident(&q, a->options.rp);

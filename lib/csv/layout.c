@@ -59,7 +59,7 @@ char tsm_csv_line_end(struct tsm_str text, bool complete)
         any |= next == text.n || text.p[next] != '\n';
         i = next - 1;
     }
-    return !complete ? '\0' : any && !memchr(text.p, '\n', text.n) ? '\r' : '\n';
+    return (char)(!complete ? '\0' : any && !memchr(text.p, '\n', text.n) ? '\r' : '\n');
 }
 
 /* Western text has its accents among plain letters. Other alphabets fill whole words. */
@@ -434,13 +434,13 @@ int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text
         separators[0] = separator;
         separators[1] = '\0';
     }
-    struct survey *both = tsm_alloc(2 * sizeof *both), *best = NULL;
-    for (const char *c = separators; *c; c++) {
-        struct survey *s = best == both ? both + 1 : both;
-        *s = (struct survey){.opt = &opt, .shape.separator = *c};
+    struct survey *best = tsm_alloc(sizeof *best), *s = tsm_alloc(sizeof *s);
+    for (size_t i = 0; i == 0 || separators[i]; i++) {
+        *s = (struct survey){.opt = &opt, .shape.separator = separators[i]};
         look_at_all(s, text, offset, line);
         find_header(s);
-        best = !best || is_better(s, best) ? s : best;
+        if (i == 0 || is_better(s, best))
+            *best = *s;
     }
     if (!complete && !is_settled(best))
         rc = TSM_EBUSY;
@@ -450,7 +450,8 @@ int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text
                          "time,a,b; or say by --skip how many lines are before it");
     else
         take_header(best, text, offset, line, layout);
-    tsm_free(both);
+    tsm_free(best);
+    tsm_free(s);
     tsm_buf_release(&name);
     return rc;
 }

@@ -153,7 +153,7 @@ static bool make_plain(struct parsing *p, const struct tsm_csv_kind *k, struct t
     bool either = form == TSM_CSV_EITHER_POINT || form == TSM_CSV_EITHER_COMMA;
     char mark = '.';
     if (either)
-        mark = form == TSM_CSV_EITHER_POINT ? k->point_by : k->comma_by;
+        mark = (char)(form == TSM_CSV_EITHER_POINT ? k->point_by : k->comma_by);
     else if (form == TSM_CSV_COMMA && k->takes_commas)
         mark = ',';
     if (!mark)

@@ -19,7 +19,7 @@ struct tsm_str tsm_csv_unguard(struct tsm_str text)
     size_t n = 0;
     while (n < text.n && text.p[n] == '\'')
         n++;
-    bool guarded = n && n < text.n && memchr("=+-@\t\r", text.p[n], 6);
+    bool guarded = n && n < text.n && text.p[n] && strchr("=+-@\t\r", text.p[n]);
     return guarded ? tsm_str(text.p + 1, text.n - 1) : text;
 }
 
@@ -134,7 +134,7 @@ static bool is_annotation(struct tsm_str record)
 static bool is_blank(struct tsm_str record, char separator)
 {
     for (size_t i = 0; i < record.n; i++)
-        if (record.p[i] != separator && !memchr(" \t\r", record.p[i], 3))
+        if (record.p[i] != separator && (!record.p[i] || !strchr(" \t\r", record.p[i])))
             return false;
     return true;
 }

@@ -182,8 +182,7 @@ void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
 /* Decides the kinds of all fields that have a value in the rows up to the next header. With err an
  * ambiguous number is an error; else its row is rejected later. */
 int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err);
-/* Whether a cell without blanks around it is a word for "no value". */
-bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell);
+
 static inline bool tsm_csv_has_mark(struct tsm_str cell)
 {
     for (size_t i = 0; i < cell.n; i++)
@@ -191,6 +190,13 @@ static inline bool tsm_csv_has_mark(struct tsm_str cell)
             return true;
     return false;
 }
+
+/* ---- nulls.c ---- */
+
+/* Whether a cell without blanks around it is a word for "no value". */
+bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell);
+/* The bit of a usual word, else 0. *plain: the word is also ordinary text, as "none". */
+unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell, bool *plain);
 /* Appends the usual words that were met, separated by commas. */
 void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
 

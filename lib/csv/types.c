@@ -11,11 +11,6 @@
 #include "format/line_exact.h"
 #include "base/banned.h"
 
-/* The usual words for "no value". Those from PLAIN_WORDS on are also ordinary text. */
-static const char *const null_words[] = {
-    "NaN", "-NaN", "NULL",    "N/A",  "#N/A", "#NV",     "<NA>", "NaT", "\\N", "unavailable",
-    "NA",  "None", "unknown", "n.a.", "nil",  "missing", "-",    "--",  "---", "?"};
-enum { PLAIN_WORDS = 10, NULL_WORDS = sizeof null_words / sizeof *null_words };
 enum { ENOUGH = 100 }; /* plain words and nothing else: the column has text */
 
 struct tsm_csv_tally {
@@ -31,42 +26,6 @@ struct tsm_csv_tally {
     unsigned words;
     bool any_mark;
 };
-
-static int usual_null(struct tsm_str cell)
-{
-    for (int i = 0; i < NULL_WORDS && cell.n; i++)
-        if ((cell.p[0] | 0x20) == (null_words[i][0] | 0x20) && strlen(null_words[i]) == cell.n &&
-            strncasecmp(cell.p, null_words[i], cell.n) == 0)
-            return i;
-    return -1;
-}
-
-/* -999 also stands for -999.0 and -999,0. */
-static bool is_given_null(const struct tsm_csv *csv, struct tsm_str cell)
-{
-    size_t n = cell.n;
-    while (csv->nnulls && n && cell.p[n - 1] == '0')
-        n--;
-    n = n > 1 && n + 3 != cell.n && (cell.p[n - 1] | 2) == '.' ? n - 1 : cell.n;
-    for (size_t i = 0; i < csv->nnulls; i++) {
-        struct tsm_str word = csv->nulls[i];
-        if (word.n && (word.n == cell.n || word.n == n) && strncasecmp(cell.p, word.p, word.n) == 0)
-            return true;
-    }
-    return false;
-}
-
-bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell)
-{
-    return is_given_null(csv, cell) || usual_null(cell) >= 0;
-}
-
-void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out)
-{
-    for (int i = 0; i < NULL_WORDS; i++)
-        if (csv->nulls_seen >> i & 1)
-            tsm_buf_printf(out, "%s%s", out->len ? "," : "", null_words[i]);
-}
 
 /* ---- counting -------------------------------------------------------------------------------- */
 
@@ -150,10 +109,10 @@ static void count(const struct tsm_csv *csv, struct tsm_csv_tally *n, struct tsm
     if (cell.n == 0)
         return;
     if (tsm_csv_is_null(csv, cell)) {
-        int word = is_given_null(csv, cell) ? -1 : usual_null(cell);
+        bool plain;
         n->nulls++;
-        n->plain_words += word >= PLAIN_WORDS;
-        n->words |= word >= 0 ? 1u << word : 0;
+        n->words |= tsm_csv_null_bit(csv, cell, &plain);
+        n->plain_words += plain;
     } else if (tsm_line_boolean(cell, &truth)) {
         ++*(cell.n > 1 ? &n->booleans : &n->letters);
     } else if (!count_number(n, cell)) {
@@ -216,7 +175,7 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
     if (csv->opt->decimal == ',' || (k->takes_commas && has_commas(k->tally))) {
         bool commas = forms[TSM_CSV_COMMA] || forms[TSM_CSV_EITHER_COMMA];
         k->comma_by = ',';
-        k->point_by = !points ? ',' : commas ? '\0' : '.';
+        k->point_by = (char)(!points ? ',' : commas ? '\0' : '.');
     } else if (csv->opt->decimal == '.' || points) {
         k->takes_commas = false;
         k->point_by = '.';
@@ -225,7 +184,7 @@ static void decide_marks(const struct tsm_csv *csv, struct tsm_csv_kind *k)
         bool english = csv->point_seen && !csv->comma_seen && csv->table->shape.separator != ';';
         k->point_by = csv->comma_seen ? '\0' : '.';
         k->takes_commas &= csv->comma_seen || !forms[TSM_CSV_EITHER_POINT];
-        k->comma_by = english ? '.' : csv->comma_seen && !csv->point_seen ? ',' : '\0';
+        k->comma_by = (char)(english ? '.' : csv->comma_seen && !csv->point_seen ? ',' : '\0');
     }
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/checkpoint.bats: loads that were killed or stopped go on where they were.
 bats_require_minimum_version 1.5.0
+# shellcheck disable=SC2218 # this is the load of bats
 load both_ways
 
 setup() {
