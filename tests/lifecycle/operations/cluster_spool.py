@@ -29,7 +29,7 @@ class Spool:
 
     def stop_group(self):
         for node in self.up.nodes:  # a group that has missed a `place` needs the first group
-            node.query("SELECT count(i) FROM /./", "plant")
+            node.query("SELECT count(i) FROM autogen././", "plant")
         self.down.stop(signal.SIGKILL)
 
     def write(self, name, value, **more):
