@@ -45,7 +45,8 @@ def duckdb_reads(duckdb, path, table, d):
         return False
     text = done.stdout.decode(errors="replace")
     columns, end = json.JSONDecoder().raw_decode(text)
-    rows = json.loads(text[end:].replace(":nan", ":null").replace(":NaN", ":null").strip() or "[]")
+    text = text[end:].replace(":nan", ":null").replace(":NaN", ":null").strip()
+    rows = [] if text in ("", "[{]") else json.loads(text)  # the second: how it prints no rows
     types = {c["column_name"]: c["column_type"] for c in columns}
     form = tables.TIMES[d["time"]]
     name = "Date" if isinstance(form, tuple) else d["name"]
