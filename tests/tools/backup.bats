@@ -213,7 +213,7 @@ all_kinds() {
     printf '%s\n' '# DDL' 'CREATE DATABASE db WITH DURATION 1s' >bad
     run ! tsm-ingest -d data -b db bad
     [[ $output == *"duration must be at least"* ]]
-    tsm-query -d data 'CREATE DATABASE db WITH DURATION 9d'
+    tsm-query -d data 'DROP DATABASE db; CREATE DATABASE db WITH DURATION 9d' # -b has made it
     printf '%s\n' '# DDL' 'CREATE DATABASE db WITH NAME autogen' '# DML' 'm v=1' |
         tsm-ingest -d data -b db
 }
