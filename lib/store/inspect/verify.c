@@ -472,7 +472,9 @@ static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err
     char *path = tsm_path_meta(dir);
     bool missing = v->fs->stat(v->fs->ctx, path, &st) == -ENOENT;
     v->stats.metas += !missing;
-    struct tsm_influx2 found = tsm_influx2_find(v->fs, dir); /* its meta.db is in influxd.bolt */
+    struct tsm_influx2 found = {0};
+    if (missing) /* it may be in influxd.bolt */
+        found = tsm_influx2_find(v->fs, dir);
     bool is_engine = found.kind == TSM_INFLUX2_ENGINE;
     tsm_influx2_release(&found);
     if (!is_engine && tsm_meta_load(v->fs, dir, &meta, &failure) != TSM_OK)
