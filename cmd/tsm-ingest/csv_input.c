@@ -118,63 +118,24 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
 
 /* ---- the names that exist -------------------------------------------------------------------- */
 
-struct names_sink {
-    struct tsm_sink sink;
-    struct tsm_csv_known *known;
-    const struct tsm_series_head *head;
-};
-
-static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)err;
-    ((struct names_sink *)s)->head = head;
-    return TSM_OK;
-}
-
 /* Tags have one column. Fields have a second one, with the type. */
-static int take_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struct tsm_err *err)
+static void take_name(void *known, const struct tsm_series_head *head,
+                      const struct tsm_cells *columns, size_t row)
 {
-    const struct names_sink *s = (struct names_sink *)sink;
-    const size_t n = s->head->ncolumns;
-    (void)err;
-    if (n == 0 || rows->columns[0].type != TSM_STRING || rows->columns[n - 1].type != TSM_STRING)
-        return TSM_OK;
-    for (size_t i = 0; i < rows->n; i++) {
-        unsigned bits = n == 1 ? TSM_CSV_KNOWN_TAG : 0;
-        for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES && n > 1; t++)
-            bits |= (unsigned)tsm_str_eq(rows->columns[n - 1].v.s[i], tsm_str_of(tsm_type_name(t)))
-                    << t;
-        tsm_csv_known_add(s->known, s->head->name, rows->columns[0].v.s[i], bits);
-    }
-    return TSM_OK;
-}
-
-static int end_series(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
-static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
+    const size_t n = head->ncolumns;
+    if (n == 0 || columns[0].type != TSM_STRING || columns[n - 1].type != TSM_STRING)
+        return;
+    unsigned bits = n == 1 ? TSM_CSV_KNOWN_TAG : 0;
+    for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES && n > 1; t++)
+        if (tsm_str_eq(columns[n - 1].v.s[row], tsm_str_of(tsm_type_name(t))))
+            bits |= 1u << t;
+    tsm_csv_known_add(known, head->name, columns[0].v.s[row], bits);
 }
 
 int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
                      struct tsm_csv_known *known, struct tsm_err *err)
 {
-    struct names_sink s = {
-        .sink = {begin_statement, begin_series, take_rows, end_series, end_statement, NULL},
-        .known = known};
     struct tsm_buf q = {0};
-    uint64_t rows = 0;
     for (int i = 0; i < (tags ? 2 : 1); i++) {
         tsm_buf_puts(&q, i ? "; SHOW TAG KEYS FROM " : "SHOW FIELD KEYS FROM ");
         if (a->options.rp.n) {
@@ -186,7 +147,7 @@ int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
         else
             tsm_buf_puts(&q, "/.*/");
     }
-    int rc = tsm_ask(a, tsm_buf_view(&q), false, &s.sink, &rows, err);
+    int rc = tsm_ask_rows(a, tsm_buf_view(&q), take_name, known, err);
     tsm_buf_release(&q);
     return rc == TSM_EQUERY && strstr(err->msg, "not found") ? TSM_ENOTFOUND : rc;
 }

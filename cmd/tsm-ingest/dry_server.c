@@ -30,60 +30,11 @@ struct tsm_dry_server {
 
 /* ---- asking ---------------------------------------------------------------------------------- */
 
-typedef void row_fn(void *ctx, const struct tsm_series_head *head, const struct tsm_cells *columns,
-                    size_t row);
-
-struct row_sink {
-    struct tsm_sink sink;
-    const struct tsm_series_head *head;
-    row_fn *take;
-    void *ctx;
-};
-
-static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)err;
-    ((struct row_sink *)s)->head = head;
-    return TSM_OK;
-}
-
-static int take_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struct tsm_err *err)
-{
-    const struct row_sink *s = (struct row_sink *)sink;
-    (void)err;
-    for (size_t i = 0; i < rows->n; i++)
-        s->take(s->ctx, s->head, rows->columns, i);
-    return TSM_OK;
-}
-
-static int end_series(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
-static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
 /* A database that is not there has no rows. */
-static void ask(struct tsm_dry_server *d, struct tsm_str query, row_fn *take, void *ctx)
+static void ask(struct tsm_dry_server *d, struct tsm_str query, tsm_row_fn *take, void *ctx)
 {
-    struct row_sink s = {
-        .sink = {begin_statement, begin_series, take_rows, end_series, end_statement, NULL},
-        .take = take,
-        .ctx = ctx,
-    };
     struct tsm_err err = {0};
-    int rc = d->failed ? TSM_OK : tsm_ask(&d->asker, query, false, &s.sink, NULL, &err);
+    int rc = d->failed ? TSM_OK : tsm_ask_rows(&d->asker, query, take, ctx, &err);
     if (rc == TSM_OK || tsm_str_starts(tsm_str_of(err.msg), TSM_STR("database not found")))
         return;
     d->failed = true;

@@ -29,11 +29,11 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
                      : tsm_query_run(&a->options, text, sink, rows, err);
 }
 
-struct names_sink {
+struct row_sink {
     struct tsm_sink sink;
-    struct tsm_names *names;
-    size_t column, count;
-    bool fits; /* the present series has these columns */
+    const struct tsm_series_head *head;
+    tsm_row_fn *take;
+    void *ctx;
 };
 
 static int pass_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
@@ -42,29 +42,19 @@ static int pass_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int begin_series(struct tsm_sink *sink, const struct tsm_series_head *head,
-                        struct tsm_err *err)
+static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
 {
-    struct names_sink *s = (struct names_sink *)sink;
     (void)err;
-    s->fits = s->column + s->count <= head->ncolumns;
+    ((struct row_sink *)s)->head = head;
     return TSM_OK;
 }
 
-static int take_names(struct tsm_sink *sink, const struct tsm_rows *rows, struct tsm_err *err)
+static int take_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struct tsm_err *err)
 {
-    struct names_sink *s = (struct names_sink *)sink;
-    struct tsm_names *n = s->names;
+    const struct row_sink *s = (struct row_sink *)sink;
     (void)err;
-    for (size_t i = 0; s->fits && i < rows->n * s->count; i++) {
-        const struct tsm_cells *cells = &rows->columns[s->column + i % s->count];
-        if (cells->type != TSM_STRING)
-            break;
-        struct tsm_buf name = {0};
-        tsm_buf_str(&name, cells->v.s[i / s->count]);
-        TSM_GROW(n->names, n->n + 1, n->cap);
-        n->names[n->n++] = tsm_buf_cstr(&name);
-    }
+    for (size_t i = 0; i < rows->n; i++)
+        s->take(s->ctx, s->head, rows->columns, i);
     return TSM_OK;
 }
 
@@ -80,6 +70,39 @@ static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *
     return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
 }
 
+int tsm_ask_rows(struct tsm_asker *a, struct tsm_str query, tsm_row_fn *take, void *ctx,
+                 struct tsm_err *err)
+{
+    uint64_t rows = 0;
+    struct row_sink s = {
+        .sink = {pass_statement, begin_series, take_rows, pass_series_end, end_statement, NULL},
+        .take = take,
+        .ctx = ctx,
+    };
+    return tsm_ask(a, query, false, &s.sink, &rows, err);
+}
+
+struct wanted {
+    struct tsm_names *names;
+    size_t column, count;
+};
+
+static void take_names(void *ctx, const struct tsm_series_head *head,
+                       const struct tsm_cells *columns, size_t row)
+{
+    const struct wanted *w = ctx;
+    const size_t end = w->column + w->count;
+    struct tsm_names *n = w->names;
+    for (size_t i = w->column; end <= head->ncolumns && i < end; i++) {
+        struct tsm_buf name = {0};
+        if (columns[i].type != TSM_STRING)
+            break;
+        tsm_buf_str(&name, columns[i].v.s[row]);
+        TSM_GROW(n->names, n->n + 1, n->cap);
+        n->names[n->n++] = tsm_buf_cstr(&name);
+    }
+}
+
 int tsm_ask_names(struct tsm_asker *a, const char *query, size_t column, struct tsm_names *names,
                   struct tsm_err *err)
 {
@@ -89,13 +112,7 @@ int tsm_ask_names(struct tsm_asker *a, const char *query, size_t column, struct 
 int tsm_ask_columns(struct tsm_asker *a, const char *query, size_t column, size_t count,
                     struct tsm_names *names, struct tsm_err *err)
 {
-    uint64_t rows;
-    struct names_sink s = {
-        .sink = {pass_statement, begin_series, take_names, pass_series_end, end_statement, NULL},
-        .names = names,
-        .column = column,
-        .count = count,
-    };
     *names = (struct tsm_names){0};
-    return tsm_ask(a, tsm_str_of(query), false, &s.sink, &rows, err);
+    return tsm_ask_rows(a, tsm_str_of(query), take_names, &(struct wanted){names, column, count},
+                        err);
 }

@@ -18,6 +18,12 @@ struct tsm_asker {
 int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct tsm_sink *sink,
             uint64_t *rows, struct tsm_err *err);
 
+typedef void tsm_row_fn(void *ctx, const struct tsm_series_head *head,
+                        const struct tsm_cells *columns, size_t row);
+/* Calls take() for each row of an answer. TSM_EQUERY with its text: a statement has failed. */
+int tsm_ask_rows(struct tsm_asker *a, struct tsm_str query, tsm_row_fn *take, void *ctx,
+                 struct tsm_err *err);
+
 /* The texts in a column of an answer, in its order. *names is to be released in any case. */
 int tsm_ask_names(struct tsm_asker *a, const char *query, size_t column, struct tsm_names *names,
                   struct tsm_err *err);
