@@ -726,7 +726,7 @@ static int run_store(int argc, char **argv)
 int main(int argc, char **argv)
 {
     tsm_program_start();
-    /* Requests may hold three times the memory of a query. So a quarter of the cgroup stays free. */
+    /* Requests may hold three times the memory of a query: a quarter of the cgroup stays free. */
     bool tight = tsm_memory_fit(&defaults.common.memory, 4, 64);
     tight |= tsm_memory_fit(&defaults.query_memory, 6, 16);
     opt = defaults;

@@ -79,8 +79,8 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
 /* What must stand before the rows that were settled last so that they can be loaded again, without
  * its last line end. */
 struct tsm_str tsm_csv_header(const struct tsm_csv *csv);
-/* Whether a later run could go on behind the rows that were settled. It would know neither a further
- * header, nor which half of a repeated hour has come. */
+/* Whether a later run could go on behind the rows that were settled. It would know neither a
+ * further header, nor which half of a repeated hour has come. */
 bool tsm_csv_may_resume(const struct tsm_csv *csv);
 
 #endif

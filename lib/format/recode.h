@@ -21,7 +21,7 @@ bool tsm_recoder_open(struct tsm_recoder *r, const char *encoding);
 void tsm_recode(struct tsm_recoder *r, struct tsm_str text, bool last, struct tsm_buf *out);
 void tsm_recoder_release(struct tsm_recoder *r);
 
-/* "UTF-16LE" or "UTF-16BE" if a text that begins so is that, by its mark or its zeros; else NULL. */
+/* "UTF-16LE" or "UTF-16BE" if the mark or the zeros at the start of a text say so; else NULL. */
 const char *tsm_utf16_of(struct tsm_str head);
 
 #endif

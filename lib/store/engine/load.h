@@ -56,8 +56,8 @@ struct tsm_load_options {
     /* Also without `csv`, a file is CSV when its name says so and it has no line protocol. */
     bool csv_by_name;
     struct tsm_csv_options csv_options;
-    /* Calls tsm_csv_known_add() for the names in a measurement; if that is empty, in all. The thread
-     * that writes calls it. May be NULL. */
+    /* Calls tsm_csv_known_add() for the names in a measurement; if that is empty, in all. The
+     * thread that writes calls it. May be NULL. */
     void (*describe)(void *ctx, struct tsm_str database, struct tsm_str measurement,
                      struct tsm_csv_known *known);
     void (*csv_news)(void *ctx, enum tsm_csv_news news, const char *message); /* may be NULL */
