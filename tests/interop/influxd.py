@@ -10,6 +10,7 @@ stopped or collected, when the test ends in whatever way, and, by the kernel, wh
 
 import atexit
 import base64
+import contextlib
 import ctypes
 import glob
 import http.client
@@ -207,8 +208,9 @@ class Influxd:
         deadline = time.monotonic() + seconds
         while time.monotonic() < deadline:
             segments = glob.glob(os.path.join(glob.escape(self.directory), "wal/*/*/*/*.wal"))
-            if all(os.path.getsize(s) == 0 for s in segments if os.path.exists(s)):
-                return
+            with contextlib.suppress(FileNotFoundError):  # influxd has just removed a segment
+                if all(os.path.getsize(s) == 0 for s in segments):
+                    return
             time.sleep(0.1)
         raise RuntimeError("influxd has not flushed its cache within %d seconds" % seconds)
 
