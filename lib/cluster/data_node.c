@@ -173,13 +173,27 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     return TSM_OK;
 }
 
+/* Damage that nobody has noticed must not spread: the last sound copy may leave the group next. */
+static bool may_keep(void *ctx, const struct tsm_backup_file *f)
+{
+    struct tsm_data_node *n = ctx;
+    char *shard = tsm_path_shard(n->dir, f->db, f->rp, f->shard);
+    char *path = tsm_path_join(shard, f->name);
+    bool damaged = tsm_node_is_damaged(n, path);
+    if (damaged)
+        tsm_files_damaged(n->files, f->shard, tsm_str_of(f->name));
+    tsm_free(path);
+    tsm_free(shard);
+    return !damaged || !tsm_files_withhold(n->files);
+}
+
 static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer *answer)
 {
     struct tsm_data_node *n = ctx;
     const struct tsm_meta *meta;
     bool first = tsm_str_eq(question, TSM_STR("first copy"));
     if (!first && !tsm_str_eq(question, TSM_STR("copy")))
-        return tsm_copies_answer(n->copies, question, answer) ||
+        return tsm_copies_answer(n->copies, question, may_keep, n, answer) ||
                tsm_files_answer(n->files, question, answer) ||
                tsm_readers_answer(n->fs, question, answer);
     if (first && (atomic_load(&n->index) || atomic_load(&n->stored))) {

@@ -357,6 +357,26 @@ all_are_sound() {
     wait_until has_it
 }
 
+@test "a new member gets no damage that the leader has not noticed" {
+    stop_with_shards 1
+    file=$(find node1/data -name '*.tsm')
+    for n in 0 1 2; do
+        start $n --scrub-interval 0s
+    done
+    wait_until status_is 0 0
+    cp -p "$file" before
+    for n in 0 1 2; do
+        damage $n
+    done
+    start 3 --join "$(raft 0),$(raft 1),$(raft 2)"
+    wait_until grep -q 'gets no files until it is repaired' log0 log1 log2
+    [ -z "$(find node3 -name '*.tsm')" ]
+    dd if=before of="$file" conv=notrunc status=none
+    touch -r before "$file"
+    has_it() { [ "$(files 3)" = "$(cat sound)" ]; }
+    wait_until has_it
+}
+
 @test "members keep a file that the leader has lost" {
     local options=(--flush-interval 100ms --compact-interval 0s) lost
     start 0 "${options[@]}"

@@ -243,6 +243,7 @@ bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const at
 }
 
 bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
+                       bool (*may_keep)(void *ctx, const struct tsm_backup_file *f), void *ctx,
                        struct tsm_raft_answer *answer)
 {
     uint64_t n[NUMBERS];
@@ -256,6 +257,7 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
     int fd = n[1] < copy->list.n ? copy->list.files[n[1]].fd : -1;
     bool sent = fd >= 0 ? answer_from(c->fs, fd, n[2], answer)
                         : tsm_answer_file(c->fs, path, n[2], answer);
+    sent = sent && n[1] < copy->list.n && may_keep(ctx, &copy->list.files[n[1]]);
     use(c, n[0], -1, false);
     tsm_free(path);
     return sent;

@@ -32,8 +32,10 @@ struct tsm_copies;
 struct tsm_copies *tsm_copies_new(const struct tsm_fs *fs, const char *dir);
 void tsm_copies_free(struct tsm_copies *c); /* and removes them; NULL is allowed */
 
-/* Answers a question for a file, or "done". False: there is no answer. Any thread. */
+/* Answers a question for a file, or "done". False: there is no answer. Any thread. may_keep() is
+ * asked when a file has been sent, and is in the page cache: whether it counts as an answer. */
 bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
+                       bool (*may_keep)(void *ctx, const struct tsm_backup_file *f), void *ctx,
                        struct tsm_raft_answer *answer);
 /* Answers "copy". meta is the node's, index that of the last entry that it has begun to apply; it
  * may have something of entries up to `least` all the same. Any thread. */
