@@ -155,7 +155,10 @@ class Cluster:
 
     def secure(self):
         new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
-        self.machine.run(*f"{new} -subj /CN=ca -keyout ca.key -out ca.pem".split())
+        self.machine.run(
+            *f"{new} -subj /CN=ca -keyout ca.key -out ca.pem".split(),
+            *"-addext keyUsage=critical,keyCertSign,cRLSign".split(),
+        )
         self.machine.run(
             *f"{new} -subj /CN=node -keyout tls.key -out tls.pem -CA ca.pem -CAkey ca.key".split(),
             *"-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE".split(),
