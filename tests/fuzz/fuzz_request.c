@@ -24,10 +24,11 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 const char *__lsan_default_suppressions(void);
 
-/* libcrypto keeps a state for each thread, which the leak sanitizer does not find. */
+/* libcrypto keeps a state for each thread, which the leak sanitizer does not find. The rule names
+ * the library, since names of functions are known only where llvm-symbolizer is installed. */
 const char *__lsan_default_suppressions(void)
 {
-    return "leak:CRYPTO_zalloc";
+    return "leak:libcrypto.so";
 }
 
 enum { ANSWER_SECONDS = 9, PREPARE_EVERY = 300 };

@@ -23,6 +23,7 @@ import itertools
 import json
 import os
 import random
+import re
 import shutil
 import sys
 import tempfile
@@ -36,7 +37,7 @@ from cluster import Proxy as ClusterProxy  # noqa: E402
 from falsify import falsify  # noqa: E402
 from generator import AgedWorld, World  # noqa: E402
 from harness import Failure, difference, excerpt, must, query, report  # noqa: E402
-from influxd import Influxd, available  # noqa: E402
+from influxd import Influxd, available, go_version  # noqa: E402
 from raftd import Group, Raftd  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
@@ -206,6 +207,9 @@ class Run:
         valid = theirs[0] == 200 and b'"error"' not in theirs[1]
         self.count.update(asked=1, valid=int(valid), rows=int(valid and b'"values"' in theirs[1]))
         reason = question.judge(answer)
+        if not reason and go_version() >= (1, 24) and re.search(r"\b(percentile|mode)\(", text):
+            self.count["arbitrary"] += 1  # its sort puts equal values in another order
+            return []
         if not reason:
             self.count["differ"] += 1
             at = len(os.path.commonprefix([theirs[1], answer[1]]))

@@ -12,9 +12,11 @@ import atexit
 import base64
 import contextlib
 import ctypes
+import functools
 import glob
 import http.client
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -84,6 +86,13 @@ for _number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
 
 def available():
     return shutil.which("influxd") is not None
+
+
+@functools.cache
+def go_version():
+    """Of the compiler that has built influxd, as (1, 19)."""
+    with open(shutil.which("influxd"), "rb") as program:
+        return 1, int(re.search(rb"Go buildinf:.{18}.go1\.(\d+)", program.read(), re.S)[1])
 
 
 class Influxd:
