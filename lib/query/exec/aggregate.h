@@ -75,11 +75,16 @@ struct tsm_agg { /* the calls of a SELECT */
     struct tsm_row_reader **readers; /* per thread */
     struct tsm_cursor *cursors;      /* per thread */
     bool *none_wanted;               /* per field of the plan: false */
+    /* per group and field of the plan: the last time that LIMIT needs, in the order of the answer;
+     * NULL: it needs all */
+    int64_t *reach;
 };
 
 /* Decides how each call is computed. TSM_EQUERY when a function does not take its field's type. */
 int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err);
 void tsm_agg_release(struct tsm_agg *a);
+/* Makes the cursor and the reader of a thread, unless it has them. */
+void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread);
 
 /* Makes top() and bottom() keep all values, not only the best ones of each series. */
 void tsm_agg_keep_all(struct tsm_agg_call *c);

@@ -161,6 +161,15 @@ int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err)
     return code;
 }
 
+void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread)
+{
+    if (a->cursors[thread].scan)
+        return;
+    tsm_cursor_init(&a->cursors[thread]);
+    a->cursors[thread].control = a->r->plan->control;
+    a->readers[thread] = tsm_row_reader_new(a->r->plan, a->r->filters);
+}
+
 bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
 {
     return c->method == TSM_AGG_VALUES && (r->c->interval || c->fn == TSM_FN_RAW);
@@ -195,4 +204,5 @@ void tsm_agg_release(struct tsm_agg *a)
     tsm_free(a->cursors);
     tsm_free(a->calls);
     tsm_free(a->none_wanted);
+    tsm_free(a->reach);
 }

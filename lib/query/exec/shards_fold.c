@@ -12,10 +12,6 @@
 #include "query/exec/time_cutter.h"
 #include "base/banned.h"
 
-struct span { /* a range of time; empty if min > max */
-    int64_t min, max;
-};
-
 struct waves {
     struct tsm_run *r;
     /* takes the states of the functions; NULL: their results are computed */
@@ -33,7 +29,7 @@ struct waves {
     size_t given;  /* groups */
     bool together; /* the groups of an answer must be read in one wave */
     /* Points outside of this range are dropped: see read_whole_runs(). NULL: none are. */
-    const struct span *wanted;
+    const struct tsm_agg_span *wanted;
     size_t answer_bytes; /* pending_bytes of the last answer */
     size_t closed;       /* the groups before this place have been given */
     bool giving;         /* an error came while rows were given */
@@ -453,10 +449,10 @@ static bool comes_in_intervals(const struct waves *k)
 }
 
 /* Finds the range in which the groups [from, to) have values. */
-static struct span find_span(const struct waves *k, size_t from, size_t to)
+static struct tsm_agg_span find_span(const struct waves *k, size_t from, size_t to)
 {
     struct tsm_agg_wave w = {.a = (struct tsm_agg *)(uintptr_t)&k->rows.agg};
-    struct span s = {INT64_MAX, INT64_MIN};
+    struct tsm_agg_span s = {INT64_MAX, INT64_MIN};
     for (size_t i = from; i < to; i++)
         tsm_agg_add_group(&w, k->order[i], 0);
     for (size_t c = 0; c < k->rows.agg.ncalls; c++) {
@@ -484,9 +480,9 @@ static int64_t intervals_at_once(const struct waves *k, size_t groups)
 
 /* The order of equal times depends on where a merge begins and ends. So a slice is widened to the
  * borders of the shards that it touches. */
-static struct span read_whole_runs(const struct tsm_plan *p, struct span s)
+static struct tsm_agg_span read_whole_runs(const struct tsm_plan *p, struct tsm_agg_span s)
 {
-    for (struct span was = {1, 0}; was.min != s.min || was.max != s.max;) {
+    for (struct tsm_agg_span was = {1, 0}; was.min != s.min || was.max != s.max;) {
         was = s;
         for (size_t i = 0; i < p->nunits; i++) {
             const struct tsm_shard *shard = p->units[i].shard;
@@ -500,11 +496,11 @@ static struct span read_whole_runs(const struct tsm_plan *p, struct span s)
 }
 
 /* Computes the intervals in a slice of time, for the groups [from, to). */
-static int run_intervals(struct waves *k, size_t from, size_t to, struct span slice,
+static int run_intervals(struct waves *k, size_t from, size_t to, struct tsm_agg_span slice,
                          struct tsm_err *err)
 {
     struct tsm_agg *a = &k->rows.agg;
-    struct span *all = tsm_calloc(a->ncalls, sizeof *all), read = slice;
+    struct tsm_agg_span *all = tsm_calloc(a->ncalls, sizeof *all), read = slice;
     for (size_t i = 0; i < a->ncalls && !k->wanted; i++) {
         if (!a->calls[i].ordered && !a->calls[i].entered)
             continue;
@@ -513,7 +509,7 @@ static int run_intervals(struct waves *k, size_t from, size_t to, struct span sl
         k->wanted = &slice;
     }
     for (size_t i = 0; i < a->ncalls; i++) {
-        all[i] = (struct span){a->calls[i].tmin, a->calls[i].tmax};
+        all[i] = (struct tsm_agg_span){a->calls[i].tmin, a->calls[i].tmax};
         a->calls[i].tmin = read.min > all[i].min ? read.min : all[i].min;
         a->calls[i].tmax = read.max < all[i].max ? read.max : all[i].max;
     }
@@ -528,7 +524,7 @@ static int run_intervals(struct waves *k, size_t from, size_t to, struct span sl
 }
 
 /* The same for all of s, if each function folds: then the size of an interval is known. */
-static int run_even_slices(struct waves *k, size_t from, size_t to, struct span s,
+static int run_even_slices(struct waves *k, size_t from, size_t to, struct tsm_agg_span s,
                            struct tsm_err *err)
 {
     const struct tsm_compiled *c = k->r->c;
@@ -540,8 +536,8 @@ static int run_even_slices(struct waves *k, size_t from, size_t to, struct span 
     int code = TSM_OK;
     for (__int128 n = 0; n < count && !code; n++) {
         __int128 start = lo + width * (c->descending ? count - 1 - n : n), last = start + width - 1;
-        struct span slice = {start > s.min ? (int64_t)start : s.min,
-                             last < s.max ? (int64_t)last : s.max};
+        struct tsm_agg_span slice = {start > s.min ? (int64_t)start : s.min,
+                                     last < s.max ? (int64_t)last : s.max};
         code = run_intervals(k, from, to, slice, err);
     }
     return code;
@@ -550,7 +546,7 @@ static int run_even_slices(struct waves *k, size_t from, size_t to, struct span 
 /* Computes the groups [from, to), which are one answer. */
 static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *err)
 {
-    struct span s = find_span(k, from, to);
+    struct tsm_agg_span s = find_span(k, from, to);
     if (s.min > s.max)
         return TSM_OK;
     if (!keeps_values(&k->rows.agg))
@@ -562,7 +558,7 @@ static int run_answer(struct waves *k, size_t from, size_t to, struct tsm_err *e
         /* For a single group, gaps of percentile() depend on the intervals before. */
         if (to - from == 1 && k->rows.agg.calls[0].fn == TSM_FN_PERCENTILE)
             return run_range(k, from, to, err);
-        int code = run_intervals(k, from, to, (struct span){cut.tmin, cut.tmax}, err);
+        int code = run_intervals(k, from, to, (struct tsm_agg_span){cut.tmin, cut.tmax}, err);
         bool again = code == TSM_ELIMIT && !k->giving &&
                      tsm_time_cutter_shrink(&cut, cut.tmin, cut.tmax);
         if (!again && (code || !tsm_time_cutter_next(&cut, k->answer_bytes, k->r->memory / 4)))
@@ -601,6 +597,8 @@ int tsm_shards_fold(struct tsm_run *r, struct tsm_operator *states, struct tsm_e
         tsm_agg_keep_all(&k.rows.agg.calls[i]);
     order_groups(&k);
     k.together = k.closes && r->plan->grouped;
+    if (!code)
+        code = tsm_agg_find_reach(&k.rows.agg, err);
     if (!code)
         code = run_groups(&k, err);
     drop_pending(&k);

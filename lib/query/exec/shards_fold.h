@@ -15,6 +15,10 @@
 #include "query/exec/aggregate.h"
 #include "query/expr/merge.h"
 
+struct tsm_agg_span { /* a range of time; empty if min > max */
+    int64_t min, max;
+};
+
 struct tsm_agg_dense { /* an element for each interval */
     struct tsm_partial *p;
     uint8_t *present;
@@ -85,6 +89,23 @@ struct tsm_agg_cut {
     struct tsm_merge_heap heap;
     uint64_t *seen; /* per member: values that count toward LIMIT; or NULL */
 };
+
+/* Sets a->reach, for which it reads a little of each group (shards_fold_reach.c). */
+int tsm_agg_find_reach(struct tsm_agg *a, struct tsm_err *err);
+/* The times that a call reads in a group of the plan. */
+static inline struct tsm_agg_span tsm_agg_span_of(const struct tsm_agg *a,
+                                                  const struct tsm_agg_call *c, uint32_t group)
+{
+    struct tsm_agg_span s = {c->tmin, c->tmax};
+    if (!a->reach)
+        return s;
+    int64_t reach = a->reach[group * a->r->plan->nfields + c->field];
+    if (a->r->c->descending)
+        s.min = reach > s.min ? reach : s.min;
+    else
+        s.max = reach < s.max ? reach : s.max;
+    return s;
+}
 
 /* Adds a group of the plan. */
 void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer);

@@ -555,8 +555,9 @@ static bool needs_batches(const struct tsm_agg_wave *w, uint32_t first)
     return false;
 }
 
-static int read_series(struct worker *k, const struct tsm_unit *u, size_t s)
+static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t s)
 {
+    const struct tsm_unit *u = m->unit;
     const struct tsm_agg *a = k->w->a;
     int code = TSM_OK;
     for (size_t c = 0; c < a->ncalls; c++)
@@ -575,12 +576,13 @@ static int read_series(struct worker *k, const struct tsm_unit *u, size_t s)
             code = count_only(k, u, s, field);
             continue;
         }
+        struct tsm_agg_span read = tsm_agg_span_of(a, &a->calls[c], m->group);
         struct tsm_skim skim = {feed_summary, is_summary_enough, k};
         tsm_scan_skim(k->cursor->scan, may_skim(k->w, u, s, k->first) ? &skim : NULL);
         if (a->r->c->descending)
             code = add_all_beyond(k, u, s);
         if (!code)
-            code = for_each_batch(k, u, s, field, a->calls[c].tmin, a->calls[c].tmax, feed);
+            code = for_each_batch(k, u, s, field, read.min, read.max, feed);
         if (!code && !a->r->c->descending)
             code = add_all_beyond(k, u, s);
         tsm_scan_skim(k->cursor->scan, NULL);
@@ -643,11 +645,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     struct tsm_agg *a = w->a;
     struct tsm_agg_task *task = &w->tasks[number];
     (void)slot;
-    if (!a->cursors[thread].scan) {
-        tsm_cursor_init(&a->cursors[thread]);
-        a->cursors[thread].control = a->r->plan->control;
-        a->readers[thread] = tsm_row_reader_new(a->r->plan, a->r->filters);
-    }
+    tsm_agg_begin_thread(a, thread);
     size_t from = number * w->per, to = from + w->per < w->nseries ? from + w->per : w->nseries;
     size_t m = member_of(w, from);
     task->first_member = m;
@@ -671,7 +669,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
         }
         const struct tsm_agg_member *mb = &w->members[m];
         if (!code)
-            code = read_series(&k, mb->unit, mb->from + (i - mb->base));
+            code = read_series(&k, mb, mb->from + (i - mb->base));
         for (size_t c = 0; c < a->ncalls; c++)
             task->ends[(i - from) * a->ncalls + c] = task->states[c].n;
     }
@@ -749,11 +747,12 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
             continue;
         struct worker k = {.w = w, .first = c};
         struct tsm_ahead a = *ahead;
-        a.tmin = call->tmin;
-        a.tmax = call->tmax;
+        a.tmin = call->tmin > a.tmin ? call->tmin : a.tmin;
+        a.tmax = call->tmax < a.tmax ? call->tmax : a.tmax;
         a.is_enough = only_counts(w, u, s, c) || may_skim(w, u, s, c) ? is_summary_enough : NULL;
         a.ctx = &k;
-        code = tsm_ahead_fetch(&a, err);
+        if (a.tmin <= a.tmax)
+            code = tsm_ahead_fetch(&a, err);
     }
     return code;
 }
@@ -764,8 +763,13 @@ int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
     join_calls(w);
     for (size_t i = 0; i < w->nmembers; i++) {
         const struct tsm_agg_member *m = &w->members[i];
-        tsm_prefetch_add(
-            &p, (struct tsm_prefetch_span){m->unit, m->from, m->from + m->n, INT64_MIN, INT64_MAX});
+        for (size_t c = 0; c < w->a->ncalls && m->unit->evicted; c++) {
+            if (!w->leads[c])
+                continue;
+            struct tsm_agg_span read = tsm_agg_span_of(w->a, &w->a->calls[c], m->group);
+            tsm_prefetch_add(&p, (struct tsm_prefetch_span){m->unit, m->from, m->from + m->n,
+                                                            read.min, read.max});
+        }
     }
     return tsm_prefetch_run(&p, err);
 }

@@ -43,11 +43,12 @@ struct slicer {
 static size_t count_values(const struct tsm_agg *a, const struct tsm_agg_member *m,
                            const struct tsm_agg_call *c)
 {
+    struct tsm_agg_span read = tsm_agg_span_of(a, c, m->group);
     size_t n = 0;
     for (size_t s = m->from; s < m->from + m->n; s++) {
         uint32_t key = m->unit->keys[s * a->r->plan->nfields + c->field];
         size_t blocks = key == TSM_NO_KEY ? 0
-                                          : tsm_key_blocks(m->unit->shard, key, c->tmin, c->tmax);
+                                          : tsm_key_blocks(m->unit->shard, key, read.min, read.max);
         if (blocks)
             n += (blocks - 1) * TSM_BLOCK_POINTS + TSM_BLOCK_POINTS / 4;
     }

@@ -49,6 +49,7 @@ bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int
     *tmax = INT64_MIN;
     for (size_t m = 0; m < w->nmembers; m++) {
         const struct tsm_agg_member *mb = &w->members[m];
+        struct tsm_agg_span read = tsm_agg_span_of(w->a, c, mb->group);
         for (uint32_t s = 0; s < mb->n; s++) {
             uint32_t key =
                 mb->unit->keys[(size_t)(mb->from + s) * w->a->r->plan->nfields + c->field];
@@ -56,12 +57,14 @@ bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int
             if (key == TSM_NO_KEY)
                 continue;
             tsm_key_range(mb->unit->shard, key, &lo, &hi);
+            lo = lo < read.min ? read.min : lo;
+            hi = hi > read.max ? read.max : hi;
+            if (lo > hi)
+                continue;
             *tmin = lo < *tmin ? lo : *tmin;
             *tmax = hi > *tmax ? hi : *tmax;
         }
     }
-    *tmin = *tmin < c->tmin ? c->tmin : *tmin;
-    *tmax = *tmax > c->tmax ? c->tmax : *tmax;
     return *tmin <= *tmax;
 }
 

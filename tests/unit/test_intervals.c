@@ -1,0 +1,357 @@
+/*
+ * test_intervals.c: functions over intervals leave out what LIMIT does not need, use summaries, and
+ * do not expand regular times. Under max-select-point they do none of this, and read every value.
+ * Both ways must give the same answer to random queries.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "far_source.h"
+#include "query_cases.h"
+#include "shard_maker.h"
+#include "store/engine/engine.h"
+#include "temp_dir.h"
+
+enum { SERIES = 12, STEPS = 5000, IN_FILES = 3800, MACHINES = 2 };
+#define START (1615680000 * TSM_SEC) /* 2021-03-14: Europe's clocks change two weeks later */
+#define STEP (420 * TSM_SEC)
+
+static struct machine {
+    char dir[128];
+    struct tsm_engine *engine;
+    struct tsm_backend backend;
+} machines[MACHINES + 1]; /* the last one has all series */
+
+static uint64_t seed = 1;
+
+static uint32_t below(uint32_t n)
+{
+    seed = seed * 6364136223846793005U + 1442695040888963407U;
+    return (uint32_t)(seed >> 33) % n;
+}
+
+#define ONE_OF(list) ((list)[below(sizeof(list) / sizeof *(list))])
+
+/* ---- the points ------------------------------------------------------------------------------ */
+
+static bool has_point(int series, int step)
+{
+    switch (series % 6) {
+    case 1:
+        return step > 300 * series;
+    case 2:
+        return step < 200 * series;
+    case 3:
+        return step / 150 % 4 == 2;
+    case 4:
+        return step % (97 * series) == 5;
+    default:
+        return true;
+    }
+}
+
+/* round: later ones overwrite some points. */
+static void add_lines(struct tsm_buf *b, size_t machine, int from, int to, unsigned round)
+{
+    for (int step = from; step < to; step++) {
+        for (int s = 0; s < SERIES; s++) {
+            uint32_t x = ((uint32_t)(step * SERIES + s) + round) * 2654435761U >> 9;
+            if (!has_point(s, step) || (machine < MACHINES && (size_t)s / 3 % MACHINES != machine))
+                continue;
+            tsm_buf_printf(b, "m,k=%02d,part=%d v=%u.1,i=%di", s, s % 5, x % 23, (int)(x % 9) - 4);
+            if (s % 2 && step > 900)
+                tsm_buf_printf(b, ",s=\"%u\",b=%c", x % 7, x % 3 ? 't' : 'f');
+            tsm_buf_printf(b, " %lld\n", (long long)(START + step * STEP + (s == 5 ? x : 0)));
+        }
+    }
+}
+
+static void write_files(size_t machine, int from, int to, unsigned round)
+{
+    struct tsm_buf b = {0};
+    add_lines(&b, machine, from, to, round);
+    query_cases_write(machines[machine].dir, "db", "", tsm_buf_view(&b));
+    tsm_buf_release(&b);
+}
+
+static void no_reject(void *ctx, uint32_t line, struct tsm_str point, const char *cause)
+{
+    (void)ctx, (void)point;
+    fail_msg("line %u: %s", line, cause);
+}
+
+static void write_memory(size_t machine, int from, int to, unsigned round)
+{
+    struct tsm_buf b = {0};
+    struct tsm_points points = {0};
+    add_lines(&b, machine, from, to, round);
+    tsm_line_parse(tsm_buf_view(&b), &(struct tsm_line_options){.unit = 1}, &points, no_reject,
+                   NULL);
+    assert_int_equal(tsm_engine_write(machines[machine].engine, &points, no_reject, NULL, NULL),
+                     TSM_OK);
+    tsm_points_release(&points);
+    tsm_buf_release(&b);
+}
+
+static int get_meta(void *ctx, const struct tsm_meta **m, struct tsm_err *err)
+{
+    return tsm_engine_meta(ctx, m, err);
+}
+
+static int open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t id,
+                      const struct tsm_damage *damage, struct tsm_shard **s, struct tsm_err *err)
+{
+    return tsm_engine_read_series(ctx, db, rp, id, damage, s, err);
+}
+
+static void close_shard(void *ctx, struct tsm_shard *s)
+{
+    tsm_engine_release_shard(ctx, s);
+}
+
+static struct tsm_query_options options(const char *dir, const struct tsm_backend *backend)
+{
+    return (struct tsm_query_options){.fs = &tsm_fs_posix,
+                                      .dir = dir,
+                                      .backend = backend,
+                                      .database = TSM_STR("db"),
+                                      .now = START + (STEPS + 500) * STEP,
+                                      .jobs = 2,
+                                      .memory = 64 << 20};
+}
+
+static void fill_machine(size_t i)
+{
+    struct machine *m = &machines[i];
+    snprintf(m->dir, sizeof m->dir, "%s%zu", in_temp("data"), i);
+    write_files(i, 0, IN_FILES, 0);
+    write_files(i, 1500, 1560, 1);
+    struct tsm_query_options o = options(m->dir, NULL);
+    char *text = query_answer(
+        &o, TSM_STR("DELETE FROM m WHERE part = '0' AND time < '2021-03-14T19:00:00Z';"
+                    "DELETE FROM m WHERE part = '1' AND time > '2021-03-28T20:00:00Z';"
+                    "DELETE FROM m WHERE time > '2021-03-24T01:00:00Z' AND time < '2021-03-25'"));
+    assert_null(strstr(text, "error"));
+    tsm_free(text);
+    struct tsm_engine_options e = {
+        .dir = m->dir, .database = TSM_STR("db"), .holder = "test", .memory = 1 << 26, .jobs = 1};
+    assert_int_equal(tsm_engine_open(&tsm_fs_posix, &e, &m->engine, NULL), TSM_OK);
+    write_memory(i, IN_FILES, STEPS, 0);
+    write_memory(i, 3000, 3020, 2);
+    m->backend = (struct tsm_backend){
+        .ctx = m->engine, .meta = get_meta, .open_shard = open_shard, .close_shard = close_shard};
+}
+
+static int set_up(void **state)
+{
+    make_temp(state);
+    for (size_t i = 0; i <= MACHINES; i++)
+        fill_machine(i);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    for (size_t i = 0; i <= MACHINES; i++)
+        tsm_engine_close(machines[i].engine);
+    return remove_temp(state);
+}
+
+/* ---- random queries -------------------------------------------------------------------------- */
+
+static const char *any_call(void)
+{
+    static const char *const calls[] = {"max(v)",
+                                        "min(i)",
+                                        "mean(v)",
+                                        "mean(i)",
+                                        "sum(i)",
+                                        "count(s)",
+                                        "count(v)",
+                                        "first(v)",
+                                        "last(s)",
+                                        "max(b)",
+                                        "last(i)",
+                                        "spread(i)",
+                                        "median(v)",
+                                        "count(distinct(i))",
+                                        "stddev(v)",
+                                        "mode(i)",
+                                        "percentile(v, 10)",
+                                        "derivative(max(v))",
+                                        "difference(sum(i))",
+                                        "elapsed(last(s))",
+                                        "cumulative_sum(count(v))",
+                                        "moving_average(mean(v), 4)",
+                                        "non_negative_difference(mean(v))",
+                                        "moving_average(difference(mean(v)), 2)"};
+    return ONE_OF(calls);
+}
+
+static void add_list(struct tsm_buf *q)
+{
+    static const char *const alone[] = {"distinct(i)", "max(i), k",    "first(i), v",
+                                        "top(v, 2)",   "top(v, k, 2)", "integral(v)"};
+    if (below(8) == 0) {
+        tsm_buf_puts(q, ONE_OF(alone));
+        return;
+    }
+    tsm_buf_puts(q, any_call());
+    while (below(3) == 0)
+        tsm_buf_printf(q, ", %s", any_call());
+}
+
+static void add_select(struct tsm_buf *q, const char *order)
+{
+    static const char *const conditions[] = {
+        "true",      "true",   "true",  "k = '04'",
+        "k != '00'", "v > 22", "i < 0", "(k = '03' OR b = true)"};
+    static const char *const intervals[] = {"5m", "7m", "1h", "1h", "90m, 11m", "6h", "1d", "8d"};
+    static const char *const tags[] = {"", "", ", k", ", part"};
+    static const char *const fills[] = {"null", "null", "none", "none", "7", "previous", "linear"};
+    static const unsigned limits[] = {1, 2, 3, 5, 12, 70};
+    tsm_buf_puts(q, "SELECT ");
+    add_list(q);
+    tsm_buf_printf(q, " FROM m WHERE %s", ONE_OF(conditions));
+    int64_t from = START + ((int64_t)below(STEPS) - 400) * STEP + below(2) * below(420) * TSM_SEC;
+    bool limited = below(6);
+    if (below(3) || !limited)
+        tsm_buf_printf(q, " AND time >= %lld", (long long)from);
+    if (below(3) || !limited)
+        tsm_buf_printf(q, " AND time < %lld", (long long)(from + below(STEPS / 2) * STEP));
+    tsm_buf_printf(q, " GROUP BY time(%s)", ONE_OF(intervals));
+    tsm_buf_puts(q, ONE_OF(tags));
+    tsm_buf_printf(q, " fill(%s)%s", ONE_OF(fills), order);
+    if (limited)
+        tsm_buf_printf(q, " LIMIT %u", ONE_OF(limits));
+    if (below(3) == 0)
+        tsm_buf_printf(q, " OFFSET %u", ONE_OF(limits));
+    if (below(6) == 0)
+        tsm_buf_puts(q, " tz('Europe/Berlin')");
+}
+
+static void make_query(struct tsm_buf *q)
+{
+    const char *order = below(2) ? " ORDER BY time DESC" : "";
+    bool nested = below(8) == 0;
+    tsm_buf_puts(q, nested ? "SELECT * FROM (" : "");
+    add_select(q, order);
+    if (nested)
+        tsm_buf_printf(q, ")%s%s", below(2) ? " GROUP BY *" : "", order);
+}
+
+static char *answer(struct tsm_str query, bool split, bool plain)
+{
+    struct tsm_query_control control = {.max_points = plain ? UINT64_MAX : 0};
+    struct tsm_query_options o = options(NULL, &machines[MACHINES].backend);
+    struct far_source far[MACHINES];
+    struct tsm_remote_source *all[] = {&far[0].remote, &far[1].remote};
+    struct tsm_machines source = {.all = all, .n = split ? MACHINES : 0};
+    tsm_machines_init(&source);
+    o.control = &control;
+    for (size_t i = 0; i < source.n; i++) {
+        struct tsm_query_options there = options(machines[i].dir, NULL);
+        there.control = &control;
+        far_source_open(&far[i], &there);
+        far[i].options.backend = &machines[i].backend;
+        o.source = &source.source;
+    }
+    char *text = query_answer(&o, query);
+    for (size_t i = 0; i < source.n; i++)
+        far_source_close(&far[i]);
+    return text;
+}
+
+static void compare(bool split, unsigned queries)
+{
+    unsigned with_rows = 0;
+    for (unsigned i = 0; i < queries; i++) {
+        struct tsm_buf q = {0};
+        make_query(&q);
+        char *want = answer(tsm_buf_view(&q), split, true),
+             *got = answer(tsm_buf_view(&q), split, false);
+        size_t at = 0;
+        while (got[at] && got[at] == want[at])
+            at++;
+        if (got[at] != want[at])
+            fail_msg("%s\nat %zu: %.120s\ninstead of %.120s", tsm_buf_cstr(&q), at, got + at,
+                     want + at);
+        with_rows += strstr(got, "\"values\"") != NULL;
+        tsm_free(want);
+        tsm_free(got);
+        tsm_buf_release(&q);
+    }
+    assert_true(with_rows > queries / 2);
+}
+
+static void one_machine(void **state)
+{
+    (void)state;
+    compare(false, 1000);
+}
+
+static void split_measurement(void **state)
+{
+    (void)state;
+    compare(true, 300);
+}
+
+/* ---- what is read ---------------------------------------------------------------------------- */
+
+static void note_damage(void *ctx, const char *message)
+{
+    (void)message;
+    *(bool *)ctx = true;
+}
+
+/* A block in the middle of the only file is damaged, which shows who reads it. */
+static void limit_stops_the_scan(void **state)
+{
+    static const char *const lists[] = {"max(v)", "median(v), count(v)", "derivative(mean(v))"};
+    static const char *const rests[] = {"GROUP BY time(1m)", "GROUP BY time(1m), k fill(linear)",
+                                        "AND v > 10 GROUP BY time(1m) fill(none)"};
+    char dir[128], query[200];
+    struct tsm_buf b = {0};
+    struct tsm_names files = {0};
+    (void)state;
+    snprintf(dir, sizeof dir, "%s", in_temp("damaged"));
+    for (int i = 0; i < 20000; i++)
+        tsm_buf_printf(&b, "m,k=a v=%u.%u %lld\n", below(100), below(100000),
+                       (long long)(START + TSM_DAY + 10 * TSM_SEC * i));
+    query_cases_write(dir, "db", "", tsm_buf_view(&b));
+    const char *shard = in_temp("damaged/data/db/autogen/1");
+    assert_int_equal(tsm_fs_list(&tsm_fs_posix, shard, &files, NULL), TSM_OK);
+    for (size_t i = 0; i < files.n; i++)
+        if (strstr(files.names[i], ".tsm"))
+            damage_file(shard, files.names[i], 70000);
+    struct tsm_query_options o = options(dir, NULL);
+    for (size_t i = 0; i < 36; i++) {
+        bool limited = i % 2, read = false;
+        o.damage = (struct tsm_damage){.skip = true, .report = note_damage, .ctx = &read};
+        snprintf(query, sizeof query, "SELECT %s FROM m WHERE time > %lld %s%s%s", lists[i / 4 % 3],
+                 (long long)START, rests[i / 12], i / 2 % 2 ? " ORDER BY time DESC" : "",
+                 limited ? " LIMIT 5 OFFSET 3" : "");
+        char *text = query_answer(&o, tsm_str_of(query));
+        if (!strstr(text, "\"values\"") || read == limited)
+            fail_msg("%s\n%.300s", query, text);
+        tsm_free(text);
+    }
+    tsm_names_release(&files);
+    tsm_buf_release(&b);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(one_machine),
+                                       cmocka_unit_test(split_measurement),
+                                       cmocka_unit_test(limit_stops_the_scan)};
+    return cmocka_run_group_tests(tests, set_up, tear_down);
+}
