@@ -255,6 +255,12 @@ static int match_utf8(struct tsm_regex *re, struct tsm_str s, struct tsm_err *er
     return rc >= 0 ? 1 : rc == PCRE2_ERROR_NOMATCH ? 0 : match_states(re, s, err);
 }
 
+const struct tsm_str *tsm_regex_whole_words(const struct tsm_regex *re, size_t *n)
+{
+    *n = 0;
+    return re->words ? tsm_regex_words_whole(re->words, n) : NULL;
+}
+
 /* PCRE2 has an option for text that is not UTF-8, but gives wrong answers with it (10.42, JIT).
  * So each invalid byte is replaced by U+FFFD first, which is also how Go reads it. */
 int tsm_regex_match(const struct tsm_regex *cre, struct tsm_str s, struct tsm_err *err)

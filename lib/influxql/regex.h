@@ -23,4 +23,8 @@ int tsm_regex_compile(struct tsm_str pattern, struct tsm_regex **re, struct tsm_
 int tsm_regex_match(const struct tsm_regex *re, struct tsm_str s, struct tsm_err *err);
 void tsm_regex_free(struct tsm_regex *re); /* NULL is allowed */
 
+/* For a pattern like /^(a|b)$/: the n texts that it matches, which live as long as re. NULL for
+ * other patterns. */
+const struct tsm_str *tsm_regex_whole_words(const struct tsm_regex *re, size_t *n);
+
 #endif

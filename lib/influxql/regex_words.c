@@ -20,6 +20,8 @@ struct tsm_regex_words {
     bool begins, ends; /* the pattern begins with ^, ends with $ */
     struct tsm_map map;
     struct tsm_arena texts;
+    struct tsm_str *list; /* the words; some may be there twice */
+    size_t nlist;
     size_t *lengths; /* the lengths of the words, each once */
     size_t nlengths, caplengths;
 };
@@ -172,7 +174,8 @@ struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten)
     bool ok = !p.failed && p.p == p.end;
     for (size_t i = 0; i < words.n && ok; i++)
         put(w, words.items[i]);
-    tsm_free(words.items);
+    w->list = words.items;
+    w->nlist = words.n;
     tsm_free(text);
     if (ok)
         return w;
@@ -187,7 +190,14 @@ void tsm_regex_words_free(struct tsm_regex_words *w)
     tsm_map_release(&w->map);
     tsm_arena_release(&w->texts);
     tsm_free(w->lengths);
+    tsm_free(w->list);
     tsm_free(w);
+}
+
+const struct tsm_str *tsm_regex_words_whole(const struct tsm_regex_words *w, size_t *n)
+{
+    *n = w->begins && w->ends ? w->nlist : 0;
+    return *n ? w->list : NULL;
 }
 
 static bool is_word(const struct tsm_regex_words *w, const char *p, size_t n)

@@ -17,5 +17,7 @@ struct tsm_regex_words;
 struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten);
 void tsm_regex_words_free(struct tsm_regex_words *w); /* NULL is allowed */
 bool tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s);
+/* As tsm_regex_whole_words(). */
+const struct tsm_str *tsm_regex_words_whole(const struct tsm_regex_words *w, size_t *n);
 
 #endif

@@ -223,6 +223,29 @@ static void test_series_by_index(void **state)
     tsm_engine_close(e);
 }
 
+/* From the second use of a tag on, the series that only memory has are chosen by it, too. */
+static void test_series_in_memory_by_index(void **state)
+{
+    (void)state;
+    const struct tsm_wanted y = {
+        .kind = TSM_WANT_EQUAL, .tag = TSM_STR("h"), .value = TSM_STR("y")};
+    struct tsm_engine *e = open_live();
+    char line[100];
+    create_database(e, "db");
+    for (int i = 0; i < 300; i++) {
+        snprintf(line, sizeof line, "m,h=%d a=%d " AT(1), i, i);
+        put(e, "db", line);
+    }
+    flush(e);
+    put(e, "db", "m,h=x a=1,b=2 " AT(5) "m,h=y a=3,b=4 " AT(5));
+    expect_choice(e, &y, "m,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_choice(e, &y, "m,h=y a 5 3\nm,h=y b 5 4\n");
+    put(e, "db", "m,g=1,h=y a=5 " AT(6));
+    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
+    tsm_engine_close(e);
+}
+
 static void test_many_databases(void **state)
 {
     (void)state;
@@ -791,6 +814,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_reads_memory_and_files, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_series_by_index, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_series_in_memory_by_index, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_many_databases, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_meta_is_shared, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_refused_change, make_temp, remove_temp),

@@ -57,6 +57,16 @@ static void take_value(void *ctx, struct tsm_str value)
     v->n += (size_t)snprintf(v->text + v->n, sizeof v->text - v->n, "%.*s|", (int)value.n, value.p);
 }
 
+/* False: all series have to be looked at. */
+static bool select_equal(const struct tsm_shard *s, const struct tsm_measurement *m,
+                         const char *tag, const char *value, struct tsm_series_numbers *found)
+{
+    struct tsm_wanted w = {
+        .kind = TSM_WANT_EQUAL, .tag = tsm_str_of(tag), .value = tsm_str_of(value)};
+    assert_int_equal(tsm_measurement_select(s, m, &w, found, NULL), TSM_OK);
+    return !found->others;
+}
+
 static void a_tag_finds_its_series(void **state)
 {
     (void)state;
@@ -72,17 +82,15 @@ static void a_tag_finds_its_series(void **state)
     assert_int_equal(m->ntags, 3);
     static const char *const tags[] = {"a", "b", "c", "d"};
     static const char *const values[] = {"x1", "x 0", "x", "1", "10", "007", "zzz", "!"};
-    const uint32_t *found;
-    size_t n;
+    struct tsm_series_numbers found;
     for (size_t t = 0; t < 3; t++) /* the first question looks at all series */
-        assert_false(tsm_measurement_with(s, m, tsm_str_of(tags[t]), TSM_STR("1"), &found, &n));
+        assert_false(select_equal(s, m, tags[t], "1", &found));
     for (size_t t = 0; t < 4; t++)
         for (size_t v = 0; v < sizeof values / sizeof *values; v++) {
             struct tsm_tag_list l = {0};
             struct tsm_arena a = {0};
             size_t at = 0;
-            assert_true(
-                tsm_measurement_with(s, m, tsm_str_of(tags[t]), tsm_str_of(values[v]), &found, &n));
+            assert_true(select_equal(s, m, tags[t], values[v], &found));
             for (uint32_t i = 0; i < m->nseries; i++) {
                 struct tsm_str key = tsm_str(tsm_shard_key(s, m->series[i].first).p,
                                              m->series[i].key_len);
@@ -90,10 +98,11 @@ static void a_tag_finds_its_series(void **state)
                 if (!tsm_str_eq(tsm_tag_value(l.items, l.n, tsm_str_of(tags[t])),
                                 tsm_str_of(values[v])))
                     continue;
-                assert_true(at < n);
-                assert_int_equal(found[at++], i);
+                assert_true(at < found.n);
+                assert_int_equal(tsm_get_be32(found.p + 4 * at++), i);
             }
-            assert_int_equal(at, n);
+            assert_int_equal(at, found.n);
+            tsm_series_numbers_release(&found);
             tsm_tag_list_release(&l);
             tsm_arena_release(&a);
         }
@@ -138,6 +147,26 @@ static int matches(const void *ctx, struct tsm_str value, struct tsm_err *err)
     return memchr(value.p, *(const char *)ctx, value.n) != NULL;
 }
 
+static int differs(const void *ctx, struct tsm_str value, struct tsm_err *err)
+{
+    return !matches(ctx, value, err);
+}
+
+static const struct tsm_str words[] = {{"007", 3}, {"123", 3}, {"007", 3}, {"none", 4}};
+enum { WORDS = sizeof words / sizeof *words };
+static size_t word_tests;
+
+/* ctx: not NULL for the opposite. */
+static int is_word(const void *ctx, struct tsm_str value, struct tsm_err *err)
+{
+    bool is = false;
+    (void)err;
+    word_tests++;
+    for (size_t i = 0; i < WORDS; i++)
+        is = is || tsm_str_eq(value, words[i]);
+    return is != (ctx != NULL);
+}
+
 /* Whether a series is wanted, from its key. */
 static bool is_wanted(const struct tsm_wanted *w, struct tsm_str key)
 {
@@ -148,8 +177,10 @@ static bool is_wanted(const struct tsm_wanted *w, struct tsm_str key)
     struct tsm_str v = tsm_tag_value(l.items, l.n, w->tag);
     if (w->kind == TSM_WANT_EQUAL)
         yes = tsm_str_eq(v, w->value);
+    else if (w->kind == TSM_WANT_UNEQUAL)
+        yes = !tsm_str_eq(v, w->value);
     else if (w->kind == TSM_WANT_MATCH)
-        yes = v.n && matches(w->ctx, v, NULL);
+        yes = w->match(w->ctx, v, NULL);
     else if (w->kind == TSM_WANT_AND)
         yes = is_wanted(w->lhs, key) && is_wanted(w->rhs, key);
     else if (w->kind == TSM_WANT_OR)
@@ -180,7 +211,7 @@ static void compare(const struct tsm_shard *s, const struct tsm_shard *all,
             assert_true(found);
         else if (narrow)
             assert_false(found);
-        for (size_t k = 0; found && k < due->nkeys; k++) {
+        for (size_t k = 0; is_wanted(w, key) && k < due->nkeys; k++) {
             struct tsm_place x, y;
             size_t nx, ny;
             assert_int_equal(is->nkeys, due->nkeys);
@@ -214,6 +245,94 @@ static void compare_all(const struct tsm_shard *s, const struct tsm_shard *all, 
     compare(s, all, &and, false);
 }
 
+static unsigned below(uint64_t *seed, unsigned n)
+{
+    *seed = *seed * 6364136223846793005u + 1442695040888963407u;
+    return (unsigned)(*seed >> 33) % n;
+}
+
+/* *exact is cleared if the index may find it too costly to test values. */
+static const struct tsm_wanted *draw_wanted(uint64_t *seed, unsigned depth, bool in_and,
+                                            bool *exact, struct tsm_arena *a)
+{
+    static const char *const tags[] = {"a", "b", "c", "d"};
+    static const char *const values[] = {"x1", "x 0", "x4", "1", "3", "10", "007", "zzz"};
+    struct tsm_wanted *w = tsm_arena_calloc(a, sizeof *w);
+    w->kind = (enum tsm_wanted_kind)(depth ? TSM_WANT_AND + below(seed, 2) : below(seed, 4));
+    w->tag = tsm_str_of(tags[below(seed, 4)]);
+    w->value = tsm_str_of(values[below(seed, 8)]);
+    w->match = below(seed, 2) ? matches : differs;
+    w->ctx = &"13 x"[below(seed, 4)];
+    if (below(seed, 3) == 0) {
+        w->match = is_word;
+        w->ctx = below(seed, 2) ? w : NULL;
+        w->words = words;
+        w->nwords = WORDS;
+    }
+    *exact = *exact && !(in_and && w->kind == TSM_WANT_MATCH);
+    in_and = in_and || w->kind == TSM_WANT_AND;
+    if (depth) {
+        w->lhs = draw_wanted(seed, below(seed, depth), in_and, exact, a);
+        w->rhs = draw_wanted(seed, below(seed, depth), in_and, exact, a);
+    }
+    return w;
+}
+
+static void compare_drawn(const struct tsm_shard *s, const struct tsm_shard *all, uint64_t seed)
+{
+    for (int i = 0; i < 300; i++) {
+        struct tsm_arena a = {0};
+        bool exact = true;
+        const struct tsm_wanted *w = draw_wanted(&seed, below(&seed, 4), false, &exact, &a);
+        compare(s, all, w, exact);
+        tsm_arena_release(&a);
+    }
+}
+
+/* A list of words is searched for. Beside a narrow condition, many values are not tested. */
+static void count_tests(const struct tsm_shard *s)
+{
+    const struct tsm_wanted list = {.kind = TSM_WANT_MATCH,
+                                    .tag = TSM_STR("c"),
+                                    .match = is_word,
+                                    .words = words,
+                                    .nwords = WORDS},
+                            pattern = {.kind = TSM_WANT_MATCH,
+                                       .tag = TSM_STR("c"),
+                                       .match = is_word},
+                            one = {.kind = TSM_WANT_EQUAL,
+                                   .tag = TSM_STR("c"),
+                                   .value = TSM_STR("007")},
+                            both = {.kind = TSM_WANT_AND, .lhs = &pattern, .rhs = &one};
+    const struct tsm_measurement *m;
+    assert_int_equal(tsm_measurement_find(s, TSM_STR("cpu"), &m, NULL), TSM_OK);
+    for (size_t i = 0; i < 2; i++) {
+        struct tsm_choice *c;
+        word_tests = 0;
+        assert_int_equal(tsm_choose_series(s, m, i ? &list : &both, &c, NULL), TSM_OK);
+        assert_int_equal(c->nseries, i + 1);
+        assert_in_range(word_tests, 0, 2 * WORDS);
+        tsm_choice_free(c);
+    }
+}
+
+/* As for a daemon's shard with series in memory, or with deletes. */
+static void every_condition_uses_the_orders(void **state)
+{
+    (void)state;
+    struct tsm_shard *s = make_shard();
+    const struct tsm_measurement *m;
+    struct tsm_series_numbers found;
+    tsm_measurements_free(s->measurements);
+    s->measurements = tsm_measurements_new(true);
+    assert_int_equal(tsm_measurement_find(s, TSM_STR("cpu"), &m, NULL), TSM_OK);
+    for (size_t t = 0; t < m->ntags; t++)
+        assert_false(select_equal(s, m, (const char[]){m->tags[t].p[0], 0}, "1", &found));
+    compare_drawn(s, s, 1);
+    count_tests(s);
+    tsm_shard_close(s);
+}
+
 static void files_find_their_series(void **state)
 {
     (void)state;
@@ -225,6 +344,9 @@ static void files_find_their_series(void **state)
         assert_int_equal(tsm_shard_open(&tsm_fs_posix, temp_dir, NULL, NULL, &all, NULL), TSM_OK);
         assert_true(s->unread && !all->unread);
         compare_all(s, all, true);
+        compare_drawn(s, all, files);
+        if (files == 1)
+            count_tests(s);
         const struct tsm_measurement *m;
         uint64_t count;
         assert_int_equal(tsm_measurement_find(all, TSM_STR("cpu"), &m, NULL), TSM_OK);
@@ -274,6 +396,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_tag_finds_its_series, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(every_condition_uses_the_orders, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(files_find_their_series, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(a_damaged_index_is_not_used, make_temp, remove_temp),
     };

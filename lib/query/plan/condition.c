@@ -247,7 +247,7 @@ out:
 
 /* ---- for the index --------------------------------------------------------------------------- */
 
-/* Whether a value that is not empty passes a comparison with a tag. */
+/* Whether a value passes a comparison with a tag. */
 static int passes(const void *ctx, struct tsm_str value, struct tsm_err *err)
 {
     const struct node *n = ctx;
@@ -255,14 +255,16 @@ static int passes(const void *ctx, struct tsm_str value, struct tsm_err *err)
     return m < 0 ? m : m == (n->op == TSM_TOK_EQ || n->op == TSM_TOK_EQREGEX);
 }
 
-/* A comparison that passes without the tag may pass for any series. */
 static void want_tag(const struct node *n, const struct tsm_plan *p, struct tsm_wanted *w)
 {
     bool known = n->op == TSM_TOK_EQ || n->op == TSM_TOK_NEQ || n->op == TSM_TOK_EQREGEX ||
                  n->op == TSM_TOK_NEQREGEX;
-    if (!known || n->is_name || n->other != SIZE_MAX || passes(n, tsm_str("", 0), NULL) != 0)
+    if (!known || n->is_name || n->other != SIZE_MAX)
         return;
-    w->kind = n->op == TSM_TOK_EQ ? TSM_WANT_EQUAL : TSM_WANT_MATCH;
+    w->kind = n->text.n && n->op == TSM_TOK_EQ    ? TSM_WANT_EQUAL
+              : n->text.n && n->op == TSM_TOK_NEQ ? TSM_WANT_UNEQUAL
+                                                  : TSM_WANT_MATCH;
+    w->words = n->re ? tsm_regex_whole_words(n->re, &w->nwords) : NULL;
     w->tag = p->tags[n->tag];
     w->value = n->text;
     w->match = passes;

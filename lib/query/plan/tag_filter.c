@@ -303,21 +303,21 @@ static int passes(const void *ctx, struct tsm_str value, struct tsm_err *err)
     return rc < 0 ? rc : (rc > 0) != is_negated(e->u.binary.op);
 }
 
-/* A comparison that passes without the tag may pass for any series. */
 static void want_tag(const struct tsm_expr *e, const struct tsm_filter_fields *fields,
                      struct tsm_wanted *w)
 {
     const struct tsm_expr *key, *value;
     if (!is_equality(e->u.binary.op) || !find_tag(e, fields, &key, &value) ||
-        value->kind == TSM_EXPR_VAR || is_name(key->u.var.name, "_name") ||
-        passes(e, tsm_str("", 0), NULL) != 0)
+        value->kind == TSM_EXPR_VAR || is_name(key->u.var.name, "_name"))
         return;
-    bool equal = e->u.binary.op == TSM_TOK_EQ && value->kind == TSM_EXPR_STRING;
-    *w = (struct tsm_wanted){.kind = equal ? TSM_WANT_EQUAL : TSM_WANT_MATCH,
-                             .tag = key->u.var.name,
-                             .value = equal ? value->u.string : tsm_str("", 0),
-                             .match = passes,
-                             .ctx = e};
+    *w = (struct tsm_wanted){
+        .kind = TSM_WANT_MATCH, .tag = key->u.var.name, .match = passes, .ctx = e};
+    if (value->kind == TSM_EXPR_REGEX) {
+        w->words = tsm_regex_whole_words(value->u.regex.re, &w->nwords);
+    } else if (value->kind == TSM_EXPR_STRING && value->u.string.n) {
+        w->kind = is_negated(e->u.binary.op) ? TSM_WANT_UNEQUAL : TSM_WANT_EQUAL;
+        w->value = value->u.string;
+    }
 }
 
 const struct tsm_wanted *tsm_filter_wanted(const struct tsm_expr *e,

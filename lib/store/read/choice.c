@@ -30,14 +30,14 @@ static int add_ranges(const struct tsm_reader *r, const struct tsm_index_measure
                       const struct tsm_series_numbers *found, struct tsm_key_ranges *to,
                       struct tsm_err *err)
 {
-    size_t n = found->all ? m->nseries : found->n;
+    size_t n = found->others ? m->nseries : found->n;
     int rc = tsm_account_fits_array(n, sizeof *to->items, err);
     if (rc != TSM_OK)
         return rc;
     TSM_GROW(to->items, to->n + n, to->cap);
     for (size_t i = 0; i < n && rc == TSM_OK; i++) {
         struct tsm_key_range x;
-        uint32_t series = found->all ? (uint32_t)i : tsm_get_be32(found->p + 4 * i);
+        uint32_t series = found->others ? (uint32_t)i : tsm_get_be32(found->p + 4 * i);
         if (!tsm_tag_index_keys(&r->series, m, series, &x.from, &x.to))
             return tsm_err_set(err, TSM_ECORRUPT, "%s: the index of series is damaged", r->path);
         rc = tsm_reader_check_keys(r, x.from, x.to, err);
@@ -68,28 +68,22 @@ static int look_up(const struct tsm_reader *r, struct tsm_str name, const struct
     return rc;
 }
 
-/* The keys of the measurement that only memory has. They are not many: else the files would have
- * numbers for their keys. */
-static void look_up_extras(const struct tsm_live *l, struct tsm_str name, struct tsm_key_ranges *to)
+/* The keys of the wanted series that only memory has. */
+static int look_up_extras(const struct tsm_shard *s, const struct tsm_measurement *m,
+                          const struct tsm_wanted *wanted, struct tsm_key_ranges *to,
+                          struct tsm_err *err)
 {
-    size_t from = 0, end = l->nextras;
-    while (from < end) {
-        size_t middle = from + (end - from) / 2;
-        if (tsm_str_cmp(l->extras[middle].key, name) < 0)
-            from = middle + 1;
-        else
-            end = middle;
-    }
-    for (uint32_t i = (uint32_t)from; i < l->nextras; i++) {
-        struct tsm_str series, field, key = l->extras[i].key;
-        if (!tsm_str_starts(key, name))
-            break;
-        if (!tsm_key_split(key, &series, &field) ||
-            !tsm_str_eq(tsm_series_measurement(series), name))
-            continue;
+    struct tsm_series_numbers found;
+    int rc = tsm_measurement_select(s, m, wanted, &found, err);
+    size_t n = found.others ? m->nextras : found.n;
+    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
+        const struct tsm_shard_series *x =
+            &m->extras[found.others ? i : tsm_get_be32(found.p + 4 * i)];
         TSM_GROW(to->items, to->n + 1, to->cap);
-        to->items[to->n++] = (struct tsm_key_range){i, i + 1};
+        to->items[to->n++] = (struct tsm_key_range){x->first, x->first + x->nkeys};
     }
+    tsm_series_numbers_release(&found);
+    return rc;
 }
 
 static size_t series_length(struct tsm_str key)
@@ -130,18 +124,18 @@ static void list_series(struct tsm_choice *c)
     }
 }
 
-static int choose_by_index(struct tsm_choice *c, struct tsm_str name,
+static int choose_by_index(struct tsm_choice *c, const struct tsm_measurement *m,
                            const struct tsm_wanted *wanted, struct tsm_err *err)
 {
     struct tsm_shard *s = &c->shard;
     struct tsm_key_ranges *ranges = tsm_calloc(s->nfiles + 1, sizeof *ranges);
     struct tsm_buf escaped = {0};
     int rc = TSM_OK;
-    tsm_escape_measurement(&escaped, name);
+    tsm_escape_measurement(&escaped, m->name);
     for (size_t i = 0; i < s->nfiles && rc == TSM_OK; i++)
         rc = look_up(s->files[i], tsm_buf_view(&escaped), wanted, &ranges[i], err);
-    if (s->live)
-        look_up_extras(s->live, tsm_buf_view(&escaped), &ranges[s->nfiles]);
+    if (rc == TSM_OK && m->nextras)
+        rc = look_up_extras(s, m, wanted, &ranges[s->nfiles], err);
     if (rc == TSM_OK && s->nfiles == 1 && !s->live) {
         take_ranges(c, ranges);
     } else if (rc == TSM_OK) {
@@ -163,44 +157,23 @@ static int choose_by_index(struct tsm_choice *c, struct tsm_str name,
 
 /* ---- among all series ------------------------------------------------------------------------ */
 
-/* The shortest list of series with a tag and value that all wanted ones have. NULL: none is known.
- * */
-static void find_shortest(const struct tsm_shard *s, const struct tsm_measurement *m,
-                          const struct tsm_wanted *w, const uint32_t **best, size_t *n)
-{
-    const uint32_t *found;
-    size_t nfound;
-    if (w->kind == TSM_WANT_AND) {
-        find_shortest(s, m, w->lhs, best, n);
-        find_shortest(s, m, w->rhs, best, n);
-    } else if (w->kind == TSM_WANT_EQUAL &&
-               tsm_measurement_with(s, m, w->tag, w->value, &found, &nfound) &&
-               (!*best || nfound < *n)) {
-        static const uint32_t nothing;
-        *best = found ? found : &nothing;
-        *n = nfound;
-    }
-}
-
 /* c->shard numbers the keys of m. */
 static int choose_among(struct tsm_choice *c, const struct tsm_measurement *m,
                         const struct tsm_wanted *wanted, struct tsm_err *err)
 {
-    const uint32_t *found = NULL;
-    size_t n = 0;
-    find_shortest(&c->shard, m, wanted, &found, &n);
+    struct tsm_series_numbers found;
+    int rc = tsm_measurement_select(&c->shard, m, wanted, &found, err);
+    if (rc == TSM_OK)
+        rc = tsm_account_fits_array(found.n, sizeof *c->own, err);
     c->series = m->series;
     c->nseries = m->nseries;
-    if (!found)
-        return TSM_OK;
-    int rc = tsm_account_fits_array(n, sizeof *c->own, err);
-    if (rc != TSM_OK)
-        return rc;
-    c->own = tsm_realloc_array(NULL, n + 1, sizeof *c->own);
-    for (size_t i = 0; i < n; i++)
-        c->own[i] = m->series[found[i]];
-    c->series = c->own;
-    c->nseries = n;
+    if (rc == TSM_OK && !found.others) {
+        c->series = c->own = tsm_realloc_array(NULL, found.n + 1, sizeof *c->own);
+        c->nseries = found.n;
+        for (size_t i = 0; i < found.n; i++)
+            c->own[i] = m->series[tsm_get_be32(found.p + 4 * i)];
+    }
+    tsm_series_numbers_release(&found);
     return rc;
 }
 
@@ -211,8 +184,8 @@ int tsm_choose_series(const struct tsm_shard *s, const struct tsm_measurement *m
     c->shard = *s;
     /* Who keeps a shard open keeps the list of all its series, too. */
     bool list = !m->indexed ||
-                (wanted->kind == TSM_WANT_ALL && tsm_measurements_last(s->measurements));
-    int rc = list ? TSM_OK : choose_by_index(c, m->name, wanted, err);
+                (tsm_measurements_last(s->measurements) && tsm_wanted_untagged(wanted));
+    int rc = list ? TSM_OK : choose_by_index(c, m, wanted, err);
     if (rc == TSM_ECORRUPT) { /* what is damaged, the keys will tell */
         tsm_choice_free(c);
         c = tsm_calloc(1, sizeof *c);

@@ -14,6 +14,7 @@
 #include "store/read/shard_cache.h"
 #include "store/read/shard_keys.h"
 #include "store/read/tag_lookup.h"
+#include "store/read/tag_order.h"
 #include "base/banned.h"
 
 enum {
@@ -21,10 +22,8 @@ enum {
     OFTEN = 2,     /* questions for a tag after which its order is worth its making */
 };
 
-/* The series that have a tag, by its value, then by number. */
-struct tsm_tag_order {
-    uint32_t *series; /* NULL: not made yet */
-    size_t n;
+struct tsm_kept_order {
+    struct tsm_tag_order *order; /* NULL: not made yet */
     unsigned asked;
 };
 
@@ -51,9 +50,10 @@ struct tsm_measurements *tsm_measurements_new(bool lasts)
 static void free_measurement(struct tsm_measurement *m)
 {
     for (size_t i = 0; m->orders && i < m->ntags; i++)
-        tsm_free(m->orders[i].series);
+        tsm_tag_order_free(m->orders[i].order);
     tsm_free(m->orders);
     tsm_free(m->series);
+    tsm_free(m->extras);
     tsm_arena_release(&m->arena);
     tsm_free(m);
 }
@@ -304,15 +304,28 @@ static int add_indexed(struct gather *g, const struct tsm_reader *r, struct tsm_
     return TSM_OK;
 }
 
-/* Adds a key that only memory has, if it is one of the measurement. */
-static int add_extra(struct gather *g, const struct tsm_extra_key *x, struct tsm_str escaped,
-                     struct tsm_err *err)
+static struct tsm_str extra_key(const struct tsm_shard *s, const struct tsm_shard_series *x)
 {
+    return tsm_str(s->live->extras[x->first].key.p, x->key_len);
+}
+
+/* Adds a key that only memory has, if it is one of the measurement. */
+static int add_extra(struct gather *g, uint32_t key, struct tsm_str escaped, struct tsm_err *err)
+{
+    const struct tsm_extra_key *x = &g->shard->live->extras[key];
+    struct tsm_measurement *m = g->m;
     struct tsm_str series, field;
     if (!tsm_str_starts(x->key, escaped) || !tsm_key_split(x->key, &series, &field) ||
         !tsm_str_eq(tsm_series_measurement(series), escaped))
         return TSM_OK;
     int code = add_type(g, field, x->type, err);
+    struct tsm_shard_series *last = m->nextras ? &m->extras[m->nextras - 1] : NULL;
+    if (last && last->first + last->nkeys == key && tsm_str_eq(extra_key(g->shard, last), series)) {
+        last->nkeys++;
+        return code;
+    }
+    TSM_GROW(m->extras, m->nextras + 1, g->capseries);
+    m->extras[m->nextras++] = (struct tsm_shard_series){key, 1, (uint32_t)series.n};
     if (!code)
         code = tsm_tag_list_parse(&g->parsed, series, &g->m->arena, err);
     if (!code && tsm_share_hides(&g->rule, &g->parsed))
@@ -338,7 +351,7 @@ static int load_indexed(const struct tsm_shard *s, struct tsm_str name, struct t
         for (int tagged = 0; tagged < 2 && code == TSM_OK; tagged++)
             code = add_indexed(&g, s->files[i], tsm_buf_view(&escaped), tagged, err);
     for (size_t i = 0; s->live && i < s->live->nextras && code == TSM_OK; i++)
-        code = add_extra(&g, &s->live->extras[i], tsm_buf_view(&escaped), err);
+        code = add_extra(&g, (uint32_t)i, tsm_buf_view(&escaped), err);
     return end_load(&g, code, m, &escaped);
 }
 
@@ -402,8 +415,7 @@ static int find_or_load(const struct tsm_shard *s, struct tsm_str name, struct t
             tsm_finder_add(&all->finder, hash, (uint32_t)all->n);
             all->items[all->n++] = m;
             all->bytes += sizeof *m + m->arena.bytes;
-            if (!m->indexed)
-                all->bytes += m->nseries * sizeof *m->series;
+            all->bytes += (m->indexed ? m->nextras : m->nseries) * sizeof *m->series;
         }
         end_work(&w);
     }
@@ -539,121 +551,78 @@ int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
 
 /* ---- the order by a tag ---------------------------------------------------------------------- */
 
-struct placed {
-    struct tsm_str value;
-    uint32_t series;
-};
-
-static int compare_placed(const void *x, const void *y)
-{
-    const struct placed *a = x, *b = y;
-    int c = tsm_str_cmp(a->value, b->value);
-    return c ? c : (a->series > b->series) - (a->series < b->series);
-}
-
-/* The value of a tag in a series; empty: it does not have the tag. */
-static struct tsm_str value_of(const struct tsm_shard *s, const struct tsm_shard_series *series,
-                               struct tsm_str tag, struct tsm_tag_list *l, struct tsm_arena *a)
-{
-    if (tsm_tag_list_parse(l, series_key(s, series), a, NULL) != TSM_OK)
-        return tsm_str("", 0); /* it was parsed before */
-    return tsm_tag_value(l->items, l->n, tag);
-}
-
-static void make_order(const struct tsm_shard *s, const struct tsm_measurement *m, size_t tag)
-{
-    struct tsm_tag_order *o = &m->orders[tag];
-    struct placed *all = tsm_realloc_array(NULL, m->nseries + 1, sizeof *all);
-    struct tsm_tag_list parsed = {0};
-    struct tsm_arena a = {0};
-    for (size_t i = 0; i < m->nseries; i++) {
-        all[o->n] = (struct placed){value_of(s, &m->series[i], m->tags[tag], &parsed, &a),
-                                    (uint32_t)i};
-        o->n += all[o->n].value.n > 0;
-    }
-    tsm_sort(all, o->n, sizeof *all, compare_placed);
-    o->series = tsm_realloc_array(NULL, o->n + 1, sizeof *o->series);
-    for (size_t i = 0; i < o->n; i++)
-        o->series[i] = all[i].series;
-    tsm_tag_list_release(&parsed);
-    tsm_arena_release(&a);
-    tsm_free(all);
-}
-
-/* Makes the order when the tag is asked for often, and the result lasts. */
-static const struct tsm_tag_order *find_order(const struct tsm_shard *s,
-                                              const struct tsm_measurement *m, size_t tag)
-{
-    struct tsm_measurements *all = s->measurements;
-    struct tsm_tag_order *o = &m->orders[tag];
-    pthread_mutex_lock(&all->mutex);
-    if (!o->series && all->lasts && ++o->asked >= OFTEN) {
-        struct work w = begin_work(all);
-        make_order(s, m, tag);
-        all->bytes += o->n * sizeof *o->series;
-        end_work(&w);
-    }
-    bool made = o->series;
-    pthread_mutex_unlock(&all->mutex);
-    return made ? o : NULL;
-}
-
-/* Reads the values of a tag in the order of its series. */
-struct reading {
+/* The series that a measurement lists, as an index of tags. */
+struct listed {
+    struct tsm_tag_source source; /* first */
     const struct tsm_shard *shard;
     const struct tsm_measurement *m;
-    const struct tsm_tag_order *order;
-    struct tsm_str tag;
-    struct tsm_tag_list parsed;
-    struct tsm_arena *arena; /* for texts */
+    const struct tsm_tag_order *order; /* of the tag that is being read */
+    bool *asked;                       /* per tag: a condition counts once, however often it asks */
 };
 
-/* The first place from `from` on whose value is not less than v; with `behind`, whose value is
- * greater. It is mostly near `from`. */
-static size_t find_value(struct reading *r, size_t from, struct tsm_str v, bool behind)
+static struct tsm_str listed_key(const void *ctx, size_t i)
 {
-    const struct tsm_shard_series *series = r->m->series;
-    size_t to = from, step = 1, end = r->order->n;
-    bool near = true;
-    while (near ? to < end : from < to) {
-        size_t at = near ? to : from + (to - from) / 2;
-        struct tsm_str x = value_of(r->shard, &series[r->order->series[at]], r->tag, &r->parsed,
-                                    r->arena);
-        if (tsm_str_cmp(x, v) < behind) {
-            from = at + 1;
-            to = near ? to + step : to;
-            step *= 2;
-        } else {
-            to = at;
-            near = false;
-        }
-        if (near && to >= end) {
-            to = end;
-            near = false;
-        }
-    }
-    return from;
+    const struct listed *l = ctx;
+    return l->m->indexed ? extra_key(l->shard, &l->m->extras[i])
+                         : series_key(l->shard, &l->m->series[i]);
 }
 
-bool tsm_measurement_with(const struct tsm_shard *s, const struct tsm_measurement *m,
-                          struct tsm_str tag, struct tsm_str value, const uint32_t **series,
-                          size_t *n)
+/* Makes the order when the tag is asked for often, and the result lasts. NULL: there is none. */
+static const struct tsm_tag_order *find_order(const struct listed *l, size_t tag, bool counts)
 {
-    size_t number = tsm_names_find(m->tags, m->ntags, tag);
-    *series = NULL;
-    *n = 0;
-    if (number == SIZE_MAX) /* no series has it */
-        return true;
-    struct tsm_arena a = {0};
-    struct reading r = {s, m, find_order(s, m, number), tag, {0}, &a};
-    if (!r.order)
-        return false;
-    size_t from = find_value(&r, 0, value, false);
-    *series = r.order->series + from;
-    *n = find_value(&r, from, value, true) - from;
-    tsm_tag_list_release(&r.parsed);
-    tsm_arena_release(&a);
-    return true;
+    const struct tsm_measurement *m = l->m;
+    struct tsm_measurements *all = l->shard->measurements;
+    struct tsm_kept_order *kept = &m->orders[tag];
+    pthread_mutex_lock(&all->mutex);
+    if (!kept->order && all->lasts && counts && ++kept->asked >= OFTEN) {
+        struct work w = begin_work(all);
+        kept->order = tsm_tag_order_new(m->tags[tag], m->indexed ? m->nextras : m->nseries,
+                                        listed_key, l);
+        all->bytes += tsm_tag_order_bytes(kept->order);
+        end_work(&w);
+    }
+    const struct tsm_tag_order *order = kept->order;
+    pthread_mutex_unlock(&all->mutex);
+    return order;
+}
+
+static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
+{
+    struct listed *l = (struct listed *)s;
+    size_t tag = tsm_names_find(l->m->tags, l->m->ntags, name);
+    if (tag == SIZE_MAX)
+        return 0;
+    l->order = find_order(l, tag, !l->asked[tag]);
+    l->asked[tag] = true;
+    return l->order ? l->order->nvalues : TSM_TAG_UNKNOWN;
+}
+
+static int give_value(struct tsm_tag_source *s, uint32_t v, struct tsm_str *text,
+                      struct tsm_err *err)
+{
+    (void)err;
+    *text = ((struct listed *)s)->order->values[v];
+    return TSM_OK;
+}
+
+static int give_series(struct tsm_tag_source *s, uint32_t v, struct tsm_series_numbers *found,
+                       struct tsm_err *err)
+{
+    (void)err;
+    *found = tsm_tag_order_series(((struct listed *)s)->order, v);
+    return TSM_OK;
+}
+
+int tsm_measurement_select(const struct tsm_shard *s, const struct tsm_measurement *m,
+                           const struct tsm_wanted *w, struct tsm_series_numbers *found,
+                           struct tsm_err *err)
+{
+    uint32_t n = (uint32_t)(m->indexed ? m->nextras : m->nseries);
+    struct listed l = {{n, turn_to_tag, give_value, give_series}, .shard = s, .m = m};
+    l.asked = tsm_calloc(m->ntags + 1, sizeof *l.asked);
+    int code = tsm_tag_select(&l.source, w, found, err);
+    tsm_free(l.asked);
+    return code;
 }
 
 /* The values of a tag in one file. */
@@ -697,14 +666,8 @@ bool tsm_measurement_values(const struct tsm_shard *s, const struct tsm_measurem
     }
     if (s->unread)
         return false;
-    struct reading r = {s, m, find_order(s, m, tag), m->tags[tag], {0}, a};
-    if (!r.order)
-        return false;
-    for (size_t at = 0; at < r.order->n;) {
-        struct tsm_str v = value_of(s, &m->series[r.order->series[at]], r.tag, &r.parsed, a);
-        each(ctx, v);
-        at = find_value(&r, at + 1, v, true);
-    }
-    tsm_tag_list_release(&r.parsed);
-    return true;
+    const struct tsm_tag_order *o = find_order(&(struct listed){.shard = s, .m = m}, tag, true);
+    for (uint32_t v = 0; o && v < o->nvalues; v++)
+        each(ctx, o->values[v]);
+    return o != NULL;
 }

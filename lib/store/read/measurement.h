@@ -4,14 +4,15 @@
  * The indexes of the files tell them, when the shard has not been read (store/read/shard.h). Else
  * they are found by one walk over the keys, and kept with the shard. A daemon keeps its shards
  * between queries, so there the walk is made once for all queries, until the keys change. For tags
- * that are asked for again and again it also keeps the order of the series by the values of the
- * tag: a condition like host = 'a' then looks at the series that it finds, and at no others.
+ * that are asked for again and again it also keeps an index (store/read/tag_order.h): a
+ * condition on the tag then looks at the series that it finds, and at no others.
  */
 #ifndef TSM_STORE_MEASUREMENT_H
 #define TSM_STORE_MEASUREMENT_H
 
 #include "base/names.h"
 #include "store/read/shard.h"
+#include "store/read/tag_select.h"
 
 struct tsm_shard_series {
     uint32_t first, nkeys; /* among the shard's keys */
@@ -34,8 +35,11 @@ struct tsm_measurement {
     bool indexed;
     struct tsm_shard_series *series; /* ascending by key */
     size_t nseries;                  /* SIZE_MAX: not known */
-    struct tsm_tag_order *orders;    /* per tag */
-    struct tsm_arena arena;          /* for texts */
+    /* If indexed: the series with keys that only memory has, and their numbers among those. */
+    struct tsm_shard_series *extras;
+    size_t nextras;
+    struct tsm_kept_order *orders; /* per tag: of `series`; if indexed, of `extras` */
+    struct tsm_arena arena;        /* for texts */
     /* All of the above is of these slots of this tag (store/read/share.h). */
     uint64_t own;
     struct tsm_str split;
@@ -67,12 +71,11 @@ int tsm_shard_number(struct tsm_shard *s, struct tsm_err *err);
  * */
 int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
                           struct tsm_name_set *names, struct tsm_err *err);
-/* The series in which a tag has this value, which is not empty: their numbers in m->series,
- * ascending. False: it is not known, so all series have to be looked at. s numbers the keys of m,
- * which lists its series. Any thread. */
-bool tsm_measurement_with(const struct tsm_shard *s, const struct tsm_measurement *m,
-                          struct tsm_str tag, struct tsm_str value, const uint32_t **series,
-                          size_t *n);
+/* As tsm_tag_select(), for numbers in m->series, whose keys s numbers. If m is indexed, they are
+ * numbers in m->extras. Any thread. */
+int tsm_measurement_select(const struct tsm_shard *s, const struct tsm_measurement *m,
+                           const struct tsm_wanted *w, struct tsm_series_numbers *found,
+                           struct tsm_err *err);
 
 /* Calls each() with every value of tag number `tag`: once for each file, ascending there. a is for
  * texts. False: they are not known, so all series have to be looked at. Any thread. */
