@@ -138,8 +138,10 @@ has_no_spill() {
     for order in ASC DESC; do
         same "SELECT x FROM m WHERE host = 'h2' ORDER BY time $order LIMIT 10"
         counted '.requests == 1'
-        same "SELECT * FROM m GROUP BY host ORDER BY time $order LIMIT 1"
+        same "SELECT * FROM m GROUP BY host ORDER BY time $order LIMIT 2"
         counted '.objects == 1'
+        same "SELECT * FROM m GROUP BY host ORDER BY time $order LIMIT 1"
+        counted '.requests == 0'
         same "SELECT x FROM m WHERE host = 'h2' ORDER BY time $order LIMIT 10 OFFSET 2500"
         counted '.objects <= 4'
     done

@@ -5,6 +5,8 @@
 #include "query/exec/series_rows.h"
 
 #include "base/alloc.h"
+#include "query/exec/filter_spans.h"
+#include "store/read/live.h"
 #include "base/banned.h"
 
 enum { MOST_ROWS = 4096 }; /* in a batch */
@@ -28,6 +30,13 @@ struct tsm_row_reader {
     const struct tsm_program *filter;
     size_t driver;
     bool *makes_rows; /* per field */
+    uint16_t *kept;   /* the rows of a batch that pass the filter */
+    struct tsm_arena arena;
+    const struct tsm_demand **demands; /* per filter */
+    const struct tsm_unit *unit;
+    size_t series;
+    struct tsm_spans spans; /* of the series, which are read one after the other */
+    size_t next_span;
 };
 
 /* ---- filters --------------------------------------------------------------------------------- */
@@ -100,12 +109,15 @@ struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
     }
     r->vecs = tsm_calloc(p->nfields + p->ntags + 1, sizeof *r->vecs);
     r->reads = tsm_calloc(p->nfilters, sizeof *r->reads);
+    r->demands = tsm_arena_calloc(&r->arena, (p->nfilters + 1) * sizeof *r->demands);
     for (size_t f = 1; f < p->nfilters; f++) {
+        r->demands[f] = tsm_demand_new(&r->arena, p, p->filters[f]);
         r->reads[f] = tsm_calloc(p->nfields + 1, sizeof **r->reads);
         tsm_expr_walk(p->filters[f], mark_read, &(struct mark){p, r->reads[f]});
     }
     r->t = tsm_alloc(MOST_ROWS * sizeof *r->t);
     r->mask = tsm_alloc(MOST_ROWS);
+    r->kept = tsm_alloc((MOST_ROWS + 1) * sizeof *r->kept);
     r->makes_rows = tsm_calloc(p->nfields + 1, sizeof *r->makes_rows);
     return r;
 }
@@ -126,6 +138,9 @@ void tsm_row_reader_free(struct tsm_row_reader *r)
     tsm_free(r->vecs);
     tsm_free(r->t);
     tsm_free(r->mask);
+    tsm_free(r->kept);
+    tsm_free(r->spans.items);
+    tsm_arena_release(&r->arena);
     tsm_free(r->makes_rows);
     tsm_program_space_free(r->space);
     tsm_free(r);
@@ -134,6 +149,23 @@ void tsm_row_reader_free(struct tsm_row_reader *r)
 static enum tsm_type vec_type(const struct tsm_row_reader *r, size_t f)
 {
     return tsm_type_of(r->p->fields[f].type);
+}
+
+static int start_span(struct tsm_row_reader *r, struct tsm_err *err)
+{
+    const struct tsm_unit *u = r->unit;
+    struct tsm_span span = r->spans.items[r->next_span++];
+    size_t nfields = r->p->nfields;
+    int code = TSM_OK;
+    for (size_t f = 0; f < nfields && !code; f++) {
+        struct tsm_cursor *c = &r->columns[f].cursor;
+        if (!r->columns[f].open)
+            continue;
+        tsm_scan_expect(c->scan, tsm_unit_expected(u, nfields, r->series, f));
+        code = tsm_cursor_start(c, u->shard, u->keys[r->series * nfields + f], vec_type(r, f),
+                                span.tmin, span.tmax, err);
+    }
+    return code;
 }
 
 int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
@@ -152,13 +184,6 @@ int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, siz
                   (wanted[f] || f == driver || (r->filter && r->reads[filter][f]));
         r->vecs[f] = (struct tsm_cells){.type = vec_type(r, f)};
         tsm_cursor_none(&c->cursor);
-        if (c->open)
-            tsm_scan_expect(c->cursor.scan, tsm_unit_expected(u, p->nfields, s, f));
-        int code = c->open ? tsm_cursor_start(&c->cursor, u->shard, key, vec_type(r, f), tmin, tmax,
-                                              err)
-                           : TSM_OK;
-        if (code)
-            return code;
     }
     for (size_t t = 0; t < p->ntags; t++) {
         const struct tsm_str *v = &u->values[s * p->ntags + t];
@@ -166,7 +191,20 @@ int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, siz
         r->vecs[p->nfields + t] = (struct tsm_cells){
             .type = TSM_STRING, .constant = true, .v.s = v, .nulls = v->n ? NULL : &missing};
     }
-    return TSM_OK;
+    struct tsm_span range = {tmin, tmax};
+    r->unit = u;
+    r->series = s;
+    r->next_span = 0;
+    tsm_filter_spans(r->demands[filter], u->shard, &u->keys[s * p->nfields], range, &r->spans);
+    if (r->spans.n == 0) {
+        int code = tsm_live_check(u->shard, err);
+        return code ? code : tsm_control_check(p->control, 0, err);
+    }
+    if (u->evicted) { /* a fetch is for one range of many series; each span would cost a request */
+        r->spans.items[0] = range;
+        r->spans.n = 1;
+    }
+    return start_span(r, err);
 }
 
 /* Loads blocks until each field that still has values has one at or after the next row. *t is the
@@ -308,36 +346,43 @@ static struct tsm_cells align(struct column *col, enum tsm_type type, const int6
     return out;
 }
 
-/* Removes the rows whose mask is not set. `count` of the n rows remain. */
-static void compact(struct tsm_row_reader *r, const int64_t **t, size_t n, size_t count)
+/* Copies the cells at `kept`, which ascend. `to` may be `from`. */
+static void keep_cells(void *to, const void *from, size_t size, const uint16_t *kept, size_t n)
 {
-    size_t k = 0;
+    char *out = to;
+    const char *in = from;
+    if (size == 8) {
+        for (size_t i = 0; i < n; i++)
+            memmove(out + i * 8, in + (size_t)kept[i] * 8, 8);
+        return;
+    }
     for (size_t i = 0; i < n; i++)
-        if (r->mask[i])
-            r->t[k++] = (*t)[i];
+        memmove(out + i * size, in + kept[i] * size, size);
+}
+
+/* Removes those of n rows whose mask is not set. */
+static void compact(struct tsm_row_reader *r, const int64_t **t, size_t n)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < n; i++) {
+        r->kept[count] = (uint16_t)i;
+        count += r->mask[i] != 0;
+    }
+    keep_cells(r->t, *t, sizeof **t, r->kept, count);
     *t = r->t;
     for (size_t f = 0; f < r->p->nfields; f++) {
+        struct column *c = &r->columns[f];
         struct tsm_cells *v = &r->vecs[f];
-        if (!r->columns[f].open || !v->v.p)
+        if (!c->open || !v->v.p)
             continue;
-        make_room(&r->columns[f], v->type);
-        size_t size = tsm_value_size(v->type);
-        const char *from = v->v.p;
-        char *to = r->columns[f].values;
-        k = 0;
-        for (size_t i = 0; i < n; i++) {
-            if (!r->mask[i])
-                continue;
-            memmove(to + k * size, from + i * size, size);
-            if (v->nulls)
-                r->columns[f].nulls[k] = v->nulls[i];
-            k++;
+        make_room(c, v->type);
+        keep_cells(c->values, v->v.p, tsm_value_size(v->type), r->kept, count);
+        v->v.p = c->values;
+        if (v->nulls) {
+            keep_cells(c->nulls, v->nulls, 1, r->kept, count);
+            v->nulls = c->nulls;
         }
-        v->v.p = to;
-        if (v->nulls)
-            v->nulls = r->columns[f].nulls;
     }
-    (void)count;
 }
 
 static const uint8_t all_null[MOST_ROWS] = {[0 ... MOST_ROWS - 1] = 1};
@@ -350,6 +395,11 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
         bool more;
         batch->n = 0;
         int code = advance(r, &first, &more, err);
+        if (!code && !more && r->next_span < r->spans.n) {
+            code = start_span(r, err);
+            if (!code)
+                continue;
+        }
         if (code || !more)
             return code;
         const int64_t *t;
@@ -369,7 +419,7 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
             if (count == 0)
                 continue;
             if (count < n)
-                compact(r, &t, n, count);
+                compact(r, &t, n);
             n = count;
         }
         *batch = (struct tsm_batch){.n = n, .t = t, .columns = r->vecs};

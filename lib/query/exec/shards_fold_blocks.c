@@ -287,6 +287,8 @@ static bool is_summary_enough(void *ctx, int64_t tmin, int64_t tmax, const struc
 {
     const struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
+    if (a->calls[k->first].best) /* that depends on the blocks before it */
+        return false;
     bool enough = tmax < tsm_window_at(a->r->c, tmin).end;
     for (uint32_t c = k->first; c != UINT32_MAX && enough; c = k->w->next[c])
         enough = tsm_summary_answers(a->calls[c].fn, a->calls[c].type, s);
@@ -300,7 +302,11 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
     int code = TSM_OK;
-    (void)err; /* it is k->err */
+    (void)err;                     /* it is k->err */
+    if (a->calls[k->first].best) { /* top() and bottom() only need blocks with better points */
+        *taken = tmax < k->best_end[k->first] && tsm_agg_best_beats(&k->best[k->first], tmin, s);
+        return TSM_OK;
+    }
     *taken = is_summary_enough(ctx, tmin, tmax, s);
     if (!*taken)
         return TSM_OK;
@@ -327,6 +333,8 @@ static bool may_skim(const struct tsm_agg_wave *w, const struct tsm_unit *u, siz
     if (u->series[s].filter != TSM_NO_FILTER ||
         tsm_shard_key_type(u->shard, key) != calls[first].type || (control && control->max_points))
         return false;
+    if (calls[first].best)
+        return w->next[first] == UINT32_MAX && tsm_type_is_number(calls[first].type);
     for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
         if (calls[c].method != TSM_AGG_FOLD)
             return false;

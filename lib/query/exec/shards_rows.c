@@ -21,7 +21,9 @@ enum {
     GROWTH = 16,        /* of the slices behind it; each reads the blocks at its borders again */
     LEAST_ROWS = 16,    /* in a wave */
     MOST_ROWS_IN_WAVE = 1 << 24,
-    SAMPLES = 8, /* an estimate counts the values of so many series in each set */
+    SAMPLES = 8,      /* an estimate counts the values of so many series in each set */
+    FEW_ROWS = 16,    /* if LIMIT needs no more of each series, its rows are not estimated */
+    OUT_PIECES = 128, /* at most so many batches are made by one task */
 };
 
 struct unit_count {
@@ -52,20 +54,21 @@ struct raw {
 
 /* ---- output ---------------------------------------------------------------------------------- */
 
-struct out_task {
+struct piece { /* what a batch is made from */
     uint32_t segment;
     size_t from, n; /* rows of the segment, in order */
 };
 
-struct gathered { /* rows in the order of the answer */
-    struct tsm_batch batch;
-    struct tsm_cells *columns; /* of the batch */
-    void **buffers;            /* own memory: times, series, then values and nulls of each column */
+struct gathered { /* the batches of a task, with their rows in the order of the answer */
+    struct tsm_batch *batches;
+    char *unused; /* the part of the memory behind this struct that is still free */
 };
 
 struct emitting {
     struct raw *k;
-    struct out_task *tasks;
+    struct piece *pieces;
+    size_t npieces, cappieces;
+    size_t *tasks; /* the first piece of each; then npieces */
     size_t ntasks, captasks;
 };
 
@@ -74,15 +77,16 @@ static size_t count_columns(const struct raw *k)
     return k->r->plan->nfields + k->r->plan->ntags;
 }
 
-static void free_gathered(struct raw *k, struct gathered *g)
+static size_t aligned(size_t bytes)
 {
-    if (!g)
-        return;
-    for (size_t i = 0; i < 2 * count_columns(k) + 2; i++)
-        tsm_free(g->buffers[i]);
-    tsm_free(g->buffers);
-    tsm_free(g->columns);
-    tsm_free(g);
+    return (bytes + 7) / 8 * 8;
+}
+
+static void *take_bytes(struct gathered *g, size_t bytes)
+{
+    void *p = g->unused;
+    g->unused += aligned(bytes);
+    return p;
 }
 
 static struct tsm_row_ref ref_at(const struct raw *k, const struct tsm_raw_segment *seg, size_t i)
@@ -93,23 +97,23 @@ static struct tsm_row_ref ref_at(const struct raw *k, const struct tsm_raw_segme
 }
 
 /* Sets the column of a tag. */
-static void gather_tag(struct raw *k, const struct tsm_raw_segment *seg,
-                       const struct out_task *task, size_t tag, struct tsm_str *to, uint8_t *nulls)
+static void gather_tag(struct raw *k, const struct tsm_raw_segment *seg, const struct piece *piece,
+                       size_t tag, struct tsm_str *to, uint8_t *nulls)
 {
     size_t nt = k->r->plan->ntags;
-    for (size_t i = 0; i < task->n; i++) {
-        const struct tsm_raw_input *in = &seg->inputs[ref_at(k, seg, task->from + i).input];
+    for (size_t i = 0; i < piece->n; i++) {
+        const struct tsm_raw_input *in = &seg->inputs[ref_at(k, seg, piece->from + i).input];
         to[i] = in->unit->values[(size_t)in->series * nt + tag];
         nulls[i] = to[i].n == 0;
     }
 }
 
 static void gather_field(struct raw *k, const struct tsm_raw_segment *seg,
-                         const struct out_task *task, size_t field, size_t size, char *to,
+                         const struct piece *piece, size_t field, size_t size, char *to,
                          uint8_t *nulls)
 {
-    for (size_t i = 0; i < task->n; i++) {
-        struct tsm_row_ref ref = ref_at(k, seg, task->from + i);
+    for (size_t i = 0; i < piece->n; i++) {
+        struct tsm_row_ref ref = ref_at(k, seg, piece->from + i);
         const struct tsm_raw_input *in = &seg->inputs[ref.input];
         const struct tsm_raw_column *c = &in->store->columns[field];
         size_t row = in->first + ref.row;
@@ -129,43 +133,42 @@ static bool any_set(const uint8_t *p, size_t n)
 /* Whether the rows lie in the store in the order of the answer. */
 static bool is_in_place(const struct raw *k, const struct tsm_raw_segment *seg)
 {
-    return !seg->order && !k->r->c->descending;
+    return !seg->order && (!k->r->c->descending || seg->total == 1);
 }
 
 /* Sets the column of a field or tag that the select list shows. */
 static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
-                          const struct out_task *task, const struct tsm_aux *a, struct gathered *g)
+                          const struct piece *piece, const struct tsm_aux *a, struct gathered *g,
+                          struct tsm_cells *v)
 {
-    size_t column = a->type == TSM_DATA_TAG ? k->r->plan->nfields + a->index : a->index;
     size_t size = tsm_value_size(a->vec);
-    struct tsm_cells *v = &g->columns[column];
     v->type = a->vec;
     if (a->type != TSM_DATA_TAG && is_in_place(k, seg)) {
         const struct tsm_raw_input *in = &seg->inputs[0];
         const struct tsm_raw_column *c = &in->store->columns[a->index];
-        size_t row = in->first + task->from;
+        size_t row = in->first + piece->from;
         v->v.p = (const char *)c->values + row * size;
-        v->nulls = c->nulls && any_set(c->nulls + row, task->n) ? c->nulls + row : NULL;
+        v->nulls = c->nulls && any_set(c->nulls + row, piece->n) ? c->nulls + row : NULL;
         return;
     }
-    char *values = g->buffers[2 * column + 2] = tsm_alloc(task->n * size);
-    uint8_t *nulls = g->buffers[2 * column + 3] = tsm_alloc(task->n);
+    char *values = take_bytes(g, piece->n * size);
+    uint8_t *nulls = take_bytes(g, piece->n);
     if (a->type == TSM_DATA_TAG)
-        gather_tag(k, seg, task, a->index, (struct tsm_str *)values, nulls);
+        gather_tag(k, seg, piece, a->index, (struct tsm_str *)values, nulls);
     else
-        gather_field(k, seg, task, a->index, size, values, nulls);
+        gather_field(k, seg, piece, a->index, size, values, nulls);
     v->v.p = values;
-    v->nulls = any_set(nulls, task->n) ? nulls : NULL;
+    v->nulls = any_set(nulls, piece->n) ? nulls : NULL;
 }
 
 static const int64_t *gather_times(struct raw *k, const struct tsm_raw_segment *seg,
-                                   const struct out_task *task, struct gathered *g)
+                                   const struct piece *piece, struct gathered *g)
 {
     if (is_in_place(k, seg))
-        return seg->inputs[0].store->t + seg->inputs[0].first + task->from;
-    int64_t *t = g->buffers[0] = tsm_alloc(task->n * sizeof *t);
-    for (size_t i = 0; i < task->n; i++) {
-        struct tsm_row_ref ref = ref_at(k, seg, task->from + i);
+        return seg->inputs[0].store->t + seg->inputs[0].first + piece->from;
+    int64_t *t = take_bytes(g, piece->n * sizeof *t);
+    for (size_t i = 0; i < piece->n; i++) {
+        struct tsm_row_ref ref = ref_at(k, seg, piece->from + i);
         const struct tsm_raw_input *in = &seg->inputs[ref.input];
         t[i] = in->store->t[in->first + ref.row];
     }
@@ -173,39 +176,66 @@ static const int64_t *gather_times(struct raw *k, const struct tsm_raw_segment *
 }
 
 /* Sets the number of each row's series. */
-static const uint32_t *gather_series(const struct tsm_raw_segment *seg, const struct out_task *task,
+static const uint32_t *gather_series(const struct tsm_raw_segment *seg, const struct piece *piece,
                                      struct gathered *g)
 {
-    uint32_t *series = g->buffers[1] = tsm_realloc_array(NULL, task->n, sizeof *series);
-    for (size_t i = 0; i < task->n; i++) {
+    uint32_t *series = take_bytes(g, piece->n * sizeof *series);
+    for (size_t i = 0; i < piece->n; i++) {
         const struct tsm_raw_input *in =
-            &seg->inputs[seg->order ? seg->order[task->from + i].input : 0];
+            &seg->inputs[seg->order ? seg->order[piece->from + i].input : 0];
         series[i] = in->unit->numbers[in->series];
     }
     return series;
 }
 
+/* What gather_piece() takes at most. */
+static size_t piece_bytes(const struct raw *k, const struct piece *piece)
+{
+    bool in_place = is_in_place(k, &k->segments[piece->segment]);
+    size_t bytes = aligned(count_columns(k) * sizeof(struct tsm_cells)) +
+                   (in_place ? 0 : piece->n * sizeof(int64_t)) +
+                   (k->r->nested ? aligned(piece->n * sizeof(uint32_t)) : 0);
+    for (size_t i = 0; i < k->r->shape->naux; i++) {
+        const struct tsm_aux *a = &k->r->shape->aux[i];
+        if (a->index != SIZE_MAX && (a->type == TSM_DATA_TAG || !in_place))
+            bytes += aligned(piece->n * tsm_value_size(a->vec)) + aligned(piece->n);
+    }
+    return bytes;
+}
+
+static struct tsm_batch gather_piece(struct raw *k, const struct piece *piece, struct gathered *g)
+{
+    const struct tsm_raw_segment *seg = &k->segments[piece->segment];
+    struct tsm_cells *columns = take_bytes(g, count_columns(k) * sizeof *columns);
+    for (size_t i = 0; i < count_columns(k); i++)
+        columns[i] = (struct tsm_cells){.type = TSM_NONE};
+    for (size_t i = 0; i < k->r->shape->naux; i++) {
+        const struct tsm_aux *a = &k->r->shape->aux[i];
+        size_t before = a->type == TSM_DATA_TAG ? k->r->plan->nfields : 0;
+        if (a->index != SIZE_MAX)
+            gather_column(k, seg, piece, a, g, &columns[before + a->index]);
+    }
+    struct tsm_batch b = {.n = piece->n, .t = gather_times(k, seg, piece, g), .columns = columns};
+    b.group = &k->r->plan->groups[seg->group];
+    if (k->r->nested)
+        b.series = gather_series(seg, piece, g);
+    return b;
+}
+
 static int gather(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct emitting *e = ctx;
-    struct raw *k = e->k;
-    const struct out_task *task = &e->tasks[number];
-    const struct tsm_raw_segment *seg = &k->segments[task->segment];
-    struct gathered *g = tsm_calloc(1, sizeof *g);
+    const struct piece *pieces = &e->pieces[e->tasks[number]];
+    size_t n = e->tasks[number + 1] - e->tasks[number];
+    size_t bytes = sizeof(struct gathered) + aligned(n * sizeof(struct tsm_batch));
     (void)thread, (void)err;
-    *slot = g;
-    g->columns = tsm_calloc(count_columns(k) + 1, sizeof *g->columns);
-    g->buffers = tsm_calloc(2 * count_columns(k) + 2, sizeof *g->buffers);
-    for (size_t i = 0; i < count_columns(k); i++)
-        g->columns[i].type = TSM_NONE;
-    for (size_t a = 0; a < k->r->shape->naux; a++)
-        if (k->r->shape->aux[a].index != SIZE_MAX)
-            gather_column(k, seg, task, &k->r->shape->aux[a], g);
-    g->batch = (struct tsm_batch){
-        .n = task->n, .t = gather_times(k, seg, task, g), .columns = g->columns};
-    g->batch.group = &k->r->plan->groups[seg->group];
-    if (k->r->nested)
-        g->batch.series = gather_series(seg, task, g);
+    for (size_t i = 0; i < n; i++)
+        bytes += piece_bytes(e->k, &pieces[i]);
+    struct gathered *g = *slot = tsm_alloc(bytes);
+    g->unused = (char *)(g + 1);
+    g->batches = take_bytes(g, n * sizeof *g->batches);
+    for (size_t i = 0; i < n; i++)
+        g->batches[i] = gather_piece(e->k, &pieces[i], g);
     return TSM_OK;
 }
 
@@ -268,25 +298,25 @@ static int emit(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     struct emitting *e = ctx;
     struct raw *k = e->k;
-    struct gathered *g = slot;
-    const struct out_task *task = &e->tasks[number];
-    const struct tsm_raw_segment *seg = &k->segments[task->segment];
-    if (seg->group != k->group)
-        k->group_rows = 0;
-    k->group = seg->group;
-    k->group_rows += g->batch.n;
+    const struct tsm_batch *b = ((struct gathered *)slot)->batches;
     int code = TSM_OK;
-    if (k->per_series || k->per_unit)
-        code = emit_counted(k, seg, task->from, &g->batch, err);
-    else if (g->batch.n)
-        code = k->next->take(k->next, &g->batch, err);
-    free_gathered(k, g);
+    for (size_t i = e->tasks[number]; i < e->tasks[number + 1] && !code; i++, b++) {
+        const struct tsm_raw_segment *seg = &k->segments[e->pieces[i].segment];
+        if (seg->group != k->group)
+            k->group_rows = 0;
+        k->group = seg->group;
+        k->group_rows += b->n;
+        code = k->per_series || k->per_unit ? emit_counted(k, seg, e->pieces[i].from, b, err)
+                                            : k->next->take(k->next, b, err);
+    }
+    tsm_free(slot);
     return code;
 }
 
 static void drop(void *ctx, void *slot)
 {
-    free_gathered(((struct emitting *)ctx)->k, slot);
+    (void)ctx;
+    tsm_free(slot);
 }
 
 /* ---- waves ----------------------------------------------------------------------------------- */
@@ -299,17 +329,32 @@ static void clear_wave(struct raw *k)
     k->estimate = 0;
 }
 
+/* Cuts the segments into pieces, and gives a task as many of them as make a batch of full size. */
+static void make_tasks(struct emitting *e)
+{
+    const struct raw *k = e->k;
+    size_t most = tsm_run_batch_rows(k->r, k->r->shape->naux, OUT_ROWS), rows = most;
+    for (size_t i = 0; i < k->nsegments; i++) {
+        for (size_t from = 0; from < k->segments[i].total; from += most) {
+            size_t left = k->segments[i].total - from, n = left < most ? left : most;
+            size_t weight = n + OUT_ROWS / OUT_PIECES;
+            if (rows + weight > most) {
+                TSM_GROW(e->tasks, e->ntasks + 2, e->captasks);
+                e->tasks[e->ntasks++] = e->npieces;
+                rows = 0;
+            }
+            rows += weight;
+            TSM_GROW(e->pieces, e->npieces + 1, e->cappieces);
+            e->pieces[e->npieces++] = (struct piece){(uint32_t)i, from, n};
+            e->tasks[e->ntasks] = e->npieces;
+        }
+    }
+}
+
 static int emit_wave(struct raw *k, struct tsm_err *err)
 {
     struct emitting e = {.k = k};
-    size_t most = tsm_run_batch_rows(k->r, k->r->shape->naux, OUT_ROWS);
-    for (size_t i = 0; i < k->nsegments; i++) {
-        for (size_t from = 0; from < k->segments[i].total; from += most) {
-            size_t left = k->segments[i].total - from;
-            TSM_GROW(e.tasks, e.ntasks + 1, e.captasks);
-            e.tasks[e.ntasks++] = (struct out_task){(uint32_t)i, from, left < most ? left : most};
-        }
-    }
+    make_tasks(&e);
     struct tsm_parallel p = {.jobs = k->r->jobs,
                              .tasks = e.ntasks,
                              .ctx = &e,
@@ -318,6 +363,7 @@ static int emit_wave(struct raw *k, struct tsm_err *err)
                              .drop = drop};
     int code = tsm_parallel_run(&p, err);
     tsm_free(e.tasks);
+    tsm_free(e.pieces);
     return code;
 }
 
@@ -524,55 +570,46 @@ static int run_parts(struct raw *k, uint32_t group, const struct part *parts, si
                      struct tsm_err *err)
 {
     const struct tsm_select *s = k->r->c->stmt;
-    double rows = 0;
-    for (size_t i = 0; i < nparts; i++) {
+    double rows = 0, needed = 0;
+    for (size_t i = 0; i < nparts; i++)
+        needed += (double)k->loader.most * (parts[i].set->to - parts[i].set->from);
+    bool few = k->loader.most && k->loader.most <= FEW_ROWS && needed <= (double)k->most;
+    for (size_t i = 0; i < nparts && !few; i++) {
         int code = estimate_rows(k, &parts[i], &rows, err);
         if (code)
             return code;
     }
-    double most = 0;
-    for (size_t i = 0; i < nparts; i++)
-        most += (double)k->loader.most * (parts[i].set->to - parts[i].set->from);
-    if (k->loader.most && rows > most)
-        rows = most;
+    double loaded = few || (k->loader.most && needed < rows) ? needed : rows;
     size_t small = k->most;
     bool begins = k->group == UINT32_MAX && /* nothing has been given yet */
                   parts[0].unit->run == parts[nparts - 1].unit->run;
     if ((s->limit || s->offset || begins) && small > 4 * FIRST_ROWS)
         small = 4 * FIRST_ROWS;
-    if (k->nsegments && (double)k->estimate + rows > (double)small) {
+    if (k->nsegments && (double)k->estimate + loaded > (double)small) {
         int code = flush_wave(k, err);
         if (code || satisfied(k, group))
             return code;
     }
     struct series_list l = list_series(k, group, parts, nparts);
-    if (rows > (double)small) {
-        int code = run_slices(k, &l, rows, err);
+    if (loaded > (double)small && !few) {
+        int code = run_slices(k, &l, k->per_series ? loaded : rows, err);
         tsm_free(l.inputs);
         return code;
     }
-    k->estimate += (size_t)rows + 1;
-    add_segment(k, l, k->r->c->tmin, k->r->c->tmax);
+    k->estimate += (size_t)loaded + 1;
+    add_segment(k, l, k->r->c->tmin, k->r->c->tmax)->ends_early = few || rows > (double)small;
     return TSM_OK;
 }
 
-/* Reads the parts run by run, until LIMIT is satisfied. That shows only when a wave has
- * run. Evicted shards are costly, so the wave is run before part 1, 4, 16 and so on of those. */
+/* Reads the parts run by run, until LIMIT is satisfied. That shows only when a wave has run. */
 static int run_each_part(struct raw *k, uint32_t group, const struct part *parts, size_t nparts,
                          struct tsm_err *err)
 {
-    bool limited = k->r->c->stmt->limit && !k->per_series;
     int code = TSM_OK;
-    for (size_t i = 0, check = 1, end; i < nparts && !code && !satisfied(k, group); i = end) {
-        bool evicted = false;
-        for (end = i; end < nparts && parts[end].unit->run == parts[i].unit->run; end++)
-            evicted = evicted || parts[end].unit->evicted;
-        if (limited && i >= check && evicted) {
-            check = 4 * i;
-            code = flush_wave(k, err);
-        }
-        if (!code && !satisfied(k, group))
-            code = run_parts(k, group, &parts[i], end - i, err);
+    for (size_t i = 0, end; i < nparts && !code && !satisfied(k, group); i = end) {
+        for (end = i; end < nparts && parts[end].unit->run == parts[i].unit->run;)
+            end++;
+        code = run_parts(k, group, &parts[i], end - i, err);
     }
     return code;
 }
@@ -602,7 +639,10 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
     if (tsm_limits_each_series(r)) {
         k.loader.most = needed_rows(r->c->stmt) + 1;
         k.per_series = tsm_calloc(r->plan->nunits + 1, sizeof *k.per_series);
-    } else if (r->c->stmt->offset && !r->c->stmt->limit) {
+    } else if (r->c->stmt->limit) {
+        k.loader.most = needed_rows(r->c->stmt);
+        k.loader.of_group = true;
+    } else if (r->c->stmt->offset) {
         k.per_unit = tsm_calloc(r->plan->nunits + 1, sizeof *k.per_unit);
     }
     k.most = r->memory / 2 / k.loader.row_bytes;

@@ -8,12 +8,14 @@
 #include "base/parallel.h"
 #include "query/exec/prefetch.h"
 #include "query/exec/ties.h"
+#include "store/read/key_blocks.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
 
 enum {
     TASK_INPUTS = 256, /* a task has at most so many series */
     FIRST_ROWS = 1024, /* a store begins with room for so many rows */
+    MOST_STEPS = 64,   /* blocks that are read at a time, from the end of a series */
 };
 
 void tsm_raw_loader_init(struct tsm_raw_loader *l, struct tsm_run *r)
@@ -49,14 +51,17 @@ void tsm_raw_loader_release(struct tsm_raw_loader *l)
 /* ---- loading --------------------------------------------------------------------------------- */
 
 struct task { /* some inputs, one after the other; they may belong to several segments */
-    size_t segment, input, count;
+    size_t segment, input, count; /* segment: in `due` */
 };
 
 struct loading {
     struct tsm_raw_loader *l;
     struct tsm_raw_segment *segments;
+    size_t nsegments, per;        /* per: so many are put in order by one task */
+    struct tsm_raw_segment **due; /* those that are being loaded */
+    size_t ndue;
     struct task *tasks;
-    struct tsm_raw_store *stores; /* per task */
+    struct tsm_raw_store **stores; /* per task */
     atomic_size_t rows;
     size_t most;
 };
@@ -124,45 +129,6 @@ static void append(struct loading *g, struct tsm_raw_store *st, const struct tsm
     st->n += b->n;
 }
 
-static int load_rows(struct loading *g, struct tsm_row_reader *reader,
-                     const struct tsm_raw_segment *seg, const struct tsm_raw_input *in,
-                     struct tsm_raw_store *st, struct tsm_err *err)
-{
-    struct tsm_batch b;
-    int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
-                                    seg->tmin, seg->tmax, err);
-    while (!code) {
-        code = tsm_row_reader_next(reader, &b, err);
-        if (code || b.n == 0)
-            break;
-        append(g, st, &b);
-        if (g->l->most && !seg->merge && !g->l->r->c->descending && st->n - in->first >= g->l->most)
-            break;
-        if (atomic_fetch_add(&g->rows, b.n) + b.n > g->most)
-            code = TSM_ESTOP;
-    }
-    return code;
-}
-
-static int load_input(struct loading *g, struct tsm_row_reader *reader,
-                      const struct tsm_raw_segment *seg, struct tsm_raw_input *in,
-                      struct tsm_raw_store *st, struct tsm_err *err)
-{
-    in->store = st;
-    in->first = st->n;
-    int code = load_rows(g, reader, seg, in, st, err);
-    in->n = st->n - in->first;
-    size_t most = g->l->most;
-    if (most && in->n > most) {
-        if (g->l->r->c->descending)
-            in->first += in->n - most;
-        else
-            st->n = in->first + most;
-        in->n = most;
-    }
-    return code;
-}
-
 /* Appends rows [from, to) of a batch. */
 static int append_part(struct loading *g, struct tsm_raw_store *st, const struct tsm_batch *b,
                        size_t from, size_t to)
@@ -182,6 +148,162 @@ static int append_part(struct loading *g, struct tsm_raw_store *st, const struct
     if (columns != cut)
         tsm_free(columns);
     return atomic_fetch_add(&g->rows, to - from) + to - from > g->most ? TSM_ESTOP : TSM_OK;
+}
+
+/* Moves n rows within a store. */
+static void move_rows(const struct loading *g, struct tsm_raw_store *st, size_t to, size_t from,
+                      size_t n)
+{
+    const struct tsm_plan *p = g->l->r->plan;
+    if (n == 0 || to == from)
+        return;
+    memmove(st->t + to, st->t + from, n * sizeof *st->t);
+    for (size_t f = 0; f < p->nfields; f++) {
+        struct tsm_raw_column *c = &st->columns[f];
+        size_t size = tsm_value_size(tsm_type_of(p->fields[f].type));
+        if (g->l->wanted[f])
+            memmove((char *)c->values + to * size, (char *)c->values + from * size, n * size);
+        if (c->nulls)
+            memmove(c->nulls + to, c->nulls + from, n);
+    }
+}
+
+/* Appends the first rows of a range, `most` of them if there are so many. */
+static int load_first(struct loading *g, struct tsm_row_reader *reader,
+                      const struct tsm_raw_input *in, struct tsm_raw_store *st,
+                      struct tsm_span range, size_t most, struct tsm_err *err)
+{
+    struct tsm_batch b;
+    int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
+                                    range.tmin, range.tmax, err);
+    while (!code && most) {
+        code = tsm_row_reader_next(reader, &b, err);
+        if (code || b.n == 0)
+            break;
+        size_t n = b.n < most ? b.n : most;
+        code = append_part(g, st, &b, 0, n);
+        most -= n;
+    }
+    return code;
+}
+
+/* Of the rows from `first` on, keeps the last `most`. */
+static void keep_last(struct loading *g, struct tsm_raw_store *st, size_t first, size_t most)
+{
+    if (st->n - first <= most)
+        return;
+    move_rows(g, st, first, st->n - most, most);
+    atomic_fetch_sub(&g->rows, st->n - first - most);
+    st->n = first + most;
+}
+
+/* Appends the last rows of a range. All of it is read. */
+static int load_end(struct loading *g, struct tsm_row_reader *reader,
+                    const struct tsm_raw_input *in, struct tsm_raw_store *st, struct tsm_span range,
+                    size_t most, struct tsm_err *err)
+{
+    struct tsm_batch b;
+    size_t first = st->n;
+    int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
+                                    range.tmin, range.tmax, err);
+    while (!code) {
+        code = tsm_row_reader_next(reader, &b, err);
+        if (code || b.n == 0)
+            break;
+        size_t n = b.n < most ? b.n : most;
+        if (n == most || (st->n - first) / 2 >= most)
+            keep_last(g, st, first, most - n);
+        code = append_part(g, st, &b, b.n - n, b.n);
+    }
+    keep_last(g, st, first, most);
+    return code;
+}
+
+/* See tsm_key_last_block(); here for all fields that make rows. */
+static struct tsm_span last_block(const struct tsm_raw_loader *l, const struct tsm_raw_input *in,
+                                  int64_t t)
+{
+    size_t nfields = l->r->plan->nfields;
+    const uint32_t *keys = &in->unit->keys[(size_t)in->series * nfields];
+    struct tsm_span last = {INT64_MAX, INT64_MIN};
+    for (size_t f = 0; f < nfields; f++)
+        if (l->wanted[f] && keys[f] != TSM_NO_KEY)
+            tsm_key_last_block(in->unit->shard, keys[f], t, &last);
+    return last;
+}
+
+/* Where the last `steps` blocks of a range begin. last: the very last one. */
+static int64_t step_back(const struct tsm_raw_loader *l, const struct tsm_raw_input *in,
+                         struct tsm_span range, struct tsm_span last, size_t steps)
+{
+    while (--steps && last.tmin > range.tmin) {
+        last = last_block(l, in, last.tmin - 1);
+        if (last.tmin > last.tmax)
+            return range.tmin;
+    }
+    return last.tmin > range.tmin ? last.tmin : range.tmin;
+}
+
+/* Appends the last rows of a range. It is read from its end, in parts of more and more blocks. If
+ * one row is needed, the first part is a single time, for which summaries have the values. */
+static int load_last(struct loading *g, struct tsm_row_reader *reader,
+                     const struct tsm_raw_input *in, struct tsm_raw_store *st,
+                     struct tsm_span range, size_t most, struct tsm_err *err)
+{
+    size_t first = st->n;
+    for (size_t steps = 0;; steps = steps < MOST_STEPS ? steps + steps / 2 + 1 : steps) {
+        struct tsm_span last = last_block(g->l, in, range.tmax), part = range;
+        if (last.tmin > last.tmax || last.tmax < range.tmin)
+            return TSM_OK;
+        if (steps == 0 && most == 1 && last.tmax <= range.tmax)
+            part = (struct tsm_span){last.tmax, last.tmax};
+        else
+            part.tmin = step_back(g->l, in, range, last, steps ? steps : 1);
+        size_t later = st->n - first;
+        int code = load_end(g, reader, in, st, part, most - later, err);
+        if (code)
+            return code;
+        if (later && st->n > first + later) { /* the new rows belong in front */
+            reserve(g, st, st->n + later);
+            move_rows(g, st, st->n, first, later);
+            move_rows(g, st, first, first + later, st->n - first);
+        }
+        if (st->n - first == most || part.tmin == range.tmin)
+            return TSM_OK;
+        range.tmax = part.tmin - 1;
+    }
+}
+
+/* Appends the first row of a range. Summaries have it, if it is the first one of the series. */
+static int load_one(struct loading *g, struct tsm_row_reader *reader,
+                    const struct tsm_raw_input *in, struct tsm_raw_store *st, struct tsm_span range,
+                    struct tsm_err *err)
+{
+    int64_t lo, hi;
+    size_t first = st->n;
+    tsm_raw_range(g->l, in, &lo, &hi);
+    if (lo > range.tmin && lo < range.tmax) {
+        int code = load_first(g, reader, in, st, (struct tsm_span){lo, lo}, 1, err);
+        if (code || st->n > first)
+            return code;
+        range.tmin = lo + 1;
+    }
+    return load_first(g, reader, in, st, range, 1, err);
+}
+
+static int load_input(struct loading *g, struct tsm_row_reader *reader,
+                      const struct tsm_raw_segment *seg, struct tsm_raw_input *in,
+                      struct tsm_raw_store *st, struct tsm_err *err)
+{
+    struct tsm_span range = {seg->tmin, seg->tmax};
+    size_t most = g->l->most;
+    in->store = st;
+    in->first = st->n;
+    int code = most && g->l->r->c->descending ? load_last(g, reader, in, st, range, most, err)
+               : most == 1                    ? load_one(g, reader, in, st, range, err)
+                           : load_first(g, reader, in, st, range, most ? most : SIZE_MAX, err);
+    in->n = st->n - in->first;
+    return code;
 }
 
 /* Loads the rows in the segment's range, and the next one after it. */
@@ -225,38 +347,6 @@ void tsm_raw_range(const struct tsm_raw_loader *l, const struct tsm_raw_input *i
     *tmax = *tmax > l->r->c->tmax ? l->r->c->tmax : *tmax;
 }
 
-/* Loads the last row before the segment's range. The search goes back in steps that become
- * larger. */
-static int load_before(struct loading *g, struct tsm_row_reader *reader,
-                       const struct tsm_raw_segment *seg, struct tsm_raw_input *in,
-                       struct tsm_raw_store *st, struct tsm_err *err)
-{
-    int64_t lo, hi;
-    tsm_raw_range(g->l, in, &lo, &hi);
-    if (seg->tmin <= lo || lo > hi)
-        return TSM_OK;
-    hi = hi < seg->tmin ? hi : seg->tmin - 1;
-    for (double width = ((double)hi - (double)lo) / 64 + 1;; width *= 4) {
-        bool all = width >= (double)hi - (double)lo;
-        struct tsm_batch b;
-        bool found = false;
-        int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
-                                        all ? lo : (int64_t)((uint64_t)hi - (uint64_t)width), hi,
-                                        err);
-        while (!code) {
-            code = tsm_row_reader_next(reader, &b, err);
-            if (code || b.n == 0)
-                break;
-            if (found)
-                st->n--; /* a later one */
-            code = append_part(g, st, &b, b.n - 1, b.n);
-            found = true;
-        }
-        if (code || found || all)
-            return code;
-    }
-}
-
 /* Loads an input of a merge that continues: the rows that are due in this slice, and the next
  * one. */
 static int load_merged(struct loading *g, struct tsm_row_reader *reader,
@@ -272,16 +362,18 @@ static int load_merged(struct loading *g, struct tsm_row_reader *reader,
     if (m->begun && (m->over[i] || (!g->l->compares_fields &&
                                     (down ? m->due[i] < seg->tmin : m->due[i] > seg->tmax))))
         return TSM_OK;
-    int code;
+    int code = TSM_OK;
     if (!down) {
         code = load_ahead(g, reader, seg, in, st, m->begun ? m->due[i] : g->l->r->c->tmin, err);
     } else if (m->begun && m->due[i] < seg->tmin) {
-        struct tsm_raw_segment due = {.tmin = m->due[i], .tmax = m->due[i]};
-        code = load_rows(g, reader, &due, in, st, err);
+        code = load_first(g, reader, in, st, (struct tsm_span){m->due[i], m->due[i]}, 1, err);
     } else {
-        code = load_before(g, reader, seg, in, st, err);
+        int64_t tmin = g->l->r->c->tmin;
+        if (seg->tmin > tmin)
+            code = load_last(g, reader, in, st, (struct tsm_span){tmin, seg->tmin - 1}, 1, err);
         if (!code)
-            code = load_rows(g, reader, seg, in, st, err);
+            code = load_first(g, reader, in, st, (struct tsm_span){seg->tmin, seg->tmax}, SIZE_MAX,
+                              err);
     }
     in->n = st->n - in->first;
     return code;
@@ -297,22 +389,22 @@ static int load_task(void *ctx, size_t number, unsigned thread, void **slot, str
         l->readers[thread] = tsm_row_reader_new(l->r->plan, l->r->filters);
     int code = TSM_OK;
     while (task.count && !code) {
-        struct tsm_raw_segment *seg = &g->segments[task.segment];
+        struct tsm_raw_segment *seg = g->due[task.segment];
         if (task.input == seg->ninputs) {
             task.segment++;
             task.input = 0;
             continue;
         }
         if (seg->merge)
-            code = load_merged(g, l->readers[thread], seg, task.input, &g->stores[number], err);
+            code = load_merged(g, l->readers[thread], seg, task.input, g->stores[number], err);
         else
             code = load_input(g, l->readers[thread], seg, &seg->inputs[task.input],
-                              &g->stores[number], err);
+                              g->stores[number], err);
         task.input++;
         task.count--;
     }
-    if (g->stores[number].n)
-        resize(g, &g->stores[number], g->stores[number].n);
+    if (g->stores[number]->n)
+        resize(g, g->stores[number], g->stores[number]->n);
     return code;
 }
 
@@ -492,27 +584,33 @@ static void order_segment(const struct tsm_run *r, struct tsm_raw_segment *seg)
 static int order_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct loading *g = ctx;
+    const struct tsm_raw_loader *l = g->l;
     (void)thread;
     (void)slot;
-    int code = tsm_control_check(g->l->r->plan->control, 0, err);
-    if (!code)
-        order_segment(g->l->r, &g->segments[number]);
-    return code ? code : tsm_control_check(g->l->r->plan->control, 0, err);
+    int code = tsm_control_check(l->r->plan->control, 0, err);
+    for (size_t i = number * g->per; i < (number + 1) * g->per && i < g->nsegments && !code; i++) {
+        struct tsm_raw_segment *seg = &g->segments[i];
+        order_segment(l->r, seg);
+        if (l->of_group && seg->order && seg->total > l->most)
+            seg->total = l->most;
+        code = tsm_control_check(l->r->plan->control, 0, err);
+    }
+    return code;
 }
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-static size_t make_tasks(struct loading *g, size_t n)
+static size_t make_tasks(struct loading *g)
 {
-    size_t inputs = 0, count = 0, cap = 0;
+    size_t n = g->ndue, inputs = 0, count = 0, cap = 0;
     for (size_t i = 0; i < n; i++)
-        inputs += g->segments[i].ninputs;
+        inputs += g->due[i]->ninputs;
     size_t per = inputs / (g->l->r->jobs * 8) + 1;
     if (per > TASK_INPUTS)
         per = TASK_INPUTS;
     struct task next = {0};
     for (size_t i = 0; i < n; i++) {
-        for (size_t k = 0; k < g->segments[i].ninputs; k++) {
+        for (size_t k = 0; k < g->due[i]->ninputs; k++) {
             if (next.count == 0)
                 next = (struct task){i, k, 0};
             if (++next.count < per)
@@ -538,15 +636,15 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
     return read ? tsm_ahead_fetch(a, err) : TSM_OK;
 }
 
-static int prefetch(struct tsm_raw_loader *l, const struct tsm_raw_segment *segments, size_t n,
-                    struct tsm_err *err)
+static int prefetch(const struct loading *g, bool first, struct tsm_err *err)
 {
+    struct tsm_raw_loader *l = g->l;
     struct tsm_prefetch p = {.plan = l->r->plan, .fetch = prefetch_field, .ctx = l};
-    if (!l->r->q->remote || l->most) /* with `most`, each series ends early */
+    if (!l->r->q->remote || (l->most && !l->of_group)) /* then each series ends early */
         return TSM_OK;
-    for (size_t i = 0; i < n; i++) {
-        const struct tsm_raw_segment *seg = &segments[i];
-        for (size_t k = 0; k < seg->ninputs; k++) {
+    for (size_t i = 0; i < g->ndue; i++) {
+        const struct tsm_raw_segment *seg = g->due[i];
+        for (size_t k = 0; k < seg->ninputs && !(first && seg->ends_early); k++) {
             const struct tsm_raw_input *in = &seg->inputs[k];
             tsm_prefetch_add(&p, (struct tsm_prefetch_span){in->unit, in->series, in->series + 1,
                                                             seg->tmin, seg->tmax});
@@ -555,28 +653,65 @@ static int prefetch(struct tsm_raw_loader *l, const struct tsm_raw_segment *segm
     return tsm_prefetch_run(&p, err);
 }
 
+/* Finds segments [from, to) of each group, unless those before them have all rows that it needs. */
+static void find_due(struct loading *g, size_t from, size_t to)
+{
+    size_t number = 0, rows = 0;
+    g->ndue = 0;
+    for (size_t i = 0; i < g->nsegments; i++, number++) {
+        struct tsm_raw_segment *seg = &g->segments[i];
+        if (i && seg->group != seg[-1].group)
+            number = rows = 0;
+        for (size_t k = 0; number < from && k < seg->ninputs; k++)
+            rows += seg->inputs[k].n;
+        if (number >= from && number < to && (from == 0 || rows < g->l->most))
+            g->due[g->ndue++] = seg;
+    }
+}
+
+static int load_due(struct loading *g, bool first, struct tsm_raw_load *load, struct tsm_err *err)
+{
+    size_t n = make_tasks(g);
+    load->stores = tsm_realloc_array(load->stores, load->nstores + n + 1, sizeof *load->stores);
+    g->stores = load->stores + load->nstores;
+    load->nstores += n;
+    for (size_t i = 0; i < n; i++) {
+        g->stores[i] = tsm_calloc(1, sizeof *g->stores[i]);
+        g->stores[i]->columns = tsm_calloc(load->nfields + 1, sizeof *g->stores[i]->columns);
+    }
+    struct tsm_parallel p = {
+        .jobs = g->l->r->jobs, .tasks = n, .ahead = n + 1, .ctx = g, .work = load_task};
+    int code = prefetch(g, first, err);
+    if (!code)
+        code = tsm_parallel_run(&p, err);
+    tsm_free(g->tasks);
+    g->tasks = NULL;
+    return code;
+}
+
 int tsm_raw_load(struct tsm_raw_loader *l, struct tsm_raw_segment *segments, size_t n, size_t most,
                  struct tsm_raw_load *load, struct tsm_err *err)
 {
-    struct loading g = {.l = l, .segments = segments, .most = most};
+    struct loading g = {.l = l, .segments = segments, .nsegments = n, .most = most};
+    int code = TSM_OK;
     *load = (struct tsm_raw_load){.nfields = l->r->plan->nfields};
-    load->nstores = make_tasks(&g, n);
-    load->stores = g.stores = tsm_calloc(load->nstores + 1, sizeof *g.stores);
-    for (size_t i = 0; i < load->nstores; i++)
-        g.stores[i].columns = tsm_calloc(load->nfields + 1, sizeof *g.stores[i].columns);
-    struct tsm_parallel p = {
-        .jobs = l->r->jobs, .tasks = load->nstores, .ahead = load->nstores + 1, .ctx = &g};
-    p.work = load_task;
-    int code = prefetch(l, segments, n, err);
+    g.due = tsm_realloc_array(NULL, n + 1, sizeof *g.due);
+    /* With LIMIT the rows of a group come from 1 segment, then from 4, 16 and so on. */
+    for (size_t from = 0, to = l->of_group ? 1 : n; from < n && !code; from = to, to *= 4) {
+        find_due(&g, from, to);
+        if (g.ndue == 0)
+            break;
+        code = load_due(&g, from == 0, load, err);
+    }
+    tsm_free(g.due);
+    g.per = n / ((size_t)l->r->jobs * 64) + 1;
+    struct tsm_parallel p = {.jobs = l->r->jobs,
+                             .tasks = (n + g.per - 1) / g.per,
+                             .ahead = n / g.per + 2,
+                             .ctx = &g,
+                             .work = order_task};
     if (!code)
         code = tsm_parallel_run(&p, err);
-    if (!code) {
-        p.tasks = n;
-        p.ahead = n + 1;
-        p.work = order_task;
-        code = tsm_parallel_run(&p, err);
-    }
-    tsm_free(g.tasks);
     if (code)
         tsm_raw_load_release(load, segments, n);
     return code;
@@ -585,7 +720,7 @@ int tsm_raw_load(struct tsm_raw_loader *l, struct tsm_raw_segment *segments, siz
 void tsm_raw_load_release(struct tsm_raw_load *load, struct tsm_raw_segment *segments, size_t n)
 {
     for (size_t i = 0; i < load->nstores; i++) {
-        struct tsm_raw_store *st = &load->stores[i];
+        struct tsm_raw_store *st = load->stores[i];
         for (size_t f = 0; f < load->nfields; f++) {
             tsm_free(st->columns[f].values);
             tsm_free(st->columns[f].nulls);
@@ -593,6 +728,7 @@ void tsm_raw_load_release(struct tsm_raw_load *load, struct tsm_raw_segment *seg
         tsm_free(st->columns);
         tsm_free(st->t);
         tsm_arena_release(&st->text);
+        tsm_free(st);
     }
     tsm_free(load->stores);
     for (size_t i = 0; i < n; i++) {

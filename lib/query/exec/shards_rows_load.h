@@ -44,6 +44,7 @@ struct tsm_raw_segment {
     struct tsm_raw_merge *merge;  /* for a large set that is read in slices; else NULL */
     struct tsm_raw_input *inputs; /* in influxd's order of series */
     size_t ninputs;
+    bool ends_early;           /* LIMIT needs little of it, so its blocks are not prefetched */
     size_t total;              /* rows */
     struct tsm_row_ref *order; /* NULL: there is one input, and its rows are in order */
 };
@@ -57,19 +58,21 @@ struct tsm_raw_loader { /* kept over all loads of a query */
     /* only this many rows of each series and shard are needed, the first ones in the order of the
      * answer; 0: all */
     size_t most;
+    bool of_group; /* of each group, too, only `most` rows are needed */
 };
 
 void tsm_raw_loader_init(struct tsm_raw_loader *l, struct tsm_run *r);
 void tsm_raw_loader_release(struct tsm_raw_loader *l);
 
 struct tsm_raw_load { /* a result */
-    struct tsm_raw_store *stores;
+    struct tsm_raw_store **stores;
     size_t nstores;
     size_t nfields;
 };
 
-/* Loads all segments and puts their rows in order. TSM_ESTOP: there are more rows than `most`; then
- * nothing has been loaded. */
+/* Loads all segments and puts their rows in order. Those of a group stand together, in the order of
+ * the answer; those that LIMIT does not need may stay empty. TSM_ESTOP: there are more rows than
+ * `most`; then nothing has been loaded. */
 int tsm_raw_load(struct tsm_raw_loader *l, struct tsm_raw_segment *segments, size_t n, size_t most,
                  struct tsm_raw_load *load, struct tsm_err *err);
 /* The first and last time of a series' fields within the query's range. Only looks at the index.

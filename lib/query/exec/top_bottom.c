@@ -59,6 +59,12 @@ bool tsm_agg_best_add(struct tsm_agg_best *b, int64_t t, union tsm_num v, size_t
     return true;
 }
 
+bool tsm_agg_best_beats(const struct tsm_agg_best *b, int64_t tmin, const struct tsm_summary *s)
+{
+    struct tsm_agg_best_point best = {.t = tmin, .v.u = b->bottom ? s->min : s->max};
+    return b->n && b->n == b->most && !worse(b, &b->points[0], &best);
+}
+
 bool tsm_agg_best_worse(const struct tsm_agg_best *b, const struct tsm_agg_best_point *x,
                         const struct tsm_agg_best_point *y)
 {

@@ -24,6 +24,8 @@ void tsm_agg_best_init(struct tsm_agg_best *b, const struct tsm_agg_call *c, boo
 void tsm_agg_best_release(struct tsm_agg_best *b);
 /* Adds a point if it is among the best so far. Returns whether it is. */
 bool tsm_agg_best_add(struct tsm_agg_best *b, int64_t t, union tsm_num v, size_t number);
+/* Whether no point would be added of a block that begins at tmin. Only for numbers. */
+bool tsm_agg_best_beats(const struct tsm_agg_best *b, int64_t tmin, const struct tsm_summary *s);
 /* Whether x is worse than y. */
 bool tsm_agg_best_worse(const struct tsm_agg_best *b, const struct tsm_agg_best_point *x,
                         const struct tsm_agg_best_point *y);

@@ -342,6 +342,39 @@ static int read_beginning(struct tsm_scan *sc, struct cursor *c, struct tsm_err 
                                        (unsigned long long)c->e.offset);
 }
 
+/* False: the block that the cursor stands before has no summary. */
+static bool summary_of(const struct cursor *c, struct tsm_summary *s)
+{
+    if (c->r)
+        return tsm_reader_summary(c->r, c->key, c->entry, s);
+    if (c->entry + 1 == c->entries && c->memory->n)
+        return false;
+    *s = c->blocks[c->entry]->summary;
+    return true;
+}
+
+/* If the scan only wants the first or the last value of the block, takes it from the summary. */
+static bool read_edge(struct tsm_scan *sc, struct cursor *c)
+{
+    bool last = c->e.tmax == sc->tmin;
+    struct tsm_summary s;
+    if (sc->encoded || (!last && c->e.tmin != sc->tmax))
+        return false;
+    enum tsm_type type = c->r ? tsm_reader_type(c->r, c->key) : c->memory->field->type;
+    if (type == TSM_STRING || !summary_of(c, &s))
+        return false;
+    uint64_t value = last ? s.last : s.first;
+    tsm_values_reset(&c->own, type, 1);
+    c->own.n = 1;
+    c->own.t[0] = last ? c->e.tmax : c->e.tmin;
+    if (type == TSM_BOOLEAN)
+        c->own.v.b[0] = value != 0;
+    else
+        c->own.v.u[0] = value;
+    sc->loaded.n = 0;
+    return true;
+}
+
 /* TSM_OK when the damage is to be passed over. */
 static int pass(struct tsm_scan *sc, const struct cursor *c, const struct tsm_err *err)
 {
@@ -355,7 +388,8 @@ static int decode(struct tsm_scan *sc, struct cursor *c, bool *empty, struct tsm
 {
     *empty = true;
     bool beginning = c->e.tmax > sc->tmax && !(c->r && is_hurt(c));
-    int rc = !c->r            ? read_memory(sc, c, err)
+    int rc = read_edge(sc, c) ? TSM_OK
+             : !c->r          ? read_memory(sc, c, err)
              : sc->times_only ? read_times(sc, c, err)
              : beginning      ? read_beginning(sc, c, err)
                               : read_values(sc, c, err);
@@ -568,14 +602,7 @@ static void collect_run(struct tsm_values *out, const struct tsm_values *c, size
  * only in part. */
 static bool find_summary(const struct tsm_scan *sc, const struct cursor *c, struct tsm_summary *s)
 {
-    if (c->e.tmin < sc->tmin || c->e.tmax > sc->tmax || is_hurt(c))
-        return false;
-    if (c->r)
-        return tsm_reader_summary(c->r, c->key, c->entry, s);
-    if (c->entry + 1 == c->entries && c->memory->n)
-        return false;
-    *s = c->blocks[c->entry]->summary;
-    return true;
+    return c->e.tmin >= sc->tmin && c->e.tmax <= sc->tmax && !is_hurt(c) && summary_of(c, s);
 }
 
 /* Asks whether the summary of a whole block is enough; if so, the block is left behind. */

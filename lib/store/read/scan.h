@@ -5,7 +5,8 @@
  *
  * A scan gives batches of values. They ascend, and do not overlap. Usually a batch is one decoded
  * block. Where blocks overlap, it is a part of the merged values. A scan holds at most one block of
- * each file at a time.
+ * each file at a time. A block of which the range leaves only the first or the last value is not
+ * read, if its summary has that value.
  *
  * A damaged block ends the scan with TSM_ECORRUPT, and file, offset and cause. If the shard's
  * `damage` says so, the block is left out instead, and reported once for each shard.

@@ -1,0 +1,398 @@
+/*
+ * tests/unit/test_shortcuts.c: LIMIT and the summaries of blocks make a SELECT read less. The
+ * answer stays that of the plain way: all rows, cut here, for a condition that summaries cannot
+ * judge. The points are in several shards, in files and memory, late, overwritten and deleted.
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <cmocka.h>
+
+#include "engine_grid.h"
+#include "fenced.h"
+#include "query/query.h"
+#include "result/cell_text.h"
+
+enum { HOSTS = 3, STEPS = 6000 }; /* they reach into three shards */
+#define STEP (3 * TSM_MINUTE)
+
+static struct tsm_engine *engine;
+static struct tsm_err err;
+
+static void must(int rc)
+{
+    if (rc != TSM_OK)
+        fail_msg("%s", err.msg);
+}
+
+static long long time_at(int step)
+{
+    return START + step * STEP;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* Waves that are longer than a block, so that some blocks lack the high values, and some the low.
+ * ragged: rows and fields are missing, and some fields end early. */
+static void write_steps(int from, int to, int shift, bool ragged)
+{
+    struct tsm_buf text = {0};
+    struct rejected rejected = {0};
+    for (int step = from; step < to; step++)
+        for (int host = 0; host < HOSTS; host++) {
+            int phase = (step + shift + 900 * host) % 4000, v = abs(phase - 2000) / 20;
+            if (ragged && below(10) == 0)
+                continue;
+            tsm_buf_printf(&text, "m,host=%d,rack=%d i=%di", host, host % 2, v - 50);
+            if (!ragged || below(10))
+                tsm_buf_printf(&text, ",f=%d.5,u=%du,b=%s", v, 100 - v, v > 80 ? "t" : "f");
+            if (ragged && below(4) == 0 && step < 4000)
+                tsm_buf_printf(&text, ",s=\"%d\"", below(3));
+            tsm_buf_printf(&text, " %lld\n", time_at(step));
+        }
+    struct tsm_points points = {0};
+    struct tsm_engine_policy *policy;
+    tsm_line_parse(tsm_buf_view(&text), &(struct tsm_line_options){.unit = 1}, &points,
+                   count_rejected, &rejected);
+    must(tsm_engine_policy(engine, DB, TSM_STR(""), &policy, &err));
+    must(tsm_engine_write_to(engine, policy, START, &points, count_rejected, &rejected, &err));
+    tsm_points_release(&points);
+    assert_int_equal(rejected.n, 0);
+    tsm_buf_release(&text);
+}
+
+static void flush(void)
+{
+    must(tsm_engine_flush(engine, &err));
+    must(tsm_engine_wait_flushed(engine, tsm_engine_mark(engine), &err));
+}
+
+static bool is_host(void *host, struct tsm_str series)
+{
+    return tsm_str_starts(series, tsm_str_of(host));
+}
+
+static void delete_steps(const char *host, int from, int to)
+{
+    for (uint64_t shard = 1; shard <= 3; shard++) {
+        struct tsm_delete d = {.holder = "test",
+                               .wanted = is_host,
+                               .ctx = (void *)host,
+                               .tmin = time_at(from),
+                               .tmax = time_at(to)};
+        must(fenced_delete(engine, DB, TSM_STR("autogen"), shard, &d, &err));
+    }
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+static int give_meta(void *ctx, const struct tsm_meta **m, struct tsm_err *e)
+{
+    return tsm_engine_meta(ctx, m, e);
+}
+
+static int open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t id,
+                      const struct tsm_damage *damage, struct tsm_shard **s, struct tsm_err *e)
+{
+    return tsm_engine_read_series(ctx, db, rp, id, damage, s, e);
+}
+
+static void close_shard(void *ctx, struct tsm_shard *s)
+{
+    tsm_engine_release_shard(ctx, s);
+}
+
+struct answer {
+    struct tsm_sink sink;   /* first */
+    uint64_t offset, limit; /* rows of each series that are left out, and taken; 0: all */
+    uint64_t row;
+    const struct tsm_series_head *head;
+    struct tsm_buf text;
+    bool counts;     /* as under max-select-point: */
+    uint64_t points; /* values that were read */
+    bool fails;      /* an error is expected; it becomes the text */
+};
+
+static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *e)
+{
+    (void)s, (void)id, (void)e;
+    return TSM_OK;
+}
+
+static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *e)
+{
+    (void)e;
+    ((struct answer *)s)->head = head;
+    ((struct answer *)s)->row = 0;
+    return TSM_OK;
+}
+
+static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *e)
+{
+    struct answer *a = (struct answer *)s;
+    struct tsm_time_text time;
+    (void)e;
+    tsm_time_text_init(&time, 1);
+    for (size_t i = 0; i < rows->n; i++, a->row++) {
+        if (a->row < a->offset || (a->limit && a->row - a->offset >= a->limit))
+            continue;
+        for (size_t t = 0; t < a->head->ntags; t++)
+            tsm_json_string(&a->text, a->head->tags[t].value);
+        for (size_t c = 0; c < a->head->ncolumns; c++) {
+            tsm_json_cell(&time, &a->text, &rows->columns[c], i);
+            tsm_buf_byte(&a->text, c + 1 < a->head->ncolumns ? ' ' : '\n');
+        }
+    }
+    return TSM_OK;
+}
+
+static int end_series(struct tsm_sink *s, struct tsm_err *e)
+{
+    (void)s, (void)e;
+    return TSM_OK;
+}
+
+static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *e)
+{
+    struct answer *a = (struct answer *)s;
+    (void)e;
+    if (error && !a->fails)
+        fail_msg("%s", error);
+    tsm_buf_puts(&a->text, error ? error : "");
+    return TSM_OK;
+}
+
+static void ask(const char *query, size_t memory, struct answer *a)
+{
+    struct tsm_query_control control = {.max_points = a->counts ? UINT32_MAX : 0};
+    struct tsm_backend backend = {engine, give_meta, open_shard, .close_shard = close_shard};
+    struct tsm_query_options o = {.fs = &tsm_fs_posix,
+                                  .backend = &backend,
+                                  .database = DB,
+                                  .now = time_at(STEPS),
+                                  .jobs = 2,
+                                  .memory = memory,
+                                  .control = &control};
+    struct tsm_account unlimited; /* `memory` only makes waves small */
+    a->sink = (struct tsm_sink){begin_statement, begin_series, take_rows, end_series,
+                                .statement_end = end_statement};
+    tsm_account_init(&unlimited, NULL, 0);
+    tsm_account_enter(&unlimited);
+    int rc = tsm_query_run(&o, tsm_str_of(query), &a->sink, NULL, &err);
+    tsm_account_enter(NULL);
+    must(a->fails ? TSM_OK : rc);
+    a->points = control.points;
+}
+
+/* ---- the same answers ------------------------------------------------------------------------ */
+
+#define ANY(array) (array)[below(sizeof(array) / sizeof *(array))]
+
+static void put_condition(struct tsm_buf *out, int depth)
+{
+    static const char *const operators[] = {"<", "<=", ">", ">=", "=", "!="};
+    static const char *const numbers[] = {"-50",  "-45", "0",    "0.5", "1",     "45", "50",
+                                          "50.0", "80",  "90.5", "100", "100.5", "101"};
+    static const char *const others[] = {"b = true",         "b != true",       "b = false",
+                                         "s = '1'",          "i > u",           "none > 1",
+                                         "f::integer = 100", "i::float >= 49.5"};
+    char field = "fiu"[below(3)];
+    const char *op = ANY(operators), *number = ANY(numbers);
+    if (depth) {
+        tsm_buf_byte(out, '(');
+        put_condition(out, below(depth));
+        tsm_buf_puts(out, below(2) ? " AND " : " OR ");
+        put_condition(out, below(depth));
+        tsm_buf_byte(out, ')');
+    } else if (below(5) == 0) {
+        tsm_buf_puts(out, ANY(others));
+    } else if (below(4) == 0) {
+        tsm_buf_printf(out, "%s %s %c", number, op, field);
+    } else {
+        tsm_buf_printf(out, "%c %s %s", field, op, number);
+    }
+}
+
+/* Often at the edge of a block, of a shard, or of all points. */
+static long long any_time(void)
+{
+    static const int edges[] = {0, 999, 1000, 1999, 2399, 2400, 3399, 3400, 5759, 5760, STEPS - 1};
+    return (below(2) ? time_at(ANY(edges)) : time_at(below(STEPS))) + below(5) / 4;
+}
+
+static void compare_one(void)
+{
+    static const char *const lists[] = {"*", "f", "s", "i, host", "b, u", "s, f"};
+    static const char *const calls[] = {"count(f), sum(i)", "last(u)",      "top(i, 3)",
+                                        "top(f, 40), host", "bottom(u, 1)", "bottom(f, 5)",
+                                        "top(u, host, 2)"};
+    static const char *const groups[] = {"", " GROUP BY host", " GROUP BY rack"};
+    static const int limits[] = {0, 1, 1, 1, 2, 7, 999, 1001, 2600};
+    static const int offsets[] = {0, 0, 0, 0, 1, 1200};
+    struct tsm_buf head = {0}, condition = {0}, tail = {0}, fast = {0}, plain = {0};
+    bool raw = below(4);
+    tsm_buf_printf(&head, "SELECT %s FROM m WHERE ", raw ? ANY(lists) : ANY(calls));
+    if (below(3) == 0)
+        tsm_buf_printf(&head, "time >= %lld AND ", any_time());
+    if (below(3) == 0)
+        tsm_buf_printf(&head, "time <= %lld AND ", any_time());
+    if (below(2))
+        put_condition(&condition, below(3));
+    tsm_buf_puts(&tail, ANY(groups));
+    if (!raw && below(2))
+        tsm_buf_printf(&tail, "%s time(4d) fill(none)", tail.len ? "," : " GROUP BY");
+    tsm_buf_puts(&tail, below(3) ? " ORDER BY time DESC" : "");
+
+    struct answer got = {0}, due = {.limit = raw ? (uint64_t)ANY(limits) : 0};
+    due.offset = due.limit ? (uint64_t)ANY(offsets) : 0;
+    tsm_buf_printf(&fast, "%s%s%s LIMIT %d OFFSET %d", tsm_buf_cstr(&head),
+                   condition.len ? tsm_buf_cstr(&condition) : "true", tsm_buf_cstr(&tail),
+                   (int)due.limit, (int)due.offset);
+    tsm_buf_printf(&plain, "%s(%s) = true%s", tsm_buf_cstr(&head),
+                   condition.len ? tsm_buf_cstr(&condition) : "i < 99", tsm_buf_cstr(&tail));
+    ask(tsm_buf_cstr(&fast), raw && below(4) == 0 ? 300 << 10 : 64 << 20, &got);
+    ask(tsm_buf_cstr(&plain), 64 << 20, &due);
+    if (!tsm_str_eq(tsm_buf_view(&got.text), tsm_buf_view(&due.text)))
+        fail_msg("%s gives\n%.300s\ninstead of\n%.300s", tsm_buf_cstr(&fast),
+                 tsm_buf_cstr(&got.text), tsm_buf_cstr(&due.text));
+    struct tsm_buf *all[] = {&head, &condition, &tail, &fast, &plain, &got.text, &due.text};
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
+        tsm_buf_release(all[i]);
+}
+
+static void compare_some(void)
+{
+    for (int i = 0; i < 100; i++)
+        compare_one();
+}
+
+static void answers_are_those_of_the_plain_way(void **state)
+{
+    (void)state;
+    write_steps(0, STEPS - 100, 0, true);
+    compare_some(); /* in memory */
+    flush();
+    compare_some(); /* in files */
+    write_steps(STEPS - 200, STEPS, 2000, true);
+    write_steps(900, 1300, 2000, true);
+    flush();
+    write_steps(3000, 4300, 1000, true);
+    write_steps(2300, 2500, 500, true);
+    compare_some(); /* overwritten by files, and by memory */
+    delete_steps("m,host=0", 5000, STEPS);
+    delete_steps("m,host=1", 0, 1100);
+    delete_steps("m,host=2", 2200, 3500);
+    compare_some();
+}
+
+/* ---- less is read ---------------------------------------------------------------------------- */
+
+static void expect_points(const char *query, uint64_t most)
+{
+    struct answer a = {.counts = true};
+    ask(query, 64 << 20, &a);
+    if (a.text.len == 0 || a.points > most)
+        fail_msg("%s has read %llu values for\n%.300s", query, (unsigned long long)a.points,
+                 tsm_buf_cstr(&a.text));
+    tsm_buf_release(&a.text);
+}
+
+static void only_what_is_needed_is_read(void **state)
+{
+    (void)state;
+    write_steps(0, STEPS, 0, false);
+    for (int in_files = 0; in_files < 2; in_files++) {
+        expect_points("SELECT * FROM m GROUP BY host ORDER BY time DESC LIMIT 1", HOSTS * 4);
+        expect_points("SELECT * FROM m LIMIT 1", HOSTS * 4);
+        expect_points("SELECT f FROM m GROUP BY host ORDER BY time DESC LIMIT 1 SLIMIT 1", 1);
+        expect_points("SELECT f FROM m ORDER BY time DESC LIMIT 20 OFFSET 100", HOSTS * 240);
+        expect_points("SELECT f FROM m GROUP BY host LIMIT 20", HOSTS * 1000);
+        expect_points("SELECT f FROM m WHERE time < '2020-01-09' ORDER BY time DESC LIMIT 5",
+                      HOSTS * 1000);
+        expect_points("SELECT * FROM (SELECT f FROM m GROUP BY host ORDER BY time DESC LIMIT 1) "
+                      "ORDER BY time DESC",
+                      HOSTS * (240 + 360 + 400));
+        /* Two blocks of a host have such values, and memory has no summary of its last ones. */
+        uint64_t blocks = 2000 + (in_files ? 0 : 240 + 360 + 400);
+        expect_points("SELECT * FROM m WHERE i > 48 AND host = '0'", 4 * blocks);
+        expect_points("SELECT count(f) FROM m WHERE i > 48 AND host = '0'", 2 * blocks);
+        expect_points("SELECT f FROM m WHERE u < 2 AND host = '0' ORDER BY time DESC LIMIT 1",
+                      2 * blocks);
+        flush();
+    }
+}
+
+/* Damages the third block of a key in the second shard. */
+static void damage_block(const char *key)
+{
+    struct tsm_shard *s;
+    bool found;
+    must(tsm_engine_read_shard(engine, DB, TSM_STR("autogen"), 2, NULL, &s, &err));
+    const struct tsm_reader *r = s->files[0];
+    struct tsm_entry e = tsm_reader_entry(r, tsm_reader_seek(r, tsm_str_of(key), &found), 2);
+    FILE *file = fopen(r->path, "r+");
+    assert_true(found && file);
+    assert_int_equal(fseek(file, (long)e.offset, SEEK_SET), 0);
+    assert_true(fputs("damage", file) >= 0);
+    assert_int_equal(fclose(file), 0);
+    tsm_engine_release_shard(engine, s);
+}
+
+static void top_and_bottom_pass_over_worse_blocks(void **state)
+{
+    static const char *const queries[] = {"SELECT top(i, 3) FROM m", "SELECT bottom(i, 3) FROM m",
+                                          "SELECT median(i) FROM m"};
+    struct answer before[3] = {0}, after[3] = {[2].fails = true};
+    (void)state;
+    write_steps(0, STEPS, 0, false);
+    flush();
+    for (size_t i = 0; i < 3; i++)
+        ask(queries[i], 64 << 20, &before[i]);
+    damage_block("m,host=0,rack=0#!~#i");
+    for (size_t i = 0; i < 3; i++) {
+        ask(queries[i], 64 << 20, &after[i]);
+        if (after[i].fails)
+            assert_non_null(strstr(tsm_buf_cstr(&after[i].text), "checksum mismatch"));
+        else
+            assert_string_equal(tsm_buf_cstr(&after[i].text), tsm_buf_cstr(&before[i].text));
+        tsm_buf_release(&before[i].text);
+        tsm_buf_release(&after[i].text);
+    }
+}
+
+static int create_database(void *ctx, struct tsm_meta *m, struct tsm_err *e)
+{
+    (void)ctx;
+    return tsm_meta_create_database(m, DB, NULL, e);
+}
+
+static int setup(void **state)
+{
+    seed = 30;
+    if (make_temp(state))
+        return -1;
+    struct tsm_engine_options opt = engine_options();
+    opt.memory = 64 << 20;
+    opt.database = TSM_STR(""); /* as in a daemon */
+    must(tsm_engine_open(&tsm_fs_posix, &opt, &engine, &err));
+    return tsm_engine_change_meta(engine, create_database, NULL, &err);
+}
+
+static int teardown(void **state)
+{
+    tsm_engine_close(engine);
+    return remove_temp(state);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(answers_are_those_of_the_plain_way, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_what_is_needed_is_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(top_and_bottom_pass_over_worse_blocks, setup, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
