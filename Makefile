@@ -311,7 +311,7 @@ unit tools interop page lifecycle: all test-programs
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh $@
 
 test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTEROP_TOOLS:%=$(BUILD)/interop/%) $(BUILD)/bench/generate \
-	$(BUILD)/bench/load torture-programs
+	$(BUILD)/bench/load $(BUILD)/bench/tsbs torture-programs
 
 torture: deps-test
 	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world releases
