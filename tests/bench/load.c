@@ -1,12 +1,16 @@
 /*
  * tests/bench/load.c: sends a file of line protocol to a server, as its clients would.
  *
- *   load [--clients N] [--batch LINES] [--readers N --query URL…] URL FILE
+ *   load [--clients N] [--batch LINES] [--again] [--seconds N]
+ *        [--readers N --query URL…] URL FILE
  *
  * Every client is a thread with one connection that it keeps, and posts the next batch of lines as
  * soon as the last one is answered. Readers ask the URLs of --query in turn until the clients have
  * ended. One JSON line with the figures goes to stdout, latencies in milliseconds. Exit status 1
  * when any request was not answered with 2xx. For https, SSL_CERT_FILE names the authorities.
+ *
+ * "refused" counts the batches that got a 503. With --again such a batch is sent until it is taken.
+ * After --seconds no more is sent; "complete" tells whether all rows were taken.
  */
 #include <curl/curl.h>
 #include <errno.h>
@@ -39,6 +43,8 @@ struct load {
     const char *url;
     unsigned clients, readers;
     uint64_t batch;
+    bool again;
+    double deadline; /* 0: none */
     const char *queries[MAX_QUERIES];
     size_t nqueries;
 
@@ -46,7 +52,8 @@ struct load {
 
     pthread_mutex_t lock; /* of all below */
     const char *next;     /* the first line that no client has taken */
-    uint64_t rows, requests, failures;
+    uint64_t rows, requests, failures, refused;
+    size_t sent;      /* bytes that the server has taken */
     unsigned writing; /* clients that have not ended */
     struct latencies writes, reads;
 };
@@ -84,6 +91,11 @@ struct answer {
     char text[ANSWER_ROOM];
     size_t n;
 };
+
+static bool in_time(const struct load *l)
+{
+    return l->deadline == 0 || now() < l->deadline;
+}
 
 /* Takes the next batch; false at the end of the data. */
 static bool take(struct load *l, const char **start, size_t *size, uint64_t *rows)
@@ -133,19 +145,28 @@ static void *client(void *arg)
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, 120L);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, keep_answer);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
-    while (take(l, &body, &size, &rows)) {
+    while (in_time(l) && take(l, &body, &size, &rows)) {
         long status = 0;
         double start = now();
-        answer = (struct answer){.n = 0};
+        bool refused = false;
+        CURLcode code;
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
         curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)size);
-        CURLcode code = curl_easy_perform(curl);
-        curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+        do {
+            if (refused)
+                nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
+            answer = (struct answer){.n = 0};
+            code = curl_easy_perform(curl);
+            curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+            refused |= status == 503;
+        } while (status == 503 && l->again && in_time(l));
         bool good = code == CURLE_OK && status >= 200 && status < 300;
 
         pthread_mutex_lock(&l->lock);
         note(&l->writes, now() - start);
         l->requests++;
+        l->refused += refused;
+        l->sent += good ? size : 0;
         if (good)
             l->rows += rows;
         else if (l->failures++ < 3)
@@ -219,7 +240,8 @@ static void map_file(struct load *l, const char *path)
 
 static void usage(void)
 {
-    fputs("usage: load [--clients N] [--batch LINES] [--readers N --query URL...] URL FILE\n",
+    fputs("usage: load [--clients N] [--batch LINES] [--again] [--seconds N]\n"
+          "            [--readers N --query URL...] URL FILE\n",
           stderr);
     exit(2);
 }
@@ -259,6 +281,8 @@ int main(int argc, char **argv)
                                             {"batch", required_argument, NULL, 'b'},
                                             {"readers", required_argument, NULL, 'r'},
                                             {"query", required_argument, NULL, 'q'},
+                                            {"again", no_argument, NULL, 'a'},
+                                            {"seconds", required_argument, NULL, 's'},
                                             {0}};
     struct load l = {.clients = 8, .batch = 1000, .lock = PTHREAD_MUTEX_INITIALIZER};
     pthread_t threads[2 * MAX_CLIENTS];
@@ -269,6 +293,10 @@ int main(int argc, char **argv)
             l.clients = (unsigned)number(optarg, MAX_CLIENTS);
         else if (c == 'b')
             l.batch = number(optarg, MAX_BATCH);
+        else if (c == 'a')
+            l.again = true;
+        else if (c == 's')
+            l.deadline = now() + (double)number(optarg, UINT32_MAX);
         else if (c == 'r')
             l.readers = (unsigned)number(optarg, MAX_CLIENTS);
         else if (c == 'q' && l.nqueries < MAX_QUERIES)
@@ -296,6 +324,8 @@ int main(int argc, char **argv)
     printf("{\"rows\":%" PRIu64 ",\"bytes\":%zu,\"requests\":%" PRIu64 ",\"failures\":%" PRIu64
            ",\"seconds\":%.3f",
            l.rows, (size_t)(l.end - l.data), l.requests, l.failures, seconds);
+    printf(",\"refused\":%" PRIu64 ",\"complete\":%s", l.refused,
+           l.sent == (size_t)(l.end - l.data) ? "true" : "false");
     print_latencies("writes", &l.writes);
     print_latencies("reads", &l.reads);
     puts("}");
