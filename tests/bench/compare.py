@@ -9,24 +9,21 @@ import json
 import math
 import os
 import shutil
-import signal
-import subprocess
 import sys
 import time
-import urllib.request
 
 sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
                 os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop")]
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
-from results import (BENCH, BUILD, DEVICES, HERE, MEMORY_LIMIT, ROWS, WORK, Results, fresh, megabytes, ratio, say,  # noqa: E402
+from peers import Duck, Victoria  # noqa: E402
+from results import (BENCH, BUILD, DEVICES, MEMORY_LIMIT, ROWS, WORK, Results, fresh, megabytes, ratio, say,  # noqa: E402
                      seconds)
 from measure import (Failed, bytes_below, cpu_of, files_below, median_run, peak_memory_of, run, settle)  # noqa: E402
 
 REPEAT = int(os.environ.get("REPEAT", 5))
 INFLUX_REPEAT = int(os.environ.get("INFLUX_REPEAT", 3))
-DUCK_VERSION = "1.5.6-r.1"
 
 RANGE = "time >= '2020-01-01T00:00:00Z' AND time < '2020-01-01T00:10:00Z'"
 DUCK_RANGE = "time >= TIMESTAMP '2020-01-01 00:00:00' AND time < TIMESTAMP '2020-01-01 00:10:00'"
@@ -90,33 +87,15 @@ def ingest_influxd(path, name):
 
 def ingest_victoria(path, name):
     directory = fresh(name)
-    port = influxd._free_port()
-    with open(os.path.join(WORK, "victoria.log"), "w") as log:
-        process = subprocess.Popen(["victoria-metrics", "-storageDataPath=" + directory, "-retentionPeriod=100y",
-                                    "-httpListenAddr=127.0.0.1:%d" % port, "-loggerLevel=WARN"],
-                                   stdin=subprocess.DEVNULL, stdout=log, stderr=log, preexec_fn=influxd._die_with_parent)
-    try:
-        url = "http://127.0.0.1:%d" % port
-        for attempt in range(300):
-            try:
-                urllib.request.urlopen(url + "/health", timeout=5).read()
-                break
-            except OSError:
-                time.sleep(0.1)
-        before = cpu_of(process.pid)
-        done = load(url + "/write?db=bench", path)
-        cpu = cpu_of(process.pid) - before
-        memory = peak_memory_of(process.pid)
-        settle(process.pid, directory, quiet=10, most=120)
+    with Victoria(directory) as server:
+        pid = server.process.pid
+        before = cpu_of(pid)
+        done = load("http://127.0.0.1:%d/write?db=bench" % server.port, path)
+        cpu = cpu_of(pid) - before
+        memory = peak_memory_of(pid)
+        settle(pid, directory, quiet=10, most=120)
         return {"wall": done["seconds"], "cpu": cpu, "memory": memory, "disk": bytes_below(directory),
-                "settled_cpu": cpu_of(process.pid) - before}
-    finally:
-        process.send_signal(signal.SIGINT)
-        try:
-            process.wait(60)
-        except subprocess.TimeoutExpired:
-            process.kill()
-            process.wait()
+                "settled_cpu": cpu_of(pid) - before}
 
 
 def measure_ingest(results, order):
@@ -162,26 +141,12 @@ def measure_ingest(results, order):
 
 # ---- queries ------------------------------------------------------------------------------------
 
-class Duck:
-    def __init__(self):
-        self.folder = os.path.join(BENCH, "node")
-        self.path = os.path.join(WORK, "bench.duckdb")
-        os.makedirs(self.folder, exist_ok=True)
-        shutil.copy(os.path.join(HERE, "duck.mjs"), self.folder)
-        if not os.path.isdir(os.path.join(self.folder, "node_modules/@duckdb/node-api")):
-            say("installing @duckdb/node-api %s below %s" % (DUCK_VERSION, self.folder))
-            run(["npm", "install", "--no-audit", "--no-fund", "--silent", "--prefix", self.folder,
-                 "@duckdb/node-api@" + DUCK_VERSION])
-
-    def command(self, sql):
-        return ["node", os.path.join(self.folder, "duck.mjs"), self.path, sql]
-
-    def load(self, path):
-        columns = "{'time': 'BIGINT', 'devgroup': 'VARCHAR', 'devid': 'VARCHAR', 'devname': 'VARCHAR', " \
-                  "'humidity': 'DOUBLE', 'temperature': 'BIGINT'}"
-        return run(self.command("CREATE TABLE devices AS SELECT make_timestamp_ns(time) AS time, devgroup, devid, devname, "
-                                "humidity, temperature FROM read_csv('%s', header = true, columns = %s); CHECKPOINT"
-                                % (path, columns)))
+def load_duck(duck, path):
+    columns = "{'time': 'BIGINT', 'devgroup': 'VARCHAR', 'devid': 'VARCHAR', 'devname': 'VARCHAR', " \
+              "'humidity': 'DOUBLE', 'temperature': 'BIGINT'}"
+    return run(duck.command("CREATE TABLE devices AS SELECT make_timestamp_ns(time) AS time, devgroup, devid, devname, "
+                            "humidity, temperature FROM read_csv('%s', header = true, columns = %s); CHECKPOINT"
+                            % (path, columns)))
 
 
 def number(text):
@@ -301,8 +266,8 @@ def main():
         for order in ("time", "device"):
             measure_ingest(results, order)
             os.unlink(os.path.join(WORK, order + ".lp"))
-        duck = Duck()
-        duck.load(csv_path)
+        duck = Duck(WORK)
+        load_duck(duck, csv_path)
         os.unlink(csv_path)
         directories = os.path.join(WORK, "tsmkit-device"), os.path.join(WORK, "influxd-device")
         wrong += measure_queries(results, *directories, duck)

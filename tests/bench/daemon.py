@@ -7,8 +7,6 @@ before the first request until after the last answer, and, where it says so, unt
 import json
 import os
 import shutil
-import signal
-import subprocess
 import sys
 import time
 import urllib.parse
@@ -19,6 +17,7 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
+from peers import Victoria  # noqa: E402
 from raftd import Raftd  # noqa: E402
 from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, say, seconds  # noqa: E402
 from measure import Failed, cpu_of, peak_memory_of, run, settle  # noqa: E402
@@ -51,34 +50,6 @@ QUERIES = [
      "SELECT mean(m) FROM (SELECT max(humidity) AS m FROM devices WHERE %s GROUP BY devid, time(1m)) GROUP BY devgroup" % RANGE, 8),
 ]
 ROWS_QUERY = "SELECT * FROM devices"
-
-
-class Victoria:
-    def __init__(self, directory):
-        self.directory = directory
-
-    def __enter__(self):
-        self.port = influxd._free_port()
-        with open(os.path.join(WORK, "victoria.log"), "w") as log:
-            self.process = subprocess.Popen(["victoria-metrics", "-storageDataPath=" + self.directory, "-retentionPeriod=100y",
-                                             "-httpListenAddr=127.0.0.1:%d" % self.port, "-loggerLevel=WARN"],
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            preexec_fn=influxd._die_with_parent)
-        for _ in range(300):
-            try:
-                urllib.request.urlopen("http://127.0.0.1:%d/health" % self.port, timeout=5).read()
-                break
-            except OSError:
-                time.sleep(0.1)
-        return self
-
-    def __exit__(self, *exc):
-        self.process.send_signal(signal.SIGINT)
-        try:
-            self.process.wait(60)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
 
 
 def server_of(name, directory):

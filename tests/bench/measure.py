@@ -1,10 +1,12 @@
 """tests/bench/measure.py: processes and what they cost: wall time, CPU seconds, peak memory, bytes on disk."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor, wait
 
 sys.dont_write_bytecode = True
 
@@ -71,6 +73,27 @@ def peak_memory_of(pid):
             if line.startswith("VmHWM:"):
                 return int(line.split()[1]) * 1024
     return 0
+
+
+def written_by(pid):
+    """Bytes that a running process has sent to disks so far. A tmpfs does not count."""
+    with open("/proc/%d/io" % pid) as f:
+        return int(re.search(r"^write_bytes: (\d+)", f.read(), re.M)[1])
+
+
+def watch(pid, work, every=0.005):
+    """Runs work(). Returns its result, its seconds, and the peak memory of the process in bytes: of
+    its anonymous pages meanwhile, and of all pages, with those of mapped files, since its start."""
+    peaks = {"RssAnon": 0, "VmHWM": 0}
+    start = time.monotonic()
+    with ThreadPoolExecutor(1) as pool:
+        future, done = pool.submit(work), False
+        while not done:
+            done = wait([future], every).done
+            with open("/proc/%d/status" % pid) as f:
+                for name, size in re.findall(r"(RssAnon|VmHWM):\s+(\d+)", f.read()):
+                    peaks[name] = max(peaks[name], int(size) * 1024)
+    return future.result(), time.monotonic() - start, (peaks["RssAnon"], peaks["VmHWM"])
 
 
 def files_below(directory, suffix=""):

@@ -8,19 +8,16 @@ ALL=1: influxd gets all queries, not only the first five. It takes most of the t
 DAYS: 1826 unless given."""
 
 import os
-import re
 import subprocess
 import sys
 import tempfile
-import time
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "interop"))
 
 from influxd import Influxd  # noqa: E402
-from measure import cpu_of  # noqa: E402
+from measure import cpu_of, watch  # noqa: E402
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 BESIDE = os.environ.get("BESIDE")
@@ -39,18 +36,8 @@ QUERIES = [  # before and after BY_DAY
 ]
 
 
-def watch(pid, work):
-    """Runs work(). Returns its result, its seconds, and the peak memory of the process as text."""
-    peaks = {"RssAnon": 0, "VmHWM": 0}
-    start = time.monotonic()
-    with ThreadPoolExecutor(1) as pool:
-        future = pool.submit(work)
-        while not future.done():
-            status = Path(f"/proc/{pid}/status").read_text()
-            for name, size in re.findall(r"(RssAnon|VmHWM):\s+(\d+)", status):
-                peaks[name] = max(peaks[name], int(size) // 1024)
-            time.sleep(0.005)
-    return future.result(), time.monotonic() - start, "{RssAnon} ({VmHWM})".format(**peaks)
+def memory_cell(peaks):
+    return f"{peaks[0] >> 20} ({peaks[1] >> 20})"
 
 
 def by_program(folder, memory, directory, text):
@@ -61,7 +48,7 @@ def by_program(folder, memory, directory, text):
         cpu = cpu_of(process.pid)
     if process.returncode or answer.count(b"\n") < DAYS:
         sys.exit(f"years: {folder} does not answer {text}")
-    return answer, [peak, f"{cpu:.2f} ({wall:.2f})"]
+    return answer, [memory_cell(peak), f"{cpu:.2f} ({wall:.2f})"]
 
 
 def by_influxd(directory, text):
@@ -71,7 +58,7 @@ def by_influxd(directory, text):
         body, wall, peak = watch(pid, lambda: server.execute(text, "home"))
         if body.count(b"[") < DAYS:
             sys.exit(f"years: influxd does not answer {text}")
-        return [peak, f"{cpu_of(pid) - before:.2f} ({wall:.2f})"]
+        return [memory_cell(peak), f"{cpu_of(pid) - before:.2f} ({wall:.2f})"]
 
 
 def measure(directory):

@@ -1,0 +1,37 @@
+"""tests/bench/peers.py: VictoriaMetrics and DuckDB, for the benchmarks that run beside them."""
+
+import os
+import shutil
+
+from influxd import Influxd
+from measure import run
+from raftd import Raftd
+from results import BENCH, HERE, say
+
+DUCK_VERSION = "1.5.6-r.1"
+
+
+class Victoria(Raftd):
+    program = "victoria-metrics"
+    stop = Influxd.stop
+
+    def _command(self):
+        return [self.program, "-storageDataPath=" + self.directory, "-retentionPeriod=100y",
+                f"-httpListenAddr=127.0.0.1:{self.port}", "-loggerLevel=WARN", *self.options]
+
+
+class Duck:
+    """A database in a directory. npm installs DuckDB below the build folder when it is missing."""
+
+    def __init__(self, directory):
+        self.folder = os.path.join(BENCH, "node")
+        self.path = os.path.join(directory, "bench.duckdb")
+        os.makedirs(self.folder, exist_ok=True)
+        shutil.copy(os.path.join(HERE, "duck.mjs"), self.folder)
+        if not os.path.isdir(os.path.join(self.folder, "node_modules/@duckdb/node-api")):
+            say(f"installing @duckdb/node-api {DUCK_VERSION} below {self.folder}")
+            run(["npm", "install", "--no-audit", "--no-fund", "--silent", "--prefix", self.folder,
+                 "@duckdb/node-api@" + DUCK_VERSION])
+
+    def command(self, *sql):
+        return ["node", os.path.join(self.folder, "duck.mjs"), self.path, *sql]
