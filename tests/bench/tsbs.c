@@ -267,10 +267,8 @@ static void open_table(struct generator *g, struct table *t, const struct measur
 {
     t->m = m;
     for (size_t f = 0; f < MOST_FIELDS && m->fields[f].name; f++, t->nfields++) {
-        char *p = put(t->label[f], f || g->csv ? "," : " ");
-        if (!g->csv)
-            p = put(put(p, m->fields[f].name), "=");
-        t->label_len[f] = (size_t)(p - t->label[f]);
+        t->label_len[f] = (size_t)snprintf(
+            t->label[f], NAME_ROOM, g->csv ? "," : "%c%s=", f ? ',' : ' ', m->fields[f].name);
     }
     t->keys = (struct text){.s = present(malloc(LINE_ROOM)), .cap = LINE_ROOM};
     t->key_end = present(calloc(g->devices + 1, sizeof *t->key_end));

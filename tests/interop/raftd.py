@@ -46,6 +46,11 @@ class Raftd(influxd.Influxd):
     def _command(self):
         return [self.program, "-d", self.directory, "--bind", "127.0.0.1:%d" % self.port, *self.options]
 
+    def flush(self):
+        """Returns when all points are in TSM files."""
+        subprocess.run(["curl", "-sSf", "-X", "POST", "--unix-socket", "raftd.sock", "http://localhost/flush"],
+                       cwd=self.directory, stdout=subprocess.DEVNULL, check=True)
+
     def stop(self):
         """A clean end. The exit status."""
         if self.process is None:
