@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|group|proxy|move|evict|far|years|ship|large|placement|dialects]...: measures tsmkit and prints tables, which are
-# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first ten.
+# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|large|placement|dialects]...: measures tsmkit and prints tables, which are
+# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first eleven.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
 #   daemon   tsm-raftd over HTTP
+#   tsbs     wide rows, 100,000 hosts and the queries of TSBS; tsbs.py names its settings
 #   group    three tsm-raftd as one group
 #   proxy    what tsm-proxy costs
 #   move     a measurement moves to another group; BESIDE=FOLDER compares with the programs there
@@ -21,7 +22,7 @@ cd "$(dirname "$0")/../.."
 : "${BUILD:=$PWD/build}"
 export BUILD
 status=0
-[ $# -gt 0 ] || set -- compare storage daemon group proxy move evict far years ship
+[ $# -gt 0 ] || set -- compare storage daemon tsbs group proxy move evict far years ship
 for part; do
     python3 "tests/bench/$part.py" || status=1
 done

@@ -1,0 +1,410 @@
+"""tests/bench/tsbs.py: tsm-raftd and its peers on the shapes of TSBS, and on a house.
+
+PARTS         some of: cpu writers hosts hosts10 devops iot house (default: all)
+PEERS         some of: beside duckdb victoria influxd (default: all; empty: none)
+BESIDE        the folder with the programs of another release, for the peer "beside"
+SCALE         so many times the devices, or the days of the house (default 1)
+LOAD_SECONDS  a peer's load ends after so long; it then gets no queries (default 600)
+INPUT         a folder for the generated text, up to 6 GB, as /dev/shm (default: with the data)
+
+A peer that is missing or fails is named. A failure of ours, or a wrong answer, fails the run.
+docs/benchmarks.md has the method."""
+
+import contextlib
+import http.client
+import json
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop"))
+
+import influxd  # noqa: E402
+from harness import same  # noqa: E402
+from measure import Failed, bytes_below, cpu_of, run, settle, watch, written_by  # noqa: E402
+from peers import Duck, Victoria  # noqa: E402
+from raftd import Raftd  # noqa: E402
+from results import BENCH, BUILD, MEMORY_LIMIT, WORK, Results, fresh, say  # noqa: E402
+from tsbs_queries import FIELDS, Data  # noqa: E402
+
+BESIDE = os.environ.get("BESIDE")
+SCALE = float(os.environ.get("SCALE", 1))
+LOAD_SECONDS = int(os.environ.get("LOAD_SECONDS", 600))
+OUR_LOAD_SECONDS = 3600
+CORES = len(os.sched_getaffinity(0))
+SAMPLE_SECONDS = 0.05
+FRESH, COMPACTED = "after the load", "compacted"
+FAILURES = Failed, OSError, RuntimeError, http.client.HTTPException, subprocess.SubprocessError
+
+
+def scaled(n):
+    return max(8, round(n * SCALE))
+
+
+# name: data, writers, whether queries follow the load
+PARTS = {
+    "cpu": (Data("cpu", scaled(4000), 4380), CORES, True),
+    "writers": (Data("cpu", scaled(4000), 720), 16, False),
+    "hosts": (Data("cpu", scaled(100000), 10), CORES, True),
+    "hosts10": (Data("cpu", scaled(100000), 100), CORES, True),
+    "devops": (Data("devops", scaled(1000), 540), CORES, True),
+    "iot": (Data("iot", scaled(1000), 4380), CORES, True),
+    "house": (Data("house", 30, scaled(1826)), CORES, True),
+}
+# The rows of the table of a load: key, title, divisor, decimals
+LOAD_ROWS = [
+    ("rows", "rows taken", 1, 0),
+    ("rate", "rows per second", 1, 0),
+    ("batches", "batches", 1, 0),
+    ("refused", "… that got a 503", 1, 0),
+    ("slowest", "… the slowest, ms", 1, 0),
+    ("cpu", "server CPU, s", 1, 1),
+    ("memory", "peak memory, MB", 1e6, 0),
+    ("mapped", "… with mapped files, MB", 1e6, 0),
+    ("written", "written, MB", 1e6, 0),
+    ("all written", "… until all is flushed, MB", 1e6, 0),
+    ("files", "files, MB", 1e6, 0),
+    ("compacted files", "… compacted, MB", 1e6, 0),
+    ("start", "first answer after a kill, s", 1, 2),
+    ("memory " + FRESH, "peak memory of the queries, MB", 1e6, 0),
+    ("memory " + COMPACTED, "… compacted, MB", 1e6, 0),
+]
+# Our figure divided by a peer's: part, figure, peer, the bound
+GOALS = [
+    ("cpu", "rate", "beside", "≥", 2.5),
+    ("hosts", "rate", "beside", "≥", 10),
+    ("cpu", "lastpoint, compacted", "duckdb", "≤", 1),
+    ("cpu", "groupby-orderby-limit, compacted", "duckdb", "≤", 0.2),
+    ("cpu", "double-groupby-all, compacted", "duckdb", "≤", 0.25),
+    ("cpu", "high-cpu-all, compacted", "duckdb", "≤", 0.5),
+    ("hosts", "double-groupby-1, compacted", "beside", "≤", 0.25),
+    ("hosts", "lastpoint, compacted", "beside", "≤", 0.25),
+]
+
+
+# ---- the servers ----
+
+class Server:
+    """How the benchmark drives one kind of server. self.server is like influxd.Influxd."""
+
+    buffer = bytearray(1 << 20)
+
+    def create(self):
+        self.server.execute("CREATE DATABASE bench")
+
+    def loaded(self):
+        """Makes the acknowledged rows visible."""
+
+    def path_of(self, query):
+        return "/query?" + urllib.parse.urlencode({"db": "bench", "q": query.influxql})
+
+    def ask(self, query, keep):
+        """The seconds, and with keep the answer. Otherwise all of it passes through one buffer."""
+        connection = http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=600)
+        with contextlib.closing(connection):
+            connection.connect()
+            start = time.monotonic()
+            connection.request("GET", self.path_of(query))
+            response = connection.getresponse()
+            body = response.read(None if keep else 1000)
+            while response.readinto(self.buffer):
+                pass
+            took = time.monotonic() - start
+        if response.status != 200 or b'"error"' in body:
+            raise Failed(f"{response.status} {body[-300:].decode(errors='replace').strip()}")
+        return took, body
+
+
+
+class Tsmkit(Server):
+    def __init__(self, directory, programs):
+        self.programs = os.path.abspath(programs)
+        self.server = Raftd(directory, "--backup-bind", "none")
+        self.server.program = self.programs + "/tsm-raftd"
+
+    def compact(self):
+        self.server.stop()
+        run([self.programs + "/tsm-compact", "-q", "-d", self.server.directory, "--cold", "0"])
+        self.server.start()
+        return bytes_below(self.server.directory, ".tsm")
+
+
+class Influx(Server):
+    def __init__(self, directory):
+        self.server = influxd.Influxd(directory, data='cache-max-memory-size = "8g"')
+
+    def compact(self):
+        self.server.stop()
+        self.server.settings.update(cold="1s", full="1s")
+        self.server.start()
+        if not settle(self.server.process.pid, self.server.directory + "/data", quiet=5):
+            raise Failed("its compaction does not end")
+        return bytes_below(self.server.directory, ".tsm")
+
+
+class Metrics(Server):
+    def __init__(self, directory):
+        self.server = Victoria(directory, "-search.disableCache", "-search.maxQueryDuration=300s",
+                               "-search.maxUniqueTimeseries=100000000")
+
+    def create(self):
+        pass
+
+    def loaded(self):
+        self.server.request("GET", "/internal/force_flush")
+
+    def path_of(self, query):
+        return query.ranged and "/api/v1/query_range?" + urllib.parse.urlencode(query.ranged)
+
+    def ask(self, query, keep):
+        took, body = super().ask(query, keep)
+        if b'"values"' not in body:
+            raise Failed("an empty answer")
+        return took, None
+
+    def compact(self):
+        self.server.request("GET", "/internal/force_merge")
+        if not settle(self.server.process.pid, self.server.directory, quiet=5):
+            raise Failed("its compaction does not end")
+        return bytes_below(self.server.directory)
+
+
+SERVERS = {"tsmkit": lambda directory: Tsmkit(directory, BUILD),
+           "beside": lambda directory: Tsmkit(directory, BESIDE),
+           "victoria": Metrics, "influxd": Influx}
+
+
+def why_missing(peer):
+    if peer == "beside":
+        return None if BESIDE else "BESIDE names no folder"
+    program = {"duckdb": "node", "victoria": Victoria.program, "influxd": "influxd"}[peer]
+    return None if shutil.which(program) else program + " is not installed"
+
+
+# ---- one part ----
+
+def rows_in(answer):
+    """Of an answer to InfluxQL, without the empty intervals."""
+    return answer.count(b"[[") + answer.count(b"],[") - answer.count(b",null]")
+
+
+class Part:
+    def __init__(self, name, notes, wrong):
+        self.name, self.notes, self.wrong = name, notes, wrong
+        self.data, self.writers, self.has_queries = PARTS[name]
+        self.draws = [self.data.queries(seed) for seed in range(21)]
+        self.answers = {}  # our first one to each query
+        self.figures = {}  # by server
+
+    def note(self, who, text):
+        (self.wrong if who == "tsmkit" else self.notes).append(f"{self.name}, {who}: {text}")
+        say(f"   {who}: {text}")
+
+    def record(self, who, figures):
+        self.figures.setdefault(who, {}).update(figures)
+        say(f"   {who}: " + "; ".join(f"{key} {round(n, 3):,}" for key, n in figures.items()))
+
+    def check(self, who, name, state, answer):
+        """The answer is bytes, DuckDB's number of rows, or None if it cannot be compared."""
+        ours = self.answers.setdefault(name, answer) if who == "tsmkit" else self.answers.get(name)
+        if answer is None or ours is None:
+            return
+        if not (rows_in(ours) == answer if who == "duckdb" else same(answer, ours)):
+            self.wrong.append(f"{self.name}, {name}: {who} {state} and tsmkit {FRESH} differ")
+            say("   " + self.wrong[-1])
+
+    def time_queries(self, who, state, ask, knows):
+        """Each query with up to 21 draws: for a second, and three times unless that takes 10 s."""
+        for name in (name for name, query in self.draws[0].items() if knows(query)):
+            times = []
+            try:
+                for draw in self.draws:
+                    took, answer = ask(draw[name], not times)
+                    if not times:
+                        self.check(who, name, state, answer)
+                    times.append(took)
+                    if sum(times) > (1 if len(times) >= 3 else 10):
+                        break
+                self.record(who, {f"{name}, {state}": 1000 * statistics.median(times)})
+            except FAILURES as e:
+                self.note(who, f"{name}, {state}: {e}")
+
+    def query(self, who, state, pid, ask, knows):
+        peaks = watch(pid, lambda: self.time_queries(who, state, ask, knows), SAMPLE_SECONDS)[2]
+        self.record(who, {"memory " + state: peaks[0]})
+
+    def load(self, who, server, path):
+        """Whether all rows were taken."""
+        pid, limit = server.process.pid, OUR_LOAD_SECONDS if who == "tsmkit" else LOAD_SECONDS
+        command = [BENCH + "/load", "--clients", str(self.writers), "--batch", "10000", "--again",
+                   "--seconds", str(limit), f"http://127.0.0.1:{server.port}/write?db=bench", path]
+        before = cpu_of(pid)
+        ended, _, peaks = watch(pid, lambda: subprocess.run(command, stdout=subprocess.PIPE),
+                                SAMPLE_SECONDS)
+        if not ended.stdout:
+            raise Failed(f"load: exit status {ended.returncode}")
+        done = json.loads(ended.stdout)
+        self.record(who, {
+            "rows": done["rows"], "rate": done["rows"] / max(done["seconds"], 0.001),
+            "batches": done["requests"], "refused": done["refused"],
+            "slowest": done["writes"]["max"], "cpu": cpu_of(pid) - before, "memory": peaks[0],
+            "mapped": peaks[1], "written": written_by(pid), "files": bytes_below(server.directory)})
+        if not done["complete"]:
+            self.note(who, f"the load is incomplete after {done['seconds']:.0f} s, "
+                           f"{done['failures']} batches failed")
+        return done["complete"]
+
+    def restart(self, who, driver):
+        server = driver.server
+        written = written_by(server.process.pid)
+        server.kill()
+        start = time.monotonic()
+        server.start_again()
+        driver.ask(next(iter(self.draws[0].values())), False)
+        self.record(who, {"start": time.monotonic() - start})
+        if isinstance(driver, Tsmkit):
+            server.flush()
+            self.record(who, {"all written": written + written_by(server.process.pid)})
+
+    def on_server(self, who, directory, path):
+        driver = SERVERS[who](directory)
+        server = driver.server.start()
+        try:
+            driver.create()
+            if not self.load(who, server, path) or not self.has_queries:
+                return
+            driver.loaded()
+            self.query(who, FRESH, server.process.pid, driver.ask, driver.path_of)
+            if who != "victoria":  # it has no log, and a kill may lose rows
+                self.restart(who, driver)
+            self.record(who, {"compacted files": driver.compact()})
+            self.query(who, COMPACTED, server.process.pid, driver.ask, driver.path_of)
+        finally:
+            server.kill()
+
+    def on_duck(self, who, directory, path):
+        """It reads a file of CSV, in its own process."""
+        duck = Duck(directory)
+        with subprocess.Popen(duck.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              env=os.environ | {"DUCK_THREADS": str(CORES)}, text=True) as process:
+            def execute(sql):
+                print(sql, file=process.stdin, flush=True)
+                if not (words := process.stdout.readline().split()):
+                    raise Failed("DuckDB has ended")
+                return float(words[0]), int(words[1])
+
+            types = {name: "BIGINT" for name in [*FIELDS, "time"]}
+            sql = ("CREATE TABLE cpu AS SELECT * REPLACE (make_timestamp(time // 1000) AS time) "
+                   f"FROM read_csv('{path}', all_varchar = true, types = {types}); CHECKPOINT")
+            pid, rows = process.pid, self.data.devices * self.data.steps
+            (took, _), _, peaks = watch(pid, lambda: execute(sql), SAMPLE_SECONDS)
+            self.record(who, {"rows": rows, "rate": rows / took, "cpu": cpu_of(pid),
+                              "memory": peaks[0], "mapped": peaks[1], "written": written_by(pid),
+                              "compacted files": bytes_below(directory)})
+            self.query(who, COMPACTED, pid, lambda query, _: execute(query.sql), lambda q: q.sql)
+
+    def measure(self, data, names, how):
+        with tempfile.NamedTemporaryFile(dir=os.environ.get("INPUT", WORK)) as text:
+            run(data.command(BENCH), text.name)
+            os.fsync(text.fileno())  # or the disk is busy with it during the load
+            for who in names:
+                directory = fresh(f"{self.name}-{who}")
+                try:
+                    how(who, directory, text.name)
+                except FAILURES as e:
+                    self.note(who, str(e))
+                shutil.rmtree(directory)
+
+    def run(self, peers):
+        start = time.monotonic()
+        say(f"== {self.title()}; queries in ms")
+        self.measure(self.data, ["tsmkit", *(p for p in peers if p in SERVERS)], self.on_server)
+        if "duckdb" in peers and self.data.shape == "cpu" and self.has_queries:
+            self.measure(self.data._replace(shape="cpu-csv"), ["duckdb"], self.on_duck)
+        self.answers.clear()
+        say(f"   {self.name} took {time.monotonic() - start:.0f} s")
+
+    def title(self):
+        unit = "days" if self.data.shape == "house" else "steps"
+        return f"{self.name}: {self.data.devices:,} devices × {self.data.steps:,} {unit}"
+
+    def report(self, results):
+        results.figures[self.name] = self.figures
+        results.table(f"{self.title()}, {self.writers} writers", ["", *self.figures])
+        for key, title, divisor, decimals in LOAD_ROWS:
+            cells = [f"{f[key] / divisor:,.{decimals}f}" if key in f else None
+                     for f in self.figures.values()]
+            if any(cells):
+                results.row(title, cells)
+        columns = [(who, state) for who, f in self.figures.items() for state in (FRESH, COMPACTED)
+                   if any(f"{name}, {state}" in f for name in self.draws[0])]
+        if columns:
+            results.table(f"{self.name}: queries, ms", ["", *(", ".join(c) for c in columns)])
+            for name in self.draws[0]:
+                times = [self.figures[who].get(f"{name}, {state}") for who, state in columns]
+                results.row(name, [t and f"{t:,.{2 if t < 10 else 0}f}" for t in times])
+
+    def judge(self, results):
+        """The goals whose figures this run has."""
+        def goal(text, value, sign, bound):
+            results.goal(f"{self.name}: {text} {sign} {bound:g}", f"{round(value, 2):g}",
+                         value <= bound if sign == "≤" else value >= bound)
+
+        ours = self.figures.get("tsmkit", {})
+        for part, key, peer, sign, bound in GOALS:
+            if part == self.name and key in ours and key in self.figures.get(peer, {}):
+                goal(f"{key}, tsmkit / {peer}", ours[key] / self.figures[peer][key], sign, bound)
+        if self.name == "writers" and "refused" in ours:
+            goal("batches that got a 503", ours["refused"], "≤", 0)
+        if self.name == "hosts" and "all written" in ours:
+            goal("GB written", ours["all written"] / 1e9, "≤", 0.7 * SCALE)
+            goal("peak memory, MiB", ours["memory"] >> 20, "≤", MEMORY_LIMIT >> 20)
+        ratios = [(ours[f"{name}, {FRESH}"] / ours[f"{name}, {COMPACTED}"], name)
+                  for name in self.draws[0]
+                  if f"{name}, {FRESH}" in ours and f"{name}, {COMPACTED}" in ours]
+        if ratios:
+            worst, name = max(ratios)
+            goal(f"{FRESH} / {COMPACTED}, at worst ({name})", worst, "≤", 2)
+
+
+def chosen(variable, known):
+    names = os.environ.get(variable, " ".join(known)).replace(",", " ").split()
+    if unknown := set(names) - set(known):
+        sys.exit(f"tsbs: {variable}: '{min(unknown)}' is none of: {' '.join(known)}")
+    return names
+
+
+def main():
+    start, results, notes, wrong = time.monotonic(), Results(), [], []
+    influxd.START_SECONDS = 600  # a start after a kill reads the log
+    parts, peers = chosen("PARTS", PARTS), []
+    for peer in chosen("PEERS", ["beside", "duckdb", "victoria", "influxd"]):
+        if why := why_missing(peer):
+            notes.append(f"{peer}: {why}")
+            say("NOT MEASURED: " + notes[-1])
+        else:
+            peers.append(peer)
+    os.makedirs(WORK, exist_ok=True)
+    try:
+        for name in parts:
+            part = Part(name, notes, wrong)
+            part.run(peers)
+            part.report(results)
+            part.judge(results)
+    finally:
+        shutil.rmtree(WORK, ignore_errors=True)
+    if notes:
+        results.table("Not measured", ["what, and why"])
+        for note in notes:
+            results.row(note, [])
+    return results.finish("tsbs", wrong, time.monotonic() - start)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
