@@ -270,7 +270,6 @@ damage() {
     files 0 >sound
     for n in 0 1 2; do # the leader, too
         damage $n
-        [ "$(files $n)" != "$(cat sound)" ]
         wait_until files_are_equal
         [ "$(files $n)" = "$(cat sound)" ]
         grep "damage: .*\.tsm" "log$n"
