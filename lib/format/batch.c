@@ -55,6 +55,8 @@ struct tsm_batch_encoder {
     /* the names by their number plus 1; [0] stands for the beginning of a point */
     struct name *known;
     size_t capknown;
+    uint32_t *numbers; /* of the names of one point */
+    size_t capnumbers;
     struct tsm_buf points;
 };
 
@@ -77,6 +79,7 @@ void tsm_batch_encoder_free(struct tsm_batch_encoder *e)
     table_release(&e->names);
     tsm_buf_release(&e->points);
     tsm_free(e->known);
+    tsm_free(e->numbers);
     tsm_free(e);
 }
 
@@ -140,6 +143,18 @@ static inline uint32_t name_number(struct tsm_batch_encoder *e, struct tsm_str t
     return number;
 }
 
+/* Whether a number takes one byte or two is hard to predict, so that is no branch. `to` has room
+ * for the longest one. */
+static inline uint8_t *put_varint(uint8_t *to, uint64_t v)
+{
+    if (v >= 1 << 14)
+        return to + tsm_put_uvarint(to, v);
+    unsigned more = v >= 0x80;
+    to[0] = (uint8_t)((v & 0x7f) | more << 7);
+    to[1] = (uint8_t)(v >> 7);
+    return to + 1 + more;
+}
+
 /* Writes a value at to, which has room for it; returns what is behind it. */
 static inline uint8_t *put_value(uint8_t *to, const struct tsm_field *f)
 {
@@ -151,9 +166,9 @@ static inline uint8_t *put_value(uint8_t *to, const struct tsm_field *f)
         return to + sizeof bits;
     }
     case TSM_INTEGER:
-        return to + tsm_put_uvarint(to, tsm_zigzag(f->value.i));
+        return put_varint(to, tsm_zigzag(f->value.i));
     case TSM_UNSIGNED:
-        return to + tsm_put_uvarint(to, f->value.u);
+        return put_varint(to, f->value.u);
     case TSM_BOOLEAN:
         *to = f->value.b;
         return to + 1;
@@ -169,27 +184,51 @@ static inline uint8_t *put_value(uint8_t *to, const struct tsm_field *f)
     return to;
 }
 
+/* The parsers give a name the address that it had in the point before. */
+static bool has_same_names(const struct tsm_field *a, const struct tsm_field *b, size_t n)
+{
+    bool same = true;
+    for (size_t i = 0; i < n; i++)
+        same &= (a[i].name.p == b[i].name.p) & (a[i].name.n == b[i].name.n);
+    return same;
+}
+
 static void add_points(struct tsm_batch_encoder *e, const struct tsm_points *points,
                        const uint32_t *which, size_t n)
 {
+    enum { AHEAD = 4 };
     struct tsm_buf *out = &e->points;
+    const struct tsm_field *named = NULL; /* whose names are in e->numbers */
     uint64_t before = 0;
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0, nnamed = 0; i < n; i++) {
         const struct tsm_point *p = &points->points[which[i]];
-        const struct tsm_field *f = &points->fields[p->first_field], *end = f + p->nfields;
-        uint8_t *to = tsm_buf_room(out, POINT_HEAD_MAX);
-        to += tsm_put_uvarint(to, table_number(&e->keys, p->raw_key, p->hash, e->stamp));
-        to += tsm_put_uvarint(to, tsm_zigzag((int64_t)((uint64_t)p->time - before)));
-        to += tsm_put_uvarint(to, p->nfields);
-        out->len = (size_t)(to - out->data);
-        before = (uint64_t)p->time;
-        for (uint32_t prev = 0; f < end; f++) {
-            uint32_t number = name_number(e, f->name, prev);
-            to = tsm_buf_room(out, FIELD_HEAD_MAX + (f->type == TSM_STRING ? f->value.s.n : 0));
-            to += tsm_put_uvarint(to, (uint64_t)number << TYPE_BITS | f->type);
-            out->len = (size_t)(put_value(to, f) - out->data);
-            prev = number + 1;
+        const struct tsm_field *f = &points->fields[p->first_field];
+        size_t nfields = p->nfields, room = POINT_HEAD_MAX + nfields * FIELD_HEAD_MAX;
+        if (i + AHEAD < n) {
+            struct tsm_str key = points->points[which[i + AHEAD]].raw_key;
+            for (size_t at = 0; at < key.n && at < 256; at += 64)
+                __builtin_prefetch(key.p + at);
         }
+        if (nfields != nnamed || !has_same_names(f, named, nfields)) {
+            TSM_GROW(e->numbers, nfields, e->capnumbers);
+            for (size_t k = 0; k < nfields; k++)
+                e->numbers[k] = name_number(e, f[k].name, k ? e->numbers[k - 1] + 1 : 0);
+            named = f;
+            nnamed = nfields;
+        }
+        for (size_t k = 0; k < nfields; k++)
+            room += f[k].type == TSM_STRING ? f[k].value.s.n : 0;
+        const uint32_t *numbers = e->numbers;
+        uint8_t *to = tsm_buf_room(out, room);
+        to = put_varint(to, table_number(&e->keys, p->raw_key, p->hash, e->stamp));
+        to += tsm_put_uvarint(to, tsm_zigzag((int64_t)((uint64_t)p->time - before)));
+        to += tsm_put_uvarint(to, nfields);
+        before = (uint64_t)p->time;
+        for (size_t k = 0; k < nfields; k++) {
+            to += tsm_put_uvarint(to, (uint64_t)numbers[k] << TYPE_BITS | f[k].type);
+            to = put_value(to, &f[k]);
+        }
+        out->len = (size_t)(to - out->data);
     }
 }
 

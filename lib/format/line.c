@@ -11,6 +11,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/map.h"
 #include "base/num.h"
 #include "base/power10.h"
@@ -28,8 +29,10 @@ struct parser {
     const char *end;
     const struct tsm_line_options *opt;
     struct tsm_points *out;
-    uint32_t line;         /* number of the line that is being read */
-    bool one_line_strings; /* see slow_line() */
+    uint32_t line;          /* number of the line that is being read */
+    bool one_line_strings;  /* see slow_line() */
+    size_t before, nbefore; /* the fields of the line before, if their names have no escapes */
+    bool escaped;           /* a name of this line has one */
 };
 
 void tsm_points_reset(struct tsm_points *b)
@@ -102,9 +105,31 @@ static inline const char *fast_name(struct parser *ps, const char *p, struct tsm
     }
     if (p == start)
         return NULL;
+    ps->escaped |= escaped;
     f->name = escaped ? unescape_name(&ps->out->arena, start, p)
                       : tsm_str(start, (size_t)(p - start));
     return p;
+}
+
+/* The same for a name that is expected. It gets that one's address, which spares later steps the
+ * comparison. NULL: there is another one. */
+static inline const char *same_name(struct tsm_str name, const char *p, const char *end,
+                                    struct tsm_field *f)
+{
+    enum { WORD = 8 };
+    if ((size_t)(end - p) < name.n + 2 + WORD || p[name.n] != '=')
+        return NULL;
+    size_t i = 0;
+    for (; i + WORD <= name.n; i += WORD)
+        if (memcmp(p + i, name.p + i, WORD) != 0)
+            return NULL;
+    /* Both are in the text, and the name comes first: a whole word can be read. */
+    if (i < name.n &&
+        (tsm_get_be64((const uint8_t *)p + i) ^ tsm_get_be64((const uint8_t *)name.p + i)) >>
+            8 * (WORD - (name.n - i)))
+        return NULL;
+    f->name = name;
+    return p + name.n;
 }
 
 static struct tsm_str unescape_string(struct tsm_arena *a, const char *p, const char *end)
@@ -167,6 +192,36 @@ static const char *long_number(const char *start, const char *end, struct tsm_fi
     return tsm_parse_float(s, &f->value.f) ? p : NULL;
 }
 
+/* Adds the digits at p to *m, and returns their end. Eight bytes are read at a time, since the
+ * length of a number is hard to predict. */
+static inline const char *add_digits(const char *p, const char *end, uint64_t *m)
+{
+#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
+    static const uint32_t scale[] = {1, 10, 100, 1000, 10000, 100000, 1000000, 10000000, 100000000};
+    while (end - p >= 8) {
+        uint64_t x;
+        memcpy(&x, p, 8);
+        /* A carry spoils only bytes behind the first that is no digit. */
+        uint64_t other = ((x + 0x4646464646464646) | (x - 0x3030303030303030)) & 0x8080808080808080;
+        unsigned n = other ? (unsigned)__builtin_ctzll(other) / 8 : 8;
+        if (n == 0)
+            return p;
+        x = (x - 0x3030303030303030) << 8 * (8 - n);
+        x = x * 10 + (x >> 8); /* pairs, then fours, then all, each lane by one multiplication */
+        x = ((x & 0x000000ff000000ff) * 0x000f424000000064 +
+             ((x >> 16) & 0x000000ff000000ff) * 0x0000271000000001) >>
+            32;
+        *m = *m * scale[n] + x;
+        p += n;
+        if (n < 8)
+            return p;
+    }
+#endif
+    while (p < end && (unsigned)(*p - '0') < 10)
+        *m = *m * 10 + (unsigned)(*p++ - '0');
+    return p;
+}
+
 /* p is at a digit, a point or a minus; returns what is after the number. */
 static inline const char *fast_number(const char *p, const char *end, struct tsm_field *f)
 {
@@ -175,14 +230,12 @@ static inline const char *fast_number(const char *p, const char *end, struct tsm
     p += negative;
     const char *digits = p;
     uint64_t m = 0;
-    while (p < end && (unsigned)(*p - '0') < 10)
-        m = m * 10 + (unsigned)(*p++ - '0');
+    p = add_digits(p, end, &m);
     size_t n = (size_t)(p - digits), decimals = 0;
     bool point = p < end && *p == '.';
     if (point) {
         const char *fraction = ++p;
-        while (p < end && (unsigned)(*p - '0') < 10)
-            m = m * 10 + (unsigned)(*p++ - '0');
+        p = add_digits(p, end, &m);
         decimals = (size_t)(p - fraction);
         n += decimals;
     }
@@ -228,50 +281,14 @@ static inline const char *fast_boolean(const char *p, const char *end, struct ts
     return NULL;
 }
 
-/* The number that eight digits stand for; false when one of them is not a digit. */
-static inline bool eight_digits(const char *p, uint64_t *v)
-{
-#if __BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__
-    uint64_t x;
-    memcpy(&x, p, 8);
-    uint64_t high = (x + 0x4646464646464646) | (x - 0x3030303030303030);
-    if (high & 0x8080808080808080)
-        return false;
-    x -= 0x3030303030303030;
-    x = x * 10 + (x >> 8); /* pairs, then fours, then all, each lane by one multiplication */
-    *v = ((x & 0x000000ff000000ff) * 0x000f424000000064 +
-          ((x >> 16) & 0x000000ff000000ff) * 0x0000271000000001) >>
-         32;
-    return true;
-#else
-    uint64_t x = 0;
-    for (int i = 0; i < 8; i++) {
-        if ((unsigned)(p[i] - '0') >= 10)
-            return false;
-        x = x * 10 + (unsigned)(p[i] - '0');
-    }
-    *v = x;
-    return true;
-#endif
-}
-
 /* p is after the space; returns the end of the line. */
 static inline const char *fast_time(const char *p, const char *end, int64_t unit, int64_t *t)
 {
     bool negative = p < end && *p == '-';
     p += negative;
     const char *digits = p;
-    uint64_t m = 0, part;
-    if (end - p >= 16 && eight_digits(p, &part)) {
-        m = part;
-        p += 8;
-        if (eight_digits(p, &part)) {
-            m = m * 100000000 + part;
-            p += 8;
-        }
-    }
-    while (p < end && (unsigned)(*p - '0') < 10)
-        m = m * 10 + (unsigned)(*p++ - '0');
+    uint64_t m = 0;
+    p = add_digits(p, end, &m);
     size_t n = (size_t)(p - digits);
     if (n == 0 || n > 19 || m > INT64_MAX)
         return NULL;
@@ -295,16 +312,23 @@ static const char *fast_line(struct parser *ps, const char *p)
     if (!p)
         return NULL;
     struct tsm_str key = tsm_str(start, (size_t)(p - start));
-    size_t first = out->nfields, nfields = first;
+    size_t first = out->nfields, nfields = first, expected = ps->nbefore;
+    ps->nbefore = 0;
+    ps->escaped = false;
     uint32_t newlines = 0;
     p++;
     if (p < end && (unsigned char)*p <= ' ')
         return NULL;
     for (;;) {
         TSM_GROW(out->fields, nfields + 1, out->capfields);
+        size_t i = nfields - first;
         struct tsm_field *f = &out->fields[nfields++];
         const char *name = p;
-        p = fast_name(ps, p, f);
+        p = i < expected ? same_name(out->fields[ps->before + i].name, name, end, f) : NULL;
+        if (!p) {
+            expected = 0;
+            p = fast_name(ps, name, f);
+        }
         if (!p || key.n + SEPARATOR_SIZE + (size_t)(p - name) > TSM_KEY_MAX)
             return NULL;
         p++; /* fast_name() has left a byte after the equals sign */
@@ -344,6 +368,8 @@ static const char *fast_line(struct parser *ps, const char *p)
         .text = tsm_str(start, (size_t)(line_end - start)),
     };
     out->nfields = nfields;
+    ps->before = first;
+    ps->nbefore = ps->escaped ? 0 : nfields - first;
     ps->line += newlines + 1;
     return p < end ? p + 1 : end;
 }
