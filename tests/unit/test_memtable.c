@@ -110,6 +110,8 @@ static size_t settle(void)
     return n;
 }
 
+static int64_t calm, spread;
+
 static union tsm_value random_value(enum tsm_type type, int large)
 {
     union tsm_value v = {0};
@@ -127,14 +129,30 @@ static union tsm_value random_value(enum tsm_type type, int large)
         v.s = tsm_str(p, n);
         break;
     }
-    default:
-        v.u = next_random() >> below(64);
+    default: /* near each other, with few or many exceptions */
+        if (below(1 + calm) == 0)
+            v.u = below(9) ? next_random() >> below(64) : TSM_SLOT_GAP - (uint64_t)below(2);
+        else
+            v.i = below(2 * spread + 1) - spread;
     }
     return v;
 }
 
 /* How times come. */
-enum shape { REGULAR, IRREGULAR, GAPS, JITTER, RANDOM, REVERSE, REPEATED, MIXED, SHAPES };
+enum shape {
+    REGULAR,
+    IRREGULAR,
+    GAPS,
+    JITTER,
+    RANDOM,
+    REVERSE,
+    REPEATED,
+    OVERTAKEN,
+    LOST,
+    SHUFFLED,
+    MIXED,
+    SHAPES
+};
 
 static int64_t next_time(enum shape shape, size_t i, int64_t before)
 {
@@ -153,6 +171,12 @@ static int64_t next_time(enum shape shape, size_t i, int64_t before)
         return 1000000 - (int64_t)i * 3;
     case REPEATED:
         return (int64_t)(i / 3) * 7;
+    case OVERTAKEN: /* batches of three, in groups of eight the other way round */
+        return (int64_t)((i / 3 ^ 7) * 3 + i % 3) * 10;
+    case LOST:
+        return before + 10 * (below(5) ? 1 : 1 + below(below(50) ? 3 : 200));
+    case SHUFFLED: /* with repetitions, and some too late for their gaps */
+        return ((int64_t)i - below(below(20) ? 8 : 300)) * 10;
     default: /* mostly in order, sometimes back */
         return below(400) ? before + 10 : before - below(before > 5000 ? 5000 : 1 + llabs(before));
     }
@@ -223,13 +247,29 @@ static void run_column(enum tsm_type type, enum shape shape, size_t n, int large
     int64_t before = 1000, oldest = INT64_MAX;
     model.type = type;
     model.n = n;
+    calm = below(3) * below(2000);
+    spread = (int64_t)1 << below(below(2) ? 8 : 34);
+    size_t copied_at = (size_t)below((int64_t)n);
+    struct tsm_column copy = c;
+    struct tsm_column_side side;
     for (size_t i = 0; i < n; i++) {
         before = model.t[i] = next_time(shape, i, before);
         model.v[i] = random_value(type, large);
         if (model.t[i] < oldest)
             oldest = model.t[i];
-        tsm_column_add(&m, &c, model.t[i], model.v[i]);
+        if (!tsm_column_add_next(&c, model.t[i], type, model.v[i]))
+            tsm_column_add(&m, &c, model.t[i], model.v[i]);
+        if (i == copied_at) {
+            (void)tsm_slab_hold(&m.slab);
+            tsm_column_copy(&c, &def, &copy, &side);
+        }
     }
+    model.n = copied_at + 1; /* a reader's copy has stayed as it was */
+    check_column(&copy, &w, INT64_MIN, settle());
+    model.n = n;
+    assert_int_equal(m.gaps, c.slots - c.n);
+    if (shape == OVERTAKEN && type == TSM_FLOAT)
+        assert_int_equal(m.late, 0);
     assert_int_equal(tsm_column_oldest(&c), oldest);
     size_t settled = settle();
     check_column(&c, &w, INT64_MIN, settled);
@@ -476,6 +516,31 @@ static void test_many_series(void **state)
     close_table(&t);
 }
 
+/* A fleet reports ten small integers a host, and two writers overtake each other. */
+static void test_memory_of_wide_series(void **state)
+{
+    (void)state;
+    enum { SERIES = 10000, ROWS = 24 };
+    struct table t;
+    struct tsm_buf text = {0};
+    open_table(&t);
+    for (int row = 0; row < ROWS; row++) {
+        tsm_buf_reset(&text);
+        for (int i = 0; i < SERIES; i++) {
+            tsm_buf_printf(&text, "m,host=h%d", i);
+            for (int f = 0; f < 10; f++)
+                tsm_buf_printf(&text, "%cf%d=%di", f ? ',' : ' ', f, (i + row * f) % 100);
+            tsm_buf_printf(&text, " %d\n", row < 2 ? row : row ^ 1);
+        }
+        write_lines(&t, tsm_buf_cstr(&text));
+        assert_int_equal(tsm_memtable_shape(t.m).gaps, row < 2 || row % 2 ? 0 : SERIES * 10);
+    }
+    assert_int_equal(count_values(&t, "m,host=h77", 0, "f9"), ROWS);
+    assert_in_range(tsm_memtable_bytes(t.m, 1), SERIES * 1000, SERIES * 2000);
+    tsm_buf_release(&text);
+    close_table(&t);
+}
+
 /* Fields come and go and change places; some series have very many. */
 static void test_fields_in_any_order(void **state)
 {
@@ -685,6 +750,7 @@ int main(void)
         cmocka_unit_test(test_memory_of_regular_columns),
         cmocka_unit_test(test_spellings),
         cmocka_unit_test(test_many_series),
+        cmocka_unit_test(test_memory_of_wide_series),
         cmocka_unit_test(test_fields_in_any_order),
         cmocka_unit_test(test_type_conflicts),
         cmocka_unit_test(test_names_that_influxdb_refuses),

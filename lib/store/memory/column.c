@@ -3,8 +3,10 @@
  *
  * Invariants:
  * - The ordered part (blocks, then the tail) ascends strictly, and newest is its last time.
- * - The tail has fewer than TSM_BLOCK_POINTS values.
- * - A chunk has times exactly when its column is irregular, or when it belongs to a late part.
+ * - The tail's first and last slot have values. It has fewer than TSM_BLOCK_POINTS values, or with
+ *   gaps fewer than TAIL_MOST.
+ * - The tail's chunks have times exactly when it is irregular. Those of the late part have.
+ * - A slot of a string is the address of its length and its bytes. Strings leave no gaps.
  */
 #include "store/memory/column.h"
 
@@ -13,13 +15,6 @@
 
 #include "base/alloc.h"
 #include "base/banned.h"
-
-struct tsm_chunk {
-    struct tsm_chunk *older;
-    int64_t *times; /* as many as slots, or NULL */
-    uint32_t class;
-    union tsm_slot slots[];
-};
 
 /* Strings, one after the other: 4 bytes length, bytes. */
 struct tsm_column_text {
@@ -32,52 +27,19 @@ struct tsm_column_text {
 enum {
     LARGEST_TEXT_CLASS = 6,
     SCRATCH_PER_VALUE = 72, /* of tsm_column_late(): a copy, two orders, and the values once more */
+    GAPS = 64,              /* that a tail may have beyond one for each value */
+    RECENT = 2 * GAPS,      /* the last slots, which a value may still fill */
+    FEW = 32,               /* values of a tail that is made anew for an older one */
+    TAIL_MOST = TSM_BLOCK_POINTS + RECENT,
+    SLOTS_MOST = 2 * TAIL_MOST + GAPS,
 };
 
-/* Where value number n of a chunk list goes: its place in a chunk of this class. */
-struct place {
-    unsigned class;
-    unsigned slot; /* 0: a new chunk starts */
+/* A tail without its gaps. */
+struct rows {
+    size_t n;
+    int64_t t[TAIL_MOST];
+    uint64_t slots[SLOTS_MOST];
 };
-
-/* Chunks of 64, 128, 256, 512 bytes, then of 1 KiB. */
-enum { SLOTS_0 = 5, SLOTS_1 = 13, SLOTS_2 = 29, SLOTS_3 = 61, SLOTS_4 = 125 };
-_Static_assert(sizeof(struct tsm_chunk) == 24, "the numbers of slots count on it");
-
-static inline struct place place_of(size_t n)
-{
-    enum { TO_1 = SLOTS_0, TO_2 = TO_1 + SLOTS_1, TO_3 = TO_2 + SLOTS_2, TO_4 = TO_3 + SLOTS_3 };
-    if (n >= TO_4)
-        return (struct place){4, (unsigned)((n - TO_4) % SLOTS_4)};
-    if (n >= TO_3)
-        return (struct place){3, (unsigned)n - TO_3};
-    if (n >= TO_2)
-        return (struct place){2, (unsigned)n - TO_2};
-    if (n >= TO_1)
-        return (struct place){1, (unsigned)n - TO_1};
-    return (struct place){0, (unsigned)n};
-}
-
-static struct tsm_chunk *new_chunk(struct tsm_slab *slab, struct tsm_chunk *older, unsigned class,
-                                   bool times)
-{
-    struct tsm_chunk *chunk = tsm_slab_alloc(slab, class);
-    chunk->older = older;
-    chunk->class = class;
-    chunk->times = times ? tsm_slab_alloc(slab, class) : NULL;
-    return chunk;
-}
-
-static void free_chunks(struct tsm_slab *slab, struct tsm_chunk *chunk)
-{
-    while (chunk) {
-        struct tsm_chunk *older = chunk->older;
-        if (chunk->times)
-            tsm_slab_free(slab, chunk->times, chunk->class);
-        tsm_slab_free(slab, chunk, chunk->class);
-        chunk = older;
-    }
-}
 
 static void free_text(struct tsm_slab *slab, struct tsm_column_text *text)
 {
@@ -117,59 +79,195 @@ static struct tsm_column_side *side_of(struct tsm_column_memory *m, struct tsm_c
 {
     if (!c->side) {
         c->side = tsm_slab_alloc(&m->slab, tsm_slab_class(sizeof *c->side));
-        *c->side = (struct tsm_column_side){.oldest = INT64_MAX};
+        *c->side = (struct tsm_column_side){.oldest = INT64_MAX, .newest = INT64_MIN};
     }
     return c->side;
 }
 
-static inline union tsm_slot make_slot(struct tsm_column_memory *m, struct tsm_column *c,
-                                       union tsm_value v, bool late)
+static uint64_t make_slot(struct tsm_column_memory *m, struct tsm_column *c, union tsm_value v,
+                          bool late)
 {
-    if (__builtin_expect(c->field->type == TSM_STRING, 0)) {
+    if (c->field->type == TSM_STRING) {
         struct tsm_column_side *side = side_of(m, c);
         if (!late)
             side->text_bytes += v.s.n;
-        return (union tsm_slot){
-            .s = keep_string(&m->slab, late ? &side->late_text : &side->text, v.s)};
+        return (uintptr_t)keep_string(&m->slab, late ? &side->late_text : &side->text, v.s);
     }
-    if (c->field->type == TSM_BOOLEAN)
-        return (union tsm_slot){.u = v.b};
-    return (union tsm_slot){.u = v.u};
+    return c->field->type == TSM_BOOLEAN ? v.b : v.u;
 }
 
 static void add_late(struct tsm_column_memory *m, struct tsm_column *c, int64_t t,
                      union tsm_value v)
 {
     struct tsm_column_side *side = side_of(m, c);
-    union tsm_slot slot = make_slot(m, c, v, true);
-    struct place at = place_of(side->n);
-    if (at.slot == 0)
-        side->late = new_chunk(&m->slab, side->late, at.class, true);
-    side->late->slots[at.slot] = slot;
-    side->late->times[at.slot] = t;
-    side->n++;
+    tsm_chunks_add_timed(&m->slab, &side->late, side->n++, t, make_slot(m, c, v, true));
     if (t < side->oldest)
         side->oldest = t;
+    if (t > side->newest)
+        side->newest = t;
     m->late++;
     if (side->n > m->most_late)
         m->most_late = side->n;
 }
 
-/* Gives every chunk of the tail its own times, because they are no longer evenly spaced. */
-static void make_irregular(struct tsm_column_memory *m, struct tsm_column *c)
+/* ---- the tail -------------------------------------------------------------------------------- */
+
+static bool is_narrow(const struct tsm_column *c)
 {
-    size_t end = c->n;
-    for (struct tsm_chunk *chunk = c->tail; chunk; chunk = chunk->older) {
-        size_t start = end - (place_of(end - 1).slot + 1);
-        chunk->times = tsm_slab_alloc(&m->slab, chunk->class);
-        for (size_t i = start; i < end; i++)
-            chunk->times[i - start] = (int64_t)((uint64_t)c->first + i * c->step);
-        end = start;
-    }
-    c->irregular = true;
+    return c->field->type != TSM_FLOAT && c->field->type != TSM_STRING;
 }
 
-/* Turns the tail into a block. */
+/* The most slots of a regular tail with n values. */
+static size_t slots_allowed(const struct tsm_column *c, size_t n)
+{
+    return c->field->type == TSM_STRING ? n : 2 * n + GAPS;
+}
+
+/* slots has room for the gaps, too. */
+static void read_tail(const struct tsm_column *c, int64_t *times, uint64_t *slots)
+{
+    tsm_chunks_read(c->tail, c->slots, slots, times);
+    if (!c->tail || c->tail->times)
+        return;
+    uint64_t t = (uint64_t)c->first;
+    for (size_t i = 0; c->n == c->slots && i < c->n; i++, t += c->step)
+        times[i] = (int64_t)t;
+    for (size_t i = 0, n = 0; c->n < c->slots && i < c->slots; i++, t += c->step) {
+        times[n] = (int64_t)t;
+        slots[n] = slots[i];
+        n += slots[i] != TSM_SLOT_GAP;
+    }
+}
+
+static void append(struct tsm_column_memory *m, struct tsm_column *c, int64_t t, uint64_t slot,
+                   size_t gaps, bool timed)
+{
+    if (timed)
+        tsm_chunks_add_timed(&m->slab, &c->tail, c->slots, t, slot);
+    else
+        tsm_chunks_add(&m->slab, &c->tail, c->slots, gaps, slot, is_narrow(c));
+    if (c->n++ == 0)
+        c->first = t;
+    c->slots = (uint16_t)(c->slots + gaps + 1);
+    c->newest = t;
+    m->gaps += gaps;
+}
+
+/* The step of a regular tail for these values, or 0. */
+static uint64_t find_step(const struct tsm_column *c, const int64_t *t, size_t n)
+{
+    uint64_t step = UINT64_MAX;
+    for (size_t i = 1; i < n; i++)
+        if ((uint64_t)t[i] - (uint64_t)t[i - 1] < step)
+            step = (uint64_t)t[i] - (uint64_t)t[i - 1];
+    if (n < 2 || ((uint64_t)t[n - 1] - (uint64_t)t[0]) / step >= slots_allowed(c, n))
+        return 0;
+    for (size_t i = 1; i < n; i++)
+        if (((uint64_t)t[i] - (uint64_t)t[i - 1]) % step)
+            return 0;
+    return step;
+}
+
+/* These ascending values become the tail. */
+static void set_tail(struct tsm_column_memory *m, struct tsm_column *c, const int64_t *t,
+                     const uint64_t *slots, size_t n)
+{
+    tsm_chunks_free(&m->slab, c->tail);
+    m->gaps -= (size_t)(c->slots - c->n);
+    c->tail = NULL;
+    c->n = c->slots = 0;
+    c->step = find_step(c, t, n);
+    bool timed = n > 1 && !c->step;
+    for (size_t i = 0; i < n; i++)
+        timed |= slots[i] == TSM_SLOT_GAP;
+    if (timed)
+        c->step = 0;
+    for (size_t i = 0; i < n; i++) {
+        size_t steps = i && !timed ? ((uint64_t)t[i] - (uint64_t)t[i - 1]) / c->step : 1;
+        append(m, c, t[i], slots[i], steps - 1, timed);
+    }
+}
+
+/* Makes the tail anew with one more value, for which it has no place. */
+static void renew_tail(struct tsm_column_memory *m, struct tsm_column *c, int64_t t, uint64_t slot)
+{
+    struct rows r;
+    size_t at = r.n = c->n;
+    read_tail(c, r.t, r.slots);
+    while (at > 0 && r.t[at - 1] >= t)
+        at--;
+    if (at == r.n || r.t[at] != t) {
+        memmove(r.t + at + 1, r.t + at, (r.n - at) * sizeof *r.t);
+        memmove(r.slots + at + 1, r.slots + at, (r.n - at) * sizeof *r.slots);
+        r.n++;
+    }
+    r.t[at] = t;
+    r.slots[at] = slot;
+    set_tail(m, c, r.t, r.slots, r.n);
+}
+
+static void add_newer(struct tsm_column_memory *m, struct tsm_column *c, int64_t t, uint64_t slot)
+{
+    uint64_t distance = (uint64_t)t - (uint64_t)c->newest;
+    bool timed = c->n ? c->tail->times != NULL : slot == TSM_SLOT_GAP;
+    if (timed || c->n == 0) {
+        append(m, c, t, slot, 0, timed);
+        return;
+    }
+    if (c->n == 1)
+        c->step = distance;
+    uint64_t steps = distance == c->step ? 1 : distance % c->step ? UINT64_MAX : distance / c->step;
+    if (steps <= slots_allowed(c, c->n + 1u) - c->slots && slot != TSM_SLOT_GAP)
+        append(m, c, t, slot, steps - 1, false);
+    else
+        renew_tail(m, c, t, slot);
+}
+
+/* False: the value is late. */
+static bool add_older(struct tsm_column_memory *m, struct tsm_column *c, int64_t t,
+                      union tsm_value v)
+{
+    uint64_t distance = (uint64_t)c->newest - (uint64_t)t, was = 0;
+    if (c->n == 0 || (distance && c->field->type == TSM_STRING) ||
+        (c->blocks && t <= c->blocks->tmax) || (c->side && t <= c->side->newest))
+        return false;
+    uint64_t back = !distance                            ? 0
+                    : c->step && distance % c->step == 0 ? distance / c->step
+                                                         : RECENT;
+    bool has_place = back < RECENT && back < c->slots;
+    if (!has_place && c->n > FEW)
+        return false;
+    uint64_t slot = make_slot(m, c, v, false);
+    bool timed = c->tail->times;
+    if (!has_place || (slot == TSM_SLOT_GAP && !timed) ||
+        !tsm_chunks_set(&m->slab, &c->tail, c->slots - 1u - back, slot, &was)) {
+        renew_tail(m, c, t, slot);
+    } else if (was == TSM_SLOT_GAP && !timed) {
+        c->n++;
+        m->gaps--;
+    }
+    return true;
+}
+
+/* Sets the values of out, which has its type and room for them. */
+static void set_values(struct tsm_values *out, const uint64_t *slots, size_t n)
+{
+    out->n = n;
+    for (size_t i = 0; out->type == TSM_BOOLEAN && i < n; i++)
+        out->v.b[i] = slots[i] != 0;
+    for (size_t i = 0; out->type == TSM_STRING && i < n; i++) {
+        const char *text;
+        uint32_t len;
+        memcpy(&text, &slots[i], sizeof text);
+        memcpy(&len, text, sizeof len);
+        out->v.s[i] = tsm_str(text + sizeof len, len);
+    }
+    if (out->type != TSM_BOOLEAN && out->type != TSM_STRING && n)
+        memcpy(out->v.u, slots, n * sizeof *slots);
+}
+
+/* ---- blocks ---------------------------------------------------------------------------------- */
+
 static void keep_block(struct tsm_column_memory *m, struct tsm_column *c,
                        const struct tsm_values *v, struct tsm_str bytes)
 {
@@ -181,17 +279,20 @@ static void keep_block(struct tsm_column_memory *m, struct tsm_column *c,
     c->blocks = block;
 }
 
+/* Turns the first values of the tail into a block. */
 static void encode_tail(struct tsm_column_memory *m, struct tsm_column *c)
 {
-    tsm_column_tail(c, &m->values);
+    struct rows r;
+    size_t n = c->n < TSM_BLOCK_POINTS ? c->n : TSM_BLOCK_POINTS;
+    read_tail(c, r.t, r.slots);
+    tsm_values_reset(&m->values, c->field->type, TSM_BLOCK_POINTS);
+    memcpy(m->values.t, r.t, n * sizeof *r.t);
+    set_values(&m->values, r.slots, n);
     tsm_buf_reset(&m->block);
-    if (tsm_block_encode(&m->block, &m->values, 0, m->values.n, NULL) != TSM_OK)
+    if (tsm_block_encode(&m->block, &m->values, 0, n, NULL) != TSM_OK)
         abort(); /* only NaN and the infinities cannot be encoded, and they are never added */
     keep_block(m, c, &m->values, tsm_buf_view(&m->block));
-    free_chunks(&m->slab, c->tail);
-    c->tail = NULL;
-    c->n = 0;
-    c->irregular = false;
+    set_tail(m, c, r.t + n, r.slots + n, c->n - n);
     if (c->side) {
         free_text(&m->slab, c->side->text);
         c->side->text = NULL;
@@ -199,68 +300,28 @@ static void encode_tail(struct tsm_column_memory *m, struct tsm_column *c)
     }
 }
 
-/* Puts a copy in place of the newest chunk of the tail. */
-static void renew_chunk(struct tsm_column_memory *m, struct tsm_column *c)
-{
-    struct tsm_chunk *old = c->tail;
-    size_t size = (size_t)TSM_SLAB_MIN << old->class;
-    c->tail = tsm_slab_alloc(&m->slab, old->class);
-    memcpy(c->tail, old, size);
-    if (old->times) {
-        c->tail->times = tsm_slab_alloc(&m->slab, old->class);
-        memcpy(c->tail->times, old->times, size);
-        tsm_slab_free(&m->slab, old->times, old->class);
-    }
-    tsm_slab_free(&m->slab, old, old->class);
-}
-
 void tsm_column_add(struct tsm_column_memory *m, struct tsm_column *c, int64_t t, union tsm_value v)
 {
-    if (__builtin_expect(t <= c->newest, 0)) {
-        if (t == c->newest && c->n > 0) {
-            if (tsm_slab_is_held(&m->slab))
-                renew_chunk(m, c);
-            c->tail->slots[place_of(c->n - 1u).slot] = make_slot(m, c, v, false);
-        } else {
-            add_late(m, c, t, v);
-        }
-        return;
-    }
-    if (c->n == 0)
-        c->first = t;
-    else if (c->n == 1)
-        c->step = (uint64_t)t - (uint64_t)c->newest;
-    else if (__builtin_expect(!c->irregular && (uint64_t)t - (uint64_t)c->newest != c->step, 0))
-        make_irregular(m, c);
-    struct place at = place_of(c->n);
-    if (at.slot == 0)
-        c->tail = new_chunk(&m->slab, c->tail, at.class, c->irregular);
-    c->tail->slots[at.slot] = make_slot(m, c, v, false);
-    if (c->irregular)
-        c->tail->times[at.slot] = t;
-    c->newest = t;
-    c->n++;
-    if (c->n == TSM_BLOCK_POINTS || (c->side && c->side->text_bytes >= TSM_BLOCK_TEXT))
+    if (t > c->newest)
+        add_newer(m, c, t, make_slot(m, c, v, false));
+    else if (!add_older(m, c, t, v))
+        add_late(m, c, t, v);
+    /* A block waits a little for the values of its gaps. */
+    if (c->n >= (c->n == c->slots ? TSM_BLOCK_POINTS : TAIL_MOST) ||
+        (c->side && c->side->text_bytes >= TSM_BLOCK_TEXT))
         encode_tail(m, c);
 }
 
 bool tsm_column_add_block(struct tsm_column_memory *m, struct tsm_column *c,
                           const struct tsm_values *v, struct tsm_str block)
 {
-    enum { FEW = 32 };
     if (v->n < FEW || v->t[0] <= c->newest || tsm_block_cut(v, 0) < v->n)
         return false;
-    if (c->n)
+    while (c->n)
         encode_tail(m, c);
     keep_block(m, c, v, block);
     c->newest = v->t[v->n - 1];
     return true;
-}
-
-void tsm_column_prefetch(const struct tsm_column *c)
-{
-    if (c->tail)
-        __builtin_prefetch(&c->tail->slots[place_of(c->n).slot], 1);
 }
 
 void tsm_column_copy(const struct tsm_column *c, const struct tsm_field_def *field,
@@ -294,50 +355,12 @@ void tsm_column_memory_release(struct tsm_column_memory *m)
     *m = (struct tsm_column_memory){0};
 }
 
-/* Copies slots into out's values from index `at` on. */
-static void copy_slots(struct tsm_values *out, size_t at, const union tsm_slot *slots, size_t n)
-{
-    switch (out->type) {
-    case TSM_BOOLEAN:
-        for (size_t i = 0; i < n; i++)
-            out->v.b[at + i] = slots[i].u != 0;
-        break;
-    case TSM_STRING:
-        for (size_t i = 0; i < n; i++) {
-            uint32_t len;
-            memcpy(&len, slots[i].s, sizeof len);
-            out->v.s[at + i] = tsm_str((const char *)slots[i].s + sizeof len, len);
-        }
-        break;
-    default:
-        memcpy(out->v.u + at, slots, n * sizeof *slots);
-    }
-}
-
-/* Copies a list of n values into out. chunk is the newest one. Reads the times only when they are
- * needed: in a copied column they may be set later. */
-static void copy_chunks(const struct tsm_chunk *chunk, size_t n, bool times, struct tsm_values *out)
-{
-    size_t end = n;
-    for (; chunk && end > 0; chunk = chunk->older) {
-        size_t start = end - (place_of(end - 1).slot + 1);
-        copy_slots(out, start, chunk->slots, end - start);
-        if (times)
-            memcpy(out->t + start, chunk->times, (end - start) * sizeof *out->t);
-        end = start;
-    }
-    out->n = n;
-}
-
 void tsm_column_tail(const struct tsm_column *c, struct tsm_values *out)
 {
-    tsm_values_reset(out, c->field->type, TSM_BLOCK_POINTS);
-    copy_chunks(c->tail, c->n, c->irregular, out);
-    if (c->irregular)
-        return;
-    uint64_t t = (uint64_t)c->first;
-    for (size_t i = 0; i < c->n; i++, t += c->step)
-        out->t[i] = (int64_t)t;
+    uint64_t slots[SLOTS_MOST];
+    tsm_values_reset(out, c->field->type, TAIL_MOST);
+    read_tail(c, out->t, slots);
+    set_values(out, slots, c->n);
 }
 
 void tsm_column_late(const struct tsm_column *c, struct tsm_values *out)
@@ -346,7 +369,10 @@ void tsm_column_late(const struct tsm_column *c, struct tsm_values *out)
     tsm_values_reset(out, c->field->type, n);
     if (n == 0)
         return;
-    copy_chunks(c->side->late, n, true, out);
+    uint64_t *slots = tsm_realloc_array(NULL, n, sizeof *slots);
+    tsm_chunks_read(c->side->late, n, slots, out->t);
+    set_values(out, slots, n);
+    tsm_free(slots);
     tsm_values_sort_dedup(out);
 }
 
@@ -363,9 +389,8 @@ int64_t tsm_column_oldest(const struct tsm_column *c)
 
 size_t tsm_column_raw_bytes(const struct tsm_column *c)
 {
-    return c->n * sizeof(union tsm_slot) +
-           (c->side ? c->side->n * (sizeof(union tsm_slot) + sizeof(int64_t)) + c->side->text_bytes
-                    : 0);
+    return c->n * sizeof(uint64_t) +
+           (c->side ? c->side->n * (sizeof(uint64_t) + sizeof(int64_t)) + c->side->text_bytes : 0);
 }
 
 size_t tsm_block_cut(const struct tsm_values *c, size_t from)

@@ -1,17 +1,16 @@
 /*
  * store/memory/column.h: the values of one series and field in a memtable.
  *
- * A column takes values in the order in which they arrive, and keeps them in two parts. The ordered
- * part has each value that was newer than all before it. Its full blocks are encoded at once, and
- * its tail, which is less than a block, stays raw. The late part has all other values, raw.
+ * A column keeps its values in two parts. The ordered part ascends. Its full blocks are encoded,
+ * and its tail, which is about a block at most, stays raw. The late part has the values that came
+ * too late for that, raw and in the order of their arrival.
  *
  * Of several values with the same time, the one that came last wins. A late value came after the
  * ordered value of the same time, because the ordered part only takes values that are newer than
- * all before.
+ * all late ones.
  *
- * While the timestamps of the tail are evenly spaced, only the first one and the step are kept. Raw
- * values are in chunks. The position of a chunk gives its size (column_chunk in column.c), so a
- * chunk need not say how full it is.
+ * The times of a regular tail take no memory: slot i has the time first + i * step. A value that is
+ * missing leaves a gap, which it fills if it comes soon. So batches may overtake each other.
  *
  * A column that has been copied for a reader goes on taking values, and the copy stays as it is.
  * For that, the column's memory is added to and never changed in place, and is only given back to a
@@ -23,21 +22,11 @@
 #include "base/arena.h"
 #include "codec/block.h"
 #include "codec/summary.h"
+#include "store/memory/chunk.h"
 #include "store/memory/field_types.h"
-#include "store/memory/slab.h"
 
 enum { TSM_BLOCK_TEXT = 256 << 10 }; /* a block of strings ends when it holds so many bytes */
 
-/* A raw value has eight bytes, whatever its type. For a string they are the address of its length
- * and its bytes. */
-union tsm_slot {
-    double f;
-    int64_t i;
-    uint64_t u;
-    const uint8_t *s;
-};
-
-struct tsm_chunk;
 struct tsm_column_text;
 
 /* What few columns need. */
@@ -47,8 +36,8 @@ struct tsm_column_side {
     struct tsm_chunk *late;
     /* bytes of the tail's strings; those that a newer value replaced count, too */
     size_t text_bytes;
-    size_t n;       /* late values */
-    int64_t oldest; /* of the late values */
+    size_t n;               /* late values */
+    int64_t oldest, newest; /* of the late values */
 };
 
 /* An encoded block of the ordered part. */
@@ -63,14 +52,15 @@ struct tsm_encoded {
 /* One cache line. A zeroed struct with field set and newest INT64_MIN is an empty column. */
 struct tsm_column {
     const struct tsm_field_def *field;
-    int64_t first;              /* of the tail */
-    uint64_t step;              /* of the tail, modulo 2^64; valid when it has two values or more */
+    int64_t first; /* of the tail */
+    uint64_t
+        step; /* of the tail, modulo 2^64; 0 when it is irregular, or has fewer than two values */
     int64_t newest;             /* of the ordered part */
     struct tsm_chunk *tail;     /* its newest chunk */
     struct tsm_encoded *blocks; /* the newest */
     struct tsm_column_side *side;
-    uint16_t n; /* values in the tail */
-    bool irregular;
+    uint16_t n;      /* values in the tail */
+    uint16_t slots;  /* of the tail: its values and its gaps */
     uint32_t number; /* the memtable numbers its columns in the order of their creation */
 };
 
@@ -82,16 +72,36 @@ struct tsm_column_memory {
     struct tsm_buf block;     /* scratch */
     uint64_t late;            /* values in late parts */
     uint64_t most_late;       /* in one column */
+    uint64_t gaps;            /* in all tails */
 };
 
 void tsm_column_add(struct tsm_column_memory *m, struct tsm_column *c, int64_t t,
                     union tsm_value v);
+/* The same for the usual case, the next number of a regular tail. False: nothing was done. */
+static inline bool tsm_column_add_next(struct tsm_column *c, int64_t t, enum tsm_type type,
+                                       union tsm_value v)
+{
+    if (t <= c->newest || (uint64_t)t - (uint64_t)c->newest != c->step ||
+        c->n >= TSM_BLOCK_POINTS - 1 || type == TSM_STRING)
+        return false;
+    uint64_t slot = type == TSM_BOOLEAN ? v.b : v.u;
+    size_t place = tsm_chunk_place(c->tail, c->slots);
+    if (place == c->tail->cap || slot == TSM_SLOT_GAP || !tsm_chunk_put(c->tail, place, slot))
+        return false;
+    c->newest = t;
+    c->n++;
+    c->slots++;
+    return true;
+}
 /* Keeps the encoded block of these ascending values as it is. False: they have to be added one by
  * one, because they are late, or too few or too many for a block. */
 bool tsm_column_add_block(struct tsm_column_memory *m, struct tsm_column *c,
                           const struct tsm_values *v, struct tsm_str block);
 /* Prefetches the memory for the next value. */
-void tsm_column_prefetch(const struct tsm_column *c);
+static inline void tsm_column_prefetch(const struct tsm_column *c)
+{
+    __builtin_prefetch(c->tail, 1);
+}
 
 static inline bool tsm_column_is_empty(const struct tsm_column *c)
 {

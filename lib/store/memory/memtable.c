@@ -20,7 +20,8 @@
 enum {
     FLUSH_BYTES_PER_SLICE = 88, /* what a flush needs to sort them: store/engine/flush.c */
     FLUSH_BYTES_PER_COLUMN = 16,
-    WIDE = 16, /* columns */
+    FILE_BYTES_PER_COLUMN = 150, /* beside its key: an entry, a summary, the heads of a block */
+    WIDE = 16,                   /* columns */
     NEW_COLUMN = -1,
     SAME_AS = 1 << 30, /* plus i: the column of the point's field i, which has the same name */
 };
@@ -227,15 +228,13 @@ static void reserve_columns(struct tsm_memtable *m, struct tsm_slice *sl, size_t
     size_t want = sl->ncolumns + n;
     if (sl->ncolumns && want < 2 * (size_t)sl->ncolumns)
         want = 2 * (size_t)sl->ncolumns;
-    unsigned class = tsm_slab_class(want * sizeof *sl->columns);
-    struct tsm_column *columns = tsm_slab_alloc(&m->memory.slab, class);
+    struct tsm_column *columns = tsm_slab_alloc_size(&m->memory.slab, want * sizeof *columns);
     if (sl->ncolumns)
         memcpy(columns, sl->columns, sl->ncolumns * sizeof *columns);
     if (sl->columns)
-        tsm_slab_free(&m->memory.slab, sl->columns,
-                      tsm_slab_class(sl->capcolumns * sizeof *columns));
+        tsm_slab_free_size(&m->memory.slab, sl->columns, sl->capcolumns * sizeof *columns);
     sl->columns = columns;
-    sl->capcolumns = (uint32_t)(((size_t)TSM_SLAB_MIN << class) / sizeof *columns);
+    sl->capcolumns = (uint32_t)want;
 }
 
 _Static_assert(sizeof(struct tsm_column) == TSM_SLAB_MIN, "a column is a cache line");
@@ -284,6 +283,7 @@ static uint32_t add_column(struct tsm_memtable *m, struct tsm_mem_series *s,
     sl->columns[sl->ncolumns] = (struct tsm_column){
         .field = def, .newest = INT64_MIN, .number = (uint32_t)m->columns};
     m->columns++;
+    m->key_bytes += tsm_mem_series_key(s).n + def->name.n;
     m->slices += sl->ncolumns == 0;
     return sl->ncolumns++;
 }
@@ -503,11 +503,44 @@ static void add_point(struct tsm_memtable *m, struct tsm_mem_series *s,
                                     fields[i].name, fields[i].type));
         else if (__builtin_expect(column >= SAME_AS, 0))
             column = m->resolved[column - SAME_AS];
-        tsm_column_add(&m->memory, &sl->columns[column], p->time, fields[i].value);
+        if (!tsm_column_add_next(&sl->columns[column], p->time, fields[i].type, fields[i].value))
+            tsm_column_add(&m->memory, &sl->columns[column], p->time, fields[i].value);
         counts->points++;
         m->points++;
     }
     counts->rows++;
+}
+
+/* A point that had a field for each column of its series, in their order. */
+struct model {
+    const struct tsm_field *fields;
+    const struct tsm_slice *slice;
+    uint32_t n;
+};
+
+static struct model model_of(const struct tsm_memtable *m, const struct tsm_slice *sl,
+                             const struct tsm_field *fields, uint32_t n)
+{
+    for (uint32_t i = 0; i < n; i++)
+        if (m->resolved[i] != i)
+            return (struct model){0};
+    return (struct model){fields, sl, n};
+}
+
+/* The parsers give a name the same address as in the point before. So no text is compared. */
+static bool is_like(const struct model *to, const struct tsm_slice *sl,
+                    const struct tsm_field *fields, uint32_t n)
+{
+    if (n != to->n || !to->slice || n > sl->ncolumns)
+        return false;
+    for (uint32_t i = 0; i < n; i++) {
+        const struct tsm_field *f = &fields[i], *g = &to->fields[i];
+        if (f->name.p != g->name.p || f->name.n != g->name.n || f->type != g->type ||
+            sl->columns[i].field != to->slice->columns[i].field ||
+            (f->type == TSM_FLOAT && !isfinite(f->value.f)))
+            return false;
+    }
+    return true;
 }
 
 static void reject_point(const struct tsm_point *p, const char *cause, bool parse,
@@ -529,6 +562,7 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
                             tsm_reject_fn *reject, void *ctx)
 {
     struct tsm_mem_series *series[TSM_MEMTABLE_GROUP];
+    struct model model = {0}; /* m->resolved is that of its point */
     uint32_t added = 0;
     for (size_t i = 0; i < n; i++)
         tsm_series_index_prefetch(&m->index, points[i].hash);
@@ -554,11 +588,11 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
             }
         }
         series[i] = s->same;
-        for (uint32_t k = 0; k < s->same->slice.ncolumns && k < 8; k++)
+        for (uint32_t k = 0; k < s->same->slice.ncolumns && k < WIDE; k++)
             __builtin_prefetch(&s->same->slice.columns[k]);
     }
     for (size_t i = 0; i < n; i++)
-        for (uint32_t k = 0; series[i] && k < series[i]->slice.ncolumns && k < 8; k++)
+        for (uint32_t k = 0; series[i] && k < series[i]->slice.ncolumns && k < WIDE; k++)
             tsm_column_prefetch(&series[i]->slice.columns[k]);
     for (size_t i = 0; i < n; i++) {
         struct tsm_mem_series *s = series[i];
@@ -566,17 +600,23 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
             continue;
         const struct tsm_point *p = &points[i];
         const struct tsm_field *fields = &batch->fields[p->first_field];
-        if (s->slice.shard != shards[i]->index)
+        if (s->slice.shard != shards[i]->index) {
             tsm_memtable_switch_slice(m, s, shards[i]->index);
+            model = (struct model){0};
+        }
         TSM_GROW(m->resolved, p->nfields, m->capresolved);
         struct tsm_buf cause = {0};
-        if (__builtin_expect(resolve(m, s, shards[i], fields, p->nfields, &cause), 1)) {
-            add_point(m, s, shards[i], p, fields, counts);
-            added |= 1u << i;
-        } else {
+        bool like = is_like(&model, &s->slice, fields, p->nfields);
+        if (!like && !resolve(m, s, shards[i], fields, p->nfields, &cause)) {
             reject_point(p, tsm_buf_cstr(&cause), false, reject, ctx);
+            tsm_buf_release(&cause);
+            model = (struct model){0};
+            continue;
         }
-        tsm_buf_release(&cause);
+        add_point(m, s, shards[i], p, fields, counts);
+        added |= 1u << i;
+        if (!like)
+            model = model_of(m, &s->slice, fields, p->nfields);
     }
     return added;
 }
@@ -709,6 +749,16 @@ const struct tsm_slice_before *tsm_memtable_before(const struct tsm_mem_series *
 bool tsm_memtable_empty(const struct tsm_memtable *m)
 {
     return m->points == 0;
+}
+
+struct tsm_memtable_shape tsm_memtable_shape(const struct tsm_memtable *m)
+{
+    return (struct tsm_memtable_shape){
+        .columns = m->columns,
+        .values = m->points,
+        .gaps = m->memory.gaps,
+        .overhead = m->key_bytes + m->columns * FILE_BYTES_PER_COLUMN,
+    };
 }
 
 size_t tsm_memtable_bytes(const struct tsm_memtable *m, unsigned jobs)

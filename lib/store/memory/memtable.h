@@ -131,6 +131,13 @@ void tsm_memtable_types(const struct tsm_memtable *m, uint32_t shard,
 void tsm_memtable_keep_types(struct tsm_memtable *m, struct tsm_field_types *types);
 
 bool tsm_memtable_empty(const struct tsm_memtable *m);
+/* For who decides when to flush. */
+struct tsm_memtable_shape {
+    uint64_t columns, values;
+    uint64_t gaps;     /* in regular columns: values that may still come */
+    uint64_t overhead; /* bytes that a flush writes, however few values each column has */
+};
+struct tsm_memtable_shape tsm_memtable_shape(const struct tsm_memtable *m);
 /* The memory that it holds, and what a flush with so many threads needs in addition. */
 size_t tsm_memtable_bytes(const struct tsm_memtable *m, unsigned jobs);
 

@@ -13,8 +13,10 @@ static int remove_range(struct tsm_memtable *m, struct tsm_column *c, int64_t tm
     struct tsm_cut_output out = {0};
     struct tsm_values v = {0};
     int rc = tsm_column_cut(&cutter, c, INT64_MIN, &out, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK) {
+        m->memory.gaps -= (size_t)(c->slots - c->n);
         *c = (struct tsm_column){.field = c->field, .newest = INT64_MIN, .number = c->number};
+    }
     for (size_t i = 0; i < out.n && rc == TSM_OK; i++) {
         const struct tsm_cut_block *b = &out.blocks[i];
         rc = tsm_block_decode(b->bytes ? b->bytes : out.bytes.data + b->offset, b->len, &v, err);

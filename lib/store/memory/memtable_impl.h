@@ -16,7 +16,7 @@ struct tsm_memtable_made {
 struct tsm_memtable {
     atomic_uint shares;
     struct tsm_series_index index; /* of struct tsm_mem_series */
-    uint64_t points, slices, columns;
+    uint64_t points, slices, columns, key_bytes;
     struct tsm_column_memory memory;
     struct tsm_arena text; /* keys */
     struct tsm_buf key;    /* scratch */

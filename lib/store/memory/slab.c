@@ -2,6 +2,8 @@
  * are pages. */
 #include "store/memory/slab.h"
 
+#include <sys/mman.h>
+
 #include "base/alloc.h"
 #include "base/banned.h"
 
@@ -9,6 +11,8 @@ enum {
     FIRST_PAGE = 64 << 10,
     LARGEST_PAGE = 1 << 20,
     LARGEST_CUT_CLASS = 6, /* 4 KiB */
+    HUGE_FROM = 8 << 20,   /* bytes of a slab */
+    HUGE_PAGE = 2 << 20,
 };
 
 struct tsm_slab_page {
@@ -47,6 +51,17 @@ static uint8_t *new_page(struct tsm_slab *s, size_t size)
     return (uint8_t *)(page + 1) + (-start & (TSM_SLAB_MIN - 1));
 }
 
+/* Each point goes to other columns, so with small pages nearly each access misses the TLB. What is
+ * left over for the alignment is never touched, and takes no memory. */
+static void add_huge_page(struct tsm_slab *s)
+{
+    s->next = new_page(s, (size_t)2 * HUGE_PAGE);
+    s->bytes -= HUGE_PAGE;
+    s->next += -(uintptr_t)s->next & (HUGE_PAGE - 1);
+    s->end = s->next + HUGE_PAGE;
+    (void)madvise(s->next, HUGE_PAGE, MADV_HUGEPAGE); /* without them it is only slower */
+}
+
 static void make_free(struct tsm_slab *s, void *p, unsigned class)
 {
     struct tsm_slab_piece *piece = p;
@@ -54,16 +69,8 @@ static void make_free(struct tsm_slab *s, void *p, unsigned class)
     s->free[class] = piece;
 }
 
-void *tsm_slab_alloc(struct tsm_slab *s, unsigned class)
+static void *cut(struct tsm_slab *s, size_t size)
 {
-    struct tsm_slab_piece *piece = s->free[class];
-    if (piece) {
-        s->free[class] = piece->next;
-        return piece;
-    }
-    size_t size = (size_t)TSM_SLAB_MIN << class;
-    if (class > LARGEST_CUT_CLASS)
-        return new_page(s, size);
     if ((size_t)(s->end - s->next) < size) {
         while (s->next < s->end) { /* the rest of the old page, as its largest pieces */
             unsigned c = LARGEST_CUT_CLASS;
@@ -76,12 +83,50 @@ void *tsm_slab_alloc(struct tsm_slab *s, unsigned class)
                       : s->bytes > LARGEST_PAGE ? LARGEST_PAGE
                                                 : s->bytes;
         page &= ~(size_t)(TSM_SLAB_MIN - 1);
-        s->next = new_page(s, page);
-        s->end = s->next + page;
+        if (s->bytes >= HUGE_FROM) {
+            add_huge_page(s);
+        } else {
+            s->next = new_page(s, page);
+            s->end = s->next + page;
+        }
     }
     void *p = s->next;
     s->next += size;
     return p;
+}
+
+void *tsm_slab_alloc(struct tsm_slab *s, unsigned class)
+{
+    struct tsm_slab_piece *piece = s->free[class];
+    if (piece) {
+        s->free[class] = piece->next;
+        return piece;
+    }
+    size_t size = (size_t)TSM_SLAB_MIN << class;
+    return class > LARGEST_CUT_CLASS ? new_page(s, size) : cut(s, size);
+}
+
+static bool is_cut_to_size(size_t size)
+{
+    return size < (size_t)TSM_SLAB_MIN << LARGEST_CUT_CLASS && (size & (size - 1));
+}
+
+void *tsm_slab_alloc_size(struct tsm_slab *s, size_t size)
+{
+    return is_cut_to_size(size) ? cut(s, size) : tsm_slab_alloc(s, tsm_slab_class(size));
+}
+
+void tsm_slab_free_size(struct tsm_slab *s, void *p, size_t size)
+{
+    if (!is_cut_to_size(size)) {
+        tsm_slab_free(s, p, tsm_slab_class(size));
+        return;
+    }
+    for (uint8_t *rest = p; size; size &= size - 1) {
+        size_t piece = size & -size;
+        tsm_slab_free(s, rest, tsm_slab_class(piece));
+        rest += piece;
+    }
 }
 
 void tsm_slab_free(struct tsm_slab *s, void *p, unsigned class)

@@ -45,6 +45,9 @@ struct tsm_slab {
 unsigned tsm_slab_class(size_t size);
 void *tsm_slab_alloc(struct tsm_slab *s, unsigned class); /* uninitialised */
 void tsm_slab_free(struct tsm_slab *s, void *p, unsigned class);
+/* The same for a multiple of 64 bytes. Up to 4 KiB nothing is wasted. */
+void *tsm_slab_alloc_size(struct tsm_slab *s, size_t size);
+void tsm_slab_free_size(struct tsm_slab *s, void *p, size_t size);
 /* From now on nothing is reused that is in use now, until tsm_slab_unhold() is called with the
  * result. */
 unsigned tsm_slab_hold(struct tsm_slab *s);
