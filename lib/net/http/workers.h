@@ -35,8 +35,8 @@ struct tsm_workers_options {
     int nice;               /* of the threads: 0, or TSM_WORKERS_YIELD */
 };
 
-/* For what takes long, as queries and passwords: threads that take in writes go before these when
- * there are not enough CPUs for all. */
+/* For what may take long, as passwords: all other threads of the machine go before these when there
+ * are not enough CPUs for all. */
 enum { TSM_WORKERS_YIELD = 10 };
 
 /* NULL: no more threads can be started. */

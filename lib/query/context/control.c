@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "base/time.h"
+#include "sys/give_way.h"
 
 #include "base/banned.h"
 
@@ -41,6 +42,8 @@ static int look(struct tsm_query_control *c, uint64_t n, struct tsm_err *err)
 
 int tsm_control_check(struct tsm_query_control *c, uint64_t n, struct tsm_err *err)
 {
+    if (c && c->writes && atomic_load_explicit(c->writes, memory_order_relaxed))
+        tsm_give_way();
     int rc = c ? look(c, n, err) : TSM_OK;
     return rc == TSM_OK ? tsm_account_within(err) : rc;
 }

@@ -30,11 +30,12 @@ struct tsm_query_control {
     bool operation;
     /* of a query for a cluster; the limit counts these apart, as that one may run here, too */
     bool part;
-    int64_t deadline;     /* monotonic time in nanoseconds; 0: none */
-    uint64_t max_points;  /* values that a SELECT may read; 0: all (max-select-point) */
-    uint64_t max_series;  /* max-select-series */
-    uint64_t max_buckets; /* intervals of GROUP BY time(): max-select-buckets */
-    atomic_ullong points; /* read so far */
+    int64_t deadline;            /* monotonic time in nanoseconds; 0: none */
+    uint64_t max_points;         /* values that a SELECT may read; 0: all (max-select-point) */
+    uint64_t max_series;         /* max-select-series */
+    uint64_t max_buckets;        /* intervals of GROUP BY time(): max-select-buckets */
+    atomic_ullong points;        /* read so far */
+    const atomic_ullong *writes; /* under way: while there are any, the query gives way; or NULL */
 };
 
 /* The executor calls this after every few thousand values; n is how many it has read since the last
