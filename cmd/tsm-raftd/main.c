@@ -179,8 +179,8 @@ static const struct tsm_option options[] = {
      "how far back missed runs of continuous queries are made (default 1d)", "0, 1s..", NULL,
      &opt.continuous_catch_up},
     {0, "compact-interval", TSM_OPT_DURATION, "INTERVAL",
-     "how often to compact files, as tsm-compact does (default 1h; 0s: never)", "0, 100ms..", NULL,
-     &opt.compact_interval},
+     "longest time between compactions, as by tsm-compact (default 1h; 0s: never)", "0, 100ms..",
+     NULL, &opt.compact_interval},
     {0, "compact-io-limit", TSM_OPT_SIZE, "SIZE",
      "write at most so much per second while compacting; 0: no limit (default 0)", "0, 1K..", NULL,
      &opt.compact_io_limit},
@@ -741,8 +741,8 @@ int main(int argc, char **argv)
     tsm_running_start();
     if (tight)
         tsm_running_say_memory(&program, opt.query_memory);
-    /* Large pieces of memory go back to the system when freed; what a write takes is wanted again
-     * at once. */
+    /* Large pieces of memory go back to the system when freed. Those of writes are used again
+     * instead (net/api/spares.h). */
     mallopt(M_MMAP_THRESHOLD, 1 << 20);
     mallopt(M_TRIM_THRESHOLD, 32 << 20);
     struct tsm_identity_files files = {tsm_given(opt.cluster_key), tsm_given(opt.raft_certificate),

@@ -451,8 +451,10 @@ void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t)
         t->code = tsm_engine_flush(n->engine, &t->err);
     if (t->code == TSM_OK)
         t->code = tsm_engine_meta(n->engine, &t->meta, &t->err);
-    if (t->code == TSM_OK && !n->grouped) /* the other members still wait for a flush by the log */
+    if (t->code == TSM_OK && !n->grouped) { /* other members still wait for a flush by the log */
         atomic_store(&n->dirty_since, 0);
+        n->policy.unflushed = 0;
+    }
     t->mark = tsm_engine_mark(n->engine);
     t->list.level = atomic_load(&n->level);
     struct tsm_buf bytes = {0};

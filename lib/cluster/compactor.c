@@ -23,6 +23,9 @@ enum {
     HEAD = 16,       /* of an entry, before its line */
     LOCK_MS = 60000, /* for files of another member that are being taken over */
     RESTING = 1024,
+    MANY_FLUSHES = 64, /* make a round due; and so do so many files with so many bytes: */
+    PILE_FILES = 4,
+    PILE_MB = 64,
 };
 #define COLD (4 * TSM_HOUR)    /* as tsm-compact */
 #define REST (10 * TSM_MINUTE) /* then a shard may have become cold */
@@ -56,7 +59,10 @@ struct tsm_compactor {
     pthread_cond_t changed;
     struct tsm_job planner, runner;
     atomic_bool closing;
-    struct job *first; /* is at work, if the runner has begun */
+    struct job *first;            /* is at work, if the runner has begun */
+    unsigned flushes;             /* since they last made a round due, */
+    struct tsm_engine_stats then; /* and what they had written by then */
+    bool due;
     /* The planner's. A shard's place is its number modulo RESTING; who takes it from another one
      * costs that one a plan. */
     struct rest rests[RESTING];
@@ -339,6 +345,22 @@ static void compact_all(struct tsm_compactor *c)
     tsm_meta_unref(m);
 }
 
+void tsm_compactor_flushed(struct tsm_compactor *c)
+{
+    struct tsm_engine_stats stats;
+    tsm_engine_stats(c->node->engine, &stats);
+    pthread_mutex_lock(&c->mutex);
+    if (++c->flushes >= MANY_FLUSHES ||
+        (stats.files - c->then.files >= PILE_FILES &&
+         stats.file_bytes - c->then.file_bytes >= (uint64_t)PILE_MB << 20)) {
+        c->flushes = 0;
+        c->then = stats;
+        c->due = true;
+        pthread_cond_broadcast(&c->changed);
+    }
+    pthread_mutex_unlock(&c->mutex);
+}
+
 static void *planner_main(void *arg)
 {
     struct tsm_compactor *c = arg;
@@ -347,10 +369,11 @@ static void *planner_main(void *arg)
     pthread_mutex_lock(&c->mutex);
     while (!is_closing(c)) {
         int64_t now = tsm_monotonic();
-        if (now < at) {
+        if (now < at && !c->due) {
             tsm_cond_wait_for(&c->changed, &c->mutex, at - now);
             continue;
         }
+        c->due = false;
         pthread_mutex_unlock(&c->mutex);
         if (tsm_node_leads(c->node))
             compact_all(c);

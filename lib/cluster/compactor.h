@@ -1,7 +1,7 @@
 /*
  * cluster/compactor.h: the daemon compacts its shards by itself.
  *
- * From time to time it plans what is due (store/compact/compaction_plan.h). A node without peers
+ * From time to time, and when flushes have piled files up, it plans what is due (store/compact/compaction_plan.h). A node without peers
  * runs that at once. In a group the leader proposes each compaction as an entry `compact`, and all
  * members run it, on the same files. cluster/files.h finds what came out differently.
  *
@@ -28,6 +28,9 @@ int tsm_compactor_start(struct tsm_compactor *c, struct tsm_err *err); /* its th
 /* Abandons what is at work: that changes nothing. NULL is allowed, as below. */
 void tsm_compactor_stop(struct tsm_compactor *c);
 void tsm_compactor_free(struct tsm_compactor *c);
+
+/* A flush has ended. Any thread. */
+void tsm_compactor_flushed(struct tsm_compactor *c);
 
 /* By who applies entries: an entry `compact`. own (or NULL) is of a call below. */
 void tsm_compactor_add(struct tsm_compactor *c, struct tsm_str body, struct tsm_own *own);

@@ -93,6 +93,7 @@ static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
     if (stored) {
         atomic_store(&n->stored, t->index);
         set_known(n, t->list);
+        tsm_compactor_flushed(n->compactor);
     } else {
         tsm_snapshot_release(&t->list);
     }
@@ -293,8 +294,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
         .fs = n->fs,
         .dir = dir,
         .address = address,
-        /* In a group the leader asks for a flush before. */
-        .checkpoint_bytes = opt->identity ? log_bytes / 4 * 3 : log_bytes / 2,
+        .checkpoint_bytes = log_bytes / 4 * 3, /* flush_policy.c asks for a flush before */
         .log_bytes = log_bytes,
         .level = tsm_entry_level_known(),
         .identity = opt->identity,
@@ -323,7 +323,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->order = tsm_node_order;
     n->dismiss = dismiss;
     n->damaged = damaged;
-    n->flush_bytes = log_bytes / 2;
+    n->policy = (struct tsm_flush_policy){.least = log_bytes / 2, .fixed = opt->log_bytes};
     n->files = n->grouped ? tsm_files_new(n) : NULL;
     n->compactor = tsm_compactor_new(n, &compact);
     n->copies = tsm_copies_new(n->fs, n->dir);

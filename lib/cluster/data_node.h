@@ -74,9 +74,9 @@ struct tsm_data_node_options {
     const char *dir;
     const char *holder;     /* for its lock; NULL: tsm-raftd */
     size_t memory;          /* of the memtables */
-    size_t log_bytes;       /* of entries on disk that no snapshot has; 0: 128 MiB */
+    size_t log_bytes;       /* of entries on disk that no snapshot has; 0: 128 MiB or more */
     size_t pending;         /* bytes of writes on their way: 0: 64 MiB */
-    size_t entry_max;       /* bytes of an entry: 0: 1 MiB; a larger write becomes several */
+    size_t entry_max;       /* bytes of an entry: 0: 5 MiB; a larger write becomes several */
     int64_t future_limit;   /* points that are further ahead are rejected; 0: none are */
     int64_t flush_interval; /* points go to files after so long at the latest; 0: by size alone */
     int64_t

@@ -34,6 +34,17 @@ struct tsm_node_flush {
     struct tsm_buf runs;    /* tsm_node_runs_encode() */
 };
 
+/* Of who applies entries (flush_policy.c). */
+struct tsm_flush_policy {
+    size_t least;         /* bytes of entries between two flushes, unless memory is full */
+    bool fixed;           /* and never more */
+    size_t log_for;       /* the bytes for which the log has its limits */
+    size_t unflushed;     /* since the last flush */
+    bool proposed;        /* a flush, which is not applied yet */
+    uint64_t crowded;     /* as of the last entry */
+    int64_t next_warning; /* monotonic */
+};
+
 /* A snapshot that is being taken. */
 struct tsm_taking {
     int code; /* of its beginning */
@@ -183,9 +194,7 @@ struct tsm_data_node {
     bool (*damaged)(struct tsm_data_node *n, bool passed);
     struct tsm_node_flush flush;
     atomic_ullong flushed; /* the last entry `flush` that has been applied */
-    size_t flush_bytes,
-        unflushed;        /* of entries: one more flush after so many; since the last one */
-    bool flush_proposed;  /* and not applied yet */
+    struct tsm_flush_policy policy;
     atomic_ullong stored; /* index of the last snapshot */
     pthread_mutex_t mutex;
     struct tsm_engine_stats stats; /* the engine's, as of late */
@@ -204,6 +213,7 @@ struct tsm_data_node {
     pthread_cond_t flowed; /* something pending is done */
     unsigned waiting;      /* for that */
     size_t pending;
+    int64_t flowed_at; /* monotonic: when a write was last done, or the first one came */
     bool closing;
     struct tsm_room room;
     struct tsm_entry_encoder *encoders[8]; /* not in use */
@@ -269,6 +279,9 @@ int tsm_node_order(struct tsm_data_node *n, uint64_t index, const struct tsm_raf
                    struct tsm_own *own, bool *later, struct tsm_err *err);
 /* As if no entry `flush` had come. */
 void tsm_node_forget_flush(struct tsm_data_node *n);
+
+/* ---- flush_policy.c ---- */
+
 /* After an entry of so many bytes. Points wait in memory until they have come to enough bytes of
  * the log, or to much of the memory: then the leader proposes a flush. */
 void tsm_node_look_at_size(struct tsm_data_node *n, size_t more);

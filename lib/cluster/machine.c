@@ -14,7 +14,7 @@
 #include "cluster/ingress.h"
 #include "base/banned.h"
 
-enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 1, DEFAULT_QUERY_MB = 512 };
+enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 5, DEFAULT_QUERY_MB = 512 };
 
 void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
 {

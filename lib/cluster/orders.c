@@ -37,8 +37,8 @@ static int flush(struct tsm_data_node *n, uint64_t index, struct tsm_str body,
     n->flush = (struct tsm_node_flush){index, mark, atomic_load(&n->level), meta, {0}, {0}};
     tsm_senders_encode(n->senders, &n->flush.senders);
     tsm_node_runs_encode(n, &n->flush.runs);
-    n->unflushed = 0;
-    n->flush_proposed = false;
+    n->policy.unflushed = 0;
+    n->policy.proposed = false;
     atomic_store(&n->dirty_since, 0);
     atomic_store(&n->flushed, index);
     tsm_files_flushed(n->files, index, n->flush.mark, body);
@@ -57,26 +57,5 @@ int tsm_node_order(struct tsm_data_node *n, uint64_t index, const struct tsm_raf
         *later = true;
         tsm_compactor_add(n->compactor, entry->body, own);
         return TSM_OK;
-    }
-}
-
-void tsm_node_look_at_size(struct tsm_data_node *n, size_t more)
-{
-    bool full = tsm_engine_fills_up(n->engine);
-    if (!n->grouped) {
-        /* A few bytes of the log may fill the memory. What went to files without a snapshot is
-         * written once more after a kill. */
-        if (full)
-            (void)tsm_raft_checkpoint(n->raft, 0, NULL);
-        return;
-    }
-    n->unflushed += more;
-    if (n->unflushed < n->flush_bytes && (n->flush_proposed || !full))
-        return;
-    if (n->unflushed >= n->flush_bytes)
-        n->unflushed -= n->flush_bytes / 8; /* until the next look */
-    if (tsm_node_leads(n) && tsm_node_flush(n, NULL) == TSM_OK) {
-        n->flush_proposed = true;
-        n->unflushed = 0;
     }
 }

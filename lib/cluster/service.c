@@ -1,13 +1,14 @@
 /*
  * cluster/service.c: what HTTP asks of a data node: writes, changes, shards to read, its health.
  *
- * The thread that brings a write encodes it, in parts of at most `entry_max` bytes of text. The
+ * The thread that brings a write encodes it, in parts of at most `entry_max` bytes. The
  * write is answered when its last part has been applied. `left` counts one part more while parts
  * are still being proposed, so that the write stays in place until then.
  */
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
+#include "base/wait.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
@@ -19,6 +20,9 @@
 
 /* A segment of the log holds so much, and an entry is in one. */
 enum { ENTRY_MOST = 7 << 20 };
+#define STALLED (10 * TSM_SEC) /* without a write that ends: nobody waits for room any longer */
+
+static const char TOO_MANY[] = "too many writes at once, try again";
 
 static int service_learn(void *node, struct tsm_err *err)
 {
@@ -74,6 +78,7 @@ static void finish_write(struct tsm_write *w)
     tsm_buf_release(&w->text);
     pthread_mutex_lock(&n->flow);
     n->pending -= w->bytes;
+    n->flowed_at = tsm_monotonic();
     if (n->waiting || n->closing)
         pthread_cond_broadcast(&n->flowed);
     pthread_mutex_unlock(&n->flow);
@@ -184,20 +189,31 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
     return rc == TSM_OK;
 }
 
+/* In an entry, at most. */
+static size_t size_of(const struct tsm_points *all, size_t i)
+{
+    enum { NUMBERS = 16 };
+    const struct tsm_point *p = &all->points[i];
+    size_t bytes = p->raw_key.n + 2 * NUMBERS;
+    for (const struct tsm_field *f = &all->fields[p->first_field], *end = f + p->nfields; f < end;
+         f++)
+        bytes += NUMBERS + f->name.n + (f->type == TSM_STRING ? f->value.s.n : 0);
+    return bytes;
+}
+
 static void propose_write(struct tsm_write *w)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_data_node *n = w->node;
     leave_out(w);
     size_t npoints = w->code == TSM_OK ? w->points->n : 0;
-    const struct tsm_point *points = w->points->points;
     struct tsm_entry_encoder *e = npoints ? take_encoder(n) : NULL;
     for (size_t from = 0, to; from < npoints; from = to) {
-        size_t bytes = points[from].text.n;
+        size_t bytes = size_of(w->points, from);
         /* What has an id is applied as a whole or not at all. */
-        for (to = from + 1;
-             to < npoints && (w->id.sender || bytes + points[to].text.n <= n->entry_max); to++)
-            bytes += points[to].text.n;
+        to = w->id.sender ? npoints : from + 1;
+        while (to < npoints && (bytes += size_of(w->points, to)) <= n->entry_max)
+            to++;
         if (!propose_part(w, e, from, to))
             break;
     }
@@ -218,9 +234,47 @@ static size_t memory_of(const struct tsm_points *points, size_t text)
            points->arena.bytes;
 }
 
-/* Counts a write as pending. With wait it waits for what is before it, instead of being refused. */
+/* The caller holds `flow`, as below. */
+static bool has_room(const struct tsm_data_node *n, size_t bytes)
+{
+    return !n->pending || n->pending + bytes <= n->pending_max;
+}
+
+/* While writes end, until the time; or however long it takes, with INT64_MAX. */
+static void wait_for_room(struct tsm_data_node *n, size_t bytes, int64_t until)
+{
+    while (!has_room(n, bytes) && !n->closing) {
+        int64_t stalled = until == INT64_MAX ? until : n->flowed_at + STALLED;
+        int64_t left = (stalled < until ? stalled : until) - tsm_monotonic();
+        if (left <= 0)
+            return;
+        n->waiting++;
+        tsm_cond_wait_for(&n->flowed, &n->flow, left < STALLED ? left : STALLED);
+        n->waiting--;
+        if (n->closing) /* who closes waits for it */
+            pthread_cond_broadcast(&n->flowed);
+    }
+}
+
+static int service_await_room(void *node, size_t bytes, int64_t until, struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    pthread_mutex_lock(&n->flow);
+    wait_for_room(n, bytes, until);
+    bool room = has_room(n, bytes) || n->closing;
+    pthread_mutex_unlock(&n->flow);
+    if (!room && until)
+        atomic_fetch_add(&n->counts.refused, 1);
+    return room ? TSM_OK : tsm_err_set(err, TSM_EBUSY, "%s", TOO_MANY);
+}
+
+/* What a write does when too many are pending. */
+enum crowd { IS_REFUSED, WAITS, HAS_WAITED };
+
+/* Counts a write as pending. */
 static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
-                 const struct tsm_points *points, size_t bytes, bool wait, struct tsm_err *err)
+                 const struct tsm_points *points, size_t bytes, enum crowd crowd,
+                 struct tsm_err *err)
 {
     int rc = tsm_node_failure(n, err);
     if (rc == TSM_OK && n->map_only)
@@ -230,17 +284,14 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
     if (rc != TSM_OK)
         return rc;
     pthread_mutex_lock(&n->flow);
-    while (wait && n->pending && n->pending + bytes > n->pending_max && !n->closing) {
-        n->waiting++;
-        pthread_cond_wait(&n->flowed, &n->flow);
-        n->waiting--;
-        if (n->closing) /* who closes waits for it */
-            pthread_cond_broadcast(&n->flowed);
-    }
+    if (crowd == WAITS)
+        wait_for_room(n, bytes, INT64_MAX);
+    if (!n->pending)
+        n->flowed_at = tsm_monotonic();
     if (n->closing)
         rc = tsm_err_set(err, TSM_ECLOSING, "shutting down");
-    else if (n->pending && n->pending + bytes > n->pending_max)
-        rc = tsm_err_set(err, TSM_EBUSY, "too many writes at once, try again");
+    else if (crowd == IS_REFUSED && !has_room(n, bytes))
+        rc = tsm_err_set(err, TSM_EBUSY, "%s", TOO_MANY);
     else
         rc = tsm_node_find_room(n, err);
     if (rc == TSM_OK)
@@ -302,7 +353,8 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     size_t bytes = memory_of(points, text->cap);
     int rc = tsm_node_check_level(n, &to->id, to->map.known, &err);
     if (rc == TSM_OK)
-        rc = admit(n, to->database, to->rp, points, bytes, false, &err);
+        rc = admit(n, to->database, to->rp, points, bytes, to->has_room ? HAS_WAITED : IS_REFUSED,
+                   &err);
     if (rc != TSM_OK) {
         struct tsm_write_result r = {.code = rc, .message = err.msg};
         done(done_ctx, &r);
@@ -337,7 +389,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
 {
     struct tsm_waiter waiter;
     size_t bytes = memory_of(points, 0);
-    int rc = admit(n, to->database, to->rp, points, bytes, true, err);
+    int rc = admit(n, to->database, to->rp, points, bytes, WAITS, err);
     if (rc != TSM_OK)
         return rc;
     tsm_waiter_init(&waiter);
@@ -409,6 +461,8 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .tasks = opt->tasks,
         .requests = opt->requests,
         .write = service_write,
+        .await_room = service_await_room,
+        .pending = n->pending_max,
         .accept = tsm_node_accept,
         .enter = opt->identity ? tsm_node_enter : NULL,
         .index = opt->identity ? tsm_node_index : NULL,

@@ -160,6 +160,8 @@ struct tsm_raft_status {
     uint64_t log_bytes;                            /* behind the last checkpoint */
 };
 void tsm_raft_status(struct tsm_raft_node *n, struct tsm_raft_status *st);
+/* Replaces these two options. */
+void tsm_raft_limit_log(struct tsm_raft_node *n, size_t checkpoint_bytes, size_t log_bytes);
 
 /* ---- the group ---- */
 

@@ -120,6 +120,15 @@ int tsm_raft_checkpoint(struct tsm_raft_node *n, uint64_t index, struct tsm_err 
     return rc;
 }
 
+void tsm_raft_limit_log(struct tsm_raft_node *n, size_t checkpoint_bytes, size_t log_bytes)
+{
+    pthread_mutex_lock(&n->mutex);
+    n->checkpoint_bytes = checkpoint_bytes;
+    n->log_bytes = log_bytes;
+    pthread_cond_signal(&n->work);
+    pthread_mutex_unlock(&n->mutex);
+}
+
 /* ---- the applier ---- */
 
 /* What it was given last is applied now. */

@@ -12,6 +12,7 @@
 #include "net/api/password_cache.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routes.h"
+#include "net/api/spares.h"
 #include "sys/machine.h"
 
 #include "base/banned.h"
@@ -62,13 +63,13 @@ static void set_pools(struct tsm_workers_options pools[TSM_POOLS],
         queries = each = opt->max_queries < QUERIES_MOST ? (unsigned)opt->max_queries + 1
                                                          : QUERIES_MOST;
     pools[TSM_POOL_QUERIES] = (struct tsm_workers_options){queries + SLOW_READERS, queries, each,
-                                                           QUEUE, TSM_WORKERS_YIELD};
+                                                           QUEUE, 0};
     pools[TSM_POOL_LOCAL] = (struct tsm_workers_options){queries + SLOW_READERS, queries, queries,
-                                                         QUEUE, TSM_WORKERS_YIELD};
+                                                         QUEUE, 0};
     pools[TSM_POOL_ROUTING] = pools[TSM_POOL_QUERIES];
     pools[TSM_POOL_LOCAL_ROUTING] = pools[TSM_POOL_LOCAL];
     pools[TSM_POOL_MOVES] = pools[TSM_POOL_LOCAL];
-    pools[TSM_POOL_MOVES].nice = 0;
+    pools[TSM_POOL_WRITES] = (struct tsm_workers_options){cpus, cpus, cpus, QUEUE, 0};
     pools[TSM_POOL_BACKGROUND] = (struct tsm_workers_options){background, background, background,
                                                               QUEUE, TSM_WORKERS_YIELD};
     pools[TSM_POOL_OPERATOR] = (struct tsm_workers_options){OPERATORS, OPERATORS, OPERATORS, QUEUE,
@@ -83,6 +84,7 @@ static void release(struct tsm_api *api)
 {
     tsm_password_cache_free(api->passwords);
     tsm_free(api->keys);
+    tsm_spares_free(api->spares);
     tsm_request_tracker_free(api->tracker);
     tsm_free(api);
 }
@@ -98,6 +100,7 @@ int tsm_api_start(const struct tsm_http_options *http, const struct tsm_api_opti
     api->routes.next = more;
     api->passwords = tsm_password_cache_new();
     api->keys = tsm_calloc(1, sizeof *api->keys);
+    api->spares = tsm_spares_new(service->pending);
     api->tracker = tsm_request_tracker_new();
     api->started = tsm_now();
     set_pools(api->pools, opt);

@@ -10,6 +10,7 @@
 #include "base/num.h"
 #include "meta/meta_view.h"
 #include "net/api/routed.h"
+#include "net/api/spares.h"
 #include "net/http/stream.h"
 #include "query/context/rows_stream.h"
 
@@ -136,6 +137,15 @@ static void check_accepted(struct tsm_request *r, const struct tsm_service *s)
         tsm_request_failed(r, rc, err.msg);
 }
 
+static bool is_large_write(const struct tsm_request *r)
+{
+    enum { PACKED = 8 }; /* times smaller */
+    uint64_t length;
+    return r->route && (r->route->needs & TSM_API_WRITES) &&
+           tsm_parse_uint(tsm_request_field(r, "Content-Length"), &length) &&
+           length >= TSM_SPARES_BODY / (r->content_encoding.n ? PACKED : 1);
+}
+
 void tsm_call_begin(void *api, struct tsm_request *r)
 {
     struct tsm_call *call = r->state = tsm_arena_calloc(&r->arena, sizeof *call);
@@ -152,6 +162,8 @@ void tsm_call_begin(void *api, struct tsm_request *r)
         add_cors(r);
     if (r->route && call->api->service->accept)
         check_accepted(r, call->api->service);
+    if (is_large_write(r))
+        tsm_spares_take_body(call->api->spares, &r->body);
 }
 
 /* ---- members of a group ---------------------------------------------------------------------- */
@@ -370,6 +382,7 @@ void tsm_call_enter_query(struct tsm_request *r)
     const struct tsm_api_options *opt = tsm_call(r)->opt;
     struct tsm_query_control *control = &tsm_call(r)->control;
     control->deadline = opt->query_timeout ? tsm_monotonic() + opt->query_timeout : 0;
+    control->writes = &tsm_call(r)->api->figures.writes_active;
     control->max_points = opt->max_select_points;
     control->max_series = opt->max_select_series;
     control->max_buckets = opt->max_select_buckets;

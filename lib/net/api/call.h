@@ -44,10 +44,11 @@ enum tsm_api_pool {
     TSM_POOL_BACKGROUND, /* those that nobody waits for */
     TSM_POOL_OPERATOR,   /* SHOW QUERIES and KILL QUERY */
     TSM_POOL_PROFILES,   /* /debug/requests */
+    TSM_POOL_WRITES,     /* those that wait for room */
     /* Only a node of a cluster has these, see tsm_call_pool(): */
     TSM_POOL_ROUTING,
     TSM_POOL_LOCAL_ROUTING,
-    TSM_POOL_MOVES, /* writes wait for a move at times, so it does not yield as queries do */
+    TSM_POOL_MOVES,
     TSM_POOLS
 };
 
@@ -59,6 +60,8 @@ struct tsm_api {
     struct tsm_workers_options pools[TSM_POOLS];
     struct tsm_password_cache *passwords;
     struct tsm_key_cache *keys;
+    struct tsm_spares *spares;
+    atomic_uint writes_waiting; /* for room */
     struct tsm_request_tracker *tracker;
     struct tsm_api_figures figures;
     int64_t started; /* nanoseconds since 1970 */
@@ -82,6 +85,7 @@ struct tsm_call {
     bool caught_up; /* this member has caught up with its group for this call */
     bool enrolled;  /* a node or proxy asks, by its credential */
     /* Of a write (write.c): */
+    bool has_room;
     uint64_t points;
     struct tsm_buf parse_errors;
     uint64_t withheld;          /* points that the service does not get, */

@@ -16,7 +16,8 @@ struct tsm_write_to {
     struct tsm_write_id id;
     struct tsm_map_version map; /* by which a proxy has chosen this group */
     enum tsm_ignored ignore_limits;
-    bool all; /* consistency=all */
+    bool all;      /* consistency=all */
+    bool has_room; /* await_room() has said so */
 };
 
 /* What became of a write. The texts are valid until tsm_written_fn returns. */
@@ -87,11 +88,15 @@ struct tsm_service {
      * The points borrow from *text, and both become the service's: it moves them out, so that both
      * structs are empty when this returns, and frees them later. done is called exactly once, from
      * any thread, maybe before this returns. This never blocks for long: when too many points are
-     * on their way already, done gets TSM_EBUSY.
+     * on their way already, done gets TSM_EBUSY, unless the write has room.
      */
     void (*write)(void *ctx, const struct tsm_write_to *to, struct tsm_points *points,
                   struct tsm_buf *text, tsm_written_fn *done, void *done_ctx);
-    /* The same with consistency=any. NULL: no difference. */
+    /* Waits until there is room for a write that takes about so much memory, while others end, at
+     * most until a monotonic time. TSM_EBUSY: there is none. May be NULL. */
+    int (*await_room)(void *ctx, size_t bytes, int64_t until, struct tsm_err *err);
+    size_t pending; /* memory for writes on their way; as much may be kept for the next ones */
+    /* As write(), with consistency=any. NULL: no difference. */
     void (*write_any)(void *ctx, const struct tsm_write_to *to, struct tsm_points *points,
                       struct tsm_buf *text, tsm_written_fn *done, void *done_ctx);
     /* For a proxy: has another server answer the query of r, which was parsed, and which the caller

@@ -20,6 +20,7 @@
 #include "net/api/key_cache.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routes.h"
+#include "net/api/spares.h"
 #include "query/context/access.h"
 
 #include "base/banned.h"
@@ -29,6 +30,7 @@ enum {
     REJECTS_MAX = 1 << 20, /* lines */
     AHEAD = 8,             /* points whose slots of the key cache are fetched early */
 };
+#define PATIENCE (60 * TSM_SEC) /* of a write that waits for room, while others end */
 
 /* ---- lines that are wrong -------------------------------------------------------------------- */
 
@@ -199,6 +201,8 @@ static void written(void *ctx, const struct tsm_write_result *result)
     struct tsm_request *r = ctx;
     bool stored_here = result->code == TSM_OK && !result->routed;
     answer(r, result);
+    tsm_spares_keep_body(tsm_call(r)->api->spares, result->text);
+    tsm_spares_keep_points(tsm_call(r)->api->spares, result->points);
     if (stored_here && tsm_call(r)->api->service->wait_for_all && wants_all(r) &&
         tsm_request_try_pool(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES, wait_for_all))
         return;
@@ -224,6 +228,8 @@ static bool parse(struct write *w, int64_t unit)
     struct tsm_call *call = tsm_call(r);
     struct tsm_line_options opt = {.unit = unit, .now = TSM_TIME_OPEN};
     TSM_API_COUNT(call->api, write_bytes, r->body.len);
+    if (r->body.len >= TSM_SPARES_BODY)
+        tsm_spares_take_points(call->api->spares, &w->points);
     if (!tsm_line_parse(tsm_buf_view(&r->body), &opt, &w->points, on_reject, w)) {
         struct tsm_err err = {0};
         (void)tsm_account_check(&err);
@@ -332,7 +338,7 @@ static void learn_hand_over(struct tsm_request *r)
     r->route->run(r);
 }
 
-bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_str rp)
+static bool waits_for_news(struct tsm_request *r, struct tsm_str database, struct tsm_str rp)
 {
     struct tsm_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
@@ -344,6 +350,51 @@ bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_
     tsm_request_hand_over(r, r->local ? TSM_POOL_LOCAL : TSM_POOL_QUERIES,
                           may ? learn_hand_over : catch_up);
     return true;
+}
+
+static int await_room(struct tsm_request *r, int64_t until, struct tsm_err *err)
+{
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    int rc = s->await_room(s->ctx, 2 * r->body.len, until, err); /* the text and its points */
+    tsm_call(r)->has_room = rc == TSM_OK;
+    return rc;
+}
+
+/* On a thread of TSM_POOL_WRITES. The handler begins anew. */
+static void wait_for_room(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    tsm_request_share(r); /* its account is in use after the answer */
+    tsm_account_enter(&r->account);
+    if (await_room(r, r->started + PATIENCE, &err) != TSM_OK)
+        tsm_request_busy(r, err.msg);
+    atomic_fetch_sub(&tsm_call(r)->api->writes_waiting, 1);
+    if (r->status) {
+        tsm_write_begin(r);
+        tsm_write_finish(r);
+    } else {
+        r->route->run(r);
+    }
+    tsm_request_leave(r);
+}
+
+/* Before the body is parsed, and behind those that wait already. */
+static bool waits_for_room(struct tsm_request *r)
+{
+    struct tsm_api *api = tsm_call(r)->api;
+    if (!api->service->await_room || tsm_call(r)->has_room ||
+        (!atomic_load(&api->writes_waiting) && await_room(r, 0, NULL) == TSM_OK))
+        return false;
+    atomic_fetch_add(&api->writes_waiting, 1);
+    if (tsm_request_try_pool(r, TSM_POOL_WRITES, wait_for_room))
+        return true;
+    atomic_fetch_sub(&api->writes_waiting, 1);
+    return false; /* the service refuses it */
+}
+
+bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_str rp)
+{
+    return waits_for_news(r, database, rp) || waits_for_room(r);
 }
 
 /* influxd looks for the policy last, and answers with status 500 if there is none. */
@@ -413,7 +464,8 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
                               .rp = rp,
                               .map = tsm_call_map(r),
                               .ignore_limits = ignores_limits(r),
-                              .all = wants_all(r)};
+                              .all = wants_all(r),
+                              .has_room = tsm_call(r)->has_room};
     to.id = tsm_call_write_id(r);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)
         tsm_points_limit_strings(points, withhold, r);

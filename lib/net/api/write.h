@@ -13,8 +13,8 @@
 
 struct tsm_request;
 
-/* A member of a group may not have heard of a new database, policy or right yet. True: it catches
- * up first, and the handler of the request is called again. */
+/* A member of a group may not have heard of a new database, policy or right yet. And a server may
+ * have too many writes on their way. True: it waits, and the request's handler is called again. */
 bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_str rp);
 void tsm_write_begin(struct tsm_request *r);
 /* Whether there is such a database, and the caller may write to it. */

@@ -211,7 +211,10 @@ static int keep_budget(struct tsm_engine *e, size_t budget, struct tsm_err *err)
             return rc;
         tsm_engine_wait_for_memory(e, budget > bytes ? budget - bytes : 1);
     }
-    return bytes < budget / 3 * 2 ? TSM_OK : tsm_engine_freeze(e, err);
+    if (bytes < budget / 3 * 2)
+        return TSM_OK;
+    atomic_store(&e->overflowed, true);
+    return tsm_engine_freeze(e, err);
 }
 
 int tsm_engine_keep_limit(struct tsm_engine *e, struct tsm_err *err)
@@ -365,14 +368,14 @@ int tsm_engine_use(struct tsm_engine *e, struct tsm_str database, struct tsm_str
 
 bool tsm_engine_fills_up(const struct tsm_engine *e)
 {
-    return atomic_load(&e->active_bytes) >=
-           atomic_load(&e->budget) / 2; /* keep_budget() allows two thirds */
+    /* keep_budget() allows two thirds. One batch may pass both marks. */
+    return atomic_load(&e->overflowed) ||
+           atomic_load(&e->active_bytes) >= atomic_load(&e->budget) / 8 * 5;
 }
 
-bool tsm_engine_is_busy(struct tsm_engine *e)
+struct tsm_engine_shapes tsm_engine_shapes(const struct tsm_engine *e)
 {
-    size_t bytes = atomic_load(&e->active_bytes), budget = atomic_load(&e->budget);
-    return bytes >= budget / 3 && bytes + tsm_engine_frozen_bytes(e) >= budget;
+    return (struct tsm_engine_shapes){tsm_memtable_shape(e->active), e->frozen_shape, e->crowded};
 }
 
 uint64_t tsm_engine_mark(const struct tsm_engine *e)

@@ -12,6 +12,7 @@
 #define TSM_STORE_ENGINE_H
 
 #include "format/line.h"
+#include "store/memory/memtable.h"
 #include "meta/meta_db.h"
 #include "store/engine/delete.h"
 #include "store/disk/room.h"
@@ -140,8 +141,13 @@ int tsm_engine_flush(struct tsm_engine *e, struct tsm_err *err);
 int tsm_engine_wait_flushed(struct tsm_engine *e, uint64_t mark, struct tsm_err *err);
 /* Whether so much is in memory that the engine will soon begin a flush by itself. Any thread. */
 bool tsm_engine_fills_up(const struct tsm_engine *e);
-/* Whether a write would have to wait for a flush now. Any thread. */
-bool tsm_engine_is_busy(struct tsm_engine *e);
+struct tsm_engine_shapes {
+    struct tsm_memtable_shape active, frozen; /* the latter: the last one that had points */
+    /* The last memtables that filled the memory: how many in a row had few values in each column. */
+    uint64_t crowded;
+};
+/* By the thread that writes. */
+struct tsm_engine_shapes tsm_engine_shapes(const struct tsm_engine *e);
 
 /* meta.db as it is now, for tsm_meta_unref(). All callers share one copy until meta.db changes.
  * On failure *m is NULL. Any thread. */

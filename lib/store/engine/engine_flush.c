@@ -56,6 +56,14 @@ static void discard(struct tsm_engine *e)
     e->active = tsm_engine_new_memtable(e);
 }
 
+static void note_shape(struct tsm_engine *e)
+{
+    enum { FEW_VALUES = 8 };
+    struct tsm_memtable_shape s = e->frozen_shape = tsm_memtable_shape(e->active);
+    if (tsm_memtable_bytes(e->active, e->jobs) >= atomic_load(&e->budget) / 2)
+        e->crowded = s.values < FEW_VALUES * s.columns ? e->crowded + 1 : 0;
+}
+
 int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
 {
     int rc = e->wal.on ? tsm_engine_wait(e, err) : tsm_engine_failure(e, err);
@@ -66,6 +74,7 @@ int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
     rc = tsm_engine_wal_freeze(e, err);
     if (rc != TSM_OK)
         return rc;
+    note_shape(e);
     if (e->dry_run)
         discard(e);
     else
@@ -78,6 +87,7 @@ int tsm_engine_flush(struct tsm_engine *e, struct tsm_err *err)
     int rc = tsm_engine_freeze(e, err);
     if (rc != TSM_OK)
         return rc;
+    atomic_store(&e->overflowed, false);
     pthread_mutex_lock(&e->mutex);
     e->cut = e->mark; /* everything since was rejected */
     if (!e->first)

@@ -149,7 +149,11 @@ struct tsm_engine {
     uint64_t mark;                  /* number of batches written and fences made so far */
     struct tsm_frontiers frontiers; /* only the flush uses them, except for their size */
     struct tsm_engine_wal wal;
-    _Atomic size_t active_bytes, budget; /* for tsm_engine_is_busy() */
+    _Atomic size_t active_bytes, budget;    /* for tsm_engine_fills_up() */
+    struct tsm_memtable_shape frozen_shape; /* for tsm_engine_shapes() */
+    uint64_t crowded;
+    atomic_bool
+        overflowed; /* a memtable was frozen for its size since the last tsm_engine_flush() */
 
     /* Work on files, and the thread that writes memtables to files. The mutex protects everything
      * from here on. To change the list a thread needs the fair lock as well, so either of the two
