@@ -142,8 +142,14 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
     const struct tsm_csv_note *notes = (const struct tsm_csv_note *)(void *)part->notes.data;
     for (size_t i = 0; i < part->points->n; i++) {
         struct tsm_point *p = &part->points->points[i];
-        csv->in_hour = notes[i].later != 0;
-        if (notes[i].later) {
+        if (notes[i].later == TSM_CSV_SKIPPED && !csv->told_of_skipped) {
+            tsm_csv_tell(csv, TSM_CSV_LOSS, line + p->line,
+                         "this local time does not exist, as clocks are put forward: such rows are "
+                         "stored beside that hour; is --time-zone right?");
+            csv->told_of_skipped = true;
+        }
+        csv->in_hour = notes[i].later > 0;
+        if (csv->in_hour) {
             if (!csv->told_of_hour)
                 tsm_csv_tell(csv, TSM_CSV_LOSS, line + p->line,
                              "this local time happens twice, as clocks are put back: the rows of a "

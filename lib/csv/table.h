@@ -119,6 +119,7 @@ struct tsm_csv {
     struct tsm_buf preface; /* annotations of the header that is awaited */
     unsigned hints;
     struct tsm_csv_hour hour;
+    bool told_of_skipped;
     bool told_of_hour, in_hour; /* the second: the last point is in it */
     struct tsm_csv_repeats repeats;
     uint64_t repeated, first_repeat, valueless, dropped;

@@ -421,8 +421,11 @@ static bool put_together(const struct tsm_csv_time *how, const struct moment *m,
     }
     int64_t seconds = days * DAY + m->seconds - m->offset;
     if (!m->has_offset && how->zone) {
-        seconds = tsm_zone_to_utc(how->zone, seconds);
-        *later = tsm_zone_twice(how->zone, &seconds) * TSM_SEC;
+        int64_t local = seconds, start, end;
+        seconds = tsm_zone_to_utc(how->zone, local);
+        *later = seconds + tsm_zone_lookup(how->zone, seconds, &start, &end) != local
+                     ? TSM_CSV_SKIPPED
+                     : tsm_zone_twice(how->zone, &seconds) * TSM_SEC;
     }
     *t = (__int128)seconds * TSM_SEC + m->nanos;
     return true;
@@ -450,7 +453,7 @@ bool tsm_csv_time(const struct tsm_csv_time *how, struct tsm_str s, int64_t *t, 
             return false;
     }
     *cause = "time outside range: ";
-    if (wide < TSM_TIME_MIN || wide + *later > TSM_TIME_MAX)
+    if (wide < TSM_TIME_MIN || wide + (*later > 0 ? *later : 0) > TSM_TIME_MAX)
         return false;
     *t = (int64_t)wide;
     return true;

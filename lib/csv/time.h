@@ -32,7 +32,9 @@ struct tsm_csv_time {
 /* On false *cause says why, and is a constant.
  *
  * When clocks are put back, a local time happens twice: *t is the first one, and the second one
- * comes *later nanoseconds after it. Else *later is 0. */
+ * comes *later nanoseconds after it. When they are put forward, some never happen: *t is next
+ * to them, and *later is TSM_CSV_SKIPPED. Else *later is 0. */
+enum { TSM_CSV_SKIPPED = -1 };
 bool tsm_csv_time(const struct tsm_csv_time *how, struct tsm_str text, int64_t *t, int64_t *later,
                   const char **cause);
 

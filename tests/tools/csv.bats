@@ -132,6 +132,14 @@ rows() {
     has_rows 4
 }
 
+@test "a local time that clocks skip is reported once" {
+    table 'time,v\n2024-03-31 01:59,1\n2024-03-31 02:10,2\n2024-03-31 02:20,3\n' -q --time-zone Europe/Berlin
+    [[ $status -eq 0 && ${#lines[@]} -eq 1 && $output == *"m.csv:3: this local time does not exist"* ]]
+    has_rows 3
+    table 'time,v\n2024-03-31 01:59:59,1\n2024-03-31 03:00,2\n' -q --time-zone Europe/Berlin
+    [[ $status -eq 0 && -z $output ]]
+}
+
 @test "%s does not depend on a zone" {
     printf 'time,v\n1709626500,1\n' >m.csv
     TZ=JST-9 tsm-ingest --time-format %s --time-zone Europe/Berlin m.csv
