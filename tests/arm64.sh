@@ -9,7 +9,7 @@ export BUILD=$PWD/build-arm64
 root=$BUILD/root
 
 FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|meta_db|num'
-FORMATS+='|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|wal|zone'
+FORMATS+='|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|vector|wal|zone'
 QUERIES='aggregate_state|answers|lexer|math|parser|print|regex|result_writer|rows_stream|select|show'
 QUERIES+='|transform|value_sort'
 

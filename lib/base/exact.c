@@ -12,12 +12,14 @@
 #include <stdbool.h>
 #include <string.h>
 
+#include "base/lanes.h"
 #include "base/banned.h"
 
 enum {
     LEAST_EXPONENT = -1074, /* bit 0 is the last bit of the smallest double */
     WORDS = 35,             /* 2^1024, room for 2^64 additions, and a sign */
     FEW = 4,                /* values; with more, two at a time are faster */
+    MANY = 64,              /* values; from here on, the processor's widest vectors are */
 };
 
 /* A fixed-point number in two's complement. */
@@ -206,11 +208,41 @@ static bool add_fast(struct tsm_exact *s, const double *v, size_t n)
     return true;
 }
 
+/* As add_fast(), with two sums in each lane, so that neither waits for its last addition. */
+TSM_VECTOR static bool add_many(struct tsm_exact *s, const double *v, size_t n)
+{
+    enum { STEP = 2 * TSM_LANES };
+    tsm_floats sums[2][2] = {{{0}}}; /* high, then low */
+    tsm_words lost = {0};
+    size_t i = 0;
+    for (; i + STEP <= n; i += STEP) {
+#pragma GCC unroll 2
+        for (size_t k = 0; k < 2; k++) {
+            tsm_floats x;
+            memcpy(&x, v + i + k * TSM_LANES, sizeof x);
+#pragma GCC unroll 2
+            for (size_t part = 0; part < 2; part++) {
+                tsm_floats was = sums[part][k], sum = was + x, virtual = sum - was;
+                x = (was - (sum - virtual)) + (x - virtual);
+                sums[part][k] = sum;
+            }
+            lost |= (tsm_words)x;
+        }
+    }
+    for (size_t k = 0; k < TSM_LANES; k++)
+        if (lost[k] << 1) /* -0 is no loss */
+            return false;
+    double rest[3 * STEP];
+    memcpy(rest, sums, sizeof sums);
+    memcpy(rest + sizeof sums / sizeof *rest, v + i, (n - i) * sizeof *v);
+    return add_fast(s, rest, sizeof sums / sizeof *rest + n - i);
+}
+
 /* ---- the sum --------------------------------------------------------------------------------- */
 
 void tsm_exact_add(struct tsm_exact *s, const double *v, size_t n, struct tsm_arena *a)
 {
-    if (add_fast(s, v, n))
+    if (n >= MANY && tsm_has_vectors() ? add_many(s, v, n) : add_fast(s, v, n))
         return;
     struct tsm_exact_wide w = widen(s);
     for (size_t i = 0; i < n; i++)
@@ -232,6 +264,11 @@ void tsm_exact_join(struct tsm_exact *s, const struct tsm_exact *x, struct tsm_a
 
 void tsm_exact_add_integer(struct tsm_exact *s, int64_t high, uint64_t low, struct tsm_arena *a)
 {
+    int64_t small = (int64_t)low;
+    if (high == small >> 63 && small >= -(INT64_C(1) << 53) && small <= INT64_C(1) << 53) {
+        tsm_exact_add(s, &(double){(double)small}, 1, a);
+        return;
+    }
     __int128 v = (__int128)((unsigned __int128)(uint64_t)high << 64 | low);
     double parts[2] = {(double)v, 0};
     parts[1] = (double)(v - (__int128)parts[0]);

@@ -2,6 +2,7 @@
  * takes. */
 #include "codec/extreme.h"
 
+#include "codec/vector.h"
 #include "base/banned.h"
 
 #define EXTREME(name, type, BETTER)                      \
@@ -40,6 +41,8 @@ EXTREME(max_boolean, uint8_t, >)
 
 size_t tsm_find_min(enum tsm_type type, const void *v, size_t n)
 {
+    if (type != TSM_BOOLEAN && tsm_vector_pays(n))
+        return tsm_vector_extreme(type, v, n, false);
     switch (type) {
     case TSM_FLOAT:
         return min_float(v, n);
@@ -54,6 +57,8 @@ size_t tsm_find_min(enum tsm_type type, const void *v, size_t n)
 
 size_t tsm_find_max(enum tsm_type type, const void *v, size_t n)
 {
+    if (type != TSM_BOOLEAN && tsm_vector_pays(n))
+        return tsm_vector_extreme(type, v, n, true);
     switch (type) {
     case TSM_FLOAT:
         return max_float(v, n);

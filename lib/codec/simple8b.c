@@ -7,36 +7,20 @@
 #include "codec/simple8b.h"
 
 #include "base/bytes.h"
+#include "codec/vector.h"
 #include "base/banned.h"
-
-/* X(selector, values in the word, bits of each), without the two selectors for runs of ones. */
-#define PACKINGS(X) \
-    X(2, 60, 1)     \
-    X(3, 30, 2)     \
-    X(4, 20, 3)     \
-    X(5, 15, 4)     \
-    X(6, 12, 5)     \
-    X(7, 10, 6)     \
-    X(8, 8, 7)      \
-    X(9, 7, 8)      \
-    X(10, 6, 10)    \
-    X(11, 5, 12)    \
-    X(12, 4, 15)    \
-    X(13, 3, 20)    \
-    X(14, 2, 30)    \
-    X(15, 1, 60)
 
 enum { ONES_LONG = 240, ONES_SHORT = 120, FIRST_PACKED = 2 };
 
 static const uint8_t selector_values[16] = {ONES_LONG, ONES_SHORT,
 #define X(selector, values, bits) values,
-                                            PACKINGS(X)
+                                            TSM_SIMPLE8B_PACKINGS(X)
 #undef X
 };
 
 static const uint8_t selector_bits[16] = {0, 0,
 #define X(selector, values, bits) bits,
-                                          PACKINGS(X)
+                                          TSM_SIMPLE8B_PACKINGS(X)
 #undef X
 };
 
@@ -64,7 +48,7 @@ static uint64_t pack_word(const uint64_t *v, unsigned selector)
 #define X(selector, values, bits) \
     case selector:                \
         return pack(v, selector, values, bits);
-        PACKINGS(X)
+        TSM_SIMPLE8B_PACKINGS(X)
 #undef X
     default:
         return (uint64_t)selector << 60;
@@ -173,7 +157,7 @@ INLINE void decode(const uint8_t *p, size_t len, enum transform transform, uint6
         sum = unpack(word, values, bits, transform, scale, sum, out); \
         out += values;                                                \
         break;
-            PACKINGS(X)
+            TSM_SIMPLE8B_PACKINGS(X)
 #undef X
         }
     }
@@ -188,7 +172,16 @@ void tsm_simple8b_decode_sums(const uint8_t *p, size_t len, uint64_t base, uint6
         decode(p, len, SCALE, scale, base, out);
 }
 
+/* Vectors are slower for words with few values. Two words stand for all. */
+static bool suits_vectors(const uint8_t *p, size_t len)
+{
+    enum { LEAST = 7 }; /* values */
+    return tsm_vector_pays(len) && selector_values[p[0] >> 4] >= LEAST &&
+           selector_values[p[len / 16 * 8] >> 4] >= LEAST;
+}
+
 void tsm_simple8b_decode_zigzag_sums(const uint8_t *p, size_t len, uint64_t base, uint64_t *out)
 {
-    decode(p, len, ZIGZAG, 1, base, out);
+    size_t n = 0, done = suits_vectors(p, len) ? tsm_vector_unpack(p, len, base, out, &n) : 0;
+    decode(p + done, len - done, ZIGZAG, 1, n ? out[n - 1] : base, out + n);
 }

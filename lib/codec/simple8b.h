@@ -17,6 +17,23 @@
 
 #define TSM_SIMPLE8B_MAX ((UINT64_C(1) << 60) - 1)
 
+/* X(selector, values in the word, bits of each), without the two selectors for runs of ones. */
+#define TSM_SIMPLE8B_PACKINGS(X) \
+    X(2, 60, 1)                  \
+    X(3, 30, 2)                  \
+    X(4, 20, 3)                  \
+    X(5, 15, 4)                  \
+    X(6, 12, 5)                  \
+    X(7, 10, 6)                  \
+    X(8, 8, 7)                   \
+    X(9, 7, 8)                   \
+    X(10, 6, 10)                 \
+    X(11, 5, 12)                 \
+    X(12, 4, 15)                 \
+    X(13, 3, 20)                 \
+    X(14, 2, 30)                 \
+    X(15, 1, 60)
+
 /* Packs n values, each at most TSM_SIMPLE8B_MAX, into out, which has room for 8 * n bytes. Returns
  * the number of bytes written. Each word takes as many values as fit, as in InfluxDB 1.8's
  * compaction. */

@@ -6,6 +6,7 @@
 #include "base/exact.h"
 #include "codec/block.h"
 #include "codec/extreme.h"
+#include "codec/vector.h"
 #include "base/banned.h"
 
 static void sum_floats(const double *v, size_t n, struct tsm_summary *s)
@@ -22,14 +23,17 @@ static void sum_floats(const double *v, size_t n, struct tsm_summary *s)
 
 void tsm_sum_integers(const uint64_t *v, size_t n, bool is_signed, int64_t *high, uint64_t *low)
 {
-    unsigned __int128 sum = 0;
-    for (size_t i = 0; i < n; i++)
-        sum += v[i];
+    __int128 sum = 0;
+    if (tsm_vector_pays(n))
+        sum = tsm_vector_sum(v, n, is_signed);
+    else if (is_signed)
+        for (size_t i = 0; i < n; i++)
+            sum += (int64_t)v[i];
+    else
+        for (size_t i = 0; i < n; i++)
+            sum += v[i];
     *low = (uint64_t)sum;
-    uint64_t rest = (uint64_t)(sum >> 64);
-    for (size_t i = 0; is_signed && i < n; i++)
-        rest -= v[i] >> 63; /* it counted as 2^64 more than it is */
-    *high = (int64_t)rest;
+    *high = (int64_t)(sum >> 64);
 }
 
 static uint64_t word_at(const struct tsm_values *v, size_t i)

@@ -7,6 +7,7 @@
 #include <math.h>
 
 #include "base/alloc.h"
+#include "codec/vector.h"
 #include "query/expr/math_call.h"
 #include "base/banned.h"
 
@@ -138,9 +139,23 @@ static struct tsm_program *mismatch(struct builder *b, enum tsm_token op)
     return compares(op) ? fixed(b, TSM_BOOLEAN, false) : fixed(b, TSM_NONE, false);
 }
 
+/* For a comparison of integers with a float constant: makes that the integer which gives the same
+ * results, so that nothing is converted. Large integers are rounded on their way to a float. */
+static void round_constant(enum tsm_token op, struct tsm_program *constant)
+{
+    double x = constant->value.f,
+           whole = op == TSM_TOK_GT || op == TSM_TOK_LTE ? floor(x) : ceil(x);
+    if (!(fabs(x) < 0x1p53) || (whole != x && (op == TSM_TOK_EQ || op == TSM_TOK_NEQ)))
+        return;
+    constant->type = TSM_INTEGER;
+    constant->value.i = (int64_t)whole;
+}
+
 static struct tsm_program *numbers(struct builder *b, enum tsm_token op, struct tsm_program *l,
                                    struct tsm_program *r)
 {
+    if (compares(op) && l->type == TSM_INTEGER && r->type == TSM_FLOAT && r->step == STEP_CONSTANT)
+        round_constant(op, r);
     enum tsm_type type = l->type == r->type                             ? l->type
                          : l->type == TSM_FLOAT || r->type == TSM_FLOAT ? TSM_FLOAT
                                                                         : TSM_UNSIGNED;
@@ -413,19 +428,24 @@ static const uint8_t *join_nulls(struct run *r, const struct tsm_program *p,
         break;                    \
     }
 
+static unsigned outcomes_of(enum tsm_token op)
+{
+    return (op == TSM_TOK_LT || op == TSM_TOK_LTE || op == TSM_TOK_NEQ ? TSM_BELOW : 0) |
+           (op == TSM_TOK_EQ || op == TSM_TOK_LTE || op == TSM_TOK_GTE ? TSM_EQUAL : 0) |
+           (op == TSM_TOK_GT || op == TSM_TOK_GTE || op == TSM_TOK_NEQ ? TSM_ABOVE : 0);
+}
+
 static void compare_numbers(const struct tsm_program *p, struct tsm_cells x, struct tsm_cells y,
                             size_t n, uint8_t *out)
 {
-    switch (p->lhs->type) {
-    case TSM_FLOAT:
+    if (y.constant && !x.constant && tsm_vector_pays(n)) {
+        tsm_vector_compare(p->lhs->type, x.v.p, n, outcomes_of(p->op), y.v.p, out);
+    } else if (p->lhs->type == TSM_FLOAT) {
         COMPARE(x.v.f, y.v.f);
-        break;
-    case TSM_INTEGER:
+    } else if (p->lhs->type == TSM_INTEGER) {
         COMPARE(x.v.i, y.v.i);
-        break;
-    default:
+    } else {
         COMPARE(x.v.u, y.v.u);
-        break;
     }
     if (!p->mixed_sign || p->op == TSM_TOK_EQ || p->op == TSM_TOK_NEQ)
         return;
@@ -665,6 +685,19 @@ int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s,
     return run(&r, p, out);
 }
 
+/* The bytes are 0 or 1. A multiplication adds eight of them. */
+static size_t count_set(const uint8_t *mask, size_t n)
+{
+    size_t total = 0, i = 0;
+    for (uint64_t eight; i + sizeof eight <= n; i += sizeof eight) {
+        memcpy(&eight, mask + i, sizeof eight);
+        total += eight * 0x0101010101010101 >> 56;
+    }
+    for (; i < n; i++)
+        total += mask[i];
+    return total;
+}
+
 int tsm_program_filter(const struct tsm_program *p, struct tsm_program_space *s,
                        const struct tsm_cells *inputs, size_t n, uint8_t *mask, size_t *count,
                        struct tsm_err *err)
@@ -681,9 +714,7 @@ int tsm_program_filter(const struct tsm_program *p, struct tsm_program_space *s,
     size_t step = !v.constant, total = 0;
     if (!v.constant && !v.nulls) {
         memcpy(mask, v.v.b, n);
-        for (size_t i = 0; i < n; i++)
-            total += mask[i];
-        *count = total;
+        *count = count_set(mask, n);
         return TSM_OK;
     }
     for (size_t i = 0; i < n; i++) {
