@@ -97,6 +97,16 @@ static int decode_values(const struct parts *b, struct tsm_values *c, struct tsm
     }
 }
 
+/* At least the first n values. */
+static int decode_first(const struct parts *b, size_t n, struct tsm_values *c, struct tsm_err *err)
+{
+    if (b->type == TSM_FLOAT)
+        return tsm_float_decode_first(b->values, b->value_bytes, c->v.f, n, b->n, err);
+    if (b->type == TSM_INTEGER || b->type == TSM_UNSIGNED)
+        return tsm_integer_decode_first(b->values, b->value_bytes, c->v.i, n, b->n, err);
+    return decode_values(b, c, err);
+}
+
 static int decode(const uint8_t *p, size_t len, struct tsm_values *c, bool values,
                   struct tsm_err *err)
 {
@@ -136,14 +146,31 @@ int tsm_block_decode_until(const uint8_t *p, size_t len, int64_t until, struct t
     c->n = n;
     n = tsm_values_lower_bound(c, until + 1);
     c->n = 0;
-    if (b.type == TSM_FLOAT)
-        rc = tsm_float_decode_first(b.values, b.value_bytes, c->v.f, n, b.n, err);
-    else if (b.type == TSM_INTEGER || b.type == TSM_UNSIGNED)
-        rc = tsm_integer_decode_first(b.values, b.value_bytes, c->v.i, n, b.n, err);
-    else
-        rc = decode_values(&b, c, err);
+    rc = decode_first(&b, n, c, err);
     c->n = rc ? 0 : n;
     return rc;
+}
+
+bool tsm_block_decode_regular(struct tsm_str block, int64_t first, int64_t last, int64_t tmin,
+                              int64_t tmax, struct tsm_values *scratch, struct tsm_regular *out)
+{
+    struct parts b = {0};
+    uint64_t start = (uint64_t)first;
+    if (tmin > tmax || tmin > last || tmax < first ||
+        split((const uint8_t *)block.p, block.n, &b, NULL) != TSM_OK ||
+        !tsm_time_step(b.times, b.time_bytes, &out->first, &out->step) || out->first != first ||
+        start + (b.n - 1) * out->step != (uint64_t)last)
+        return false;
+    size_t from = tmin <= first ? 0 : ((uint64_t)tmin - start - 1) / out->step + 1,
+           to = tmax >= last ? b.n : ((uint64_t)tmax - start) / out->step + 1;
+    tsm_values_reset(scratch, b.type, b.n);
+    if (to == b.n ? decode_values(&b, scratch, NULL) : decode_first(&b, to, scratch, NULL))
+        return false;
+    out->type = b.type;
+    out->first = (int64_t)(start + from * out->step);
+    out->v = (const char *)scratch->v.p + from * tsm_value_size(b.type);
+    out->n = to - from;
+    return true;
 }
 
 int tsm_block_decode_times(const uint8_t *p, size_t len, struct tsm_values *c, struct tsm_err *err)

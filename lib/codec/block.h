@@ -33,6 +33,20 @@ int tsm_block_decode(const uint8_t *p, size_t len, struct tsm_values *c, struct 
 int tsm_block_decode_until(const uint8_t *p, size_t len, int64_t until, struct tsm_values *c,
                            struct tsm_err *err);
 
+struct tsm_regular { /* values at regular times */
+    enum tsm_type type;
+    int64_t first;
+    uint64_t step; /* not 0 */
+    const void *v;
+    size_t n;
+};
+
+/* For a block that should have regular times from `first` to `last`: gives its values in
+ * [tmin, tmax], perhaps none, and expands no times. They are in scratch. False: the block is not
+ * like this, or damaged; tsm_block_decode() tells. */
+bool tsm_block_decode_regular(struct tsm_str block, int64_t first, int64_t last, int64_t tmin,
+                              int64_t tmax, struct tsm_values *scratch, struct tsm_regular *out);
+
 /* The timestamps only (c->v is not filled). */
 int tsm_block_decode_times(const uint8_t *p, size_t len, struct tsm_values *c, struct tsm_err *err);
 

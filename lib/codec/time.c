@@ -222,6 +222,16 @@ size_t tsm_time_count_until(const uint8_t *p, size_t len, int64_t until, size_t 
     return steps < n ? (size_t)steps + 1 : n;
 }
 
+bool tsm_time_step(const uint8_t *p, size_t len, int64_t *first, uint64_t *step)
+{
+    struct rle r;
+    if (p[0] >> 4 != RLE || read_rle(p, len, &r, NULL) != TSM_OK || r.step == 0)
+        return false;
+    *first = (int64_t)r.first;
+    *step = r.step;
+    return true;
+}
+
 const char *tsm_time_encoding_name(uint8_t first_byte)
 {
     switch (first_byte >> 4) {

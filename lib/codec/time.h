@@ -30,6 +30,10 @@ int tsm_time_decode(const uint8_t *p, size_t len, int64_t *t, size_t n, struct t
  * those of tsm_time_count(); tsm_time_decode() takes the result for n, too. */
 size_t tsm_time_count_until(const uint8_t *p, size_t len, int64_t until, size_t n);
 
+/* False: the times are not encoded as a first one and a step. The bytes are those of
+ * tsm_time_count(). */
+bool tsm_time_step(const uint8_t *p, size_t len, int64_t *first, uint64_t *step);
+
 const char *tsm_time_encoding_name(uint8_t first_byte);
 
 #endif

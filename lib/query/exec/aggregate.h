@@ -225,6 +225,8 @@ bool tsm_agg_few_decide(const struct tsm_agg_reducer *k);
 void tsm_agg_keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
                            struct tsm_agg_origin *origins);
 
+/* Makes room for n more points; origins: they will have one. */
+void tsm_agg_reserve_result(struct tsm_agg_reducer *k, size_t n, bool origins);
 /* Adds a point. o: where it came from, if call->visible; else NULL. */
 void tsm_agg_add_result(struct tsm_agg_reducer *k, int64_t t, union tsm_num v,
                         const struct tsm_agg_origin *o);

@@ -107,6 +107,26 @@ static void order_series(struct series_order *o, struct tsm_merge_input *in, siz
     tsm_merge_windows(in, n, descending, o->refs, control);
 }
 
+/* The points of a member that has one series. What they refer to stays in the wave. */
+static struct tsm_agg_level copy_series(const struct tsm_agg_wave *w,
+                                        const struct tsm_agg_member *m, size_t call)
+{
+    struct tsm_agg_part part = tsm_agg_part(w, m, 0, call);
+    struct tsm_agg_level l = {.cap = part.n};
+    if (part.n == 0)
+        return l;
+    l.t = tsm_realloc_array(NULL, l.cap, sizeof *l.t);
+    l.p = tsm_realloc_array(NULL, l.cap, sizeof *l.p);
+    if (w->a->calls[call].visible)
+        l.o = tsm_realloc_array(NULL, l.cap, sizeof *l.o);
+    for (size_t x = 0; x < part.n; x++) {
+        size_t i = w->a->r->c->descending ? part.n - 1 - x : x;
+        struct tsm_agg_origin o = origin_at(m, 0, part.p[i].x.t);
+        level_add(&l, part.t[i], &part.p[i], l.o ? &o : NULL);
+    }
+    return l;
+}
+
 /* Joins the points of the series of one shard. */
 static void join_series(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t call,
                         struct series_order *order, struct tsm_agg_level *to)
@@ -187,6 +207,12 @@ static bool joins(const struct tsm_agg_wave *w, size_t call)
     const struct tsm_agg_call *c = &w->a->calls[call];
     bool points = c->method == TSM_AGG_FOLD || c->method == TSM_AGG_ENDS;
     return points && w->ntasks && !w->tasks[0].dense[call].p;
+}
+
+/* Whether the points of a member need no joining, and have no level. */
+static bool stays(const struct tsm_agg_wave *w, size_t member, size_t call)
+{
+    return w->a->calls[call].method == TSM_AGG_FOLD && tsm_agg_is_alone(w, &w->members[member]);
 }
 
 /* ---- families of members --------------------------------------------------------------------- */
@@ -299,18 +325,15 @@ static void join_family(const struct tsm_agg_wave *w, const struct tsm_agg_famil
     tsm_free(all);
 }
 
-static int join_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
+static int join_calls(const struct tsm_agg_wave *w, const struct tsm_agg_family *f,
+                      struct tsm_err *err)
 {
-    struct tsm_agg_wave *w = ctx;
-    const struct tsm_agg_family *f = &w->families[number];
     size_t member = f->members[0];
-    (void)thread;
-    (void)slot;
     struct series_order order = {0};
     int code = TSM_OK;
     for (size_t c = 0; c < w->a->ncalls && !code; c++) {
         struct tsm_agg_level *to = &w->levels[member * w->a->ncalls + c];
-        if (!joins(w, c))
+        if (!joins(w, c) || stays(w, member, c))
             continue;
         if (f->n > 1 && w->a->calls[c].method == TSM_AGG_FOLD)
             join_family(w, f, c);
@@ -318,6 +341,8 @@ static int join_task(void *ctx, size_t number, unsigned thread, void **slot, str
             for (size_t i = 0; i < f->n; i++)
                 join_ends(w, &w->members[f->members[i]], c,
                           &w->levels[f->members[i] * w->a->ncalls + c]);
+        else if (w->members[member].n == 1)
+            *to = copy_series(w, &w->members[member], c);
         else
             join_series(w, &w->members[member], c, &order, to);
         /* the order may be incomplete if the query has ended */
@@ -329,18 +354,33 @@ static int join_task(void *ctx, size_t number, unsigned thread, void **slot, str
 
 /* ---- all groups of a wave -------------------------------------------------------------------- */
 
+static int join_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
+{
+    const struct tsm_agg_wave *w = ctx;
+    size_t per = tsm_agg_per_task(w, w->nfamilies);
+    int code = TSM_OK;
+    (void)thread, (void)slot;
+    for (size_t i = number * per; i < (number + 1) * per && i < w->nfamilies && !code; i++)
+        code = join_calls(w, &w->families[i], err);
+    return code;
+}
+
 int tsm_agg_join(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     size_t ncalls = w->a->ncalls;
     bool any = false;
     for (size_t c = 0; c < ncalls; c++)
-        any = any || joins(w, c);
-    w->levels = tsm_calloc(w->nmembers * ncalls + 1, sizeof *w->levels);
+        for (size_t m = 0; m < w->nmembers && !any && joins(w, c); m++)
+            any = !stays(w, m, c);
     if (!any)
         return TSM_OK;
+    w->levels = tsm_calloc(w->nmembers * ncalls + 1, sizeof *w->levels);
     find_families(w);
-    struct tsm_parallel p = {
-        .jobs = w->a->r->jobs, .tasks = w->nfamilies, .ctx = w, .work = join_task};
+    size_t per = tsm_agg_per_task(w, w->nfamilies);
+    struct tsm_parallel p = {.jobs = w->a->r->jobs,
+                             .tasks = (w->nfamilies + per - 1) / per,
+                             .ctx = w,
+                             .work = join_task};
     int code = tsm_parallel_run(&p, err);
     return code ? code : tsm_control_check(w->a->r->plan->control, 0, err);
 }
@@ -408,13 +448,21 @@ static struct tsm_agg_level join_dense(const struct tsm_agg_reducer *k, size_t f
     const struct tsm_agg_wave *w = k->w;
     const struct tsm_agg_call *c = k->c;
     struct tsm_agg_level out = {0};
-    struct tsm_partial *acc = tsm_calloc(w->nwindows + 1, sizeof *acc);
-    uint8_t *present = tsm_calloc(w->nwindows + 1, 1);
+    size_t first = w->nwindows, end = 0; /* the intervals of these members */
+    for (const struct tsm_agg_member *m = &w->members[from]; m < &w->members[to]; m++) {
+        if (m->nwindows == 0)
+            continue;
+        first = m->first_window < first ? m->first_window : first;
+        end = m->first_window + m->nwindows > end ? m->first_window + m->nwindows : end;
+    }
+    size_t n = end > first ? end - first : 0;
+    struct tsm_partial *acc = tsm_calloc(n + 1, sizeof *acc);
+    uint8_t *present = tsm_calloc(n + 1, 1);
     for (size_t m = from; m < to; m++) {
         const struct tsm_agg_member *mb = &w->members[m];
         for (size_t t = mb->base / w->per; t <= (mb->base + mb->n - 1) / w->per; t++) {
             const struct tsm_agg_dense *d = dense_of(w, m, t, k->call);
-            for (size_t x = 0, i = d->first; x < d->n; x++, i++) {
+            for (size_t x = 0, i = d->first - first; x < d->n; x++, i++) {
                 if (!d->present[x])
                     continue;
                 tsm_join(c->fn, c->type, &acc[i], &d->p[x], !present[i], &out.wide);
@@ -423,11 +471,12 @@ static struct tsm_agg_level join_dense(const struct tsm_agg_reducer *k, size_t f
         }
     }
     int64_t interval = w->a->r->c->interval;
-    for (size_t x = 0; x < w->nwindows; x++) {
-        size_t i = k->descending ? w->nwindows - 1 - x : x;
+    for (size_t x = 0; x < n; x++) {
+        size_t i = k->descending ? n - 1 - x : x;
         if (!present[i])
             continue;
-        int64_t t = interval ? (int64_t)((uint64_t)w->base + i * (uint64_t)interval) : TSM_TIME_MIN;
+        int64_t t = interval ? (int64_t)((uint64_t)w->base + (first + i) * (uint64_t)interval)
+                             : TSM_TIME_MIN;
         level_add(&out, t, &acc[i], NULL);
     }
     tsm_free(present);
@@ -439,6 +488,8 @@ struct tsm_agg_level tsm_agg_join_source(const struct tsm_agg_reducer *k, size_t
 {
     if (!joins(k->w, k->call))
         return join_dense(k, from, to);
+    if (stays(k->w, from, k->call))
+        return copy_series(k->w, &k->w->members[from], k->call);
     struct tsm_agg_level l = join_shards(k, from, to);
     if (!k->r->c->stmt->sources[k->w->members[from].unit->source].regex)
         return l;
@@ -458,13 +509,30 @@ size_t tsm_agg_source_end(const struct tsm_agg_reducer *k, size_t from)
 
 /* ---- the points of a group ------------------------------------------------------------------- */
 
-static void emit_level(struct tsm_agg_reducer *k, const struct tsm_agg_level *l)
+static void emit_point(struct tsm_agg_reducer *k, int64_t window, const struct tsm_partial *p,
+                       const struct tsm_agg_origin *o)
 {
     const struct tsm_agg_call *c = k->c;
-    for (size_t i = 0; i < l->n; i++) {
-        tsm_agg_add_result(k, c->own_time ? l->p[i].x.t : tsm_agg_shown_time(k, l->t[i]),
-                           tsm_fold_value(c->fn, c->type, &l->p[i]), l->o ? &l->o[i] : NULL);
-        tsm_agg_place_result(k, l->p[i].x.t);
+    tsm_agg_add_result(k, c->own_time ? p->x.t : tsm_agg_shown_time(k, window),
+                       tsm_fold_value(c->fn, c->type, p), o);
+    tsm_agg_place_result(k, p->x.t);
+}
+
+static void emit_level(struct tsm_agg_reducer *k, const struct tsm_agg_level *l)
+{
+    tsm_agg_reserve_result(k, l->n, l->o != NULL);
+    for (size_t i = 0; i < l->n; i++)
+        emit_point(k, l->t[i], &l->p[i], l->o ? &l->o[i] : NULL);
+}
+
+static void emit_series(struct tsm_agg_reducer *k, const struct tsm_agg_member *m)
+{
+    struct tsm_agg_part part = tsm_agg_part(k->w, m, 0, k->call);
+    tsm_agg_reserve_result(k, part.n, k->c->visible);
+    for (size_t x = 0; x < part.n; x++) {
+        size_t i = k->descending ? part.n - 1 - x : x;
+        struct tsm_agg_origin o = origin_at(m, 0, part.p[i].x.t);
+        emit_point(k, part.t[i], &part.p[i], k->c->visible ? &o : NULL);
     }
 }
 
@@ -490,9 +558,10 @@ static void reduce_joined(struct tsm_agg_reducer *k)
     reduce_sources(k, sources, n);
 }
 
-static void reduce_dense(struct tsm_agg_reducer *k)
+/* For dense arrays, or a single source. */
+static void reduce_at_once(struct tsm_agg_reducer *k)
 {
-    struct tsm_agg_level all = join_dense(k, k->from, k->to);
+    struct tsm_agg_level all = tsm_agg_join_source(k, k->from, k->to);
     emit_level(k, &all);
     tsm_agg_level_release(&all);
 }
@@ -521,8 +590,10 @@ void tsm_agg_reduce_points(struct tsm_agg_reducer *k)
 {
     if (k->sources)
         reduce_subqueries(k);
-    else if (joins(k->w, k->call))
+    else if (joins(k->w, k->call) && stays(k->w, k->from, k->call))
+        emit_series(k, &k->w->members[k->from]);
+    else if (joins(k->w, k->call) && tsm_agg_source_end(k, k->from) < k->to)
         reduce_joined(k);
     else
-        reduce_dense(k);
+        reduce_at_once(k);
 }

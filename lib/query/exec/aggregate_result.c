@@ -7,21 +7,28 @@
 #include "query/exec/ties.h"
 #include "base/banned.h"
 
-void tsm_agg_add_result(struct tsm_agg_reducer *k, int64_t t, union tsm_num v,
-                        const struct tsm_agg_origin *o)
+void tsm_agg_reserve_result(struct tsm_agg_reducer *k, size_t n, bool origins)
 {
     struct tsm_agg_result *r = k->out;
-    if (r->n == r->cap) {
-        r->cap = r->cap ? 2 * r->cap : 4;
+    if (r->n + n > r->cap) {
+        r->cap = r->n + n;
         r->t = tsm_realloc_array(r->t, r->cap, sizeof *r->t);
         r->v = tsm_realloc_array(r->v, r->cap, sizeof *r->v);
-        if (o)
+        if (origins)
             r->origins = tsm_realloc_array(r->origins, r->cap, sizeof *r->origins);
         if (k->c->placed)
             r->own = tsm_realloc_array(r->own, r->cap, sizeof *r->own);
         if (r->skipped)
             r->skipped = tsm_realloc_array(r->skipped, r->cap, sizeof *r->skipped);
     }
+}
+
+void tsm_agg_add_result(struct tsm_agg_reducer *k, int64_t t, union tsm_num v,
+                        const struct tsm_agg_origin *o)
+{
+    struct tsm_agg_result *r = k->out;
+    if (r->n == r->cap)
+        tsm_agg_reserve_result(k, r->cap ? r->cap : 4, o != NULL);
     if (k->c->placed)
         r->own[r->n] = t;
     if (r->gaps && !r->skipped)

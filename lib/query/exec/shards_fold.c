@@ -181,41 +181,62 @@ struct giving {
     struct tsm_agg_wave *w;
     size_t *starts;               /* per group of the wave: number of its first member */
     struct tsm_agg_group *sliced; /* per group: results that the wave leaves out; or NULL */
+    size_t ngroups, per;          /* of the wave; of a task */
 };
 
-static int reduce_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
+static int reduce_group(struct giving *g, size_t group, struct tsm_agg_group *out,
+                        struct tsm_err *err)
 {
-    struct giving *g = ctx;
-    struct tsm_agg_group *out = tsm_calloc(1, sizeof *out);
-    (void)thread;
-    *slot = out;
-    int code = tsm_control_check(g->k->r->plan->control, 0, err);
-    if (!code)
-        code = tsm_agg_reduce(g->w, g->starts[number], g->starts[number + 1], out, err);
+    int code = tsm_agg_reduce(g->w, g->starts[group], g->starts[group + 1], out, err);
     for (size_t c = 0; g->sliced && c < g->w->a->ncalls && !code; c++)
         if (g->k->rows.agg.calls[c].method == TSM_AGG_VALUES)
-            tsm_agg_result_move(&out->results[c], &g->sliced[number].results[c]);
+            tsm_agg_result_move(&out->results[c], &g->sliced[group].results[c]);
     /* the result is incomplete if the query has ended */
     return code ? code : tsm_control_check(g->k->r->plan->control, 0, err);
 }
 
-static void drop_group(void *ctx, void *slot)
+static int reduce_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct giving *g = ctx;
-    if (slot)
-        tsm_agg_group_release(&g->k->rows.agg, slot);
-    tsm_free(slot);
+    struct tsm_agg_group *out = tsm_calloc(g->per, sizeof *out);
+    (void)thread;
+    *slot = out;
+    int code = tsm_control_check(g->k->r->plan->control, 0, err);
+    for (size_t i = 0; i < g->per && number * g->per + i < g->ngroups && !code; i++)
+        code = reduce_group(g, number * g->per + i, &out[i], err);
+    return code;
+}
+
+static void drop_groups(void *ctx, void *slot)
+{
+    struct giving *g = ctx;
+    struct tsm_agg_group *results = slot;
+    for (size_t i = 0; results && i < g->per; i++)
+        tsm_agg_group_release(&g->k->rows.agg, &results[i]);
+    tsm_free(results);
 }
 
 static int give_task(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     struct giving *g = ctx;
-    uint32_t group = g->w->members[g->starts[number]].group;
-    int code = g->k->rows.ended
-                   ? TSM_OK
-                   : give_or_wait(g->k, g->k->given++, &g->k->r->plan->groups[group], slot, err);
-    drop_group(ctx, slot);
+    struct tsm_agg_group *results = slot;
+    int code = TSM_OK;
+    for (size_t i = 0, at = number * g->per;
+         i < g->per && at < g->ngroups && !code && !g->k->rows.ended; i++, at++) {
+        uint32_t group = g->w->members[g->starts[at]].group;
+        code = give_or_wait(g->k, g->k->given++, &g->k->r->plan->groups[group], &results[i], err);
+    }
+    drop_groups(ctx, slot);
     return code;
+}
+
+/* Transforms may make many more points than the wave has. */
+static size_t groups_per_task(const struct tsm_agg_wave *w, size_t ngroups)
+{
+    for (size_t c = 0; c < w->a->ncalls; c++)
+        if (w->a->calls[c].call->nsteps && (w->a->r->plan->outer || w->a->r->plan->grouped))
+            return 1;
+    return tsm_agg_per_task(w, ngroups);
 }
 
 /* Values for another machine are copied on their way, so slices begin sooner. */
@@ -245,9 +266,14 @@ static int give_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_agg_gro
         if (m == 0 || w->members[m].group != w->members[m - 1].group)
             g.starts[n++] = m;
     g.starts[n] = w->nmembers;
-    struct tsm_parallel p = {
-        .jobs = k->r->jobs, .tasks = n, .ctx = &g, .work = reduce_task, .emit = give_task};
-    p.drop = drop_group;
+    g.ngroups = n;
+    g.per = groups_per_task(w, n);
+    struct tsm_parallel p = {.jobs = k->r->jobs,
+                             .tasks = (n + g.per - 1) / g.per,
+                             .ctx = &g,
+                             .work = reduce_task,
+                             .emit = give_task};
+    p.drop = drop_groups;
     for (size_t i = 0; i < n && k->states && !code; i++)
         code = tsm_agg_give_states(w, g.starts[i], g.starts[i + 1], k->states, err);
     if (!k->states)

@@ -112,10 +112,22 @@ void tsm_agg_add_group(struct tsm_agg_wave *w, uint32_t group, uint32_t answer);
 void tsm_agg_add_member(struct tsm_agg_wave *w, struct tsm_agg_member m); /* sets its base */
 /* memory in bytes that the group needs at least */
 size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group);
+/* Whether the member is the only series of its group, so that its points are those of the group. */
+static inline bool tsm_agg_is_alone(const struct tsm_agg_wave *w, const struct tsm_agg_member *m)
+{
+    const struct tsm_plan *p = w->a->r->plan;
+    return m->n == 1 && p->groups[m->group].nsets == 1 && !p->grouped;
+}
+/* For tsm_agg_load(): finds the intervals of the wave, and those of each member among them. Then it
+ * is known which calls get dense arrays. */
+void tsm_agg_find_windows(struct tsm_agg_wave *w);
+bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k);
 /* Reads all series. If w->overflow is set after an error, the results did not fit into w->most. */
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err);
 /* In place of that: only fetches blocks of evicted files, for later waves (prefetch.h). */
 int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err);
+/* If the loaded wave is cut into n parts: how many of them are worth a task. */
+size_t tsm_agg_per_task(const struct tsm_agg_wave *w, size_t n);
 /* Joins the points of the series in each shard. */
 int tsm_agg_join(struct tsm_agg_wave *w, struct tsm_err *err);
 void tsm_agg_wave_release(struct tsm_agg_wave *w);

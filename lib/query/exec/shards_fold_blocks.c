@@ -5,6 +5,7 @@
  *   read_series()      one series: which of its fields the functions read
  *   for_each_batch()   its values, a block at a time; or its rows, when a condition asks for fields
  *   feed()             a block goes to the functions that read it: into points of intervals
+ *   feed_regular()     the same for a block with regular times, which are not expanded
  *   count_only()       count() over the whole range: the headers of blocks tell
  *   add_ends()         first() and last() over the whole range: two rows at the end
  *
@@ -24,69 +25,9 @@
 #include "base/banned.h"
 
 enum {
-    MOST_WINDOWS = 1 << 16, /* in a dense array */
-    MOST_PER_TASK = 256,    /* series */
-    TASKS = 64,             /* with few series, there are about so many tasks */
+    MOST_PER_TASK = 256, /* series */
+    TASKS = 64,          /* with few series, there are about so many tasks */
 };
-
-/* ---- waves ----------------------------------------------------------------------------------- */
-
-/* From the first to the last interval in which a member's keys may have values for dense arrays.
- * Both times are starts of intervals. start > end: there is none. */
-static struct tsm_window member_windows(const struct tsm_agg_wave *w, struct tsm_agg_member *m)
-{
-    struct tsm_agg_wave one = {.a = w->a, .members = m, .nmembers = 1};
-    int64_t tmin = INT64_MAX, tmax = INT64_MIN, lo, hi;
-    for (size_t c = 0; c < w->a->ncalls; c++) {
-        if (!w->a->calls[c].dense || w->a->calls[c].method != TSM_AGG_FOLD ||
-            !tsm_agg_range(&one, c, &lo, &hi))
-            continue;
-        tmin = lo < tmin ? lo : tmin;
-        tmax = hi > tmax ? hi : tmax;
-    }
-    if (tmin > tmax)
-        return (struct tsm_window){tmin, tmax};
-    return (struct tsm_window){tsm_window_at(w->a->r->c, tmin).start,
-                               tsm_window_at(w->a->r->c, tmax).start};
-}
-
-/* Finds the intervals of the wave, and those of each member among them. */
-static void find_windows(struct tsm_agg_wave *w)
-{
-    const struct tsm_compiled *c = w->a->r->c;
-    w->nwindows = c->interval ? 0 : 1;
-    for (size_t i = 0; i < w->nmembers; i++)
-        w->members[i].nwindows = (uint32_t)w->nwindows;
-    if (c->interval == 0)
-        return;
-    struct tsm_window *all = tsm_realloc_array(NULL, w->nmembers + 1, sizeof *all);
-    w->base = INT64_MAX;
-    for (size_t i = 0; i < w->nmembers; i++) {
-        all[i] = member_windows(w, &w->members[i]);
-        w->base = all[i].start < w->base ? all[i].start : w->base;
-    }
-    for (size_t i = 0; i < w->nmembers; i++) {
-        if (all[i].start > all[i].end)
-            continue;
-        __int128 first = ((__int128)all[i].start - w->base) / c->interval,
-                 end = ((__int128)all[i].end - w->base) / c->interval + 2;
-        /* with a time zone, intervals have different lengths; the very first is cut short */
-        if (end > MOST_WINDOWS || c->stmt->location || w->base == TSM_TIME_MIN) {
-            w->nwindows = SIZE_MAX;
-            break;
-        }
-        w->members[i].first_window = (uint32_t)first;
-        w->members[i].nwindows = (uint32_t)(end - first);
-        w->nwindows = (size_t)end > w->nwindows ? (size_t)end : w->nwindows;
-    }
-    tsm_free(all);
-}
-
-static bool is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k)
-{
-    return k->method == TSM_AGG_FOLD && k->dense && w->nwindows <= MOST_WINDOWS &&
-           (k->tight || w->nwindows <= 4 || w->nseries >= 4 * w->nmembers);
-}
 
 /* ---- one series ------------------------------------------------------------------------------ */
 
@@ -101,6 +42,7 @@ struct worker {
     uint32_t first;
     struct tsm_agg_best *best; /* per call */
     int64_t *best_end;         /* per call: the end of the interval that best has points of */
+    unsigned rounds;           /* for tsm_control_round() */
     struct tsm_err *err;
 };
 
@@ -270,13 +212,50 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
         else if (a->calls[c].method == TSM_AGG_FOLD)
             folds = true;
     }
+    struct tsm_window w;
     for (size_t i = 0; i < n && folds && !code;) {
-        struct tsm_window w = tsm_window_at(a->r->c, t[i]);
+        w = i ? tsm_window_after(a->r->c, w, t[i]) : tsm_window_at(a->r->c, t[i]);
         size_t end = run_end(t, i, n, w.end);
         for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c])
             if (a->calls[c].method == TSM_AGG_FOLD)
                 code = add_run(k, c, w.start, t + i, v + i * size, end - i);
         i = end;
+    }
+    return code;
+}
+
+/* How many of n values from time t on are before `end`; at least one. */
+static size_t regular_run(int64_t t, uint64_t step, size_t n, int64_t end, size_t guess)
+{
+    uint64_t room = end > t ? (uint64_t)end - (uint64_t)t : 1;
+    if ((n - 1) * step < room)
+        return n;
+    if (guess && guess < n && (guess - 1) * step < room && guess * step >= room)
+        return guess;
+    return (room - 1) / step + 1;
+}
+
+/* As feed(), if all calls fold. The borders of intervals are computed, not searched. */
+static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, struct tsm_err *err)
+{
+    struct worker *k = ctx;
+    const struct tsm_agg *a = k->w->a;
+    size_t size = tsm_value_size(r->type);
+    struct tsm_window w;
+    *taken = r->type == a->calls[k->first].type;
+    k->rounds += (unsigned)r->n / 4;
+    int code = tsm_control_round(a->r->plan->control, &k->rounds, err);
+    for (size_t i = 0, n = 0; *taken && i < r->n && !code; i += n) {
+        int64_t t = (int64_t)((uint64_t)r->first + i * r->step);
+        const char *v = (const char *)r->v + i * size;
+        w = i ? tsm_window_after(a->r->c, w, t) : tsm_window_at(a->r->c, t);
+        n = regular_run(t, r->step, r->n - i, w.end, n);
+        for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c]) {
+            size_t at;
+            bool one = tsm_fold_chooses(a->calls[c].fn, r->type, v, n, &at);
+            int64_t own = (int64_t)((uint64_t)t + at * r->step);
+            code = add_run(k, c, w.start, one ? &own : NULL, v + at * size, one ? 1 : n);
+        }
     }
     return code;
 }
@@ -585,7 +564,8 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             continue;
         }
         struct tsm_agg_span read = tsm_agg_span_of(a, &a->calls[c], m->group);
-        struct tsm_skim skim = {feed_summary, is_summary_enough, k};
+        struct tsm_skim skim = {feed_summary, is_summary_enough, k,
+                                a->calls[c].method == TSM_AGG_FOLD ? feed_regular : NULL};
         tsm_scan_skim(k->cursor->scan, may_skim(k->w, u, s, k->first) ? &skim : NULL);
         if (a->r->c->descending)
             code = add_all_beyond(k, u, s);
@@ -615,7 +595,7 @@ static int make_dense(struct worker *k, size_t member)
     k->dense = k->task->dense + member * w->a->ncalls;
     for (size_t c = 0; c < w->a->ncalls && !code; c++) {
         struct tsm_agg_dense *d = &k->dense[c];
-        if (!is_dense(w, &w->a->calls[c]))
+        if (!tsm_agg_is_dense(w, &w->a->calls[c]))
             continue;
         d->first = m->first_window;
         d->n = m->nwindows;
@@ -784,7 +764,7 @@ int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
 
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
 {
-    find_windows(w);
+    tsm_agg_find_windows(w);
     /* does not depend on the number of threads, so the result never does */
     w->per = w->nseries / TASKS + 1;
     if (w->per > MOST_PER_TASK)

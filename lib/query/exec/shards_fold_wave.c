@@ -2,8 +2,11 @@
 #include "query/exec/shards_fold.h"
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
+
+enum { MOST_WINDOWS = 1 << 16 }; /* in a dense array */
 
 void tsm_agg_add_member(struct tsm_agg_wave *w, struct tsm_agg_member m)
 {
@@ -66,6 +69,85 @@ bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int
         }
     }
     return *tmin <= *tmax;
+}
+
+/* From the first to the last interval in which a member's keys may have values for dense arrays.
+ * Both times are starts of intervals. start > end: there is none. */
+static struct tsm_window member_windows(const struct tsm_agg_wave *w, struct tsm_agg_member *m)
+{
+    struct tsm_agg_wave one = {.a = w->a, .members = m, .nmembers = 1};
+    int64_t tmin = INT64_MAX, tmax = INT64_MIN, lo, hi;
+    for (size_t c = 0; c < w->a->ncalls; c++) {
+        if (!w->a->calls[c].dense || w->a->calls[c].method != TSM_AGG_FOLD ||
+            !tsm_agg_range(&one, c, &lo, &hi))
+            continue;
+        tmin = lo < tmin ? lo : tmin;
+        tmax = hi > tmax ? hi : tmax;
+    }
+    if (tmin > tmax)
+        return (struct tsm_window){tmin, tmax};
+    return (struct tsm_window){tsm_window_at(w->a->r->c, tmin).start,
+                               tsm_window_at(w->a->r->c, tmax).start};
+}
+
+/* Whether dense arrays would only be in the way, as there is nothing to join. */
+static bool are_all_alone(const struct tsm_agg_wave *w)
+{
+    for (size_t c = 0; c < w->a->ncalls; c++)
+        if (w->a->calls[c].tight)
+            return false;
+    for (size_t i = 0; i < w->nmembers; i++)
+        if (!tsm_agg_is_alone(w, &w->members[i]))
+            return false;
+    return true;
+}
+
+void tsm_agg_find_windows(struct tsm_agg_wave *w)
+{
+    const struct tsm_compiled *c = w->a->r->c;
+    if (are_all_alone(w)) {
+        w->nwindows = SIZE_MAX;
+        return;
+    }
+    w->nwindows = c->interval ? 0 : 1;
+    for (size_t i = 0; i < w->nmembers; i++)
+        w->members[i].nwindows = (uint32_t)w->nwindows;
+    if (c->interval == 0)
+        return;
+    struct tsm_window *all = tsm_realloc_array(NULL, w->nmembers + 1, sizeof *all);
+    w->base = INT64_MAX;
+    for (size_t i = 0; i < w->nmembers; i++) {
+        all[i] = member_windows(w, &w->members[i]);
+        w->base = all[i].start < w->base ? all[i].start : w->base;
+    }
+    for (size_t i = 0; i < w->nmembers; i++) {
+        if (all[i].start > all[i].end)
+            continue;
+        __int128 first = ((__int128)all[i].start - w->base) / c->interval,
+                 end = ((__int128)all[i].end - w->base) / c->interval + 2;
+        /* with a time zone, intervals have different lengths; the very first is cut short */
+        if (end > MOST_WINDOWS || c->stmt->location || w->base == TSM_TIME_MIN) {
+            w->nwindows = SIZE_MAX;
+            break;
+        }
+        w->members[i].first_window = (uint32_t)first;
+        w->members[i].nwindows = (uint32_t)(end - first);
+        w->nwindows = (size_t)end > w->nwindows ? (size_t)end : w->nwindows;
+    }
+    tsm_free(all);
+}
+
+bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k)
+{
+    return k->method == TSM_AGG_FOLD && k->dense && w->nwindows <= MOST_WINDOWS &&
+           (k->tight || w->nwindows <= 4 || w->nseries >= 4 * w->nmembers);
+}
+
+size_t tsm_agg_per_task(const struct tsm_agg_wave *w, size_t n)
+{
+    enum { MOST = 256, BYTES = 64 << 10, LEAST_TASKS = 16 };
+    size_t per = n / (atomic_load(&w->bytes) / BYTES + LEAST_TASKS);
+    return per < 1 ? 1 : per > MOST ? MOST : per;
 }
 
 void tsm_agg_level_release(struct tsm_agg_level *l)

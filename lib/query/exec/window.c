@@ -90,7 +90,8 @@ struct tsm_window tsm_window_at(const struct tsm_compiled *c, int64_t t)
         return (struct tsm_window){TSM_TIME_MIN, INT64_MAX};
     if (c->stmt->location)
         return window_in_zone(c, t);
-    __int128 x = (__int128)t - c->offset, d = c->interval, rest = x % d;
+    __int128 x = (__int128)t - c->offset, d = c->interval,
+             rest = x == (int64_t)x ? (int64_t)x % c->interval : x % d;
     if (rest < 0)
         rest += d;
     __int128 start = x - rest + c->offset, end = start + d;

@@ -12,4 +12,15 @@ struct tsm_window {
 };
 struct tsm_window tsm_window_at(const struct tsm_compiled *c, int64_t t);
 
+/* The same for a time that is not before the end of the interval w. It needs no division if that is
+ * in the next one. */
+static inline struct tsm_window tsm_window_after(const struct tsm_compiled *c, struct tsm_window w,
+                                                 int64_t t)
+{
+    int64_t end;
+    if (c->stmt->location || __builtin_add_overflow(w.end, c->interval, &end) || t >= end)
+        return tsm_window_at(c, t);
+    return (struct tsm_window){w.end, end};
+}
+
 #endif

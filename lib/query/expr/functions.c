@@ -94,12 +94,11 @@ static void add_count(struct tsm_partial *p, const int64_t *t, const void *v, si
 static void add_sum_integer(struct tsm_partial *p, const int64_t *t, const void *values, size_t n,
                             bool fresh, struct tsm_arena *a)
 {
-    const uint64_t *v = values;
-    uint64_t sum = fresh ? 0 : p->v.u; /* the sum of signed integers wraps around in the same way */
+    int64_t high;
+    uint64_t low; /* the sum of signed integers wraps around in the same way */
     UNUSED(t), UNUSED(a);
-    for (size_t i = 0; i < n; i++)
-        sum += v[i];
-    p->v.u = sum;
+    tsm_sum_integers(values, n, false, &high, &low);
+    p->v.u = (fresh ? 0 : p->v.u) + low;
 }
 
 static void begin_sum(struct tsm_partial *p, bool fresh)
@@ -226,6 +225,16 @@ tsm_fold_add *tsm_fold_adder(enum tsm_function fn, enum tsm_type type)
         [TSM_FN_SPREAD] = {add_spread_float, add_spread_integer, NULL, NULL, add_spread_unsigned},
     };
     return table[fn][type];
+}
+
+bool tsm_fold_chooses(enum tsm_function fn, enum tsm_type type, const void *v, size_t n,
+                      size_t *chosen)
+{
+    *chosen = fn == TSM_FN_MIN    ? tsm_find_min(type, v, n)
+              : fn == TSM_FN_MAX  ? tsm_find_max(type, v, n)
+              : fn == TSM_FN_LAST ? n - 1
+                                  : 0;
+    return fn == TSM_FN_MIN || fn == TSM_FN_MAX || fn == TSM_FN_FIRST || fn == TSM_FN_LAST;
 }
 
 /* ---- joining points -------------------------------------------------------------------------- */

@@ -51,6 +51,11 @@ typedef void tsm_fold_add(struct tsm_partial *p, const int64_t *t, const void *v
                           bool fresh, struct tsm_arena *a);
 tsm_fold_add *tsm_fold_adder(enum tsm_function fn, enum tsm_type type);
 
+/* For min, max, first and last: finds the one of n values that is enough for the adder. False: the
+ * function needs all values, but no times. */
+bool tsm_fold_chooses(enum tsm_function fn, enum tsm_type type, const void *v, size_t n,
+                      size_t *chosen);
+
 /* Joins p to acc. fresh: acc has no values yet. Returns true if the result is the point of p (min,
  * max, first, last). */
 bool tsm_join(enum tsm_function fn, enum tsm_type type, struct tsm_partial *acc,

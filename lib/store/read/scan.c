@@ -67,6 +67,7 @@ struct tsm_scan {
     struct tsm_expected expected; /* after the next start */
     struct tsm_buf room;          /* a block of one */
     struct tsm_str loaded, block; /* the last whole block that was decoded; that of the batch */
+    struct tsm_str offered;       /* the block that offer_regular() has loaded; or empty */
     struct run pending;           /* c not NULL: to be handed out next */
     struct tsm_values out;        /* collected short runs */
     struct tsm_values view;       /* a run where it is; owns nothing */
@@ -277,6 +278,11 @@ static int load(struct tsm_scan *sc, const struct cursor *c, const uint8_t **p, 
                 struct tsm_err *err)
 {
     struct tsm_remote_plan plan = {tsm_ahead_ranges, &sc->ahead};
+    if (sc->offered.n) {
+        *p = (const uint8_t *)sc->offered.p;
+        *len = sc->offered.n;
+        return TSM_OK;
+    }
     if (!c->r->away)
         return tsm_reader_block(c->r, &c->e, p, len, err);
     if (!sc->remote) {
@@ -618,6 +624,32 @@ static int skim_block(struct tsm_scan *sc, struct cursor *c, bool *taken, struct
     return rc;
 }
 
+/* The same for its values, if their times are regular. */
+static int offer_regular(struct tsm_scan *sc, struct cursor *c, bool *taken, struct tsm_err *err)
+{
+    const uint8_t *p;
+    size_t len;
+    struct tsm_regular values;
+    if (!sc->skim || !sc->skim->regular || sc->encoded || c->head >= c->tail || is_hurt(c) ||
+        (!c->r && c->entry + 1 == c->entries && c->memory->n))
+        return TSM_OK;
+    int rc = c->r ? load(sc, c, &p, &len, err) : TSM_OK;
+    if (rc) {
+        *taken = true;
+        rc = pass(sc, c, err);
+    } else {
+        const struct tsm_encoded *b = c->r ? NULL : c->blocks[c->entry];
+        sc->offered = b ? tsm_str((const char *)b->bytes, b->len) : tsm_str((const char *)p, len);
+        if (tsm_block_decode_regular(sc->offered, c->e.tmin, c->e.tmax, sc->tmin, sc->tmax, &c->own,
+                                     &values) &&
+            (b || values.type == tsm_reader_type(c->r, c->key)))
+            rc = sc->skim->regular(sc->skim->ctx, &values, taken, err);
+    }
+    if (*taken)
+        next_block(sc, c);
+    return rc;
+}
+
 /* Hands out a whole block: as it is when the scan is one of pieces and no tombstone cuts it, else
  * decoded. The piece stays empty when nothing is left of it. */
 static int take_block(struct tsm_scan *sc, struct cursor *c, struct tsm_piece *piece,
@@ -669,7 +701,10 @@ int tsm_scan_piece(struct tsm_scan *sc, struct tsm_piece *piece, struct tsm_err 
             bool taken;
             rc = skim_block(sc, run.c, &taken, err);
             if (rc == TSM_OK && !taken)
+                rc = offer_regular(sc, run.c, &taken, err);
+            if (rc == TSM_OK && !taken)
                 rc = take_block(sc, run.c, piece, err);
+            sc->offered.n = 0;
             if (rc)
                 break;
             rc = 1;

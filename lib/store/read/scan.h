@@ -14,6 +14,7 @@
 #ifndef TSM_STORE_SCAN_H
 #define TSM_STORE_SCAN_H
 
+#include "codec/block.h"
 #include "store/read/ahead.h"
 
 struct tsm_scan; /* reusable: keeps its buffers between keys; one per thread */
@@ -48,6 +49,9 @@ struct tsm_skim {
     /* Whether block() would take it. Changes nothing. May be NULL: unknown. */
     bool (*is_enough)(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_summary *s);
     void *ctx;
+    /* Else, if nothing overlaps the block and its times are regular, this may get its values in the
+     * range, in place of a batch. May be NULL. */
+    int (*regular)(void *ctx, const struct tsm_regular *values, bool *taken, struct tsm_err *err);
 };
 /* For all scans that start from here on; NULL: every block is read. skim must exist as long. */
 void tsm_scan_skim(struct tsm_scan *sc, const struct tsm_skim *skim);
