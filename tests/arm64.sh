@@ -8,8 +8,13 @@ cd "$(dirname "$0")/.."
 export BUILD=$PWD/build-arm64
 root=$BUILD/root
 
+<<<<<<< Updated upstream
 FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|meta_db|num'
 FORMATS+='|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|vector|wal|zone'
+=======
+FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|memtable|meta_db|num'
+FORMATS+='|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|wal|zone'
+>>>>>>> Stashed changes
 QUERIES='aggregate_state|answers|lexer|math|parser|print|regex|result_writer|rows_stream|select|show'
 QUERIES+='|transform|value_sort'
 
@@ -60,4 +65,5 @@ PKG_CONFIG_SYSROOT_DIR=$root \
     make --no-print-directory -j"$(nproc)" BUILD=build-arm64 SANITIZER= \
     CC="aarch64-linux-gnu-gcc --sysroot=$root" AR=aarch64-linux-gnu-ar LIBRAFT="$root/usr" \
     "${tests[@]/#/build-arm64/}"
-EMULATOR=qemu-aarch64 QEMU_LD_PREFIX=$root SANITIZER='' bash tests/run.sh "${tests[@]}"
+# qemu's default CPU authenticates pointers, which makes it many times slower.
+EMULATOR=qemu-aarch64 QEMU_CPU=cortex-a72 QEMU_LD_PREFIX=$root SANITIZER='' bash tests/run.sh "${tests[@]}"
