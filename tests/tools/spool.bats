@@ -203,8 +203,9 @@ move_unseen() {
     TSM_USER=root TSM_PASSWORD=wrong proxy
     wait_until grep -q 'does not answer' log2
     sleep 2 # several tries
+    is_down() { [ "$(metric up)" = 0 ]; }
+    wait_until is_down
     [ "$(grep -c 'answers again' log2)" -le 1 ]
-    [ "$(metric up)" = 0 ]
     stop 2
     TSM_USER=root TSM_PASSWORD=p proxy
     login=root:p wait_until holds 0 m '0 1'

@@ -52,10 +52,11 @@ def still_answers(server):
 def main():
     with tempfile.TemporaryDirectory(prefix="tsmkit-") as top:
         directory = os.path.join(top, "data")
+        with Raftd(directory) as setup:  # hashing a password may take longer than a query may
+            for statement in STATEMENTS:
+                setup.execute(statement)
         server = Raftd(directory, *OPTIONS).start()
-        for statement in STATEMENTS:
-            server.execute(statement)
-            server.user = ("root", "root")
+        server.user = ("root", "root")
         client = subprocess.run([os.path.join(BUILD, "torture", "requests"), str(server.port),
                                  os.path.join(directory, "raftd.sock"), str(COUNT), str(SEED)], check=False)
         wrong = ["seed %d: the client has status %d" % (SEED, client.returncode)] if client.returncode else []
