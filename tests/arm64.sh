@@ -8,15 +8,10 @@ cd "$(dirname "$0")/.."
 export BUILD=$PWD/build-arm64
 root=$BUILD/root
 
-<<<<<<< Updated upstream
-FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|meta_db|num'
-FORMATS+='|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|vector|wal|zone'
-=======
-FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|memtable|meta_db|num'
-FORMATS+='|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|wal|zone'
->>>>>>> Stashed changes
+FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|memtable|meta_db'
+FORMATS+='|num|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|vector|wal|zone'
 QUERIES='aggregate_state|answers|lexer|math|parser|print|regex|result_writer|rows_stream|select|show'
-QUERIES+='|transform|value_sort'
+QUERIES+='|intervals|shortcuts|transform|value_sort'
 
 apt_arm64() {
     apt-get -qq -oAPT::Architecture=arm64 -oAPT::Architectures=arm64 -oAPT::Sandbox::User="$(id -un)" \
