@@ -147,7 +147,45 @@ static size_t json_special(struct tsm_buf *out, const uint8_t *p, size_t n)
     return 1;
 }
 
-void tsm_json_string(struct tsm_buf *out, struct tsm_str s)
+/* Has the high bit of some byte set, unless is_plain() holds for all eight. */
+static inline uint64_t special_bytes(uint64_t w)
+{
+    const uint64_t ones = 0x0101010101010101;
+    uint64_t quote = (w | 0x04 * ones) ^ '&' * ones, angle = (w | 0x02 * ones) ^ '>' * ones;
+    return (w | (w - ' ' * ones) | (quote - ones) | (angle - ones) | ((w ^ '\\' * ones) - ones)) &
+           0x80 * ones;
+}
+
+/* Copies a text, several bytes at a time. False: it needs escapes. */
+__attribute__((always_inline)) static inline bool copy_plain(uint8_t *to, struct tsm_str s)
+{
+    if (s.n >= 8) {
+        uint64_t w, special = 0;
+        for (size_t i = 0; i + 8 < s.n && !special; i += 8) {
+            memcpy(&w, s.p + i, 8);
+            memcpy(to + i, &w, 8);
+            special = special_bytes(w);
+        }
+        memcpy(&w, s.p + s.n - 8, 8);
+        memcpy(to + s.n - 8, &w, 8);
+        return !(special | special_bytes(w));
+    }
+    if (s.n >= 4) {
+        uint32_t first, last;
+        memcpy(&first, s.p, 4);
+        memcpy(&last, s.p + s.n - 4, 4);
+        memcpy(to, &first, 4);
+        memcpy(to + s.n - 4, &last, 4);
+        return !special_bytes((uint64_t)first << 32 | last);
+    }
+    if (s.n == 0)
+        return true;
+    uint64_t first = to[0] = (uint8_t)s.p[0], middle = to[s.n / 2] = (uint8_t)s.p[s.n / 2],
+             last = to[s.n - 1] = (uint8_t)s.p[s.n - 1];
+    return !special_bytes(0x6161616161000000 | first << 16 | middle << 8 | last);
+}
+
+static void put_escaped(struct tsm_buf *out, struct tsm_str s)
 {
     const uint8_t *p = (const uint8_t *)(s.n ? s.p : ""), *end = p + s.n;
     tsm_buf_byte(out, '"');
@@ -160,6 +198,28 @@ void tsm_json_string(struct tsm_buf *out, struct tsm_str s)
             p += json_special(out, p, (size_t)(end - p));
     }
     tsm_buf_byte(out, '"');
+}
+
+void tsm_json_string(struct tsm_buf *out, struct tsm_str s)
+{
+    uint8_t *to = tsm_buf_room(out, s.n + 2);
+    if (!copy_plain(to + 1, s)) {
+        put_escaped(out, s);
+        return;
+    }
+    to[0] = to[s.n + 1] = '"';
+    out->len += s.n + 2;
+}
+
+/* v < 1000. Writes three bytes, without a branch; returns how many of them count. */
+static inline size_t small_number(uint8_t *to, uint32_t v)
+{
+    uint32_t zeros = (v < 10) + (v < 100);
+    uint32_t digits = (v / 100 | v / 10 % 10 << 8 | v % 10 << 16 | 0x303030) >> 8 * zeros;
+    to[0] = (uint8_t)digits;
+    to[1] = (uint8_t)(digits >> 8);
+    to[2] = (uint8_t)(digits >> 16);
+    return 3 - zeros;
 }
 
 void tsm_json_cell(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *c,
@@ -177,4 +237,42 @@ void tsm_json_cell(struct tsm_time_text *t, struct tsm_buf *out, const struct ts
             p[0] = p[n + 1] = '"';
         out->len += n + 2 * (size_t)quoted;
     }
+}
+
+enum { SHORT_TEXT = 61, SHORT_CELL = SHORT_TEXT + 3 }; /* with quotes and a comma */
+
+/* Writes a small integer, or a short text without escapes. Returns its length; 0: it is neither. */
+static inline size_t short_cell(uint8_t *to, const struct tsm_cells *c, size_t row)
+{
+    if (tsm_cell_is_null(c, row))
+        return 0;
+    if (c->type == TSM_INTEGER)
+        return c->v.u[row] < 1000 ? small_number(to, (uint32_t)c->v.u[row]) : 0;
+    if (c->type != TSM_STRING)
+        return 0;
+    struct tsm_str s = c->v.s[row];
+    if (s.n > SHORT_TEXT || !copy_plain(to + 1, s))
+        return 0;
+    to[0] = to[s.n + 1] = '"';
+    return s.n + 2;
+}
+
+/* Room is made once for all short cells. */
+void tsm_json_row(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *columns,
+                  size_t n, size_t row)
+{
+    uint8_t *p = tsm_buf_room(out, n * SHORT_CELL + 1);
+    *p++ = '[';
+    for (size_t i = 0; i < n; i++) {
+        size_t len = short_cell(p, &columns[i], row);
+        p += len;
+        if (len == 0) {
+            out->len = (size_t)(p - out->data);
+            tsm_json_cell(t, out, &columns[i], row);
+            p = tsm_buf_room(out, (n - i) * SHORT_CELL);
+        }
+        *p++ = ',';
+    }
+    p[-1] = ']';
+    out->len = (size_t)(p - out->data);
 }

@@ -33,6 +33,7 @@ struct json {
     struct tsm_buf messages; /* of the statement: level NUL text NUL */
     size_t nmessages;
     struct tsm_row_limit limit;
+    bool lists;          /* some column of the series has TSM_ROLE_JSON */
     bool cut;            /* rows of the series are missing */
     bool partial;        /* of the statement, at the limit */
     uint64_t chunk_rows; /* in the open chunk */
@@ -49,7 +50,7 @@ static void new_line(struct json *j)
     j->w.out->buf.len += n;
 }
 
-static void next_item(struct json *j)
+static inline void next_item(struct json *j)
 {
     if (j->any)
         tsm_buf_byte(&j->w.out->buf, ',');
@@ -257,7 +258,9 @@ static void write_head(struct json *j, const struct tsm_series_head *head)
     }
     member(j, TSM_STR("columns"));
     open_bracket(j, '[');
+    j->lists = false;
     for (size_t i = 0; i < head->ncolumns; i++) {
+        j->lists = j->lists || head->columns[i].role == TSM_ROLE_JSON;
         next_item(j);
         tsm_json_string(out, head->columns[i].name);
     }
@@ -333,6 +336,10 @@ static void write_row(struct json *j, const struct tsm_rows *rows, size_t row)
             write_cell(j, &rows->columns[i], i, row);
         }
         close_bracket(j, ']');
+        return;
+    }
+    if (n && !j->lists) {
+        tsm_json_row(&j->w.time, out, rows->columns, n, row);
         return;
     }
     for (size_t i = 0; i < n; i++) {

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "result/cell_text.h"
 #include "result/writer.h"
 
 /* ---- a sink that collects ---------------------------------------------------------------------
@@ -204,6 +205,49 @@ static void test_json_errors(void **state)
     tsm_json_error(&b, "error parsing query: x", false);
     assert_string_equal(tsm_buf_cstr(&b), "{\"error\":\"error parsing query: x\"}\n");
     tsm_buf_release(&b);
+}
+
+static void expect_row(const struct tsm_cells *cell, const char *text)
+{
+    struct tsm_time_text time;
+    struct tsm_buf got = {0}, due = {0};
+    tsm_time_text_init(&time, 0);
+    tsm_json_row(&time, &got, (struct tsm_cells[]){*cell, *cell}, 2, 0);
+    tsm_buf_printf(&due, "[%s,%s]", text, text);
+    assert_string_equal(tsm_buf_cstr(&got), tsm_buf_cstr(&due));
+    tsm_buf_release(&got);
+    tsm_buf_release(&due);
+}
+
+/* Texts are copied several bytes at a time: each byte is seen, at each place. */
+static void test_json_short_cells(void **state)
+{
+    char text[70], due[100];
+    (void)state;
+    for (int64_t v = -2; v < 1100; v++) {
+        snprintf(due, sizeof due, "%d", (int)v);
+        expect_row(&(struct tsm_cells){.type = TSM_INTEGER, .v.i = &v}, due);
+    }
+    for (int byte = 0; byte < 256; byte++) {
+        const char *escape = byte >= 0x80   ? "\\ufffd"
+                             : byte == '"'  ? "\\\""
+                             : byte == '\\' ? "\\\\"
+                             : byte == '\n' ? "\\n"
+                             : byte == '\r' ? "\\r"
+                             : byte == '\t' ? "\\t"
+                                            : NULL;
+        char one[8];
+        snprintf(one, sizeof one, byte < ' ' || strchr("<>&", byte) ? "\\u%04x" : "%c", byte);
+        for (int n = 1; n < 66; n += n == 18 ? 42 : 1)
+            for (int at = 0; at < n; at++) {
+                struct tsm_str s = tsm_str(text, (size_t)n);
+                for (int i = 0; i < n; i++)
+                    text[i] = (char)(i == at ? byte : 'a' + i % 26);
+                snprintf(due, sizeof due, "\"%.*s%s%.*s\"", at, text, escape ? escape : one,
+                         n - at - 1, text + at + 1);
+                expect_row(&(struct tsm_cells){.type = TSM_STRING, .v.s = &s}, due);
+            }
+    }
 }
 
 static void test_json_strings(void **state)
@@ -577,6 +621,7 @@ int main(void)
         cmocka_unit_test(test_json_without_content),
         cmocka_unit_test(test_json_errors),
         cmocka_unit_test(test_json_strings),
+        cmocka_unit_test(test_json_short_cells),
         cmocka_unit_test(test_epochs),
         cmocka_unit_test(test_times),
         cmocka_unit_test(test_csv),
