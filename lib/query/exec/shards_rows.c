@@ -17,6 +17,7 @@
 
 enum {
     OUT_ROWS = 8192,    /* in one batch for the output */
+    OUT_CELLS = 32768,  /* in one batch, which should stay in the processor's cache */
     FIRST_ROWS = 16384, /* aim of the first slice: the answer begins soon */
     GROWTH = 16,        /* of the slices behind it; each reads the blocks at its borders again */
     LEAST_ROWS = 16,    /* in a wave */
@@ -59,9 +60,16 @@ struct piece { /* what a batch is made from */
     size_t from, n; /* rows of the segment, in order */
 };
 
+struct origin { /* where a row of a piece is */
+    const struct tsm_raw_store *store;
+    size_t row;
+    const struct tsm_str *tags;
+};
+
 struct gathered { /* the batches of a task, with their rows in the order of the answer */
     struct tsm_batch *batches;
-    char *unused; /* the part of the memory behind this struct that is still free */
+    struct origin *origins; /* for the piece that is being gathered */
+    char *unused;           /* the part of the memory behind this struct that is still free */
 };
 
 struct emitting {
@@ -96,38 +104,43 @@ static struct tsm_row_ref ref_at(const struct raw *k, const struct tsm_raw_segme
     return (struct tsm_row_ref){0, (uint32_t)(k->r->c->descending ? seg->total - 1 - i : i)};
 }
 
-/* Sets the column of a tag. */
-static void gather_tag(struct raw *k, const struct tsm_raw_segment *seg, const struct piece *piece,
-                       size_t tag, struct tsm_str *to, uint8_t *nulls)
-{
-    size_t nt = k->r->plan->ntags;
-    for (size_t i = 0; i < piece->n; i++) {
-        const struct tsm_raw_input *in = &seg->inputs[ref_at(k, seg, piece->from + i).input];
-        to[i] = in->unit->values[(size_t)in->series * nt + tag];
-        nulls[i] = to[i].n == 0;
-    }
-}
-
-static void gather_field(struct raw *k, const struct tsm_raw_segment *seg,
-                         const struct piece *piece, size_t field, size_t size, char *to,
-                         uint8_t *nulls)
+static void find_origins(const struct raw *k, const struct tsm_raw_segment *seg,
+                         const struct piece *piece, struct origin *to)
 {
     for (size_t i = 0; i < piece->n; i++) {
         struct tsm_row_ref ref = ref_at(k, seg, piece->from + i);
         const struct tsm_raw_input *in = &seg->inputs[ref.input];
-        const struct tsm_raw_column *c = &in->store->columns[field];
-        size_t row = in->first + ref.row;
-        nulls[i] = c->nulls && c->nulls[row];
+        to[i] = (struct origin){in->store, in->first + ref.row,
+                                in->unit->values + (size_t)in->series * k->r->plan->ntags};
+    }
+}
+
+static void gather_tag(const struct origin *rows, size_t n, size_t tag, struct tsm_str *to,
+                       uint8_t *nulls)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_str value = to[i] = rows[i].tags[tag];
+        nulls[i] = value.n == 0;
+    }
+}
+
+static void gather_field(const struct origin *rows, size_t n, size_t field, size_t size, char *to,
+                         uint8_t *nulls)
+{
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_raw_column c = rows[i].store->columns[field];
+        size_t row = rows[i].row;
+        nulls[i] = c.nulls && c.nulls[row];
         if (size == 8)
-            memcpy(to + i * 8, (const char *)c->values + row * 8, 8);
+            memcpy(to + i * 8, (const char *)c.values + row * 8, 8);
         else
-            memcpy(to + i * size, (const char *)c->values + row * size, size);
+            memcpy(to + i * size, (const char *)c.values + row * size, size);
     }
 }
 
 static bool any_set(const uint8_t *p, size_t n)
 {
-    return n && (p[0] || memchr(p, 1, n));
+    return n && (p[0] || (n > 1 && memchr(p, 1, n)));
 }
 
 /* Whether the rows lie in the store in the order of the answer. */
@@ -154,9 +167,9 @@ static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
     char *values = take_bytes(g, piece->n * size);
     uint8_t *nulls = take_bytes(g, piece->n);
     if (a->type == TSM_DATA_TAG)
-        gather_tag(k, seg, piece, a->index, (struct tsm_str *)values, nulls);
+        gather_tag(g->origins, piece->n, a->index, (struct tsm_str *)values, nulls);
     else
-        gather_field(k, seg, piece, a->index, size, values, nulls);
+        gather_field(g->origins, piece->n, a->index, size, values, nulls);
     v->v.p = values;
     v->nulls = any_set(nulls, piece->n) ? nulls : NULL;
 }
@@ -167,11 +180,8 @@ static const int64_t *gather_times(struct raw *k, const struct tsm_raw_segment *
     if (is_in_place(k, seg))
         return seg->inputs[0].store->t + seg->inputs[0].first + piece->from;
     int64_t *t = take_bytes(g, piece->n * sizeof *t);
-    for (size_t i = 0; i < piece->n; i++) {
-        struct tsm_row_ref ref = ref_at(k, seg, piece->from + i);
-        const struct tsm_raw_input *in = &seg->inputs[ref.input];
-        t[i] = in->store->t[in->first + ref.row];
-    }
+    for (size_t i = 0; i < piece->n; i++)
+        t[i] = g->origins[i].store->t[g->origins[i].row];
     return t;
 }
 
@@ -209,6 +219,8 @@ static struct tsm_batch gather_piece(struct raw *k, const struct piece *piece, s
     struct tsm_cells *columns = take_bytes(g, count_columns(k) * sizeof *columns);
     for (size_t i = 0; i < count_columns(k); i++)
         columns[i] = (struct tsm_cells){.type = TSM_NONE};
+    if (k->r->plan->ntags || !is_in_place(k, seg))
+        find_origins(k, seg, piece, g->origins);
     for (size_t i = 0; i < k->r->shape->naux; i++) {
         const struct tsm_aux *a = &k->r->shape->aux[i];
         size_t before = a->type == TSM_DATA_TAG ? k->r->plan->nfields : 0;
@@ -229,13 +241,18 @@ static int gather(void *ctx, size_t number, unsigned thread, void **slot, struct
     size_t n = e->tasks[number + 1] - e->tasks[number];
     size_t bytes = sizeof(struct gathered) + aligned(n * sizeof(struct tsm_batch));
     (void)thread, (void)err;
-    for (size_t i = 0; i < n; i++)
+    size_t rows = 0;
+    for (size_t i = 0; i < n; i++) {
         bytes += piece_bytes(e->k, &pieces[i]);
+        rows = pieces[i].n > rows ? pieces[i].n : rows;
+    }
     struct gathered *g = *slot = tsm_alloc(bytes);
     g->unused = (char *)(g + 1);
     g->batches = take_bytes(g, n * sizeof *g->batches);
+    g->origins = tsm_realloc_array(NULL, rows, sizeof *g->origins);
     for (size_t i = 0; i < n; i++)
         g->batches[i] = gather_piece(e->k, &pieces[i], g);
+    tsm_free(g->origins);
     return TSM_OK;
 }
 
@@ -333,11 +350,12 @@ static void clear_wave(struct raw *k)
 static void make_tasks(struct emitting *e)
 {
     const struct raw *k = e->k;
-    size_t most = tsm_run_batch_rows(k->r, k->r->shape->naux, OUT_ROWS), rows = most;
+    size_t naux = k->r->shape->naux, fit = OUT_CELLS / (naux + 1) + OUT_PIECES;
+    size_t most = tsm_run_batch_rows(k->r, naux, fit < OUT_ROWS ? fit : OUT_ROWS), rows = most;
     for (size_t i = 0; i < k->nsegments; i++) {
         for (size_t from = 0; from < k->segments[i].total; from += most) {
             size_t left = k->segments[i].total - from, n = left < most ? left : most;
-            size_t weight = n + OUT_ROWS / OUT_PIECES;
+            size_t weight = n + most / OUT_PIECES;
             if (rows + weight > most) {
                 TSM_GROW(e->tasks, e->ntasks + 2, e->captasks);
                 e->tasks[e->ntasks++] = e->npieces;

@@ -21,10 +21,17 @@ static int compare_by_name(const void *x, const void *y)
     return c ? c : (a->index > b->index) - (a->index < b->index);
 }
 
+/* The first bytes of the first dimension's value, filled up with zeros. They mostly decide the
+ * order of sets, whose values are scattered over memory. */
+struct beginning {
+    uint64_t high, low;
+};
+
 struct local_set {                /* a set of the unit, while the sets are being found */
     const struct tsm_str *values; /* of the dimensions */
     uint32_t nseries;
     uint32_t renumbered;
+    struct beginning first;
     struct tsm_str limit_key; /* for SLIMIT */
 };
 
@@ -33,6 +40,9 @@ struct listing {
     struct tsm_condition *condition;
     struct by_name *tags, *fields; /* of the plan, by name */
     size_t *dimensions;            /* indexes into plan->tags */
+    /* per field of the plan: its place among the keys of a series that has all fields of the
+     * unit's measurement, or TSM_NO_KEY */
+    uint32_t *places;
     struct tsm_tag_list parsed;
     struct tsm_buf group_key;
     struct tsm_err *err;
@@ -61,17 +71,35 @@ static void pick_values(struct listing *l, struct tsm_str *values)
     size_t t = 0;
     for (size_t i = 0; i < l->p->ntags; i++) {
         const struct by_name *want = &l->tags[i];
-        while (t < l->parsed.n && tsm_str_cmp(l->parsed.items[t].key, want->name) < 0)
+        int c = -1;
+        while (t < l->parsed.n && (c = tsm_str_cmp(l->parsed.items[t].key, want->name)) < 0)
             t++;
-        bool found = t < l->parsed.n && tsm_str_eq(l->parsed.items[t].key, want->name);
-        values[want->index] = found ? l->parsed.items[t].value : TSM_STR("");
+        values[want->index] = c == 0 ? l->parsed.items[t++].value : TSM_STR("");
     }
 }
 
-/* Gets the keys of the plan's fields in this series. */
+static void find_places(struct listing *l, const struct tsm_unit *u)
+{
+    const struct tsm_measurement *m = u->measurement;
+    uint32_t at = 0;
+    for (size_t i = 0; i < l->p->nfields; i++) {
+        const struct by_name *want = &l->fields[i];
+        while (at < m->nfields && tsm_str_cmp(m->fields[at].name, want->name) < 0)
+            at++;
+        bool found = at < m->nfields && tsm_str_eq(m->fields[at].name, want->name);
+        l->places[want->index] = found && u->readable[want->index] ? at : TSM_NO_KEY;
+    }
+}
+
+/* Gets the keys of the plan's fields in this series. If it has all fields, no key is read. */
 static void pick_keys(struct listing *l, const struct tsm_unit *u, const struct tsm_plan_series *s,
                       uint32_t *keys)
 {
+    if (s->nkeys == u->measurement->nfields) {
+        for (size_t f = 0; f < l->p->nfields; f++)
+            keys[f] = l->places[f] == TSM_NO_KEY ? TSM_NO_KEY : s->first + l->places[f];
+        return;
+    }
     size_t skip = s->key_len + TSM_FIELD_SEPARATOR.n;
     uint32_t at = 0;
     for (size_t i = 0; i < l->p->nfields; i++) {
@@ -141,6 +169,13 @@ struct set_list {
     uint32_t *of; /* per series */
 };
 
+static struct beginning beginning_of(struct tsm_str value)
+{
+    uint8_t bytes[16] = {0};
+    memcpy(bytes, value.p, value.n < sizeof bytes ? value.n : sizeof bytes);
+    return (struct beginning){tsm_get_be64(bytes), tsm_get_be64(bytes + 8)};
+}
+
 /* The number of the set for a series with these values. */
 static uint32_t find_set(struct listing *l, struct set_list *sets, const struct tsm_str *values,
                          uint32_t guess)
@@ -160,6 +195,8 @@ static uint32_t find_set(struct listing *l, struct set_list *sets, const struct 
     at = (uint32_t)sets->n;
     TSM_GROW(sets->items, sets->n + 1, sets->cap);
     sets->items[sets->n++] = (struct local_set){.values = values};
+    if (l->p->ndimensions)
+        sets->items[at].first = beginning_of(values[l->dimensions[0]]);
     tsm_map_put(&sets->map, tsm_arena_str(&l->p->arena, key), hash, at);
     return at;
 }
@@ -208,6 +245,8 @@ static int select_series(struct listing *l, struct tsm_unit *u, struct set_list 
     u->values = tsm_realloc_array(NULL, most * nt + 1, sizeof *u->values);
     sets->of = tsm_realloc_array(NULL, most + 1, sizeof *sets->of);
     uint32_t set = 0;
+    if (most)
+        find_places(l, u);
     for (size_t i = 0; i < most; i++) {
         const struct tsm_shard_series *found = &u->choice->series[i];
         struct tsm_plan_series s = {found->first, found->nkeys, found->key_len, TSM_NO_FILTER};
@@ -247,6 +286,7 @@ struct ordered_set {
     const struct tsm_str *values;
     struct tsm_str limit_key;
     uint32_t set;
+    struct beginning first;
 };
 
 static int compare_limit_keys(const void *x, const void *y)
@@ -268,6 +308,10 @@ static int compare_values(const struct listing *l, const struct tsm_str *x, cons
 static int compare_sets(const void *x, const void *y)
 {
     const struct ordered_set *a = x, *b = y;
+    if (a->first.high != b->first.high)
+        return a->first.high < b->first.high ? -1 : 1;
+    if (a->first.low != b->first.low)
+        return a->first.low < b->first.low ? -1 : 1;
     return compare_values(a->l, a->values, b->values);
 }
 
@@ -345,7 +389,8 @@ static int list_unit(struct listing *l, struct tsm_unit *u, int64_t slimit, int6
         size_t n = sets.n;
         bool sorted = true;
         for (size_t i = 0; i < n; i++) {
-            order[i] = (struct ordered_set){l, sets.items[i].values, {0}, (uint32_t)i};
+            order[i] = (struct ordered_set){
+                l, sets.items[i].values, {0}, (uint32_t)i, sets.items[i].first};
             if (slimit || soffset)
                 order[i].limit_key = make_limit_key(l, sets.items[i].values);
             sorted = sorted && (i == 0 || compare_sets(&order[i - 1], &order[i]) < 0);
@@ -407,7 +452,8 @@ static int make_groups(struct listing *l)
     for (size_t u = 0; u < p->nunits; u++) {
         for (size_t s = 0; s < p->units[u].nsets; s++) {
             all[n] = (struct ranked){l, &p->units[u], (uint32_t)u, (uint32_t)s};
-            sorted = sorted && (n == 0 || compare_ranked(&all[n - 1], &all[n]) < 0);
+            /* the sets of a unit ascend */
+            sorted = sorted && (n == 0 || s > 0 || compare_ranked(&all[n - 1], &all[n]) < 0);
             n++;
         }
     }
@@ -419,7 +465,7 @@ static int make_groups(struct listing *l)
     p->nmembers = n;
     struct tsm_plan_group *g = NULL;
     for (size_t i = 0; i < n; i++) {
-        if (i == 0 || compare_groups(&all[i - 1], &all[i]) != 0) {
+        if (i == 0 || all[i - 1].unit == all[i].unit || compare_groups(&all[i - 1], &all[i]) != 0) {
             g = &p->groups[p->ngroups++];
             g->name = all[i].u->name;
             g->first_set = i;
@@ -454,6 +500,8 @@ int tsm_plan_series(struct tsm_plan *p, const struct tsm_expr *condition, int64_
     for (size_t i = 0; i < p->nfields; i++)
         l.fields[i] = (struct by_name){p->fields[i].name, i};
     tsm_sort(l.fields, p->nfields, sizeof *l.fields, compare_by_name);
+
+    l.places = tsm_arena_alloc(&p->arena, p->nfields * sizeof *l.places);
 
     int code = TSM_OK;
     for (size_t u = 0; u < p->nunits && !code; u++)

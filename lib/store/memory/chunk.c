@@ -133,6 +133,13 @@ void tsm_chunks_read(const struct tsm_chunk *list, size_t n, uint64_t *slots, in
     }
 }
 
+uint64_t tsm_chunks_last(const struct tsm_chunk *list, size_t n)
+{
+    uint64_t slot;
+    read_slots(list, tsm_chunk_place(list, n - 1), 1, &slot);
+    return slot;
+}
+
 void tsm_chunks_free(struct tsm_slab *slab, struct tsm_chunk *list)
 {
     while (list) {

@@ -68,6 +68,8 @@ bool tsm_chunks_set(struct tsm_slab *slab, struct tsm_chunk **list, size_t i, ui
                     uint64_t *was);
 /* Copies all n slots, and their times if they have any. */
 void tsm_chunks_read(const struct tsm_chunk *list, size_t n, uint64_t *slots, int64_t *times);
+/* The last of its n > 0 slots. */
+uint64_t tsm_chunks_last(const struct tsm_chunk *list, size_t n);
 void tsm_chunks_free(struct tsm_slab *slab, struct tsm_chunk *list);
 
 #endif

@@ -363,6 +363,14 @@ void tsm_column_tail(const struct tsm_column *c, struct tsm_values *out)
     set_values(out, slots, c->n);
 }
 
+void tsm_column_newest(const struct tsm_column *c, struct tsm_values *out)
+{
+    uint64_t slot = tsm_chunks_last(c->tail, c->slots);
+    tsm_values_reset(out, c->field->type, 1);
+    out->t[0] = c->newest;
+    set_values(out, &slot, 1);
+}
+
 void tsm_column_late(const struct tsm_column *c, struct tsm_values *out)
 {
     size_t n = c->side ? c->side->n : 0;

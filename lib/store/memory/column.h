@@ -122,6 +122,8 @@ void tsm_column_memory_release(struct tsm_column_memory *m);
 /* The functions below read a column, for a flush or from a copy. Strings in out point into the
  * column. */
 void tsm_column_tail(const struct tsm_column *c, struct tsm_values *out);
+/* Only the last value of a tail that has one. */
+void tsm_column_newest(const struct tsm_column *c, struct tsm_values *out);
 /* Ascending, without duplicates. */
 void tsm_column_late(const struct tsm_column *c, struct tsm_values *out);
 /* The smallest time in the column, which is not empty. */

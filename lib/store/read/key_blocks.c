@@ -12,7 +12,7 @@ static size_t raw_parts(const struct tsm_column *c, struct tsm_span parts[2])
     if (c->n)
         parts[n++] = (struct tsm_span){c->first, c->newest};
     if (c->side && c->side->n)
-        parts[n++] = (struct tsm_span){c->side->oldest, c->newest};
+        parts[n++] = (struct tsm_span){c->side->oldest, c->side->newest};
     return n;
 }
 

@@ -5,9 +5,17 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "format/series_key.h"
 #include "base/banned.h"
 
-enum { MOST_AHEAD = 32 }; /* series that are copied in one turn */
+enum {
+    MOST_AHEAD = 32, /* series that are copied in one turn */
+    PAGE = 256,      /* keys */
+};
+
+struct tsm_view_page {
+    _Atomic(const struct tsm_key_view *) views[PAGE]; /* NULL: not copied yet */
+};
 
 /* A copy need not have more of its field: what the writer has may be gone when it is read. */
 static const struct tsm_field_def type_only[TSM_TYPES] = {
@@ -21,7 +29,7 @@ static const struct tsm_key_view nothing;
 struct tsm_live_views *tsm_live_views_new(size_t nkeys)
 {
     struct tsm_live_views *v = tsm_calloc(1, sizeof *v);
-    v->views = tsm_calloc(nkeys, sizeof *v->views);
+    v->pages = tsm_calloc(nkeys / PAGE + 1, sizeof *v->pages);
     pthread_mutex_init(&v->mutex, NULL);
     return v;
 }
@@ -30,10 +38,28 @@ void tsm_live_views_free(struct tsm_live_views *v)
 {
     if (!v)
         return;
-    tsm_free((void *)v->views);
+    tsm_free((void *)v->pages);
     tsm_arena_release(&v->arena);
     pthread_mutex_destroy(&v->mutex);
     tsm_free(v);
+}
+
+/* NULL: the key has not been copied yet. */
+static const struct tsm_key_view *view_of(const struct tsm_live_views *v, size_t key)
+{
+    struct tsm_view_page *page = atomic_load_explicit(&v->pages[key / PAGE], memory_order_acquire);
+    return page ? atomic_load_explicit(&page->views[key % PAGE], memory_order_acquire) : NULL;
+}
+
+/* The caller holds the mutex. */
+static void set_view(struct tsm_live_views *v, size_t key, const struct tsm_key_view *view)
+{
+    struct tsm_view_page *page = atomic_load_explicit(&v->pages[key / PAGE], memory_order_relaxed);
+    if (!page) {
+        page = tsm_arena_calloc(&v->arena, sizeof *page);
+        atomic_store_explicit(&v->pages[key / PAGE], page, memory_order_release);
+    }
+    atomic_store_explicit(&page->views[key % PAGE], view, memory_order_release);
 }
 
 /* Some keys of a series. */
@@ -46,10 +72,10 @@ struct keys {
 /* Where in the key the separator is that starts at or after `from`; key.n: there is none. */
 static size_t find_separator(struct tsm_str key, size_t from)
 {
-    struct tsm_str separator = TSM_FIELD_SEPARATOR;
-    const char *p = from < key.n ? memmem(key.p + from, key.n - from, separator.p, separator.n)
-                                 : NULL;
-    return p ? (size_t)(p - key.p) : key.n;
+    struct tsm_str before, behind;
+    return from < key.n && tsm_key_split(tsm_str(key.p + from, key.n - from), &before, &behind)
+               ? from + before.n
+               : key.n;
 }
 
 static struct tsm_str field_of(const struct tsm_shard *s, size_t key, struct tsm_str series)
@@ -136,8 +162,8 @@ static void set_views(const struct tsm_live *l, struct tsm_live_views *to, const
                     v->columns[v->n++] = found[i];
             view = v;
         }
-        if (!atomic_load_explicit(&to->views[key], memory_order_relaxed))
-            atomic_store_explicit(&to->views[key], view, memory_order_release);
+        if (!view_of(to, key))
+            set_view(to, key, view);
     }
 }
 
@@ -223,8 +249,7 @@ static void copy_around(struct tsm_live *l, const struct tsm_shard *s, size_t ke
     while (n < v->ahead && next < s->nkeys) {
         struct tsm_str k = tsm_shard_key(s, next);
         at = find_separator(k, 0);
-        if (find_separator(k, at + 1) < k.n ||
-            atomic_load_explicit(&v->views[next], memory_order_relaxed))
+        if (find_separator(k, at + 1) < k.n || view_of(v, next))
             break;
         keys[n] = find_series(s, next, at);
         next = keys[n++].to;
@@ -245,14 +270,14 @@ int tsm_live_check(const struct tsm_shard *s, struct tsm_err *err)
 const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key)
 {
     struct tsm_live_views *all = s->views;
-    const struct tsm_key_view *v = atomic_load_explicit(&all->views[key], memory_order_acquire);
+    const struct tsm_key_view *v = view_of(all, key);
     if (v)
         return v;
     pthread_mutex_lock(&all->mutex);
-    if (!atomic_load_explicit(&all->views[key], memory_order_relaxed))
+    if (!view_of(all, key))
         copy_around(s->live, s, key);
     pthread_mutex_unlock(&all->mutex);
-    return atomic_load_explicit(&all->views[key], memory_order_acquire);
+    return view_of(all, key);
 }
 
 bool tsm_live_is_empty(const struct tsm_shard *s)

@@ -47,8 +47,9 @@ struct tsm_live_table {
 struct tsm_live_views {
     pthread_mutex_t mutex; /* for the members below */
     struct tsm_arena arena;
-    _Atomic(const struct tsm_key_view *) *views; /* by key; NULL: not copied yet */
-    size_t next;                                 /* the key after the last one that was copied */
+    /* The views by key, in pages that are made when they are needed: most queries read few keys. */
+    _Atomic(struct tsm_view_page *) *pages;
+    size_t next;  /* the key after the last one that was copied */
     size_t ahead; /* number of series to copy together with the next one */
 };
 

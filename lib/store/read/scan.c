@@ -228,6 +228,8 @@ static bool open_ordered(struct tsm_scan *sc, struct cursor *c, const struct tsm
 /* Its late part. */
 static bool open_late(struct tsm_scan *sc, struct cursor *c, const struct tsm_column *memory)
 {
+    if (memory->side->n == 0 || memory->side->newest < sc->tmin || memory->side->oldest > sc->tmax)
+        return false;
     c->r = NULL;
     c->memory = NULL;
     c->decoded = true;
@@ -258,7 +260,10 @@ static void next_block(struct tsm_scan *sc, struct cursor *c)
 static int read_memory(const struct tsm_scan *sc, struct cursor *c, struct tsm_err *err)
 {
     if (c->entry + 1 == c->entries && c->memory->n) {
-        tsm_column_tail(c->memory, &c->own);
+        if (sc->tmin == c->e.tmax)
+            tsm_column_newest(c->memory, &c->own);
+        else
+            tsm_column_tail(c->memory, &c->own);
         return TSM_OK;
     }
     const struct tsm_encoded *b = c->blocks[c->entry];

@@ -29,7 +29,7 @@ static uint32_t count_value(struct finding *f, struct tsm_str text, struct tsm_a
 {
     uint64_t hash = tsm_hash(text);
     uint32_t number = tsm_map_get(&f->numbers, text, hash);
-    if (number == TSM_MAP_NONE) {
+    if (number >= f->n) { /* TSM_MAP_NONE */
         number = (uint32_t)f->n;
         TSM_GROW(f->values, f->n + 1, f->cap);
         f->values[f->n++] = (struct value){texts ? tsm_arena_str(texts, text) : text, number, 0};
