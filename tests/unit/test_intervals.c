@@ -221,7 +221,9 @@ static void add_select(struct tsm_buf *q, const char *order)
     tsm_buf_puts(q, "SELECT ");
     add_list(q);
     tsm_buf_printf(q, " FROM m WHERE %s", ONE_OF(conditions));
-    int64_t from = START + ((int64_t)below(STEPS) - 400) * STEP + below(2) * below(420) * TSM_SEC;
+    int64_t from = START + ((int64_t)below(STEPS) - 400) * STEP;
+    if (below(2))
+        from += below(420) * TSM_SEC;
     bool limited = below(6);
     if (below(3) || !limited)
         tsm_buf_printf(q, " AND time >= %lld", (long long)from);

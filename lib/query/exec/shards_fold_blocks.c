@@ -212,7 +212,7 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
         else if (a->calls[c].method == TSM_AGG_FOLD)
             folds = true;
     }
-    struct tsm_window w;
+    struct tsm_window w = {0};
     for (size_t i = 0; i < n && folds && !code;) {
         w = i ? tsm_window_after(a->r->c, w, t[i]) : tsm_window_at(a->r->c, t[i]);
         size_t end = run_end(t, i, n, w.end);
@@ -241,7 +241,7 @@ static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, str
     struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
     size_t size = tsm_value_size(r->type);
-    struct tsm_window w;
+    struct tsm_window w = {0};
     *taken = r->type == a->calls[k->first].type;
     k->rounds += (unsigned)r->n / 4;
     int code = tsm_control_round(a->r->plan->control, &k->rounds, err);
