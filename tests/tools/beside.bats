@@ -206,6 +206,24 @@ END
     go_on second 0
 }
 
+@test "a signal while the server has not answered the last batch is no success" {
+    serve
+    echo 'm v=1 1' >input
+    kill -STOP "${pids[0]}"
+    tsm-ingest -H "$url" -b db input 2>err 3>&- &
+    local ingest=$! status=0
+    is_unread() { # the daemon's end of the connection has bytes in its queue
+        awk -v port="$(printf ':%04X$' "$http")" '$2 ~ port && $4 == "01" && $5 !~ /:0+$/ { n++ } END { exit !n }' /proc/net/tcp
+    }
+    wait_until is_unread
+    kill -TERM "$ingest"
+    wait "$ingest" || status=$?
+    kill -CONT "${pids[0]}"
+    cat err
+    [ "$status" -eq 1 ]
+    grep 'stopped by a signal after line 0 of input' err
+}
+
 @test "influxd: an empty input, a dry run and diff do as on a directory" {
     start_influxd
     tsm-ingest -H "$url" -b db -p long </dev/null

@@ -452,8 +452,9 @@ static int write_batch(struct load *l, struct batch *b, struct tsm_err *err)
     do
         rc = write_and_report(l, b, err);
     while (rc == TSM_OK && b->piece.csv && b->csv.text.n);
-    if (rc == TSM_ENOSPC && l->opt->stop && atomic_load(l->opt->stop)) {
-        l->result->no_room = true;
+    l->result->no_room = rc == TSM_ENOSPC && l->opt->stop && atomic_load(l->opt->stop);
+    if (rc == TSM_ESTOP || l->result->no_room) { /* this batch may not have been stored */
+        l->result->stopped = true;
         return TSM_ESTOP;
     }
     l->lines += count_lines(b);
@@ -549,7 +550,7 @@ int tsm_load_run(const struct tsm_fs *fs, const struct tsm_load_target *target,
         pthread_cond_destroy(&l.turned);
         pthread_mutex_destroy(&l.lock);
     }
-    result->stopped = l.reader.stopped || result->no_room;
+    result->stopped |= l.reader.stopped;
     result->file = l.file ? tsm_strdup(l.file->name) : NULL;
     result->lines = l.lines;
     if (!opt->database.n && l.reader.csv_database.n)
