@@ -258,9 +258,9 @@ static void compare_one(void)
     if (!tsm_str_eq(tsm_buf_view(&got.text), tsm_buf_view(&due.text)))
         fail_msg("%s gives\n%.300s\ninstead of\n%.300s", tsm_buf_cstr(&fast),
                  tsm_buf_cstr(&got.text), tsm_buf_cstr(&due.text));
-    struct tsm_buf *all[] = {&head, &condition, &tail, &fast, &plain, &got.text, &due.text};
+    struct tsm_buf all[] = {head, condition, tail, fast, plain, got.text, due.text};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        tsm_buf_release(all[i]);
+        tsm_buf_release(&all[i]);
 }
 
 static void compare_some(void)
@@ -290,11 +290,11 @@ static void answers_are_those_of_the_plain_way(void **state)
 
 /* ---- less is read ---------------------------------------------------------------------------- */
 
-static void expect_points(const char *query, uint64_t most)
+static void expect_points(const char *query, int most)
 {
     struct answer a = {.counts = true};
     ask(query, 64 << 20, &a);
-    if (a.text.len == 0 || a.points > most)
+    if (a.text.len == 0 || a.points > (uint64_t)most)
         fail_msg("%s has read %llu values for\n%.300s", query, (unsigned long long)a.points,
                  tsm_buf_cstr(&a.text));
     tsm_buf_release(&a.text);
@@ -316,7 +316,7 @@ static void only_what_is_needed_is_read(void **state)
                       "ORDER BY time DESC",
                       HOSTS * (240 + 360 + 400));
         /* Two blocks of a host have such values, and memory has no summary of its last ones. */
-        uint64_t blocks = 2000 + (in_files ? 0 : 240 + 360 + 400);
+        int blocks = 2000 + (in_files ? 0 : 240 + 360 + 400);
         expect_points("SELECT * FROM m WHERE i > 48 AND host = '0'", 4 * blocks);
         expect_points("SELECT count(f) FROM m WHERE i > 48 AND host = '0'", 2 * blocks);
         expect_points("SELECT f FROM m WHERE u < 2 AND host = '0' ORDER BY time DESC LIMIT 1",
