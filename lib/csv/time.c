@@ -331,11 +331,11 @@ static bool take_formatted(const char *format, struct tsm_str s, struct moment *
 {
     char text[LONGEST + 1], part[LONGEST + 1];
     struct tm tm = {.tm_mday = 1, .tm_year = 70};
-    struct cursor c = {text, text + s.n};
     bool offset = false;
     int half = 0;
     if (s.n > LONGEST || strlen(format) > LONGEST)
         return false;
+    struct cursor c = {text, text + s.n};
     memcpy(text, s.p, s.n);
     text[s.n] = '\0';
     while (*format) {
