@@ -93,8 +93,9 @@ more() {
 @test "tsm-query: the daemon takes the options of the tool on its socket" {
     serve --auth -j 1 --query-memory 1M --request-memory 1G
     same 0 "seq 30000 | sed 's/.*/m,t=& v=1 1/' | tsm-ingest"
-    run -1 tsm-query -d served/data -b db 'SHOW SERIES'
-    same 0 'tsm-query -j 3 --memory 256M "SHOW SERIES"'
+    run -1 tsm-query -d served/data -b db 'SELECT * FROM m'
+    [[ $output == *memory* ]]
+    same 0 'tsm-query -j 3 --memory 256M "SELECT * FROM m"'
     same 0 'tsm-query --influxdb-version 1.12 "SHOW RETENTION POLICIES"'
     grep -q futureWriteLimit served.out
     same 2 'tsm-query --influxdb-version 1.12 "SELECT past FROM m"'
