@@ -89,8 +89,8 @@ has_file() {
             "\$19 $1 own { n += \$14 + \$15 } END { print n + 0 }" <(cat "/proc/${pids[0]}"/task/*/stat)
     }
     local before
-    before=$(ticks ==)
-    has_worked() { value 'SELECT median(*) FROM cpu' && [ "$(ticks ==)" -gt $((before + 20)) ]; }
+    before=$(ticks '==')
+    has_worked() { value 'SELECT median(*) FROM cpu' && [ "$(ticks '==')" -gt $((before + 20)) ]; }
     wait_until has_worked
-    [ "$(ticks !=)" -lt 5 ]
+    [ "$(ticks '!=')" -lt 5 ]
 }
