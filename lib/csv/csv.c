@@ -82,7 +82,7 @@ static int take_header(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t 
         int rc = begin_table(csv, tsm_buf_view(&csv->preface), at, part->text, line + part->lines,
                              err);
         tsm_buf_reset(&csv->preface);
-        csv->awaits_header = false;
+        csv->awaits_header = rc != TSM_OK;
         return rc;
     }
     return TSM_OK;
