@@ -203,7 +203,8 @@ static void compare(const struct tsm_shard *s, const struct tsm_shard *all,
     assert_int_equal(m->nfields, of_all->nfields);
     assert_int_equal(tsm_choose_series(s, m, w, &c, NULL), TSM_OK);
     for (size_t i = 0; i < of_all->nseries; i++) {
-        const struct tsm_shard_series *due = &of_all->series[i], *is = &c->series[at];
+        const struct tsm_shard_series *due = &of_all->series[i],
+                                      *is = c->series ? &c->series[at] : NULL;
         struct tsm_str key = tsm_str(tsm_shard_key(all, due->first).p, due->key_len);
         bool found = at < c->nseries && tsm_str_eq(tsm_choice_key(c, at), key);
         at += found;

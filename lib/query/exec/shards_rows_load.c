@@ -505,6 +505,11 @@ bool tsm_raw_needs_merge(const struct tsm_run *r, const struct tsm_raw_segment *
     return seg->ninputs > 1 && !rank;
 }
 
+static struct tsm_merge_input times_of(const struct tsm_raw_input *in)
+{
+    return (struct tsm_merge_input){in->store->t ? in->store->t + in->first : NULL, in->n};
+}
+
 static struct tsm_merge_place place_of(const struct tsm_raw_input *in)
 {
     return (struct tsm_merge_place){in->unit->source, in->unit->run, in->unit};
@@ -519,8 +524,7 @@ static void order_slice(const struct tsm_run *r, struct tsm_raw_segment *seg)
     struct tsm_merge_input *in = tsm_realloc_array(NULL, seg->ninputs, sizeof *in);
     size_t rows = 0;
     for (size_t i = 0; i < seg->ninputs; i++) {
-        in[i] = (struct tsm_merge_input){seg->inputs[i].store->t + seg->inputs[i].first,
-                                         seg->inputs[i].n};
+        in[i] = times_of(&seg->inputs[i]);
         rows += in[i].n;
     }
     if (!m->begun) {
@@ -561,7 +565,7 @@ static void order_segment(const struct tsm_run *r, struct tsm_raw_segment *seg)
     struct tsm_merge_place *places = tsm_realloc_array(NULL, active, sizeof *places);
     for (size_t i = 0; i < active; i++) {
         const struct tsm_raw_input *x = &seg->inputs[rank ? rank[i] : i];
-        in[i] = (struct tsm_merge_input){x->store->t + x->first, x->n};
+        in[i] = times_of(x);
         places[i] = place_of(x);
     }
     seg->order = tsm_realloc_array(NULL, seg->total, sizeof *seg->order);
