@@ -162,7 +162,7 @@ static void test_reads_memory_and_files(void **state)
 }
 
 /* Values of field a of the chosen series: "key time value". */
-static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *expected)
+static char *choose(struct tsm_engine *e, const struct tsm_wanted *w)
 {
     const struct tsm_measurement *m;
     struct tsm_shard *s;
@@ -176,10 +176,31 @@ static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, cons
     must(tsm_choose_series(s, m, w, &c, &err), &err);
     for (size_t i = 0; i < c->nseries; i++)
         print_keys(&c->shard, c->series[i].first, c->series[i].first + c->series[i].nkeys, &out);
-    assert_string_equal(tsm_buf_cstr(&out), expected);
     tsm_choice_free(c);
-    tsm_buf_release(&out);
     tsm_engine_release_shard(e, s);
+    return tsm_buf_detach(&out, NULL);
+}
+
+static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *expected)
+{
+    char *chosen = choose(e, w);
+    assert_string_equal(chosen, expected);
+    tsm_free(chosen);
+}
+
+/* All series in memory are chosen until they have an index. That begins anew whenever the shard is
+ * opened again. */
+static void expect_index(struct tsm_engine *e, const struct tsm_wanted *w, const char *all,
+                         const char *wanted)
+{
+    enum { TRIES = 1000 };
+    char *chosen = choose(e, w);
+    for (int i = 0; i < TRIES && strcmp(chosen, all) == 0; i++) {
+        tsm_free(chosen);
+        chosen = choose(e, w);
+    }
+    assert_string_equal(chosen, wanted);
+    tsm_free(chosen);
 }
 
 /* The files find the series; memory adds what it has of them, and the series that only it has. */
@@ -238,11 +259,11 @@ static void test_series_in_memory_by_index(void **state)
     }
     flush(e);
     put(e, "db", "m,h=x a=1,b=2 " AT(5) "m,h=y a=3,b=4 " AT(5));
-    expect_choice(e, &y, "m,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n");
-    expect_choice(e, &y, "m,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_index(e, &y, "m,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
+                 "m,h=y a 5 3\nm,h=y b 5 4\n");
     put(e, "db", "m,g=1,h=y a=5 " AT(6));
-    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n");
-    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_index(e, &y, "m,g=1,h=y a 6 5\nm,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
+                 "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
     tsm_engine_close(e);
 }
 
