@@ -488,6 +488,8 @@ size_t tsm_line_records(struct tsm_str text)
     size_t whole = 0;
     for (const char *p = start; p <= last;) {
         bool open;
+        while (has_utf8_mark(p, end)) /* a comment may follow; p stays at or before `last` */
+            p += TSM_UTF8_MARK.n;
         const char *newline = tsm_line_find_end(p, end, &open);
         if (open && (size_t)(end - p) > TSM_LINE_MAX)
             return all;
