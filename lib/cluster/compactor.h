@@ -1,9 +1,10 @@
 /*
  * cluster/compactor.h: the daemon compacts its shards by itself.
  *
- * From time to time, and when flushes have piled files up, it plans what is due (store/compact/compaction_plan.h). A node without peers
- * runs that at once. In a group the leader proposes each compaction as an entry `compact`, and all
- * members run it, on the same files. cluster/files.h finds what came out differently.
+ * From time to time, and when flushes have piled files up, it plans what is due
+ * (store/compact/compaction_plan.h). A node without peers runs that at once. In a group the leader
+ * proposes each compaction as an entry `compact`, and all members run it, on the same files.
+ * cluster/files.h finds what came out differently.
  *
  * Entry `compact`: 8 bytes the largest size of a file and 8 bytes how much is written a second at
  * most (0: no limit), both big-endian; one line of a plan.

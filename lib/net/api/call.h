@@ -48,7 +48,7 @@ enum tsm_api_pool {
     /* Only a node of a cluster has these, see tsm_call_pool(): */
     TSM_POOL_ROUTING,
     TSM_POOL_LOCAL_ROUTING,
-    TSM_POOL_MOVES,
+    TSM_POOL_MOVES, /* writes wait for a move at times, so it must not wait behind queries */
     TSM_POOLS
 };
 

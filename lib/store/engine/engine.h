@@ -143,7 +143,7 @@ int tsm_engine_wait_flushed(struct tsm_engine *e, uint64_t mark, struct tsm_err 
 bool tsm_engine_fills_up(const struct tsm_engine *e);
 struct tsm_engine_shapes {
     struct tsm_memtable_shape active, frozen; /* the latter: the last one that had points */
-    /* The last memtables that filled the memory: how many in a row had few values in each column. */
+    /* How many of the last full memtables in a row had few values in each column. */
     uint64_t crowded;
 };
 /* By the thread that writes. */

@@ -21,7 +21,7 @@ struct tsm_choice {
 };
 
 /* The series of m that are wanted and may be seen, and perhaps more; those may lack keys.
- * m: of tsm_measurement_find() for s. s must exist as long as the choice, which the caller frees. */
+ * m: of tsm_measurement_find() for s. s must outlive the choice, which the caller frees. */
 int tsm_choose_series(const struct tsm_shard *s, const struct tsm_measurement *m,
                       const struct tsm_wanted *wanted, struct tsm_choice **c, struct tsm_err *err);
 void tsm_choice_free(struct tsm_choice *c); /* NULL is allowed */

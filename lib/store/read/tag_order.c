@@ -1,4 +1,4 @@
-/* store/read/tag_order.c: sorts series by the values of a tag. Only distinct values are compared. */
+/* store/read/tag_order.c: sorts series by a tag's values. Only distinct ones are compared. */
 #include "store/read/tag_order.h"
 
 #include "base/alloc.h"
