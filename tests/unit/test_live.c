@@ -161,46 +161,31 @@ static void test_reads_memory_and_files(void **state)
     tsm_engine_close(e);
 }
 
-/* Values of field a of the chosen series: "key time value". */
-static char *choose(struct tsm_engine *e, const struct tsm_wanted *w)
+/* Values of field a of the chosen series: "key time value". `all` (or NULL) may come first: the
+ * series in memory get their index only when an open shard has been asked twice. */
+static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *all,
+                          const char *expected)
 {
     const struct tsm_measurement *m;
     struct tsm_shard *s;
     struct tsm_choice *c;
     struct tsm_err err;
     struct tsm_buf out = {0};
-    must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
-    assert_true(s->unread);
-    must(tsm_measurement_find(s, TSM_STR("m"), &m, &err), &err);
-    assert_true(m->indexed);
-    must(tsm_choose_series(s, m, w, &c, &err), &err);
-    for (size_t i = 0; i < c->nseries; i++)
-        print_keys(&c->shard, c->series[i].first, c->series[i].first + c->series[i].nkeys, &out);
-    tsm_choice_free(c);
-    tsm_engine_release_shard(e, s);
-    return tsm_buf_detach(&out, NULL);
-}
-
-static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *expected)
-{
-    char *chosen = choose(e, w);
-    assert_string_equal(chosen, expected);
-    tsm_free(chosen);
-}
-
-/* All series in memory are chosen until they have an index. That begins anew whenever the shard is
- * opened again. */
-static void expect_index(struct tsm_engine *e, const struct tsm_wanted *w, const char *all,
-                         const char *wanted)
-{
-    enum { TRIES = 1000 };
-    char *chosen = choose(e, w);
-    for (int i = 0; i < TRIES && strcmp(chosen, all) == 0; i++) {
-        tsm_free(chosen);
-        chosen = choose(e, w);
-    }
-    assert_string_equal(chosen, wanted);
-    tsm_free(chosen);
+    int tries = 1000;
+    do {
+        tsm_buf_reset(&out);
+        must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
+        assert_true(s->unread);
+        must(tsm_measurement_find(s, TSM_STR("m"), &m, &err), &err);
+        assert_true(m->indexed);
+        must(tsm_choose_series(s, m, w, &c, &err), &err);
+        for (const struct tsm_shard_series *x = c->series; x < c->series + c->nseries; x++)
+            print_keys(&c->shard, x->first, x->first + x->nkeys, &out);
+        tsm_choice_free(c);
+        tsm_engine_release_shard(e, s);
+    } while (all && strcmp(tsm_buf_cstr(&out), all) == 0 && --tries);
+    assert_string_equal(tsm_buf_cstr(&out), expected);
+    tsm_buf_release(&out);
 }
 
 /* The files find the series; memory adds what it has of them, and the series that only it has. */
@@ -219,11 +204,11 @@ static void test_series_by_index(void **state)
         put(e, "db", line);
     }
     flush(e);
-    expect_choice(e, &five, "m,h=5 a 1 5\n");
+    expect_choice(e, &five, NULL, "m,h=5 a 1 5\n");
     put(e, "db", "m,h=5 a=6 " AT(2));
-    expect_choice(e, &five, "m,h=5 a 1 5\nm,h=5 a 2 6\n");
+    expect_choice(e, &five, NULL, "m,h=5 a 1 5\nm,h=5 a 2 6\n");
     put(e, "db", "m,h=5,new=x a=7 " AT(3) "other,h=5 a=8 " AT(3));
-    expect_choice(e, &five, "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\n");
+    expect_choice(e, &five, NULL, "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\n");
     must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
     struct tsm_name_set names = {0};
     struct tsm_arena a = {0};
@@ -240,7 +225,8 @@ static void test_series_by_index(void **state)
     assert_int_equal(s->nkeys, 302);
     tsm_engine_release_shard(e, s);
     /* Those numbers are not for who chooses series. */
-    expect_choice(e, &five, "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\nm,h=5,new=x a 4 9\n");
+    expect_choice(e, &five, NULL,
+                  "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\nm,h=5,new=x a 4 9\n");
     tsm_engine_close(e);
 }
 
@@ -259,11 +245,11 @@ static void test_series_in_memory_by_index(void **state)
     }
     flush(e);
     put(e, "db", "m,h=x a=1,b=2 " AT(5) "m,h=y a=3,b=4 " AT(5));
-    expect_index(e, &y, "m,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
-                 "m,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_choice(e, &y, "m,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
+                  "m,h=y a 5 3\nm,h=y b 5 4\n");
     put(e, "db", "m,g=1,h=y a=5 " AT(6));
-    expect_index(e, &y, "m,g=1,h=y a 6 5\nm,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
-                 "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
+                  "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
     tsm_engine_close(e);
 }
 
