@@ -170,6 +170,7 @@ struct tsm_agg_result {
 void tsm_agg_result_release(struct tsm_agg_result *r);
 /* Keeps only the points in [tmin, tmax]. For a result whose gaps do not matter. */
 void tsm_agg_result_trim(struct tsm_agg_result *r, int64_t tmin, int64_t tmax);
+void tsm_agg_result_fit(struct tsm_agg_result *r); /* frees the room for more points */
 /* Releases `to`, and leaves `from` empty. */
 void tsm_agg_result_move(struct tsm_agg_result *to, struct tsm_agg_result *from);
 

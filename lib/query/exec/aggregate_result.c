@@ -27,8 +27,9 @@ void tsm_agg_add_result(struct tsm_agg_reducer *k, int64_t t, union tsm_num v,
                         const struct tsm_agg_origin *o)
 {
     struct tsm_agg_result *r = k->out;
+    enum { LARGE = 4096 }; /* from here on, doubling would overshoot the query's memory */
     if (r->n == r->cap)
-        tsm_agg_reserve_result(k, r->cap ? r->cap : 4, o != NULL);
+        tsm_agg_reserve_result(k, r->cap >= LARGE ? r->cap / 4 : r->cap ? r->cap : 4, o != NULL);
     if (k->c->placed)
         r->own[r->n] = t;
     if (r->gaps && !r->skipped)
@@ -82,6 +83,23 @@ void tsm_agg_result_trim(struct tsm_agg_result *r, int64_t tmin, int64_t tmax)
         r->v[n++] = r->v[i];
     }
     r->n = n;
+}
+
+static void *fitted(void *array, size_t n, size_t size)
+{
+    return array ? tsm_realloc_array(array, n, size) : NULL;
+}
+
+void tsm_agg_result_fit(struct tsm_agg_result *r)
+{
+    if (r->cap <= r->n + 1)
+        return;
+    r->cap = r->n + 1;
+    r->t = fitted(r->t, r->cap, sizeof *r->t);
+    r->v = fitted(r->v, r->cap, sizeof *r->v);
+    r->own = fitted(r->own, r->cap, sizeof *r->own);
+    r->origins = fitted(r->origins, r->cap, sizeof *r->origins);
+    r->skipped = fitted(r->skipped, r->cap, sizeof *r->skipped);
 }
 
 void tsm_agg_result_move(struct tsm_agg_result *to, struct tsm_agg_result *from)

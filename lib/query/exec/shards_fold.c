@@ -117,6 +117,7 @@ static int keep_pending(struct waves *k, const struct tsm_plan_group *g,
         struct tsm_agg_result *r = &results->results[c];
         if (k->wanted)
             tsm_agg_result_trim(r, k->wanted->min, k->wanted->max);
+        tsm_agg_result_fit(r);
         k->pending_bytes += r->n *
                             (sizeof *r->t + sizeof *r->v + (r->origins ? sizeof *r->origins : 0));
         for (size_t i = 0; i < r->n && k->rows.agg.calls[c].call->out == TSM_STRING; i++)
@@ -377,6 +378,7 @@ static int run_sliced(struct waves *k, size_t from, size_t n, bool *overflow, st
     struct tsm_agg_wave w = {.a = &folds, .most = k->r->memory / 4};
     struct tsm_agg_slices s = {
         .a = &k->rows.agg, .groups = k->order + from, .ngroups = n, .states = k->states};
+    s.held = k->pending_bytes;
     if (!k->states && tsm_agg_rows_in_pieces(&k->rows))
         s.rows = &k->rows;
     s.results = tsm_calloc(n, sizeof *s.results);

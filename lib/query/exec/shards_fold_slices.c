@@ -194,7 +194,7 @@ static int overflow(struct slicer *s, struct tsm_err *err)
 
 static int check_room(struct slicer *s, struct tsm_agg_tally *const *tallies, struct tsm_err *err)
 {
-    size_t bytes = 0;
+    size_t bytes = s->job->held / s->job->ngroups;
     for (size_t c = 0; c < s->agg.ncalls; c++)
         bytes += tallies[c] ? tsm_agg_tally_bytes(tallies[c]) : 0;
     if (bytes <= s->r->memory / 4 * 3 / s->job->ngroups)

@@ -16,6 +16,7 @@ struct tsm_agg_slices {
     const uint32_t *groups;  /* of the plan; they are computed side by side */
     size_t ngroups;
     struct tsm_agg_group *results; /* per group; the results of these calls are replaced */
+    size_t held;                   /* bytes of the query's memory that earlier results take */
 
     /* Both may be NULL, and are for a single group. */
     struct tsm_operator *states; /* gets the values; there are no results then */

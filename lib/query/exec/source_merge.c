@@ -108,29 +108,51 @@ struct tsm_operator *tsm_source_merge_source(struct tsm_source_merge *m, size_t 
     return &m->sources[i].op;
 }
 
+/* The rows that the source needs room for, with n more. */
+static size_t room_for(const struct source *s, size_t n)
+{
+    return s->n + n <= s->cap ? s->cap : 2 * s->cap > s->n + n ? 2 * s->cap : s->n + n;
+}
+
+static size_t growth(const struct source *s, size_t n)
+{
+    size_t row = sizeof *s->t + sizeof *s->series;
+    for (size_t c = 0; c < s->m->ncolumns; c++)
+        row += tsm_value_size(s->m->types[c]) + 1;
+    return (room_for(s, n) - s->cap) * row;
+}
+
 static void reserve(struct source *s, size_t n)
 {
     struct tsm_source_merge *m = s->m;
-    if (s->n + n <= s->cap)
+    size_t cap = room_for(s, n);
+    if (cap == s->cap)
         return;
-    size_t cap = 2 * s->cap > s->n + n ? 2 * s->cap : s->n + n,
-           row = sizeof *s->t + sizeof *s->series;
     s->t = tsm_realloc_array(s->t, cap, sizeof *s->t);
     s->series = tsm_realloc_array(s->series, cap, sizeof *s->series);
     for (size_t c = 0; c < m->ncolumns; c++) {
         s->columns[c].values = tsm_realloc_array(s->columns[c].values, cap,
                                                  tsm_value_size(m->types[c]) + 1);
         s->columns[c].nulls = tsm_realloc(s->columns[c].nulls, cap);
-        row += tsm_value_size(m->types[c]) + 1;
     }
-    m->bytes += (cap - s->cap) * row;
+    m->bytes += growth(s, n);
     s->cap = cap;
+}
+
+/* The rows that are kept take too much memory. */
+static int make_room(struct tsm_source_merge *m, struct tsm_err *err)
+{
+    return m->r->unsorted || tsm_folds_rows(m->r) ? give_unsorted(m, err)
+                                                  : tsm_memory_error(m->r, err);
 }
 
 static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct source *s = (struct source *)o;
     struct tsm_source_merge *m = s->m;
+    int code = m->bytes + growth(s, b->n) > m->r->memory ? make_room(m, err) : TSM_OK;
+    if (code)
+        return code;
     size_t text = s->text.bytes;
     reserve(s, b->n);
     memcpy(s->t + s->n, b->t, b->n * sizeof *s->t);
@@ -159,9 +181,7 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     }
     s->n += b->n;
     m->bytes += s->text.bytes - text;
-    if (m->r->unsorted || (m->bytes > m->r->memory && tsm_folds_rows(m->r)))
-        return give_unsorted(m, err);
-    return m->bytes > m->r->memory ? tsm_memory_error(m->r, err) : TSM_OK;
+    return m->r->unsorted || m->bytes > m->r->memory ? make_room(m, err) : TSM_OK;
 }
 
 /* ---- order ----------------------------------------------------------------------------------- */
