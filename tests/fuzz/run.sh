@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # tests/fuzz/run.sh SECONDS FUZZER...: runs each fuzzer that long, two at a time. Speaks TAP. A finding is
 # kept in $FUZZ_BUILD/findings/. The corpus grows in $FUZZ_BUILD/corpus/NAME, from the seeds in
-# tests/fuzz/seeds/NAME.
+# tests/fuzz/seeds/NAME. FUZZ_SEED fixes the mutations; without it each run draws its own.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 : "${FUZZ_BUILD:=build-fuzz}"
@@ -16,7 +16,7 @@ fuzz_one() {
     mkdir -p "$corpus"
     [ -d "tests/fuzz/seeds/${name#fuzz_}" ] && seeds=("tests/fuzz/seeds/${name#fuzz_}")
     if "$FUZZ_BUILD/$name" -max_total_time="$seconds" -timeout=10 -rss_limit_mb=2048 -max_len=65536 -verbosity=1 \
-        -artifact_prefix="$FUZZ_BUILD/findings/$name-" "$corpus" "${seeds[@]}" >"$log" 2>&1; then
+        -seed="${FUZZ_SEED:-0}" -artifact_prefix="$FUZZ_BUILD/findings/$name-" "$corpus" "${seeds[@]}" >"$log" 2>&1; then
         echo "ok $number - $name: $(grep -o 'Done.*' "$log" | tail -1)"
     else
         echo "not ok $number - $name"
