@@ -252,7 +252,7 @@ static void btree_insert(void *x, struct tsm_series_name *e, uint64_t hash)
 static const struct tsm_series_name *btree_find(const void *x, struct tsm_str name, uint64_t hash)
 {
     const struct btree *t = x;
-    struct tsm_series_name e = {name.p, (uint32_t)name.n};
+    struct tsm_series_name e = {name.p, (uint32_t)name.n, 0};
     (void)hash;
     for (const struct node *n = t->root;;) {
         bool equal;
@@ -286,7 +286,7 @@ static bool scan_node(const struct node *n, const struct tsm_series_name *from,
 static void btree_scan(const void *x, struct tsm_str prefix,
                        void (*each)(void *, const struct tsm_series_name *), void *ctx)
 {
-    struct tsm_series_name from = {prefix.p, (uint32_t)prefix.n};
+    struct tsm_series_name from = {prefix.p, (uint32_t)prefix.n, 0};
     scan_node(((const struct btree *)x)->root, &from, prefix, each, ctx);
 }
 
@@ -411,7 +411,7 @@ static void run(size_t n)
     char buf[128];
     for (size_t i = 0; i < n; i++) {
         struct tsm_str key = tsm_arena_str(&arena, make_key(buf, sizeof buf, i));
-        entries[i] = (struct tsm_series_name){key.p, (uint32_t)key.n};
+        entries[i] = (struct tsm_series_name){key.p, (uint32_t)key.n, 0};
     }
     for (size_t i = n; i > 1; i--) {
         size_t k = random_bits() % i;

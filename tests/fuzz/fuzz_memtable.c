@@ -109,6 +109,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                 points.points[i].time = t;
         }
     }
+    tsm_memtable_settle(m);
     tsm_memtable_each(m, check_series, &k);
     require(k.values_out <= counts.points, "no value comes out twice");
     require((k.values_out > 0) == (counts.points > 0), "values come out");

@@ -433,6 +433,7 @@ static void find_series(void *ctx, const struct tsm_mem_series *s)
 static const struct tsm_slice *find_slice(const struct table *t, const char *key, uint32_t shard)
 {
     struct found f = {.key = tsm_str_of(key)};
+    tsm_memtable_settle(t->m);
     tsm_memtable_each(t->m, find_series, &f);
     if (!f.series)
         return NULL;
@@ -476,6 +477,7 @@ static void test_spellings(void **state)
                     "m,a=1 f=4 4\n"
                     "m f=5 5\n");
     struct found f = {.key = TSM_STR("m,a=1,b=2")};
+    tsm_memtable_settle(t.m);
     tsm_memtable_each(t.m, find_series, &f);
     assert_int_equal(f.n, 3);
     assert_int_equal(t.counts.new_series, 3);
@@ -500,6 +502,7 @@ static void test_many_series(void **state)
                            round * 1000 + 5);
     write_lines(&t, tsm_buf_cstr(&text));
     struct found f = {0};
+    tsm_memtable_settle(t.m);
     tsm_memtable_each(t.m, find_series, &f);
     assert_int_equal(f.n, SERIES);
     assert_int_equal(t.counts.points, SERIES * 6);

@@ -74,6 +74,9 @@ int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
     rc = tsm_engine_wal_freeze(e, err);
     if (rc != TSM_OK)
         return rc;
+    tsm_turn_take(&e->turn);
+    tsm_memtable_settle(e->active);
+    tsm_turn_give(&e->turn);
     note_shape(e);
     if (e->dry_run)
         discard(e);

@@ -3,7 +3,7 @@
 
 #include "base/banned.h"
 
-enum { LARGEST_CLASS = 4, WIDE = 8 };
+enum { LARGEST_CLASS = TSM_CHUNK_CLASSES - 1, WIDE = 8 };
 
 /* Follows a chunk that is full, or else too narrow. */
 static struct tsm_chunk *add_chunk(struct tsm_slab *slab, struct tsm_chunk **list, size_t n,
@@ -64,16 +64,33 @@ void tsm_chunks_add(struct tsm_slab *slab, struct tsm_chunk **list, size_t n, si
         (void)tsm_chunk_put(add_chunk(slab, list, n, width_for(v - k->data[0]), v), 0, v);
 }
 
-void tsm_chunks_add_timed(struct tsm_slab *slab, struct tsm_chunk **list, size_t n, int64_t t,
-                          uint64_t v)
+/* The times for a new chunk whose first one is t. */
+static struct tsm_chunk_times *begin_times(struct tsm_slab *slab, struct tsm_recent_times *recent,
+                                           unsigned class, int64_t t)
+{
+    struct tsm_chunk_times *times = recent->of[class];
+    if (!times || times->t[0] != t) {
+        times = recent->of[class] = tsm_slab_alloc(slab, class);
+        times->shares = times->n = 0;
+    }
+    times->shares++;
+    return times;
+}
+
+void tsm_chunks_add_timed(struct tsm_slab *slab, struct tsm_recent_times *recent,
+                          struct tsm_chunk **list, size_t n, int64_t t, uint64_t v)
 {
     struct tsm_chunk *k = *list;
-    if (!has_room(k, n)) {
+    size_t place = k ? tsm_chunk_place(k, n) : 0;
+    bool parts = k && place < k->times->n && place < k->cap && k->times->t[place] != t;
+    if (parts || !has_room(k, n)) {
         k = add_chunk(slab, list, n, WIDE, v);
-        k->times = tsm_slab_alloc(slab, k->class);
+        k->times = begin_times(slab, recent, k->class, t);
+        place = 0;
     }
-    k->data[tsm_chunk_place(k, n)] = v;
-    k->times[tsm_chunk_place(k, n)] = t;
+    k->data[place] = v;
+    if (place == k->times->n)
+        k->times->t[k->times->n++] = t;
 }
 
 #define WIDEN(type, gap)                                         \
@@ -129,7 +146,7 @@ void tsm_chunks_read(const struct tsm_chunk *list, size_t n, uint64_t *slots, in
         n -= count;
         read_slots(k, 0, count, slots + n);
         if (k->times)
-            memcpy(times + n, k->times, count * sizeof *times);
+            memcpy(times + n, k->times->t, count * sizeof *times);
     }
 }
 
@@ -140,12 +157,15 @@ uint64_t tsm_chunks_last(const struct tsm_chunk *list, size_t n)
     return slot;
 }
 
-void tsm_chunks_free(struct tsm_slab *slab, struct tsm_chunk *list)
+void tsm_chunks_free(struct tsm_slab *slab, struct tsm_recent_times *recent, struct tsm_chunk *list)
 {
     while (list) {
         struct tsm_chunk *older = list->older;
-        if (list->times)
+        if (list->times && --list->times->shares == 0) {
+            if (recent->of[list->class] == list->times)
+                recent->of[list->class] = NULL;
             tsm_slab_free(slab, list->times, list->class);
+        }
         tsm_slab_free(slab, list, list->class);
         list = older;
     }

@@ -100,7 +100,7 @@ static void add_late(struct tsm_column_memory *m, struct tsm_column *c, int64_t 
                      union tsm_value v)
 {
     struct tsm_column_side *side = side_of(m, c);
-    tsm_chunks_add_timed(&m->slab, &side->late, side->n++, t, make_slot(m, c, v, true));
+    tsm_chunks_add_timed(&m->slab, &m->recent, &side->late, side->n++, t, make_slot(m, c, v, true));
     if (t < side->oldest)
         side->oldest = t;
     if (t > side->newest)
@@ -143,7 +143,7 @@ static void append(struct tsm_column_memory *m, struct tsm_column *c, int64_t t,
                    size_t gaps, bool timed)
 {
     if (timed)
-        tsm_chunks_add_timed(&m->slab, &c->tail, c->slots, t, slot);
+        tsm_chunks_add_timed(&m->slab, &m->recent, &c->tail, c->slots, t, slot);
     else
         tsm_chunks_add(&m->slab, &c->tail, c->slots, gaps, slot, is_narrow(c));
     if (c->n++ == 0)
@@ -172,7 +172,7 @@ static uint64_t find_step(const struct tsm_column *c, const int64_t *t, size_t n
 static void set_tail(struct tsm_column_memory *m, struct tsm_column *c, const int64_t *t,
                      const uint64_t *slots, size_t n)
 {
-    tsm_chunks_free(&m->slab, c->tail);
+    tsm_chunks_free(&m->slab, &m->recent, c->tail);
     m->gaps -= (size_t)(c->slots - c->n);
     c->tail = NULL;
     c->n = c->slots = 0;
@@ -335,10 +335,10 @@ void tsm_column_copy(const struct tsm_column *c, const struct tsm_field_def *fie
     out->side = side;
 }
 
-size_t tsm_column_scratch(const struct tsm_column_memory *m, unsigned jobs)
+size_t tsm_column_scratch(uint64_t late, uint64_t most_late, unsigned jobs)
 {
-    uint64_t n = m->most_late * jobs;
-    return (size_t)(n < m->late ? n : m->late) * SCRATCH_PER_VALUE;
+    uint64_t n = most_late * jobs;
+    return (size_t)(n < late ? n : late) * SCRATCH_PER_VALUE;
 }
 
 size_t tsm_column_memory_bytes(const struct tsm_column_memory *m)

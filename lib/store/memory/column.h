@@ -67,6 +67,7 @@ struct tsm_column {
 /* The memory for all columns of a memtable. */
 struct tsm_column_memory {
     struct tsm_slab slab;
+    struct tsm_recent_times recent;
     struct tsm_arena arena;   /* encoded blocks */
     struct tsm_values values; /* scratch */
     struct tsm_buf block;     /* scratch */
@@ -97,10 +98,20 @@ static inline bool tsm_column_add_next(struct tsm_column *c, int64_t t, enum tsm
  * one, because they are late, or too few or too many for a block. */
 bool tsm_column_add_block(struct tsm_column_memory *m, struct tsm_column *c,
                           const struct tsm_values *v, struct tsm_str block);
-/* Prefetches the memory for the next value. */
+/* Prefetches the head of the chunk for the next value. */
 static inline void tsm_column_prefetch(const struct tsm_column *c)
 {
     __builtin_prefetch(c->tail, 1);
+}
+
+/* Then its slot. */
+static inline void tsm_column_prefetch_slot(const struct tsm_column *c)
+{
+    const struct tsm_chunk *k = c->tail;
+    if (k)
+        __builtin_prefetch((const char *)(k->data + (k->width < sizeof *k->data)) +
+                               tsm_chunk_place(k, c->slots) * k->width,
+                           1);
 }
 
 static inline bool tsm_column_is_empty(const struct tsm_column *c)
@@ -114,8 +125,9 @@ static inline bool tsm_column_is_empty(const struct tsm_column *c)
 void tsm_column_copy(const struct tsm_column *c, const struct tsm_field_def *field,
                      struct tsm_column *out, struct tsm_column_side *side);
 
-/* The temporary memory that a flush needs to sort late parts, for so many columns at a time. */
-size_t tsm_column_scratch(const struct tsm_column_memory *m, unsigned jobs);
+/* The temporary memory that a flush needs to sort late parts, for so many columns at a time. The
+ * counts are those of struct tsm_column_memory. */
+size_t tsm_column_scratch(uint64_t late, uint64_t most_late, unsigned jobs);
 size_t tsm_column_memory_bytes(const struct tsm_column_memory *m);
 void tsm_column_memory_release(struct tsm_column_memory *m);
 

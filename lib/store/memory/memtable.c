@@ -18,10 +18,8 @@
 #include "base/banned.h"
 
 enum {
-    FLUSH_BYTES_PER_SLICE = 88, /* what a flush needs to sort them: store/engine/flush.c */
-    FLUSH_BYTES_PER_COLUMN = 16,
-    FILE_BYTES_PER_COLUMN = 150, /* beside its key: an entry, a summary, the heads of a block */
-    WIDE = 16,                   /* columns */
+    WIDE = 16, /* columns */
+    AHEAD = 2, /* points whose fields are fetched early */
     NEW_COLUMN = -1,
     SAME_AS = 1 << 30, /* plus i: the column of the point's field i, which has the same name */
 };
@@ -45,7 +43,7 @@ bool tsm_memtable_is_shared(const struct tsm_memtable *m)
     return atomic_load(&m->shares) > 1;
 }
 
-static void forget_before(struct tsm_memtable *m)
+void tsm_memtable_forget_before(struct tsm_memtable *m)
 {
     for (struct tsm_slice_before *b = m->before, *next; b; b = next) {
         next = b->next;
@@ -60,7 +58,7 @@ void tsm_memtable_free(struct tsm_memtable *m)
 {
     if (!m || atomic_fetch_sub(&m->shares, 1) > 1)
         return;
-    forget_before(m);
+    tsm_memtable_forget_before(m);
     for (size_t i = 0; i < m->nmade; i++)
         tsm_free(m->made[i].columns);
     tsm_free(m->made);
@@ -69,6 +67,7 @@ void tsm_memtable_free(struct tsm_memtable *m)
     tsm_free(m->types);
     tsm_series_index_release(&m->index);
     tsm_column_memory_release(&m->memory);
+    tsm_stages_release(&m->stages);
     tsm_arena_release(&m->text);
     tsm_buf_release(&m->key);
     tsm_free(m->resolved);
@@ -92,7 +91,7 @@ static struct tsm_mem_series *insert(struct tsm_memtable *m, struct tsm_str raw,
                                      struct tsm_mem_series *same)
 {
     struct tsm_mem_series *s = tsm_slab_alloc(&m->memory.slab, tsm_slab_class(sizeof *s));
-    *s = (struct tsm_mem_series){.raw = {tsm_arena_str(&m->text, raw).p, (uint32_t)raw.n}};
+    *s = (struct tsm_mem_series){.raw = {tsm_arena_str(&m->text, raw).p, (uint32_t)raw.n, 0}};
     s->same = same ? same : s;
     tsm_series_index_insert(&m->index, &s->raw, hash);
     return s;
@@ -197,9 +196,18 @@ static void insert_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint3
     all->n++;
 }
 
-/* Makes the slice of this shard the current one. */
-void tsm_memtable_switch_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard)
+void tsm_memtable_empty_stage(struct tsm_memtable *m, struct tsm_mem_series *s)
 {
+    struct tsm_stage *stage = tsm_memtable_stage(m, s);
+    if (stage && stage->n)
+        tsm_stage_empty(&m->stages, stage, &m->memory, s->slice.columns);
+}
+
+void tsm_memtable_open_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard)
+{
+    tsm_memtable_empty_stage(m, s);
+    if (s->slice.shard == shard)
+        return;
     if (!s->slice.columns) { /* nothing in it yet */
         if (!s->all) {
             s->slice = (struct tsm_slice){.shard = shard};
@@ -485,6 +493,7 @@ static void add_point(struct tsm_memtable *m, struct tsm_mem_series *s,
                       const struct tsm_field *fields, struct tsm_memtable_counts *counts)
 {
     struct tsm_slice *sl = &s->slice;
+    uint32_t added = 0;
     if (sl->ncolumns == 0)
         reserve_columns(m, sl, p->nfields);
     else if (__builtin_expect(tsm_slab_is_held(&m->memory.slab), 0) &&
@@ -505,9 +514,10 @@ static void add_point(struct tsm_memtable *m, struct tsm_mem_series *s,
             column = m->resolved[column - SAME_AS];
         if (!tsm_column_add_next(&sl->columns[column], p->time, fields[i].type, fields[i].value))
             tsm_column_add(&m->memory, &sl->columns[column], p->time, fields[i].value);
-        counts->points++;
-        m->points++;
+        added++;
     }
+    counts->points += added;
+    m->points += added;
     counts->rows++;
 }
 
@@ -555,6 +565,101 @@ static void reject_point(const struct tsm_point *p, const char *cause, bool pars
     tsm_buf_release(&message);
 }
 
+static void prefetch_bytes(const void *p, size_t n)
+{
+    enum { LINE = 64, MOST = 24 * LINE };
+    for (size_t at = 0; at < n && at < MOST; at += LINE)
+        __builtin_prefetch((const char *)p + at);
+}
+
+static void prefetch_keys(const struct tsm_memtable *m, const struct tsm_point *points, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        tsm_series_index_prefetch(&m->index, points[i].hash);
+    for (size_t i = 0; i < n; i++) {
+        __builtin_prefetch(tsm_series_index_guess(&m->index, points[i].hash));
+        prefetch_bytes(points[i].raw_key.p, points[i].raw_key.n);
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct tsm_mem_series *guess = (struct tsm_mem_series *)tsm_series_index_guess(
+            &m->index, points[i].hash);
+        if (!guess)
+            continue;
+        prefetch_bytes(guess->raw.p, guess->raw.n);
+        __builtin_prefetch(guess->same);
+    }
+}
+
+static void prefetch_columns(const struct tsm_memtable *m, const struct tsm_mem_series *s)
+{
+    struct tsm_stage *stage = tsm_memtable_stage(m, s);
+    if (stage)
+        __builtin_prefetch(stage, 1);
+    for (uint32_t k = 0; !stage && k < s->slice.ncolumns && k < WIDE; k++)
+        __builtin_prefetch(&s->slice.columns[k]);
+}
+
+static void prefetch_tails(const struct tsm_memtable *m, const struct tsm_mem_series *s)
+{
+    struct tsm_stage *stage = tsm_memtable_stage(m, s);
+    if (stage)
+        prefetch_bytes(tsm_stage_next(stage), (stage->form->n + 8) * sizeof *stage->cells);
+    if (stage && stage->n == TSM_STAGE_ROWS - 1) {
+        prefetch_bytes(s->slice.columns, stage->form->n * sizeof *s->slice.columns);
+        prefetch_bytes(stage, (size_t)((char *)tsm_stage_next(stage) - (char *)stage));
+    }
+    for (uint32_t k = 0; !stage && k < s->slice.ncolumns && k < WIDE; k++)
+        tsm_column_prefetch(&s->slice.columns[k]);
+}
+
+/* The last point that was staged. */
+struct staged {
+    const struct tsm_row_form *form;
+    const struct tsm_field *fields;
+};
+
+static bool stage_point(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard,
+                        const struct tsm_point *p, const struct tsm_field *fields,
+                        struct staged *last)
+{
+    struct tsm_stage *stage = tsm_memtable_stage(m, s);
+    if (!stage || stage->shard != shard || s->slice.shard != shard ||
+        !tsm_row_form_fits(stage->form, fields, p->nfields,
+                           last->form == stage->form ? last->fields : NULL) ||
+        !tsm_stage_add(&m->stages, stage, p->time, fields))
+        return false;
+    *last = (struct staged){stage->form, fields};
+    m->points += p->nfields;
+    if (stage->n == TSM_STAGE_ROWS)
+        tsm_memtable_empty_stage(m, s);
+    return true;
+}
+
+/* model: m->resolved is that of its point. False: the cause was appended. */
+static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
+                        const struct tsm_memtable_shard *shard, const struct tsm_point *p,
+                        const struct tsm_field *fields, struct model *model,
+                        struct tsm_memtable_counts *counts, struct tsm_buf *cause)
+{
+    const struct tsm_stage *stage = tsm_memtable_stage(m, s);
+    if (s->slice.shard != shard->index)
+        *model = (struct model){0};
+    tsm_memtable_open_slice(m, s, shard->index);
+    TSM_GROW(m->resolved, p->nfields, m->capresolved);
+    bool like = is_like(model, &s->slice, fields, p->nfields);
+    if (!like && !resolve(m, s, shard, fields, p->nfields, cause)) {
+        *model = (struct model){0};
+        return false;
+    }
+    add_point(m, s, shard, p, fields, counts);
+    if (!like)
+        *model = model_of(m, &s->slice, fields, p->nfields);
+    if (model->slice && p->nfields == s->slice.ncolumns && (!stage || stage->shard != shard->index))
+        s->raw.note = tsm_stage_begin(&m->stages, &m->memory.slab, s->raw.note, s->slice.columns,
+                                      p->nfields, shard->index);
+    return true;
+}
+
 uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *batch,
                             const struct tsm_point *points,
                             const struct tsm_memtable_shard *const *shards, size_t n,
@@ -562,62 +667,45 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
                             tsm_reject_fn *reject, void *ctx)
 {
     struct tsm_mem_series *series[TSM_MEMTABLE_GROUP];
-    struct model model = {0}; /* m->resolved is that of its point */
+    struct model model = {0};
+    struct staged staged = {0};
     uint32_t added = 0;
-    for (size_t i = 0; i < n; i++)
-        tsm_series_index_prefetch(&m->index, points[i].hash);
-    for (size_t i = 0; i < n; i++)
-        __builtin_prefetch(tsm_series_index_guess(&m->index, points[i].hash));
-    for (size_t i = 0; i < n; i++) {
-        const struct tsm_series_name *guess = tsm_series_index_guess(&m->index, points[i].hash);
-        if (guess)
-            __builtin_prefetch(guess->p);
-    }
+    prefetch_keys(m, points, n);
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];
-        series[i] = NULL;
-        if (!shards[i])
-            continue;
-        struct tsm_mem_series *s = tsm_memtable_spelling(m, p->raw_key, p->hash);
-        if (__builtin_expect(!s, 0)) {
-            struct tsm_err err;
+        struct tsm_err err;
+        struct tsm_mem_series *s = shards[i] ? tsm_memtable_spelling(m, p->raw_key, p->hash) : NULL;
+        if (__builtin_expect(!s && shards[i], 0)) {
             s = new_spelling(m, p->raw_key, p->hash, counts, new_series, ctx, &err);
-            if (!s) {
+            if (!s)
                 reject_point(p, err.msg, err.code == TSM_EPARSE, reject, ctx);
-                continue;
-            }
         }
-        series[i] = s->same;
-        for (uint32_t k = 0; k < s->same->slice.ncolumns && k < WIDE; k++)
-            __builtin_prefetch(&s->same->slice.columns[k]);
+        series[i] = s ? s->same : NULL;
+        if (s)
+            prefetch_columns(m, s->same);
     }
     for (size_t i = 0; i < n; i++)
-        for (uint32_t k = 0; series[i] && k < series[i]->slice.ncolumns && k < WIDE; k++)
-            tsm_column_prefetch(&series[i]->slice.columns[k]);
+        if (series[i])
+            prefetch_tails(m, series[i]);
     for (size_t i = 0; i < n; i++) {
-        struct tsm_mem_series *s = series[i];
-        if (!s)
-            continue;
         const struct tsm_point *p = &points[i];
         const struct tsm_field *fields = &batch->fields[p->first_field];
-        if (s->slice.shard != shards[i]->index) {
-            tsm_memtable_switch_slice(m, s, shards[i]->index);
-            model = (struct model){0};
-        }
-        TSM_GROW(m->resolved, p->nfields, m->capresolved);
         struct tsm_buf cause = {0};
-        bool like = is_like(&model, &s->slice, fields, p->nfields);
-        if (!like && !resolve(m, s, shards[i], fields, p->nfields, &cause)) {
+        if (i + AHEAD < n)
+            prefetch_bytes(&batch->fields[p[AHEAD].first_field], p[AHEAD].nfields * sizeof *fields);
+        if (!series[i])
+            continue;
+        if (stage_point(m, series[i], shards[i]->index, p, fields, &staged)) {
+            counts->points += p->nfields;
+            counts->rows++;
+        } else if (!write_point(m, series[i], shards[i], p, fields, &model, counts, &cause)) {
             reject_point(p, tsm_buf_cstr(&cause), false, reject, ctx);
             tsm_buf_release(&cause);
-            model = (struct model){0};
             continue;
         }
-        add_point(m, s, shards[i], p, fields, counts);
         added |= 1u << i;
-        if (!like)
-            model = model_of(m, &s->slice, fields, p->nfields);
     }
+    tsm_memtable_note_sizes(m);
     return added;
 }
 
@@ -648,8 +736,7 @@ int tsm_memtable_add_block(struct tsm_memtable *m, const struct tsm_memtable_sha
     if (!s)
         s = insert(m, key, hash, NULL);
     s = s->same;
-    if (s->slice.shard != shard->index)
-        tsm_memtable_switch_slice(m, s, shard->index);
+    tsm_memtable_open_slice(m, s, shard->index);
     struct tsm_field_def *def = tsm_field_types_add(shard->types, tsm_series_measurement(key),
                                                     field, values->type);
     if (def->type != values->type)
@@ -673,107 +760,6 @@ int tsm_memtable_add_block(struct tsm_memtable *m, const struct tsm_memtable_sha
         tsm_column_add(&m->memory, c, values->t[i], v);
     }
     m->points += values->n;
+    tsm_memtable_note_sizes(m);
     return TSM_OK;
-}
-
-/* ---- reading beside the writer --------------------------------------------------------------- */
-
-void tsm_memtable_watch(struct tsm_memtable *m)
-{
-    m->watched = true;
-}
-
-const struct tsm_made_column *tsm_memtable_made(const struct tsm_memtable *m, uint32_t shard,
-                                                size_t *n)
-{
-    static const struct tsm_memtable_made none;
-    const struct tsm_memtable_made *made = shard < m->nmade ? &m->made[shard] : &none;
-    *n = made->n;
-    return made->columns;
-}
-
-void tsm_memtable_types(const struct tsm_memtable *m, uint32_t shard, struct tsm_field_types *types)
-{
-    size_t n;
-    const struct tsm_made_column *made = tsm_memtable_made(m, shard, &n);
-    for (size_t i = 0; i < n; i++)
-        tsm_field_types_add(types, tsm_series_measurement(tsm_mem_series_key(made[i].series)),
-                            made[i].field->name, made[i].field->type);
-}
-
-uint32_t tsm_memtable_columns(const struct tsm_memtable *m)
-{
-    return (uint32_t)m->columns;
-}
-
-unsigned tsm_memtable_hold(struct tsm_memtable *m)
-{
-    m->seen = (uint32_t)m->columns;
-    return tsm_slab_hold(&m->memory.slab);
-}
-
-void tsm_memtable_unhold(struct tsm_memtable *m, unsigned epoch)
-{
-    tsm_slab_unhold(&m->memory.slab, epoch);
-    if (!tsm_slab_is_held(&m->memory.slab))
-        forget_before(m);
-}
-
-const struct tsm_mem_series *tsm_memtable_find(const struct tsm_memtable *m,
-                                               struct tsm_str series_key, uint64_t hash)
-{
-    const struct tsm_mem_series *s = tsm_memtable_spelling(m, series_key, hash);
-    return s && s->same == s ? s : NULL;
-}
-
-struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t shard)
-{
-    if (s->slice.shard == shard)
-        return s->slice;
-    uint32_t at = s->all ? tsm_memtable_seek_slice(s->all, shard) : 0;
-    if (s->all && at < s->all->n && s->all->items[at].shard == shard)
-        return s->all->items[at];
-    return (struct tsm_slice){.shard = shard};
-}
-
-const struct tsm_slice_before *tsm_memtable_before(const struct tsm_mem_series *s, uint32_t shard,
-                                                   uint32_t number)
-{
-    const struct tsm_slice_before *found = NULL;
-    for (const struct tsm_slice_before *b = s->before; b; b = b->older)
-        if (b->shard == shard && b->number >= number)
-            found = b;
-    return found;
-}
-
-bool tsm_memtable_empty(const struct tsm_memtable *m)
-{
-    return m->points == 0;
-}
-
-struct tsm_memtable_shape tsm_memtable_shape(const struct tsm_memtable *m)
-{
-    return (struct tsm_memtable_shape){
-        .columns = m->columns,
-        .values = m->points,
-        .gaps = m->memory.gaps,
-        .overhead = m->key_bytes + m->columns * FILE_BYTES_PER_COLUMN,
-    };
-}
-
-size_t tsm_memtable_bytes(const struct tsm_memtable *m, unsigned jobs)
-{
-    return tsm_series_index_bytes(&m->index) + tsm_column_memory_bytes(&m->memory) + m->text.bytes +
-           m->made_bytes + m->finder_bytes + m->before_bytes + m->slices * FLUSH_BYTES_PER_SLICE +
-           m->columns * FLUSH_BYTES_PER_COLUMN + tsm_column_scratch(&m->memory, jobs);
-}
-
-void tsm_memtable_each(const struct tsm_memtable *m,
-                       void (*each)(void *ctx, const struct tsm_mem_series *s), void *ctx)
-{
-    for (size_t i = 0; i <= m->index.mask; i++) {
-        const struct tsm_mem_series *s = (struct tsm_mem_series *)m->index.slots[i].entry;
-        if (s && s->same == s)
-            each(ctx, s);
-    }
 }

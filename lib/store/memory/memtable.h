@@ -45,7 +45,7 @@ struct tsm_slices {
 
 /* A series in one spelling: tags may be written in another order. One cache line. */
 struct tsm_mem_series {
-    struct tsm_series_name raw; /* as written in a line */
+    struct tsm_series_name raw; /* as written in a line; its note is the number of its stage */
     /* the spelling that has the columns, which is that of the series key */
     struct tsm_mem_series *same;
     struct tsm_slice slice; /* the slice of the last shard that was written */
@@ -141,7 +141,9 @@ struct tsm_memtable_shape tsm_memtable_shape(const struct tsm_memtable *m);
 /* The memory that it holds, and what a flush with so many threads needs in addition. */
 size_t tsm_memtable_bytes(const struct tsm_memtable *m, unsigned jobs);
 
-/* Calls each for every series (its canonical spelling), in no order. */
+/* Moves all staged rows (stage.h) to their columns. Call this to freeze a memtable. */
+void tsm_memtable_settle(struct tsm_memtable *m);
+/* Calls each for every series (its canonical spelling) of a settled memtable, in no order. */
 void tsm_memtable_each(const struct tsm_memtable *m,
                        void (*each)(void *ctx, const struct tsm_mem_series *s), void *ctx);
 
@@ -163,9 +165,9 @@ const struct tsm_made_column *tsm_memtable_made(const struct tsm_memtable *m, ui
 uint32_t tsm_memtable_columns(const struct tsm_memtable *m);
 unsigned tsm_memtable_hold(struct tsm_memtable *m);
 void tsm_memtable_unhold(struct tsm_memtable *m, unsigned epoch);
-/* The series of that key, or NULL. */
-const struct tsm_mem_series *tsm_memtable_find(const struct tsm_memtable *m,
-                                               struct tsm_str series_key, uint64_t hash);
+/* The series of that key, or NULL. Its columns have all its values now. */
+const struct tsm_mem_series *tsm_memtable_find(struct tsm_memtable *m, struct tsm_str series_key,
+                                               uint64_t hash);
 /* Its columns in a shard; ncolumns 0: none. */
 struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t shard);
 /* The columns that the series had in the shard when the next column was to get this number. NULL:

@@ -42,9 +42,10 @@ int tsm_memtable_remove(struct tsm_memtable *m, const struct tsm_memtable_shard 
     if (!s)
         return TSM_OK;
     s = s->same;
-    if (s->slice.shard != shard->index)
-        tsm_memtable_switch_slice(m, s, shard->index);
+    tsm_memtable_open_slice(m, s, shard->index);
     uint32_t column = tsm_memtable_search_column(m, &s->slice, field);
-    return column == TSM_NO_COLUMN ? TSM_OK
-                                   : remove_range(m, &s->slice.columns[column], tmin, tmax, err);
+    int rc = column == TSM_NO_COLUMN ? TSM_OK
+                                     : remove_range(m, &s->slice.columns[column], tmin, tmax, err);
+    tsm_memtable_note_sizes(m);
+    return rc;
 }

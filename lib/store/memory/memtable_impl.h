@@ -6,6 +6,7 @@
 
 #include "base/finder.h"
 #include "store/memory/memtable.h"
+#include "store/memory/stage.h"
 
 /* The columns that series got in a shard. */
 struct tsm_memtable_made {
@@ -18,6 +19,9 @@ struct tsm_memtable {
     struct tsm_series_index index; /* of struct tsm_mem_series */
     uint64_t points, slices, columns, key_bytes;
     struct tsm_column_memory memory;
+    struct tsm_stages stages;
+    /* Of `memory` and `stages`, for the writer: a reader changes these, too. */
+    _Atomic uint64_t column_bytes, late, most_late, gaps;
     struct tsm_arena text; /* keys */
     struct tsm_buf key;    /* scratch */
     uint32_t *resolved;    /* scratch: the columns of a point's fields */
@@ -44,14 +48,23 @@ struct tsm_mem_series *tsm_memtable_spelling(const struct tsm_memtable *m, struc
                                              uint64_t hash);
 /* The first slice in all whose shard is not below this one. */
 uint32_t tsm_memtable_seek_slice(const struct tsm_slices *all, uint32_t shard);
-/* Makes the slice of this shard the current one. */
-void tsm_memtable_switch_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard);
+/* Makes the slice of this shard the current one, with all its values in its columns. */
+void tsm_memtable_open_slice(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard);
+void tsm_memtable_empty_stage(struct tsm_memtable *m, struct tsm_mem_series *s);
+/* After columns have changed. */
+void tsm_memtable_note_sizes(struct tsm_memtable *m);
+static inline struct tsm_stage *tsm_memtable_stage(const struct tsm_memtable *m,
+                                                   const struct tsm_mem_series *s)
+{
+    return s->raw.note ? m->stages.all[s->raw.note - 1] : NULL;
+}
 /* The column of a field, or TSM_NO_COLUMN. */
 uint32_t tsm_memtable_search_column(struct tsm_memtable *m, struct tsm_slice *sl,
                                     struct tsm_str name);
 /* Keeps the columns of the current slice as they are, for its readers. Called before the slice gets
  * a column or loses values. */
 void tsm_memtable_keep_before(struct tsm_memtable *m, struct tsm_mem_series *s);
+void tsm_memtable_forget_before(struct tsm_memtable *m); /* when it has no readers */
 void tsm_memtable_add_made(struct tsm_memtable_made *made, const struct tsm_mem_series *s,
                            const struct tsm_field_def *field);
 

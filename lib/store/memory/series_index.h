@@ -22,6 +22,7 @@
 struct tsm_series_name {
     const char *p;
     uint32_t n;
+    uint32_t note; /* the caller's */
 };
 
 struct tsm_series_slot {

@@ -55,6 +55,21 @@ def write(w, rng):
     return store_batch(w, db, rp, rng)
 
 
+@operation(POINTS, cluster=True)
+def write_wide(w, rng):
+    """Rows of numbers, enough to be staged, in batches that overtake each other."""
+    key = some_key(w, rng)
+    week = max(week for week in WEEKS if week <= key.time)
+    seconds = range(64) if rng.randrange(2) else sorted(rng.sample(range(99), 64))
+    rows = [
+        f"{key.series} f={rng.randrange(99)}.125,i={n}i,u={n}u,b=true {week + n * SECOND}\n"
+        for n in seconds
+    ]
+    for part in (rows[:40], rows[52:], rows[40:52]):
+        store(w, key.db, key.rp, "".join(part))
+    return True
+
+
 def write_late(w, rng, key):
     """One late point, in a file that is too small to be evicted."""
     return store(w, key.db, key.rp, f'{key.series} s="late",i={rng.randrange(99)}i {key.time}\n')
