@@ -53,12 +53,14 @@ void tsm_node_look_at_size(struct tsm_data_node *n, size_t more)
     fit_log(n, shapes.active.overhead, shapes.frozen.overhead);
     size_t due = worth_a_flush(n, shapes.active.overhead);
     bool full = tsm_engine_fills_up(n->engine);
+    /* Gaps get a while to be filled by a batch that was overtaken: after the flush its points would
+     * be late. */
+    due += shapes.active.gaps ? due / 4 : 0;
     p->unflushed += more;
     if (!n->grouped) {
         /* A few bytes of the log may fill the memory. What went to files without a snapshot is
-         * written once more after a kill. Gaps get a while to be filled by a batch that was
-         * overtaken: after the flush its points would be late. */
-        if (full || p->unflushed >= due + (shapes.active.gaps ? due / 4 : 0)) {
+         * written once more after a kill. */
+        if (full || p->unflushed >= due) {
             (void)tsm_raft_checkpoint(n->raft, 0, NULL);
             p->unflushed = 0;
         }
