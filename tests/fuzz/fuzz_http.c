@@ -58,29 +58,33 @@ static void try_bindings(struct tsm_str text, struct tsm_arena *a)
     }
 }
 
+static int gunzip(struct tsm_str packed, size_t piece, uint64_t limit, struct tsm_buf *out)
+{
+    struct tsm_gunzip *g = tsm_gunzip_new();
+    int rc = TSM_OK;
+    tsm_buf_reset(out);
+    for (size_t i = 0; i < packed.n && rc == TSM_OK; i += piece)
+        rc = tsm_gunzip_feed(g, (const uint8_t *)packed.p + i, piece, limit, out, NULL);
+    if (rc == TSM_OK)
+        rc = tsm_gunzip_end(g, limit, out, NULL);
+    tsm_gunzip_free(g);
+    return rc;
+}
+
 static void try_gunzip(struct tsm_str text)
 {
     struct tsm_buf whole = {0}, pieces = {0};
-    struct tsm_gunzip *g = tsm_gunzip_new();
-    int rc = tsm_gunzip_feed(g, (const uint8_t *)text.p, text.n, 100000, &whole, NULL);
+    int rc = gunzip(text, text.n, 100000, &whole);
     check(whole.len <= 100001);
-    tsm_gunzip_free(g);
-    g = tsm_gunzip_new();
-    int rc2 = TSM_OK;
-    for (size_t i = 0; i < text.n && rc2 == TSM_OK; i++)
-        rc2 = tsm_gunzip_feed(g, (const uint8_t *)text.p + i, 1, 100000, &pieces, NULL);
-    tsm_gunzip_free(g);
-    check(rc == rc2);
+    check(gunzip(text, 1, 100000, &pieces) == rc);
     check(rc != TSM_OK || tsm_str_eq(tsm_buf_view(&whole), tsm_buf_view(&pieces)));
-    tsm_buf_release(&whole);
-    tsm_buf_release(&pieces);
-    /* Packed and unpacked it is the same. */
-    tsm_gzip(&whole, text);
-    g = tsm_gunzip_new();
-    check(tsm_gunzip_feed(g, whole.data, whole.len, 0, &pieces, NULL) == TSM_OK &&
-          tsm_gunzip_end(g, NULL) == TSM_OK);
-    check(tsm_str_eq(tsm_buf_view(&pieces), text));
-    tsm_gunzip_free(g);
+    /* Packed and unpacked it is the same, also as one of two members. */
+    tsm_buf_reset(&whole);
+    for (size_t members = 1; members <= 2; members++) {
+        tsm_gzip(&whole, text);
+        check(gunzip(tsm_buf_view(&whole), whole.len, 0, &pieces) == TSM_OK);
+        check(pieces.len == members * text.n && tsm_str_starts(tsm_buf_view(&pieces), text));
+    }
     tsm_buf_release(&whole);
     tsm_buf_release(&pieces);
 }

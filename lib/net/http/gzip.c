@@ -1,6 +1,12 @@
-/* net/http/gzip.c: packed bodies. What comes in may be a bomb: it is unpacked up to a limit. */
+/*
+ * net/http/gzip.c: packed bodies. What comes in may be a bomb: it is unpacked up to a limit.
+ *
+ * libdeflate is several times as fast as zlib, but needs the whole body and names no fault. So zlib
+ * gets bodies that are long, damaged or have several members.
+ */
 #include "net/http/gzip.h"
 
+#include <libdeflate.h>
 #include <stdlib.h>
 #include <zlib.h>
 
@@ -9,13 +15,14 @@
 
 #include "base/banned.h"
 
-enum { STEP = 64 << 10, GZIP = 16 };
+enum { STEP = 64 << 10, GZIP = 16, WHOLE_MOST = 4 << 20, RATIO_MOST = 1032 /* of deflate */ };
 
 struct tsm_gunzip {
     z_stream z;
     bool begun; /* in a member */
     bool any;   /* bytes have come */
-    bool header_done;
+    bool flows; /* to zlib, instead of into `whole` */
+    struct tsm_buf whole;
 };
 
 struct tsm_gunzip *tsm_gunzip_new(void)
@@ -35,6 +42,7 @@ void tsm_gunzip_free(struct tsm_gunzip *g)
     if (!g)
         return;
     inflateEnd(&g->z);
+    tsm_buf_release(&g->whole);
     tsm_free(g);
 }
 
@@ -49,12 +57,11 @@ static int damaged(const struct tsm_gunzip *g, struct tsm_err *err)
     return tsm_err_set(err, TSM_EPARSE, "flate: corrupt input before offset %lu", g->z.total_in);
 }
 
-int tsm_gunzip_feed(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t limit,
-                    struct tsm_buf *out, struct tsm_err *err)
+static int flow(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t limit,
+                struct tsm_buf *out, struct tsm_err *err)
 {
     g->z.next_in = (uint8_t *)(uintptr_t)p;
     g->z.avail_in = (unsigned)n;
-    g->any = g->any || n;
     while (g->z.avail_in) {
         g->begun = true;
         size_t room = out->cap - out->len > STEP ? out->cap - out->len : STEP;
@@ -81,10 +88,55 @@ int tsm_gunzip_feed(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t l
     return TSM_OK;
 }
 
-int tsm_gunzip_end(struct tsm_gunzip *g, struct tsm_err *err)
+static int begin_flow(struct tsm_gunzip *g, uint64_t limit, struct tsm_buf *out,
+                      struct tsm_err *err)
+{
+    int rc = flow(g, g->whole.data, g->whole.len, limit, out, err);
+    tsm_buf_release(&g->whole);
+    g->flows = true;
+    return rc;
+}
+
+int tsm_gunzip_feed(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t limit,
+                    struct tsm_buf *out, struct tsm_err *err)
+{
+    g->any = g->any || n;
+    if (!g->flows && g->whole.len + n <= WHOLE_MOST) {
+        tsm_buf_add(&g->whole, p, n);
+        return TSM_OK;
+    }
+    int rc = g->flows ? TSM_OK : begin_flow(g, limit, out, err);
+    return rc == TSM_OK ? flow(g, p, n, limit, out, err) : rc;
+}
+
+/* A member ends with the size of its text. False: nothing was appended. */
+static bool unpack_whole(const struct tsm_buf *in, uint64_t limit, struct tsm_buf *out)
+{
+    size_t used = 0, size = 0;
+    for (size_t i = 1; i <= 4 && i <= in->len; i++)
+        size = size << 8 | in->data[in->len - i];
+    if (!size || size > in->len * RATIO_MOST || (limit && out->len + size > limit) ||
+        tsm_account_fits(size, NULL) != TSM_OK)
+        return false;
+    struct libdeflate_decompressor *d = libdeflate_alloc_decompressor();
+    bool done = d &&
+                libdeflate_gzip_decompress_ex(d, in->data, in->len, tsm_buf_room(out, size), size,
+                                              &used, NULL) == LIBDEFLATE_SUCCESS &&
+                used == in->len;
+    libdeflate_free_decompressor(d);
+    out->len += done ? size : 0;
+    return done;
+}
+
+int tsm_gunzip_end(struct tsm_gunzip *g, uint64_t limit, struct tsm_buf *out, struct tsm_err *err)
 {
     if (!g->any)
         return tsm_err_set(err, TSM_EPARSE, "EOF");
+    int rc = g->flows || unpack_whole(&g->whole, limit, out) ? TSM_OK
+                                                             : begin_flow(g, limit, out, err);
+    tsm_buf_release(&g->whole);
+    if (rc != TSM_OK)
+        return rc;
     return g->begun ? tsm_err_set(err, TSM_EPARSE, "unexpected EOF") : TSM_OK;
 }
 

@@ -10,13 +10,13 @@ struct tsm_gunzip;
 struct tsm_gunzip *tsm_gunzip_new(void);
 void tsm_gunzip_free(struct tsm_gunzip *g); /* NULL is allowed */
 
-/* Unpacks the next n bytes and appends them to out. TSM_ELIMIT: out has become longer than limit
- * (0: no limit). TSM_EPARSE with Go's text: the bytes are damaged. The memory may also be refused:
- * see tsm_account_check(). */
+/* Takes the next n bytes. Their text is appended to out, now or by a later call. TSM_ELIMIT: out has
+ * become longer than limit (0: no limit). TSM_EPARSE with Go's text: the bytes are damaged. The
+ * memory may also be refused: see tsm_account_check(). */
 int tsm_gunzip_feed(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t limit,
                     struct tsm_buf *out, struct tsm_err *err);
-/* The body has ended. TSM_EPARSE with Go's text: it should not have. */
-int tsm_gunzip_end(struct tsm_gunzip *g, struct tsm_err *err);
+/* The body has ended: appends the rest. Errors as above; also when it should not have ended. */
+int tsm_gunzip_end(struct tsm_gunzip *g, uint64_t limit, struct tsm_buf *out, struct tsm_err *err);
 
 /* Appends the packed text. */
 void tsm_gzip(struct tsm_buf *out, struct tsm_str text);

@@ -228,6 +228,24 @@ void tsm_request_expect_body(struct tsm_request *r)
         r->close = true;
 }
 
+/* rc, err: of adding to the body. */
+static void check_body(struct tsm_request *r, int rc, struct tsm_err *err)
+{
+    TSM_HTTP_COUNT(r, body_bytes, r->body.cap - r->body_counted);
+    r->body_counted = r->body.cap;
+    if (rc == TSM_OK)
+        rc = tsm_account_check(err);
+    if (rc == TSM_OK)
+        return;
+    if (rc == TSM_ELIMIT)
+        too_large(r);
+    else if (rc == TSM_EBUSY)
+        tsm_request_lacks_memory(r, err->msg);
+    else
+        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err->msg);
+    refuse(r);
+}
+
 void tsm_request_receive(struct tsm_request *r, const uint8_t *p, size_t n)
 {
     struct tsm_err err = {0};
@@ -248,28 +266,14 @@ void tsm_request_receive(struct tsm_request *r, const uint8_t *p, size_t n)
         rc = TSM_ELIMIT;
     else
         tsm_buf_add(&r->body, p, n);
-    TSM_HTTP_COUNT(r, body_bytes, r->body.cap - r->body_counted);
-    r->body_counted = r->body.cap;
-    if (rc == TSM_OK)
-        rc = tsm_account_check(&err);
-    if (rc == TSM_OK)
-        return;
-    if (rc == TSM_ELIMIT)
-        too_large(r);
-    else if (rc == TSM_EBUSY)
-        tsm_request_lacks_memory(r, err.msg);
-    else
-        tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
-    refuse(r);
+    check_body(r, rc, &err);
 }
 
 void tsm_request_received(struct tsm_request *r)
 {
     struct tsm_err err = {0};
-    if (r->refused || !r->gunzip || tsm_gunzip_end(r->gunzip, &err) == TSM_OK)
-        return;
-    tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
-    refuse(r);
+    if (!r->refused && r->gunzip)
+        check_body(r, tsm_gunzip_end(r->gunzip, body_max(r), &r->body, &err), &err);
 }
 
 void tsm_request_form(struct tsm_request *r)

@@ -92,6 +92,7 @@ static void send_file(struct tsm_request *r)
     }
     struct tsm_gunzip *g = tsm_gunzip_new();
     (void)tsm_gunzip_feed(g, (const uint8_t *)packed.p, packed.n, 0, &r->text, NULL);
+    (void)tsm_gunzip_end(g, 0, &r->text, NULL);
     tsm_gunzip_free(g);
 }
 
