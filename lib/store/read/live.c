@@ -177,8 +177,9 @@ static struct keys make_keys(struct tsm_str series, size_t from, size_t to)
 static bool is_of_series(const struct tsm_shard *s, size_t key, struct tsm_str series)
 {
     struct tsm_str k = tsm_shard_key(s, key);
-    size_t at = find_separator(k, 0);
-    return at == series.n && memcmp(k.p, series.p, at) == 0 && find_separator(k, at + 1) == k.n;
+    return tsm_str_starts(k, series) &&
+           tsm_str_starts(tsm_str(k.p + series.n, k.n - series.n), TSM_FIELD_SEPARATOR) &&
+           find_separator(k, series.n + 1) == k.n;
 }
 
 /* The keys of the same series around a key whose one separator is at `at`. Where there are several
@@ -201,6 +202,7 @@ static void copy_all(struct tsm_live *l, const struct tsm_shard *s, const struct
     for (size_t i = 0; i < n; i++)
         total += keys[i].to - keys[i].from;
     const struct tsm_column **found = tsm_calloc(total * l->ntables, sizeof *found), **at = found;
+    tsm_turn_lock(&s->views->mutex);
     tsm_turn_take(l->turn);
     for (size_t i = 0; i < n; i++) {
         copy_series(l, s, &keys[i], at);
@@ -212,6 +214,7 @@ static void copy_all(struct tsm_live *l, const struct tsm_shard *s, const struct
         set_views(l, s->views, &keys[i], at);
         at += (keys[i].to - keys[i].from) * l->ntables;
     }
+    pthread_mutex_unlock(&s->views->mutex);
     tsm_free(found);
 }
 
@@ -221,6 +224,7 @@ static void copy_ambiguous(struct tsm_live *l, const struct tsm_shard *s, size_t
     struct tsm_str k = tsm_shard_key(s, key);
     const struct tsm_column **found = tsm_calloc(l->ntables, sizeof *found);
     struct keys keys = {{0}, 0, key, key + 1};
+    tsm_turn_lock(&s->views->mutex);
     tsm_turn_take(l->turn);
     for (size_t at = find_separator(k, 0); at < k.n; at = find_separator(k, at + 1)) {
         keys = make_keys(tsm_str(k.p, at), key, key + 1);
@@ -228,11 +232,12 @@ static void copy_ambiguous(struct tsm_live *l, const struct tsm_shard *s, size_t
     }
     tsm_turn_give(l->turn);
     set_views(l, s->views, &keys, found);
+    pthread_mutex_unlock(&s->views->mutex);
     tsm_free(found);
 }
 
 /* Copies the series of a key, and, when series are asked for one after the other, some of those
- * behind it. */
+ * behind it. Of two threads that copy a series, the first one sets all its views. */
 static void copy_around(struct tsm_live *l, const struct tsm_shard *s, size_t key)
 {
     struct tsm_live_views *v = s->views;
@@ -242,11 +247,11 @@ static void copy_around(struct tsm_live *l, const struct tsm_shard *s, size_t ke
         copy_ambiguous(l, s, key);
         return;
     }
-    v->ahead = key == v->next && v->ahead ? 2 * v->ahead : 1;
-    if (v->ahead > MOST_AHEAD)
-        v->ahead = MOST_AHEAD;
-    size_t next = key;
-    while (n < v->ahead && next < s->nkeys) {
+    size_t ahead = key == v->next && v->ahead ? 2 * v->ahead : 1;
+    v->ahead = ahead = ahead < MOST_AHEAD ? ahead : MOST_AHEAD;
+    keys[n++] = find_series(s, key, at);
+    size_t next = keys->to;
+    while (n < ahead && next < s->nkeys) {
         struct tsm_str k = tsm_shard_key(s, next);
         at = find_separator(k, 0);
         if (find_separator(k, at + 1) < k.n || view_of(v, next))
@@ -273,10 +278,7 @@ const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key)
     const struct tsm_key_view *v = view_of(all, key);
     if (v)
         return v;
-    pthread_mutex_lock(&all->mutex);
-    if (!view_of(all, key))
-        copy_around(s->live, s, key);
-    pthread_mutex_unlock(&all->mutex);
+    copy_around(s->live, s, key);
     return view_of(all, key);
 }
 

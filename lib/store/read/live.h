@@ -49,8 +49,9 @@ struct tsm_live_views {
     struct tsm_arena arena;
     /* The views by key, in pages that are made when they are needed: most queries read few keys. */
     _Atomic(struct tsm_view_page *) *pages;
-    size_t next;  /* the key after the last one that was copied */
-    size_t ahead; /* number of series to copy together with the next one */
+    /* Hints, which need no mutex: */
+    atomic_size_t next;  /* the key after the last one that was copied */
+    atomic_size_t ahead; /* number of series to copy together with the next one */
 };
 
 struct tsm_live_views *tsm_live_views_new(size_t nkeys);
