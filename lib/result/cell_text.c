@@ -258,11 +258,10 @@ static inline size_t short_cell(uint8_t *to, const struct tsm_cells *c, size_t r
 }
 
 /* Room is made once for all short cells. */
-void tsm_json_row(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *columns,
-                  size_t n, size_t row)
+void tsm_json_cells(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *columns,
+                    size_t n, size_t row)
 {
     uint8_t *p = tsm_buf_room(out, n * SHORT_CELL + 1);
-    *p++ = '[';
     for (size_t i = 0; i < n; i++) {
         size_t len = short_cell(p, &columns[i], row);
         p += len;
@@ -273,6 +272,5 @@ void tsm_json_row(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm
         }
         *p++ = ',';
     }
-    p[-1] = ']';
     out->len = (size_t)(p - out->data);
 }

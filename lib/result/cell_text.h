@@ -48,9 +48,9 @@ void tsm_json_string(struct tsm_buf *out, struct tsm_str s);
 /* A value as JSON. */
 void tsm_json_cell(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *c,
                    size_t row);
-/* The values of n > 0 columns as a JSON array, without spaces. */
-void tsm_json_row(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *columns,
-                  size_t n, size_t row);
+/* The values of n columns as JSON, each with a comma behind it. */
+void tsm_json_cells(struct tsm_time_text *t, struct tsm_buf *out, const struct tsm_cells *columns,
+                    size_t n, size_t row);
 
 static inline bool tsm_cell_is_null(const struct tsm_cells *c, size_t row)
 {

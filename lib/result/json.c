@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "result/impl.h"
+#include "result/json_row.h"
 #include "result/row_limit.h"
 
 #include "base/banned.h"
@@ -33,6 +34,7 @@ struct json {
     struct tsm_buf messages; /* of the statement: level NUL text NUL */
     size_t nmessages;
     struct tsm_row_limit limit;
+    struct tsm_json_rows rows;
     bool lists;          /* some column of the series has TSM_ROLE_JSON */
     bool cut;            /* rows of the series are missing */
     bool partial;        /* of the statement, at the limit */
@@ -282,6 +284,7 @@ static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, 
         open_chunk(j);
     }
     tsm_time_text_zone(&j->w.time, head->zone);
+    tsm_json_rows_series(&j->rows);
     write_head(j, head);
     j->w.head = head;
     return tsm_output_check(j->w.out, err);
@@ -339,7 +342,7 @@ static void write_row(struct json *j, const struct tsm_rows *rows, size_t row)
         return;
     }
     if (n && !j->lists) {
-        tsm_json_row(&j->w.time, out, rows->columns, n, row);
+        tsm_json_row(&j->rows, &j->w.time, out, row);
         return;
     }
     for (size_t i = 0; i < n; i++) {
@@ -371,6 +374,7 @@ static int make_room(struct json *j, struct tsm_err *err)
 static int write_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct json *j = (struct json *)s;
+    tsm_json_rows_batch(&j->rows, rows, j->w.head->ncolumns);
     for (size_t row = 0; row < rows->n; row++) {
         enum tsm_limit_says says = tsm_limit_row(&j->limit);
         if (says != TSM_LIMIT_WRITE) {
@@ -485,6 +489,7 @@ static int finish(struct tsm_result_writer *w, struct tsm_err *err)
 static void release(struct tsm_result_writer *w)
 {
     tsm_buf_release(&((struct json *)w)->messages);
+    tsm_json_rows_release(&((struct json *)w)->rows);
 }
 
 struct tsm_result_writer *tsm_result_json_new(const struct tsm_result_options *opt)

@@ -212,8 +212,8 @@ static void expect_row(const struct tsm_cells *cell, const char *text)
     struct tsm_time_text time;
     struct tsm_buf got = {0}, due = {0};
     tsm_time_text_init(&time, 0);
-    tsm_json_row(&time, &got, (struct tsm_cells[]){*cell, *cell}, 2, 0);
-    tsm_buf_printf(&due, "[%s,%s]", text, text);
+    tsm_json_cells(&time, &got, (struct tsm_cells[]){*cell, *cell}, 2, 0);
+    tsm_buf_printf(&due, "%s,%s,", text, text);
     assert_string_equal(tsm_buf_cstr(&got), tsm_buf_cstr(&due));
     tsm_buf_release(&got);
     tsm_buf_release(&due);

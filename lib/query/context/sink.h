@@ -58,6 +58,9 @@ struct tsm_cells {
      * missing */
     const uint8_t *nulls;
     bool constant; /* one value stands for all rows; never so in an answer */
+    /* A hint for tags, or NULL: a number for each row. In one series of an answer, rows with the
+     * same number have the same value. */
+    const uint32_t *origins;
 };
 
 struct tsm_rows {

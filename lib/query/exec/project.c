@@ -99,7 +99,7 @@ int tsm_run_columns(struct tsm_run_output *o, struct tsm_program_space *space, c
             keep(o, i, &v, n, &o->cells[i]);
             continue;
         }
-        o->cells[i] = (struct tsm_cells){.type = v.type, .nulls = v.nulls};
+        o->cells[i] = (struct tsm_cells){.type = v.type, .nulls = v.nulls, .origins = v.origins};
         o->cells[i].v.s = v.v.s;
     }
     return TSM_OK;
@@ -112,6 +112,8 @@ struct tsm_cells tsm_cells_from(struct tsm_cells c, size_t from)
         c.v.b += from * size;
     if (c.nulls)
         c.nulls += from;
+    if (c.origins)
+        c.origins += from;
     return c;
 }
 

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "base/time.h"
+#include "query/exec/row_fill.h"
 #include "query/exec/run.h"
 #include "query/exec/shards_rows_load.h"
 #include "base/banned.h"
@@ -51,6 +52,8 @@ struct raw {
     /* per unit and series: number of its rows; see is_enough_of_series(). NULL: they are not
      * counted */
     uint64_t **per_series;
+    /* per unit: the series of those before it. NULL: tags get no origins (struct tsm_cells) */
+    uint32_t *series_before;
 };
 
 /* ---- output ---------------------------------------------------------------------------------- */
@@ -64,6 +67,7 @@ struct origin { /* where a row of a piece is */
     const struct tsm_raw_store *store;
     size_t row;
     const struct tsm_str *tags;
+    uint32_t number; /* of its series, over all units */
 };
 
 struct gathered { /* the batches of a task, with their rows in the order of the answer */
@@ -111,7 +115,10 @@ static void find_origins(const struct raw *k, const struct tsm_raw_segment *seg,
         struct tsm_row_ref ref = ref_at(k, seg, piece->from + i);
         const struct tsm_raw_input *in = &seg->inputs[ref.input];
         to[i] = (struct origin){in->store, in->first + ref.row,
-                                in->unit->values + (size_t)in->series * k->r->plan->ntags};
+                                in->unit->values + (size_t)in->series * k->r->plan->ntags,
+                                in->series};
+        if (k->series_before)
+            to[i].number += k->series_before[in->unit - k->r->plan->units];
     }
 }
 
@@ -198,13 +205,23 @@ static const uint32_t *gather_series(const struct tsm_raw_segment *seg, const st
     return series;
 }
 
+static void gather_origins(const struct raw *k, size_t n, struct gathered *g,
+                           struct tsm_cells *columns)
+{
+    uint32_t *numbers = take_bytes(g, n * sizeof *numbers);
+    for (size_t i = 0; i < n; i++)
+        numbers[i] = g->origins[i].number;
+    for (size_t i = k->r->plan->nfields; i < count_columns(k); i++)
+        columns[i].origins = numbers;
+}
+
 /* What gather_piece() takes at most. */
 static size_t piece_bytes(const struct raw *k, const struct piece *piece)
 {
     bool in_place = is_in_place(k, &k->segments[piece->segment]);
     size_t bytes = aligned(count_columns(k) * sizeof(struct tsm_cells)) +
                    (in_place ? 0 : piece->n * sizeof(int64_t)) +
-                   (k->r->nested ? aligned(piece->n * sizeof(uint32_t)) : 0);
+                   (k->r->nested || k->series_before ? aligned(piece->n * sizeof(uint32_t)) : 0);
     for (size_t i = 0; i < k->r->shape->naux; i++) {
         const struct tsm_aux *a = &k->r->shape->aux[i];
         if (a->index != SIZE_MAX && (a->type == TSM_DATA_TAG || !in_place))
@@ -231,6 +248,8 @@ static struct tsm_batch gather_piece(struct raw *k, const struct piece *piece, s
     b.group = &k->r->plan->groups[seg->group];
     if (k->r->nested)
         b.series = gather_series(seg, piece, g);
+    else if (k->series_before)
+        gather_origins(k, piece->n, g, columns);
     return b;
 }
 
@@ -650,10 +669,27 @@ static int run_group(struct raw *k, uint32_t number, struct tsm_err *err)
     return code;
 }
 
+/* Only an answer makes use of origins, and fill() would change what they stand for. */
+static uint32_t *count_series_before(const struct tsm_run *r)
+{
+    const struct tsm_plan *p = r->plan;
+    if (r->nested || !p->ntags || tsm_row_fill_asked(r))
+        return NULL;
+    uint32_t *before = tsm_calloc(p->nunits + 1, sizeof *before);
+    for (size_t i = 0; i < p->nunits; i++) {
+        if (__builtin_add_overflow(before[i], p->units[i].nseries, &before[i + 1])) {
+            tsm_free(before);
+            return NULL;
+        }
+    }
+    return before;
+}
+
 int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err)
 {
     struct raw k = {.r = r, .next = next, .group = UINT32_MAX, .scan = tsm_scan_new()};
     tsm_raw_loader_init(&k.loader, r);
+    k.series_before = count_series_before(r);
     if (tsm_limits_each_series(r)) {
         k.loader.most = needed_rows(r->c->stmt) + 1;
         k.per_series = tsm_calloc(r->plan->nunits + 1, sizeof *k.per_series);
@@ -678,6 +714,7 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
         tsm_free(k.per_series[i]);
     tsm_free(k.per_series);
     tsm_free(k.per_unit);
+    tsm_free(k.series_before);
     tsm_free(k.segments);
     tsm_scan_free(k.scan);
     tsm_raw_loader_release(&k.loader);
