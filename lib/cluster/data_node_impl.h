@@ -79,6 +79,7 @@ struct tsm_write {
     struct tsm_points view; /* shares all but the array of points with one of these */
     struct tsm_point *kept; /* that array, or NULL */
     const char **conflicts; /* for each point why a guard refuses it, or NULL; may be NULL */
+    bool parsed;            /* as in struct tsm_write_to */
     bool restores;          /* no limit on series holds */
     bool spooled;           /* it may be many writes, which a proxy has acknowledged */
     struct tsm_series_claim *claim; /* of cluster/series_limit.h, or NULL */

@@ -171,6 +171,14 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     tsm_meta_unref(m);
 }
 
+static int service_await_room(void *node, size_t bytes, bool routed, int64_t until,
+                              struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    int rc = routed ? TSM_OK : tsm_proxy_groups_await_room(groups_of(n), bytes, until, err);
+    return rc == TSM_OK ? n->routing->group.await_room(n, bytes, routed, until, err) : rc;
+}
+
 static int backend_write(void *node, struct tsm_str db, struct tsm_str rp,
                          const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                          struct tsm_err *err)
@@ -269,6 +277,7 @@ int tsm_node_routing_open(struct tsm_data_node *n, const char *url, struct tsm_e
     r->cluster.change = backend_change;
     n->service.backend = &r->local;
     n->service.write = service_write;
+    n->service.await_room = service_await_room;
     n->service.begin_query = begin_query;
     n->service.end_query = end_query;
     n->service.learn_if_able = learn_if_able;

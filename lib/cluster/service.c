@@ -116,11 +116,11 @@ static int64_t latest_time(struct tsm_data_node *n)
                                                                                          : latest;
 }
 
-static bool can_take(const struct tsm_points *all, const struct tsm_point *p, int64_t latest,
+static bool can_take(const struct tsm_write *w, const struct tsm_point *p, int64_t latest,
                      struct tsm_buf *why)
 {
     if (p->time <= latest)
-        return tsm_entry_can_hold(all, p, why);
+        return w->parsed || tsm_entry_can_hold(w->points, p, why);
     tsm_buf_puts(why, TSM_BEYOND_FUTURE);
     return false;
 }
@@ -136,7 +136,7 @@ static void leave_out(struct tsm_write *w)
         const struct tsm_point *p = &all->points[i];
         if (w->conflicts && w->conflicts[i]) {
             tsm_buf_puts(&why, w->conflicts[i]);
-        } else if (can_take(all, p, latest, &why)) {
+        } else if (can_take(w, p, latest, &why)) {
             if (w->kept)
                 w->view.points[w->view.n++] = *p;
             continue;
@@ -190,10 +190,13 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
 }
 
 /* In an entry, at most. */
-static size_t size_of(const struct tsm_points *all, size_t i)
+static size_t size_of(const struct tsm_write *w, size_t i)
 {
     enum { NUMBERS = 16 };
+    const struct tsm_points *all = w->points;
     const struct tsm_point *p = &all->points[i];
+    if (w->parsed) /* in its line each field has three bytes beside its name and a string */
+        return p->text.n + 2 * NUMBERS + (size_t)p->nfields * (NUMBERS - 3);
     size_t bytes = p->raw_key.n + 2 * NUMBERS;
     for (const struct tsm_field *f = &all->fields[p->first_field], *end = f + p->nfields; f < end;
          f++)
@@ -209,10 +212,10 @@ static void propose_write(struct tsm_write *w)
     size_t npoints = w->code == TSM_OK ? w->points->n : 0;
     struct tsm_entry_encoder *e = npoints ? take_encoder(n) : NULL;
     for (size_t from = 0, to; from < npoints; from = to) {
-        size_t bytes = size_of(w->points, from);
+        size_t bytes = size_of(w, from);
         /* What has an id is applied as a whole or not at all. */
         to = w->id.sender ? npoints : from + 1;
-        while (to < npoints && (bytes += size_of(w->points, to)) <= n->entry_max)
+        while (to < npoints && (bytes += size_of(w, to)) <= n->entry_max)
             to++;
         if (!propose_part(w, e, from, to))
             break;
@@ -256,9 +259,11 @@ static void wait_for_room(struct tsm_data_node *n, size_t bytes, int64_t until)
     }
 }
 
-static int service_await_room(void *node, size_t bytes, int64_t until, struct tsm_err *err)
+static int service_await_room(void *node, size_t bytes, bool routed, int64_t until,
+                              struct tsm_err *err)
 {
     struct tsm_data_node *n = node;
+    (void)routed;
     pthread_mutex_lock(&n->flow);
     wait_for_room(n, bytes, until);
     bool room = has_room(n, bytes) || n->closing;
@@ -336,6 +341,7 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     w->rp = tsm_str(names + db.n, rp.n);
     if (w->level >= TSM_LEVEL_LIMITS && !to->ignore_limits)
         choose_limits(w);
+    w->parsed = to->parsed;
     w->restores = to->ignore_limits == TSM_IGNORE_ALL;
     w->spooled = to->ignore_limits == TSM_IGNORE_SPOOLED;
     w->bytes = bytes;

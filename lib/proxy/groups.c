@@ -93,7 +93,7 @@ struct waiting {
     struct tsm_buf text;
     struct tsm_buf names; /* database and policy */
     struct tsm_str db, rp;
-    bool any;
+    bool any, waited;
     struct tsm_parcel_terms terms;
     struct tsm_routing routing;
     tsm_written_fn *done;
@@ -129,7 +129,7 @@ static int admit(struct waiting *w, enum tsm_queue_way way, struct tsm_err *err)
             known += w->routing.groups[k] == g->lanes.all[i]->number;
         if (known == before)
             continue;
-        rc = tsm_queue_admit(g->lanes.all[i]->lane.queue, way, w->text.len, err);
+        rc = tsm_queue_admit(g->lanes.all[i]->lane.queue, way, w->text.len, w->waited, err);
         if (rc != TSM_OK) {
             struct tsm_err cause = *err;
             tsm_err_set(err, rc, "group %" PRIu64 ": %.900s", g->lanes.all[i]->number, cause.msg);
@@ -178,8 +178,8 @@ static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct
     /* What waits in a spool is for the policy that this name means now. */
     const struct tsm_rp *rp = w->any ? tsm_meta_rp(db, w->rp) : NULL;
     int rc = w->any && !rp ? tsm_err_set(&err, TSM_EBUSY, "the retention policy was dropped")
-             : undivided   ? tsm_queue_admit(g->lanes.first->queue, way, w->text.len, &err)
-                           : admit(w, way, &err);
+             : undivided ? tsm_queue_admit(g->lanes.first->queue, way, w->text.len, w->waited, &err)
+                         : admit(w, way, &err);
     if (rc != TSM_OK) {
         finish(w, rc, err.msg);
         return;
@@ -246,9 +246,20 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_
     w->db = tsm_str((char *)w->names.data, db.n);
     w->rp = tsm_str((char *)w->names.data + db.n, rp.n);
     w->any = any && g->sorter;
+    w->waited = to->has_room;
     w->done = done;
     w->ctx = ctx;
     return w;
+}
+
+int tsm_proxy_groups_await_room(struct tsm_proxy_groups *g, size_t bytes, int64_t until,
+                                struct tsm_err *err)
+{
+    int rc = g->lanes.opt->node ? TSM_OK
+                                : tsm_queue_await_room(g->lanes.first->queue, bytes, until, err);
+    for (size_t i = 0; i < atomic_load(&g->lanes.n) && rc == TSM_OK; i++)
+        rc = tsm_queue_await_room(g->lanes.all[i]->lane.queue, bytes, until, err);
+    return rc;
 }
 
 void tsm_proxy_groups_write(struct tsm_proxy_groups *g, const struct tsm_write_to *to,

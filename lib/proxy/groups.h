@@ -16,6 +16,9 @@ int tsm_proxy_groups_open(const struct tsm_proxy_options *opt, const atomic_bool
                           struct tsm_proxy_groups **g, struct tsm_err *err);
 void tsm_proxy_groups_close(struct tsm_proxy_groups *g); /* NULL is allowed */
 
+/* tsm_queue_await_room() for all groups. */
+int tsm_proxy_groups_await_room(struct tsm_proxy_groups *g, size_t bytes, int64_t until,
+                                struct tsm_err *err);
 /* As write() of struct tsm_service. any: to be in the spool is enough. */
 void tsm_proxy_groups_write(struct tsm_proxy_groups *g, const struct tsm_write_to *to,
                             struct tsm_points *points, struct tsm_buf *text, bool any,

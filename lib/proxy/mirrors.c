@@ -342,7 +342,7 @@ static int answer_with(const struct changing *c, struct tsm_request *r, struct t
 static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
                       struct tsm_str text, struct tsm_buf *answer, struct tsm_err *err)
 {
-    int rc = tsm_servers_admit(p->servers, TSM_WAY_SAFE, true, text.n, err);
+    int rc = tsm_servers_admit(p->servers, TSM_WAY_SAFE, true, text.n, false, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */

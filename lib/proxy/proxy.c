@@ -107,7 +107,7 @@ static void write_points(struct tsm_proxy *p, const struct tsm_write_to *to,
         return;
     }
     struct tsm_err err = {0};
-    int rc = tsm_servers_admit(&p->servers, TSM_WAY_SAFE, !any, text->len, &err);
+    int rc = tsm_servers_admit(&p->servers, TSM_WAY_SAFE, !any, text->len, to->has_room, &err);
     if (rc == TSM_OK) {
         struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
         struct tsm_writing *w = tsm_writing_new(false, any, done, done_ctx);
@@ -128,6 +128,17 @@ static void write_points(struct tsm_proxy *p, const struct tsm_write_to *to,
         tsm_buf_release(text);
         done(done_ctx, &r);
     }
+}
+
+static int service_await_room(void *proxy, size_t bytes, bool routed, int64_t until,
+                              struct tsm_err *err)
+{
+    struct tsm_proxy *p = proxy;
+    (void)routed;
+    int rc = p->plain ? TSM_OK : tsm_proxy_groups_await_room(p->groups, bytes, until, err);
+    for (size_t i = 0; p->plain && i < p->servers.n && rc == TSM_OK; i++)
+        rc = tsm_queue_await_room(p->servers.lanes[i].queue, bytes, until, err);
+    return rc;
 }
 
 static void service_write(void *proxy, const struct tsm_write_to *to, struct tsm_points *points,
@@ -452,6 +463,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
         .tasks = opt->tasks,
         .requests = opt->requests,
         .write = service_write,
+        .await_room = service_await_room,
         .write_any = service_write_any,
         .relay = service_relay,
         .begin_query = p->plain ? NULL : service_begin_query,

@@ -4,7 +4,7 @@
  * A parcel's way is decided under the mutex. While something is in the backlog, or on its way
  * there, all that is safe goes there as well.
  */
-#include "proxy/queue.h"
+#include "proxy/queue_impl.h"
 
 #include <pthread.h>
 #include <stdarg.h>
@@ -19,53 +19,10 @@
 
 enum {
     KEPT = 4 << 20, /* bytes that become durable at a time */
-    /* For the answer of a target. When it is away for longer, nobody is kept waiting. Elections
-     * take two seconds, and longer on a machine that has much to do. */
-    PATIENCE_MS = 10000,
     RETRY_MS = 100,
-    ELECTION_MS = 3000,
     MISSING_MOST = 3, /* times that a database is made for one request */
     MOVED_MOST = 10,  /* times that a request is divided anew */
-    SENDERS = 8,
     SERIES = 1 << 16, /* as many as the parts of hashes in parcels */
-};
-
-struct item {
-    struct item *next;
-    struct tsm_parcel *parcel;
-    enum tsm_queue_way way;
-    uint64_t after; /* sequence in the backlog that leaves before it */
-    int64_t until;  /* monotonic */
-    bool flies;     /* its series are counted in `flying` */
-    /* Of the request with which it was sent; sender 0: it was not, or the target knows no ids.
-     * Those with the same one are behind each other, and stay together. */
-    struct tsm_write_id id;
-    bool unsure; /* it was sent, and nobody knows whether the target has it */
-    tsm_delivered_fn *done;
-    void *ctx;
-};
-
-struct list {
-    struct item *first, **end;
-};
-
-struct tsm_queue {
-    struct tsm_queue_options opt;
-    struct tsm_backlog *backlog;
-    struct tsm_drain *drain;
-    atomic_bool closing;
-    struct tsm_job threads[SENDERS + 1];
-    unsigned nthreads;
-
-    pthread_mutex_t mutex; /* for all below */
-    pthread_cond_t to_send, to_keep;
-    struct list direct, keep;
-    uint32_t *flying; /* points on their way to the target, by the hash of their series */
-    bool asked;       /* somebody wants to know whether the target is there */
-    bool looking;     /* a thread looks */
-    bool refuses;     /* it answers, but does not take the backlog: only that tells when it does */
-    bool keeping;     /* parcels are on their way into the backlog */
-    struct tsm_queue_state state;
 };
 
 static void say(struct tsm_queue *q, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -207,12 +164,6 @@ static void note_failure(struct tsm_queue *q, const char *why)
     pthread_mutex_unlock(&q->mutex);
     if (first)
         say(q, "%s does not answer: %s", tsm_target_name(q->opt.target), why);
-}
-
-/* The caller holds the mutex. */
-static bool is_long_away(const struct tsm_queue *q)
-{
-    return q->state.away && tsm_monotonic() - q->state.since > PATIENCE_MS * TSM_MSEC;
 }
 
 /* What a request brings. */
@@ -682,46 +633,7 @@ int tsm_queue_shed(struct tsm_queue *q, uint64_t last, const struct tsm_before_c
     return tsm_drain_shed(q->drain, last, c, err);
 }
 
-int tsm_queue_await(struct tsm_queue *q, int64_t until, struct tsm_err *err)
-{
-    struct tsm_backlog_state first, s;
-    struct tsm_queue_state state;
-    int64_t patience = tsm_monotonic() + ELECTION_MS * TSM_MSEC;
-    tsm_backlog_state(q->backlog, &first);
-    for (s = first; s.done < first.last; tsm_backlog_state(q->backlog, &s)) {
-        tsm_queue_state(q, &state);
-        if (state.away && tsm_monotonic() > patience)
-            return tsm_err_set(err, TSM_EBUSY, "%s", state.why);
-        if (tsm_monotonic() > until || !tsm_sleep(10 * TSM_MSEC, &q->closing))
-            return tsm_err_set(err, TSM_EBUSY, "%llu bytes wait for %s",
-                               (unsigned long long)state.spool_bytes,
-                               tsm_target_name(q->opt.target));
-    }
-    return TSM_OK;
-}
-
 /* ---- taking in ------------------------------------------------------------------------------- */
-
-int tsm_queue_admit(struct tsm_queue *q, enum tsm_queue_way way, size_t bytes, struct tsm_err *err)
-{
-    struct tsm_backlog_state s;
-    int rc = TSM_OK;
-    tsm_backlog_state(q->backlog, &s);
-    pthread_mutex_lock(&q->mutex);
-    uint64_t pending = q->state.pending_bytes;
-    if (way != TSM_WAY_DIRECT && bytes > q->opt.spool_size)
-        rc = tsm_err_set(err, TSM_ELIMIT, "the request is larger than --spool-size");
-    else if (pending && pending + bytes > q->opt.pending)
-        rc = tsm_err_set(err, TSM_EBUSY, "too many points wait for %s",
-                         tsm_target_name(q->opt.target));
-    else if (way != TSM_WAY_DIRECT && s.bytes + pending + bytes > q->opt.spool_size)
-        rc = tsm_err_set(err, TSM_EBUSY, "the spool for %s is full",
-                         tsm_target_name(q->opt.target));
-    else if (way == TSM_WAY_DIRECT && is_long_away(q))
-        rc = tsm_err_set(err, TSM_EBUSY, "%s", q->state.why);
-    pthread_mutex_unlock(&q->mutex);
-    return rc;
-}
 
 void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parcel *p,
                    tsm_delivered_fn *done, void *ctx)

@@ -94,9 +94,14 @@ void tsm_queue_state(struct tsm_queue *q, struct tsm_queue_state *s);
 /* Somebody has asked the target, and got no answer: the queue looks whether it is there. */
 void tsm_queue_look(struct tsm_queue *q);
 
+/* Waits until so many bytes fit into memory, as long as parcels leave it. until: monotonic.
+ * TSM_EBUSY: not by then. */
+int tsm_queue_await_room(struct tsm_queue *q, size_t bytes, int64_t until, struct tsm_err *err);
 /* Whether a parcel of so many bytes may go this way now. TSM_EBUSY: too much waits, or the target
- * is away and the parcel may not be spooled. */
-int tsm_queue_admit(struct tsm_queue *q, enum tsm_queue_way way, size_t bytes, struct tsm_err *err);
+ * is away and the parcel may not be spooled. waited: by the function above; then it is no obstacle
+ * that others have taken the room meanwhile. */
+int tsm_queue_admit(struct tsm_queue *q, enum tsm_queue_way way, size_t bytes, bool waited,
+                    struct tsm_err *err);
 /* Takes a parcel in any case; admit first. done is called exactly once, from any thread. */
 void tsm_queue_put(struct tsm_queue *q, enum tsm_queue_way way, struct tsm_parcel *p,
                    tsm_delivered_fn *done, void *ctx);

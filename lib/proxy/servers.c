@@ -92,7 +92,7 @@ void tsm_servers_list(void *servers, bool lagging, struct tsm_buf *out)
 }
 
 int tsm_servers_admit(const struct tsm_servers *s, enum tsm_queue_way way, bool answering,
-                      size_t bytes, struct tsm_err *err)
+                      size_t bytes, bool waited, struct tsm_err *err)
 {
     int rc = TSM_OK;
     size_t there = 0;
@@ -100,7 +100,7 @@ int tsm_servers_admit(const struct tsm_servers *s, enum tsm_queue_way way, bool 
         struct tsm_queue_state state;
         tsm_queue_state(s->lanes[i].queue, &state);
         there += !state.away;
-        rc = tsm_queue_admit(s->lanes[i].queue, way, bytes, err);
+        rc = tsm_queue_admit(s->lanes[i].queue, way, bytes, waited, err);
     }
     if (rc == TSM_OK && answering && !there)
         rc = tsm_err_set(err, TSM_EBUSY, "no server answers");

@@ -34,7 +34,7 @@ void tsm_servers_list(void *servers, bool lagging, struct tsm_buf *out);
 
 /* tsm_queue_admit() for all servers. answering: one of them must not be away. */
 int tsm_servers_admit(const struct tsm_servers *s, enum tsm_queue_way way, bool answering,
-                      size_t bytes, struct tsm_err *err);
+                      size_t bytes, bool waited, struct tsm_err *err);
 
 /* TSM_EBUSY: the server cannot be reached, or has no time. TSM_EUNKNOWN: it broke off; as the
  * question may be the cause, no other server gets it. TSM_EMOVED: it refuses the login, which

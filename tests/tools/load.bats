@@ -23,10 +23,10 @@ fleet() {
     }' | split -l 10000 - batch-
 }
 
-# send WRITERS: prints how often each status came.
+# send WRITERS [SERVER]: prints how often each status came.
 send() {
     printf '@%s\n' batch-* |
-        xargs -P "$1" -n 1 curl -s -o /dev/null -w '%{http_code}\n' "$(url 0)/write?db=x" --data-binary |
+        xargs -P "$1" -n 1 curl -s -o /dev/null -w '%{http_code}\n' "$(url "${2:-0}")/write?db=x" --data-binary |
         sort | uniq -c | xargs
 }
 
@@ -45,6 +45,76 @@ has_file() {
     [ "$(value 'SELECT count(f9) FROM cpu')" = 320000 ]
     [ "$(value 'SELECT sum(f3) FROM cpu')" = $((3200 * 4950)) ]
     run ! grep 'do not fit' log0
+}
+
+@test "writers wait for their turn in both kinds of proxy" {
+    alone
+    fleet 4000 60
+    local n=0 kind
+    is_full() { curl -s "$(url "$n")/metrics" | awk '/^tsmkit_proxy_pending_bytes/ && $NF > 24e6' | grep .; }
+    for kind in --cluster --backend; do
+        n=$((n + 1))
+        tsm-proxy -d "proxy$n" --bind "127.0.0.1:${ports[n]}" "$kind" "$(url 0)" --memory 256M 2>>"log$n" 3>&- &
+        pids[n]=$!
+        wait_until curl -sf -d 'm v=1 1' "$(url "$n")/write?db=x"
+        kill -STOP "${pids[0]}"
+        send 24 "$n" >statuses 3>&- &
+        pids[3]=$!
+        wait_until is_full
+        kill -CONT "${pids[0]}"
+        wait "${pids[3]}"
+        [ "$(cat statuses)" = "24 204" ]
+    done
+    [ "$(value 'SELECT count(f9) FROM cpu')" = 240000 ]
+}
+
+@test "a write that waits for a server without progress gets 503, and nothing of it is stored" {
+    [ -z "$SANITIZER" ] || skip "the disk is preloaded"
+    HANG=$PWD/hangs LD_PRELOAD=$BUILD/torture/hang.so alone --memory 64M
+    fleet 10000 2
+    touch hangs
+    curl -s -o /dev/null --data-binary @batch-aa "$(url 0)/write?db=x" 3>&- &
+    pids[1]=$!
+    is_pending() { curl -s "$(url 0)/metrics" | grep -q '^tsmkit_write_pending_bytes [1-9]'; }
+    wait_until is_pending
+    curl -si -m 50 --data-binary @batch-ab "$(url 0)/write?db=x" >answer
+    grep '^HTTP/1.1 503' answer
+    grep -i '^Retry-After' answer
+    grep 'too many writes at once' answer
+    rm hangs
+    has_first() { [ "$(value 'SELECT count(f0) FROM cpu')" = 10000 ]; }
+    wait_until has_first
+}
+
+@test "a gzip body is stored whole, whether it is short or long" {
+    alone
+    local bytes
+    for bytes in 1500 1500000 6000000; do
+        head -c "$bytes" /dev/urandom | base64 -w 2000 | awk '{ printf "m s=\"%s\" %d\n", $0, NR }' >lines
+        gzip -1 <lines | curl -sf -H 'Content-Encoding: gzip' --data-binary @- "$(url 0)/write?db=x"
+        [ "$(value 'SELECT count(s) FROM m')" = $((bytes / 1500)) ]
+        [ "$(value 'SELECT last(s) FROM m')" = "$(tail -n 1 lines | cut -d '"' -f 2)" ]
+    done
+}
+
+@test "rows of many series have their own tags in JSON" {
+    alone
+    # More series than texts are kept. Some tags are long, need escapes or are missing.
+    awk 'BEGIN {
+        for (i = 0; i < 60000; i++) {
+            h = i % 10000
+            printf "m,a=h%d,b=%0*d<%s v=%di,z=1 %d\n", h, h % 300, h, h % 3 ? ",c=x" h : "", i, int(i / 10000)
+        }
+    }' >batch-0
+    [ "$(send 1)" = "1 204" ]
+    rows() { curl -sG "$(url 0)/query?db=x&$1" --data-urlencode "q=$2" | jq -c '.results[].series[].values[]'; }
+    local q
+    for q in 'SELECT * FROM m' 'SELECT v, c, b, z, a FROM m ORDER BY time DESC LIMIT 50000 OFFSET 7'; do
+        rows pretty=true "$q" >due
+        [ "$(wc -l <due)" -ge 50000 ]
+        rows '' "$q" | cmp - due
+        rows 'chunked=true&chunk_size=999' "$q" | cmp - due
+    done
 }
 
 @test "when the series do not fit the log names the option, and the files are soon compacted" {

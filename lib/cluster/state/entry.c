@@ -18,6 +18,7 @@ enum {
     TIME = 8,
     ID = 2 * TSM_VARINT_MAX + 8, /* at most */
     LZ4_RATIO = 255,             /* a block holds at most so many times its size */
+    LZ4_SPEED = 8,               /* its acceleration: a little larger, and much faster */
     UNPACKED_MAX = 1 << 30,
 };
 
@@ -118,7 +119,7 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
     at = put_text(put_text(at, head->db), head->rp);
     at += tsm_put_uvarint(at, e->points.len);
     at += LZ4_compress_fast_extState(e->lz4, (const char *)e->points.data, (char *)at,
-                                     (int)e->points.len, bound, 1);
+                                     (int)e->points.len, bound, LZ4_SPEED);
     p = finish(p, version_at(level), TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
     p[2] = (uint8_t)head->limited;
     return p;

@@ -70,6 +70,7 @@ static void set_pools(struct tsm_workers_options pools[TSM_POOLS],
     pools[TSM_POOL_LOCAL_ROUTING] = pools[TSM_POOL_LOCAL];
     pools[TSM_POOL_MOVES] = pools[TSM_POOL_LOCAL];
     pools[TSM_POOL_WRITES] = (struct tsm_workers_options){cpus, cpus, cpus, QUEUE, 0};
+    pools[TSM_POOL_ROUTED_WRITES] = pools[TSM_POOL_WRITES];
     pools[TSM_POOL_BACKGROUND] = (struct tsm_workers_options){background, background, background,
                                                               QUEUE, TSM_WORKERS_YIELD};
     pools[TSM_POOL_OPERATOR] = (struct tsm_workers_options){OPERATORS, OPERATORS, OPERATORS, QUEUE,

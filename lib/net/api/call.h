@@ -45,6 +45,8 @@ enum tsm_api_pool {
     TSM_POOL_OPERATOR,   /* SHOW QUERIES and KILL QUERY */
     TSM_POOL_PROFILES,   /* /debug/requests */
     TSM_POOL_WRITES,     /* those that wait for room */
+    /* The same with a map. Behind the others, two nodes that route could wait for each other. */
+    TSM_POOL_ROUTED_WRITES,
     /* Only a node of a cluster has these, see tsm_call_pool(): */
     TSM_POOL_ROUTING,
     TSM_POOL_LOCAL_ROUTING,
@@ -61,7 +63,7 @@ struct tsm_api {
     struct tsm_password_cache *passwords;
     struct tsm_key_cache *keys;
     struct tsm_spares *spares;
-    atomic_uint writes_waiting; /* for room */
+    atomic_uint writes_waiting[2]; /* for room: without a map, and with one */
     struct tsm_request_tracker *tracker;
     struct tsm_api_figures figures;
     int64_t started; /* nanoseconds since 1970 */
@@ -85,7 +87,7 @@ struct tsm_call {
     bool caught_up; /* this member has caught up with its group for this call */
     bool enrolled;  /* a node or proxy asks, by its credential */
     /* Of a write (write.c): */
-    bool has_room;
+    bool has_room, parsed;
     uint64_t points;
     struct tsm_buf parse_errors;
     uint64_t withheld;          /* points that the service does not get, */

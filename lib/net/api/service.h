@@ -17,6 +17,7 @@ struct tsm_write_to {
     struct tsm_map_version map; /* by which a proxy has chosen this group */
     enum tsm_ignored ignore_limits;
     bool all;      /* consistency=all */
+    bool parsed;   /* the points are as tsm_line_parse() has made them */
     bool has_room; /* await_room() has said so */
 };
 
@@ -93,8 +94,9 @@ struct tsm_service {
     void (*write)(void *ctx, const struct tsm_write_to *to, struct tsm_points *points,
                   struct tsm_buf *text, tsm_written_fn *done, void *done_ctx);
     /* Waits until there is room for a write that takes about so much memory, while others end, at
-     * most until a monotonic time. TSM_EBUSY: there is none. May be NULL. */
-    int (*await_room)(void *ctx, size_t bytes, int64_t until, struct tsm_err *err);
+     * most until a monotonic time. TSM_EBUSY: there is none. routed: the write has a map, so it
+     * stays in this group. May be NULL. */
+    int (*await_room)(void *ctx, size_t bytes, bool routed, int64_t until, struct tsm_err *err);
     size_t pending; /* memory for writes on their way; as much may be kept for the next ones */
     /* As write(), with consistency=any. NULL: no difference. */
     void (*write_any)(void *ctx, const struct tsm_write_to *to, struct tsm_points *points,

@@ -236,6 +236,7 @@ static bool parse(struct write *w, int64_t unit)
         tsm_request_lacks_memory(r, err.msg);
         return false;
     }
+    call->parsed = true;
     check_keys(w);
     if (w->nrejects)
         join_rejects(w);
@@ -355,12 +356,13 @@ static bool waits_for_news(struct tsm_request *r, struct tsm_str database, struc
 static int await_room(struct tsm_request *r, int64_t until, struct tsm_err *err)
 {
     const struct tsm_service *s = tsm_call(r)->api->service;
-    int rc = s->await_room(s->ctx, 2 * r->body.len, until, err); /* the text and its points */
+    size_t bytes = 2 * r->body.len; /* the text and its points */
+    int rc = s->await_room(s->ctx, bytes, tsm_call_map(r).known, until, err);
     tsm_call(r)->has_room = rc == TSM_OK;
     return rc;
 }
 
-/* On a thread of TSM_POOL_WRITES. The handler begins anew. */
+/* On a thread for writes that wait. The handler begins anew. */
 static void wait_for_room(struct tsm_request *r)
 {
     struct tsm_err err = {0};
@@ -368,7 +370,7 @@ static void wait_for_room(struct tsm_request *r)
     tsm_account_enter(&r->account);
     if (await_room(r, r->started + PATIENCE, &err) != TSM_OK)
         tsm_request_busy(r, err.msg);
-    atomic_fetch_sub(&tsm_call(r)->api->writes_waiting, 1);
+    atomic_fetch_sub(&tsm_call(r)->api->writes_waiting[tsm_call_map(r).known], 1);
     if (r->status) {
         tsm_write_begin(r);
         tsm_write_finish(r);
@@ -382,13 +384,14 @@ static void wait_for_room(struct tsm_request *r)
 static bool waits_for_room(struct tsm_request *r)
 {
     struct tsm_api *api = tsm_call(r)->api;
+    bool routed = tsm_call_map(r).known;
     if (!api->service->await_room || tsm_call(r)->has_room ||
-        (!atomic_load(&api->writes_waiting) && await_room(r, 0, NULL) == TSM_OK))
+        (!atomic_load(&api->writes_waiting[routed]) && await_room(r, 0, NULL) == TSM_OK))
         return false;
-    atomic_fetch_add(&api->writes_waiting, 1);
-    if (tsm_request_try_pool(r, TSM_POOL_WRITES, wait_for_room))
+    atomic_fetch_add(&api->writes_waiting[routed], 1);
+    if (tsm_request_try_pool(r, routed ? TSM_POOL_ROUTED_WRITES : TSM_POOL_WRITES, wait_for_room))
         return true;
-    atomic_fetch_sub(&api->writes_waiting, 1);
+    atomic_fetch_sub(&api->writes_waiting[routed], 1);
     return false; /* the service refuses it */
 }
 
@@ -465,6 +468,7 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
                               .map = tsm_call_map(r),
                               .ignore_limits = ignores_limits(r),
                               .all = wants_all(r),
+                              .parsed = tsm_call(r)->parsed,
                               .has_room = tsm_call(r)->has_room};
     to.id = tsm_call_write_id(r);
     if (tsm_call(r)->opt->dialect == TSM_DIALECT_1_12 && !to.ignore_limits)

@@ -1,0 +1,63 @@
+/* proxy/queue_impl.h: the inside of a queue, only for the files queue*.c. */
+#ifndef TSM_PROXY_QUEUE_IMPL_H
+#define TSM_PROXY_QUEUE_IMPL_H
+
+#include <pthread.h>
+
+#include "base/job.h"
+#include "base/time.h"
+#include "proxy/queue.h"
+
+enum {
+    /* For the answer of a target. When it is away for longer, nobody is kept waiting. Elections
+     * take two seconds, and longer on a machine that has much to do. */
+    PATIENCE_MS = 10000,
+    ELECTION_MS = 3000,
+    SENDERS = 8,
+};
+
+struct item {
+    struct item *next;
+    struct tsm_parcel *parcel;
+    enum tsm_queue_way way;
+    uint64_t after; /* sequence in the backlog that leaves before it */
+    int64_t until;  /* monotonic */
+    bool flies;     /* its series are counted in `flying` */
+    /* Of the request with which it was sent; sender 0: it was not, or the target knows no ids.
+     * Those with the same one are behind each other, and stay together. */
+    struct tsm_write_id id;
+    bool unsure; /* it was sent, and nobody knows whether the target has it */
+    tsm_delivered_fn *done;
+    void *ctx;
+};
+
+struct list {
+    struct item *first, **end;
+};
+
+struct tsm_queue {
+    struct tsm_queue_options opt;
+    struct tsm_backlog *backlog;
+    struct tsm_drain *drain;
+    atomic_bool closing;
+    struct tsm_job threads[SENDERS + 1];
+    unsigned nthreads;
+
+    pthread_mutex_t mutex; /* for all below */
+    pthread_cond_t to_send, to_keep;
+    struct list direct, keep;
+    uint32_t *flying; /* points on their way to the target, by the hash of their series */
+    bool asked;       /* somebody wants to know whether the target is there */
+    bool looking;     /* a thread looks */
+    bool refuses;     /* it answers, but does not take the backlog: only that tells when it does */
+    bool keeping;     /* parcels are on their way into the backlog */
+    struct tsm_queue_state state;
+};
+
+/* The caller holds the mutex. */
+static inline bool is_long_away(const struct tsm_queue *q)
+{
+    return q->state.away && tsm_monotonic() - q->state.since > PATIENCE_MS * TSM_MSEC;
+}
+
+#endif
