@@ -245,7 +245,8 @@ static void add_key(struct reading *r, const struct tsm_made_column *m)
     uint64_t hash = tsm_hash(key);
     if (tsm_map_get(&c->extra_map, key, hash) != TSM_MAP_NONE)
         return;
-    struct tsm_extra_key extra = {tsm_arena_str(&c->texts->arena, key), m->field->type};
+    struct tsm_extra_key extra = {tsm_arena_str(&c->texts->arena, key), m->field->type,
+                                  (uint32_t)tsm_mem_series_key(m->series).n};
     tsm_map_put(&c->extra_map, extra.key, hash, 0);
     TSM_GROW(r->fresh, r->nfresh + 1, r->capfresh);
     r->fresh[r->nfresh++] = extra;

@@ -51,6 +51,43 @@ static int by_key(const void *a, const void *b)
                        ((const struct tsm_extra_key *)b)->key);
 }
 
+struct run { /* keys of one series */
+    struct tsm_extra_key first;
+    uint32_t from, n;
+};
+
+static bool is_same_series(const struct tsm_extra_key *a, const struct tsm_extra_key *b)
+{
+    return a->series == b->series && memcmp(a->key.p, b->key.p, a->series) == 0;
+}
+
+/* The fields of a series mostly come together, and then only the series are compared. */
+static void sort_extras(struct tsm_extra_key *keys, size_t n)
+{
+    struct run *runs = NULL;
+    size_t nruns = 0, cap = 0, at = 0;
+    for (size_t i = 0, end; i < n; i = end) {
+        for (end = i + 1; end < n && is_same_series(&keys[i], &keys[end]);)
+            end++;
+        tsm_sort(keys + i, end - i, sizeof *keys, by_key);
+        TSM_GROW(runs, nruns + 1, cap);
+        runs[nruns++] = (struct run){keys[i], (uint32_t)i, (uint32_t)(end - i)};
+    }
+    tsm_sort(runs, nruns, sizeof *runs, by_key);
+    struct tsm_extra_key *all = tsm_realloc_array(NULL, n + 1, sizeof *all);
+    bool sorted = true;
+    for (size_t i = 0; i < nruns; at += runs[i++].n) {
+        sorted = sorted && (i == 0 || by_key(&all[at - 1], &runs[i].first) < 0);
+        memcpy(all + at, keys + runs[i].from, runs[i].n * sizeof *all);
+    }
+    if (n)
+        memcpy(keys, all, n * sizeof *all);
+    tsm_free(all);
+    tsm_free(runs);
+    if (!sorted)
+        tsm_sort(keys, n, sizeof *keys, by_key);
+}
+
 /* Where a key belongs among those from `from` on. */
 static size_t find_place(const struct tsm_extra_key *keys, size_t from, size_t n,
                          struct tsm_str key)
@@ -175,7 +212,7 @@ struct tsm_key_table *tsm_key_table_new(struct tsm_open_files *files, struct tsm
     t->files = tsm_open_files_share(files);
     t->texts = texts;
     atomic_fetch_add(&texts->shares, 1);
-    tsm_sort(fresh, nfresh, sizeof *fresh, by_key);
+    sort_extras(fresh, nfresh);
     merge_extras(t, old ? old->extras : NULL, old ? old->nextras : 0, fresh, nfresh);
     pthread_mutex_init(&t->mutex, NULL);
     t->unread = atomic_load(&files->unread);

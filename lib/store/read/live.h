@@ -34,6 +34,7 @@ struct tsm_key_view {
 struct tsm_extra_key {
     struct tsm_str key;
     enum tsm_type type;
+    uint32_t series; /* bytes of its series key */
 };
 
 struct tsm_live_table {
