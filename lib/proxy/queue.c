@@ -122,6 +122,8 @@ static void finish(struct tsm_queue *q, struct list *l, const struct tsm_deliver
     }
     pthread_mutex_lock(&q->mutex);
     q->state.pending_bytes -= bytes;
+    if (bytes && d->code == TSM_OK && !d->spooled)
+        q->moved_at = tsm_monotonic();
     pthread_mutex_unlock(&q->mutex);
 }
 
@@ -441,12 +443,20 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
     return true;
 }
 
-/* Takes out what has waited too long for the backlog. The caller holds the mutex. */
+/* Behind others in memory a parcel waits longer, while they leave. The caller holds the mutex. */
+static bool is_late(const struct tsm_queue *q, const struct item *i)
+{
+    int64_t now = tsm_monotonic();
+    return now > i->until && (now > q->moved_at + PATIENCE_MS * TSM_MSEC ||
+                              now > i->until + (TURN_MS - PATIENCE_MS) * TSM_MSEC);
+}
+
+/* Takes out what has waited too long for the backlog or for its turn. The caller holds the mutex. */
 static struct list take_late(struct tsm_queue *q)
 {
     struct list late = {0};
-    while (q->direct.first && (q->closing || (q->direct.first->way != TSM_WAY_SAFE &&
-                                              tsm_monotonic() > q->direct.first->until)))
+    while (q->direct.first &&
+           (q->closing || (q->direct.first->way != TSM_WAY_SAFE && is_late(q, q->direct.first))))
         append(&late, pop_late(q));
     return late;
 }

@@ -12,6 +12,7 @@ enum {
     /* For the answer of a target. When it is away for longer, nobody is kept waiting. Elections
      * take two seconds, and longer on a machine that has much to do. */
     PATIENCE_MS = 10000,
+    TURN_MS = 60000, /* for a parcel's turn, while the target takes those before it */
     ELECTION_MS = 3000,
     SENDERS = 8,
 };
@@ -51,6 +52,7 @@ struct tsm_queue {
     bool looking;     /* a thread looks */
     bool refuses;     /* it answers, but does not take the backlog: only that tells when it does */
     bool keeping;     /* parcels are on their way into the backlog */
+    int64_t moved_at; /* monotonic: when the target last took parcels from memory */
     struct tsm_queue_state state;
 };
 

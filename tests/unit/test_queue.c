@@ -33,7 +33,8 @@ static struct {
     atomic_int failing; /* so many writes of `done` */
     atomic_int told;    /* parcels that have come to their end */
     atomic_bool refused;
-    atomic_bool holds; /* the first request waits */
+    atomic_bool holds;   /* the first request waits */
+    atomic_uint seconds; /* that each request takes */
 } group;
 
 static bool is_bad(const struct tsm_point *p)
@@ -58,6 +59,7 @@ static void take_write(void *ctx, const struct tsm_write_to *to, struct tsm_poin
     r.message = "not here";
     while (atomic_load(&group.holds))
         usleep(1000);
+    sleep(group.seconds);
     group.numbers[n] = to->id.number;
     group.points[n] = points->n;
     done(done_ctx, &r);
@@ -256,6 +258,26 @@ static void test_who_is_told(void **state)
     assert_true(rejected[0] == 0 && rejected[1] == 0 && rejected[2] == 2);
 }
 
+/* The last parcel waits longer than it would for a group that does not answer. */
+static void test_turns_at_a_slow_group(void **state)
+{
+    enum { PARCELS = 5 };
+    uint64_t rejected[PARCELS];
+    (void)state;
+    start((enum answer[]){ALL}, 1, 0);
+    group.seconds = 3;
+    for (int i = 0; i < PARCELS; i++) {
+        struct tsm_parcel *p = pack("m v=1 1\n");
+        p->terms.all = i % 2; /* so they do not leave together */
+        tsm_queue_put(group.queue, TSM_WAY_DIRECT, p, delivered, &rejected[i]);
+        tsm_parcel_unref(p);
+    }
+    for (int i = 0; i < 6000 && atomic_load(&group.told) < PARCELS; i++)
+        usleep(10000);
+    stop();
+    assert_int_equal(group.requests, PARCELS);
+}
+
 /* The first request was applied, and so was what had moved. The group says so when the rest comes
  * again. */
 static void test_rest_that_comes_again(void **state)
@@ -317,6 +339,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_rejected_out_of_the_spool, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_who_is_told, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_turns_at_a_slow_group, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_rest_that_comes_again, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_others_get_their_part_once, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_each_dropped_point_counts, make_temp, remove_temp),
