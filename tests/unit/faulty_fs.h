@@ -34,13 +34,13 @@ enum {
 };
 
 struct faulty_fs {
-    struct tsm_fs fs;   /* what the code under test gets; valid while this struct stays in place */
-    unsigned kinds;     /* which calls are counted and may fail; FAULTY_ALL at first */
-    int error;          /* errno value of the failure; EIO at first */
-    long fail_at;       /* the number of the call that fails, from 1; 0: none */
-    bool for_good;      /* every counted call from that one on fails, as on a full disk */
-    size_t short_write; /* most bytes that one write takes; 0: no limit */
-    atomic_long calls;  /* counted so far */
+    struct tsm_fs fs;    /* what the code under test gets; valid while this struct stays in place */
+    unsigned kinds;      /* which calls are counted and may fail; FAULTY_ALL at first */
+    int error;           /* errno value of the failure; EIO at first */
+    atomic_long fail_at; /* the number of the call that fails, from 1; 0: none */
+    bool for_good;       /* every counted call from that one on fails, as on a full disk */
+    size_t short_write;  /* most bytes that one write takes; 0: no limit */
+    atomic_long calls;   /* counted so far */
 };
 
 void faulty_fs_init(struct faulty_fs *f);

@@ -30,7 +30,7 @@ struct tsm_open_files {
     uint32_t *first;
     struct tsm_buf faults; /* what was skipped: messages, each terminated */
     bool missing;          /* there is no folder */
-    size_t bytes;          /* memory, roughly */
+    atomic_size_t bytes;   /* memory, roughly */
 
     /* for the owner alone: */
     int64_t mtime, listed; /* mtime of the folder, and when it was listed (wall clock) */
