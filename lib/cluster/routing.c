@@ -110,9 +110,8 @@ static const struct tsm_placement *find_foreign(const struct tsm_database *db, u
     for (size_t i = 0; i < points->n && !found; i++) {
         if (!routing.groups[i] || routing.groups[i] == own)
             continue;
-        struct tsm_str name = tsm_series_measurement(points->points[i].raw_key);
         found = tsm_placement_find(db,
-                                   tsm_unescape(name, TSM_MEASUREMENT_SPECIALS, &routing.arena));
+                                   tsm_line_measurement(points->points[i].raw_key, &routing.arena));
         found = found->move ? NULL : found;
     }
     tsm_routing_release(&routing);

@@ -104,6 +104,10 @@ size_t tsm_line_records(struct tsm_str text);
  */
 int tsm_line_key(struct tsm_str raw_key, struct tsm_buf *out, struct tsm_err *err);
 
+/* The name of the measurement that a raw key is stored in, without escapes. It points into the key
+ * or the arena. */
+struct tsm_str tsm_line_measurement(struct tsm_str raw_key, struct tsm_arena *a);
+
 /* Appends "unable to parse '<line>': <cause>", with \0 for a zero byte. */
 void tsm_line_error(struct tsm_buf *out, struct tsm_str line, const char *cause);
 

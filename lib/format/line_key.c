@@ -47,6 +47,18 @@ static void add_measurement(struct tsm_buf *out, const char *p, const char *end)
     tsm_buf_add(out, p, (size_t)(end - p));
 }
 
+struct tsm_str tsm_line_measurement(struct tsm_str raw_key, struct tsm_arena *a)
+{
+    struct tsm_str name = tsm_series_measurement(raw_key);
+    struct tsm_buf stored = {0};
+    if (!name.n || !memchr(name.p, '\\', name.n))
+        return name;
+    add_measurement(&stored, name.p, name.p + name.n);
+    name = tsm_unescape(tsm_arena_str(a, tsm_buf_view(&stored)), TSM_MEASUREMENT_SPECIALS, a);
+    tsm_buf_release(&stored);
+    return name;
+}
+
 static void add_tag(struct tsm_buf *out, const struct raw_tag *t)
 {
     tsm_buf_byte(out, ',');

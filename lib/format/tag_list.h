@@ -7,7 +7,7 @@
 #include "format/series_key.h"
 
 struct tsm_tag_list {      /* reusable */
-    struct tsm_tag *items; /* ascending by key */
+    struct tsm_tag *items; /* ascending by key, if the series key is a stored one */
     size_t n, cap;
 };
 

@@ -436,7 +436,9 @@ size_t tsm_placement_slot_of(const struct tsm_placement *p, struct tsm_str key,
     if (p->slots.n == 1)
         return 0;
     if (tsm_tag_list_parse(tags, key, a, NULL) == TSM_OK)
-        value = tsm_tag_value(tags->items, tags->n, p->tag);
+        for (size_t i = 0; i < tags->n; i++) /* a line has its tags in any order */
+            if (tsm_str_eq(tags->items[i].key, p->tag))
+                value = tags->items[i].value;
     return tsm_placement_slot(p, value);
 }
 

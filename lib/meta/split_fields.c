@@ -86,8 +86,7 @@ void tsm_split_fields_find(const struct tsm_database *db, struct tsm_str rp,
         const struct tsm_point *p = &points->points[i];
         struct tsm_str name = tsm_series_measurement(p->raw_key);
         if (!last.p || !tsm_str_eq(name, last)) {
-            w.placement = tsm_placement_find(
-                db, tsm_unescape(name, TSM_MEASUREMENT_SPECIALS, &s->arena));
+            w.placement = tsm_placement_find(db, tsm_line_measurement(p->raw_key, &s->arena));
             w.before = NULL;
             last = name;
         }

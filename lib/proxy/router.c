@@ -28,7 +28,7 @@ void tsm_route(const struct tsm_database *db, const struct tsm_points *points,
     for (size_t i = 0; i < points->n; i++) {
         struct tsm_str key = points->points[i].raw_key, name = tsm_series_measurement(key);
         if (!last.p || !tsm_str_eq(name, last)) { /* mostly the one before */
-            struct tsm_str plain = tsm_unescape(name, TSM_MEASUREMENT_SPECIALS, &out->arena);
+            struct tsm_str plain = tsm_line_measurement(key, &out->arena);
             p = tsm_placement_find(db, plain);
             if (!p)
                 note_missing(out, &seen, plain);

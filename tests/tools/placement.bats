@@ -51,6 +51,17 @@ split() {
     [[ $output == *"this is a tsm-proxy"* ]]
 }
 
+@test "a point reaches its group however its line is written" {
+    split
+    local n
+    for n in 0 1 2; do
+        put 204 "$n" '' "$(seq -f "s,host=h%.0f,arch=x v=1 $n" 12)" "a\\=b v=$n $n"
+    done
+    must 2 'SELECT count(v) FROM s'
+    grep -F ',36]' body
+    holds 2 '"a=b"' '0 1 2'
+}
+
 @test "a full disk shows in the status of each group" {
     two_groups
     stop 1

@@ -36,7 +36,8 @@ def shards(w):
 
 
 def store(w, db, rp, lines):
-    w.site.write(db, rp, lines)
+    """Tags are sent out of order."""
+    w.site.write(db, rp, lines.replace("m,f=tag,host=c ", "m,host=c,f=tag "))
     w.model.points |= parse(lines, db, rp)
     return True
 
