@@ -489,6 +489,23 @@ static void test_spellings(void **state)
     close_table(&t);
 }
 
+/* One line is the series key of the other. */
+static void test_spellings_that_are_keys(void **state)
+{
+    static const char *const orders[] = {
+        "e\\=f f=1 1\ne\\\\=f f=2 2\ne\\=f f=3 3\ne\\\\=f f=4 4\ne=f f=5 5\n",
+        "e\\\\=f f=2 2\ne\\=f f=1 1\ne\\\\=f f=4 4\ne\\=f f=3 3\ne=f f=5 5\n"};
+    (void)state;
+    for (size_t i = 0; i < N(orders); i++) {
+        struct table t;
+        open_table(&t);
+        write_lines(&t, orders[i]);
+        assert_int_equal(count_values(&t, "e=f", 0, "f"), 3);
+        assert_int_equal(count_values(&t, "e\\=f", 0, "f"), 2);
+        close_table(&t);
+    }
+}
+
 static void test_many_series(void **state)
 {
     (void)state;
@@ -752,6 +769,7 @@ int main(void)
         cmocka_unit_test(test_extreme_times),
         cmocka_unit_test(test_memory_of_regular_columns),
         cmocka_unit_test(test_spellings),
+        cmocka_unit_test(test_spellings_that_are_keys),
         cmocka_unit_test(test_many_series),
         cmocka_unit_test(test_memory_of_wide_series),
         cmocka_unit_test(test_fields_in_any_order),

@@ -6,7 +6,7 @@
  * in groups: each step is done for the whole group, and prefetches what the next step needs.
  *
  * Invariant: every series is in the table under its canonical key, and also under each other
- * spelling that was seen.
+ * spelling that was seen, unless that may be the key of another series.
  */
 #include "store/memory/memtable_impl.h"
 
@@ -87,12 +87,28 @@ struct tsm_mem_series *tsm_memtable_spelling(const struct tsm_memtable *m, struc
     return (struct tsm_mem_series *)tsm_series_index_find(&m->index, raw, hash);
 }
 
+/* Whether a line with this key loses a backslash of its measurement. The line e\=f means e=f, but
+ * e\=f is a series key, too: that of the line e\\=f. */
+static bool is_respelled(struct tsm_str key)
+{
+    struct tsm_str name = tsm_series_measurement(key);
+    return memmem(name.p, name.n, "\\=", 2) || memmem(name.p, name.n, "\\\"", 2);
+}
+
+static struct tsm_mem_series *find_line(const struct tsm_memtable *m, const struct tsm_point *p)
+{
+    return m->has_odd_key && is_respelled(p->raw_key)
+               ? NULL
+               : tsm_memtable_spelling(m, p->raw_key, p->hash);
+}
+
 static struct tsm_mem_series *insert(struct tsm_memtable *m, struct tsm_str raw, uint64_t hash,
                                      struct tsm_mem_series *same)
 {
     struct tsm_mem_series *s = tsm_slab_alloc(&m->memory.slab, tsm_slab_class(sizeof *s));
     *s = (struct tsm_mem_series){.raw = {tsm_arena_str(&m->text, raw).p, (uint32_t)raw.n, 0}};
     s->same = same ? same : s;
+    m->has_odd_key |= !same && is_respelled(raw);
     tsm_series_index_insert(&m->index, &s->raw, hash);
     return s;
 }
@@ -150,7 +166,7 @@ static struct tsm_mem_series *new_spelling(struct tsm_memtable *m, struct tsm_st
         if (new_series)
             new_series(ctx, key);
     }
-    if (!canonical)
+    if (!canonical && !is_respelled(raw))
         insert(m, raw, hash, s);
     return s;
 }
@@ -674,7 +690,7 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];
         struct tsm_err err;
-        struct tsm_mem_series *s = shards[i] ? tsm_memtable_spelling(m, p->raw_key, p->hash) : NULL;
+        struct tsm_mem_series *s = shards[i] ? find_line(m, p) : NULL;
         if (__builtin_expect(!s && shards[i], 0)) {
             s = new_spelling(m, p->raw_key, p->hash, counts, new_series, ctx, &err);
             if (!s)

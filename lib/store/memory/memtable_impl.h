@@ -31,6 +31,7 @@ struct tsm_memtable {
     struct tsm_finder *finders; /* of the names of wide slices' columns */
     size_t nfinders, capfinders, finder_bytes;
     bool watched;
+    bool has_odd_key; /* a series key that a line would not give: see is_respelled() */
     struct tsm_memtable_made *made; /* by shard */
     size_t nmade;
     size_t made_bytes;
