@@ -29,9 +29,12 @@ static const uint8_t booleans[] = {1, 0, 1};
 static const struct tsm_str strings[] = {{"x", 1}, {"", 0}, {"long text", 9}};
 static const uint8_t nulls[] = {0, 1, 0};
 static const struct tsm_cells cells[] = {
-    {TSM_TIME, {.i = times}, NULL, false},        {TSM_FLOAT, {.f = floats}, nulls, false},
-    {TSM_INTEGER, {.i = integers}, NULL, false},  {TSM_UNSIGNED, {.u = unsigneds}, nulls, false},
-    {TSM_BOOLEAN, {.b = booleans}, nulls, false}, {TSM_STRING, {.s = strings}, nulls, false},
+    {TSM_TIME, {.i = times}, NULL, false, NULL},
+    {TSM_FLOAT, {.f = floats}, nulls, false, NULL},
+    {TSM_INTEGER, {.i = integers}, NULL, false, NULL},
+    {TSM_UNSIGNED, {.u = unsigneds}, nulls, false, NULL},
+    {TSM_BOOLEAN, {.b = booleans}, nulls, false, NULL},
+    {TSM_STRING, {.s = strings}, nulls, false, NULL},
 };
 
 /* The same answer to any sink. */
