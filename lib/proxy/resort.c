@@ -136,6 +136,16 @@ static int hand_on_dropped(struct pass *p, struct tsm_parcel *parcel, struct tsm
     return rc;
 }
 
+/* Release 0.3.0 spooled lines for the wrong group if their tags were not sorted, or their
+ * measurement had an escape too many. The first pass of a proxy finds them. */
+static bool may_be_astray(const struct pass *p, const struct tsm_parcel *parcel)
+{
+    const struct tsm_database *db = tsm_meta_database(p->opt->meta,
+                                                      tsm_parcel_split(parcel->database).name);
+    return !p->opt->before && db && parcel->kind == TSM_PARCEL_POINTS && parcel->content.len &&
+           (db->placed.split || memchr(parcel->content.data, '\\', parcel->content.len));
+}
+
 static int sift(void *pass, struct tsm_parcel *parcel, bool *changed, struct tsm_err *err)
 {
     struct pass *p = pass;
@@ -149,7 +159,7 @@ static int sift(void *pass, struct tsm_parcel *parcel, bool *changed, struct tsm
     if (atomic_load(p->opt->lanes->stop))
         return tsm_err_set(err, TSM_ECLOSING, "shutting down");
     if (tsm_map_is_before(&m->map, by.epoch, by.version) ||
-        (!p->gone && !tsm_map_version_is_old(&m->map, &by)))
+        (!p->gone && !tsm_map_version_is_old(&m->map, &by) && !may_be_astray(p, parcel)))
         return TSM_OK;
     if (tsm_parcel_find(m, parcel->database, parcel->rp, &db, NULL) == TSM_OK) {
         tsm_parcel_parse(tsm_buf_view(&parcel->content), &points);

@@ -62,6 +62,19 @@ split() {
     holds 2 '"a=b"' '0 1 2'
 }
 
+@test "what a proxy of 0.3.0 has spooled for the wrong group arrives after its upgrade" {
+    need_level_2
+    split
+    stop 2
+    serve 2 "$old/tsm-proxy" --cluster "$(at 0)"
+    wait_until put 204 2 consistency=any "$(seq -f 's,host=h%.0f,arch=x v=1 5' 12)"
+    stop 2
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    has_all() { must 2 'SELECT count(v) FROM s' && grep -F ',12]' body; }
+    wait_until has_all
+    put 204 2 '' "$(hosts v=2 6)"
+}
+
 @test "a full disk shows in the status of each group" {
     two_groups
     stop 1
