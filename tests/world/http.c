@@ -25,8 +25,8 @@
 
 #define MSEC 1000000ll
 enum {
-    NO_DESCRIPTOR = 1 << 20, /* and the place: no descriptor is as high */
-    BROKEN_MS = 15000,       /* so long a connection may be silent */
+    NO_DESCRIPTOR = 0x7fff0000, /* and the place: no descriptor is as high */
+    BROKEN_MS = 15000,          /* so long a connection may be silent */
     LOOK_MS = 50,
     PIECE = 16 << 10,
     CONNECT_MS = 10000,

@@ -11,8 +11,9 @@
 struct tsm_listener {
     struct tsm_http *server;
     struct MHD_Daemon *daemon;
-    bool local; /* the Unix socket */
-    int fd;     /* listens; -1: retired, only its open connections are still served */
+    bool local;   /* the Unix socket */
+    int fd;       /* listens; libmicrohttpd may use it until its daemon has stopped */
+    bool retired; /* only its open connections are still served, and fd is ours to close */
     struct tsm_visits visits;
     struct tsm_listener *next;
 };

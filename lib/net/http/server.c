@@ -1,7 +1,9 @@
 /* net/http/server.c: the server as a whole: its settings, threads and listeners; start, reload and
  * stop. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -71,6 +73,8 @@ static void free_listener(struct tsm_listener *l)
 {
     if (l->daemon)
         MHD_stop_daemon(l->daemon);
+    if (l->retired)
+        close(l->fd);
     tsm_visits_release(&l->visits);
     tsm_free(l);
 }
@@ -142,11 +146,21 @@ static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt
 /* Stops to accept connections; the open ones are still served. */
 static void retire(struct tsm_listener *l)
 {
-    if (l->fd < 0)
-        return;
-    (void)MHD_quiesce_daemon(l->daemon);
-    close(l->fd);
-    l->fd = -1;
+    if (!l->retired)
+        (void)MHD_quiesce_daemon(l->daemon);
+    l->retired = true;
+}
+
+/* The same, and clients are refused. MHD_quiesce_daemon() of 0.9.75 aborts if a thread of the daemon
+ * removes the socket from epoll at the same moment. So the descriptor becomes one that is never
+ * ready, which closes the socket. */
+static void close_socket(struct tsm_listener *l)
+{
+    int idle = eventfd(0, EFD_CLOEXEC);
+    if (idle < 0 || dup3(idle, l->fd, O_CLOEXEC) < 0)
+        retire(l);
+    if (idle >= 0)
+        close(idle);
 }
 
 /* ---- threads --------------------------------------------------------------------------------- */
@@ -183,7 +197,6 @@ static void release(struct tsm_http *s)
     while (s->listeners) {
         struct tsm_listener *l = s->listeners;
         s->listeners = l->next;
-        retire(l);
         free_listener(l);
     }
     free_pools(s);
@@ -270,7 +283,7 @@ void tsm_http_stop(struct tsm_http *s, int64_t grace)
 {
     int64_t until = tsm_monotonic() + grace;
     for (struct tsm_listener *l = s->listeners; l; l = l->next)
-        retire(l);
+        close_socket(l);
     pthread_mutex_lock(&s->mutex);
     s->stopping = true;
     while (is_active(s) && tsm_monotonic() < until)
@@ -291,7 +304,7 @@ void tsm_http_stop(struct tsm_http *s, int64_t grace)
 static int renew_tls(struct tsm_http *s, const struct tsm_http_options *opt, struct tsm_err *err)
 {
     struct tsm_listener *old = s->listeners;
-    while (old && (old->local || old->fd < 0))
+    while (old && (old->local || old->retired))
         old = old->next;
     if (!old)
         return TSM_OK;
@@ -310,7 +323,7 @@ static void sweep(struct tsm_http *s)
     for (struct tsm_listener **at = &s->listeners; *at;) {
         struct tsm_listener *l = *at;
         const union MHD_DaemonInfo *info =
-            l->fd < 0 ? MHD_get_daemon_info(l->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS) : NULL;
+            l->retired ? MHD_get_daemon_info(l->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS) : NULL;
         if (!info || info->num_connections) {
             at = &l->next;
             continue;
