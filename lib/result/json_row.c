@@ -13,6 +13,7 @@ enum {
     AHEAD = 4,         /* rows */
     LINE = 64,
     PER_LINE = LINE / 8,
+    FAR = 3 * PER_LINE, /* rows */
 };
 
 struct tsm_json_tags {
@@ -99,8 +100,8 @@ static void prefetch_numbers(const struct tsm_json_rows *r, size_t row)
 void tsm_json_row(struct tsm_json_rows *r, struct tsm_time_text *t, struct tsm_buf *out, size_t row)
 {
     size_t done = 0;
-    if (row % PER_LINE == 0 && row + 3 * PER_LINE < r->rows)
-        prefetch_numbers(r, row + 3 * PER_LINE);
+    if (row % PER_LINE == 0 && row + FAR < r->rows)
+        prefetch_numbers(r, row + FAR);
     tsm_buf_byte(out, '[');
     if (r->from < r->to) {
         if (r->columns->type == TSM_TIME && !r->columns->nulls) {

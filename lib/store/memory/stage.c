@@ -34,6 +34,7 @@ static const struct tsm_row_form *find_form(struct tsm_stages *all,
             return all->forms[i];
     if (all->nforms == FORMS_MOST)
         return NULL;
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     TSM_GROW(all->forms, all->nforms + 1, all->capforms);
     struct tsm_row_form *kept = all->forms[all->nforms++] = tsm_alloc(sizeof form);
     *kept = form;
@@ -52,6 +53,7 @@ uint32_t tsm_stage_begin(struct tsm_stages *all, struct tsm_slab *slab, uint32_t
     if (!form)
         return number;
     if (!s) {
+        /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
         TSM_GROW(all->all, all->n + 1, all->cap);
         s = all->all[all->n++] = tsm_slab_alloc_size(slab, size_of(n));
         all->bytes += size_of(n);
