@@ -89,7 +89,8 @@ static void add_tags(struct tsm_json_rows *r, struct tsm_time_text *t, struct ts
 }
 
 /* Another thread has made the batch, so it is not in this one's cache. */
-static void prefetch_numbers(const struct tsm_json_rows *r, size_t row)
+__attribute__((always_inline)) static inline void prefetch_numbers(const struct tsm_json_rows *r,
+                                                                   size_t row)
 {
     for (size_t i = 0; i < r->n; i++)
         if (r->columns[i].type != TSM_STRING && r->columns[i].type != TSM_BOOLEAN &&

@@ -105,7 +105,8 @@ static inline void tsm_column_prefetch(const struct tsm_column *c)
 }
 
 /* Then its slot. */
-static inline void tsm_column_prefetch_slot(const struct tsm_column *c)
+__attribute__((always_inline)) static inline void
+tsm_column_prefetch_slot(const struct tsm_column *c)
 {
     const struct tsm_chunk *k = c->tail;
     if (k)

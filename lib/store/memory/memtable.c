@@ -581,14 +581,17 @@ static void reject_point(const struct tsm_point *p, const char *cause, bool pars
     tsm_buf_release(&message);
 }
 
-static void prefetch_bytes(const void *p, size_t n)
+/* GCC takes a function that only prefetches for one without effect, and drops its calls. */
+#define PREFETCH static inline __attribute__((always_inline))
+
+PREFETCH void prefetch_bytes(const void *p, size_t n)
 {
     enum { LINE = 64, MOST = 24 * LINE };
     for (size_t at = 0; at < n && at < MOST; at += LINE)
         __builtin_prefetch((const char *)p + at);
 }
 
-static void prefetch_keys(const struct tsm_memtable *m, const struct tsm_point *points, size_t n)
+PREFETCH void prefetch_keys(const struct tsm_memtable *m, const struct tsm_point *points, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         tsm_series_index_prefetch(&m->index, points[i].hash);
@@ -606,7 +609,7 @@ static void prefetch_keys(const struct tsm_memtable *m, const struct tsm_point *
     }
 }
 
-static void prefetch_columns(const struct tsm_memtable *m, const struct tsm_mem_series *s)
+PREFETCH void prefetch_columns(const struct tsm_memtable *m, const struct tsm_mem_series *s)
 {
     struct tsm_stage *stage = tsm_memtable_stage(m, s);
     if (stage)
@@ -615,7 +618,7 @@ static void prefetch_columns(const struct tsm_memtable *m, const struct tsm_mem_
         __builtin_prefetch(&s->slice.columns[k]);
 }
 
-static void prefetch_tails(const struct tsm_memtable *m, const struct tsm_mem_series *s)
+PREFETCH void prefetch_tails(const struct tsm_memtable *m, const struct tsm_mem_series *s)
 {
     struct tsm_stage *stage = tsm_memtable_stage(m, s);
     if (stage)
@@ -660,7 +663,8 @@ static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
     const struct tsm_stage *stage = tsm_memtable_stage(m, s);
     if (s->slice.shard != shard->index)
         *model = (struct model){0};
-    tsm_memtable_open_slice(m, s, shard->index);
+    if (stage || s->slice.shard != shard->index)
+        tsm_memtable_open_slice(m, s, shard->index);
     TSM_GROW(m->resolved, p->nfields, m->capresolved);
     bool like = is_like(model, &s->slice, fields, p->nfields);
     if (!like && !resolve(m, s, shard, fields, p->nfields, cause)) {
@@ -670,7 +674,8 @@ static bool write_point(struct tsm_memtable *m, struct tsm_mem_series *s,
     add_point(m, s, shard, p, fields, counts);
     if (!like)
         *model = model_of(m, &s->slice, fields, p->nfields);
-    if (model->slice && p->nfields == s->slice.ncolumns && (!stage || stage->shard != shard->index))
+    if (p->nfields >= TSM_STAGE_LEAST && model->slice && p->nfields == s->slice.ncolumns &&
+        (!stage || stage->shard != shard->index))
         s->raw.note = tsm_stage_begin(&m->stages, &m->memory.slab, s->raw.note, s->slice.columns,
                                       p->nfields, shard->index);
     return true;
@@ -703,6 +708,10 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
     for (size_t i = 0; i < n; i++)
         if (series[i])
             prefetch_tails(m, series[i]);
+    for (size_t i = 0; i < n; i++)
+        for (uint32_t k = 0;
+             series[i] && !series[i]->raw.note && k < series[i]->slice.ncolumns && k < WIDE; k++)
+            tsm_column_prefetch_slot(&series[i]->slice.columns[k]);
     for (size_t i = 0; i < n; i++) {
         const struct tsm_point *p = &points[i];
         const struct tsm_field *fields = &batch->fields[p->first_field];

@@ -5,7 +5,6 @@
 #include "base/banned.h"
 
 enum {
-    LEAST_FIELDS = 4,
     LEAST_VALUES = 2 * TSM_STAGE_ROWS, /* that a column has before */
     FORMS_MOST = 64,
     BYTES_MOST = 16 << 20, /* more would not stay in the cache either */
@@ -45,7 +44,8 @@ uint32_t tsm_stage_begin(struct tsm_stages *all, struct tsm_slab *slab, uint32_t
                          const struct tsm_column *columns, uint32_t n, uint32_t shard)
 {
     struct tsm_stage *s = number ? all->all[number - 1] : NULL;
-    if (n < LEAST_FIELDS || n > TSM_STAGE_FIELDS || (columns->n < LEAST_VALUES && !columns->blocks))
+    if (n < TSM_STAGE_LEAST || n > TSM_STAGE_FIELDS ||
+        (columns->n < LEAST_VALUES && !columns->blocks))
         return number;
     if (s ? s->form->n != n : all->bytes >= BYTES_MOST || all->bytes >= slab->bytes / SHARE)
         return number;

@@ -13,7 +13,7 @@
 #include "format/line.h"
 #include "store/memory/column.h"
 
-enum { TSM_STAGE_ROWS = 16, TSM_STAGE_FIELDS = 32 };
+enum { TSM_STAGE_ROWS = 16, TSM_STAGE_LEAST = 4, TSM_STAGE_FIELDS = 32 }; /* least, most fields */
 
 /* The fields of a series' first columns. None is a string. Series share it. */
 struct tsm_row_form {
