@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/placement.bats: new measurements, the types of split ones, their list, and the status.
-# shellcheck disable=SC2034 # nodes.bash uses pids
+# shellcheck disable=SC2034,SC2154 # nodes.bash uses pids, and sets old
 bats_require_minimum_version 1.5.0
 
 load nodes
