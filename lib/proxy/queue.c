@@ -451,7 +451,7 @@ static bool is_late(const struct tsm_queue *q, const struct item *i)
                               now > i->until + (TURN_MS - PATIENCE_MS) * TSM_MSEC);
 }
 
-/* Takes out what has waited too long for the backlog or for its turn. The caller holds the mutex. */
+/* Takes out what has waited too long for the backlog or its turn. The caller holds the mutex. */
 static struct list take_late(struct tsm_queue *q)
 {
     struct list late = {0};

@@ -10,8 +10,8 @@ struct tsm_gunzip;
 struct tsm_gunzip *tsm_gunzip_new(void);
 void tsm_gunzip_free(struct tsm_gunzip *g); /* NULL is allowed */
 
-/* Takes the next n bytes. Their text is appended to out, now or by a later call. TSM_ELIMIT: out has
- * become longer than limit (0: no limit). TSM_EPARSE with Go's text: the bytes are damaged. The
+/* Takes the next n bytes. Their text is appended to out, now or by a later call. TSM_ELIMIT: out
+ * has become longer than limit (0: no limit). TSM_EPARSE with Go's text: the bytes are damaged. The
  * memory may also be refused: see tsm_account_check(). */
 int tsm_gunzip_feed(struct tsm_gunzip *g, const uint8_t *p, size_t n, uint64_t limit,
                     struct tsm_buf *out, struct tsm_err *err);

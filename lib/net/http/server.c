@@ -151,7 +151,7 @@ static void retire(struct tsm_listener *l)
     l->retired = true;
 }
 
-/* The same, and clients are refused. MHD_quiesce_daemon() of 0.9.75 aborts if a thread of the daemon
+/* The same, and clients are refused. MHD_quiesce_daemon() of 0.9.75 aborts if one of its threads
  * removes the socket from epoll at the same moment. So the descriptor becomes one that is never
  * ready, which closes the socket. */
 static void close_socket(struct tsm_listener *l)
