@@ -117,6 +117,14 @@ has_file() {
     done
 }
 
+@test "a memtable with very many columns gets more of the memory" {
+    alone --memory 64M
+    fleet 13000 10
+    [ "$(send 1)" = "13 204" ]
+    run ! grep 'do not fit' log0
+    [ "$(value 'SELECT count(f0) FROM cpu')" = 130000 ]
+}
+
 @test "when the series do not fit the log names the option, and the files are soon compacted" {
     alone --memory 64M
     fleet 60000 1

@@ -24,6 +24,7 @@ enum {
     FRONTIER_SHARE = 8, /* of the memory, for frontiers at the most */
     CACHE_LEAST = 64 << 20,
     SERIES_SLOT = 3 * 8, /* bytes per counted series, at the worst */
+    COLUMN_ALLOWANCE = 128, /* bytes: a column's head and its first chunk */
 };
 
 void tsm_engine_warn(void *ctx, const char *message)
@@ -194,13 +195,22 @@ static int find_budget(struct tsm_engine *e, size_t *budget, struct tsm_err *err
     return TSM_OK;
 }
 
-/* A memtable may take two thirds of the memory, so that files are large. The next one then has a
- * third until the first is written. */
+/* A memtable may take two thirds of the budget, so that files are large. The next one has the rest
+ * until the first is written. With very many columns it may take nearly all: else their heads alone
+ * would fill it, and each flush would write all keys for a few values. */
+static size_t memtable_share(size_t budget, struct tsm_memtable_shape shape)
+{
+    uint64_t heads = shape.columns * COLUMN_ALLOWANCE;
+    return budget / 3 * 2 + (heads < budget / 4 ? heads : budget / 4);
+}
+
 static int keep_budget(struct tsm_engine *e, size_t budget, struct tsm_err *err)
 {
     size_t bytes = tsm_memtable_bytes(e->active, e->jobs);
-    atomic_store(&e->active_bytes, bytes);
-    if (bytes < budget / 3)
+    size_t share = memtable_share(budget, tsm_memtable_shape(e->active));
+    /* One batch may pass this mark and the share. */
+    atomic_store(&e->filling, bytes >= share - budget / 24);
+    if (bytes < budget - memtable_share(budget, e->frozen_shape))
         return TSM_OK;
     if (bytes + tsm_engine_frozen_bytes(e) >= budget && tsm_engine_frees_memory(e)) {
         pthread_mutex_lock(&e->mutex);
@@ -211,7 +221,7 @@ static int keep_budget(struct tsm_engine *e, size_t budget, struct tsm_err *err)
             return rc;
         tsm_engine_wait_for_memory(e, budget > bytes ? budget - bytes : 1);
     }
-    if (bytes < budget / 3 * 2)
+    if (bytes < share)
         return TSM_OK;
     atomic_store(&e->overflowed, true);
     return tsm_engine_freeze(e, err);
@@ -368,9 +378,7 @@ int tsm_engine_use(struct tsm_engine *e, struct tsm_str database, struct tsm_str
 
 bool tsm_engine_fills_up(const struct tsm_engine *e)
 {
-    /* keep_budget() allows two thirds. One batch may pass both marks. */
-    return atomic_load(&e->overflowed) ||
-           atomic_load(&e->active_bytes) >= atomic_load(&e->budget) / 8 * 5;
+    return atomic_load(&e->overflowed) || atomic_load(&e->filling);
 }
 
 struct tsm_engine_shapes tsm_engine_shapes(const struct tsm_engine *e)

@@ -41,7 +41,7 @@ static void freeze(struct tsm_engine *e)
     tsm_engine_add_work(e, w);
     pthread_mutex_unlock(&e->mutex);
     tsm_turn_give(&e->turn);
-    atomic_store(&e->active_bytes, 0);
+    atomic_store(&e->filling, false);
     tsm_engine_start_work(e);
 }
 
