@@ -54,7 +54,7 @@ PKG_CONFIG ?= pkg-config
 # msgpack-c has this name since its version 6.
 MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
 MSGPACK = $(if $(filter msgpack,$(MSGPACK_MODULE)),-lmsgpackc,-lmsgpack-c)
-MODULES = zlib libdeflate snappy liblz4 libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson $(MSGPACK_MODULE) libjwt \
+MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson $(MSGPACK_MODULE) libjwt \
 	libarchive libedit openssl libcrypt
 MODULE_FLAGS := $(filter -I/% -L/%,$(shell $(PKG_CONFIG) --cflags --libs $(MODULES) 2>/dev/null))
 DYGRAPHS ?= /usr/share/javascript/dygraphs/dygraph.min.js
@@ -81,7 +81,7 @@ SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(ca
 endif
 override CPPFLAGS += $(LIBRAFT_FLAGS) $(filter -I%,$(MODULE_FLAGS))
 override LDFLAGS += $(filter -L%,$(MODULE_FLAGS))
-override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -ljansson $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
+override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lzstd -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -ljansson $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
 
 ifneq ($(SANITIZER),)
 override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -233,7 +233,7 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # ---- Debian packages ----------------------------------------------------------------------------
-DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
+DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
 	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev $(if $(LIBRAFT),,libraft-dev)
 DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_TEST = $(DEBIAN_BUILD) clang libclang-rt-dev libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "codec/boolean.h"
+#include "codec/dense.h"
 #include "codec/float.h"
 #include "codec/integer.h"
 #include "codec/string.h"
@@ -53,16 +54,16 @@ int tsm_block_encode(struct tsm_buf *out, const struct tsm_values *c, size_t fro
     return rc;
 }
 
-/* The parts of a block. */
-struct parts {
-    enum tsm_type type;
-    size_t n;
-    const uint8_t *times, *values;
-    size_t time_bytes, value_bytes;
-};
-
-static int split(const uint8_t *p, size_t len, struct parts *b, struct tsm_err *err)
+int tsm_block_encode_as(bool dense, struct tsm_buf *out, const struct tsm_values *c, size_t from,
+                        size_t to, struct tsm_err *err)
 {
+    return (dense ? tsm_dense_encode : tsm_block_encode)(out, c, from, to, err);
+}
+
+static int split(const uint8_t *p, size_t len, struct tsm_block_parts *b, struct tsm_err *err)
+{
+    if (tsm_block_is_dense(p, len))
+        return tsm_dense_split(p, len, b, err);
     if (len < 2)
         return tsm_err_set(err, TSM_ECORRUPT, "block of %zu bytes is too short", len);
     if (p[0] >= TSM_TYPES)
@@ -75,6 +76,7 @@ static int split(const uint8_t *p, size_t len, struct parts *b, struct tsm_err *
     if (time_bytes > rest)
         return tsm_err_set(err, TSM_ECORRUPT, "timestamps of %llu bytes exceed the block",
                            (unsigned long long)time_bytes);
+    b->dense = false;
     b->type = (enum tsm_type)p[0];
     b->times = p + 1 + used;
     b->time_bytes = (size_t)time_bytes;
@@ -83,8 +85,10 @@ static int split(const uint8_t *p, size_t len, struct parts *b, struct tsm_err *
     return tsm_time_count(b->times, b->time_bytes, &b->n, err);
 }
 
-static int decode_values(const struct parts *b, struct tsm_values *c, struct tsm_err *err)
+static int decode_values(const struct tsm_block_parts *b, struct tsm_values *c, struct tsm_err *err)
 {
+    if (b->dense)
+        return tsm_dense_values(b, b->n, c, err);
     switch (b->type) {
     case TSM_FLOAT:
         return tsm_float_decode(b->values, b->value_bytes, c->v.f, b->n, err);
@@ -98,8 +102,11 @@ static int decode_values(const struct parts *b, struct tsm_values *c, struct tsm
 }
 
 /* At least the first n values. */
-static int decode_first(const struct parts *b, size_t n, struct tsm_values *c, struct tsm_err *err)
+static int decode_first(const struct tsm_block_parts *b, size_t n, struct tsm_values *c,
+                        struct tsm_err *err)
 {
+    if (b->dense)
+        return tsm_dense_values(b, n, c, err);
     if (b->type == TSM_FLOAT)
         return tsm_float_decode_first(b->values, b->value_bytes, c->v.f, n, b->n, err);
     if (b->type == TSM_INTEGER || b->type == TSM_UNSIGNED)
@@ -107,10 +114,38 @@ static int decode_first(const struct parts *b, size_t n, struct tsm_values *c, s
     return decode_values(b, c, err);
 }
 
+/* The first n times. */
+static int decode_times(const struct tsm_block_parts *b, size_t n, int64_t *t, struct tsm_err *err)
+{
+    return b->dense ? tsm_dense_times(b, n, t, err)
+                    : tsm_time_decode(b->times, b->time_bytes, t, n, err);
+}
+
+/* False: the times are not regular. */
+static bool find_step(const struct tsm_block_parts *b, int64_t *first, uint64_t *step)
+{
+    if (!b->dense)
+        return tsm_time_step(b->times, b->time_bytes, first, step);
+    *first = b->tmin;
+    *step = tsm_dense_step(b);
+    return *step != 0;
+}
+
+/* How many times have to be decoded to have all up to `until`. At least 1. */
+static size_t count_until(const struct tsm_block_parts *b, int64_t until)
+{
+    if (!b->dense)
+        return tsm_time_count_until(b->times, b->time_bytes, until, b->n);
+    uint64_t step = tsm_dense_step(b);
+    if (!step || until >= b->tmax)
+        return b->n;
+    return until < b->tmin ? 1 : ((uint64_t)until - (uint64_t)b->tmin) / step + 1;
+}
+
 static int decode(const uint8_t *p, size_t len, struct tsm_values *c, bool values,
                   struct tsm_err *err)
 {
-    struct parts b;
+    struct tsm_block_parts b;
     int rc = split(p, len, &b, err);
     tsm_values_reset(c, rc ? c->type : b.type, rc ? 0 : b.n);
     /* The values first: when a few bytes of timestamps claim a million points, that shows here
@@ -118,7 +153,7 @@ static int decode(const uint8_t *p, size_t len, struct tsm_values *c, bool value
     if (!rc && values)
         rc = decode_values(&b, c, err);
     if (!rc)
-        rc = tsm_time_decode(b.times, b.time_bytes, c->t, b.n, err);
+        rc = decode_times(&b, b.n, c->t, err);
     if (!rc)
         c->n = b.n;
     return rc;
@@ -129,18 +164,26 @@ int tsm_block_decode(const uint8_t *p, size_t len, struct tsm_values *c, struct 
     return decode(p, len, c, true, err);
 }
 
+int tsm_block_convert(struct tsm_buf *out, const uint8_t *p, size_t len, struct tsm_values *scratch,
+                      struct tsm_err *err)
+{
+    int rc = decode(p, len, scratch, true, err);
+    return rc ? rc
+              : tsm_block_encode_as(!tsm_block_is_dense(p, len), out, scratch, 0, scratch->n, err);
+}
+
 int tsm_block_decode_until(const uint8_t *p, size_t len, int64_t until, struct tsm_values *c,
                            struct tsm_err *err)
 {
-    struct parts b;
+    struct tsm_block_parts b;
     if (until == INT64_MAX)
         return decode(p, len, c, true, err);
     int rc = split(p, len, &b, err);
     if (rc)
         return rc;
     tsm_values_reset(c, b.type, b.n);
-    size_t n = tsm_time_count_until(b.times, b.time_bytes, until, b.n);
-    rc = tsm_time_decode(b.times, b.time_bytes, c->t, n, err);
+    size_t n = count_until(&b, until);
+    rc = decode_times(&b, n, c->t, err);
     if (rc)
         return rc;
     c->n = n;
@@ -154,11 +197,11 @@ int tsm_block_decode_until(const uint8_t *p, size_t len, int64_t until, struct t
 bool tsm_block_decode_regular(struct tsm_str block, int64_t first, int64_t last, int64_t tmin,
                               int64_t tmax, struct tsm_values *scratch, struct tsm_regular *out)
 {
-    struct parts b = {0};
+    struct tsm_block_parts b = {0};
     uint64_t start = (uint64_t)first;
     if (tmin > tmax || tmin > last || tmax < first ||
         split((const uint8_t *)block.p, block.n, &b, NULL) != TSM_OK ||
-        !tsm_time_step(b.times, b.time_bytes, &out->first, &out->step) || out->first != first ||
+        !find_step(&b, &out->first, &out->step) || out->first != first ||
         start + (b.n - 1) * out->step != (uint64_t)last)
         return false;
     size_t from = tmin <= first ? 0 : ((uint64_t)tmin - start - 1) / out->step + 1,
@@ -180,7 +223,7 @@ int tsm_block_decode_times(const uint8_t *p, size_t len, struct tsm_values *c, s
 
 int tsm_block_count(const uint8_t *p, size_t len, size_t *n, struct tsm_err *err)
 {
-    struct parts b;
+    struct tsm_block_parts b;
     int rc = split(p, len, &b, err);
     if (!rc)
         *n = b.n;
@@ -203,7 +246,7 @@ static const char *value_encoding_name(enum tsm_type type, uint8_t first_byte)
 
 int tsm_block_info(const uint8_t *p, size_t len, struct tsm_block_info *info, struct tsm_err *err)
 {
-    struct parts b;
+    struct tsm_block_parts b;
     int rc = split(p, len, &b, err);
     if (rc)
         return rc;
@@ -212,8 +255,11 @@ int tsm_block_info(const uint8_t *p, size_t len, struct tsm_block_info *info, st
     *info = (struct tsm_block_info){
         .type = b.type,
         .n = b.n,
-        .time_encoding = tsm_time_encoding_name(b.times[0]),
-        .value_encoding = value_encoding_name(b.type, b.values[0]),
+        .time_encoding = !b.dense       ? tsm_time_encoding_name(b.times[0])
+                         : b.time_bytes ? "numbers"
+                                        : "regular",
+        .value_encoding = b.dense ? tsm_dense_encoding_name(&b)
+                                  : value_encoding_name(b.type, b.values[0]),
         .time_bytes = b.time_bytes,
         .value_bytes = b.value_bytes,
     };

@@ -6,6 +6,8 @@
  *   timestamps    codec/time.h
  *   values        codec/float.h, integer.h (also unsigned), boolean.h, string.h
  *
+ * The functions that read a block also read those of dense files (codec/dense.h).
+ *
  * The CRC-32 in front of a block belongs to the file (format/tsm_reader.h), not to the block.
  * Source: influxdb v1.8 tsdb/engine/tsm1/encoding.go.
  */
@@ -24,6 +26,13 @@ enum {
  * value cannot be stored: a NaN or an infinite float. */
 int tsm_block_encode(struct tsm_buf *out, const struct tsm_values *c, size_t from, size_t to,
                      struct tsm_err *err);
+
+/* The same in one of the two formats. */
+int tsm_block_encode_as(bool dense, struct tsm_buf *out, const struct tsm_values *c, size_t from,
+                        size_t to, struct tsm_err *err);
+/* Appends the block in the other format. scratch has its points then. */
+int tsm_block_convert(struct tsm_buf *out, const uint8_t *p, size_t len, struct tsm_values *scratch,
+                      struct tsm_err *err);
 
 /* Decodes a block into c, which is reset first. Any bytes may be given: every length is checked
  * against len. TSM_ECORRUPT with the cause. */
@@ -54,7 +63,7 @@ int tsm_block_decode_times(const uint8_t *p, size_t len, struct tsm_values *c, s
 int tsm_block_count(const uint8_t *p, size_t len, size_t *n, struct tsm_err *err);
 
 /* What is inside, for reports. The names are static: "raw", "simple8b", "rle", "gorilla", "packed",
- * "snappy". */
+ * "snappy"; in a dense block "regular" and those of tsm_dense_encoding_name(). */
 struct tsm_block_info {
     enum tsm_type type;
     size_t n;
