@@ -35,6 +35,13 @@
 
 /* ---- TSM files ------------------------------------------------------------------------------- */
 
+static void add_key(struct tsm_rowset *rows, const struct tsm_reader *r, size_t key)
+{
+    struct tsm_key_room room = {0};
+    tsm_rowset_text(rows, tsm_reader_key_in(r, key, &room));
+    tsm_key_room_release(&room);
+}
+
 /* A block's CRC and header. */
 static int look_at_block(const struct tsm_reader *r, const struct tsm_entry *e,
                          struct tsm_block_info *info, struct tsm_err *err)
@@ -58,7 +65,7 @@ static int dump_block(struct tsm_rowset *rows, const struct tsm_reader *r, size_
                       const struct tsm_entry *e, const struct tsm_block_info *info,
                       struct tsm_err *err)
 {
-    tsm_rowset_text(rows, tsm_reader_key(r, key));
+    add_key(rows, r, key);
     tsm_rowset_text(rows, tsm_str_of(tsm_type_name(tsm_reader_type(r, key))));
     tsm_rowset_int(rows, (int64_t)e->offset);
     tsm_rowset_int(rows, e->size);
@@ -92,7 +99,7 @@ static int dump_key(struct tsm_dump *d, struct tsm_rowset *rows, const struct ts
     }
     if (d->in->blocks)
         return TSM_OK;
-    tsm_rowset_text(rows, tsm_reader_key(r, key));
+    add_key(rows, r, key);
     tsm_rowset_text(rows, tsm_str_of(tsm_type_name(tsm_reader_type(r, key))));
     tsm_rowset_int(rows, (int64_t)n);
     tsm_rowset_int(rows, values);
@@ -144,7 +151,7 @@ static int dump_summaries(struct tsm_rowset *rows, const struct tsm_reader *r, s
         struct tsm_summary s;
         if (!tsm_reader_summary(r, key, i, &s))
             continue;
-        tsm_rowset_text(rows, tsm_reader_key(r, key));
+        add_key(rows, r, key);
         tsm_rowset_text(rows, tsm_str_of(tsm_type_name(type)));
         tsm_rowset_time(rows, e.tmin);
         tsm_rowset_time(rows, e.tmax);

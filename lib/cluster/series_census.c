@@ -175,6 +175,7 @@ struct count {
     struct tsm_census_database *database;
     uint64_t hashes[TURN];
     size_t n;
+    struct tsm_key_room room; /* for the keys of one shard */
 };
 
 static void hand_over(struct count *t)
@@ -204,7 +205,7 @@ static int count_keys(struct count *t, const struct tsm_shard *s, struct tsm_err
 {
     if (!s->unread) {
         for (size_t i = 0; i < s->nkeys; i++)
-            add_key(t, tsm_shard_key(s, i));
+            add_key(t, tsm_shard_key_in(s, i, &t->room));
         return TSM_OK;
     }
     for (size_t i = 0; s->live && i < s->live->nextras; i++)
@@ -215,7 +216,7 @@ static int count_keys(struct count *t, const struct tsm_shard *s, struct tsm_err
         if (rc != TSM_OK)
             return rc;
         for (size_t i = 0; i < r->nkeys; i++)
-            add_key(t, tsm_reader_key(r, i));
+            add_key(t, tsm_reader_key_in(r, i, &t->room));
         tsm_reader_forget(r, 0, r->nkeys, false);
     }
     return TSM_OK;
@@ -231,6 +232,7 @@ static int count_shard(struct count *t, struct tsm_str rp, uint64_t id, struct t
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     rc = count_keys(t, s, err);
+    tsm_key_room_release(&t->room);
     tsm_engine_release_shard(e, s);
     return rc;
 }

@@ -74,6 +74,7 @@ uint64_t tsm_key_group_digest(uint64_t group, const uint8_t *places, size_t n,
 struct tsm_key_texts {
     const uint8_t *index, *places;
     size_t n;
+    const struct tsm_dense_index *dense; /* not NULL: they are here instead, all checked */
 };
 
 static inline struct tsm_str tsm_key_text(const struct tsm_key_texts *k, size_t i)

@@ -29,11 +29,20 @@ void tsm_pages_release(struct tsm_pages *p)
     *p = (struct tsm_pages){0};
 }
 
+static uint64_t digest_of(const uint8_t *data, uint64_t size, uint64_t page)
+{
+    uint64_t from = page * TSM_PAGE_SIZE, left = size - from;
+    return XXH3_64bits(data + from, left < TSM_PAGE_SIZE ? left : TSM_PAGE_SIZE);
+}
+
+void tsm_page_renew(uint8_t *content, uint64_t size, uint64_t page)
+{
+    tsm_put_be64(content + size + page * DIGEST, digest_of(content, size, page));
+}
+
 static bool check_page(const struct tsm_pages *p, uint64_t page)
 {
-    uint64_t from = page * TSM_PAGE_SIZE, left = p->size - from;
-    uint64_t n = left < TSM_PAGE_SIZE ? left : TSM_PAGE_SIZE;
-    if (tsm_get_be64(p->data + p->size + page * DIGEST) != XXH3_64bits(p->data + from, n))
+    if (tsm_get_be64(p->data + p->size + page * DIGEST) != digest_of(p->data, p->size, page))
         return false;
     atomic_store_explicit(&p->seen[page], 1, memory_order_relaxed);
     return true;
@@ -61,7 +70,7 @@ static void end_page(struct tsm_page_writer *w)
         tsm_buf_add(&w->to->bytes, w->page.data, w->page.len);
     tsm_buf_reset(&w->page);
     if (w->to && w->rc == TSM_OK && w->to->bytes.len > w->limit)
-        w->rc = tsm_spool_spill(w->to, w->beside, ".series.tmp", w->err);
+        w->rc = tsm_spool_spill(w->to, w->beside, w->suffix ? w->suffix : ".series.tmp", w->err);
 }
 
 void tsm_page_writer_add(struct tsm_page_writer *w, const void *bytes, size_t n)
@@ -85,14 +94,19 @@ void tsm_page_writer_number(struct tsm_page_writer *w, uint32_t v)
     tsm_page_writer_add(w, bytes, sizeof bytes);
 }
 
+void tsm_page_writer_release(struct tsm_page_writer *w)
+{
+    tsm_buf_release(&w->page);
+    tsm_buf_release(&w->digests);
+}
+
 int tsm_page_writer_end(struct tsm_page_writer *w)
 {
     if (w->page.len)
         end_page(w);
     if (w->rc == TSM_OK)
         tsm_buf_add(&w->to->bytes, w->digests.data, w->digests.len);
-    tsm_buf_release(&w->page);
-    tsm_buf_release(&w->digests);
+    tsm_page_writer_release(w);
     return w->rc;
 }
 
@@ -102,7 +116,6 @@ bool tsm_page_writer_same(struct tsm_page_writer *w, const struct tsm_pages *p)
         end_page(w);
     bool same = w->size == p->size &&
                 (w->size == 0 || memcmp(w->digests.data, p->data + p->size, w->digests.len) == 0);
-    tsm_buf_release(&w->page);
-    tsm_buf_release(&w->digests);
+    tsm_page_writer_release(w);
     return same;
 }

@@ -27,11 +27,15 @@ void tsm_pages_release(struct tsm_pages *p);
 /* The bytes [from, from + n). NULL: they are damaged, or reach beyond the end. Any thread. */
 const uint8_t *tsm_pages_view(const struct tsm_pages *p, uint64_t from, uint64_t n);
 
+/* Makes the checksum of a page anew. content has `size` bytes, and then the checksums. */
+void tsm_page_renew(uint8_t *content, uint64_t size, uint64_t page);
+
 /* ---- writing ---- */
 
 struct tsm_page_writer {
     struct tsm_spool *to; /* NULL: only the checksums are made */
     const char *beside;   /* for its temporary file */
+    const char *suffix;   /* of its name; NULL: ".series.tmp" */
     size_t limit;         /* so many bytes may wait in memory */
     uint64_t size;        /* bytes so far */
     struct tsm_buf page, digests;
@@ -43,7 +47,9 @@ void tsm_page_writer_add(struct tsm_page_writer *w, const void *p, size_t n);
 void tsm_page_writer_number(struct tsm_page_writer *w, uint32_t v); /* big-endian */
 /* Adds the checksums, and releases the writer. Returns the first failure. */
 int tsm_page_writer_end(struct tsm_page_writer *w);
-/* Instead: whether the pages that were written are those of p, whose checksums are right. For a
+/* For a writer that is given up. */
+void tsm_page_writer_release(struct tsm_page_writer *w);
+/* Instead of the end: whether the pages that were written are those of p, whose checksums are right. For a
  * writer that keeps nothing: `to` is NULL. */
 bool tsm_page_writer_same(struct tsm_page_writer *w, const struct tsm_pages *p);
 

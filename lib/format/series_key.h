@@ -32,6 +32,14 @@ struct tsm_series {
 /* Splits a TSM key at the first field separator, as InfluxDB does. False when there is none. */
 bool tsm_key_split(struct tsm_str key, struct tsm_str *series, struct tsm_str *field);
 
+/* Whether the key has this series, which tsm_key_split() gave for another key. p may be NULL. */
+static inline bool tsm_key_is_of(struct tsm_str key, struct tsm_str series)
+{
+    struct tsm_str mark = TSM_FIELD_SEPARATOR;
+    return series.p && key.n >= series.n + mark.n && memcmp(key.p, series.p, series.n) == 0 &&
+           memcmp(key.p + series.n, mark.p, mark.n) == 0;
+}
+
 /* TSM_ECORRUPT: the key has no measurement, or a tag without a name or without '='. Nothing writes
  * such a key, so it was damaged. */
 int tsm_series_check(struct tsm_str key, struct tsm_err *err);

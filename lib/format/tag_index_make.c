@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "base/sort.h"
+#include "format/dense_index.h"
 #include "format/series_key.h"
 #include "format/tag_index_make.h"
 #include "format/tag_list.h"
@@ -66,24 +67,33 @@ struct making {
     struct tsm_arena arena;
     struct tsm_tag_list parsed;
 
+    /* A dense file does not have its keys as text. Those of the current piece are kept here. */
+    struct tsm_key_room *room;
+    struct tsm_arena piece_texts;
+    struct tsm_str *piece; /* by series, from piece_start on */
+    size_t piece_start, cappiece;
+
     struct tsm_buf names, directory; /* of all measurements */
 };
 
-/* Every key is read here, so that few pages of the mapping stay in memory. */
+/* Every key is read here, so that few pages of the mapping stay in memory. That of a dense file is
+ * valid until the next call. */
 static struct tsm_str read_key(const struct making *m, size_t key)
 {
     if (m->mapping && ++*m->read == m->kept) {
         tsm_map_forget(m->mapping, 0, m->mapping->size);
         *m->read = 0;
     }
-    return tsm_key_text(m->keys, key);
+    return m->keys->dense ? tsm_dense_key_in(m->keys->dense, key, m->room)
+                          : tsm_key_text(m->keys, key);
 }
 
-static struct tsm_str series_key(const struct making *m, size_t series)
+/* It may be in the arena. */
+static struct tsm_str series_key(const struct making *m, size_t series, struct tsm_arena *a)
 {
     struct tsm_str key = read_key(m, m->first[series]), out = key, field;
     tsm_key_split(key, &out, &field);
-    return out;
+    return m->keys->dense ? tsm_arena_str(a, out) : out;
 }
 
 /* ---- comparing ------------------------------------------------------------------------------- */
@@ -92,7 +102,7 @@ static struct tsm_str series_key(const struct making *m, size_t series)
 static struct tsm_str find_value(const struct making *m, const struct tag *t, size_t series,
                                  struct tsm_tag_list *parsed, struct tsm_arena *a)
 {
-    if (tsm_tag_list_parse(parsed, series_key(m, series), a, NULL) != TSM_OK)
+    if (tsm_tag_list_parse(parsed, series_key(m, series, a), a, NULL) != TSM_OK)
         return TSM_STR("");
     return tsm_tag_value(parsed->items, parsed->n, t->name);
 }
@@ -106,7 +116,9 @@ static struct tsm_str text_of(const struct making *m, const struct tag *t, const
         tsm_tag_list_release(&parsed);
         return value;
     }
-    return tsm_str(read_key(m, m->first[v->series]).p + v->at, v->n);
+    struct tsm_str key = m->keys->dense ? m->piece[v->series - m->piece_start]
+                                        : read_key(m, m->first[v->series]);
+    return tsm_str(key.p + v->at, v->n);
 }
 
 static int compare_values(const struct making *m, const struct tag *t, const struct value *x,
@@ -281,10 +293,12 @@ static void add_value(struct making *m, size_t series, struct tsm_str key,
 static size_t piece_of(const struct making *m)
 {
     size_t commas = 0;
-    struct tsm_str first = series_key(m, 0);
+    struct tsm_arena a = {0};
+    struct tsm_str first = series_key(m, 0, &a);
     for (size_t i = 0; i < first.n; i++)
         commas += first.p[i] == ',';
-    size_t n = m->memory / sizeof(struct value) / (commas + 2);
+    size_t n = m->memory / (sizeof(struct value) * (commas + 2) + (m->keys->dense ? first.n : 0));
+    tsm_arena_release(&a);
     return n < LEAST_PIECE ? LEAST_PIECE : n;
 }
 
@@ -294,7 +308,15 @@ static void sort_tags(struct making *m)
     struct tsm_arena a = {0};
     for (size_t s = 0; s < m->nseries; s++) {
         m->tag_names.next = 0;
-        struct tsm_str key = series_key(m, s);
+        if (next % piece == 0) {
+            tsm_arena_release(&m->piece_texts);
+            m->piece_start = s;
+        }
+        struct tsm_str key = series_key(m, s, &m->piece_texts);
+        if (m->keys->dense) {
+            TSM_GROW(m->piece, s - m->piece_start + 1, m->cappiece);
+            m->piece[s - m->piece_start] = key;
+        }
         if (tsm_tag_list_parse(&m->parsed, key, &a, NULL) != TSM_OK)
             continue; /* not without a measurement */
         for (size_t i = 0; i < m->parsed.n; i++)
@@ -399,6 +421,16 @@ static bool continues(const struct making *m, struct tsm_str series)
            series.p[m->name.n] == ',';
 }
 
+/* at: where the field begins in the key. */
+static void add_field(struct making *m, size_t i, struct tsm_str key, size_t at)
+{
+    const struct tsm_dense_index *x = m->keys->dense;
+    const char *field = x ? tsm_dense_suffix(x, i).p + TSM_FIELD_SEPARATOR.n : key.p + at;
+    uint64_t type = x ? tsm_table_cell(tsm_dense_row(x, TSM_KEYS, i), TSM_KEY_TYPE)
+                      : (uint8_t)key.p[key.n];
+    tsm_name_set_add(&m->fields, tsm_str(field, key.n - at), (enum tsm_type)type);
+}
+
 void tsm_tag_index_make(const struct tsm_key_texts *keys, size_t memory, struct tsm_page_writer *to)
 {
     tsm_tag_index_make_mapped(keys, NULL, memory, to);
@@ -408,7 +440,10 @@ void tsm_tag_index_make_mapped(const struct tsm_key_texts *keys, const struct ts
                                size_t memory, struct tsm_page_writer *to)
 {
     size_t read = 0;
+    struct tsm_key_room room = {0};
+    struct tsm_buf before = {0};
     struct making m = {.keys = keys,
+                       .room = &room,
                        .mapping = mapping,
                        .read = &read,
                        .kept = mapping && mapping->size > LARGE ? KEPT_OF_LARGE : KEPT,
@@ -417,10 +452,14 @@ void tsm_tag_index_make_mapped(const struct tsm_key_texts *keys, const struct ts
     struct tsm_str last = {0}; /* the series before, with the separator behind it */
     for (size_t i = 0; i < keys->n; i++) {
         struct tsm_str key = read_key(&m, i), series, field;
-        enum tsm_type type = (enum tsm_type)key.p[key.n];
         if (last.n && tsm_str_starts(key, last)) {
-            tsm_name_set_add(&m.fields, tsm_str(key.p + last.n, key.n - last.n), type);
+            add_field(&m, i, key, last.n);
             continue;
+        }
+        if (keys->dense) { /* ending a measurement reads other keys */
+            tsm_buf_reset(&before);
+            tsm_buf_str(&before, key);
+            key = tsm_buf_view(&before);
         }
         last.n = 0;
         if (!tsm_key_split(key, &series, &field) || tsm_series_measurement(series).n == 0) {
@@ -429,12 +468,12 @@ void tsm_tag_index_make_mapped(const struct tsm_key_texts *keys, const struct ts
         }
         if (!continues(&m, series)) {
             end_measurement(&m, i);
-            m.name = tsm_series_measurement(series);
+            m.name = tsm_arena_str(&m.arena, tsm_series_measurement(series));
             m.tagged = m.name.n < series.n;
         }
         last = tsm_str(key.p, series.n + TSM_FIELD_SEPARATOR.n);
         m.fields.next = 0;
-        tsm_name_set_add(&m.fields, field, type);
+        add_field(&m, i, key, last.n);
         TSM_GROW(m.first, m.nseries + 1, m.capseries);
         m.first[m.nseries++] = (uint32_t)i;
     }
@@ -452,4 +491,8 @@ void tsm_tag_index_make_mapped(const struct tsm_key_texts *keys, const struct ts
     tsm_tag_list_release(&m.parsed);
     tsm_free(m.first);
     tsm_free(m.tags);
+    tsm_free(m.piece);
+    tsm_arena_release(&m.piece_texts);
+    tsm_key_room_release(&room);
+    tsm_buf_release(&before);
 }

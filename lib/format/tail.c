@@ -8,6 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "format/dense_index.h"
 #include "format/tsm_file.h"
 #include "base/banned.h"
 
@@ -73,6 +74,12 @@ bool tsm_tail_find(const uint8_t *index, size_t len, uint64_t *from)
 {
     size_t at = 0;
     *from = TSM_HEADER_SIZE;
+    if (tsm_index_is_dense(index, len)) {
+        struct tsm_dense_index *x = tsm_dense_index_open(index, len);
+        *from = x ? x->blocks_end : 0;
+        tsm_dense_index_close(x);
+        return *from >= TSM_HEADER_SIZE;
+    }
     while (len - at > 5) {
         size_t key = tsm_get_be16(index + at);
         if (len - at < 5 + key)

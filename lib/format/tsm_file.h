@@ -28,6 +28,9 @@
  * number of origins it has 4 bytes number of this file, from 1, and 4 bytes that are 1 in the last
  * file and 0 in the others.
  *
+ * A dense file has the same name and the same parts. Its magic is "TSMD", and its blocks, summaries
+ * and index are its own (docs/format/dense.md).
+ *
  * Source: influxdb v1.8 tsdb/engine/tsm1/{writer,reader}.go.
  */
 #ifndef TSM_FORMAT_TSM_FILE_H
@@ -40,6 +43,7 @@
 
 enum {
     TSM_MAGIC = 0x16D116D1,
+    TSM_DENSE_MAGIC = 0x54534D44,
     TSM_VERSION = 1,
     TSM_HEADER_SIZE = 5,
     TSM_ENTRY_SIZE = 28,

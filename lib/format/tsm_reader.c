@@ -1,12 +1,12 @@
 /*
- * format/tsm_reader.c: reading one TSM file through a mapping.
+ * format/tsm_reader.c: opening and checking one file through a mapping.
  *
  * Invariant: every index record that was checked lies within the index, its entries within the
  * blocks, keys ascend and each key's entries ascend without overlap. The accessors rely on it. All
  * records are checked at opening, or those of a group of keys when somebody needs one
  * (format/key_list.h).
  */
-#include "format/tsm_reader.h"
+#include "format/tsm_reader_impl.h"
 
 #include <inttypes.h>
 #include <stdatomic.h>
@@ -16,24 +16,17 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
-#include "codec/block.h"
+#include "format/dense_summary.h"
 #include "format/summary_record.h"
 #include "format/tag_index_make.h"
 #include "base/banned.h"
 
 enum {
-    CRC_SIZE = 4,
     RECORD_MIN = 2 + 1 + 1 + 2 + TSM_ENTRY_SIZE, /* a key of one byte with one entry */
     BLOCK_MIN = CRC_SIZE + 4, /* type, length of the times, a byte of each part */
     KEPT_KEYS = 1 << 16,      /* of a large index that is gone through */
     DIGESTED = 4 << 20,       /* bytes at a time */
 };
-
-/* The byte at this offset of the whole file. An evicted file has only those behind its blocks. */
-static const uint8_t *at_offset(const struct tsm_reader *r, uint64_t offset)
-{
-    return r->map.data + (r->away ? offset - r->away->from + r->away->head : offset);
-}
 
 /* The XXH3-64 of [from, from + n) of the whole file. What is large does not stay in memory. */
 static uint64_t digest_of(const struct tsm_reader *r, uint64_t from, uint64_t n)
@@ -51,12 +44,6 @@ static uint64_t digest_of(const struct tsm_reader *r, uint64_t from, uint64_t n)
     return XXH3_64bits_digest(&state);
 }
 
-static int corrupt(const struct tsm_reader *r, uint64_t offset, struct tsm_err *err,
-                   const char *cause)
-{
-    return tsm_err_set(err, TSM_ECORRUPT, "%s: offset %" PRIu64 ": %s", r->path, offset, cause);
-}
-
 /* The header, which an evicted file has not here. */
 static int check_header(const struct tsm_reader *r, struct tsm_err *err)
 {
@@ -64,7 +51,7 @@ static int check_header(const struct tsm_reader *r, struct tsm_err *err)
     uint64_t size = r->size;
     if (size == 0)
         return corrupt(r, 0, err, "the file is empty");
-    if (size >= 4 && tsm_get_be32(p) != TSM_MAGIC)
+    if (size >= 4 && tsm_get_be32(p) != TSM_MAGIC && tsm_get_be32(p) != TSM_DENSE_MAGIC)
         return corrupt(r, 0, err, "not a TSM file");
     if (size >= TSM_HEADER_SIZE && p[4] != TSM_VERSION)
         return tsm_err_set(err, TSM_ECORRUPT, "%s: offset 4: format version %u is not known",
@@ -94,16 +81,6 @@ static int check_frame(struct tsm_reader *r, struct tsm_err *err)
     if (r->index_size > INT32_MAX)
         return corrupt(r, r->index_offset, err, "the index has more than 2 GiB");
     return TSM_OK;
-}
-
-static struct tsm_entry get_entry(const uint8_t *p)
-{
-    return (struct tsm_entry){
-        .tmin = (int64_t)tsm_get_be64(p),
-        .tmax = (int64_t)tsm_get_be64(p + 8),
-        .offset = tsm_get_be64(p + 16),
-        .size = tsm_get_be32(p + 24),
-    };
 }
 
 /* What the records that were checked come to. */
@@ -249,20 +226,25 @@ static int read_sections(struct tsm_reader *r, uint64_t at, uint64_t end, struct
     return at < end ? check_origins(r, at, end, err) : TSM_OK;
 }
 
+static void use_series(struct tsm_reader *r)
+{
+    const struct tsm_section *series = find_section(r, TSM_TAG_INDEX_SECTION);
+    if (series)
+        r->indexed = tsm_tag_index_open(&r->series, at_offset(r, series->offset), series->size,
+                                        r->nkeys);
+}
+
 /* Finds what the sections say about the keys, whose number is known now. */
 static int use_sections(struct tsm_reader *r, uint32_t nblocks, struct tsm_err *err)
 {
-    const struct tsm_section *summaries = find_section(r, TSM_SUMMARY_SECTION),
-                             *series = find_section(r, TSM_TAG_INDEX_SECTION);
+    const struct tsm_section *summaries = find_section(r, TSM_SUMMARY_SECTION);
     if (summaries && summaries->size != (uint64_t)nblocks * TSM_SUMMARY_RECORD)
         return corrupt(r, summaries->offset, err, "not as many summaries as blocks");
     if (summaries) {
         r->summaries = at_offset(r, summaries->offset);
         r->nsummaries = nblocks;
     }
-    if (series)
-        r->indexed = tsm_tag_index_open(&r->series, at_offset(r, series->offset), series->size,
-                                        r->nkeys);
+    use_series(r);
     return TSM_OK;
 }
 
@@ -283,16 +265,23 @@ static int find_sections(struct tsm_reader *r, uint64_t blocks_end, struct tsm_e
     return read_sections(r, blocks_end, r->index_offset - TSM_SEAL_SIZE, err);
 }
 
+static int check_seal(const struct tsm_reader *r, struct tsm_err *err)
+{
+    const uint8_t *index = at_offset(r, r->index_offset);
+    if (r->sealed &&
+        tsm_get_be64(index - 8) != digest_of(r, r->index_offset, r->index_size + TSM_FOOTER_SIZE))
+        return corrupt(r, r->index_offset, err, "the index does not match its seal");
+    return TSM_OK;
+}
+
 static int check_file(struct tsm_reader *r, struct tsm_err *err)
 {
     struct extent x;
     int e = check_index(r, &x, err);
     if (e == TSM_OK)
         e = find_sections(r, x.blocks_end, err);
-    const uint8_t *index = at_offset(r, r->index_offset);
-    if (e == TSM_OK && r->sealed &&
-        tsm_get_be64(index - 8) != digest_of(r, r->index_offset, r->index_size + TSM_FOOTER_SIZE))
-        return corrupt(r, r->index_offset, err, "the index does not match its seal");
+    if (e == TSM_OK)
+        e = check_seal(r, err);
     return e == TSM_OK ? use_sections(r, x.nblocks, err) : e;
 }
 
@@ -365,6 +354,9 @@ static const char *check_group(const struct tsm_reader *r, size_t group)
 
 int tsm_reader_check_keys(const struct tsm_reader *r, size_t from, size_t to, struct tsm_err *err)
 {
+    const char *fault = r->dense ? tsm_dense_index_check(r->dense, from, to) : NULL;
+    if (fault)
+        return corrupt(r, r->index_offset, err, fault);
     if (!r->seen)
         return TSM_OK;
     for (size_t g = from / TSM_KEY_GROUP; g * TSM_KEY_GROUP < to; g++) {
@@ -376,6 +368,40 @@ int tsm_reader_check_keys(const struct tsm_reader *r, size_t from, size_t to, st
         atomic_store_explicit(&r->seen[g], 1, memory_order_relaxed);
     }
     return TSM_OK;
+}
+
+/* ---- dense files ----------------------------------------------------------------------------- */
+
+/* An evicted file has no header here, so its index tells. */
+static bool is_dense(const struct tsm_reader *r)
+{
+    return r->away ? tsm_index_is_dense(at_offset(r, r->index_offset), r->index_size)
+                   : tsm_get_be32(r->map.data) == TSM_DENSE_MAGIC;
+}
+
+static int open_dense(struct tsm_reader *r, bool all, struct tsm_err *err)
+{
+    const uint8_t *index = at_offset(r, r->index_offset);
+    const struct tsm_dense_index *x = r->dense = tsm_dense_index_open(index, r->index_size);
+    if (!x || x->blocks_end < TSM_HEADER_SIZE || x->blocks_end >= r->index_offset)
+        return corrupt(r, r->index_offset, err, "the end of the index is damaged");
+    r->nkeys = x->tables[TSM_KEYS].rows;
+    r->tmin = x->tmin;
+    r->tmax = x->tmax;
+    int rc = find_sections(r, x->blocks_end, err);
+    if (rc == TSM_OK && all)
+        rc = check_seal(r, err);
+    const char *cause = rc == TSM_OK && all ? tsm_dense_index_check_all(x) : NULL;
+    if (cause)
+        return corrupt(r, r->index_offset, err, cause);
+    const struct tsm_section *summaries = find_section(r, TSM_DENSE_SUMMARY_SECTION);
+    if (summaries) {
+        r->summaries = at_offset(r, summaries->offset);
+        r->nsummaries = x->tables[TSM_BLOCKS].rows;
+        tsm_pages_open(&r->summary_pages, r->summaries, summaries->size);
+    }
+    use_series(r);
+    return rc;
 }
 
 /* ---- opening --------------------------------------------------------------------------------- */
@@ -413,7 +439,9 @@ static int open_file(const struct tsm_fs *fs, const char *path, bool all, struct
         e = take_tail(r, is_tail ? TSM_TAIL_SUFFIX : "", err);
     if (e == TSM_OK)
         e = check_frame(r, err);
-    if (e == TSM_OK && (all || !use_key_list(r))) {
+    if (e == TSM_OK && is_dense(r)) {
+        e = open_dense(r, all, err);
+    } else if (e == TSM_OK && (all || !use_key_list(r))) {
         forget_key_list(r);
         e = check_file(r, err);
     }
@@ -443,7 +471,7 @@ static struct tsm_str find_own_key(void *ctx, struct tsm_str key)
     bool found = false;
     size_t i = o->next;
     if (i < o->r->nkeys)
-        found = tsm_str_eq(tsm_reader_key(o->r, i), key);
+        found = tsm_reader_compare(o->r, i, key) == 0;
     if (!found)
         i = tsm_reader_seek(o->r, key, &found);
     if (!found)
@@ -516,6 +544,8 @@ void tsm_reader_close(struct tsm_reader *r)
     if (!r)
         return;
     tsm_tombstones_release(&r->tombstones);
+    tsm_dense_index_close(r->dense);
+    tsm_pages_release(&r->summary_pages);
     tsm_map_close(&r->map);
     tsm_free((void *)r->away);
     tsm_tag_index_release(&r->series);
@@ -527,103 +557,6 @@ void tsm_reader_close(struct tsm_reader *r)
     tsm_free(r);
 }
 
-static uint32_t record_offset(const struct tsm_reader *r, size_t i)
-{
-    return tsm_key_place_get(r->places, i).record;
-}
-
-/* The same for offsets of the whole file. */
-static void forget(const struct tsm_reader *r, uint64_t from, uint64_t to)
-{
-    uint64_t moved = r->away ? r->away->from - r->away->head : 0; /* may be below 0, and wrap */
-    tsm_map_forget(&r->map, from - moved, to - moved);
-}
-
-void tsm_reader_forget(const struct tsm_reader *r, size_t from, size_t to, bool blocks)
-{
-    if (from >= to)
-        return;
-    uint64_t end = to < r->nkeys ? r->index_offset + record_offset(r, to) : r->size;
-    if (blocks &&
-        !r->away) { /* which are in the order of keys, mostly; anything may be forgotten */
-        uint64_t first = tsm_reader_entry(r, from, 0).offset;
-        uint64_t next = to < r->nkeys ? tsm_reader_entry(r, to, 0).offset : r->index_offset;
-        forget(r, first, next);
-    }
-    forget(r, r->index_offset + record_offset(r, from), end);
-    if (r->summaries) {
-        uint64_t records = (uint64_t)(r->summaries - (const uint8_t *)r->map.data);
-        size_t first = tsm_key_place_get(r->places, from).block,
-               next = to < r->nkeys ? tsm_key_place_get(r->places, to).block : r->nsummaries;
-        tsm_map_forget(&r->map, records + first * TSM_SUMMARY_RECORD,
-                       records + next * TSM_SUMMARY_RECORD);
-    }
-}
-
-/* The record of key i. */
-static const uint8_t *record_at(const struct tsm_reader *r, size_t i)
-{
-    return at_offset(r, r->index_offset) + record_offset(r, i);
-}
-
-struct tsm_str tsm_reader_key(const struct tsm_reader *r, size_t i)
-{
-    const uint8_t *p = record_at(r, i);
-    return tsm_str((const char *)p + 2, tsm_get_be16(p));
-}
-
-/* The part of a key's record behind the key: type, count, entries. */
-static const uint8_t *record_of(const struct tsm_reader *r, size_t i)
-{
-    const uint8_t *p = record_at(r, i);
-    return p + 2 + tsm_get_be16(p);
-}
-
-enum tsm_type tsm_reader_type(const struct tsm_reader *r, size_t i)
-{
-    return (enum tsm_type)record_of(r, i)[0];
-}
-
-size_t tsm_reader_entries(const struct tsm_reader *r, size_t i)
-{
-    return tsm_get_be16(record_of(r, i) + 1);
-}
-
-struct tsm_entry tsm_reader_entry(const struct tsm_reader *r, size_t i, size_t entry)
-{
-    return get_entry(record_of(r, i) + 3 + entry * TSM_ENTRY_SIZE);
-}
-
-size_t tsm_reader_entry_at(const struct tsm_reader *r, size_t i, size_t from, int64_t t)
-{
-    size_t to = tsm_reader_entries(r, i);
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        if (tsm_reader_entry(r, i, middle).tmax < t)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return from;
-}
-
-size_t tsm_reader_seek(const struct tsm_reader *r, struct tsm_str key, bool *found)
-{
-    size_t from = 0, to = r->nkeys;
-    *found = false;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        int c = tsm_str_cmp(tsm_reader_key(r, middle), key);
-        if (c < 0) {
-            from = middle + 1;
-        } else {
-            *found |= c == 0;
-            to = middle;
-        }
-    }
-    return from;
-}
-
 uint64_t tsm_reader_digest(const struct tsm_reader *r)
 {
     const uint8_t *index = at_offset(r, r->index_offset);
@@ -631,59 +564,9 @@ uint64_t tsm_reader_digest(const struct tsm_reader *r)
                      : XXH3_64bits(index, r->index_size + TSM_FOOTER_SIZE);
 }
 
-bool tsm_reader_is_deleted(const struct tsm_reader *r, size_t i, const struct tsm_tombstone *t,
-                           size_t n)
-{
-    size_t entries = tsm_reader_entries(r, i), k = 0;
-    for (size_t entry = 0; entry < entries; entry++) {
-        struct tsm_entry e = tsm_reader_entry(r, i, entry);
-        while (k < n && t[k].tmax < e.tmin)
-            k++;
-        if (k == n || t[k].tmin > e.tmin || t[k].tmax < e.tmax)
-            return false;
-    }
-    return true;
-}
-
-bool tsm_reader_key_is_deleted(const struct tsm_reader *r, size_t i)
-{
-    size_t from, to;
-    if (r->tombstones.n == 0)
-        return false;
-    tsm_tombstones_find(&r->tombstones, tsm_reader_key(r, i), &from, &to);
-    return tsm_reader_is_deleted(r, i, r->tombstones.items + from, to - from);
-}
-
-bool tsm_reader_summary(const struct tsm_reader *r, size_t i, size_t entry, struct tsm_summary *s)
-{
-    if (!r->summaries)
-        return false;
-    const uint8_t *record = r->summaries +
-                            (tsm_key_place_get(r->places, i).block + entry) * TSM_SUMMARY_RECORD;
-    return tsm_summary_get(record, tsm_reader_entry(r, i, entry).offset, s) && s->n > 0;
-}
-
-size_t tsm_reader_skim(const struct tsm_reader *r, size_t i, size_t entry, struct tsm_summary *s)
-{
-    bool last = i + 1 == r->nkeys;
-    struct tsm_key_place here = tsm_key_place_get(r->places, i), next = {0};
-    if (!last)
-        next = tsm_key_place_get(r->places, i + 1);
-    uint64_t end = last ? r->index_size : next.record;
-    size_t block = here.block + entry, blocks_end = last ? r->nsummaries : next.block;
-    if (block >= blocks_end || blocks_end > r->nsummaries || end > r->index_size ||
-        (blocks_end - block) * TSM_ENTRY_SIZE > end)
-        return 0;
-    const uint8_t *e = at_offset(r, r->index_offset) + end - (blocks_end - block) * TSM_ENTRY_SIZE;
-    return tsm_summary_get(r->summaries + block * TSM_SUMMARY_RECORD, get_entry(e).offset, s) &&
-                   s->n > 0
-               ? blocks_end - block
-               : 0;
-}
-
 bool tsm_reader_is_complete(const struct tsm_reader *r)
 {
-    return r->summaries && find_section(r, TSM_KEY_LIST_SECTION);
+    return r->summaries && (r->dense || find_section(r, TSM_KEY_LIST_SECTION));
 }
 
 /* Whether the list of keys is that of the index, which has been checked. */
@@ -717,7 +600,7 @@ static bool check_key_list(const struct tsm_reader *r, const struct tsm_section 
 static bool check_series(const struct tsm_reader *r)
 {
     enum { MEMORY = 16 << 20 };
-    struct tsm_key_texts keys = {at_offset(r, r->index_offset), r->places, r->nkeys};
+    struct tsm_key_texts keys = {at_offset(r, r->index_offset), r->places, r->nkeys, r->dense};
     struct tsm_page_writer w = {0};
     tsm_tag_index_make_mapped(&keys, &r->map, MEMORY, &w);
     return tsm_page_writer_same(&w, &r->series.pages);
@@ -735,115 +618,10 @@ int tsm_reader_check_sections(const struct tsm_reader *r, struct tsm_err *err)
             return corrupt(r, r->sections[i].offset, err, "section: checksum mismatch");
         tsm_map_forget(&r->map, 0, r->map.size);
     }
-    if (list && !check_key_list(r, list))
+    if (list && !r->dense && !check_key_list(r, list))
         return corrupt(r, list->offset, err, "the list of keys is not that of the index");
     tsm_map_forget(&r->map, 0, r->map.size);
     if (series && (!r->indexed || !check_series(r)))
         return corrupt(r, series->offset, err, "the index of series is not that of the keys");
     return TSM_OK;
-}
-
-/* The block of an entry stands at p. */
-static int check_block(const struct tsm_reader *r, const struct tsm_entry *e, const uint8_t *p,
-                       struct tsm_err *err)
-{
-    return tsm_get_be32(p) == tsm_block_crc(p + CRC_SIZE, e->size - CRC_SIZE)
-               ? TSM_OK
-               : corrupt(r, e->offset, err, "block: checksum mismatch");
-}
-
-int tsm_reader_block(const struct tsm_reader *r, const struct tsm_entry *e, const uint8_t **p,
-                     size_t *len, struct tsm_err *err)
-{
-    if (r->away)
-        return tsm_err_set(err, TSM_EAWAY, "%s: was evicted; tsm-ship --fetch brings it back",
-                           r->path);
-    *p = at_offset(r, e->offset) + CRC_SIZE;
-    *len = e->size - CRC_SIZE;
-    return check_block(r, e, *p - CRC_SIZE, err);
-}
-
-/* What tells tsm_remote_read() whether it has the right bytes. */
-struct wanted {
-    const struct tsm_reader *r;
-    const struct tsm_entry *e;
-};
-
-static bool is_sound(void *ctx, const uint8_t *p)
-{
-    const struct wanted *w = ctx;
-    return check_block(w->r, w->e, p, NULL) == TSM_OK;
-}
-
-/* For callers that read block after block. */
-static size_t read_on(void *ctx, struct tsm_remote_room room,
-                      struct tsm_range ranges[TSM_REMOTE_RANGES])
-{
-    enum { AHEAD = 1 << 20 }; /* bytes */
-    const struct wanted *w = ctx;
-    uint64_t left = w->r->blocks_end - w->e->offset, size = left < AHEAD ? left : AHEAD;
-    size = size < room.bytes ? size : room.bytes;
-    ranges[0] = (struct tsm_range){w->e->offset, size > w->e->size ? size : w->e->size};
-    return 1;
-}
-
-int tsm_reader_load(const struct tsm_reader *r, const struct tsm_entry *e,
-                    const struct tsm_remote_plan *plan, struct tsm_buf *room, const uint8_t **p,
-                    size_t *len, struct tsm_err *err)
-{
-    if (!r->away)
-        return tsm_reader_block(r, e, p, len, err);
-    struct wanted w = {r, e};
-    struct tsm_remote_plan usual = {read_on, &w};
-    struct tsm_remote_wish wish = {
-        .object = &r->away->object,
-        .range = {e->offset, e->size},
-        .is_sound = is_sound,
-        .ctx = &w,
-        .plan = plan ? plan : &usual,
-    };
-    tsm_buf_reset(room);
-    uint8_t *to = tsm_buf_room(room, e->size);
-    int rc = tsm_remote_read(r->map.fs->remote, &wish, to, err);
-    if (rc == TSM_ECORRUPT)
-        return corrupt(r, e->offset, err, "block: the pool has other bytes than were uploaded");
-    if (rc != TSM_OK)
-        return tsm_err_wrap(err, rc, "%s", r->path);
-    *p = to + CRC_SIZE;
-    *len = e->size - CRC_SIZE;
-    return TSM_OK;
-}
-
-/* The number of values is in the first bytes of a block. */
-int tsm_reader_count(const struct tsm_reader *r, const struct tsm_entry *e, size_t *n,
-                     struct tsm_err *err)
-{
-    if (r->away)
-        return tsm_err_set(err, TSM_EAWAY, "%s: was evicted", r->path);
-    int c = tsm_block_count(at_offset(r, e->offset) + CRC_SIZE, e->size - CRC_SIZE, n, err);
-    return c == TSM_OK ? c
-                       : tsm_err_wrap(err, c, "%s: offset %" PRIu64 ": block", r->path, e->offset);
-}
-
-int tsm_reader_decode_block(const struct tsm_reader *r, size_t key, const struct tsm_entry *e,
-                            const uint8_t *p, size_t len, struct tsm_values *out,
-                            struct tsm_err *err)
-{
-    int c = tsm_block_decode(p, len, out, err);
-    if (c != TSM_OK)
-        return tsm_err_wrap(err, c, "%s: offset %" PRIu64 ": block", r->path, e->offset);
-    if (out->type != tsm_reader_type(r, key))
-        return corrupt(r, e->offset, err, "block: type differs from the index");
-    if (out->n == 0 || out->t[0] != e->tmin || out->t[out->n - 1] != e->tmax)
-        return corrupt(r, e->offset, err, "block: first or last time differs from the index");
-    return TSM_OK;
-}
-
-int tsm_reader_decode(const struct tsm_reader *r, size_t key, const struct tsm_entry *e,
-                      struct tsm_values *out, struct tsm_err *err)
-{
-    const uint8_t *p = NULL;
-    size_t len = 0;
-    int c = tsm_reader_block(r, e, &p, &len, err);
-    return c == TSM_OK ? tsm_reader_decode_block(r, key, e, p, len, out, err) : c;
 }

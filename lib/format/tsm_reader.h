@@ -1,5 +1,5 @@
 /*
- * format/tsm_reader.h: reads a TSM file, which is mapped into memory.
+ * format/tsm_reader.h: reads a TSM file or a dense one, which is mapped into memory.
  *
  * Opening the file checks the header, the footer, the seal and the whole index (order, bounds,
  * sizes), so that later use of the index cannot fail. For queries there is a way to open a file
@@ -15,6 +15,7 @@
 #define TSM_FORMAT_TSM_READER_H
 
 #include "codec/summary.h"
+#include "format/dense_index.h"
 #include "format/section.h"
 #include "format/tag_index.h"
 #include "format/tail.h"
@@ -25,7 +26,9 @@
 struct tsm_entry {
     int64_t tmin, tmax; /* inclusive */
     uint64_t offset;    /* of the CRC */
-    uint32_t size;      /* CRC and block */
+    uint32_t size;      /* CRC and block; in a dense file without the times */
+    uint32_t block;     /* in a dense file: its number, … */
+    enum tsm_type type; /* … and its type */
 };
 
 struct tsm_reader {
@@ -34,7 +37,8 @@ struct tsm_reader {
     const struct tsm_tail *away; /* NULL: the whole file is here */
     uint64_t size;               /* of the whole file */
     uint64_t blocks_end;
-    const uint8_t *places; /* of the keys (format/key_list.h) */
+    struct tsm_dense_index *dense; /* NULL: the file is TSM */
+    const uint8_t *places;         /* of the keys (format/key_list.h) */
     size_t nkeys;
     struct tsm_buf own_places; /* when they had to be found */
     /* For each group of keys: it has been checked. NULL: all have. */
@@ -47,9 +51,10 @@ struct tsm_reader {
     size_t nsections;
     const uint8_t *summaries; /* a record for each block; NULL: there are none */
     size_t nsummaries;
-    struct tsm_tag_index series; /* of its keys */
-    bool indexed;                /* there is one */
-    struct tsm_origin *origins;  /* the files that it was made from */
+    struct tsm_pages summary_pages; /* of a dense file */
+    struct tsm_tag_index series;    /* of its keys */
+    bool indexed;                   /* there is one */
+    struct tsm_origin *origins;     /* the files that it was made from */
     size_t norigins;
     /* which of the files made from these origins it is; zero without origins */
     struct tsm_part part;
@@ -86,7 +91,19 @@ enum { TSM_INDEXES_KEPT = 64 << 20 };
  * (tsm_map_forget()). to may be nkeys. */
 void tsm_reader_forget(const struct tsm_reader *r, size_t from, size_t to, bool blocks);
 
-struct tsm_str tsm_reader_key(const struct tsm_reader *r, size_t i); /* points into the mapping */
+/* Lives as long as r. A dense file keeps each key that was asked for in memory, so for many keys use
+ * the functions below. */
+struct tsm_str tsm_reader_key(const struct tsm_reader *r, size_t i);
+/* Valid until the room is used again. */
+struct tsm_str tsm_reader_key_in(const struct tsm_reader *r, size_t i, struct tsm_key_room *room);
+/* As tsm_str_cmp() of key i and this one. */
+int tsm_reader_compare(const struct tsm_reader *r, size_t i, struct tsm_str key);
+/* As tsm_key_split() of key i. Both parts live as long as r: a dense file keeps the series. */
+bool tsm_reader_split(const struct tsm_reader *r, size_t i, struct tsm_str *series,
+                      struct tsm_str *field);
+/* One of the two parts, for a caller that knows the length of the series. */
+struct tsm_str tsm_reader_series(const struct tsm_reader *r, size_t i, size_t length);
+struct tsm_str tsm_reader_field(const struct tsm_reader *r, size_t i, size_t series_length);
 enum tsm_type tsm_reader_type(const struct tsm_reader *r, size_t i);
 /* number of entries of key i, at least 1 */
 size_t tsm_reader_entries(const struct tsm_reader *r, size_t i);
@@ -97,6 +114,8 @@ size_t tsm_reader_entry_at(const struct tsm_reader *r, size_t i, size_t from, in
 /* The position of the first key >= key; nkeys when there is none. *found: it is equal. */
 size_t tsm_reader_seek(const struct tsm_reader *r, struct tsm_str key, bool *found);
 
+/* The tombstones of key i are [*from, *to) in r->tombstones. */
+void tsm_reader_find_tombstones(const struct tsm_reader *r, size_t i, size_t *from, size_t *to);
 /* Whether tombstones delete all of key i: each of its blocks is within one of them. t: some or all
  * tombstones of this key, ascending. */
 bool tsm_reader_is_deleted(const struct tsm_reader *r, size_t i, const struct tsm_tombstone *t,
@@ -121,10 +140,14 @@ bool tsm_reader_is_complete(const struct tsm_reader *r);
  * with their checksum. Not after tsm_reader_open_unread(). */
 int tsm_reader_check_sections(const struct tsm_reader *r, struct tsm_err *err);
 
-/* The encoded block of an entry. Its CRC has been checked. It lives as long as r. */
+/* Where a block of a dense file has its times, with their CRC. Several blocks may have the same.
+ * The size is 0 when they are regular, and in a TSM file. */
+struct tsm_range tsm_reader_times(const struct tsm_reader *r, const struct tsm_entry *e);
+/* The stored bytes of an entry, which live as long as r. All checksums of its block have been
+ * checked. Only those of a TSM file can be decoded as they are. */
 int tsm_reader_block(const struct tsm_reader *r, const struct tsm_entry *e, const uint8_t **p,
                      size_t *len, struct tsm_err *err);
-/* The same for any file. What has to be fetched is in `room` then, and lives as long as that stays
+/* The encoded block of any file. What has to be fetched or put together is in `room` then, and lives as long as that stays
  * unchanged. plan: what to fetch with it; NULL: what follows it. */
 int tsm_reader_load(const struct tsm_reader *r, const struct tsm_entry *e,
                     const struct tsm_remote_plan *plan, struct tsm_buf *room, const uint8_t **p,

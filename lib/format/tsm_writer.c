@@ -7,6 +7,8 @@
  * record of the current key, whose count of entries is kept up to date in place; w->summaries ends
  * with the record of the last block, which is empty until a summary comes; w->file.size is where
  * the next block goes.
+ *
+ * In a dense file, format/dense_writer.h writes the blocks and fills the first two of these spools.
  */
 #include "format/tsm_writer.h"
 
@@ -17,6 +19,10 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/buf.h"
+#include "codec/block.h"
+#include "format/dense_index.h"
+#include "format/dense_summary.h"
+#include "format/dense_writer.h"
 #include "format/key_list.h"
 #include "format/section.h"
 #include "format/series_key.h"
@@ -27,6 +33,7 @@
 enum {
     KEY_OVERHEAD = 2 + 1 + 2, /* length, type, count */
     CRC_SIZE = 4,
+    DENSE_ROWS = 1024,
 };
 
 /* InfluxDB keeps 32-bit signed offsets into the index. */
@@ -35,6 +42,11 @@ enum {
 struct tsm_writer {
     struct tsm_file file;
     char *path, *tmp;
+    struct tsm_dense_writer *dense; /* NULL: the file is TSM, or finished */
+    struct tsm_buf converted;       /* a block that came in the other format */
+    struct tsm_values points;       /* … */
+    uint64_t tsm_index;             /* bytes that the index has, or would have in TSM */
+    enum tsm_type type;             /* of the current key */
     struct tsm_spool index;
     struct tsm_spool summaries; /* a record for each block */
     struct tsm_spool keys;      /* their places, then what completes their list */
@@ -60,6 +72,12 @@ struct tsm_writer {
 int tsm_writer_open(const struct tsm_fs *fs, const char *path, struct tsm_writer **out,
                     struct tsm_err *err)
 {
+    return tsm_writer_open_as(false, fs, path, out, err);
+}
+
+int tsm_writer_open_as(bool dense, const struct tsm_fs *fs, const char *path,
+                       struct tsm_writer **out, struct tsm_err *err)
+{
     *out = NULL;
     struct tsm_buf tmp = {0};
     tsm_buf_printf(&tmp, "%s.tmp", path);
@@ -76,9 +94,10 @@ int tsm_writer_open(const struct tsm_fs *fs, const char *path, struct tsm_writer
     w->max_size = TSM_MAX_FILE_SIZE;
     w->index.fs = w->summaries.fs = w->keys.fs = w->series.fs = fs;
     w->all = (struct tsm_key_list_end){.tmin = INT64_MAX, .tmax = INT64_MIN};
+    w->dense = dense ? tsm_dense_writer_new(&w->index, &w->summaries, w->path) : NULL;
 
     uint8_t header[TSM_HEADER_SIZE];
-    tsm_put_be32(header, TSM_MAGIC);
+    tsm_put_be32(header, dense ? TSM_DENSE_MAGIC : TSM_MAGIC);
     header[4] = TSM_VERSION;
     r = tsm_file_write(&w->file, header, sizeof header, err);
     if (r != TSM_OK) {
@@ -92,6 +111,8 @@ int tsm_writer_open(const struct tsm_fs *fs, const char *path, struct tsm_writer
 void tsm_writer_limit_memory(struct tsm_writer *w, size_t bytes)
 {
     w->limit = bytes / 2; /* the buffer doubles as it grows */
+    if (w->dense)
+        tsm_dense_writer_limit(w->dense, w->limit / 2);
 }
 
 void tsm_writer_limit_size(struct tsm_writer *w, uint64_t bytes)
@@ -128,7 +149,7 @@ void tsm_writer_origins(struct tsm_writer *w, const struct tsm_origin *origins, 
 
 void tsm_writer_plain(struct tsm_writer *w)
 {
-    w->plain = true;
+    w->plain = !w->dense;
 }
 
 /* The keys since the last group are complete. */
@@ -160,6 +181,8 @@ static int spill(struct tsm_writer *w, struct tsm_err *err)
 
 static struct tsm_str current_key(const struct tsm_writer *w)
 {
+    if (w->dense)
+        return tsm_dense_writer_last_key(w->dense);
     const uint8_t *p = w->index.bytes.data + w->record;
     return tsm_str((const char *)p + 2, tsm_get_be16(p));
 }
@@ -195,6 +218,13 @@ static int start_key(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
         return tsm_err_set(err, TSM_ECORRUPT, "%s: key '%.*s' is not after the one before", w->path,
                            (int)(key.n < 200 ? key.n : 200), key.p);
     count_series(w, key);
+    w->any = true;
+    w->nentries = 0;
+    w->type = type;
+    if (w->dense) {
+        tsm_dense_writer_key(w->dense, key, type);
+        return TSM_OK;
+    }
     if (w->all.nkeys && w->all.nkeys % TSM_KEY_GROUP == 0) {
         end_group(w);
         int rc = spill(w, err);
@@ -206,8 +236,6 @@ static int start_key(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
     w->all.nkeys++;
     struct tsm_buf *index = &w->index.bytes;
     w->record = index->len;
-    w->any = true;
-    w->nentries = 0;
     uint8_t *p = tsm_buf_room(index, key.n + KEY_OVERHEAD);
     tsm_put_be16(p, (uint16_t)key.n);
     memcpy(p + 2, key.p, key.n);
@@ -217,14 +245,14 @@ static int start_key(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
     return TSM_OK;
 }
 
-/* Adds the index entry of a block of size bytes (with its CRC) that goes to the end of the file. */
-static int add_entry(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
-                     int64_t tmax, size_t size, struct tsm_err *err)
+/* Checks that a block of size bytes (with its CRC) may come next, and counts it. */
+static int admit(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
+                 int64_t tmax, size_t size, struct tsm_err *err)
 {
     if (tmin > tmax || size > UINT32_MAX || size <= CRC_SIZE)
         return tsm_err_set(err, TSM_ELIMIT, "%s: block of %zu bytes from %lld to %lld", w->path,
                            size, (long long)tmin, (long long)tmax);
-    if (tsm_spool_size(&w->index) + KEY_OVERHEAD + key.n + TSM_ENTRY_SIZE > MAX_INDEX_SIZE)
+    if (w->tsm_index + KEY_OVERHEAD + key.n + TSM_ENTRY_SIZE > MAX_INDEX_SIZE)
         return tsm_err_set(err, TSM_ELIMIT, "%s: index of more than 2 GiB", w->path);
     if (!w->any || !tsm_str_eq(current_key(w), key)) {
         int r = start_key(w, key, type, err);
@@ -233,13 +261,26 @@ static int add_entry(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
     } else if (tmin <= w->tmax) {
         return tsm_err_set(err, TSM_ECORRUPT, "%s: block of key '%.*s' is not after the one before",
                            w->path, (int)(key.n < 200 ? key.n : 200), key.p);
-    } else if (w->index.bytes.data[w->record + 2 + key.n] != (uint8_t)type) {
+    } else if (w->type != type) {
         return tsm_err_set(err, TSM_ECONFLICT, "%s: two types for key '%.*s'", w->path,
                            (int)(key.n < 200 ? key.n : 200), key.p);
     } else if (w->nentries == TSM_MAX_ENTRIES) {
         return tsm_err_set(err, TSM_ELIMIT, "%s: more than %d blocks for one key", w->path,
                            TSM_MAX_ENTRIES);
     }
+    w->tsm_index += (w->nentries ? 0 : KEY_OVERHEAD + key.n) + TSM_ENTRY_SIZE;
+    w->nentries++;
+    w->tmax = tmax;
+    return TSM_OK;
+}
+
+/* Adds the index entry of such a block, which goes to the end of a TSM file. */
+static int add_entry(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
+                     int64_t tmax, size_t size, struct tsm_err *err)
+{
+    int r = admit(w, key, type, tmin, tmax, size, err);
+    if (r != TSM_OK)
+        return r;
     struct tsm_buf *index = &w->index.bytes;
     uint8_t *p = tsm_buf_room(index, TSM_ENTRY_SIZE);
     tsm_put_be64(p, (uint64_t)tmin);
@@ -247,9 +288,7 @@ static int add_entry(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
     tsm_put_be64(p + 16, w->file.size);
     tsm_put_be32(p + 24, (uint32_t)size);
     index->len += TSM_ENTRY_SIZE;
-    w->nentries++;
     tsm_put_be16(index->data + w->record + 3 + key.n, (uint16_t)w->nentries);
-    w->tmax = tmax;
     w->all.nblocks++;
     w->all.tmin = tmin < w->all.tmin ? tmin : w->all.tmin;
     w->all.tmax = tmax > w->all.tmax ? tmax : w->all.tmax;
@@ -260,9 +299,32 @@ static int add_entry(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
     return TSM_OK;
 }
 
+static int add_dense(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
+                     int64_t tmax, const uint8_t *block, size_t len, struct tsm_err *err)
+{
+    struct tsm_block_parts b;
+    int r = tsm_dense_split(block, len, &b, err);
+    if (r == TSM_OK && (b.type != type || b.tmin != tmin || b.tmax != tmax))
+        r = tsm_err_set(err, TSM_ECORRUPT, "type, first or last time differs from the index");
+    if (r != TSM_OK)
+        return tsm_err_wrap(err, r, "%s: block", w->path);
+    r = admit(w, key, type, tmin, tmax, len + CRC_SIZE, err);
+    return r != TSM_OK ? r : tsm_dense_writer_block(w->dense, &w->file, &b, err);
+}
+
 int tsm_writer_block(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
                      int64_t tmax, const uint8_t *block, size_t len, struct tsm_err *err)
 {
+    if (tsm_block_is_dense(block, len) != (w->dense != NULL)) {
+        tsm_buf_reset(&w->converted);
+        int c = tsm_block_convert(&w->converted, block, len, &w->points, err);
+        if (c != TSM_OK)
+            return tsm_err_wrap(err, c, "%s: block", w->path);
+        block = w->converted.data;
+        len = w->converted.len;
+    }
+    if (w->dense)
+        return add_dense(w, key, type, tmin, tmax, block, len, err);
     int r = add_entry(w, key, type, tmin, tmax, len + CRC_SIZE, err);
     if (r != TSM_OK)
         return r;
@@ -275,6 +337,12 @@ int tsm_writer_block(struct tsm_writer *w, struct tsm_str key, enum tsm_type typ
 int tsm_writer_copy(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
                     int64_t tmax, const uint8_t *crc_and_block, size_t len, struct tsm_err *err)
 {
+    const uint8_t *block = crc_and_block + CRC_SIZE;
+    /* The block gets new checksums, which must not hide damage. */
+    if (len > CRC_SIZE && (w->dense || tsm_block_is_dense(block, len - CRC_SIZE)))
+        return tsm_get_be32(crc_and_block) == tsm_block_crc(block, len - CRC_SIZE)
+                   ? tsm_writer_block(w, key, type, tmin, tmax, block, len - CRC_SIZE, err)
+                   : tsm_err_set(err, TSM_ECORRUPT, "%s: block: checksum mismatch", w->path);
     int r = add_entry(w, key, type, tmin, tmax, len, err);
     return r != TSM_OK ? r : tsm_file_write(&w->file, crc_and_block, len, err);
 }
@@ -282,7 +350,10 @@ int tsm_writer_copy(struct tsm_writer *w, struct tsm_str key, enum tsm_type type
 void tsm_writer_summary(struct tsm_writer *w, const struct tsm_summary *s)
 {
     struct tsm_buf *all = &w->summaries.bytes;
-    tsm_summary_put(all->data + all->len - TSM_SUMMARY_RECORD, s, w->block);
+    if (w->dense)
+        tsm_dense_writer_summary(w->dense, s);
+    else
+        tsm_summary_put(all->data + all->len - TSM_SUMMARY_RECORD, s, w->block);
     w->summarized = true;
 }
 
@@ -292,15 +363,17 @@ static uint64_t section_size(uint64_t content)
     return content ? TSM_SECTION_HEAD + content : 0;
 }
 
-/* The bytes between the last block and the seal. */
-static uint64_t sections_size(const struct tsm_writer *w)
+/* The bytes behind the last block, without seal and footer. */
+static uint64_t tail_size(const struct tsm_writer *w)
 {
-    uint64_t n = w->origins.len;
+    uint64_t series = section_size(w->series_due + w->series_due / (TSM_PAGE_SIZE / 16));
+    if (w->dense)
+        return section_size(tsm_dense_writer_size(w->dense)) + series + w->origins.len;
+    uint64_t n = w->origins.len + tsm_spool_size(&w->index);
     if (w->summarized)
         n += section_size(tsm_spool_size(&w->summaries));
     if (!w->plain)
-        n += section_size(tsm_key_list_size(w->all.nkeys)) +
-             section_size(w->series_due + w->series_due / (TSM_PAGE_SIZE / 16));
+        n += section_size(tsm_key_list_size(w->all.nkeys)) + series;
     return n;
 }
 
@@ -308,8 +381,7 @@ uint64_t tsm_writer_size(const struct tsm_writer *w)
 {
     if (w->finished)
         return w->file.size;
-    return w->file.size + sections_size(w) + TSM_SEAL_SIZE + tsm_spool_size(&w->index) +
-           TSM_FOOTER_SIZE;
+    return w->file.size + tail_size(w) + TSM_SEAL_SIZE + TSM_FOOTER_SIZE;
 }
 
 bool tsm_writer_fits(const struct tsm_writer *w, struct tsm_str key, size_t len)
@@ -321,13 +393,18 @@ bool tsm_writer_fits(const struct tsm_writer *w, struct tsm_str key, size_t len)
     size_t more = KEY_OVERHEAD + key.n + TSM_ENTRY_SIZE + (w->summarized ? TSM_SUMMARY_RECORD : 0);
     if (!w->plain)
         more += TSM_KEY_PLACE + TSM_KEY_DIGEST + key.n;
+    /* A backup makes one TSM file of a dense one, whose index must not be too large. */
+    if (w->dense && w->tsm_index + more > MAX_INDEX_SIZE)
+        return false;
+    if (w->dense) /* new rows and heads in all tables; the parity may double the index */
+        more = 4 * key.n + DENSE_ROWS;
     return tsm_writer_size(w) + more + len <= w->max_size;
 }
 
 size_t tsm_writer_memory(const struct tsm_writer *w)
 {
     return w->index.bytes.cap + w->summaries.bytes.cap + w->keys.bytes.cap + w->key_digests.cap +
-           w->file.buf.cap;
+           w->file.buf.cap + (w->dense ? tsm_dense_writer_memory(w->dense) : 0);
 }
 
 bool tsm_writer_empty(const struct tsm_writer *w)
@@ -338,6 +415,10 @@ bool tsm_writer_empty(const struct tsm_writer *w)
 /* What is not needed any more when the file is complete. */
 static void release_tail(struct tsm_writer *w)
 {
+    tsm_dense_writer_free(w->dense);
+    w->dense = NULL;
+    tsm_buf_release(&w->converted);
+    tsm_values_release(&w->points);
     tsm_spool_release(&w->index);
     tsm_spool_release(&w->summaries);
     tsm_spool_release(&w->keys);
@@ -365,8 +446,18 @@ static int make_series(struct tsm_writer *w, struct tsm_err *err)
         rc = tsm_spool_view(&w->keys, &keys.places, err);
     if (rc != TSM_OK)
         return rc;
+    struct tsm_dense_index *x = NULL;
+    if (w->dense) {
+        keys.dense = x = tsm_dense_index_open(keys.index, tsm_spool_size(&w->index));
+        keys.n = x ? x->tables[TSM_KEYS].rows : 0;
+        if (!x || tsm_dense_index_check(x, 0, keys.n)) {
+            tsm_dense_index_close(x);
+            return tsm_err_set(err, TSM_EIO, "%s: the index reads back differently", w->path);
+        }
+    }
     struct tsm_map_file mapping = {w->index.fs, w->index.view, w->index.viewed};
     tsm_tag_index_make_mapped(&keys, mapping.data ? &mapping : NULL, w->limit, &to);
+    tsm_dense_index_close(x);
     return tsm_page_writer_end(&to);
 }
 
@@ -390,8 +481,7 @@ static int write_section(struct tsm_writer *w, const char *name, struct tsm_spoo
     return rc == TSM_OK ? tsm_spool_write(content, &w->file, err) : rc;
 }
 
-/* An index of series that is larger than expected is left out when the file would be too large. */
-static int write_sections(struct tsm_writer *w, struct tsm_err *err)
+static int write_tsm_sections(struct tsm_writer *w, struct tsm_err *err)
 {
     int rc = w->summarized ? write_section(w, TSM_SUMMARY_SECTION, &w->summaries, err) : TSM_OK;
     if (w->plain)
@@ -402,7 +492,23 @@ static int write_sections(struct tsm_writer *w, struct tsm_err *err)
     if (rc != TSM_OK)
         return rc;
     end_key_list(w);
-    rc = write_section(w, TSM_KEY_LIST_SECTION, &w->keys, err);
+    return write_section(w, TSM_KEY_LIST_SECTION, &w->keys, err);
+}
+
+static int write_dense_sections(struct tsm_writer *w, struct tsm_err *err)
+{
+    int rc = tsm_dense_writer_end(w->dense, w->file.size, err);
+    if (rc == TSM_OK)
+        rc = write_section(w, TSM_DENSE_SUMMARY_SECTION, &w->summaries, err);
+    return rc == TSM_OK ? make_series(w, err) : rc;
+}
+
+/* An index of series that is larger than expected is left out when the file would be too large. */
+static int write_sections(struct tsm_writer *w, struct tsm_err *err)
+{
+    int rc = w->dense ? write_dense_sections(w, err) : write_tsm_sections(w, err);
+    if (w->plain)
+        return rc;
     uint64_t size = w->file.size + section_size(tsm_spool_size(&w->series)) + w->origins.len +
                     TSM_SEAL_SIZE + tsm_spool_size(&w->index) + TSM_FOOTER_SIZE;
     return rc == TSM_OK && size <= w->max_size

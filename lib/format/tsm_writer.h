@@ -1,5 +1,5 @@
 /*
- * format/tsm_writer.h: writes a TSM file.
+ * format/tsm_writer.h: writes a TSM file or a dense one.
  *
  * Give the keys in ascending order, and the blocks of each key in ascending order of time. The file
  * has a temporary name until tsm_writer_install() has called fsync. The index is kept in memory
@@ -19,7 +19,11 @@ struct tsm_writer;
 /* path: the final name; the temporary one is path + ".tmp". */
 int tsm_writer_open(const struct tsm_fs *fs, const char *path, struct tsm_writer **w,
                     struct tsm_err *err);
-/* Appends an encoded block without its CRC, which is computed here. */
+/* The same for one of the two formats. */
+int tsm_writer_open_as(bool dense, const struct tsm_fs *fs, const char *path, struct tsm_writer **w,
+                       struct tsm_err *err);
+/* Appends an encoded block without its CRC, which is computed here. A block of the other format is
+ * converted, so tsm_writer_fits() is only right for blocks of the file's own. */
 int tsm_writer_block(struct tsm_writer *w, struct tsm_str key, enum tsm_type type, int64_t tmin,
                      int64_t tmax, const uint8_t *block, size_t len, struct tsm_err *err);
 /* The same for a block that is copied from another file: the `len` bytes start with its CRC. */
@@ -27,7 +31,7 @@ int tsm_writer_copy(struct tsm_writer *w, struct tsm_str key, enum tsm_type type
                     int64_t tmax, const uint8_t *crc_and_block, size_t len, struct tsm_err *err);
 /* The summary of the block that was appended last. A block may be without one. */
 void tsm_writer_summary(struct tsm_writer *w, const struct tsm_summary *s);
-/* Leaves out the list of keys and the index of series, as older programs do. */
+/* Leaves out the list of keys and the index of series, as older programs do. Not in a dense file. */
 void tsm_writer_plain(struct tsm_writer *w);
 /* What waits for its place behind the blocks may use so many bytes of memory. The rest goes to
  * temporary files beside the path. SIZE_MAX, the default: all of it stays in memory. */

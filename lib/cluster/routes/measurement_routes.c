@@ -99,8 +99,10 @@ static int add_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
     int rc = tsm_engine_read_shard(e, db, rp, id, NULL, &shard, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+    struct tsm_key_room room = {0};
     for (size_t i = 0; i < shard->nkeys; i++)
-        tsm_key_cost(shard, i, INT64_MIN, INT64_MAX, size_of(s, tsm_shard_key(shard, i)));
+        tsm_key_cost(shard, i, INT64_MIN, INT64_MAX, size_of(s, tsm_shard_key_in(shard, i, &room)));
+    tsm_key_room_release(&room);
     tsm_engine_release_shard(e, shard);
     return TSM_OK;
 }

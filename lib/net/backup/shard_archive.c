@@ -50,16 +50,21 @@ static int copy_to_scratch(struct writer *w, const struct tsm_backup_file *f, co
     return tsm_content_save(&w->content, f, path, err);
 }
 
-/* ---- a range of time ------------------------------------------------------------------------- */
+/* ---- a range of time, and dense files -------------------------------------------------------- */
 
-/* Copies the blocks that have points in the range to the file at path. */
+/* Copies the blocks that have points in the range to the TSM file at path. It may have more
+ * than TSM_MAX_FILE_SIZE, which influxd reads all the same. */
 static int copy_blocks(struct writer *w, const struct tsm_reader *r, const char *path,
                        struct tsm_err *err)
 {
+    enum { INDEX_MEMORY = 32 << 20 };
     struct tsm_writer *out;
+    struct tsm_key_room key = {0};
+    struct tsm_buf room = {0};
     int rc = tsm_writer_open(w->fs, path, &out, err);
     if (rc != TSM_OK)
         return rc;
+    tsm_writer_limit_memory(out, INDEX_MEMORY);
     for (size_t i = 0; i < r->nkeys && rc == TSM_OK; i++) {
         size_t n = tsm_reader_entries(r, i);
         for (size_t k = tsm_reader_entry_at(r, i, 0, w->wish->tmin); k < n && rc == TSM_OK; k++) {
@@ -67,12 +72,18 @@ static int copy_blocks(struct writer *w, const struct tsm_reader *r, const char 
             struct tsm_summary summary;
             if (e.tmin > w->wish->tmax)
                 break;
-            rc = tsm_writer_copy(out, tsm_reader_key(r, i), tsm_reader_type(r, i), e.tmin, e.tmax,
-                                 r->map.data + e.offset, e.size, err);
+            const uint8_t *p;
+            size_t len;
+            rc = tsm_reader_load(r, &e, NULL, &room, &p, &len, err);
+            if (rc == TSM_OK)
+                rc = tsm_writer_block(out, tsm_reader_key_in(r, i, &key), tsm_reader_type(r, i),
+                                      e.tmin, e.tmax, p, len, err);
             if (rc == TSM_OK && tsm_reader_summary(r, i, k, &summary))
                 tsm_writer_summary(out, &summary);
         }
     }
+    tsm_key_room_release(&key);
+    tsm_buf_release(&room);
     if (rc == TSM_OK && !tsm_writer_empty(out))
         return tsm_writer_install(out, err);
     tsm_writer_abandon(out);
@@ -92,17 +103,11 @@ static void find_times(const struct writer *w, const struct tsm_backup_file *f, 
     tsm_reader_close(r);
 }
 
-/* Makes f a file that has only the blocks with points in the range; its size is 0 when none has. */
-static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
+/* Makes f a TSM file with the blocks that have points in the range; its size is 0 when none has. */
+static int rewrite(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
 {
     struct tsm_reader *r = NULL;
     struct tsm_fs_stat st = {0};
-    int64_t tmin, tmax;
-    find_times(w, f, &tmin, &tmax);
-    if (tmin > w->wish->tmax || tmax < w->wish->tmin)
-        f->size = 0;
-    if (!f->size || (tmin >= w->wish->tmin && tmax <= w->wish->tmax))
-        return TSM_OK;
     char *whole = tsm_path_join(w->scratch, "whole"), *part = tsm_path_join(w->scratch, f->name);
     int rc = copy_to_scratch(w, f, whole, err);
     if (rc == TSM_OK)
@@ -120,6 +125,28 @@ static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
     return rc;
 }
 
+/* The same if some of its times are outside the range. */
+static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
+{
+    int64_t tmin, tmax;
+    find_times(w, f, &tmin, &tmax);
+    if (tmin > w->wish->tmax || tmax < w->wish->tmin)
+        f->size = 0;
+    if (!f->size || (tmin >= w->wish->tmin && tmax <= w->wish->tmax))
+        return TSM_OK;
+    return rewrite(w, f, err);
+}
+
+/* The same if it is dense. f is open. */
+static int make_tsm(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
+{
+    uint8_t magic[4] = {0};
+    ssize_t n = w->fs->pread(w->fs->ctx, f->fd, magic, sizeof magic, 0);
+    if (n < 0)
+        return tsm_err_sys(err, (int)-n, "read %s", f->name);
+    return tsm_get_be32(magic) == TSM_DENSE_MAGIC ? rewrite(w, f, err) : TSM_OK;
+}
+
 /* All files are on this disk before the first byte is sent. influxd asks again after a failure, and
  * appends the second answer to what it has of the first one. */
 static int gather(struct writer *w, struct tsm_err *err)
@@ -133,11 +160,13 @@ static int gather(struct writer *w, struct tsm_err *err)
         if (f->mtime <= w->wish->since || tsm_file_kind(f->name) != TSM_KIND_TSM)
             continue;
         rc = all ? TSM_OK : cut(w, f, err);
-        if (rc != TSM_OK || f->fd >= 0 || !f->size)
-            continue;
-        rc = copy_to_scratch(w, f, path, err);
-        if (rc == TSM_OK)
-            rc = tsm_pin_open(&w->list, f, path, &st, err);
+        if (rc == TSM_OK && f->fd < 0 && f->size) {
+            rc = copy_to_scratch(w, f, path, err);
+            if (rc == TSM_OK)
+                rc = tsm_pin_open(&w->list, f, path, &st, err);
+        }
+        if (rc == TSM_OK && f->size)
+            rc = make_tsm(w, f, err);
     }
     tsm_free(path);
     return rc;

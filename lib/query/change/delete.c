@@ -226,7 +226,7 @@ static void find_fields(struct deletion *d, struct target *t, const struct tsm_s
     struct tsm_str series, field;
     tsm_name_set_release(&d->here);
     for (size_t i = 0; i < s->nkeys && d->names.n; i++)
-        if (tsm_key_split(tsm_shard_key(s, i), &series, &field) &&
+        if (tsm_shard_split(s, i, &series, &field) &&
             tsm_name_set_find(&d->names, field, 0) != SIZE_MAX)
             add_field(d, t, tsm_series_measurement(series), field);
     /* Keys are not quite in the order of measurements: cpu$ stands between cpu without tags and cpu
@@ -248,8 +248,7 @@ static int check_series(struct deletion *d, const struct tsm_shard *s)
     struct tsm_str series, field, last = {0};
     for (size_t i = 0; i < s->nkeys; i++) {
         bool rows;
-        if (!tsm_key_split(tsm_shard_key(s, i), &series, &field) ||
-            (last.p && tsm_str_eq(series, last)))
+        if (!tsm_shard_split(s, i, &series, &field) || (last.p && tsm_str_eq(series, last)))
             continue;
         last = series;
         int yes = enter_series(d, series);

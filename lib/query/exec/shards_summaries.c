@@ -145,7 +145,7 @@ static size_t find_key(const struct part *x, const struct field *f, uint32_t fro
         return SIZE_MAX;
     for (; from < to; from++) {
         struct tsm_str series, field;
-        if (tsm_key_split(tsm_reader_key(x->file, from), &series, &field) &&
+        if (tsm_reader_split(x->file, from, &series, &field) &&
             tsm_str_eq(field, x->s->r->plan->fields[f->number].name))
             return from;
     }
@@ -256,7 +256,8 @@ static int add_part(struct part *x, struct tsm_str name, struct tsm_err *err)
         code = TSM_ENOTFOUND;
     if (code)
         return code;
-    x->s->read += x->file->index_size + x->file->nsummaries * TSM_SUMMARY_RECORD;
+    x->s->read += x->file->dense ? x->file->size - x->file->blocks_end
+                                 : x->file->index_size + x->file->nsummaries * TSM_SUMMARY_RECORD;
     x->large = x->s->read > r->memory / 4 * 3;
     x->points = tsm_calloc(r->jobs, sizeof *x->points);
     for (size_t i = 0; i < r->jobs; i++)

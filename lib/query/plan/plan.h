@@ -164,7 +164,7 @@ struct tsm_str tsm_plan_limit_key(struct tsm_arena *a, const struct tsm_tag *tag
 static inline struct tsm_str tsm_plan_series_key(const struct tsm_unit *u,
                                                  const struct tsm_plan_series *s)
 {
-    return tsm_str(tsm_shard_key(u->shard, s->first).p, s->key_len);
+    return tsm_shard_key_series(u->shard, s->first, s->key_len);
 }
 
 /* The keys of a field that are read after that of series s, for tsm_scan_expect(). */

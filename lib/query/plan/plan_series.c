@@ -100,14 +100,12 @@ static void pick_keys(struct listing *l, const struct tsm_unit *u, const struct 
             keys[f] = l->places[f] == TSM_NO_KEY ? TSM_NO_KEY : s->first + l->places[f];
         return;
     }
-    size_t skip = s->key_len + TSM_FIELD_SEPARATOR.n;
     uint32_t at = 0;
     for (size_t i = 0; i < l->p->nfields; i++) {
         const struct by_name *want = &l->fields[i];
         int c = -1;
         while (at < s->nkeys) {
-            struct tsm_str key = tsm_shard_key(u->shard, s->first + at);
-            c = tsm_str_cmp(tsm_str(key.p + skip, key.n - skip), want->name);
+            c = tsm_str_cmp(tsm_shard_key_field(u->shard, s->first + at, s->key_len), want->name);
             if (c >= 0)
                 break;
             at++;

@@ -31,13 +31,11 @@ static int gather(struct tsm_shower *s, struct tsm_str measurement, struct tsm_n
             continue;
         rc = tsm_series_walk_start(&w, s->shards[i], measurement, NULL, s->err);
         while (rc == TSM_OK && tsm_series_walk_next(&w)) {
-            size_t skip = w.series.n + TSM_FIELD_SEPARATOR.n;
             rc = tsm_control_round(s->q->opt->control, &rounds, s->err);
             f->next = 0;
             const struct tsm_shard_series *series = &w.choice->series[w.at - 1];
             for (size_t k = series->first; k < series->first + series->nkeys; k++) {
-                struct tsm_str key = tsm_shard_key(&w.choice->shard, k);
-                tsm_name_set_add(f, tsm_str(key.p + skip, key.n - skip),
+                tsm_name_set_add(f, tsm_shard_key_field(&w.choice->shard, k, w.series.n),
                                  tsm_shard_key_type(&w.choice->shard, k));
             }
         }

@@ -25,6 +25,7 @@ void tsm_fence_walk_release(struct tsm_fence_walk *w)
 {
     tsm_free(w->at);
     tsm_free(w->with);
+    tsm_buf_release(&w->key);
     *w = (struct tsm_fence_walk){0};
 }
 
@@ -32,7 +33,7 @@ void tsm_fence_walk_release(struct tsm_fence_walk *w)
 static size_t seek_from(const struct tsm_reader *r, size_t at, struct tsm_str key)
 {
     size_t from = at, to = at, step = 1;
-    while (to < r->nkeys && tsm_str_cmp(tsm_reader_key(r, to), key) < 0) {
+    while (to < r->nkeys && tsm_reader_compare(r, to, key) < 0) {
         from = to + 1;
         to += step;
         step *= 2;
@@ -41,7 +42,7 @@ static size_t seek_from(const struct tsm_reader *r, size_t at, struct tsm_str ke
         to = r->nkeys;
     while (from < to) {
         size_t middle = from + (to - from) / 2;
-        if (tsm_str_cmp(tsm_reader_key(r, middle), key) < 0)
+        if (tsm_reader_compare(r, middle, key) < 0)
             from = middle + 1;
         else
             to = middle;
@@ -55,12 +56,13 @@ static void go_to_key(struct tsm_fence_walk *w, struct tsm_str key)
     w->nwith = 0;
     for (size_t i = 0; i < w->fences->n; i++) {
         const struct tsm_reader *r = w->fences->files[i];
-        bool back = w->at[i] > 0 && tsm_str_cmp(tsm_reader_key(r, w->at[i] - 1), key) >= 0;
+        bool back = w->at[i] > 0 && tsm_reader_compare(r, w->at[i] - 1, key) >= 0;
         w->at[i] = seek_from(r, back ? 0 : w->at[i], key);
-        if (w->at[i] < r->nkeys && tsm_str_eq(tsm_reader_key(r, w->at[i]), key))
+        if (w->at[i] < r->nkeys && tsm_reader_compare(r, w->at[i], key) == 0)
             w->with[w->nwith++] = (struct tsm_fence){r, w->at[i]};
     }
-    w->key = key;
+    tsm_buf_reset(&w->key);
+    tsm_buf_str(&w->key, key);
 }
 
 /* Their number, for w->with. */
@@ -68,7 +70,7 @@ static size_t fences_of(struct tsm_fence_walk *w, struct tsm_str key)
 {
     if (w->fences->n == 0)
         return 0;
-    if (w->key.p != key.p || w->key.n != key.n)
+    if (!tsm_str_eq(tsm_buf_view(&w->key), key))
         go_to_key(w, key);
     return w->nwith;
 }

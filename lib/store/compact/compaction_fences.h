@@ -19,7 +19,7 @@ void tsm_fences_release(struct tsm_fences *f); /* closes the files */
 struct tsm_fence_walk {
     const struct tsm_fences *fences;
     size_t *at;         /* for each file: the first key that may be asked for next */
-    struct tsm_str key; /* the key that `with` is for; p NULL: none */
+    struct tsm_buf key; /* the key that `with` is for; empty: none */
     struct tsm_fence {
         const struct tsm_reader *file;
         size_t key; /* its number there */
@@ -31,7 +31,7 @@ void tsm_fence_walk_begin(struct tsm_fence_walk *w, const struct tsm_fences *f);
 void tsm_fence_walk_release(struct tsm_fence_walk *w); /* accepts a zeroed walk */
 
 /* Finds a block of key that has times in [tmin, tmax]. Returns its file, or NULL when there is
- * none; *e is the block. The text of key must stay valid until the next call. */
+ * none; *e is the block. */
 const struct tsm_reader *tsm_fence_find(struct tsm_fence_walk *w, struct tsm_str key, int64_t tmin,
                                         int64_t tmax, struct tsm_entry *e);
 

@@ -22,7 +22,10 @@ struct tsm_key_merger {
     bool inside;           /* the scan of key has begun */
     struct tsm_piece held; /* file NULL: none */
     size_t held_points;
-    struct tsm_values pending, spare, decoded;
+    bool dense;
+    struct tsm_key_room room;
+    struct tsm_buf loaded;
+    struct tsm_values pending, spare, decoded, again;
     size_t from; /* values of pending before it are in out */
     size_t text; /* bytes of the strings behind it */
     struct tsm_out_blocks *out;
@@ -58,47 +61,106 @@ static struct tsm_out_block *add_block(struct tsm_out_blocks *o, size_t points)
     return &o->blocks[o->n++];
 }
 
-/* Its CRC goes with it, and is checked when the output is. A damaged block gets no summary. */
-static void copy_block(struct tsm_key_merger *m, const struct tsm_piece *piece, size_t points)
+static struct tsm_str key_of(struct tsm_key_merger *m)
 {
-    const uint8_t *bytes = piece->file->map.data + piece->entry.offset;
-    struct tsm_out_block *block = add_block(m->out, points);
-    *block = (struct tsm_out_block){
-        .copied = bytes,
-        .size = piece->entry.size,
-        .tmin = piece->entry.tmin,
-        .tmax = piece->entry.tmax,
-    };
-    if (!tsm_reader_summary(piece->file, piece->key, piece->number, &block->summary))
-        tsm_summarize_block(bytes + CRC_SIZE, piece->entry.size - CRC_SIZE, &m->decoded,
-                            &block->summary, NULL);
-    m->out->figures.copied++;
-    m->out->figures.copied_bytes += piece->entry.size;
+    return tsm_shard_key_in(m->inputs, m->key, &m->room);
+}
+
+/* Begins a block in out. Returns its offset. */
+static size_t begin_block(struct tsm_out_blocks *o)
+{
+    tsm_buf_room(&o->bytes, CRC_SIZE);
+    o->bytes.len += CRC_SIZE;
+    return o->bytes.len - CRC_SIZE;
+}
+
+static struct tsm_out_block *end_block(struct tsm_out_blocks *o, size_t offset, size_t points,
+                                       int64_t tmin, int64_t tmax)
+{
+    uint8_t *p = o->bytes.data + offset;
+    size_t size = o->bytes.len - offset;
+    tsm_put_be32(p, tsm_block_crc(p + CRC_SIZE, size - CRC_SIZE));
+    struct tsm_out_block *block = add_block(o, points);
+    *block = (struct tsm_out_block){.offset = offset, .size = size, .tmin = tmin, .tmax = tmax};
+    return block;
+}
+
+/* Whether a block has the values [from, to). */
+static bool holds(struct tsm_key_merger *m, const uint8_t *p, size_t len,
+                  const struct tsm_values *v, size_t from, size_t to)
+{
+    const struct tsm_values *x = &m->again;
+    size_t n = to - from, size = tsm_value_size(v->type);
+    if (tsm_block_decode(p, len, &m->again, NULL) != TSM_OK || x->type != v->type || x->n != n ||
+        memcmp(x->t, v->t + from, n * sizeof *x->t) != 0)
+        return false;
+    if (v->type != TSM_STRING)
+        return memcmp(x->v.p, (const char *)v->v.p + from * size, n * size) == 0;
+    for (size_t i = 0; i < n; i++)
+        if (!tsm_str_eq(x->v.s[i], v->v.s[from + i]))
+            return false;
+    return true;
+}
+
+static int encode(struct tsm_key_merger *m, const struct tsm_values *v, size_t from, size_t to,
+                  bool compare, struct tsm_err *err)
+{
+    struct tsm_buf *bytes = &m->out->bytes;
+    size_t offset = begin_block(m->out), start = bytes->len;
+    int rc = tsm_block_encode_as(m->dense, bytes, v, from, to, err);
+    if (rc == TSM_OK && compare && !holds(m, bytes->data + start, bytes->len - start, v, from, to))
+        rc = tsm_err_set(err, TSM_EIO, "it decodes to other values than were encoded");
+    if (rc != TSM_OK) {
+        struct tsm_str key = key_of(m);
+        return tsm_err_wrap(err, rc, "block of '%.*s'", (int)(key.n < 200 ? key.n : 200), key.p);
+    }
+    tsm_summarize(v, from, to,
+                  &end_block(m->out, offset, to - from, v->t[from], v->t[to - 1])->summary);
+    return TSM_OK;
 }
 
 /* Encodes the values [from, to) of pending. */
 static int put_block(struct tsm_key_merger *m, size_t from, size_t to, struct tsm_err *err)
 {
-    struct tsm_buf *bytes = &m->out->bytes;
-    size_t offset = bytes->len;
-    tsm_buf_room(bytes, CRC_SIZE);
-    bytes->len += CRC_SIZE;
-    int rc = tsm_block_encode(bytes, &m->pending, from, to, err);
-    if (rc != TSM_OK) {
-        struct tsm_str key = tsm_shard_key(m->inputs, m->key);
-        return tsm_err_wrap(err, rc, "block of '%.*s'", (int)(key.n < 200 ? key.n : 200), key.p);
+    return encode(m, &m->pending, from, to, m->dense, err);
+}
+
+static int convert_block(struct tsm_key_merger *m, const struct tsm_piece *piece,
+                         struct tsm_err *err)
+{
+    int rc = tsm_reader_decode(piece->file, piece->key, &piece->entry, &m->decoded, err);
+    m->out->figures.joined++;
+    m->out->figures.joined_bytes += piece->entry.size;
+    return rc == TSM_OK ? encode(m, &m->decoded, 0, m->decoded.n, true, err) : rc;
+}
+
+/* The CRC of a TSM block goes with it, and is checked when the output is. A damaged one gets no
+ * summary. A dense block is put together from its parts, whose CRCs are checked here. */
+static int copy_block(struct tsm_key_merger *m, const struct tsm_piece *piece, size_t points,
+                      struct tsm_err *err)
+{
+    const struct tsm_entry *e = &piece->entry;
+    if ((piece->file->dense != NULL) != m->dense)
+        return convert_block(m, piece, err);
+    const uint8_t *bytes = piece->file->map.data + e->offset + CRC_SIZE;
+    size_t len = e->size - CRC_SIZE;
+    struct tsm_out_block *block;
+    if (m->dense) {
+        int rc = tsm_reader_load(piece->file, e, NULL, &m->loaded, &bytes, &len, err);
+        if (rc != TSM_OK)
+            return rc;
+        size_t offset = begin_block(m->out);
+        tsm_buf_add(&m->out->bytes, bytes, len);
+        block = end_block(m->out, offset, points, e->tmin, e->tmax);
+    } else {
+        block = add_block(m->out, points);
+        *block = (struct tsm_out_block){
+            .copied = bytes - CRC_SIZE, .size = e->size, .tmin = e->tmin, .tmax = e->tmax};
     }
-    uint8_t *p = bytes->data + offset;
-    size_t size = bytes->len - offset;
-    tsm_put_be32(p, tsm_block_crc(p + CRC_SIZE, size - CRC_SIZE));
-    struct tsm_out_block *block = add_block(m->out, to - from);
-    *block = (struct tsm_out_block){
-        .offset = offset,
-        .size = size,
-        .tmin = m->pending.t[from],
-        .tmax = m->pending.t[to - 1],
-    };
-    tsm_summarize(&m->pending, from, to, &block->summary);
+    if (!tsm_reader_summary(piece->file, piece->key, piece->number, &block->summary))
+        tsm_summarize_block(bytes, len, &m->decoded, &block->summary, NULL);
+    m->out->figures.copied++;
+    m->out->figures.copied_bytes += e->size;
     return TSM_OK;
 }
 
@@ -172,10 +234,9 @@ static int join_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
 /* Ends what is open: nothing more can be joined to it. */
 static int flush(struct tsm_key_merger *m, struct tsm_err *err)
 {
-    if (m->held.file)
-        copy_block(m, &m->held, m->held_points);
+    int rc = m->held.file ? copy_block(m, &m->held, m->held_points, err) : TSM_OK;
     m->held.file = NULL;
-    return m->pending.n ? cut(m, true, err) : TSM_OK;
+    return rc == TSM_OK && m->pending.n ? cut(m, true, err) : rc;
 }
 
 /* Whether something is open to which what starts at tmin may be joined: there is no fence in
@@ -186,8 +247,7 @@ static bool can_join(struct tsm_key_merger *m, int64_t tmin)
     if (!m->held.file && m->pending.n == 0)
         return false;
     int64_t tmax = m->held.file ? m->held.entry.tmax : m->pending.t[m->pending.n - 1];
-    return !tsm_fence_next(&m->walk, tsm_shard_key(m->inputs, m->key), tmax, &fence) ||
-           fence > tmin;
+    return !tsm_fence_next(&m->walk, key_of(m), tmax, &fence) || fence > tmin;
 }
 
 /* Makes room for something decoded: joins the held block to it, or ends what is open. */
@@ -213,9 +273,7 @@ static int take_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
         return rc;
     if (points >= SMALL || piece->entry.size >= TSM_BLOCK_TEXT / 2) {
         rc = flush(m, err);
-        if (rc == TSM_OK)
-            copy_block(m, piece, points);
-        return rc;
+        return rc == TSM_OK ? copy_block(m, piece, points, err) : rc;
     }
     bool join = can_join(m, piece->entry.tmin);
     rc = open_up(m, join, err);
@@ -232,8 +290,7 @@ static int take_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
 static size_t reach(struct tsm_key_merger *m, const struct tsm_values *v, size_t from)
 {
     int64_t fence;
-    if (!tsm_fence_next(&m->walk, tsm_shard_key(m->inputs, m->key), v->t[from], &fence) ||
-        fence > v->t[v->n - 1])
+    if (!tsm_fence_next(&m->walk, key_of(m), v->t[from], &fence) || fence > v->t[v->n - 1])
         return v->n;
     return tsm_values_lower_bound(v, fence);
 }
@@ -285,6 +342,11 @@ struct tsm_key_merger *tsm_key_merger_new(const struct tsm_shard *inputs,
     return m;
 }
 
+void tsm_key_merger_format(struct tsm_key_merger *m, bool dense)
+{
+    m->dense = dense;
+}
+
 void tsm_key_merger_free(struct tsm_key_merger *m)
 {
     if (!m)
@@ -294,6 +356,9 @@ void tsm_key_merger_free(struct tsm_key_merger *m)
     tsm_values_release(&m->pending);
     tsm_values_release(&m->spare);
     tsm_values_release(&m->decoded);
+    tsm_values_release(&m->again);
+    tsm_buf_release(&m->loaded);
+    tsm_key_room_release(&m->room);
     tsm_free(m);
 }
 

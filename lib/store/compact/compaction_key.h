@@ -4,6 +4,8 @@
  *
  * - A block that nothing overlaps and no tombstone cuts is copied as it is. Its CRC is not checked
  *   here, because all of the output is read again.
+ * - If the output has the other format, such a block is converted. What a conversion or the dense
+ *   encoder makes is decoded again, and compared bit by bit.
  * - A small block (fewer than half of TSM_BLOCK_POINTS values) is decoded and joined with decoded
  *   values or small blocks next to it. Without such neighbours it stays as it is.
  * - Blocks that overlap or are cut are decoded. Decoded values are encoded in blocks of
@@ -54,6 +56,8 @@ struct tsm_key_merger;
 /* inputs and fences must exist longer. */
 struct tsm_key_merger *tsm_key_merger_new(const struct tsm_shard *inputs,
                                           const struct tsm_fences *fences);
+/* The blocks that come out are dense, or those of TSM, which is the default. */
+void tsm_key_merger_format(struct tsm_key_merger *m, bool dense);
 void tsm_key_merger_free(struct tsm_key_merger *m); /* NULL is allowed */
 /* Starts on the keys [from, to). */
 void tsm_key_merger_begin(struct tsm_key_merger *m, size_t from, size_t to);

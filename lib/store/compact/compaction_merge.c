@@ -40,6 +40,7 @@ struct writing {
     uint64_t written;  /* bytes that it has not counted yet */
     size_t *at;        /* per input: keys whose blocks and index have been forgotten */
     size_t tasks_kept; /* written since */
+    struct tsm_key_room room;
 };
 
 /* The result of a task. */
@@ -61,6 +62,8 @@ static uint64_t bytes_of_key(const struct tsm_shard *s, size_t key)
         size_t n = tsm_reader_entries(r, places[i].position);
         for (size_t k = 0; k < n; k++)
             bytes += tsm_reader_entry(r, places[i].position, k).size;
+        /* A result has more of a small dense block than the file has. */
+        bytes += r->dense ? n * sizeof(struct tsm_out_block) : 0;
     }
     return bytes;
 }
@@ -72,7 +75,8 @@ static void forget(struct writing *w, size_t key, bool blocks)
     bool found;
     for (size_t i = 0; i < s->nfiles; i++) {
         const struct tsm_reader *r = s->files[i];
-        size_t to = key < s->nkeys ? tsm_reader_seek(r, tsm_shard_key(s, key), &found) : r->nkeys;
+        size_t to = key < s->nkeys ? tsm_reader_seek(r, tsm_shard_key_in(s, key, &w->room), &found)
+                                   : r->nkeys;
         tsm_reader_forget(r, w->at[i], to, blocks);
         w->at[i] = to;
     }
@@ -117,8 +121,10 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
     struct writing *w = ctx;
     struct result *r = tsm_calloc(1, sizeof *r);
     *slot = r;
-    if (!w->mergers[thread])
+    if (!w->mergers[thread]) {
         w->mergers[thread] = tsm_key_merger_new(w->m->inputs, w->m->fences);
+        tsm_key_merger_format(w->mergers[thread], w->m->run->dense);
+    }
     struct tsm_key_merger *merger = w->mergers[thread];
     bool done;
     tsm_key_merger_begin(merger, w->tasks[task], w->tasks[task + 1]);
@@ -166,7 +172,7 @@ static int write_blocks(struct writing *w, const struct tsm_out_blocks *out, str
     const struct tsm_shard *s = w->m->inputs;
     size_t i = 0;
     for (size_t k = 0; k < out->nkeys; k++) {
-        struct tsm_str key = tsm_shard_key(s, out->keys[k].key);
+        struct tsm_str key = tsm_shard_key_in(s, out->keys[k].key, &w->room);
         enum tsm_type type = tsm_shard_key_type(s, out->keys[k].key);
         for (; i < out->keys[k].end; i++) {
             const struct tsm_out_block *b = &out->blocks[i];
@@ -311,6 +317,7 @@ int tsm_merge_write(struct tsm_merge *m, struct tsm_err *err)
     int rc = TSM_OK;
     m->outputs.index_memory = m->run->memory / INDEX_SHARE;
     m->outputs.plain = m->run->plain;
+    m->outputs.dense = m->run->dense;
     m->outputs.check = verify_output;
     m->outputs.ctx = m;
     for (size_t i = 0; i < m->inputs->nfiles && rc == TSM_OK; i++)
@@ -325,5 +332,6 @@ int tsm_merge_write(struct tsm_merge *m, struct tsm_err *err)
         rc = check_blocks(&w, err);
     tsm_free(w.tasks);
     tsm_free(w.at);
+    tsm_key_room_release(&w.room);
     return rc;
 }

@@ -26,7 +26,7 @@ static int begin_file(struct tsm_merge_outputs *o, struct tsm_err *err)
     f.name.level += (uint32_t)o->n;
     tsm_file_name_format(text, f.name, ".tsm");
     f.path = tsm_path_join(o->dir, text);
-    int rc = tsm_writer_open(o->fs, f.path, &f.writer, err);
+    int rc = tsm_writer_open_as(o->dense, o->fs, f.path, &f.writer, err);
     if (rc != TSM_OK) {
         tsm_free(f.path);
         return rc;

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "codec/block.h"
+#include "codec/dense.h"
 #include "store/compact/compaction_merge.h"
 #include "base/banned.h"
 
@@ -28,6 +29,8 @@ struct part {
     struct verification *v;
     struct tsm_fence_walk *walk;
     struct tsm_values *times;
+    struct tsm_buf block;
+    struct tsm_key_room room;
     uint64_t points;
 };
 
@@ -80,9 +83,9 @@ static int check_block(struct part *part, size_t key, size_t block, size_t entry
     const struct verification *v = part->v;
     const uint8_t *p;
     size_t len, n;
-    if (tsm_reader_block(v->r, e, &p, &len, NULL) != TSM_OK)
+    if (tsm_reader_load(v->r, e, NULL, &part->block, &p, &len, NULL) != TSM_OK)
         return find_damage(v, tsm_reader_key(v->r, key), e, err);
-    if (p[0] != (uint8_t)tsm_reader_type(v->r, key))
+    if ((p[0] & ~TSM_DENSE_BLOCK) != (uint8_t)tsm_reader_type(v->r, key))
         return wrong(v->r, e, err, "is of another type");
     if (tsm_block_count(p, len, &n, NULL) != TSM_OK || n == 0)
         return wrong(v->r, e, err, "cannot be decoded");
@@ -111,12 +114,13 @@ static bool inputs_had(const struct tsm_shard *s, struct tsm_str key, int64_t tm
 }
 
 /* No block of the ordered set that is no input overlaps this one, unless it overlapped an input. */
-static int check_overlap(const struct verification *v, size_t key, const struct tsm_entry *e,
-                         struct tsm_fence_walk *walk, struct tsm_err *err)
+static int check_overlap(struct part *part, size_t key, const struct tsm_entry *e,
+                         struct tsm_err *err)
 {
+    const struct verification *v = part->v;
     struct tsm_entry fence;
-    struct tsm_str name = tsm_reader_key(v->r, key);
-    const struct tsm_reader *f = tsm_fence_find(walk, name, e->tmin, e->tmax, &fence);
+    struct tsm_str name = tsm_reader_key_in(v->r, key, &part->room);
+    const struct tsm_reader *f = tsm_fence_find(part->walk, name, e->tmin, e->tmax, &fence);
     if (!f || inputs_had(v->m->inputs, name, fence.tmin, fence.tmax))
         return TSM_OK;
     return tsm_err_set(err, TSM_EIO,
@@ -138,12 +142,23 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
             struct tsm_entry e = tsm_reader_entry(v->r, key, i);
             int rc = check_block(part, key, block, i, &e, err);
             if (rc == TSM_OK && v->m->ordered)
-                rc = check_overlap(v, key, &e, part->walk, err);
+                rc = check_overlap(part, key, &e, err);
             if (rc != TSM_OK)
                 return rc;
         }
     }
     return TSM_OK;
+}
+
+static void drop(void *ctx, void *slot)
+{
+    struct part *part = slot;
+    (void)ctx;
+    if (!part)
+        return;
+    tsm_buf_release(&part->block);
+    tsm_key_room_release(&part->room);
+    tsm_free(part);
 }
 
 static int emit(void *ctx, size_t task, void *slot, struct tsm_err *err)
@@ -153,15 +168,9 @@ static int emit(void *ctx, size_t task, void *slot, struct tsm_err *err)
     struct part *part = slot;
     tsm_reader_forget(v->r, v->tasks[task].key, v->tasks[task + 1].key, true);
     v->points += part->points;
-    tsm_free(part);
+    drop(v, part);
     return run->stop && run->stop(run->ctx) ? tsm_err_set(err, TSM_ESTOP, "%s: stopped", run->dir)
                                             : TSM_OK;
-}
-
-static void drop(void *ctx, void *slot)
-{
-    (void)ctx;
-    tsm_free(slot);
 }
 
 /* Cuts the keys into tasks of about TASK_BYTES; the number of blocks of the file. */

@@ -342,9 +342,8 @@ static void estimate_key(struct spans *s, struct estimating *c)
     c->small = false;
     for (size_t i = 0; i < s->n; i++)
         if (s->items[i].r->tombstones.n)
-            tsm_tombstones_find(&s->items[i].r->tombstones,
-                                tsm_reader_key(s->items[i].r, s->items[i].position),
-                                &s->items[i].dead_from, &s->items[i].dead_to);
+            tsm_reader_find_tombstones(s->items[i].r, s->items[i].position, &s->items[i].dead_from,
+                                       &s->items[i].dead_to);
     sort(s);
     begin_blocks(s, 0, s->n);
     while (next_block(s, &p, &e)) {

@@ -104,13 +104,12 @@ static bool is_gone(const struct key *k, bool marked, int64_t tmin, int64_t tmax
 }
 
 /* The tombstones of key i; *next is where they may begin. */
-static void find_old(struct key *k, size_t *next)
+static void find_old(struct key *k, struct tsm_str key, size_t *next)
 {
     const struct tsm_tombstones *t = &k->r->tombstones;
     k->nold = 0;
     if (*next == t->n)
         return;
-    struct tsm_str key = tsm_reader_key(k->r, k->i);
     while (*next < t->n && tsm_str_cmp(t->items[*next].key, key) < 0)
         ++*next;
     k->old = t->items + *next;
@@ -118,27 +117,20 @@ static void find_old(struct key *k, size_t *next)
         k->nold++;
 }
 
-/* Whether key is one of this series (the part of another key before its first separator). */
-static bool is_of_series(struct tsm_str key, struct tsm_str series)
-{
-    struct tsm_str mark = TSM_FIELD_SEPARATOR;
-    return series.p && key.n >= series.n + mark.n && memcmp(key.p, series.p, series.n) == 0 &&
-           memcmp(key.p + series.n, mark.p, mark.n) == 0;
-}
-
 static void mark_keys(struct work *w)
 {
     struct tsm_delete *d = w->d;
     struct key k = {.r = w->r};
+    struct tsm_key_room room = {0};
     struct tsm_str last = {0};
     bool wanted = false;
     size_t next = 0;
     for (size_t i = 0; i < w->r->nkeys; i++) {
-        struct tsm_str key = tsm_reader_key(w->r, i), field;
+        struct tsm_str key = tsm_reader_key_in(w->r, i, &room), field;
         k.i = i;
-        find_old(&k, &next);
-        if (!is_of_series(key, last)) {
-            if (!tsm_key_split(key, &last, &field)) {
+        find_old(&k, key, &next);
+        if (!tsm_key_is_of(key, last)) {
+            if (!tsm_reader_split(w->r, i, &last, &field)) {
                 last = (struct tsm_str){0};
                 w->remains = true; /* not a key of InfluxDB's */
                 continue;
@@ -152,6 +144,7 @@ static void mark_keys(struct work *w)
         if (!w->remains)
             w->remains = !is_gone(&k, marked, d->tmin, d->tmax);
     }
+    tsm_key_room_release(&room);
 }
 
 /* ---- doing it -------------------------------------------------------------------------------- */
@@ -164,6 +157,7 @@ static bool is_marked(const struct work *w, size_t i)
 /* Cuts the marked keys into pieces of about the same number of bytes. */
 static void cut_pieces(struct work *w)
 {
+    struct tsm_key_room room = {0};
     size_t bytes = 0;
     TSM_GROW(w->pieces, 2, w->cappieces);
     w->pieces[0] = 0;
@@ -171,13 +165,14 @@ static void cut_pieces(struct work *w)
     for (size_t i = 0; i < w->r->nkeys; i++) {
         if (!is_marked(w, i))
             continue;
-        bytes += tsm_reader_key(w->r, i).n + 20;
+        bytes += tsm_reader_key_in(w->r, i, &room).n + 20;
         if (bytes < TSM_TOMBSTONE_MEMBER)
             continue;
         TSM_GROW(w->pieces, w->npieces + 3, w->cappieces);
         w->pieces[++w->npieces] = i + 1;
         bytes = 0;
     }
+    tsm_key_room_release(&room);
     if (bytes)
         w->pieces[++w->npieces] = w->r->nkeys;
 }
@@ -186,11 +181,13 @@ static int pack(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
 {
     const struct work *w = ctx;
     struct tsm_buf plain = {0}, *member = tsm_calloc(1, sizeof *member);
+    struct tsm_key_room room = {0};
     (void)thread;
     *slot = member;
     for (size_t i = w->pieces[task]; i < w->pieces[task + 1]; i++)
         if (is_marked(w, i))
-            tsm_tombstone_entry(&plain, tsm_reader_key(w->r, i), w->d->tmin, w->d->tmax);
+            tsm_tombstone_entry(&plain, tsm_reader_key_in(w->r, i, &room), w->d->tmin, w->d->tmax);
+    tsm_key_room_release(&room);
     int rc = tsm_tombstone_pack(tsm_buf_view(&plain), member, err);
     tsm_buf_release(&plain);
     return rc;

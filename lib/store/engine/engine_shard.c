@@ -14,13 +14,15 @@ struct opening {
 static void learn_types(void *ctx, const struct tsm_reader *r)
 {
     struct tsm_field_types *types = ((struct opening *)ctx)->types;
+    struct tsm_key_room room = {0};
     for (size_t i = 0; i < r->nkeys; i++) {
-        struct tsm_str key = tsm_reader_key(r, i), series, field;
+        struct tsm_str key = tsm_reader_key_in(r, i, &room), series, field;
         /* A key whose values in the file are all deleted has no type any more. */
         if (tsm_key_split(key, &series, &field) && !tsm_reader_key_is_deleted(r, i))
             tsm_field_types_add(types, tsm_series_measurement(series), field,
                                 tsm_reader_type(r, i));
     }
+    tsm_key_room_release(&room);
 }
 
 static void report_damage(void *ctx, const char *message)

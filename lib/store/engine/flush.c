@@ -375,6 +375,8 @@ static int write_shard(struct tsm_shard_flush *s, struct tsm_err *err)
     plan_tasks(s);
     unsigned jobs = s->f->jobs ? s->f->jobs : 1;
     s->cutters = tsm_calloc(jobs, sizeof *s->cutters);
+    for (unsigned i = 0; i < jobs; i++)
+        s->cutters[i].dense = s->f->dense;
     struct tsm_parallel p = {.jobs = jobs,
                              .tasks = s->ntasks,
                              .ctx = s,
@@ -396,8 +398,11 @@ static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, stru
 {
     struct tsm_flush_shard *shard = f->shards[runs[0].shard];
     struct tsm_shard_flush s = {.f = f, .shard = shard, .runs = runs, .nruns = n};
-    s.ordered = (struct tsm_flush_file){
-        .fs = f->fs, .files = shard->files, .index_memory = f->index_memory, .plain = f->plain};
+    s.ordered = (struct tsm_flush_file){.fs = f->fs,
+                                        .files = shard->files,
+                                        .index_memory = f->index_memory,
+                                        .plain = f->plain,
+                                        .dense = f->dense};
     s.late = s.ordered;
     s.late.late = true;
     number_columns(&s);

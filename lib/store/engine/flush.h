@@ -33,6 +33,7 @@ struct tsm_flush {
     unsigned jobs;
     size_t index_memory; /* for the index of the file that is being written */
     bool plain;          /* tsm_writer_plain() */
+    bool dense;          /* the format of the files */
     tsm_shard_damage_fn *damage;
     /* Called when a shard could not be written. True: it stays in `left`, and the others are
      * written. False, or NULL: the flush ends. */

@@ -18,7 +18,7 @@ static int start(struct tsm_flush_file *f, struct tsm_err *err)
         return tsm_err_set(err, TSM_ELIMIT, "%s: no free generation for a file", f->files->dir);
     f->name = (struct tsm_file_name){*next, LEVEL};
     char *path = tsm_shard_files_path(f->files, f->name);
-    int rc = tsm_writer_open(f->fs, path, &f->writer, err);
+    int rc = tsm_writer_open_as(f->dense, f->fs, path, &f->writer, err);
     tsm_free(path);
     if (rc != TSM_OK)
         return rc;

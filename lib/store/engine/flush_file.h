@@ -14,6 +14,7 @@ struct tsm_flush_file {
     /* for the index of the open file; the rest of the index goes to a temporary file */
     size_t index_memory;
     bool plain; /* tsm_writer_plain() */
+    bool dense;
     struct tsm_writer *writer;
     struct tsm_file_name name;
     struct tsm_buf first, last; /* keys */

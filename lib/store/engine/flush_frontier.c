@@ -147,7 +147,7 @@ static void walk_file(struct tsm_shard_flush *s, const struct tsm_reader *r)
                 key = tsm_reader_seek(r, want, &found);
             } else {
                 int c = 1;
-                while (key < r->nkeys && (c = tsm_str_cmp(tsm_reader_key(r, key), want)) < 0)
+                while (key < r->nkeys && (c = tsm_reader_compare(r, key, want)) < 0)
                     key++;
                 found = key < r->nkeys && c == 0;
             }

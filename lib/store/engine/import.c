@@ -5,6 +5,7 @@
 
 #include "format/batch.h"
 #include "store/engine/engine_impl.h"
+#include "codec/dense.h"
 #include "base/banned.h"
 
 enum { UNCOUNTED_MOST = 256 << 10 }; /* bytes between two looks at the memory limit */
@@ -94,6 +95,7 @@ static int import_block(struct import *im, struct tsm_str key, struct tsm_str bl
     struct tsm_str series, field;
     if (key.n > TSM_KEY_MAX || !tsm_key_split(key, &series, &field) ||
         !tsm_portion_has(im->portion, series, &im->tags) ||
+        tsm_block_is_dense((const uint8_t *)block.p, block.n) ||
         tsm_block_decode((const uint8_t *)block.p, block.n, v, NULL) != TSM_OK || !can_store(v))
         return tsm_err_wrap(err, malformed(err), "%.*s", (int)key.n, key.p);
     for (size_t from = 0, to; from < v->n; from = to) {

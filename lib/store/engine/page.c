@@ -21,6 +21,7 @@
 enum { KEYS_MOST = 8192, BYTES_MOST = 2 << 20, VALUES_MOST = 4 << 20 };
 
 struct source {
+    struct tsm_key_room room;
     struct tsm_shard *shard;
     size_t key, end; /* the keys that are left */
     struct tsm_scan *scan;
@@ -145,6 +146,7 @@ void tsm_page_close(struct tsm_page_reader *p)
         return;
     for (size_t i = 0; i < p->n; i++) {
         tsm_scan_free(p->sources[i].scan);
+        tsm_key_room_release(&p->sources[i].room);
         tsm_engine_release_shard(p->engine, p->sources[i].shard);
     }
     tsm_buf_release(&p->blocks);
@@ -261,7 +263,7 @@ static int read_key(struct tsm_page_reader *p, struct tsm_str key, struct tsm_er
     }
     for (size_t i = 0; i < p->n && rc == TSM_OK; i++) {
         struct source *s = &p->sources[i];
-        if (s->key == s->end || !tsm_str_eq(tsm_shard_key(s->shard, s->key), key))
+        if (s->key == s->end || tsm_shard_compare(s->shard, s->key, key) != 0)
             continue;
         size_t number = s->key++;
         if (!wanted)
@@ -279,8 +281,8 @@ static struct tsm_str next_key(const struct tsm_page_reader *p)
 {
     struct tsm_str least = {0}, last = p->page.next.key;
     for (size_t i = 0; i < p->n && !p->full; i++) {
-        const struct source *s = &p->sources[i];
-        struct tsm_str key = s->key < s->end ? tsm_shard_key(s->shard, s->key) : least;
+        struct source *s = &p->sources[i];
+        struct tsm_str key = s->key < s->end ? tsm_shard_key_in(s->shard, s->key, &s->room) : least;
         if (!least.n || tsm_str_cmp(key, least) < 0)
             least = key;
     }

@@ -76,7 +76,7 @@ static size_t piece_end(const struct tsm_shard *shard, size_t from, size_t to,
                         struct tsm_str *series)
 {
     struct tsm_str field;
-    if (!tsm_key_split(tsm_shard_key(shard, from), series, &field)) {
+    if (!tsm_shard_split(shard, from, series, &field)) {
         *series = tsm_str(NULL, 0);
         return from + 1;
     }
@@ -84,7 +84,7 @@ static size_t piece_end(const struct tsm_shard *shard, size_t from, size_t to,
     if (to - from > MAX_FIELDS)
         to = from + MAX_FIELDS;
     for (struct tsm_str other; i < to; i++)
-        if (!tsm_key_split(tsm_shard_key(shard, i), &other, &field) || !tsm_str_eq(other, *series))
+        if (!tsm_shard_split(shard, i, &other, &field) || !tsm_str_eq(other, *series))
             break;
     return i;
 }
@@ -108,7 +108,7 @@ static int start_fields(struct run *run, struct worker *w, const struct slice *s
             r = next_batch(f, err);
         if (r != TSM_OK)
             return r;
-        tsm_key_split(tsm_shard_key(run->shard, i), &series, &name);
+        tsm_shard_split(run->shard, i, &series, &name);
         f->name = name;
         tsm_buf_reset(&f->prefix);
         tsm_escape_field(&f->prefix, name);

@@ -40,22 +40,27 @@ static int write_blocks(const struct tsm_salvage *s, struct tsm_writer *w, struc
 {
     enum { CRC_SIZE = 4 };
     struct tsm_values scratch = {0};
+    struct tsm_buf room = {0};
     int rc = TSM_OK;
     for (size_t i = 0; i < s->nkeys; i++) {
         const struct tsm_salvaged_key *k = &s->keys[i];
         for (size_t j = k->from; j < k->to && rc == TSM_OK; j++) {
             const struct tsm_entry *e = &s->blocks[j];
-            const uint8_t *block = s->map.data + e->offset;
+            const uint8_t *block = s->map.data + e->offset + CRC_SIZE;
+            size_t len = e->size - CRC_SIZE;
             struct tsm_summary summary;
-            rc = tsm_writer_copy(w, k->key, k->type, e->tmin, e->tmax, block, e->size, err);
+            if (s->dense)
+                rc = tsm_reader_load(s->dense, e, NULL, &room, &block, &len, err);
             if (rc == TSM_OK)
-                rc = tsm_summarize_block(block + CRC_SIZE, e->size - CRC_SIZE, &scratch, &summary,
-                                         err);
+                rc = tsm_writer_block(w, k->key, k->type, e->tmin, e->tmax, block, len, err);
+            if (rc == TSM_OK)
+                rc = tsm_summarize_block(block, len, &scratch, &summary, err);
             if (rc == TSM_OK)
                 tsm_writer_summary(w, &summary);
         }
     }
     tsm_values_release(&scratch);
+    tsm_buf_release(&room);
     return rc;
 }
 
@@ -90,7 +95,7 @@ static int rewrite(const struct tsm_repair *r, const char *path, const struct ts
 {
     struct tsm_writer *w;
     const char *tmp;
-    int rc = tsm_writer_open(r->fs, path, &w, err);
+    int rc = tsm_writer_open_as(s->dense != NULL, r->fs, path, &w, err);
     if (rc != TSM_OK)
         return rc;
     rc = write_blocks(s, w, err);

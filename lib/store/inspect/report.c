@@ -186,15 +186,16 @@ static int add_keys(struct tsm_report *r, size_t db, const struct tsm_shard *sha
     struct tsm_str before = {0};
     struct measurement *m = NULL;
     for (size_t i = 0; i < shard->nkeys; i++) {
-        struct tsm_str series, field, key = tsm_shard_key(shard, i);
-        if (!tsm_key_split(key, &series, &field))
-            return tsm_err_set(err, TSM_ECORRUPT, "key '%.*s' has no field",
-                               (int)(key.n < 200 ? key.n : 200), key.p);
-        if (!m || !tsm_str_eq(series, before))
+        struct tsm_str series, field;
+        bool split = tsm_shard_split(shard, i, &series, &field);
+        if (split && (!m || !tsm_str_eq(series, before)))
             m = add_series(r, db, series, err);
-        if (!m)
-            return tsm_err_wrap(err, TSM_ECORRUPT, "key '%.*s'", (int)(key.n < 200 ? key.n : 200),
-                                key.p);
+        if (!split || !m) {
+            struct tsm_str key = tsm_shard_key(shard, i);
+            int n = (int)(key.n < 200 ? key.n : 200);
+            return split ? tsm_err_wrap(err, TSM_ECORRUPT, "key '%.*s'", n, key.p)
+                         : tsm_err_set(err, TSM_ECORRUPT, "key '%.*s' has no field", n, key.p);
+        }
         before = series;
         add_hash(&m->fields, tsm_hash(field));
     }
@@ -272,7 +273,11 @@ static int look_at_block(const struct tsm_reader *r, const struct tsm_entry *e,
         return tsm_err_wrap(err, c, "%s: offset %" PRIu64 ": block", r->path, e->offset);
     run->blocks++;
     run->values += info.n;
-    run->bytes += e->size;
+    /* Times that blocks of a dense file share count for the one that they stand before. */
+    struct tsm_range times = tsm_reader_times(r, e);
+    bool shared = times.offset + times.size != e->offset;
+    run->bytes += e->size + (shared ? 0 : times.size);
+    info.time_bytes = shared ? 0 : info.time_bytes;
     struct tsm_report_encoding row = {info.type, info.time_encoding, info.value_encoding, 1,
                                       info.n,    info.time_bytes,    info.value_bytes};
     add_encoding(&o->encodings, &o->nencodings, &o->capencodings, &row);
@@ -299,7 +304,7 @@ static int look_at_task(void *ctx, size_t number, unsigned thread, void **slot, 
     *slot = o;
     for (size_t i = t->from; i < t->to; i++) {
         struct tsm_str series, field;
-        if (!tsm_key_split(tsm_reader_key(t->r, i), &series, &field))
+        if (!tsm_reader_split(t->r, i, &series, &field))
             continue; /* the keys of the shard have been looked at */
         if (o->n == 0 || !tsm_str_eq(o->runs[o->n - 1].series, series)) {
             TSM_GROW(o->runs, o->n + 1, o->cap);

@@ -19,6 +19,7 @@
 #include "base/utf8.h"
 #include "codec/block.h"
 #include "format/series_key.h"
+#include "store/inspect/mend_dense.h"
 #include "base/banned.h"
 
 enum {
@@ -627,6 +628,54 @@ static void set_cause(struct tsm_salvage *s, const char *path, const char *messa
     blame(s, message);
 }
 
+static void salvage_dense_key(struct finder *f, size_t key, struct tsm_buf *room, uint64_t *next)
+{
+    struct tsm_salvage *s = f->s;
+    const struct tsm_reader *r = s->dense;
+    struct tsm_salvaged_key k = {tsm_reader_key(r, key), tsm_reader_type(r, key), s->nblocks, 0};
+    for (size_t i = 0; i < tsm_reader_entries(r, key); i++) {
+        struct tsm_entry e = tsm_reader_entry(r, key, i);
+        struct tsm_range times = tsm_reader_times(r, &e);
+        const uint8_t *p;
+        size_t len;
+        if (tsm_reader_load(r, &e, NULL, room, &p, &len, NULL) != TSM_OK) {
+            lose(f, k.key, &e, "checksum mismatch");
+        } else if (tsm_reader_decode_block(r, key, &e, p, len, &f->values, NULL) != TSM_OK) {
+            lose(f, k.key, &e, "it cannot be decoded");
+        } else {
+            TSM_GROW(s->blocks, s->nblocks + 1, s->capblocks);
+            s->blocks[s->nblocks++] = e;
+            s->values += f->values.n;
+            uint64_t start = times.offset >= *next ? times.offset : e.offset;
+            s->lost_bytes += start > *next ? start - *next : 0;
+            *next = e.offset + e.size;
+        }
+    }
+    k.to = s->nblocks;
+    s->lost_keys += k.from == k.to;
+    TSM_GROW(s->keys, s->nkeys + 1, s->capkeys);
+    if (k.from < k.to)
+        s->keys[s->nkeys++] = k;
+}
+
+static void salvage_dense(struct finder *f, const char *path)
+{
+    struct tsm_salvage *s = f->s;
+    struct tsm_buf room = {0};
+    uint64_t next = TSM_HEADER_SIZE;
+    s->dense = tsm_mend_dense_file(&s->map, path, &s->index);
+    for (size_t i = 0; s->dense && i < s->dense->nkeys; i++) {
+        if (tsm_reader_check_keys(s->dense, i, i + 1, NULL) == TSM_OK)
+            salvage_dense_key(f, i, &room, &next);
+        else
+            s->lost_keys++;
+    }
+    uint64_t end = s->dense ? s->dense->blocks_end : f->size;
+    s->lost_bytes += end > next ? end - next : 0;
+    tsm_buf_release(&room);
+    tsm_values_release(&f->values);
+}
+
 int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
                      void (*lost)(void *ctx, struct tsm_str key, const struct tsm_entry *e,
                                   const char *cause),
@@ -652,6 +701,14 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
                        .blocks_end = s->map.size,
                        .lost = lost,
                        .ctx = ctx};
+    if (tsm_is_dense_file(&s->map)) {
+        if (whole && tsm_reader_check_sections(r, &failure) != TSM_OK)
+            set_cause(s, path, failure.msg);
+        tsm_reader_close(r);
+        salvage_dense(&f, path);
+        s->sound = !s->cause[0];
+        return TSM_OK;
+    }
     /* a wrong entry reaches over the seal */
     if (whole && !r->sealed && has_seal(&f, r->index_offset)) {
         blame(s, "the index contradicts its seal");
@@ -677,6 +734,7 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
 
 void tsm_salvage_release(struct tsm_salvage *s)
 {
+    tsm_mended_close(s->dense);
     tsm_map_close(&s->map);
     tsm_free(s->keys);
     tsm_free(s->blocks);

@@ -11,6 +11,8 @@
  * A block is sound when its CRC is right, it can be decoded, and its type and its first and last
  * time are those of its entry. When only one time or the position in the entry is wrong, the block
  * is believed, if it begins where the block before it ends.
+ *
+ * The index of a dense file is mended by its parity. Keys whose part of it stays damaged are lost.
  */
 #ifndef TSM_STORE_SALVAGE_H
 #define TSM_STORE_SALVAGE_H
@@ -40,6 +42,7 @@ struct tsm_salvage {
     uint64_t lost_blocks, lost_keys, lost_bytes;
     int64_t lost_tmin, lost_tmax; /* of lost blocks that have an entry; tmin > tmax: none */
     struct tsm_buf index;         /* a corrected copy */
+    struct tsm_reader *dense;     /* reads the blocks of a dense file; NULL: it is TSM */
 };
 
 /* Calls lost(), which may be NULL, for each block that is known and lost. TSM_OK even if the file

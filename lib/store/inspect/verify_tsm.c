@@ -84,6 +84,8 @@ struct task {
 
 /* What a task found. */
 struct outcome {
+    struct tsm_buf block;
+    struct tsm_key_room room;
     struct tsm_buf faults; /* terminated lines, one after the other */
     uint64_t blocks, values;
 };
@@ -143,7 +145,7 @@ static void check_block(const struct tsm_reader *r, size_t key, size_t entry,
     const uint8_t *p;
     size_t len, n;
     struct tsm_err err;
-    if (tsm_reader_block(r, e, &p, &len, NULL) != TSM_OK) {
+    if (tsm_reader_load(r, e, NULL, &o->block, &p, &len, NULL) != TSM_OK) {
         add_fault(o, r, key, e, "checksum mismatch");
         return;
     }
@@ -176,7 +178,7 @@ static void check_key(const struct tsm_reader *r, size_t key, struct outcome *o)
     struct tsm_str series, field;
     struct tsm_err err;
     struct tsm_entry first = tsm_reader_entry(r, key, 0);
-    if (!tsm_key_split(tsm_reader_key(r, key), &series, &field))
+    if (!tsm_key_split(tsm_reader_key_in(r, key, &o->room), &series, &field))
         add_fault(o, r, key, &first, "damaged name: no field");
     else if (tsm_series_check(series, &err) != TSM_OK)
         add_fault(o, r, key, &first, "damaged name: %s", err.msg);
@@ -206,6 +208,8 @@ static void drop_outcome(void *ctx, void *slot)
     (void)ctx;
     struct outcome *o = slot;
     tsm_buf_release(&o->faults);
+    tsm_buf_release(&o->block);
+    tsm_key_room_release(&o->room);
     tsm_free(o);
 }
 
@@ -247,6 +251,8 @@ static int check_layout(struct tsm_verify *v, const struct tsm_reader *r, struct
         size_t n = tsm_reader_entries(r, i);
         for (size_t j = 0; j < n; j++) {
             struct tsm_entry e = tsm_reader_entry(r, i, j);
+            struct tsm_range times = tsm_reader_times(r, &e);
+            next += times.offset == next ? times.size : 0;
             if (e.offset != next)
                 return tsm_verify_report(v, r->sealed ? TSM_FINDING_FAULT : TSM_FINDING_NOTE, err,
                                          "%s: offset %" PRIu64
@@ -306,6 +312,7 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
 struct cursor {
     const struct tsm_reader *r;
     size_t key;
+    struct tsm_key_room *room;
 };
 
 struct place {
@@ -321,7 +328,7 @@ struct merge {
 
 static int compare_cursors(const struct cursor *a, const struct cursor *b)
 {
-    int c = tsm_str_cmp(tsm_reader_key(a->r, a->key), tsm_reader_key(b->r, b->key));
+    int c = tsm_reader_compare(a->r, a->key, tsm_reader_key_in(b->r, b->key, b->room));
     return c ? c : strcmp(a->r->path, b->r->path);
 }
 
@@ -417,6 +424,7 @@ int tsm_verify_overlap(struct tsm_verify *v, struct tsm_reader *const *files, si
                        struct tsm_err *err)
 {
     struct merge m = {.heap = tsm_calloc(n + 1, sizeof *m.heap)};
+    struct tsm_key_room *rooms = tsm_calloc(n + 1, sizeof *rooms);
     int r = TSM_OK;
     for (size_t i = 0; i < n && r == TSM_OK; i++) {
         const struct tsm_reader *output = made_from(files[i], files, n);
@@ -425,14 +433,14 @@ int tsm_verify_overlap(struct tsm_verify *v, struct tsm_reader *const *files, si
                                   "%s: left over by a compaction that made %s from it",
                                   files[i]->path, output->path);
         else if (is_ordered(files[i]))
-            m.heap[m.n++] = (struct cursor){files[i], 0};
+            m.heap[m.n++] = (struct cursor){files[i], 0, &rooms[i]};
     }
     for (size_t i = m.n; i-- > 0;)
         sift_down(&m, i);
     struct place *places = NULL;
     size_t cap = 0;
     while (m.n > 1 && r == TSM_OK) {
-        struct tsm_str key = tsm_reader_key(m.heap[0].r, m.heap[0].key);
+        struct tsm_str key = tsm_reader_key_in(m.heap[0].r, m.heap[0].key, &rooms[n]);
         size_t nplaces = 0, nfiles = 0;
         do {
             struct cursor c = m.heap[0];
@@ -442,11 +450,14 @@ int tsm_verify_overlap(struct tsm_verify *v, struct tsm_reader *const *files, si
                 places[nplaces++] = (struct place){tsm_reader_entry(c.r, c.key, j), c.r};
             nfiles++;
             advance(&m);
-        } while (m.n > 0 && tsm_str_eq(tsm_reader_key(m.heap[0].r, m.heap[0].key), key));
+        } while (m.n > 0 && tsm_reader_compare(m.heap[0].r, m.heap[0].key, key) == 0);
         if (nfiles > 1)
             r = check_places(v, key, places, nplaces, err);
     }
     tsm_free(places);
     tsm_free(m.heap);
+    for (size_t i = 0; i <= n; i++)
+        tsm_key_room_release(&rooms[i]);
+    tsm_free(rooms);
     return r;
 }

@@ -30,7 +30,7 @@ static int put_side(struct cut *cut, const struct tsm_values *v, size_t from, si
     if (from == to)
         return TSM_OK;
     size_t offset = cut->out->bytes.len;
-    int rc = tsm_block_encode(&cut->out->bytes, v, from, to, cut->err);
+    int rc = tsm_block_encode_as(cut->w->dense, &cut->out->bytes, v, from, to, cut->err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_cut_block *block = add_block(cut->out);
@@ -58,7 +58,7 @@ static int put_values(struct cut *cut, const struct tsm_values *v, size_t from, 
 /* An encoded block that no late value touches. */
 static int put_encoded(struct cut *cut, const struct tsm_encoded *b)
 {
-    if (b->tmin <= cut->frontier && b->tmax > cut->frontier) {
+    if (cut->w->dense || (b->tmin <= cut->frontier && b->tmax > cut->frontier)) {
         struct tsm_values *v = &cut->w->block;
         int rc = tsm_block_decode(b->bytes, b->len, v, cut->err);
         return rc == TSM_OK ? put_values(cut, v, 0, v->n) : rc;

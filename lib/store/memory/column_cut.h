@@ -26,6 +26,7 @@ struct tsm_cut_output {
 
 /* Reusable working memory. A zeroed struct is ready. */
 struct tsm_cutter {
+    bool dense; /* the format of the blocks that it gives */
     struct tsm_values tail, late, block, merged, collected, rest;
     struct tsm_encoded **order;
     size_t caporder;

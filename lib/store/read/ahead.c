@@ -32,8 +32,7 @@ static bool is_read(const struct walk *w, const struct tsm_entry *e)
     const struct tsm_tombstones *dead = &w->file->tombstones;
     struct tsm_summary s;
     size_t from = 0, to = 0;
-    if (dead->n)
-        tsm_tombstones_find(dead, tsm_reader_key(w->file, w->position), &from, &to);
+    tsm_reader_find_tombstones(w->file, w->position, &from, &to);
     for (; from < to && dead->items[from].tmin <= e->tmax; from++) {
         const struct tsm_tombstone *t = &dead->items[from];
         if (t->tmax >= e->tmin) /* no summary helps: it is read unless all of it is deleted */
@@ -126,6 +125,39 @@ static bool next_block(struct walk *w, struct tsm_entry *e)
     return true;
 }
 
+struct fetch {
+    struct tsm_range *ranges;
+    size_t n;
+    uint64_t bytes;
+};
+
+/* Joins the range to one that ends shortly before it, if possible. Shared times and values each
+ * ascend, but in different places. False: the fetch is full. */
+static bool add_range(const struct walk *w, struct fetch *f, struct tsm_range x)
+{
+    struct tsm_range *join = NULL;
+    uint64_t more = x.size, gap = w->scattered ? x.size / 4 : GAP;
+    for (size_t i = w->file->dense ? 0 : f->n - 1; i < f->n && x.size; i++) {
+        struct tsm_range *r = &f->ranges[i];
+        uint64_t end = r->offset + r->size, behind = x.offset + x.size - end;
+        if (x.offset >= r->offset && x.offset + x.size <= end)
+            return true;
+        if (x.offset >= end && x.offset - end < gap && r->size + behind <= TSM_REMOTE_MOST &&
+            (!join || behind < more)) {
+            join = r;
+            more = behind;
+        }
+    }
+    f->bytes += more;
+    if (x.size && (f->bytes > w->a->reach || (!join && f->n == TSM_REMOTE_RANGES)))
+        return false;
+    if (join)
+        join->size += more;
+    else if (x.size)
+        f->ranges[f->n++] = x;
+    return true;
+}
+
 size_t tsm_ahead_ranges(void *ctx, struct tsm_remote_room room,
                         struct tsm_range ranges[TSM_REMOTE_RANGES])
 {
@@ -134,26 +166,20 @@ size_t tsm_ahead_ranges(void *ctx, struct tsm_remote_room room,
     w.entry = a->entry;
     w.scarce = room.scarce;
     struct tsm_entry e = tsm_reader_entry(w.file, w.position, w.entry);
-    size_t n = 1;
     a->reach = !a->reach ? FIRST : a->reach * GROWTH < MOST ? a->reach * GROWTH : MOST;
     a->reach = a->reach < room.bytes ? a->reach : room.bytes;
-    ranges[0] = (struct tsm_range){e.offset, e.size};
-    uint64_t sum = e.size;
-    while (next_block(&w, &e)) {
-        struct tsm_range *last = &ranges[n - 1];
-        uint64_t end = last->offset + last->size, more = e.offset + e.size - end;
-        uint64_t gap = w.scattered ? e.size / 4 : GAP;
-        bool join = e.offset >= end && e.offset - end < gap && last->size + more <= TSM_REMOTE_MOST;
-        sum += join ? more : e.size;
-        if (sum > a->reach || (!join && n == TSM_REMOTE_RANGES))
-            break;
-        if (join)
-            last->size += more;
-        else
-            ranges[n++] = (struct tsm_range){e.offset, e.size};
-    }
+    /* What is wanted comes first. In a dense file that may be the times of the block. */
+    struct tsm_range wanted = tsm_reader_times(w.file, &e);
+    if (!wanted.size || wanted.offset != ranges[0].offset)
+        wanted = (struct tsm_range){e.offset, e.size};
+    ranges[0] = wanted;
+    struct fetch f = {ranges, 1, wanted.size};
+    bool room_left = add_range(&w, &f, (struct tsm_range){e.offset, e.size});
+    while (room_left && next_block(&w, &e))
+        room_left = add_range(&w, &f, tsm_reader_times(w.file, &e)) &&
+                    add_range(&w, &f, (struct tsm_range){e.offset, e.size});
     tsm_free(w.positions);
-    return n;
+    return f.n;
 }
 
 /* Makes the first block that will be read from the file a->at.file the wanted one. Takes the keys

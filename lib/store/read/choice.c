@@ -86,13 +86,6 @@ static int look_up_extras(const struct tsm_shard *s, const struct tsm_measuremen
     return rc;
 }
 
-static size_t series_length(struct tsm_str key)
-{
-    struct tsm_str series = {0}, field;
-    tsm_key_split(key, &series, &field);
-    return series.n;
-}
-
 /* The shard has one file: its numbers stay. */
 static void take_ranges(struct tsm_choice *c, const struct tsm_key_ranges *ranges)
 {
@@ -101,27 +94,29 @@ static void take_ranges(struct tsm_choice *c, const struct tsm_key_ranges *range
     c->own = tsm_realloc_array(NULL, ranges->n + 1, sizeof *c->own);
     for (size_t i = 0; i < ranges->n; i++) {
         struct tsm_key_range x = ranges->items[i];
-        c->own[c->nseries++] = (struct tsm_shard_series){
-            x.from, x.to - x.from, (uint32_t)series_length(tsm_reader_key(r, x.from))};
+        struct tsm_str series = {0}, field;
+        tsm_reader_split(r, x.from, &series, &field);
+        c->own[c->nseries++] = (struct tsm_shard_series){x.from, x.to - x.from, (uint32_t)series.n};
     }
 }
 
 /* The keys have been numbered. */
 static void list_series(struct tsm_choice *c)
 {
-    struct tsm_str last = {0}; /* the series before, with the separator behind it */
+    struct tsm_str last = {0}, field; /* the series before */
+    struct tsm_key_room room = {0};
     size_t cap = 0;
     for (size_t i = 0; i < c->shard.nkeys; i++) {
-        struct tsm_str key = tsm_shard_key(&c->shard, i);
-        if (last.n && tsm_str_starts(key, last)) {
+        if (tsm_key_is_of(tsm_shard_key_in(&c->shard, i, &room), last)) {
             c->own[c->nseries - 1].nkeys++;
             continue;
         }
-        size_t n = series_length(key);
-        last = tsm_str(key.p, n + TSM_FIELD_SEPARATOR.n);
+        last = (struct tsm_str){0};
+        tsm_shard_split(&c->shard, i, &last, &field);
         TSM_GROW(c->own, c->nseries + 1, cap);
-        c->own[c->nseries++] = (struct tsm_shard_series){(uint32_t)i, 1, (uint32_t)n};
+        c->own[c->nseries++] = (struct tsm_shard_series){(uint32_t)i, 1, (uint32_t)last.n};
     }
+    tsm_key_room_release(&room);
 }
 
 static int choose_by_index(struct tsm_choice *c, const struct tsm_measurement *m,

@@ -28,7 +28,7 @@ void tsm_choice_free(struct tsm_choice *c); /* NULL is allowed */
 
 static inline struct tsm_str tsm_choice_key(const struct tsm_choice *c, size_t i)
 {
-    return tsm_str(tsm_shard_key(&c->shard, c->series[i].first).p, c->series[i].key_len);
+    return tsm_shard_key_series(&c->shard, c->series[i].first, c->series[i].key_len);
 }
 
 #endif

@@ -107,8 +107,7 @@ static void add_file_cost(const struct tsm_reader *r, size_t key, int64_t tmin, 
 {
     uint64_t before = cost->blocks;
     size_t entries = tsm_reader_entries(r, key), dead = 0, dead_end = 0;
-    if (r->tombstones.n)
-        tsm_tombstones_find(&r->tombstones, tsm_reader_key(r, key), &dead, &dead_end);
+    tsm_reader_find_tombstones(r, key, &dead, &dead_end);
     for (size_t i = tsm_reader_entry_at(r, key, 0, tmin); i < entries; i++) {
         struct tsm_entry e = tsm_reader_entry(r, key, i);
         if (e.tmin > tmax)
@@ -149,7 +148,7 @@ static bool is_cut(const struct tsm_reader *r, size_t key)
 {
     size_t from = 0, to = 0;
     if (r->tombstones.n)
-        tsm_tombstones_find(&r->tombstones, tsm_reader_key(r, key), &from, &to);
+        tsm_reader_find_tombstones(r, key, &from, &to);
     return from < to;
 }
 

@@ -125,7 +125,7 @@ static void merge_extras(struct tsm_key_table *t, const struct tsm_extra_key *a,
 static size_t seek(const struct tsm_shard *files, size_t from, struct tsm_str key)
 {
     size_t step = 1, to = from;
-    while (to < files->nkeys && tsm_str_cmp(tsm_shard_key(files, to), key) < 0) {
+    while (to < files->nkeys && tsm_shard_compare(files, to, key) < 0) {
         from = to + 1;
         to += step;
         step *= 2;
@@ -134,7 +134,7 @@ static size_t seek(const struct tsm_shard *files, size_t from, struct tsm_str ke
         to = files->nkeys;
     while (from < to) {
         size_t middle = from + (to - from) / 2;
-        if (tsm_str_cmp(tsm_shard_key(files, middle), key) < 0)
+        if (tsm_shard_compare(files, middle, key) < 0)
             from = middle + 1;
         else
             to = middle;

@@ -13,6 +13,7 @@
 
 struct tsm_walk_source {
     struct tsm_str key; /* the next one */
+    struct tsm_key_room room;
     uint32_t file, position;
     size_t n, forgotten; /* keys */
 };
@@ -52,7 +53,7 @@ static bool load(const struct tsm_key_walk *w, struct tsm_walk_source *src)
 {
     if (src->position >= src->n)
         return false;
-    src->key = tsm_reader_key(w->files[src->file], src->position);
+    src->key = tsm_reader_key_in(w->files[src->file], src->position, &src->room);
     return true;
 }
 
@@ -129,6 +130,8 @@ bool tsm_key_walk_next(struct tsm_key_walk *w)
 
 void tsm_key_walk_release(struct tsm_key_walk *w)
 {
+    for (size_t i = 0; i < w->nfiles; i++)
+        tsm_key_room_release(&w->sources[i].room);
     tsm_free(w->sources);
     tsm_free(w->order);
     tsm_free(w->places);

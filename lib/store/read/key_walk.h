@@ -19,7 +19,7 @@ struct tsm_key_walk {
     struct tsm_walk_source *sources;
     struct tsm_walk_source **order; /* ascending by next key, then by file */
     size_t n;
-    struct tsm_str key;            /* the current key */
+    struct tsm_str key;            /* the current key, valid until the next one */
     struct tsm_walk_place *places; /* ascending by file */
     size_t nplaces;
     struct tsm_walk_source **taken; /* the sources that `places` come from */

@@ -67,6 +67,7 @@ struct keys {
     struct tsm_str series;
     uint64_t hash;
     size_t from, to;
+    struct tsm_str whole; /* the one key, if it has several separators */
 };
 
 /* Where in the key the separator is that starts at or after `from`; key.n: there is none. */
@@ -78,13 +79,16 @@ static size_t find_separator(struct tsm_str key, size_t from)
                : key.n;
 }
 
-static struct tsm_str field_of(const struct tsm_shard *s, size_t key, struct tsm_str series)
-{
-    struct tsm_str k = tsm_shard_key(s, key), separator = TSM_FIELD_SEPARATOR;
-    return tsm_str(k.p + series.n + separator.n, k.n - series.n - separator.n);
-}
-
 /* ---- copying ---- */
+
+/* k->series may end at a later separator than the first one. */
+static struct tsm_str key_field(const struct tsm_shard *s, size_t key, const struct keys *k)
+{
+    if (k->whole.p == NULL)
+        return tsm_shard_key_field(s, key, k->series.n);
+    size_t at = k->series.n + TSM_FIELD_SEPARATOR.n;
+    return tsm_str(k->whole.p + at, k->whole.n - at);
+}
 
 /* The key of a field, or k->to. */
 static size_t find_key(const struct tsm_shard *s, const struct keys *k, struct tsm_str field)
@@ -92,7 +96,7 @@ static size_t find_key(const struct tsm_shard *s, const struct keys *k, struct t
     size_t from = k->from, to = k->to;
     while (from < to) {
         size_t middle = from + (to - from) / 2;
-        int c = tsm_str_cmp(field_of(s, middle, k->series), field);
+        int c = tsm_str_cmp(key_field(s, middle, k), field);
         if (c == 0)
             return middle;
         if (c < 0)
@@ -171,26 +175,24 @@ static void set_views(const struct tsm_live *l, struct tsm_live_views *to, const
 
 static struct keys make_keys(struct tsm_str series, size_t from, size_t to)
 {
-    return (struct keys){series, tsm_hash(series), from, to};
+    return (struct keys){series, tsm_hash(series), from, to, {0}};
 }
 
-static bool is_of_series(const struct tsm_shard *s, size_t key, struct tsm_str series)
+static bool is_of_series(struct tsm_str key, struct tsm_str series)
 {
-    struct tsm_str k = tsm_shard_key(s, key);
-    return tsm_str_starts(k, series) &&
-           tsm_str_starts(tsm_str(k.p + series.n, k.n - series.n), TSM_FIELD_SEPARATOR) &&
-           find_separator(k, series.n + 1) == k.n;
+    return tsm_key_is_of(key, series) && find_separator(key, series.n + 1) == key.n;
 }
 
 /* The keys of the same series around a key whose one separator is at `at`. Where there are several
  * in a key it may be of one series or another, so it stands alone. */
-static struct keys find_series(const struct tsm_shard *s, size_t key, size_t at)
+static struct keys find_series(const struct tsm_shard *s, size_t key, size_t at,
+                               struct tsm_key_room *room)
 {
-    struct tsm_str series = tsm_str(tsm_shard_key(s, key).p, at);
+    struct tsm_str series = tsm_shard_key_series(s, key, at);
     size_t from = key, to = key + 1;
-    while (from > 0 && is_of_series(s, from - 1, series))
+    while (from > 0 && is_of_series(tsm_shard_key_in(s, from - 1, room), series))
         from--;
-    while (to < s->nkeys && is_of_series(s, to, series))
+    while (to < s->nkeys && is_of_series(tsm_shard_key_in(s, to, room), series))
         to++;
     return make_keys(series, from, to);
 }
@@ -223,11 +225,12 @@ static void copy_ambiguous(struct tsm_live *l, const struct tsm_shard *s, size_t
 {
     struct tsm_str k = tsm_shard_key(s, key);
     const struct tsm_column **found = tsm_calloc(l->ntables, sizeof *found);
-    struct keys keys = {{0}, 0, key, key + 1};
+    struct keys keys = {.from = key, .to = key + 1};
     tsm_turn_lock(&s->views->mutex);
     tsm_turn_take(l->turn);
     for (size_t at = find_separator(k, 0); at < k.n; at = find_separator(k, at + 1)) {
         keys = make_keys(tsm_str(k.p, at), key, key + 1);
+        keys.whole = k;
         copy_series(l, s, &keys, found);
     }
     tsm_turn_give(l->turn);
@@ -242,23 +245,27 @@ static void copy_around(struct tsm_live *l, const struct tsm_shard *s, size_t ke
 {
     struct tsm_live_views *v = s->views;
     struct keys keys[MOST_AHEAD];
-    size_t n = 0, at = find_separator(tsm_shard_key(s, key), 0);
-    if (find_separator(tsm_shard_key(s, key), at + 1) < tsm_shard_key(s, key).n) {
+    struct tsm_key_room room = {0};
+    struct tsm_str k = tsm_shard_key_in(s, key, &room);
+    size_t n = 0, at = find_separator(k, 0);
+    if (find_separator(k, at + 1) < k.n) {
+        tsm_key_room_release(&room);
         copy_ambiguous(l, s, key);
         return;
     }
     size_t ahead = key == v->next && v->ahead ? 2 * v->ahead : 1;
     v->ahead = ahead = ahead < MOST_AHEAD ? ahead : MOST_AHEAD;
-    keys[n++] = find_series(s, key, at);
+    keys[n++] = find_series(s, key, at, &room);
     size_t next = keys->to;
     while (n < ahead && next < s->nkeys) {
-        struct tsm_str k = tsm_shard_key(s, next);
+        k = tsm_shard_key_in(s, next, &room);
         at = find_separator(k, 0);
         if (find_separator(k, at + 1) < k.n || view_of(v, next))
             break;
-        keys[n] = find_series(s, next, at);
+        keys[n] = find_series(s, next, at, &room);
         next = keys[n++].to;
     }
+    tsm_key_room_release(&room);
     copy_all(l, s, keys, n);
     v->next = next;
 }

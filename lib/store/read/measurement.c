@@ -124,7 +124,7 @@ static int go_on(struct work *w, struct tsm_err *err)
 
 static struct tsm_str series_key(const struct tsm_shard *s, const struct tsm_shard_series *x)
 {
-    return tsm_str(tsm_shard_key(s, x->first).p, x->key_len);
+    return tsm_shard_key_series(s, x->first, x->key_len);
 }
 
 static int compare_series(const void *x, const void *y, void *shard)
@@ -183,18 +183,19 @@ static void add_field(struct gather *g, size_t key, struct tsm_str field)
 static int walk(struct gather *g, struct tsm_str name, size_t from, size_t to, struct work *w,
                 struct tsm_err *err)
 {
-    struct tsm_str last = {0}; /* the series before, with the separator behind it */
+    struct tsm_str last = {0}; /* the series before */
+    struct tsm_key_room room = {0};
     int code = TSM_OK;
     for (size_t i = from; i < to && !code; i++) {
-        struct tsm_str key = tsm_shard_key(g->shard, i), series, field;
+        struct tsm_str series, field;
         code = go_on(w, err);
         if (code)
             break;
-        if (last.n && tsm_str_starts(key, last)) {
+        if (tsm_key_is_of(tsm_shard_key_in(g->shard, i, &room), last)) {
             g->m->series[g->m->nseries - 1].nkeys++;
         } else {
-            last.n = 0;
-            if (!tsm_key_split(key, &series, &field) || !tsm_str_starts(series, name) ||
+            last.p = NULL;
+            if (!tsm_shard_split(g->shard, i, &series, &field) || !tsm_str_starts(series, name) ||
                 (series.n > name.n && series.p[name.n] != ','))
                 continue;
             code = tsm_tag_list_parse(&g->parsed, series, &g->m->arena, err);
@@ -202,11 +203,12 @@ static int walk(struct gather *g, struct tsm_str name, size_t from, size_t to, s
             g->m->hidden |= hidden;
             if (code || hidden)
                 continue;
-            last = tsm_str(series.p, series.n + TSM_FIELD_SEPARATOR.n);
+            last = series;
             add_series(g, i, series);
         }
-        add_field(g, i, tsm_str(key.p + last.n, key.n - last.n));
+        add_field(g, i, tsm_shard_key_field(g->shard, i, last.n));
     }
+    tsm_key_room_release(&room);
     return code;
 }
 
@@ -503,7 +505,7 @@ static int names_by_keys(const struct tsm_shard *s, struct tsm_arena *a, struct 
         struct tsm_str series, field;
         struct tsm_series parsed;
         code = tsm_account_check(err);
-        if (!tsm_key_split(tsm_shard_key(s, i), &series, &field) ||
+        if (!tsm_shard_split(s, i, &series, &field) ||
             tsm_series_parse(series, a, &parsed, NULL) != TSM_OK) {
             i++;
             continue; /* damaged: verify tells it */

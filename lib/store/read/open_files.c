@@ -260,6 +260,7 @@ static void take_readers(struct tsm_open_files *o)
         indexes += r->index_size;
         o->all += r->nkeys;
         o->bytes += sizeof *r + r->own_places.cap + r->tombstones.n * sizeof *r->tombstones.items;
+        o->bytes += r->dense ? r->dense->text : 0;  /* it keeps the series that queries read */
         if (indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
             tsm_reader_forget(r, 0, r->nkeys, false);
     }
@@ -373,12 +374,15 @@ int tsm_open_files_pass(const struct tsm_open_files *o, const struct tsm_damage 
 
 /* ---- finding many keys ---- */
 
-static struct tsm_str key_of(const struct tsm_open_files *o, size_t i)
+static struct tsm_place place_of(const struct tsm_open_files *o, size_t i)
 {
-    if (!o->places)
-        return tsm_reader_key(o->files[0], i);
-    const struct tsm_place *p = &o->places[o->first[i]];
-    return tsm_reader_key(o->files[p->file], p->position);
+    return o->places ? o->places[o->first[i]] : (struct tsm_place){0, (uint32_t)i};
+}
+
+static int compare_key(const struct tsm_open_files *o, size_t i, struct tsm_str key)
+{
+    struct tsm_place p = place_of(o, i);
+    return tsm_reader_compare(o->files[p.file], p.position, key);
 }
 
 void tsm_open_files_index(struct tsm_open_files *o)
@@ -392,12 +396,15 @@ void tsm_open_files_index(struct tsm_open_files *o)
     o->slots = tsm_calloc(n, sizeof *o->slots);
     o->mask = n - 1;
     o->bytes += n * sizeof *o->slots;
+    struct tsm_key_room room = {0};
     for (size_t i = 0; i < o->nkeys; i++) {
-        size_t at = tsm_hash(key_of(o, i)) & o->mask;
+        struct tsm_place p = place_of(o, i);
+        size_t at = tsm_hash(tsm_reader_key_in(o->files[p.file], p.position, &room)) & o->mask;
         while (o->slots[at])
             at = (at + 1) & o->mask;
         o->slots[at] = (uint32_t)i + 1;
     }
+    tsm_key_room_release(&room);
 }
 
 /* Where it cannot be read, the key counts as one that only memory has. That does no harm. */
@@ -408,7 +415,7 @@ static bool has_unread(const struct tsm_reader *r, struct tsm_str key)
         size_t middle = from + (to - from) / 2;
         if (tsm_reader_check_keys(r, middle, middle + 1, NULL) != TSM_OK)
             return false;
-        int c = tsm_str_cmp(tsm_reader_key(r, middle), key);
+        int c = tsm_reader_compare(r, middle, key);
         if (c == 0)
             return true;
         if (c < 0)
@@ -429,14 +436,14 @@ bool tsm_open_files_has(const struct tsm_open_files *o, struct tsm_str key)
     }
     if (o->slots) {
         for (size_t at = tsm_hash(key) & o->mask; o->slots[at]; at = (at + 1) & o->mask)
-            if (tsm_str_eq(key_of(o, o->slots[at] - 1), key))
+            if (compare_key(o, o->slots[at] - 1, key) == 0)
                 return true;
         return false;
     }
     size_t from = 0, to = o->nkeys;
     while (from < to) {
         size_t middle = from + (to - from) / 2;
-        int c = tsm_str_cmp(key_of(o, middle), key);
+        int c = compare_key(o, middle, key);
         if (c == 0)
             return true;
         if (c < 0)

@@ -20,6 +20,7 @@ struct fresh {
     const struct tsm_reader *r;
     uint32_t file, position;
     struct tsm_str key;
+    struct tsm_key_room *room;
 };
 
 struct merge {
@@ -28,6 +29,7 @@ struct merge {
     uint32_t *file; /* by file of the old: its number now */
     struct fresh fresh[MANY_NEW];
     size_t nfresh;
+    struct tsm_key_room rooms[MANY_NEW + 1]; /* the last one is for old keys */
     struct tsm_place *places;
     uint32_t *first;
     size_t nkeys, nplaces, capplaces, capfirst;
@@ -42,14 +44,14 @@ static bool load(struct fresh *f)
         f->position++;
     if (f->position == f->r->nkeys)
         return false;
-    f->key = tsm_reader_key(f->r, f->position);
+    f->key = tsm_reader_key_in(f->r, f->position, f->room);
     return true;
 }
 
 static void add_fresh(struct merge *m, uint32_t file)
 {
     struct fresh *f = &m->fresh[m->nfresh];
-    *f = (struct fresh){.r = m->now->files[file], .file = file};
+    *f = (struct fresh){.r = m->now->files[file], .file = file, .room = &m->rooms[m->nfresh]};
     m->nfresh += load(f);
 }
 
@@ -124,7 +126,7 @@ static struct tsm_str old_key(struct merge *m, size_t key)
 {
     size_t n;
     const struct tsm_place *p = old_places(m, key, &n);
-    return tsm_reader_key(m->old->files[p->file], p->position);
+    return tsm_reader_key_in(m->old->files[p->file], p->position, &m->rooms[MANY_NEW]);
 }
 
 /* Moves on those that were taken; the others keep their order. */
@@ -178,6 +180,8 @@ bool tsm_open_files_unite_over(const struct tsm_open_files *old, struct tsm_open
         return false;
     bool ok = compare_files(&m) && merge_keys(&m);
     tsm_free(m.file);
+    for (size_t i = 0; i <= MANY_NEW; i++)
+        tsm_key_room_release(&m.rooms[i]);
     if (!ok || m.nkeys == 0) {
         tsm_free(m.places);
         tsm_free(m.first);

@@ -65,7 +65,7 @@ struct tsm_scan {
     struct tsm_ahead ahead;       /* for files that were evicted */
     struct tsm_remote *remote;    /* held since the first block of one */
     struct tsm_expected expected; /* after the next start */
-    struct tsm_buf room;          /* a block of one */
+    struct tsm_buf room;          /* a block of one, or of a dense file */
     struct tsm_str loaded, block; /* the last whole block that was decoded; that of the batch */
     struct tsm_str offered;       /* the block that offer_regular() has loaded; or empty */
     struct run pending;           /* c not NULL: to be handed out next */
@@ -197,8 +197,7 @@ static bool open_cursor(struct tsm_scan *sc, struct cursor *c, struct tsm_place 
     c->entries = tsm_reader_entries(c->r, c->key);
     c->dead_from = c->dead_to = 0;
     if (c->r->tombstones.n)
-        tsm_tombstones_find(&c->r->tombstones, tsm_reader_key(c->r, c->key), &c->dead_from,
-                            &c->dead_to);
+        tsm_reader_find_tombstones(c->r, c->key, &c->dead_from, &c->dead_to);
     size_t entry = 0;
     if (tsm_reader_entry(c->r, c->key, 0).tmax < sc->tmin)
         entry = tsm_reader_entry_at(c->r, c->key, 1, sc->tmin);
@@ -289,7 +288,7 @@ static int load(struct tsm_scan *sc, const struct cursor *c, const uint8_t **p, 
         return TSM_OK;
     }
     if (!c->r->away)
-        return tsm_reader_block(c->r, &c->e, p, len, err);
+        return tsm_reader_load(c->r, &c->e, NULL, &sc->room, p, len, err);
     if (!sc->remote) {
         sc->remote = c->r->map.fs->remote;
         tsm_remote_hold(sc->remote);
@@ -313,7 +312,7 @@ static int read_values(struct tsm_scan *sc, struct cursor *c, struct tsm_err *er
     int rc = load(sc, c, &p, &len, err);
     if (rc != TSM_OK)
         return rc;
-    sc->loaded = tsm_str((const char *)p, len);
+    sc->loaded = tsm_str((const char *)p, c->r->dense ? 0 : len); /* others only get TSM blocks */
     return tsm_reader_decode_block(c->r, c->key, &c->e, p, len, &c->own, err);
 }
 

@@ -73,7 +73,14 @@ int tsm_shard_open_files_unread(const struct tsm_fs *fs, char *const *paths, siz
                                 struct tsm_err *err);
 void tsm_shard_close(struct tsm_shard *s); /* NULL is allowed */
 
-struct tsm_str tsm_shard_key(const struct tsm_shard *s, size_t i); /* lives as long as the shard */
+/* As the functions of format/tsm_reader.h with these names. Texts live as long as the shard. */
+struct tsm_str tsm_shard_key(const struct tsm_shard *s, size_t i);
+struct tsm_str tsm_shard_key_in(const struct tsm_shard *s, size_t i, struct tsm_key_room *room);
+int tsm_shard_compare(const struct tsm_shard *s, size_t i, struct tsm_str key);
+bool tsm_shard_split(const struct tsm_shard *s, size_t i, struct tsm_str *series,
+                     struct tsm_str *field);
+struct tsm_str tsm_shard_key_series(const struct tsm_shard *s, size_t i, size_t length);
+struct tsm_str tsm_shard_key_field(const struct tsm_shard *s, size_t i, size_t series_length);
 /* the type in the newest file that has the key */
 enum tsm_type tsm_shard_key_type(const struct tsm_shard *s, size_t i);
 /* the first key >= key */

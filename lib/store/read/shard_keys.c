@@ -16,7 +16,8 @@
 #include "base/banned.h"
 
 struct source {
-    struct tsm_str key;                     /* the next one */
+    struct tsm_str key; /* the next one */
+    struct tsm_key_room room;
     uint32_t file, position, n;             /* n: the end of the range that is read */
     const struct tsm_key_range *next, *end; /* the ranges after it */
     size_t dead;                            /* the first tombstone whose key is not before `key` */
@@ -31,10 +32,8 @@ struct merge {
     size_t nplaces, capplaces, capfirst;
 };
 
-static struct tsm_str key_at(const struct tsm_shard *s, uint32_t file, uint32_t position)
+static struct tsm_str key_in_memory(const struct tsm_shard *s, uint32_t position)
 {
-    if (file < s->nfiles)
-        return tsm_reader_key(s->files[file], position);
     return s->live ? s->live->extras[position].key : s->log->items[position].key;
 }
 
@@ -67,7 +66,9 @@ static bool load(const struct tsm_shard *s, struct source *src)
         }
         if (src->position >= src->n)
             break;
-        src->key = key_at(s, src->file, src->position);
+        src->key = src->file < s->nfiles
+                       ? tsm_reader_key_in(s->files[src->file], src->position, &src->room)
+                       : key_in_memory(s, src->position);
         if (src->file == s->nfiles || s->files[src->file]->tombstones.n == 0 ||
             !is_dead(s->files[src->file], src))
             return true;
@@ -225,6 +226,8 @@ int tsm_shard_unite_keys(struct tsm_shard *s, const struct tsm_key_ranges *range
     int rc = merge_keys(&m, sources, err);
     tsm_free(m.order);
     tsm_free(m.taken);
+    for (size_t i = 0; i < nsources; i++)
+        tsm_key_room_release(&sources[i].room);
     tsm_free(sources);
     return rc;
 }
@@ -252,12 +255,56 @@ int tsm_shard_number_keys(struct tsm_shard *s, struct tsm_err *err)
 
 /* ---- access ---------------------------------------------------------------------------------- */
 
-struct tsm_str tsm_shard_key(const struct tsm_shard *s, size_t i)
+/* The first file that has key *i, which becomes its position there. NULL: no file has it. */
+static inline const struct tsm_reader *find_file(const struct tsm_shard *s, size_t *i)
 {
     if (!s->places)
-        return tsm_reader_key(s->files[0], i);
-    const struct tsm_place *p = &s->places[s->first[i]];
-    return key_at(s, p->file, p->position);
+        return s->files[0];
+    const struct tsm_place *p = &s->places[s->first[*i]];
+    *i = p->position;
+    return p->file < s->nfiles ? s->files[p->file] : NULL;
+}
+
+struct tsm_str tsm_shard_key(const struct tsm_shard *s, size_t i)
+{
+    const struct tsm_reader *r = find_file(s, &i);
+    return r ? tsm_reader_key(r, i) : key_in_memory(s, (uint32_t)i);
+}
+
+struct tsm_str tsm_shard_key_in(const struct tsm_shard *s, size_t i, struct tsm_key_room *room)
+{
+    const struct tsm_reader *r = find_file(s, &i);
+    return r ? tsm_reader_key_in(r, i, room) : key_in_memory(s, (uint32_t)i);
+}
+
+int tsm_shard_compare(const struct tsm_shard *s, size_t i, struct tsm_str key)
+{
+    const struct tsm_reader *r = find_file(s, &i);
+    return r ? tsm_reader_compare(r, i, key) : tsm_str_cmp(key_in_memory(s, (uint32_t)i), key);
+}
+
+bool tsm_shard_split(const struct tsm_shard *s, size_t i, struct tsm_str *series,
+                     struct tsm_str *field)
+{
+    const struct tsm_reader *r = find_file(s, &i);
+    return r ? tsm_reader_split(r, i, series, field)
+             : tsm_key_split(key_in_memory(s, (uint32_t)i), series, field);
+}
+
+struct tsm_str tsm_shard_key_series(const struct tsm_shard *s, size_t i, size_t length)
+{
+    const struct tsm_reader *r = find_file(s, &i);
+    return r ? tsm_reader_series(r, i, length) : tsm_str(key_in_memory(s, (uint32_t)i).p, length);
+}
+
+struct tsm_str tsm_shard_key_field(const struct tsm_shard *s, size_t i, size_t series_length)
+{
+    const struct tsm_reader *r = find_file(s, &i);
+    if (r)
+        return tsm_reader_field(r, i, series_length);
+    struct tsm_str key = key_in_memory(s, (uint32_t)i);
+    size_t at = series_length + TSM_FIELD_SEPARATOR.n;
+    return tsm_str(key.p + at, key.n - at);
 }
 
 enum tsm_type tsm_shard_key_type(const struct tsm_shard *s, size_t i)
@@ -274,7 +321,7 @@ size_t tsm_shard_seek(const struct tsm_shard *s, struct tsm_str key, bool *found
     *found = false;
     while (from < to) {
         size_t middle = from + (to - from) / 2;
-        int c = tsm_str_cmp(tsm_shard_key(s, middle), key);
+        int c = tsm_shard_compare(s, middle, key);
         if (c < 0) {
             from = middle + 1;
         } else {

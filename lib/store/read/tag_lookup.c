@@ -41,7 +41,7 @@ static int read_value(const struct tsm_reader *r, const struct tsm_index_measure
         return rc;
     struct tsm_str series = {0}, field;
     l->n = 0;
-    if (tsm_key_split(tsm_reader_key(r, key), &series, &field))
+    if (tsm_reader_split(r, key, &series, &field))
         rc = tsm_tag_list_parse(l, series, a, err);
     *text = tsm_tag_value(l->items, l->n, t->name);
     return rc == TSM_OK && text->n == 0 ? damaged(r, err) : rc;
