@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "cli/foreign.h"
 #include "cli/compact.h"
+#include "cli/dense.h"
 #include "cli/server.h"
 #include "cli/stop.h"
 #include "net/client/client.h"
@@ -44,6 +45,7 @@ static const struct tsm_option options[] = {
     {0, "sections", TSM_OPT_FLAG, NULL,
      "only rewrite files without summaries of their blocks or a list of their keys", NULL, NULL,
      &compact.sections},
+    TSM_OPT_DENSE(&compact.dense_option),
     {0, "level", TSM_OPT_COUNT, "N", "make no file above this level", "0, 2..999999998", NULL,
      &compact.level},
     {0, "cold", TSM_OPT_DURATION, "DURATION",
@@ -77,6 +79,7 @@ static const struct tsm_program program = {
                "  tsm-compact -d data\n"
                "  tsm-compact -d data --plan | grep -w home | tsm-compact -d data --run -\n"
                "  tsm-compact -d data --cold 0 -v\n"
+               "  tsm-compact -d data --cold 0 --dense all -n    # what would dense files save?\n"
                "  tsm-compact -q -d data --max-time 50m --io-limit 50M    # every hour\n"
                "\n"
                "exit status: 0 done, 1 failed, 2 wrong usage, 5 damage found (the rest is done),\n"
@@ -128,6 +131,8 @@ int main(int argc, char **argv)
         rc = tsm_compact_find_group(&compact, &err);
     if (compact.group)
         explain_group();
+    if (rc == TSM_OK)
+        rc = tsm_compact_begin_dense(&compact, &err);
     if (rc == TSM_OK && !compact.run) /* a plan names its files */
         tsm_server_settle(&program, compact.fs, compact.common.data);
     if (rc == TSM_OK)
@@ -136,11 +141,15 @@ int main(int argc, char **argv)
         rc = compact.run                       ? tsm_compact_run(&compact, &err)
              : compact.plan || compact.dry_run ? tsm_compact_plan(&compact, &err)
                                                : tsm_compact_all(&compact, &err);
+    if (rc == TSM_OK)
+        tsm_compact_end_dense(&compact);
     tsm_progress_clear(&compact.progress);
     int status = tsm_compact_status(&compact);
     if (rc != TSM_OK) {
         tsm_complain(&program, "%s", err.msg);
-        status = rc == TSM_EPARSE ? TSM_EXIT_FAILED : tsm_exit_status(rc);
+        status = rc == TSM_EPARSE                             ? TSM_EXIT_FAILED
+                 : rc == TSM_ENOSPC && !compact.output_failed ? TSM_EXIT_LATER
+                                                              : tsm_exit_status(rc);
     }
     if (tsm_output_close(&compact.out, &err) != TSM_OK && rc == TSM_OK) {
         tsm_complain(&program, "%s", err.msg);

@@ -19,6 +19,7 @@
 #include "tsm-ingest/csv_input.h"
 #include "tsm-ingest/dry_server.h"
 #include "tsm-ingest/import.h"
+#include "cli/dense.h"
 #include "cli/foreign.h"
 #include "cli/options.h"
 #include "cli/progress.h"
@@ -38,7 +39,7 @@ enum {
 static struct {
     struct tsm_common common;
     struct tsm_csv_arguments csv;
-    const char *format, *precision, *rejects, *wal, *checkpoint;
+    const char *format, *precision, *rejects, *wal, *checkpoint, *dense;
     int64_t sync, flush_interval, patience;
     struct tsm_reserve reserve;
     bool dry_run, ignore_limits;
@@ -106,6 +107,7 @@ static const struct tsm_option options[] = {
     {0, "wal", TSM_OPT_CHOICE, "WHEN",
      "keep a log, so that new points are soon visible and durable (default auto: not for files)",
      "auto on off", NULL, &opt.wal},
+    TSM_OPT_DENSE(&opt.dense),
     {0, "sync", TSM_OPT_DURATION, "INTERVAL",
      "how long points may wait for an fsync of the log (default 1s)", "always, 0..", NULL,
      &opt.sync},
@@ -396,6 +398,9 @@ static int open_server(struct destination *d, struct tsm_err *err)
     tsm_option_idle(&program, "reserve", "the server writes the files, by its own settings");
     if (opt.dry_run)
         return TSM_OK;
+    rc = opt.dense ? tsm_dense_ask(d->client, tsm_dense_option(opt.dense), err) : TSM_OK;
+    if (rc != TSM_OK)
+        return rc;
     d->writer = tsm_remote_writer_new(d->client, tsm_str_of(opt.common.database),
                                       tsm_str_of(opt.common.rp));
     tsm_remote_writer_make_empty(d->writer);
@@ -442,6 +447,8 @@ static int open_directory(struct destination *d, const struct tsm_load_options *
     }
     bool known = knows_database(engine.dir, engine.database);
     int rc = tsm_engine_open(&tsm_fs_posix, &engine, &d->engine, err);
+    if (rc == TSM_OK && opt.dense && !opt.dry_run)
+        rc = tsm_dense_choose_in(d->engine, engine.dir, tsm_dense_option(opt.dense), err);
     if (rc == TSM_OK) {
         if (opt.ignore_limits)
             tsm_engine_override_limits(d->engine, &(struct tsm_write_limits){0});

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
+#include "cli/dense.h"
 #include "cli/foreign.h"
 #include "cli/influx_env.h"
 #include "cli/away.h"
@@ -46,7 +47,7 @@ struct values {
     struct tsm_common common;
     const char *role, *bind, *socket, *page, *backup_bind, *address, *raft_bind, *cluster_key,
         *join, *map, *url, *raft_certificate, *raft_key, *raft_authority, *tls_certificate,
-        *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file;
+        *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file, *dense;
     bool auth, ping_auth, metrics_auth, log_requests, flush;
     int64_t continuous_catch_up;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
@@ -181,6 +182,7 @@ static const struct tsm_option options[] = {
     {0, "compact-interval", TSM_OPT_DURATION, "INTERVAL",
      "longest time between compactions, as by tsm-compact (default 1h; 0s: never)", "0, 100ms..",
      NULL, &opt.compact_interval},
+    TSM_OPT_DENSE(&opt.dense),
     {0, "compact-io-limit", TSM_OPT_SIZE, "SIZE",
      "write at most so much per second while compacting; 0: no limit (default 0)", "0, 1K..", NULL,
      &opt.compact_io_limit},
@@ -431,6 +433,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .subscriber_timeout = opt.subscriber_timeout,
         .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
         .compact_io_limit = opt.compact_io_limit,
+        .dense = tsm_dense_option(opt.dense),
         .address = own.raft,
         .raft_bind = own.raft_bind,
         .expect = (unsigned)opt.expect,

@@ -124,7 +124,7 @@ void tsm_compact_describe(struct tsm_buf *out, const struct tsm_compaction *item
                    item->ninputs, item->ninputs == 1 ? "" : "s", bytes);
     tsm_file_name_format(name, item->output, "");
     if (item->action != TSM_COMPACTION_DROP)
-        tsm_buf_printf(out, " to %s", name);
+        tsm_buf_printf(out, " to %s%s", name, item->dense ? ", dense" : "");
 }
 
 static void say_done(struct tsm_compact *c, const struct tsm_compaction *item,
@@ -156,7 +156,11 @@ static void show_progress(struct tsm_compact_shard *s)
     char shard[TSM_SHARD_TEXT_MAX], bytes[TSM_AMOUNT_MAX];
     tsm_compact_shard_text(shard, s->db, s->rp, s->id);
     tsm_amount(bytes, (double)(c->totals.figures.written_bytes + s->run.figures.written_bytes));
-    tsm_progress_show(&c->progress, "%s; %" PRIu64 " compactions done, %sB written", shard,
+    char place[64] = "";
+    if (c->nshards)
+        snprintf(place, sizeof place, " (%" PRIu64 " of %" PRIu64 ")", c->totals.shards,
+                 c->nshards);
+    tsm_progress_show(&c->progress, "%s%s; %" PRIu64 " compactions done, %sB written", shard, place,
                       c->totals.figures.compactions, bytes);
 }
 
@@ -223,6 +227,7 @@ int tsm_compact_open(struct tsm_compact *c, struct tsm_str db, struct tsm_str rp
         .memory = c->common.memory - c->common.memory / 8,
         .io_limit = c->io_limit,
         .max_size = c->max_file,
+        .guarded = c->common.data,
         .reserve = c->reserve,
         .stop = must_stop,
         .made = note_output,
@@ -279,6 +284,8 @@ int tsm_compact_execute(struct tsm_compact_shard *s, const struct tsm_compaction
                         struct tsm_err *err)
 {
     show_progress(s);
+    if (item->dense && s->c->dense < TSM_DENSE_COLD && !s->c->keep_format)
+        return tsm_err_set(err, TSM_ENOTFOUND, "the directory takes no dense files: see --dense");
     s->run.figures = (struct tsm_compaction_figures){0};
     int rc = s->c->group ? tsm_compact_ask_group(s, item, err)
                          : tsm_compaction_execute(&s->run, item, err);
@@ -390,6 +397,10 @@ void tsm_compact_summary(const struct tsm_compact *c)
             " merged (%sB); %sB written, write amplification %.2f, %.2f s\n",
             c->program->name, f->copied, copied, f->joined, joined, f->merged, merged, written,
             amplification(t), seconds);
+    if (!c->dense_option || !f->read_bytes)
+        return;
+    tsm_amount(copied, (double)f->read_bytes);
+    fprintf(stderr, "%s: files of %sB became %sB\n", c->program->name, copied, written);
 }
 
 int tsm_compact_status(const struct tsm_compact *c)

@@ -36,7 +36,7 @@ struct tsm_compact {
     const struct tsm_program *program;
     const struct tsm_fs *fs;
     struct tsm_common common;
-    const char *run;
+    const char *run, *dense_option;
     struct tsm_reserve reserve;
     uint64_t shard, level, io_limit, max_file;
     int64_t cold, max_time;
@@ -55,8 +55,14 @@ struct tsm_compact {
     struct tsm_damage damage;
     struct tsm_progress progress;
 
+    /* filled by tsm_compact_begin_dense() */
+    enum tsm_dense dense;
+    bool keep_format; /* meta.db cannot be read */
+
     struct tsm_compact_totals totals;
-    bool output_failed; /* writing to stdout failed: the run ends */
+    uint64_t nshards;       /* that will be looked at */
+    uint64_t before, after; /* a dry run: bytes of the files that change their format */
+    bool output_failed;     /* writing to stdout failed: the run ends */
 };
 
 /* Completes the options. c must stay in place from then on. */
@@ -65,6 +71,12 @@ void tsm_compact_start(struct tsm_compact *c);
 /* Sets c->group if there is one: its members run the compactions that are planned here. Else sets
  * c->beside_daemon. */
 int tsm_compact_find_group(struct tsm_compact *c, struct tsm_err *err);
+/* Reads the directory's choice of dense files, and changes it for --dense. TSM_ENOSPC: the way back
+ * to TSM has no room, and nothing has changed. */
+int tsm_compact_begin_dense(struct tsm_compact *c, struct tsm_err *err);
+/* After the compactions: ends the way back if no dense file is left. With --dense none it says why
+ * not, and counts that as skipped. */
+void tsm_compact_end_dense(struct tsm_compact *c);
 /* Finds the time by which shards expire. Call this before the functions below. */
 void tsm_compact_look_at_clock(struct tsm_compact *c);
 /* Each returns TSM_OK, or the error that ended it. Everything else is printed, and counted in the

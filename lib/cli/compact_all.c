@@ -24,7 +24,10 @@ static struct tsm_plan_options plan_options(const struct tsm_compact *c)
                                      .cold = c->cold,
                                      .max_level = (uint32_t)c->level,
                                      .max_size = c->max_file,
-                                     .sections = c->sections};
+                                     .sections = c->sections,
+                                     .dense = c->dense,
+                                     .keep_format = c->keep_format,
+                                     .estimate = c->dry_run && !c->plan};
 }
 
 /* ---- planning alone -------------------------------------------------------------------------- */
@@ -40,6 +43,13 @@ static int print_item(struct tsm_compact *c, const struct tsm_compaction *item, 
                            ": about %" PRIu64 " blocks to copy, %" PRIu64 " to join, %" PRIu64
                            " to merge",
                            item->copy, item->join, item->merge);
+        if (item->converted) {
+            char bytes[TSM_AMOUNT_MAX];
+            tsm_amount(bytes, (double)item->converted);
+            tsm_buf_printf(&c->out.buf, "; about %sB as %s", bytes, item->dense ? "dense" : "TSM");
+            c->before += item->bytes;
+            c->after += item->converted;
+        }
         tsm_buf_byte(&c->out.buf, '\n');
     }
     int rc = tsm_output_check(&c->out, err);
@@ -179,6 +189,7 @@ static int look_at_all(struct tsm_compact *c, bool print, struct tsm_err *err)
     int rc = tsm_compact_sources(c, &sources, err);
     if (rc != TSM_OK)
         return rc;
+    c->nshards = sources.n;
     find_expired(c, &expired);
     for (size_t i = 0; i < expired.n && print && rc == TSM_OK; i++)
         rc = print_expired(c, &expired.items[i], err);
@@ -211,7 +222,14 @@ static int look_at_all(struct tsm_compact *c, bool print, struct tsm_err *err)
 
 int tsm_compact_plan(struct tsm_compact *c, struct tsm_err *err)
 {
-    return look_at_all(c, true, err);
+    char before[TSM_AMOUNT_MAX], after[TSM_AMOUNT_MAX];
+    int rc = look_at_all(c, true, err);
+    tsm_amount(before, (double)c->before);
+    tsm_amount(after, (double)c->after);
+    if (rc == TSM_OK && c->before)
+        tsm_buf_printf(&c->out.buf, "in all, files of %sB would become about %sB (%.0f%%)\n",
+                       before, after, 100.0 * (double)c->after / (double)c->before);
+    return rc;
 }
 
 int tsm_compact_all(struct tsm_compact *c, struct tsm_err *err)

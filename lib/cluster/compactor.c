@@ -10,6 +10,7 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "cluster/dense.h"
 #include "cluster/files.h"
 #include "store/compact/compaction_all.h"
 #include "store/compact/compaction_run.h"
@@ -50,6 +51,7 @@ struct rest {
     uint64_t shard;
     int64_t mtime; /* of the folder */
     int64_t until; /* monotonic */
+    enum tsm_dense dense;
 };
 
 struct tsm_compactor {
@@ -103,6 +105,7 @@ static int run(struct tsm_compactor *c, const struct tsm_compaction *item, bool 
         .io_limit = lower_limit(c->opt.io_limit, io_limit),
         .max_size = max_size,
         .plain = plain,
+        .guarded = n->dir,
         .reserve = c->opt.reserve,
         .stop = is_closing,
         .ctx = c,
@@ -172,6 +175,8 @@ void tsm_compactor_add(struct tsm_compactor *c, struct tsm_str body, struct tsm_
         j->line = tsm_strndup(body.p + HEAD, body.n - HEAD);
         rc = tsm_compaction_parse(tsm_str(j->line, body.n - HEAD), &j->arena, &j->item, &err);
     }
+    if (rc == TSM_OK && j->item.dense && tsm_node_dense(c->node) < TSM_DENSE_COLD)
+        rc = tsm_err_set(&err, TSM_ENOTFOUND, "the group takes no dense files: see --dense");
     j->own = own;
     if (rc != TSM_OK) {
         end_job(j, rc, err.msg);
@@ -303,7 +308,9 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
     struct rest *rest = &c->rests[shard % RESTING];
     struct tsm_fs_stat st = {0};
     bool there = c->node->fs->stat(c->node->fs->ctx, dir, &st) == 0;
-    if (there && rest->shard == shard && rest->mtime == st.mtime && tsm_monotonic() < rest->until) {
+    enum tsm_dense dense = tsm_node_dense(c->node);
+    if (there && rest->shard == shard && rest->dense == dense && rest->mtime == st.mtime &&
+        tsm_monotonic() < rest->until) {
         tsm_free(dir);
         return TSM_OK;
     }
@@ -313,7 +320,7 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
         .db = db,
         .rp = rp,
         .shard = shard,
-        .plan = {.now = tsm_now(), .cold = COLD},
+        .plan = {.now = tsm_now(), .cold = COLD, .dense = dense},
         .damage = &damage,
         .execute = execute,
         .failed = note_failure,
@@ -323,7 +330,7 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
     c->found_work = false;
     int rc = tsm_compaction_run_all(&all, NULL);
     if (rc == TSM_OK && there && !c->found_work && st.mtime < all.plan.now - CLOCK_TICK)
-        *rest = (struct rest){shard, st.mtime, tsm_monotonic() + REST};
+        *rest = (struct rest){shard, st.mtime, tsm_monotonic() + REST, dense};
     tsm_free(dir);
     return rc;
 }

@@ -21,6 +21,7 @@
  *
  *   orders.c         entries about the files of all members
  *   compactor.[ch]   compactions
+ *   dense.[ch]       the choice of dense files
  *   files.[ch]       all members of a group have the same files
  *   exchange.[ch]    files of another member take the place of this one's
  *   copy.[ch]        a copy of all files, for a member that is far behind
@@ -86,6 +87,7 @@ struct tsm_data_node_options {
     size_t query_memory;         /* of one of them */
     int64_t scrub_interval;      /* all files are read again so often; 0: never */
     int64_t compact_interval;    /* files are compacted so often; 0: never */
+    enum tsm_dense dense;        /* is proposed after the start; OFF: the choice stays */
     uint64_t compact_io_limit;   /* bytes that a compaction writes a second; 0: no limit */
     uint64_t max_series;         /* of each database; 0: no limit */
     bool ingress;                /* counts points by measurement (cluster/ingress.h) */

@@ -224,6 +224,7 @@ struct tsm_data_node {
     struct tsm_snapshot known; /* the last one, for its digests; changed under `mutex` */
     atomic_ullong deleted;     /* the last entry that may have removed files of a shard */
 
+    enum tsm_dense dense_option; /* as in the options */
     struct tsm_job keeper_thread, continuous_thread, scrub_thread, strays_thread;
     atomic_ullong strays; /* measurements that have some (cluster/strays.h), as of late */
     struct tsm_query_control continuous; /* of the continuous query that runs */

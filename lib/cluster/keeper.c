@@ -9,6 +9,7 @@
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
+#include "cluster/dense.h"
 #include "cluster/group.h"
 #include "cluster/health.h"
 #include "store/disk/expiry_clock.h"
@@ -110,6 +111,7 @@ void *tsm_node_keeper_main(void *arg)
 {
     struct tsm_data_node *n = arg;
     bool told = false;
+    struct tsm_dense_keeping dense = {0};
     int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic(), dirty = atomic_load(&n->dirty_since);
@@ -117,6 +119,7 @@ void *tsm_node_keeper_main(void *arg)
             flush(n);
         catch_up(n);
         tsm_node_raise_level(n);
+        tsm_node_keep_dense(n, &dense);
         tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), atomic_load(&n->failing_since));
         if (n->grouped)
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);

@@ -49,6 +49,7 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)
     n->pending_max = opt->pending ? opt->pending : (size_t)DEFAULT_PENDING_MB << 20;
     n->entry_max = opt->entry_max ? opt->entry_max : (size_t)DEFAULT_ENTRY_MB << 20;
     n->future_limit = opt->future_limit;
+    n->dense_option = opt->dense;
     n->flush_interval = opt->flush_interval;
     n->retention_interval = opt->retention_interval;
     n->continuous_interval = opt->continuous_interval;

@@ -149,7 +149,8 @@ int tsm_successor_tell(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_
     int rc = read_meta(n, &m, err);
     if (rc != TSM_OK)
         return rc;
-    tsm_meta_encode(m, out);
+    struct tsm_meta told = tsm_meta_for_others(m);
+    tsm_meta_encode(&told, out);
     tsm_meta_unref(m);
     return TSM_OK;
 }

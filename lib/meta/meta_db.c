@@ -77,7 +77,8 @@ enum {
     PRIVILEGE_VALUE = 2,
 };
 
-enum { MAX_FILE = 64 << 20 };
+/* Its first byte is the tag of field 0, which protobuf forbids. The choice follows as a digit. */
+#define DENSE_MARK TSM_STR("\0tsmkit dense files ")
 
 /* ---- decoding -------------------------------------------------------------------------------- */
 
@@ -482,7 +483,7 @@ static int check_seal(struct decoder *d, struct tsm_str *message)
     static const char first_of_influxd = DATA_TERM << 3 | TSM_PB_VARINT;
     struct tsm_str file = *message;
     struct tsm_buf seal = {0};
-    if (file.p[0] == first_of_influxd)
+    if (file.p[0] == first_of_influxd || tsm_str_starts(file, DENSE_MARK))
         return TSM_OK;
     put_seal(TSM_STR(""), &seal);
     size_t size = seal.len, tag = size - sizeof(uint64_t);
@@ -502,6 +503,18 @@ static int check_seal(struct decoder *d, struct tsm_str *message)
     return rc;
 }
 
+static int take_mark(struct decoder *d, struct tsm_str *message)
+{
+    size_t n = DENSE_MARK.n;
+    if (!tsm_str_starts(*message, DENSE_MARK))
+        return TSM_OK;
+    if (message->n == n || message->p[n] <= '0' || message->p[n] >= '0' + TSM_DENSE_CHOICES)
+        return corrupt(d, message->p, "file", "has a mark of a newer release");
+    d->m->dense = (enum tsm_dense)(message->p[n] - '0');
+    *message = tsm_str(message->p + n + 1, message->n - n - 1);
+    return TSM_OK;
+}
+
 int tsm_meta_decode(const uint8_t *p, size_t len, struct tsm_meta *m, struct tsm_err *err)
 {
     *m = (struct tsm_meta){0};
@@ -510,6 +523,8 @@ int tsm_meta_decode(const uint8_t *p, size_t len, struct tsm_meta *m, struct tsm
     struct tsm_str copy = tsm_arena_str(&m->arena, tsm_str((const char *)p, len));
     struct decoder d = {.m = m, .base = (const uint8_t *)copy.p, .err = err};
     int rc = check_seal(&d, &copy);
+    if (rc == TSM_OK)
+        rc = take_mark(&d, &copy);
     if (rc == TSM_OK)
         rc = decode_data(&d, copy);
     if (rc)
@@ -672,6 +687,10 @@ static void encode_user(const struct tsm_user *u, struct tsm_buf *out)
 void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out)
 {
     struct tsm_buf part = {0};
+    if (m->dense) {
+        tsm_buf_str(out, DENSE_MARK);
+        tsm_buf_byte(out, (uint8_t)('0' + m->dense));
+    }
     tsm_pb_put_varint(out, DATA_TERM, m->term);
     tsm_pb_put_varint(out, DATA_INDEX, m->index);
     tsm_pb_put_varint(out, DATA_CLUSTER, m->cluster_id);
@@ -717,116 +736,4 @@ void tsm_meta_encode_sealed(const struct tsm_meta *m, struct tsm_buf *out)
     put_seal(tsm_str((const char *)out->data + start, out->len - start), &real);
     memcpy(out->data + seal, real.data, real.len);
     tsm_buf_release(&real);
-}
-
-/* ---- the file -------------------------------------------------------------------------------- */
-
-static char *meta_path(const char *dir, const char *tail, struct tsm_buf *b)
-{
-    tsm_buf_reset(b);
-    tsm_buf_printf(b, "%s/meta%s", dir, tail);
-    return tsm_buf_cstr(b);
-}
-
-/* Sets *has if path is a file, or a folder with one below it. */
-static int find_file(const struct tsm_fs *fs, struct tsm_buf *path, int levels, bool *has,
-                     struct tsm_err *err)
-{
-    struct tsm_names names = {0};
-    struct tsm_fs_stat st;
-    bool there;
-    size_t base = path->len;
-    int rc = tsm_fs_look(fs, tsm_buf_cstr(path), &st, &there, err);
-    *has |= there && (!st.is_dir || levels == 0);
-    if (there && !*has)
-        rc = tsm_fs_list(fs, tsm_buf_cstr(path), &names, err);
-    for (size_t i = 0; rc == TSM_OK && i < names.n && !*has; i++) {
-        tsm_buf_printf(path, "/%s", names.names[i]);
-        if (!tsm_fs_is_foreign(names.names[i]))
-            rc = find_file(fs, path, levels - 1, has, err);
-        path->len = base;
-    }
-    tsm_names_release(&names);
-    return rc;
-}
-
-/* Whether a directory in DIR/data has files, there or in DIR/wal. Empty folders are what an
- * operator makes before the first start, as links or mount points for other disks. */
-static int has_databases(const struct tsm_fs *fs, const char *dir, bool *has, struct tsm_err *err)
-{
-    enum { LEVELS = 3 }; /* policy, shard, file */
-    struct tsm_buf path = {0};
-    struct tsm_names names = {0};
-    tsm_buf_printf(&path, "%s/data", dir);
-    size_t base = path.len;
-    int rc = tsm_fs_list(fs, tsm_buf_cstr(&path), &names, err);
-    *has = false;
-    for (size_t i = 0; rc == TSM_OK && i < names.n && !*has; i++) {
-        struct tsm_fs_stat st;
-        path.len = base;
-        tsm_buf_printf(&path, "/%s", names.names[i]);
-        bool there;
-        rc = tsm_fs_look(fs, tsm_buf_cstr(&path), &st, &there, err);
-        if (!there || !st.is_dir || tsm_fs_is_foreign(names.names[i]))
-            continue;
-        struct tsm_buf wal = {0};
-        tsm_buf_printf(&wal, "%s/wal/%s", dir, names.names[i]);
-        rc = find_file(fs, &path, LEVELS, has, err);
-        if (rc == TSM_OK)
-            rc = find_file(fs, &wal, LEVELS, has, err);
-        tsm_buf_release(&wal);
-    }
-    tsm_buf_release(&path);
-    tsm_names_release(&names);
-    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-}
-
-int tsm_meta_load(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_buf path = {0}, bytes = {0};
-    const char *name = meta_path(dir, "/meta.db", &path);
-    bool has = false;
-    int rc = tsm_fs_read_file(fs, name, MAX_FILE, &bytes, err), found = rc;
-    *m = (struct tsm_meta){0};
-    if (found == TSM_ENOTFOUND)
-        rc = has_databases(fs, dir, &has, err);
-    if (has) /* a first writer may have made both meanwhile */
-        rc = found = tsm_fs_read_file(fs, name, MAX_FILE, &bytes, err);
-    if (found == TSM_OK) {
-        rc = tsm_meta_decode(bytes.data, bytes.len, m, err);
-        if (rc)
-            tsm_err_wrap(err, rc, "%s", name);
-    } else if (found == TSM_ELIMIT) {
-        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: too large to be a meta.db", name);
-    } else if (found == TSM_ENOTFOUND && tsm_meta_is_being_restored(fs, dir)) {
-        rc = tsm_err_set(err, TSM_ECORRUPT,
-                         "%s: missing, as a restore has not finished: wait, or run it again", name);
-    } else if (has && found == TSM_ENOTFOUND) {
-        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: missing, although there are databases in %s/data",
-                         name, dir);
-    } else if (found == TSM_ENOTFOUND && rc == TSM_OK) {
-        /* What influxd has before its first write. */
-        *m = (struct tsm_meta){.index = 1, .cluster_id = tsm_meta_new_cluster_id()};
-    }
-    tsm_buf_release(&bytes);
-    tsm_buf_release(&path);
-    return rc;
-}
-
-int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_buf path = {0}, bytes = {0};
-    int rc = tsm_fs_make_dirs(fs, meta_path(dir, "", &path), err);
-    if (rc == TSM_OK && !tsm_fs_exists(fs, meta_path(dir, "/meta.db", &path)))
-        rc = tsm_fs_sync_way(fs, meta_path(dir, "", &path), err);
-    if (rc == TSM_OK) {
-        m->index++;
-        tsm_meta_encode_sealed(m, &bytes);
-        rc = tsm_fs_write_file(fs, meta_path(dir, "/meta.db", &path), tsm_buf_view(&bytes), err);
-        if (rc)
-            m->index--;
-    }
-    tsm_buf_release(&bytes);
-    tsm_buf_release(&path);
-    return rc;
 }

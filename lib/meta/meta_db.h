@@ -12,12 +12,16 @@
  * A flipped bit must not make a sealed file look like one without a seal. So the first byte of a
  * file without a seal must be the tag of Term, as InfluxDB writes it. A file that begins with
  * neither is damaged.
+ *
+ * While a directory may have dense files, a mark stands before the message. influxd and older
+ * releases cannot parse it, in the file or in a backup (meta/dense_guard.h).
  */
 #ifndef TSM_META_DB_H
 #define TSM_META_DB_H
 
 #include "base/arena.h"
 #include "base/buf.h"
+#include "meta/dense_guard.h"
 #include "meta/meta_map.h"
 #include "sys/fs.h"
 
@@ -115,6 +119,7 @@ struct tsm_meta {
     struct tsm_shared_placements *shared; /* owns the placements, unless it is NULL */
     struct tsm_store_entries stores;
     struct tsm_credential_entries credentials;
+    enum tsm_dense dense; /* of this directory or group alone */
     struct tsm_str unknown;
 };
 
@@ -124,6 +129,13 @@ enum { TSM_META_SEAL = 0x54534D }; /* "TSM" */
 int tsm_meta_decode(const uint8_t *p, size_t len, struct tsm_meta *m, struct tsm_err *err);
 /* The message without a seal: what influxd would write. */
 void tsm_meta_encode(const struct tsm_meta *m, struct tsm_buf *out);
+/* For those who get no files with it: proxies, other groups, influxd. It borrows from m. */
+static inline struct tsm_meta tsm_meta_for_others(const struct tsm_meta *m)
+{
+    struct tsm_meta copy = *m;
+    copy.dense = TSM_DENSE_OFF;
+    return copy;
+}
 /* Appends the content of a file: seal and message. */
 void tsm_meta_encode_sealed(const struct tsm_meta *m, struct tsm_buf *out);
 /* Reads DIR/meta/meta.db. A missing file gives what influxd starts with: no databases, and a random
@@ -132,7 +144,7 @@ void tsm_meta_encode_sealed(const struct tsm_meta *m, struct tsm_buf *out);
 int tsm_meta_load(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
                   struct tsm_err *err);
 /* Adds 1 to the index, seals the file and installs it atomically. Makes DIR/meta when it is
- * missing. */
+ * missing. Sets or lifts the guard of dense files. */
 int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
                   struct tsm_err *err);
 void tsm_meta_release(struct tsm_meta *m);

@@ -317,6 +317,12 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
 {
     if (e->kind == TSM_MAP_STORE)
         return edit_store(m, e, err);
+    if (e->kind == TSM_MAP_DENSE) {
+        if (e->state >= TSM_DENSE_CHOICES)
+            return tsm_err_set(err, TSM_EQUERY, "no such choice of dense files");
+        m->dense = tsm_dense_after(m->dense, (enum tsm_dense)e->state);
+        return TSM_OK;
+    }
     if (e->kind == TSM_MAP_CREDENTIAL) { /* as a change of users, it needs no map */
         int refused = tsm_meta_edit_credential(m, e, now, err);
         /* A restored first group must not seem to have a newer map than the others. */

@@ -330,7 +330,7 @@ int tsm_map_edit_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_ma
 {
     struct edit_message m = {0};
     if (!decode(bytes, a, &m, edit_fields, COUNT(edit_fields)) || m.kind < TSM_MAP_MEMBER ||
-        m.kind > TSM_MAP_CREDENTIAL)
+        m.kind > TSM_MAP_DENSE)
         return tsm_err_set(err, TSM_ECORRUPT, "a change of the map is malformed");
     *e = m.e;
     e->kind = (enum tsm_map_edit_kind)m.kind;

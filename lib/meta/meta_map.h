@@ -209,6 +209,7 @@ enum tsm_map_edit_kind {
     TSM_MAP_KEEP,       /* a step of meta/succession.h by `group`, if the keeper is still `after` */
     TSM_MAP_DRAIN,      /* `draining` of the group with the number `group` becomes `state` */
     TSM_MAP_CREDENTIAL, /* state 1: `hash` is enrolled for `holder`; 0: it is revoked */
+    TSM_MAP_DENSE,      /* from level 4 on: `state` is asked for this group, as enum tsm_dense */
 };
 
 struct tsm_map_edit {

@@ -42,6 +42,25 @@ static char *read_members(struct tsm_raft_log *log, uint64_t self, struct tsm_ra
     return address;
 }
 
+bool tsm_raft_has_peers(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_buf bytes = {0};
+    struct tsm_raft_checkpoint last;
+    struct raft_configuration c;
+    bool has = false;
+    if (tsm_raft_checkpoint_load(fs, dir, TSM_RAFT_CHECKPOINT, &bytes, &last, NULL) == TSM_OK &&
+        last.members.n) {
+        struct raft_buffer members = {tsm_strndup(last.members.p, last.members.n), last.members.n};
+        if (raft_configuration_decode(&members, &c) == 0) {
+            has = c.n > 1;
+            raft_configuration_close(&c);
+        }
+        tsm_free(members.base);
+    }
+    tsm_buf_release(&bytes);
+    return has;
+}
+
 /* The group gets its new id first: an old member never meets one that believes to be alone. */
 static int begin(const struct tsm_fs *fs, struct tsm_raft_log *log, const char *address,
                  struct tsm_raft_recovery *out, struct tsm_err *err)

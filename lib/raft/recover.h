@@ -21,6 +21,9 @@ struct tsm_raft_recovery {
 int tsm_raft_recover(const struct tsm_fs *fs, struct tsm_raft_log *log, bool dry_run,
                      struct tsm_raft_recovery *out, struct tsm_err *err);
 
+/* Whether the last checkpoint in dir has several members. Reads nothing else. */
+bool tsm_raft_has_peers(const struct tsm_fs *fs, const char *dir);
+
 /* A damaged log was set aside: makes a new one in dir, for the same data and the same member. Its
  * indexes are higher than `last`. When the group had other members, or the old log does not tell,
  * nothing is made: the next start begins a new group. */

@@ -235,6 +235,7 @@ bool tsm_fs_is_foreign(const char *name)
         "aquota.group",
         "System Volume Information",
         "$RECYCLE.BIN",
+        TSM_GUARD_NAME,
     };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(name, names[i]) == 0)

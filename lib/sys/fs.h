@@ -76,7 +76,13 @@ struct tsm_fs {
     int (*writer)(void *ctx, const char *path, const char *suspect, char *who, size_t size);
     /* Reads the blocks of files that were evicted to a pool (pool/remote.h). NULL: nobody does. */
     struct tsm_remote *remote;
+    /* Makes a symbolic link. NULL: there are none, and no other program can reach these files. */
+    int (*symlink)(void *ctx, const char *target, const char *path);
 };
+
+/* A link in DIR/data that leads to itself (meta/dense_guard.h). Whoever lists that folder must not
+ * follow it: tsm_fs_is_foreign() knows it. */
+#define TSM_GUARD_NAME "dense-files-need-a-newer-tsmkit"
 
 extern const struct tsm_fs tsm_fs_posix;
 

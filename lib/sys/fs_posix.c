@@ -157,6 +157,12 @@ static int posix_link(void *ctx, const char *from, const char *to)
     return result(link(from, to));
 }
 
+static int posix_symlink(void *ctx, const char *target, const char *path)
+{
+    (void)ctx;
+    return result(symlink(target, path));
+}
+
 static int posix_rmdir(void *ctx, const char *path)
 {
     (void)ctx;
@@ -280,6 +286,7 @@ const struct tsm_fs tsm_fs_posix = {
     .rename = posix_rename,
     .unlink = posix_unlink,
     .link = posix_link,
+    .symlink = posix_symlink,
     .rmdir = posix_rmdir,
     .mkdir = posix_mkdir,
     .list = posix_list,

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "cluster/compactor.h"
+#include "cluster/dense.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "cluster/health.h"
@@ -333,6 +334,30 @@ static void post_compact(struct tsm_request *r)
     tsm_request_done(r);
 }
 
+static void choose_dense(struct tsm_request *r)
+{
+    struct tsm_err err = {0};
+    enum tsm_dense choice;
+    tsm_request_form(r);
+    if (tsm_request_may_change(r) && tsm_call_need_admin(r)) {
+        int rc = tsm_dense_parse(tsm_request_value(r, TSM_STR("files")), &choice)
+                     ? tsm_node_choose_dense(r->ctx, choice, &err)
+                     : tsm_err_set(&err, TSM_EQUERY, "files: must be none, cold, all or off");
+        if (rc == TSM_OK)
+            tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+        else if (rc == TSM_EQUERY)
+            tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", err.msg);
+        else
+            tsm_request_failed(r, rc, err.msg);
+    }
+    tsm_request_done(r);
+}
+
+static void post_dense(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, choose_dense);
+}
+
 struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
 {
     enum { CHANGE = TSM_API_LOGIN | TSM_ROUTE_BODY | TSM_ROUTE_WAITS };
@@ -345,6 +370,7 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/copy", CHANGE, post_copy},
         {"POST", "/cluster/backup", CHANGE, tsm_cluster_post_backup},
         {"POST", "/cluster/compact", CHANGE, post_compact},
+        {"POST", "/cluster/dense", CHANGE, post_dense},
         {"POST", "/cluster/map", CHANGE | TSM_API_GIVES_USERS, tsm_cluster_post_map},
         {"POST", "/cluster/change", CHANGE, tsm_cluster_post_change},
         {"POST", "/cluster/tap", CHANGE, tsm_cluster_post_tap},

@@ -33,9 +33,10 @@ void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m)
     if (tsm_parameter(&r->url, TSM_STR("quiet")).n ||
         (known.version && known.version == m->map.version && known.epoch == m->map.epoch))
         return;
+    struct tsm_meta told = tsm_meta_for_others(m);
     if (!tsm_parameter(&r->url, TSM_STR("growth")).n ||
         !tsm_meta_encode_growth(m, &known, &r->text))
-        tsm_meta_encode_sealed(m, &r->text);
+        tsm_meta_encode_sealed(&told, &r->text);
 }
 
 static int give_map(struct tsm_request *r, struct tsm_data_node *n, struct tsm_err *err)
@@ -145,6 +146,8 @@ static void edit_map(struct tsm_request *r)
         rc = tsm_err_set(&err, TSM_EQUERY, "a group follows by itself");
     if (rc == TSM_OK && e.kind == TSM_MAP_CREDENTIAL)
         rc = tsm_err_set(&err, TSM_EQUERY, "credentials have their own routes");
+    if (rc == TSM_OK && e.kind == TSM_MAP_DENSE)
+        rc = tsm_err_set(&err, TSM_EQUERY, "dense files have their own route");
     tsm_raft_status(n->raft, &st);
     bool own = rc == TSM_OK && e.kind == TSM_MAP_MEMBER && e.group == st.cluster;
     /* Only the first group creates the first admin. So its members are told before then that they

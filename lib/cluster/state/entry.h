@@ -104,6 +104,8 @@ void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now);
 enum { TSM_LEVEL_SERIES = 2 };
 /* From this one on there are entries `runs`. */
 enum { TSM_LEVEL_RUNS = 3 };
+/* From this one on a group may choose dense files. */
+enum { TSM_LEVEL_DENSE = 4 };
 
 /* The highest level that this program knows. */
 uint64_t tsm_entry_level_known(void);

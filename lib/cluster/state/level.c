@@ -10,8 +10,9 @@
  * 2: the leader's time (cluster/state/entry.h); changes of the map (meta/meta_map.h); files with an
  * index of their series
  * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
- * levels of the groups in the map; the last runs of continuous queries */
+ * levels of the groups in the map; the last runs of continuous queries
+ * 4: dense files */
 uint64_t tsm_entry_level_known(void)
 {
-    return 3;
+    return 4;
 }

@@ -155,7 +155,8 @@ static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
     const char *warning = tsm_cluster_part_warning(m);
     if (warning)
         b->opt.log(b->opt.log_ctx, warning);
-    tsm_meta_encode(m, &text);
+    struct tsm_meta told = tsm_meta_for_others(m);
+    tsm_meta_encode(&told, &text);
     tsm_meta_unref(m);
     tsm_put_be64(tsm_buf_room(&out, 8), TSM_BACKUP_MAGIC);
     out.len += 8;

@@ -422,7 +422,7 @@ static void status(struct tsm_request *r)
     tsm_buf_printf(&r->text,
                    "{\"free\":%" PRIu64 ",\"total\":%" PRIu64
                    ",\"checked\":%llu,\"damaged\":%llu,\"scans\":%llu,\"sent\":%llu"
-                   ",\"version\":\"%s\"}\n",
+                   ",\"version\":\"%s\",\"dense\":1}\n",
                    room, total, atomic_load(&s->checked), atomic_load(&s->damaged),
                    atomic_load(&s->scans), atomic_load(&s->sent), TSM_VERSION_TEXT);
 }

@@ -63,8 +63,8 @@ void tsm_compaction_print(struct tsm_buf *out, const struct tsm_compaction *c)
     else
         tsm_buf_byte(out, '-');
     tsm_buf_printf(out,
-                   "\tcopy=%" PRIu64 "\tjoin=%" PRIu64 "\tmerge=%" PRIu64 "\tbytes=%" PRIu64 "\n",
-                   c->copy, c->join, c->merge, c->bytes);
+                   "\tcopy=%" PRIu64 "\tjoin=%" PRIu64 "\tmerge=%" PRIu64 "\tbytes=%" PRIu64 "%s\n",
+                   c->copy, c->join, c->merge, c->bytes, c->dense ? "\tdense=1" : "");
 }
 
 /* ---- parsing --------------------------------------------------------------------------------- */
@@ -228,11 +228,16 @@ static int parse_output(struct parsing *p, struct tsm_compaction *c)
 /* What follows the output, in any order, each once or not at all. */
 static int parse_figures(struct parsing *p, struct tsm_compaction *c)
 {
+    enum { FIGURES = 5 };
+    uint64_t dense = 0;
     const struct {
         const char *name;
         uint64_t *value;
-    } figures[] = {
-        {"copy", &c->copy}, {"join", &c->join}, {"merge", &c->merge}, {"bytes", &c->bytes}};
+    } figures[FIGURES] = {{"copy", &c->copy},
+                          {"join", &c->join},
+                          {"merge", &c->merge},
+                          {"bytes", &c->bytes},
+                          {"dense", &dense}};
     unsigned seen = 0;
     while (!p->ended) {
         struct tsm_str cell, value;
@@ -243,9 +248,9 @@ static int parse_figures(struct parsing *p, struct tsm_compaction *c)
         value = cell;
         struct tsm_str name = take_until(&value, '=', &none);
         size_t i = 0;
-        while (i < 4 && !tsm_str_eq(name, tsm_str_of(figures[i].name)))
+        while (i < FIGURES && !tsm_str_eq(name, tsm_str_of(figures[i].name)))
             i++;
-        if (none || i == 4)
+        if (none || i == FIGURES)
             return wrong(p, "figures", cell, "is none of copy=N, join=N, merge=N and bytes=N");
         if (seen & 1u << i)
             return wrong(p, figures[i].name, cell, "is given twice");
@@ -253,6 +258,7 @@ static int parse_figures(struct parsing *p, struct tsm_compaction *c)
         if (!tsm_parse_uint(value, figures[i].value))
             return wrong(p, figures[i].name, value, "is not a number");
     }
+    c->dense = dense != 0;
     return TSM_OK;
 }
 

@@ -2,7 +2,7 @@
  * store/compact/compaction.h: one compaction, and how it is written as a line of a plan.
  *
  *   action TAB db TAB rp TAB shard TAB inputs TAB output
- *       TAB copy=N TAB join=N TAB merge=N TAB bytes=N
+ *       TAB copy=N TAB join=N TAB merge=N TAB bytes=N [TAB dense=1]
  *
  *   action   merge  inputs, ascending, separated by commas, become output; what does not fit into
  *                   this file goes into more files, with the next levels
@@ -13,6 +13,7 @@
  *   db, rp   with \t, \n, \r and \\ for a tab, the ends of a line and a backslash
  *   N        blocks that will be copied, joined and merged, and bytes of the inputs; a plan that is
  *            read may leave these out
+ *   dense=1  the outputs of this merge are dense files
  *
  * Every merge keeps these rules, whoever made the plan (store/compact/compaction_check.h):
  * 1. The output has the lowest generation of the ordered inputs. When all inputs are out of order,
@@ -56,6 +57,10 @@ struct tsm_compaction {
     struct tsm_file_name output;
     uint64_t copy, join, merge; /* blocks, estimated */
     uint64_t bytes;             /* of the inputs */
+    bool dense;                 /* the format of the outputs */
+    /* Not in the line, and only with tsm_plan_options.estimate: the bytes of the outputs, about. 0:
+     * the inputs have their format. */
+    uint64_t converted;
 };
 
 const char *tsm_compaction_action_name(enum tsm_compaction_action action);

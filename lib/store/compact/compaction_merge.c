@@ -123,7 +123,7 @@ static int work(void *ctx, size_t task, unsigned thread, void **slot, struct tsm
     *slot = r;
     if (!w->mergers[thread]) {
         w->mergers[thread] = tsm_key_merger_new(w->m->inputs, w->m->fences);
-        tsm_key_merger_format(w->mergers[thread], w->m->run->dense);
+        tsm_key_merger_format(w->mergers[thread], w->m->outputs.dense);
     }
     struct tsm_key_merger *merger = w->mergers[thread];
     bool done;
@@ -317,7 +317,6 @@ int tsm_merge_write(struct tsm_merge *m, struct tsm_err *err)
     int rc = TSM_OK;
     m->outputs.index_memory = m->run->memory / INDEX_SHARE;
     m->outputs.plain = m->run->plain;
-    m->outputs.dense = m->run->dense;
     m->outputs.check = verify_output;
     m->outputs.ctx = m;
     for (size_t i = 0; i < m->inputs->nfiles && rc == TSM_OK; i++)

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "store/compact/compaction_check.h"
+#include "store/compact/size_as.h"
 #include "base/banned.h"
 
 enum {
@@ -183,6 +184,16 @@ static void add_merge(struct planning *p, const struct tsm_merge_set *m)
     c->copy = e.copy;
     c->join = e.join;
     c->merge = e.merge;
+    bool any_dense = false, converts = false;
+    for (size_t i = 0; i < n; i++)
+        any_dense |= inputs[i]->dense != NULL;
+    c->dense = p->opt->keep_format               ? any_dense
+               : p->opt->dense == TSM_DENSE_COLD ? any_dense || p->out->cold
+                                                 : p->opt->dense == TSM_DENSE_ALL;
+    for (size_t i = 0; i < n; i++)
+        converts |= (inputs[i]->dense != NULL) != c->dense;
+    for (size_t i = 0; i < n && converts && p->opt->estimate; i++)
+        c->converted += tsm_size_as(inputs[i], c->dense);
     tsm_free(inputs);
 }
 
@@ -522,12 +533,26 @@ static void plan_tombstones(struct planning *p)
     }
 }
 
-/* ---- sections -------------------------------------------------------------------------------- */
+/* ---- 8: formats, and sections ---------------------------------------------------------------- */
 
-static void plan_sections(struct planning *p)
+static bool has_wrong_format(const struct planning *p, const struct tsm_reader *r)
+{
+    if (p->opt->keep_format)
+        return false;
+    return p->opt->dense >= TSM_DENSE_COLD ? !r->dense && p->out->cold : r->dense != NULL;
+}
+
+static bool lacks_sections(const struct planning *p, const struct tsm_reader *r)
+{
+    (void)p;
+    return !tsm_reader_is_complete(r);
+}
+
+static void plan_rewrites(struct planning *p,
+                          bool (*is_due)(const struct planning *p, const struct tsm_reader *r))
 {
     for (size_t i = 0; i < p->v.set.n; i++) {
-        if (!is_usable(p, i) || tsm_reader_is_complete(p->v.readers[i]))
+        if (!is_usable(p, i) || !is_due(p, p->v.readers[i]))
             continue;
         struct tsm_merge_set m = {.in = new_set(p)};
         struct weight w;
@@ -596,7 +621,7 @@ static void plan(struct planning *p)
             tsm_file_bit_set(p->away, i);
     }
     if (p->opt->sections) {
-        plan_sections(p);
+        plan_rewrites(p, lacks_sections);
         goto out;
     }
     plan_drops(p);
@@ -610,6 +635,7 @@ static void plan(struct planning *p)
     plan_small(p, 0, p->v.set.nordered, p->out->cold ? 1 : 2,
                p->out->cold ? SMALL_FILES_COLD : SMALL_FILES);
     plan_tombstones(p);
+    plan_rewrites(p, has_wrong_format);
 out:
     tsm_free(p->used);
     tsm_free(p->gone);

@@ -24,6 +24,11 @@
  *    shard.
  * 7. A file is rewritten when tombstones delete blocks with a tenth of its bytes; in a cold shard
  *    when they delete anything.
+ * 8. A file in the wrong format is rewritten: a TSM file of a cold shard, when those are to be dense;
+ *    a dense file, when none are.
+ *
+ * The outputs of a merge are dense when all files are to be. When those of cold shards are, so are
+ * the outputs there, and those that have a dense input.
  *
  * With tsm_plan_options.sections another rule replaces all of these: a file without summaries or
  * without a list of its keys is rewritten.
@@ -42,6 +47,7 @@
 #ifndef TSM_STORE_COMPACTION_PLAN_H
 #define TSM_STORE_COMPACTION_PLAN_H
 
+#include "meta/dense_guard.h"
 #include "store/compact/compaction.h"
 #include "store/disk/damage.h"
 #include "sys/fs.h"
@@ -63,6 +69,9 @@ struct tsm_plan_options {
     bool sections;                     /* only complete what files know about themselves */
     const struct tsm_file_name *avoid; /* damaged files: they are treated like unreadable ones */
     size_t navoid;
+    enum tsm_dense dense;
+    bool keep_format; /* instead: the choice is not known. Outputs are dense if an input is */
+    bool estimate;    /* fill tsm_compaction.converted, which reads some blocks */
 };
 
 /* The compactions of a shard. Run them in this order, one after the other. Any of them may be left

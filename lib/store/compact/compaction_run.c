@@ -16,6 +16,8 @@
 #include "store/compact/compaction_merge.h"
 #include "store/disk/data_dir.h"
 #include "store/read/scan.h"
+#include "meta/dense_guard.h"
+#include "store/compact/size_as.h"
 #include "base/banned.h"
 
 /* ---- what a compaction works on ---- */
@@ -67,7 +69,8 @@ static int find_inputs(struct job *j, struct tsm_err *err)
     return rc;
 }
 
-/* The outputs may be as large as the inputs, which are there until all are finished. */
+/* The outputs may be as large as the inputs, which are there until all are finished. The TSM
+ * form of a dense file is larger. */
 static int check_space(const struct job *j, struct tsm_err *err)
 {
     const struct tsm_fs *fs = j->run->fs;
@@ -76,12 +79,17 @@ static int check_space(const struct job *j, struct tsm_err *err)
     if (s < 0)
         return tsm_err_sys(err, -s, "room on the disk of %s", j->run->dir);
     uint64_t reserve = tsm_reserve_bytes(j->run->reserve, total);
-    if (room >= reserve && room - reserve >= j->bytes)
+    uint64_t bytes = j->bytes;
+    for (size_t i = 0; i < j->inputs->nfiles && !j->c->dense; i++) {
+        uint64_t size = tsm_size_as(j->inputs->files[i], false);
+        bytes += size > j->inputs->files[i]->size ? size - j->inputs->files[i]->size : 0;
+    }
+    if (room >= reserve && room - reserve >= bytes)
         return TSM_OK;
     return tsm_err_set(err, TSM_ENOSPC,
                        "%s: no room for outputs of up to %" PRIu64 " bytes: %" PRIu64
                        " are free, %" PRIu64 " of them are the reserve",
-                       j->run->dir, j->bytes, room, reserve);
+                       j->run->dir, bytes, room, reserve);
 }
 
 static bool is_input(const struct tsm_compaction *c, struct tsm_file_name name)
@@ -182,16 +190,24 @@ static int install_outputs(struct job *j, struct tsm_err *err)
     return rc;
 }
 
+static int check_guard(const struct job *j, struct tsm_err *err)
+{
+    return j->c->dense && j->run->guarded ? tsm_guard_check(j->run->fs, j->run->guarded, err)
+                                          : TSM_OK;
+}
+
 static int run_merge(struct job *j, struct tsm_err *err)
 {
     const struct tsm_compaction_run *run = j->run;
-    int rc = check_space(j, err);
+    int rc = check_guard(j, err);
     if (rc == TSM_OK)
         rc = tsm_shard_open_files(run->fs, j->paths, j->c->ninputs, NULL, &j->inputs, err);
     for (size_t i = 0; rc == TSM_OK && i < j->inputs->nfiles; i++)
         if (j->inputs->files[i]->away)
             rc = tsm_err_set(err, TSM_EAWAY, "%s: was evicted; tsm-ship --fetch brings it back",
                              j->inputs->files[i]->path);
+    if (rc == TSM_OK)
+        rc = check_space(j, err);
     if (rc == TSM_OK)
         rc = open_fences(j, err);
     if (rc != TSM_OK)
@@ -207,9 +223,12 @@ static int run_merge(struct job *j, struct tsm_err *err)
                     .first = j->c->output,
                     .origins = j->origins,
                     .norigins = j->c->ninputs,
-                    .max_size = run->max_size},
+                    .max_size = run->max_size,
+                    .dense = j->c->dense},
     };
     rc = tsm_merge_write(&j->merge, err);
+    if (rc == TSM_OK)
+        rc = check_guard(j, err);
     if (rc == TSM_OK)
         rc = install_outputs(j, err);
     if (rc == TSM_OK)

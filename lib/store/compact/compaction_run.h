@@ -41,10 +41,11 @@ struct tsm_compaction_run {
     const char *holder; /* for the lock of deletes; may be NULL */
     unsigned jobs;
     size_t memory;
-    uint64_t io_limit;          /* the most bytes written per second; 0: no limit */
-    uint64_t max_size;          /* bytes of an output, about; 0: TSM_MAX_FILE_SIZE */
-    bool plain;                 /* outputs have no index of series (tsm_writer_plain()) */
-    bool dense;                 /* the format of the outputs */
+    uint64_t io_limit; /* the most bytes written per second; 0: no limit */
+    uint64_t max_size; /* bytes of an output, about; 0: TSM_MAX_FILE_SIZE */
+    bool plain;        /* outputs have no index of series (tsm_writer_plain()) */
+    /* The data directory, whose guard dense outputs need (meta/dense_guard.h); NULL: they need none. */
+    const char *guarded;
     struct tsm_reserve reserve; /* room on the disk that the outputs leave free */
     /* Called now and then. True: the compaction ends with TSM_ESTOP. May be NULL. */
     bool (*stop)(void *ctx);

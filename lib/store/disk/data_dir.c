@@ -218,7 +218,7 @@ bool tsm_data_is_foreign(const struct tsm_fs *fs, const char *dir, const char *n
 {
     struct tsm_meta m;
     bool foreign = tsm_fs_is_foreign(name);
-    if (!foreign || tsm_meta_load(fs, dir, &m, NULL) != TSM_OK)
+    if (!foreign || strcmp(name, TSM_GUARD_NAME) == 0 || tsm_meta_load(fs, dir, &m, NULL) != TSM_OK)
         return foreign;
     for (size_t i = 0; i < m.ndatabases && foreign; i++)
         foreign = !tsm_str_eq(m.databases[i].name, tsm_str_of(name)) &&
@@ -410,10 +410,10 @@ static int search(const struct tsm_fs *fs, const char *root, const char *dir, in
     for (size_t i = 0; i < names.n && rc == TSM_OK && !rp->n; i++) {
         struct tsm_fs_stat st;
         char *path = tsm_path_join(dir, names.names[i]);
-        bool there;
-        rc = tsm_fs_look(fs, path, &st, &there, err);
-        bool is_dir = rc == TSM_OK && there && st.is_dir &&
-                      !tsm_data_is_foreign(fs, root, names.names[i]);
+        bool there = false;
+        if (!tsm_data_is_foreign(fs, root, names.names[i]))
+            rc = tsm_fs_look(fs, path, &st, &there, err);
+        bool is_dir = rc == TSM_OK && there && st.is_dir;
         if (is_dir && depth > 0) {
             rc = search(fs, root, path, depth - 1, id, a, db, rp, err);
             if (rp->n)

@@ -23,7 +23,7 @@ enum {
     INDEX_SHARE = 16,   /* of the memory, for each index of the file that is written */
     FRONTIER_SHARE = 8, /* of the memory, for frontiers at the most */
     CACHE_LEAST = 64 << 20,
-    SERIES_SLOT = 3 * 8, /* bytes per counted series, at the worst */
+    SERIES_SLOT = 3 * 8,    /* bytes per counted series, at the worst */
     COLUMN_ALLOWANCE = 128, /* bytes: a column's head and its first chunk */
 };
 
@@ -125,6 +125,9 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
         rc = settle_meta(e, err);
     if (rc == TSM_OK)
         rc = tsm_meta_load(fs, e->dir, &e->meta, err);
+    if (rc == TSM_OK && e->meta.dense &&
+        !e->dry_run) /* a copy of the directory may lack the link */
+        rc = tsm_guard_set(fs, e->dir, err);
     if (rc == TSM_OK && opt->database.n)
         rc = tsm_engine_choose_policy(e, opt->database, opt->rp, err);
     if (rc == TSM_OK)

@@ -101,6 +101,10 @@ int tsm_engine_sync(struct tsm_engine *e, struct tsm_err *err);
 /* Whether points that are frozen from now on go to files without list of keys and index of series
  * (tsm_writer_plain()). For members of a group, whose files have to be the same. */
 void tsm_engine_write_plain(struct tsm_engine *e, bool plain);
+/* Which files are dense, by meta.db. Any thread. */
+enum tsm_dense tsm_engine_dense(struct tsm_engine *e);
+/* Saves meta.db although it has not changed, which lifts a needless guard. Any thread. */
+int tsm_engine_renew_meta(struct tsm_engine *e, struct tsm_err *err);
 /* Whether shards are made and chosen as in release 0.3.0: new groups may overlap others, and a
  * point goes to the shard of the point before if that has its time. For logs and groups of then. */
 void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow);

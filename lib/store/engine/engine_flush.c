@@ -25,6 +25,7 @@ static void freeze(struct tsm_engine *e)
     w->bytes = tsm_memtable_bytes(e->active, e->jobs);
     w->rows = e->counts.rows;
     w->plain = e->plain;
+    w->dense = e->meta.dense == TSM_DENSE_ALL;
     tsm_engine_free_shards(e, false);
     w->nshards = e->nshards;
     w->shards = tsm_calloc(w->nshards, sizeof *w->shards);

@@ -91,6 +91,7 @@ struct tsm_engine_work {
     uint8_t *due;                    /* by the same numbers; 1: not in files yet */
     size_t nshards;
     bool plain;    /* as tsm_engine_write_plain() said when it was frozen */
+    bool dense;    /* as meta.db said then */
     bool detached; /* a copy of one shard's points, from a memtable that had more */
     /* or: */
     struct tsm_engine_fence *fence;

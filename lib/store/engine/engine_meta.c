@@ -182,6 +182,22 @@ int tsm_engine_save_meta(struct tsm_engine *e, struct tsm_err *err)
     return rc;
 }
 
+int tsm_engine_renew_meta(struct tsm_engine *e, struct tsm_err *err)
+{
+    pthread_mutex_lock(&e->meta_mutex);
+    e->meta_changed = true;
+    pthread_mutex_unlock(&e->meta_mutex);
+    return tsm_engine_save_meta(e, err);
+}
+
+enum tsm_dense tsm_engine_dense(struct tsm_engine *e)
+{
+    pthread_mutex_lock(&e->meta_mutex);
+    enum tsm_dense dense = e->meta.dense;
+    pthread_mutex_unlock(&e->meta_mutex);
+    return dense;
+}
+
 /* Makes a new copy if meta.db has changed since the last one. The caller holds meta_copying: one
  * thread copies, and the others who ask wait for it. Writers do not wait. */
 static int renew_copy(struct tsm_engine *e, struct tsm_err *err)

@@ -310,6 +310,8 @@ static void write_out(struct tsm_engine *e, struct tsm_engine_work *w, uint8_t *
         .jobs = e->jobs,
         .index_memory = e->memory / INDEX_SHARE,
         .plain = w->plain,
+        .dense = w->dense,
+        .guarded = e->dir,
         .damage = tsm_engine_warn,
         .leave = e->read ? tsm_engine_leave_shard : NULL,
         .begin = begin_shard,

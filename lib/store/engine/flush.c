@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/parallel.h"
 #include "base/sort.h"
+#include "meta/dense_guard.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -376,7 +377,7 @@ static int write_shard(struct tsm_shard_flush *s, struct tsm_err *err)
     unsigned jobs = s->f->jobs ? s->f->jobs : 1;
     s->cutters = tsm_calloc(jobs, sizeof *s->cutters);
     for (unsigned i = 0; i < jobs; i++)
-        s->cutters[i].dense = s->f->dense;
+        s->cutters[i].dense = s->ordered.dense;
     struct tsm_parallel p = {.jobs = jobs,
                              .tasks = s->ntasks,
                              .ctx = s,
@@ -398,11 +399,14 @@ static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, stru
 {
     struct tsm_flush_shard *shard = f->shards[runs[0].shard];
     struct tsm_shard_flush s = {.f = f, .shard = shard, .runs = runs, .nruns = n};
-    s.ordered = (struct tsm_flush_file){.fs = f->fs,
-                                        .files = shard->files,
-                                        .index_memory = f->index_memory,
-                                        .plain = f->plain,
-                                        .dense = f->dense};
+    s.ordered = (struct tsm_flush_file){
+        .fs = f->fs,
+        .files = shard->files,
+        .index_memory = f->index_memory,
+        .plain = f->plain,
+        .dense = f->dense && (!f->guarded || tsm_guard_check(f->fs, f->guarded, NULL) == TSM_OK),
+        .guarded = f->guarded,
+    };
     s.late = s.ordered;
     s.late.late = true;
     number_columns(&s);

@@ -3,6 +3,7 @@
 #include "store/engine/flush_file.h"
 
 #include "base/alloc.h"
+#include "meta/dense_guard.h"
 #include "base/banned.h"
 
 enum {
@@ -68,6 +69,8 @@ int tsm_flush_file_finish(struct tsm_flush_file *f, struct tsm_err *err)
         return TSM_OK;
     int rc = tsm_writer_finish(f->writer, NULL, err);
     uint64_t size = tsm_writer_size(f->writer);
+    if (rc == TSM_OK && f->dense && f->guarded)
+        rc = tsm_guard_check(f->fs, f->guarded, err);
     if (rc == TSM_OK)
         rc = tsm_writer_install(f->writer, err);
     else

@@ -15,6 +15,7 @@ struct tsm_flush_file {
     size_t index_memory;
     bool plain; /* tsm_writer_plain() */
     bool dense;
+    const char *guarded; /* as in struct tsm_flush */
     struct tsm_writer *writer;
     struct tsm_file_name name;
     struct tsm_buf first, last; /* keys */

@@ -63,7 +63,7 @@ static int list_dirs(const struct tsm_fs *fs, const char *dir, struct tsm_names 
     for (size_t i = 0; i < out->n; i++) {
         bool is = false;
         char *path = tsm_path_join(dir, out->names[i]);
-        if (r == TSM_OK)
+        if (r == TSM_OK && strcmp(out->names[i], TSM_GUARD_NAME) != 0)
             r = tsm_is_dir(fs, path, &is, err);
         if (is && strcmp(out->names[i], SERIES_DIR) != 0)
             out->names[n++] = out->names[i];
@@ -235,10 +235,11 @@ static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, st
         source->wal = has_log(&l) ? source->path : NULL;
     }
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
-        bool is;
+        bool is = false;
         char *path = tsm_path_join(dir, l.names[i]);
-        r = tsm_is_dir(fs, path, &is, err);
-        if (r == TSM_OK && is && !tsm_fs_is_foreign(l.names[i]))
+        if (!tsm_fs_is_foreign(l.names[i]))
+            r = tsm_is_dir(fs, path, &is, err);
+        if (r == TSM_OK && is)
             r = add_tree(fs, path, depth + 1, s, err);
         tsm_free(path);
     }

@@ -1,0 +1,90 @@
+/* cluster/dense.c: proposing the choice, and ending the way back to TSM. */
+#include "cluster/dense.h"
+
+#include "base/time.h"
+#include "cluster/group.h"
+#include "cluster/standing.h"
+#include "cluster/stores.h"
+#include "base/banned.h"
+
+enum tsm_dense tsm_node_dense(struct tsm_data_node *n)
+{
+    return tsm_engine_dense(n->engine);
+}
+
+static int check_choice(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)
+{
+    if (choice == TSM_DENSE_OFF) {
+        int rc = tsm_guard_is_needless(n->fs, n->dir, err);
+        return rc == TSM_OK ? rc : (err->code = TSM_EQUERY);
+    }
+    tsm_node_raise_level(n);
+    if (atomic_load(&n->level) < TSM_LEVEL_DENSE)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "dense files need level %d: upgrade all members of the group, and have "
+                           "all of them running",
+                           TSM_LEVEL_DENSE);
+    return choice == TSM_DENSE_NONE ? TSM_OK : tsm_stores_know_dense(n->stores, err);
+}
+
+int tsm_node_choose_dense(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)
+{
+    int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
+    enum tsm_dense now = tsm_node_dense(n);
+    if (rc != TSM_OK || tsm_dense_after(now, choice) == now)
+        return rc;
+    struct tsm_buf bytes = {0};
+    tsm_map_edit_encode(&(struct tsm_map_edit){.kind = TSM_MAP_DENSE, .state = choice}, &bytes);
+    struct tsm_change c = {.map = tsm_buf_view(&bytes), .now = tsm_now()};
+    rc = check_choice(n, choice, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_propose_change(n, &c, err);
+    tsm_buf_release(&bytes);
+    return rc;
+}
+
+static void follow_option(struct tsm_data_node *n, struct tsm_dense_keeping *k)
+{
+    struct tsm_err err = {0};
+    int rc = tsm_node_choose_dense(n, n->dense_option, &err);
+    k->chosen = rc == TSM_OK;
+    k->due = k->chosen ? 0 : tsm_monotonic() + TSM_SEC;
+    if (rc == TSM_EQUERY && strcmp(err.msg, k->told.msg) != 0) {
+        tsm_node_say(n, "--dense %s waits: %s", tsm_dense_name(n->dense_option), err.msg);
+        k->told = err;
+    }
+}
+
+/* The search opens all files, so it is only repeated when something has changed, or seldom. */
+static void end_way_back(struct tsm_data_node *n, struct tsm_dense_keeping *k)
+{
+    enum tsm_dense now = tsm_node_dense(n);
+    uint64_t compactions = atomic_load(&n->counts.compactions);
+    bool changed = now != k->seen || compactions != k->compactions;
+    k->seen = now;
+    if (now > TSM_DENSE_NONE || (!changed && tsm_monotonic() < k->due) ||
+        (now == TSM_DENSE_NONE ? !tsm_node_leads(n) : !tsm_guard_is_set(n->fs, n->dir)))
+        return;
+    k->compactions = compactions;
+    k->due = tsm_monotonic() + TSM_MINUTE;
+    struct tsm_err err = {0};
+    if (tsm_guard_is_needless(n->fs, n->dir, NULL) != TSM_OK)
+        return;
+    int rc = now == TSM_DENSE_NONE ? tsm_node_choose_dense(n, TSM_DENSE_OFF, &err)
+                                   : tsm_engine_renew_meta(n->engine, &err);
+    if (rc != TSM_OK && rc != TSM_ECLOSING)
+        tsm_node_say(n, "no file is dense any more, but the directory is still marked: %s",
+                     err.msg);
+}
+
+void tsm_node_keep_dense(struct tsm_data_node *n, struct tsm_dense_keeping *k)
+{
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (!st.leader || (n->grouped && !atomic_load(&n->caught_up))) /* it would wait */
+        return;
+    if (k->chosen || n->dense_option == TSM_DENSE_OFF)
+        end_way_back(n, k);
+    else if (tsm_monotonic() >= k->due)
+        follow_option(n, k);
+}

@@ -1,0 +1,171 @@
+/* meta/dense_guard.c: the link, and the search for dense files. */
+#include "meta/dense_guard.h"
+
+#include <errno.h>
+#include <fcntl.h>
+
+#include "base/alloc.h"
+#include "format/tsm_reader.h"
+#include "base/banned.h"
+
+static const char *const names[TSM_DENSE_CHOICES] = {"off", "none", "cold", "all"};
+
+const char *tsm_dense_name(enum tsm_dense choice)
+{
+    return names[choice];
+}
+
+bool tsm_dense_parse(struct tsm_str name, enum tsm_dense *choice)
+{
+    for (unsigned i = 0; i < TSM_DENSE_CHOICES; i++) {
+        if (tsm_str_eq(name, tsm_str_of(names[i]))) {
+            *choice = (enum tsm_dense)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+enum tsm_dense tsm_dense_after(enum tsm_dense now, enum tsm_dense asked)
+{
+    bool stays = asked == TSM_DENSE_OFF ? now != TSM_DENSE_NONE
+                                        : asked == TSM_DENSE_NONE && now == TSM_DENSE_OFF;
+    return stays ? now : asked;
+}
+
+/* ---- the search ------------------------------------------------------------------------------ */
+
+static char *join(const char *folder, const char *name)
+{
+    struct tsm_buf path = {0};
+    tsm_buf_printf(&path, "%s/%s", folder, name);
+    return tsm_buf_detach(&path, NULL);
+}
+
+static int read_magic(const struct tsm_fs *fs, const char *path, bool *dense, struct tsm_err *err)
+{
+    uint8_t magic[4] = {0};
+    int fd = fs->open(fs->ctx, path, O_RDONLY | O_NONBLOCK, 0);
+    ssize_t n = fd < 0 ? fd : fs->pread(fs->ctx, fd, magic, sizeof magic, 0);
+    if (fd >= 0)
+        fs->close(fs->ctx, fd);
+    *dense = tsm_get_be32(magic) == TSM_DENSE_MAGIC;
+    return n < 0 ? tsm_err_sys(err, (int)-n, "read %s", path) : TSM_OK;
+}
+
+static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_str name,
+                        struct tsm_err *err)
+{
+    struct tsm_file_name parsed;
+    struct tsm_reader *r = NULL;
+    bool dense = false;
+    int rc = TSM_OK;
+    if (tsm_file_name_parse(name, ".tsm", &parsed) ||
+        tsm_file_name_parse(name, ".tsm.tmp", &parsed))
+        rc = read_magic(fs, path, &dense, err);
+    else if (tsm_file_name_parse(name, ".tsm" TSM_TAIL_SUFFIX, &parsed))
+        rc = tsm_reader_open_bare(fs, path, &r, err);
+    if (r && r->dense)
+        rc = tsm_err_set(err, TSM_EEXISTS,
+                         "%s: is dense and evicted; tsm-ship --fetch brings it back", path);
+    tsm_reader_close(r);
+    return dense ? tsm_err_set(err, TSM_EEXISTS, "%s: is dense", path) : rc;
+}
+
+static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_err *err);
+
+/* TSM_ENOTFOUND: it has gone, or is a link to a disk that is not there. */
+static int look_at_folder(const struct tsm_fs *fs, const char *path, int levels,
+                          struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    int e = fs->stat(fs->ctx, path, &st);
+    return e < 0       ? tsm_err_sys(err, -e, "%s", path)
+           : st.is_dir ? search(fs, path, levels, err)
+                       : TSM_OK;
+}
+
+/* levels: of folders that are below this one. What has gone may be there under another name. */
+static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_err *err)
+{
+    enum { LISTINGS = 4 };
+    int rc = TSM_ENOTFOUND;
+    for (int tries = 0; tries < LISTINGS && rc == TSM_ENOTFOUND; tries++) {
+        struct tsm_names l = {0};
+        rc = tsm_fs_list(fs, folder, &l, err);
+        for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
+            char *path = join(folder, l.names[i]);
+            if (levels == 0)
+                rc = look_at_file(fs, path, tsm_str_of(l.names[i]), err);
+            else if (!tsm_fs_is_foreign(l.names[i]))
+                rc = look_at_folder(fs, path, levels - 1, err);
+            tsm_free(path);
+        }
+        tsm_names_release(&l);
+    }
+    return rc;
+}
+
+int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    enum { LEVELS = 3 }; /* database, policy, shard */
+    char *data = join(dir, "data");
+    int rc = tsm_fs_exists(fs, data) ? search(fs, data, LEVELS, err) : TSM_OK;
+    tsm_free(data);
+    return rc;
+}
+
+/* ---- the link -------------------------------------------------------------------------------- */
+
+static char *link_path(const char *dir)
+{
+    return join(dir, "data/" TSM_GUARD_NAME);
+}
+
+bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_fs_stat st;
+    char *path = link_path(dir);
+    bool set = fs->symlink && fs->stat(fs->ctx, path, &st) == -ELOOP;
+    tsm_free(path);
+    return set;
+}
+
+int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    if (!fs->symlink || tsm_guard_is_set(fs, dir))
+        return TSM_OK;
+    char *data = join(dir, "data"), *path = link_path(dir);
+    int rc = tsm_fs_make_dirs(fs, data, err);
+    int e = rc == TSM_OK ? fs->symlink(fs->ctx, TSM_GUARD_NAME, path) : 0;
+    if (e < 0 && !tsm_guard_is_set(fs, dir))
+        rc = tsm_err_sys(err, -e, "make the symbolic link %s", path);
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_dir(fs, data, err);
+    tsm_free(path);
+    tsm_free(data);
+    return rc;
+}
+
+int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    int rc = tsm_guard_is_needless(fs, dir, err);
+    if (rc != TSM_OK)
+        return rc;
+    char *path = link_path(dir);
+    rc = tsm_fs_remove(fs, path, err);
+    if (rc == TSM_OK)
+        rc = tsm_guard_is_needless(fs, dir, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_parent(fs, path, err);
+    tsm_free(path);
+    int again = rc == TSM_OK ? TSM_OK : tsm_guard_set(fs, dir, err);
+    return again == TSM_OK ? rc : again;
+}
+
+int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    if (!fs->symlink || tsm_guard_is_set(fs, dir))
+        return TSM_OK;
+    return tsm_err_set(err, TSM_ENOTFOUND, "%s: takes no dense files: see --dense", dir);
+}

@@ -1,0 +1,44 @@
+/*
+ * meta/dense_guard.h: keeps programs that do not know dense files out of a directory with them.
+ *
+ * Such programs would set dense files aside as damaged, and serve the rest. So two things stop them:
+ * - meta.db has a mark that no protobuf parser accepts (meta/meta_db.h).
+ * - DIR/data has a symbolic link that leads to itself. Old programs that go on without meta.db fail
+ *   on it before they reach a shard. This also works where DIR/data is a mount point.
+ *
+ * tsm_meta_save() sets both, and lifts them when there is no dense file. Whoever writes a dense file
+ * calls tsm_guard_check() when it is complete under its temporary name. Whoever lifts the guard looks
+ * for such files after removing the link. So one of the two sees the other.
+ */
+#ifndef TSM_META_DENSE_GUARD_H
+#define TSM_META_DENSE_GUARD_H
+
+#include "sys/fs.h"
+
+/* Which files a directory makes dense. The numbers are stored. */
+enum tsm_dense {
+    TSM_DENSE_OFF,  /* none, and there are none: there is no guard */
+    TSM_DENSE_NONE, /* none, but there may still be some */
+    TSM_DENSE_COLD, /* those of cold shards */
+    TSM_DENSE_ALL,
+    TSM_DENSE_CHOICES
+};
+
+/* "off", "none", "cold", "all". */
+const char *tsm_dense_name(enum tsm_dense choice);
+bool tsm_dense_parse(struct tsm_str name, enum tsm_dense *choice);
+/* The choice of a directory after `asked`. OFF only follows NONE, and NONE leaves OFF as it is. */
+enum tsm_dense tsm_dense_after(enum tsm_dense now, enum tsm_dense asked);
+
+bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir);
+/* Makes the link, durably. It may be there already. */
+int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* Removes the link if tsm_guard_is_needless(). Else that error is returned, and the link stays. */
+int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* TSM_EEXISTS names a dense file, which may be evicted or unfinished. After any other error there may
+ * be one, too. */
+int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* TSM_ENOTFOUND: no dense file may get its name here. */
+int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+
+#endif
