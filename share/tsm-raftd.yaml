@@ -55,6 +55,7 @@ retention-interval: 30m
 continuous-interval: 1s
 continuous-catch-up: 1d
 compact-interval: 1h
+dense: ""
 compact-io-limit: 0
 scrub-interval: 7d
 future-limit: 0s

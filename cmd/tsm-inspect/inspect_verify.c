@@ -38,6 +38,8 @@ static void say_result(const struct tsm_inspect *in, const struct tsm_verify_sta
     struct tsm_buf b = {0};
     if (s->files) {
         tsm_add_count(&b, "; ", s->files, "TSM file");
+        if (s->dense)
+            tsm_buf_printf(&b, " (%" PRIu64 " dense)", s->dense);
         tsm_add_count(&b, " of ", s->bytes, "byte");
         tsm_add_count(&b, " with ", s->keys, "key");
         tsm_add_count(&b, ", ", s->blocks, "block");

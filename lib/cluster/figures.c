@@ -55,6 +55,8 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
            atomic_load(&n->counts.compactions));
     FIGURE("engine", "exchanges_total", "times a shard got the files of another member",
            atomic_load(&n->counts.exchanged));
+    FIGURE("engine", "dense", "which files are dense: 0 none, 1 some that are left, 2 cold, 3 all",
+           tsm_engine_dense(n->engine));
     FIGURE("scrub", "files_total", "files read again, to see whether they are sound",
            atomic_load(&n->counts.scrubbed));
     FIGURE("scrub", "damaged_total", "those that were damaged", atomic_load(&n->counts.damaged));

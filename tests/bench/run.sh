@@ -4,7 +4,7 @@
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
 #   daemon   tsm-raftd over HTTP
-#   tsbs     wide rows, 100,000 hosts and the queries of TSBS; tsbs.py names its settings
+#   tsbs     wide rows, 100,000 hosts and the queries of TSBS, also on dense files; tsbs.py names its settings
 #   group    three tsm-raftd as one group
 #   proxy    what tsm-proxy costs
 #   move     a measurement moves to another group; BESIDE=FOLDER compares with the programs there

@@ -1,7 +1,8 @@
 """tests/bench/tsbs.py: tsm-raftd and its peers on the shapes of TSBS, and on a house.
 
-PARTS         some of: cpu writers hosts hosts10 devops iot house (default: all)
-PEERS         some of: beside duckdb victoria influxd (default: all; empty: none)
+PARTS         some of: cpu writers hosts hosts10 devops iot house devices sample (default: all)
+SAMPLE        a file of line protocol for the part "sample", which has one shard; may be .xz
+PEERS         some of: dense beside duckdb victoria influxd (default: all; empty: none)
 BESIDE        the folder with the programs of another release, for the peer "beside"
 SCALE         so many times the devices, or the days of the house (default 1)
 LOAD_SECONDS  a peer's load ends after so long; it then gets no queries (default 600)
@@ -56,7 +57,11 @@ PARTS = {
     "devops": (Data("devops", scaled(1000), 540), CORES, True),
     "iot": (Data("iot", scaled(1000), 4380), CORES, True),
     "house": (Data("house", 30, scaled(1826)), CORES, True),
+    "devices": (Data("devices", scaled(10000), 1000), CORES, True),
 }
+if "SAMPLE" in os.environ:
+    PARTS["sample"] = (Data("sample", 1, 1), 1, True)
+OURS = "tsmkit", "dense"  # the same programs, the second with --dense all
 # The rows of the table of a load: key, title, divisor, decimals
 LOAD_ROWS = [
     ("rows", "rows taken", 1, 0),
@@ -71,6 +76,7 @@ LOAD_ROWS = [
     ("all written", "… until all is flushed, MB", 1e6, 0),
     ("files", "files, MB", 1e6, 0),
     ("compacted files", "… compacted, MB", 1e6, 0),
+    ("per value", "… bytes per value", 1, 3),
     ("start", "first answer after a kill, s", 1, 2),
     ("memory " + FRESH, "peak memory of the queries, MB", 1e6, 0),
     ("memory " + COMPACTED, "… compacted, MB", 1e6, 0),
@@ -86,6 +92,9 @@ GOALS = [
     ("hosts", "double-groupby-1, compacted", "beside", "≤", 0.25),
     ("hosts", "lastpoint, compacted", "beside", "≤", 0.25),
 ]
+# The most bytes per value of dense files; VictoriaMetrics in the same run is a bound, too
+DENSE_GOALS = {"sample": 1.6, "house": 3.5, "devices": 1.75, "cpu": 0.39, "devops": 1.23,
+               "iot": 1.14, "hosts": 5}
 
 
 # ---- the servers ----
@@ -95,8 +104,8 @@ class Server:
 
     buffer = bytearray(1 << 20)
 
-    def create(self):
-        self.server.execute("CREATE DATABASE bench")
+    def create(self, clause):
+        self.server.execute("CREATE DATABASE bench" + clause)
 
     def loaded(self):
         """Makes the acknowledged rows visible."""
@@ -123,9 +132,9 @@ class Server:
 
 
 class Tsmkit(Server):
-    def __init__(self, directory, programs):
+    def __init__(self, directory, programs, *options):
         self.programs = os.path.abspath(programs)
-        self.server = Raftd(directory, "--backup-bind", "none")
+        self.server = Raftd(directory, "--backup-bind", "none", *options)
         self.server.program = self.programs + "/tsm-raftd"
 
     def compact(self):
@@ -133,6 +142,11 @@ class Tsmkit(Server):
         run([self.programs + "/tsm-compact", "-q", "-d", self.server.directory, "--cold", "0"])
         self.server.start()
         return bytes_below(self.server.directory, ".tsm")
+
+    def count_values(self):
+        command = [self.programs + "/tsm-inspect", "report", "-f", "csv", self.server.directory]
+        names, cells = subprocess.check_output(command, text=True).splitlines()[:2]
+        return int(dict(zip(names.split(","), cells.split(",")))["values"])
 
 
 class Influx(Server):
@@ -153,7 +167,7 @@ class Metrics(Server):
         self.server = Victoria(directory, "-search.disableCache", "-search.maxQueryDuration=300s",
                                "-search.maxUniqueTimeseries=100000000")
 
-    def create(self):
+    def create(self, clause):
         pass
 
     def loaded(self):
@@ -176,11 +190,14 @@ class Metrics(Server):
 
 
 SERVERS = {"tsmkit": lambda directory: Tsmkit(directory, BUILD),
+           "dense": lambda directory: Tsmkit(directory, BUILD, "--dense", "all"),
            "beside": lambda directory: Tsmkit(directory, BESIDE),
            "victoria": Metrics, "influxd": Influx}
 
 
 def why_missing(peer):
+    if peer == "dense":
+        return None
     if peer == "beside":
         return None if BESIDE else "BESIDE names no folder"
     program = {"duckdb": "node", "victoria": Victoria.program, "influxd": "influxd"}[peer]
@@ -201,9 +218,10 @@ class Part:
         self.draws = [self.data.queries(seed) for seed in range(21)]
         self.answers = {}  # our first one to each query
         self.figures = {}  # by server
+        self.values = 0
 
     def note(self, who, text):
-        (self.wrong if who == "tsmkit" else self.notes).append(f"{self.name}, {who}: {text}")
+        (self.wrong if who in OURS else self.notes).append(f"{self.name}, {who}: {text}")
         say(f"   {who}: {text}")
 
     def record(self, who, figures):
@@ -241,7 +259,7 @@ class Part:
 
     def load(self, who, server, path):
         """Whether all rows were taken."""
-        pid, limit = server.process.pid, OUR_LOAD_SECONDS if who == "tsmkit" else LOAD_SECONDS
+        pid, limit = server.process.pid, OUR_LOAD_SECONDS if who in OURS else LOAD_SECONDS
         command = [BENCH + "/load", "--clients", str(self.writers), "--batch", "10000", "--again",
                    "--seconds", str(limit), f"http://127.0.0.1:{server.port}/write?db=bench", path]
         before = cpu_of(pid)
@@ -276,14 +294,19 @@ class Part:
         driver = SERVERS[who](directory)
         server = driver.server.start()
         try:
-            driver.create()
+            driver.create(" WITH SHARD DURATION 5200w" if self.name == "sample" else "")
             if not self.load(who, server, path) or not self.has_queries:
                 return
             driver.loaded()
             self.query(who, FRESH, server.process.pid, driver.ask, driver.path_of)
             if who != "victoria":  # it has no log, and a kill may lose rows
                 self.restart(who, driver)
-            self.record(who, {"compacted files": driver.compact()})
+            size = driver.compact()
+            if who == "tsmkit":
+                self.values = driver.count_values()
+            self.record(who, {"compacted files": size})
+            if self.values:
+                self.record(who, {"per value": size / self.values})
             self.query(who, COMPACTED, server.process.pid, driver.ask, driver.path_of)
         finally:
             server.kill()
@@ -350,6 +373,26 @@ class Part:
                 times = [self.figures[who].get(f"{name}, {state}") for who, state in columns]
                 results.row(name, [t and f"{t:,.{2 if t < 10 else 0}f}" for t in times])
 
+    def judge_dense(self, goal, tsm, dense):
+        if "per value" in dense and self.name in DENSE_GOALS:
+            goal("dense, bytes per value", dense["per value"], "≤", DENSE_GOALS[self.name])
+        if "per value" in dense and "per value" in self.figures.get("victoria", {}):
+            goal("bytes, dense / victoria",
+                 dense["per value"] / self.figures["victoria"]["per value"], "≤", 1)
+        if "cpu" in dense and "cpu" in tsm:
+            goal("CPU of the load, dense / tsmkit", dense["cpu"] / max(tsm["cpu"], 0.01), "≤", 1.2)
+        ratios = {name: dense[key] / tsm[key] for name in self.draws[0]
+                  if (key := f"{name}, {COMPACTED}") in dense and key in tsm}
+        if ratios:
+            worst = max(ratios, key=ratios.get)
+            goal(f"dense / tsmkit, at worst ({worst})", ratios[worst], "≤", 1.1)
+        for name in (name for name in ratios if name.startswith("float-")):
+            goal(f"{name}, dense / tsmkit", ratios[name], "≤", 0.5)
+        duck = self.figures.get("duckdb", {}) if self.name == "hosts" else {}
+        for key in f"double-groupby-1, {COMPACTED}", f"lastpoint, {COMPACTED}":
+            if key in dense and key in duck:
+                goal(f"{key}, dense / duckdb", dense[key] / duck[key], "≤", 1)
+
     def judge(self, results):
         """The goals whose figures this run has."""
         def goal(text, value, sign, bound):
@@ -360,6 +403,7 @@ class Part:
         for part, key, peer, sign, bound in GOALS:
             if part == self.name and key in ours and key in self.figures.get(peer, {}):
                 goal(f"{key}, tsmkit / {peer}", ours[key] / self.figures[peer][key], sign, bound)
+        self.judge_dense(goal, ours, self.figures.get("dense", {}))
         if self.name == "writers" and "refused" in ours:
             goal("batches that got a 503", ours["refused"], "≤", 0)
         if self.name == "hosts" and "all written" in ours:
@@ -384,7 +428,7 @@ def main():
     start, results, notes, wrong = time.monotonic(), Results(), [], []
     influxd.START_SECONDS = 600  # a start after a kill reads the log
     parts, peers = chosen("PARTS", PARTS), []
-    for peer in chosen("PEERS", ["beside", "duckdb", "victoria", "influxd"]):
+    for peer in chosen("PEERS", ["dense", "beside", "duckdb", "victoria", "influxd"]):
         if why := why_missing(peer):
             notes.append(f"{peer}: {why}")
             say("NOT MEASURED: " + notes[-1])

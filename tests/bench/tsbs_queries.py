@@ -1,6 +1,7 @@
 """tests/bench/tsbs_queries.py: the queries on the data of tsbs.c and house.c, for the benchmark
 (tsbs.py) and for the test of their answers (tests/interop/tsbs.test)."""
 
+import os
 import random
 from typing import NamedTuple
 
@@ -10,19 +11,26 @@ FIELDS = ["usage_" + name for name in
 
 
 class Data(NamedTuple):
-    """shape: cpu, devops or iot with steps of 10 s, or house with days as its steps."""
+    """shape: cpu, devops or iot with steps of 10 s, house with days as its steps, devices
+    (generate.c) with steps of a second, or sample: the file that SAMPLE names."""
     shape: str
     devices: int
     steps: int
 
     def command(self, folder):
+        if self.shape == "sample":
+            return ["xz", "-dcf", os.environ["SAMPLE"]]
+        if self.shape == "devices":
+            return [f"{folder}/generate", "--devices", str(self.devices), "--rows", str(self.steps),
+                    "--order", "time"]
         if self.shape == "house":
             return [f"{folder}/house", str(self.steps)]
         return [f"{folder}/tsbs", self.shape, str(self.devices), str(self.steps)]
 
     def queries(self, seed):
         """Queries by name. Hosts and windows depend on the seed, the names do not."""
-        make = {"cpu": cpu, "devops": devops, "iot": iot, "house": house}[self.shape]
+        make = {"cpu": cpu, "devops": devops, "iot": iot, "house": house, "devices": devices,
+                "sample": sample}[self.shape]
         return make(self, random.Random(seed))
 
     def window(self, rng, length):
@@ -174,6 +182,21 @@ def iot(data, rng):
             f"WHERE {whole} GROUP BY time(10m), \"name\", model fill(none)) "
             "GROUP BY \"name\", model) WHERE change = 1 GROUP BY model",
     })
+
+
+def devices(data, rng):
+    """The intervals are shorter than a block, so that no summary answers and all floats are read."""
+    whole = Window(1577836800, 1577836800 + data.steps)
+    return only_influxql({
+        "float-means": f"SELECT mean(humidity) FROM devices WHERE {whole} GROUP BY time(1m)",
+        "float-maxima": f"SELECT max(humidity) FROM devices WHERE {whole} GROUP BY time(5m)",
+        "float-filter": f"SELECT count(humidity) FROM devices WHERE humidity > {rng.randint(60, 70)}",
+        "summaries": "SELECT mean(humidity) FROM devices GROUP BY devgroup",
+    })
+
+
+def sample(data, rng):
+    return only_influxql({"count": "SELECT count(*) FROM /./"})
 
 
 def house(data, rng):

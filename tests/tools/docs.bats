@@ -299,6 +299,17 @@ tsm_files() {
     has 1 restored plant
 }
 
+@test "dense.md: there and back" {
+    on a
+    seq 2000 | sed 's/.*/m v=& &/' | tsm-ingest -d a-data -b plant
+    open_page dense.md
+    follow --fetch
+    [ "$(head -c 4 a-data/data/plant/*/*/*.tsm)" = TSMD ]
+    follow
+    [ "$(head -c 4 a-data/data/plant/*/*/*.tsm | od -An -tx1 | xargs)" = '16 d1 16 d1' ]
+    [ "$(ls a-data/data)" = plant ]
+}
+
 @test "tsm-cluster(1) and tsm-proxy(1): the examples" {
     start_group
     wait_until tsm-query -d a-data 'CREATE DATABASE plant'

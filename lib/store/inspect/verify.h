@@ -24,6 +24,7 @@ struct tsm_verify_stats {
     uint64_t segments;                    /* of logs, influxd's and ours */
     uint64_t metas;                       /* meta.db files */
     uint64_t keys, blocks, values, bytes; /* in TSM files */
+    uint64_t dense;                       /* of the files */
     uint64_t evicted;                     /* files of which only the tails were checked */
     uint64_t backups;                     /* counted by the caller */
     uint64_t faults, unreadable, notes;

@@ -272,6 +272,7 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
     int r = TSM_OK;
     for (size_t i = 0; i < n && r == TSM_OK; i++) {
         v->stats.keys += files[i]->nkeys;
+        v->stats.dense += files[i]->dense != NULL;
         v->stats.bytes += files[i]->map.size;
         if (files[i]->away) /* its blocks are the pool's: see tsm-ship --check */
             v->stats.evicted++;
