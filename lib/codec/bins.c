@@ -276,24 +276,30 @@ void tsm_bins_encode(struct tsm_buf *out, const struct tsm_bins *b, const uint64
 static const uint64_t positions_of[256] = {EACH_BYTE(ONES)};
 static const uint8_t ones_of[256] = {EACH_BYTE(__builtin_popcount)};
 
-/* The positions of the first `want` ones, modulo 256. `to` has room for 32 more. False: there are
+/* Appends the positions of the ones in two bytes. */
+static inline uint8_t *put_ones(uint8_t *to, uint8_t low, uint8_t high)
+{
+    uint64_t first = htole64(positions_of[low]),
+             second = htole64(positions_of[high] | 0x0808080808080808);
+    memcpy(to, &first, sizeof first);
+    to += ones_of[low];
+    memcpy(to, &second, sizeof second);
+    return to + ones_of[high];
+}
+
+/* The positions of the first `want` ones, modulo 16. `to` has room for 64 more. False: there are
  * fewer. */
 static bool find_ones(const uint8_t *p, size_t len, size_t want, uint8_t *to)
 {
     const uint8_t *end = p + len, *enough = to + want;
-    for (uint64_t base = 0; to < enough && p < end;) {
-        size_t n = end - p >= 4 ? 4 : 1;
-#pragma GCC unroll 4
-        for (size_t i = 0; i < 4; i++) {
-            if (i == n)
-                break;
-            uint8_t byte = *p++;
-            uint64_t positions = htole64(positions_of[byte] | base);
-            memcpy(to, &positions, sizeof positions);
-            to += ones_of[byte];
-            base = (base + 0x0808080808080808) & 0xf8f8f8f8f8f8f8f8;
-        }
+    for (; to < enough && end - p >= 8; p += 8) {
+        to = put_ones(to, p[0], p[1]);
+        to = put_ones(to, p[2], p[3]);
+        to = put_ones(to, p[4], p[5]);
+        to = put_ones(to, p[6], p[7]);
     }
+    for (size_t i = 0, n = (size_t)(end - p); to < enough && i < n; i += 2)
+        to = put_ones(to, p[i], i + 1 < n ? p[i + 1] : 0);
     return to >= enough;
 }
 
@@ -382,7 +388,7 @@ static bool decode_all(struct tsm_bytes *in, unsigned first, size_t n, size_t wa
         return false;
     struct tsm_scratch room;
     size_t len = c.bits / 8, padded = (size_t)(in->end - c.offsets) < len + SLACK ? len + SLACK : 0;
-    uint8_t *bytes = tsm_scratch_take(&room, padded + 1 + want + 32), *ones = bytes + padded + 1;
+    uint8_t *bytes = tsm_scratch_take(&room, padded + 1 + want + 64), *ones = bytes + padded + 1;
     if (padded) {
         c.offsets = memcpy(bytes, c.offsets, len);
         memset(bytes + len, 0, SLACK);

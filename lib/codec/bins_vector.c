@@ -151,10 +151,39 @@ INLINE void read_unary(struct tsm_bins_code *c, size_t want, const struct tsm_bi
     c->done = want / 8 * 8;
 }
 
+/* The same for the usual case: steps around 0, of which sixteen add up within a byte. */
+INLINE void read_steps(struct tsm_bins_code *c, size_t want, uint64_t start, uint64_t *out)
+{
+    const __m128i meaning = _mm_setr_epi8(0, -1, 1, -2, 2, -3, 3, -4, 4, -5, 5, -6, 6, -7, 7, -8);
+    const uint8_t *ones = c->ones;
+    __m256i before = _mm256_set1_epi64x((long long)start);
+    size_t i = 0;
+    for (; i + 16 <= want; i += 16) {
+        __m128i x = _mm_sub_epi8(_mm_loadu_si128((const __m128i *)(ones + i - 1)),
+                                 _mm_loadu_si128((const __m128i *)(ones + i)));
+        x = _mm_shuffle_epi8(meaning, _mm_andnot_si128(x, _mm_set1_epi8(TSM_BINS_MOST - 1)));
+        x = _mm_add_epi8(x, _mm_slli_si128(x, 1));
+        x = _mm_add_epi8(x, _mm_slli_si128(x, 2));
+        x = _mm_add_epi8(x, _mm_slli_si128(x, 4));
+        x = _mm_add_epi8(x, _mm_slli_si128(x, 8));
+        __m256i *to = (__m256i *)(out + i), last = _mm256_cvtepi8_epi64(_mm_srli_si128(x, 12));
+        _mm256_storeu_si256(to, _mm256_add_epi64(before, _mm256_cvtepi8_epi64(x)));
+        _mm256_storeu_si256(to + 1,
+                            _mm256_add_epi64(before, _mm256_cvtepi8_epi64(_mm_srli_si128(x, 4))));
+        _mm256_storeu_si256(to + 2,
+                            _mm256_add_epi64(before, _mm256_cvtepi8_epi64(_mm_srli_si128(x, 8))));
+        _mm256_storeu_si256(to + 3, _mm256_add_epi64(before, last));
+        before = _mm256_add_epi64(before, _mm256_permute4x64_epi64(last, 0xff));
+    }
+    c->done = i;
+}
+
 static TSM_VECTOR void read_any(struct tsm_bins_code *c, size_t want,
                                 const struct tsm_bins_map *map, uint64_t *out)
 {
-    if (c->unary && map->summed)
+    if (c->unary && map->summed && map->folded && map->center == 0 && map->divisor == 1)
+        read_steps(c, want, map->start, out);
+    else if (c->unary && map->summed)
         read_unary(c, want, map, out, true);
     else if (c->unary)
         read_unary(c, want, map, out, false);

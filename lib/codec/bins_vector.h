@@ -10,7 +10,7 @@ struct tsm_bins_code {
     uint8_t width[TSM_BINS_MOST];  /* 0 behind the last bin */
     uint64_t start[TSM_BINS_MOST]; /* … */
     bool unary;                    /* each number is its own bin */
-    /* Where the unary code of each number ends, modulo 256, from number -1 on. The zeros before it,
+    /* Where the unary code of each number ends, modulo 16, from number -1 on. The zeros before it,
      * modulo TSM_BINS_MOST, are its bin. NULL: there is one bin. */
     const uint8_t *ones;
     const uint8_t *offsets; /* 96 bytes behind them may be read */

@@ -11,6 +11,7 @@
 #include "codec/decimals.h"
 #include "codec/numbers.h"
 #include "codec/scratch.h"
+#include "codec/vector.h"
 #include "base/banned.h"
 
 enum { DICTIONARY = TSM_DECIMALS_HEADS, TEXT, ZSTD }; /* first bytes of the values */
@@ -291,15 +292,29 @@ uint64_t tsm_dense_step(const struct tsm_block_parts *b)
     return b->n == 1 ? span == 0 : span % (b->n - 1) ? 0 : span / (b->n - 1);
 }
 
+/* Returns how many times it has made. */
+static TSM_VECTOR size_t count_up(int64_t *t, size_t n, uint64_t first, uint64_t step)
+{
+    tsm_words x;
+    for (size_t k = 0; k < TSM_LANES; k++)
+        x[k] = first + k * step;
+    size_t i = 0;
+    for (; i + TSM_LANES <= n; i += TSM_LANES, x += TSM_LANES * step)
+        memcpy(t + i, &x, sizeof x);
+    return i;
+}
+
 int tsm_dense_times(const struct tsm_block_parts *b, size_t n, int64_t *t, struct tsm_err *err)
 {
     /* The values behind the times spare the decoder a copy. */
     struct tsm_bytes in = {b->times, b->values + b->value_bytes, false};
     uint64_t step = tsm_dense_step(b), next = (uint64_t)b->tmin;
-    for (size_t i = 0; step && i < n; i++, next += step)
-        t[i] = (int64_t)next;
-    if (step)
+    if (step) {
+        size_t i = tsm_vector_pays(n) ? count_up(t, n, next, step) : 0;
+        for (; i < n; i++)
+            t[i] = (int64_t)(next + i * step);
         return TSM_OK;
+    }
     if (!b->time_bytes || !tsm_numbers_decode(&in, b->n, n, next, (uint64_t *)t) ||
         in.p != b->values)
         return tsm_err_set(err, TSM_ECORRUPT, "the times cannot be decoded");
