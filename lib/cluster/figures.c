@@ -2,6 +2,7 @@
  * them. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/alloc.h"
 #include "base/metric.h"
@@ -20,7 +21,7 @@ struct figure {
     uint64_t value;
 };
 
-enum { FIGURES = 37 };
+enum { FIGURES = 38 };
 
 static size_t collect(struct tsm_data_node *n, struct figure *f)
 {
@@ -34,59 +35,60 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
     uint64_t pending = n->pending;
     pthread_mutex_unlock(&n->flow);
     struct tsm_stores_figures stores = tsm_stores_figures(n->stores);
-    size_t i = 0;
-#define FIGURE(group, name, help, value) f[i++] = (struct figure){group, name, help, value}
-    FIGURE("write", "requests_total", "writes taken in", atomic_load(&n->counts.writes));
-    FIGURE("write", "rows_total", "rows in them", atomic_load(&n->counts.rows));
-    FIGURE("write", "values_total", "values in them", atomic_load(&n->counts.values));
-    FIGURE("write", "rejected_total", "rows that could not be stored",
-           atomic_load(&n->counts.rejected));
-    FIGURE("write", "refused_total", "writes not taken in", atomic_load(&n->counts.refused));
-    FIGURE("write", "failed_total", "writes that failed", atomic_load(&n->counts.failed));
-    FIGURE("write", "pending_bytes", "of writes on their way", pending);
-    FIGURE("engine", "rows_total", "rows stored", engine.rows);
-    FIGURE("engine", "values_total", "values stored", engine.points);
-    FIGURE("engine", "late_values_total", "values that went to out-of-order files", engine.late);
-    FIGURE("engine", "series", "series written to since the start, about", engine.series);
-    FIGURE("engine", "files_total", "files written", engine.files);
-    FIGURE("engine", "file_bytes_total", "bytes of them", engine.file_bytes);
-    FIGURE("engine", "waits_total", "times that writing waited for a flush", engine.waits);
-    FIGURE("engine", "compactions_total", "compactions run by the daemon",
-           atomic_load(&n->counts.compactions));
-    FIGURE("engine", "exchanges_total", "times a shard got the files of another member",
-           atomic_load(&n->counts.exchanged));
-    FIGURE("engine", "dense", "which files are dense: 0 none, 1 some that are left, 2 cold, 3 all",
-           tsm_engine_dense(n->engine));
-    FIGURE("scrub", "files_total", "files read again, to see whether they are sound",
-           atomic_load(&n->counts.scrubbed));
-    FIGURE("scrub", "damaged_total", "those that were damaged", atomic_load(&n->counts.damaged));
-    FIGURE("continuous", "runs_total", "runs of continuous queries that succeeded",
-           atomic_load(&n->counts.continuous_runs));
-    FIGURE("continuous", "failures_total", "those that failed",
-           atomic_load(&n->counts.continuous_failures));
-    FIGURE("continuous", "skipped_intervals_total", "intervals that will not be computed",
-           atomic_load(&n->counts.intervals_skipped));
-    FIGURE("stores", "listed", "machines that keep finished files", stores.listed);
-    FIGURE("stores", "silent", "those that do not answer", stores.silent);
-    FIGURE("stores", "missing_copies", "of files, as the leader has counted them", stores.missing);
-    FIGURE("raft", "writable", "whether the log can be written", raft.writable);
-    FIGURE("raft", "term", "current term", raft.term);
-    FIGURE("raft", "level", "what entries do, by the versions of all members",
-           atomic_load(&n->level));
-    FIGURE("raft", "committed_index", "last entry committed", raft.committed);
-    FIGURE("raft", "snapshot_index", "last entry in the snapshot", raft.checkpoint);
-    FIGURE("raft", "entries_total", "entries committed", raft.entries);
-    FIGURE("raft", "entry_bytes_total", "bytes of them", raft.bytes);
-    FIGURE("raft", "log_writes_total", "times the log was written", raft.writes);
-    FIGURE("raft", "log_failures_total", "times the log had to be opened anew", raft.failures);
-    FIGURE("raft", "snapshots_total", "snapshots stored", raft.checkpoints);
-    FIGURE("raft", "log_memory_bytes", "of entries that no snapshot has", raft.log_bytes);
-    FIGURE("raft", "replayed_total", "entries replayed at the start",
-           atomic_load(&n->counts.replayed));
-    FIGURE("raft", "changes_total", "statements that changed something",
-           atomic_load(&n->counts.changes));
-#undef FIGURE
-    return i;
+    const struct figure all[] = {
+        {"write", "requests_total", "writes taken in", atomic_load(&n->counts.writes)},
+        {"write", "rows_total", "rows in them", atomic_load(&n->counts.rows)},
+        {"write", "values_total", "values in them", atomic_load(&n->counts.values)},
+        {"write", "rejected_total", "rows that could not be stored",
+         atomic_load(&n->counts.rejected)},
+        {"write", "refused_total", "writes not taken in", atomic_load(&n->counts.refused)},
+        {"write", "failed_total", "writes that failed", atomic_load(&n->counts.failed)},
+        {"write", "pending_bytes", "of writes on their way", pending},
+        {"engine", "rows_total", "rows stored", engine.rows},
+        {"engine", "values_total", "values stored", engine.points},
+        {"engine", "late_values_total", "values that went to out-of-order files", engine.late},
+        {"engine", "series", "series written to since the start, about", engine.series},
+        {"engine", "files_total", "files written", engine.files},
+        {"engine", "file_bytes_total", "bytes of them", engine.file_bytes},
+        {"engine", "waits_total", "times that writing waited for a flush", engine.waits},
+        {"engine", "compactions_total", "compactions run by the daemon",
+         atomic_load(&n->counts.compactions)},
+        {"engine", "exchanges_total", "times a shard got the files of another member",
+         atomic_load(&n->counts.exchanged)},
+        {"engine", "dense", "which files are dense: 0 none, 1 some that are left, 2 cold, 3 all",
+         tsm_engine_dense(n->engine)},
+        {"scrub", "files_total", "files read again, to see whether they are sound",
+         atomic_load(&n->counts.scrubbed)},
+        {"scrub", "damaged_total", "those that were damaged", atomic_load(&n->counts.damaged)},
+        {"continuous", "runs_total", "runs of continuous queries that succeeded",
+         atomic_load(&n->counts.continuous_runs)},
+        {"continuous", "failures_total", "those that failed",
+         atomic_load(&n->counts.continuous_failures)},
+        {"continuous", "skipped_intervals_total", "intervals that will not be computed",
+         atomic_load(&n->counts.intervals_skipped)},
+        {"stores", "listed", "machines that keep finished files", stores.listed},
+        {"stores", "silent", "those that do not answer", stores.silent},
+        {"stores", "missing_copies", "of files, as the leader has counted them", stores.missing},
+        {"raft", "writable", "whether the log can be written", raft.writable},
+        {"raft", "term", "current term", raft.term},
+        {"raft", "level", "what entries do, by the versions of all members",
+         atomic_load(&n->level)},
+        {"raft", "committed_index", "last entry committed", raft.committed},
+        {"raft", "snapshot_index", "last entry in the snapshot", raft.checkpoint},
+        {"raft", "entries_total", "entries committed", raft.entries},
+        {"raft", "entry_bytes_total", "bytes of them", raft.bytes},
+        {"raft", "log_writes_total", "times the log was written", raft.writes},
+        {"raft", "log_failures_total", "times the log had to be opened anew", raft.failures},
+        {"raft", "snapshots_total", "snapshots stored", raft.checkpoints},
+        {"raft", "log_memory_bytes", "of entries that no snapshot has", raft.log_bytes},
+        {"raft", "replayed_total", "entries replayed at the start",
+         atomic_load(&n->counts.replayed)},
+        {"raft", "changes_total", "statements that changed something",
+         atomic_load(&n->counts.changes)},
+    };
+    _Static_assert(sizeof all == FIGURES * sizeof *f, "FIGURES counts them");
+    memcpy(f, all, sizeof all);
+    return FIGURES;
 }
 
 void tsm_node_metrics(void *node, struct tsm_buf *out)
