@@ -539,7 +539,7 @@ static void the_log_stays_within_its_size(void **state)
 /* They take much memory and little of the log. */
 static void a_restart_does_not_write_many_series_once_more(void **state)
 {
-    enum { BATCHES = 60, SERIES = 1000, TRIES = 1000 };
+    enum { BATCHES = 120, SERIES = 1000, TRIES = 1000 };
     (void)state;
     start();
     do_change("CREATE DATABASE db");
