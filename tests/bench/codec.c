@@ -1,7 +1,7 @@
 /*
  * tests/bench/codec.c: nanoseconds per value to encode and decode blocks of 1,000 points, for
- * typical columns, and of the CRC-32 over them. Each figure is the best of several rounds, so that
- * a busy machine disturbs it little.
+ * typical columns in both formats, and of the CRC-32 over them. Each figure is the best of several
+ * rounds, so that a busy machine disturbs it little.
  */
 #include <math.h>
 #include <stdio.h>
@@ -92,7 +92,7 @@ static struct tsm_buf blocks[BLOCKS];
 
 enum step { ENCODE, DECODE, TIMES, COUNT, CRC, STEPS };
 
-static uint64_t do_step(enum step step, size_t i)
+static uint64_t do_step(enum step step, size_t i, bool dense)
 {
     size_t n = 0;
     const uint8_t *p = blocks[i].data;
@@ -100,7 +100,7 @@ static uint64_t do_step(enum step step, size_t i)
     switch (step) {
     case ENCODE:
         tsm_buf_reset(&blocks[i]);
-        return (uint64_t)tsm_block_encode(&blocks[i], &input[i], 0, POINTS, NULL);
+        return (uint64_t)tsm_block_encode_as(dense, &blocks[i], &input[i], 0, POINTS, NULL);
     case DECODE:
         return (uint64_t)tsm_block_decode(p, len, &output, NULL);
     case TIMES:
@@ -112,34 +112,36 @@ static uint64_t do_step(enum step step, size_t i)
     }
 }
 
-static void measure(size_t column)
+/* Of the values in `input`. */
+static void measure(const char *name, bool dense)
 {
     double best[STEPS] = {HUGE_VAL, HUGE_VAL, HUGE_VAL, HUGE_VAL, HUGE_VAL};
     uint64_t wrong = 0;
     size_t bytes = 0;
-    for (size_t i = 0; i < BLOCKS; i++)
-        fill(&input[i], columns[column].column, columns[column].type);
     for (int round = 0; round < ROUNDS; round++)
         for (int step = 0; step < STEPS; step++) {
             double start = now();
             for (size_t i = 0; i < BLOCKS; i++)
-                wrong += do_step((enum step)step, i);
+                wrong += do_step((enum step)step, i, dense);
             double each = (now() - start) / (BLOCKS * POINTS);
             best[step] = each < best[step] ? each : best[step];
         }
     for (size_t i = 0; i < BLOCKS; i++)
         bytes += blocks[i].len;
-    printf("%-28s %7.2f %7.2f %7.2f %7.2f %7.2f %7.2f%s\n", columns[column].name,
-           (double)bytes / (BLOCKS * POINTS), best[ENCODE], best[DECODE], best[TIMES], best[COUNT],
-           best[CRC], wrong ? "  WRONG" : "");
+    printf("%-28s %7.2f %7.2f %7.2f %7.2f %7.2f %7.2f%s\n", name, (double)bytes / (BLOCKS * POINTS),
+           best[ENCODE], best[DECODE], best[TIMES], best[COUNT], best[CRC], wrong ? "  WRONG" : "");
 }
 
 int main(void)
 {
     printf("%-28s %7s %7s %7s %7s %7s %7s\n", "ns per value", "bytes", "encode", "decode", "times",
            "count", "crc");
-    for (size_t i = 0; i < sizeof columns / sizeof *columns; i++)
-        measure(i);
+    for (size_t i = 0; i < sizeof columns / sizeof *columns; i++) {
+        for (size_t k = 0; k < BLOCKS; k++)
+            fill(&input[k], columns[i].column, columns[i].type);
+        measure(columns[i].name, false);
+        measure("  dense", true);
+    }
     for (size_t i = 0; i < BLOCKS; i++) {
         tsm_values_release(&input[i]);
         tsm_buf_release(&blocks[i]);
