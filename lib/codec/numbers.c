@@ -17,6 +17,7 @@ enum {
     FEW = 32,     /* values: no second differences, and only one bin */
     SMALL = 256,  /* numbers below this are counted */
     SAMPLE = 31,  /* values that the center is taken from */
+    ROUGH = 11,   /* the same, for comparing orders */
     GLANCES = 256 /* values that the order is chosen by */
 };
 
@@ -56,10 +57,9 @@ static uint64_t center_of(const uint64_t *v, size_t n, unsigned order, size_t si
 }
 
 /* The bits that some of the terms take. */
-static inline uint64_t spread_of(const uint64_t *v, size_t n, unsigned order)
+static inline uint64_t spread_of(const uint64_t *v, size_t n, unsigned order, size_t sample)
 {
-    enum { ROUGH = 11 };
-    uint64_t center = center_of(v, n, order, ROUGH), bits = 0;
+    uint64_t center = center_of(v, n, order, sample), bits = 0;
     for (size_t i = 0, step = n / GLANCES * 2 + 1; i < n; i += step) {
         uint64_t x = tsm_zigzag((int64_t)(term(v, i, order) - center));
         bits += 63 - (unsigned)__builtin_clzll(x | 1) + 2 * (x != 0);
@@ -83,10 +83,14 @@ static unsigned choose_order(const uint64_t *v, size_t n)
     if (n < FEW)
         return n > 2 && tsm_bit_length(range_of(v, n - 1, 1)) * (n - 1) + 8 <
                             tsm_bit_length(range_of(v, n, 0)) * n;
-    uint64_t values = spread_of(v, n - 2, 0), first = spread_of(v, n - 2, 1);
+    uint64_t values = spread_of(v, n - 2, 0, ROUGH), first = spread_of(v, n - 2, 1, ROUGH);
     if (values <= first)
         return 0;
-    return spread_of(v, n - 2, 2) < first - first / 16 ? 2 : 1;
+    uint64_t second = spread_of(v, n - 2, 2, ROUGH);
+    /* A center that is off by one doubles the bits of small steps. */
+    if (second < first)
+        first = spread_of(v, n - 2, 1, SAMPLE);
+    return second < first - first / 8 ? 2 : 1;
 }
 
 /* Division without remainder is a multiplication. */
