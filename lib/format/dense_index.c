@@ -40,27 +40,38 @@ static uint64_t pages_of(uint64_t size)
     return (size + TSM_PAGE_SIZE - 1) / TSM_PAGE_SIZE;
 }
 
+static uint64_t with_digests(uint64_t size)
+{
+    return size + pages_of(size) * DIGEST;
+}
+
 /* At least two pages, as a sector of the disk may lie in two pages of the index. */
 uint64_t tsm_dense_parity_size(uint64_t size)
 {
-    enum { STRIPE = 32 };
-    uint64_t n = pages_of(size) / STRIPE, bytes = (n < 2 ? 2 : n) * TSM_PAGE_SIZE;
-    return size < bytes ? size : bytes;
+    uint64_t n = pages_of(size) / TSM_DENSE_STRIPE, bytes = (n < 2 ? 2 : n) * TSM_PAGE_SIZE;
+    return with_digests(size) < bytes ? with_digests(size) : bytes;
 }
 
+static void xor_bytes(uint8_t *to, const uint8_t *from, uint64_t n)
+{
+    uint64_t i = 0;
+    for (uint64_t a, b; i + 8 <= n; i += 8) {
+        memcpy(&a, to + i, 8);
+        memcpy(&b, from + i, 8);
+        a ^= b;
+        memcpy(to + i, &a, 8);
+    }
+    for (; i < n; i++)
+        to[i] ^= from[i];
+}
+
+/* Stripes count back from the parity, so no sector has a byte and also its parity. */
 void tsm_dense_parity_add(uint8_t *parity, const uint8_t *pages, uint64_t size)
 {
     uint64_t width = tsm_dense_parity_size(size);
-    for (uint64_t at = 0; at < size; at += width) {
-        uint64_t n = size - at < width ? size - at : width, i = 0;
-        for (uint64_t a, b; i + 8 <= n; i += 8) {
-            memcpy(&a, parity + i, 8);
-            memcpy(&b, pages + at + i, 8);
-            a ^= b;
-            memcpy(parity + i, &a, 8);
-        }
-        for (; i < n; i++)
-            parity[i] ^= pages[at + i];
+    for (uint64_t end = with_digests(size), n; end > 0; end -= n) {
+        n = end < width ? end : width;
+        xor_bytes(parity + width - n, pages + end - n, n);
     }
 }
 
@@ -69,7 +80,7 @@ static uint64_t paged_size(uint64_t index_size)
 {
     for (uint64_t from = 0, to = index_size; from < to;) {
         uint64_t size = from + (to - from) / 2,
-                 all = size + pages_of(size) * DIGEST + tsm_dense_parity_size(size);
+                 all = with_digests(size) + tsm_dense_parity_size(size);
         if (all == index_size)
             return size;
         if (all < index_size)
@@ -80,30 +91,58 @@ static uint64_t paged_size(uint64_t index_size)
     return 0;
 }
 
+/* Where an index differs from its parity. */
+struct faults {
+    uint8_t *bytes;
+    uint64_t width, first; /* first: the one that belongs to the first byte of the index */
+};
+
+/* A fault may be that of another stripe, or of the parity. So each of these is tried. */
+enum guess { NO_BYTE, EACH_BYTE, ZERO_BYTES, GUESSES };
+
+/* was: n bytes that stand at this offset of the index. */
+static void correct(uint8_t *to, const uint8_t *was, size_t n, uint64_t at, const struct faults *f,
+                    enum guess guess)
+{
+    for (size_t i = 0; i < n; i++) {
+        bool wrong = guess == EACH_BYTE || (guess == ZERO_BYTES && was[i] == 0);
+        to[i] = wrong ? was[i] ^ f->bytes[(f->first + at + i) % f->width] : was[i];
+    }
+}
+
+/* False: no guess makes the page agree with its checksum, and both stay as they are. */
+static bool mend_page(uint8_t *p, uint64_t size, uint64_t page, const struct faults *f)
+{
+    uint64_t at = page * TSM_PAGE_SIZE, digest_at = size + page * DIGEST;
+    size_t n = size - at < TSM_PAGE_SIZE ? size - at : TSM_PAGE_SIZE;
+    uint8_t was[TSM_PAGE_SIZE], digests[GUESSES][DIGEST];
+    memcpy(was, p + at, n);
+    for (enum guess g = NO_BYTE; g < GUESSES; g++)
+        correct(digests[g], p + digest_at, DIGEST, digest_at, f, g);
+    for (enum guess g = NO_BYTE; g < GUESSES; g++) {
+        correct(p + at, was, n, at, f, g);
+        tsm_page_renew(p, size, page);
+        for (size_t i = 0; i < GUESSES; i++)
+            if (memcmp(p + digest_at, digests[i], DIGEST) == 0)
+                return true;
+    }
+    memcpy(p + at, was, n);
+    memcpy(p + digest_at, digests[NO_BYTE], DIGEST);
+    return false;
+}
+
 size_t tsm_dense_index_mend(uint8_t *p, uint64_t index_size)
 {
     uint64_t size = paged_size(index_size), width = tsm_dense_parity_size(size);
-    if (size == 0)
+    if (width == 0)
         return 1;
-    uint8_t *faults = memcpy(tsm_alloc(width), p + index_size - width, width);
-    tsm_dense_parity_add(faults, p, size);
-    struct tsm_pages pages;
-    tsm_pages_open(&pages, p, index_size - width);
+    struct faults f = {tsm_alloc(width), width, width - with_digests(size) % width};
+    memcpy(f.bytes, p + index_size - width, width);
+    tsm_dense_parity_add(f.bytes, p, size);
     size_t left = 0;
-    for (uint64_t at = 0; at < size; at += TSM_PAGE_SIZE) {
-        if (tsm_pages_view(&pages, at, 1))
-            continue;
-        uint8_t any = 0;
-        for (uint64_t i = at; i < size && i < at + TSM_PAGE_SIZE; i++) {
-            any |= faults[i % width];
-            p[i] ^= faults[i % width];
-        }
-        if (!any) /* the page agrees with the parity: its checksum is what is wrong */
-            tsm_page_renew(p, size, at / TSM_PAGE_SIZE);
-        left += !tsm_pages_view(&pages, at, 1);
-    }
-    tsm_pages_release(&pages);
-    tsm_free(faults);
+    for (uint64_t page = 0; page < pages_of(size); page++)
+        left += !mend_page(p, size, page, &f);
+    tsm_free(f.bytes);
     return left;
 }
 
@@ -137,7 +176,7 @@ struct tsm_dense_index *tsm_dense_index_open(const uint8_t *p, uint64_t index_si
     if (size < 8 + TSM_DENSE_INDEX_END)
         return NULL;
     struct tsm_dense_index *x = tsm_calloc(1, sizeof *x);
-    tsm_pages_open(&x->pages, p, size + pages_of(size) * DIGEST);
+    tsm_pages_open(&x->pages, p, with_digests(size));
     if (!read_end(x)) {
         tsm_dense_index_close(x);
         return NULL;

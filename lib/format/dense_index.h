@@ -63,9 +63,11 @@ const char *tsm_dense_index_check(const struct tsm_dense_index *x, size_t from, 
 /* The same for all keys. Also checks their order, and what the end of the index says. */
 const char *tsm_dense_index_check_all(const struct tsm_dense_index *x);
 
+enum { TSM_DENSE_STRIPE = 32 }; /* pages of a large index for each page of parity */
+
 /* The bytes of parity for pages with so many bytes. */
 uint64_t tsm_dense_parity_size(uint64_t size);
-/* XORs the bytes into parity, which has tsm_dense_parity_size() bytes. */
+/* XORs the pages and the checksums behind them into parity, of tsm_dense_parity_size() bytes. */
 void tsm_dense_parity_add(uint8_t *parity, const uint8_t *pages, uint64_t size);
 /* Restores damaged pages of an index, as far as its parity allows. Returns how many are left. */
 size_t tsm_dense_index_mend(uint8_t *p, uint64_t size);
