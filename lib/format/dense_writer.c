@@ -265,7 +265,10 @@ uint64_t tsm_dense_writer_size(const struct tsm_dense_writer *w)
         index += t->directory.len + TSM_TABLE_HEAD + t->columns * (TSM_TABLE_COLUMN + 8 * waiting);
     }
     uint64_t paged = index + w->summaries.size + w->record.len;
-    return paged + (paged / TSM_PAGE_SIZE + 2) * 8 + tsm_dense_parity_size(index);
+    /* The parity grows a page at a time. This bound has no such steps. */
+    uint64_t parity = tsm_dense_parity_size(index),
+             even = (index + TSM_PAGE_SIZE) / TSM_DENSE_STRIPE;
+    return paged + (paged / TSM_PAGE_SIZE + 2) * 8 + (parity > even ? parity : even);
 }
 
 size_t tsm_dense_writer_memory(const struct tsm_dense_writer *w)
