@@ -354,9 +354,12 @@ static bool check_series(const struct tsm_dense_index *x, struct tsm_table_row r
         if (in.bad ||
             (token % 2 ? !has_row(x, TSM_WORDS, token / 2) : !tsm_bytes_take(&in, token / 2)))
             return false;
-        length += token % 2 ? word_at(x, token / 2).n : token / 2;
+        uint64_t n = token % 2 ? word_at(x, token / 2).n : token / 2;
+        length += n;
+        if (n == 0 || length > TSM_KEY_MAX)
+            return false;
     }
-    return length <= TSM_KEY_MAX && length == tsm_table_cell(row, TSM_SERIES_LENGTH);
+    return length == tsm_table_cell(row, TSM_SERIES_LENGTH);
 }
 
 static bool check_block(const struct tsm_dense_index *x, struct tsm_table_row row)
@@ -396,10 +399,30 @@ static bool check_key(const struct tsm_dense_index *x, struct tsm_table_row row)
     return true;
 }
 
+/* Series do not share tokens, nor keys blocks. Else the work for a check would be quadratic. */
+static bool follow_each_other(const struct tsm_dense_index *x, enum tsm_dense_table table,
+                              size_t group)
+{
+    if (table != TSM_SERIES && table != TSM_KEYS)
+        return true;
+    const struct tsm_table *t = &x->tables[table];
+    size_t i = group * TSM_TABLE_GROUP, start = table == TSM_KEYS ? TSM_KEY_FIRST : TSM_SERIES_AT,
+           size = table == TSM_KEYS ? TSM_KEY_BLOCKS : TSM_SERIES_SIZE;
+    if (group > 0 && tsm_table_check(t, &x->pages, group - 1))
+        i--;
+    for (uint64_t end = 0; i < t->rows && i / TSM_TABLE_GROUP <= group; i++) {
+        struct tsm_table_row row = tsm_table_row(t, i);
+        if (tsm_table_cell(row, start) < end)
+            return false;
+        end = tsm_table_cell(row, start) + tsm_table_cell(row, size);
+    }
+    return true;
+}
+
 static bool check_group(const struct tsm_dense_index *x, enum tsm_dense_table table, size_t group)
 {
     const struct tsm_table *t = &x->tables[table];
-    if (!tsm_table_check(t, &x->pages, group))
+    if (!tsm_table_check(t, &x->pages, group) || !follow_each_other(x, table, group))
         return false;
     for (size_t i = group * TSM_TABLE_GROUP; i < t->rows && i / TSM_TABLE_GROUP == group; i++) {
         struct tsm_table_row row = tsm_table_row(t, i);
@@ -469,6 +492,8 @@ static const char *check_extent(const struct tsm_dense_index *x)
 
 const char *tsm_dense_index_check_all(const struct tsm_dense_index *x)
 {
+    if (!tsm_index_is_dense(x->pages.data, x->pages.size))
+        return "the index does not begin with its magic";
     const char *cause = tsm_dense_index_check(x, 0, x->tables[TSM_KEYS].rows);
     if (!cause)
         cause = check_order(x);
