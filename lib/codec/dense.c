@@ -136,6 +136,15 @@ static void put_numbers(struct tsm_buf *out, enum tsm_type type, const uint64_t 
 
 /* ---- writing strings ------------------------------------------------------------------------- */
 
+/* Repeated strings count each time: they are copied, and a TSM block has them all. */
+static bool fit_a_block(const struct tsm_str *v, size_t n)
+{
+    uint64_t size = 0;
+    for (size_t i = 0; i < n; i++)
+        size += v[i].n;
+    return size <= UINT32_MAX;
+}
+
 static int put_text(struct tsm_buf *out, const struct tsm_str *v, size_t n, struct tsm_err *err)
 {
     struct tsm_scratch room;
@@ -146,8 +155,6 @@ static int put_text(struct tsm_buf *out, const struct tsm_str *v, size_t n, stru
     tsm_buf_byte(out, TEXT);
     tsm_numbers_encode(out, lengths, n, 0);
     tsm_scratch_release(&room);
-    if (size > UINT32_MAX)
-        return tsm_err_set(err, TSM_ELIMIT, "strings of more than 4 GiB in one block");
     size_t text = out->len;
     for (size_t i = 0; i < n; i++)
         tsm_buf_str(out, v[i]);
@@ -169,6 +176,8 @@ static int put_text(struct tsm_buf *out, const struct tsm_str *v, size_t n, stru
 
 static int put_strings(struct tsm_buf *out, const struct tsm_str *v, size_t n, struct tsm_err *err)
 {
+    if (!fit_a_block(v, n))
+        return tsm_err_set(err, TSM_ELIMIT, "strings of more than 4 GiB in one block");
     struct tsm_map known = {0};
     struct tsm_str *words = tsm_realloc_array(NULL, n, sizeof *words);
     uint64_t *of = tsm_realloc_array(NULL, n, sizeof *of);
@@ -321,6 +330,8 @@ int tsm_dense_times(const struct tsm_block_parts *b, size_t n, int64_t *t, struc
     for (size_t i = 1; i < n; i++)
         if (t[i] <= t[i - 1])
             return tsm_err_set(err, TSM_ECORRUPT, "the times do not ascend");
+    if (n > 0 && (t[0] != b->tmin || (n == b->n && t[n - 1] != b->tmax)))
+        return tsm_err_set(err, TSM_ECORRUPT, "first or last time differs from the index");
     return TSM_OK;
 }
 
@@ -373,6 +384,7 @@ static bool get_dictionary(struct tsm_bytes *in, struct tsm_values *c, size_t n,
         for (; sound && i < want && of[i] < nwords; i++)
             c->v.s[i] = ((struct tsm_str *)words)[of[i]];
         tsm_free(of);
+        sound = sound && fit_a_block(c->v.s, i);
     } else {
         for (; sound && i < want && of[i] < nwords; i++)
             of[i] = ((uint64_t *)words)[of[i]];
