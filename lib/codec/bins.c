@@ -314,13 +314,18 @@ static inline uint64_t get_offset(const uint8_t *p, uint64_t at, unsigned width)
     return bits & mask_of(width);
 }
 
+static inline unsigned bin_of(const uint8_t *one)
+{
+    return (uint8_t)(one[0] - one[-1] - 1) % TSM_BINS_MOST;
+}
+
 /* Numbers [c->done, want), without the map. */
 static void read_plain(struct tsm_bins_code *c, size_t want, uint64_t *out)
 {
     uint64_t at = c->at;
     for (size_t i = c->done; i < want && at <= c->bits;) {
         for (size_t end = i + 8 < want ? i + 8 : want; i < end; i++) {
-            unsigned k = c->ones ? (uint8_t)(c->ones[i] - c->ones[i - 1] - 1) % TSM_BINS_MOST : 0;
+            unsigned k = c->ones ? bin_of(c->ones + i) : 0;
             out[i] = c->start[k] + get_offset(c->offsets, at, c->width[k]);
             at += c->width[k];
         }
