@@ -266,7 +266,8 @@ void tsm_bins_encode(struct tsm_buf *out, const struct tsm_bins *b, const uint64
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* For each byte: the positions of its ones, a byte for each, and how many they are. */
-#define ONE(b, i) (uint64_t)(((b) >> (i)&1) * (i)) << 8 * __builtin_popcount((b) & ((1 << (i)) - 1))
+#define ONE(b, i) \
+    ((uint64_t)(((b) >> (i)&1) * (i)) << 8 * __builtin_popcount((b) & ((1 << (i)) - 1)))
 #define ONES(b) (ONE(b, 1) | ONE(b, 2) | ONE(b, 3) | ONE(b, 4) | ONE(b, 5) | ONE(b, 6) | ONE(b, 7))
 #define FOUR(f, b) f(b), f((b) + 1), f((b) + 2), f((b) + 3)
 #define SIXTEEN(f, b) FOUR(f, b), FOUR(f, (b) + 4), FOUR(f, (b) + 8), FOUR(f, (b) + 12)
@@ -303,7 +304,7 @@ static bool find_ones(const uint8_t *p, size_t len, size_t want, uint8_t *to)
     return to >= enough;
 }
 
-/* Bytes behind the offsets that may be read: the decoders compare with the end once for 8 numbers. */
+/* Bytes behind the offsets that may be read: the decoders look for the end once in 8 numbers. */
 enum { SLACK = 96 };
 
 static inline uint64_t get_offset(const uint8_t *p, uint64_t at, unsigned width)

@@ -25,7 +25,7 @@ struct tsm_bins {
     uint64_t bits;                /* that the numbers take, about */
 };
 
-/* The best bins for n numbers, none of them above max. counts: how often each is there; NULL: once. */
+/* The best bins for n numbers, none above max. counts: how often each is there; NULL: once. */
 struct tsm_bins tsm_bins_choose(const uint64_t *v, const uint32_t *counts, size_t n, uint64_t max);
 /* bins: of tsm_bins_choose() for these numbers. Where most are 0, only the others are written. */
 void tsm_bins_encode(struct tsm_buf *out, const struct tsm_bins *bins, const uint64_t *v, size_t n);

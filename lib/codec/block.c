@@ -145,7 +145,7 @@ static size_t count_until(const struct tsm_block_parts *b, int64_t until)
 static int decode(const uint8_t *p, size_t len, struct tsm_values *c, bool values,
                   struct tsm_err *err)
 {
-    struct tsm_block_parts b;
+    struct tsm_block_parts b = {0};
     int rc = split(p, len, &b, err);
     tsm_values_reset(c, rc ? c->type : b.type, rc ? 0 : b.n);
     /* The values first: when a few bytes of timestamps claim a million points, that shows here
@@ -175,7 +175,7 @@ int tsm_block_convert(struct tsm_buf *out, const uint8_t *p, size_t len, struct 
 int tsm_block_decode_until(const uint8_t *p, size_t len, int64_t until, struct tsm_values *c,
                            struct tsm_err *err)
 {
-    struct tsm_block_parts b;
+    struct tsm_block_parts b = {0};
     if (until == INT64_MAX)
         return decode(p, len, c, true, err);
     int rc = split(p, len, &b, err);
@@ -223,7 +223,7 @@ int tsm_block_decode_times(const uint8_t *p, size_t len, struct tsm_values *c, s
 
 int tsm_block_count(const uint8_t *p, size_t len, size_t *n, struct tsm_err *err)
 {
-    struct tsm_block_parts b;
+    struct tsm_block_parts b = {0};
     int rc = split(p, len, &b, err);
     if (!rc)
         *n = b.n;
@@ -246,7 +246,7 @@ static const char *value_encoding_name(enum tsm_type type, uint8_t first_byte)
 
 int tsm_block_info(const uint8_t *p, size_t len, struct tsm_block_info *info, struct tsm_err *err)
 {
-    struct tsm_block_parts b;
+    struct tsm_block_parts b = {0};
     int rc = split(p, len, &b, err);
     if (rc)
         return rc;

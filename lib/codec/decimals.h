@@ -1,9 +1,9 @@
 /*
  * codec/decimals.h: a list of floats in a dense block.
  *
- * Most measured floats were decimal numbers. Each is written as an integer, to be divided by a power
- * of ten, and a correction, to be added to the bits of the quotient. The correction is mostly 0, and
- * it makes every float exact. Floats that are no decimal numbers are written as their bits.
+ * Most measured floats were decimal numbers. Each is written as an integer, to be divided by a
+ * power of ten, and a correction, to be added to the bits of the quotient. The correction is mostly
+ * 0, and it makes every float exact. Floats that are no decimal numbers are written as their bits.
  */
 #ifndef TSM_CODEC_DECIMALS_H
 #define TSM_CODEC_DECIMALS_H

@@ -1,8 +1,8 @@
 /*
  * codec/numbers.h: a list of 64-bit integers in a dense block.
  *
- * The encoder takes the values, their differences or the differences of these, whichever vary least.
- * It subtracts a center, divides by the greatest common divisor, and gives the rest to
+ * The encoder takes the values, their differences or the differences of these, whichever vary
+ * least. It subtracts a center, divides by the greatest common divisor, and gives the rest to
  * codec/bins.h. All arithmetic is modulo 2^64, so every list comes back exactly.
  */
 #ifndef TSM_CODEC_NUMBERS_H

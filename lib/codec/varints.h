@@ -1,4 +1,4 @@
-/* codec/varints.h: reads bytes and varints off the front of a buffer, and appends varints to one. */
+/* codec/varints.h: reads bytes and varints off the front of a buffer, and appends varints. */
 #ifndef TSM_CODEC_VARINTS_H
 #define TSM_CODEC_VARINTS_H
 

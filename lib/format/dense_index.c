@@ -216,7 +216,7 @@ static inline struct tsm_str word_at(const struct tsm_dense_index *x, size_t wor
                    tsm_table_cell(row, TSM_WORD_SIZE));
 }
 
-/* A token is a varint: twice the number of bytes that follow, or twice the number of a word plus 1. */
+/* A token is a varint: twice the count of bytes that follow, or twice a word's number plus 1. */
 static struct tsm_bytes tokens_of(const struct tsm_dense_index *x, struct tsm_table_row series)
 {
     const uint8_t *p = x->pages.data + tsm_table_cell(series, TSM_SERIES_AT);

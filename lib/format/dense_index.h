@@ -80,8 +80,8 @@ static inline struct tsm_table_row tsm_dense_row(const struct tsm_dense_index *x
 
 /* ---- the text of keys ---- */
 
-/* Where a key of a dense file is put together. A zeroed struct is empty. It remembers the series, so
- * it must not be used again after a file that it was used with has been closed. */
+/* Where a key of a dense file is put together. A zeroed struct is empty. It remembers the series,
+ * so it must not be used again after a file that it was used with has been closed. */
 struct tsm_key_room {
     struct tsm_buf text;
     const struct tsm_dense_index *index;
