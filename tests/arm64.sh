@@ -10,6 +10,7 @@ root=$BUILD/root
 
 FORMATS='base|batch|codec|csv.*|entry|exact|golden|influx_wal|input|line.*|manifest|memtable|meta_db'
 FORMATS+='|num|numbers|series_key|summary|tag_index|time|tombstone|tsm_.*|values|vector|wal|zone'
+FORMATS+='|dense_.*'
 QUERIES='aggregate_state|answers|lexer|math|parser|print|regex|result_writer|rows_stream|select|show'
 QUERIES+='|intervals|shortcuts|transform|value_sort'
 
