@@ -1,6 +1,6 @@
 /*
- * fuzz_block.c: any bytes as a block. What decodes must be sound, and come back from another encoding of it
- * unchanged.
+ * fuzz_block.c: any bytes as a block. What decodes must be sound, and come back from another
+ * encoding of it unchanged.
  */
 #include <stdint.h>
 #include <stdlib.h>
@@ -46,11 +46,20 @@ static void check_block(const uint8_t *p, size_t len, struct tsm_values *c)
     tsm_values_release(&again);
 }
 
+/* The dictionary of a dense block makes up to 4 GiB of strings from a few bytes. */
+static bool is_small(const struct tsm_values *c)
+{
+    size_t text = 0;
+    for (size_t i = 0; c->type == TSM_STRING && i < c->n; i++)
+        text += c->v.s[i].n;
+    return text <= 16 << 20;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t len)
 {
     struct tsm_values c = {0};
     struct tsm_block_info info;
-    if (tsm_block_decode(p, len, &c, NULL) == TSM_OK)
+    if (tsm_block_decode(p, len, &c, NULL) == TSM_OK && is_small(&c))
         check_block(p, len, &c);
     tsm_block_decode_times(p, len, &c, NULL);
     tsm_block_info(p, len, &info, NULL);

@@ -25,6 +25,7 @@ static void read_values(const struct tsm_values *v)
 
 static void read_key(const struct tsm_reader *r, size_t key, struct tsm_values *v)
 {
+    struct tsm_buf room = {0};
     bool found;
     if (tsm_reader_seek(r, tsm_reader_key(r, key), &found) != key || !found)
         abort();
@@ -33,7 +34,7 @@ static void read_key(const struct tsm_reader *r, size_t key, struct tsm_values *
         const uint8_t *p;
         size_t len, count;
         struct tsm_block_info info;
-        if (tsm_reader_block(r, &e, &p, &len, NULL) != TSM_OK)
+        if (tsm_reader_load(r, &e, NULL, &room, &p, &len, NULL) != TSM_OK)
             continue;
         int counted = tsm_block_count(p, len, &count, NULL);
         int known = tsm_block_info(p, len, &info, NULL);
@@ -43,6 +44,7 @@ static void read_key(const struct tsm_reader *r, size_t key, struct tsm_values *
             abort();
         read_values(v);
     }
+    tsm_buf_release(&room);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
