@@ -184,15 +184,21 @@ static void add_merge(struct planning *p, const struct tsm_merge_set *m)
     c->copy = e.copy;
     c->join = e.join;
     c->merge = e.merge;
-    bool any_dense = false, converts = false;
+    bool any_dense = false;
+    uint64_t to_convert = 0;
     for (size_t i = 0; i < n; i++)
         any_dense |= inputs[i]->dense != NULL;
     c->dense = p->opt->keep_format               ? any_dense
                : p->opt->dense == TSM_DENSE_COLD ? any_dense || p->out->cold
                                                  : p->opt->dense == TSM_DENSE_ALL;
     for (size_t i = 0; i < n; i++)
-        converts |= (inputs[i]->dense != NULL) != c->dense;
-    for (size_t i = 0; i < n && converts && p->opt->estimate; i++)
+        to_convert += (inputs[i]->dense != NULL) != c->dense ? inputs[i]->size : 0;
+    if (to_convert) { /* blocks of the other format are encoded again */
+        double share = to_convert < c->bytes ? (double)to_convert / (double)c->bytes : 1;
+        c->copy -= (uint64_t)((double)e.copy * share);
+        c->join += e.copy - c->copy;
+    }
+    for (size_t i = 0; i < n && to_convert && p->opt->estimate; i++)
         c->converted += tsm_size_as(inputs[i], c->dense);
     tsm_free(inputs);
 }
