@@ -177,6 +177,8 @@ static int compact(void *ctx, uint64_t shard, struct tsm_err *err)
     (void)ctx;
     tsm_compact_start(&c);
     int rc = tsm_compact_find_group(&c, err);
+    if (rc == TSM_OK)
+        rc = tsm_compact_begin_dense(&c, err);
     tsm_compact_look_at_clock(&c);
     if (rc == TSM_OK)
         rc = tsm_compact_all(&c, err);
