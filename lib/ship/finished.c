@@ -40,6 +40,7 @@ static bool has_old_points(const struct tsm_ship *s, const struct tsm_backup_fil
 
 /* What a complete compaction would do in one shard. */
 struct outlook {
+    enum tsm_dense dense;
     const struct tsm_backup_file *shard; /* NULL: none has been looked at */
     struct tsm_compactions plan;
 };
@@ -47,7 +48,7 @@ struct outlook {
 static int look_ahead(const struct tsm_ship *s, const struct tsm_backup_file *f, struct outlook *o,
                       struct tsm_err *err)
 {
-    struct tsm_plan_options opt = {.now = tsm_now()};
+    struct tsm_plan_options opt = {.now = tsm_now(), .dense = o->dense};
     if (o->shard && o->shard->shard == f->shard)
         return TSM_OK;
     char *folder = tsm_backup_file_folder(s->data, f);
@@ -87,7 +88,7 @@ static int is_finished(const struct tsm_ship *s, const struct tsm_backup_file *f
 
 int tsm_ship_keep_finished(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_err *err)
 {
-    struct outlook o = {0};
+    struct outlook o = {.dense = m->meta.dense};
     bool *is = tsm_calloc(m->n + 1, sizeof *is);
     int rc = TSM_OK;
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
