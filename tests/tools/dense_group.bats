@@ -1,0 +1,264 @@
+#!/usr/bin/env bats
+# tests/tools/dense_group.bats: a group chooses dense files together, and goes back together.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
+bats_require_minimum_version 1.5.0
+load group
+load dense
+
+OPTIONS=(--backup-bind none --memory 64M --flush-interval 100ms --compact-interval 200ms)
+
+member() {
+    start "$1" "${OPTIONS[@]}" "${@:2}"
+}
+
+join() {
+    member "$1" --join "$(raft 0)" "${@:2}"
+}
+
+three() {
+    member 0
+    join 1
+    join 2
+    wait_until status_is 0 0
+}
+
+stop() {
+    kill "${pids[$1]}"
+    wait "${pids[$1]}"
+    unset "pids[$1]"
+}
+
+# put N FIRST COUNT OPTION…
+put() {
+    rows "$2" "$3" | tsm-ingest -q -H "$(url "$1")" -b x "${@:4}"
+}
+
+# choose STATUS N FILES OPTION…: the response is in the file `body`.
+choose() {
+    local got
+    got=$(curl -sS -m 60 -o body -w '%{http_code}' -X POST "$(url "$2")/cluster/dense?files=$3" "${@:4}")
+    echo "$got $(cat body)"
+    [ "$got" = "$1" ]
+}
+
+# each CHECK N…: of the directories of these members.
+each() {
+    local n
+    for n in "${@:2}"; do
+        "$1" "node$n" || return
+    done
+}
+
+files() {
+    (cd "node$1" && find data -name '*.tsm' -exec md5sum {} + | sort)
+}
+
+same_files() {
+    local n first
+    first=$(files "$1")
+    for n in "${@:2}"; do
+        [ -n "$first" ] && [ "$(files "$n")" = "$first" ] || return
+    done
+}
+
+# has_rows N COUNT: the member answers with the first rows.
+has_rows() {
+    [ -e "rows$2" ] || {
+        rows 0 "$2" | tsm-ingest -q -d "tsm$2" -b x
+        tsm-query -d "tsm$2" -b x -e -f line 'SELECT * FROM m' >"rows$2"
+    }
+    tsm-query -H "$(url "$1")" -b x -f line 'SELECT * FROM m' | cmp "rows$2" -
+}
+
+dense_three() {
+    three
+    wait_until choose 204 0 all
+    put 0 0 7000
+    wait_until each only_dense 0 1 2
+    wait_until compgen -G 'node2/data/x/autogen/2/*.tsm'
+}
+
+@test "the choice at one member holds for all, and their files are equal" {
+    three
+    put 0 0 7000
+    wait_until each only_tsm 0 1 2
+    each unguarded 0 1 2
+    wait_until tsm-compact -q -d node1 --cold 0 --dense all
+    wait_until each guarded 0 1 2
+    put 2 7000 6000
+    settled() { tsm-compact -q -d node2 --cold 0 && only_dense node0 && same_files 0 1 2; }
+    wait_until settled
+    crash 0 1 2
+    for n in 0 1 2; do member $n; done
+    wait_until status_is 0 0
+    put 1 13000 6000
+    wait_until compgen -G 'node1/data/x/autogen/4/*.tsm'
+    wait_until only_dense node1
+    wait_until same_files 0 1 2
+    for n in 0 1 2; do wait_until has_rows $n 19000; done
+}
+
+@test "a member of the last release keeps the group from dense files until it is upgraded" {
+    need_last
+    PATH=$last:$PATH member 0
+    join 1 --dense all
+    join 2
+    wait_until status_is 1 0
+    put 1 0 100
+    choose 400 2 cold
+    grep 'upgrade all members' body
+    run -1 tsm-compact -d node2 --cold 0 --dense all
+    [[ $output == *'upgrade all members'* ]]
+    run -1 put 0 0 1 --dense all
+    [[ $output == *'too old for dense files'* ]]
+    wait_until grep -q 'dense all waits' log1
+    wait_until each only_tsm 0 1 2
+    each unguarded 0 1 2
+    stop 0
+    member 0
+    wait_until each guarded 0 1 2
+    put 0 100 100
+    wait_until has_formats node0 '[1-9] *'
+    wait_until has_rows 0 200
+}
+
+@test "a node of the last release gets no files from a group with dense files" {
+    need_last
+    dense_three
+    PATH=$last:$PATH join 3
+    wait_until grep -q 'install a newer one' log3
+    put 0 7000 100
+    wait_until has_rows 1 7100
+    [ -z "$(find node3 -name '*.tsm')" ]
+}
+
+@test "a store of the last release and dense files exclude each other until it is upgraded" {
+    need_last
+    store() {
+        tsm-raftd --role store -d store --bind "127.0.0.1:${ports[2]}" --cluster-key key 2>>log2 3>&- &
+        pids[2]=$!
+        wait_until curl -sf "$(url 2)/ping"
+    }
+    add() { tsm-cluster -H "$(url "$1")" store add "$(url 2)"; }
+    member 0
+    member 1 --dense cold # another group
+    PATH=$last:$PATH store
+    wait_until add 0
+    choose 400 0 cold
+    grep 'does not know dense files' body
+    unguarded node0
+    wait_until guarded node1
+    run -1 add 1
+    [[ $output == *'does not know dense files'* ]]
+    stop 2
+    store
+    choose 204 0 cold
+    guarded node0
+}
+
+@test "a stopped member does not choose dense files alone" {
+    three
+    put 0 0 100
+    wait_until only_tsm node2
+    stop 2
+    sums node2 >before
+    run -1 tsm-compact -d node2 --cold 0 --dense all
+    [[ $output == *'belongs to a group'* ]]
+    run ! tsm-ingest -d node2 -b x --dense all <(rows 100 1)
+    [[ $output == *group* ]]
+    sums node2 | diff before -
+}
+
+@test "a new member gets dense files, the guard and the choice by a snapshot" {
+    member 0 --dense all
+    wait_until guarded node0
+    put 0 0 7000
+    stop 0
+    member 0
+    join 1
+    wait_until same_files 0 1
+    wait_until grep 'has the files of another member' log1
+    wait_until only_dense node1
+    guarded node1
+    wait_until has_rows 1 7000
+    put 1 7000 6000
+    wait_until compgen -G 'node1/data/x/autogen/3/*.tsm'
+    wait_until only_dense node1
+    wait_until same_files 0 1
+}
+
+@test "the way back lifts the guard of all members, also of one that was down" {
+    dense_three
+    crash 2
+    wait_until tsm-compact -q -d node1 --dense none
+    wait_until each unguarded 0 1
+    wait_until each only_tsm 0 1
+    guarded node2
+    member 2
+    wait_until unguarded node2
+    wait_until only_tsm node2
+    wait_until same_files 0 1 2
+    for n in 0 1 2; do wait_until has_rows $n 7000; done
+}
+
+@test "a proxy of the last release goes on in front of dense files" {
+    need_last
+    member 0 --map "$(url 0)"
+    wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    proxy() {
+        "$last/tsm-proxy" -d spool --bind "127.0.0.1:${ports[1]}" --cluster "$(url 0)" 2>>log1 3>&- &
+        pids[1]=$!
+    }
+    proxy
+    put 1 0 100
+    wait_until choose 204 0 all
+    put 1 100 6900
+    wait_until has_rows 1 7000
+    stop 1
+    proxy
+    put 1 7000 6000
+    wait_until has_rows 1 13000
+    wait_until has_formats node0 '[2-9] *'
+    run ! grep -E 'malformed|neither a seal' log1
+}
+
+@test "a measurement moves from a group with dense files to one without, and back" {
+    for n in 0 1; do
+        tsm-raftd -d "node$n" --bind "127.0.0.1:${ports[n]}" --map "$(url 0)" "${OPTIONS[@]}" 2>"log$n" 3>&- &
+        pids[n]=$!
+        wait_until curl -sf "$(url $n)/ping"
+    done
+    wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    wait_until tsm-cluster -H "$(url 0)" place x.other 2
+    tsm-cluster -H "$(url 0)" place x.m 1
+    wait_until choose 204 0 all
+    put 0 0 7000
+    wait_until only_dense node0
+    tsm-cluster -H "$(url 0)" move x.m 2
+    wait_until has_rows 1 7000
+    wait_until only_tsm node1
+    unguarded node1
+    tsm-cluster -H "$(url 0)" move x.m 1
+    wait_until has_rows 0 7000
+    guarded node0
+}
+
+@test "only an administrator chooses, by POST, and the guard stays while files are dense" {
+    member 0 --auth
+    as() { curl -sSf -u "$1:secret" "$(url 0)/query" --data-urlencode "q=$2"; }
+    wait_until as '' "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
+    as root "CREATE DATABASE x; CREATE USER ann WITH PASSWORD 'secret'; GRANT ALL ON x TO ann"
+    choose 401 0 all
+    choose 403 0 all -u ann:secret
+    choose 405 0 all -u root:secret -X GET
+    choose 400 0 some -u root:secret
+    TSM_PASSWORD=secret run -1 put 0 0 1 -u ann --dense all
+    unguarded node0
+    wait_until choose 204 0 all -u root:secret
+    guarded node0
+    TSM_PASSWORD=secret put 0 0 100 -u ann
+    wait_until only_dense node0
+    choose 403 0 none -u ann:secret
+    choose 204 0 off -u root:secret
+    guarded node0
+}
