@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "fenced.h"
+#include "format/tsm_reader.h"
 #include "meta/meta_db.h"
 #include "power_oracle.h"
 #include "store/compact/compaction_plan.h"
@@ -32,11 +33,37 @@ static int each_shard(const struct tsm_fs *fs, const char *dir, struct tsm_engin
     return rc;
 }
 
+static bool is_dense(const struct tsm_fs *fs, const char *dir, struct tsm_file_name file)
+{
+    char path[256];
+    struct tsm_reader *r = NULL;
+    snprintf(path, sizeof path, "%s/%09u-%09u.tsm", dir, file.generation, file.level);
+    bool dense = tsm_reader_open_unread(fs, path, &r, NULL) == TSM_OK && r->dense;
+    tsm_reader_close(r);
+    return dense;
+}
+
+/* As a process of its own finds it. It may be outdated at once. */
+static int load_choice(const struct power_compact *c, enum tsm_dense *choice, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    int rc = tsm_meta_load(c->fs, c->dir, &m, err);
+    *choice = m.dense;
+    tsm_meta_release(&m);
+    return rc;
+}
+
 static int execute(const struct power_compact *c, struct tsm_compaction_run *run,
                    const struct tsm_compaction *what, struct tsm_err *err)
 {
     uint64_t before = run->figures.outputs;
+    bool converts = what->action == TSM_COMPACTION_MERGE &&
+                    is_dense(c->fs, run->dir, what->inputs[0]) != what->dense;
     int rc = tsm_compaction_execute(run, what, err);
+    if (rc == TSM_ENOTFOUND && what->dense && strstr(err->msg, "takes no dense files"))
+        return TSM_OK; /* the guard was lifted meanwhile */
+    if (rc == TSM_OK && converts)
+        ++*(what->dense ? &c->done->to_dense : &c->done->to_tsm);
     c->done->n += rc == TSM_OK;
     c->done->several += run->figures.outputs > before + 1;
     return rc;
@@ -51,7 +78,9 @@ static int run_plan(const struct power_compact *c, struct tsm_compaction_run *ru
     opt.cold = power_below(c->random, 2) ? 0 : INT64_MAX / 2;
     opt.max_level = power_below(c->random, 3) ? 0 : 2;
     opt.max_size = run->max_size;
-    int rc = tsm_compaction_plan(c->fs, run->dir, ORACLE_DB, ORACLE_RP, id, &opt, NULL, &plan, err);
+    int rc = load_choice(c, &opt.dense, err);
+    if (rc == TSM_OK)
+        rc = tsm_compaction_plan(c->fs, run->dir, ORACLE_DB, ORACLE_RP, id, &opt, NULL, &plan, err);
     for (size_t i = 0; i < plan.n && rc == TSM_OK && power_below(c->random, 10); i++) {
         rc = execute(c, run, &plan.items[i], err);
     }
@@ -124,11 +153,16 @@ static int run_invented(const struct power_compact *c, struct tsm_compaction_run
 {
     struct tsm_file_name *files;
     size_t n;
+    enum tsm_dense choice = TSM_DENSE_OFF;
     int rc = list_files(c->fs, run->dir, &files, &n, err);
+    if (rc == TSM_OK)
+        rc = load_choice(c, &choice, err);
     struct tsm_compaction x = {.db = ORACLE_DB, .rp = ORACLE_RP, .shard = id};
     x.inputs = tsm_calloc(n + 1, sizeof *x.inputs);
     if (rc == TSM_OK && n > 0) {
         invent(c, files, n, &x);
+        x.dense = x.action == TSM_COMPACTION_MERGE && choice >= TSM_DENSE_COLD &&
+                  power_below(c->random, 3);
         rc = execute(c, run, &x, err);
         if (rc == TSM_EPARSE || rc == TSM_ENOTFOUND || rc == TSM_EEXISTS || rc == TSM_EUSAGE)
             rc = TSM_OK; /* against the rules */
@@ -144,6 +178,7 @@ static int compact_locked(const struct power_compact *c, const char *path, uint6
     struct tsm_compaction_run run = {.fs = c->fs,
                                      .dir = path,
                                      .jobs = 1,
+                                     .guarded = c->dir,
                                      .memory = 8 << 20,
                                      .stop = c->meanwhile,
                                      .ctx = c->ctx};
@@ -175,6 +210,32 @@ static int compact_shard(void *ctx, const char *path, uint64_t id, struct tsm_er
 int power_compact(const struct power_compact *c, struct tsm_err *err)
 {
     return each_shard(c->fs, c->dir, NULL, compact_shard, (void *)(uintptr_t)c, err);
+}
+
+struct search {
+    const struct tsm_fs *fs;
+    bool found;
+};
+
+static int search_shard(void *ctx, const char *path, uint64_t id, struct tsm_err *err)
+{
+    struct search *s = ctx;
+    struct tsm_file_name *files;
+    size_t n;
+    (void)id;
+    int rc = list_files(s->fs, path, &files, &n, err);
+    for (size_t i = 0; i < n && !s->found; i++)
+        s->found = is_dense(s->fs, path, files[i]);
+    tsm_free(files);
+    return rc;
+}
+
+int power_find_dense(const struct tsm_fs *fs, const char *dir, bool *found, struct tsm_err *err)
+{
+    struct search s = {.fs = fs};
+    int rc = each_shard(fs, dir, NULL, search_shard, &s, err);
+    *found = s.found;
+    return rc;
 }
 
 struct deleting {

@@ -171,9 +171,10 @@ static struct power_node *find_node(struct power_disk *d, const char *path, int 
     if (!dir || !name[0])
         return dir;
     struct power_node *n = power_entries_get(&dir->now, name);
-    if (!n)
-        *error = -ENOENT;
-    return n;
+    if (n && !n->loop)
+        return n;
+    *error = n ? -ELOOP : -ENOENT;
+    return NULL;
 }
 
 /* ---- what a call may do ---- */
@@ -325,6 +326,8 @@ static int power_open(void *ctx, const char *path, int flags, mode_t mode)
         return (int)leave(d, last, -ENOENT, "open %s", path);
     if (n && (flags & O_CREAT) && (flags & O_EXCL))
         return (int)leave(d, last, -EEXIST, "open %s", path);
+    if (n && n->loop)
+        return (int)leave(d, last, -ELOOP, "open %s", path);
     if (n && n->dir && (flags & O_ACCMODE) != O_RDONLY)
         return (int)leave(d, last, -EISDIR, "open %s", path);
     if (n && !n->dir && (flags & O_DIRECTORY))
@@ -651,6 +654,25 @@ static int power_mkdir(void *ctx, const char *path, mode_t mode)
     return (int)leave(d, last, e, "mkdir %s", path);
 }
 
+static int power_symlink(void *ctx, const char *target, const char *path)
+{
+    struct power_disk *d = ctx;
+    bool last;
+    char name[256];
+    int e = enter(d, TAKES_ROOM, &last);
+    struct power_node *dir = e ? NULL : find_parent(d, path, name, &e);
+    if (dir && strcmp(target, name) != 0) {
+        e = -EPERM;
+    } else if (dir && power_entries_get(&dir->now, name)) {
+        e = -EEXIST;
+    } else if (dir) {
+        struct power_node *n = node_new(d, false);
+        n->loop = true;
+        change(d, dir, NULL, name, n);
+    }
+    return (int)leave(d, last, e, "symlink %s", path);
+}
+
 static int power_list(void *ctx, const char *path, int (*each)(void *arg, const char *name),
                       void *arg)
 {
@@ -809,6 +831,11 @@ bool power_disk_damage(struct power_disk *d, const char *path, size_t at)
     }
     pthread_mutex_unlock(&d->mutex);
     return there;
+}
+
+void power_disk_allow_loops(struct power_disk *d)
+{
+    d->fs.symlink = power_symlink;
 }
 
 void power_disk_watch(struct power_disk *d, const struct power_watch *watch, void *ctx)

@@ -14,7 +14,7 @@
  * Locks hold between descriptors, as those of open file descriptions do. A mapping is a copy,
  * exactly as long as the file was, so that a sanitizer sees a read beyond it. A rename between
  * directories is durable at once. Any number of threads may use a disk. Paths are taken from the
- * root; there are no symbolic links, owners or modes.
+ * root; there are no owners or modes, and no symbolic links without power_disk_allow_loops().
  */
 #ifndef TESTS_POWER_FS_H
 #define TESTS_POWER_FS_H
@@ -61,6 +61,9 @@ uint64_t power_disk_used(const struct power_disk *d);
 /* The disk has forgotten a bit of this byte of a file, which nobody is told. False: there is no
  * such byte. */
 bool power_disk_damage(struct power_disk *d, const char *path, size_t at);
+
+/* From now on there are symbolic links. Each leads to itself, as the guard of dense files does. */
+void power_disk_allow_loops(struct power_disk *d);
 
 /* From now on fsync does nothing: for seeing that a test notices a loss. */
 void power_disk_lie(struct power_disk *d);

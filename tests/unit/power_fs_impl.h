@@ -39,6 +39,7 @@ struct power_node {
     int refs;
     uint64_t number;
     bool dir;
+    bool loop; /* a symbolic link that leads to itself */
     int64_t mtime;
     struct power_handle *locked_by;
     /* a file: as it is cached, and as it is durable */

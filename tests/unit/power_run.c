@@ -38,6 +38,7 @@ struct run {
     bool wal;                  /* what is written is to be seen at once */
     bool served; /* there is no log, and others ask the engine, as they do a daemon's */
     bool sync_always;
+    bool dense;             /* the run chooses formats */
     bool full;              /* the disk is, now and then: whoever waits gets room in the end */
     bool deleted_meanwhile; /* while the compaction at hand runs */
     bool has_failed_write; /* is in the writer's memory, not in the log: a delete does not see it */
@@ -153,6 +154,25 @@ static void check(struct run *r, const char *when, enum oracle_strictness strict
         strictness = ORACLE_ANY; /* what failed is not there */
     if (!ok || !oracle_check(r->oracle, r->found, strictness, why, sizeof why))
         complain(r, when, why);
+}
+
+/* While nobody writes. */
+static void check_guard(struct run *r)
+{
+    struct tsm_err err;
+    struct tsm_meta m = {0};
+    bool found = false;
+    int rc = power_find_dense(r->fs, DIR, &found, &err);
+    if (rc == TSM_OK)
+        rc = tsm_meta_load(r->fs, DIR, &m, &err);
+    if (rc != TSM_OK)
+        complain(r, "look for dense files", err.msg);
+    else if (found && !tsm_guard_is_set(r->fs, DIR))
+        complain(r, "a dense file", "the link is missing");
+    else if (found && m.dense == TSM_DENSE_OFF)
+        complain(r, "a dense file", "meta.db has no mark");
+    r->figures->dense_lives += found;
+    tsm_meta_release(&m);
 }
 
 /* ---- the work of a life ---- */
@@ -347,6 +367,8 @@ static void add_compactions(struct run *r, const struct power_compactions *done)
 {
     r->figures->compactions += done->n;
     r->figures->several += done->several;
+    r->figures->to_dense += done->to_dense;
+    r->figures->to_tsm += done->to_tsm;
 }
 
 static bool compact(struct run *r)
@@ -364,6 +386,43 @@ static bool compact(struct run *r)
     if (rc == TSM_OK)
         check(r, "after a compaction", r->wal || r->served ? ORACLE_NEWEST : ORACLE_ANY);
     return went_well_or_full(r, "compact", rc, &err);
+}
+
+static int set_choice(void *ctx, struct tsm_meta *m, struct tsm_err *err)
+{
+    (void)err;
+    m->dense = tsm_dense_after(m->dense, *(enum tsm_dense *)ctx);
+    return TSM_OK;
+}
+
+static bool choose(struct run *r, enum tsm_dense choice)
+{
+    struct tsm_err err;
+    int rc = tsm_engine_change_meta(r->engine, set_choice, &choice, &err);
+    say(r, "dense %s: %d", tsm_dense_name(choice), rc);
+    return went_well_or_full(r, "choose the format", rc, &err);
+}
+
+/* As tsm-compact --dense none. A compaction here leaves out some of its plan. */
+static bool go_back(struct run *r)
+{
+    bool ok = choose(r, TSM_DENSE_NONE), guarded = tsm_guard_is_set(r->fs, DIR);
+    for (int i = 0; i < 6 && ok && guarded; i++) {
+        if (tsm_guard_is_needless(r->fs, DIR, NULL) == TSM_OK) {
+            ok = choose(r, TSM_DENSE_OFF);
+            r->figures->lifts += !tsm_guard_is_set(r->fs, DIR) && !is_down(r);
+            break;
+        }
+        ok = compact(r);
+    }
+    return ok;
+}
+
+static bool change_format(struct run *r)
+{
+    if (tsm_engine_dense(r->engine) != TSM_DENSE_OFF && below(r, 3))
+        return go_back(r);
+    return choose(r, below(r, 3) ? TSM_DENSE_ALL : TSM_DENSE_COLD);
 }
 
 /* ---- another process beside the writer ---- */
@@ -418,7 +477,9 @@ static void work(struct run *r)
          i > 0 && !is_bad(r) && !power_disk_is_off(r->disk); i--) {
         int what = below(r, r->brief ? 85 : 100);
         bool ok = true;
-        if (what < 45)
+        if (r->dense && below(r, 6) == 0)
+            ok = change_format(r);
+        else if (what < 45)
             ok = write_batch(r);
         else if (what < 60)
             ok = flush(r);
@@ -481,6 +542,7 @@ static void live(struct run *r)
     }
     say(r, cut ? "cut" : "kill");
     check(r, faults ? "after a failure" : cut ? "after a cut" : "after a kill", ORACLE_ANY);
+    check_guard(r);
     if (!r->bad && cut)
         oracle_settle(r->oracle, r->found, &r->figures->kept_pending, &r->figures->lost_pending);
 }
@@ -495,6 +557,8 @@ bool power_run(const struct power_run_options *opt, struct power_run_figures *fi
     r->disk = power_disk_new();
     r->fs = power_disk_fs(r->disk);
     r->oracle = oracle_new();
+    r->dense = opt->seed & 4; /* callers choose failures by the lower bits */
+    power_disk_allow_loops(r->disk);
     if (opt->lie)
         power_disk_lie(r->disk);
     for (int i = 0; i < opt->lives && !r->bad; i++)
@@ -527,11 +591,12 @@ void power_run_describe(const struct power_run_figures *f, char *text, size_t si
              "%lu cuts, %lu kills (%lu between two calls), %lu failures, %lu waits for room, %lu "
              "failures for "
              "want of it; %lu writes of %lu points, %lu flushes, "
-             "%lu compactions (%lu with several outputs), %lu deletes, %lu reads; of values not "
+             "%lu compactions (%lu with several outputs, %lu to dense, %lu to TSM), %lu lives left "
+             "dense files, %lu guards lifted, %lu deletes, %lu reads; of values not "
              "acknowledged "
              "before a cut %lu were kept, %lu "
              "lost",
              f->cuts, f->kills, f->late_cuts, f->faults, f->waits, f->full, f->writes, f->points,
-             f->flushes, f->compactions, f->several, f->deletes, f->reads, f->kept_pending,
-             f->lost_pending);
+             f->flushes, f->compactions, f->several, f->to_dense, f->to_tsm, f->dense_lives,
+             f->lifts, f->deletes, f->reads, f->kept_pending, f->lost_pending);
 }

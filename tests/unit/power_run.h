@@ -9,6 +9,9 @@
  * last, or what was begun after that and not acknowledged; what was acknowledged as deleted or
  * overwritten must not be back; and nothing may be there that was never written. What was found is
  * what the next life has to keep.
+ *
+ * Half of the runs also choose dense files, and go back to TSM. No dense file may be found without
+ * the guard (meta/dense_guard.h).
  */
 #ifndef TESTS_POWER_RUN_H
 #define TESTS_POWER_RUN_H
@@ -30,8 +33,11 @@ struct power_run_options {
 struct power_run_figures {
     unsigned long cuts, kills, faults, writes, points, flushes, reads, opens;
     unsigned long compactions, deletes;
-    unsigned long several;     /* compactions that made more than one file of their inputs */
-    unsigned long waits, full; /* for room; what failed for want of it */
+    unsigned long several;          /* compactions that made more than one file of their inputs */
+    unsigned long to_dense, to_tsm; /* compactions that changed the format */
+    unsigned long dense_lives;      /* that left dense files */
+    unsigned long lifts;            /* of the guard */
+    unsigned long waits, full;      /* for room; what failed for want of it */
     unsigned long
         late_cuts; /* planned for a change that never came: the power went between two calls */
     unsigned long

@@ -18,7 +18,7 @@
 
 #include "power_run.h"
 
-enum { RUNS = 60, LIVES = 6 };
+enum { RUNS = 120, LIVES = 6 };
 
 /* ---- the disk itself ---- */
 
@@ -211,6 +211,7 @@ static void test_cuts(void **state)
     assert_int_equal(failed, 0);
     assert_true(getenv("POWER_SEED") || (f.kept_pending > 100 && f.lost_pending > 100));
     assert_true(getenv("POWER_SEED") || f.several > 0);
+    assert_true(getenv("POWER_SEED") || (f.to_dense && f.to_tsm && f.dense_lives && f.lifts));
 }
 
 /* One call fails, or that one and all that follow; then the power goes or not, and the next writer
