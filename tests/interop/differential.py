@@ -3,7 +3,7 @@
 answers are compared byte for byte.
 
     differential.py [--http | --group | --groups | --split | --servers | --aged] [--falsify]
-                    [QUERIES [SEED [QUERIES-PER-WORLD]]]
+                    [--dense] [QUERIES [SEED [QUERIES-PER-WORLD]]]
 
 Ours is tsm-ingest and tsm-query on a directory; with --http tsm-raftd, which is killed and started anew, or stopped, now and then; with
 --group three of them, of which one that does not lead is asked; with --groups a tsm-proxy in front of two groups, which each have some of
@@ -13,12 +13,17 @@ points depends on all series of a shard. With --servers it is a tsm-proxy in fro
 With --aged influxd makes a directory with a history (generator.AgedWorld), and tsm-raftd continues
 a copy of it. The last tenth of the queries go to tsm-query, after the daemon has stopped.
 
+With --dense (for a directory, --http, --group and --aged) influxd's files are converted, and all new
+ones are dense. After half of the queries every shard is compacted completely.
+
 An answer that differs must be the one that known.py derives. With --falsify each answer is also
 judged with one small change (falsify.py), and 99 % of these must be noticed. 90 % of the queries
 must be valid, and 45 % must have rows. Prints TAP, one result for every world.
 """
 
 import collections
+import contextlib
+import glob
 import itertools
 import json
 import os
@@ -27,6 +32,7 @@ import re
 import shutil
 import sys
 import tempfile
+import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
@@ -36,7 +42,7 @@ import known  # noqa: E402
 from cluster import Proxy as ClusterProxy  # noqa: E402
 from falsify import falsify  # noqa: E402
 from generator import AgedWorld, World  # noqa: E402
-from harness import Failure, difference, excerpt, must, query, report  # noqa: E402
+from harness import Failure, difference, excerpt, must, query, report, tool  # noqa: E402
 from influxd import Influxd, available, go_version  # noqa: E402
 from raftd import Group, Raftd  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
@@ -195,9 +201,26 @@ def overlaps(server):
     return any(a[1] > b[0] for a, b in itertools.pairwise(spans))
 
 
+def make_dense(directory):
+    """Returns whether there are files. A daemon that compacts makes the command skip a shard."""
+    deadline = time.monotonic() + 60
+    command = "tsm-compact", "-d", directory, "--cold", "0", "--dense", "all"
+    while (done := tool(*command))[0] == 75 and time.monotonic() < deadline:
+        time.sleep(0.1)
+    if done[0]:
+        raise Failure("tsm-compact --dense all: exit status %d: %r" % (done[0], done[2]))
+    magics = set()
+    for path in glob.glob(directory + "/data/*/*/*/*.tsm"):
+        with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+            magics.add(file.read(4))
+    if magics - {b"TSMD"}:
+        raise Failure("tsm-compact --dense all leaves other files: %r" % magics)
+    return bool(magics)
+
+
 class Run:
-    def __init__(self, kind, falsifies):
-        self.kind, self.falsifies = kind, falsifies
+    def __init__(self, kind, falsifies, dense):
+        self.kind, self.falsifies, self.dense = kind, falsifies, dense
         self.count, self.reasons = collections.Counter(), collections.Counter()
 
     def ask(self, reference, ours, text, epoch):
@@ -241,9 +264,16 @@ class Run:
         left = age(world, reference, directory) if aged else None
         found = []
         with server, reference, self.kind(directory) as ours:
-            take(left or create(world, reference, ours), reference, ours)
+            left = left or create(world, reference, ours)
+            if self.dense:
+                make_dense(directory)
+            take(left, reference, ours)
+            if self.dense and self.kind in (Daemon, Members):
+                ours.flush()
             self.count.update(worlds=1, overlapping=int(aged and overlaps(server)))
             for number in range(queries):
+                if self.dense and number == queries // 2:
+                    self.count["dense"] += make_dense(directory)
                 if aged and number == queries * 9 // 10:
                     ours.stop()
                     ours = Directory(directory)
@@ -263,6 +293,8 @@ class Run:
         yield self.share("rows", "asked", 45, "queries have rows")
         if self.kind is Aged:
             yield self.share("overlapping", "worlds", 50, "worlds have overlapping shards")
+        if self.dense:
+            yield self.share("dense", "worlds", 100, "worlds have dense files")
         for group in ("all", "excused") if self.falsifies else ():
             yield self.share(("noticed", group), ("falsified", group), 99,
                              "falsifications of %s answers are noticed" % group)
@@ -273,9 +305,9 @@ def main():
         print("1..0 # SKIP there is no influxd")
         return 0
     kind = next((KINDS[a] for a in sys.argv[1:] if a in KINDS), Directory)
-    arguments = [int(a) for a in sys.argv[1:] if a not in KINDS and a != "--falsify"]
+    arguments = [int(a) for a in sys.argv[1:] if a not in KINDS and a not in ("--falsify", "--dense")]
     queries, first, each = arguments + [3000, 1, 150][len(arguments):]
-    run, results = Run(kind, "--falsify" in sys.argv), []
+    run, results = Run(kind, "--falsify" in sys.argv, "--dense" in sys.argv), []
     for seed, done in enumerate(range(0, queries, each), first):
         work = tempfile.mkdtemp()
         found = []
