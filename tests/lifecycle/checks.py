@@ -8,6 +8,7 @@ from collections import Counter
 from machine import wait_for
 from model import compare, expect, parse, split_series
 from points import LIVE
+from sites import dense_files, is_guarded
 
 
 def export(machine, directory):
@@ -52,11 +53,18 @@ def check_queries(query, model, db, rp):
     expect(names == {db for db, _ in model.policies}, "SHOW DATABASES differs", names)
 
 
+def check_guard(directory):
+    """A daemon may convert meanwhile, so only a file that is there before and after counts."""
+    if (before := dense_files(directory)) and not is_guarded(directory):
+        expect(not before & dense_files(directory), "a dense file has no guard", directory)
+
+
 def check_site(world, rng, directories):
     world.site.settle()
     if world.model.policies:
         check_queries(world.site.query, world.model, *rng.choice(sorted(world.model.policies)))
     for directory in directories:
+        check_guard(directory)
         compare("the export", export(world.machine, directory), world.model.points)
 
 

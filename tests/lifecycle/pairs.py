@@ -38,7 +38,7 @@ def covered(effects):
     }
 
 
-def draw(world, rng, names, uncovered, effects, length):
+def draw(world, rng, names, uncovered, effects, length, first=None):
     """Yields the steps of a run. The caller appends to `effects` after each."""
     goal = None
     in_vain = Counter()
@@ -48,6 +48,8 @@ def draw(world, rng, names, uncovered, effects, length):
         wanted = {pair for pair in uncovered - covered(effects) if pair[1] in allowed}
         if world.outdated and number >= upgrade_at:
             goal = "upgrade"
+        elif not goal and first in allowed:
+            goal, first = first, None
         elif not goal:
             goal = best(rng, sorted(allowed - {"upgrade"}), wanted, effects[-WINDOW:], in_vain)
         step = OPERATIONS[goal]

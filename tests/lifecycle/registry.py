@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from backups import FolderBackup, PoolBackup
 from cluster import CLUSTERS
 from pools import POOLS
-from sites import SITES
+from sites import SITES, is_guarded
 
 # Where a run takes place. Its release is "last" if it begins with the programs of that one.
 Scene = namedtuple("Scene", "site pool release")
@@ -20,6 +20,7 @@ Need = namedtuple("Need", "holds provider")
 
 POINTS = Need(lambda w: w.model.points, "write")
 TAILS = Need(lambda w: w.tails(), "evict")
+DENSE = Need(lambda w: is_guarded(w.site.dir), "to_dense")
 BACKUP = Need(lambda w: w.backups, "backup_to_pool")
 POOL_BACKUP = Need(lambda w: w.kept(PoolBackup), "backup_to_pool")
 FOLDER_BACKUP = Need(

@@ -41,6 +41,7 @@ def arguments():
     add("--clusters", action="store_true", help="the sites of several groups")
     add("--pools", nargs="+", choices=POOLS, default=list(POOLS))
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
+    add("--first", choices=OPERATIONS, metavar="OPERATION", help="as early as possible in each run")
     add("--shrink", type=int, default=60, metavar="SECONDS", help="for each kind of failure")
     add("--all-pairs", action="store_true", help="fail if a possible pair is not covered")
     add("--each-once", action="store_true", help="deal the operations to a run for each scene")
@@ -83,9 +84,9 @@ def prepare(args, machine, tap):
     return Setup(args.programs.resolve(), last, pause, port)
 
 
-def drawn_run(setup, scene, seed, names, uncovered, length):
+def drawn_run(setup, scene, seed, names, uncovered, length, first):
     def steps(world, effects):
-        return pairs.draw(world, random.Random(seed), names, uncovered, effects, length)
+        return pairs.draw(world, random.Random(seed), names, uncovered, effects, length, first)
 
     return script.play(setup, scene, steps)
 
@@ -116,7 +117,7 @@ def outcomes(args, setup, workers, scenes, uncovered):
             # Pairs of an operation that keeps failing stay uncovered, and would attract all runs.
             wanted = {pair for pair in uncovered if all(failures[name] < 4 for name in pair)}
             run = scenes[number % len(scenes)], f"{args.seed}/{number}", names, wanted
-            running.append(workers.submit(drawn_run, setup, *run, args.steps))
+            running.append(workers.submit(drawn_run, setup, *run, args.steps, args.first))
 
 
 def report(tap, done, reasons, uncovered):

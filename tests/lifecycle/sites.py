@@ -38,6 +38,19 @@ def files(directory, pattern):
             return {p.relative_to(directory) for p in directory.glob(f"data/*/*/*/{pattern}")}
 
 
+def dense_files(directory):
+    """Returns the local files that are dense."""
+    while True:
+        with contextlib.suppress(FileNotFoundError):  # a daemon has just compacted one
+            names = files(directory, "*.tsm")
+            return {name for name in names if (directory / name).read_bytes()[:4] == b"TSMD"}
+
+
+def is_guarded(directory):
+    """Whether it has the link that keeps out programs which do not know dense files."""
+    return (directory / "data/dense-files-need-a-newer-tsmkit").is_symlink()
+
+
 class Directory:
     def __init__(self, machine, directory):
         self.machine, self.dir, self.dirs = machine, directory, [directory]

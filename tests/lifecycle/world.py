@@ -30,6 +30,7 @@ class World:
         self.model = Model()
         self.backups = {}  # by name
         self.waiting = []
+        self.had_dense = False  # the site, or a backup of it, may be closed to influxd
         self.focus = None  # a key that operations take instead of drawing one
         machine.env["AWS_SHARED_CREDENTIALS_FILE"] = str(machine.root / "credentials")
         self.change_key()

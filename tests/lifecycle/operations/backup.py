@@ -98,6 +98,8 @@ def restore_from_influxdb2(w, rng):
     backup.check(shards)
     if not backup.model.points or w.tails(shards) or any(shards.glob("wal/*/*/*/*.log")):
         return False  # InfluxDB has neither tails nor our kind of log
+    if w.had_dense:
+        w.machine.run("tsm-compact", "-d", shards, "--dense", "none")
     # A backup has no WAL: the server would write it to files first.
     as_backup = rng.random() < 0.5 and not any(shards.glob("wal/*/*/*/*"))
     w.machine.run(sys.executable, INFLUX2, shards, old, *(["--backup"] if as_backup else []))

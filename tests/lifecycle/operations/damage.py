@@ -108,7 +108,7 @@ def damage_backup(w, rng):
         makers.append(InfluxdBackup(w, w.machine.path("portable").name))
     original = rng.choice(makers).make()
     copy, target = type(original)(w, w.machine.path("copy").name), w.machine.path("restored")
-    shutil.copytree(original.path, copy.path)
+    shutil.copytree(original.path, copy.path, symlinks=True)
     patterns = ("backup", "meta.db", "*.tsm", "*.tombstone", "*.tar.gz")
     victim = rng.choice(sorted(path for pattern in patterns for path in copy.path.rglob(pattern)))
     if victim.name != "backup" and rng.random() < 0.5:

@@ -10,7 +10,7 @@ from model import parse
 from registry import POINTS, SINGLE, TAILS, operation
 from sites import http_query, http_write
 
-from . import data
+from . import data, dense, tiering
 
 CONFIGURATION = """reporting-disabled = true
 reporting-enabled = false
@@ -55,8 +55,10 @@ def late_point(w, rng, port, key):
 
 @operation(POINTS, sites=SINGLE)
 def visit_influxd(w, rng):
-    """As documented, after --fetch. The new point stays in influxd's WAL."""
+    """As documented, after --fetch and --dense none. The new point stays in influxd's WAL."""
     w.machine.run("tsm-ship", "-d", w.site.dir, "--fetch")
+    if w.had_dense:
+        dense.go_back(w)
     key = data.some_key(w, rng)
     with influxd(w, "1h") as port:
         late_point(w, rng, port, key)
@@ -67,6 +69,10 @@ def visit_influxd(w, rng):
 @operation(TAILS, sites=SINGLE)
 def influxd_on_evicted(w, rng):
     """Without --fetch. influxd writes a file beside tails, whose names it takes for free."""
+    if w.had_dense:
+        dense.go_back(w)
+        if not w.tails() and not tiering.evict(w, rng):
+            return False
     shard = rng.choice(sorted(w.tails())).parent
     keys = sorted(filter(data.shards(w)[int(shard.name)], w.model.points))
     if not keys:

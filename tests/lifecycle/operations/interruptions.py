@@ -5,9 +5,10 @@ import signal
 import threading
 
 from model import compare
-from registry import BACKUP, POINTS, TAILS, operation
+from registry import BACKUP, POINTS, SINGLE, TAILS, operation
+from sites import dense_files
 
-from . import backup, data, tiering
+from . import backup, data, dense, tiering
 
 CHANGES = (data.write, data.overwrite, data.delete, data.drop_shard, data.drop_database)
 
@@ -55,6 +56,34 @@ def kill_compaction(w, rng):
         data.write(w, rng)
         w.age()
     return kill(w, rng, ("tsm-compact", "-d", w.site.dir, "--cold", "0"), 4)
+
+
+def conversion(w, rng):
+    """Returns a command that has files to convert, in one direction or the other."""
+    choice = "none" if dense_files(w.site.dir) and rng.random() < 0.7 else "all"
+    data.write(w, rng)
+    dense.prepare(w)
+    return dense.compact_command(w.site.dir, choice, "--cold", "0")
+
+
+@operation(POINTS, sites=SINGLE, modern=True)
+def kill_conversion(w, rng):
+    return kill(w, rng, conversion(w, rng), 8)
+
+
+@operation(POINTS, modern=True)
+def change_during_conversion(w, rng):
+    """Without a daemon, writers are refused while the choice changes, and drops in a compaction."""
+    command, changes = conversion(w, rng), CHANGES
+    if w.scene.site == "directory":
+        changes = data.write, data.overwrite, data.delete
+        dense.choose_all(w, data.some_key(w, rng).db)
+        command = dense.compact_command(w.site.dir, "all", "--cold", "0")
+    if process := pause(w, rng, command, 8):
+        with beside(process):
+            rng.choice(changes)(w, rng)
+        w.machine.finish(process, (0, 75))
+    return process
 
 
 @operation(POINTS)

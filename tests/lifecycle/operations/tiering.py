@@ -5,6 +5,7 @@ from checks import check_site
 from machine import wait_for
 from model import expect
 from registry import POINTS, TAILS, operation
+from sites import dense_files, is_guarded
 
 from . import data
 
@@ -63,6 +64,9 @@ def import_history(w, rng):
     data.ensure(w, db, "autogen")
     data.store_batch(w, db, "autogen", rng)
     w.ship("--evict")
+    if is_guarded(w.site.dir) and all(f.parts[1] != db for f in dense_files(w.site.dir)):
+        w.machine.run("tsm-compact", "-d", w.site.dir, "-b", db, "--cold", "0")  # --dense cold
+        w.ship("--evict")
     expect(any(tail.parts[1] == db for tail in w.tails()), "imported history stays on disk")
     return True
 
