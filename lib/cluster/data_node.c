@@ -14,6 +14,7 @@
 #include "cluster/compactor.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/dense.h"
 #include "cluster/files.h"
 #include "cluster/readers.h"
 #include "cluster/follower.h"
@@ -400,6 +401,9 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
         rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && opt->stores.timeout)
         rc = tsm_stores_open(n, &opt->stores, &n->stores, err);
+    /* Before the first write. After a failure the keeper tries again, and tells the cause. */
+    if (rc == TSM_OK && !n->grouped && n->dense_option != TSM_DENSE_OFF)
+        (void)tsm_node_choose_dense(n, n->dense_option, &(struct tsm_err){0});
     return rc == TSM_OK && n->files ? tsm_files_start(n->files, err) : rc;
 }
 

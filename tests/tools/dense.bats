@@ -173,7 +173,7 @@ END
     only_tsm data
     stop_server
     start_raftd --backup-bind none --dense all
-    wait_until guarded data
+    guarded data
     stop_server
     rows 13000 10 | put
     has_formats data '1 [12]'
