@@ -103,7 +103,7 @@ def files_below(directory, suffix=""):
             if name.endswith(suffix):
                 full = os.path.join(path, name)
                 try:
-                    found[full] = os.path.getsize(full)
+                    found[full] = os.lstat(full).st_size
                 except FileNotFoundError:
                     pass
     return found
