@@ -65,7 +65,7 @@ static int64_t days_from_date(int year, int month, int day)
            EPOCH_SHIFT;
 }
 
-static void date_from_days(int64_t days, int *year, int *month, int *day)
+void tsm_date_of_days(int64_t days, int *year, int *month, int *day)
 {
     int64_t z = days + EPOCH_SHIFT;
     int64_t era = (z >= 0 ? z : z - (ERA_DAYS - 1)) / ERA_DAYS;
@@ -130,7 +130,7 @@ static char *put_seconds(char *q, int64_t seconds)
         days--;
     }
     int year, month, day;
-    date_from_days(days, &year, &month, &day);
+    tsm_date_of_days(days, &year, &month, &day);
     q = put_2(put_2(q, year / 100), year % 100);
     *q++ = '-';
     q = put_2(q, month);

@@ -32,6 +32,7 @@ int64_t tsm_precision_unit(struct tsm_str name);
 
 /* Days since 1970. False: the calendar has no such day. */
 bool tsm_date_days(int year, int month, int day, int64_t *days);
+void tsm_date_of_days(int64_t days, int *year, int *month, int *day);
 
 enum { TSM_TIME_TEXT_MAX = 40 };
 

@@ -148,20 +148,23 @@ const char *tsm_select_interval(const struct tsm_select *s, int64_t *interval)
             continue;
         if (d->u.call.nargs < 1 || d->u.call.nargs > 2)
             return "time dimension expected 1 or 2 arguments";
-        if (d->u.call.args[0]->kind != TSM_EXPR_DURATION)
+        const struct tsm_expr *e = d->u.call.args[0];
+        if (e->kind != TSM_EXPR_DURATION && e->kind != TSM_EXPR_MONTHS)
             return "time dimension must have duration argument";
-        *interval = d->u.call.args[0]->u.integer;
+        *interval = e->kind == TSM_EXPR_DURATION
+                        ? e->u.integer
+                        : (e->u.integer / 12 * 366 + e->u.integer % 12 * 31) * TSM_DAY;
         return NULL;
     }
     return NULL;
 }
 
-static bool several_sources(const struct tsm_source *sources, size_t n)
+bool tsm_sources_several(const struct tsm_source *sources, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (sources[i].regex ||
-            (sources[i].subquery &&
-             several_sources(sources[i].subquery->sources, sources[i].subquery->nsources)))
+            (sources[i].subquery && !sources[i].subquery->joins &&
+             tsm_sources_several(sources[i].subquery->sources, sources[i].subquery->nsources)))
             return true;
     return n != 1;
 }
@@ -170,12 +173,12 @@ bool tsm_statement_several(const struct tsm_statement *st)
 {
     switch (st->kind) {
     case TSM_STATEMENT_SELECT:
-        return several_sources(st->u.select->sources, st->u.select->nsources);
+        return tsm_sources_several(st->u.select->sources, st->u.select->nsources);
     case TSM_STATEMENT_SHOW_TAG_KEYS:
     case TSM_STATEMENT_SHOW_TAG_VALUES:
     case TSM_STATEMENT_SHOW_FIELD_KEYS:
     case TSM_STATEMENT_SHOW_CARDINALITY:
-        return several_sources(st->u.show.sources, st->u.show.nsources);
+        return tsm_sources_several(st->u.show.sources, st->u.show.nsources);
     case TSM_STATEMENT_SHOW_CONTINUOUS_QUERIES:
     case TSM_STATEMENT_SHOW_DIAGNOSTICS:
     case TSM_STATEMENT_SHOW_SHARDS:

@@ -8,7 +8,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "base/zone.h"
+#include "base/calendar.h"
 #include "influxql/lexer.h"
 #include "influxql/regex.h"
 
@@ -29,6 +29,9 @@ enum tsm_expr_kind {
     TSM_EXPR_TIME, /* not parsed: made when a condition is evaluated */
     TSM_EXPR_NIL,  /* likewise */
     TSM_EXPR_LIST, /* WITH KEY IN (…) */
+    /* The numbers go to other machines (query/exec/question.c), so newer kinds come last. */
+    TSM_EXPR_MONTHS,    /* 1mo, 1y */
+    TSM_EXPR_DATE_PART, /* of a row's time. Not parsed: made from the call when it is reduced */
 };
 
 /* What a variable is said or found to be: name::integer. */
@@ -71,7 +74,7 @@ struct tsm_expr {
             struct tsm_regex *re;
         } regex;
         struct tsm_str string; /* also the name in DISTINCT */
-        int64_t integer;       /* also duration and time, nanoseconds */
+        int64_t integer;       /* also duration and time, nanoseconds; also months */
         uint64_t uinteger;
         double number;
         bool boolean;
@@ -79,22 +82,42 @@ struct tsm_expr {
             struct tsm_str *items;
             size_t n;
         } list;
+        struct {
+            enum tsm_date_part which;
+            const struct tsm_zone *zone;
+        } part;
     } u;
 };
 
 struct tsm_select;
 
+enum tsm_join_kind { TSM_JOIN_INNER, TSM_JOIN_LEFT, TSM_JOIN_FULL };
+
 struct tsm_source {
     struct tsm_str database, rp, name; /* empty when not given */
     struct tsm_expr *regex;            /* instead of a name, or NULL */
     struct tsm_select *subquery;       /* instead of all others, or NULL */
+    struct tsm_str alias;              /* of a side of a join */
+    enum tsm_join_kind join;           /* … with the sides before it */
 };
 
-enum tsm_fill { TSM_FILL_NULL, TSM_FILL_NONE, TSM_FILL_NUMBER, TSM_FILL_PREVIOUS, TSM_FILL_LINEAR };
+enum tsm_fill {
+    TSM_FILL_NULL,
+    TSM_FILL_NONE,
+    TSM_FILL_NUMBER,
+    TSM_FILL_PREVIOUS,
+    TSM_FILL_LINEAR,
+    TSM_FILL_CARRY,
+};
 
 struct tsm_select_field {
     struct tsm_expr *expr; /* a regex literal selects fields and tags by name */
     struct tsm_str alias;  /* empty: none */
+};
+
+struct tsm_sort_key {
+    struct tsm_expr *expr;
+    bool descending;
 };
 
 struct tsm_select {
@@ -107,14 +130,19 @@ struct tsm_select {
     struct tsm_expr **dimensions; /* GROUP BY: variables, wildcards, regexes, calls of time() */
     size_t ndimensions;
     enum tsm_fill fill;
-    bool fill_given;                        /* there was a fill() */
-    struct tsm_expr *fill_value;            /* TSM_FILL_NUMBER: an integer or a number; else NULL */
+    bool fill_given;             /* there was a fill() */
+    struct tsm_expr *fill_value; /* TSM_FILL_NUMBER: an integer or a number; else NULL */
+    struct tsm_expr *having;     /* or NULL */
+    struct tsm_sort_key *keys;   /* ORDER BY anything but the time alone */
+    size_t nkeys;
     bool ordered, descending;               /* ORDER BY time [DESC] */
     bool order_named;                       /* "time" was written */
     int64_t limit, offset, slimit, soffset; /* 0: not given */
     struct tsm_str zone;                    /* tz('…'), empty: not given */
     const struct tsm_zone *location;        /* NULL: UTC */
     bool raw;                               /* no call in any field */
+    /* A join is a subquery of its own: SELECT * FROM its sides. */
+    bool joins;
 };
 
 /* Statements, and the member of struct tsm_statement that each uses. */
@@ -263,11 +291,12 @@ struct tsm_ast {
 void tsm_ast_release(struct tsm_ast *ast);
 
 /* The interval of a SELECT's GROUP BY time(), 0: none; or influxql's message for one that is
- * malformed. */
+ * malformed. Of months, the longest that it can be. */
 const char *tsm_select_interval(const struct tsm_select *s, int64_t *interval);
 
 /* Whether the statement's text allows series of different measurements in its answer. */
 bool tsm_statement_several(const struct tsm_statement *st);
+bool tsm_sources_several(const struct tsm_source *sources, size_t n);
 
 /* print.c: text for messages, as influxql's String() gives it. It may have another meaning than the
  * tree: numbers have three decimals. */

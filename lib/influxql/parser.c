@@ -460,6 +460,7 @@ static int parse_signed(struct tsm_parser *p, bool minus, struct tsm_expr **out)
         break;
     case TSM_EXPR_INTEGER:
     case TSM_EXPR_DURATION:
+    case TSM_EXPR_MONTHS:
         if (minus) /* the smallest one stays what it is, as in Go */
             e->u.integer = (int64_t)(0 - (uint64_t)e->u.integer);
         break;
@@ -492,9 +493,45 @@ static int parse_paren(struct tsm_parser *p, struct tsm_expr *e)
     return tsm_parser_require(p, TSM_TOK_RPAREN);
 }
 
-static int parse_literal(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_expr *e)
+/* Reads 1mo, 2y or 1y6mo. False: the text has other units. */
+static bool read_months(struct tsm_str text, int64_t *months)
+{
+    *months = 0;
+    for (size_t i = 0, from = 0; i < text.n; from = i) {
+        int64_t n;
+        while (i < text.n && text.p[i] >= '0' && text.p[i] <= '9')
+            i++;
+        bool years = i < text.n && text.p[i] == 'y';
+        if ((!years && (text.n - i < 2 || memcmp(text.p + i, "mo", 2) != 0)) ||
+            !tsm_parse_int(tsm_str(text.p + from, i - from), &n))
+            return false;
+        *months += n > TSM_MONTHS_MAX ? TSM_MONTHS_MAX + 1 : years ? 12 * n : n;
+        i += years ? 1 : 2;
+    }
+    return text.n > 0;
+}
+
+static int parse_duration(struct tsm_parser *p, struct tsm_str text, struct tsm_expr *e)
 {
     char message[100];
+    bool minus = text.n && text.p[0] == '-'; /* of a parameter */
+    text = tsm_str(text.p + minus, text.n - minus);
+    e->kind = read_months(text, &e->u.integer) ? TSM_EXPR_MONTHS : TSM_EXPR_DURATION;
+    if (e->kind == TSM_EXPR_MONTHS && e->u.integer > TSM_MONTHS_MAX)
+        return tsm_parser_error(p, "a duration has at most %d years", TSM_MONTHS_MAX / 12);
+    if (e->kind == TSM_EXPR_DURATION &&
+        tsm_parser_duration_text(text, &e->u.integer, message) != TSM_OK)
+        return tsm_parser_error(p, "%s%s", message,
+                                memmem(text.p, text.n, "mo", 2)
+                                    ? ": months and fixed units are written apart, as in 1mo + 5d"
+                                    : "");
+    if (minus)
+        e->u.integer = -e->u.integer;
+    return TSM_OK;
+}
+
+static int parse_literal(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_expr *e)
+{
     switch (l.tok) {
     case TSM_TOK_STRING:
         e->kind = TSM_EXPR_STRING;
@@ -518,16 +555,8 @@ static int parse_literal(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_e
         e->kind = TSM_EXPR_BOOLEAN;
         e->u.boolean = l.tok == TSM_TOK_TRUE;
         return TSM_OK;
-    case TSM_TOK_DURATIONVAL: {
-        bool minus = l.lit.n && l.lit.p[0] == '-'; /* of a parameter */
-        e->kind = TSM_EXPR_DURATION;
-        if (tsm_parser_duration_text(tsm_str(l.lit.p + minus, l.lit.n - minus), &e->u.integer,
-                                     message) != TSM_OK)
-            return tsm_parser_error(p, "%s", message);
-        if (minus)
-            e->u.integer = -e->u.integer;
-        return TSM_OK;
-    }
+    case TSM_TOK_DURATIONVAL:
+        return parse_duration(p, l.lit, e);
     case TSM_TOK_REGEX: { /* the value of a parameter */
         struct tsm_expr *re;
         TSM_TRY(compile_regex(p, l, &re));

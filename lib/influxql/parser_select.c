@@ -18,7 +18,7 @@ int tsm_parser_source(struct tsm_parser *p, bool subqueries, struct tsm_source *
 {
     struct tsm_str segments[3];
     size_t n;
-    *source = (struct tsm_source){{"", 0}, {"", 0}, {"", 0}, NULL, NULL};
+    *source = (struct tsm_source){.database = {"", 0}, .rp = {"", 0}, .name = {"", 0}};
     TSM_TRY(tsm_parser_regex(p, &source->regex));
     if (source->regex)
         return TSM_OK;
@@ -135,6 +135,11 @@ static bool next_is_word(struct tsm_parser *p, const char *word)
            strncasecmp(l.lit.p, word, l.lit.n) == 0;
 }
 
+static bool accept_word(struct tsm_parser *p, const char *word)
+{
+    return next_is_word(p, word) && tsm_parser_accept(p, TSM_TOK_IDENT);
+}
+
 static bool is_var(const struct tsm_expr *e, const char *name)
 {
     return e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_UNKNOWN &&
@@ -162,6 +167,8 @@ static int parse_fill(struct tsm_parser *p, struct tsm_select *s)
         s->fill = TSM_FILL_PREVIOUS;
     } else if (is_var(e, "linear")) {
         s->fill = TSM_FILL_LINEAR;
+    } else if (is_var(e, "carry")) {
+        s->fill = TSM_FILL_CARRY;
     } else if (e->kind == TSM_EXPR_INTEGER || e->kind == TSM_EXPR_NUMBER) {
         s->fill = TSM_FILL_NUMBER;
         s->fill_value = e;
@@ -213,12 +220,10 @@ static int parse_sort_field(struct tsm_parser *p, bool *descending)
     return TSM_OK;
 }
 
-int tsm_parser_order_by(struct tsm_parser *p, bool *ordered, bool *named, bool *descending)
+/* After ORDER BY. */
+static int parse_time_order(struct tsm_parser *p, bool *ordered, bool *named, bool *descending)
 {
     bool ignored;
-    if (!tsm_parser_accept(p, TSM_TOK_ORDER))
-        return TSM_OK;
-    TSM_TRY(tsm_parser_require(p, TSM_TOK_BY));
     struct tsm_lexeme l = tsm_parser_next(p);
     if (l.tok == TSM_TOK_ASC || l.tok == TSM_TOK_DESC) {
         *descending = l.tok == TSM_TOK_DESC;
@@ -236,6 +241,127 @@ int tsm_parser_order_by(struct tsm_parser *p, bool *ordered, bool *named, bool *
     for (; tsm_parser_accept(p, TSM_TOK_COMMA); more++)
         TSM_TRY(parse_sort_field(p, &ignored));
     return more ? tsm_parser_error(p, "only ORDER BY time supported at this time") : TSM_OK;
+}
+
+int tsm_parser_order_by(struct tsm_parser *p, bool *ordered, bool *named, bool *descending)
+{
+    if (!tsm_parser_accept(p, TSM_TOK_ORDER))
+        return TSM_OK;
+    TSM_TRY(tsm_parser_require(p, TSM_TOK_BY));
+    return parse_time_order(p, ordered, named, descending);
+}
+
+static int parse_sort_keys(struct tsm_parser *p, struct tsm_select *s)
+{
+    if (!tsm_parser_accept(p, TSM_TOK_ORDER))
+        return TSM_OK;
+    TSM_TRY(tsm_parser_require(p, TSM_TOK_BY));
+    enum tsm_token first = tsm_parser_next(p).tok;
+    tsm_parser_back(p);
+    if (first != TSM_TOK_IDENT && first != TSM_TOK_LPAREN)
+        return parse_time_order(p, &s->ordered, &s->order_named, &s->descending);
+    struct tsm_sort_key *keys = NULL;
+    size_t n = 0, cap = 0;
+    int rc;
+    do {
+        TSM_GROW(keys, n + 1, cap);
+        rc = tsm_parser_expr(p, &keys[n].expr);
+        keys[n++].descending = rc == TSM_OK && !tsm_parser_accept(p, TSM_TOK_ASC) &&
+                               tsm_parser_accept(p, TSM_TOK_DESC);
+    } while (rc == TSM_OK && tsm_parser_accept(p, TSM_TOK_COMMA));
+    s->keys = tsm_arena_take(p->arena, keys, n * sizeof *keys);
+    s->ordered = s->order_named = rc == TSM_OK && n == 1 && tsm_expr_is_time(s->keys->expr);
+    s->descending = s->ordered && s->keys->descending;
+    s->nkeys = s->ordered ? 0 : n;
+    return rc;
+}
+
+static int parse_having(struct tsm_parser *p, struct tsm_select *s)
+{
+    return !s->having && accept_word(p, "having") ? tsm_parser_expr(p, &s->having) : TSM_OK;
+}
+
+/* ---- JOIN ------------------------------------------------------------------------------------ */
+
+static int wrong_join(struct tsm_parser *p, const char *why)
+{
+    return tsm_parser_error(p,
+                            "%s: write FROM (SELECT ...) AS a [LEFT|FULL] JOIN (SELECT ...) AS b "
+                            "GROUP BY the tags that must be equal",
+                            why);
+}
+
+static bool join_follows(struct tsm_parser *p)
+{
+    return next_is_word(p, "join") || next_is_word(p, "inner") || next_is_word(p, "left") ||
+           next_is_word(p, "full") || next_is_word(p, "right");
+}
+
+static int parse_join_kind(struct tsm_parser *p, enum tsm_join_kind *kind)
+{
+    *kind = accept_word(p, "left")   ? TSM_JOIN_LEFT
+            : accept_word(p, "full") ? TSM_JOIN_FULL
+                                     : TSM_JOIN_INNER;
+    accept_word(p, *kind == TSM_JOIN_INNER ? "inner" : "outer");
+    return accept_word(p, "join") ? TSM_OK : wrong_join(p, "this is no kind of join");
+}
+
+/* After the last of the n sides. */
+static int parse_alias(struct tsm_parser *p, struct tsm_source *sides, size_t n)
+{
+    struct tsm_source *side = &sides[n - 1];
+    if (!side->subquery || !tsm_parser_accept(p, TSM_TOK_AS))
+        return wrong_join(p, "each side of a join is a subquery with a name");
+    TSM_TRY(tsm_parser_ident(p, &side->alias));
+    if (!side->alias.n || memchr(side->alias.p, '.', side->alias.n))
+        return wrong_join(p, "the name of a side is not empty, and has no dot");
+    for (size_t i = 0; i + 1 < n; i++)
+        if (tsm_str_eq(sides[i].alias, side->alias))
+            return wrong_join(p, "two sides have the same name");
+    return TSM_OK;
+}
+
+static struct tsm_select *select_all(struct tsm_arena *a)
+{
+    struct tsm_select *s = tsm_arena_calloc(a, sizeof *s);
+    s->fields = tsm_arena_calloc(a, sizeof *s->fields);
+    s->fields->expr = tsm_expr_new(a, TSM_EXPR_WILDCARD);
+    s->nfields = 1;
+    s->raw = true;
+    return s;
+}
+
+/* After the sources. The first side is replaced by the whole join. */
+static int parse_join(struct tsm_parser *p, struct tsm_select *s)
+{
+    enum { MOST_SIDES = 16 };
+    bool named = tsm_parser_next(p).tok == TSM_TOK_AS;
+    tsm_parser_back(p);
+    if (!named && !join_follows(p))
+        return TSM_OK;
+    if (s->nsources > 1)
+        return wrong_join(p, "a join has no other sources beside it");
+    struct tsm_select *join = select_all(p->arena);
+    join->joins = true;
+    join->sources = tsm_arena_calloc(p->arena, MOST_SIDES * sizeof *join->sources);
+    join->sources[join->nsources++] = s->sources[0];
+    TSM_TRY(parse_alias(p, join->sources, 1));
+    while (join_follows(p)) {
+        enum tsm_join_kind kind;
+        if (join->nsources == MOST_SIDES)
+            return tsm_parser_error(p, "a join has at most %d sides", MOST_SIDES);
+        struct tsm_source *side = &join->sources[join->nsources++];
+        TSM_TRY(parse_join_kind(p, &kind));
+        TSM_TRY(tsm_parser_source(p, true, side));
+        side->join = kind;
+        TSM_TRY(parse_alias(p, join->sources, join->nsources));
+    }
+    if (join->nsources == 1)
+        return wrong_join(p, "only the sides of a join have names");
+    if (tsm_parser_accept(p, TSM_TOK_ON))
+        return wrong_join(p, "a join has no ON");
+    s->sources[0].subquery = join;
+    return TSM_OK;
 }
 
 /* ---- SELECT ---------------------------------------------------------------------------------- */
@@ -307,10 +433,13 @@ static int parse_clauses(struct tsm_parser *p, enum tsm_target_rule rule, struct
     TSM_TRY(parse_target(p, rule, &s->target));
     TSM_TRY(tsm_parser_require(p, TSM_TOK_FROM));
     TSM_TRY(tsm_parser_sources(p, true, &s->sources, &s->nsources));
+    TSM_TRY(parse_join(p, s));
     TSM_TRY(tsm_parser_condition(p, &s->condition));
     TSM_TRY(tsm_parser_dimensions(p, &s->dimensions, &s->ndimensions));
+    TSM_TRY(parse_having(p, s));
     TSM_TRY(parse_fill(p, s));
-    TSM_TRY(tsm_parser_order_by(p, &s->ordered, &s->order_named, &s->descending));
+    TSM_TRY(parse_having(p, s));
+    TSM_TRY(parse_sort_keys(p, s));
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_LIMIT, &s->limit));
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_OFFSET, &s->offset));
     TSM_TRY(tsm_parser_optional_number(p, TSM_TOK_SLIMIT, &s->slimit));

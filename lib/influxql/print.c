@@ -168,6 +168,12 @@ static void print_literal(struct tsm_buf *out, const struct tsm_expr *e, bool ag
     case TSM_EXPR_DURATION:
         tsm_buf_add(out, text, tsm_format_duration_influxql(text, e->u.integer));
         break;
+    case TSM_EXPR_MONTHS:
+        if (e->u.integer % 12 == 0)
+            tsm_buf_printf(out, "%lldy", (long long)e->u.integer / 12);
+        else
+            tsm_buf_printf(out, "%lldmo", (long long)e->u.integer);
+        break;
     case TSM_EXPR_TIME:
         tsm_buf_byte(out, '\'');
         tsm_buf_add(out, text, tsm_format_rfc3339(text, e->u.integer));
@@ -248,6 +254,9 @@ static void print_expr(struct tsm_buf *out, const struct tsm_expr *e, bool again
         else
             tsm_buf_str(out, e->u.string);
         break;
+    case TSM_EXPR_DATE_PART:
+        tsm_buf_printf(out, "date_part('%s', time)", tsm_date_part_name(e->u.part.which));
+        break;
     case TSM_EXPR_LIST:
         print_list(out, e);
         break;
@@ -271,6 +280,17 @@ static void print_qualifiers(struct tsm_buf *out, const struct tsm_source *s, bo
 
 static void print_source(struct tsm_buf *out, const struct tsm_source *s, bool again)
 {
+    static const char *const joins[] = {" JOIN ", " LEFT JOIN ", " FULL JOIN "};
+    if (s->subquery && s->subquery->joins) {
+        for (size_t i = 0; i < s->subquery->nsources; i++) {
+            const struct tsm_source *side = &s->subquery->sources[i];
+            tsm_buf_puts(out, i ? joins[side->join] : "");
+            print_source(out, side, again);
+            tsm_buf_puts(out, " AS ");
+            print_name(out, side->alias, again);
+        }
+        return;
+    }
     if (s->subquery) {
         tsm_buf_byte(out, '(');
         print_select(out, s->subquery, again);
@@ -308,6 +328,9 @@ static void print_fill(struct tsm_buf *out, const struct tsm_select *s, bool aga
         break;
     case TSM_FILL_LINEAR:
         tsm_buf_puts(out, " fill(linear)");
+        break;
+    case TSM_FILL_CARRY:
+        tsm_buf_puts(out, " fill(carry)");
         break;
     case TSM_FILL_NUMBER:
         tsm_buf_puts(out, " fill(");
@@ -360,6 +383,15 @@ static void print_select(struct tsm_buf *out, const struct tsm_select *s, bool a
         print_expr(out, s->dimensions[i], again);
     }
     print_fill(out, s, again);
+    if (s->having) {
+        tsm_buf_puts(out, " HAVING ");
+        print_expr(out, s->having, again);
+    }
+    for (size_t i = 0; i < s->nkeys; i++) {
+        tsm_buf_puts(out, i ? ", " : " ORDER BY ");
+        print_expr(out, s->keys[i].expr, again);
+        tsm_buf_puts(out, s->keys[i].descending ? " DESC" : " ASC");
+    }
     if (s->ordered)
         tsm_buf_printf(out, " ORDER BY %s%s", s->order_named ? "time " : "",
                        s->descending ? "DESC" : "ASC");
@@ -405,11 +437,13 @@ static bool add_name(void *ctx, const struct tsm_expr *e)
 {
     struct tsm_buf *out = ctx;
     bool call = e->kind == TSM_EXPR_CALL;
-    if (!call && e->kind != TSM_EXPR_VAR)
+    if (!call && e->kind != TSM_EXPR_VAR && e->kind != TSM_EXPR_DATE_PART)
         return true;
     if (out->len)
         tsm_buf_byte(out, '_');
-    tsm_buf_str(out, call ? e->u.call.name : e->u.var.name);
+    tsm_buf_str(out, call                      ? e->u.call.name
+                     : e->kind == TSM_EXPR_VAR ? e->u.var.name
+                                               : TSM_STR("date_part"));
     return false;
 }
 
@@ -422,7 +456,7 @@ struct tsm_str tsm_field_name(struct tsm_arena *a, const struct tsm_select_field
         return e->u.call.name;
     if (e->kind == TSM_EXPR_VAR)
         return e->u.var.name;
-    if (e->kind != TSM_EXPR_BINARY)
+    if (e->kind != TSM_EXPR_BINARY && e->kind != TSM_EXPR_DATE_PART)
         return tsm_str("", 0);
     struct tsm_buf out = {0};
     tsm_expr_walk(e, add_name, &out);

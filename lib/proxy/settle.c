@@ -106,6 +106,7 @@ static void settle_statement(struct settler *t, struct tsm_statement *st)
     case TSM_STATEMENT_DELETE:
     case TSM_STATEMENT_DROP_SERIES:
         tsm_expr_walk(st->u.show.condition, replace_now, t);
+        t->changed |= tsm_reduce_calendar(t->arena, st->u.show.condition, t->s.now);
         break;
     case TSM_STATEMENT_CREATE_DATABASE:
     case TSM_STATEMENT_DROP_DATABASE:

@@ -1,6 +1,7 @@
 /* query/schedule.c: when continuous queries run. */
 #include "query/schedule.h"
 
+#include "influxql/extension.h"
 #include "base/banned.h"
 
 int tsm_schedule_of(const struct tsm_continuous_clauses *c, struct tsm_schedule *s,
@@ -18,6 +19,12 @@ int tsm_schedule_of(const struct tsm_continuous_clauses *c, struct tsm_schedule 
         const struct tsm_expr *d = c->select->dimensions[i];
         if (d->kind != TSM_EXPR_CALL || !tsm_str_eq(d->u.call.name, TSM_STR("time")))
             continue;
+        if (d->u.call.args[0]->kind == TSM_EXPR_MONTHS) {
+            s->months.zone = s->zone;
+            fault = tsm_months_of(d, &s->months);
+            s->interval = s->months.length * TSM_MONTH;
+            return fault ? tsm_err_set(err, TSM_EQUERY, "%s", fault) : TSM_OK;
+        }
         if (d->u.call.nargs < 2)
             break;
         const struct tsm_expr *offset = d->u.call.args[1];
@@ -75,6 +82,29 @@ static int64_t next_run(const struct tsm_schedule *s, int64_t last, int64_t ever
     return change && magnitude(change) < every ? next + change : next;
 }
 
+/* The start of the interval of months that t is in, or of a later one. */
+static int64_t months_start(const struct tsm_schedule *s, int64_t t, int64_t later)
+{
+    return tsm_months_start(&s->months, tsm_months_number(&s->months, t) + later);
+}
+
+/* When the last run that is not after t was due. */
+static int64_t run_until(const struct tsm_schedule *s, int64_t t)
+{
+    return s->every ? add(floor_to(s, sub(t, s->offset), s->every), s->offset)
+                    : tsm_schedule_floor(s, t);
+}
+
+/* Months need not begin when a run is due. So the interval of the run before is computed again. */
+static void choose_months(const struct tsm_schedule *s, int64_t before, int64_t next, int64_t now,
+                          struct tsm_schedule_run *run)
+{
+    int64_t first = sub(sub(add(next, s->interval), s->range), 1);
+    run->start = months_start(s, s->range && first < before ? first : before, 0);
+    run->end = s->every && s->every < s->interval ? months_start(s, sub(run->last, 1), 1)
+                                                  : months_start(s, now, 0);
+}
+
 struct tsm_schedule_run tsm_schedule_at(const struct tsm_schedule *s, const int64_t *last,
                                         int64_t now)
 {
@@ -82,11 +112,15 @@ struct tsm_schedule_run tsm_schedule_at(const struct tsm_schedule *s, const int6
     int64_t every = s->every ? s->every : s->interval;
     if (last && sub(*last, every) > now)
         last = NULL;
-    int64_t next = last ? next_run(s, *last, every) : now;
+    int64_t next = last ? tsm_schedule_after(s, *last) : now;
     if (next > now)
         return run;
     run.due = true;
-    run.last = add(floor_to(s, sub(now, s->offset), every), s->offset);
+    run.last = run_until(s, now);
+    if (s->months.length) {
+        choose_months(s, last ? *last : sub(now, 1), next, now, &run);
+        return run;
+    }
     int64_t range = s->range ? s->range : s->interval < every ? every : s->interval;
     if (s->interval < every)
         every = s->interval;
@@ -99,18 +133,20 @@ struct tsm_schedule_run tsm_schedule_at(const struct tsm_schedule *s, const int6
 
 int64_t tsm_schedule_before(const struct tsm_schedule *s, int64_t now)
 {
-    int64_t every = s->every ? s->every : s->interval;
-    int64_t last = add(floor_to(s, sub(now, s->offset), every), s->offset);
-    return add(floor_to(s, sub(sub(last, s->offset), 1), every), s->offset);
+    return run_until(s, sub(run_until(s, now), 1));
 }
 
 int64_t tsm_schedule_after(const struct tsm_schedule *s, int64_t last)
 {
+    if (s->months.length && !s->every)
+        return months_start(s, last, 1);
     return next_run(s, last, s->every ? s->every : s->interval);
 }
 
 int64_t tsm_schedule_floor(const struct tsm_schedule *s, int64_t t)
 {
+    if (s->months.length)
+        return months_start(s, t, 0);
     return add(floor_to(s, sub(t, s->offset), s->interval), s->offset);
 }
 

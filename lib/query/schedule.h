@@ -13,6 +13,7 @@ struct tsm_schedule {
     int64_t interval, offset;    /* GROUP BY time(interval, offset) */
     int64_t every, range;        /* RESAMPLE EVERY and FOR; 0: not given */
     const struct tsm_zone *zone; /* tz(), NULL: UTC */
+    struct tsm_months months;    /* then interval is their average length, and offset is 0 */
 };
 
 /* Reads the schedule of a CREATE CONTINUOUS QUERY. The zone stays the statement's. interval is 0

@@ -2,6 +2,7 @@
 #include "query/change/change_place.h"
 
 #include "base/protobuf.h"
+#include "influxql/extension.h"
 #include "influxql/parser.h"
 
 #include "base/banned.h"
@@ -49,10 +50,13 @@ bool tsm_statement_deletes_in_policy(const struct tsm_statement *st)
 
 /* ---- levels ---------------------------------------------------------------------------------- */
 
-/* What a statement has that needs TSM_LEVEL_LIMITS; NULL: nothing. */
-static const char *newer_feature(const struct tsm_statement *st)
+/* What a statement has that needs a level; NULL: nothing. */
+static const char *newer_feature(const struct tsm_statement *st, int *level)
 {
     switch (st->kind) {
+    case TSM_STATEMENT_CREATE_CONTINUOUS_QUERY:
+        *level = TSM_LEVEL_EXTENSIONS;
+        return tsm_select_extension(st->u.continuous.select);
     case TSM_STATEMENT_CREATE_DATABASE:
     case TSM_STATEMENT_CREATE_RETENTION_POLICY:
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
@@ -66,18 +70,19 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
 {
     struct tsm_ast ast;
     const char *feature = NULL;
-    if (level >= TSM_LEVEL_LIMITS || c->map.n)
+    int needed = TSM_LEVEL_LIMITS;
+    if (level >= TSM_LEVEL_EXTENSIONS || c->map.n)
         return TSM_OK;
     if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
-        feature = newer_feature(&ast.statements[0]);
+        feature = newer_feature(&ast.statements[0], &needed);
     tsm_ast_release(&ast);
     if (c->portion.n || c->spared.n || c->records.n)
         feature = "a move";
-    if (!feature)
+    if (!feature || level >= (uint64_t)needed)
         return TSM_OK;
     return tsm_err_set(err, TSM_EQUERY,
                        "%s needs level %d: upgrade all nodes to a release after 0.3.0 first",
-                       feature, TSM_LEVEL_LIMITS);
+                       feature, needed);
 }
 
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,

@@ -56,7 +56,9 @@ bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 enum { TSM_LEVEL_LIMITS = 3 };
 /* The level from which it checks ids, credentials and ownership, and moves blocks. */
 enum { TSM_LEVEL_CLUSTER = 3 };
-/* TSM_EQUERY: the statement needs that level, and the group is below it. */
+/* The level from which continuous queries may have extensions (influxql/extension.h). */
+enum { TSM_LEVEL_EXTENSIONS = 4 };
+/* TSM_EQUERY: the statement needs such a level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
 /* The same for all groups of a map but the one with the id `own`. */
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,

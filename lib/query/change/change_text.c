@@ -7,6 +7,7 @@
 #include "query/plan/complete.h"
 #include "query/change/delete_check.h"
 #include "query/change/password.h"
+#include "query/expr/reduce.h"
 
 #include "base/banned.h"
 
@@ -104,7 +105,9 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
     } else if (st->kind == TSM_STATEMENT_CREATE_USER || st->kind == TSM_STATEMENT_SET_PASSWORD) {
         rc = make_hash(st, m, a, &c->hash, err);
     } else if (st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES) {
+        copy.u.show.condition = tsm_expr_copy(a, st->u.show.condition);
         rc = tsm_delete_check(st->u.show.condition, err);
+        tsm_reduce_calendar(a, copy.u.show.condition, now);
         if (rc == TSM_OK)
             rc = need_deleted_policies(m, database, &st->u.show, err);
     } else if (st->kind == TSM_STATEMENT_DROP_SHARD) {

@@ -153,6 +153,8 @@ struct tsm_agg_result {
     struct tsm_arena text; /* strings of points whose values have been dropped */
     /* These are the points of the function. The transforms around it have not been applied yet. */
     bool before_steps;
+    bool carried; /* fill(carry) begins with this point: */
+    union tsm_num before;
     bool tied; /* top, bottom: an equal value that was not kept may belong here instead */
 
     /* influxd takes an interval for which percentile() has no point for the end of the points: see

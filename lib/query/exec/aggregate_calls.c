@@ -56,13 +56,14 @@ static int check_types(struct tsm_run *r, const struct tsm_agg_call *k, struct t
  * read at all. */
 static void find_range(struct tsm_agg_call *k, const struct tsm_compiled *c)
 {
-    uint64_t before = (uint64_t)c->interval * k->call->before;
-    k->from = c->tmin;
-    k->to = c->tmax;
-    if (c->descending)
-        k->to = (int64_t)((uint64_t)c->tmax + before);
-    else
-        k->from = (int64_t)((uint64_t)c->tmin - before);
+    bool all = k->call->before == TSM_ALL_BEFORE;
+    __int128 reach = tsm_compiled_reach(c, all ? (uint64_t)k->call->n : k->call->before);
+    k->from = c->descending ? c->tmin : (int64_t)(uint64_t)reach;
+    k->to = c->descending ? (int64_t)(uint64_t)reach : c->tmax;
+    if (all) {
+        k->to = k->from > TSM_TIME_MIN && k->from <= c->tmin ? k->from - 1 : INT64_MIN;
+        k->from = TSM_TIME_MIN;
+    }
     k->tmin = k->from < c->shard_tmin ? c->shard_tmin : k->from;
     k->tmax = k->to > c->shard_tmax ? c->shard_tmax : k->to;
 }
@@ -130,6 +131,11 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
     find_range(k, r->c);
     if (k->tmin > k->tmax)
         return TSM_OK;
+    if (c->before == TSM_ALL_BEFORE) {
+        k->method = TSM_AGG_ENDS;
+        k->own_time = true;
+        return TSM_OK;
+    }
     k->own_time = selector && (!interval || c->outer == TSM_FN_TOP || c->outer == TSM_FN_BOTTOM ||
                                c->outer == TSM_FN_SAMPLE);
     k->visible = selector && (!interval || r->shape->naux);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "query/exec/part_groups.h"
 #include "query/exec/top_bottom.h"
 #include "query/exec/steps.h"
 #include "query/exec/run.h"
@@ -55,6 +56,11 @@ static int flush(struct tsm_agg_rows *k, struct tsm_err *err)
         k->output.inputs[i].nulls = k->missing[i] ? k->nulls[i] : NULL;
         k->missing[i] = 0;
     }
+    for (size_t i = 0; i < k->r->c->nparts; i++) {
+        int64_t *values = k->parts + i * k->most;
+        tsm_parts_values(k->r, i, k->series, k->n, values);
+        k->output.inputs[ninputs(k) + i] = (struct tsm_cells){.type = TSM_INTEGER, .v.i = values};
+    }
     code = tsm_run_columns(&k->output, k->space, k->t, k->n, err);
     if (!code)
         code = tsm_run_give(k->r, k->output.cells, k->n, k->any_filled ? k->filled : NULL,
@@ -94,7 +100,7 @@ static void put(struct tsm_agg_rows *k, size_t i)
 static void set_default(struct tsm_agg_rows *k, size_t i)
 {
     enum tsm_fill fill = k->r->c->fill;
-    if (fill == TSM_FILL_PREVIOUS)
+    if (fill == TSM_FILL_PREVIOUS && !(k->r->c->carry && k->r->c->descending))
         return;
     k->cells[i].number = fill == TSM_FILL_NUMBER;
     k->cells[i].set = k->cells[i].number &&
@@ -266,8 +272,8 @@ static void heed_gaps(struct tsm_agg_rows *k, struct tsm_agg_result *res)
     int64_t last = tsm_window_at(c, c->descending ? c->tmin : c->tmax).start,
             t = res->t[res->n - 1];
     if (filling && (!c->descending || c->tmin != TSM_TIME_MIN))
-        k->rows_after = (uint64_t)((c->descending ? (__int128)t - last : (__int128)last - t) /
-                                   c->interval);
+        k->rows_after = (uint64_t)(c->descending ? tsm_windows_between(c, last, t)
+                                                 : tsm_windows_between(c, t, last));
 }
 
 /* The same for a percentile() below a transform, which does not try once more. This group and those
@@ -720,8 +726,9 @@ static bool same_series(const struct tsm_agg_rows *k, const struct tsm_plan_grou
 static int give_several(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
                         const struct tsm_agg_group *results, size_t n, struct tsm_err *err)
 {
-    return fills_in(k, results, n) ? give_filled(k, groups, results, n, err)
-                                   : give_interleaved(k, groups, results, n, err);
+    return (k->r->c->whole_rows && k->r->c->interval) || fills_in(k, results, n)
+               ? give_filled(k, groups, results, n, err)
+               : give_interleaved(k, groups, results, n, err);
 }
 
 /* Joins the groups that differ only in the tags of top() or bottom(). */
@@ -754,6 +761,8 @@ int tsm_agg_rows_give(struct tsm_agg_rows *k, const struct tsm_plan_group *const
                       struct tsm_agg_group *results, size_t n, struct tsm_err *err)
 {
     int code = TSM_OK;
+    for (size_t i = 0; i < n && k->r->c->carry; i++)
+        tsm_fill_carry(k->r->shape, results[i].results);
     if (k->r->plan->grouped && n)
         code = give_combined(k, groups, results, n, err);
     else if (n == 1)
@@ -781,6 +790,7 @@ int tsm_agg_rows_init(struct tsm_agg_rows *k, struct tsm_run *r, struct tsm_err 
     k->missing = tsm_calloc(n, sizeof *k->missing);
     k->most = tsm_run_batch_rows(r, n, OUT_ROWS);
     k->t = tsm_realloc_array(NULL, k->most, sizeof *k->t);
+    k->parts = tsm_realloc_array(NULL, k->most * r->c->nparts + 1, sizeof *k->parts);
     k->tags = tsm_calloc(r->plan->ndimensions + 1, sizeof *k->tags);
     k->series = tsm_realloc_array(NULL, k->most, sizeof *k->series);
     for (size_t i = 0; i < n && !code; i++) {
@@ -806,6 +816,7 @@ void tsm_agg_rows_release(struct tsm_agg_rows *k)
     tsm_free(k->cells);
     tsm_free(k->over);
     tsm_free(k->t);
+    tsm_free(k->parts);
     tsm_free(k->tags);
     tsm_free(k->series);
     tsm_arena_release(&k->text);

@@ -26,6 +26,7 @@ struct tsm_agg_rows {
     uint8_t **filled;           /* per input: see tsm_run_give() */
     bool any_filled;            /* in the batch */
     size_t *missing;            /* per input: how many are null in the batch */
+    int64_t *parts;             /* of GROUP BY date_part(): `most` values of each */
     int64_t *t;
     size_t n;              /* rows in the batch */
     struct tsm_arena text; /* strings of the batch */

@@ -1,4 +1,4 @@
-/* query/exec/fill.c: fill() for GROUP BY time(): null, none, a number, previous and linear. */
+/* query/exec/fill.c: fill() for GROUP BY time(): null, none, a number, previous, linear and carry. */
 #include "query/exec/fill.h"
 
 #include "base/time.h"
@@ -27,10 +27,33 @@ bool tsm_fill_number(const struct tsm_expr *value, enum tsm_type type, union tsm
     }
 }
 
-/* Whether influxd fills in intervals without a point for this function. */
-static bool is_filled(enum tsm_function fn)
+static bool carry_value(const struct tsm_call *c, union tsm_num v, union tsm_num *out)
 {
-    return fn != TSM_FN_DISTINCT && fn != TSM_FN_TOP && fn != TSM_FN_BOTTOM && fn != TSM_FN_RAW;
+    *out = v;
+    if (c->fn == TSM_FN_COUNT)
+        out->i = 1;
+    else if (c->fn == TSM_FN_SPREAD)
+        out->u = 0;
+    else if (c->points == TSM_FLOAT && c->arg != TSM_DATA_FLOAT)
+        out->f = c->arg == TSM_DATA_INTEGER ? (double)v.i : (double)v.u;
+    return c->fn != TSM_FN_STDDEV;
+}
+
+void tsm_fill_carry(const struct tsm_shape *s, struct tsm_agg_result *results)
+{
+    for (size_t i = 0; i < s->ncalls; i++) {
+        const struct tsm_call *c = &s->calls[i];
+        const struct tsm_agg_result *earlier = &results[c->carried];
+        size_t last = 0;
+        if (c->before == TSM_ALL_BEFORE) /* these come last, and make no rows */
+            results[i].n = 0;
+        if (!c->carried || !earlier->n)
+            continue;
+        for (size_t k = 1; k < earlier->n; k++) /* each slice of time has given one */
+            last = earlier->t[k] > earlier->t[last] ? k : last;
+        results[i].carried = carry_value(c, earlier->v[last], &results[i].before);
+        results[i].before_steps = c->nsteps != 0;
+    }
 }
 
 void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
@@ -47,9 +70,12 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
         s->fill = TSM_FILL_NUMBER;
         s->value = NULL;
     }
-    s->filling = c->interval && s->fill != TSM_FILL_NONE && is_filled(fn) && in->n;
+    s->filling = c->interval && s->fill != TSM_FILL_NONE && tsm_function_is_filled(fn) &&
+                 (in->n || in->carried);
     if (!s->filling)
         return;
+    s->has_previous = in->carried;
+    s->previous = in->before;
     s->gaps = in->skipped ? in->skipped[0] : 0;
     int64_t low = tsm_window_at(c, call->from).start, high = tsm_window_at(c, call->to).start;
     s->window = c->descending ? high : low;
@@ -73,13 +99,18 @@ void tsm_fill_begin(struct tsm_fill_stream *s, const struct tsm_run *r,
     s->limit = tsm_limit_of(r->c->stmt);
 }
 
+static int64_t number_of(const struct tsm_compiled *c, int64_t t)
+{
+    return c->months.length ? tsm_months_number(&c->months, t) : t / c->interval;
+}
+
 /* A value between the previous point and the next one. influxd's arithmetic counts whole
  * intervals. */
 static union tsm_num linear(const struct tsm_fill_stream *s, int64_t next_t, union tsm_num next)
 {
-    int64_t d = s->r->c->interval;
-    double dt = (double)(next_t / d - s->previous_t / d),
-           x = (double)(s->window / d - s->previous_t / d);
+    const struct tsm_compiled *c = s->r->c;
+    double dt = (double)(number_of(c, next_t) - number_of(c, s->previous_t)),
+           x = (double)(number_of(c, s->window) - number_of(c, s->previous_t));
     union tsm_num a = s->previous, out = {0};
     switch (s->type) {
     case TSM_FLOAT:
@@ -115,6 +146,10 @@ static void fill_in(struct tsm_fill_stream *s, struct tsm_fill_row *row)
     case TSM_FILL_PREVIOUS:
         row->null = !s->has_previous;
         row->v = s->previous;
+        if (s->r->c->carry && s->r->c->descending) { /* the value before it in time comes later */
+            row->null = s->at == s->in->n && !s->in->carried;
+            row->v = s->at < s->in->n ? s->in->v[s->at] : s->in->before;
+        }
         break;
     case TSM_FILL_LINEAR:
         if (s->has_previous && gap && s->gaps) { /* influxd looks ahead, and finds no point */
@@ -139,7 +174,7 @@ static void step(struct tsm_fill_stream *s)
         s->window = c->descending ? INT64_MIN : tsm_window_at(c, TSM_TIME_MIN).end;
         return;
     }
-    if ((c->stmt->location && c->offset) ||
+    if (c->months.length || (c->stmt->location && c->offset) ||
         (c->descending && s->window < TSM_TIME_MIN + c->interval)) {
         s->window = c->descending ? tsm_window_at(c, s->window - 1).start
                                   : tsm_window_at(c, s->window).end;

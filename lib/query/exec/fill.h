@@ -46,6 +46,10 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
  * tsm_control_check(). */
 bool tsm_fill_next(struct tsm_fill_stream *s, struct tsm_fill_row *row);
 
+/* For fill(carry), before the streams of a group begin: tells each result what to begin with. That
+ * is its function of the last earlier value alone. */
+void tsm_fill_carry(const struct tsm_shape *s, struct tsm_agg_result *results);
+
 /* Converts the number in fill() to the type of a column. False: this is not possible. */
 bool tsm_fill_number(const struct tsm_expr *value, enum tsm_type type, union tsm_num *out);
 

@@ -228,8 +228,9 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
         if (v->nulls && v->nulls[i])
             continue;
         bool fresh;
-        struct tsm_partial *p = point_of(k, &source->states[call],
-                                         tsm_window_at(k->r->c, b->t[i]).start, &fresh);
+        int64_t window = c->call->before == TSM_ALL_BEFORE ? TSM_TIME_MIN
+                                                           : tsm_window_at(k->r->c, b->t[i]).start;
+        struct tsm_partial *p = point_of(k, &source->states[call], window, &fresh);
         if (!is_selector(c->fn)) {
             add(p, &b->t[i], value_at(v, i), 1, fresh, &source->text);
             continue;
@@ -343,7 +344,9 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
             continue;
         }
         const struct tsm_cells *v = &b->columns[call->field];
-        if (call->method == TSM_AGG_VALUES)
+        if (call->call->before == TSM_ALL_BEFORE)
+            code = take_in_range(k, g, c, b, from, to, err);
+        else if (call->method == TSM_AGG_VALUES)
             code = keep_values(k, g, c, b, from, to, err);
         else if (!ascend || v->nulls || (call->visible && k->r->shape->naux) ||
                  (call->fn != TSM_FN_COUNT && any_nan(v, from, to)))

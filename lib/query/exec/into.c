@@ -11,8 +11,10 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "base/num.h"
 #include "base/sort.h"
 #include "format/line_fit.h"
+#include "influxql/extension.h"
 #include "query/exec/exec.h"
 
 #include "base/banned.h"
@@ -33,6 +35,7 @@ struct into {
     size_t ntags;
     /* columns that become tags: top() and bottom() name them beside their field */
     size_t tag_from, tag_to;
+    size_t nparts; /* so do the last columns, which are those of GROUP BY date_part() */
     struct tsm_tag *row_tags;
     size_t caprow_tags;
     struct tsm_buf key; /* of the series at hand */
@@ -210,8 +213,9 @@ static bool has_tag(const struct tsm_tag *tags, size_t n, struct tsm_str key)
  * out. */
 static void enter_row(struct into *w, const struct tsm_rows *rows, size_t row)
 {
+    char parts[TSM_DATE_PARTS][TSM_NUM_MAX];
     size_t n = w->ntags;
-    TSM_GROW(w->row_tags, w->ntags + w->tag_to - w->tag_from, w->caprow_tags);
+    TSM_GROW(w->row_tags, w->ntags + w->tag_to - w->tag_from + w->nparts, w->caprow_tags);
     if (n)
         memcpy(w->row_tags, w->tags, n * sizeof *w->row_tags);
     for (size_t i = w->tag_from; i < w->tag_to && i < w->ncolumns; i++) {
@@ -220,6 +224,10 @@ static void enter_row(struct into *w, const struct tsm_rows *rows, size_t row)
             !is_null(&rows->columns[i], row) && !has_tag(w->row_tags, n, c->name))
             w->row_tags[n++] = (struct tsm_tag){c->name, rows->columns[i].v.s[row]};
     }
+    for (size_t i = 0, c = w->ncolumns - w->nparts; i < w->nparts; i++, c++)
+        w->row_tags[n++] = (struct tsm_tag){
+            w->columns[c].name,
+            tsm_str(parts[i], tsm_format_int(parts[i], rows->columns[c].v.i[row]))};
     tsm_sort(w->row_tags, n, sizeof *w->row_tags, compare_tags);
     struct tsm_series series = {.measurement = w->name, .tags = w->row_tags, .ntags = n};
     tsm_buf_reset(&w->key);
@@ -233,10 +241,10 @@ static void add_row(struct into *w, const struct tsm_rows *rows, size_t row)
     struct tsm_points *p = &w->points;
     size_t first = p->nfields;
     bool good = true;
-    if (w->tag_to > w->tag_from)
+    if (w->tag_to > w->tag_from || w->nparts)
         enter_row(w, rows, row);
     keep_names(w);
-    for (size_t i = 1; i < w->ncolumns; i++) {
+    for (size_t i = 1; i < w->ncolumns - w->nparts; i++) {
         const struct tsm_cells *c = &rows->columns[i];
         if (is_null(c, row) || (i >= w->tag_from && i < w->tag_to))
             continue;
@@ -361,6 +369,8 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
     };
     if (q->loose)
         return tsm_err_set(err, TSM_EQUERY, "SELECT INTO needs a data directory");
+    for (size_t i = 0; i < s->ndimensions; i++)
+        w.nparts += tsm_expr_is_call(tsm_expr_bare(s->dimensions[i]), "date_part");
     struct tsm_select copy;
     int rc = find_target(&w, s->target, err);
     if (rc == TSM_OK)

@@ -15,7 +15,7 @@
 void tsm_run_output_init(struct tsm_run_output *o, const struct tsm_shape *s)
 {
     *o = (struct tsm_run_output){.shape = s};
-    o->inputs = tsm_calloc(s->naux + s->ncalls + 1, sizeof *o->inputs);
+    o->inputs = tsm_calloc(s->naux + s->ncalls + TSM_DATE_PARTS, sizeof *o->inputs);
     o->cells = tsm_calloc(s->ncolumns, sizeof *o->cells);
     o->made = tsm_calloc(s->ncolumns, sizeof *o->made);
 }
@@ -87,7 +87,7 @@ int tsm_run_columns(struct tsm_run_output *o, struct tsm_program_space *space, c
         const struct tsm_out_column *col = &o->shape->columns[i];
         struct tsm_cells v = {.type = TSM_NONE, .constant = true};
         if (col->program) {
-            int code = tsm_program_run(col->program, space, o->inputs, n, &v, err);
+            int code = tsm_program_run(col->program, space, time, o->inputs, n, &v, err);
             if (code)
                 return code;
         } else if (col->type != TSM_NONE) {

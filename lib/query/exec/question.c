@@ -23,7 +23,7 @@ struct owned_regex {
 struct unpacked {
     struct tsm_run run; /* first */
     struct owned_regex *regexes;
-    struct tsm_zone *zone;
+    struct tsm_zone *zone, *calendar;
 };
 
 struct packer {
@@ -139,6 +139,17 @@ static void regex(struct packer *p, struct tsm_expr *e)
     e->u.regex.re = o->re;
 }
 
+/* All months and date parts of a question have the same zone. */
+static const struct tsm_zone *calendar(struct packer *p, const struct tsm_zone *zone)
+{
+    struct tsm_str name = text(p, zone ? tsm_zone_name(zone) : TSM_STR(""));
+    if (p->out || p->bad || name.n == 0)
+        return zone;
+    if (!p->to->calendar)
+        p->bad = tsm_zone_load(&tsm_fs_posix, name, &p->to->calendar) != TSM_OK;
+    return p->to->calendar;
+}
+
 static struct tsm_expr *expression(struct packer *p, struct tsm_expr *e);
 
 static void call(struct packer *p, struct tsm_expr *e)
@@ -188,6 +199,10 @@ static void parts(struct packer *p, struct tsm_expr *e)
     case TSM_EXPR_BOOLEAN:
         e->u.boolean = flag(p, e->u.boolean);
         break;
+    case TSM_EXPR_DATE_PART:
+        e->u.part.which = (enum tsm_date_part)number(p, e->u.part.which, TSM_DATE_PARTS - 1);
+        e->u.part.zone = calendar(p, e->u.part.zone);
+        break;
     case TSM_EXPR_NIL:
         break;
     default:
@@ -199,7 +214,7 @@ static void parts(struct packer *p, struct tsm_expr *e)
 /* Returns e, or a new tree. NULL stays NULL. */
 static struct tsm_expr *expression(struct packer *p, struct tsm_expr *e)
 {
-    uint64_t kind = number(p, e ? e->kind + 1u : 0, TSM_EXPR_LIST + 1);
+    uint64_t kind = number(p, e ? e->kind + 1u : 0, TSM_EXPR_DATE_PART + 1);
     if (kind == 0 || p->bad || p->depth > TSM_PARSE_HEIGHT) {
         p->bad = p->bad || kind != 0;
         return NULL;
@@ -365,6 +380,21 @@ static void shape(struct packer *p, struct tsm_shape *s, const struct tsm_plan *
     p->bad = p->bad || (s->condition && !is_complete(s->condition));
 }
 
+/* Only a question that needs this has it. So an older release answers all others, and refuses it. */
+static void extensions(struct packer *p, struct tsm_compiled *c)
+{
+    struct tsm_months *m = &c->months;
+    if (p->out ? !m->length && !c->carry : p->in.p == p->in.end)
+        return;
+    c->carry = flag(p, c->carry);
+    m->length = (int64_t)number(p, (uint64_t)m->length, TSM_MONTHS_MAX);
+    m->shift = signed_number(p, m->shift);
+    m->offset = signed_number(p, m->offset);
+    m->zone = calendar(p, m->zone);
+    p->bad = p->bad || m->shift < -m->length || m->shift > m->length ||
+             (m->length && c->interval != m->length * TSM_MONTH);
+}
+
 static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
 {
     struct tsm_select *s = (struct tsm_select *)(uintptr_t)r->c->stmt;
@@ -387,6 +417,7 @@ static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
     marks(p, &r->series.outer, r->series.ndims);
     plan(p, r->plan);
     shape(p, r->shape, r->plan);
+    extensions(p, r->c);
 }
 
 void tsm_question_write(struct tsm_buf *out, enum tsm_question kind, struct tsm_run *r)
@@ -436,6 +467,7 @@ void tsm_question_free(struct tsm_run *r)
     for (struct owned_regex *o = u->regexes; o; o = o->next)
         tsm_regex_free(o->re);
     tsm_zone_free(u->zone);
+    tsm_zone_free(u->calendar);
     tsm_plan_release(r->plan);
     tsm_series_table_release(&r->series);
     tsm_series_table_release(&r->groups);

@@ -3,6 +3,8 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "query/exec/evicted.h"
+#include "query/exec/join.h"
+#include "query/exec/part_groups.h"
 #include "query/exec/run.h"
 #include "query/exec/source.h"
 #include "query/exec/window.h"
@@ -81,8 +83,15 @@ static void add_unit(struct tsm_run *r, unsigned source)
     *u = (struct tsm_unit){.source = source, .nseries = 1};
     u->fields = tsm_arena_calloc(&p->arena, b->shape->ncolumns * sizeof *u->fields);
     struct tsm_name_set names = {0};
-    for (size_t i = 1; i < b->shape->ncolumns; i++)
-        add_column(u, &names, &b->shape->columns[i]);
+    struct tsm_str alias = r->c->stmt->sources[source].alias;
+    for (size_t i = 1; i < b->shape->nshown; i++) {
+        struct tsm_out_column column = b->shape->columns[i];
+        struct tsm_str shown = column.head.name;
+        if (r->c->stmt->joins)
+            column.name = tsm_str_of(tsm_arena_printf(&p->arena, "%.*s.%.*s", (int)alias.n, alias.p,
+                                                      (int)shown.n, shown.p));
+        add_column(u, &names, &column);
+    }
     tsm_name_set_release(&names);
     tsm_sort(u->fields, u->nfields, sizeof *u->fields, compare_fields);
     u->tags = b->own;
@@ -123,6 +132,8 @@ static void compile_measurement(struct tsm_run *r, size_t source, struct tsm_com
                                .condition = r->c->condition,
                                .tmin = r->c->tmin,
                                .tmax = r->c->tmax,
+                               .own_tmin = TSM_TIME_MIN,
+                               .own_tmax = TSM_TIME_MAX,
                                .descending = r->c->descending};
     c->fields = tsm_arena_calloc(&r->arena, (p->nfields + p->ntags + 1) * sizeof *c->fields);
     c->subqueries = tsm_arena_calloc(&r->arena, sizeof *c->subqueries);
@@ -165,7 +176,7 @@ static bool reads_plain_rows(const struct tsm_run *r)
     for (size_t i = 0; i < r->nsources; i++) {
         const struct tsm_run *b = r->inner[i];
         if (b && (b->shape->ncalls || b->c->stmt->limit || b->c->stmt->offset ||
-                  b->c->fill == TSM_FILL_PREVIOUS || !reads_plain_rows(b)))
+                  b->c->fill == TSM_FILL_PREVIOUS || b->c->result || !reads_plain_rows(b)))
             return false;
     }
     return true;
@@ -192,14 +203,23 @@ static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *er
     return code;
 }
 
+/* intervals: leaves out what fill(carry) reads. */
+static uint64_t most_before(const struct tsm_run *r, bool intervals)
+{
+    uint64_t most = 0;
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        unsigned before = r->shape->calls[i].before;
+        most = before > most && !(intervals && before == TSM_ALL_BEFORE) ? before : most;
+    }
+    return most;
+}
+
 /* Each function must see the subqueries over its own time range. Plain rows are read once, for the
  * longest range, and the fold skips some. Other subqueries run once for each range. */
 static int prepare_ranges(struct tsm_run *r, struct tsm_err *err)
 {
     const struct tsm_shape *s = r->shape;
-    uint64_t most = 0;
-    for (size_t c = 0; c < s->ncalls; c++)
-        most = s->calls[c].before > most ? s->calls[c].before : most;
+    uint64_t most = most_before(r, false);
     for (size_t i = 0; i < r->nsources; i++)
         r->inner[i]->before = most;
     if (!r->c->interval || !most || reads_plain_rows(r))
@@ -223,10 +243,11 @@ static void cut_to_buckets(struct tsm_compiled *c, const struct tsm_query_contro
         c->tmin > TSM_TIME_MIN)
         return;
     static const struct tsm_select plain; /* influxd does not use the time zone here */
-    struct tsm_compiled intervals = {.stmt = &plain, .interval = c->interval, .offset = c->offset};
-    __int128 first = tsm_window_at(&intervals, c->tmax - 1).start;
-    first -= (__int128)c->interval * (control->max_buckets - 1) +
-             (c->descending ? 0 : c->look_back);
+    struct tsm_compiled last = {
+        .stmt = &plain, .interval = c->interval, .offset = c->offset, .months = c->months};
+    last.tmin = tsm_window_at(&last, c->tmax - 1).start;
+    __int128 first = tsm_compiled_reach(&last, control->max_buckets - 1) -
+                     (c->descending ? 0 : c->look_back);
     if (first > c->shard_tmin)
         c->shard_tmin = (int64_t)first;
 }
@@ -264,6 +285,9 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
             add_unit(r, i);
         r->subqueries = r->subqueries || r->inner[i];
     }
+    r->subqueries = r->subqueries || c->nparts;
+    if (!code && r->inner[0] && r->inner[0]->c->stmt->joins)
+        code = tsm_join_check_names(r, err);
     if (!code)
         code = tsm_shape_make(r->shape, r->plan, r->c, outer != NULL, err);
     if (!code)
@@ -362,6 +386,8 @@ static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct ts
     for (size_t i = 0; i < r->nsources && !code; i++)
         if (r->inner[i])
             code = inherit(r->inner[i], outermost, err);
+    if (r->c->nparts)
+        tsm_parts_add_dimensions(r);
     return code;
 }
 
@@ -375,12 +401,14 @@ static void extend(struct tsm_run *r)
         struct tsm_run *b = r->inner[i];
         if (!b)
             continue;
-        __int128 extra = (__int128)r->c->interval * b->before;
-        __int128 lo = r->c->tmin - extra, hi = r->c->tmax + extra;
+        bool all = b->before == TSM_ALL_BEFORE;
+        __int128 reach = tsm_compiled_reach(r->c, all ? most_before(r, true) : b->before);
         if (!r->c->descending)
-            b->c->tmin = lo < b->c->own_tmin ? b->c->own_tmin : (int64_t)lo;
+            b->c->tmin = reach < b->c->own_tmin ? b->c->own_tmin : (int64_t)reach;
         else
-            b->c->tmax = hi > b->c->own_tmax ? b->c->own_tmax : (int64_t)hi;
+            b->c->tmax = reach > b->c->own_tmax ? b->c->own_tmax : (int64_t)reach;
+        if (all || (r->c->tmin < b->c->tmin && r->c->tmin == TSM_TIME_MIN))
+            b->c->tmin = b->c->own_tmin;
         extend(b);
     }
 }
@@ -408,10 +436,11 @@ static int check_buckets(const struct tsm_run *r, struct tsm_err *err)
     if (r->outer || c->interval == 0 || c->tmin <= TSM_TIME_MIN || !r->q->opt->control ||
         r->shape->ncalls == 0)
         return TSM_OK;
-    __int128 span = (__int128)tsm_window_at(c, c->tmax - 1).start - tsm_window_at(c, c->tmin).start;
-    return span < 0
+    int64_t first = tsm_window_at(c, c->tmin).start, last = tsm_window_at(c, c->tmax - 1).start;
+    return last < first
                ? TSM_OK
-               : tsm_control_buckets(r->q->opt->control, (uint64_t)(span / c->interval) + 1, err);
+               : tsm_control_buckets(r->q->opt->control,
+                                     (uint64_t)tsm_windows_between(c, first, last) + 1, err);
 }
 
 /* Reads measurements, from the shards or from another source. */
@@ -429,8 +458,6 @@ static int run_over_source(struct tsm_run *r, struct tsm_err *err)
     o->free(o);
     return code;
 }
-
-static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err);
 
 /* Whether the rows of a subquery are read. influxd ignores them if none of the functions has a
  * field there. */
@@ -459,6 +486,8 @@ static bool any_call(const struct tsm_run *r)
 static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_table *names,
                            struct tsm_operator *next, struct tsm_err *err)
 {
+    if (r->c->stmt->joins)
+        return tsm_join_run(r, share, next, err);
     struct tsm_source_merge *m = r->nsources > 1 ? tsm_source_merge_new(r, r->nsources, names, next)
                                                  : NULL;
     int code = TSM_OK;
@@ -467,7 +496,7 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
         if (!drives(r, i))
             continue;
         b->out = tsm_subquery_new(r, b, names, m ? tsm_source_merge_source(m, i) : next);
-        code = run_one(b, share, err);
+        code = tsm_run_one(b, share, err);
     }
     if (m && !code)
         code = tsm_source_merge_run(m, err);
@@ -538,13 +567,16 @@ static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *
     return code;
 }
 
-static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
+int tsm_run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
 {
     int code = check_buckets(r, err);
     if (code || !reads_something(r))
         return code;
     r->memory = share;
-    return r->subqueries ? run_over_subqueries(r, share, err) : run_over_source(r, err);
+    if (r->c->result)
+        r->out = tsm_result_new(r, r->out);
+    code = r->subqueries ? run_over_subqueries(r, share, err) : run_over_source(r, err);
+    return code || !r->c->result ? code : tsm_result_end(r->out, err);
 }
 
 int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
@@ -561,7 +593,7 @@ int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
         extend(r);
     }
     if (!code)
-        code = run_one(r, (q->opt->memory - q->write_memory) / count_selects(r), err);
+        code = tsm_run_one(r, (q->opt->memory - q->write_memory) / count_selects(r), err);
     run_free(r);
     return code;
 }

@@ -72,6 +72,9 @@ struct tsm_run {
 int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
                    struct tsm_err *err);
 
+/* Runs one SELECT, whose output is set. share: the memory for it, and for each of its subqueries. */
+int tsm_run_one(struct tsm_run *r, size_t share, struct tsm_err *err);
+
 /* ---- sources --------------------------------------------------------------------------------- */
 
 /* Private to shards.c; see source.h. states: takes the states of the functions. If it is NULL, the
@@ -137,11 +140,15 @@ static inline bool tsm_folds_rows(const struct tsm_run *r)
  * query does not distinguish these series. */
 bool tsm_limits_each_series(const struct tsm_run *r);
 
+/* result.c: makes the output of a SELECT that has c->result. It owns `next`. */
+struct tsm_select_output *tsm_result_new(struct tsm_run *r, struct tsm_select_output *next);
+int tsm_result_end(struct tsm_select_output *o, struct tsm_err *err); /* no more rows come */
+
 /* ---- the select list ------------------------------------------------------------------------- */
 
 struct tsm_run_output {
     const struct tsm_shape *shape;
-    struct tsm_cells *inputs; /* aux, then calls */
+    struct tsm_cells *inputs; /* see shape.h */
     struct tsm_cells *cells;  /* the columns */
     void **made;              /* copies of the results of programs */
 };

@@ -413,7 +413,7 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
         }
         if (r->filter) {
             size_t count;
-            code = tsm_program_filter(r->filter, r->space, r->vecs, n, r->mask, &count, err);
+            code = tsm_program_filter(r->filter, r->space, t, r->vecs, n, r->mask, &count, err);
             if (code)
                 return code;
             if (count == 0)

@@ -61,3 +61,16 @@ uint32_t tsm_series_number(struct tsm_series_table *t, struct tsm_str name,
     tsm_buf_release(&key);
     return at;
 }
+
+uint32_t tsm_series_number_of(struct tsm_series_table *t, const struct tsm_series_head *head)
+{
+    size_t n = t->ndims;
+    struct tsm_str few[16] = {{0}},
+                   *values = n > 16 ? tsm_realloc_array(NULL, n, sizeof *values) : few;
+    for (size_t i = 0; i < n; i++)
+        values[i] = head->tags[i].value;
+    uint32_t number = tsm_series_number(t, head->name, values);
+    if (values != few)
+        tsm_free(values);
+    return number;
+}

@@ -9,6 +9,7 @@
 #include "base/arena.h"
 #include "base/map.h"
 #include "base/str.h"
+#include "query/context/sink.h"
 
 struct tsm_table_series {
     struct tsm_str name;          /* of the measurement */
@@ -31,5 +32,7 @@ void tsm_series_table_release(struct tsm_series_table *t);
 /* Returns the number of a series. A new one is added. */
 uint32_t tsm_series_number(struct tsm_series_table *t, struct tsm_str name,
                            const struct tsm_str *values);
+/* The same for a head whose tags are the dimensions. */
+uint32_t tsm_series_number_of(struct tsm_series_table *t, const struct tsm_series_head *head);
 
 #endif

@@ -120,7 +120,9 @@ static int keep_pending(struct waves *k, const struct tsm_plan_group *g,
         tsm_agg_result_fit(r);
         k->pending_bytes += r->n *
                             (sizeof *r->t + sizeof *r->v + (r->origins ? sizeof *r->origins : 0));
-        for (size_t i = 0; i < r->n && k->rows.agg.calls[c].call->out == TSM_STRING; i++)
+        const struct tsm_call *call = k->rows.agg.calls[c].call;
+        for (size_t i = 0; i < r->n && (r->before_steps ? call->points : call->out) == TSM_STRING;
+             i++)
             r->v[i].s = tsm_agg_rows_text(&k->rows, *r->v[i].s);
     }
     *results = (struct tsm_agg_group){0};
@@ -466,7 +468,7 @@ static bool comes_in_intervals(const struct waves *k)
 {
     const struct tsm_compiled *c = k->r->c;
     if (!k->closes || !k->r->nested || k->r->plan->grouped || !c->interval ||
-        c->fill != TSM_FILL_NONE || c->stmt->limit || c->stmt->offset || c->stmt->location)
+        c->fill != TSM_FILL_NONE || c->stmt->limit || c->stmt->offset || tsm_windows_vary(c))
         return false;
     for (size_t i = 0; i < k->rows.agg.ncalls; i++) {
         const struct tsm_agg_call *call = &k->rows.agg.calls[i];

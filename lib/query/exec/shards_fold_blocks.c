@@ -462,14 +462,15 @@ static int add_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t
     struct ends e = {.last = c->fn == TSM_FN_LAST, .type = c->type, .text = &k->task->text};
     uint32_t key = u->keys[s * r->plan->nfields + c->field];
     int code = TSM_OK;
-    int64_t t;
+    bool carried = c->call->before == TSM_ALL_BEFORE;
+    int64_t t, tmin = carried ? c->tmin : r->c->tmin, tmax = carried ? c->tmax : r->c->tmax;
     uint64_t value;
     if (u->series[s].filter == TSM_NO_FILTER && tsm_shard_key_type(u->shard, key) == c->type &&
-        tsm_key_end(u->shard, key, r->c->tmin, r->c->tmax, e.last, &t, &value)) {
+        tsm_key_end(u->shard, key, tmin, tmax, e.last, &t, &value)) {
         /* The row after it is from the same series. It can only be chosen if this one is not. */
         e.p[e.n++] = (struct tsm_partial){.v.u = value, .x.t = t};
     } else {
-        code = read_ends(k, u, s, c->field, &e, r->c->tmin, r->c->tmax);
+        code = read_ends(k, u, s, c->field, &e, tmin, tmax);
     }
     struct tsm_agg_state *l = &k->task->states[call];
     if (!code)

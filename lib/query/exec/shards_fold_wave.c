@@ -125,8 +125,8 @@ void tsm_agg_find_windows(struct tsm_agg_wave *w)
             continue;
         __int128 first = ((__int128)all[i].start - w->base) / c->interval,
                  end = ((__int128)all[i].end - w->base) / c->interval + 2;
-        /* with a time zone, intervals have different lengths; the very first is cut short */
-        if (end > MOST_WINDOWS || c->stmt->location || w->base == TSM_TIME_MIN) {
+        /* the very first interval is cut short */
+        if (end > MOST_WINDOWS || tsm_windows_vary(c) || w->base == TSM_TIME_MIN) {
             w->nwindows = SIZE_MAX;
             break;
         }

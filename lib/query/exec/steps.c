@@ -141,7 +141,8 @@ static uint64_t rows_behind(const struct tsm_agg_reducer *k, const struct tsm_ag
         return 0;
     int64_t last = tsm_window_at(c, c->descending ? k->c->from : k->c->to).start,
             t = in->t[in->n - 1];
-    return (uint64_t)((c->descending ? (__int128)t - last : (__int128)last - t) / c->interval);
+    return (uint64_t)(c->descending ? tsm_windows_between(c, last, t)
+                                    : tsm_windows_between(c, t, last));
 }
 
 /* ---- the points of a function ---------------------------------------------------------------- */
@@ -194,6 +195,8 @@ static bool can_wait(const struct tsm_agg_reducer *k)
 {
     const struct tsm_call *c = k->c->call;
     const struct tsm_plan *p = k->r->plan;
+    if (c->carried) /* that value is only known when all calls have their points */
+        return true;
     for (size_t i = 0; i < c->nsteps; i++)
         if (c->steps[i].fn == TSM_FN_HOLT_WINTERS || c->steps[i].fn == TSM_FN_HOLT_WINTERS_WITH_FIT)
             return false;

@@ -4,6 +4,8 @@
 #include <math.h>
 
 #include "base/alloc.h"
+#include "query/exec/join.h"
+#include "query/exec/part_groups.h"
 #include "base/banned.h"
 
 struct input {     /* a column that is read */
@@ -40,6 +42,7 @@ struct reader {
     size_t *dims;
     struct tsm_name_set known; /* names of the subquery's columns, and the column for each name */
     size_t *columns;
+    struct tsm_str alias, joined; /* of a join's side: its name, and that of all series */
 };
 
 /* ---- what is read ---------------------------------------------------------------------------- */
@@ -53,7 +56,7 @@ static void note_columns(struct reader *r)
 {
     const struct tsm_shape *s = r->from->shape;
     r->columns = tsm_realloc_array(NULL, 2 * s->ncolumns, sizeof *r->columns);
-    for (size_t i = 1; i < s->ncolumns; i++) {
+    for (size_t i = 1; i < s->nshown; i++) {
         const struct tsm_str names[] = {
             [BY_NAME] = s->columns[i].name, [BY_HEAD] = s->heads[i].name};
         for (unsigned kind = BY_NAME; kind <= BY_HEAD; kind++) {
@@ -81,7 +84,10 @@ static void add_input(struct reader *r, size_t column, size_t tag, enum tsm_type
 static void add_read(struct reader *r, struct tsm_str name, enum tsm_type type)
 {
     const struct tsm_run *b = r->from;
-    size_t column = find_column(r, name, BY_NAME);
+    struct tsm_str shown;
+    size_t column = !r->alias.n                              ? find_column(r, name, BY_NAME)
+                    : tsm_join_names(r->alias, name, &shown) ? find_column(r, shown, BY_HEAD)
+                                                             : SIZE_MAX;
     if (column != SIZE_MAX) {
         add_input(r, column, SIZE_MAX, type);
         return;
@@ -210,7 +216,8 @@ static void number_series(struct reader *r)
         for (size_t i = 0; i < r->table->ndims; i++)
             values[i] = r->dims[i] == SIZE_MAX ? TSM_STR("") : s->values[r->dims[i]];
         TSM_GROW(r->numbers, r->nnumbers + 1, r->capnumbers);
-        r->numbers[r->nnumbers++] = tsm_series_number(r->table, s->name, values);
+        r->numbers[r->nnumbers++] = tsm_series_number(r->table, r->alias.n ? r->joined : s->name,
+                                                      values);
     }
     tsm_free(values);
 }
@@ -284,28 +291,21 @@ static int take(struct tsm_select_output *o, const struct tsm_batch *rows, struc
     }
     if (r->filter) {
         size_t count;
-        int code = tsm_program_filter(r->filter, r->space, r->vecs, n, r->mask, &count, err);
+        int code = tsm_program_filter(r->filter, r->space, t, r->vecs, n, r->mask, &count, err);
         if (code || count == 0)
             return code;
         if (count < n)
             n = compact(r, n, count, &t);
     }
+    if (r->reads->c->nparts)
+        tsm_parts_number(r->reads, t, n, r->series);
     struct tsm_batch b = {.n = n, .t = t, .columns = r->vecs, .series = r->series};
     return r->next->take(r->next, &b, err);
 }
 
 static uint32_t number_of(struct tsm_select_output *o, const struct tsm_series_head *head)
 {
-    struct tsm_series_table *table = &((struct reader *)o)->from->series;
-    size_t n = table->ndims;
-    struct tsm_str few[16] = {{0}},
-                   *values = n > 16 ? tsm_realloc_array(NULL, n, sizeof *values) : few;
-    for (size_t i = 0; i < n; i++)
-        values[i] = head->tags[i].value;
-    uint32_t number = tsm_series_number(table, head->name, values);
-    if (values != few)
-        tsm_free(values);
-    return number;
+    return tsm_series_number_of(&((struct reader *)o)->from->series, head);
 }
 
 static int end_series(struct tsm_select_output *o, struct tsm_err *err)
@@ -351,6 +351,11 @@ struct tsm_select_output *tsm_subquery_new(struct tsm_run *reads, struct tsm_run
                                            .end_series = end_series,
                                            .free = reader_free,
                                            .mixed = true};
+    for (size_t i = 0; reads->c->stmt->joins && i < reads->nsources; i++)
+        if (reads->inner[i] == from)
+            r->alias = reads->c->stmt->sources[i].alias;
+    if (r->alias.n)
+        r->joined = tsm_join_name(reads);
     note_columns(r);
     for (size_t i = 0; i < p->nfields; i++)
         add_read(r, p->fields[i].name, tsm_type_of(p->fields[i].type));
@@ -367,6 +372,7 @@ struct tsm_select_output *tsm_subquery_new(struct tsm_run *reads, struct tsm_run
     r->space = tsm_program_space_new();
     r->dims = tsm_calloc(table->ndims + 1, sizeof *r->dims);
     for (size_t i = 0; i < table->ndims; i++)
-        r->dims[i] = tsm_names_find(from->series.dims, from->series.ndims, table->dims[i]);
+        r->dims[i] = tsm_names_find(from->series.dims, from->series.ndims - from->c->nparts,
+                                    table->dims[i]);
     return &r->output;
 }

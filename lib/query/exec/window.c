@@ -88,6 +88,11 @@ struct tsm_window tsm_window_at(const struct tsm_compiled *c, int64_t t)
 {
     if (c->interval == 0)
         return (struct tsm_window){TSM_TIME_MIN, INT64_MAX};
+    if (c->months.length) {
+        int64_t number = tsm_months_number(&c->months, t);
+        return (struct tsm_window){tsm_months_start(&c->months, number),
+                                   tsm_months_start(&c->months, number + 1)};
+    }
     if (c->stmt->location)
         return window_in_zone(c, t);
     __int128 x = (__int128)t - c->offset, d = c->interval,

@@ -12,13 +12,25 @@ struct tsm_window {
 };
 struct tsm_window tsm_window_at(const struct tsm_compiled *c, int64_t t);
 
-/* The same for a time that is not before the end of the interval w. It needs no division if that is
+/* Whether intervals may differ in length. */
+static inline bool tsm_windows_vary(const struct tsm_compiled *c)
+{
+    return c->stmt->location || c->months.length;
+}
+
+/* How many intervals there are from the start of one to that of a later one. */
+static inline __int128 tsm_windows_between(const struct tsm_compiled *c, int64_t from, int64_t to)
+{
+    return ((__int128)to - from + (c->months.length ? c->interval / 2 : 0)) / c->interval;
+}
+
+/* The same as tsm_window_at() for a time that is not before the end of the interval w. It needs no division if that is
  * in the next one. */
 static inline struct tsm_window tsm_window_after(const struct tsm_compiled *c, struct tsm_window w,
                                                  int64_t t)
 {
     int64_t end;
-    if (c->stmt->location || __builtin_add_overflow(w.end, c->interval, &end) || t >= end)
+    if (tsm_windows_vary(c) || __builtin_add_overflow(w.end, c->interval, &end) || t >= end)
         return tsm_window_at(c, t);
     return (struct tsm_window){w.end, end};
 }

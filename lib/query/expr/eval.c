@@ -23,6 +23,7 @@ enum step {
     STEP_ALONE,
     STEP_MATH,
     STEP_ABS, /* of integers */
+    STEP_DATE_PART,
     STEP_FIXED
 };
 
@@ -35,6 +36,8 @@ struct tsm_program {
     size_t nodes;  /* in the root: how many nodes there are */
     enum tsm_function math;
     const struct tsm_regex *re;
+    enum tsm_date_part part;
+    const struct tsm_zone *zone;
     union tsm_value value;
     /* STEP_COMPARE of an integer (cast) and an unsigned: a negative integer is less than all
      * unsigned */
@@ -284,6 +287,13 @@ static struct tsm_program *build(struct builder *b, const struct tsm_expr *e)
         p = node(b, STEP_INPUT, type);
         p->number = input;
         return p;
+    case TSM_EXPR_DATE_PART:
+        input = b->input_of(b->ctx, e, &type);
+        p = node(b, type == TSM_NONE ? STEP_DATE_PART : STEP_INPUT, TSM_INTEGER);
+        p->number = type == TSM_NONE ? p->number : input;
+        p->part = e->u.part.which;
+        p->zone = e->u.part.zone;
+        return p;
     case TSM_EXPR_REGEX:
         p = node(b, STEP_REGEX, TSM_NONE);
         p->re = e->u.regex.re;
@@ -329,6 +339,7 @@ enum tsm_type tsm_program_type(const struct tsm_program *p)
 
 struct run {
     struct tsm_program_space *s;
+    const int64_t *times;
     const struct tsm_cells *inputs;
     size_t n;
     struct tsm_err *err;
@@ -599,6 +610,13 @@ static void absolute(const int64_t *x, size_t n, int64_t *out)
         out[i] = x[i] < 0 ? F_ISUB(0, x[i]) : x[i];
 }
 
+static const int64_t *date_parts(struct run *r, const struct tsm_program *p)
+{
+    int64_t *out = room(r, p, r->n);
+    tsm_date_parts(p->zone, p->part, r->times, r->n, out);
+    return out;
+}
+
 static const uint8_t one_null = 1;
 
 static int run(struct run *r, const struct tsm_program *p, struct tsm_cells *out)
@@ -619,6 +637,9 @@ static int run(struct run *r, const struct tsm_program *p, struct tsm_cells *out
         return TSM_OK;
     case STEP_REGEX:
         out->constant = true;
+        return TSM_OK;
+    case STEP_DATE_PART:
+        out->v.i = date_parts(r, p);
         return TSM_OK;
     default:
         break;
@@ -672,7 +693,7 @@ static int run(struct run *r, const struct tsm_program *p, struct tsm_cells *out
     return code;
 }
 
-int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s,
+int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s, const int64_t *times,
                     const struct tsm_cells *inputs, size_t n, struct tsm_cells *out,
                     struct tsm_err *err)
 {
@@ -681,7 +702,7 @@ int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s,
         memset(s->buffers + s->n, 0, (p->nodes - s->n) * sizeof *s->buffers);
         s->n = p->nodes;
     }
-    struct run r = {s, inputs, n, err};
+    struct run r = {s, times, inputs, n, err};
     return run(&r, p, out);
 }
 
@@ -699,12 +720,12 @@ static size_t count_set(const uint8_t *mask, size_t n)
 }
 
 int tsm_program_filter(const struct tsm_program *p, struct tsm_program_space *s,
-                       const struct tsm_cells *inputs, size_t n, uint8_t *mask, size_t *count,
-                       struct tsm_err *err)
+                       const int64_t *times, const struct tsm_cells *inputs, size_t n,
+                       uint8_t *mask, size_t *count, struct tsm_err *err)
 {
     *count = 0;
     struct tsm_cells v;
-    int code = tsm_program_run(p, s, inputs, n, &v, err);
+    int code = tsm_program_run(p, s, times, inputs, n, &v, err);
     if (code)
         return code;
     if (v.type != TSM_BOOLEAN) {

@@ -133,6 +133,11 @@ bool tsm_function_row_takes(const struct tsm_function_row *row, enum tsm_data_ty
 enum tsm_data_type tsm_function_row_gives(const struct tsm_function_row *row,
                                           enum tsm_data_type type);
 bool tsm_function_selects(enum tsm_function fn);
+/* Whether influxd fills in intervals without a point for this function. */
+static inline bool tsm_function_is_filled(enum tsm_function fn)
+{
+    return fn != TSM_FN_DISTINCT && fn != TSM_FN_TOP && fn != TSM_FN_BOTTOM && fn != TSM_FN_RAW;
+}
 /* Whether a call is one of the mathematical functions. influxd's planner does not count them as
  * calls. */
 bool tsm_function_is_math(struct tsm_str name);

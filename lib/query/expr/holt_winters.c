@@ -56,6 +56,8 @@ static int add(struct tsm_transform *base, const struct tsm_transform_point *p,
         TSM_GROW(t->points, t->n + 1, t->cap);
     }
     t->points[t->n] = *p;
+    if (base->spec.months)
+        t->points[t->n].t = tsm_months_number(base->spec.months, p->t);
     t->points[t->n++].v.f = tsm_transform_float(base, p->v);
     return TSM_OK;
 }
@@ -325,11 +327,14 @@ static void fit(struct holt_winters *t, double *best)
 static void give(struct holt_winters *t, const struct tsm_transform_sink *out)
 {
     bool all = t->base.spec.fn == TSM_FN_HOLT_WINTERS_WITH_FIT;
+    const struct tsm_months *months = t->base.spec.months;
     uint64_t interval = (uint64_t)t->base.spec.interval;
     uint64_t time = (uint64_t)t->points[all ? 0 : t->n - 1].t + (all ? 0 : interval);
     for (size_t i = all ? 0 : t->ny; i < t->ny + (size_t)t->base.spec.n; i++, time += interval)
         if (!isnan(t->forecast[i]))
-            tsm_transform_give_float(&t->base, out, (int64_t)time, t->forecast[i]);
+            tsm_transform_give_float(
+                &t->base, out, months ? tsm_months_start(months, (int64_t)time) : (int64_t)time,
+                t->forecast[i]);
 }
 
 static int end(struct tsm_transform *base, const struct tsm_transform_sink *out,

@@ -8,6 +8,8 @@
 #include <math.h>
 
 #include "base/time.h"
+#include "influxql/extension.h"
+#include "query/expr/calendar_call.h"
 #include "query/expr/math_call.h"
 #include "base/banned.h"
 
@@ -52,6 +54,7 @@ bool tsm_expr_is_literal(const struct tsm_expr *e)
     case TSM_EXPR_TIME:
     case TSM_EXPR_NIL:
     case TSM_EXPR_LIST:
+    case TSM_EXPR_MONTHS:
         return true;
     default:
         return false;
@@ -74,6 +77,7 @@ struct folder {
     struct tsm_arena *a;
     const int64_t *now;          /* NULL: now() stays a call */
     const struct tsm_zone *zone; /* of times in quotes */
+    const struct tsm_zone *calendar;
 };
 
 static bool as_time(const struct folder *k, const struct tsm_expr *e, int64_t *t)
@@ -355,6 +359,8 @@ static struct tsm_expr *fold(const struct folder *k, enum tsm_token op, const st
                              const struct tsm_expr *r)
 {
     struct tsm_expr *e;
+    if (l->kind == TSM_EXPR_MONTHS || r->kind == TSM_EXPR_MONTHS)
+        return tsm_fold_months(k->a, k->calendar, op, l, r);
     switch (l->kind) {
     case TSM_EXPR_BOOLEAN:
         return fold_boolean(k, op, l->u.boolean, r);
@@ -437,7 +443,7 @@ static struct tsm_expr *fold_call(const struct folder *k, const struct tsm_expr 
 {
     enum tsm_function fn = tsm_function_find(e->u.call.name);
     double args[2] = {0, 0}, result;
-    if (!tsm_expr_is_math(e) || e->u.call.nargs != tsm_math_args(fn))
+    if (e->u.call.nargs != tsm_math_args(fn))
         return NULL;
     bool numbers = true;
     for (size_t i = 0; i < e->u.call.nargs; i++) {
@@ -483,7 +489,8 @@ static struct tsm_expr *reduce(const struct folder *k, const struct tsm_expr *e)
         out->u.call.args = tsm_arena_calloc(k->a, e->u.call.nargs * sizeof *out->u.call.args);
         for (size_t i = 0; i < e->u.call.nargs; i++)
             out->u.call.args[i] = reduce(k, e->u.call.args[i]);
-        below = fold_call(k, out);
+        below = tsm_expr_is_math(out) ? fold_call(k, out)
+                                      : tsm_fold_calendar_call(k->a, k->calendar, out);
         if (below)
             out = below;
         break;
@@ -502,8 +509,35 @@ static struct tsm_expr *reduce_whole(const struct folder *k, const struct tsm_ex
 
 struct tsm_expr *tsm_reduce(struct tsm_arena *a, const struct tsm_expr *e, const int64_t *now)
 {
-    const struct folder k = {a, now, NULL};
+    const struct folder k = {a, now, NULL, NULL};
     return reduce_whole(&k, e);
+}
+
+struct tsm_expr *tsm_reduce_in(struct tsm_arena *a, const struct tsm_expr *e,
+                               const struct tsm_zone *calendar)
+{
+    const struct folder k = {a, NULL, NULL, calendar};
+    return reduce_whole(&k, e);
+}
+
+bool tsm_reduce_calendar(struct tsm_arena *a, struct tsm_expr *e, int64_t now)
+{
+    char text[TSM_TIME_TEXT_MAX];
+    if (!e || e->kind == TSM_EXPR_PAREN)
+        return e && tsm_reduce_calendar(a, e->u.paren, now);
+    if (e->kind != TSM_EXPR_BINARY)
+        return false;
+    struct tsm_expr *l = e->u.binary.lhs, *r = e->u.binary.rhs;
+    if (!tsm_expr_is_time(l) && !tsm_expr_is_time(r)) {
+        bool left = tsm_reduce_calendar(a, l, now);
+        return tsm_reduce_calendar(a, r, now) || left;
+    }
+    struct tsm_expr *value = tsm_expr_is_time(l) ? r : l, *time = tsm_reduce(a, value, &now);
+    if (!tsm_expr_extension(value) || time->kind != TSM_EXPR_TIME)
+        return false;
+    value->kind = TSM_EXPR_STRING;
+    value->u.string = tsm_arena_str(a, tsm_str(text, tsm_format_rfc3339(text, time->u.integer)));
+    return true;
 }
 
 /* ---- conditions ------------------------------------------------------------------------------ */
@@ -533,7 +567,10 @@ const char *tsm_expr_go_type(const struct tsm_expr *e)
     case TSM_EXPR_PAREN:
         return "*influxql.ParenExpr";
     case TSM_EXPR_CALL:
+    case TSM_EXPR_DATE_PART:
         return "*influxql.Call";
+    case TSM_EXPR_MONTHS:
+        return "months, which have no fixed length";
     case TSM_EXPR_VAR:
         return "*influxql.VarRef";
     case TSM_EXPR_WILDCARD:
@@ -601,6 +638,8 @@ static int time_range(struct split *s, enum tsm_token op, const struct tsm_expr 
             t = lit->u.number >= -9223372036854775808.0 && lit->u.number < 9223372036854775808.0
                     ? (int64_t)lit->u.number
                     : INT64_MIN;
+        else if (tsm_expr_extension(lit))
+            return tsm_calendar_misuse(lit, s->err);
         else
             return tsm_err_set(s->err, TSM_EQUERY,
                                "invalid operation: time and %s are not compatible",
@@ -699,12 +738,23 @@ int tsm_condition_split(struct tsm_arena *a, const struct tsm_expr *condition, i
                         const struct tsm_zone *zone, struct tsm_expr **rest,
                         struct tsm_time_range *range, struct tsm_err *err)
 {
+    return tsm_condition_split_in(a, condition, now, zone, zone, rest, range, err);
+}
+
+int tsm_condition_split_in(struct tsm_arena *a, const struct tsm_expr *condition, int64_t now,
+                           const struct tsm_zone *zone, const struct tsm_zone *calendar,
+                           struct tsm_expr **rest, struct tsm_time_range *range,
+                           struct tsm_err *err)
+{
     *rest = NULL;
     *range = (struct tsm_time_range){0};
     if (!condition)
         return TSM_OK;
-    struct split s = {{a, &now, zone}, err};
+    struct split s = {{a, &now, zone, calendar}, err};
     int code = split(&s, condition, rest, range);
+    if (code)
+        return code;
+    code = tsm_calendar_check(*rest, err);
     if (code)
         return code;
     if (*rest && (*rest)->kind == TSM_EXPR_PAREN)

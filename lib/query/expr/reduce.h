@@ -17,6 +17,13 @@ struct tsm_time_range {
  * is a new tree in the arena. */
 struct tsm_expr *tsm_reduce(struct tsm_arena *a, const struct tsm_expr *e, const int64_t *now);
 
+/* The same without now(), for a query whose calendar is that of a zone. */
+struct tsm_expr *tsm_reduce_in(struct tsm_arena *a, const struct tsm_expr *e,
+                               const struct tsm_zone *calendar);
+/* Changes times that are computed by the calendar of UTC to times in quotes, in place. So a delete
+ * means the same to InfluxDB and to older releases. Returns whether there was any. */
+bool tsm_reduce_calendar(struct tsm_arena *a, struct tsm_expr *condition, int64_t now);
+
 /* Splits a condition. *rest is what is not about time, reduced; NULL when nothing is left. The time
  * range is the intersection of all comparisons with time, wherever they stand in the tree, as in
  * influxd. A time in quotes without an offset is in the zone (NULL: UTC). TSM_EQUERY with influxd's
@@ -24,6 +31,11 @@ struct tsm_expr *tsm_reduce(struct tsm_arena *a, const struct tsm_expr *e, const
 int tsm_condition_split(struct tsm_arena *a, const struct tsm_expr *condition, int64_t now,
                         const struct tsm_zone *zone, struct tsm_expr **rest,
                         struct tsm_time_range *range, struct tsm_err *err);
+/* The same for a subquery, whose months and date_part() may have the zone of an outer query. */
+int tsm_condition_split_in(struct tsm_arena *a, const struct tsm_expr *condition, int64_t now,
+                           const struct tsm_zone *zone, const struct tsm_zone *calendar,
+                           struct tsm_expr **rest, struct tsm_time_range *range,
+                           struct tsm_err *err);
 
 /* Whether influxql takes a string for a time: it begins like a date. */
 bool tsm_looks_like_time(struct tsm_str s);

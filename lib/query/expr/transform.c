@@ -58,8 +58,10 @@ static int add_derivative(struct tsm_transform *base, const struct tsm_transform
     else
         diff = t->curr.u > t->prev.u ? (double)(t->curr.u - t->prev.u)
                                      : -(double)(t->prev.u - t->curr.u);
-    int64_t elapsed = base->spec.ascending ? since(t->curr_t, t->prev_t)
-                                           : since(t->prev_t, t->curr_t);
+    const struct tsm_months *months = base->spec.months;
+    int64_t curr = months ? tsm_months_number(months, t->curr_t) : t->curr_t,
+            prev = months ? tsm_months_number(months, t->prev_t) : t->prev_t,
+            elapsed = base->spec.ascending ? since(curr, prev) : since(prev, curr);
     t->has_prev = false;
     if (base->spec.fn == TSM_FN_NON_NEGATIVE_DERIVATIVE && diff < 0)
         return TSM_OK;

@@ -10,6 +10,7 @@
 #ifndef TSM_QUERY_TRANSFORM_H
 #define TSM_QUERY_TRANSFORM_H
 
+#include "base/calendar.h"
 #include "query/context/control.h"
 #include "query/expr/functions.h"
 
@@ -29,6 +30,9 @@ struct tsm_transform_spec {
     int64_t interval;       /* of GROUP BY time(); 0: none */
     /* offset of the intervals; for holt_winters with that of the time zone at that time */
     int64_t offset;
+    /* Intervals of months count as equally long: for holt_winters, and for a derivative without a
+     * unit. Then unit and interval are 1. Else NULL. */
+    const struct tsm_months *months;
     uint64_t seed;                     /* sample */
     struct tsm_query_control *control; /* for holt_winters(), which may take long; may be NULL */
 };

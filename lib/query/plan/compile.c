@@ -6,6 +6,7 @@
 
 #include "base/account.h"
 #include "base/time.h"
+#include "query/expr/calendar_call.h"
 #include "query/expr/reduce.h"
 #include "base/banned.h"
 
@@ -23,7 +24,7 @@ static int compile_offset(struct tsm_compiler *k, const struct tsm_expr *e)
         return TSM_OK;
     }
     if (e->kind == TSM_EXPR_CALL) {
-        if (!tsm_is_call(e, "now"))
+        if (!tsm_expr_is_call(e, "now"))
             return FAIL(k, "time dimension offset function must be now()");
         if (e->u.call.nargs)
             return FAIL(k, "time dimension offset now() function requires no arguments");
@@ -42,17 +43,50 @@ static int compile_offset(struct tsm_compiler *k, const struct tsm_expr *e)
     return TSM_OK;
 }
 
+static int compile_months(struct tsm_compiler *k, const struct tsm_expr *e)
+{
+    struct tsm_compiled *c = k->c;
+    c->months.zone = c->calendar;
+    const char *fault = tsm_months_of(e, &c->months);
+    c->interval = c->months.length * TSM_MONTH;
+    return fault ? FAIL(k, "%s", fault) : TSM_OK;
+}
+
+size_t tsm_compiled_part(const struct tsm_compiled *c, const struct tsm_expr *part)
+{
+    for (size_t i = 0; i < c->nparts; i++)
+        if (c->parts[i].u.part.which == part->u.part.which)
+            return i;
+    return SIZE_MAX;
+}
+
+static int compile_part(struct tsm_compiler *k, const struct tsm_expr *e)
+{
+    struct tsm_compiled *c = k->c;
+    if (tsm_compiled_part(c, e) != SIZE_MAX)
+        return FAIL(k, "GROUP BY has %s twice", tsm_compile_text(k, e));
+    if (!c->parts)
+        c->parts = tsm_arena_alloc(c->arena, TSM_DATE_PARTS * sizeof *c->parts);
+    c->parts[c->nparts++] = *e;
+    return TSM_OK;
+}
+
 static int compile_time(struct tsm_compiler *k, const struct tsm_expr *e)
 {
     struct tsm_compiled *c = k->c;
-    if (!tsm_is_call(e, "time"))
+    if (!tsm_expr_is_call(e, "time") && tsm_expr_extension(e))
+        return tsm_calendar_misuse(e, k->err);
+    if (!tsm_expr_is_call(e, "time"))
         return FAIL(k, "only time() calls allowed in dimensions");
     if (e->u.call.nargs < 1 || e->u.call.nargs > 2)
         return FAIL(k, "time dimension expected 1 or 2 arguments");
-    if (e->u.call.args[0]->kind != TSM_EXPR_DURATION)
+    bool months = e->u.call.args[0]->kind == TSM_EXPR_MONTHS;
+    if (e->u.call.args[0]->kind != TSM_EXPR_DURATION && !months)
         return FAIL(k, "time dimension must have duration argument");
     if (c->interval)
         return FAIL(k, "multiple time dimensions not allowed");
+    if (months)
+        return compile_months(k, e);
     c->interval = e->u.call.args[0]->u.integer;
     return e->u.call.nargs == 2 ? compile_offset(k, e->u.call.args[1]) : TSM_OK;
 }
@@ -65,14 +99,15 @@ static int compile_dimensions(struct tsm_compiler *k)
         int code = tsm_account_step(k->err);
         if (code)
             return code;
-        struct tsm_expr *e = tsm_reduce(c->arena, c->stmt->dimensions[i], NULL);
+        struct tsm_expr *e = tsm_reduce_in(c->arena, c->stmt->dimensions[i], c->calendar);
         switch (e->kind) {
         case TSM_EXPR_VAR:
             if (tsm_expr_is_time(e))
                 return FAIL(k, "time() is a function and expects at least one argument");
             break;
         case TSM_EXPR_CALL:
-            code = compile_time(k, e);
+        case TSM_EXPR_DATE_PART:
+            code = e->kind == TSM_EXPR_CALL ? compile_time(k, e) : compile_part(k, e);
             if (code)
                 return code;
             continue;
@@ -92,15 +127,18 @@ static int preprocess(struct tsm_compiler *k)
 {
     struct tsm_compiled *c = k->c;
     struct tsm_time_range range;
-    int code = tsm_condition_split(c->arena, c->stmt->condition, k->now, c->stmt->location,
-                                   &c->condition, &range, k->err);
+    int code = tsm_condition_split_in(c->arena, c->stmt->condition, k->now, c->stmt->location,
+                                      c->calendar, &c->condition, &range, k->err);
     if (!code)
         code = tsm_compile_condition(k, c->condition);
     if (!code)
         code = compile_dimensions(k);
     if (code)
         return code;
-    c->fill = c->stmt->fill;
+    tsm_compile_limits(c);
+    c->carry = c->stmt->fill == TSM_FILL_CARRY;
+    c->fill = c->carry ? TSM_FILL_PREVIOUS : c->stmt->fill;
+    c->whole_rows = c->whole_rows || c->carry;
     c->tmin = range.has_min ? range.min : TSM_TIME_MIN;
     /* With GROUP BY time() the range ends at now(), unless the statement says otherwise. */
     c->tmax = range.has_max ? range.max : c->interval ? k->now : TSM_TIME_MAX;
@@ -123,16 +161,21 @@ static int compile_fields(struct tsm_compiler *k)
                 c->time_name = f->alias;
             continue;
         }
-        struct tsm_expr *e = tsm_reduce(c->arena, f->expr, NULL);
+        struct tsm_expr *e = tsm_reduce_in(c->arena, f->expr, c->calendar);
         c->fields[c->nfields++] = (struct tsm_select_field){e, f->alias};
         k->allow_wildcard = true;
         int code = tsm_account_step(k->err);
+        if (!code)
+            code = tsm_calendar_check(e, k->err);
         if (!code)
             code = tsm_compile_expr(k, e);
         if (code)
             return code;
     }
-    return TSM_OK;
+    if (c->nfields && !c->ncalls && !k->has_auxiliary && tsm_expr_extension(c->fields->expr))
+        return FAIL(k,
+                    "date_part() needs a field beside it, as in SELECT x, date_part('hour', time)");
+    return tsm_compile_result(k);
 }
 
 static int check_fields(struct tsm_compiler *k)
@@ -143,12 +186,15 @@ static int check_fields(struct tsm_compiler *k)
     if (c->ncalls > 1 && k->top_or_bottom)
         return FAIL(k, "selector function %s() cannot be combined with other functions",
                     k->top_or_bottom);
+    if (c->carry && (!c->ncalls || !c->interval))
+        return FAIL(k, "fill(carry) needs a function and intervals, as in SELECT last(x) ... "
+                       "GROUP BY time(1h) fill(carry)");
     if (c->ncalls == 0) {
         if (c->fill == TSM_FILL_NONE)
             return FAIL(k, "fill(none) must be used with a function");
         if (c->fill == TSM_FILL_LINEAR)
             return FAIL(k, "fill(linear) must be used with a function");
-        if (c->interval && !c->inherited_interval)
+        if ((c->interval && !c->inherited_interval) || c->nparts)
             return FAIL(k, "GROUP BY requires at least one aggregate function");
     }
     if (k->has_distinct && (c->ncalls != 1 || k->has_auxiliary))
@@ -166,19 +212,39 @@ static int check_fields(struct tsm_compiler *k)
 
 /* ---- the statement --------------------------------------------------------------------------- */
 
+__int128 tsm_compiled_reach(const struct tsm_compiled *c, uint64_t intervals)
+{
+    const struct tsm_months *m = &c->months;
+    if (!m->length || !intervals) {
+        __int128 extra = (__int128)c->interval * intervals;
+        return c->descending ? c->tmax + extra : c->tmin - extra;
+    }
+    int64_t n = intervals > INT32_MAX ? INT32_MAX : (int64_t)intervals;
+    return c->descending ? tsm_months_start(m, tsm_months_number(m, c->tmax) + n + 1) - 1
+                         : tsm_months_start(m, tsm_months_number(m, c->tmin) - n);
+}
+
 /* Extends the range for which shards are read: some transforms need earlier intervals. */
 static void extend_range(struct tsm_compiler *k)
 {
     struct tsm_compiled *c = k->c;
     __int128 extra = (__int128)c->interval * k->extra_intervals;
-    __int128 lo = c->tmin - extra, hi = c->tmax + extra;
+    __int128 reach = tsm_compiled_reach(c, (uint64_t)k->extra_intervals);
     c->look_back = extra > INT64_MAX ? INT64_MAX : (int64_t)extra;
     c->shard_tmin = c->tmin;
     c->shard_tmax = c->tmax;
     if (!c->descending)
-        c->shard_tmin = lo < TSM_TIME_MIN ? TSM_TIME_MIN : (int64_t)lo;
+        c->shard_tmin = reach < TSM_TIME_MIN ? TSM_TIME_MIN : (int64_t)reach;
     else
-        c->shard_tmax = hi > TSM_TIME_MAX ? TSM_TIME_MAX : (int64_t)hi;
+        c->shard_tmax = reach > TSM_TIME_MAX ? TSM_TIME_MAX : (int64_t)reach;
+}
+
+static bool carries(const struct tsm_compiled *c)
+{
+    bool any = c->carry;
+    for (size_t i = 0; i < c->stmt->nsources && !any; i++)
+        any = c->subqueries[i] && carries(c->subqueries[i]);
+    return any;
 }
 
 static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select *s,
@@ -203,17 +269,37 @@ static int compile_rest(struct tsm_compiler *k)
     return code;
 }
 
+/* A join and its sides are read in the zone of the SELECT around them, unless they have their own. */
+static const struct tsm_select *in_zone_of(const struct tsm_compiled *o, const struct tsm_select *s)
+{
+    if ((!s->joins && !o->stmt->joins) || s->zone.n)
+        return s;
+    struct tsm_select *copy = tsm_arena_alloc(o->arena, sizeof *copy);
+    *copy = *s;
+    copy->location = o->calendar;
+    return copy;
+}
+
 /* A subquery takes from the outer query what it does not say itself. Its time range is limited by
  * that of the outer query. */
 static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select *s,
                             struct tsm_compiled *c)
 {
     const struct tsm_compiled *o = outer->c;
-    *c = (struct tsm_compiled){.arena = o->arena, .stmt = s};
+    *c = (struct tsm_compiled){.arena = o->arena,
+                               .stmt = in_zone_of(o, s),
+                               .calendar = s->zone.n ? s->location : o->calendar,
+                               .whole_rows = o->stmt->joins};
     struct tsm_compiler k = {.c = c, .err = outer->err, .now = outer->now, .only_selectors = true};
     int code = preprocess(&k);
     if (code)
         return code;
+    if (o->stmt->joins && tsm_sources_several(s->sources, s->nsources))
+        return FAIL(outer, "each side of a join reads one measurement, which it names");
+    if (s->joins) {
+        c->dimensions = o->dimensions;
+        c->ndimensions = o->ndimensions;
+    }
     if (s->ordered && s->descending != o->descending)
         return FAIL(outer, "subqueries must be ordered in the same direction as the query itself");
     c->descending = o->descending;
@@ -226,6 +312,7 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
     if (o->interval && !c->interval) {
         c->interval = o->interval;
         c->offset = o->offset;
+        c->months = o->months;
         c->inherited_interval = true;
     }
     return compile_rest(&k);
@@ -234,13 +321,16 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
 int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
                 struct tsm_compiled *c, struct tsm_err *err)
 {
-    *c = (struct tsm_compiled){.arena = a, .stmt = s, .descending = s->descending};
+    *c = (struct tsm_compiled){
+        .arena = a, .stmt = s, .calendar = s->location, .descending = s->descending};
     struct tsm_compiler k = {.c = c, .err = err, .now = now, .only_selectors = true};
     int code = preprocess(&k);
     if (!code)
         code = compile_rest(&k);
     if (code)
         return code;
+    if (carries(c))
+        c->shard_tmin = TSM_TIME_MIN;
     if (s->target && c->fill == TSM_FILL_NULL)
         c->fill = TSM_FILL_NONE; /* nothing is written for intervals without a value */
     return TSM_OK;

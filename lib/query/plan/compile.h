@@ -8,6 +8,14 @@
 
 #include "query/expr/function_table.h"
 
+/* What is done with the rows of a result, after fill(): query/exec/result.c. */
+struct tsm_result_clauses {
+    const struct tsm_select *written; /* has the limits, which the compiled statement lacks */
+    struct tsm_expr *having;          /* or NULL */
+    struct tsm_sort_key *keys;
+    size_t nkeys;
+};
+
 struct tsm_compiled {
     struct tsm_arena *arena;
     const struct tsm_select *stmt;
@@ -21,10 +29,20 @@ struct tsm_compiled {
     /* the time range for which shards are read: earlier intervals, too, for functions that look
      * back */
     int64_t shard_tmin, shard_tmax;
-    int64_t look_back;            /* so much more */
-    int64_t interval, offset;     /* of GROUP BY time(); 0: none */
-    bool inherited_interval;      /* the interval comes from the outer query */
-    enum tsm_fill fill;           /* fill(); if the statement has none, its default */
+    int64_t look_back;        /* so much more */
+    int64_t interval, offset; /* of GROUP BY time(); 0: none */
+    /* Of GROUP BY time(1mo). Then interval is their average length, and offset is 0. */
+    struct tsm_months months;
+    const struct tsm_zone *calendar; /* tz(), or that of an outer query */
+    bool inherited_interval;         /* the interval comes from the outer query */
+    enum tsm_fill fill;              /* fill(); if the statement has none, its default */
+    bool carry;                      /* fill(carry); then fill is TSM_FILL_PREVIOUS */
+    struct tsm_expr *parts;          /* of GROUP BY date_part() */
+    size_t nparts;
+    struct tsm_result_clauses *result; /* NULL: the rows go straight to the output */
+    /* All functions of a group and interval are in one row, which in influxd's subqueries they need
+     * not be. */
+    bool whole_rows;
     struct tsm_expr **dimensions; /* variables, wildcards and regular expressions */
     size_t ndimensions;
     bool descending;
@@ -36,5 +54,11 @@ struct tsm_compiled {
 /* Fills *c. It points into the arena and into the statement. TSM_EQUERY with influxd's text. */
 int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
                 struct tsm_compiled *c, struct tsm_err *err);
+
+/* The first time that is read for so many intervals before the answer; if that descends, the last
+ * one. It may lie outside of all time. */
+__int128 tsm_compiled_reach(const struct tsm_compiled *c, uint64_t intervals);
+/* The number of a TSM_EXPR_DATE_PART in GROUP BY; SIZE_MAX: it is not there. */
+size_t tsm_compiled_part(const struct tsm_compiled *c, const struct tsm_expr *part);
 
 #endif

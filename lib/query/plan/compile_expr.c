@@ -121,7 +121,7 @@ static int compile_field(struct tsm_compiler *k, const struct call *c)
         return code;
     if (c->row->args == TSM_ARGS_COUNT) {
         distinct_to_call(k->c->arena, c->args[0]);
-        if (tsm_is_call(c->args[0], "distinct"))
+        if (tsm_expr_is_call(c->args[0], "distinct"))
             return compile_distinct(k, c->args[0], true);
     }
     return compile_symbol(k, c->name, c->args[0]);
@@ -315,7 +315,7 @@ static int compile_stream(struct tsm_compiler *k, const struct call *c)
     bool technical = c->row->args == TSM_ARGS_STREAM_HOLD ||
                      c->row->args == TSM_ARGS_STREAM_WARMUP ||
                      c->row->args == TSM_ARGS_STREAM_WARMUP_NONE;
-    if (tsm_is_call(arg, "distinct") && !technical)
+    if (tsm_expr_is_call(arg, "distinct") && !technical)
         return compile_distinct(k, arg, true);
     return tsm_compile_expr(k, arg);
 }
@@ -350,7 +350,7 @@ static int compile_season(struct tsm_compiler *k, const struct call *c)
         return FAIL(k, "must use aggregate function with %s", c->name);
     if (!k->c->interval)
         return FAIL(k, "%s aggregate requires a GROUP BY interval", c->name);
-    if (tsm_is_call(c->args[0], "distinct"))
+    if (tsm_expr_is_call(c->args[0], "distinct"))
         return compile_distinct(k, c->args[0], true);
     return tsm_compile_expr(k, c->args[0]);
 }
@@ -445,6 +445,8 @@ static int compile_binary(struct tsm_compiler *k, struct tsm_expr *e)
 int tsm_compile_expr(struct tsm_compiler *k, struct tsm_expr *e)
 {
     switch (e->kind) {
+    case TSM_EXPR_DATE_PART:
+        return TSM_OK;
     case TSM_EXPR_VAR:
         k->has_auxiliary = true;
         return TSM_OK;

@@ -2,6 +2,7 @@
 #ifndef TSM_QUERY_COMPILE_IMPL_H
 #define TSM_QUERY_COMPILE_IMPL_H
 
+#include "influxql/extension.h"
 #include "query/plan/compile.h"
 
 struct tsm_compiler {
@@ -17,11 +18,6 @@ struct tsm_compiler {
 
 #define TSM_COMPILE_FAIL(k, ...) tsm_err_set((k)->err, TSM_EQUERY, __VA_ARGS__)
 
-static inline bool tsm_is_call(const struct tsm_expr *e, const char *name)
-{
-    return e->kind == TSM_EXPR_CALL && tsm_str_eq(e->u.call.name, tsm_str_of(name));
-}
-
 /* compile_expr.c: */
 /* as influxql prints it */
 const char *tsm_compile_text(struct tsm_compiler *k, const struct tsm_expr *e);
@@ -29,5 +25,11 @@ const char *tsm_compile_text(struct tsm_compiler *k, const struct tsm_expr *e);
 int tsm_compile_expr(struct tsm_compiler *k, struct tsm_expr *e);
 /* Checks a condition. Its only calls may be mathematical functions. */
 int tsm_compile_condition(struct tsm_compiler *k, const struct tsm_expr *e);
+
+/* compile_result.c: */
+/* After the dimensions: takes the limits out of the statement, if they have to wait. */
+void tsm_compile_limits(struct tsm_compiled *c);
+/* After the select list. */
+int tsm_compile_result(struct tsm_compiler *k);
 
 #endif

@@ -68,7 +68,7 @@ static void collect_names(struct tsm_shaper *k)
     tsm_sort(k->names, k->nnames, sizeof *k->names, compare_aux);
 }
 
-static void add_field(struct tsm_shaper *k, struct tsm_expr *e, struct tsm_str alias)
+void tsm_shape_add_field(struct tsm_shaper *k, struct tsm_expr *e, struct tsm_str alias)
 {
     TSM_GROW(k->fields, k->n + 1, k->cap);
     k->fields[k->n++] = (struct tsm_select_field){e, alias};
@@ -98,7 +98,7 @@ static int expand_call(struct tsm_shaper *k, const struct tsm_select_field *f)
         call = call->u.call.args[0];
     const struct tsm_expr *arg = call->u.call.nargs ? call->u.call.args[0] : NULL;
     if (!arg || (arg->kind != TSM_EXPR_WILDCARD && arg->kind != TSM_EXPR_REGEX)) {
-        add_field(k, f->expr, f->alias);
+        tsm_shape_add_field(k, f->expr, f->alias);
         return TSM_OK;
     }
     struct tsm_str fn = call->u.call.name;
@@ -128,7 +128,7 @@ static int expand_call(struct tsm_shaper *k, const struct tsm_select_field *f)
             name = f->alias;
         char *alias = tsm_arena_printf(k->a, "%.*s_%.*s", (int)name.n, name.p, (int)n->name.n,
                                        n->name.p);
-        add_field(k, copy, tsm_str_of(alias));
+        tsm_shape_add_field(k, copy, tsm_str_of(alias));
     }
     return TSM_OK;
 }
@@ -145,7 +145,7 @@ static int expand_fields(struct tsm_shaper *k)
             continue;
         }
         if (e->kind != TSM_EXPR_WILDCARD && e->kind != TSM_EXPR_REGEX) {
-            add_field(k, f->expr, f->alias);
+            tsm_shape_add_field(k, f->expr, f->alias);
             continue;
         }
         for (size_t n = 0; n < k->nnames; n++) {
@@ -164,7 +164,7 @@ static int expand_fields(struct tsm_shaper *k)
                 if (!m)
                     continue;
             }
-            add_field(k, make_var(k, &k->names[n]), (struct tsm_str){0});
+            tsm_shape_add_field(k, make_var(k, &k->names[n]), (struct tsm_str){0});
         }
     }
     return TSM_OK;
@@ -188,9 +188,9 @@ static void add_top_columns(struct tsm_shaper *k)
     k->n = k->cap = 0;
     for (size_t i = 0; i < n; i++) {
         const struct tsm_expr *e = all[i].expr;
-        add_field(k, all[i].expr, all[i].alias);
+        tsm_shape_add_field(k, all[i].expr, all[i].alias);
         for (size_t t = 0; t < tags_of_top(k, e); t++)
-            add_field(k, e->u.call.args[t + 1], (struct tsm_str){0});
+            tsm_shape_add_field(k, e->u.call.args[t + 1], (struct tsm_str){0});
     }
     tsm_free(all);
 }
@@ -271,6 +271,11 @@ static bool note_input(void *ctx, const struct tsm_expr *e)
 static size_t input_of(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
 {
     struct tsm_shaper *k = ctx;
+    if (e->kind == TSM_EXPR_DATE_PART) {
+        size_t part = tsm_compiled_part(k->c, e);
+        *type = part == SIZE_MAX ? TSM_NONE : TSM_INTEGER;
+        return k->s->naux + k->s->ncalls + part;
+    }
     if (e->kind == TSM_EXPR_CALL) {
         size_t i = tsm_shape_find_call(k, e);
         if (i == SIZE_MAX) {
@@ -318,6 +323,8 @@ static int register_inputs(struct tsm_shaper *k)
             (s->calls[i].arg == TSM_DATA_TAG && reads_subquery(k->p)))
             s->calls[i].index = tsm_plan_field(k->p, s->calls[i].field, s->calls[i].arg);
     s->selector = s->ncalls == 1 && tsm_function_selects(s->calls[0].outer);
+    if (k->c->carry)
+        tsm_shape_add_carried(k);
     return TSM_OK;
 }
 
@@ -407,7 +414,7 @@ static int make_columns(struct tsm_shaper *k)
         if (code)
             return code;
         code = tsm_account_step(k->err);
-        for (size_t t = 0; t < tags_of_top(k, e); t++)
+        for (size_t t = 0; i + 1 < s->nshown && t < tags_of_top(k, e); t++)
             s->columns[i + 2 + t].extra = true;
         if (e->kind == TSM_EXPR_VAR || (e->kind == TSM_EXPR_CALL && !tsm_expr_is_math(e))) {
             col->input = input_of(k, e, &col->type);
@@ -446,11 +453,15 @@ int tsm_shape_make(struct tsm_shape *s, struct tsm_plan *p, const struct tsm_com
     if (!code)
         code = expand_dimensions(&k);
     if (!code)
+        code = tsm_shape_add_result_fields(&k);
+    if (!code)
         code = register_inputs(&k);
     if (!code) {
         add_top_dimensions(&k);
         code = make_columns(&k);
     }
+    if (!code)
+        code = tsm_shape_make_result(&k);
     s->aux = tsm_arena_take(k.a, s->aux, s->naux * sizeof *s->aux);
     s->calls = tsm_arena_take(k.a, s->calls, s->ncalls * sizeof *s->calls);
     tsm_name_set_release(&k.call_texts);

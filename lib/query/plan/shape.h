@@ -1,7 +1,8 @@
 /*
  * query/plan/shape.h: the columns of the answer. Wildcards are replaced by fields and tags, types
  * are found, and names are made unique. Each column is computed from inputs. The inputs are first
- * the fields and tags that stand on their own (aux), then the calls.
+ * the fields and tags that stand on their own (aux), then the calls, then the parts of GROUP BY
+ * date_part().
  */
 #ifndef TSM_QUERY_SHAPE_H
 #define TSM_QUERY_SHAPE_H
@@ -46,7 +47,11 @@ struct tsm_call {
     struct tsm_transform_spec *steps; /* the innermost first */
     size_t nsteps;
     unsigned before; /* how many intervals before the answer's first one are read, too */
+    /* fill(carry): the number of the call that finds the value to begin with; 0: there is none. That
+     * is a last(), whose `before` is TSM_ALL_BEFORE and whose n is the `before` of this one. */
+    size_t carried;
 };
+#define TSM_ALL_BEFORE UINT32_MAX
 
 struct tsm_out_column {
     struct tsm_column_head head;
@@ -59,6 +64,14 @@ struct tsm_out_column {
     const struct tsm_program *program; /* arithmetic, or NULL */
 };
 
+/* The programs of HAVING and ORDER BY. Their inputs are the columns, then these tags. */
+struct tsm_shape_result {
+    const struct tsm_program *having; /* or NULL */
+    const struct tsm_program **keys;
+    struct tsm_str *tags;
+    size_t ntags;
+};
+
 struct tsm_shape {
     struct tsm_aux *aux; /* ascending by name and type */
     size_t naux;
@@ -66,6 +79,8 @@ struct tsm_shape {
     size_t ncalls;
     struct tsm_out_column *columns; /* [0] is the time */
     size_t ncolumns;
+    size_t nshown; /* the others are only for HAVING and ORDER BY */
+    struct tsm_shape_result result;
     struct tsm_column_head *heads; /* of the columns */
     struct tsm_expr *condition;    /* with types */
     bool selector;                 /* the only call is a selector: it chooses one of the points */

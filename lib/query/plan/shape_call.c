@@ -74,6 +74,12 @@ static struct tsm_transform_spec make_step(struct tsm_shaper *k, const struct ts
                                                                           : TSM_WARMUP_EXPONENTIAL);
         break;
     }
+    bool per_interval = row->args == TSM_ARGS_STREAM_UNIT && t.fn != TSM_FN_ELAPSED &&
+                        e->u.call.nargs == 1 && e->u.call.args[0]->kind == TSM_EXPR_CALL;
+    if (k->c->months.length && (per_interval || row->args == TSM_ARGS_SEASON)) {
+        t.months = &k->c->months;
+        t.unit = t.interval = 1;
+    }
     return t;
 }
 
@@ -157,4 +163,32 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
     TSM_GROW(k->s->calls, k->s->ncalls + 1, k->capcalls);
     k->s->calls[k->s->ncalls++] = c;
     return TSM_OK;
+}
+
+void tsm_shape_add_carried(struct tsm_shaper *k)
+{
+    struct tsm_shape *s = k->s;
+    for (size_t i = 0, n = s->ncalls; i < n; i++) {
+        const struct tsm_call c = s->calls[i];
+        size_t at = n;
+        if (c.index == SIZE_MAX || !tsm_function_is_filled(c.fn) || c.fn == TSM_FN_SUM_HLL)
+            continue;
+        while (at < s->ncalls && (s->calls[at].index != c.index || s->calls[at].n != c.before))
+            at++;
+        s->calls[i].carried = at;
+        if (at < s->ncalls)
+            continue;
+        TSM_GROW(s->calls, s->ncalls + 1, k->capcalls);
+        s->calls[s->ncalls++] = (struct tsm_call){
+            .text = tsm_str_of(tsm_arena_printf(k->a, "last(%.*s)", (int)c.field.n, c.field.p)),
+            .fn = TSM_FN_LAST,
+            .outer = TSM_FN_LAST,
+            .field = c.field,
+            .arg = c.arg,
+            .points = tsm_type_of(c.arg),
+            .out = tsm_type_of(c.arg),
+            .index = c.index,
+            .n = c.before,
+            .before = TSM_ALL_BEFORE};
+    }
 }

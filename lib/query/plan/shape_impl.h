@@ -1,4 +1,4 @@
-/* query/plan/shape_impl.h: shared by shape.c, shape_types.c and shape_call.c. */
+/* query/plan/shape_impl.h: what the parts of shape.c share. */
 #ifndef TSM_QUERY_SHAPE_IMPL_H
 #define TSM_QUERY_SHAPE_IMPL_H
 
@@ -20,6 +20,14 @@ struct tsm_shaper {
     size_t capaux, capcalls;
 };
 
+void tsm_shape_add_field(struct tsm_shaper *k, struct tsm_expr *e, struct tsm_str alias);
+
+/* shape_result.c */
+
+/* Adds the parts of GROUP BY to the select list, and then what HAVING and ORDER BY need. */
+int tsm_shape_add_result_fields(struct tsm_shaper *k);
+int tsm_shape_make_result(struct tsm_shaper *k); /* after the columns */
+
 /* shape_types.c */
 
 /* Gives each variable in e its type. e must be a copy, as it is changed. */
@@ -35,5 +43,7 @@ bool tsm_shape_is_field(enum tsm_data_type t);
 int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e);
 /* The number of a call; SIZE_MAX: it was not added. */
 size_t tsm_shape_find_call(struct tsm_shaper *k, const struct tsm_expr *e);
+/* After all other calls: adds those that fill(carry) needs. */
+void tsm_shape_add_carried(struct tsm_shaper *k);
 
 #endif

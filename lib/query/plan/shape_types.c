@@ -157,6 +157,7 @@ static int find_type(struct tsm_shaper *k, const struct tsm_expr *e, enum tsm_da
         *type = TSM_DATA_FLOAT;
         return TSM_OK;
     case TSM_EXPR_INTEGER:
+    case TSM_EXPR_DATE_PART:
         *type = TSM_DATA_INTEGER;
         return TSM_OK;
     case TSM_EXPR_UNSIGNED:

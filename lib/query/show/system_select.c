@@ -268,7 +268,7 @@ int tsm_system_select_passes(struct tsm_system_select *x, const struct tsm_unit 
     }
     uint8_t mask;
     size_t count;
-    rc = tsm_program_filter(x->filters[u->series[s].filter], x->space, x->inputs, 1, &mask, &count,
-                            err);
+    rc = tsm_program_filter(x->filters[u->series[s].filter], x->space, &(int64_t){0}, x->inputs, 1,
+                            &mask, &count, err);
     return rc != TSM_OK ? rc : count > 0;
 }

@@ -1,0 +1,72 @@
+/* influxql/extension.c: the forms that InfluxDB 1.x does not have. */
+#include "influxql/extension.h"
+
+#include "base/banned.h"
+
+bool tsm_expr_is_call(const struct tsm_expr *e, const char *name)
+{
+    return e->kind == TSM_EXPR_CALL && tsm_str_eq(e->u.call.name, tsm_str_of(name));
+}
+
+static bool find(void *ctx, const struct tsm_expr *e)
+{
+    const char **name = ctx;
+    if (e->kind == TSM_EXPR_MONTHS)
+        *name = "a duration in months or years";
+    else if (e->kind == TSM_EXPR_DATE_PART || tsm_expr_is_call(e, "date_part"))
+        *name = "date_part()";
+    else if (tsm_expr_is_call(e, "date_trunc"))
+        *name = "date_trunc()";
+    return !*name;
+}
+
+const char *tsm_expr_extension(const struct tsm_expr *e)
+{
+    const char *name = NULL;
+    tsm_expr_walk(e, find, &name);
+    return name;
+}
+
+const char *tsm_select_extension(const struct tsm_select *s)
+{
+    const char *name = s->joins                    ? "JOIN"
+                       : s->having                 ? "HAVING"
+                       : s->nkeys                  ? "ORDER BY a column or a tag"
+                       : s->fill == TSM_FILL_CARRY ? "fill(carry)"
+                                                   : tsm_expr_extension(s->condition);
+    for (size_t i = 0; i < s->nfields && !name; i++)
+        name = tsm_expr_extension(s->fields[i].expr);
+    for (size_t i = 0; i < s->ndimensions && !name; i++)
+        name = tsm_expr_extension(s->dimensions[i]);
+    for (size_t i = 0; i < s->nsources && !name; i++)
+        name = s->sources[i].subquery ? tsm_select_extension(s->sources[i].subquery) : NULL;
+    return name;
+}
+
+static bool add_offset(const struct tsm_expr *e, int64_t sign, struct tsm_months *m)
+{
+    const int64_t most = 10 * 366 * TSM_DAY;
+    e = tsm_expr_bare(e);
+    if (e->kind == TSM_EXPR_BINARY)
+        return (e->u.binary.op == TSM_TOK_ADD || e->u.binary.op == TSM_TOK_SUB) &&
+               add_offset(e->u.binary.lhs, sign, m) &&
+               add_offset(e->u.binary.rhs, e->u.binary.op == TSM_TOK_SUB ? -sign : sign, m);
+    if (e->kind == TSM_EXPR_MONTHS)
+        m->shift = (m->shift + sign * e->u.integer) % m->length;
+    else if (e->kind == TSM_EXPR_DURATION && e->u.integer >= -most && e->u.integer <= most)
+        m->offset += sign * e->u.integer;
+    else
+        return false;
+    return m->offset >= -most && m->offset <= most;
+}
+
+const char *tsm_months_of(const struct tsm_expr *time, struct tsm_months *m)
+{
+    *m = (struct tsm_months){.length = time->u.call.args[0]->u.integer, .zone = m->zone};
+    if (m->length <= 0)
+        return "an interval of months must be positive, as in time(1mo)";
+    if (time->u.call.nargs > 1 && !add_offset(time->u.call.args[1], 1, m))
+        return "the offset of months must be a duration of up to 10 years, as in time(1mo, 14d) or "
+               "time(1y, 3mo + 5d)";
+    return NULL;
+}

@@ -1,0 +1,108 @@
+/* query/expr/calendar_call.c: constants by the calendar, and the errors for wrong uses. */
+#include "query/expr/calendar_call.h"
+
+#include "influxql/extension.h"
+#include "base/banned.h"
+
+static struct tsm_expr *make(struct tsm_arena *a, enum tsm_expr_kind kind, int64_t v)
+{
+    struct tsm_expr *e = tsm_expr_new(a, kind);
+    e->u.integer = v;
+    return e;
+}
+
+static bool as_time(const struct tsm_zone *zone, const struct tsm_expr *e, int64_t *t)
+{
+    if (e->kind == TSM_EXPR_STRING)
+        return tsm_parse_time_in(zone, e->u.string, t);
+    if (e->kind != TSM_EXPR_TIME && e->kind != TSM_EXPR_INTEGER)
+        return false;
+    *t = e->u.integer;
+    return true;
+}
+
+static struct tsm_expr *make_months(struct tsm_arena *a, __int128 n)
+{
+    return n < -TSM_MONTHS_MAX || n > TSM_MONTHS_MAX ? NULL : make(a, TSM_EXPR_MONTHS, (int64_t)n);
+}
+
+struct tsm_expr *tsm_fold_months(struct tsm_arena *a, const struct tsm_zone *zone,
+                                 enum tsm_token op, const struct tsm_expr *l,
+                                 const struct tsm_expr *r)
+{
+    int64_t t;
+    if (r->kind != TSM_EXPR_MONTHS)
+        return op == TSM_TOK_SUB ? NULL : tsm_fold_months(a, zone, op, r, l);
+    if (op == TSM_TOK_MUL && l->kind == TSM_EXPR_INTEGER)
+        return make_months(a, (__int128)l->u.integer * r->u.integer);
+    if (op != TSM_TOK_ADD && op != TSM_TOK_SUB)
+        return NULL;
+    int64_t months = op == TSM_TOK_SUB ? -r->u.integer : r->u.integer;
+    if (l->kind == TSM_EXPR_MONTHS)
+        return make_months(a, l->u.integer + months);
+    return as_time(zone, l, &t) ? make(a, TSM_EXPR_TIME, tsm_add_months(zone, t, months)) : NULL;
+}
+
+struct tsm_expr *tsm_fold_calendar_call(struct tsm_arena *a, const struct tsm_zone *zone,
+                                        const struct tsm_expr *call)
+{
+    int64_t t;
+    bool truncates = tsm_expr_is_call(call, "date_trunc");
+    if ((!truncates && !tsm_expr_is_call(call, "date_part")) || call->u.call.nargs != 2 ||
+        call->u.call.args[0]->kind != TSM_EXPR_STRING)
+        return NULL;
+    const struct tsm_expr *of = call->u.call.args[1];
+    enum tsm_date_part part = tsm_date_part_find(call->u.call.args[0]->u.string);
+    if (part >= (truncates ? TSM_PART_DOW : TSM_DATE_PARTS))
+        return NULL;
+    if (!truncates && tsm_expr_is_time(of)) {
+        struct tsm_expr *e = tsm_expr_new(a, TSM_EXPR_DATE_PART);
+        e->u.part.which = part;
+        e->u.part.zone = zone;
+        return e;
+    }
+    if (!as_time(zone, of, &t))
+        return NULL;
+    if (truncates)
+        return make(a, TSM_EXPR_TIME, tsm_date_trunc(zone, part, t));
+    struct tsm_expr *e = tsm_expr_new(a, TSM_EXPR_INTEGER);
+    tsm_date_parts(zone, part, &t, 1, &e->u.integer);
+    return e;
+}
+
+/* ---- errors ---------------------------------------------------------------------------------- */
+
+#define UNITS                                                                           \
+    "year, quarter, month, week, day, hour, minute, second, millisecond, microsecond, " \
+    "nanosecond"
+
+static bool find_fault(void *ctx, const struct tsm_expr *e)
+{
+    const char **fault = ctx;
+    if (e->kind == TSM_EXPR_MONTHS)
+        *fault = "months and years have no fixed length: use them as in GROUP BY time(1mo) or "
+                 "WHERE time > now() - 1mo - 5d";
+    else if (tsm_expr_is_call(e, "date_part"))
+        *fault = "write date_part('PART', time), with one of the parts " UNITS
+                 ", dow, isodow, doy, epoch";
+    else if (tsm_expr_is_call(e, "date_trunc"))
+        *fault = "write WHERE time >= date_trunc('UNIT', now()), with one of the units " UNITS
+                 "; to group by one, write GROUP BY time(1mo)";
+    return !*fault;
+}
+
+int tsm_calendar_check(const struct tsm_expr *e, struct tsm_err *err)
+{
+    const char *fault = NULL;
+    tsm_expr_walk(e, find_fault, &fault);
+    return fault ? tsm_err_set(err, TSM_EQUERY, "%s", fault) : TSM_OK;
+}
+
+int tsm_calendar_misuse(const struct tsm_expr *e, struct tsm_err *err)
+{
+    int code = tsm_calendar_check(e, err);
+    return code
+               ? code
+               : tsm_err_set(err, TSM_EQUERY,
+                             "date_part() gives a number, as in WHERE date_part('hour', time) = 9");
+}

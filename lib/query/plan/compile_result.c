@@ -1,0 +1,108 @@
+/*
+ * query/plan/compile_result.c: checks what is done with the rows of a result: HAVING, ORDER BY, and
+ * the limits that have to wait for them.
+ */
+#include "query/plan/compile_impl.h"
+
+#include "base/account.h"
+#include "base/names.h"
+#include "query/expr/calendar_call.h"
+#include "query/expr/reduce.h"
+#include "base/banned.h"
+
+struct calls {
+    struct tsm_compiler *k;
+    struct tsm_name_set known;        /* by their texts */
+    bool selected;                    /* the select list is walked */
+    const struct tsm_expr *sorted_by; /* may be the time */
+    int code;
+};
+
+/* Compiles the calls that the select list does not have. A name outside of them is a column. */
+static bool visit(void *ctx, const struct tsm_expr *e)
+{
+    struct calls *c = ctx;
+    struct tsm_compiler *k = c->k;
+    if (c->code)
+        return false;
+    if (!c->selected && tsm_expr_is_time(e) && e != c->sorted_by)
+        c->code = TSM_COMPILE_FAIL(k, "a condition on time belongs in WHERE; HAVING and ORDER BY "
+                                      "can compute with date_part('hour', time)");
+    else if (!c->selected && e->kind == TSM_EXPR_WILDCARD)
+        c->code = TSM_COMPILE_FAIL(k, "HAVING and ORDER BY take no wildcard: name the column");
+    if ((e->kind != TSM_EXPR_CALL && e->kind != TSM_EXPR_DISTINCT) || tsm_expr_is_math(e))
+        return true;
+    size_t n = c->known.n;
+    k->allow_wildcard = false;
+    if (tsm_name_set_add(&c->known, tsm_str_of(tsm_compile_text(k, e)), 0) == n && !c->selected)
+        c->code = tsm_compile_expr(k, (struct tsm_expr *)e);
+    c->code = c->code ? c->code : tsm_account_step(k->err);
+    return false;
+}
+
+static struct tsm_expr *compile_clause(struct calls *calls, const struct tsm_expr *e, bool sorts)
+{
+    const struct tsm_compiled *c = calls->k->c;
+    struct tsm_expr *reduced = tsm_reduce_in(c->arena, e, c->calendar);
+    calls->sorted_by = sorts ? reduced : NULL;
+    calls->code = calls->code ? calls->code : tsm_calendar_check(reduced, calls->k->err);
+    tsm_expr_walk(reduced, visit, calls);
+    return reduced;
+}
+
+/* Without intervals, the rows of GROUP BY date_part() come in the order of the parts. */
+static void sort_by_parts(struct tsm_compiled *c)
+{
+    struct tsm_result_clauses *r = c->result;
+    r->nkeys = c->nparts;
+    r->keys = tsm_arena_calloc(c->arena, (r->nkeys + 1) * sizeof *r->keys);
+    for (size_t i = 0; i < r->nkeys; i++)
+        r->keys[i] = (struct tsm_sort_key){&c->parts[i], c->descending};
+}
+
+int tsm_compile_result(struct tsm_compiler *k)
+{
+    struct tsm_compiled *c = k->c;
+    const struct tsm_select *s = c->stmt;
+    struct tsm_result_clauses *r = c->result;
+    struct calls calls = {.k = k, .selected = true};
+    if (!r)
+        return TSM_OK;
+    for (size_t i = 0; i < c->nfields; i++)
+        tsm_expr_walk(c->fields[i].expr, visit, &calls);
+    calls.selected = false;
+    if (s->having)
+        r->having = compile_clause(&calls, s->having, false);
+    r->nkeys = s->nkeys;
+    r->keys = tsm_arena_calloc(c->arena, (r->nkeys + 1) * sizeof *r->keys);
+    for (size_t i = 0; i < r->nkeys; i++)
+        r->keys[i] = (struct tsm_sort_key){compile_clause(&calls, s->keys[i].expr, true),
+                                           s->keys[i].descending};
+    if (!r->nkeys && !c->interval)
+        sort_by_parts(c);
+    tsm_name_set_release(&calls.known);
+    return calls.code;
+}
+
+/* Whether the series of the answer are not those that the shards have in the time range. */
+static bool changes_series(const struct tsm_select *s)
+{
+    bool changes = s->having || s->nkeys || s->joins || s->fill == TSM_FILL_CARRY;
+    for (size_t i = 0; i < s->nsources && !changes; i++)
+        changes = s->sources[i].subquery && changes_series(s->sources[i].subquery);
+    return changes;
+}
+
+void tsm_compile_limits(struct tsm_compiled *c)
+{
+    const struct tsm_select *s = c->stmt;
+    if (!s->having && !s->nkeys && !c->nparts && !((s->slimit || s->soffset) && changes_series(s)))
+        return;
+    struct tsm_select *unlimited = tsm_arena_alloc(c->arena, sizeof *unlimited);
+    *unlimited = *s;
+    unlimited->limit = unlimited->offset = unlimited->slimit = unlimited->soffset = 0;
+    c->stmt = unlimited;
+    c->result = tsm_arena_calloc(c->arena, sizeof *c->result);
+    c->result->written = s;
+    c->whole_rows = true;
+}

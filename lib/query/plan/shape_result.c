@@ -1,0 +1,179 @@
+/* query/plan/shape_result.c: what HAVING and ORDER BY read, and their programs. */
+#include "query/plan/shape_impl.h"
+
+#include "base/banned.h"
+
+static void each_clause(struct tsm_shaper *k, bool (*visit)(void *ctx, const struct tsm_expr *e))
+{
+    const struct tsm_result_clauses *r = k->c->result;
+    tsm_expr_walk(r->having, visit, k);
+    for (size_t i = 0; i < r->nkeys; i++)
+        tsm_expr_walk(r->keys[i].expr, visit, k);
+}
+
+static bool is_function(const struct tsm_expr *e)
+{
+    return e->kind == TSM_EXPR_CALL && !tsm_expr_is_math(e);
+}
+
+static struct tsm_str hidden_name(struct tsm_shaper *k, const struct tsm_expr *e)
+{
+    struct tsm_buf text = {0};
+    tsm_buf_byte(&text, 0); /* so that it is nobody's alias */
+    tsm_expr_print_again(&text, e);
+    struct tsm_str name = tsm_arena_str(k->a, tsm_buf_view(&text));
+    tsm_buf_release(&text);
+    return name;
+}
+
+static bool add_hidden(void *ctx, const struct tsm_expr *e)
+{
+    struct tsm_shaper *k = ctx;
+    bool tag = e->kind == TSM_EXPR_VAR && k->c->ncalls == 0 &&
+               tsm_plan_type(k->p, e->u.var.name) == TSM_DATA_TAG;
+    if (!tag && !is_function(e))
+        return true;
+    struct tsm_expr *copy = tsm_expr_copy(k->a, e);
+    tsm_shape_set_types(k, copy);
+    tsm_shape_add_field(k, copy, hidden_name(k, e));
+    return false;
+}
+
+int tsm_shape_add_result_fields(struct tsm_shaper *k)
+{
+    for (size_t i = 0; i < k->c->nparts; i++) {
+        struct tsm_str name = tsm_str_of(tsm_date_part_name(k->c->parts[i].u.part.which));
+        if (tsm_names_find(k->p->dimensions, k->p->ndimensions, name) != SIZE_MAX)
+            return tsm_err_set(k->err, TSM_EQUERY, "GROUP BY has both a tag and a date part %s",
+                               name.p);
+        tsm_shape_add_field(k, &k->c->parts[i], name);
+    }
+    k->s->nshown = k->n + 1;
+    if (k->c->result)
+        each_clause(k, add_hidden);
+    return TSM_OK;
+}
+
+/* ---- programs -------------------------------------------------------------------------------- */
+
+struct reading {
+    struct tsm_shaper *k;
+    struct tsm_name_set columns; /* by name and kind */
+    size_t *numbers;             /* of those */
+    const struct tsm_expr *unknown;
+};
+
+static size_t find_column(const struct reading *r, struct tsm_str name)
+{
+    size_t i = tsm_name_set_find(&r->columns, name, 0);
+    return i == SIZE_MAX ? SIZE_MAX : r->numbers[i];
+}
+
+static size_t tag_input(struct tsm_shaper *k, struct tsm_str name)
+{
+    struct tsm_shape_result *r = &k->s->result;
+    size_t i = 0;
+    while (i < r->ntags && !tsm_str_eq(r->tags[i], name))
+        i++;
+    if (i == r->ntags)
+        r->tags[r->ntags++] = name;
+    return k->s->ncolumns + i;
+}
+
+static size_t input_of(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
+{
+    struct reading *r = ctx;
+    struct tsm_shaper *k = r->k;
+    size_t column = SIZE_MAX;
+    *type = TSM_NONE;
+    if (e->kind == TSM_EXPR_DATE_PART) {
+        size_t part = tsm_compiled_part(k->c, e);
+        *type = part == SIZE_MAX ? TSM_NONE : TSM_INTEGER;
+        return k->s->nshown - k->c->nparts + part;
+    }
+    if (e->kind == TSM_EXPR_VAR) {
+        column = tsm_expr_is_time(e) ? 0 : find_column(r, e->u.var.name);
+        size_t tag = tsm_names_find(k->p->dimensions, k->p->ndimensions, e->u.var.name);
+        if ((column == SIZE_MAX || e->u.var.type == TSM_DATA_TAG) && tag != SIZE_MAX &&
+            (!k->p->grouped || k->p->grouped[tag])) {
+            *type = TSM_STRING;
+            return tag_input(k, e->u.var.name);
+        }
+    }
+    column = column == SIZE_MAX ? find_column(r, hidden_name(k, e)) : column;
+    if (column == SIZE_MAX)
+        r->unknown = e;
+    else
+        *type = column ? k->s->columns[column].type : TSM_INTEGER;
+    return column;
+}
+
+static bool find_wildcard(void *ctx, const struct tsm_expr *e)
+{
+    *(bool *)ctx |= e->kind == TSM_EXPR_WILDCARD || e->kind == TSM_EXPR_REGEX;
+    return true;
+}
+
+/* Whether the name might be a column or a tag for other data. */
+static bool may_be_absent(struct tsm_shaper *k, struct tsm_str name)
+{
+    bool wildcard = false;
+    for (size_t i = 0; i < k->c->nfields; i++)
+        tsm_expr_walk(k->c->fields[i].expr, find_wildcard, &wildcard);
+    for (size_t i = 0; i < k->c->ndimensions; i++)
+        tsm_expr_walk(k->c->dimensions[i], find_wildcard, &wildcard);
+    return !k->p->nunits || (wildcard && tsm_plan_type(k->p, name) == TSM_DATA_UNKNOWN);
+}
+
+static int unknown_name(struct tsm_shaper *k, struct tsm_str name)
+{
+    struct tsm_buf known = {0};
+    for (size_t i = 1; i < k->s->nshown && known.len < 200; i++) {
+        tsm_buf_puts(&known, i > 1 ? ", " : "");
+        tsm_quote_ident(&known, k->s->heads[i].name);
+    }
+    int code = tsm_err_set(
+        k->err, TSM_EQUERY,
+        "%.*s is no column of the result: HAVING and ORDER BY take a column (%s), "
+        "a tag of GROUP BY, or a function such as mean(x)",
+        (int)name.n, name.p, tsm_buf_cstr(&known));
+    tsm_buf_release(&known);
+    return code;
+}
+
+static int make_program(struct reading *r, const struct tsm_expr *e, const struct tsm_program **p)
+{
+    struct tsm_shaper *k = r->k;
+    r->unknown = NULL;
+    *p = tsm_program_new(k->a, e, TSM_RULES_SELECT, input_of, r);
+    if (r->unknown && r->unknown->kind == TSM_EXPR_VAR && !may_be_absent(k, r->unknown->u.var.name))
+        return unknown_name(k, r->unknown->u.var.name);
+    return TSM_OK;
+}
+
+int tsm_shape_make_result(struct tsm_shaper *k)
+{
+    const struct tsm_result_clauses *c = k->c->result;
+    struct tsm_shape_result *out = &k->s->result;
+    struct reading r = {.k = k};
+    if (!c)
+        return TSM_OK;
+    r.numbers = tsm_arena_alloc(k->a, k->s->ncolumns * sizeof *r.numbers);
+    for (size_t i = 0; i < k->s->ncolumns; i++) {
+        size_t n = r.columns.n;
+        if (tsm_name_set_add(&r.columns, k->s->heads[i].name, 0) == n)
+            r.numbers[n] = i;
+    }
+    out->tags = tsm_arena_alloc(k->a, (k->p->ndimensions + 1) * sizeof *out->tags);
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression) */
+    out->keys = tsm_arena_alloc(k->a, (c->nkeys + 1) * sizeof *out->keys);
+    int code = c->having ? make_program(&r, c->having, &out->having) : TSM_OK;
+    if (!code && c->having && tsm_program_type(out->having) != TSM_BOOLEAN &&
+        tsm_program_type(out->having) != TSM_NONE)
+        code = tsm_err_set(k->err, TSM_EQUERY,
+                           "HAVING takes a condition, as in HAVING mean(x) > 90");
+    for (size_t i = 0; i < c->nkeys && !code; i++)
+        code = make_program(&r, c->keys[i].expr, &out->keys[i]);
+    tsm_name_set_release(&r.columns);
+    return code;
+}
