@@ -1,0 +1,76 @@
+"""tests/bench/extensions.py: what the forms of docs/extensions.md cost beside plain InfluxQL.
+
+The data is the house of house.c, compacted. A figure is the median CPU time of tsm-query over
+RUNS runs, in which the two sides of a comparison take turns.
+
+DAYS: 1826 unless given."""
+
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+
+BUILD = os.path.abspath(os.environ["BUILD"])
+DAYS = int(os.environ.get("DAYS", "1826"))
+RUNS = 9
+END = f"'2020-01-01' + {DAYS}d"
+ALL = f"time >= '2020-01-01' AND time < {END}"
+LAST_DAY = f"time >= {END} - 1d AND time < {END}"
+BERLIN = "tz('Europe/Berlin')"
+
+
+def means(name: str, rest: str) -> str:
+    return f"SELECT mean(value) AS x FROM {name} WHERE {ALL} {rest}"
+
+
+def join(first: str, second: str) -> tuple[str, str]:
+    return (f"SELECT a.x - b.x FROM ({first}) AS a FULL JOIN ({second}) AS b GROUP BY sensor",
+            f"{first}; {second}")
+
+
+def rows(name: str) -> str:
+    return f"SELECT value AS x FROM {name} WHERE time < '2021-01-01' GROUP BY sensor"
+
+
+# name: the new form, what it is compared with
+PAIRS = {
+    "months; 30 days": (means("power", "GROUP BY time(1mo)"), means("power", "GROUP BY time(30d)")),
+    "the same in a time zone": (means("power", f"GROUP BY time(1mo) {BERLIN}"),
+                                means("power", f"GROUP BY time(30d) {BERLIN}")),
+    "a join of hourly means; its sides": join(means("power", "GROUP BY time(1h), sensor"),
+                                              means("meter", "GROUP BY time(1h), sensor")),
+    "a join of a year's rows; its sides": join(rows("power"), rows("meter")),
+    "the last day with fill(carry); fill(previous)": tuple(
+        f"SELECT last(value) FROM power WHERE {LAST_DAY} GROUP BY time(1h), sensor fill({fill})"
+        for fill in ("carry", "previous")),
+    "means by date_part('hour'); by time(1h)": (means("power", "GROUP BY date_part('hour', time)"),
+                                                means("power", "GROUP BY time(1h)")),
+}
+
+
+def cpu(directory: str, text: str) -> float:
+    command = [f"{BUILD}/tsm-query", "-d", directory, "-b", "home", "-f", "json", text]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
+        _, status, usage = os.wait4(process.pid, 0)
+        process.returncode = os.waitstatus_to_exitcode(status)
+    if process.returncode:
+        sys.exit(f"extensions: no answer to {text}")
+    return 1000 * (usage.ru_utime + usage.ru_stime)
+
+
+def measure(directory: str) -> None:
+    subprocess.run(["bash", "-eo", "pipefail", "-c",
+                    '"$1/bench/house" "$2" | "$1/tsm-ingest" -q -d "$3" -b home; '
+                    '"$1/tsm-compact" -q -d "$3" --cold 0',
+                    "extensions", BUILD, str(DAYS), directory], check=True)
+    print("\n| the new form; beside it | CPU, ms | beside it | ratio |\n|---|---:|---:|---:|")
+    for name, pair in PAIRS.items():
+        runs = [[cpu(directory, text) for text in pair] for _ in range(RUNS)]
+        new, old = (statistics.median(side) for side in zip(*runs))
+        print(f"| {name} | {new:,.1f} | {old:,.1f} | {new / old:.2f} |", flush=True)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as work:
+        measure(f"{work}/house")
