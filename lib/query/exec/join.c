@@ -90,8 +90,7 @@ static int find_first(struct join *k, const struct tsm_join_key **first, struct 
             if (k->any && s->ready && tsm_join_compare(k->r, s->keys, &k->last) <= 0)
                 return tsm_err_set(err, TSM_EQUERY, "the rows of a join's side are out of order");
         }
-        if (s->at < s->ready && (!*first || (!has_key(s, s->at, **first) &&
-                                             tsm_join_compare(k->r, &s->keys[s->at], *first) < 0)))
+        if (s->at < s->ready && (!*first || tsm_join_compare(k->r, &s->keys[s->at], *first) < 0))
             *first = &s->keys[s->at];
     }
     return TSM_OK;

@@ -11,8 +11,8 @@
 /* A side that fits is read in one go, so that no other machine waits. */
 enum { MOST_AT_ONCE = 8 << 20 };
 
-int tsm_join_compare(const struct tsm_run *join, const struct tsm_join_key *x,
-                     const struct tsm_join_key *y)
+int tsm_join_compare_series(const struct tsm_run *join, const struct tsm_join_key *x,
+                            const struct tsm_join_key *y)
 {
     const struct tsm_series_table *t = &join->series;
     const struct tsm_table_series *a = &t->all[x->series], *b = &t->all[y->series];

@@ -52,7 +52,16 @@ void tsm_join_side_release(struct tsm_join_side *s);
 int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err);
 
 /* The order of the answer: by its series, then by time; then by the series of the join. */
-int tsm_join_compare(const struct tsm_run *join, const struct tsm_join_key *x,
-                     const struct tsm_join_key *y);
+int tsm_join_compare_series(const struct tsm_run *join, const struct tsm_join_key *x,
+                            const struct tsm_join_key *y);
+/* The same, and quick for rows of one series. */
+static inline int tsm_join_compare(const struct tsm_run *join, const struct tsm_join_key *x,
+                                   const struct tsm_join_key *y)
+{
+    if (x->series != y->series)
+        return tsm_join_compare_series(join, x, y);
+    int c = (x->t > y->t) - (x->t < y->t);
+    return join->c->descending ? -c : c;
+}
 
 #endif

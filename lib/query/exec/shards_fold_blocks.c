@@ -355,6 +355,7 @@ struct ends {
     struct tsm_partial p[2];
     size_t n;
     bool last; /* keeps the last two rows; if not, the first two */
+    bool one;  /* the last row will do */
     enum tsm_type type;
     struct tsm_arena *text;
 };
@@ -421,7 +422,7 @@ static int read_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_
     for (;;) {
         bool all = width >= (double)hi - (double)lo;
         int code = find_ends(k, u, s, field, e, all ? lo : hi - (int64_t)width, hi);
-        if (code || all || e->n == 2)
+        if (code || all || e->n + e->one >= 2)
             return code;
         width = 4 * width + 1;
     }
@@ -465,6 +466,7 @@ static int add_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t
     bool carried = c->call->before == TSM_ALL_BEFORE;
     int64_t t, tmin = carried ? c->tmin : r->c->tmin, tmax = carried ? c->tmax : r->c->tmax;
     uint64_t value;
+    e.one = carried;
     if (u->series[s].filter == TSM_NO_FILTER && tsm_shard_key_type(u->shard, key) == c->type &&
         tsm_key_end(u->shard, key, tmin, tmax, e.last, &t, &value)) {
         /* The row after it is from the same series. It can only be chosen if this one is not. */
