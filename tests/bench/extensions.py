@@ -67,7 +67,7 @@ def measure(directory: str) -> None:
     print("\n| the new form; beside it | CPU, ms | beside it | ratio |\n|---|---:|---:|---:|")
     for name, pair in PAIRS.items():
         runs = [[cpu(directory, text) for text in pair] for _ in range(RUNS)]
-        new, old = (statistics.median(side) for side in zip(*runs))
+        new, old = (statistics.median(side) for side in zip(*runs, strict=True))
         print(f"| {name} | {new:,.1f} | {old:,.1f} | {new / old:.2f} |", flush=True)
 
 

@@ -146,7 +146,7 @@ class Tsmkit(Server):
     def count_values(self):
         command = [self.programs + "/tsm-inspect", "report", "-f", "csv", self.server.directory]
         names, cells = subprocess.check_output(command, text=True).splitlines()[:2]
-        return int(dict(zip(names.split(","), cells.split(",")))["values"])
+        return int(dict(zip(names.split(","), cells.split(","), strict=True))["values"])
 
 
 class Influx(Server):

@@ -185,12 +185,13 @@ def iot(data, rng):
 
 
 def devices(data, rng):
-    """The intervals are shorter than a block, so that no summary answers and all floats are read."""
+    """The intervals are shorter than a block, so no summary answers and all floats are read."""
     whole = Window(1577836800, 1577836800 + data.steps)
     return only_influxql({
         "float-means": f"SELECT mean(humidity) FROM devices WHERE {whole} GROUP BY time(1m)",
         "float-maxima": f"SELECT max(humidity) FROM devices WHERE {whole} GROUP BY time(5m)",
-        "float-filter": f"SELECT count(humidity) FROM devices WHERE humidity > {rng.randint(60, 70)}",
+        "float-filter": "SELECT count(humidity) FROM devices "
+                        f"WHERE humidity > {rng.randint(60, 70)}",
         "summaries": "SELECT mean(humidity) FROM devices GROUP BY devgroup",
     })
 

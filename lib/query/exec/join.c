@@ -122,7 +122,8 @@ static int join_row(struct join *k, struct tsm_join_key key, struct tsm_err *err
     return k->n == k->most ? flush(k, err) : TSM_OK;
 }
 
-int tsm_join_run(struct tsm_run *r, size_t share, struct tsm_operator *next, struct tsm_err *err)
+int tsm_join_run(struct tsm_run *r, tsm_run_fn *run, size_t share, struct tsm_operator *next,
+                 struct tsm_err *err)
 {
     struct join k = {.r = r, .next = next, .nsides = r->nsources};
     k.most = tsm_run_batch_rows(r, r->plan->nfields + r->plan->ntags, BATCH);
@@ -131,7 +132,7 @@ int tsm_join_run(struct tsm_run *r, size_t share, struct tsm_operator *next, str
     k.series = tsm_realloc_array(NULL, k.most, sizeof *k.series);
     k.rows = tsm_realloc_array(NULL, k.most * k.nsides, sizeof *k.rows);
     for (size_t i = 0; i < k.nsides; i++)
-        tsm_join_side_init(&k.sides[i], r, i, share);
+        tsm_join_side_init(&k.sides[i], r, i, run, share);
     const struct tsm_join_key *first;
     int code = find_first(&k, &first, err);
     while (!code && first) {

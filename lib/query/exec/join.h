@@ -8,8 +8,9 @@
 
 #include "query/exec/run.h"
 
-/* join.c: runs the sides of r, and gives the joined rows to next. share: as for tsm_run_one(). */
-int tsm_join_run(struct tsm_run *r, size_t share, struct tsm_operator *next, struct tsm_err *err);
+/* join.c: runs each side of r by run(), and gives the joined rows to next. */
+int tsm_join_run(struct tsm_run *r, tsm_run_fn *run, size_t share, struct tsm_operator *next,
+                 struct tsm_err *err);
 
 /* join_names.c: */
 /* Whether the name is ALIAS.column. *column may be NULL. */

@@ -46,7 +46,7 @@ static void *side_main(void *arg)
         pthread_cond_wait(&s->changed, &s->mutex);
     pthread_mutex_unlock(&s->mutex);
     tsm_account_enter(s->account);
-    s->code = tsm_run_one(s->run, s->share, &s->err);
+    s->code = s->runner(s->run, s->share, &s->err);
     tsm_account_enter(NULL);
     pthread_mutex_lock(&s->mutex);
     s->ended = true;
@@ -189,11 +189,13 @@ static bool has_column(const struct tsm_run *join, size_t side, struct tsm_str n
     return true;
 }
 
-void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t number, size_t share)
+void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t number,
+                        tsm_run_fn *run, size_t share)
 {
     const struct tsm_plan *p = join->plan;
     *s = (struct tsm_join_side){.op.take = take,
                                 .join = join,
+                                .runner = run,
                                 .run = join->inner[number],
                                 .ncolumns = p->nfields + p->ntags,
                                 .share = share,

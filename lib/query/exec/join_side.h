@@ -32,6 +32,7 @@ struct tsm_join_side {
     bool ended;                      /* no more rows come */
 
     struct tsm_run *join, *run;
+    tsm_run_fn *runner;
     size_t ncolumns, n, cap, share, row_bytes;
     size_t enough; /* the thread stops at so many bytes */
     struct tsm_arena text;
@@ -45,8 +46,9 @@ struct tsm_join_side {
     struct tsm_err err;
 };
 
-/* share: as for tsm_run_one(). *s must stay in place. */
-void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t number, size_t share);
+/* *s must stay in place. */
+void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t number,
+                        tsm_run_fn *run, size_t share);
 void tsm_join_side_release(struct tsm_join_side *s);
 /* When at == ready: drops those rows, and reads until some are ready or the side has ended. */
 int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err);

@@ -459,6 +459,8 @@ static int run_over_source(struct tsm_run *r, struct tsm_err *err)
     return code;
 }
 
+static tsm_run_fn run_one;
+
 /* Whether the rows of a subquery are read. influxd ignores them if none of the functions has a
  * field there. */
 static bool drives(const struct tsm_run *r, unsigned source)
@@ -487,7 +489,7 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
                            struct tsm_operator *next, struct tsm_err *err)
 {
     if (r->c->stmt->joins)
-        return tsm_join_run(r, share, next, err);
+        return tsm_join_run(r, run_one, share, next, err);
     struct tsm_source_merge *m = r->nsources > 1 ? tsm_source_merge_new(r, r->nsources, names, next)
                                                  : NULL;
     int code = TSM_OK;
@@ -496,7 +498,7 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
         if (!drives(r, i))
             continue;
         b->out = tsm_subquery_new(r, b, names, m ? tsm_source_merge_source(m, i) : next);
-        code = tsm_run_one(b, share, err);
+        code = run_one(b, share, err);
     }
     if (m && !code)
         code = tsm_source_merge_run(m, err);
@@ -567,7 +569,7 @@ static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *
     return code;
 }
 
-int tsm_run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
+static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
 {
     int code = check_buckets(r, err);
     if (code || !reads_something(r))
@@ -593,7 +595,7 @@ int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
         extend(r);
     }
     if (!code)
-        code = tsm_run_one(r, (q->opt->memory - q->write_memory) / count_selects(r), err);
+        code = run_one(r, (q->opt->memory - q->write_memory) / count_selects(r), err);
     run_free(r);
     return code;
 }

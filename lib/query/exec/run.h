@@ -73,7 +73,7 @@ int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
                    struct tsm_err *err);
 
 /* Runs one SELECT, whose output is set. share: the memory for it, and for each of its subqueries. */
-int tsm_run_one(struct tsm_run *r, size_t share, struct tsm_err *err);
+typedef int tsm_run_fn(struct tsm_run *r, size_t share, struct tsm_err *err);
 
 /* ---- sources --------------------------------------------------------------------------------- */
 

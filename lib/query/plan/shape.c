@@ -68,12 +68,6 @@ static void collect_names(struct tsm_shaper *k)
     tsm_sort(k->names, k->nnames, sizeof *k->names, compare_aux);
 }
 
-void tsm_shape_add_field(struct tsm_shaper *k, struct tsm_expr *e, struct tsm_str alias)
-{
-    TSM_GROW(k->fields, k->n + 1, k->cap);
-    k->fields[k->n++] = (struct tsm_select_field){e, alias};
-}
-
 static struct tsm_expr *make_var(struct tsm_shaper *k, const struct tsm_aux *name)
 {
     struct tsm_expr *e = tsm_expr_new(k->a, TSM_EXPR_VAR);

@@ -2,6 +2,7 @@
 #ifndef TSM_QUERY_SHAPE_IMPL_H
 #define TSM_QUERY_SHAPE_IMPL_H
 
+#include "base/alloc.h"
 #include "query/plan/shape.h"
 
 struct tsm_shaper {
@@ -20,7 +21,12 @@ struct tsm_shaper {
     size_t capaux, capcalls;
 };
 
-void tsm_shape_add_field(struct tsm_shaper *k, struct tsm_expr *e, struct tsm_str alias);
+static inline void tsm_shape_add_field(struct tsm_shaper *k, struct tsm_expr *e,
+                                       struct tsm_str alias)
+{
+    TSM_GROW(k->fields, k->n + 1, k->cap);
+    k->fields[k->n++] = (struct tsm_select_field){e, alias};
+}
 
 /* shape_result.c */
 
