@@ -49,8 +49,8 @@ void tsm_page_writer_number(struct tsm_page_writer *w, uint32_t v); /* big-endia
 int tsm_page_writer_end(struct tsm_page_writer *w);
 /* For a writer that is given up. */
 void tsm_page_writer_release(struct tsm_page_writer *w);
-/* Instead of the end: whether the pages that were written are those of p, whose checksums are right. For a
- * writer that keeps nothing: `to` is NULL. */
+/* Instead of the end: whether the pages that were written are those of p, whose checksums are
+ * right. For a writer that keeps nothing: `to` is NULL. */
 bool tsm_page_writer_same(struct tsm_page_writer *w, const struct tsm_pages *p);
 
 #endif

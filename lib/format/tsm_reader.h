@@ -91,8 +91,8 @@ enum { TSM_INDEXES_KEPT = 64 << 20 };
  * (tsm_map_forget()). to may be nkeys. */
 void tsm_reader_forget(const struct tsm_reader *r, size_t from, size_t to, bool blocks);
 
-/* Lives as long as r. A dense file keeps each key that was asked for in memory, so for many keys use
- * the functions below. */
+/* Lives as long as r. A dense file keeps each key that was asked for in memory, so for many keys
+ * use the functions below. */
 struct tsm_str tsm_reader_key(const struct tsm_reader *r, size_t i);
 /* Valid until the room is used again. */
 struct tsm_str tsm_reader_key_in(const struct tsm_reader *r, size_t i, struct tsm_key_room *room);
@@ -147,8 +147,8 @@ struct tsm_range tsm_reader_times(const struct tsm_reader *r, const struct tsm_e
  * checked. Only those of a TSM file can be decoded as they are. */
 int tsm_reader_block(const struct tsm_reader *r, const struct tsm_entry *e, const uint8_t **p,
                      size_t *len, struct tsm_err *err);
-/* The encoded block of any file. What has to be fetched or put together is in `room` then, and lives as long as that stays
- * unchanged. plan: what to fetch with it; NULL: what follows it. */
+/* The encoded block of any file. What has to be fetched or put together is in `room` then, and
+ * lives as long as that stays unchanged. plan: what to fetch with it; NULL: what follows it. */
 int tsm_reader_load(const struct tsm_reader *r, const struct tsm_entry *e,
                     const struct tsm_remote_plan *plan, struct tsm_buf *room, const uint8_t **p,
                     size_t *len, struct tsm_err *err);

@@ -4,7 +4,8 @@
 #include "format/tsm_reader_impl.h"
 #include "base/banned.h"
 
-/* Bytes of the file that begin with their CRC: a TSM block, or the values or times of a dense one. */
+/* Bytes of the file that begin with their CRC: a TSM block, or the values or times of a dense
+ * one. */
 struct piece {
     const struct tsm_reader *r;
     struct tsm_range range;

@@ -1,14 +1,15 @@
 /*
  * meta/dense_guard.h: keeps programs that do not know dense files out of a directory with them.
  *
- * Such programs would set dense files aside as damaged, and serve the rest. So two things stop them:
+ * Such programs would set dense files aside as damaged, and serve the rest. So two things stop
+ * them:
  * - meta.db has a mark that no protobuf parser accepts (meta/meta_db.h).
  * - DIR/data has a symbolic link that leads to itself. Old programs that go on without meta.db fail
  *   on it before they reach a shard. This also works where DIR/data is a mount point.
  *
- * tsm_meta_save() sets both, and lifts them when there is no dense file. Whoever writes a dense file
- * calls tsm_guard_check() when it is complete under its temporary name. Whoever lifts the guard looks
- * for such files after removing the link. So one of the two sees the other.
+ * tsm_meta_save() sets both, and lifts them when there is no dense file. Whoever writes a dense
+ * file calls tsm_guard_check() when it is complete under its temporary name. Whoever lifts the
+ * guard looks for such files after removing the link. So one of the two sees the other.
  */
 #ifndef TSM_META_DENSE_GUARD_H
 #define TSM_META_DENSE_GUARD_H
@@ -35,8 +36,8 @@ bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir);
 int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Removes the link if tsm_guard_is_needless(). Else that error is returned, and the link stays. */
 int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
-/* TSM_EEXISTS names a dense file, which may be evicted or unfinished. After any other error there may
- * be one, too. */
+/* TSM_EEXISTS names a dense file, which may be evicted or unfinished. After any other error there
+ * may be one, too. */
 int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* TSM_ENOTFOUND: no dense file may get its name here. */
 int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);

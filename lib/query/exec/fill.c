@@ -1,4 +1,5 @@
-/* query/exec/fill.c: fill() for GROUP BY time(): null, none, a number, previous, linear and carry. */
+/* query/exec/fill.c: fill() for GROUP BY time(): null, none, a number, previous, linear and
+ * carry. */
 #include "query/exec/fill.h"
 
 #include "base/time.h"

@@ -380,7 +380,8 @@ static void shape(struct packer *p, struct tsm_shape *s, const struct tsm_plan *
     p->bad = p->bad || (s->condition && !is_complete(s->condition));
 }
 
-/* Only a question that needs this has it. So an older release answers all others, and refuses it. */
+/* Only a question that needs this has it. So an older release answers all others, and refuses
+ * it. */
 static void extensions(struct packer *p, struct tsm_compiled *c)
 {
     struct tsm_months *m = &c->months;

@@ -1,6 +1,7 @@
 /*
- * query/exec/ranking.h: keeps the rows of a result, and sorts them: the rows of each series by their
- * keys, and the series by their first rows. What the limits will not need is dropped on the way.
+ * query/exec/ranking.h: keeps the rows of a result, and sorts them: the rows of each series by
+ * their keys, and the series by their first rows. What the limits will not need is dropped on the
+ * way.
  */
 #ifndef TSM_QUERY_RANKING_H
 #define TSM_QUERY_RANKING_H
@@ -24,8 +25,8 @@ int tsm_ranking_add(struct tsm_ranking *s, struct tsm_ranked_series *to, const s
 /* No series that has been begun gets more rows. */
 void tsm_ranking_close(struct tsm_ranking *s);
 
-/* Gives what is within the limits. An output that mixes series gets these rows in the order in which
- * they were added, as the SELECT that reads them needs it. */
+/* Gives what is within the limits. An output that mixes series gets these rows in the order in
+ * which they were added, as the SELECT that reads them needs it. */
 int tsm_ranking_give(struct tsm_ranking *s, struct tsm_select_output *out, struct tsm_err *err);
 
 #endif

@@ -72,7 +72,8 @@ struct tsm_run {
 int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
                    struct tsm_err *err);
 
-/* Runs one SELECT, whose output is set. share: the memory for it, and for each of its subqueries. */
+/* Runs one SELECT, whose output is set. share: the memory for it, and for each of its
+ * subqueries. */
 typedef int tsm_run_fn(struct tsm_run *r, size_t share, struct tsm_err *err);
 
 /* ---- sources --------------------------------------------------------------------------------- */

@@ -24,8 +24,8 @@ static inline __int128 tsm_windows_between(const struct tsm_compiled *c, int64_t
     return ((__int128)to - from + (c->months.length ? c->interval / 2 : 0)) / c->interval;
 }
 
-/* The same as tsm_window_at() for a time that is not before the end of the interval w. It needs no division if that is
- * in the next one. */
+/* The same as tsm_window_at() for a time that is not before the end of the interval w. It needs no
+ * division if that is in the next one. */
 static inline struct tsm_window tsm_window_after(const struct tsm_compiled *c, struct tsm_window w,
                                                  int64_t t)
 {

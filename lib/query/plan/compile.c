@@ -269,7 +269,8 @@ static int compile_rest(struct tsm_compiler *k)
     return code;
 }
 
-/* A join and its sides are read in the zone of the SELECT around them, unless they have their own. */
+/* A join and its sides are read in the zone of the SELECT around them, unless they have their
+ * own. */
 static const struct tsm_select *in_zone_of(const struct tsm_compiled *o, const struct tsm_select *s)
 {
     if ((!s->joins && !o->stmt->joins) || s->zone.n)

@@ -47,8 +47,9 @@ struct tsm_call {
     struct tsm_transform_spec *steps; /* the innermost first */
     size_t nsteps;
     unsigned before; /* how many intervals before the answer's first one are read, too */
-    /* fill(carry): the number of the call that finds the value to begin with; 0: there is none. That
-     * is a last(), whose `before` is TSM_ALL_BEFORE and whose n is the `before` of this one. */
+    /* fill(carry): the number of the call that finds the value to begin with; 0: there is none.
+     * That is a last(), whose `before` is TSM_ALL_BEFORE and whose n is the `before` of this
+     * one. */
     size_t carried;
 };
 #define TSM_ALL_BEFORE UINT32_MAX

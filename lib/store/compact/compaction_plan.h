@@ -24,8 +24,8 @@
  *    shard.
  * 7. A file is rewritten when tombstones delete blocks with a tenth of its bytes; in a cold shard
  *    when they delete anything.
- * 8. A file in the wrong format is rewritten: a TSM file of a cold shard, when those are to be dense;
- *    a dense file, when none are.
+ * 8. A file in the wrong format is rewritten: a TSM file of a cold shard, when those are to be
+ *    dense; a dense file, when none are.
  *
  * The outputs of a merge are dense when all files are to be. When those of cold shards are, so are
  * the outputs there, and those that have a dense input.

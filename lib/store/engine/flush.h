@@ -34,8 +34,8 @@ struct tsm_flush {
     size_t index_memory; /* for the index of the file that is being written */
     bool plain;          /* tsm_writer_plain() */
     bool dense;          /* the format of the files */
-    /* The data directory; files are TSM while it has no guard (meta/dense_guard.h). NULL: no guard is
-     * needed. */
+    /* The data directory; files are TSM while it has no guard (meta/dense_guard.h). NULL: no guard
+     * is needed. */
     const char *guarded;
     tsm_shard_damage_fn *damage;
     /* Called when a shard could not be written. True: it stays in `left`, and the others are
