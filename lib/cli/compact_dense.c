@@ -133,5 +133,7 @@ void tsm_compact_end_dense(struct tsm_compact *c)
     if (rc == TSM_OK || !c->dense_option)
         return;
     c->totals.skipped++;
-    tsm_compact_say(c, "influxd cannot open the directory yet: %s", err.msg);
+    tsm_compact_say(
+        c, "influxd cannot open the directory yet: %s%s", err.msg,
+        tsm_str_of(c->common.database).n ? "; -b or TSM_DB limits this run to one database" : "");
 }

@@ -42,15 +42,23 @@ static char *join(const char *folder, const char *name)
     return tsm_buf_detach(&path, NULL);
 }
 
-static int read_magic(const struct tsm_fs *fs, const char *path, bool *dense, struct tsm_err *err)
+/* finished: the file has its name, so it must begin like one of the two formats. */
+static int check_magic(const struct tsm_fs *fs, const char *path, bool finished,
+                       struct tsm_err *err)
 {
     uint8_t magic[4] = {0};
     int fd = fs->open(fs->ctx, path, O_RDONLY | O_NONBLOCK, 0);
     ssize_t n = fd < 0 ? fd : fs->pread(fs->ctx, fd, magic, sizeof magic, 0);
     if (fd >= 0)
         fs->close(fs->ctx, fd);
-    *dense = tsm_get_be32(magic) == TSM_DENSE_MAGIC;
-    return n < 0 ? tsm_err_sys(err, (int)-n, "read %s", path) : TSM_OK;
+    if (n < 0)
+        return tsm_err_sys(err, (int)-n, "read %s", path);
+    if (tsm_get_be32(magic) == TSM_DENSE_MAGIC)
+        return tsm_err_set(err, TSM_EEXISTS, "%s: is dense", path);
+    if (finished && tsm_get_be32(magic) != TSM_MAGIC)
+        return tsm_err_set(err, TSM_EEXISTS,
+                           "%s: is damaged, and may be dense; run tsm-inspect repair", path);
+    return TSM_OK;
 }
 
 static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_str name,
@@ -58,18 +66,17 @@ static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_st
 {
     struct tsm_file_name parsed;
     struct tsm_reader *r = NULL;
-    bool dense = false;
+    bool finished = tsm_file_name_parse(name, ".tsm", &parsed);
     int rc = TSM_OK;
-    if (tsm_file_name_parse(name, ".tsm", &parsed) ||
-        tsm_file_name_parse(name, ".tsm.tmp", &parsed))
-        rc = read_magic(fs, path, &dense, err);
+    if (finished || tsm_file_name_parse(name, ".tsm.tmp", &parsed))
+        rc = check_magic(fs, path, finished, err);
     else if (tsm_file_name_parse(name, ".tsm" TSM_TAIL_SUFFIX, &parsed))
         rc = tsm_reader_open_bare(fs, path, &r, err);
     if (r && r->dense)
         rc = tsm_err_set(err, TSM_EEXISTS,
                          "%s: is dense and evicted; tsm-ship --fetch brings it back", path);
     tsm_reader_close(r);
-    return dense ? tsm_err_set(err, TSM_EEXISTS, "%s: is dense", path) : rc;
+    return rc;
 }
 
 static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_err *err);

@@ -36,8 +36,8 @@ bool tsm_guard_is_set(const struct tsm_fs *fs, const char *dir);
 int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Removes the link if tsm_guard_is_needless(). Else that error is returned, and the link stays. */
 int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
-/* TSM_EEXISTS names a dense file, which may be evicted or unfinished. After any other error there
- * may be one, too. */
+/* TSM_EEXISTS names a dense file, which may be evicted, unfinished or damaged. After any other
+ * error there may be one, too. */
 int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* TSM_ENOTFOUND: no dense file may get its name here. */
 int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);

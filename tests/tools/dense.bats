@@ -741,3 +741,19 @@ on_a_mount_point() {
     done
     only_dense data
 }
+
+@test "the guards stay while a file that may be dense has a damaged header" {
+    rows 0 1000 | put --dense all
+    ask 'SELECT * FROM m' >before
+    printf X | dd of="$(find data/data -name '*.tsm')" conv=notrunc status=none
+    run compact --dense none
+    [ "$status" -ne 0 ]
+    [[ $output == *'is damaged, and may be dense'* ]]
+    guarded data
+    tsm-inspect repair data
+    guarded data
+    compact --dense none
+    unguarded data
+    only_tsm data
+    ask 'SELECT * FROM m' | cmp - before
+}
