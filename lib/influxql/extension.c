@@ -45,7 +45,7 @@ const char *tsm_select_extension(const struct tsm_select *s)
 
 static bool add_offset(const struct tsm_expr *e, int64_t sign, struct tsm_months *m)
 {
-    const int64_t most = 10 * 366 * TSM_DAY;
+    const int64_t most = TSM_DAY * 366 * 10;
     e = tsm_expr_bare(e);
     if (e->kind == TSM_EXPR_BINARY)
         return (e->u.binary.op == TSM_TOK_ADD || e->u.binary.op == TSM_TOK_SUB) &&

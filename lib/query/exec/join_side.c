@@ -83,7 +83,7 @@ static void put_cells(struct tsm_join_column *c, size_t row, const struct tsm_ce
     memmove(c->values + row * size, v->v.p, n * size);
     if (v->nulls)
         memmove(c->nulls + row, v->nulls, n);
-    else
+    else /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): make_room() has made it */
         memset(c->nulls + row, 0, n);
     struct tsm_str *strings = (struct tsm_str *)(void *)c->values;
     for (size_t i = row; c->type == TSM_STRING && i < row + n; i++)
@@ -93,7 +93,7 @@ static void put_cells(struct tsm_join_column *c, size_t row, const struct tsm_ce
 static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct tsm_join_side *s = (struct tsm_join_side *)o;
-    if (!s->stop) {
+    if (!s->stop && b->n) {
         make_room(s, b->n);
         for (size_t c = 0; c < s->ncolumns; c++)
             if (s->columns[c].type != TSM_NONE)

@@ -58,7 +58,7 @@ static uint32_t number_of(struct tsm_run *r, uint32_t tags, int64_t (*parts)[AT_
 void tsm_parts_number(struct tsm_run *r, const int64_t *t, size_t n, uint32_t *series)
 {
     const struct tsm_compiled *c = r->c;
-    int64_t parts[TSM_DATE_PARTS][AT_ONCE];
+    int64_t parts[TSM_DATE_PARTS][AT_ONCE] = {{0}};
     for (size_t from = 0; from < n; from += AT_ONCE) {
         size_t m = n - from < AT_ONCE ? n - from : AT_ONCE;
         uint32_t tags = 0, number = 0;
