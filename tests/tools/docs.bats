@@ -310,6 +310,15 @@ tsm_files() {
     [ "$(ls a-data/data)" = plant ]
 }
 
+@test "docs/extensions.md: each query gives the output below it" {
+    alone
+    open_page extensions.md ': sh:'
+    follow
+    open_page extensions.md ': sql:'
+    for block in block.*; do tsm-query -b plant -f table - <"$block" && echo '```'; done >answers
+    sed -n '/^```text$/,/^```$/p' "$root/docs/extensions.md" | grep -vx '```text' | diff - answers
+}
+
 @test "tsm-cluster(1) and tsm-proxy(1): the examples" {
     start_group
     wait_until tsm-query -d a-data 'CREATE DATABASE plant'

@@ -11,7 +11,7 @@
  * index of their series
  * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
  * levels of the groups in the map; the last runs of continuous queries
- * 4: dense files */
+ * 4: dense files; continuous queries with extensions */
 uint64_t tsm_entry_level_known(void)
 {
     return 4;
