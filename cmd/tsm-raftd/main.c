@@ -18,6 +18,9 @@
 #include "cli/running.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node.h"
+#include "influxql/extension.h"
+#include "influxql/parser.h"
+#include "meta/meta_db.h"
 #include "net/api/api.h"
 #include "net/backup/backup.h"
 #include "net/client/credential.h"
@@ -542,8 +545,37 @@ static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **nod
     return rc == TSM_OK ? tsm_data_node_open(o, node, err) : rc;
 }
 
-/* --flush */
-static int flush(void)
+static void warn_of_extension(struct tsm_str database, const struct tsm_continuous *c)
+{
+    struct tsm_ast ast;
+    const char *form = NULL;
+    if (tsm_parse_query(c->query, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+        ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        form = tsm_select_extension(ast.statements->u.continuous.select);
+    tsm_ast_release(&ast);
+    if (!form)
+        return;
+    struct tsm_buf name = {0};
+    tsm_quote_ident(&name, c->name);
+    tsm_buf_puts(&name, " ON ");
+    tsm_quote_ident(&name, database);
+    say("warning: influxd cannot run the continuous query %s: it has %s", tsm_buf_cstr(&name),
+        form);
+    tsm_buf_release(&name);
+}
+
+/* For the way back to influxd. It is only advice, so a meta.db that cannot be read is no error. */
+static void warn_of_extensions(void)
+{
+    struct tsm_meta m = {0};
+    if (tsm_meta_load(&tsm_fs_posix, opt.common.data, &m, NULL) == TSM_OK)
+        for (size_t i = 0; i < m.ndatabases; i++)
+            for (size_t k = 0; k < m.databases[i].ncontinuous; k++)
+                warn_of_extension(m.databases[i].name, &m.databases[i].continuous[k]);
+    tsm_meta_release(&m);
+}
+
+static int flush_log(void)
 {
     struct tsm_err err = {0};
     struct tsm_data_node *node;
@@ -561,6 +593,15 @@ static int flush(void)
     o.max_series = 0;
     rc = open_node(&o, &node, &err);
     return rc == TSM_OK ? close_node(node, TSM_EXIT_OK) : failure(&err, rc);
+}
+
+/* --flush */
+static int flush(void)
+{
+    int status = flush_log();
+    if (status == TSM_EXIT_OK && !opt.common.quiet)
+        warn_of_extensions(); /* now meta.db has those that were only in the log */
+    return status;
 }
 
 /* bind is NULL when only the socket at path serves, or nothing does. */
