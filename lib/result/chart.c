@@ -41,6 +41,7 @@ struct curve {
     char *name;     /* its tags; empty: none */
     unsigned shift; /* times with the same t >> shift are in one bucket */
     bool in_gap;    /* the last row had no values */
+    bool unordered; /* its times have gone both ways, as with ORDER BY a column */
     struct bucket *buckets;
     size_t n, cap;
 };
@@ -75,9 +76,25 @@ struct canvas {
 
 /* ---- collecting ------------------------------------------------------------------------------ */
 
+static int compare_buckets(const void *a, const void *b)
+{
+    const struct bucket *x = a, *y = b;
+    return (x->t > y->t) - (x->t < y->t);
+}
+
+static void put_in_order(struct curve *c)
+{
+    if (!c->unordered)
+        return;
+    tsm_sort(c->buckets, c->n, sizeof *c->buckets, compare_buckets);
+    for (size_t i = 0; i < c->n; i++)
+        c->buckets[i].after_gap = false; /* the row before was no neighbour */
+}
+
 static void halve(struct curve *c)
 {
     size_t n = 0;
+    put_in_order(c);
     c->shift++;
     for (size_t i = 0; i < c->n; i++) {
         struct bucket *b = &c->buckets[i], *last = n ? &c->buckets[n - 1] : NULL;
@@ -105,6 +122,8 @@ static void add_point(struct curve *c, int64_t t, double v)
         last->max = fmax(last->max, v);
         return;
     }
+    if (c->n > 1 && (t < last->t) != (last->t < last[-1].t))
+        c->unordered = true;
     while (c->n == BUCKETS)
         halve(c);
     TSM_GROW(c->buckets, c->n + 1, c->cap);
@@ -410,8 +429,10 @@ static void draw_panel(struct chart *c, const struct panel *p)
     double step = round_range(&canvas);
     canvas.dots = tsm_calloc(canvas.width, ROWS);
     canvas.colours = tsm_calloc(canvas.width, ROWS);
-    for (size_t i = 0; i < p->n; i++)
+    for (size_t i = 0; i < p->n; i++) {
+        put_in_order(&p->curves[i]);
         draw_curve(&canvas, &p->curves[i], (uint8_t)(i + 1));
+    }
     tsm_buf_printf(out, "%s%s\n", c->written ? "\n" : "", p->name);
     c->written = true;
     for (size_t row = 0; row < ROWS; row++) {
