@@ -628,6 +628,38 @@ static void damage_in_a_dropped_shard(void **state)
         }
 }
 
+static void extensions_need_level_4(void **state)
+{
+    static const char *const cases[][2] = {
+        {"m GROUP BY time(1mo)", "a duration in months or years"},
+        {"m GROUP BY time(1d), date_part('hour', time)", "date_part()"},
+        {"m WHERE time > date_trunc('day', now()) GROUP BY time(1d)", "date_trunc()"},
+        {"m GROUP BY time(1d) HAVING max > 1", "HAVING"},
+        {"m GROUP BY time(1d) fill(carry)", "fill(carry)"},
+        {"(SELECT v FROM m ORDER BY v) GROUP BY time(1d)", "ORDER BY a column or a tag"},
+        {"(SELECT v FROM m) AS a JOIN (SELECT v FROM n) AS b GROUP BY time(1d)", "JOIN"},
+        {"having WHERE date_part > 1 GROUP BY time(1d), carry ORDER BY time", NULL},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char text[200], wanted[100];
+        struct tsm_err err = {0};
+        snprintf(text, sizeof text,
+                 "CREATE CONTINUOUS QUERY c ON d BEGIN SELECT max(v) INTO x FROM %s END",
+                 cases[i][0]);
+        struct tsm_change c = {.text = tsm_str_of(text)};
+        assert_int_equal(tsm_change_check_level(&c, 4, &err), TSM_OK);
+        assert_int_equal(tsm_change_check_level(&c, 3, &err), cases[i][1] ? TSM_EQUERY : TSM_OK);
+        if (!cases[i][1])
+            continue;
+        int n = snprintf(wanted, sizeof wanted, "%s needs level 4:", cases[i][1]);
+        assert_memory_equal(err.msg, wanted, (size_t)n);
+    }
+    struct tsm_change older = {.text = TSM_STR("DELETE FROM rp.m")};
+    assert_int_equal(tsm_change_check_level(&older, 3, NULL), TSM_OK);
+    assert_int_equal(tsm_change_check_level(&older, 2, NULL), TSM_EQUERY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -637,6 +669,7 @@ int main(void)
         cmocka_unit_test(redo_users),
         cmocka_unit_test(redo_continuous),
         cmocka_unit_test(not_made),
+        cmocka_unit_test(extensions_need_level_4),
         cmocka_unit_test_setup_teardown(refused, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(bytes, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(texts, make_temp, remove_temp),

@@ -20,24 +20,29 @@ enum { STATEMENTS = 30000, DEEPEST = 9, KINDS = TSM_STATEMENT_DROP_SUBSCRIPTION 
 static const char *const rules[128] = {
     /* NOLINTNEXTLINE(bugprone-suspicious-missing-comma): one rule on two lines */
     ['n'] = "a;B_2;past;Future;\"verbose\";\"select\";\"a b\";\"1a\";\"a.b\";\"q\\\"\\\\\";"
-            "\"l\\n\";\"é'\";\"\";\"true\";time;$name",
+            "\"l\\n\";\"é'\";\"\";\"true\";time;$name;having;join;left;carry",
     ['s'] = "'x';'';'it\\'s \"';'\\\\';'a\\nb';'2024-03-04T05:06:07.000000001Z';$text",
     ['r'] = "/a/;//;/^a\\/b$/;/\\\\/x/;/\\d+\\.'/;/\\Q.\\E/",
     ['d'] = "1h;0s;90m;1h30m1ns;7u;3µ;1500ms;2w;9223372036854775807ns;$span",
+    ['y'] = "1mo;18mo;2y;1y6mo;0mo;200y",
     ['i'] = "1;2;70",
     ['f'] = "#;#;0.000001;1.0;0.5;.25;0.0;1000000.0;0;1;9223372036854775807;$tiny;$whole",
     ['t'] = "float;integer;unsigned;string;boolean;field;tag",
-    ['v'] = "@n;@n::@t;@n.@n;(@e);mean(@e);@n(@e, @r);now()",
+    ['v'] = "@n;@n::@t;@n.@n;(@e);mean(@e);@n(@e, @r);now();date_part(@s, time)",
     ['u'] = "@v;@v;-@v;+@v;@f;-@f;{-}@d;@s;true;false;18446744073709551615;-9223372036854775808;"
-            "*{::tag};DISTINCT @n;distinct(@n)",
+            "*{::tag};DISTINCT @n;distinct(@n);{-}@y",
     ['o'] = "+;-;*;/;%;&;|;^",
     ['e'] = "@u;@u @o @e",
     ['c'] = "@e = @e;@e <> @e;@e <= @e;@n =~ @r;@n !~ $pattern;(@c);@c AND @c;@c OR @c",
     ['m'] = "@n;@r;@n.@n;@n.@r;@n..@n;@n..@r;@n.@n.@n;@n.@n.@r",
     ['M'] = "@m;@m, @M;(@q)",
+    ['j'] = "{ INNER} JOIN; LEFT{ OUTER} JOIN; FULL{ OUTER} JOIN",
+    ['J'] = "@M;@M;@M;(@q) AS a@j (@q) AS \"b c\";(@q) AS left@j (@q) AS join@j (@q) AS past",
+    ['k'] = "@n{ DESC};(@e){ ASC};@k, @k",
+    ['R'] = "@O;@O; ORDER BY @k@L",
     ['I'] = "@n;@n.@n;@n..@n;@n.@n.:MEASUREMENT;@n.:MEASUREMENT",
-    ['g'] = "@n;*;@r;time(@d, -@d);@n, @g",
-    ['l'] = "null;none;previous;linear;@f;-@f",
+    ['g'] = "@n;*;@r;time(@d, -@d);@n, @g;time(@y, @y + @d)",
+    ['l'] = "null;none;previous;linear;carry;@f;-@f",
     ['x'] = "@e{ AS @n};@r;@x, @x",
     ['W'] = "{ WHERE @c}",
     ['L'] = "{ LIMIT @i}{ OFFSET @i}",
@@ -49,8 +54,8 @@ static const char *const rules[128] = {
     ['P'] = "READ ON @n;WRITE ON @n;ALL ON @n;ALL",
     ['D'] = "@d;INF",
     ['T'] = "{ SHARD DURATION @d}{ FUTURE LIMIT @D}{ PAST LIMIT @D}",
-    ['q'] = "SELECT @x{ INTO @I} FROM @M@W{ GROUP BY @g}{ fill(@l)}@O{ SLIMIT @i}{ SOFFSET @i}"
-            "{ tz('UTC')}",
+    ['q'] = "SELECT @x{ INTO @I} FROM @J@W{ GROUP BY @g}{ fill(@l)}{ HAVING @c}@R{ SLIMIT @i}"
+            "{ SOFFSET @i}{ tz('UTC')}",
     ['S'] = "@q;@q;@q;@q;EXPLAIN{ ANALYZE}{ VERBOSE} @q;DELETE FROM {@n.}@n, {@n.}@r@W;"
             "DELETE WHERE @c;DROP SERIES FROM @n@W;DROP MEASUREMENT @n;DROP SHARD @i;"
             "SHOW DATABASES;SHOW RETENTION POLICIES{ ON @n};SHOW SERIES@F@W@O;"
@@ -67,7 +72,7 @@ static const char *const rules[128] = {
             "CREATE USER @n WITH PASSWORD @s{ WITH ALL PRIVILEGES};GRANT @P TO @n;"
             "REVOKE @P FROM @n;DROP CONTINUOUS QUERY @n ON @n;DROP SUBSCRIPTION @n ON @n.@n;"
             "CREATE CONTINUOUS QUERY @n ON @n{ RESAMPLE EVERY @d FOR 3w} BEGIN SELECT @x INTO @I "
-            "FROM @M@W GROUP BY time(@d){ fill(@l)} END;"
+            "FROM @J@W GROUP BY time(@d){ HAVING @c}{ fill(@l)} END;"
             "CREATE SUBSCRIPTION @n ON @n.@n DESTINATIONS ANY @s, 'http://u:p';"
             "CREATE SUBSCRIPTION @n ON @n.@n DESTINATIONS ALL @s",
 };
@@ -156,8 +161,9 @@ static bool same_expr(const struct tsm_expr *a, const struct tsm_expr *b)
 
 static bool same_sources(const struct tsm_source *a, const struct tsm_source *b, size_t n)
 {
-    return !n || (TEXT(database) && TEXT(rp) && TEXT(name) && EXPR(regex) &&
-                  same_select(a->subquery, b->subquery) && same_sources(a + 1, b + 1, n - 1));
+    return !n ||
+           (TEXT(database) && TEXT(rp) && TEXT(name) && EXPR(regex) && TEXT(alias) && SAME(join) &&
+            same_select(a->subquery, b->subquery) && same_sources(a + 1, b + 1, n - 1));
 }
 
 static bool same_fields(const struct tsm_select_field *a, const struct tsm_select_field *b,
@@ -166,13 +172,18 @@ static bool same_fields(const struct tsm_select_field *a, const struct tsm_selec
     return !n || (EXPR(expr) && TEXT(alias) && same_fields(a + 1, b + 1, n - 1));
 }
 
+static bool same_keys(const struct tsm_sort_key *a, const struct tsm_sort_key *b, size_t n)
+{
+    return !n || (EXPR(expr) && SAME(descending) && same_keys(a + 1, b + 1, n - 1));
+}
+
 /* fill(null) is the default, so whether it was written does not count. */
 static bool same_select(const struct tsm_select *a, const struct tsm_select *b)
 {
     if (!a || !b)
         return a == b;
     return LIST(same_fields, fields, nfields) && CLAUSES && SAME(fill) && EXPR(fill_value) &&
-           TEXT(zone) && SAME(raw) &&
+           TEXT(zone) && SAME(raw) && EXPR(having) && LIST(same_keys, keys, nkeys) && SAME(joins) &&
            (a->target && b->target ? same_sources(a->target, b->target, 1) : SAME(target));
 }
 

@@ -150,6 +150,39 @@ static void zones(void **state)
     }
 }
 
+static void months(void **state)
+{
+    (void)state;
+    struct tsm_schedule s = every("", "1mo");
+    int64_t last = tsm_schedule_before(&s, at("2024-02-10"));
+    expect(&s, &last, at("2024-02-10"), at("2024-01-01"), at("2024-02-01"));
+    assert_false(tsm_schedule_at(&s, &last, at("2024-03-01") - 1).due);
+    expect(&s, &last, at("2024-03-01"), at("2024-02-01"), at("2024-03-01"));
+    expect(&s, &last, at("2024-06-30"), at("2024-03-01"), at("2024-06-01"));
+
+    s = schedule("", "SELECT sum(v) INTO y FROM x GROUP BY time(1y, 3mo + 5d) tz('Europe/London')");
+    last = at("2023-04-06T00:00:00+01:00");
+    int64_t end = at("2024-04-06T00:00:00+01:00");
+    assert_false(tsm_schedule_at(&s, &last, end - 1).due);
+    expect(&s, &last, end, last, end);
+}
+
+/* Weeks begin on Thursday, so a month ends between two runs. */
+static void months_resampled(void **state)
+{
+    (void)state;
+    struct tsm_schedule s = every("RESAMPLE EVERY 1w", "1mo");
+    int64_t last = at("2024-02-22");
+    assert_false(tsm_schedule_at(&s, &last, at("2024-02-28")).due);
+    expect(&s, &last, at("2024-02-29"), at("2024-02-01"), at("2024-03-01"));
+    expect(&s, &last, at("2024-03-07"), at("2024-02-01"), at("2024-04-01"));
+    expect(&s, &last, at("2024-03-14"), at("2024-03-01"), at("2024-04-01"));
+
+    s = every("RESAMPLE FOR 62d", "1mo");
+    last = at("2024-02-01");
+    expect(&s, &last, at("2024-03-01"), at("2024-01-01"), at("2024-03-01"));
+}
+
 /* Without a memory of its runs, a query computes the interval that has ended last. */
 static void at_once(void **state)
 {
@@ -212,6 +245,9 @@ static void huge(void **state)
     (void)tsm_schedule_at(&s, &last, INT64_MIN);
     (void)tsm_schedule_at(&s, NULL, INT64_MAX);
     (void)tsm_schedule_before(&s, INT64_MIN);
+    s = every("", "200y, 199y + 3000d");
+    (void)tsm_schedule_at(&s, &last, INT64_MAX);
+    (void)tsm_schedule_before(&s, INT64_MIN);
 }
 
 int main(void)
@@ -222,6 +258,8 @@ int main(void)
         cmocka_unit_test(group_offset),
         cmocka_unit_test(durations),
         cmocka_unit_test(zones),
+        cmocka_unit_test(months),
+        cmocka_unit_test(months_resampled),
         cmocka_unit_test(at_once),
         cmocka_unit_test(refused),
         cmocka_unit_test(after_the_clock_was_set_back),

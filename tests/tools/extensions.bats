@@ -1,0 +1,243 @@
+#!/usr/bin/env bats
+# tests/tools/extensions.bats: the forms of docs/extensions.md: errors, names, continuous queries,
+# deletes and rights.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+bats_require_minimum_version 1.5.0
+
+load group
+
+A='(SELECT v FROM m) AS a'
+B='(SELECT w FROM n) AS b'
+
+# put: lines of SERIES FIELDS DATE from standard input.
+put() {
+    local series fields day
+    while read -r series fields day; do
+        echo "$series $fields $(date -ud "$day" +%s)"
+    done | tsm-ingest -q -d data -b x --precision s
+}
+
+# ask QUERY [OPTION]…: the rows as CSV, on one line and without the midnight of their times.
+ask() {
+    tsm-query -d data -b x -f csv --no-header --precision rfc3339 "${@:2}" "$1" >rows || return
+    sed 's/T00:00:00Z//' rows | paste -sd ' '
+}
+
+# gives QUERY ROWS
+gives() {
+    diff <(ask "$1" 2>&1) - <<<"$2"
+}
+
+# refuses: lines of QUERY # PART OF THE ERROR from standard input.
+refuses() {
+    local line
+    while read -r line; do
+        run ! ask "${line% # *}"
+        echo "$line: $output"
+        [[ $output == *"${line#* # }"* ]]
+    done
+}
+
+# at DATE COMMAND…: its clock begins at that date.
+at() {
+    echo $(($(date -ud "$1" +%s) - EPOCHSECONDS)) >offset
+    CLOCK_OFFSET=$PWD/offset LD_PRELOAD=$PWD/clock.so "${@:2}"
+}
+
+need_clock() {
+    [ -z "${SANITIZER-}" ] || skip "the clock is preloaded"
+    cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c" || skip "no compiler"
+}
+
+cron() {
+    at "$1" tsm-query -d data --run-continuous-queries
+}
+
+daemon() {
+    tsm-raftd -d data --bind "127.0.0.1:${ports[0]}" --backup-bind none "$@" 2>>log0 3>&- &
+    pids[0]=$!
+    wait_until curl -sf "$(url 0)/ping"
+}
+
+@test "the error for a wrong use names the right form" {
+    put <<END
+m,h=a v=1 2024-01-01
+m,h=b v=2 2024-01-01
+n,h=a w=3 2024-01-01
+END
+    local sum='SELECT sum(v) FROM m' join='AS a [LEFT|FULL] JOIN (SELECT ...) AS b GROUP BY'
+    refuses <<END
+$sum GROUP BY time(1mo5d) # as in 1mo + 5d
+$sum GROUP BY time(0mo) # as in time(1mo)
+$sum GROUP BY time(201y) # at most 200 years
+$sum GROUP BY time(1mo, now()) # as in time(1mo, 14d)
+$sum WHERE time > 1mo # WHERE time > now() - 1mo
+SELECT derivative(v, 1mo) FROM m # as in GROUP BY time(1mo)
+$sum GROUP BY date_trunc('month', time) # write GROUP BY time(1mo)
+$sum WHERE time > date_trunc('dow', now()) # one of the units year, quarter
+$sum WHERE date_part('weekday', time) = 1 # dow, isodow, doy, epoch
+$sum GROUP BY date_part(time, 'hour') # write date_part('PART', time)
+$sum GROUP BY date_part('dow', time), date_part('dow', time) # twice
+SELECT date_part('hour', time) FROM m # as in SELECT x, date_part('hour', time)
+$sum HAVING sum # as in HAVING mean(x) > 90
+$sum HAVING time > 0 # belongs in WHERE
+$sum HAVING v > 0 # take a column (sum), a tag of GROUP BY, or a function
+$sum ORDER BY h # take a column (sum), a tag of GROUP BY, or a function
+$sum ORDER BY (*) # name the column
+$sum fill(carry) # GROUP BY time(1h) fill(carry)
+SELECT * FROM m JOIN n # $join
+SELECT * FROM $A # $join
+SELECT * FROM $A RIGHT JOIN $B # $join
+SELECT * FROM $A JOIN $B ON a.h = b.h # $join
+SELECT * FROM $A JOIN $A # $join
+SELECT * FROM n, $A JOIN $B # $join
+SELECT * FROM $A JOIN (SELECT w FROM /n/) AS b # reads one measurement
+SELECT v FROM $A JOIN $B GROUP BY h # write a.v
+SELECT a.v FROM $A JOIN $B GROUP BY a.h # write h, not a.h
+SELECT a.v FROM $A JOIN $B # add h to the GROUP BY after the join
+END
+}
+
+@test "the new words are still names" {
+    local w
+    for w in having join left full inner outer right carry date_part date_trunc mo y; do
+        put <<END
+$w,$w=t v=1 2024-01-01
+f $w=2 2024-01-01
+END
+        gives "SELECT v AS $w FROM $w WHERE $w = 't' GROUP BY $w" t,2024-01-01,1
+        gives "SELECT $w FROM (SELECT $w FROM f) WHERE $w > 1" 2024-01-01,2
+        gives "SELECT $w FROM f HAVING $w > 1 ORDER BY $w" 2024-01-01,2
+        gives "SELECT $w.v FROM (SELECT v FROM $w) AS $w LEFT JOIN $B" 2024-01-01,1
+    done
+}
+
+@test "a continuous query by months is stored, shown and run" {
+    need_clock
+    put <<END
+m v=1 2024-01-31 23:59:59
+m v=2 2024-02-01
+m v=4 2024-02-29 23:59:59
+m v=8 2024-03-01
+END
+    local select='SELECT sum(v) INTO x.autogen.:MEASUREMENT FROM x.autogen.m GROUP BY time(1mo)'
+    local ended="CREATE CONTINUOUS QUERY e ON x BEGIN ${select/:MEASUREMENT/ended} END"
+    local daily='CREATE CONTINUOUS QUERY d ON x RESAMPLE EVERY 1d BEGIN'
+    daily+=" ${select/:MEASUREMENT/daily} END"
+    ask "$ended; $daily"
+    gives 'SHOW CONTINUOUS QUERIES' "x,e,$ended x,d,$daily"
+    cron '2024-02-10 12:00'
+    gives 'SELECT * FROM ended' 2024-01-01,1
+    gives 'SELECT * FROM daily' 2024-02-01,6
+    put <<<'m v=16 2024-02-20'
+    cron '2024-02-29 12:00'
+    gives 'SELECT * FROM ended' 2024-01-01,1
+    gives 'SELECT * FROM daily' 2024-02-01,22
+    put <<<'m v=32 2024-02-29 18:00'
+    cron '2024-03-02 12:00'
+    gives 'SELECT * FROM ended' '2024-01-01,1 2024-02-01,54'
+    gives 'SELECT * FROM daily' '2024-02-01,54 2024-03-01,8'
+}
+
+@test "a continuous query with HAVING and JOIN is stored, shown and run" {
+    need_clock
+    put <<END
+m,h=a v=6 2024-01-01 10:00
+n,h=a w=2 2024-01-01 10:00
+m,h=a v=100 2024-01-01 11:00
+m,h=b v=1 2024-01-01 10:00
+n,h=b w=2 2024-01-01 10:00
+m,h=b v=8 2024-01-02 10:00
+n,h=b w=2 2024-01-02 10:00
+END
+    local create='CREATE CONTINUOUS QUERY c ON x BEGIN SELECT sum("a.v") / sum("b.w") AS r'
+    create+=' INTO x.autogen.ratio FROM (SELECT v FROM x.autogen.m) AS a'
+    create+=' JOIN (SELECT w FROM x.autogen.n) AS b GROUP BY time(1d), h HAVING r > 1 END'
+    ask "$(sed 's/x.autogen.//g; s/"//g' <<<"$create")"
+    [ "$(tsm-query -d data -f jsonl 'SHOW CONTINUOUS QUERIES' | jq -r .query)" = "$create" ]
+    cron '2024-01-02 12:00'
+    gives 'SELECT r FROM ratio GROUP BY h' a,2024-01-01,3
+    cron '2024-01-03 12:00'
+    gives 'SELECT r FROM ratio GROUP BY h' 'a,2024-01-01,3 b,2024-01-02,4'
+}
+
+@test "RESAMPLE and retention policies take fixed units only" {
+    put <<<'m v=1 2024-01-01'
+    local rest='BEGIN SELECT sum(v) INTO s FROM m GROUP BY time(1mo) END'
+    refuses <<END
+CREATE CONTINUOUS QUERY c ON x RESAMPLE EVERY 1mo $rest # invalid duration
+CREATE CONTINUOUS QUERY c ON x RESAMPLE FOR 2mo $rest # invalid duration
+CREATE CONTINUOUS QUERY c ON x RESAMPLE FOR 30d $rest # a minimum of 31d
+CREATE RETENTION POLICY p ON x DURATION 1y REPLICATION 1 # invalid duration
+END
+}
+
+# deletes_by_months [COMMAND]: which runs before the statements.
+deletes_by_months() {
+    need_clock
+    put <<END
+m v=1 2023-02-28 23:59:59
+m v=2 2023-03-01
+END
+    at '2024-03-15 12:00' "${1-true}"
+    refuses <<END
+DELETE FROM m WHERE date_part('month', time) = 3 # a delete takes date_part() only as in
+DELETE FROM m WHERE time > 1mo # now() - 1mo
+END
+    TZ=Asia/Tokyo at '2024-03-15 12:00' ask "DELETE WHERE time < date_trunc('month', now()) - 1y"
+    gives 'SELECT v FROM m' 2023-03-01,2
+}
+
+@test "DELETE takes months for its time range, on a directory" {
+    deletes_by_months
+}
+
+@test "DELETE takes months for its time range, on a daemon, whatever the date of its next start" {
+    deletes_by_months daemon
+    crash 0
+    at 2030-01-01 daemon
+    gives 'SELECT v FROM m' 2023-03-01,2
+}
+
+@test "a join needs READ on the database of each side" {
+    put <<<'m v=1 2024-01-01'
+    tsm-ingest -q -d data -b y --precision s <<<'n w=4711 1704067200'
+    ask "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
+        CREATE USER reader WITH PASSWORD 'secret'; GRANT ALL ON x TO reader"
+    daemon --auth
+    as() { TSM_PASSWORD=secret tsm-query -H "$(url 0)" -b x -u "$@"; }
+    local other='(SELECT w FROM y..n) AS b' query
+    local queries=("SELECT b.w FROM $A JOIN $other" "SELECT b.w FROM $other LEFT JOIN $A"
+        "CREATE CONTINUOUS QUERY c ON x BEGIN
+            SELECT max(b.w) INTO copy FROM $A JOIN $other GROUP BY time(1d) END")
+    for query in "${queries[@]}"; do
+        run -1 as reader "$query"
+        [[ $output == *'requires READ on y'* ]]
+    done
+    as root 'GRANT READ ON y TO reader'
+    for query in "${queries[@]}"; do as reader "$query"; done >answers
+    [ "$(grep -c ',4711$' answers)" -eq 2 ]
+}
+
+@test "a measurement beside a subquery keeps its rows in descending order, and before 1970" {
+    put <<END
+m v=1 1969-06-01
+m v=2 2024-01-01
+n v=3 2024-01-02
+END
+    gives 'SELECT v FROM m, (SELECT v FROM n)' 'm,1969-06-01,1 m,2024-01-01,2 n,2024-01-02,3'
+    gives 'SELECT v FROM m, (SELECT v FROM n) ORDER BY time DESC' \
+        'n,2024-01-02,3 m,2024-01-01,2 m,1969-06-01,1'
+}
+
+@test "a chart is the same when the rows are sorted by a column" {
+    seq -3000 3000 | awk '{print "m v=" $1 * $1, $1}' | tsm-ingest -q -d data -b x --precision s
+    chart() { timeout 60 tsm-query -d data -b x -f chart "SELECT v FROM m $1"; }
+    local few='WHERE time > -20s AND time < 20s'
+    chart "$few" >by_time
+    grep -q ┤ by_time
+    chart "$few ORDER BY v" | diff by_time -
+    # More points than a curve keeps: its upper middle stays empty.
+    chart 'ORDER BY v' >many
+    [ "$(sed -nE 's/.*(┤|│)//p' many | sed -n 6p | wc -w)" -eq 2 ]
+}
