@@ -66,6 +66,21 @@ END_OF_KEYS
     [[ $output == *"寝具  寝室"* ]]
 }
 
+@test "Tab completes the words of the extensions" {
+    run shell -b plant <<'END_OF_KEYS'
+SELECT temperature * 2 FROM machine hav^Idate_p^I'year', time) = 2020
+SELECT temperature * 3 FROM machine WHERE time < date_t^I'day', now())
+SELECT last(pressure) * 1111 FROM machine WHERE time = '2021-01-01' GROUP BY time(1d) fill(carr^I)
+SELECT a.v * 4 FROM (SELECT temperature AS v FROM machine) AS a lef^Ijoi^I(
+  SELECT v FROM none) AS b ful^Ijoi^I(SELECT v FROM none) AS c
+exit
+END_OF_KEYS
+    echo "$output"
+    for value in 163 244.5 4444 326; do
+        [[ $output == *" $value"* ]]
+    done
+}
+
 @test "hints, lists of names and a pager get no control characters" {
     printf 'valve\a1 v=1 1\nvalve\xc2\x9b2 v=1 1\n' | tsm-ingest -q -d data -b plant
     PAGER='cat' run shell -b plant <<'END_OF_KEYS'

@@ -55,10 +55,14 @@ export function pivot(results, intervals) {
                 if (!byTime.has(time)) byTime.set(time, [time]);
                 byTime.get(time)[at] = value;
             };
+            let newest = -Infinity; // the rows may have any order
             for (const row of series.values) {
                 if (!intervals && !isNumber(row[c])) continue;
-                times.push(Date.parse(row[0]));
-                put(times.at(-1), isNumber(row[c]) ? (line.last = Number(row[c])) : NaN);
+                const time = Date.parse(row[0]),
+                    value = isNumber(row[c]) ? Number(row[c]) : NaN;
+                times.push(time);
+                put(time, value);
+                if (isNumber(row[c]) && time >= newest) [newest, line.last] = [time, value];
             }
             for (const time of gaps(times)) put(time, NaN);
         });

@@ -3,13 +3,14 @@
 export const KEYWORDS = (
     "SELECT FROM WHERE GROUP BY ORDER LIMIT OFFSET SLIMIT SOFFSET AND OR AS DESC ASC fill( time( now() " +
     "tz( INTO SHOW DATABASES MEASUREMENTS SERIES TAG KEYS VALUES FIELD KEY WITH CARDINALITY EXACT ON " +
-    "RETENTION POLICIES SHARDS STATS DIAGNOSTICS QUERIES USERS EXPLAIN ANALYZE"
+    "RETENTION POLICIES SHARDS STATS DIAGNOSTICS QUERIES USERS EXPLAIN ANALYZE " +
+    "HAVING JOIN LEFT FULL carry"
 ).split(" ");
 export const FUNCTIONS = (
     "count( mean( median( mode( spread( stddev( sum( integral( distinct( min( max( first( last( " +
     "percentile( sample( top( bottom( derivative( non_negative_derivative( difference( elapsed( " +
     "moving_average( cumulative_sum( exponential_moving_average( holt_winters( abs( round( floor( " +
-    "ceil( sqrt( log10( pow("
+    "ceil( sqrt( log10( pow( date_part( date_trunc("
 ).split(" ");
 const RESERVED = (
     "ALL ALTER ANALYZE AND ANY AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES " +
@@ -94,6 +95,8 @@ function fieldsOf(columns) {
     return found;
 }
 
+const NAME_FOLLOWS = /((^|[^\w$])(FROM|WHERE|AND|OR)|[-+*%&|^=<>,.($])\s*$/i;
+
 // A query for the bare points that the SELECT with $from reads: its fields, its sources and its
 // condition. Of nested ones, the innermost. "" when there is none.
 export function pointsOf(query) {
@@ -104,8 +107,10 @@ export function pointsOf(query) {
     if (from < begin) return "";
     let end = text.length,
         depth = 0;
-    const marks = /[();]|\b(GROUP|ORDER|S?LIMIT|S?OFFSET)\b|\b(fill|tz)\s*\(/gi;
+    const marks = /[();]|\b(GROUP|HAVING|ORDER|S?LIMIT|S?OFFSET)\b|\b(fill|tz)\s*\(/gi;
     for (const m of text.slice(from).matchAll(marks)) {
+        // HAVING is not reserved.
+        if (/^having$/i.test(m[0]) && NAME_FOLLOWS.test(text.slice(0, from + m.index))) continue;
         depth += m[0] === "(" ? 1 : m[0] === ")" ? -1 : 0;
         if (depth >= 0 && (m[0] === "(" || m[0] === ")")) continue;
         end = from + m.index;
