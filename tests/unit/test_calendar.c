@@ -40,8 +40,8 @@ static void parts_are_those_of_the_c_library(void **state)
 {
     (void)state;
     for (time_t s = TSM_TIME_MIN / TSM_SEC; s < INT64_MAX / TSM_SEC; s += 3 * 86400 + 3671) {
-        struct tm tm;
-        char week[8];
+        struct tm tm = {0};
+        char week[8] = "";
         int64_t t = s * TSM_SEC + 123456789;
         assert_true(gmtime_r(&s, &tm) && strftime(week, sizeof week, "%V", &tm));
         assert_int_equal(part_of(NULL, "YEAR", t), tm.tm_year + 1900);
