@@ -151,7 +151,10 @@ static int parse_resample_part(struct tsm_parser *p, enum tsm_token word, int64_
     if (l.tok != TSM_TOK_DURATIONVAL)
         return tsm_parser_expected(p, l, "duration");
     if (tsm_parser_duration_text(l.lit, d, message) != TSM_OK)
-        return tsm_parser_error_at(p, l.pos, "%s", message);
+        return tsm_parser_error_at(p, l.pos, "%s%s", message,
+                                   memmem(l.lit.p, l.lit.n, "mo", 2)
+                                       ? ": RESAMPLE takes fixed units, as in EVERY 1d FOR 62d"
+                                       : "");
     return TSM_OK;
 }
 

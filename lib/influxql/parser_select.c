@@ -258,7 +258,7 @@ static int parse_sort_keys(struct tsm_parser *p, struct tsm_select *s)
     TSM_TRY(tsm_parser_require(p, TSM_TOK_BY));
     enum tsm_token first = tsm_parser_next(p).tok;
     tsm_parser_back(p);
-    if (first != TSM_TOK_IDENT && first != TSM_TOK_LPAREN)
+    if (first != TSM_TOK_IDENT && first != TSM_TOK_LPAREN && first != TSM_TOK_SUB)
         return parse_time_order(p, &s->ordered, &s->order_named, &s->descending);
     struct tsm_sort_key *keys = NULL;
     size_t n = 0, cap = 0;

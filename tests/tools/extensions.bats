@@ -71,6 +71,7 @@ $sum GROUP BY time(1mo5d) # as in 1mo + 5d
 $sum GROUP BY time(0mo) # as in time(1mo)
 $sum GROUP BY time(201y) # at most 200 years
 $sum GROUP BY time(1mo, now()) # as in time(1mo, 14d)
+$sum GROUP BY time(1d, 1mo) # as in time(1y, 3mo)
 $sum WHERE time > 1mo # WHERE time > now() - 1mo
 SELECT derivative(v, 1mo) FROM m # as in GROUP BY time(1mo)
 $sum GROUP BY date_trunc('month', time) # write GROUP BY time(1mo)
@@ -165,7 +166,7 @@ END
     put <<<'m v=1 2024-01-01'
     local rest='BEGIN SELECT sum(v) INTO s FROM m GROUP BY time(1mo) END'
     refuses <<END
-CREATE CONTINUOUS QUERY c ON x RESAMPLE EVERY 1mo $rest # invalid duration
+CREATE CONTINUOUS QUERY c ON x RESAMPLE EVERY 1mo $rest # as in EVERY 1d FOR 62d
 CREATE CONTINUOUS QUERY c ON x RESAMPLE FOR 2mo $rest # invalid duration
 CREATE CONTINUOUS QUERY c ON x RESAMPLE FOR 30d $rest # a minimum of 31d
 CREATE RETENTION POLICY p ON x DURATION 1y REPLICATION 1 # invalid duration

@@ -23,6 +23,8 @@ static int compile_offset(struct tsm_compiler *k, const struct tsm_expr *e)
         c->offset = c->interval > 0 ? e->u.integer % c->interval : 0;
         return TSM_OK;
     }
+    if (e->kind == TSM_EXPR_MONTHS)
+        return FAIL(k, "only months have an offset in months, as in time(1y, 3mo)");
     if (e->kind == TSM_EXPR_CALL) {
         if (!tsm_expr_is_call(e, "now"))
             return FAIL(k, "time dimension offset function must be now()");
