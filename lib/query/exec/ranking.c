@@ -36,6 +36,7 @@ struct tsm_ranking {
     const struct tsm_result_clauses *c;
     size_t ncolumns;
     uint64_t most_rows, most_series; /* 0: all are needed */
+    bool reversed; /* rows come in descending order only because an outer SELECT wants that */
     struct tsm_ranked_series **series;
     size_t n, cap, closed;
     struct row *probe; /* has only the keys, whose texts are borrowed */
@@ -83,8 +84,9 @@ static int compare_arrivals(const void *x, const void *y)
 
 static int compare_rows(const void *x, const void *y, void *ranking)
 {
-    int c = compare_keys(ranking, *(struct row *const *)x, *(struct row *const *)y);
-    return c ? c : compare_arrivals(x, y);
+    const struct tsm_ranking *s = ranking;
+    int c = compare_keys(s, *(struct row *const *)x, *(struct row *const *)y);
+    return c ? c : s->reversed ? compare_arrivals(y, x) : compare_arrivals(x, y);
 }
 
 static int compare_series(const void *x, const void *y, void *ranking)
@@ -98,7 +100,7 @@ static int compare_series(const void *x, const void *y, void *ranking)
     c = tsm_str_cmp(a->head.name, b->head.name);
     for (size_t i = 0; i < a->head.ntags && !c; i++)
         c = tsm_str_cmp(a->head.tags[i].value, b->head.tags[i].value);
-    return s->r->c->descending ? -COMPARE(c, 0) : c;
+    return s->r->c->descending && !s->reversed ? -COMPARE(c, 0) : c;
 }
 
 /* ---- keeping --------------------------------------------------------------------------------- */
@@ -116,6 +118,7 @@ struct tsm_ranking *tsm_ranking_new(const struct tsm_run *r)
     s->ncolumns = r->shape->nshown;
     s->most_rows = needed(s->c->written->limit, s->c->written->offset);
     s->most_series = needed(s->c->written->slimit, s->c->written->soffset);
+    s->reversed = s->c->written->nkeys && r->c->descending;
     s->probe = tsm_calloc(1, sizeof *s->probe + s->c->nkeys * sizeof(struct cell));
     return s;
 }
@@ -231,7 +234,7 @@ int tsm_ranking_add(struct tsm_ranking *s, struct tsm_ranked_series *to, const s
         key->null = key->null || (key->type == TSM_FLOAT && isnan(key->v.f));
     }
     s->probe->arrival++;
-    if (to->full && compare_keys(s, s->probe, to->rows[s->most_rows - 1]) >= 0)
+    if (to->full && compare_rows(&s->probe, &to->rows[s->most_rows - 1], s) > 0)
         return TSM_OK;
     to->rows = to->cap ? to->rows : tsm_alloc(sizeof(struct row *)); /* most series have one row */
     to->cap += !to->cap;

@@ -291,6 +291,7 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
     const struct tsm_compiled *o = outer->c;
     *c = (struct tsm_compiled){.arena = o->arena,
                                .stmt = in_zone_of(o, s),
+                               .around = o,
                                .calendar = s->zone.n ? s->location : o->calendar,
                                .whole_rows = o->stmt->joins};
     struct tsm_compiler k = {.c = c, .err = outer->err, .now = outer->now, .only_selectors = true};

@@ -18,6 +18,7 @@ struct tsm_result_clauses {
 
 struct tsm_compiled {
     struct tsm_arena *arena;
+    const struct tsm_compiled *around; /* of a subquery: the SELECT that reads it */
     const struct tsm_select *stmt;
     struct tsm_select_field *fields; /* without the time; DISTINCT x has become distinct(x) */
     size_t nfields;

@@ -317,7 +317,7 @@ static int register_inputs(struct tsm_shaper *k)
             (s->calls[i].arg == TSM_DATA_TAG && reads_subquery(k->p)))
             s->calls[i].index = tsm_plan_field(k->p, s->calls[i].field, s->calls[i].arg);
     s->selector = s->ncalls == 1 && tsm_function_selects(s->calls[0].outer);
-    if (k->c->carry)
+    if (k->c->carry && k->c->tmin <= k->c->tmax)
         tsm_shape_add_carried(k);
     return TSM_OK;
 }

@@ -80,6 +80,25 @@ static size_t tag_input(struct tsm_shaper *k, struct tsm_str name)
     return k->s->ncolumns + i;
 }
 
+static size_t count_outer_dimensions(const struct tsm_compiled *c)
+{
+    return c->around ? c->around->ndimensions + count_outer_dimensions(c->around) : 0;
+}
+
+/* A subquery also groups by the tags of the SELECTs around it. */
+static bool groups_by(const struct tsm_shaper *k, struct tsm_str name)
+{
+    size_t tag = tsm_names_find(k->p->dimensions, k->p->ndimensions, name);
+    if (tag != SIZE_MAX && (!k->p->grouped || k->p->grouped[tag]))
+        return true;
+    for (const struct tsm_compiled *c = k->c->around; c; c = c->around)
+        for (size_t i = 0; i < c->ndimensions; i++)
+            if (c->dimensions[i]->kind == TSM_EXPR_VAR &&
+                tsm_str_eq(c->dimensions[i]->u.var.name, name))
+                return true;
+    return false;
+}
+
 static size_t input_of(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
 {
     struct reading *r = ctx;
@@ -93,9 +112,7 @@ static size_t input_of(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
     }
     if (e->kind == TSM_EXPR_VAR) {
         column = tsm_expr_is_time(e) ? 0 : find_column(r, e->u.var.name);
-        size_t tag = tsm_names_find(k->p->dimensions, k->p->ndimensions, e->u.var.name);
-        if ((column == SIZE_MAX || e->u.var.type == TSM_DATA_TAG) && tag != SIZE_MAX &&
-            (!k->p->grouped || k->p->grouped[tag])) {
+        if ((column == SIZE_MAX || e->u.var.type == TSM_DATA_TAG) && groups_by(k, e->u.var.name)) {
             *type = TSM_STRING;
             return tag_input(k, e->u.var.name);
         }
@@ -164,7 +181,8 @@ int tsm_shape_make_result(struct tsm_shaper *k)
         if (tsm_name_set_add(&r.columns, k->s->heads[i].name, 0) == n)
             r.numbers[n] = i;
     }
-    out->tags = tsm_arena_alloc(k->a, (k->p->ndimensions + 1) * sizeof *out->tags);
+    size_t most_tags = k->p->ndimensions + count_outer_dimensions(k->c);
+    out->tags = tsm_arena_alloc(k->a, (most_tags + 1) * sizeof *out->tags);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression) */
     out->keys = tsm_arena_alloc(k->a, (c->nkeys + 1) * sizeof *out->keys);
     int code = c->having ? make_program(&r, c->having, &out->having) : TSM_OK;
