@@ -237,7 +237,7 @@ DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev 
 	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev $(if $(LIBRAFT),,libraft-dev)
 DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_TEST = $(DEBIAN_BUILD) clang libclang-rt-dev libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
-	python3 procps openssl python3-influxdb python3-msgpack python3-pandas prometheus nginx-light chromium fonts-dejavu-core $(DEBIAN_NPM)
+	python3 procps openssl python3-influxdb python3-msgpack python3-pandas postgresql prometheus nginx-light chromium fonts-dejavu-core $(DEBIAN_NPM)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
 DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper dpkg-dev lintian
