@@ -63,6 +63,7 @@ class Query:
         self.rng, self.landmarks, self.into = random.Random(seed), landmarks, into
         self.zone = self.rng.choice(ZONES)
         self.setups = []
+        self.least = 0  # the length of the range, before its bounds are moved
         self.grid = None  # the intervals of all subqueries
         self.one_way = False  # a fill() would give other values in descending order
         self.rounded = False  # the functions of the SELECT at hand give rounded numbers
@@ -99,7 +100,9 @@ class Query:
         rng = self.rng
         if not s.interval and not self.grid and self.chance(0.1):
             return [], "SELECT 0 AS since, %d AS until \\gset\n" % (2 * END)
-        a, b = sorted(near(rng, self.landmarks) for _ in range(2))
+        a = b = 0
+        while b - a <= self.least:
+            a, b = sorted(near(rng, self.landmarks) for _ in range(2))
         (low, since), (high, until) = self.instant(a), self.instant(b + rng.choice([0, 90 * DAY]))
         above, below = rng.choice([">=", ">=", ">"]), rng.choice(["<", "<", "<="])
         since = f"ns({since}) + {int(above == '>')}"
@@ -286,6 +289,7 @@ class Query:
     def narrowing(self):
         """Many rows go through a join or ORDER BY, and few come out."""
         rng, tags = self.rng, self.tags()
+        self.least = 700 * DAY
         source = Measurement("m")
         if self.chance(0.6):
             source = Join([self.side(tags, True), self.side(tags, True)],
