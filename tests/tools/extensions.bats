@@ -242,3 +242,18 @@ END
     chart 'ORDER BY v' >many
     [ "$(sed -nE 's/.*(┤|│)//p' many | sed -n 6p | wc -w)" -eq 2 ]
 }
+
+@test "a transform over months, or in a join, reads the interval before the range" {
+    put <<END
+m v=10 2024-01-10
+m v=15 2024-02-10
+n w=1 2024-01-10
+n w=3 2024-02-10
+END
+    local range="WHERE time >= '2024-02-01' AND time < '2024-03-01'"
+    local m='(SELECT difference(last(v)) AS x FROM m GROUP BY time(1mo))'
+    gives "SELECT x FROM $m $range" '2024-02-01,5'
+    m='(SELECT difference(last(v)) AS x FROM m GROUP BY time(31d, 9d))'
+    local n='(SELECT difference(last(w)) AS x FROM n GROUP BY time(31d, 9d))'
+    [[ $(ask "SELECT a.x - b.x FROM $m AS a JOIN $n AS b $range") == *,3 ]]
+}

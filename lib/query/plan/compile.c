@@ -241,12 +241,19 @@ static void extend_range(struct tsm_compiler *k)
         c->shard_tmax = reach > TSM_TIME_MAX ? TSM_TIME_MAX : (int64_t)reach;
 }
 
-static bool carries(const struct tsm_compiled *c)
+/* In influxd the outermost SELECT alone decides which shards are read. So a transform in a subquery
+ * may miss the interval before the range. It does not with months, or in a join. */
+static void widen_shards(struct tsm_compiled *outermost, const struct tsm_compiled *c, bool joined)
 {
-    bool any = c->carry;
-    for (size_t i = 0; i < c->stmt->nsources && !any; i++)
-        any = c->subqueries[i] && carries(c->subqueries[i]);
-    return any;
+    if (c->carry)
+        outermost->shard_tmin = TSM_TIME_MIN;
+    if ((joined || c->months.length) && c->shard_tmin < outermost->shard_tmin)
+        outermost->shard_tmin = c->shard_tmin;
+    if ((joined || c->months.length) && c->shard_tmax > outermost->shard_tmax)
+        outermost->shard_tmax = c->shard_tmax;
+    for (size_t i = 0; i < c->stmt->nsources; i++)
+        if (c->subqueries[i])
+            widen_shards(outermost, c->subqueries[i], joined || c->stmt->joins);
 }
 
 static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select *s,
@@ -333,8 +340,7 @@ int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
         code = compile_rest(&k);
     if (code)
         return code;
-    if (carries(c))
-        c->shard_tmin = TSM_TIME_MIN;
+    widen_shards(c, c, false);
     if (s->target && c->fill == TSM_FILL_NULL)
         c->fill = TSM_FILL_NONE; /* nothing is written for intervals without a value */
     return TSM_OK;
