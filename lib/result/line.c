@@ -48,7 +48,7 @@ static void add_column(struct line *l, const struct tsm_series_head *head, size_
     c->role = head->columns[i].role;
     c->repeated = c->role == TSM_ROLE_TAG && grouped_by(head, head->columns[i].name);
     c->from = l->names.len;
-    if (c->role == TSM_ROLE_TAG)
+    if (c->role == TSM_ROLE_TAG || c->role == TSM_ROLE_PART)
         tsm_escape_tag(&l->names, head->columns[i].name);
     else
         tsm_escape_field(&l->names, head->columns[i].name);
@@ -89,7 +89,7 @@ static bool is_field(const struct line *l, const struct tsm_rows *rows, size_t i
 {
     const struct tsm_cells *cells = &rows->columns[i];
     return l->columns[i].role != TSM_ROLE_TAG && l->columns[i].role != TSM_ROLE_TIME &&
-           !tsm_cell_is_null(cells, row) &&
+           l->columns[i].role != TSM_ROLE_PART && !tsm_cell_is_null(cells, row) &&
            tsm_cell_is_finite(cells, row); /* infinity cannot be stored */
 }
 
@@ -99,9 +99,13 @@ static bool put_tags(struct line *l, struct tsm_buf *out, const struct tsm_rows 
     bool plain = true;
     for (size_t i = 0; i < l->ncolumns; i++) {
         const struct line_column *c = &l->columns[i];
-        if (!is_tag(l, rows, i, row))
+        bool part = c->role == TSM_ROLE_PART && rows->columns[i].type == TSM_INTEGER;
+        char digits[TSM_NUM_MAX];
+        if (!part && !is_tag(l, rows, i, row))
             continue;
-        struct tsm_str value = rows->columns[i].v.s[row];
+        struct tsm_str value = part ? tsm_str(digits,
+                                              tsm_format_int(digits, rows->columns[i].v.i[row]))
+                                    : rows->columns[i].v.s[row];
         tsm_buf_byte(out, ',');
         tsm_buf_add(out, l->names.data + c->from, c->to - c->from);
         tsm_escape_tag(out, value);

@@ -95,6 +95,13 @@ SELECT * FROM n, $A JOIN $B # $join
 SELECT * FROM $A JOIN (SELECT w FROM /n/) AS b # reads one measurement
 SELECT v FROM $A JOIN $B GROUP BY h # write a.v
 SELECT a.v FROM $A JOIN $B GROUP BY a.h # write h, not a.h
+SELECT a.v FROM $A JOIN $B WHERE a.h = 'a' GROUP BY h # write h, not a.h
+SELECT c.v FROM $A JOIN $B GROUP BY h # c.v names no side
+$sum GROUP BY * ORDER BY smu # smu is no column
+SELECT * FROM m HAVING vv > 0 # vv is no column
+SELECT sum(v) AS hour FROM m GROUP BY date_part('hour', time) # choose another alias
+SELECT max(sum) FROM ($sum) GROUP BY date_part('hour', time) # as in GROUP BY time(1h)
+SHOW SERIES WHERE date_part('year', time) = 2024 # SHOW takes no date_part()
 SELECT a.v FROM $A JOIN $B # add h to the GROUP BY after the join
 END
 }
@@ -182,7 +189,10 @@ m v=2 2023-03-01
 END
     at '2024-03-15 12:00' "${1-true}"
     refuses <<END
-DELETE FROM m WHERE date_part('month', time) = 3 # a delete takes date_part() only as in
+DELETE FROM m WHERE date_part('month', time) = 3 # a delete takes no date_part()
+DELETE FROM m WHERE time > date_trunc('month', 1710000000) # an epoch with its unit
+DELETE FROM m WHERE time > 1700000000 - 1mo # an epoch with its unit
+DELETE FROM m WHERE time > 1700000000 - 30d # counts nanoseconds from 1970
 DELETE FROM m WHERE time > 1mo # now() - 1mo
 END
     TZ=Asia/Tokyo at '2024-03-15 12:00' ask "DELETE WHERE time < date_trunc('month', now()) - 1y"
@@ -256,4 +266,38 @@ END
     m='(SELECT difference(last(v)) AS x FROM m GROUP BY time(31d, 9d))'
     local n='(SELECT difference(last(w)) AS x FROM n GROUP BY time(31d, 9d))'
     [[ $(ask "SELECT a.x - b.x FROM $m AS a JOIN $n AS b $range") == *,3 ]]
+}
+
+@test "an epoch with its unit is a time for the calendar" {
+    put <<END
+m v=1 2024-01-31
+m v=2 2024-02-01
+END
+    gives "SELECT v FROM m WHERE time >= date_trunc('month', 1707000000s)" 2024-02-01,2
+    gives 'SELECT v FROM m WHERE time < 1704067200s + 1mo' 2024-01-31,1
+    run ! ask "DELETE FROM m WHERE date_part('day', time) = 1" -n
+}
+
+@test "line protocol has the parts of GROUP BY as tags, from a daemon too" {
+    put <<END
+m v=1 2024-01-01
+m v=2 2024-01-02
+END
+    local query="SELECT sum(v) FROM m GROUP BY date_part('dow', time)"
+    printf '%s\n' 'm,dow=1 sum=1 0' 'm,dow=2 sum=2 0' >expected
+    tsm-query -d data -b x -f line "$query" | diff - expected
+    daemon
+    tsm-query -H "$(url 0)" -b x -f line "$query" | diff - expected
+}
+
+@test "a join reads a side with very many intervals piece by piece" {
+    put <<END
+m v=1 2024-01-01
+n w=2 2024-01-01
+END
+    local side='GROUP BY time(1s) fill(0)'
+    run -0 ask "SELECT count(a.sum), sum(b.sum) FROM (SELECT sum(v) FROM m $side) AS a
+        JOIN (SELECT sum(w) FROM n $side) AS b
+        WHERE time >= '2024-01-01' AND time < '2024-01-11'" --memory 8M
+    [ "$output" = 2024-01-01,864000,2 ]
 }

@@ -14,7 +14,6 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "format/tag_list.h"
-#include "influxql/extension.h"
 #include "meta/portion.h"
 #include "query/change/delete_check.h"
 #include "query/expr/reduce.h"
@@ -349,14 +348,10 @@ static int prepare(struct deletion *d, const struct tsm_statement *st)
     if (condition) {
         rc = tsm_condition_split(&d->arena, condition, d->change->now, NULL, &d->condition, &range,
                                  d->err);
+        if (rc == TSM_OK)
+            rc = tsm_delete_check_computed(condition, d->err);
         if (rc != TSM_OK)
             return rc;
-        /* Times have been computed by tsm_change_of(). Older releases refuse the rest. */
-        if (tsm_expr_extension(condition))
-            return tsm_err_set(
-                d->err, TSM_EQUERY,
-                "a delete takes %s only as in WHERE time < date_trunc('month', now()) - 1y",
-                tsm_expr_extension(condition));
         tsm_expr_walk(d->condition, note_name, d);
     }
     /* influxd's smallest and largest time mean that there is no limit. */

@@ -2,6 +2,8 @@
 #include "query/change/delete_check.h"
 
 #include "base/time.h"
+#include "influxql/extension.h"
+#include "query/expr/calendar_call.h"
 #include "query/expr/reduce.h"
 
 #include "base/banned.h"
@@ -52,12 +54,25 @@ static bool is_other_unit(int64_t t)
     return false;
 }
 
+static bool find_other_unit(void *ctx, const struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_INTEGER && is_other_unit(e->u.integer))
+        *(const struct tsm_expr **)ctx = e;
+    return true;
+}
+
 /* Nearly all data is later than a time close to 1970. */
 static void check_start(struct check *c, const struct tsm_expr *comparison,
                         const struct tsm_expr *start)
 {
     const int64_t minute = 60 * TSM_SEC, years = 3650 * 24 * 60 * minute;
     const struct tsm_expr *value = tsm_reduce(&c->arena, start, NULL);
+    /* 1700000000 - 30d is a time, and so is date_trunc() of it. */
+    if (value->kind == TSM_EXPR_TIME && value->u.integer < years && value->u.integer > -years) {
+        const struct tsm_expr *number = NULL;
+        tsm_expr_walk(start, find_other_unit, &number);
+        value = number ? number : value;
+    }
     if (value->kind == TSM_EXPR_DURATION && value->u.integer && value->u.integer % minute == 0 &&
         value->u.integer < years && value->u.integer > -years)
         refuse(c, comparison, "a duration without now() counts from 1970");
@@ -91,10 +106,29 @@ static bool check(void *ctx, const struct tsm_expr *e)
     return c->rc == TSM_OK;
 }
 
+int tsm_delete_check_computed(const struct tsm_expr *condition, struct tsm_err *err)
+{
+    struct tsm_arena a = {0};
+    const int64_t now = 0;
+    int rc = TSM_OK;
+    if (tsm_expr_extension(condition))
+        rc = tsm_calendar_check(tsm_reduce(&a, condition, &now), err);
+    if (rc == TSM_OK && tsm_expr_extension(condition))
+        rc = tsm_err_set(err, TSM_EQUERY,
+                         "a delete takes no date_part(), and months and date_trunc() only for its "
+                         "range, as in WHERE time < date_trunc('month', now()) - 1y");
+    tsm_arena_release(&a);
+    return rc;
+}
+
 int tsm_delete_check(const struct tsm_expr *condition, struct tsm_err *err)
 {
     struct check c = {.err = err};
+    struct tsm_expr *computed = tsm_expr_copy(&c.arena, condition);
     tsm_expr_walk(condition, check, &c);
+    tsm_reduce_calendar(&c.arena, computed, 0);
+    if (c.rc == TSM_OK)
+        c.rc = tsm_delete_check_computed(computed, err);
     tsm_arena_release(&c.arena);
     return c.rc;
 }

@@ -14,6 +14,9 @@
  * was probably meant. */
 int tsm_delete_check(const struct tsm_expr *condition, struct tsm_err *err);
 
+/* After tsm_reduce_calendar(): TSM_EQUERY if an extension is left, as in older releases. */
+int tsm_delete_check_computed(const struct tsm_expr *condition, struct tsm_err *err);
+
 /* DROP SERIES takes whole series: TSM_EQUERY when its condition has a time. */
 int tsm_delete_check_time(const struct tsm_statement *st, struct tsm_err *err);
 

@@ -284,7 +284,7 @@ static bool read_head(struct tsm_rows_reader *r, struct tsm_unpacker *c)
         return false;
     struct tsm_column_head *columns = tsm_arena_calloc(a, (n + 1) * sizeof *columns);
     for (size_t i = 0; i < n; i++) {
-        if (!tsm_unpack_byte(c, &role) || role > TSM_ROLE_JSON || !tsm_unpack_text(c, &s))
+        if (!tsm_unpack_byte(c, &role) || role > TSM_ROLE_PART || !tsm_unpack_text(c, &s))
             return false;
         columns[i] = (struct tsm_column_head){tsm_arena_str(a, s), (enum tsm_column_role)role};
     }

@@ -24,6 +24,7 @@ enum tsm_column_role {
     TSM_ROLE_TAG,
     TSM_ROLE_FIELD,
     TSM_ROLE_JSON, /* strings that are JSON: a list of strings */
+    TSM_ROLE_PART, /* integers of GROUP BY date_part(), which are stored as a tag */
 };
 
 struct tsm_column_head {

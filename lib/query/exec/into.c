@@ -14,7 +14,6 @@
 #include "base/num.h"
 #include "base/sort.h"
 #include "format/line_fit.h"
-#include "influxql/extension.h"
 #include "query/exec/exec.h"
 
 #include "base/banned.h"
@@ -128,6 +127,9 @@ static int on_series_begin(struct tsm_sink *s, const struct tsm_series_head *hea
         .ntags = head->ntags,
     };
     (void)err;
+    w->nparts = 0;
+    for (size_t i = 0; i < head->ncolumns; i++)
+        w->nparts += head->columns[i].role == TSM_ROLE_PART;
     tsm_buf_reset(&w->key);
     w->expressed = tsm_line_make_key(&w->key, &series);
     w->hash = tsm_hash(tsm_buf_view(&w->key));
@@ -369,8 +371,6 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
     };
     if (q->loose)
         return tsm_err_set(err, TSM_EQUERY, "SELECT INTO needs a data directory");
-    for (size_t i = 0; i < s->ndimensions; i++)
-        w.nparts += tsm_expr_is_call(tsm_expr_bare(s->dimensions[i]), "date_part");
     struct tsm_select copy;
     int rc = find_target(&w, s->target, err);
     if (rc == TSM_OK)

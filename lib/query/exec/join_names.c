@@ -44,12 +44,16 @@ static bool has_column(const struct tsm_run *side, struct tsm_str name)
 static bool check_name(void *ctx, const struct tsm_expr *e)
 {
     struct check *k = ctx;
-    for (size_t i = 0; e->kind == TSM_EXPR_VAR && i < k->join->nsources && !k->code; i++) {
+    bool has_side = false;
+    if (e->kind != TSM_EXPR_VAR)
+        return !k->code;
+    for (size_t i = 0; i < k->join->nsources && !k->code; i++) {
         const struct tsm_run *side = k->join->inner[i];
         struct tsm_str alias = k->join->c->stmt->sources[i].alias, name = e->u.var.name, rest;
         bool named = tsm_join_names(alias, name, &rest);
-        if (named && (k->groups || (!has_column(side, rest) &&
-                                    tsm_names_find(side->own, side->nown, rest) != SIZE_MAX)))
+        has_side = has_side || named;
+        if (named && (k->groups ||
+                      (!has_column(side, rest) && tsm_plan_type(side->plan, rest) == TSM_DATA_TAG)))
             k->code = tsm_err_set(k->err, TSM_EQUERY,
                                   "the sides of a join share their tags: write %.*s, not %.*s",
                                   (int)rest.n, rest.p, (int)name.n, name.p);
@@ -59,6 +63,11 @@ static bool check_name(void *ctx, const struct tsm_expr *e)
                                   "a column of a join needs its side: write %.*s.%.*s",
                                   (int)alias.n, alias.p, (int)name.n, name.p);
     }
+    struct tsm_str name = e->u.var.name;
+    if (!k->code && !has_side && !k->groups && name.n && memchr(name.p, '.', name.n) &&
+        tsm_plan_type(k->reader->plan, name) == TSM_DATA_UNKNOWN)
+        k->code = tsm_err_set(k->err, TSM_EQUERY, "%.*s names no side of the join", (int)name.n,
+                              name.p);
     return !k->code;
 }
 

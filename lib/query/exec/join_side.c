@@ -171,10 +171,21 @@ int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err)
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
-/* Selectors give points their own times, and the groups of other functions follow each other. */
+/* Whether all its points have the times of their intervals. */
+static bool comes_by_interval(const struct tsm_call *c)
+{
+    for (size_t i = 0; i < c->nsteps; i++)
+        if (c->steps[i].fn == TSM_FN_SAMPLE ||
+            tsm_function_row(c->steps[i].fn)->args == TSM_ARGS_SEASON)
+            return false;
+    return tsm_function_is_filled(c->fn);
+}
+
 static bool has_ordered_rows(const struct tsm_run *r)
 {
-    bool ordered = r->shape->ncalls == 0;
+    bool ordered = true;
+    for (size_t i = 0; i < r->shape->ncalls && ordered; i++)
+        ordered = r->c->interval && r->c->whole_rows && comes_by_interval(&r->shape->calls[i]);
     for (size_t i = 0; i < r->nsources && ordered && !r->c->stmt->joins; i++)
         ordered = !r->inner[i] || has_ordered_rows(r->inner[i]);
     return ordered;

@@ -15,6 +15,8 @@ enum tsm_question {
     TSM_ASK_STATES, /* the states of the functions (state.h) */
 };
 
+#define TSM_UNREADABLE_QUESTION "a question of another machine cannot be read"
+
 /* Appends the question of a prepared SELECT to out. */
 void tsm_question_write(struct tsm_buf *out, enum tsm_question kind, struct tsm_run *r);
 

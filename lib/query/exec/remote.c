@@ -7,6 +7,7 @@
 #include "query/exec/source.h"
 
 #include "base/alloc.h"
+#include "influxql/extension.h"
 #include "base/banned.h"
 
 struct listener {         /* to an answer */
@@ -219,6 +220,11 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     struct tsm_buf question = {0};
     tsm_question_write(&question, kind, r);
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
+    if (code == TSM_ECORRUPT && strstr(err->msg, TSM_UNREADABLE_QUESTION) &&
+        (r->c->months.length || r->c->carry || tsm_expr_extension(r->shape->condition)))
+        code = tsm_err_set(err, TSM_EQUERY,
+                           "months, date_part() and fill(carry) need a release after 0.3.0 on all "
+                           "nodes that have the measurement: upgrade them");
     tsm_buf_release(&question);
     tsm_free(k.columns);
     tsm_free(k.values);

@@ -11,14 +11,17 @@ static struct tsm_expr *make(struct tsm_arena *a, enum tsm_expr_kind kind, int64
     return e;
 }
 
+/* A small number is refused: it is an epoch in another unit, or a duration that was meant as
+ * one. */
 static bool as_time(const struct tsm_zone *zone, const struct tsm_expr *e, int64_t *t)
 {
+    const int64_t least = TSM_DAY * 366 * 10;
     if (e->kind == TSM_EXPR_STRING)
         return tsm_parse_time_in(zone, e->u.string, t);
-    if (e->kind != TSM_EXPR_TIME && e->kind != TSM_EXPR_INTEGER)
+    if (e->kind != TSM_EXPR_TIME && e->kind != TSM_EXPR_INTEGER && e->kind != TSM_EXPR_DURATION)
         return false;
     *t = e->u.integer;
-    return true;
+    return e->kind == TSM_EXPR_TIME || *t > least || *t < -least;
 }
 
 static struct tsm_expr *make_months(struct tsm_arena *a, __int128 n)
@@ -76,18 +79,20 @@ struct tsm_expr *tsm_fold_calendar_call(struct tsm_arena *a, const struct tsm_zo
     "year, quarter, month, week, day, hour, minute, second, millisecond, microsecond, " \
     "nanosecond"
 
+#define TIMES "; a time is now(), a date in quotes, or an epoch with its unit, as 1700000000s"
+
 static bool find_fault(void *ctx, const struct tsm_expr *e)
 {
     const char **fault = ctx;
     if (e->kind == TSM_EXPR_MONTHS)
         *fault = "months and years have no fixed length: use them as in GROUP BY time(1mo) or "
-                 "WHERE time > now() - 1mo - 5d";
+                 "WHERE time > now() - 1mo - 5d" TIMES;
     else if (tsm_expr_is_call(e, "date_part"))
         *fault = "write date_part('PART', time), with one of the parts " UNITS
                  ", dow, isodow, doy, epoch";
     else if (tsm_expr_is_call(e, "date_trunc"))
         *fault = "write WHERE time >= date_trunc('UNIT', now()), with one of the units " UNITS
-                 "; to group by one, write GROUP BY time(1mo)";
+                 "; to group by one, write GROUP BY time(1mo)" TIMES;
     return !*fault;
 }
 

@@ -259,6 +259,28 @@ static void widen_shards(struct tsm_compiled *outermost, const struct tsm_compil
 static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select *s,
                             struct tsm_compiled *c);
 
+static bool find_aggregate(void *found, const struct tsm_expr *e)
+{
+    enum tsm_function fn = e->kind == TSM_EXPR_CALL ? tsm_function_find(e->u.call.name)
+                                                    : TSM_FUNCTIONS;
+    *(bool *)found |= fn == TSM_FN_INTEGRAL ||
+                      (fn != TSM_FUNCTIONS && tsm_function_row(fn)->kind == TSM_KIND_AGGREGATE);
+    return true;
+}
+
+/* Whether a subquery gives rows whose time is only the start of the range. */
+static bool reads_timeless_rows(const struct tsm_compiled *c)
+{
+    bool found = false;
+    for (size_t i = 0; i < c->stmt->nsources && !found; i++) {
+        const struct tsm_compiled *below = c->subqueries[i];
+        for (size_t f = 0; below && !below->interval && f < below->nfields; f++)
+            tsm_expr_walk(below->fields[f].expr, find_aggregate, &found);
+        found = found || (below && reads_timeless_rows(below));
+    }
+    return found;
+}
+
 static int compile_rest(struct tsm_compiler *k)
 {
     const struct tsm_select *s = k->c->stmt;
@@ -275,6 +297,9 @@ static int compile_rest(struct tsm_compiler *k)
         if (!code)
             code = compile_subquery(k, s->sources[i].subquery, k->c->subqueries[i]);
     }
+    if (!code && k->c->nparts && reads_timeless_rows(k->c))
+        return FAIL(k, "a subquery does not inherit GROUP BY date_part(): give it intervals, as in "
+                       "GROUP BY time(1h)");
     return code;
 }
 

@@ -46,6 +46,12 @@ int tsm_shape_add_result_fields(struct tsm_shaper *k)
         if (tsm_names_find(k->p->dimensions, k->p->ndimensions, name) != SIZE_MAX)
             return tsm_err_set(k->err, TSM_EQUERY, "GROUP BY has both a tag and a date part %s",
                                name.p);
+        for (size_t f = 0; f < k->n; f++)
+            if (tsm_str_eq(k->fields[f].alias, name) &&
+                (k->fields[f].expr->kind != TSM_EXPR_DATE_PART ||
+                 tsm_compiled_part(k->c, k->fields[f].expr) != i))
+                return tsm_err_set(k->err, TSM_EQUERY,
+                                   "GROUP BY gives a column %s: choose another alias", name.p);
         tsm_shape_add_field(k, &k->c->parts[i], name);
     }
     k->s->nshown = k->n + 1;
@@ -125,21 +131,13 @@ static size_t input_of(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
     return column;
 }
 
-static bool find_wildcard(void *ctx, const struct tsm_expr *e)
+/* Without any, a wildcard stands for nothing, and no name is wrong. */
+static bool has_data(const struct tsm_plan *p)
 {
-    *(bool *)ctx |= e->kind == TSM_EXPR_WILDCARD || e->kind == TSM_EXPR_REGEX;
-    return true;
-}
-
-/* Whether the name might be a column or a tag for other data. */
-static bool may_be_absent(struct tsm_shaper *k, struct tsm_str name)
-{
-    bool wildcard = false;
-    for (size_t i = 0; i < k->c->nfields; i++)
-        tsm_expr_walk(k->c->fields[i].expr, find_wildcard, &wildcard);
-    for (size_t i = 0; i < k->c->ndimensions; i++)
-        tsm_expr_walk(k->c->dimensions[i], find_wildcard, &wildcard);
-    return !k->p->nunits || (wildcard && tsm_plan_type(k->p, name) == TSM_DATA_UNKNOWN);
+    for (size_t i = 0; i < p->nunits; i++)
+        if (p->units[i].nfields)
+            return true;
+    return false;
 }
 
 static int unknown_name(struct tsm_shaper *k, struct tsm_str name)
@@ -163,7 +161,7 @@ static int make_program(struct reading *r, const struct tsm_expr *e, const struc
     struct tsm_shaper *k = r->k;
     r->unknown = NULL;
     *p = tsm_program_new(k->a, e, TSM_RULES_SELECT, input_of, r);
-    if (r->unknown && r->unknown->kind == TSM_EXPR_VAR && !may_be_absent(k, r->unknown->u.var.name))
+    if (r->unknown && r->unknown->kind == TSM_EXPR_VAR && has_data(k->p))
         return unknown_name(k, r->unknown->u.var.name);
     return TSM_OK;
 }
@@ -175,6 +173,8 @@ int tsm_shape_make_result(struct tsm_shaper *k)
     struct reading r = {.k = k};
     if (!c)
         return TSM_OK;
+    for (size_t i = k->s->nshown - k->c->nparts; i < k->s->nshown; i++)
+        k->s->columns[i].head.role = k->s->heads[i].role = TSM_ROLE_PART;
     r.numbers = tsm_arena_alloc(k->a, k->s->ncolumns * sizeof *r.numbers);
     for (size_t i = 0; i < k->s->ncolumns; i++) {
         size_t n = r.columns.n;

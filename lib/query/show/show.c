@@ -6,6 +6,7 @@
 #include "query/show/show_impl.h"
 #include "query/show/show_merge.h"
 
+#include "influxql/extension.h"
 #include "base/banned.h"
 
 static int show_from_shards(struct tsm_shower *s, enum tsm_statement_kind kind)
@@ -79,6 +80,21 @@ static int show_stats(struct tsm_query_ctx *q, const struct tsm_statement *st,
                        : tsm_process_stats(st->u.module, sink, err);
 }
 
+static bool find_date_part(void *found, const struct tsm_expr *e)
+{
+    *(bool *)found |= tsm_expr_is_call(e, "date_part");
+    return true;
+}
+
+static bool has_date_part(const struct tsm_show *s)
+{
+    bool found = false;
+    tsm_expr_walk(s->condition, find_date_part, &found);
+    for (size_t i = 0; i < s->ndimensions; i++)
+        tsm_expr_walk(s->dimensions[i], find_date_part, &found);
+    return found;
+}
+
 int tsm_show_run(struct tsm_query_ctx *q, const struct tsm_statement *st, struct tsm_sink *sink,
                  struct tsm_err *err)
 {
@@ -98,6 +114,10 @@ int tsm_show_run(struct tsm_query_ctx *q, const struct tsm_statement *st, struct
     default:
         break;
     }
+    if (tsm_show_reads_shards(st->kind) && has_date_part(&st->u.show))
+        return tsm_err_set(
+            err, TSM_EQUERY,
+            "SHOW takes no date_part(): give a range, as in WHERE time > now() - 1mo");
     if (is_by_policy(q, st))
         return tsm_show_by_policy(q, st, show_contents, sink, err);
     if (tsm_show_reads_shards(st->kind))
