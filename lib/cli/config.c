@@ -138,6 +138,8 @@ static int set_value(struct reader *r, const struct tsm_option *o, const yaml_no
         return fault(r, key, err, "option --%s has no value; an empty text is \"\"", o->name);
     if (strlen(text_of(value)) != value->data.scalar.length)
         return fault(r, value, err, "option --%s: there is a zero byte in the value", o->name);
+    if (o->kind == TSM_OPT_CHOICE && !*text_of(value) && !*(const char **)o->value)
+        return TSM_OK; /* it has no default, and is not given */
     /* Lives as long as the program, as option values do, also when the environment gives another
      * one later. */
     const char *text = tsm_arena_str(texts, tsm_str_of(text_of(value))).p;
