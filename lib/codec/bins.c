@@ -168,8 +168,8 @@ static void encode_several(struct tsm_buf *out, const struct tsm_bins *b, const 
                            size_t n)
 {
     enum { HEAD = 1 + TSM_BINS_MOST + 2 * TSM_VARINT_MAX };
-    uint64_t start[TSM_BINS_MOST], last[TSM_BINS_MOST];
-    uint8_t first_bin[CELLS]; /* that has numbers of a cell */
+    uint64_t start[TSM_BINS_MOST] = {0}, last[TSM_BINS_MOST] = {0};
+    uint8_t first_bin[CELLS] = {0}; /* that has numbers of a cell */
     for (unsigned k = 0, cell = 0; k < b->n; k++) {
         start[k] = k ? last[k - 1] + 1 : 0;
         last[k] = k + 1 < b->n ? start[k] + mask_of(b->width[k]) : UINT64_MAX;

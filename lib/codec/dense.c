@@ -99,7 +99,7 @@ static void put_dictionary(struct tsm_buf *out, enum tsm_type type, struct dicti
         w->rank = ascending ? (int64_t)w->value ^ (negative ? INT64_MAX : 0) : -(int64_t)w->count;
     }
     tsm_sort(d->words, d->n, sizeof *d->words, by_rank);
-    uint16_t place[WORDS];
+    uint16_t place[WORDS] = {0};
     struct tsm_scratch room;
     uint64_t *v = tsm_scratch_take(&room, n * sizeof *v);
     for (size_t i = 0; i < d->n; i++) {
@@ -304,7 +304,7 @@ uint64_t tsm_dense_step(const struct tsm_block_parts *b)
 /* Returns how many times it has made. */
 static TSM_VECTOR size_t count_up(int64_t *t, size_t n, uint64_t first, uint64_t step)
 {
-    tsm_words x;
+    tsm_words x = {0};
     for (size_t k = 0; k < TSM_LANES; k++)
         x[k] = first + k * step;
     size_t i = 0;

@@ -30,7 +30,7 @@ static inline uint64_t term(const uint64_t *v, size_t i, unsigned order)
 /* The median of a sample, or a value that a quarter of it has. */
 static uint64_t center_of(const uint64_t *v, size_t n, unsigned order, size_t size)
 {
-    int64_t x[SAMPLE], sorted[SAMPLE];
+    int64_t x[SAMPLE], sorted[SAMPLE] = {0};
     for (size_t i = 0; i < size; i++)
         x[i] = (int64_t)term(v, i * n / size, order);
     /* By ranks: a sort would mispredict its branches. */

@@ -47,7 +47,7 @@ static int has_databases(const struct tsm_fs *fs, const char *dir, bool *has, st
     int rc = tsm_fs_list(fs, tsm_buf_cstr(&path), &names, err);
     *has = false;
     for (size_t i = 0; rc == TSM_OK && i < names.n && !*has; i++) {
-        struct tsm_fs_stat st;
+        struct tsm_fs_stat st = {0};
         path.len = base;
         tsm_buf_printf(&path, "/%s", names.names[i]);
         bool there = false;

@@ -408,7 +408,7 @@ static int search(const struct tsm_fs *fs, const char *root, const char *dir, in
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     for (size_t i = 0; i < names.n && rc == TSM_OK && !rp->n; i++) {
-        struct tsm_fs_stat st;
+        struct tsm_fs_stat st = {0};
         char *path = tsm_path_join(dir, names.names[i]);
         bool there = false;
         if (!tsm_data_is_foreign(fs, root, names.names[i]))
