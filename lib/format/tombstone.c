@@ -153,6 +153,18 @@ void tsm_tombstones_find(const struct tsm_tombstones *t, struct tsm_str key, siz
     *to = *from == t->n ? *from : bound(t, key, true);
 }
 
+size_t tsm_tombstones_reaching(const struct tsm_tombstones *t, size_t from, size_t to, int64_t time)
+{
+    while (from < to) {
+        size_t middle = from + (to - from) / 2;
+        if (t->items[middle].tmax < time)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    return from;
+}
+
 void tsm_tombstones_release(struct tsm_tombstones *t)
 {
     tsm_free(t->items);

@@ -62,6 +62,9 @@ void tsm_tombstones_sort(struct tsm_tombstones *t);
 /* The ranges of one key: [*from, *to) in items. */
 void tsm_tombstones_find(const struct tsm_tombstones *t, struct tsm_str key, size_t *from,
                          size_t *to);
+/* Of such ranges the first that ends at `time` or later; `to`: none. A key may have millions. */
+size_t tsm_tombstones_reaching(const struct tsm_tombstones *t, size_t from, size_t to,
+                               int64_t time);
 void tsm_tombstones_release(struct tsm_tombstones *t);
 
 #endif

@@ -36,8 +36,11 @@ static void add_difference(struct tsm_tombstones *out, const struct tsm_tombston
 {
     size_t from = 0;
     for (size_t i = 0; i < now->n; i++) {
-        while (from < old->n && tsm_str_cmp(old->items[from].key, now->items[i].key) < 0)
-            from++;
+        for (; from < old->n; from++) {
+            int order = tsm_str_cmp(old->items[from].key, now->items[i].key);
+            if (order > 0 || (order == 0 && old->items[from].tmax >= now->items[i].tmin))
+                break;
+        }
         add_rest(out, &now->items[i], old, from);
     }
 }

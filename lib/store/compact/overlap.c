@@ -267,15 +267,10 @@ enum fate { ALIVE, CUT, DEAD };
 static enum fate fate_of(const struct tsm_tombstones *t, size_t from, size_t to,
                          const struct tsm_entry *e)
 {
-    enum fate fate = ALIVE;
-    for (size_t i = from; i < to && t->items[i].tmin <= e->tmax; i++) {
-        if (t->items[i].tmax < e->tmin)
-            continue;
-        if (t->items[i].tmin <= e->tmin && e->tmax <= t->items[i].tmax)
-            return DEAD;
-        fate = CUT;
-    }
-    return fate;
+    size_t i = tsm_tombstones_reaching(t, from, to, e->tmin);
+    if (i == to || t->items[i].tmin > e->tmax)
+        return ALIVE;
+    return t->items[i].tmin <= e->tmin && e->tmax <= t->items[i].tmax ? DEAD : CUT;
 }
 
 struct tsm_dead_blocks tsm_dead_blocks_count(const struct tsm_reader *r)

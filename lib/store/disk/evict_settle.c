@@ -259,9 +259,8 @@ static int unite_deletes(const struct tsm_fs *fs, const char *path, const struct
     for (size_t i = 0, at, to; i < old.n && !any; i++) {
         const struct tsm_tombstone *t = &old.items[i];
         tsm_tombstones_find(&all, t->key, &at, &to);
-        while (at < to && (all.items[at].tmin > t->tmin || all.items[at].tmax < t->tmax))
-            at++;
-        any = at == to;
+        at = tsm_tombstones_reaching(&all, at, to, t->tmax);
+        any = at == to || all.items[at].tmin > t->tmin;
     }
     if (rc == TSM_OK && any) {
         for (size_t i = 0; i < old.n; i++)

@@ -33,11 +33,11 @@ static bool is_read(const struct walk *w, const struct tsm_entry *e)
     struct tsm_summary s;
     size_t from = 0, to = 0;
     tsm_reader_find_tombstones(w->file, w->position, &from, &to);
-    for (; from < to && dead->items[from].tmin <= e->tmax; from++) {
+    from = tsm_tombstones_reaching(dead, from, to, e->tmin);
+    if (from < to && dead->items[from].tmin <= e->tmax) {
+        /* No summary helps: it is read unless all of it is deleted. */
         const struct tsm_tombstone *t = &dead->items[from];
-        if (t->tmax >= e->tmin) /* no summary helps: it is read unless all of it is deleted */
-            return (t->tmin > e->tmin && t->tmin > a->tmin) ||
-                   (t->tmax < e->tmax && t->tmax < a->tmax);
+        return (t->tmin > e->tmin && t->tmin > a->tmin) || (t->tmax < e->tmax && t->tmax < a->tmax);
     }
     return !a->is_enough || e->tmin < a->tmin || e->tmax > a->tmax ||
            !tsm_reader_summary(w->file, w->position, w->entry, &s) ||

@@ -116,8 +116,7 @@ static bool is_dead(const struct tsm_scan *sc, struct cursor *c)
     if (c->dead_from == c->dead_to)
         return false;
     const struct tsm_tombstone *t = c->r->tombstones.items;
-    while (c->dead_from < c->dead_to && t[c->dead_from].tmax < c->e.tmin)
-        c->dead_from++;
+    c->dead_from = tsm_tombstones_reaching(&c->r->tombstones, c->dead_from, c->dead_to, c->e.tmin);
     if (c->dead_from == c->dead_to)
         return false;
     int64_t from = c->e.tmin > sc->tmin ? c->e.tmin : sc->tmin;
@@ -129,6 +128,26 @@ static bool is_dead(const struct tsm_scan *sc, struct cursor *c)
 static bool is_hurt(const struct cursor *c)
 {
     return c->dead_from < c->dead_to && c->r->tombstones.items[c->dead_from].tmin <= c->e.tmax;
+}
+
+/* Moves each value at most once, however many of the n tombstones hit the column. */
+static void remove_dead(struct tsm_values *v, const struct tsm_tombstone *t, size_t n)
+{
+    size_t size = tsm_value_size(v->type), kept = 0, at = 0;
+    for (size_t i = 0; at < v->n; i++) {
+        size_t from = at;
+        while (at < v->n && (i == n || v->t[at] < t[i].tmin))
+            at++;
+        if (kept != from) {
+            memmove(v->t + kept, v->t + from, (at - from) * sizeof *v->t);
+            memmove((uint8_t *)v->v.p + kept * size, (uint8_t *)v->v.p + from * size,
+                    (at - from) * size);
+        }
+        kept += at - from;
+        while (at < v->n && v->t[at] <= t[i].tmax)
+            at++;
+    }
+    v->n = kept;
 }
 
 /* The block of c->e goes as a whole. One whose header does not check has no values to speak of. */
@@ -408,10 +427,8 @@ static int decode(struct tsm_scan *sc, struct cursor *c, bool *empty, struct tsm
     sc->figures.merged++;
     sc->figures.merged_bytes += c->e.size;
     if (is_hurt(c)) {
-        const struct tsm_tombstone *t = c->r->tombstones.items;
         size_t before = c->own.n;
-        for (size_t i = c->dead_from; i < c->dead_to && t[i].tmin <= c->e.tmax; i++)
-            tsm_values_delete(&c->own, t[i].tmin, t[i].tmax);
+        remove_dead(&c->own, c->r->tombstones.items + c->dead_from, c->dead_to - c->dead_from);
         sc->figures.deleted += before - c->own.n;
     }
     c->decoded = true;
