@@ -13,13 +13,11 @@
 #include "cli/foreign.h"
 #include "cli/away.h"
 #include "tsm-query/continuous.h"
+#include "tsm-query/dry_run.h"
 #include "tsm-query/hint.h"
 #include "cli/options.h"
 #include "cli/server.h"
 #include "tsm-query/shell.h"
-#include "influxql/parser.h"
-#include "query/change/change.h"
-#include "query/change/delete_check.h"
 #include "result/writer.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
@@ -52,8 +50,8 @@ static const struct tsm_option options[] = {
     {'e', "exit-status", TSM_OPT_FLAG, NULL, "exit with status 4 when the answer has no rows", NULL,
      NULL, &given.exit_status},
     {'n', "dry-run", TSM_OPT_FLAG, NULL,
-     "DELETE, DROP SERIES, DROP MEASUREMENT: count the values that would go", NULL, NULL,
-     &given.dry_run},
+     "DELETE, DROP SERIES, DROP FIELD, DROP MEASUREMENT: count the values that would go", NULL,
+     NULL, &given.dry_run},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
      "skip damaged data and report it; the exit status is still 5", NULL, NULL,
      &given.skip_corrupt},
@@ -186,113 +184,6 @@ static int run_continuous(struct run *r, const struct tsm_asker *a, struct tsm_e
     return tsm_cli_continuous(&program, &a->options, &r->rows, err);
 }
 
-/* ---- --dry-run ------------------------------------------------------------------------------- */
-
-struct field_search {
-    struct tsm_names fields;
-    bool found;
-};
-
-static bool search_field(void *ctx, const struct tsm_expr *e)
-{
-    struct field_search *s = ctx;
-    bool may = e->kind == TSM_EXPR_VAR && e->u.var.type != TSM_DATA_TAG;
-    for (size_t i = 0; may && i < s->fields.n; i++)
-        s->found |= tsm_str_eq(e->u.var.name, tsm_str_of(s->fields.names[i]));
-    return !s->found;
-}
-
-/* Refuses what the statement itself would be refused for. */
-static int check_deletion(struct tsm_asker *a, const struct tsm_statement *s, struct tsm_err *err)
-{
-    const struct tsm_expr *condition = s->u.show.condition;
-    int rc = tsm_delete_check(condition, err);
-    if (rc == TSM_OK)
-        rc = tsm_delete_check_time(s, err);
-    if (rc != TSM_OK || !condition)
-        return rc;
-    struct field_search search = {0};
-    struct tsm_buf query = {0};
-    tsm_buf_puts(&query, "SHOW FIELD KEYS");
-    for (size_t i = 0; i < s->u.show.nsources; i++) {
-        tsm_buf_puts(&query, i ? ", " : " FROM ");
-        tsm_source_print(&query, &s->u.show.sources[i]);
-    }
-    rc = tsm_ask_names(a, tsm_buf_cstr(&query), 0, &search.fields, err);
-    if (rc == TSM_OK)
-        tsm_expr_walk(condition, search_field, &search);
-    if (search.found)
-        rc = tsm_err_set(err, TSM_EQUERY, "fields not supported in WHERE clause during deletion");
-    tsm_names_release(&search.fields);
-    tsm_buf_release(&query);
-    return rc;
-}
-
-/* The sources in each retention policy, unless they name one. None: everything. */
-static void add_sources(struct tsm_buf *out, const struct tsm_source *sources, size_t n,
-                        const struct tsm_names *policies)
-{
-    size_t begin = out->len;
-    for (size_t i = 0; i < policies->n; i++) {
-        struct tsm_str rp = tsm_str_of(policies->names[i]);
-        for (size_t k = 0; k < n; k++) {
-            struct tsm_source source = sources[k];
-            if (source.rp.n && i)
-                continue;
-            source.rp = source.rp.n ? source.rp : rp;
-            tsm_buf_puts(out, out->len > begin ? ", " : "");
-            tsm_source_print(out, &source);
-        }
-        if (n == 0) {
-            tsm_buf_puts(out, i ? ", " : "");
-            tsm_quote_ident(out, rp);
-            tsm_buf_puts(out, "./.*/");
-        }
-    }
-}
-
-/* A query that counts what a statement would delete. */
-static int count_deletion(struct tsm_asker *a, const struct tsm_statement *s,
-                          const struct tsm_names *policies, struct tsm_buf *out,
-                          struct tsm_err *err)
-{
-    tsm_buf_puts(out, "SELECT count(*) FROM ");
-    if (s->kind == TSM_STATEMENT_DROP_MEASUREMENT) {
-        add_sources(out, &(struct tsm_source){.name = s->u.ddl.name}, 1, policies);
-    } else {
-        int rc = check_deletion(a, s, err);
-        if (rc != TSM_OK)
-            return rc;
-        add_sources(out, s->u.show.sources, s->u.show.nsources, policies);
-        if (s->u.show.condition) {
-            tsm_buf_puts(out, " WHERE ");
-            tsm_expr_print_again(out, s->u.show.condition);
-        }
-    }
-    tsm_buf_puts(out, ";");
-    return TSM_OK;
-}
-
-/* For --dry-run: queries that count what the statements would delete. */
-static int count_instead(struct tsm_asker *a, struct tsm_str text, struct tsm_buf *out,
-                         struct tsm_err *err)
-{
-    struct tsm_ast ast = {0};
-    struct tsm_names policies = {0};
-    int rc = tsm_parse_query(text, &ast, err);
-    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
-        if (!tsm_statement_deletes(&ast.statements[i]))
-            rc = tsm_err_set(err, TSM_EUSAGE, "option --dry-run does not know what %s would do",
-                             ast.statements[i].title);
-    if (rc == TSM_OK)
-        rc = tsm_ask_names(a, "SHOW RETENTION POLICIES", 0, &policies, err);
-    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
-        rc = count_deletion(a, &ast.statements[i], &policies, out, err);
-    tsm_names_release(&policies);
-    tsm_ast_release(&ast);
-    return rc;
-}
-
 /* Why there is no answer, for somebody who reads along. */
 static void explain_nothing(struct tsm_asker *a, struct tsm_str text)
 {
@@ -307,7 +198,7 @@ static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, str
 {
     struct tsm_buf counting = {0};
     if (given.dry_run) {
-        int rc = count_instead(a, text, &counting, err);
+        int rc = tsm_dry_run_queries(a, text, &counting, err);
         if (rc != TSM_OK) {
             tsm_buf_release(&counting);
             return rc;

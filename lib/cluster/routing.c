@@ -221,6 +221,18 @@ static void learn_if_able(void *node)
     tsm_meta_unref(m);
 }
 
+/* Groups are asked for their newest points anyway. But a policy may be new. */
+static int backend_catch_up(void *node, const struct tsm_statement *st, struct tsm_str database,
+                            struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    if (tsm_follower_is_elsewhere(n->follower)) {
+        learn_if_able(n);
+        return TSM_OK;
+    }
+    return n->backend.catch_up(n, st, database, err);
+}
+
 /* Whether the node is so new that it has neither a map nor any data. */
 static bool knows_nothing(const struct tsm_data_node *n)
 {
@@ -274,6 +286,7 @@ int tsm_node_routing_open(struct tsm_data_node *n, const char *url, struct tsm_e
     r->local.restore = backend_restore;
     r->cluster = r->local;
     r->cluster.change = backend_change;
+    r->cluster.catch_up = backend_catch_up;
     n->service.backend = &r->local;
     n->service.write = service_write;
     n->service.await_room = service_await_room;

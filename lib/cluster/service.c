@@ -445,6 +445,14 @@ static void backend_close_shard(void *node, struct tsm_shard *s)
     tsm_engine_release_shard(((struct tsm_data_node *)node)->engine, s);
 }
 
+static int backend_catch_up(void *node, const struct tsm_statement *st, struct tsm_str database,
+                            struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    (void)st, (void)database;
+    return n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
+}
+
 static int service_flush(void *node, struct tsm_err *err)
 {
     return tsm_data_node_flush(node, err);
@@ -458,6 +466,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .open_shard = backend_open_shard,
         .close_shard = backend_close_shard,
         .change = tsm_node_change,
+        .catch_up = backend_catch_up,
         .write = backend_write,
         .restore = backend_restore,
     };

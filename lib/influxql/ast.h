@@ -185,6 +185,7 @@ enum tsm_statement_kind {
     TSM_STATEMENT_DROP_CONTINUOUS_QUERY,   /* continuous: name, database */
     TSM_STATEMENT_CREATE_SUBSCRIPTION,     /* subscription */
     TSM_STATEMENT_DROP_SUBSCRIPTION,       /* subscription: name, database, rp */
+    TSM_STATEMENT_DROP_FIELD,              /* show: field, sources */
 };
 
 enum tsm_cardinality_of { /* what a SHOW … CARDINALITY counts */
@@ -195,7 +196,7 @@ enum tsm_cardinality_of { /* what a SHOW … CARDINALITY counts */
                           TSM_CARDINALITY_FIELD_KEY,
 };
 
-/* The clauses of all SHOW statements, DELETE and DROP SERIES; each uses its own. */
+/* The clauses of all SHOW statements, DELETE, DROP SERIES and DROP FIELD; each uses its own. */
 struct tsm_show {
     struct tsm_str database;     /* ON, empty: the query's */
     struct tsm_str rp;           /* SHOW MEASUREMENTS ON db.rp, or empty */
@@ -211,6 +212,7 @@ struct tsm_show {
     int64_t limit, offset, slimit, soffset; /* 0: not given */
     enum tsm_cardinality_of subject;
     bool exact;
+    struct tsm_str field; /* DROP FIELD */
 };
 
 struct tsm_ddl {

@@ -422,7 +422,7 @@ static int parse_delete(struct tsm_parser *p, struct tsm_statement *st)
     else
         tsm_parser_back(p);
     for (size_t i = 0; i < s->nsources; i++)
-        fault = s->sources[i].rp.n && st->kind != TSM_STATEMENT_DELETE
+        fault = s->sources[i].rp.n && st->kind == TSM_STATEMENT_DROP_SERIES
                     ? "retention policy not supported"
                 : s->sources[i].database.n ? "database not supported"
                                            : fault;
@@ -430,6 +430,24 @@ static int parse_delete(struct tsm_parser *p, struct tsm_statement *st)
         return tsm_parser_error_at(p, (struct tsm_pos){0, 0}, "%s", fault);
     TSM_TRY(tsm_parser_condition(p, &s->condition));
     return s->condition || s->nsources ? TSM_OK : tsm_parser_expected(p, l, "FROM, WHERE");
+}
+
+static int drop_field(struct tsm_parser *p, struct tsm_statement *st)
+{
+    struct tsm_lexeme name = tsm_parser_next(p);
+    tsm_parser_back(p);
+    bool named = name.tok == TSM_TOK_IDENT;
+    if (named)
+        TSM_TRY(tsm_parser_ident(p, &st->u.show.field));
+    struct tsm_lexeme from = tsm_parser_next(p);
+    tsm_parser_back(p);
+    if (!st->u.show.field.n || from.tok != TSM_TOK_FROM)
+        return tsm_parser_error_at(p, from.pos, "the form is DROP FIELD name FROM measurement");
+    TSM_TRY(parse_delete(p, st));
+    if (st->u.show.condition)
+        return tsm_parser_error_at(p, st->u.show.condition->pos,
+                                   "DROP FIELD takes no condition: DELETE removes rows by one");
+    return TSM_OK;
 }
 
 static int drop_shard(struct tsm_parser *p, struct tsm_statement *st)
@@ -534,6 +552,7 @@ static const struct branch drop_retention[] = {
 static const struct branch drop[] = {
     BELOW(CONTINUOUS, drop_continuous),
     LEAF(DATABASE, DROP_DATABASE, "DROP DATABASE", drop_database),
+    LEAF(FIELD, DROP_FIELD, "DROP FIELD", drop_field),
     LEAF(MEASUREMENT, DROP_MEASUREMENT, "DROP MEASUREMENT", parse_name),
     BELOW(RETENTION, drop_retention),
     LEAF(SERIES, DROP_SERIES, "DROP SERIES", parse_delete),
@@ -565,11 +584,13 @@ static const struct branch language[] = {
     LAST,
 };
 
+/* The message is influxd's, so it has no extension. */
 static int wrong_keyword(struct tsm_parser *p, struct tsm_lexeme l, const struct branch *table)
 {
     struct tsm_buf b = {0};
     for (const struct branch *t = table; t->tok; t++)
-        tsm_buf_printf(&b, "%s%s", b.len ? ", " : "", tsm_token_text(t->tok));
+        if (t->kind != TSM_STATEMENT_DROP_FIELD)
+            tsm_buf_printf(&b, "%s%s", b.len ? ", " : "", tsm_token_text(t->tok));
     int rc = tsm_parser_expected(p, l, tsm_buf_cstr(&b));
     tsm_buf_release(&b);
     return rc;

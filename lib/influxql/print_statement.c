@@ -314,6 +314,10 @@ static void print_statement(const struct printer *p, const struct tsm_statement 
     case TSM_STATEMENT_DROP_MEASUREMENT:
         puts_ident(out, "DROP MEASUREMENT ", st->u.ddl.name);
         break;
+    case TSM_STATEMENT_DROP_FIELD:
+        puts_ident(out, "DROP FIELD ", st->u.show.field);
+        print_from(out, &st->u.show);
+        break;
     case TSM_STATEMENT_DROP_SHARD:
         tsm_buf_printf(out, "DROP SHARD %" PRIu64, st->u.ddl.shard);
         break;

@@ -234,6 +234,15 @@ static int backend_change(void *proxy, const struct tsm_change *c, struct tsm_er
     return tsm_proxy_groups_change(((struct tsm_proxy *)proxy)->groups, c, err);
 }
 
+/* Another proxy may have made a policy a moment ago. Without the first group the copy will do. */
+static int backend_catch_up(void *proxy, const struct tsm_statement *st, struct tsm_str database,
+                            struct tsm_err *err)
+{
+    struct tsm_proxy *p = proxy;
+    (void)tsm_catalog_refresh(p->catalog, NULL);
+    return tsm_proxy_groups_await_spools(p->groups, st, database, err);
+}
+
 static int backend_write(void *proxy, struct tsm_str db, struct tsm_str rp,
                          const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                          struct tsm_err *err)
@@ -456,6 +465,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
                                       .meta = backend_meta,
                                       .open_shard = backend_open_shard,
                                       .change = backend_change,
+                                      .catch_up = backend_catch_up,
                                       .write = backend_write};
     p->service = (struct tsm_service){
         .ctx = p,

@@ -3,6 +3,9 @@
 
 #include "influxql/parser.h"
 #include "proxy/settle.h"
+#include "query/change/change.h"
+#include "query/expr/reduce.h"
+#include "query/plan/tag_filter.h"
 #include "base/banned.h"
 
 static bool selects_into(const struct tsm_statement *st)
@@ -10,15 +13,25 @@ static bool selects_into(const struct tsm_statement *st)
     return st->kind == TSM_STATEMENT_SELECT && st->u.select->target;
 }
 
-static bool deletes(const struct tsm_statement *st)
+/* Whether it would remove other rows from a copy, which has later values. Which names are fields
+ * only the server knows, but a tag is never compared with a number. */
+static bool depends_on_values(const struct tsm_statement *st)
 {
-    return st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES ||
-           st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
+    struct tsm_arena a = {0};
+    struct tsm_time_range range;
+    struct tsm_expr *rest = NULL;
+    bool depends = st->kind == TSM_STATEMENT_DROP_FIELD ||
+                   (st->kind == TSM_STATEMENT_DELETE && st->u.show.condition &&
+                    tsm_condition_split(&a, st->u.show.condition, 0, NULL, &rest, &range, NULL) ==
+                        TSM_OK &&
+                    tsm_filter_asks_rows(rest, &tsm_filter_no_fields));
+    tsm_arena_release(&a);
+    return depends;
 }
 
 static bool removes(const struct tsm_statement *st)
 {
-    return deletes(st) || st->kind == TSM_STATEMENT_DROP_SHARD ||
+    return tsm_statement_deletes(st) || st->kind == TSM_STATEMENT_DROP_SHARD ||
            st->kind == TSM_STATEMENT_DROP_DATABASE ||
            st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY || st->kind == TSM_STATEMENT_DROP_USER ||
            st->kind == TSM_STATEMENT_REVOKE || st->kind == TSM_STATEMENT_DROP_CONTINUOUS_QUERY ||
@@ -42,8 +55,8 @@ bool tsm_may_follow_copy(const struct tsm_ast *ast)
 {
     for (size_t i = 0; i < ast->nstatements; i++) {
         const struct tsm_statement *st = &ast->statements[i];
-        if (selects_into(st) || st->kind == TSM_STATEMENT_CREATE_USER ||
-            (ast->nstatements > 1 && !deletes(st)))
+        if (selects_into(st) || st->kind == TSM_STATEMENT_CREATE_USER || depends_on_values(st) ||
+            (ast->nstatements > 1 && !tsm_statement_deletes(st)))
             return false;
     }
     return true;

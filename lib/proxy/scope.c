@@ -626,7 +626,8 @@ static int delete_in(const struct tsm_meta *meta, const struct tsm_database *db,
                      struct tsm_change c, struct tsm_err *err)
 {
     struct tsm_buf copies = {0};
-    if (st->kind != TSM_STATEMENT_DROP_MEASUREMENT) /* its copies would keep the old field types */
+    /* Copies that were spared would keep the old field types. */
+    if (st->kind != TSM_STATEMENT_DROP_MEASUREMENT && st->kind != TSM_STATEMENT_DROP_FIELD)
         tsm_portion_pack_copies(&copies, meta, db, g->number);
     c.spared = tsm_buf_view(&copies);
     int rc = tsm_scope_change(g->target, &meta->map, &c, err);

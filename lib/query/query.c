@@ -9,6 +9,7 @@
 #include "query/change/repeat.h"
 #include "query/plan/complete.h"
 #include "query/context/context.h"
+#include "query/delete_rows.h"
 #include "query/exec/exec.h"
 #include "query/exec/into.h"
 #include "query/exec/explain.h"
@@ -165,6 +166,8 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         tsm_query_ctx_forget(q);
         if (st->kind == TSM_STATEMENT_DROP_SHARD && opt->show) /* whoever lists the shards */
             rc = opt->show(opt->show_ctx, st, sink, err);
+        else if (tsm_statement_deletes(st))
+            rc = tsm_delete_execute(q, st, &c, sink, err);
         else
             rc = q->backend->change(q->backend->ctx, &c, err);
     }

@@ -27,9 +27,8 @@ static bool is_due(struct tsm_raft_node *n)
            tsm_monotonic() >= n->checkpoint_after;
 }
 
-static void begin_checkpoint(struct tsm_raft_node *n)
+static void begin_checkpoint(struct tsm_raft_node *n, uint64_t index)
 {
-    uint64_t index = n->given;
     n->given_bytes = 0;
     pthread_mutex_unlock(&n->mutex);
     void *checkpoint = n->machine.checkpoint_begin(n->machine.ctx, &index);
@@ -120,6 +119,28 @@ int tsm_raft_checkpoint(struct tsm_raft_node *n, uint64_t index, struct tsm_err 
     return rc;
 }
 
+int tsm_raft_checkpoint_before(struct tsm_raft_node *n, unsigned timeout_ms, struct tsm_err *err)
+{
+    int64_t until = tsm_monotonic() + timeout_ms * TSM_MSEC, left;
+    bool begun = false;
+    int rc = TSM_OK;
+    pthread_mutex_lock(&n->mutex);
+    while (rc == TSM_OK && n->status.checkpoint + 1 < n->given) {
+        if ((left = until - tsm_monotonic()) <= 0) {
+            rc = tsm_err_set(err, TSM_EBUSY, "the snapshot takes too long");
+        } else if (n->checkpoint) {
+            tsm_cond_wait_for(&n->changed, &n->mutex, left);
+        } else if (begun && n->checkpoint_failures) {
+            rc = tsm_err_set(err, TSM_EIO, "the snapshot could not be stored");
+        } else { /* the machine may take an earlier index first */
+            begin_checkpoint(n, n->given - 1);
+            begun = true;
+        }
+    }
+    pthread_mutex_unlock(&n->mutex);
+    return rc;
+}
+
 void tsm_raft_limit_log(struct tsm_raft_node *n, size_t checkpoint_bytes, size_t log_bytes)
 {
     pthread_mutex_lock(&n->mutex);
@@ -147,7 +168,7 @@ static bool wait_for_entry(struct tsm_raft_node *n)
         if (n->offer.state == TSM_OFFER_MADE && !n->leaving && !n->checkpoint)
             tsm_raft_offer_take(n);
         else if (is_due(n))
-            begin_checkpoint(n);
+            begin_checkpoint(n, n->given);
         else if (n->given < n->committed)
             return true;
         else if (n->leaving)

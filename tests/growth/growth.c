@@ -87,6 +87,7 @@ static const struct request statements[] = {
     {"", "EXPLAIN SELECT v FROM m", ";", ""},
     {"", "DELETE FROM m%", ";", ""},
     {"", "DROP SERIES FROM m%", ";", ""},
+    {"", "DROP FIELD v% FROM m", ";", ""},
     {"", "DROP MEASUREMENT m%", ";", ""},
     {"", "DROP SHARD %", ";", ""},
     {"", "SHOW DATABASES", ";", ""},
@@ -198,7 +199,7 @@ static void make(struct tsm_buf *out, const struct request *r, unsigned n)
 static char dir[] = "/dev/shm/tsmkit-growth-XXXXXX";
 static struct tsm_directory *directory;
 static struct tsm_backend backend; /* the directory's, but nothing is changed */
-static bool asked[TSM_STATEMENT_DROP_SUBSCRIPTION + 1];
+static bool asked[TSM_STATEMENT_DROP_FIELD + 1];
 
 static int change_nothing(void *ctx, const struct tsm_change *c, struct tsm_err *err)
 {

@@ -189,7 +189,6 @@ m v=2 2023-03-01
 END
     at '2024-03-15 12:00' "${1-true}"
     refuses <<END
-DELETE FROM m WHERE date_part('month', time) = 3 # a delete takes no date_part()
 DELETE FROM m WHERE time > date_trunc('month', 1710000000) # an epoch with its unit
 DELETE FROM m WHERE time > 1700000000 - 1mo # an epoch with its unit
 DELETE FROM m WHERE time > 1700000000 - 30d # counts nanoseconds from 1970
@@ -275,7 +274,6 @@ m v=2 2024-02-01
 END
     gives "SELECT v FROM m WHERE time >= date_trunc('month', 1707000000s)" 2024-02-01,2
     gives 'SELECT v FROM m WHERE time < 1704067200s + 1mo' 2024-01-31,1
-    run ! ask "DELETE FROM m WHERE date_part('day', time) = 1" -n
 }
 
 @test "line protocol has the parts of GROUP BY as tags, from a daemon too" {

@@ -179,6 +179,8 @@ corrections_replace() {
     for statement in "$ALTER $LIMITS" 'DELETE FROM autogen.m' "$small"; do
         fails 1 "$statement" 'needs level 3'
     done
+    fails 1 'DELETE FROM m WHERE v > 0' 'DELETE with a condition on fields needs level 4'
+    fails 1 'DROP FIELD v FROM m' 'DROP FIELD needs level 4'
     stop 0
     node 0 "${first[@]}"
     wait_until must 1 "$ALTER $LIMITS; $small"
@@ -196,6 +198,9 @@ corrections_replace() {
     put 204 2 '' 'm v=1' 'n v=2'
     fails 2 "$ALTER PAST LIMIT 1m" 'group 2: a write limit needs level 3'
     fails 2 'DELETE FROM autogen././' 'needs level 3'
+    fails 2 'DELETE FROM m WHERE v > 0' 'group 2: DELETE with a condition on fields needs level 4'
+    fails 2 'DROP FIELD v FROM /./' 'group 2: DROP FIELD needs level 4'
+    fails 2 'SELECT sum(v) FROM m GROUP BY time(1mo)' upgrade
     holds 2 m,n '1 2'
     stop 1
     node 1 --map "$(at 0)"

@@ -387,7 +387,7 @@ END
 
 @test "what a delete cannot do it says before it does anything" {
     cp -r "$DATA" "$work/data"
-    expect_status 1 -d "$work/data" 'DELETE FROM cpu WHERE usage > 1'
+    expect_status 1 -d "$work/data" 'DROP SERIES FROM cpu WHERE usage > 1'
     [ "$error" = 'tsm-query: shard 1: fields not supported in WHERE clause during deletion' ]
     expect_status 1 -d "$work/data" "DROP SERIES FROM cpu WHERE time < now()"
     [ "$error" = "tsm-query: DROP SERIES doesn't support time in WHERE clause" ]

@@ -71,6 +71,8 @@ static struct needs of_kind(enum tsm_statement_kind kind)
         return (struct needs){"DELETE FROM m", "WRITE a, WRITE a"};
     case TSM_STATEMENT_DROP_SERIES:
         return (struct needs){"DROP SERIES WHERE h = 'x'", "WRITE a"};
+    case TSM_STATEMENT_DROP_FIELD:
+        return (struct needs){"DROP FIELD v FROM m", "WRITE a, WRITE a"};
     case TSM_STATEMENT_DROP_MEASUREMENT:
         return (struct needs){"DROP MEASUREMENT m", "admin"};
     case TSM_STATEMENT_DROP_SHARD:

@@ -12,7 +12,7 @@
 #include "base/num.h"
 #include "influxql/parser.h"
 
-enum { STATEMENTS = 30000, DEEPEST = 9, KINDS = TSM_STATEMENT_DROP_SUBSCRIPTION + 1 };
+enum { STATEMENTS = 30000, DEEPEST = 9, KINDS = TSM_STATEMENT_DROP_FIELD + 1 };
 
 /* @x is one of the alternatives of rule x, which ';' separates; the first one ends a recursion.
  * {…} may be left out, and # is a random float. */
@@ -71,6 +71,7 @@ static const char *const rules[128] = {
             "DROP DATABASE @n;DROP RETENTION POLICY @n ON @n;DROP USER @n;SET PASSWORD FOR @n = @s;"
             "CREATE USER @n WITH PASSWORD @s{ WITH ALL PRIVILEGES};GRANT @P TO @n;"
             "REVOKE @P FROM @n;DROP CONTINUOUS QUERY @n ON @n;DROP SUBSCRIPTION @n ON @n.@n;"
+            "DROP FIELD @n FROM @n;"
             "CREATE CONTINUOUS QUERY @n ON @n{ RESAMPLE EVERY @d FOR 3w} BEGIN SELECT @x INTO @I "
             "FROM @J@W GROUP BY time(@d){ HAVING @c}{ fill(@l)} END;"
             "CREATE SUBSCRIPTION @n ON @n.@n DESTINATIONS ANY @s, 'http://u:p';"
@@ -190,7 +191,7 @@ static bool same_select(const struct tsm_select *a, const struct tsm_select *b)
 static bool same_show(const struct tsm_show *a, const struct tsm_show *b)
 {
     return TEXT(database) && TEXT(rp) && SAME(all_databases) && SAME(all_rps) && CLAUSES &&
-           SAME(key_op) && EXPR(key) && SAME(subject) && SAME(exact);
+           SAME(key_op) && EXPR(key) && SAME(subject) && SAME(exact) && TEXT(field);
 }
 
 static bool same_ddl(const struct tsm_ddl *a, const struct tsm_ddl *b)

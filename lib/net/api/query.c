@@ -21,6 +21,7 @@
 #include "net/api/routes.h"
 #include "net/http/stream.h"
 #include "query/change/change.h"
+#include "query/change/delete_plan.h"
 #include "query/context/access.h"
 #include "query/context/rows_stream.h"
 #include "query/show/show_merge.h"
@@ -260,8 +261,11 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         qo.show = scope->show;
         qo.show_ctx = scope->show_ctx;
         bool complete = call->format == TSM_FORMAT_HTTP_CSV || wants_sheet(q);
-        scope->warnings = complete ? NULL : &skipped.texts;
-        scope->skipped = qo.damage.skip_missing ? &skipped.texts : NULL;
+        bool deletes = false; /* what they read must be complete */
+        for (size_t i = 0; i < q->ast.nstatements; i++)
+            deletes = deletes || tsm_delete_plan_asks(&q->ast.statements[i]);
+        scope->warnings = complete || deletes ? NULL : &skipped.texts;
+        scope->skipped = qo.damage.skip_missing && !deletes ? &skipped.texts : NULL;
         scope->rp = qo.rp;
     }
     if (q->code != TSM_OK) { /* the query was ended while it was parsed, or there are too many */

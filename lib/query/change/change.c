@@ -12,6 +12,7 @@ bool tsm_statement_changes(const struct tsm_statement *st)
     switch (st->kind) {
     case TSM_STATEMENT_DELETE:
     case TSM_STATEMENT_DROP_SERIES:
+    case TSM_STATEMENT_DROP_FIELD:
     case TSM_STATEMENT_DROP_MEASUREMENT:
     case TSM_STATEMENT_DROP_SHARD:
     case TSM_STATEMENT_CREATE_DATABASE:
@@ -37,15 +38,25 @@ bool tsm_statement_changes(const struct tsm_statement *st)
 bool tsm_statement_deletes(const struct tsm_statement *st)
 {
     return st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES ||
-           st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
+           st->kind == TSM_STATEMENT_DROP_FIELD || st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
 }
 
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st)
 {
-    for (size_t i = 0; st->kind == TSM_STATEMENT_DELETE && i < st->u.show.nsources; i++)
+    bool may = st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_FIELD;
+    for (size_t i = 0; may && i < st->u.show.nsources; i++)
         if (st->u.show.sources[i].rp.n)
             return true;
     return false;
+}
+
+bool tsm_change_drops_field(const struct tsm_change *c)
+{
+    struct tsm_ast ast;
+    bool drops = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+                 ast.statements[0].kind == TSM_STATEMENT_DROP_FIELD;
+    tsm_ast_release(&ast);
+    return drops;
 }
 
 /* ---- levels ---------------------------------------------------------------------------------- */
@@ -57,6 +68,9 @@ static const char *newer_feature(const struct tsm_statement *st, int *level)
     case TSM_STATEMENT_CREATE_CONTINUOUS_QUERY:
         *level = TSM_LEVEL_EXTENSIONS;
         return tsm_select_extension(st->u.continuous.select);
+    case TSM_STATEMENT_DROP_FIELD:
+        *level = TSM_LEVEL_EXTENSIONS;
+        return st->title;
     case TSM_STATEMENT_CREATE_DATABASE:
     case TSM_STATEMENT_CREATE_RETENTION_POLICY:
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
@@ -76,8 +90,12 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
     if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
         feature = newer_feature(&ast.statements[0], &needed);
     tsm_ast_release(&ast);
-    if (c->portion.n || c->spared.n || c->records.n)
-        feature = "a move";
+    if (c->rows.n) {
+        feature = "DELETE with a condition on fields";
+        needed = TSM_LEVEL_EXTENSIONS;
+    } else if (c->portion.n || c->spared.n || c->records.n) {
+        feature = needed == TSM_LEVEL_EXTENSIONS && feature ? feature : "a move";
+    }
     if (!feature || level >= (uint64_t)needed)
         return TSM_OK;
     return tsm_err_set(err, TSM_EQUERY,
@@ -111,6 +129,7 @@ enum {
     CHANGE_PORTION = 35,
     CHANGE_SPARED = 36,
     CHANGE_RECORDS = 37,
+    CHANGE_ROWS = 38,
 };
 
 void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
@@ -131,6 +150,8 @@ void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
         tsm_pb_put_bytes(out, CHANGE_SPARED, c->spared);
     if (c->records.n)
         tsm_pb_put_bytes(out, CHANGE_RECORDS, c->records);
+    if (c->rows.n)
+        tsm_pb_put_bytes(out, CHANGE_ROWS, c->rows);
     if (!c->shard_db.n)
         return;
     tsm_pb_put_bytes(out, CHANGE_SHARD_DB, c->shard_db);
@@ -146,7 +167,8 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
                                [CHANGE_HASH] = &c->hash,         [CHANGE_SHARD_DB] = &c->shard_db,
                                [CHANGE_SHARD_RP] = &c->shard_rp, [CHANGE_OWNER] = &c->owner,
                                [CHANGE_MAP] = &c->map,           [CHANGE_PORTION] = &c->portion,
-                               [CHANGE_SPARED] = &c->spared,     [CHANGE_RECORDS] = &c->records};
+                               [CHANGE_SPARED] = &c->spared,     [CHANGE_RECORDS] = &c->records,
+                               [CHANGE_ROWS] = &c->rows};
     int more;
     bool timed = false;
     *c = (struct tsm_change){0};

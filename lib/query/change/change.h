@@ -36,6 +36,9 @@ struct tsm_change {
     /* From level 3 on, packed as in meta/portion.h. A delete reaches only `portion`, and none of
      * the list `spared`. A change with `records` has no text, and stores them in `portion`. */
     struct tsm_str portion, spared, records;
+    /* From level 4 on: a DELETE removes these rows of its one source (query/change/row_list.h). Its
+     * condition only tells how they were found. */
+    struct tsm_str rows;
     /* Not part of the bytes: */
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */
@@ -46,9 +49,9 @@ struct tsm_change {
 /* Whether the statement is a change: all are, except SELECT (also with INTO), SHOW, EXPLAIN and
  * KILL QUERY. */
 bool tsm_statement_changes(const struct tsm_statement *st);
-/* Whether it deletes values: DELETE, DROP SERIES, DROP MEASUREMENT. */
+/* Whether it deletes values: DELETE, DROP SERIES, DROP FIELD, DROP MEASUREMENT. */
 bool tsm_statement_deletes(const struct tsm_statement *st);
-/* Whether it is a DELETE with a source that names a retention policy. */
+/* Whether it is a DELETE or DROP FIELD with a source that names a retention policy. */
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
 /* The level of a group (cluster/state/entry.h) from which it has write limits and DELETE FROM
@@ -56,7 +59,8 @@ bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 enum { TSM_LEVEL_LIMITS = 3 };
 /* The level from which it checks ids, credentials and ownership, and moves blocks. */
 enum { TSM_LEVEL_CLUSTER = 3 };
-/* The level from which continuous queries may have extensions (influxql/extension.h). */
+/* The level from which continuous queries may have extensions (influxql/extension.h), and rows and
+ * fields can be deleted. */
 enum { TSM_LEVEL_EXTENSIONS = 4 };
 /* TSM_EQUERY: the statement needs such a level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
@@ -71,6 +75,13 @@ int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_m
 int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, struct tsm_str database,
                   struct tsm_str rp, int64_t now, struct tsm_arena *a, struct tsm_change *c,
                   struct tsm_err *err);
+
+/* Sets the text of a change to a statement. TSM_EQUERY: InfluxQL cannot spell it. */
+int tsm_change_set_text(struct tsm_change *c, const struct tsm_statement *st, struct tsm_arena *a,
+                        struct tsm_err *err);
+/* Whether it is DROP FIELD. Earlier writes must not be repeated after it: they may meet another
+ * type of the field than the first time, and their other fields would be refused or stored with it. */
+bool tsm_change_drops_field(const struct tsm_change *c);
 
 /* The change as bytes, and back. Texts of a decoded change point into p. TSM_ECORRUPT: these bytes
  * are no change. */

@@ -52,8 +52,7 @@ int tsm_ddl_run(const struct tsm_change_place *place, const struct tsm_statement
 /* map_change.c: a change of the map. */
 int tsm_map_change_run(const struct tsm_change_place *place, const struct tsm_change *c,
                        struct tsm_err *err);
-/* delete.c: DELETE, DROP SERIES and DROP MEASUREMENT. All retention policies of the database are
- * concerned. */
+/* delete.c: DELETE, DROP SERIES, DROP FIELD and DROP MEASUREMENT. */
 int tsm_delete_statement(const struct tsm_change_place *place, const struct tsm_statement *st,
                          const struct tsm_change *c, struct tsm_err *err);
 

@@ -79,10 +79,15 @@ static void find_shard(const struct tsm_meta *m, uint64_t shard, struct tsm_aren
 }
 
 /* A parameter can have a value that InfluxQL cannot spell, such as a carriage return. */
-static int check_text(struct tsm_str text, struct tsm_err *err)
+int tsm_change_set_text(struct tsm_change *c, const struct tsm_statement *st, struct tsm_arena *a,
+                        struct tsm_err *err)
 {
     struct tsm_ast ast;
-    int rc = tsm_parse_query(text, &ast, err);
+    struct tsm_buf text = {0};
+    tsm_statement_print_again(&text, st);
+    c->text = tsm_arena_str(a, tsm_buf_view(&text));
+    tsm_buf_release(&text);
+    int rc = tsm_parse_query(c->text, &ast, err);
     tsm_ast_release(&ast);
     return rc == TSM_EPARSE ? tsm_err_wrap(err, TSM_EQUERY, "a value cannot be written as InfluxQL")
                             : rc;
@@ -93,7 +98,6 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
                   struct tsm_err *err)
 {
     struct tsm_statement copy = *st;
-    struct tsm_buf text = {0};
     int rc = TSM_OK;
     *c = (struct tsm_change){.database = database, .now = now};
     if (st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY) {
@@ -104,7 +108,7 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
             rc = need_policies(m, copy.u.continuous.select, err);
     } else if (st->kind == TSM_STATEMENT_CREATE_USER || st->kind == TSM_STATEMENT_SET_PASSWORD) {
         rc = make_hash(st, m, a, &c->hash, err);
-    } else if (st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES) {
+    } else if (tsm_statement_deletes(st) && st->kind != TSM_STATEMENT_DROP_MEASUREMENT) {
         copy.u.show.condition = tsm_expr_copy(a, st->u.show.condition);
         rc = tsm_delete_check(st->u.show.condition, err);
         tsm_reduce_calendar(a, copy.u.show.condition, now);
@@ -113,10 +117,5 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
     } else if (st->kind == TSM_STATEMENT_DROP_SHARD) {
         find_shard(m, st->u.ddl.shard, a, c);
     }
-    if (rc != TSM_OK)
-        return rc;
-    tsm_statement_print_again(&text, &copy);
-    c->text = tsm_arena_str(a, tsm_buf_view(&text));
-    tsm_buf_release(&text);
-    return check_text(c->text, err);
+    return rc == TSM_OK ? tsm_change_set_text(c, &copy, a, err) : rc;
 }

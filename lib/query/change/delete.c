@@ -1,9 +1,9 @@
 /*
- * query/change/delete.c: DELETE, DROP SERIES and DROP MEASUREMENT.
+ * query/change/delete.c: carries out DELETE, DROP SERIES, DROP FIELD and DROP MEASUREMENT.
  *
- * The condition may only use tags and time. Whether a name is a field depends on the shard and the
- * measurement. So all shards in the time range are checked before anything is deleted. influxd
- * refuses such a statement, too, but it may have deleted from other shards by then.
+ * A change either lists its rows (delete_rows.h), or its condition may only use tags and time. A
+ * name may have become a field since the change was made, so all shards in the time range are
+ * checked before anything is deleted.
  */
 #include "query/change/change_place.h"
 
@@ -16,6 +16,7 @@
 #include "format/tag_list.h"
 #include "meta/portion.h"
 #include "query/change/delete_check.h"
+#include "query/change/row_list.h"
 #include "query/expr/reduce.h"
 #include "query/plan/catalogue.h"
 #include "base/names.h"
@@ -49,6 +50,8 @@ struct deletion {
     size_t nregexes;
     struct tsm_expr *condition; /* on tags; NULL: none */
     int64_t tmin, tmax;
+    struct tsm_str field;       /* of DROP FIELD */
+    struct tsm_row_index rows;  /* of the change, if it has some */
     struct tsm_portion portion; /* of the change, if it has one */
     struct tsm_name_set names;  /* names in the condition that may be fields */
     struct tsm_name_set here;   /* those that are fields of the current measurement */
@@ -193,6 +196,15 @@ static bool wanted(void *ctx, struct tsm_str series)
     return yes > 0 && !rows;
 }
 
+static const struct tsm_delete_times *listed_times(void *ctx, struct tsm_str series)
+{
+    struct deletion *d = ctx;
+    if (d->texts.bytes > ARENA_MAX)
+        tsm_arena_release(&d->texts);
+    d->rc = tsm_tag_list_parse(&d->tags, series, &d->texts, d->err);
+    return d->rc == TSM_OK ? tsm_row_index_find(&d->rows, d->tags.items, d->tags.n) : NULL;
+}
+
 /* ---- fields in the condition ----------------------------------------------------------------- */
 
 static bool note_name(void *ctx, const struct tsm_expr *e)
@@ -257,9 +269,7 @@ static int check_series(struct deletion *d, const struct tsm_shard *s)
         if (yes < 0)
             return refuse(d);
         if (yes && rows)
-            return tsm_err_set(d->err, TSM_EQUERY,
-                               "shard %" PRIu64
-                               ": fields not supported in WHERE clause during deletion",
+            return tsm_err_set(d->err, TSM_EQUERY, "shard %" PRIu64 ": " TSM_DELETE_NO_FIELDS,
                                d->target->id);
     }
     return TSM_OK;
@@ -318,12 +328,16 @@ static int delete_from(struct deletion *d, const struct target *t)
         .tmax = d->tmax,
         .jobs = d->place->jobs,
         .damage = d->place->damage,
+        .field = d->field,
         .wanted = wanted,
+        .times = d->change->rows.n ? listed_times : NULL,
         .ctx = d,
     };
     start_target(d, t);
     int rc = d->place->delete (d->place->ctx, d->change->database, t->rp, t->id, &run, d->err);
-    return rc == TSM_OK && d->rc != TSM_OK ? refuse(d) : rc;
+    /* The compaction that would make room for more tombstones waits for this delete. */
+    bool full = rc == TSM_ELIMIT && run.times;
+    return full || (rc == TSM_OK && d->rc != TSM_OK) ? refuse(d) : rc;
 }
 
 /* Reads the sources, the condition and the time range of the statement. */
@@ -339,7 +353,8 @@ static int prepare(struct deletion *d, const struct tsm_statement *st)
     } else {
         d->sources = st->u.show.sources;
         d->nsources = st->u.show.nsources;
-        condition = st->u.show.condition;
+        d->field = st->u.show.field;
+        condition = d->change->rows.n ? NULL : st->u.show.condition;
     }
     d->regexes = tsm_arena_alloc(&d->arena, d->nsources * sizeof *d->regexes);
     int rc = tsm_delete_check_time(st, d->err);
@@ -357,6 +372,16 @@ static int prepare(struct deletion *d, const struct tsm_statement *st)
     /* influxd's smallest and largest time mean that there is no limit. */
     d->tmin = range.has_min && range.min > TSM_TIME_MIN ? range.min : INT64_MIN;
     d->tmax = range.has_max && range.max < TSM_TIME_MAX ? range.max : INT64_MAX;
+    return TSM_OK;
+}
+
+static int narrow_to_rows(struct deletion *d, const struct tsm_statement *st)
+{
+    if (st->kind != TSM_STATEMENT_DELETE || d->nsources != 1 || d->sources[0].regex ||
+        !tsm_row_index_read(&d->rows, d->change->rows))
+        return tsm_err_set(d->err, TSM_EQUERY, "the list of rows is malformed");
+    d->tmin = d->rows.tmin;
+    d->tmax = d->rows.tmax;
     return TSM_OK;
 }
 
@@ -380,6 +405,8 @@ static int run(struct deletion *d, const struct tsm_statement *st)
     if (!db)
         return tsm_err_set(d->err, TSM_EQUERY, "database not found: %.*s", (int)name.n, name.p);
     rc = prepare(d, st);
+    if (rc == TSM_OK && d->change->rows.n)
+        rc = narrow_to_rows(d, st);
     if (rc == TSM_OK && d->change->portion.n)
         rc = narrow_to_portion(d);
     if (rc != TSM_OK)
@@ -401,6 +428,7 @@ int tsm_delete_statement(const struct tsm_change_place *place, const struct tsm_
     for (size_t i = 0; i < d.ntargets; i++)
         tsm_free(d.targets[i].fields);
     tsm_free(d.targets);
+    tsm_row_index_release(&d.rows);
     tsm_name_set_release(&d.wanted);
     tsm_name_set_release(&d.names);
     tsm_name_set_release(&d.here);

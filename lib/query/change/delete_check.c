@@ -115,7 +115,7 @@ int tsm_delete_check_computed(const struct tsm_expr *condition, struct tsm_err *
         rc = tsm_calendar_check(tsm_reduce(&a, condition, &now), err);
     if (rc == TSM_OK && tsm_expr_extension(condition))
         rc = tsm_err_set(err, TSM_EQUERY,
-                         "a delete takes no date_part(), and months and date_trunc() only for its "
+                         "only DELETE takes date_part(), and months and date_trunc() are for its "
                          "range, as in WHERE time < date_trunc('month', now()) - 1y");
     tsm_arena_release(&a);
     return rc;
@@ -124,11 +124,7 @@ int tsm_delete_check_computed(const struct tsm_expr *condition, struct tsm_err *
 int tsm_delete_check(const struct tsm_expr *condition, struct tsm_err *err)
 {
     struct check c = {.err = err};
-    struct tsm_expr *computed = tsm_expr_copy(&c.arena, condition);
     tsm_expr_walk(condition, check, &c);
-    tsm_reduce_calendar(&c.arena, computed, 0);
-    if (c.rc == TSM_OK)
-        c.rc = tsm_delete_check_computed(computed, err);
     tsm_arena_release(&c.arena);
     return c.rc;
 }

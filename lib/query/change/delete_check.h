@@ -10,6 +10,9 @@
 #include "base/err.h"
 #include "influxql/ast.h"
 
+/* influxd's words for a delete of series whose condition needs the values of rows. */
+#define TSM_DELETE_NO_FIELDS "fields not supported in WHERE clause during deletion"
+
 /* Checks the condition of DELETE or DROP SERIES; NULL is allowed. TSM_EQUERY: the message says what
  * was probably meant. */
 int tsm_delete_check(const struct tsm_expr *condition, struct tsm_err *err);

@@ -123,6 +123,7 @@ static const struct rule {
     [TSM_STATEMENT_EXPLAIN] = {of_select, READ},
     [TSM_STATEMENT_DELETE] = {of_show, WRITE},
     [TSM_STATEMENT_DROP_SERIES] = {of_show, WRITE},
+    [TSM_STATEMENT_DROP_FIELD] = {of_show, WRITE},
     [TSM_STATEMENT_DROP_MEASUREMENT] = {admin, 0},
     [TSM_STATEMENT_DROP_SHARD] = {admin, 0},
     [TSM_STATEMENT_SHOW_DATABASES] = {anybody, 0},

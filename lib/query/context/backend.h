@@ -13,6 +13,7 @@
 #include "store/read/shard.h"
 
 struct tsm_change; /* query/change/change.h */
+struct tsm_statement;
 
 struct tsm_backend {
     void *ctx;
@@ -28,6 +29,10 @@ struct tsm_backend {
      * TSM_OK. TSM_EQUERY: refused, with influxd's text. TSM_ELOCKED and others: trying again may
      * help (see tsm_is_passing()). */
     int (*change)(void *ctx, const struct tsm_change *c, struct tsm_err *err);
+    /* Before a delete reads: waits until queries see all that was acknowledged, and that it may
+     * concern. NULL: they always do. */
+    int (*catch_up)(void *ctx, const struct tsm_statement *st, struct tsm_str database,
+                    struct tsm_err *err);
     /* Memory in bytes that write() may hold until the backend is closed. It counts as memory of the
      * query. */
     size_t write_memory;

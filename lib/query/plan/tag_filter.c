@@ -191,6 +191,14 @@ int tsm_filter_measurement(const struct tsm_expr *e, const struct tsm_listed_mea
 
 /* ---- series ---------------------------------------------------------------------------------- */
 
+static bool is_no_field(void *ctx, struct tsm_str name)
+{
+    (void)ctx, (void)name;
+    return false;
+}
+
+const struct tsm_filter_fields tsm_filter_no_fields = {is_no_field, NULL};
+
 /* What a condition is applied to. */
 struct asked {
     struct tsm_str measurement;

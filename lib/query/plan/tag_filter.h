@@ -34,6 +34,9 @@ struct tsm_filter_fields {
     void *ctx;
 };
 
+/* No name is, unless the condition marks it as one. */
+extern const struct tsm_filter_fields tsm_filter_no_fields;
+
 /* Whether some value of a tag, or the measurement's name, meets the condition. m NULL: only checks
  * the expression. */
 int tsm_filter_measurement(const struct tsm_expr *e, const struct tsm_listed_measurement *m,

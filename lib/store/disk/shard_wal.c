@@ -596,7 +596,8 @@ int tsm_wal_guard_take(const struct tsm_fs *fs, const char *dir, struct tsm_wal_
     return rc;
 }
 
-int tsm_wal_guard_delete(struct tsm_wal_guard *g, struct tsm_str payload, struct tsm_err *err)
+int tsm_wal_guard_deletes(struct tsm_wal_guard *g, const struct tsm_str *payloads, size_t count,
+                          struct tsm_err *err)
 {
     uint32_t *numbers;
     size_t n;
@@ -613,8 +614,9 @@ int tsm_wal_guard_delete(struct tsm_wal_guard *g, struct tsm_str payload, struct
     rc = open_newest(g->fs, g->dir, numbers, n, &s, &sequence, err);
     if (rc == TSM_OK) /* what a killed process has left unfinished would hide what follows it */
         rc = cut(g->fs, g->dir, &s, err);
-    if (rc == TSM_OK) {
-        tsm_wal_encode(&record, TSM_WAL_DELETE, sequence + 1, payload);
+    for (size_t i = 0; i < count && rc == TSM_OK; i++) {
+        tsm_buf_reset(&record);
+        tsm_wal_encode(&record, TSM_WAL_DELETE, ++sequence, payloads[i]);
         rc = write_record(g->fs, g->dir, &s, &record, err);
     }
     int e = rc == TSM_OK ? g->fs->fsync(g->fs->ctx, s.fd) : 0;

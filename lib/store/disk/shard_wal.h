@@ -92,8 +92,14 @@ struct tsm_wal_guard {
 
 int tsm_wal_guard_take(const struct tsm_fs *fs, const char *dir, struct tsm_wal_guard *g,
                        struct tsm_err *err);
-/* Appends a delete to the newest segment, durably. payload: see tsm_wal_delete_begin(). */
-int tsm_wal_guard_delete(struct tsm_wal_guard *g, struct tsm_str payload, struct tsm_err *err);
+/* Appends deletes to the newest segment, durably. payloads: see tsm_wal_delete_begin(). */
+int tsm_wal_guard_deletes(struct tsm_wal_guard *g, const struct tsm_str *payloads, size_t count,
+                          struct tsm_err *err);
+static inline int tsm_wal_guard_delete(struct tsm_wal_guard *g, struct tsm_str payload,
+                                       struct tsm_err *err)
+{
+    return tsm_wal_guard_deletes(g, &payload, 1, err);
+}
 void tsm_wal_guard_release(struct tsm_wal_guard *g); /* accepts a zeroed guard */
 
 #endif

@@ -21,7 +21,7 @@
 
 enum {
     MAX_TRIES = 10,     /* when folders come into being meanwhile */
-    PAYLOAD = 64 << 20, /* bytes in a record of the log */
+    PAYLOAD = 64 << 20, /* bytes that are appended to the log at once */
 };
 
 /* ---- files ----------------------------------------------------------------------------------- */
@@ -169,45 +169,80 @@ static int next_influx_segment(const struct tsm_delete *d, uint32_t *next, struc
     return TSM_OK;
 }
 
+/* The records that are to be written, each with a range and keys. */
+struct records {
+    struct tsm_buf payload; /* of the last one */
+    struct tsm_str *payloads;
+    size_t n, cap;
+    struct tsm_arena arena;
+};
+
 /* influxd only reads its own log, so the delete must be there, too. */
-static int write_influx_delete(const struct tsm_delete *d, struct tsm_str payload,
+static int write_influx_delete(const struct tsm_delete *d, const struct records *r,
                                struct tsm_err *err)
 {
     uint32_t next;
     int rc = next_influx_segment(d, &next, err);
     if (rc != TSM_OK || next == 0)
         return rc;
-    struct tsm_buf name = {0}, record = {0};
+    struct tsm_buf name = {0}, segment = {0};
     tsm_buf_printf(&name, "_%05u.wal", next);
-    tsm_influx_wal_delete(&record, payload);
+    for (size_t i = 0; i < r->n; i++)
+        tsm_influx_wal_delete(&segment, r->payloads[i]);
     char *path = tsm_path_join(d->wal, tsm_buf_cstr(&name));
-    rc = tsm_fs_write_file(d->fs, path, tsm_buf_view(&record), err);
+    rc = tsm_fs_write_file(d->fs, path, tsm_buf_view(&segment), err);
     tsm_free(path);
     tsm_buf_release(&name);
-    tsm_buf_release(&record);
+    tsm_buf_release(&segment);
     return rc;
 }
 
-static int write_record(struct tsm_delete *d, struct tsm_wal_guard *guard, struct tsm_str payload,
-                        struct tsm_err *err)
+static void end_record(struct records *r)
 {
-    int rc = tsm_influx_index_reset(d->fs, d->dir, err);
-    if (rc == TSM_OK)
-        rc = write_influx_delete(d, payload, err);
-    return rc == TSM_OK ? tsm_wal_guard_delete(guard, payload, err) : rc;
+    if (!r->payload.len)
+        return;
+    TSM_GROW(r->payloads, r->n + 1, r->cap);
+    r->payloads[r->n++] = tsm_arena_str(&r->arena, tsm_buf_view(&r->payload));
+    tsm_buf_reset(&r->payload);
 }
 
-static bool has_values(const struct tsm_values *v, int64_t tmin, int64_t tmax)
+static int write_records(struct tsm_delete *d, struct tsm_wal_guard *guard, struct records *r,
+                         struct tsm_err *err)
 {
-    size_t from = 0, to = v->n;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        if (v->t[middle] < tmin)
-            from = middle + 1;
-        else
-            to = middle;
+    end_record(r);
+    if (!r->n)
+        return TSM_OK;
+    int rc = tsm_influx_index_reset(d->fs, d->dir, err);
+    if (rc == TSM_OK)
+        rc = write_influx_delete(d, r, err);
+    if (rc == TSM_OK)
+        rc = tsm_wal_guard_deletes(guard, r->payloads, r->n, err);
+    r->n = 0;
+    tsm_arena_release(&r->arena);
+    return rc;
+}
+
+/* Adds the key to the last record, if it has values in the range. */
+static void add_key(struct tsm_delete *d, struct records *r, struct tsm_str key,
+                    struct tsm_delete_times has, int64_t tmin, int64_t tmax)
+{
+    size_t from = tsm_delete_times_from(has, tmin);
+    if (from == has.n || has.t[from] > tmax)
+        return;
+    if (!r->payload.len)
+        tsm_wal_delete_begin(&r->payload, tmin, tmax);
+    tsm_wal_delete_key(&r->payload, key);
+    d->keys++;
+}
+
+static void add_times(struct tsm_delete *d, struct records *r, struct tsm_str key,
+                      struct tsm_delete_times has, struct tsm_delete_times times)
+{
+    for (size_t i = tsm_delete_times_from(times, d->tmin); i < times.n && times.t[i] <= d->tmax;
+         i++) {
+        add_key(d, r, key, has, times.t[i], times.t[i]);
+        end_record(r);
     }
-    return from < v->n && v->t[from] <= tmax;
 }
 
 static int delete_from_log(struct tsm_delete *d, struct tsm_wal_guard *guard, struct tsm_err *err)
@@ -218,30 +253,28 @@ static int delete_from_log(struct tsm_delete *d, struct tsm_wal_guard *guard, st
     int rc = tsm_log_read(d->fs, d->wal, d->damage, &log, err);
     if (rc == TSM_ENOTFOUND || (rc == TSM_OK && !log))
         return TSM_OK;
-    struct tsm_buf payload = {0};
-    struct tsm_str last = {0};
-    bool wanted = false;
+    struct records r = {0};
+    struct tsm_delete_choice choice = {0};
     for (size_t i = 0; rc == TSM_OK && i < log->n; i++) {
-        struct tsm_str series, field;
-        if (!tsm_key_split(log->items[i].key, &series, &field))
+        struct tsm_str key = log->items[i].key, series, field;
+        struct tsm_delete_times has = {log->items[i].values.t, log->items[i].values.n};
+        if (!tsm_key_split(key, &series, &field))
             continue;
-        if (!last.p || !tsm_str_eq(series, last))
-            wanted = d->wanted(d->ctx, series);
-        last = series;
-        if (!wanted || !has_values(&log->items[i].values, d->tmin, d->tmax))
+        tsm_delete_choose(d, series, &choice);
+        if (!tsm_delete_takes(d, &choice, key))
             continue;
-        if (payload.len == 0)
-            tsm_wal_delete_begin(&payload, d->tmin, d->tmax);
-        tsm_wal_delete_key(&payload, log->items[i].key);
-        d->keys++;
-        if (payload.len >= PAYLOAD) {
-            rc = write_record(d, guard, tsm_buf_view(&payload), err);
-            tsm_buf_reset(&payload);
-        }
+        if (choice.times)
+            add_times(d, &r, key, has, *choice.times);
+        else
+            add_key(d, &r, key, has, d->tmin, d->tmax);
+        if (r.payload.len + r.arena.bytes >= PAYLOAD)
+            rc = write_records(d, guard, &r, err);
     }
-    if (rc == TSM_OK && payload.len)
-        rc = write_record(d, guard, tsm_buf_view(&payload), err);
-    tsm_buf_release(&payload);
+    if (rc == TSM_OK)
+        rc = write_records(d, guard, &r, err);
+    tsm_buf_release(&r.payload);
+    tsm_free(r.payloads);
+    tsm_arena_release(&r.arena);
     tsm_log_free(log);
     return rc;
 }

@@ -18,6 +18,25 @@
 #include "store/disk/damage.h"
 #include "sys/fs.h"
 
+struct tsm_delete_times {
+    const int64_t *t; /* ascending, each once */
+    size_t n;
+};
+
+/* The position of the first time that is not less than t. */
+static inline size_t tsm_delete_times_from(struct tsm_delete_times times, int64_t t)
+{
+    size_t from = 0, to = times.n;
+    while (from < to) {
+        size_t middle = from + (to - from) / 2;
+        if (times.t[middle] < t)
+            from = middle + 1;
+        else
+            to = middle;
+    }
+    return from;
+}
+
 struct tsm_delete {
     const struct tsm_fs *fs;
     const char *dir;    /* the folder of the shard */
@@ -30,7 +49,12 @@ struct tsm_delete {
     /* Whether to delete this series. Called for each series key, once for each file, ascending
      * within a file. Only one thread calls it at a time. */
     bool (*wanted)(void *ctx, struct tsm_str series_key);
+    /* NULL: the whole range. Else called after wanted() has said yes: of this series only these
+     * times in the range go, or none. Each gets a tombstone of its own. A longer one would hit
+     * values of other files when a merge passes it on to its output. */
+    const struct tsm_delete_times *(*times)(void *ctx, struct tsm_str series_key);
     void *ctx;
+    struct tsm_str field; /* only this one; empty: all */
     /* each call adds: tombstones written; files that got some or were removed */
     uint64_t keys, files;
 };

@@ -3,7 +3,7 @@
  *
  * A first pass over the keys marks those that get a tombstone, and finds out whether anything is
  * left of the file. Then several threads pack the tombstones, directly from the mapped keys. So a
- * million tombstones need no list in memory.
+ * million tombstones need no list in memory. Those of single times are packed in the first pass.
  */
 #include "store/engine/delete_file.h"
 
@@ -21,7 +21,8 @@ struct work {
     struct tsm_delete *d;
     const struct tsm_reader *r;
     uint64_t *marks; /* a bit per key: it gets a tombstone */
-    size_t nmarks;
+    size_t nmarks;   /* or of single times: */
+    struct tsm_buf plain, members;
     bool remains;   /* something of the file is left */
     size_t *pieces; /* the first key of each piece of tombstones, and the end */
     size_t npieces, cappieces;
@@ -29,6 +30,24 @@ struct work {
 };
 
 /* ---- what is to be done ---------------------------------------------------------------------- */
+
+void tsm_delete_choose(const struct tsm_delete *d, struct tsm_str series,
+                       struct tsm_delete_choice *c)
+{
+    if (c->series.p && tsm_str_eq(series, c->series))
+        return;
+    *c = (struct tsm_delete_choice){series, d->wanted(d->ctx, series), NULL};
+    if (c->wanted && d->times)
+        c->wanted = (c->times = d->times(d->ctx, series)) != NULL;
+}
+
+bool tsm_delete_takes(const struct tsm_delete *d, const struct tsm_delete_choice *c,
+                      struct tsm_str key)
+{
+    size_t field = c->series.n + TSM_FIELD_SEPARATOR.n;
+    return c->wanted &&
+           (!d->field.n || tsm_str_eq(tsm_str(key.p + field, key.n - field), d->field));
+}
 
 struct key {
     const struct tsm_reader *r;
@@ -39,10 +58,10 @@ struct key {
 
 static bool has_tombstone_over(const struct key *k, int64_t tmin, int64_t tmax)
 {
-    for (size_t i = 0; i < k->nold; i++)
-        if (k->old[i].tmin <= tmin && tmax <= k->old[i].tmax)
-            return true;
-    return false;
+    const struct tsm_tombstones *t = &k->r->tombstones;
+    size_t from = k->nold ? (size_t)(k->old - t->items) : 0, to = from + k->nold;
+    size_t at = tsm_tombstones_reaching(t, from, to, tmax);
+    return at < to && t->items[at].tmin <= tmin;
 }
 
 /* Whether the range touches values that are still there. */
@@ -117,27 +136,61 @@ static void find_old(struct key *k, struct tsm_str key, size_t *next)
         k->nold++;
 }
 
-static void mark_keys(struct work *w)
+static int pack_plain(struct work *w, struct tsm_err *err)
+{
+    int rc = w->plain.len ? tsm_tombstone_pack(tsm_buf_view(&w->plain), &w->members, err) : TSM_OK;
+    tsm_buf_reset(&w->plain);
+    return rc;
+}
+
+/* Packs a tombstone for each time that lies in a block of the key, and has none yet. */
+static int pack_times(struct work *w, const struct key *k, struct tsm_str key,
+                      struct tsm_delete_times times, struct tsm_err *err)
+{
+    size_t blocks = tsm_reader_entries(k->r, k->i), block = 0;
+    struct tsm_entry e = tsm_reader_entry(k->r, k->i, 0);
+    int rc = TSM_OK;
+    for (size_t i = tsm_delete_times_from(times, e.tmin > w->d->tmin ? e.tmin : w->d->tmin);
+         i < times.n && times.t[i] <= w->d->tmax && rc == TSM_OK; i++) {
+        int64_t t = times.t[i];
+        while (e.tmax < t) {
+            if (++block == blocks)
+                return TSM_OK;
+            e = tsm_reader_entry(k->r, k->i, block);
+        }
+        if (t < e.tmin || has_tombstone_over(k, t, t))
+            continue;
+        tsm_tombstone_entry(&w->plain, key, t, t);
+        w->nmarks++;
+        if (w->plain.len >= TSM_TOMBSTONE_MEMBER)
+            rc = pack_plain(w, err);
+    }
+    return rc;
+}
+
+static int mark_keys(struct work *w, struct tsm_err *err)
 {
     struct tsm_delete *d = w->d;
     struct key k = {.r = w->r};
     struct tsm_key_room room = {0};
-    struct tsm_str last = {0};
-    bool wanted = false;
+    struct tsm_delete_choice choice = {0};
     size_t next = 0;
-    for (size_t i = 0; i < w->r->nkeys; i++) {
-        struct tsm_str key = tsm_reader_key_in(w->r, i, &room), field;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < w->r->nkeys && rc == TSM_OK; i++) {
+        struct tsm_str key = tsm_reader_key_in(w->r, i, &room), series, field;
         k.i = i;
         find_old(&k, key, &next);
-        if (!tsm_key_is_of(key, last)) {
-            if (!tsm_reader_split(w->r, i, &last, &field)) {
-                last = (struct tsm_str){0};
+        if (!tsm_key_is_of(key, choice.series)) {
+            if (!tsm_reader_split(w->r, i, &series, &field)) {
                 w->remains = true; /* not a key of InfluxDB's */
                 continue;
             }
-            wanted = d->wanted(d->ctx, last);
+            tsm_delete_choose(d, series, &choice);
         }
-        bool marked = wanted && touches(&k, d->tmin, d->tmax);
+        bool taken = tsm_delete_takes(d, &choice, key);
+        if (taken && choice.times && tsm_reader_entries(w->r, i))
+            rc = pack_times(w, &k, key, *choice.times, err);
+        bool marked = taken && !choice.times && touches(&k, d->tmin, d->tmax);
         if (marked)
             w->marks[i / 64] |= 1ull << (i % 64);
         w->nmarks += marked;
@@ -145,6 +198,7 @@ static void mark_keys(struct work *w)
             w->remains = !is_gone(&k, marked, d->tmin, d->tmax);
     }
     tsm_key_room_release(&room);
+    return rc == TSM_OK ? pack_plain(w, err) : rc;
 }
 
 /* ---- doing it -------------------------------------------------------------------------------- */
@@ -229,7 +283,8 @@ static int write_tombstones(struct work *w, const char *path, char **tmp, struct
     };
     if (p.jobs > p.tasks)
         p.jobs = (unsigned)p.tasks;
-    rc = tsm_parallel_run(&p, err);
+    rc = w->d->times ? tsm_tombstone_writer_add(&w->writer, &w->members, err)
+                     : tsm_parallel_run(&p, err);
     if (rc == TSM_OK)
         return tsm_tombstone_writer_finish(&w->writer, tmp, err);
     tsm_tombstone_writer_abandon(&w->writer);
@@ -251,17 +306,19 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
     struct work w = {.d = d, .r = r};
     w.marks = tsm_calloc(r->nkeys / 64 + 1, sizeof *w.marks);
     if (d->tmin <= r->tmax && d->tmax >= r->tmin) {
-        mark_keys(&w);
+        rc = mark_keys(&w, err);
         step->keys = w.nmarks;
         step->remove = may_remove && !r->away && !w.remains && r->nkeys > 0;
     }
-    if (w.nmarks > 0 && !step->remove) {
+    if (rc == TSM_OK && w.nmarks > 0 && !step->remove) {
         char *beside = tsm_tombstone_path(path);
         rc = write_tombstones(&w, beside, &step->tmp, err);
         tsm_free(beside);
     }
     tsm_free(w.marks);
     tsm_free(w.pieces);
+    tsm_buf_release(&w.plain);
+    tsm_buf_release(&w.members);
     tsm_reader_close(r);
     return rc;
 }

@@ -4,13 +4,27 @@
 
 #include "store/engine/delete.h"
 
+/* What a delete takes of a series. Zero it before the first key. */
+struct tsm_delete_choice {
+    struct tsm_str series;
+    bool wanted;
+    const struct tsm_delete_times *times; /* NULL: the whole range */
+};
+
+/* Makes the choice for a series, unless c has it. The text must last until the next call. */
+void tsm_delete_choose(const struct tsm_delete *d, struct tsm_str series,
+                       struct tsm_delete_choice *c);
+/* Whether the delete is about a TSM key of that series. */
+bool tsm_delete_takes(const struct tsm_delete *d, const struct tsm_delete_choice *c,
+                      struct tsm_str key);
+
 /* What a delete does to a file. It is prepared while writers go on. Then they wait for a moment
  * while it is committed. */
 struct tsm_delete_step {
     char *path;    /* of the TSM file */
     char *tmp;     /* its new tombstones, with a temporary name; NULL: none */
     bool remove;   /* the file has nothing left */
-    uint64_t keys; /* keys that get a tombstone */
+    uint64_t keys; /* new tombstones */
 };
 
 /* The caller holds the lock of deletes from here to the commit, so nobody else changes tombstones.

@@ -112,6 +112,7 @@ def change(w, rng, key):
     chosen = rng.choice(
         (data.write, data.overwrite, data.delete, data.delete, data.alter_policy)
         + (data.drop_series, data.drop_measurement, data.drop_policy, data.drop_database)
+        + (data.delete_rows, data.delete_rows, data.drop_field)
     )
     chosen(w, rng)
     w.focus = None

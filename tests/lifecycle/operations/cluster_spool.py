@@ -66,7 +66,8 @@ def spool(w, rng):
 def spool_then_delete(w, rng):
     """The delete is sent from before the group is back, until it is accepted."""
     s = Spool(w, rng)
-    text = rng.choice(("DELETE FROM", "DROP SERIES FROM", "DROP MEASUREMENT")) + " " + s.name
+    forms = ("DELETE FROM {}", "DROP SERIES FROM {}", "DROP MEASUREMENT {}")
+    text = rng.choice((*forms, "DELETE FROM {} WHERE i = 3 OR host != 'spool'")).format(s.name)
     s.maybe_restart()
     s.down.start()
     wait_for("a delete", lambda: w.site.query(text, "plant", at=s.proxy))

@@ -133,6 +133,53 @@ def delete_in_policy(w, rng):
     )
 
 
+@operation(POINTS, modern=True, cluster=True)
+def delete_rows(w, rng):
+    """By a condition on fields, which most rows and some shards do not have."""
+    key = some_key(w, rng)
+    name = split_series(key.series)[0]
+    store(w, key.db, key.rp, f'{key.series} i=99i,state="bad" {key.time}\n')
+    store(w, key.db, key.rp, f'{key.series} state="ok" {key.time + SECOND}\n')
+    condition, field, passes = rng.choice(
+        (
+            ("i > 50", "i", lambda value: int(value[:-1]) > 50),
+            ("state != 'ok'", "state", lambda value: value != '"ok"'),
+        )
+    )
+    source = rng.choice(("", f'FROM "{name}"'))
+    w.site.wait_for_level(4)
+    w.site.query(f"DELETE {source} WHERE {condition}", key.db)
+    rows = {
+        k._replace(field=None)
+        for k, value in w.model.points.items()
+        if (k.db, k.field) == (key.db, field) and passes(value)
+        if not source or split_series(k.series)[0] == name
+    }
+    return w.model.remove(lambda k: k._replace(field=None) in rows)
+
+
+@operation(POINTS, modern=True, cluster=True)
+def drop_field(w, rng):
+    """A field of its own comes back with another type, beside a value that it overwrites."""
+    key = some_key(w, rng)
+    name = split_series(key.series)[0]
+    field = rng.choice(("i", "f", r"odd\ field", "wrong"))
+
+    def drop(field):
+        w.site.query('DROP FIELD "{}" FROM "{}"'.format(field.replace("\\", ""), name), key.db)
+        return w.model.remove(
+            lambda k: (k.db, k.field) == (key.db, field) and split_series(k.series)[0] == name
+        )
+
+    w.site.wait_for_level(4)
+    if field != "wrong":
+        return drop(field)
+    for value in ("1.5", '"text"'):
+        store(w, key.db, key.rp, f"{key.series} wrong={value},i={rng.randrange(99)}i {key.time}\n")
+        drop(field)
+    return True
+
+
 @operation(POINTS, early=True, cluster=True)
 def drop_series(w, rng):
     key = some_key(w, rng)

@@ -1,0 +1,110 @@
+/* tsm-query/dry_run.c: one count for a statement, or for each measurement whose rows it means. */
+#include "tsm-query/dry_run.h"
+
+#include "influxql/parser.h"
+#include "query/change/change.h"
+#include "query/change/delete_check.h"
+#include "query/change/delete_plan.h"
+#include "base/banned.h"
+
+static int show(void *asker, const struct tsm_statement *st, struct tsm_sink *sink,
+                struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    tsm_statement_print_again(&text, st);
+    uint64_t rows;
+    int rc = tsm_ask(asker, tsm_buf_view(&text), false, sink, &rows, err);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+/* The sources in each retention policy, unless they name one. None: everything. */
+static void add_sources(struct tsm_buf *out, const struct tsm_show *what,
+                        const struct tsm_delete_schema *schema)
+{
+    size_t begin = out->len;
+    for (size_t i = 0; i < schema->npolicies; i++) {
+        for (size_t k = 0; k < what->nsources; k++) {
+            struct tsm_source source = what->sources[k];
+            if (source.rp.n && i)
+                continue;
+            source.rp = source.rp.n ? source.rp : schema->policies[i];
+            tsm_buf_puts(out, out->len > begin ? ", " : "");
+            tsm_source_print(out, &source);
+        }
+        if (what->nsources == 0) {
+            tsm_buf_puts(out, i ? ", " : "");
+            tsm_quote_ident(out, schema->policies[i]);
+            tsm_buf_puts(out, "./.*/");
+        }
+    }
+}
+
+static void add_count(struct tsm_buf *out, const struct tsm_show *what,
+                      const struct tsm_delete_schema *schema)
+{
+    tsm_buf_puts(out, "SELECT count(");
+    if (what->field.n)
+        tsm_quote_ident(out, what->field);
+    tsm_buf_puts(out, what->field.n ? "::field) FROM " : "*) FROM ");
+    add_sources(out, what, schema);
+    if (what->condition) {
+        tsm_buf_puts(out, " WHERE ");
+        tsm_expr_print_again(out, what->condition);
+    }
+    tsm_buf_puts(out, ";");
+}
+
+static int count_deletion(const struct tsm_statement *st, const struct tsm_delete_schema *schema,
+                          struct tsm_buf *out, struct tsm_err *err)
+{
+    if (st->kind == TSM_STATEMENT_DROP_MEASUREMENT) {
+        struct tsm_source source = {.name = st->u.ddl.name};
+        add_count(out, &(struct tsm_show){.sources = &source, .nsources = 1}, schema);
+        return TSM_OK;
+    }
+    struct tsm_delete_plan plan = {0};
+    struct tsm_statement planned = *st;
+    int rc = tsm_delete_check(st->u.show.condition, err);
+    if (rc == TSM_OK)
+        rc = tsm_delete_check_time(st, err);
+    planned.kind = TSM_STATEMENT_DELETE; /* which finds all fields, as the shards would */
+    if (rc == TSM_OK)
+        rc = tsm_delete_plan_make(&plan, &planned, schema, err);
+    if (rc == TSM_OK && plan.by_rows && st->kind == TSM_STATEMENT_DROP_SERIES)
+        rc = tsm_err_set(err, TSM_EQUERY, TSM_DELETE_NO_FIELDS);
+    if (rc == TSM_OK && !plan.nparts)
+        add_count(out, &st->u.show, schema);
+    for (size_t i = 0; i < plan.nparts && rc == TSM_OK; i++) {
+        struct tsm_delete_part *p = &plan.parts[i];
+        add_count(
+            out,
+            &(struct tsm_show){.sources = &p->source, .nsources = 1, .condition = p->condition},
+            schema);
+    }
+    tsm_delete_plan_release(&plan);
+    return rc;
+}
+
+int tsm_dry_run_queries(struct tsm_asker *a, struct tsm_str text, struct tsm_buf *out,
+                        struct tsm_err *err)
+{
+    struct tsm_ast ast = {0};
+    struct tsm_names names = {0};
+    int rc = tsm_parse_query(text, &ast, err);
+    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
+        if (!tsm_statement_deletes(&ast.statements[i]))
+            rc = tsm_err_set(err, TSM_EUSAGE, "option --dry-run does not know what %s would do",
+                             ast.statements[i].title);
+    if (rc == TSM_OK)
+        rc = tsm_ask_names(a, "SHOW RETENTION POLICIES", 0, &names, err);
+    struct tsm_str *policies = tsm_arena_calloc(&ast.arena, (names.n + 1) * sizeof *policies);
+    for (size_t i = 0; i < names.n; i++)
+        policies[i] = tsm_str_of(names.names[i]);
+    const struct tsm_delete_schema schema = {policies, names.n, show, a};
+    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
+        rc = count_deletion(&ast.statements[i], &schema, out, err);
+    tsm_names_release(&names);
+    tsm_ast_release(&ast);
+    return rc;
+}

@@ -1,0 +1,111 @@
+/* query/change/row_list.c: times are stored as steps, in multiples of their common divisor. */
+#include "query/change/row_list.h"
+
+#include "base/alloc.h"
+#include "base/pack.h"
+#include "base/banned.h"
+
+void tsm_row_list_series(struct tsm_buf *out, const struct tsm_tag *tags, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (!tags[i].value.n)
+            continue;
+        tsm_pack_text(out, tags[i].key);
+        tsm_pack_text(out, tags[i].value);
+    }
+}
+
+static uint64_t step_to(const int64_t *t, size_t i)
+{
+    return (uint64_t)t[i] - (uint64_t)t[i - 1];
+}
+
+static uint64_t common_divisor(const int64_t *t, size_t n)
+{
+    uint64_t unit = 0;
+    for (size_t i = 1; i < n && unit != 1; i++) {
+        for (uint64_t step = step_to(t, i); step;) {
+            uint64_t rest = unit % step;
+            unit = step;
+            step = rest;
+        }
+    }
+    return unit ? unit : 1;
+}
+
+size_t tsm_row_list_add(struct tsm_buf *list, struct tsm_str series, const int64_t *t, size_t n,
+                        size_t most)
+{
+    uint64_t unit = common_divisor(t, n < most ? n : most);
+    size_t count = 1;
+    tsm_pack_text(list, series);
+    tsm_pack_number(list, (uint64_t)t[0]);
+    tsm_pack_number(list, unit);
+    for (; count < n && list->len < most; count++)
+        tsm_pack_number(list, step_to(t, count) / unit);
+    tsm_pack_number(list, 0);
+    return count;
+}
+
+/* Reads the steps after `time`. t: room for all times, or NULL. Returns how many; 0: malformed. */
+static size_t read_times(struct tsm_unpacker *u, int64_t time, uint64_t unit, int64_t *t)
+{
+    for (size_t n = 1;; n++) {
+        uint64_t step;
+        if (t)
+            t[n - 1] = time;
+        if (!tsm_unpack_number(u, UINT64_MAX / unit, &step))
+            return 0;
+        if (!step)
+            return n;
+        if (__builtin_add_overflow(time, step * unit, &time))
+            return 0;
+    }
+}
+
+static bool read_series(struct tsm_row_index *x, struct tsm_unpacker *u)
+{
+    struct tsm_str series;
+    uint64_t first, unit;
+    if (!tsm_unpack_text(u, &series) || !tsm_unpack_number(u, UINT64_MAX, &first) ||
+        !tsm_unpack_number(u, UINT64_MAX, &unit) || !unit)
+        return false;
+    struct tsm_unpacker ahead = *u;
+    size_t at = x->series.n, n = read_times(&ahead, (int64_t)first, unit, NULL);
+    if (!n || tsm_name_set_add(&x->series, series, 0) != at)
+        return false;
+    int64_t *t = tsm_arena_alloc(&x->arena, n * sizeof *t);
+    read_times(u, (int64_t)first, unit, t);
+    TSM_GROW(x->times, at + 1, x->captimes);
+    x->times[at] = (struct tsm_delete_times){t, n};
+    x->tmin = t[0] < x->tmin ? t[0] : x->tmin;
+    x->tmax = t[n - 1] > x->tmax ? t[n - 1] : x->tmax;
+    return true;
+}
+
+bool tsm_row_index_read(struct tsm_row_index *x, struct tsm_str list)
+{
+    struct tsm_unpacker u = {(const uint8_t *)list.p, (const uint8_t *)list.p + list.n};
+    *x = (struct tsm_row_index){.tmin = INT64_MAX, .tmax = INT64_MIN};
+    while (u.p != u.end)
+        if (!read_series(x, &u))
+            return false;
+    return true;
+}
+
+const struct tsm_delete_times *tsm_row_index_find(struct tsm_row_index *x,
+                                                  const struct tsm_tag *tags, size_t n)
+{
+    tsm_buf_reset(&x->asked);
+    tsm_row_list_series(&x->asked, tags, n);
+    size_t at = tsm_name_set_find(&x->series, tsm_buf_view(&x->asked), 0);
+    return at == SIZE_MAX ? NULL : &x->times[at];
+}
+
+void tsm_row_index_release(struct tsm_row_index *x)
+{
+    tsm_name_set_release(&x->series);
+    tsm_free(x->times);
+    tsm_arena_release(&x->arena);
+    tsm_buf_release(&x->asked);
+}

@@ -1,0 +1,257 @@
+/* query/delete_rows.c: a sink that turns the answer of a SELECT into lists of rows. */
+#include "query/delete_rows.h"
+
+#include "base/alloc.h"
+#include "base/sort.h"
+#include "base/time.h"
+#include "query/change/delete_check.h"
+#include "query/change/delete_plan.h"
+#include "query/change/row_list.h"
+#include "query/exec/exec.h"
+#include "query/show/show.h"
+#include "base/banned.h"
+
+enum {
+    LIST_BYTES = 2 << 20, /* in one change */
+    /* Each value gets a tombstone, and readers keep those in memory until a compaction. */
+    SHARD_VALUES = 10 * 1000 * 1000,
+};
+
+/* The values that match in a span of time which is as long as a shard. */
+struct load {
+    int64_t start;
+    uint64_t values;
+};
+
+struct policy {
+    const struct tsm_rp *rp;
+    struct load *loads;
+    size_t nloads, caploads;
+    struct tsm_finder finder; /* of those, by their start */
+    size_t last;              /* the one of the last row */
+};
+
+struct finding {
+    struct tsm_sink sink; /* first */
+    struct tsm_query_ctx q;
+    struct policy policy;
+    struct tsm_change change; /* of the current part, without rows */
+    struct tsm_change *changes;
+    size_t n, cap;
+    struct tsm_arena arena; /* of their texts */
+    struct tsm_buf list, series;
+    size_t ncolumns;
+    int64_t *times; /* of the series */
+    size_t ntimes, captimes;
+};
+
+/* ---- the limit ------------------------------------------------------------------------------- */
+
+static struct load *load_at(struct policy *p, int64_t time)
+{
+    int64_t span = p->rp->shard_group_duration > 0 ? p->rp->shard_group_duration : TSM_WEEK;
+    int64_t start = tsm_time_truncate(time, span);
+    if (p->nloads && p->loads[p->last].start == start)
+        return &p->loads[p->last];
+    uint64_t hash = (uint64_t)(start / span);
+    for (uint32_t at = 0, i; (i = tsm_finder_next(&p->finder, hash, &at)) != TSM_FINDER_NONE;)
+        if (p->loads[i].start == start)
+            return &p->loads[p->last = i];
+    tsm_finder_add(&p->finder, hash, (uint32_t)p->nloads);
+    TSM_GROW(p->loads, p->nloads + 1, p->caploads);
+    p->last = p->nloads++;
+    p->loads[p->last] = (struct load){start, 0};
+    return &p->loads[p->last];
+}
+
+static int count_values(struct finding *f, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    for (size_t i = 0; i < rows->n; i++) {
+        struct load *load = load_at(&f->policy, rows->columns[0].v.i[i]);
+        for (size_t c = 1; c < f->ncolumns; c++)
+            load->values += !rows->columns[c].nulls || !rows->columns[c].nulls[i];
+        if (load->values > SHARD_VALUES)
+            return tsm_err_set(err, TSM_EQUERY,
+                               "more than %d values of one shard match, and nothing was deleted: "
+                               "delete shorter ranges of time, with tsm-compact between them",
+                               SHARD_VALUES);
+    }
+    return TSM_OK;
+}
+
+static void release_policy(struct policy *p)
+{
+    tsm_free(p->loads);
+    tsm_finder_release(&p->finder);
+    *p = (struct policy){0};
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+static void end_list(struct finding *f)
+{
+    if (!f->list.len)
+        return;
+    TSM_GROW(f->changes, f->n + 1, f->cap);
+    f->changes[f->n] = f->change;
+    f->changes[f->n++].rows = tsm_arena_str(&f->arena, tsm_buf_view(&f->list));
+    tsm_buf_reset(&f->list);
+}
+
+static int compare_times(const void *x, const void *y)
+{
+    int64_t a = *(const int64_t *)x, b = *(const int64_t *)y;
+    return (a > b) - (a < b);
+}
+
+/* Overlapping shards may give a time twice. */
+static void end_series(struct finding *f)
+{
+    size_t n = 0;
+    tsm_sort(f->times, f->ntimes, sizeof *f->times, compare_times);
+    for (size_t i = 0; i < f->ntimes; i++)
+        if (n == 0 || f->times[i] != f->times[n - 1])
+            f->times[n++] = f->times[i];
+    for (size_t i = 0; i < n;) {
+        i += tsm_row_list_add(&f->list, tsm_buf_view(&f->series), f->times + i, n - i, LIST_BYTES);
+        if (f->list.len >= LIST_BYTES)
+            end_list(f);
+    }
+    f->ntimes = 0;
+}
+
+static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    struct finding *f = (struct finding *)s;
+    (void)err;
+    f->ncolumns = head->ncolumns;
+    tsm_buf_reset(&f->series);
+    tsm_row_list_series(&f->series, head->tags, head->ntags);
+    return TSM_OK;
+}
+
+static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    struct finding *f = (struct finding *)s;
+    if (!rows->n)
+        return TSM_OK;
+    TSM_GROW(f->times, f->ntimes + rows->n, f->captimes);
+    memcpy(f->times + f->ntimes, rows->columns[0].v.i, rows->n * sizeof *f->times);
+    f->ntimes += rows->n;
+    int rc = count_values(f, rows, err);
+    return rc == TSM_OK ? tsm_control_check(f->q.opt->control, 0, err) : rc;
+}
+
+static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
+{
+    (void)err;
+    end_series((struct finding *)s);
+    return TSM_OK;
+}
+
+static int find_rows(struct finding *f, const struct tsm_database *db, struct tsm_delete_part *part,
+                     struct tsm_err *err)
+{
+    struct tsm_expr fields = {.kind = TSM_EXPR_WILDCARD, .u.wildcard = TSM_DATA_ANY_FIELD};
+    struct tsm_expr tags = {.kind = TSM_EXPR_WILDCARD}, *dimension = &tags;
+    const struct tsm_select select = {.fields = &(struct tsm_select_field){.expr = &fields},
+                                      .nfields = 1,
+                                      .sources = &part->source,
+                                      .nsources = 1,
+                                      .condition = part->condition,
+                                      .dimensions = &dimension,
+                                      .ndimensions = 1,
+                                      .raw = true};
+    const struct tsm_statement logged = {
+        .kind = TSM_STATEMENT_DELETE,
+        .title = "DELETE",
+        .u.show = {.sources = &part->source, .nsources = 1, .condition = part->condition}};
+    const struct tsm_rp *rp = tsm_meta_rp(db, part->source.rp);
+    if (f->policy.rp != rp)
+        release_policy(&f->policy);
+    f->policy.rp = rp;
+    int rc = tsm_change_set_text(&f->change, &logged, &f->arena, err);
+    if (rc == TSM_OK)
+        rc = tsm_select_run(&f->q, &select, &f->sink, err);
+    end_list(f);
+    return rc;
+}
+
+/* ---- the statement --------------------------------------------------------------------------- */
+
+static int show(void *q, const struct tsm_statement *st, struct tsm_sink *sink, struct tsm_err *err)
+{
+    return tsm_show_run(q, st, sink, err);
+}
+
+/* Leaves the changes that carry the statement out in f. */
+static int prepare(struct finding *f, const struct tsm_statement *st, struct tsm_delete_plan *plan,
+                   struct tsm_err *err)
+{
+    const struct tsm_backend *b = f->q.backend;
+    const struct tsm_database *db = NULL;
+    bool asks = tsm_delete_plan_asks(st);
+    int rc = asks && b->catch_up ? b->catch_up(b->ctx, st, f->change.database, err) : TSM_OK;
+    if (rc == TSM_OK && asks)
+        rc = tsm_query_ctx_find(&f->q, f->change.database, TSM_PRIVILEGE_WRITE, &db, err);
+    if (rc != TSM_OK)
+        return rc;
+    size_t n = db ? db->nrps : 0;
+    struct tsm_str *policies = tsm_arena_calloc(&f->arena, (n + 1) * sizeof *policies);
+    for (size_t i = 0; i < n; i++)
+        policies[i] = db->rps[i].name;
+    rc = tsm_delete_plan_make(plan, st, &(struct tsm_delete_schema){policies, n, show, &f->q}, err);
+    for (size_t i = 0; i < plan->nparts && rc == TSM_OK; i++)
+        rc = find_rows(f, db, &plan->parts[i], err);
+    if (rc == TSM_OK && !plan->by_rows) {
+        TSM_GROW(f->changes, 1, f->cap);
+        f->changes[f->n++] = f->change;
+    }
+    return rc;
+}
+
+/* Who may write may delete, so the rows are read without the right to. Nothing is skipped: an
+ * older value would stand in for a damaged one. */
+static struct tsm_query_options reading_options(const struct tsm_query_options *opt)
+{
+    struct tsm_query_options reading = *opt;
+    reading.authenticate = false;
+    reading.rp = TSM_STR("");
+    reading.damage.skip = reading.damage.skip_missing = false;
+    return reading;
+}
+
+static int explain(int rc, const struct tsm_statement *st, struct tsm_err *err)
+{
+    if (rc != TSM_EQUERY || st->kind != TSM_STATEMENT_DELETE || !err ||
+        !strstr(err->msg, TSM_DELETE_NO_FIELDS))
+        return rc;
+    struct tsm_err cause = *err;
+    return tsm_err_set(err, rc, "%.800s: no name in the condition was found as a field", cause.msg);
+}
+
+int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
+                       const struct tsm_change *c, struct tsm_sink *sink, struct tsm_err *err)
+{
+    const struct tsm_query_options reading = reading_options(q->opt);
+    struct tsm_delete_plan plan = {0};
+    struct finding f = {
+        .sink = {.series_begin = on_series, .rows = on_rows, .series_end = on_series_end},
+        .change = *c};
+    tsm_query_ctx_init(&f.q, &reading);
+    f.q.write_memory = q->write_memory;
+    int rc = prepare(&f, st, &plan, err);
+    tsm_query_ctx_release(&f.q);
+    for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
+        rc = explain(q->backend->change(q->backend->ctx, &f.changes[i], err), st, err);
+    if (rc == TSM_OK && plan.warning)
+        rc = sink->message(sink, "warning", plan.warning, err);
+    tsm_delete_plan_release(&plan);
+    release_policy(&f.policy);
+    tsm_free(f.changes);
+    tsm_free(f.times);
+    tsm_buf_release(&f.list);
+    tsm_buf_release(&f.series);
+    tsm_arena_release(&f.arena);
+    return rc;
+}

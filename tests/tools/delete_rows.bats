@@ -1,0 +1,142 @@
+#!/usr/bin/env bats
+# tests/tools/delete_rows.bats: DELETE with a condition on fields, and DROP FIELD: names, errors,
+# counts and limits. tests/interop/delete_rows.test compares their results with a model.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
+bats_require_minimum_version 1.5.0
+
+load group
+
+WEEK=604800
+
+put() {
+    tsm-ingest -q -d data -b x --precision s "$@"
+}
+
+daemon() {
+    tsm-raftd -d data --bind "127.0.0.1:${ports[0]}" --backup-bind none 2>>log0 3>&- &
+    pids[0]=$!
+    wait_until curl -sf "$(url 0)/ping"
+}
+
+# gives QUERY ROWS [OPTION]…: ROWS is CSV on one line.
+gives() {
+    diff <(tsm-query -d data -b x -f csv --no-header --precision s "${@:3}" "$1" 2>&1 |
+        paste -sd ' ') - <<<"$2"
+}
+
+# refuses QUERY WORDS [OPTION]…
+refuses() {
+    run ! tsm-query -d data -b x "${@:3}" "$1"
+    echo "$output"
+    [[ $output == *"$2"* ]]
+}
+
+counts_first() {
+    put <<END
+m,host=a v=1,s="ok" 1
+m,host=a v=200,s="bad" 2
+m,host=b v=300 $WEEK
+END
+    "${1-true}"
+    gives 'DELETE FROM m WHERE v > 100' 0,1,2 -n
+    gives "DELETE FROM m WHERE s != 'ok'" 0,1,1 -n
+    gives "DELETE FROM m WHERE s != 'ok' AND time >= '1970-01-08'" '' -n
+    gives "DELETE FROM m WHERE (s::field != 'ok' OR s != host) AND time >= '1970-01-08'" '' -n
+    gives 'DROP FIELD s FROM m' 0,2 -n
+    gives "DELETE FROM m WHERE s != 'ok' AND time >= '1970-01-08'; SELECT count(v) FROM m" 0,3
+}
+
+@test "--dry-run counts the values of the rows, on a directory" {
+    counts_first
+}
+
+@test "--dry-run counts the values of the rows, beside a daemon" {
+    counts_first daemon
+}
+
+@test "tags and unknown names keep their meaning, also where another measurement has the field" {
+    put <<END
+one s="bad",v=1 1
+one s="ok",v=2 2
+two,s=bad v=3 1
+two,s=ok v=4 1
+none v=5 1
+END
+    gives "DELETE WHERE s != 'ok'; SELECT v FROM /./" 'none,1,5 one,2,2 two,1,4'
+    gives "DELETE FROM two WHERE s = 'ok'; DELETE FROM none WHERE s != 'ok'; SHOW SERIES" one
+}
+
+@test "of a field and a tag with one name the field counts, and the answer says so" {
+    put <<END
+m,s=a v=1 1
+m,s=b v=2,s="a" 1
+m,_name=odd,s=b v=3,s="c" 1
+m,s=b v=4,s="c" 2
+END
+    run -0 tsm-query -d data -b x "DELETE FROM m WHERE s = 'a'"
+    [[ $output == *'s is a field and a tag of m'*'s::tag'* ]]
+    put <<<'m,s=b v=2 1'
+    gives 'DELETE FROM m WHERE v = 3; SELECT sum(v) FROM m' 0,7
+    gives "DELETE FROM m WHERE s::tag = 'b'; SELECT v FROM m" 1,1
+}
+
+@test "a wrong use gets the right form, and deletes nothing" {
+    put <<<'m,host=a v=1,s="ok" 1'
+    refuses 'DROP FIELD' 'the form is DROP FIELD name FROM measurement'
+    refuses 'DROP FIELD v' 'the form is DROP FIELD name FROM measurement'
+    refuses 'DROP FIELD v, s FROM m' 'the form is DROP FIELD name FROM measurement'
+    refuses 'DROP FIELD "" FROM m' 'the form is DROP FIELD name FROM measurement'
+    refuses 'DROP FIELD v FROM m WHERE time < now()' 'DROP FIELD takes no condition'
+    refuses 'DROP FIELD v FROM nowhere.m' 'retention policy not found: nowhere'
+    refuses 'DROP FIELDS v FROM m' 'expected CONTINUOUS, DATABASE, MEASUREMENT, RETENTION'
+    refuses 'DELETE FROM m WHERE v - 100' 'a DELETE takes comparisons'
+    refuses 'DELETE FROM m WHERE v > 0 AND v' 'a DELETE takes comparisons' -n
+    refuses 'DELETE FROM m WHERE vv > 0' 'no name in the condition was found as a field'
+    refuses 'DELETE FROM m WHERE v > 0 AND time > 7d' 'counts from 1970'
+    refuses 'DELETE FROM nowhere.m WHERE v > 0' 'retention policy not found: nowhere'
+    refuses "DROP SERIES FROM m WHERE s != 'x'" 'fields not supported'
+    refuses "DROP SERIES FROM m WHERE s = 'ok'" 'fields not supported' -n
+    gives 'SELECT * FROM m' 1,a,ok,1
+}
+
+@test "a dropped field has no type any more, and a series without another field goes" {
+    put <<<$'m,host=a v=1,w=2 1\nm,host=b v=3 1'
+    gives 'DROP FIELD v FROM m; SHOW FIELD KEYS' m,w,float
+    gives 'SHOW SERIES' '"m,host=a"'
+    put <<<'m,host=a v="text" 1'
+    gives 'SELECT v, w FROM m' 1,text,2
+}
+
+@test "rows in the log of a running writer go, and what it writes later stays" {
+    mkfifo pipe
+    tsm-ingest -d data -b x --precision s <pipe 3>&- &
+    writer=$!
+    exec 5>pipe
+    printf 'm v=%d,w=1 %d\n' 200 1 5 2 300 3 >&5
+    wait_until gives 'SELECT count(v) FROM m' 0,3
+    gives 'DELETE FROM m WHERE v > 100; DROP FIELD w FROM m; SELECT * FROM m' 2,5
+    echo 'm v=400 3' >&5
+    exec 5>&-
+    wait "$writer"
+    gives 'SELECT * FROM m' '2,5 3,400'
+}
+
+@test "a damaged shard of another time stops only a delete that it could widen" {
+    put <<END
+m,host=a s="ok" 1
+m,host=a v=1 $((2 * WEEK))
+m,host=b v=2 $((2 * WEEK))
+END
+    truncate -s 20 data/data/x/autogen/1/*.tsm
+    refuses "DELETE FROM m WHERE s != 'ok' AND time > '1970-01-10'" .tsm
+    refuses "DELETE FROM m WHERE s != 'ok' AND time > '1970-01-10'" .tsm --skip-corrupt
+    gives "DELETE FROM m WHERE host = 'a' AND time > '1970-01-10'" ''
+    gives "SELECT v FROM m WHERE time > '1970-01-10'" $((2 * WEEK)),2
+}
+
+@test "too many values of one shard are refused before any goes" {
+    awk 'BEGIN { for (f = 0; f < 100; f++) row = row ",f" f "=1i"
+                 for (t = 0; t < 100000; t++) print "m v=" t row, t }' | put
+    refuses 'DELETE FROM m WHERE v >= 0' 'more than 10000000 values of one shard match'
+    gives 'DELETE FROM m WHERE v % 1000 = 0; SELECT count(v), count(f99) FROM m' 0,99900,99900
+}
