@@ -491,6 +491,40 @@ static void test_socket(void **state)
     tsm_buf_release(&b);
 }
 
+static void ask_for_figures(void *status, const char *message)
+{
+    struct tsm_buf b = {0};
+    if (!strstr(message, "connections at a time"))
+        return;
+    int fd = dial_local();
+    say(fd, GET("/debug/vars"));
+    *(int *)status = hear(fd, &b);
+    close(fd);
+    tsm_buf_release(&b);
+}
+
+static int early_status;
+
+static void with_early_client(struct served_options *o)
+{
+    o->http.log = ask_for_figures;
+    o->http.log_ctx = &early_status;
+}
+
+/* Clients that have waited are served before the start returns. The start tells of a low limit at
+ * that time, so the log can be such a client. */
+static void test_request_during_start(void **state)
+{
+    static struct tsm_account all;
+    (void)state;
+    tsm_account_init(&all, NULL, 1 << 20);
+    served.service.requests = &all;
+    start_server(with_early_client);
+    stop_server();
+    served.service.requests = NULL;
+    assert_int_equal(early_status, 200);
+}
+
 static void test_reload(void **state)
 {
     struct tsm_buf b = {0};
@@ -553,6 +587,7 @@ int main(void)
         cmocka_unit_test(test_memory_of_requests),
         cmocka_unit_test(test_memory_of_parameters),
         cmocka_unit_test(test_socket),
+        cmocka_unit_test(test_request_during_start),
         cmocka_unit_test(test_reload),
         cmocka_unit_test(test_stop_waits_for_writes),
     };

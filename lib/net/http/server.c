@@ -252,15 +252,16 @@ int tsm_http_start(const struct tsm_http_options *opt, const struct tsm_applicat
     bool ready = s->watch && start_pools(s, opt);
     if (!ready && opt->tcp)
         close(opt->tcp);
+    *out = s;
     int rc = ready ? start_listeners(s, &s->settings->opt, err)
                    : tsm_err_set(err, TSM_EIO,
                                  "the HTTP server does not start: no more descriptors or threads");
     if (rc != TSM_OK) {
         release(s);
+        *out = NULL;
         return rc;
     }
     tell_connections(s, opt);
-    *out = s;
     return TSM_OK;
 }
 

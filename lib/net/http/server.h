@@ -34,7 +34,8 @@ struct tsm_http_options {
 
 struct tsm_http;
 
-/* Texts of opt are copied; the application outlives the server. */
+/* Texts of opt are copied; the application outlives the server. Requests may be served before this
+ * returns, so *s is set before the first one. It is NULL after a failure. */
 int tsm_http_start(const struct tsm_http_options *opt, const struct tsm_application *app,
                    struct tsm_http **s, struct tsm_err *err);
 unsigned tsm_http_port(const struct tsm_http *s);
