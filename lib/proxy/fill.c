@@ -60,13 +60,16 @@ static int mark_everywhere(struct tsm_mirrors *p, size_t server, enum tsm_holdin
     return rc == TSM_OK && told != TSM_OK ? tsm_err_set(err, told, "%s", other.msg) : rc;
 }
 
-static int find_source(struct tsm_mirrors *p, size_t server, size_t *source, struct tsm_err *err)
+typedef bool fits_fn(const struct tsm_servers *s, const struct tsm_lane *l);
+
+static int find_source(struct tsm_mirrors *p, size_t server, fits_fn *fits, size_t *source,
+                       struct tsm_err *err)
 {
     const struct tsm_servers *s = p->servers;
     tsm_peers_look(s->peers);
     for (*source = 0; *source < s->n; ++*source)
         if (*source != server && tsm_holdings_check(s->holdings, *source, err) == TSM_OK &&
-            tsm_server_has_all(s, &s->lanes[*source]))
+            fits(s, &s->lanes[*source]))
             return TSM_OK;
     return tsm_err_set(err, TSM_EBUSY, "no other server answers and has everything");
 }
@@ -76,15 +79,13 @@ static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
 {
     struct tsm_holdings *h = p->servers->holdings;
     size_t source;
-    int rc = find_source(p, server, &source, err);
-    if (rc == TSM_OK)
-        rc = tsm_copy_log_in(c, err);
+    int rc = tsm_copy_log_in(c, err);
     if (rc == TSM_OK)
         rc = tsm_mirrors_shed(p, server, c->control, err);
     if (rc == TSM_OK) /* a delete takes as long as it takes */
         rc = tsm_mirrors_tell_peers(p, server, SHED, 24 * TSM_HOUR, err);
     if (rc == TSM_OK) /* it must have all that was shed */
-        rc = find_source(p, server, &source, err);
+        rc = find_source(p, server, tsm_server_has_all, &source, err);
     if (rc != TSM_OK)
         return rc;
     c->from = p->servers->lanes[source].target;
@@ -112,11 +113,13 @@ static int fill(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
     size_t source;
     int rc = tsm_holdings_check(h, server, err);
     if (rc == TSM_OK || rc == TSM_EACCESS)
-        rc = find_source(p, server, &source, err);
+        rc = find_source(p, server, tsm_server_may_have_all, &source, err);
     if (rc != TSM_OK)
         return rc;
     bool whole = tsm_server_has_all(p->servers, &p->servers->lanes[server]);
     rc = mark_everywhere(p, server, TSM_HOLDING_FILLING, c->control, err);
+    if (rc == TSM_OK) /* marking has sent a statement through all queues: now they know */
+        rc = find_source(p, server, tsm_server_has_all, &source, err);
     whole &= rc != TSM_OK;
     if (rc == TSM_OK)
         rc = copy(p, server, c, err);

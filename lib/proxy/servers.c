@@ -74,6 +74,11 @@ bool tsm_server_has_all(const struct tsm_servers *s, const struct tsm_lane *l)
     return !is_behind(s, l) && !peers_have(s, false, l);
 }
 
+bool tsm_server_may_have_all(const struct tsm_servers *s, const struct tsm_lane *l)
+{
+    return !state_of(l).spool_parcels && tsm_server_is_whole(s, l) && !peers_have(s, true, l);
+}
+
 void tsm_servers_list(void *servers, bool lagging, struct tsm_buf *out)
 {
     const struct tsm_servers *s = servers;

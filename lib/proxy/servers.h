@@ -27,6 +27,8 @@ size_t tsm_server_number(const struct tsm_servers *s, const struct tsm_target *t
 
 /* Whether the server is whole, and nothing waits for it, here or in the other proxies. */
 bool tsm_server_has_all(const struct tsm_servers *s, const struct tsm_lane *l);
+/* Also true of one that still counts as away, here or elsewhere: a queue notices a return late. */
+bool tsm_server_may_have_all(const struct tsm_servers *s, const struct tsm_lane *l);
 bool tsm_server_is_whole(const struct tsm_servers *s, const struct tsm_lane *l);
 bool tsm_server_is_behind_elsewhere(const struct tsm_servers *s, const struct tsm_lane *l);
 /* The function `list` of struct tsm_peers_options. servers: a struct tsm_servers. */
