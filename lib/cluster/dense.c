@@ -55,21 +55,28 @@ static void follow_option(struct tsm_data_node *n, struct tsm_dense_keeping *k)
     }
 }
 
-/* The search opens all files, so it is only repeated when something has changed, or seldom. */
+/* The search opens all files. So it is repeated at once only when the file that it found has gone,
+ * in whatever way: by a compaction, a drop, or for the files of another member. */
 static void end_way_back(struct tsm_data_node *n, struct tsm_dense_keeping *k)
 {
     enum tsm_dense now = tsm_node_dense(n);
-    uint64_t compactions = atomic_load(&n->counts.compactions);
-    bool changed = now != k->seen || compactions != k->compactions;
+    if (now != k->seen)
+        k->due = k->pause = 0;
     k->seen = now;
-    if (now > TSM_DENSE_NONE || (!changed && tsm_monotonic() < k->due) ||
+    if (now > TSM_DENSE_NONE ||
         (now == TSM_DENSE_NONE ? !tsm_node_leads(n) : !tsm_guard_is_set(n->fs, n->dir)))
         return;
-    k->compactions = compactions;
-    k->due = tsm_monotonic() + TSM_MINUTE;
-    struct tsm_err err = {0};
-    if (tsm_guard_is_needless(n->fs, n->dir, NULL) != TSM_OK)
+    if (k->found.len && !tsm_guard_is_needed_by(n->fs, tsm_buf_cstr(&k->found)))
+        k->due = k->pause = 0;
+    if (tsm_monotonic() < k->due)
         return;
+    /* A search or its sequel may also fail for a moment, while files are being replaced. */
+    k->pause = !k->pause ? TSM_SEC : k->pause < TSM_MINUTE / 2 ? 2 * k->pause : TSM_MINUTE;
+    k->due = tsm_monotonic() + k->pause;
+    tsm_buf_reset(&k->found);
+    if (tsm_guard_find_dense(n->fs, n->dir, &k->found, NULL) != TSM_OK)
+        return;
+    struct tsm_err err = {0};
     int rc = now == TSM_DENSE_NONE ? tsm_node_choose_dense(n, TSM_DENSE_OFF, &err)
                                    : tsm_engine_renew_meta(n->engine, &err);
     if (rc != TSM_OK && rc != TSM_ECLOSING)
@@ -87,4 +94,9 @@ void tsm_node_keep_dense(struct tsm_data_node *n, struct tsm_dense_keeping *k)
         end_way_back(n, k);
     else if (tsm_monotonic() >= k->due)
         follow_option(n, k);
+}
+
+void tsm_dense_keeping_release(struct tsm_dense_keeping *k)
+{
+    tsm_buf_release(&k->found);
 }

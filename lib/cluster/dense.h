@@ -19,9 +19,11 @@ struct tsm_dense_keeping {
     bool chosen;
     struct tsm_err told;
     int64_t due;          /* monotonic: the next try, or the next search for dense files */
-    uint64_t compactions; /* by the last search */
-    enum tsm_dense seen;  /* … */
+    int64_t pause;        /* after the last search */
+    struct tsm_buf found; /* by the last search: the path of a dense file, or nothing */
+    enum tsm_dense seen;
 };
+void tsm_dense_keeping_release(struct tsm_dense_keeping *k);
 /* Makes the choice of --dense, once. Lifts the guard when the last dense file has gone. */
 void tsm_node_keep_dense(struct tsm_data_node *n, struct tsm_dense_keeping *k);
 

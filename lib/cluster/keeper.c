@@ -134,5 +134,6 @@ void *tsm_node_keeper_main(void *arg)
             retention_at = now + n->retention_interval;
         }
     }
+    tsm_dense_keeping_release(&dense);
     return NULL;
 }

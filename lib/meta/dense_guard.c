@@ -79,21 +79,23 @@ static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_st
     return rc;
 }
 
-static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_err *err);
+static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_buf *found,
+                  struct tsm_err *err);
 
 /* TSM_ENOTFOUND: it has gone, or is a link to a disk that is not there. */
 static int look_at_folder(const struct tsm_fs *fs, const char *path, int levels,
-                          struct tsm_err *err)
+                          struct tsm_buf *found, struct tsm_err *err)
 {
     struct tsm_fs_stat st;
     int e = fs->stat(fs->ctx, path, &st);
     return e < 0       ? tsm_err_sys(err, -e, "%s", path)
-           : st.is_dir ? search(fs, path, levels, err)
+           : st.is_dir ? search(fs, path, levels, found, err)
                        : TSM_OK;
 }
 
 /* levels: of folders that are below this one. What has gone may be there under another name. */
-static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_err *err)
+static int search(const struct tsm_fs *fs, const char *folder, int levels, struct tsm_buf *found,
+                  struct tsm_err *err)
 {
     enum { LISTINGS = 4 };
     int rc = TSM_ENOTFOUND;
@@ -105,7 +107,9 @@ static int search(const struct tsm_fs *fs, const char *folder, int levels, struc
             if (levels == 0)
                 rc = look_at_file(fs, path, tsm_str_of(l.names[i]), err);
             else if (!tsm_fs_is_foreign(l.names[i]))
-                rc = look_at_folder(fs, path, levels - 1, err);
+                rc = look_at_folder(fs, path, levels - 1, found, err);
+            if (levels == 0 && rc == TSM_EEXISTS && found)
+                tsm_buf_puts(found, path);
             tsm_free(path);
         }
         tsm_names_release(&l);
@@ -113,13 +117,28 @@ static int search(const struct tsm_fs *fs, const char *folder, int levels, struc
     return rc;
 }
 
-int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+int tsm_guard_find_dense(const struct tsm_fs *fs, const char *dir, struct tsm_buf *found,
+                         struct tsm_err *err)
 {
     enum { LEVELS = 3 }; /* database, policy, shard */
     char *data = join(dir, "data");
-    int rc = tsm_fs_exists(fs, data) ? search(fs, data, LEVELS, err) : TSM_OK;
+    int rc = tsm_fs_exists(fs, data) ? search(fs, data, LEVELS, found, err) : TSM_OK;
     tsm_free(data);
     return rc;
+}
+
+int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    return tsm_guard_find_dense(fs, dir, NULL, err);
+}
+
+bool tsm_guard_is_needed_by(const struct tsm_fs *fs, const char *path)
+{
+    struct tsm_file_name parsed;
+    struct tsm_str name = tsm_str_of(strrchr(path, '/') + 1);
+    if (tsm_file_name_parse(name, ".tsm" TSM_TAIL_SUFFIX, &parsed)) /* its index may be large */
+        return tsm_fs_exists(fs, path);
+    return look_at_file(fs, path, name, NULL) == TSM_EEXISTS;
 }
 
 /* ---- the link -------------------------------------------------------------------------------- */

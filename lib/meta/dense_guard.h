@@ -39,6 +39,11 @@ int tsm_guard_lift(const struct tsm_fs *fs, const char *dir, struct tsm_err *err
 /* TSM_EEXISTS names a dense file, which may be evicted, unfinished or damaged. After any other
  * error there may be one, too. */
 int tsm_guard_is_needless(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* The same. With TSM_EEXISTS the path of the file is appended to `found`. */
+int tsm_guard_find_dense(const struct tsm_fs *fs, const char *dir, struct tsm_buf *found,
+                         struct tsm_err *err);
+/* Whether a path that was found still has such a file. It is cheap to ask often. */
+bool tsm_guard_is_needed_by(const struct tsm_fs *fs, const char *path);
 /* TSM_ENOTFOUND: no dense file may get its name here. */
 int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 

@@ -180,6 +180,15 @@ END
     [ "$(ask 'SELECT count(f) FROM m' | cut -d , -f 2)" -eq 21 ]
 }
 
+@test "tsm-raftd lifts the guard soon when the last dense file goes without a compaction" {
+    rows 0 10 | put --dense all
+    start_raftd --backup-bind none --dense none --compact-interval 0s
+    sleep 2 # it searches, and finds the file
+    guarded data
+    ask 'DROP DATABASE db'
+    wait_until unguarded data
+}
+
 # estimates CHOICE: -n changes nothing, and is within a tenth of what the conversion makes.
 estimates() {
     sums data >before
