@@ -74,6 +74,12 @@ static int find_source(struct tsm_mirrors *p, size_t server, fits_fn *fits, size
     return tsm_err_set(err, TSM_EBUSY, "no other server answers and has everything");
 }
 
+static int note_both(struct tsm_holdings *h, size_t source, size_t server, struct tsm_err *err)
+{
+    int rc = tsm_holdings_note(h, source, err);
+    return rc == TSM_OK ? tsm_holdings_note(h, server, err) : rc;
+}
+
 /* Either server may have lost its disk in the middle. */
 static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct tsm_err *err)
 {
@@ -89,14 +95,14 @@ static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
     if (rc != TSM_OK)
         return rc;
     c->from = p->servers->lanes[source].target;
-    rc = tsm_holdings_note(h, server, err);
+    rc = note_both(h, source, server, err);
     uint64_t starts = tsm_holdings_starts(h, server) + tsm_holdings_starts(h, source);
+    if (rc == TSM_OK && tsm_holdings_get(h, source) != TSM_HOLDING_WHOLE)
+        rc = tsm_err_set(err, TSM_EBUSY, "%s lacks data, too", tsm_target_name(c->from));
     if (rc == TSM_OK)
         rc = tsm_copy_run(c, err);
     if (rc == TSM_OK)
-        rc = tsm_holdings_note(h, source, err);
-    if (rc == TSM_OK)
-        rc = tsm_holdings_note(h, server, err);
+        rc = note_both(h, source, server, err);
     if (rc == TSM_OK && starts != tsm_holdings_starts(h, server) + tsm_holdings_starts(h, source))
         rc = tsm_err_set(err, TSM_EBUSY, "one of the two servers has started anew meanwhile");
     if (rc == TSM_OK && tsm_holdings_get(h, server) != TSM_HOLDING_FILLING)

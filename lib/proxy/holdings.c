@@ -337,6 +337,15 @@ int tsm_holdings_check(struct tsm_holdings *h, size_t server, struct tsm_err *er
     return rc;
 }
 
+static int check_again(struct tsm_holdings *h, size_t server, struct tsm_err *err)
+{
+    struct server *s = h->servers[server];
+    pthread_mutex_lock(&s->checking);
+    s->checked = INT64_MIN;
+    pthread_mutex_unlock(&s->checking);
+    return tsm_holdings_check(h, server, err);
+}
+
 int tsm_holdings_note(struct tsm_holdings *h, size_t server, struct tsm_err *err)
 {
     struct server *s = h->servers[server];
@@ -347,9 +356,12 @@ int tsm_holdings_note(struct tsm_holdings *h, size_t server, struct tsm_err *err
         rc = survey(s, &now, err);
     if (rc == TSM_OK) {
         pthread_mutex_lock(&h->mutex);
-        if (s->has.databases && now.began > s->has.began && same_start(&now, &s->has))
+        bool anew = !same_start(&now, &s->has);
+        if (s->has.databases && now.began > s->has.began && !anew)
             take_survey(s, &now);
         save_and_unlock(h);
+        if (anew)
+            rc = check_again(h, server, err);
     }
     json_decref(now.databases);
     tsm_account_enter(account);
