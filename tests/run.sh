@@ -3,7 +3,8 @@
 # tools, daemon, interop, page, fuzz, lifecycle, lint), a program as it is printed, or check: the
 # quick part. The suite daemon is tests of tools once more, beside daemons (tools/both_ways.bash).
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
-# reason counts as failed. The last line is "N passed, N failed, N skipped".
+# reason counts as failed. The reports of those that failed are repeated in short at the end. The
+# last line is "N passed, N failed, N skipped".
 # Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS,
 # EMULATOR (a program that runs the unit tests).
 set -u
@@ -82,8 +83,12 @@ run() {
             printf "%-40s %5d passed %3d failed  %4ds\n%s", name, ok, bad, seconds, notes
             print ok + 0, bad + 0, skipped + 0 >>counts
             exit bad > 0
-        }' "$log.out" >"$log" ||
+        }' "$log.out" >"$log" || {
+        # A traceback has its cause last, so the end of stderr gets a share.
+        { cat "$log" && grep -a -A25 '^not ok ' "$log.out"; } | head -28 >"$log.again"
+        tail -12 "$log.err" >>"$log.again"
         { grep -a -A25 '^not ok ' "$log.out" | head -150 && tail -40 "$log.err"; } >>"$log"
+    }
     flock "$TEST_RESULTS" cat "$log"
 }
 export -f start run
@@ -99,6 +104,9 @@ awk 'NF && !seen[$0]++' "$work/named" >"$work/list"
 : >"$work/counts"
 # shellcheck disable=SC2016 # for the inner shell
 xargs -r -n 1 -P "$TEST_JOBS" bash -c 'run "$1"' - <"$work/list"
+for report in "$work"/*.again; do
+    [ ! -e "$report" ] || { echo '---- failed ----' && cut -b -1000 "$report"; }
+done
 awk -v programs="$(wc -l <"$work/list")" '
     { passed += $1; failed += $2; skipped += $3 }
     END {
