@@ -177,10 +177,26 @@ class Influxd:
             return {}
         return {"Authorization": "Basic " + base64.b64encode(":".join(self.user).encode()).decode()}
 
-    def request(self, method, path, body=None):
-        self.connection.request(method, path, body, self._headers())
-        response = self.connection.getresponse()
-        return response.status, response.read()
+    def _fate(self):
+        """Whether the server still runs, and the end of its log."""
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.process.wait(0.2)  # its sockets close before it has ended
+        status = self.process.returncode
+        text = "the server still runs" if status is None else "the server has ended with status %d" % status
+        for path in (self.directory + ".log", os.path.join(self.directory, "influxd.log")):
+            with contextlib.suppress(OSError), open(path, errors="replace") as log:
+                return text + "; its log ends:\n" + "".join(log.readlines()[-6:]).rstrip()
+        return text
+
+    def request(self, method, path, body=None, headers=None):
+        try:
+            self.connection.request(method, path, body, {**(headers or {}), **self._headers()})
+            response = self.connection.getresponse()
+            return response.status, response.read()
+        except (ConnectionResetError, BrokenPipeError) as e:
+            if self.process is None:
+                raise
+            raise type(e)("%s: %s" % (e, self._fate())) from None
 
     def query(self, text, db="", rp="", epoch="", method="GET"):
         """The answer as (HTTP status, the bytes of the body)."""
@@ -190,10 +206,7 @@ class Influxd:
                 args[name] = value
         encoded = urllib.parse.urlencode(args)
         if method == "POST" or len(encoded) > 8000:
-            self.connection.request("POST", "/query", encoded,
-                                    {"Content-Type": "application/x-www-form-urlencoded", **self._headers()})
-            response = self.connection.getresponse()
-            return response.status, response.read()
+            return self.request("POST", "/query", encoded, {"Content-Type": "application/x-www-form-urlencoded"})
         return self.request("GET", "/query?" + encoded)
 
     def execute(self, text, db=""):
