@@ -299,3 +299,20 @@ END
         WHERE time >= '2024-01-01' AND time < '2024-01-11'" --memory 8M
     [ "$output" = 2024-01-01,864000,2 ]
 }
+
+@test "fill(carry) reads no block before the one with the last value" {
+    local query="SELECT last(s) FROM m WHERE time >= '2024-06-01' AND time < '2024-06-02'
+        GROUP BY time(1d) fill(carry)"
+    put <<END
+m s="first" 2024-01-01
+m s="second" 2024-02-01
+m s="third" 2024-03-01
+m s="later" 2024-06-02
+END
+    printf X | dd of="$(echo data/data/x/autogen/1/*.tsm)" bs=1 seek=12 conv=notrunc status=none
+    run ! ask 'SELECT s FROM m'
+    gives "$query" 2024-06-01,third
+    gives "$query ORDER BY time DESC" 2024-06-01,third
+    ask "DELETE FROM m WHERE time = '2024-03-01'"
+    gives "$query" 2024-06-01,second
+}

@@ -92,6 +92,10 @@ struct tsm_agg_cut {
 
 /* Sets a->reach, for which it reads a little of each group (shards_fold_reach.c). */
 int tsm_agg_find_reach(struct tsm_agg *a, struct tsm_err *err);
+/* For the hidden last() of fill(carry): whether the indexes show that a later member of the group
+ * has a value for it that is newer than all of this key of m. */
+bool tsm_agg_is_superseded(const struct tsm_agg_wave *w, const struct tsm_agg_member *m,
+                           uint32_t key, const struct tsm_agg_call *c);
 /* The times that a call reads in a group of the plan. */
 static inline struct tsm_agg_span tsm_agg_span_of(const struct tsm_agg *a,
                                                   const struct tsm_agg_call *c, uint32_t group)

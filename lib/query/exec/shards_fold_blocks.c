@@ -456,8 +456,9 @@ static int add_all_beyond(struct worker *k, const struct tsm_unit *u, size_t s)
     return code;
 }
 
-static int add_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t call)
+static int add_ends(struct worker *k, const struct tsm_agg_member *m, size_t s, size_t call)
 {
+    const struct tsm_unit *u = m->unit;
     const struct tsm_run *r = k->w->a->r;
     const struct tsm_agg_call *c = &k->w->a->calls[call];
     struct ends e = {.last = c->fn == TSM_FN_LAST, .type = c->type, .text = &k->task->text};
@@ -471,7 +472,7 @@ static int add_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_t
         tsm_key_end(u->shard, key, tmin, tmax, e.last, &t, &value)) {
         /* The row after it is from the same series. It can only be chosen if this one is not. */
         e.p[e.n++] = (struct tsm_partial){.v.u = value, .x.t = t};
-    } else {
+    } else if (!carried || !tsm_agg_is_superseded(k->w, m, key, c)) {
         code = read_ends(k, u, s, c->field, &e, tmin, tmax);
     }
     struct tsm_agg_state *l = &k->task->states[call];
@@ -558,7 +559,7 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             u->keys[s * a->r->plan->nfields + field] == TSM_NO_KEY)
             continue;
         if (a->calls[c].method == TSM_AGG_ENDS)
-            code = add_ends(k, u, s, c);
+            code = add_ends(k, m, s, c);
         if (code || !k->w->leads[c] || !needs_batches(k->w, (uint32_t)c))
             continue;
         k->first = (uint32_t)c;

@@ -1,9 +1,10 @@
 /*
- * query/exec/shards_fold_reach.c: finds how far each group has to be read for LIMIT and OFFSET.
+ * query/exec/shards_fold_reach.c: finds how far each group has to be read: for LIMIT and OFFSET,
+ * and back in time for fill(carry).
  *
- * They count the rows of each call in each group. An interval in which one series has a value gives
- * the group a point. So a few series are read until they have shown enough such intervals, and no
- * series is read beyond the last one. If they show too few, everything is read.
+ * LIMIT and OFFSET count the rows of each call in each group. An interval in which one series has a
+ * value gives the group a point. So a few series are read until they have shown enough such
+ * intervals, and no series is read beyond the last one. If they show too few, everything is read.
  *
  * This also holds for a machine that has only some of the series or shards. What it leaves out lies
  * behind the rows of the answer, whatever the others add.
@@ -220,6 +221,37 @@ static int keep_rows(struct probe *p, const struct tsm_agg_call *k, struct tsm_a
     *span = c->descending ? (struct tsm_agg_span){behind.min, span->max}
                           : (struct tsm_agg_span){span->min, behind.max};
     return code;
+}
+
+/* ---- fill(carry) ----------------------------------------------------------------------------- */
+
+/* Whether one of the member's first series surely begins in (after, c->tmax]. */
+static bool begins_later(const struct tsm_plan *plan, const struct tsm_agg_member *m,
+                         const struct tsm_agg_call *c, int64_t after)
+{
+    for (size_t s = m->from; s < m->from + m->n && s < m->from + WITNESSES; s++) {
+        uint32_t key = m->unit->keys[s * plan->nfields + c->field];
+        int64_t first, last;
+        if (key == TSM_NO_KEY || m->unit->series[s].filter != TSM_NO_FILTER)
+            continue;
+        tsm_key_range(m->unit->shard, key, &first, &last);
+        if (first <= last && first > after && first <= c->tmax &&
+            !tsm_key_is_cut(m->unit->shard, key))
+            return true;
+    }
+    return false;
+}
+
+bool tsm_agg_is_superseded(const struct tsm_agg_wave *w, const struct tsm_agg_member *m,
+                           uint32_t key, const struct tsm_agg_call *c)
+{
+    int64_t first, last;
+    tsm_key_range(m->unit->shard, key, &first, &last);
+    for (const struct tsm_agg_member *later = m + 1;
+         later < w->members + w->nmembers && later->group == m->group; later++)
+        if (begins_later(w->a->r->plan, later, c, last))
+            return true;
+    return false;
 }
 
 /* ---- all groups ------------------------------------------------------------------------------ */

@@ -152,6 +152,17 @@ static bool is_cut(const struct tsm_reader *r, size_t key)
     return from < to;
 }
 
+bool tsm_key_is_cut(const struct tsm_shard *s, size_t key)
+{
+    struct tsm_place single;
+    size_t n;
+    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    for (size_t i = 0; i < n; i++)
+        if (p[i].file != s->nfiles && is_cut(s->files[p[i].file], p[i].position))
+            return true;
+    return false;
+}
+
 bool tsm_key_end(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t tmax, bool last,
                  int64_t *t, uint64_t *value)
 {
