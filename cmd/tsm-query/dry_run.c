@@ -40,19 +40,43 @@ static void add_sources(struct tsm_buf *out, const struct tsm_show *what,
     }
 }
 
+/* One count would miss the shards with another type. Integers are read as floats. */
+static void count_field(struct tsm_buf *out, struct tsm_str field)
+{
+    static const char *const types[] = {"float", "string", "boolean"};
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        tsm_buf_puts(out, i ? " + count(" : "count(");
+        tsm_quote_ident(out, field);
+        tsm_buf_printf(out, "::%s)", types[i]);
+    }
+    tsm_buf_puts(out, " AS count");
+}
+
 static void add_count(struct tsm_buf *out, const struct tsm_show *what,
                       const struct tsm_delete_schema *schema)
 {
-    tsm_buf_puts(out, "SELECT count(");
+    tsm_buf_puts(out, "SELECT ");
     if (what->field.n)
-        tsm_quote_ident(out, what->field);
-    tsm_buf_puts(out, what->field.n ? "::field) FROM " : "*) FROM ");
+        count_field(out, what->field);
+    tsm_buf_puts(out, what->field.n ? " FROM " : "count(*) FROM ");
     add_sources(out, what, schema);
     if (what->condition) {
         tsm_buf_puts(out, " WHERE ");
         tsm_expr_print_again(out, what->condition);
     }
-    tsm_buf_puts(out, ";");
+    tsm_buf_puts(out, what->field.n ? " fill(0);" : ";");
+}
+
+/* named: CSV shows the measurement, as it does for several sources. The second one matches none. */
+static void count_part(struct tsm_buf *out, const struct tsm_delete_part *p, bool named,
+                       const struct tsm_delete_schema *schema)
+{
+    struct tsm_expr none = {.kind = TSM_EXPR_REGEX, .u.regex.text = TSM_STR("^$")};
+    struct tsm_source sources[] = {p->source, {.rp = p->source.rp, .regex = &none}};
+    add_count(
+        out,
+        &(struct tsm_show){.sources = sources, .nsources = 1u + named, .condition = p->condition},
+        schema);
 }
 
 static int count_deletion(const struct tsm_statement *st, const struct tsm_delete_schema *schema,
@@ -75,13 +99,11 @@ static int count_deletion(const struct tsm_statement *st, const struct tsm_delet
         rc = tsm_err_set(err, TSM_EQUERY, TSM_DELETE_NO_FIELDS);
     if (rc == TSM_OK && !plan.nparts)
         add_count(out, &st->u.show, schema);
-    for (size_t i = 0; i < plan.nparts && rc == TSM_OK; i++) {
-        struct tsm_delete_part *p = &plan.parts[i];
-        add_count(
-            out,
-            &(struct tsm_show){.sources = &p->source, .nsources = 1, .condition = p->condition},
-            schema);
-    }
+    for (size_t i = 0; i < plan.nparts && rc == TSM_OK; i++)
+        count_part(out, &plan.parts[i],
+                   tsm_sources_several(st->u.show.sources, st->u.show.nsources) ||
+                       !st->u.show.nsources,
+                   schema);
     tsm_delete_plan_release(&plan);
     return rc;
 }

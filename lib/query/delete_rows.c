@@ -221,13 +221,68 @@ static struct tsm_query_options reading_options(const struct tsm_query_options *
     return reading;
 }
 
-static int explain(int rc, const struct tsm_statement *st, struct tsm_err *err)
+static int explain(int rc, const struct tsm_delete_plan *plan, struct tsm_err *err)
 {
-    if (rc != TSM_EQUERY || st->kind != TSM_STATEMENT_DELETE || !err ||
-        !strstr(err->msg, TSM_DELETE_NO_FIELDS))
+    if (rc != TSM_EQUERY || !plan->why_no_fields || !err || !strstr(err->msg, TSM_DELETE_NO_FIELDS))
         return rc;
     struct tsm_err cause = *err;
-    return tsm_err_set(err, rc, "%.800s: no name in the condition was found as a field", cause.msg);
+    return tsm_err_set(err, rc, "%.200s: %.700s", cause.msg, plan->why_no_fields);
+}
+
+/* ---- a field that has gone with its rows ----------------------------------------------------- */
+
+struct probe {
+    struct tsm_sink sink; /* first */
+    bool found;
+};
+
+static int probe_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    (void)head, (void)err;
+    ((struct probe *)s)->found = true;
+    return TSM_OK;
+}
+
+static int probe_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    (void)s, (void)rows, (void)err;
+    return TSM_OK;
+}
+
+static int probe_end(struct tsm_sink *s, struct tsm_err *err)
+{
+    (void)s, (void)err;
+    return TSM_OK;
+}
+
+/* An unknown name is a tag, so the same statement would mean all rows next time. A search that
+ * fails leads to the warning, too. */
+static int warn_if_gone(struct tsm_query_ctx *q, struct tsm_delete_plan *plan,
+                        struct tsm_sink *sink, struct tsm_err *err)
+{
+    struct probe p = {{.series_begin = probe_series, .rows = probe_rows, .series_end = probe_end},
+                      false};
+    struct tsm_expr field = {.kind = TSM_EXPR_VAR, .u.var = {plan->fragile, TSM_DATA_ANY_FIELD}};
+    struct tsm_select select = {.fields = &(struct tsm_select_field){.expr = &field},
+                                .nfields = 1,
+                                .nsources = 1,
+                                .limit = 1,
+                                .raw = true};
+    struct tsm_err cause = {0};
+    int rc = TSM_OK, n = (int)plan->fragile.n;
+    for (size_t i = 0; i < plan->nparts && !p.found && rc == TSM_OK; i++) {
+        select.sources = &plan->parts[i].source;
+        rc = tsm_select_run(q, &select, &p.sink, &cause);
+    }
+    if (p.found)
+        return TSM_OK;
+    return sink->message(
+        sink, "warning",
+        tsm_arena_printf(&plan->arena,
+                         "no value of %.*s is left: without the field, this "
+                         "condition matches ALL rows; write %.*s::field to repeat it",
+                         n, plan->fragile.p, n, plan->fragile.p),
+        err);
 }
 
 int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
@@ -241,11 +296,14 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
     tsm_query_ctx_init(&f.q, &reading);
     f.q.write_memory = q->write_memory;
     int rc = prepare(&f, st, &plan, err);
-    tsm_query_ctx_release(&f.q);
+    tsm_query_ctx_forget(&f.q);
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
-        rc = explain(q->backend->change(q->backend->ctx, &f.changes[i], err), st, err);
+        rc = explain(q->backend->change(q->backend->ctx, &f.changes[i], err), &plan, err);
     if (rc == TSM_OK && plan.warning)
         rc = sink->message(sink, "warning", plan.warning, err);
+    if (rc == TSM_OK && plan.fragile.n && f.n)
+        rc = warn_if_gone(&f.q, &plan, sink, err);
+    tsm_query_ctx_release(&f.q);
     tsm_delete_plan_release(&plan);
     release_policy(&f.policy);
     tsm_free(f.changes);

@@ -42,6 +42,7 @@ END
     gives "DELETE FROM m WHERE s != 'ok'" 0,1,1 -n
     gives "DELETE FROM m WHERE s != 'ok' AND time >= '1970-01-08'" '' -n
     gives "DELETE FROM m WHERE (s::field != 'ok' OR s != host) AND time >= '1970-01-08'" '' -n
+    gives 'DELETE WHERE v > 100' m,0,1,2 -n
     gives 'DROP FIELD s FROM m' 0,2 -n
     gives "DELETE FROM m WHERE s != 'ok' AND time >= '1970-01-08'; SELECT count(v) FROM m" 0,3
 }
@@ -80,6 +81,20 @@ END
     gives "DELETE FROM m WHERE s::tag = 'b'; SELECT v FROM m" 1,1
 }
 
+@test "a delete that takes the last value of a field says how to repeat it" {
+    put <<<$'m v=1 1\nm v=2,s="bad" 2\nm v=3,s="worse" 3\nm v=4,s="ok" 4'
+    gives "DELETE FROM m WHERE s != 'ok' AND v = 2" ''
+    run -0 tsm-query -d data -b x "DELETE FROM m WHERE s != 'none'"
+    [[ $output == *'matches ALL rows; write s::field'* ]]
+    tsm-compact -d data --cold 0
+    gives "DELETE FROM m WHERE s::field != 'none' OR s::field > 1; SELECT v FROM m" 1,1
+}
+
+@test "--dry-run counts all types of a field that is to be dropped" {
+    printf 'm v=%s %d\n' 1 1 2i $WEEK '"a"' $((2 * WEEK)) true $((3 * WEEK)) | put
+    gives 'DROP FIELD v FROM m' 0,4 -n
+}
+
 @test "a wrong use gets the right form, and deletes nothing" {
     put <<<'m,host=a v=1,s="ok" 1'
     refuses 'DROP FIELD' 'the form is DROP FIELD name FROM measurement'
@@ -91,7 +106,7 @@ END
     refuses 'DROP FIELDS v FROM m' 'expected CONTINUOUS, DATABASE, MEASUREMENT, RETENTION'
     refuses 'DELETE FROM m WHERE v - 100' 'a DELETE takes comparisons'
     refuses 'DELETE FROM m WHERE v > 0 AND v' 'a DELETE takes comparisons' -n
-    refuses 'DELETE FROM m WHERE vv > 0' 'no name in the condition was found as a field'
+    refuses 'DELETE FROM m WHERE vv > 0' 'no field is named vv'
     refuses 'DELETE FROM m WHERE v > 0 AND time > 7d' 'counts from 1970'
     refuses 'DELETE FROM nowhere.m WHERE v > 0' 'retention policy not found: nowhere'
     refuses "DROP SERIES FROM m WHERE s != 'x'" 'fields not supported'
@@ -130,6 +145,7 @@ END
     truncate -s 20 data/data/x/autogen/1/*.tsm
     refuses "DELETE FROM m WHERE s != 'ok' AND time > '1970-01-10'" .tsm
     refuses "DELETE FROM m WHERE s != 'ok' AND time > '1970-01-10'" .tsm --skip-corrupt
+    refuses "DELETE FROM m WHERE v > 1 AND time > '1970-01-10'" .tsm
     gives "DELETE FROM m WHERE host = 'a' AND time > '1970-01-10'" ''
     gives "SELECT v FROM m WHERE time > '1970-01-10'" $((2 * WEEK)),2
 }

@@ -586,7 +586,7 @@ END
     [[ $output == *,3* ]]
     query --no-header -n 'DROP MEASUREMENT cpu'
     [[ $output == *,5* ]]
-    for s in 'DELETE FROM cpu WHERE usage > 3' 'DELETE FROM cpu WHERE time >= 2025-12-05' \
+    for s in 'DROP SERIES FROM cpu WHERE usage > 3' 'DELETE FROM cpu WHERE time >= 2025-12-05' \
         "DROP SERIES FROM cpu WHERE time > '2020-01-01'"; do
         local status=0
         query -n "$s" || status=$?

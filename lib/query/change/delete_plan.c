@@ -65,45 +65,68 @@ static bool find_date_part(void *ctx, const struct tsm_expr *e)
     return true;
 }
 
-/* The first operand of AND and OR for which test() is true; NULL: none. */
-static const struct tsm_expr *find_term(const struct tsm_expr *e,
-                                        bool (*test)(const struct tsm_expr *term))
+/* Whether test() is true for some operand of AND and OR. */
+static bool has_term(struct planner *k, const struct tsm_expr *e,
+                     bool (*test)(struct planner *k, const struct tsm_expr *term))
 {
     e = tsm_expr_bare(e);
     if (e->kind != TSM_EXPR_BINARY ||
         (e->u.binary.op != TSM_TOK_AND && e->u.binary.op != TSM_TOK_OR))
-        return test(e) ? e : NULL;
-    const struct tsm_expr *found = find_term(e->u.binary.lhs, test);
-    return found ? found : find_term(e->u.binary.rhs, test);
+        return test(k, e);
+    return has_term(k, e->u.binary.lhs, test) || has_term(k, e->u.binary.rhs, test);
 }
 
 static bool find_unmarked(void *ctx, const struct tsm_expr *e)
 {
-    *(bool *)ctx |= is_name(e) && e->u.var.type == TSM_DATA_UNKNOWN;
+    if (is_name(e) && e->u.var.type == TSM_DATA_UNKNOWN)
+        *(struct tsm_str *)ctx = e->u.var.name;
     return true;
 }
 
+/* Some name of the term without a type; p NULL: there is none. */
+static struct tsm_str unmarked_name(const struct tsm_expr *term)
+{
+    struct tsm_str name = {0};
+    tsm_expr_walk(term, find_unmarked, &name);
+    return name;
+}
+
 /* Whether it would be true for all series if a field were taken for a tag. */
-static bool passes_without_tags(const struct tsm_expr *term)
+static bool is_wide(struct planner *k, const struct tsm_expr *term)
 {
     static const struct tsm_listed_series bare;
-    bool unmarked = false, rows;
-    tsm_expr_walk(term, find_unmarked, &unmarked);
-    return unmarked &&
+    bool rows;
+    (void)k;
+    return unmarked_name(term).p &&
            tsm_filter_series(term, TSM_STR(""), &bare, &tsm_filter_no_fields, &rows, NULL) && !rows;
 }
 
-/* A SELECT takes `v - 100` for true. */
-static bool is_no_comparison(const struct tsm_expr *term)
+static bool note_fragile(struct planner *k, const struct tsm_expr *term)
 {
+    struct tsm_str name = unmarked_name(term);
+    if (is_wide(k, term) && tsm_name_set_find(&k->fields, name, ANYWHERE) != SIZE_MAX)
+        k->plan->fragile = name;
+    return k->plan->fragile.n;
+}
+
+/* Whether it compares a name with something that no tag is compared with. */
+static bool note_no_tag(struct planner *k, const struct tsm_expr *term)
+{
+    struct tsm_str name = unmarked_name(term);
+    if (!name.p || !tsm_filter_asks_rows(term, &tsm_filter_no_fields))
+        return false;
+    k->plan->why_no_fields = tsm_arena_printf(&k->plan->arena, "no field is named %.*s",
+                                              (int)name.n, name.p);
+    return true;
+}
+
+/* A SELECT takes `v - 100` for true. */
+static bool is_no_comparison(struct planner *k, const struct tsm_expr *term)
+{
+    (void)k;
     return term->kind != TSM_EXPR_BOOLEAN &&
            (term->kind != TSM_EXPR_BINARY || term->u.binary.op < TSM_TOK_EQ ||
             term->u.binary.op > TSM_TOK_GTE);
-}
-
-static bool is_wide(struct planner *k)
-{
-    return find_term(tsm_reduce(&k->plan->arena, k->what->condition, NULL), passes_without_tags);
 }
 
 /* ---- the schema ------------------------------------------------------------------------------ */
@@ -288,7 +311,7 @@ static struct tsm_expr *guard(struct tsm_arena *a, struct tsm_expr *e)
 static int plan_rows(struct planner *k, struct tsm_err *err)
 {
     struct tsm_delete_plan *p = k->plan;
-    if (find_term(k->what->condition, is_no_comparison))
+    if (has_term(k, k->what->condition, is_no_comparison))
         return tsm_err_set(err, TSM_EQUERY,
                            "a DELETE takes comparisons, as in WHERE v > 100 AND ok = false");
     int rc = k->fields.n ? look_up(k, &k->tags, err) : TSM_OK;
@@ -311,17 +334,22 @@ static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_er
     tsm_reduce_calendar(&p->arena, computed, 0);
     tsm_expr_walk(computed, note_name, k);
     tsm_expr_walk(computed, find_date_part, &k->marked);
-    bool asks = deletes ? k->marked || k->names.n : k->names.n && is_wide(k);
-    int rc = asks ? look_up(k, &k->fields, &cause) : TSM_OK;
+    const struct tsm_expr *reduced = tsm_reduce(&p->arena, computed, NULL);
+    bool wide = has_term(k, reduced, is_wide), no_tag = has_term(k, reduced, note_no_tag);
+    int rc = (deletes ? k->marked || k->names.n : wide) ? look_up(k, &k->fields, &cause) : TSM_OK;
     /* A damaged shard of another year must not stop `host = 'a'`. Where host is a field, that is
      * refused when it is carried out. */
-    bool passes = rc != TSM_EMOVED && !k->marked && !k->fields.n;
-    if (rc != TSM_OK && (!passes || is_wide(k)))
+    if (rc != TSM_OK && (rc == TSM_EMOVED || k->marked || k->fields.n || wide || no_tag))
         return tsm_err_set(err, rc, "%s", cause.msg);
+    if (rc != TSM_OK)
+        p->why_no_fields = tsm_arena_printf(&p->arena, "they cannot be listed: %s", cause.msg);
     p->by_rows = deletes && (k->marked || k->fields.n);
-    if (p->by_rows)
+    if (p->by_rows) {
+        has_term(k, reduced, note_fragile);
         return plan_rows(k, err);
+    }
     p->nparts = 0;
+    p->why_no_fields = deletes ? p->why_no_fields : NULL;
     return k->fields.n ? tsm_err_set(err, TSM_EQUERY, TSM_DELETE_NO_FIELDS ": use DELETE")
                        : tsm_delete_check_computed(computed, err);
 }

@@ -31,6 +31,9 @@ struct tsm_delete_plan {
     struct tsm_delete_part *parts;
     size_t nparts, capparts;
     const char *warning; /* or NULL */
+    /* With by_rows: a field whose comparison would be true for all rows if it were a tag. */
+    struct tsm_str fragile;
+    const char *why_no_fields; /* without by_rows: for a refusal of fields; or NULL */
     struct tsm_arena arena;
 };
 
