@@ -9,7 +9,7 @@ load group
 WEEK=604800
 
 put() {
-    tsm-ingest -q -d data -b x --precision s "$@"
+    tsm-ingest -q -d data -b x --precision s
 }
 
 daemon() {
