@@ -140,17 +140,20 @@ static void ask(struct tsm_files *f)
 
 /* All get the leader's files. So one with a damaged file lets somebody else lead, and gets the
  * others'. So does one whose disk fails. They go round: two of them may have the same damage, when
- * one has got its data from the other. */
+ * one has got its data from the other. A member that needs a snapshot cannot take over: it gets
+ * none while there is damage. */
 static bool hand_over(struct tsm_files *f)
 {
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     size_t n = tsm_raft_group(f->node->raft, members, TSM_RAFT_MEMBERS_MOST), self = 0;
     n = n < TSM_RAFT_MEMBERS_MOST ? n : TSM_RAFT_MEMBERS_MOST;
+    struct tsm_raft_status st;
+    tsm_raft_status(f->node->raft, &st);
     while (self < n && !members[self].self)
         self++;
     for (size_t i = 1; i < n; i++) {
         const struct tsm_raft_group_member *m = &members[(self + i) % n];
-        if (!m->self && !tsm_member_trouble(m) &&
+        if (!m->self && !tsm_member_trouble(m) && m->report.last >= st.checkpoint &&
             tsm_raft_transfer(f->node->raft, m->id, NULL) == TSM_OK)
             return true;
     }
