@@ -283,17 +283,6 @@ static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *
     return rc;
 }
 
-/* A node that cannot take a snapshot goes on: the entry that ends its trouble may be the next. */
-static void end_replay_before(struct tsm_data_node *n, const struct tsm_change *c)
-{
-    enum { WAIT_MS = 30000 };
-    struct tsm_err err = {0};
-    if (n->removals_thread.runs && atomic_load(&n->level) >= TSM_LEVEL_EXTENSIONS &&
-        tsm_change_drops_field(c) && tsm_raft_checkpoint_before(n->raft, WAIT_MS, &err) != TSM_OK)
-        tsm_node_say(n, "warning: %s: write no other type to the dropped field until there is one",
-                     err.msg);
-}
-
 static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed *c, bool *later,
                        struct tsm_err *err)
 {
@@ -322,7 +311,9 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         note_dirty(n);
         return tsm_node_runs_apply(n, entry.body, err);
     default:
-        end_replay_before(n, &entry.change);
+        if (n->end_replay && atomic_load(&n->level) >= TSM_LEVEL_EXTENSIONS &&
+            tsm_change_drops_field(&entry.change))
+            n->end_replay(n);
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);
         atomic_fetch_add(&n->counts.statements, entry.change.text.n != 0);

@@ -242,6 +242,16 @@ static bool damaged(struct tsm_data_node *n, bool passed)
     return passed || tsm_node_find_damage(n);
 }
 
+/* A node that cannot take a snapshot goes on: the entry that ends its trouble may be the next. */
+static void end_replay(struct tsm_data_node *n)
+{
+    enum { WAIT_MS = 30000 };
+    struct tsm_err err = {0};
+    if (tsm_raft_checkpoint_before(n->raft, WAIT_MS, &err) != TSM_OK)
+        tsm_node_say(n, "warning: %s: write no other type to the dropped field until there is one",
+                     err.msg);
+}
+
 static void *apply_main(void *arg)
 {
     enum { STATS_ENTRIES = 64 };
@@ -324,6 +334,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->order = tsm_node_order;
     n->dismiss = dismiss;
     n->damaged = damaged;
+    n->end_replay = end_replay;
     n->policy = (struct tsm_flush_policy){.least = log_bytes / 2, .fixed = opt->log_bytes};
     n->files = n->grouped ? tsm_files_new(n) : NULL;
     n->compactor = tsm_compactor_new(n, &compact);
