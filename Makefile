@@ -123,7 +123,7 @@ $(READY): Makefile | $(FETCHED)
 
 $(BUILD)/%.o: %.c Makefile | $(READY)
 	@mkdir -p $(@D)
-	$(call brief,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(call brief,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -MT '$$(BUILD)/$*.o' -c -o $@ $<
 
 $(LIB): $(LIB_OBJECTS)
 	@rm -f $@
