@@ -228,12 +228,14 @@ void tsm_request_expect_body(struct tsm_request *r)
         r->close = true;
 }
 
-/* rc, err: of adding to the body. */
+/* rc, err: of adding to the body. A body that fills the room it has is not refused for want of
+ * memory: the request that has asked for more is. */
 static void check_body(struct tsm_request *r, int rc, struct tsm_err *err)
 {
+    bool grown = r->body.cap != r->body_counted;
     TSM_HTTP_COUNT(r, body_bytes, r->body.cap - r->body_counted);
     r->body_counted = r->body.cap;
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && grown)
         rc = tsm_account_check(err);
     if (rc == TSM_OK)
         return;
