@@ -8,6 +8,7 @@
 #include "cluster/compactor.h"
 #include "cluster/transfer/exchange.h"
 #include "cluster/files_impl.h"
+#include "cluster/group.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
@@ -29,7 +30,7 @@ static int take_content(void *ctx, const uint8_t *p, size_t n, struct tsm_err *e
     return tsm_file_write(g->to, p, n, err);
 }
 
-/* Asks the leader first. */
+/* Asks the leader first. A silent member would hold up all other shards until the timeout. */
 static int fetch(void *ctx, const struct tsm_snapshot_file *file, struct tsm_file *to,
                  struct tsm_err *err)
 {
@@ -43,7 +44,8 @@ static int fetch(void *ctx, const struct tsm_snapshot_file *file, struct tsm_fil
     for (int leader = 1; leader >= 0; leader--)
         for (size_t i = 0;
              i < n && i < TSM_RAFT_MEMBERS_MOST && (rc == TSM_ENOTFOUND || rc == TSM_EIO); i++)
-            if (!members[i].self && members[i].leads == leader && to->size == 0)
+            if (!members[i].self && members[i].leads == leader && to->size == 0 &&
+                (leader || !tsm_member_is_silent(&members[i])))
                 rc = tsm_raft_ask_member(raft, members[i].address, tsm_str_of(question),
                                          take_content, &g, err);
     return rc;

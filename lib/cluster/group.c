@@ -109,9 +109,14 @@ int tsm_node_wait_for_all(void *node, struct tsm_err *err)
 
 /* ---- health ---------------------------------------------------------------------------------- */
 
+bool tsm_member_is_silent(const struct tsm_raft_group_member *m)
+{
+    return m->heard_ms < 0 || m->heard_ms > TSM_MEMBER_SILENT_MS;
+}
+
 const char *tsm_member_trouble(const struct tsm_raft_group_member *m)
 {
-    if (m->heard_ms < 0 || m->heard_ms > TSM_MEMBER_SILENT_MS)
+    if (tsm_member_is_silent(m))
         return "silent";
     if (m->report.durable_ms > HANGS_MS)
         return "its disk hangs";
@@ -194,7 +199,7 @@ void tsm_node_raise_level(struct tsm_data_node *n)
         return;
     size_t count = n->grouped ? tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST) : 0;
     for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
-        bool there = members[i].heard_ms >= 0 && members[i].heard_ms <= TSM_MEMBER_SILENT_MS;
+        bool there = !tsm_member_is_silent(&members[i]);
         if (!there || members[i].report.level < level)
             level = there ? members[i].report.level : 0;
     }
@@ -219,8 +224,7 @@ void tsm_node_group_metrics(struct tsm_data_node *n, struct tsm_buf *out)
     for (size_t i = 0; i < count; i++) {
         const struct tsm_raft_group_member *m = &members[i];
         const struct tsm_metric row[COLUMNS] = {
-            {"up", "whether the member was heard in the last 3 seconds",
-             m->heard_ms >= 0 && m->heard_ms <= TSM_MEMBER_SILENT_MS},
+            {"up", "whether the member was heard in the last 3 seconds", !tsm_member_is_silent(m)},
             {"leader", "whether it leads", m->leads},
             {"voter", "whether it has a vote", m->role == TSM_RAFT_VOTER},
             {"applied_index", "last entry that it has applied", m->report.applied},

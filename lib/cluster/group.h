@@ -30,6 +30,7 @@ int tsm_node_group_health(struct tsm_data_node *n, struct tsm_err *err);
 
 /* A voter that is silent for longer does not count as there. */
 enum { TSM_MEMBER_SILENT_MS = 3000 };
+bool tsm_member_is_silent(const struct tsm_raft_group_member *m);
 /* What is wrong with a member, for an administrator; NULL: nothing. */
 const char *tsm_member_trouble(const struct tsm_raft_group_member *m);
 

@@ -48,7 +48,7 @@ static int ask_member(struct tsm_data_node *n, const struct tsm_raft_group_membe
                       struct tsm_str question, struct tsm_buf *silent, struct tsm_err *err)
 {
     struct tsm_buf answer = {0};
-    bool heard = m->heard_ms >= 0 && m->heard_ms <= TSM_MEMBER_SILENT_MS;
+    bool heard = !tsm_member_is_silent(m);
     int rc = TSM_OK;
     if (!heard ||
         tsm_raft_ask_member(n->raft, m->address, question, tsm_pool_collect, &answer, NULL) !=

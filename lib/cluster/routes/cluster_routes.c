@@ -89,7 +89,7 @@ static void give_status(struct tsm_request *r)
         bool votes = members[i].role == TSM_RAFT_VOTER;
         last = members[i].report.committed > last ? members[i].report.committed : last;
         voters += votes;
-        there += votes && members[i].heard_ms >= 0 && members[i].heard_ms <= TSM_MEMBER_SILENT_MS;
+        there += votes && !tsm_member_is_silent(&members[i]);
     }
     for (size_t i = 0; i < count; i++)
         ill += trouble_of(&members[i], count, voters) != NULL;
