@@ -187,6 +187,8 @@ static void work(struct tsm_files *f)
         give_way(f);
         leader = leads(f, &alone);
     }
+    if (f->led && !leader)
+        tsm_files_compare_changed(f);
     pthread_mutex_lock(&f->work);
     tsm_files_follow_meta(f);
     pthread_mutex_unlock(&f->work);
@@ -369,6 +371,16 @@ void tsm_files_doubt(struct tsm_files *f)
         f->items[i]->settled = false;
         f->items[i]->doubt = true;
     }
+    pthread_mutex_unlock(&f->mutex);
+}
+
+void tsm_files_compare_changed(struct tsm_files *f)
+{
+    if (!f)
+        return;
+    pthread_mutex_lock(&f->mutex);
+    for (size_t i = 0; i < f->n; i++)
+        f->items[i]->settled = f->items[i]->settled && tsm_files_is_unchanged(f, f->items[i]);
     pthread_mutex_unlock(&f->mutex);
 }
 

@@ -45,6 +45,9 @@ void tsm_files_resume(struct tsm_files *f);
 
 /* The files of some shard have changed, though no points have come. */
 void tsm_files_look(struct tsm_files *f);
+/* A tool may have changed files while this member led, and the group has not heard of it: shards
+ * whose folders have changed are compared with the leader's again. */
+void tsm_files_compare_changed(struct tsm_files *f);
 /* Reads a file, and reports what is wrong with it. */
 bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path);
 /* A file of a shard is damaged: it comes from another member. Until then this one does not lead, if

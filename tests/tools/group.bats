@@ -399,6 +399,43 @@ all_are_sound() {
     tsm-inspect export node?/raft/found/*/*.tsm | grep -x 'm value=7i 7'
 }
 
+@test "files that have changed on the leader alone are compared when it has lost the lead" {
+    stop_with_shards 1
+    for n in 0 1 2; do
+        start $n --compact-interval 0s
+    done
+    wait_until status_is 0 0
+    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    sleep 3 # for the lists of the start; else those bring the file back, and the test proves less
+    rm node0/data/x/autogen/*/*.tsm
+    tsm-cluster -H "$(url 0)" lead "$(raft 1)"
+    wait_until files_are_equal
+}
+
+@test "DELETE by fields and DROP FIELD leave the same tombstones on all members" {
+    local options=(--flush-interval 100ms --compact-interval 0s) before
+    start 0 "${options[@]}"
+    start 1 "${options[@]}" --join "$(raft 0)"
+    start 2 "${options[@]}" --join "$(raft 0)"
+    wait_until status_is 0 0
+    ask_all 0 'CREATE DATABASE x'
+    printf 'm,host=%s value=%s,other=1 %s\n' a 1 1 a 200 2 a 3 3 b 300 1 b 5 2 >lines
+    curl -sf --data-binary @lines "$(url 1)/write?db=x"
+    wait_until flushed_to 1
+    has_level() { ask_all 1 'DROP FIELD none FROM m' | grep -v error; }
+    wait_until has_level
+    for statement in 'DELETE FROM m WHERE value > 100' 'DROP FIELD other FROM m'; do
+        before=$(files 1)
+        ask_all 1 "$statement" | grep -v error
+        wait_until flushed_to 2
+        [ "$(files 1)" != "$before" ]
+    done
+    [ "$(count 0) $(count 1) $(count 2)" = "3 3 3" ]
+    for n in 0 1 2; do # each has made them by itself
+        curl -s "$(url $n)/metrics" | grep 'exchange.*_total 0$'
+    done
+}
+
 # put TEXT FILE…: as an editor or scp would.
 put() {
     local text=$1

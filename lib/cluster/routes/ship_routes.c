@@ -3,6 +3,7 @@
 
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/files.h"
 #include "cluster/readers.h"
 #include "net/api/call.h"
 #include "base/banned.h"
@@ -37,6 +38,7 @@ void tsm_cluster_post_files(struct tsm_request *r)
     } else {
         size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
         count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
+        tsm_files_compare_changed(n->files); /* the lead may have moved during the run */
         tsm_request_error(r, MHD_HTTP_CONFLICT, "%s leads the group", leader_of(members, count));
     }
     tsm_request_done(r);
