@@ -8,7 +8,7 @@ from checks import export
 from model import compare, expect
 from registry import POINTS, POOL_BACKUP, SERVERS, TAILS, operation
 
-from . import backup, data, tiering
+from . import backup, data, servers, tiering
 
 
 def damaged(content, rng):
@@ -51,6 +51,9 @@ def damage_tail(w, rng):
     if w.ship(*options, ok=(0, 75) if w.scene.site == "group" else (0,)).returncode:
         w.site.settle()
         w.ship(*options)
+    if w.scene.site == "group":  # else the lead might still move during the next operation
+        tiering.members_follow(w)
+        servers.change_leader(w, rng)
     return True
 
 

@@ -73,7 +73,9 @@ def kill_conversion(w, rng):
 
 @operation(POINTS, modern=True)
 def change_during_conversion(w, rng):
-    """Without a daemon, writers are refused while the choice changes, and drops in a compaction."""
+    """Without a daemon, writers are refused while the choice changes or a dropped shard's folder is
+    removed, and drops in a compaction."""
+    w.site.expire()
     command, changes = conversion(w, rng), CHANGES
     if w.scene.site == "directory":
         changes = data.write, data.overwrite, data.delete
