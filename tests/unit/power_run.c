@@ -38,6 +38,7 @@ struct run {
     bool wal;                  /* what is written is to be seen at once */
     bool served; /* there is no log, and others ask the engine, as they do a daemon's */
     bool sync_always;
+    bool is_fenced;         /* by a delete that has failed: only a daemon would try it again */
     bool dense;             /* the run chooses formats */
     bool full;              /* the disk is, now and then: whoever waits gets room in the end */
     bool deleted_meanwhile; /* while the compaction at hand runs */
@@ -197,7 +198,7 @@ static bool open_engine(struct run *r)
     struct tsm_engine_options opt = {
         .dir = DIR, .database = ORACLE_DB, .holder = "test", .memory = 1 << 20, .jobs = 1};
     r->nmarks = 0;
-    r->has_failed_write = false;
+    r->has_failed_write = r->is_fenced = false;
     r->wal = opt.wal = below(r, 3) != 0;
     r->served = !r->wal && below(r, 2);
     if (r->served)
@@ -314,7 +315,8 @@ static bool flush(struct run *r)
         oracle_acknowledge(r->oracle, r->oracle->last);
         r->nmarks = 0;
     }
-    return went_well(r, "sync", rc, &err);
+    /* An engine with readers does not wait to save meta.db: a drop may be next. */
+    return (r->served ? went_well_or_full : went_well)(r, "sync", rc, &err);
 }
 
 static bool reopen(struct run *r)
@@ -344,6 +346,7 @@ static bool delete (struct run *r)
                           oracle_time(to), &err);
     say(r, "delete %d of h%d, times %d to %d: %d", number, series, from, to, rc);
     r->figures->deletes++;
+    r->is_fenced |= r->served && rc != TSM_OK;
     if (rc == TSM_OK) {
         oracle_acknowledge_delete(r->oracle, number);
         check(r, "after a delete", r->wal || r->served ? ORACLE_NEWEST : ORACLE_ANY);
@@ -491,7 +494,7 @@ static void work(struct run *r)
             check(r, "while the writer works", r->wal || r->served ? ORACLE_NEWEST : ORACLE_ANY);
         else
             ok = reopen(r);
-        if (!ok && (!r->engine || below(r, 2)))
+        if ((r->is_fenced && !is_down(r)) || (!ok && (!r->engine || below(r, 2))))
             return;
     }
 }

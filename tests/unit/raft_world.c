@@ -61,6 +61,7 @@ struct world {
     unsigned lossy;             /* of 1000 messages so many are lost */
     struct letter *letters;     /* a heap by time */
     size_t nletters, capletters;
+    uint64_t arrives[MEMBERS][MEMBERS]; /* the last letter since the end of the faults; from, to */
     /* Agreed on: */
     uint64_t *chosen;         /* number, 0: an entry of raft's own; UINT64_MAX: not known */
     uint64_t *digests;        /* of all entries up to there */
@@ -139,8 +140,11 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
         return;
     for (unsigned i = 0; i < copies; i++) {
         uint64_t delay = 1 + below(w, 5) + (faults && below(w, 50) == 0 ? below(w, 1500) : 0);
-        post(w, (struct letter){w->now + delay, w->order++, receiver,
-                                tsm_strndup(message.p, message.n), message.n});
+        uint64_t at = w->now + delay, *last = &w->arrives[s->from][receiver];
+        if (!faults) /* a connection keeps the order */
+            at = *last = at > *last ? at : *last;
+        post(w, (struct letter){at, w->order++, receiver, tsm_strndup(message.p, message.n),
+                                message.n});
     }
 }
 
@@ -507,6 +511,17 @@ static void ask(struct world *w, uint64_t id, enum tsm_raft_role role)
     look_after(w, m);
 }
 
+/* A leader whose log begins after a member's admission cannot tell whether that was agreed on. */
+static bool seems_removed(const struct member *leader, const struct member *m)
+{
+    struct tsm_raft_log_state st;
+    struct tsm_buf members = {0};
+    uint64_t index = m->log ? tsm_raft_log_members(m->log, UINT64_MAX, &members) : 0;
+    tsm_buf_release(&members);
+    tsm_raft_log_state(leader->log, &st);
+    return index && index < st.first;
+}
+
 /* While there is trouble some are to lead, lose their vote or are removed. Who was removed does not
  * know it, and is let in again by hand. */
 static void change_members(struct world *w)
@@ -519,7 +534,7 @@ static void change_members(struct world *w)
     size_t n = tsm_replica_members(leader->replica, peers, MEMBERS);
     bool belongs = find_peer(peers, n, m->id) != NULL;
     enum tsm_raft_role role = ROLES[below(w, 3)];
-    if (!belongs && m->removed) {
+    if (!belongs && (m->removed || (w->now >= FAULTS_END && seems_removed(leader, m)))) {
         ask(w, m->id, TSM_RAFT_LEARNER);
     } else if (belongs && w->now < FAULTS_END && below(w, 3) == 0) {
         m->removed |= role == TSM_RAFT_GONE;
@@ -576,6 +591,8 @@ static void end_trouble(struct world *w)
         power_disk_plan_failure(m->disk, 0, 0, false);
         if (!power_disk_is_off(m->disk))
             power_disk_plan_cut(m->disk, 0);
+        else if (m->replica) /* it may not write for long */
+            fell(w, m, TSM_EIO);
         m->busy_until = w->now;
     }
 }
@@ -625,7 +642,7 @@ static void pass(struct world *w, uint64_t until)
                 look_for_answers(w, &w->members[i]);
         if (below(w, 200) == 0)
             join(w, &w->members[below(w, w->n)]);
-        if (below(w, 300) == 0)
+        if (w->now < FAULTS_END ? below(w, 300) == 0 : w->now % 100 == 0)
             change_members(w);
         struct member *m = &w->members[below(w, w->n)];
         if (m->replica && below(w, 700) == 0)

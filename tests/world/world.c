@@ -21,6 +21,7 @@
 #include "raft/node_impl.h"
 #include "restore.h"
 #include "store/disk/data_dir.h"
+#include "store/inspect/verify.h"
 
 enum {
     MOST_MEMBERS = 5,
@@ -33,6 +34,7 @@ enum {
     LEARN_MS = 2000, /* until all proxies have asked whether there is a map */
     TROUBLE_MS = 25000,
     CALM_MS = 15000,  /* after the last fault every request must succeed */
+    RETRY_MS = 6000,  /* of that time, until a delete that has met damage is tried again */
     GOOD_MS = 5000,   /* for so long they do */
     STOP_MS = 60000,  /* a member takes no longer to stop */
     AGREE_MS = 60000, /* until all have the same files */
@@ -62,6 +64,7 @@ static struct world {
     const struct backup *renamed; /* what the database "again" has; NULL: there is none */
     bool trouble, calm;           /* neither in the beginning */
     const struct member *damaged; /* has, or had, a damaged file */
+    char damaged_path[100];
     bool over, administered, renames;
     bool split[2]; /* whether the registers, and the lists, are split over the groups */
 } w;
@@ -199,11 +202,28 @@ static bool all_vote(void)
     return false;
 }
 
+static int ignore_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
+{
+    (void)ctx, (void)kind, (void)line, (void)err;
+    return TSM_OK;
+}
+
+/* Whether the damaged file is still there, noticed or not. */
+static bool has_damage(void)
+{
+    if (!w.damaged || w.damaged >= w.members + w.n)
+        return false;
+    struct tsm_verify v = {
+        .fs = power_disk_fs(w.damaged->disk), .jobs = 1, .report = ignore_finding};
+    return tsm_verify_path(&v, w.damaged_path, NULL) == TSM_OK && v.stats.faults;
+}
+
 /* The machine is lost with its disk. A new one gets its address when the old member has been
- * removed. */
+ * removed. Three members bear the fault of one disk, not of two: a leader with damage would wait
+ * for the lost one. */
 static void replace_member(struct member *m)
 {
-    if (!w.trouble || !find_id(m) || !all_vote())
+    if (!w.trouble || !find_id(m) || !all_vote() || (w.n == 3 && m != w.damaged && has_damage()))
         return;
     m->lost = true;
     member_kill(m, false);
@@ -389,9 +409,12 @@ static struct member *any_victim(void)
     return any_machine();
 }
 
-/* Until then a file may be the only copy. */
+/* Else a file may be the only copy. */
 static bool has_formed(const struct member *m)
 {
+    for (unsigned i = 0; i < w.n && w.n == 3; i++)
+        if (w.members[i].lost)
+            return false;
     for (unsigned i = 0; i < m->listed; i++) {
         const struct member *other = &w.members[m->first - 1 + i];
         if (other->node && other->node->raft->status.voters >= w.opt.members)
@@ -418,6 +441,7 @@ static void damage_file(struct member *m)
         size_t head = strstr(tsm_buf_cstr(&path), ".tombstone") ? 14 : 5;
         if (power_disk_damage(m->disk, tsm_buf_cstr(&path), head + sim_below(f->size / 4))) {
             w.damaged = m;
+            snprintf(w.damaged_path, sizeof w.damaged_path, "%s", tsm_buf_cstr(&path));
             w.result->counts[DAMAGED]++;
         }
         tsm_buf_release(&path);
@@ -744,6 +768,15 @@ static void begin(void)
     }
 }
 
+/* Requests that meet a damaged file fail. Its repair may take several flushes, and a timeout at an
+ * address that a member has left. */
+static void await_repair(void)
+{
+    int64_t until = sim_now() / TSM_MSEC + AGREE_MS;
+    while (has_damage() && sim_now() / TSM_MSEC < until && !w.result->fault[0])
+        pass(sim_now() / TSM_MSEC + 1000, false);
+}
+
 static void run(void *ctx)
 {
     (void)ctx;
@@ -757,9 +790,11 @@ static void run(void *ctx)
     w.trouble = false;
     w.calm = true;
     end_trouble();
-    pass(start + TROUBLE_MS + CALM_MS, false);
+    pass(start + TROUBLE_MS + CALM_MS - RETRY_MS, false);
+    await_repair();
+    pass(sim_now() / TSM_MSEC + RETRY_MS, false);
     clients_expect_success();
-    pass(start + TROUBLE_MS + CALM_MS + GOOD_MS, false);
+    pass(sim_now() / TSM_MSEC + GOOD_MS, false);
     w.over = true;
     while ((!clients_stop() || !spoolers_stop() || w.administered) && !w.result->fault[0])
         pass(sim_now() / TSM_MSEC + 100, false);
