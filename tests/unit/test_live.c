@@ -18,6 +18,7 @@
 #include "faulty_fs.h"
 #include "fenced.h"
 #include "format/series_key.h"
+#include "live_engine.h"
 #include "store/read/choice.h"
 #include "store/disk/data_dir.h"
 #include "store/read/scan.h"
@@ -25,58 +26,10 @@
 #define RP TSM_STR("autogen")
 #define WEEK2 "1578268800000000000" /* 2020-01-06, the shard after that of START */
 
-/* ---- an engine without a log -------------------------------------------------------------------
- * */
-
-static struct tsm_engine *open_live(void)
-{
-    struct tsm_engine_options opt = engine_options();
-    struct tsm_engine *e;
-    struct tsm_err err;
-    opt.database = TSM_STR("");
-    if (tsm_engine_open(&tsm_fs_posix, &opt, &e, &err) != TSM_OK)
-        fail_msg("%s", err.msg);
-    return e;
-}
-
-static int create(void *ctx, struct tsm_meta *m, struct tsm_err *err)
-{
-    return tsm_meta_create_database(m, tsm_str_of(ctx), NULL, err);
-}
-
 static int drop(void *ctx, struct tsm_meta *m, struct tsm_err *err)
 {
     (void)err;
     return tsm_meta_drop_database(m, tsm_str_of(ctx));
-}
-
-static void create_database(struct tsm_engine *e, const char *name)
-{
-    struct tsm_err err;
-    if (tsm_engine_change_meta(e, create, (void *)name, &err) != TSM_OK)
-        fail_msg("%s", err.msg);
-}
-
-static struct rejected put(struct tsm_engine *e, const char *db, const char *lines)
-{
-    struct tsm_engine_policy *policy;
-    struct tsm_points points = {0};
-    struct tsm_line_options opt = {.unit = 1, .now = START};
-    struct rejected rejected = {0};
-    struct tsm_err err;
-    tsm_line_parse(tsm_str_of(lines), &opt, &points, count_rejected, &rejected);
-    if (tsm_engine_policy(e, tsm_str_of(db), TSM_STR(""), &policy, &err) != TSM_OK ||
-        tsm_engine_write_to(e, policy, tsm_now(), &points, count_rejected, &rejected, &err) !=
-            TSM_OK)
-        fail_msg("%s", err.msg);
-    tsm_points_release(&points);
-    return rejected;
-}
-
-static void must(int rc, const struct tsm_err *err)
-{
-    if (rc != TSM_OK)
-        fail_msg("%s", err->msg);
 }
 
 /* ---- what a reader sees ------------------------------------------------------------------------

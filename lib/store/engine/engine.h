@@ -186,7 +186,8 @@ struct tsm_engine_fence;
 int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
                      struct tsm_engine_fence **f, struct tsm_err *err);
 /* Deletes values in a shard of policy rp. Sets fs, dir and wal of d. TSM_EBUSY: the shard's files
- * cannot be written now. */
+ * cannot be written now. Fields that are left in no file or memtable may come back with another
+ * type. */
 int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_str rp,
                       uint64_t shard, struct tsm_delete *d, struct tsm_err *err);
 /* Notes why a removal failed before it called tsm_engine_delete(). Whoever waits for the fence gets
@@ -200,8 +201,7 @@ int tsm_engine_drop(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, 
 int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err);
 /* The same when other files will take their place: links to the folders of shards stay. */
 int tsm_engine_clear(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err);
-/* Ends the fence. Fields that are no longer in any file or memtable may come back with another
- * type. */
+/* Ends the fence. */
 void tsm_engine_lift(struct tsm_engine *e, struct tsm_engine_fence *f);
 
 /*

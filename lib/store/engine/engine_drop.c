@@ -111,7 +111,7 @@ int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
     else if (rc == TSM_OK)
         rc = f->rp.n ? remove_policy(e, f, f->rp, &cause) : remove_database(e, f, &cause);
     forget_readers(e, f->db, f->rp, f->shard);
-    tsm_engine_note_removed(e, f, NULL, rc, &cause);
+    tsm_engine_note_removed(e, f, 0, rc, &cause);
     if (rc != TSM_OK && err)
         *err = cause;
     return rc;

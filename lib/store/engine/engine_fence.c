@@ -19,8 +19,6 @@ void tsm_engine_free_fence(struct tsm_engine_fence *f)
 {
     if (!f)
         return;
-    for (size_t i = 0; i < f->n; i++)
-        tsm_field_types_free(f->deleted[i].types);
     tsm_free(f->deleted);
     tsm_free(f->cause);
     tsm_free(f->names);
@@ -36,7 +34,7 @@ static bool is_meant(const struct tsm_engine_fence *f, const struct tsm_engine_s
 static bool is_deleted(const struct tsm_engine_fence *f, uint64_t shard)
 {
     for (size_t i = 0; i < f->n; i++)
-        if (f->deleted[i].id == shard)
+        if (f->deleted[i] == shard)
             return true;
     return f->removed;
 }
@@ -156,25 +154,8 @@ int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
 
 /* ---- lifting --------------------------------------------------------------------------------- */
 
-/* Forgets the types of fields that are in no file any more. Fields in memory stay: they were
- * written after the fence. The caller holds the fair lock and the mutex. */
-static void forget_fields(struct tsm_engine *e, struct tsm_deleted_shard *d)
-{
-    struct tsm_engine_shard *s = tsm_engine_known_shard(e, d->id);
-    if (!s || !d->types || d->types->n == s->table.types->n)
-        return;
-    tsm_engine_take_types(e, s, d->types);
-    d->types = NULL;
-}
-
 void tsm_engine_lift(struct tsm_engine *e, struct tsm_engine_fence *f)
 {
-    tsm_turn_take(&e->turn);
-    pthread_mutex_lock(&e->mutex);
-    for (size_t i = 0; i < f->n; i++)
-        forget_fields(e, &f->deleted[i]);
-    pthread_mutex_unlock(&e->mutex);
-    tsm_turn_give(&e->turn);
     tsm_engine_end_work(e, f->work);
 }
 
@@ -223,17 +204,17 @@ int tsm_engine_wait_for_older(struct tsm_engine *e, const struct tsm_engine_fenc
     return rc;
 }
 
-void tsm_engine_note_removed(struct tsm_engine *e, struct tsm_engine_fence *f,
-                             const struct tsm_deleted_shard *d, int rc, const struct tsm_err *err)
+void tsm_engine_note_removed(struct tsm_engine *e, struct tsm_engine_fence *f, uint64_t shard,
+                             int rc, const struct tsm_err *err)
 {
     pthread_mutex_lock(&e->mutex);
     tsm_free(f->cause);
     f->cause = rc == TSM_OK ? NULL : tsm_strdup(err->msg);
-    if (rc == TSM_OK && d) {
+    if (rc == TSM_OK && shard) {
         TSM_GROW(f->deleted, f->n + 1, f->cap);
-        f->deleted[f->n++] = *d;
+        f->deleted[f->n++] = shard;
     }
-    f->removed |= rc == TSM_OK && !d;
+    f->removed |= rc == TSM_OK && !shard;
     pthread_cond_broadcast(&e->work_done);
     pthread_cond_signal(&e->work_came);
     pthread_mutex_unlock(&e->mutex);
@@ -242,16 +223,16 @@ void tsm_engine_note_removed(struct tsm_engine *e, struct tsm_engine_fence *f,
 void tsm_engine_note_failure(struct tsm_engine *e, struct tsm_engine_fence *f,
                              const struct tsm_err *err)
 {
-    tsm_engine_note_removed(e, f, NULL, TSM_EBUSY, err);
+    tsm_engine_note_removed(e, f, 0, TSM_EBUSY, err);
 }
 
-int tsm_engine_look_again(struct tsm_engine *e, struct tsm_deleted_shard *d, struct tsm_err *err)
+int tsm_engine_look_again(struct tsm_engine *e, uint64_t shard, struct tsm_err *err)
 {
     tsm_turn_take(&e->turn);
-    struct tsm_engine_shard *s = tsm_engine_known_shard(e, d->id);
+    struct tsm_engine_shard *s = tsm_engine_known_shard(e, shard);
     atomic_fetch_add(&e->deletes, 1); /* whoever opens a shard just now reads its files again */
     tsm_turn_give(&e->turn);
-    return s ? tsm_engine_read_files(e, s, &d->types, err) : TSM_OK;
+    return s ? tsm_engine_read_files(e, s, err) : TSM_OK;
 }
 
 /* Also after an error: some files may have changed. */
@@ -275,7 +256,6 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
                       uint64_t shard, struct tsm_delete *run, struct tsm_err *err)
 {
     struct tsm_err cause = {0};
-    struct tsm_deleted_shard d = {.id = shard};
     if (is_deleted(f, shard)) /* by an earlier try */
         return TSM_OK;
     begin_try(e, f);
@@ -294,9 +274,9 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
         tsm_free(wal);
     }
     if (rc == TSM_OK)
-        rc = tsm_engine_look_again(e, &d, &cause);
+        rc = tsm_engine_look_again(e, shard, &cause);
     note_delete(e, f);
-    tsm_engine_note_removed(e, f, &d, rc, &cause);
+    tsm_engine_note_removed(e, f, shard, rc, &cause);
     if (rc != TSM_OK && err)
         *err = cause;
     return rc;

@@ -5,13 +5,6 @@
 
 #include "store/engine/engine_impl.h"
 
-/* A shard in which everything has been deleted that the fence is about. */
-struct tsm_deleted_shard {
-    uint64_t id;
-    /* types that its files still have; NULL: nobody writes to the shard */
-    struct tsm_field_types *types;
-};
-
 struct tsm_engine_fence {
     struct tsm_engine_work *work; /* its place in the list of work */
     char *names;
@@ -21,7 +14,7 @@ struct tsm_engine_fence {
     uint64_t mark;         /* of everything that was written before it, and of itself */
     bool keeps_links;      /* see tsm_engine_clear() */
     /* The engine's mutex protects the rest: */
-    struct tsm_deleted_shard *deleted;
+    uint64_t *deleted; /* shards in which everything has gone that the fence is about */
     size_t n, cap;
     bool removed; /* everything has been removed, with all files */
     char *cause;  /* why the last try failed; NULL: it did not fail */
@@ -31,15 +24,15 @@ struct tsm_engine_fence {
 struct tsm_engine_fence *tsm_engine_new_fence(struct tsm_str db, struct tsm_str rp, uint64_t shard);
 /* Appends it to the list of work. */
 void tsm_engine_place_fence(struct tsm_engine *e, struct tsm_engine_fence *f);
-/* Reads the files of a shard again after they have changed. */
-int tsm_engine_look_again(struct tsm_engine *e, struct tsm_deleted_shard *d, struct tsm_err *err);
+/* Reads the files of a shard again after they have changed, and before a flush may change them. */
+int tsm_engine_look_again(struct tsm_engine *e, uint64_t shard, struct tsm_err *err);
 
 /* Waits until no older work concerns a shard (0: all shards of the fence). TSM_EBUSY: this will
  * take long, and why. */
 int tsm_engine_wait_for_older(struct tsm_engine *e, const struct tsm_engine_fence *f,
                               uint64_t shard, struct tsm_err *err);
-/* Notes the result of a try. d: a shard that is done; NULL: all of them. */
-void tsm_engine_note_removed(struct tsm_engine *e, struct tsm_engine_fence *f,
-                             const struct tsm_deleted_shard *d, int rc, const struct tsm_err *err);
+/* Notes the result of a try. shard: the one that is done; 0: all of them. */
+void tsm_engine_note_removed(struct tsm_engine *e, struct tsm_engine_fence *f, uint64_t shard,
+                             int rc, const struct tsm_err *err);
 
 #endif

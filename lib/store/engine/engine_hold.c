@@ -54,7 +54,6 @@ int tsm_engine_exchange(struct tsm_engine *e, struct tsm_engine_fence *f,
                         int (*exchange)(void *ctx, const char *dir, struct tsm_err *err), void *ctx,
                         struct tsm_err *err)
 {
-    struct tsm_deleted_shard d = {.id = f->shard};
     char *dir = tsm_path_shard(e->dir, f->db, f->rp, f->shard);
     struct tsm_cached_shard *c = tsm_engine_keep_files(e, dir);
     int rc = exchange(ctx, dir, err);
@@ -62,9 +61,9 @@ int tsm_engine_exchange(struct tsm_engine *e, struct tsm_engine_fence *f,
     tsm_free(dir);
     if (rc == TSM_OK) {
         forget_names(e, f->shard);
-        rc = tsm_engine_look_again(e, &d, err);
+        rc = tsm_engine_look_again(e, f->shard, err);
     }
     if (rc == TSM_OK)
-        tsm_engine_note_removed(e, f, &d, rc, NULL);
+        tsm_engine_note_removed(e, f, f->shard, rc, NULL);
     return rc;
 }

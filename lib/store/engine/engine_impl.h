@@ -221,14 +221,9 @@ void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm
  * files. It becomes the current shard of the policy. */
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,
                           struct tsm_err *err);
-/* Reads the files of a shard again, and the types of their fields. No flush may be working on
- * them. */
-int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s,
-                          struct tsm_field_types **types, struct tsm_err *err);
-/* From now on the shard has these types, which are those of its files, and the types in memory. The
- * caller holds the fair lock and the mutex. */
-void tsm_engine_take_types(struct tsm_engine *e, struct tsm_engine_shard *s,
-                           struct tsm_field_types *types);
+/* Reads the files of a shard again. From then on it has the types of their fields, and those in
+ * memory. No flush may write to it meanwhile: its fields would be in neither. */
+int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err);
 /* An open shard, or NULL. */
 struct tsm_engine_shard *tsm_engine_known_shard(const struct tsm_engine *e, uint64_t id);
 /* Frees dropped shards that are in no memtable; all: frees every shard. */

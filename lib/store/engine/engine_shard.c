@@ -188,26 +188,31 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
     return TSM_OK;
 }
 
-void tsm_engine_take_types(struct tsm_engine *e, struct tsm_engine_shard *s,
-                           struct tsm_field_types *types)
+/* The shard gets these types of its files, and those in memory. The caller holds the fair lock and
+ * the mutex. */
+static void take_types(struct tsm_engine *e, struct tsm_engine_shard *s,
+                       struct tsm_field_types *types)
 {
     for (struct tsm_engine_work *w = e->first; w; w = w->next)
         if (w->table && s->table.index < w->nshards && w->due[s->table.index])
             tsm_memtable_types(w->table, s->table.index, types);
     tsm_memtable_types(e->active, s->table.index, types);
+    if (tsm_field_types_are_equal(types, s->table.types)) { /* else memtables would keep both */
+        tsm_field_types_free(types);
+        return;
+    }
     tsm_memtable_keep_types(e->active, types);
     tsm_field_types_free(s->table.types);
     s->table.types = types;
 }
 
-int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s,
-                          struct tsm_field_types **types, struct tsm_err *err)
+int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err)
 {
+    struct tsm_field_types *types;
     struct tsm_shard_files files;
-    int rc = read_files(e, s, s->unread ? report_damage : NULL, &files, types, err);
+    int rc = read_files(e, s, s->unread ? report_damage : NULL, &files, &types, err);
     if (rc != TSM_OK) {
-        tsm_field_types_free(*types);
-        *types = NULL;
+        tsm_field_types_free(types);
         return rc;
     }
     /* A name is given only once while the engine runs. */
@@ -218,6 +223,11 @@ int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s,
     tsm_shard_files_release(&s->files);
     s->files = files;
     s->unread = false;
+    tsm_turn_take(&e->turn);
+    pthread_mutex_lock(&e->mutex);
+    take_types(e, s, types);
+    pthread_mutex_unlock(&e->mutex);
+    tsm_turn_give(&e->turn);
     return TSM_OK;
 }
 

@@ -180,21 +180,6 @@ static bool detach_all(struct tsm_engine *e, const struct tsm_engine_work *w, co
 
 /* ---- writing out ----------------------------------------------------------------------------- */
 
-/* Reads the files of a shard that could not be read when it was opened. */
-static int read_late(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err)
-{
-    struct tsm_field_types *types;
-    int rc = tsm_engine_read_files(e, s, &types, err);
-    if (rc != TSM_OK)
-        return rc;
-    tsm_turn_take(&e->turn);
-    pthread_mutex_lock(&e->mutex);
-    tsm_engine_take_types(e, s, types);
-    pthread_mutex_unlock(&e->mutex);
-    tsm_turn_give(&e->turn);
-    return TSM_OK;
-}
-
 /* Notes which shard's files are being written; NULL: none. */
 static void note_shard(struct tsm_engine *e, const struct tsm_engine_shard *s)
 {
@@ -210,7 +195,7 @@ static int begin_shard(void *engine, uint32_t shard, struct tsm_err *err)
     struct tsm_engine *e = engine;
     struct tsm_engine_shard *s = tsm_engine_shard_of(e->writing->shards[shard]);
     note_shard(e, s);
-    int rc = s->unread ? read_late(e, s, err) : TSM_OK;
+    int rc = s->unread ? tsm_engine_read_files(e, s, err) : TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_engine_wal_begin(e, shard, err);
     if (rc != TSM_OK)

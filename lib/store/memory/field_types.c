@@ -39,7 +39,13 @@ struct tsm_field_def *tsm_field_types_add(struct tsm_field_types *t, struct tsm_
     t->defs[t->n] = def;
     tsm_map_put(&t->map, key, hash, (uint32_t)t->n);
     t->n++;
+    t->digest += hash * (2 * (uint64_t)type + 1);
     return def;
+}
+
+bool tsm_field_types_are_equal(const struct tsm_field_types *a, const struct tsm_field_types *b)
+{
+    return a->n == b->n && a->digest == b->digest;
 }
 
 size_t tsm_field_types_bytes(const struct tsm_field_types *t)

@@ -23,6 +23,7 @@ struct tsm_field_types {
     struct tsm_map map;
     struct tsm_field_def **defs;
     size_t n, cap;
+    uint64_t digest; /* of all names and types, in any order */
     struct tsm_arena arena;
     struct tsm_buf key; /* scratch */
 };
@@ -33,6 +34,7 @@ struct tsm_field_def *tsm_field_types_find(struct tsm_field_types *t, struct tsm
 /* Returns the known definition, or adds one with this type. */
 struct tsm_field_def *tsm_field_types_add(struct tsm_field_types *t, struct tsm_str measurement,
                                           struct tsm_str field, enum tsm_type type);
+bool tsm_field_types_are_equal(const struct tsm_field_types *a, const struct tsm_field_types *b);
 size_t tsm_field_types_bytes(const struct tsm_field_types *t);
 void tsm_field_types_release(struct tsm_field_types *t);
 
