@@ -521,6 +521,23 @@ static int receive_entries(struct tsm_replica *r, struct tsm_raft_message *m, st
     return rc;
 }
 
+/* A leader that has missed acknowledgements may begin where this log no longer reaches. libraft
+ * would refuse that for ever. The snapshot has those entries, and they are committed, so they are
+ * the leader's. */
+static void skip_forgotten(const struct tsm_replica *r, struct tsm_raft_message *m)
+{
+    struct raft_append_entries *a = &m->core.append_entries;
+    struct tsm_raft_log_state st;
+    tsm_raft_log_state(r->log, &st);
+    if (a->prev_log_index >= st.checkpoint || tsm_raft_log_term(r->log, a->prev_log_index))
+        return;
+    uint64_t known = st.checkpoint - a->prev_log_index;
+    m->entries = known < a->n_entries ? m->entries + known : NULL;
+    a->n_entries = known < a->n_entries ? a->n_entries - (unsigned)known : 0;
+    a->prev_log_index = st.checkpoint;
+    a->prev_log_term = st.checkpoint_term;
+}
+
 static int receive_checkpoint(struct tsm_replica *r, struct tsm_raft_message *m,
                               struct tsm_err *err)
 {
@@ -571,6 +588,8 @@ int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str mess
     tsm_buf_reset(&r->sender);
     tsm_buf_str(&r->sender, m.address);
     m.core.server_address = tsm_buf_cstr(&r->sender);
+    if (m.core.type == RAFT_APPEND_ENTRIES)
+        skip_forgotten(r, &m);
     if (m.core.type == RAFT_APPEND_ENTRIES && m.core.append_entries.n_entries)
         return receive_entries(r, &m, err);
     if (m.core.type == RAFT_INSTALL_SNAPSHOT)

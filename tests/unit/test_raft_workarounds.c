@@ -72,15 +72,22 @@ static int stop(void **state)
     return 0;
 }
 
-static void receive(uint64_t from, struct raft_message core)
+static void receive_with(uint64_t from, struct raft_message core,
+                         const struct tsm_raft_log_entry *entries)
 {
     struct tsm_buf b = {0};
-    struct tsm_raft_message m = {.cluster = CLUSTER, .from = from, .to = 1, .core = core};
+    struct tsm_raft_message m = {
+        .cluster = CLUSTER, .from = from, .to = 1, .core = core, .entries = entries};
     m.address = tsm_str_of(from == 2 ? "2" : "3");
     tsm_raft_message_encode(&m, &b);
     f.sent = (struct raft_message){0};
     assert_int_equal(tsm_replica_receive(f.replica, f.now, tsm_buf_view(&b), NULL), TSM_OK);
     tsm_buf_release(&b);
+}
+
+static void receive(uint64_t from, struct raft_message core)
+{
+    receive_with(from, core, NULL);
 }
 
 static void time_out(void)
@@ -228,6 +235,26 @@ static void the_only_voter_syncs_its_log_before_it_leads(void **state)
     assert_false(f.too_early);
 }
 
+/* The leader has missed acknowledgements, and begins before this member's snapshot. */
+static void entries_before_the_snapshot_count_as_there(void **state)
+{
+    const struct tsm_raft_log_entry entries[] = {
+        {FIRST, 1, TSM_RAFT_COMMAND, (uint8_t *)"a", 1},
+        {FIRST + 1, TERM, TSM_RAFT_COMMAND, (uint8_t *)"b", 1}};
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES};
+    (void)state;
+    start(RAFT_VOTER);
+    for (unsigned n = 0; n <= 2; n++) {
+        m.append_entries = (struct raft_append_entries){
+            .term = TERM, .prev_log_index = FIRST - 1, .prev_log_term = 1, .n_entries = n};
+        receive_with(2, m, entries);
+        assert_int_equal(f.sent.type, RAFT_APPEND_ENTRIES_RESULT);
+        assert_int_equal(f.sent.append_entries_result.rejected, 0);
+        assert_int_equal(f.sent.append_entries_result.last_log_index, FIRST + (n == 2));
+    }
+    assert_int_equal(tsm_raft_log_term(f.log, FIRST + 1), TERM);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -236,6 +263,7 @@ int main(void)
         cmocka_unit_test_teardown(a_follower_votes_after_the_shortest_timeout, stop),
         cmocka_unit_test_teardown(a_refused_pre_vote_tells_the_newer_term, stop),
         cmocka_unit_test_teardown(a_late_refusal_does_not_move_the_leader_back, stop),
+        cmocka_unit_test_teardown(entries_before_the_snapshot_count_as_there, stop),
         cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
         cmocka_unit_test_teardown(the_only_voter_syncs_its_log_before_it_leads, stop),
         cmocka_unit_test_teardown(a_membership_change_is_written_before_it_is_sent, stop),
