@@ -352,7 +352,7 @@ repair_log() {
         wait_until written "a v=$node 1$node"
         has_groups 2
     done
-    [[ $(ask 2 "SELECT count(v) FROM a, b") == *',3]'*',3]'* ]]
+    [[ $(answer_to "SELECT count(v) FROM a, b") == *',3]'*',3]'* ]]
     wait_until eval '[[ $(ask 2 "CREATE DATABASE later") != *error* ]]' # after the new epoch
     wait_until knows 1 later
 }
@@ -374,13 +374,19 @@ repair_log() {
     tsm-cluster -H "http://127.0.0.1:${ports[0]}" forget "$old" 3
     has_groups 2
     wait_until written 'a v=2 2'
-    [[ $(ask 2 "SELECT count(v) FROM a") == *',2]'* ]]
+    [[ $(answer_to "SELECT count(v) FROM a") == *',2]'* ]]
     wait_until tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 0)"
     [[ $(ask 2 "SELECT count(v) FROM a") == *',2]'* ]]
 }
 
 written() {
     [ "$(write "$1")" = 204 ]
+}
+
+# The proxy's first answer that is no error: a recovered first group takes writes before queries.
+answer_to() {
+    answers() { ask 2 "$1" | grep -v '"error"'; }
+    wait_until answers "$1"
 }
 
 knows() {
@@ -417,7 +423,7 @@ has_members() {
     wait_until has_members 3
     has_groups 3
     wait_until written 'a v=2 2'
-    [[ $(ask 2 "SELECT count(v) FROM a") == *',2]'* ]]
+    [[ $(answer_to "SELECT count(v) FROM a") == *',2]'* ]]
 
     # Who was left behind does not come back with its data.
     member 3
@@ -464,7 +470,7 @@ refuses_writes() {
     has_groups 2
     [ "$(group_of 3)" = "$old" ]
     wait_until written 'a v=2 2'
-    [[ $(ask 2 "SELECT count(v) FROM a, b") == *',2]'*',1]'* ]]
+    [[ $(answer_to "SELECT count(v) FROM a, b") == *',2]'*',1]'* ]]
 
     # A group without measurements can go.
     start 4
