@@ -74,6 +74,7 @@ class Machine(contextlib.ExitStack):
         self.env["HOME"] = str(self.root)
         self.numbers = itertools.count(1)
         self.log = []
+        self.crowded = False  # a command has been paused, and may hold locks
 
     def path(self, stem):
         """Returns a path that has not been used."""

@@ -77,14 +77,27 @@ class Directory:
         yield
         self.start()
 
+    def run(self, *command):
+        """Beside another command, status 75 asks for another try."""
+        if not self.machine.crowded:
+            return self.machine.run(*command)
+
+        def attempt():
+            done = self.machine.finish(self.machine.start(*command), range(-64, 256))
+            return done.returncode != 75 and done
+
+        done = wait_for(f"the locks of {command[0]}", attempt)
+        expect(done.returncode == 0, f"{command[0]} exits with {done.returncode}", done.err)
+        return done
+
     def query(self, text, db=""):
         options = ["-d", self.dir, "-f", "json", "--precision", "ns", *(["-b", db] if db else [])]
-        return results(self.machine.run("tsm-query", *options, text).out)
+        return results(self.run("tsm-query", *options, text).out)
 
     def write(self, db, rp, lines):
         path = self.machine.path("lines")
         path.write_text(lines, "utf-8")
-        self.machine.run("tsm-ingest", "-q", "-d", self.dir, "-b", db, "-p", rp, path)
+        self.run("tsm-ingest", "-q", "-d", self.dir, "-b", db, "-p", rp, path)
 
     def expire(self):
         self.machine.run("tsm-compact", "-d", self.dir)

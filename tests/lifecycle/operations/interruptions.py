@@ -28,13 +28,15 @@ def kill(w, rng, command, most=12):
 
 
 @contextlib.contextmanager
-def beside(process):
+def beside(w, process):
     """The paused process goes on after the block, or earlier if the block waits for its locks."""
     timer = threading.Timer(0.3, process.send_signal, [signal.SIGCONT])
     timer.start()
+    w.machine.crowded = True
     try:
         yield
     finally:
+        w.machine.crowded = False
         timer.cancel()
         process.send_signal(signal.SIGCONT)
 
@@ -73,16 +75,14 @@ def kill_conversion(w, rng):
 
 @operation(POINTS, modern=True)
 def change_during_conversion(w, rng):
-    """Without a daemon, writers are refused while the choice changes or a dropped shard's folder is
-    removed, and drops in a compaction."""
-    w.site.expire()
+    """Without a daemon, writers are refused while the choice changes, and drops in a compaction."""
     command, changes = conversion(w, rng), CHANGES
     if w.scene.site == "directory":
         changes = data.write, data.overwrite, data.delete
         dense.choose_all(w, data.some_key(w, rng).db)
         command = dense.compact_command(w.site.dir, "all", "--cold", "0")
     if process := pause(w, rng, command, 8):
-        with beside(process):
+        with beside(w, process):
             rng.choice(changes)(w, rng)
         w.machine.finish(process, (0, 75))
     return process
@@ -120,7 +120,7 @@ def start_twice(w, rng):
     first = pause(w, rng, commands[0], 6)
     statuses = [0]
     if first:
-        with beside(first):
+        with beside(w, first):
             second = w.machine.run(*commands[1], ok=(0, 75))
         statuses = [w.machine.finish(first, (0, 75)).returncode, second.returncode]
     if (made.command(), 0) in zip(commands, statuses, strict=False):
@@ -133,7 +133,7 @@ def change_during_evict(w, rng):
     tiering.something_to_evict(w, rng)
     option = "--fetch" if w.tails() and rng.random() < 0.3 else "--evict"
     if process := pause(w, rng, w.ship_command(option)):
-        with beside(process):
+        with beside(w, process):
             rng.choice(CHANGES)(w, rng)
         w.machine.finish(process, (0, 75))
     return process
@@ -144,7 +144,7 @@ def change_during_backup(w, rng):
     """The backup has every point that the change has not touched."""
     made, before = backup.renewable(w, rng), w.model.copy().points.items()
     if process := pause(w, rng, made.command(), 6):
-        with beside(process):
+        with beside(w, process):
             rng.choice(CHANGES)(w, rng)
         after = w.model.points.items()
         if w.machine.finish(process, (0, 75)).returncode == 0:
