@@ -6,6 +6,7 @@
 
 #include <math.h>
 
+#include "base/account.h"
 #include "base/alloc.h"
 #include "codec/vector.h"
 #include "query/expr/math_call.h"
@@ -34,6 +35,7 @@ struct tsm_program {
     struct tsm_program *lhs, *rhs;
     size_t number; /* of the buffer; for STEP_INPUT, of the input */
     size_t nodes;  /* in the root: how many nodes there are */
+    int stopped;   /* in the root: why it is incomplete, and cannot run */
     enum tsm_function math;
     const struct tsm_regex *re;
     enum tsm_date_part part;
@@ -102,6 +104,7 @@ struct builder {
     tsm_input_of *input_of;
     void *ctx;
     size_t nodes;
+    int stopped; /* why the query has to end */
 };
 
 static struct tsm_program *node(struct builder *b, enum step step, enum tsm_type type)
@@ -271,6 +274,9 @@ static struct tsm_program *build(struct builder *b, const struct tsm_expr *e)
     struct tsm_program *p;
     enum tsm_type type;
     size_t input;
+    b->stopped = b->stopped ? b->stopped : tsm_account_step(NULL);
+    if (b->stopped)
+        return fixed(b, TSM_NONE, false);
     switch (e->kind) {
     case TSM_EXPR_PAREN:
         return build(b, e->u.paren);
@@ -324,8 +330,9 @@ static struct tsm_program *build(struct builder *b, const struct tsm_expr *e)
 struct tsm_program *tsm_program_new(struct tsm_arena *a, const struct tsm_expr *e,
                                     enum tsm_rules rules, tsm_input_of *input_of, void *ctx)
 {
-    struct builder b = {a, rules, input_of, ctx, 0};
+    struct builder b = {a, rules, input_of, ctx, 0, TSM_OK};
     struct tsm_program *p = build(&b, e);
+    p->stopped = b.stopped;
     p->nodes = b.nodes;
     return p;
 }
@@ -697,6 +704,10 @@ int tsm_program_run(const struct tsm_program *p, struct tsm_program_space *s, co
                     const struct tsm_cells *inputs, size_t n, struct tsm_cells *out,
                     struct tsm_err *err)
 {
+    if (p->stopped) {
+        int code = tsm_account_check(err);
+        return code ? code : tsm_err_set(err, p->stopped, "query interrupted");
+    }
     if (p->nodes > s->n) {
         s->buffers = tsm_realloc_array(s->buffers, p->nodes, sizeof *s->buffers);
         memset(s->buffers + s->n, 0, (p->nodes - s->n) * sizeof *s->buffers);
