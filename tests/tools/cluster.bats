@@ -383,9 +383,12 @@ written() {
     [ "$(write "$1")" = 204 ]
 }
 
+answers() {
+    ask 2 "$1" | grep -v '"error"'
+}
+
 # The proxy's first answer that is no error: a recovered first group takes writes before queries.
 answer_to() {
-    answers() { ask 2 "$1" | grep -v '"error"'; }
     wait_until answers "$1"
 }
 
