@@ -115,6 +115,17 @@ struct tsm_engine_options engine_options(void)
                                        .warn = on_warning};
 }
 
+struct tsm_engine *open_live(void)
+{
+    struct tsm_engine_options opt = engine_options();
+    struct tsm_engine *e;
+    struct tsm_err err;
+    opt.database = TSM_STR("");
+    if (tsm_engine_open(&tsm_fs_posix, &opt, &e, &err) != TSM_OK)
+        fail_msg("%s", err.msg);
+    return e;
+}
+
 int write_text(struct tsm_engine *e, struct tsm_str text, struct rejected *rejected,
                struct tsm_err *err)
 {

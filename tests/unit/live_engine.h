@@ -1,20 +1,9 @@
-/* tests/unit/live_engine.h: an engine without a log, as a daemon opens it. After cmocka.h. */
+/* tests/unit/live_engine.h: databases and points for the engine of open_live(). After cmocka.h. */
 #ifndef LIVE_ENGINE_H
 #define LIVE_ENGINE_H
 
 #include "base/time.h"
 #include "engine_grid.h"
-
-static inline struct tsm_engine *open_live(void)
-{
-    struct tsm_engine_options opt = engine_options();
-    struct tsm_engine *e;
-    struct tsm_err err;
-    opt.database = TSM_STR("");
-    if (tsm_engine_open(&tsm_fs_posix, &opt, &e, &err) != TSM_OK)
-        fail_msg("%s", err.msg);
-    return e;
-}
 
 static inline int create(void *ctx, struct tsm_meta *m, struct tsm_err *err)
 {

@@ -37,17 +37,6 @@ struct entry {
 /* ---- an engine ---------------------------------------------------------------------------------
  * */
 
-static struct tsm_engine *open_engine(void)
-{
-    struct tsm_engine_options opt = engine_options();
-    struct tsm_engine *e;
-    struct tsm_err err;
-    opt.database = TSM_STR("");
-    if (tsm_engine_open(&tsm_fs_posix, &opt, &e, &err) != TSM_OK)
-        fail_msg("%s", err.msg);
-    return e;
-}
-
 static void close_engine(struct tsm_engine *e)
 {
     struct tsm_err err;
@@ -227,11 +216,11 @@ static void again(const char *const *script, const struct entry *entries, size_t
                   size_t crash, const char *expected)
 {
     make_temp(NULL);
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     for (size_t i = 0; i < crash; i++)
         (void)carry_out(e, &entries[i]);
     close_engine(e);
-    e = open_engine();
+    e = open_live();
     for (size_t i = from; i < n; i++)
         (void)carry_out(e, &entries[i]);
     close_engine(e);
@@ -248,7 +237,7 @@ static void run_script(const char *const *script)
     struct entry entries[ENTRIES];
     size_t n = 0;
     make_temp(NULL);
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     for (; script[n]; n++) {
         assert_true(n < ENTRIES);
         make_entry(e, script[n], &entries[n]);
@@ -396,7 +385,7 @@ static void refused(void **state)
         {"ALTER RETENTION POLICY no ON a DURATION 1d", "retention policy not found: no"},
         {"CREATE DATABASE \"a/b\"", "invalid name"},
     };
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct entry entry;
         struct tsm_change c;
@@ -441,7 +430,7 @@ static void bytes(void **state)
     out.data[0] = 0x7a;
     assert_int_equal(tsm_change_decode(out.data, out.len, &d, &err), TSM_ECORRUPT);
     tsm_buf_release(&out);
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     c.text = TSM_STR("SELECT v FROM m");
     assert_int_equal(tsm_change_apply(e, &c, &err), TSM_EQUERY);
     c.text = TSM_STR("DROP USER x; DROP USER y");
@@ -476,7 +465,7 @@ static void texts(void **state)
         {"a: delete from \"x y\", /r\\/s/ where time<now()-1h and h='it\\'s'",
          "DELETE FROM \"x y\", /r\\/s/ WHERE time < now() - 1h AND h = 'it\\'s'"},
     };
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     struct entry entry;
     static const char *const before[] = {"CREATE DATABASE a", "CREATE DATABASE b"};
     for (size_t i = 0; i < 2; i++) {
@@ -540,7 +529,7 @@ static void damage_in_the_way(void **state)
 {
     (void)state;
     static const char *const before[] = {"CREATE DATABASE a", "+a m,h=x v=1 1577836800000000001"};
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     struct entry entry;
     struct tsm_change c;
     struct tsm_change_run *run;
@@ -588,7 +577,7 @@ static struct tsm_change_run *begin_entry(struct tsm_engine *e, const char *text
 /* A drop waits for earlier deletes. So these must not wait for a shard that it has dropped. */
 static void drop_behind_delete(const char *delete, const char *drop, size_t left)
 {
-    struct tsm_engine *e = open_engine();
+    struct tsm_engine *e = open_live();
     run_entry(e, "CREATE DATABASE a");
     run_entry(e, "+a m,h=x v=1 1577836800000000001");
     run_entry(e, "+a m,h=x v=2 1578836800000000001");
