@@ -14,13 +14,22 @@ step() {
     "$@" || failed=1
 }
 
+# The simulations have a clock of their own, so they can take the time that the other steps leave.
+simulate() {
+    SEED=1000 RUNS=$TORTURE_CUTS exec nice -n 19 "$BUILD/unit/$1" > "$BUILD/torture/$1.log" 2>&1
+}
+
+simulate test_raft_group &
+group=$!
+simulate test_world &
+world=$!
+trap 'kill "$group" "$world"; exit 1' INT TERM
+
 step "loss of power" "$BUILD/torture/cuts" "$TORTURE_CUTS"
 step "failures of calls by chance" "$BUILD/torture/cuts" --faults "$TORTURE_CUTS"
 step "failures of every call" "$BUILD/torture/cuts" --every 1 4
 step "kill -9" python3 tests/torture/kill.py "$TORTURE_SECONDS"
 step "kill -9 of the daemon" python3 tests/torture/raftd.py "$TORTURE_SECONDS"
-step "a simulated group" env SEED=1000 RUNS="$TORTURE_CUTS" "$BUILD/unit/test_raft_group"
-step "a simulated group with its engine" env SEED=1000 RUNS="$TORTURE_CUTS" "$BUILD/unit/test_world"
 step "a group under writers" python3 tests/torture/group.py "$TORTURE_SECONDS"
 for release in last before-last; do
     step "a group that is upgraded from the $release release" \
@@ -36,6 +45,10 @@ step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64
 # A sanitizer has an allocator of its own.
 [ -n "$SANITIZER" ] || step "no memory" python3 tests/torture/alloc.py 1 "$TORTURE_SECONDS"
+step "a simulated group" wait "$group"
+cat "$BUILD/torture/test_raft_group.log"
+step "a simulated group with its engine" wait "$world"
+cat "$BUILD/torture/test_world.log"
 if [ "$failed" -eq 0 ]; then
     echo "nothing lost"
 else
