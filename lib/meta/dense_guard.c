@@ -61,7 +61,8 @@ static int check_magic(const struct tsm_fs *fs, const char *path, bool finished,
     return TSM_OK;
 }
 
-static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_str name,
+/* wary: a file of neither format counts as dense. */
+static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_str name, bool wary,
                         struct tsm_err *err)
 {
     struct tsm_file_name parsed;
@@ -69,7 +70,7 @@ static int look_at_file(const struct tsm_fs *fs, const char *path, struct tsm_st
     bool finished = tsm_file_name_parse(name, ".tsm", &parsed);
     int rc = TSM_OK;
     if (finished || tsm_file_name_parse(name, ".tsm.tmp", &parsed))
-        rc = check_magic(fs, path, finished, err);
+        rc = check_magic(fs, path, finished && wary, err);
     else if (tsm_file_name_parse(name, ".tsm" TSM_TAIL_SUFFIX, &parsed))
         rc = tsm_reader_open_bare(fs, path, &r, err);
     if (r && r->dense)
@@ -105,7 +106,7 @@ static int search(const struct tsm_fs *fs, const char *folder, int levels, struc
         for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
             char *path = join(folder, l.names[i]);
             if (levels == 0)
-                rc = look_at_file(fs, path, tsm_str_of(l.names[i]), err);
+                rc = look_at_file(fs, path, tsm_str_of(l.names[i]), true, err);
             else if (!tsm_fs_is_foreign(l.names[i]))
                 rc = look_at_folder(fs, path, levels - 1, found, err);
             if (levels == 0 && rc == TSM_EEXISTS && found)
@@ -138,7 +139,7 @@ bool tsm_guard_is_needed_by(const struct tsm_fs *fs, const char *path)
     struct tsm_str name = tsm_str_of(strrchr(path, '/') + 1);
     if (tsm_file_name_parse(name, ".tsm" TSM_TAIL_SUFFIX, &parsed)) /* its index may be large */
         return tsm_fs_exists(fs, path);
-    return look_at_file(fs, path, name, NULL) == TSM_EEXISTS;
+    return look_at_file(fs, path, name, true, NULL) == TSM_EEXISTS;
 }
 
 /* ---- the link -------------------------------------------------------------------------------- */
@@ -194,4 +195,15 @@ int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *er
     if (!fs->symlink || tsm_guard_is_set(fs, dir))
         return TSM_OK;
     return tsm_err_set(err, TSM_ENOTFOUND, "%s: takes no dense files: see --dense", dir);
+}
+
+int tsm_guard_admit(const struct tsm_fs *fs, const char *dir, const char *path, struct tsm_str name,
+                    struct tsm_err *err)
+{
+    if (tsm_guard_check(fs, dir, NULL) == TSM_OK)
+        return TSM_OK;
+    int rc = look_at_file(fs, path, name, false, err);
+    if (rc == TSM_EEXISTS)
+        return tsm_guard_check(fs, dir, err);
+    return rc == TSM_ECORRUPT ? TSM_OK : rc; /* whoever reads the shard reports damage */
 }

@@ -46,5 +46,8 @@ int tsm_guard_find_dense(const struct tsm_fs *fs, const char *dir, struct tsm_bu
 bool tsm_guard_is_needed_by(const struct tsm_fs *fs, const char *path);
 /* TSM_ENOTFOUND: no dense file may get its name here. */
 int tsm_guard_check(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* The same if the file at `path`, which is to get this name in a shard, is dense. */
+int tsm_guard_admit(const struct tsm_fs *fs, const char *dir, const char *path, struct tsm_str name,
+                    struct tsm_err *err);
 
 #endif

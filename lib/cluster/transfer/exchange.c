@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include "base/alloc.h"
+#include "meta/dense_guard.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/influx_index.h"
@@ -113,6 +114,8 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
         rc = tsm_fs_look(x->fs, path, &st, &there, err);
         if (rc == TSM_OK && !there && !link_own(x, &s->files[i], path))
             rc = fetch(x, &s->files[i], path, err);
+        if (rc == TSM_OK)
+            rc = tsm_guard_admit(x->fs, x->dir, path, s->files[i].name, err);
         tsm_free(path);
     }
     if (rc == TSM_OK) /* else a power cut may keep the list, and lose a link that is older */

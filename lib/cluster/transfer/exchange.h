@@ -24,7 +24,7 @@ struct tsm_exchange {
     bool replaced; /* by tsm_exchange_run(): the shard has the new files; the gathered ones go */
 };
 
-/* What was gathered by an earlier try stays. */
+/* What was gathered by an earlier try stays. A dense file needs the guard (meta/dense_guard.h). */
 int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err);
 /* If files would go and none come in their place, the other member may have lost them. They are
  * kept in a folder below DIR/raft/found, whose path is put into the empty `folder`. */

@@ -395,7 +395,8 @@ static int write_shard(struct tsm_shard_flush *s, struct tsm_err *err)
     return rc;
 }
 
-static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, struct tsm_err *err)
+static int flush_as(bool dense, struct tsm_flush *f, struct tsm_run *runs, size_t n,
+                    struct tsm_err *err)
 {
     struct tsm_flush_shard *shard = f->shards[runs[0].shard];
     struct tsm_shard_flush s = {.f = f, .shard = shard, .runs = runs, .nruns = n};
@@ -404,7 +405,7 @@ static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, stru
         .files = shard->files,
         .index_memory = f->index_memory,
         .plain = f->plain,
-        .dense = f->dense && (!f->guarded || tsm_guard_check(f->fs, f->guarded, NULL) == TSM_OK),
+        .dense = dense,
         .guarded = f->guarded,
     };
     s.late = s.ordered;
@@ -422,6 +423,14 @@ static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, stru
     tsm_free(s.unknown);
     tsm_free(s.tasks);
     return rc;
+}
+
+/* The guard may be lifted while a dense file is being written. TSM needs none. */
+static int flush_shard(struct tsm_flush *f, struct tsm_run *runs, size_t n, struct tsm_err *err)
+{
+    bool dense = f->dense && (!f->guarded || tsm_guard_check(f->fs, f->guarded, NULL) == TSM_OK);
+    int rc = flush_as(dense, f, runs, n, err);
+    return dense && rc == TSM_ENOTFOUND ? flush_as(false, f, runs, n, err) : rc;
 }
 
 /* The same, with the caller's begin() before it and end() after it. */

@@ -1,0 +1,108 @@
+/* tests/unit/test_dense_guard.c: no dense file gets its name in a directory without the guard. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+#include <cmocka.h>
+
+#include "cluster/transfer/exchange.h"
+#include "live_engine.h"
+
+#define SHARD "data/db/autogen/1"
+
+static int lifts;
+
+/* The way back ends just before a flush makes its file. */
+static int lift_and_open(void *ctx, const char *path, int flags, mode_t mode)
+{
+    if (!lifts && strstr(path, ".tsm.tmp"))
+        lifts += tsm_guard_lift(&tsm_fs_posix, temp_dir, NULL) == TSM_OK;
+    return tsm_fs_posix.open(ctx, path, flags, mode);
+}
+
+static int choose_all(void *ctx, struct tsm_meta *m, struct tsm_err *err)
+{
+    (void)ctx;
+    (void)err;
+    m->dense = TSM_DENSE_ALL;
+    return TSM_OK;
+}
+
+static struct tsm_engine *open_dense(const struct tsm_fs *fs)
+{
+    struct tsm_engine_options opt = engine_options();
+    struct tsm_engine *e = NULL;
+    struct tsm_err err;
+    opt.database = TSM_STR("");
+    must(tsm_engine_open(fs, &opt, &e, &err), &err);
+    create_database(e, "db");
+    must(tsm_engine_change_meta(e, choose_all, NULL, &err), &err);
+    return e;
+}
+
+static void test_a_flush_goes_on_as_tsm(void **state)
+{
+    (void)state;
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_buf lines = {0};
+    struct tsm_err err;
+    fs.open = lift_and_open;
+    warnings = 0;
+    struct tsm_engine *e = open_dense(&fs);
+    put_lines(&lines, model, 2000);
+    assert_int_equal(put(e, "db", tsm_buf_cstr(&lines)).n, 0);
+    must(tsm_engine_sync(e, &err), &err);
+    tsm_engine_close(e);
+    assert_int_equal(lifts, 1);
+    assert_int_equal(warnings, 0);
+    must(tsm_guard_is_needless(&tsm_fs_posix, temp_dir, &err), &err);
+    check_grid();
+    tsm_buf_release(&lines);
+}
+
+static int send_file(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
+                     struct tsm_err *err)
+{
+    const struct tsm_buf *content = ctx;
+    (void)f;
+    return tsm_file_write(to, content->data, content->len, err);
+}
+
+/* A new leader may still have dense files when another member has ended its way back. */
+static void test_a_member_takes_no_dense_file(void **state)
+{
+    (void)state;
+    const struct tsm_fs *fs = &tsm_fs_posix;
+    struct tsm_snapshot wanted = {0};
+    struct tsm_buf content = {0};
+    struct tsm_err err;
+    uint64_t budget = UINT64_MAX;
+    struct tsm_engine *e = open_dense(fs);
+    put(e, "db", "m v=1 1577836800000000000\n");
+    must(tsm_engine_sync(e, &err), &err);
+    tsm_engine_close(e);
+    must(tsm_snapshot_list_shard(fs, temp_dir, DB, TSM_STR("autogen"), 1, &wanted, &err), &err);
+    assert_true(tsm_snapshot_digest(fs, temp_dir, NULL, &budget, wanted.shards));
+    must(tsm_fs_read_file(fs, in_temp(SHARD "/000000001-000000001.tsm"), 1 << 20, &content, &err),
+         &err);
+    struct tsm_exchange x = {
+        .fs = fs, .dir = in_temp("member"), .wanted = &wanted, .fetch = send_file, .ctx = &content};
+    assert_int_equal(tsm_exchange_gather(&x, &err), TSM_ENOTFOUND);
+    assert_non_null(strstr(err.msg, "takes no dense files"));
+    must(tsm_guard_set(fs, x.dir, &err), &err);
+    must(tsm_exchange_gather(&x, &err), &err);
+    must(tsm_exchange_run(&x, &err), &err);
+    assert_int_equal(count_files("member/" SHARD, ".tsm"), 1);
+    tsm_snapshot_release(&wanted);
+    tsm_buf_release(&content);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_a_flush_goes_on_as_tsm, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_a_member_takes_no_dense_file, make_temp, remove_temp),
+    };
+    return cmocka_run_group_tests_name("dense_guard", tests, NULL, NULL);
+}
