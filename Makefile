@@ -185,11 +185,12 @@ $(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(READY)
 	    echo "$@ is not built: this clone does not have the commit $(COMMIT)"; \
 	fi
 
+# Without sanitizers: what they find in a release cannot be changed any more.
 RELEASE = $(BUILD)-release-$*
 $(BUILD)/torture/release-%: | $(READY)
 	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
 	$(call brief,MK)git archive $* | tar -x -C $(RELEASE)
-	@$(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= \
+	@$(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= SANITIZER= \
 	    $(if $(LIBRAFT),LIBRAFT=$(abspath $(LIBRAFT_INCLUDE))) LIBRAFT_A=$(abspath $(LIBRAFT_A)) MSGPACK=$(MSGPACK) SNAPPY='$(SNAPPY)' \
 	    CPPFLAGS='$(if $(LIBRAFT),-isystem $(abspath $(LIBRAFT_INCLUDE))) $(filter -I%,$(MODULE_FLAGS))' \
 	    LDFLAGS='$(filter -L%,$(MODULE_FLAGS))' all
