@@ -30,6 +30,7 @@ class World:
         self.model = Model()
         self.backups = {}  # by name
         self.waiting = []
+        self.released_elsewhere = set()  # objects whose tails another member took away on purpose
         self.had_dense = False  # the site, or a backup of it, may be closed to influxd
         self.focus = None  # a key that operations take instead of drawing one
         machine.env["AWS_SHARED_CREDENTIALS_FILE"] = str(machine.root / "credentials")
@@ -73,6 +74,9 @@ class World:
 
     def ship(self, *options, directory=None, ok=(0,)):
         if self.scene.site == "group" and not directory and 75 not in ok:
+            for note in self.machine.root.glob("*/ship/released"):
+                if note.parents[1].name != self.site.dir.name:
+                    self.released_elsewhere.update(note.read_text().split()[::2])
             # The lead may have moved: a leader that has noticed damage hands it over.
             done = self.machine.run(*self.ship_command(*options), ok=(*ok, 75))
             if done.returncode != 75:

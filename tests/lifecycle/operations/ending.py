@@ -8,6 +8,15 @@ from model import expect
 from . import cluster_backup
 
 
+def forget_released(w):
+    """As documented: a new leader does not know why the one before it took a tail away."""
+    rows = w.table("--waiting") if w.released_elsewhere and w.modern else []
+    missing = [(row[0], row[-1]) for row in rows if row[1] == "missing"]
+    unexplained = {record for record, name in missing if name not in w.released_elsewhere}
+    for record in sorted({record for record, _ in missing} - unexplained):
+        w.ship("--forget", record)
+
+
 def end(w):
     check_site(w, random.Random(0), w.site.dirs)
     for waiting in w.waiting:
@@ -23,6 +32,7 @@ def end(w):
         for name, *_ in w.table("--list"):
             if name != "finished":
                 w.ship("--forget", name)
+        forget_released(w)
         w.ship(*w.no_grace())
         left = [name for name in w.pool.names() if ".tsm" in name]
         expect(not left, "objects stay in the pool for ever", left)
