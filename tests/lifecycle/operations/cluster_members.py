@@ -122,7 +122,7 @@ def cloned_directory(w, rng):
     original = rng.choice(w.site.nodes)
     clone = Node(original.group)
     original.stop()
-    shutil.copytree(original.dir, clone.dir)
+    shutil.copytree(original.dir, clone.dir, symlinks=True)
     original.start()
     w.site.settle()
     give_time(clone)
