@@ -115,7 +115,8 @@ int main(void)
               (enum sabotage)setting("SABOTAGE", HONEST));
         return failed > 0;
     }
-#ifdef __SANITIZE_ADDRESS__ /* it does not know stacks that are changed by hand */
+#if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
+    /* They do not know stacks that are changed by hand. */
     printf("1..1\nok 1 - a simulated group # skip with this sanitizer\n");
     return 0;
 #endif
