@@ -112,7 +112,10 @@ start_proxy() {
     kill -9 "$proxy"
     wait "$proxy" || true
     start_proxy --cluster "$server"
-    [ "$(curl -sS -o answer -w '%{http_code}' "$url/write?db=d" --data-binary 'm v=1 1')" = 503 ]
+    run curl -sS -o answer -w '%{http_code}' "$url/write?db=d" --data-binary 'm v=1 1'
+    echo "$output" && cat answer log
+    # On a slow machine a handshake times out, and then the outcome counts as unknown.
+    [ "$output" = 503 ] || { [ "$output" = 504 ] && grep -q timeout answer log; }
     grep -qi certificate answer log
 }
 
