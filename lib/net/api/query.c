@@ -140,7 +140,8 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
     };
     tsm_output_init_put(&q->out, put, q);
     if (call->rows_stream) {
-        r->type = TSM_ROWS_CONTENT_TYPE;
+        if (!q->async) /* else another thread is sending the answer */
+            r->type = TSM_ROWS_CONTENT_TYPE;
         return tsm_rows_writer_new(&q->out);
     }
     if (q->rfc3339)
