@@ -114,8 +114,7 @@ start_proxy() {
     start_proxy --cluster "$server"
     run curl -sS -o answer -w '%{http_code}' "$url/write?db=d" --data-binary 'm v=1 1'
     echo "$output" && cat answer log
-    # On a slow machine a handshake times out, and then the outcome counts as unknown.
-    [ "$output" = 503 ] || { [ "$output" = 504 ] && grep -q timeout answer log; }
+    [ "$output" = 503 ]
     grep -qi certificate answer log
 }
 
