@@ -25,7 +25,7 @@ enum {
 /* A disk that hangs while it is told to. */
 struct disk {
     struct tsm_fs fs;
-    atomic_bool hangs, small;
+    atomic_bool hangs, small, slow;
 };
 
 struct group {
@@ -52,6 +52,15 @@ static int on_fdatasync(void *ctx, int fd)
     return tsm_fs_posix.fdatasync(tsm_fs_posix.ctx, fd);
 }
 
+/* Votes are stored with this. */
+static int on_fsync(void *ctx, int fd)
+{
+    const struct disk *d = ctx;
+    if (d->slow)
+        usleep(100000);
+    return tsm_fs_posix.fsync(tsm_fs_posix.ctx, fd);
+}
+
 /* There is little room, so the log is not kept for members that are behind. */
 static int on_space(void *ctx, const char *path, uint64_t *free_bytes, uint64_t *total_bytes)
 {
@@ -73,6 +82,7 @@ static int setup_group(void **state)
         g->disks[i].fs = tsm_fs_posix;
         g->disks[i].fs.ctx = &g->disks[i];
         g->disks[i].fs.fdatasync = on_fdatasync;
+        g->disks[i].fs.fsync = on_fsync;
         g->disks[i].fs.space = on_space;
         g->members[i] = (struct fixture){.path = tsm_strdup(in_temp(name)),
                                          .fs = &g->disks[i].fs,
@@ -362,7 +372,13 @@ static void members_are_changed_from_anywhere(void **state)
     while (know(a, b->address).role != TSM_RAFT_VOTER)
         usleep(1000);
     uint64_t id = know(a, b->address).id;
+    g->disks[at].slow = true;
     assert_int_equal(tsm_raft_transfer(a->node, id, &err), TSM_OK);
+    g->disks[at].slow = false;
+    assert_true(know(a, b->address).leads);
+    /* The two others are a majority: the old leader says that it leads until its vote is stored. */
+    for (int ms = 0; ms < 5000 && find_leader(g) != b; ms++)
+        usleep(1000);
     assert_ptr_equal(find_leader(g), b);
     /* Who leads is removed, too. */
     assert_int_equal(tsm_raft_change_member(a->node, id, NULL, TSM_RAFT_GONE, &err), TSM_OK);
@@ -407,6 +423,16 @@ static void who_has_a_disk_that_hangs_does_not_lead(void **state)
     g->disks[leader - g->members].hangs = false;
     wait_for_all(g, 2); /* nobody knows what became of 1000 */
 }
+
+#ifdef __SANITIZE_THREAD__
+/* libraft formats trace messages in static buffers, which the nodes of this test share. A daemon
+ * has one node. */
+const char *__tsan_default_suppressions(void);
+const char *__tsan_default_suppressions(void)
+{
+    return "race:^_msg.\n";
+}
+#endif
 
 int main(void)
 {
