@@ -21,8 +21,9 @@
 
 enum {
     LIMIT = 32 << 20,
-    SLACK = LIMIT / 4,    /* what may be allocated between two looks at the account */
-    ENOUGH_ROWS = 100000, /* where an answer has no end */
+    SLACK = LIMIT / 4,     /* what may be allocated between two looks at the account */
+    ENOUGH_ROWS = 100000,  /* where an answer has no end */
+    ENOUGH_VALUES = LIMIT, /* and is wide: whoever kept a byte of each would be at the limit */
 };
 
 /* ---- an answer that nobody keeps
@@ -30,7 +31,7 @@ enum {
 
 struct drain {
     struct tsm_sink sink;
-    uint64_t rows;
+    uint64_t rows, columns, values;
     char error[200];
 };
 
@@ -42,7 +43,8 @@ static int on_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
 
 static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
 {
-    (void)s, (void)head, (void)err;
+    (void)err;
+    ((struct drain *)s)->columns = head->ncolumns;
     return TSM_OK;
 }
 
@@ -50,7 +52,10 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
 {
     struct drain *d = (struct drain *)s;
     d->rows += rows->n;
-    return d->rows < ENOUGH_ROWS ? TSM_OK : tsm_err_set(err, TSM_ESTOP, "enough rows");
+    d->values += rows->n * d->columns;
+    return d->rows < ENOUGH_ROWS && d->values < ENOUGH_VALUES
+               ? TSM_OK
+               : tsm_err_set(err, TSM_ESTOP, "enough rows");
 }
 
 static int on_end(struct tsm_sink *s, struct tsm_err *err)
