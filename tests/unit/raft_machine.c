@@ -29,7 +29,8 @@ static void apply(struct machine *m, const struct tsm_raft_committed *c)
     m->last_index = c->index;
     TSM_GROW(m->numbers, m->n + 1, m->cap);
     m->numbers[m->n++] = tsm_get_be64(c->p + 8);
-    m->own += c->own != NULL;
+    if (c->own)
+        m->own++;
     pthread_cond_broadcast(&m->changed);
     pthread_mutex_unlock(&m->mutex);
     if (c->own)

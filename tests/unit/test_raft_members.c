@@ -211,8 +211,10 @@ static void who_was_away_gets_a_checkpoint(void **state)
     struct fixture *leader = find_leader(g), *away = &g->members[leader == &g->members[1] ? 2 : 1];
     close_node(away);
     for (int i = 0; i < 4; i++) {
-        for (int j = 0; j < 20; j++)
-            assert_int_equal(propose(leader, g->next++, 1 << 20), TSM_OK);
+        /* 20 MB in small entries, as the leader encodes up to 256 of them for each heartbeat to
+         * the member that is away. With large ones ThreadSanitizer leaves it no time for more. */
+        for (int j = 0; j < 2560; j++)
+            assert_int_equal(propose(leader, g->next++, 8 << 10), TSM_OK);
         wait_for_all(g, g->next);
         assert_int_equal(tsm_raft_checkpoint(leader->node, TSM_RAFT_COMMITTED, NULL), TSM_OK);
     }
