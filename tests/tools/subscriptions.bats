@@ -58,6 +58,9 @@ three() {
     for n in 0 1 2; do
         member $n
     done
+    for n in 0 1 2; do # until healthy: the founder is the only voter at first
+        wait_until tsm-cluster -H "$(at $n)" status
+    done
     wait_until must 0 'CREATE DATABASE x'
     wait_until eval "curl -s $(at 0)/metrics | grep -q '^tsmkit_raft_level [2-9]'"
 }
