@@ -81,9 +81,13 @@ def damage_uploaded(w, rng):
     w.ship()
     new = [n for n in w.pool.objects() if n not in before and len(w.pool.get(n)) > 15000]
     if new:
-        damage_in_pool(w, w.pool, rng.choice(new), rng)
+        name = rng.choice(new)
+        damage_in_pool(w, w.pool, name, rng)
         w.ship("--check", "--read", ok=(5,))
         w.ship("--evict")
+        if name not in only_copies(w):  # an eviction reads back only the files that leave
+            w.ship("--read")
+        w.ship("--check", "--read")
     return new
 
 
