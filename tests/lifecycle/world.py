@@ -7,7 +7,7 @@ import time
 from collections import namedtuple
 
 from cluster import CLUSTERS
-from machine import expect
+from machine import expect, wait_for
 from model import Model
 from pools import POOLS
 from sites import SITES, files
@@ -84,6 +84,13 @@ class World:
             expect("leads the group" in done.err, "tsm-ship exits with 75", done.err)
             self.site.settle()
         return self.machine.run(*self.ship_command(*options, directory=directory), ok=ok)
+
+    def compact(self, *options, directory=None):
+        """A daemon that compacts by itself makes the command skip a shard (75)."""
+        command = "tsm-compact", "-d", directory or self.site.dir, *options
+        ok = (0,) if self.scene.site == "directory" else (0, 75)
+        if self.machine.run(*command, ok=ok).returncode:
+            wait_for("a compaction", lambda: self.machine.run(*command))
 
     def table(self, option):
         """Returns the rows of --list or --waiting."""

@@ -283,7 +283,7 @@ def compact(w, rng):
     for _ in range(4):
         w.age()
         before = w.local_files()
-        w.machine.run("tsm-compact", "-d", w.site.dir, "--cold", "0")
+        w.compact("--cold", "0")
         if before - w.local_files():
             return True
         store_batch(w, db, rp, rng)

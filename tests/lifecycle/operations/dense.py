@@ -17,11 +17,7 @@ def compact_command(directory, choice, *options):
 
 
 def convert(w, directory, choice, *options):
-    """A daemon that compacts by itself makes the command skip a shard (75)."""
-    command = compact_command(directory, choice, *options)
-    ok = (0,) if w.scene.site == "directory" else (0, 75)
-    if w.machine.run(*command, ok=ok).returncode:
-        wait_for("a conversion", lambda: w.machine.run(*command))
+    w.compact("--dense", choice, *options, directory=directory)
 
 
 def prepare(w):

@@ -65,7 +65,7 @@ def import_history(w, rng):
     data.store_batch(w, db, "autogen", rng)
     w.ship("--evict")
     if is_guarded(w.site.dir) and all(f.parts[1] != db for f in dense_files(w.site.dir)):
-        w.machine.run("tsm-compact", "-d", w.site.dir, "-b", db, "--cold", "0")  # --dense cold
+        w.compact("-b", db, "--cold", "0")  # --dense cold
         w.ship("--evict")
     expect(any(tail.parts[1] == db for tail in w.tails()), "imported history stays on disk")
     return True
