@@ -289,6 +289,21 @@ END
     [ -z "$(find "$shard" -name '*.tmp')" ]
 }
 
+@test "a move is outdated when a delete has come since its plan" {
+    no_daemon "it renames a file by hand"
+    rows 0 200 | tsm-ingest -b db
+    rows 400 200 | tsm-ingest -b db
+    rows 200 200 | tsm-ingest -b db
+    mv "$shard"/00000000{2,3}-000000001.tsm
+    tsm-compact --plan >plan
+    [ "$(grep -c ^move plan)" -eq 1 ]
+    tsm-query -b db 'DELETE FROM m WHERE time = 1600000300s'
+    run -75 --separate-stderr tsm-compact --run plan
+    [[ $stderr == *"out of date: "*"has been deleted from"* ]]
+    tsm-compact --cold 0
+    [ "$(tsm-inspect export "$shard" | grep -c ^m,)" -eq 1797 ]
+}
+
 @test "what is deleted is taken out; what is deleted wholly is removed" {
     files 4
     tsm-compact

@@ -60,13 +60,19 @@ static int execute(const struct power_compact *c, struct tsm_compaction_run *run
     bool converts = what->action == TSM_COMPACTION_MERGE &&
                     is_dense(c->fs, run->dir, what->inputs[0]) != what->dense;
     int rc = tsm_compaction_execute(run, what, err);
-    if (rc == TSM_ENOTFOUND && what->dense && strstr(err->msg, "takes no dense files"))
-        return TSM_OK; /* the guard was lifted meanwhile */
     if (rc == TSM_OK && converts)
         ++*(what->dense ? &c->done->to_dense : &c->done->to_tsm);
     c->done->n += rc == TSM_OK;
     c->done->several += run->figures.outputs > before + 1;
     return rc;
+}
+
+/* Since the plan, the guard was lifted, or a delete has come. */
+static bool is_outdated(const struct tsm_compaction *what, const struct tsm_err *err)
+{
+    if (what->action == TSM_COMPACTION_MOVE)
+        return strstr(err->msg, "has been deleted from");
+    return what->dense && strstr(err->msg, "takes no dense files");
 }
 
 /* What the planner finds, some of it perhaps. */
@@ -83,6 +89,10 @@ static int run_plan(const struct power_compact *c, struct tsm_compaction_run *ru
         rc = tsm_compaction_plan(c->fs, run->dir, ORACLE_DB, ORACLE_RP, id, &opt, NULL, &plan, err);
     for (size_t i = 0; i < plan.n && rc == TSM_OK && power_below(c->random, 10); i++) {
         rc = execute(c, run, &plan.items[i], err);
+        if (rc == TSM_ENOTFOUND && is_outdated(&plan.items[i], err)) {
+            rc = TSM_OK;
+            break; /* the rest may need its output */
+        }
     }
     tsm_compactions_release(&plan);
     return rc;

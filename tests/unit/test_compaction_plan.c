@@ -481,7 +481,7 @@ static void test_rules(void **state)
     verdict("move L1-1 > 3-1", TSM_OK, NULL);
     verdict("move L2-1 > 3-1", TSM_EPARSE, "overlaps file 500000001-000000001");
     verdict("move L1-1 > 3-2", TSM_EPARSE, "level of the input");
-    verdict("move L3-1 > 3-1", TSM_EPARSE, "tombstones");
+    verdict("move L3-1 > 3-1", TSM_ENOTFOUND, "deleted from");
     verdict("drop L3-1", TSM_OK, NULL);
     make_shard("1-2 a:0-9\n2-2 b:0-9 ~\n3-2 a:10-19\n5-2 a:20-29\nL1-1 a:5-6\nL2-1 c:0-1");
     verdict("merge 1-2 3-2 > 1-3", TSM_ECORRUPT, "000000002-000000002.tsm: is unreadable");

@@ -294,8 +294,9 @@ static int check_move(struct checking *k)
     if (set->nordered == 0 || c->output.generation > set->files[set->nordered - 1].name.generation)
         return tsm_err_set(k->err, TSM_EPARSE,
                            "the generation of output %s is above all of the ordered set", text);
-    if (set->files[k->first].tombstones)
-        return tsm_err_set(k->err, TSM_EPARSE, "a file with tombstones beside it cannot be moved");
+    if (set->files[k->first].tombstones) /* a delete may come at any time after the plan */
+        return tsm_err_set(k->err, TSM_ENOTFOUND,
+                           "%s: the input has been deleted from, and cannot be moved", set->dir);
     int rc = open_files(k, 0, k->first + 1);
     if (rc != TSM_OK)
         return rc;

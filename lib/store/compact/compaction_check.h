@@ -9,9 +9,9 @@
 #include "store/compact/file_set.h"
 #include "store/compact/overlap.h"
 
-/* Checks c against the shard as it is now. TSM_ENOTFOUND: an input is gone, or the output exists
- * already. TSM_ECORRUPT: rule 4 forbids it. TSM_EPARSE: it breaks another rule, which the message
- * names.
+/* Checks c against the shard as it is now. TSM_ENOTFOUND: an input is gone, the input of a move has
+ * tombstones, or the output exists already. TSM_ECORRUPT: rule 4 forbids it. TSM_EPARSE: it breaks
+ * another rule, which the message names.
  *
  * When only the inputs matter no file is opened, so a damaged input is noticed later. Until the
  * caller takes the shard's lock, files and tombstones may change. */
