@@ -5,6 +5,7 @@
 #include "base/alloc.h"
 #include "cluster/files_impl.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
 /* The tail of an evicted file stands for that file. */
@@ -18,25 +19,42 @@ static bool has_file(const struct tsm_snapshot_shard *s, struct tsm_str name)
     return false;
 }
 
-/* NULL is a shard without files. */
-static bool has_all(const struct tsm_snapshot_shard *s, const struct tsm_snapshot_shard *wanted)
+/* name: of a file, its tail or its tombstones. */
+static bool has_tombstones(const struct tsm_snapshot_shard *s, struct tsm_str name)
 {
-    for (size_t i = 0; wanted && i < wanted->n; i++)
-        if (!has_file(s, wanted->files[i].name))
+    struct tsm_buf tombstones = {0};
+    const char *dot = memchr(name.p, '.', name.n);
+    tsm_buf_printf(&tombstones, "%.*s.tombstone", (int)(dot ? (size_t)(dot - name.p) : name.n),
+                   name.p);
+    bool has = has_file(s, tsm_buf_view(&tombstones));
+    tsm_buf_release(&tombstones);
+    return has;
+}
+
+/* NULL is a shard without files. compacted: a file with tombstones is not wanted, because a
+ * compaction removes it without a replacement if it has no value left. */
+static bool has_all(const struct tsm_snapshot_shard *s, const struct tsm_snapshot_shard *wanted,
+                    bool compacted)
+{
+    for (size_t i = 0; wanted && i < wanted->n; i++) {
+        struct tsm_str name = wanted->files[i].name;
+        if (!has_file(s, name) && !(compacted && has_tombstones(wanted, name)))
             return false;
+    }
     return true;
 }
 
 /* A delete may have removed files since then, and a new file may have replaced some. */
 static bool lacks_own(struct tsm_data_node *n, uint64_t stored, uint64_t shard,
-                      const struct tsm_snapshot_shard *here)
+                      const struct tsm_snapshot_shard *here, bool compacted)
 {
     bool lacks = false;
     pthread_mutex_lock(&n->mutex);
     bool holds = n->known.index == stored && atomic_load(&n->deleted) <= stored;
     for (size_t i = 0; holds && i < n->known.n; i++)
         if (n->known.shards[i].shard == shard)
-            lacks = !has_all(here, &n->known.shards[i]) && has_all(&n->known.shards[i], here);
+            lacks = !has_all(here, &n->known.shards[i], compacted) &&
+                    has_all(&n->known.shards[i], here, false);
     pthread_mutex_unlock(&n->mutex);
     return lacks;
 }
@@ -52,7 +70,7 @@ static bool lacks_agreed(struct tsm_files *f, uint64_t shard, const struct tsm_s
     bool lacks = item && item->agreed &&
                  (tsm_snapshot_decode((const uint8_t *)item->agreed, item->nagreed, &list, NULL) !=
                       TSM_OK ||
-                  !has_all(here, list.shards));
+                  !has_all(here, list.shards, false));
     pthread_mutex_unlock(&f->mutex);
     tsm_snapshot_release(&list);
     return lacks;
@@ -63,14 +81,16 @@ int tsm_node_check_files(struct tsm_data_node *n, struct tsm_str db, struct tsm_
 {
     struct tsm_snapshot here = {0};
     uint64_t stored = atomic_load(&n->stored);
-    char *folder = tsm_path_shard(n->dir, db, rp, shard);
+    char *folder = tsm_path_shard(n->dir, db, rp, shard), *lock = tsm_path_shard_lock(folder);
     int rc = tsm_pin_check_links(n->fs, folder, err);
     if (rc == TSM_OK)
         rc = tsm_snapshot_list_shard(n->fs, n->dir, db, rp, shard, &here, err);
-    if (rc == TSM_OK &&
-        (lacks_own(n, stored, shard, here.shards) || lacks_agreed(n->files, shard, here.shards)))
+    /* Any compaction leaves its lock file. An empty mount point has none. */
+    if (rc == TSM_OK && (lacks_own(n, stored, shard, here.shards, tsm_fs_exists(n->fs, lock)) ||
+                         lacks_agreed(n->files, shard, here.shards)))
         rc = tsm_err_set(err, TSM_EBUSY, "%s: files are missing; is a disk not mounted?", folder);
     tsm_snapshot_release(&here);
+    tsm_free(lock);
     tsm_free(folder);
     return rc;
 }

@@ -462,8 +462,44 @@ drop_first_shard() {
     mkdir dir1/data/x/autogen/1
     run -75 cluster --timeout 1s move x.m 1
     [[ $output == *'autogen/1: files are missing'* ]]
+    touch dir1/data/x/autogen/1/lock # no compaction drops a file without tombstones
+    run -75 cluster --timeout 1s move x.m 1
     mv aside/* dir1/data/x/autogen/1
     cluster move x.m 1
+    arrived
+}
+
+@test "an empty mount point stops a move, although its files had tombstones" {
+    twins
+    fill
+    stop 1
+    node 1 --map "$(at 0)"
+    wait_until must 2 "DELETE FROM m, r WHERE host = 'h0'"
+    stop 1
+    node 1 --map "$(at 0)"
+    mv dir1/data/x/autogen/1 aside
+    ls aside/*.tombstone
+    mkdir dir1/data/x/autogen/1
+    run -75 cluster --timeout 1s move x.m 1
+    [[ $output == *'autogen/1: files are missing'* ]]
+}
+
+@test "a file that a compaction has dropped does not stop a move" {
+    local rows
+    twins
+    fill
+    cluster place x.gone 2
+    mapfile -t rows < <(awk -v week=$WEEK 'BEGIN {
+        for (i = 0; i < 6000; i++) print "gone v=" rand() " " 4 * week + i }')
+    put 204 2 "" "${rows[@]}"
+    tsm-ship -d dir1 --to "file://$PWD/pool"
+    tsm-compact -d dir1 --cold 0
+    tsm-ship -d dir1 --to "file://$PWD/pool" --evict --older-than 1d
+    must 2 'DELETE FROM gone'
+    tsm-ship -d dir1 --fetch
+    run -0 tsm-compact -v -d dir1 --cold 0
+    [[ $output == *'drop 1 file'* ]]
+    cluster --timeout 5s move x.m 1
     arrived
 }
 
