@@ -19,15 +19,14 @@ static bool has_file(const struct tsm_snapshot_shard *s, struct tsm_str name)
     return false;
 }
 
-/* name: of a file, its tail or its tombstones. */
-static bool has_tombstones(const struct tsm_snapshot_shard *s, struct tsm_str name)
+/* Whether s has a file like `name`, but with this end. */
+static bool has_sibling(const struct tsm_snapshot_shard *s, struct tsm_str name, const char *end)
 {
-    struct tsm_buf tombstones = {0};
+    struct tsm_buf other = {0};
     const char *dot = memchr(name.p, '.', name.n);
-    tsm_buf_printf(&tombstones, "%.*s.tombstone", (int)(dot ? (size_t)(dot - name.p) : name.n),
-                   name.p);
-    bool has = has_file(s, tsm_buf_view(&tombstones));
-    tsm_buf_release(&tombstones);
+    tsm_buf_printf(&other, "%.*s%s", (int)(dot ? (size_t)(dot - name.p) : name.n), name.p, end);
+    bool has = has_file(s, tsm_buf_view(&other));
+    tsm_buf_release(&other);
     return has;
 }
 
@@ -38,7 +37,8 @@ static bool has_all(const struct tsm_snapshot_shard *s, const struct tsm_snapsho
 {
     for (size_t i = 0; wanted && i < wanted->n; i++) {
         struct tsm_str name = wanted->files[i].name;
-        if (!has_file(s, name) && !(compacted && has_tombstones(wanted, name)))
+        if (!has_file(s, name) && (!compacted || !has_sibling(wanted, name, ".tombstone") ||
+                                   has_sibling(s, name, ".tsm")))
             return false;
     }
     return true;

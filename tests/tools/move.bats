@@ -469,7 +469,7 @@ drop_first_shard() {
     arrived
 }
 
-@test "an empty mount point stops a move, although its files had tombstones" {
+@test "an empty mount point or lost tombstones stop a move after a delete" {
     twins
     fill
     stop 1
@@ -480,6 +480,9 @@ drop_first_shard() {
     mv dir1/data/x/autogen/1 aside
     ls aside/*.tombstone
     mkdir dir1/data/x/autogen/1
+    run -75 cluster --timeout 1s move x.m 1
+    [[ $output == *'autogen/1: files are missing'* ]]
+    mv aside/*.tsm aside/lock dir1/data/x/autogen/1
     run -75 cluster --timeout 1s move x.m 1
     [[ $output == *'autogen/1: files are missing'* ]]
 }
