@@ -145,8 +145,8 @@ WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthre
 	tsm_raft_peers_open tsm_raft_peers_close tsm_raft_peers_send tsm_raft_peers_ask tsm_raft_answer_write tsm_raft_random \
 	tsm_raft_log_open tsm_raft_log_set_member tsm_raft_pending_settle tsm_raft_pending_find tsm_raft_read_index tsm_node_apply \
 	tsm_engine_write_to tsm_senders_find tsm_map_digest tsm_entry_level_known snappy_compress tsm_curl_load tsm_listen_tcp tsm_cpu_count \
-	tsm_watch_new tsm_watch_free tsm_watch_add tsm_watch_remove MHD_start_daemon MHD_quiesce_daemon MHD_stop_daemon MHD_get_daemon_info MHD_get_connection_info \
-	MHD_set_connection_option MHD_suspend_connection MHD_resume_connection MHD_get_connection_values MHD_get_connection_values_n \
+	tsm_watch_new tsm_watch_free tsm_watch_add tsm_watch_remove tsm_loops_start tsm_loops_retire tsm_loops_have_ended tsm_loops_stop \
+	tsm_loop_resume MHD_get_connection_info MHD_set_connection_option MHD_suspend_connection MHD_get_connection_values MHD_get_connection_values_n \
 	MHD_lookup_connection_value MHD_create_response_from_buffer MHD_create_response_from_callback MHD_add_response_header \
 	MHD_queue_response MHD_destroy_response
 $(BUILD)/tests/world/%.o: override CPPFLAGS += -Itests/unit -Itests/torture

@@ -82,10 +82,9 @@ void sim_http_hang_up(unsigned place)
 /* ---- the server: libmicrohttpd --------------------------------------------------------------- */
 
 struct MHD_Daemon {
-    struct tsm_listener *listener;
+    struct tsm_loop loop;
     struct sim_process *process;
     unsigned place, connections;
-    union MHD_DaemonInfo info;
 };
 
 struct MHD_Connection {
@@ -157,47 +156,45 @@ void __wrap_tsm_watch_remove(struct tsm_watch *w, struct tsm_request *r)
     r->connection->watch = NULL;
 }
 
-struct MHD_Daemon *__wrap_MHD_start_daemon(unsigned flags, uint16_t port,
-                                           MHD_AcceptPolicyCallback accept, void *accept_ctx,
-                                           MHD_AccessHandlerCallback handler, void *listener, ...);
-struct MHD_Daemon *__wrap_MHD_start_daemon(unsigned flags, uint16_t port,
-                                           MHD_AcceptPolicyCallback accept, void *accept_ctx,
-                                           MHD_AccessHandlerCallback handler, void *listener, ...)
+int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
+                           struct tsm_err *err);
+int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
+                           struct tsm_err *err)
 {
     struct MHD_Daemon *d = tsm_calloc(1, sizeof *d);
-    (void)flags, (void)port, (void)accept, (void)accept_ctx, (void)handler;
-    d->listener = listener;
+    (void)n, (void)start, (void)ctx, (void)err;
+    d->loop.listener = l;
+    d->loop.daemon = d;
+    l->loops = &d->loop;
     d->process = sim_process_here();
-    d->place = (unsigned)(d->listener->fd - NO_DESCRIPTOR);
+    d->place = (unsigned)(l->fd - NO_DESCRIPTOR);
     http.places[d->place] = (struct place){d, ++http.serial};
-    return d;
+    return TSM_OK;
 }
 
-MHD_socket __wrap_MHD_quiesce_daemon(struct MHD_Daemon *d);
-MHD_socket __wrap_MHD_quiesce_daemon(struct MHD_Daemon *d)
+void __wrap_tsm_loops_retire(struct tsm_listener *l);
+void __wrap_tsm_loops_retire(struct tsm_listener *l)
 {
+    const struct MHD_Daemon *d = l->loops->daemon;
+    atomic_store(&l->retired, true);
     if (http.places[d->place].daemon == d)
         http.places[d->place].daemon = NULL; /* the connections stay */
-    return MHD_INVALID_SOCKET;
 }
 
-void __wrap_MHD_stop_daemon(struct MHD_Daemon *d);
-void __wrap_MHD_stop_daemon(struct MHD_Daemon *d)
+bool __wrap_tsm_loops_have_ended(struct tsm_listener *l);
+bool __wrap_tsm_loops_have_ended(struct tsm_listener *l)
 {
-    __wrap_MHD_quiesce_daemon(d);
+    return atomic_load(&l->retired) && !l->loops->daemon->connections;
+}
+
+void __wrap_tsm_loops_stop(struct tsm_listener *l);
+void __wrap_tsm_loops_stop(struct tsm_listener *l)
+{
+    struct MHD_Daemon *d = l->loops->daemon;
+    __wrap_tsm_loops_retire(l);
     while (d->connections)
         sim_wait(d, INT64_MAX);
     tsm_free(d);
-}
-
-const union MHD_DaemonInfo *__wrap_MHD_get_daemon_info(struct MHD_Daemon *d,
-                                                       enum MHD_DaemonInfoType type, ...);
-const union MHD_DaemonInfo *__wrap_MHD_get_daemon_info(struct MHD_Daemon *d,
-                                                       enum MHD_DaemonInfoType type, ...)
-{
-    (void)type;
-    d->info.num_connections = d->connections;
-    return &d->info;
 }
 
 const union MHD_ConnectionInfo *
@@ -238,9 +235,10 @@ void __wrap_MHD_suspend_connection(struct MHD_Connection *c)
     c->suspended = true;
 }
 
-void __wrap_MHD_resume_connection(struct MHD_Connection *c);
-void __wrap_MHD_resume_connection(struct MHD_Connection *c)
+void __wrap_tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c);
+void __wrap_tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c)
 {
+    (void)loop;
     c->suspended = false;
     sim_wake(c);
 }
@@ -379,7 +377,7 @@ static bool hand_over(struct MHD_Connection *c, const char *piece, size_t n)
 {
     const struct exchange *x = c->exchange;
     const char *head = (const char *)x->head.data;
-    enum MHD_Result rc = tsm_on_request(c->daemon->listener, c, head + x->uri, head + x->method,
+    enum MHD_Result rc = tsm_on_request(&c->daemon->loop, c, head + x->uri, head + x->method,
                                         head + x->version, piece, &n, &c->request);
     wait_while_suspended(c);
     return rc == MHD_YES;
@@ -442,9 +440,9 @@ static void serve_connection(void *arg)
     c.address = (struct sockaddr_in){.sin_family = AF_INET,
                                      .sin_addr.s_addr = htonl(0x0a000000u + x->from)};
     d->connections++;
-    tsm_on_connection(d->listener, &c, &c.context, MHD_CONNECTION_NOTIFY_STARTED);
+    tsm_on_connection(&d->loop, &c, &c.context, MHD_CONNECTION_NOTIFY_STARTED);
     char *uri = tsm_strdup((char *)x->head.data + x->uri); /* the handler changes it */
-    c.request = tsm_on_uri(d->listener, uri, &c);
+    c.request = tsm_on_uri(&d->loop, uri, &c);
     bool complete = serve_request(&c) && send_body(&c);
     if (c.response) {
         sim_enter_world();
@@ -457,10 +455,10 @@ static void serve_connection(void *arg)
     x->broken = !complete;
     x->answered = true;
     sim_wake(x);
-    tsm_on_completed(d->listener, &c, &c.request,
+    tsm_on_completed(&d->loop, &c, &c.request,
                      complete && !x->client_gone ? MHD_REQUEST_TERMINATED_COMPLETED_OK
                                                  : MHD_REQUEST_TERMINATED_WITH_ERROR);
-    tsm_on_connection(d->listener, &c, &c.context, MHD_CONNECTION_NOTIFY_CLOSED);
+    tsm_on_connection(&d->loop, &c, &c.context, MHD_CONNECTION_NOTIFY_CLOSED);
     tsm_free(uri);
     d->connections--;
     sim_wake(d);

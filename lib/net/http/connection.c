@@ -1,7 +1,7 @@
 /*
  * net/http/connection.c: what becomes of a request on its way through a connection.
  *
- * libmicrohttpd reads and writes, on a few threads with an epoll set each. The head of a request
+ * libmicrohttpd reads and writes, on a few threads (loop.c). The head of a request
  * decides whether its body is wanted: who has to log in does so first. A request is received into
  * memory of its own, and handed to its handler when it is complete. One that waits for something (a
  * password's hash, a disk, a query) has its connection suspended meanwhile, so that no thread of
@@ -88,7 +88,7 @@ static bool suspend(struct tsm_request *r)
 void tsm_request_answer(struct tsm_request *r)
 {
     atomic_store(&r->phase, TSM_PHASE_ANSWER);
-    MHD_resume_connection(r->connection);
+    tsm_loop_resume(r->loop, r->connection);
 }
 
 void tsm_request_done(struct tsm_request *r)
@@ -186,7 +186,7 @@ void tsm_request_unwatch(struct tsm_request *r)
 
 static void go_on_with_head(struct tsm_request *r)
 {
-    MHD_resume_connection(r->connection); /* MHD calls tsm_on_request() again */
+    tsm_loop_resume(r->loop, r->connection); /* MHD calls tsm_on_request() again */
     tsm_request_leave(r);
 }
 
@@ -302,7 +302,7 @@ void tsm_on_connection(void *cls, struct MHD_Connection *c, void **context,
     struct tsm_visit *v = *context;
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         *context = tsm_visit_begin(
-            &((struct tsm_listener *)cls)->visits,
+            &((struct tsm_loop *)cls)->listener->visits,
             MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
     } else if (v) {
         if (v->early)

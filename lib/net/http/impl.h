@@ -2,6 +2,7 @@
 #ifndef TSM_NET_HTTP_IMPL_H
 #define TSM_NET_HTTP_IMPL_H
 
+#include "net/http/loop.h"
 #include "net/http/request.h"
 #include "net/http/settings.h"
 #include "net/http/visit.h"
@@ -10,10 +11,12 @@
 
 struct tsm_listener {
     struct tsm_http *server;
-    struct MHD_Daemon *daemon;
-    bool local;   /* the Unix socket */
-    int fd;       /* listens; libmicrohttpd may use it until its daemon has stopped */
-    bool retired; /* only its open connections are still served, and fd is ours to close */
+    bool local;            /* the Unix socket */
+    int fd;                /* listens */
+    atomic_uint accepting; /* loops that still use fd */
+    atomic_bool retired;   /* only its open connections are still served */
+    struct tsm_loop *loops;
+    unsigned nloops;
     struct tsm_visits visits;
     struct tsm_listener *next;
 };
@@ -54,7 +57,7 @@ enum tsm_phase {
     TSM_PHASE_ENDED, /* the connection is gone, or serves another request */
 };
 
-struct tsm_request *tsm_request_new(struct tsm_listener *l, struct MHD_Connection *c,
+struct tsm_request *tsm_request_new(struct tsm_loop *loop, struct MHD_Connection *c,
                                     const char *uri);
 /* Reads the head, when all of it has come. May set an answer already. */
 void tsm_request_begin(struct tsm_request *r, const char *method, const char *version);
@@ -74,7 +77,7 @@ void tsm_request_unref(struct tsm_request *r);
  * reading its body. It clears them after each request, so an open connection holds them all. */
 enum { TSM_CONNECTION_MEMORY = 256 << 10 };
 
-/* ---- what libmicrohttpd calls (connection.c); cls is the listener ---------------------------- */
+/* ---- what libmicrohttpd calls (connection.c); cls is the loop -------------------------------- */
 
 enum { TSM_IDLE_TIMEOUT = 600 }; /* seconds for which a connection without a request may stay */
 

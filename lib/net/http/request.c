@@ -43,14 +43,16 @@ static uint64_t address_of(struct MHD_Connection *c)
                                      : tsm_hash(tsm_str((const char *)six, 8));
 }
 
-struct tsm_request *tsm_request_new(struct tsm_listener *l, struct MHD_Connection *c,
+struct tsm_request *tsm_request_new(struct tsm_loop *loop, struct MHD_Connection *c,
                                     const char *uri)
 {
+    const struct tsm_listener *l = loop->listener;
     struct tsm_request *r = tsm_calloc(1, sizeof *r);
     r->server = l->server;
     r->app = l->server->app;
     r->local = l->local;
     r->connection = c;
+    r->loop = loop;
     r->address = address_of(c);
     tsm_account_init(&r->account, r->app->memory, 0);
     atomic_store(&r->refs, 1);

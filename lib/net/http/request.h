@@ -69,6 +69,7 @@ struct tsm_request {
     const struct tsm_application *app;
     struct tsm_settings *settings;
     struct MHD_Connection *connection;
+    struct tsm_loop *loop; /* that serves the connection */
     atomic_uint refs;
     atomic_int phase;                    /* enum tsm_phase */
     uint64_t address;                    /* a hash of the client's */

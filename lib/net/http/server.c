@@ -3,8 +3,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
@@ -71,96 +69,79 @@ static void tell_connections(const struct tsm_http *s, const struct tsm_http_opt
 
 static void free_listener(struct tsm_listener *l)
 {
-    if (l->daemon)
-        MHD_stop_daemon(l->daemon);
-    if (l->retired)
-        close(l->fd);
+    tsm_loops_stop(l);
     tsm_visits_release(&l->visits);
     tsm_free(l);
+}
+
+struct pem {
+    const struct tsm_http_options *opt; /* names the files */
+    struct tsm_buf certificate, key;
+};
+
+/* ctx is a struct pem, or NULL without TLS. */
+static int start_daemon(struct tsm_loop *loop, void *ctx, struct tsm_err *err)
+{
+    struct pem *pem = ctx;
+    struct MHD_OptionItem tls[3] = {{MHD_OPTION_END, 0, NULL}};
+    if (pem) {
+        tls[0] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0,
+                                         tsm_buf_cstr(&pem->certificate)};
+        tls[1] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, tsm_buf_cstr(&pem->key)};
+    }
+    loop->daemon = MHD_start_daemon(
+        MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
+            MHD_USE_PEDANTIC_CHECKS | (pem ? MHD_USE_TLS : 0),
+        0, NULL, NULL, tsm_on_request, loop, MHD_OPTION_EXTERNAL_LOGGER, on_mhd_log, NULL,
+        MHD_OPTION_URI_LOG_CALLBACK, tsm_on_uri, loop, MHD_OPTION_NOTIFY_CONNECTION,
+        tsm_on_connection, loop, MHD_OPTION_NOTIFY_COMPLETED, tsm_on_completed, loop,
+        MHD_OPTION_CONNECTION_LIMIT, loop->limit, MHD_OPTION_CONNECTION_TIMEOUT,
+        (unsigned)TSM_IDLE_TIMEOUT, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)TSM_CONNECTION_MEMORY, MHD_OPTION_CONNECTION_MEMORY_INCREMENT,
+        (size_t)CONNECTION_STEP, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+    if (loop->daemon)
+        return TSM_OK;
+    if (!pem)
+        return tsm_err_set(err, TSM_EIO, "the HTTP server does not start");
+    return tsm_err_set(err, TSM_EUSAGE, "%s, %s: not a certificate and its key",
+                       pem->opt->tls_certificate,
+                       pem->opt->tls_key ? pem->opt->tls_key : pem->opt->tls_certificate);
 }
 
 /* Starts to serve the connections of a listening socket. Takes fd over, also on failure. */
 static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt, int fd,
                           bool local, struct tsm_err *err)
 {
-    struct tsm_buf certificate = {0}, key = {0};
+    struct pem pem = {.opt = opt};
     bool tls = !local && opt->tls_certificate;
     int rc = TSM_OK;
     if (tls) {
-        rc = tsm_fs_read_file(&tsm_fs_posix, opt->tls_certificate, PEM_MAX, &certificate, err);
+        rc = tsm_fs_read_file(&tsm_fs_posix, opt->tls_certificate, PEM_MAX, &pem.certificate, err);
         if (rc == TSM_OK)
             rc = tsm_fs_read_file(&tsm_fs_posix, opt->tls_key ? opt->tls_key : opt->tls_certificate,
-                                  PEM_MAX, &key, err);
+                                  PEM_MAX, &pem.key, err);
     }
     struct tsm_listener *l = tsm_calloc(1, sizeof *l);
     l->server = s;
     l->local = local;
     l->fd = fd;
-    unsigned threads = local ? 1 : thread_count(opt);
-    struct MHD_OptionItem extra[4];
-    size_t n = 0;
-    if (tls) {
-        extra[n++] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0,
-                                             tsm_buf_cstr(&certificate)};
-        extra[n++] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, tsm_buf_cstr(&key)};
-    }
-    if (threads > 1)
-        extra[n++] = (struct MHD_OptionItem){MHD_OPTION_THREAD_POOL_SIZE, (intptr_t)threads, NULL};
-    extra[n] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
-    unsigned most = connections_most(s, opt, local);
-    tsm_visits_init(&l->visits, most);
-    /* MHD's own limit is a little higher: tsm_visit_begin() closes connections above `most`,
-     * which takes a moment. */
-    unsigned limit = most + most / 16 + threads;
-    if (rc == TSM_OK) {
-        l->daemon = MHD_start_daemon(
-            MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
-                MHD_USE_PEDANTIC_CHECKS | (tls ? MHD_USE_TLS : 0),
-            0, NULL, NULL, tsm_on_request, l, MHD_OPTION_EXTERNAL_LOGGER, on_mhd_log, NULL,
-            MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_URI_LOG_CALLBACK, tsm_on_uri, l,
-            MHD_OPTION_NOTIFY_CONNECTION, tsm_on_connection, l, MHD_OPTION_NOTIFY_COMPLETED,
-            tsm_on_completed, l, MHD_OPTION_CONNECTION_LIMIT, limit, MHD_OPTION_CONNECTION_TIMEOUT,
-            (unsigned)TSM_IDLE_TIMEOUT, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-            (size_t)TSM_CONNECTION_MEMORY, MHD_OPTION_CONNECTION_MEMORY_INCREMENT,
-            (size_t)CONNECTION_STEP, MHD_OPTION_ARRAY, extra, MHD_OPTION_END);
-        if (!l->daemon)
-            rc = tls ? tsm_err_set(err, TSM_EUSAGE, "%s, %s: not a certificate and its key",
-                                   opt->tls_certificate,
-                                   opt->tls_key ? opt->tls_key : opt->tls_certificate)
-                     : tsm_err_set(err, TSM_EIO, "the HTTP server does not start");
-    }
-    tsm_buf_release(&certificate);
-    if (key.len)
-        memset(key.data, 0, key.len);
-    tsm_buf_release(&key);
-    if (rc != TSM_OK) {
+    tsm_visits_init(&l->visits, connections_most(s, opt, local));
+    if (rc == TSM_OK)
+        rc = tsm_loops_start(l, local ? 1 : thread_count(opt), start_daemon, tls ? &pem : NULL,
+                             err);
+    else
         close(fd);
+    tsm_buf_release(&pem.certificate);
+    if (pem.key.len)
+        memset(pem.key.data, 0, pem.key.len);
+    tsm_buf_release(&pem.key);
+    if (rc != TSM_OK) {
         free_listener(l);
         return rc;
     }
     l->next = s->listeners;
     s->listeners = l;
     return TSM_OK;
-}
-
-/* Stops to accept connections; the open ones are still served. */
-static void retire(struct tsm_listener *l)
-{
-    if (!l->retired)
-        (void)MHD_quiesce_daemon(l->daemon);
-    l->retired = true;
-}
-
-/* The same, and clients are refused. MHD_quiesce_daemon() of 0.9.75 aborts if one of its threads
- * removes the socket from epoll at the same moment. So the descriptor becomes one that is never
- * ready, which closes the socket. */
-static void close_socket(struct tsm_listener *l)
-{
-    int idle = eventfd(0, EFD_CLOEXEC);
-    if (idle < 0 || dup3(idle, l->fd, O_CLOEXEC) < 0)
-        retire(l);
-    if (idle >= 0)
-        close(idle);
 }
 
 /* ---- threads --------------------------------------------------------------------------------- */
@@ -284,7 +265,7 @@ void tsm_http_stop(struct tsm_http *s, int64_t grace)
 {
     int64_t until = tsm_monotonic() + grace;
     for (struct tsm_listener *l = s->listeners; l; l = l->next)
-        close_socket(l);
+        tsm_loops_retire(l);
     pthread_mutex_lock(&s->mutex);
     s->stopping = true;
     while (is_active(s) && tsm_monotonic() < until)
@@ -305,16 +286,16 @@ void tsm_http_stop(struct tsm_http *s, int64_t grace)
 static int renew_tls(struct tsm_http *s, const struct tsm_http_options *opt, struct tsm_err *err)
 {
     struct tsm_listener *old = s->listeners;
-    while (old && (old->local || old->retired))
+    while (old && (old->local || atomic_load(&old->retired)))
         old = old->next;
     if (!old)
         return TSM_OK;
-    int fd = dup(old->fd);
+    int fd = fcntl(old->fd, F_DUPFD_CLOEXEC, 0);
     if (fd < 0)
         return tsm_err_sys(err, errno, "renew the certificate");
     int rc = start_listener(s, opt, fd, false, err);
     if (rc == TSM_OK)
-        retire(old);
+        tsm_loops_retire(old);
     return rc;
 }
 
@@ -323,9 +304,7 @@ static void sweep(struct tsm_http *s)
 {
     for (struct tsm_listener **at = &s->listeners; *at;) {
         struct tsm_listener *l = *at;
-        const union MHD_DaemonInfo *info =
-            l->retired ? MHD_get_daemon_info(l->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS) : NULL;
-        if (!info || info->num_connections) {
+        if (!tsm_loops_have_ended(l)) {
             at = &l->next;
             continue;
         }

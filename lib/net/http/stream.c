@@ -70,7 +70,7 @@ static void wake(struct tsm_stream *s)
     if (!s->parked)
         return;
     s->parked = false;
-    MHD_resume_connection(s->r->connection);
+    tsm_loop_resume(s->r->loop, s->r->connection);
 }
 
 /*

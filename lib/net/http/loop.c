@@ -1,0 +1,179 @@
+/*
+ * net/http/loop.c: the event loops of a listener.
+ *
+ * libmicrohttpd gets neither threads nor the listening socket, for three faults of 0.9.75:
+ * - After a full batch of 128 events it waits for more before it serves them. MHD_run() never waits.
+ * - MHD_quiesce_daemon() aborts if one of its threads removes the socket from epoll at that moment.
+ * - A start that fails closes the socket in some cases only.
+ */
+#include "net/http/loop.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
+#include "base/time.h"
+#include "net/http/impl.h"
+
+#include "base/banned.h"
+
+enum {
+    ACCEPTS = 10,   /* in a row; then the open connections and the other loops have their turn */
+    RETRY_MS = 100, /* after accept() has failed, as when no descriptor is left */
+};
+
+/* ---- the thread ------------------------------------------------------------------------------ */
+
+static unsigned connections_of(const struct tsm_loop *loop)
+{
+    return MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections;
+}
+
+/* False: accept() has failed, and would fail again at once. */
+static bool accept_some(struct tsm_loop *loop)
+{
+    struct tsm_listener *l = loop->listener;
+    for (int i = 0; i < ACCEPTS && connections_of(loop) < loop->limit && !atomic_load(&l->retired);
+         i++) {
+        struct sockaddr_storage from;
+        socklen_t size = sizeof from;
+        int fd = accept4(l->fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        if (fd < 0)
+            return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
+        /* Without memory it closes the connection, which tells the client. */
+        (void)MHD_add_connection(loop->daemon, fd, (struct sockaddr *)&from, size);
+    }
+    return true;
+}
+
+/* Waits until there is work, at most that many milliseconds. True: a client waits at the listening
+ * socket, which may be -1. */
+static bool wait_for_work(struct tsm_loop *loop, int listening, int most)
+{
+    MHD_UNSIGNED_LONG_LONG due;
+    eventfd_t wakes;
+    struct pollfd ready[] = {
+        {.fd = listening, .events = POLLIN},
+        {.fd = loop->wake, .events = POLLIN},
+        {.fd = MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
+         .events = POLLIN},
+    };
+    if (MHD_get_timeout(loop->daemon, &due) == MHD_YES && due < (unsigned)most)
+        most = (int)due;
+    if (poll(ready, sizeof ready / sizeof *ready, most) <= 0)
+        return false;
+    if (ready[1].revents)
+        (void)eventfd_read(loop->wake, &wakes);
+    return ready[0].revents;
+}
+
+/* The last loop that leaves the listening socket closes it. */
+static void leave_socket(struct tsm_listener *l)
+{
+    if (atomic_fetch_sub(&l->accepting, 1) == 1)
+        close(l->fd);
+}
+
+static void *run_thread(void *arg)
+{
+    struct tsm_loop *loop = arg;
+    struct tsm_listener *l = loop->listener;
+    const atomic_bool *stop = &loop->thread.stop;
+    int64_t retry = 0;
+    (void)tsm_job_wait(&loop->thread, INT64_MAX); /* until all loops have their threads */
+    while (!atomic_load(stop) && !atomic_load(&l->retired)) {
+        bool paused = retry && tsm_monotonic() < retry;
+        bool takes = !paused && connections_of(loop) < loop->limit;
+        if (wait_for_work(loop, takes ? l->fd : -1, paused ? RETRY_MS : INT_MAX))
+            retry = accept_some(loop) ? 0 : tsm_monotonic() + RETRY_MS * TSM_MSEC;
+        (void)MHD_run(loop->daemon);
+    }
+    leave_socket(l);
+    while (!atomic_load(stop) && connections_of(loop)) {
+        (void)wait_for_work(loop, -1, INT_MAX);
+        (void)MHD_run(loop->daemon);
+    }
+    atomic_store(&loop->ended, true);
+    return NULL;
+}
+
+static void wake(struct tsm_loop *loop)
+{
+    (void)eventfd_write(loop->wake, 1); /* fails only if it is set already */
+}
+
+void tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c)
+{
+    atomic_fetch_add(&loop->resuming, 1); /* c may end before the loop is woken */
+    MHD_resume_connection(c);
+    wake(loop);
+    atomic_fetch_sub(&loop->resuming, 1);
+}
+
+/* ---- start and stop -------------------------------------------------------------------------- */
+
+static int start_loop(struct tsm_loop *loop, tsm_loop_daemon *start, void *ctx, struct tsm_err *err)
+{
+    loop->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (loop->wake < 0)
+        return tsm_err_sys(err, errno, "start the HTTP server");
+    int rc = start(loop, ctx, err);
+    return rc == TSM_OK ? tsm_job_start(&loop->thread, run_thread, loop, err) : rc;
+}
+
+int tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
+                    struct tsm_err *err)
+{
+    /* Together a little above the listener's limit: tsm_visit_begin() closes connections above
+     * that, which takes a moment. */
+    unsigned limit = (l->visits.most + l->visits.most / 16) / n + 1;
+    int rc = TSM_OK;
+    l->loops = tsm_calloc(n, sizeof *l->loops);
+    atomic_store(&l->accepting, 1); /* this thread's */
+    while (l->nloops < n && rc == TSM_OK) {
+        struct tsm_loop *loop = &l->loops[l->nloops++];
+        loop->listener = l;
+        loop->limit = limit;
+        rc = start_loop(loop, start, ctx, err);
+        atomic_fetch_add(&l->accepting, rc == TSM_OK);
+    }
+    leave_socket(l);
+    for (unsigned i = 0; i < n && rc == TSM_OK; i++)
+        tsm_job_wake(&l->loops[i].thread);
+    return rc;
+}
+
+void tsm_loops_retire(struct tsm_listener *l)
+{
+    atomic_store(&l->retired, true);
+    for (unsigned i = 0; i < l->nloops; i++)
+        wake(&l->loops[i]);
+}
+
+bool tsm_loops_have_ended(struct tsm_listener *l)
+{
+    for (unsigned i = 0; i < l->nloops; i++)
+        if (!atomic_load(&l->loops[i].ended) || atomic_load(&l->loops[i].resuming))
+            return false;
+    return true;
+}
+
+void tsm_loops_stop(struct tsm_listener *l)
+{
+    for (unsigned i = 0; i < l->nloops; i++) {
+        struct tsm_loop *loop = &l->loops[i];
+        tsm_job_cancel(&loop->thread);
+        if (loop->wake < 0)
+            continue;
+        wake(loop);
+        tsm_job_stop(&loop->thread);
+        if (loop->daemon)
+            MHD_stop_daemon(loop->daemon);
+        close(loop->wake);
+    }
+    tsm_free(l->loops);
+}
