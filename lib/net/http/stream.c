@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "net/http/loop.h"
 #include "net/http/request.h"
 
 #include "base/banned.h"
