@@ -30,15 +30,22 @@ def kill(w, rng, command, most=12):
 @contextlib.contextmanager
 def beside(w, process):
     """The paused process goes on after the block, or earlier if the block waits for its locks."""
-    timer = threading.Timer(0.3, process.send_signal, [signal.SIGCONT])
-    timer.start()
+    ended = threading.Event()
+
+    def go_on():
+        # Only once: a SIGCONT during the leak check of a sanitizer makes that wait for ever.
+        ended.wait(0.3)
+        process.send_signal(signal.SIGCONT)
+
+    thread = threading.Thread(target=go_on)
+    thread.start()
     w.machine.crowded = True
     try:
         yield
     finally:
         w.machine.crowded = False
-        timer.cancel()
-        process.send_signal(signal.SIGCONT)
+        ended.set()
+        thread.join()
 
 
 @operation()
