@@ -2,7 +2,7 @@
  * net/http/loop.c: the event loops of a listener.
  *
  * libmicrohttpd gets neither threads nor the listening socket, for three faults of 0.9.75:
- * - After a full batch of 128 events it waits for more before it serves them. MHD_run() never waits.
+ * - After a full batch of 128 events it waits for more before serving them. MHD_run() never waits.
  * - MHD_quiesce_daemon() aborts if one of its threads removes the socket from epoll at that moment.
  * - A start that fails closes the socket in some cases only.
  */
