@@ -22,6 +22,8 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "base/wait.h"
+#include "net/http/request.h"
 #include "served.h"
 #include "temp_dir.h"
 
@@ -570,6 +572,62 @@ static void test_stop_waits_for_writes(void **state)
     set_mode(TAKE);
 }
 
+/* A thread that is not the server's holds the last reference to a request, and frees it slowly. */
+static struct {
+    pthread_t thread;
+    struct tsm_application app;
+    void (*release)(struct tsm_request *r);
+    atomic_bool begun, ended;
+} last;
+
+static void release_slowly(struct tsm_request *r)
+{
+    atomic_store(&last.begun, true);
+    tsm_sleep(300 * TSM_MSEC, NULL);
+    last.release(r);
+    atomic_store(&last.ended, true);
+}
+
+static void *leave_last(void *request)
+{
+    struct tsm_request *r = request;
+    tsm_request_status(r, 204);
+    tsm_request_answer(r);
+    while (atomic_load(&r->refs) > 1)
+        tsm_sleep(TSM_MSEC, NULL);
+    last.app = *r->app;
+    last.release = last.app.release;
+    last.app.release = release_slowly;
+    r->app = &last.app;
+    tsm_request_leave(r);
+    return NULL;
+}
+
+static void answer_elsewhere(struct tsm_request *r)
+{
+    pthread_create(&last.thread, NULL, leave_last, r);
+}
+
+static void test_stop_waits_until_requests_are_freed(void **state)
+{
+    static const struct tsm_route route = {"GET", "/last", TSM_ROUTE_WAITS, answer_elsewhere};
+    static const struct tsm_routes routes = {.list = &route, .n = 1};
+    struct tsm_buf answer = {0};
+    (void)state;
+    served.more = &routes;
+    start_server(NULL);
+    served.more = NULL;
+    assert_int_equal(ask(GET("/last"), &answer), 204);
+    for (int i = 0; i < 30000 && !atomic_load(&last.begun); i++)
+        tsm_sleep(TSM_MSEC, NULL);
+    assert_true(atomic_load(&last.begun));
+    stop_server();
+    bool ended = atomic_load(&last.ended);
+    pthread_join(last.thread, NULL);
+    tsm_buf_release(&answer);
+    assert_true(ended);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -590,6 +648,7 @@ int main(void)
         cmocka_unit_test(test_request_during_start),
         cmocka_unit_test(test_reload),
         cmocka_unit_test(test_stop_waits_for_writes),
+        cmocka_unit_test(test_stop_waits_until_requests_are_freed),
     };
     return cmocka_run_group_tests(tests, set_up_served, tear_down_served);
 }

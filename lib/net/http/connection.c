@@ -67,8 +67,10 @@ void tsm_request_leave(struct tsm_request *r)
     pthread_mutex_lock(&s->mutex);
     if (--r->workers == 0)
         remove_running(s, r);
+    atomic_fetch_add(&s->leaving, 1);
     pthread_mutex_unlock(&s->mutex);
     tsm_request_unref(r);
+    atomic_fetch_sub(&s->leaving, 1); /* the server and its application may be freed from here on */
 }
 
 /* Takes the request from the network, with a reference for the worker that gives it back. False:

@@ -33,6 +33,7 @@ struct tsm_http {
     struct tsm_request *running; /* requests that a thread works on */
     size_t nrunning;
     bool stopping;
+    atomic_uint leaving; /* threads that have left a request, and may still be freeing it */
 
     struct tsm_workers *large;  /* for the parsing of large bodies */
     struct tsm_workers *logins; /* for the hashing of passwords */

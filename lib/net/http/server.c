@@ -270,7 +270,8 @@ void tsm_http_stop(struct tsm_http *s, int64_t grace)
     s->stopping = true;
     while (is_active(s) && tsm_monotonic() < until)
         tsm_cond_wait_for(&s->idle, &s->mutex, 10 * TSM_MSEC);
-    while (s->nrunning) { /* a connection must not end while it is suspended */
+    /* A connection must not end while it is suspended, nor the application before its requests. */
+    while (s->nrunning || atomic_load(&s->leaving)) {
         for (struct tsm_request *r = s->running; r; r = r->older)
             r->app->end(r, TSM_REQUEST_SHUTDOWN);
         tsm_cond_wait_for(&s->idle, &s->mutex, 100 * TSM_MSEC);
