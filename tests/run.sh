@@ -4,7 +4,8 @@
 # quick part. The suite daemon is tests of tools once more, beside daemons (tools/both_ways.bash).
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The reports of those that failed are repeated in short at the end. The
-# last line is "N passed, N failed, N skipped".
+# last line is "N passed, N failed, N skipped". A report of AddressSanitizer or ThreadSanitizer is a
+# failure too, also if it comes from a process whose exit status the test ignores.
 # Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS,
 # EMULATOR (a program that runs the unit tests).
 set -u
@@ -58,9 +59,17 @@ start() {
 
 # Runs one program, prints its report in one piece, and notes its counts.
 run() {
-    local log=$TEST_RESULTS/${1//\//-} status
+    local log=$TEST_RESULTS/${1//\//-} status report
+    if [ -n "$SANITIZER" ]; then
+        export ASAN_OPTIONS=${ASAN_OPTIONS-}:log_path=$log.report
+        export TSAN_OPTIONS=${TSAN_OPTIONS-}:log_path=$log.report
+    fi
     start "$1" >"$log.out" 2>"$log.err" </dev/null
     status=$?
+    for report in "$log".report.*; do
+        grep -qs '^SUMMARY: ' "$report" || continue
+        { echo "not ok - a sanitizer's report" && sed 's/^/# /' "$report"; } >>"$log.out"
+    done
     # cmocka has no place for a reason, so its tests print "# skip REASON" before they skip.
     awk -v name="$1" -v status=$status -v seconds=$SECONDS -v counts="$TEST_RESULTS/counts" '
         /^1\.\.[0-9]+/ { planned += substr($1, 4) }

@@ -19,6 +19,12 @@ class Raftd(influxd.Influxd):
         super().__init__(directory)
         self.options = options
 
+    def __exit__(self, *exc):
+        status = self.stop()
+        if status:
+            with open(self.directory + ".log", errors="replace") as log:
+                raise RuntimeError(f"the daemon has stopped with {status}: {log.read()[-2000:]}")
+
     def start(self):
         for attempt in range(3):  # a port may be taken between asking for it and using it
             if self._try_start():

@@ -47,6 +47,18 @@ program() {
     [ "$(wc -l <<<"$again")" -le 43 ]
 }
 
+@test "a sanitizer's report fails a program that ignores the exit status" {
+    printf '%s\n' '#include <stdlib.h>' \
+        'int main(void) { char *volatile p = malloc(1); free(p); return *p; }' >faulty.c
+    cc -w -fsanitize=address -o faulty faulty.c || skip "the compiler has no AddressSanitizer"
+    program tests/interop/a.test 0 '1..1\nok 1 a'
+    sed -i '$i ./faulty' tests/interop/a.test
+    SANITIZER=address run bash tests/run.sh interop
+    [ "$status" -eq 1 ]
+    [ "${lines[-1]}" = "1 passed, 1 failed, 0 skipped" ]
+    [[ $output == *heap-use-after-free* ]]
+}
+
 @test "no port is given twice in a run" {
     printf '%s\n' 150 150 150 |
         TEST_PORTS=${TEST_PORTS:-ports} xargs -n 1 -P 3 python3 "$BATS_TEST_DIRNAME/../free_ports.py" >given
