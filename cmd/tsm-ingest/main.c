@@ -685,6 +685,7 @@ int main(int argc, char **argv)
         rc = open_directory(&d, &load, &err);
     if (rc != TSM_OK) {
         tsm_complain(&program, "%s", err.msg);
+        close_destination(&d);
         return tsm_exit_status(rc);
     }
     run.rejects = (struct tsm_rejects){
