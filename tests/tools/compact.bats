@@ -350,6 +350,7 @@ END
     now=$(date +%s)
     printf 'm v=%d %d\n' 1 $((now - 86400 * 3)) | tsm-ingest -b db --precision s
     tsm-query 'ALTER RETENTION POLICY day ON db DURATION 1d'
+    rm data/lock # it still names its last holder
     mkfifo pipe
     tsm-ingest -b db --precision s <pipe &
     held=$!

@@ -465,6 +465,7 @@ END
 @test "a locked directory exits 75 for statements that write, and answers the others" {
     no_daemon "writers take no lock: the daemon has it"
     cp -r "$DATA" "$work/data"
+    rm "$work/data/lock" # it still names its last holder
     mkfifo "$work/pipe"
     tsm-ingest -q -d "$work/data" -b db <"$work/pipe" &
     writer=$!
