@@ -4,8 +4,9 @@
 # quick part. The suite daemon is tests of tools once more, beside daemons (tools/both_ways.bash).
 # Each program speaks TAP. One that dies, gives fewer results than it planned, or skips without a
 # reason counts as failed. The reports of those that failed are repeated in short at the end. The
-# last line is "N passed, N failed, N skipped". A report of AddressSanitizer or ThreadSanitizer is a
-# failure too, also if it comes from a process whose exit status the test ignores.
+# last line is "N passed, N failed, N skipped". A sanitizer's report is a failure too, also if it
+# comes from a process whose exit status the test ignores. So tests add to ASAN_OPTIONS, and never
+# replace it.
 # Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS,
 # EMULATOR (a program that runs the unit tests).
 set -u
@@ -63,6 +64,8 @@ run() {
     if [ -n "$SANITIZER" ]; then
         export ASAN_OPTIONS=${ASAN_OPTIONS-}:log_path=$log.report
         export TSAN_OPTIONS=${TSAN_OPTIONS-}:log_path=$log.report
+        # Beside AddressSanitizer, gcc's runtime writes only the summary to the file.
+        export UBSAN_OPTIONS=${UBSAN_OPTIONS-}:print_summary=1:report_error_type=1:log_path=$log.report
     fi
     start "$1" >"$log.out" 2>"$log.err" </dev/null
     status=$?
