@@ -151,7 +151,8 @@ class Machine(contextlib.ExitStack):
         if again:
             env["PAUSE_WHILE"] = str(self.root / "pausing")
             (self.root / "pausing").touch()
-        process = self.start(*command, env=env | {"ASAN_OPTIONS": "verify_asan_link_order=0"})
+        env["ASAN_OPTIONS"] = self.env.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+        process = self.start(*command, env=env)
         self.note(f"(pauses at call {calls})")
         return self.paused(process)
 

@@ -302,8 +302,8 @@ both() {
         refused=0
         for ((step = 1; step < 100; step++)); do
             rm -rf new
-            run env LD_PRELOAD="$PWD/odd_disk.so" ASAN_OPTIONS=verify_asan_link_order=0 KILL_AT=$step \
-                tsm-inspect restore old new
+            run env LD_PRELOAD="$PWD/odd_disk.so" ASAN_OPTIONS="${ASAN_OPTIONS-}:verify_asan_link_order=0" \
+                KILL_AT=$step tsm-inspect restore old new
             [ "$status" = 137 ] || break
             if [ ! -e new/meta/meta.db ]; then
                 run -5 tsm-query -d new 'SHOW DATABASES'

@@ -89,6 +89,6 @@ need_last() {
 # Builds odd_disk.so, with the disks of odd_disk.c.
 need_odd_disk() {
     cc -shared -fPIC -o odd_disk.so "$root/tests/tools/odd_disk.c"
-    export ASAN_OPTIONS=verify_asan_link_order=0
+    export ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
     odd=(env "LD_PRELOAD=$PWD/odd_disk.so")
 }
