@@ -423,6 +423,7 @@ deb: deps-deb
 
 # Two more systems, made and thrown away.
 test-deb:
+	$(call need,debootstrap iproute2)
 	bash tests/packages.sh
 
 clean:
