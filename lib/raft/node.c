@@ -473,12 +473,13 @@ static void answer_late(struct tsm_raft_node *n, uint64_t now)
 static int try_disk(struct tsm_raft_node *n, struct tsm_err *err)
 {
     struct tsm_raft_log_state log;
-    uint64_t total;
+    uint64_t free_bytes, total;
     tsm_raft_log_state(n->log, &log);
     int rc = tsm_monotonic() - log.durable_at >= TOUCH_MS * TSM_MSEC
                  ? tsm_raft_log_touch(n->log, err)
                  : TSM_OK;
-    n->fs->space(n->fs->ctx, n->dir, &n->free_bytes, &total);
+    if (n->fs->space(n->fs->ctx, n->dir, &free_bytes, &total) == 0)
+        atomic_store(&n->free_bytes, free_bytes);
     return rc;
 }
 
@@ -526,7 +527,7 @@ static uint64_t bytes_to_keep(struct tsm_raft_node *n)
     tsm_raft_log_state(n->log, &log);
     for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
         behind |= tsm_replica_state(n->replica).leads && peers[i].has < log.checkpoint;
-    uint64_t room = n->free_bytes / KEPT_SHARE, most = (uint64_t)KEPT_GB << 30;
+    uint64_t room = atomic_load(&n->free_bytes) / KEPT_SHARE, most = (uint64_t)KEPT_GB << 30;
     return !behind ? n->log_bytes : room < most ? room : most;
 }
 

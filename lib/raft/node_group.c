@@ -111,7 +111,7 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .committed = n->committed,
                                 .applied = n->applied,
                                 .clock = tsm_now(),
-                                .free_bytes = n->free_bytes,
+                                .free_bytes = atomic_load(&n->free_bytes),
                                 .full = atomic_load(&n->disk_full),
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);

@@ -132,7 +132,7 @@ struct tsm_raft_node {
     char cause[1020];        /* why it is not writable */
     int64_t turn_at;         /* monotonic: the node's thread works since then; 0: it waits */
     bool hangs;              /* for too long */
-    uint64_t free_bytes;
+    _Atomic uint64_t free_bytes;
     atomic_bool disk_full;
     int64_t undone_since, failing_since; /* tsm_raft_set_undone() */
     struct tsm_raft_known known[TSM_RAFT_MEMBERS_MOST];
