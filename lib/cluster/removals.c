@@ -100,12 +100,17 @@ static bool try_removal(struct tsm_data_node *n, struct tsm_removal *r)
         rc = tsm_err_set(&told, TSM_EBUSY, "%.900s; it is tried again until it succeeds", err.msg);
         answer(r, rc, &told);
     }
+    return false;
+}
+
+/* With the mutex: other threads read `tries` and `failed_at`. */
+static void plan_retry(struct tsm_removal *r)
+{
     int64_t wait = RETRY_FIRST << (r->tries < 8 ? r->tries : 8);
     r->tries++;
     int64_t now = tsm_monotonic();
     r->retry_at = now + (wait < RETRY_LONGEST ? wait : RETRY_LONGEST);
     r->failed_at = r->failed_at ? r->failed_at : now;
-    return false;
 }
 
 /* The first one that can be tried now. NULL: there is none; *wait: nanoseconds until there is
@@ -155,6 +160,8 @@ void *tsm_node_removals_main(void *node)
             n->removes_now = false;
             if (done)
                 take_out(n, r);
+            else
+                plan_retry(r);
             pthread_cond_broadcast(&n->removing);
         } else if (n->removals_end) {
             break;
