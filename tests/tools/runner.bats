@@ -48,27 +48,27 @@ program() {
     [ "$(wc -l <<<"$again")" -le 43 ]
 }
 
-# reported SANITIZER WORDS: faulty.c fails a program that ignores its exit status, with these words.
+# reported WORDS: faulty.c fails a program that ignores its exit status, with these words.
 reported() {
-    cc -w -g -pthread -fsanitize="$1" -fno-sanitize-recover=all -o faulty faulty.c ||
-        skip "the compiler has no -fsanitize=$1"
+    cc -w -g -fsanitize=address,undefined -fno-sanitize-recover=all -o faulty faulty.c ||
+        skip "the compiler has no sanitizers"
     program tests/interop/a.test 0 '1..1\nok 1 a'
     sed -i '$i ./faulty 2>/dev/null' tests/interop/a.test
-    SANITIZER=$1 run bash tests/run.sh interop
+    SANITIZER=address,undefined run bash tests/run.sh interop
     [ "$status" -eq 1 ]
     [ "${lines[-1]}" = "1 passed, 1 failed, 0 skipped" ]
-    [[ $output == *"$2"* ]]
+    [[ $output == *"$1"* ]]
 }
 
 @test "a use after free fails a program that ignores the exit status" {
     printf '%s\n' '#include <stdlib.h>' \
         'int main(void) { char *volatile p = malloc(1); free(p); return *p; }' >faulty.c
-    reported address,undefined heap-use-after-free
+    reported heap-use-after-free
 }
 
 @test "undefined behaviour fails a program that ignores the exit status" {
     echo 'int main(void) { volatile int x = __INT_MAX__; x = x + 1; return 0; }' >faulty.c
-    reported address,undefined 'signed-integer-overflow faulty.c:1'
+    reported 'signed-integer-overflow faulty.c:1'
 }
 
 @test "no port is given twice in a run" {
