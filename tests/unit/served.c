@@ -162,6 +162,17 @@ size_t wait_pending(size_t n)
     return wait_for(&served.npending, n);
 }
 
+/* A test that fails does not reach stop_server(). Its server would fail the tests after it. */
+static void stop_leftover_server(void)
+{
+    if (!served.server)
+        return;
+    set_mode(TAKE);
+    release_pending();
+    release_queries();
+    stop_server();
+}
+
 void start_server(void (*change)(struct served_options *o))
 {
     struct served_options o = {
@@ -172,6 +183,7 @@ void start_server(void (*change)(struct served_options *o))
         .api = {.query_threads = 1, .query_memory = 64 << 20},
     };
     struct tsm_err err = {0};
+    stop_leftover_server();
     if (change)
         change(&o);
     served.meta_at_start = copy_meta();
@@ -217,6 +229,7 @@ int set_up_served(void **state)
 
 int tear_down_served(void **state)
 {
+    stop_leftover_server();
     tsm_meta_release(&served.meta);
     tsm_tasks_free(served.tasks);
     tsm_free(served.socket_path);
