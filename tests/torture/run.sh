@@ -9,9 +9,10 @@ export BUILD ALLOCFAIL="$BUILD/torture/allocfail.so"
 failed=0
 
 step() {
-    echo "== $1"
+    local name=$1
+    echo "== $name"
     shift
-    "$@" || failed=1
+    "$@" || { echo "failed: $name"; failed=1; }
 }
 
 # The simulations have a clock of their own, so they can take the time that the other steps leave.
