@@ -283,6 +283,17 @@ static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *
     return rc;
 }
 
+/* Some changes need a snapshot before them. Without any, a member would replay its log on the
+ * newest meta.db, and give other numbers to shards than its peers. Writes alone find their shards
+ * again. */
+static void guard_replay(struct tsm_data_node *n, const struct tsm_change *c)
+{
+    if (atomic_load(&n->level) >= TSM_LEVEL_EXTENSIONS && tsm_change_drops_field(c))
+        n->end_replay(n, "write no other type to the dropped field until there is one");
+    else if (n->grouped && !atomic_load(&n->stored))
+        n->end_replay(n, "replace this member if it is killed before it has one");
+}
+
 static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed *c, bool *later,
                        struct tsm_err *err)
 {
@@ -311,9 +322,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         note_dirty(n);
         return tsm_node_runs_apply(n, entry.body, err);
     default:
-        if (n->end_replay && atomic_load(&n->level) >= TSM_LEVEL_EXTENSIONS &&
-            tsm_change_drops_field(&entry.change))
-            n->end_replay(n);
+        if (n->end_replay)
+            guard_replay(n, &entry.change);
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);
         atomic_fetch_add(&n->counts.statements, entry.change.text.n != 0);

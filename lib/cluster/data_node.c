@@ -159,7 +159,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         rc = tsm_senders_decode(n->senders, s.senders, err);
     if (rc == TSM_OK)
         rc = tsm_node_runs_restore(n, s.runs, err);
-    uint64_t level = s.level;
+    uint64_t level = s.level, index = s.index;
     tsm_snapshot_release(&s);
     tsm_node_forget_flush(n);
     tsm_files_resume(n->files);
@@ -170,6 +170,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     tsm_taps_lose(n->taps); /* one may have begun meanwhile */
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     tsm_census_lose(n->census);
+    atomic_store(&n->stored, index);
     set_known(n, (struct tsm_snapshot){0});
     tsm_node_say(n, "has the files of another member now");
     return TSM_OK;
@@ -243,13 +244,12 @@ static bool damaged(struct tsm_data_node *n, bool passed)
 }
 
 /* A node that cannot take a snapshot goes on: the entry that ends its trouble may be the next. */
-static void end_replay(struct tsm_data_node *n)
+static void end_replay(struct tsm_data_node *n, const char *advice)
 {
     enum { WAIT_MS = 30000 };
     struct tsm_err err = {0};
     if (tsm_raft_checkpoint_before(n->raft, WAIT_MS, &err) != TSM_OK)
-        tsm_node_say(n, "warning: %s: write no other type to the dropped field until there is one",
-                     err.msg);
+        tsm_node_say(n, "warning: %s: %s", err.msg, advice);
 }
 
 static void *apply_main(void *arg)

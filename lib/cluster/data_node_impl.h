@@ -193,8 +193,9 @@ struct tsm_data_node {
     /* In a group: whether a file here is damaged. Then the sound one of another member replaces it.
      * passed: a delete has left the damaged file as it was, so the lists of files may be wrong. */
     bool (*damaged)(struct tsm_data_node *n, bool passed);
-    /* Takes a snapshot of all entries before the one that is to be applied; may be NULL. */
-    void (*end_replay)(struct tsm_data_node *n);
+    /* Takes a snapshot of all entries before the one that is to be applied; may be NULL.
+     * advice: for the warning if it cannot. */
+    void (*end_replay)(struct tsm_data_node *n, const char *advice);
     struct tsm_node_flush flush;
     atomic_ullong flushed; /* the last entry `flush` that has been applied */
     struct tsm_flush_policy policy;

@@ -177,3 +177,22 @@ write_is_taken() {
     wait_until status_is 0 0
     [ "$(count 0) $(count 1) $(count 2)" = "20 20 20" ]
 }
+
+@test "a member of a new group that is killed keeps the numbers of its shards" {
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    for ((p = 1; p <= 3; p++)); do
+        write_point 0 "$((p * 3600))000000000"
+    done
+    ask_all 0 'DROP DATABASE x; CREATE DATABASE x WITH SHARD DURATION 1h'
+    write_point 0 1
+    [ "$(count 2)" = 1 ]
+    crash 2
+    start 2
+    wait_until status_is 0 0
+    write_point 0 7200000000000
+    [ "$(count 0) $(count 2)" = "2 2" ]
+    shards=$(ask_all 0 'SHOW SHARDS')
+    [[ $shards == *'[3,"x",'* ]]
+    [ "$(ask_all 2 'SHOW SHARDS')" = "$shards" ]
+}

@@ -319,6 +319,15 @@ def metric(node, name):
     return sum(int(line.split()[1]) for line in connection.getresponse().read().decode().splitlines() if line.startswith(name))
 
 
+def wait_for_snapshots(nodes):
+    """Up to 0.3.0 a member that is killed before its first snapshot numbers its shards anew."""
+    until = time.monotonic() + 60
+    while not all(metric(node, "tsmkit_raft_snapshots_total") for node in nodes):
+        if time.monotonic() > until:
+            raise SystemExit("a member has no snapshot within 60 s")
+        time.sleep(0.1)
+
+
 def leader(nodes):
     for node in nodes:
         try:
@@ -393,6 +402,8 @@ def main():
         for w in writing:
             w.run_now.set()
             w.start()
+        if OLD:
+            wait_for_snapshots(nodes)
         end, faults, wrong, settled = time.monotonic() + SECONDS, 0, None, []
         while time.monotonic() < end and not wrong:
             time.sleep(rng.uniform(0.5, 2))
