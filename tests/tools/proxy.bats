@@ -109,13 +109,21 @@ start_proxy() {
     url=https://localhost:${url##*:}
     curl -sS --cacert cert.pem "$url/query" --data-urlencode 'q=CREATE DATABASE d'
     [ "$(curl -sS --cacert cert.pem -o answer -w '%{http_code}' "$url/write?db=d" --data-binary 'm v=1 1')" = 204 ]
-    kill -9 "$proxy"
-    wait "$proxy" || true
-    start_proxy --cluster "$server"
-    run curl -sS -o answer -w '%{http_code}' "$url/write?db=d" --data-binary 'm v=1 1'
-    echo "$output" && cat answer log
-    [ "$output" = 503 ]
-    grep -qi certificate answer log
+    distrusts() {
+        kill -9 "$proxy"
+        wait "$proxy" || true
+        start_proxy --cluster "$server" "$@"
+        run curl -sS -o answer -w '%{http_code}' "$url/write?db=d" --data-binary 'm v=1 1'
+        echo "$output" && cat answer log
+        [ "$output" = 503 ]
+        grep -qi certificate answer log
+    }
+    openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=other -keyout other.key -out other.pem 2>openssl.log
+    distrusts --ca-file other.pem
+    # ThreadSanitizer needs longer to read the system's authorities than a connection may take.
+    if [ "${SANITIZER:-}" != thread ]; then
+        distrusts
+    fi
 }
 
 @test "tsm-query and tsm-ingest work through it" {

@@ -305,6 +305,12 @@ static void unchunk(struct tsm_buf *b, size_t head)
 }
 
 /* Reads one answer (head and body) into out; its status, 0 when the connection ended before. */
+#ifdef __SANITIZE_THREAD__
+enum { HEAR_MS = 300000 }; /* a crowd's last answer begins after a minute or more */
+#else
+enum { HEAR_MS = 30000 };
+#endif
+
 int hear(int fd, struct tsm_buf *out)
 {
     size_t head = 0, want = 0; /* bytes; want is that of the body when it is known */
@@ -329,7 +335,7 @@ int hear(int fd, struct tsm_buf *out)
             return (int)strtol((const char *)out->data + 9, NULL, 10);
         }
         struct pollfd p = {fd, POLLIN, 0};
-        ssize_t n = poll(&p, 1, 30000) == 1 ? recv(fd, tsm_buf_room(out, 65536), 65536, 0) : -1;
+        ssize_t n = poll(&p, 1, HEAR_MS) == 1 ? recv(fd, tsm_buf_room(out, 65536), 65536, 0) : -1;
         if (n <= 0)
             return 0;
         out->len += (size_t)n;
