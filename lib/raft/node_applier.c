@@ -77,7 +77,9 @@ void *tsm_raft_checkpoint_main(void *arg)
                                                                          : CHECKPOINT_RETRIES;
             n->checkpoint_after = tsm_monotonic() + (CHECKPOINT_RETRY_MS * TSM_MSEC << times);
             n->checkpoint_failures++;
-            n->checkpoint_failed = n->wanted = n->checkpoint_index;
+            n->checkpoints_failed++;
+            if (n->wanted < n->checkpoint_index)
+                n->wanted = n->checkpoint_index;
         }
         pthread_cond_signal(&n->work);
         pthread_cond_signal(&n->entries);
@@ -104,12 +106,12 @@ int tsm_raft_checkpoint(struct tsm_raft_node *n, uint64_t index, struct tsm_err 
     if (!comes && !is_stored(n, target) && target > n->wanted)
         n->wanted = target;
     n->checkpoint_after = wait ? 0 : n->checkpoint_after;
-    n->checkpoint_failed = 0;
+    uint64_t failed = n->checkpoints_failed; /* one of an earlier index counts, too */
     n->watchers++;
     pthread_cond_signal(&n->entries);
     while (wait && !is_stored(n, target) && rc == TSM_OK) {
         rc = tsm_raft_not_writable(n, err);
-        if (rc == TSM_OK && n->checkpoint_failed >= target)
+        if (rc == TSM_OK && n->checkpoints_failed != failed)
             rc = tsm_err_set(err, TSM_EIO, "the snapshot could not be stored");
         if (rc == TSM_OK)
             pthread_cond_wait(&n->changed, &n->mutex);

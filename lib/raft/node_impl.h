@@ -151,8 +151,8 @@ struct tsm_raft_node {
     void *checkpoint;           /* the machine's, while one is taken */
     uint64_t checkpoint_index;  /* of it */
     int64_t checkpoint_after;   /* monotonic: the last one failed */
-    uint64_t checkpoint_failed; /* index of the last one that did */
     unsigned checkpoint_failures; /* since the last one that was stored */
+    uint64_t checkpoints_failed;  /* since the start */
     unsigned watchers;            /* threads that wait for `applied` */
     bool stored;                  /* the node's thread has not heard of the last one */
     struct tsm_raft_status status;

@@ -68,7 +68,8 @@ static void *on_begin(void *ctx, uint64_t *index)
     uint64_t *count = tsm_alloc(sizeof *count);
     pthread_mutex_lock(&m->mutex);
     assert_true(*index >= m->last_index);
-    *count = m->restored + m->n;
+    *index -= m->lags;
+    *count = m->restored + m->n - m->lags;
     pthread_mutex_unlock(&m->mutex);
     return count;
 }

@@ -19,6 +19,7 @@ struct machine {
     uint64_t restored; /* numbers that a checkpoint stood for */
     uint64_t last_index;
     bool fail_checkpoints, hold_checkpoints, in_checkpoint;
+    bool lags; /* checkpoints leave out the last entry */
     char log[4096];
 };
 

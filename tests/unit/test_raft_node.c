@@ -135,6 +135,24 @@ static void a_checkpoint_that_fails_is_told_and_tried_again(void **state)
     assert_int_equal(f->m.restored, 10);
 }
 
+/* A member of a group first takes the checkpoint of its last flush. */
+static void an_earlier_checkpoint_that_fails_ends_the_wait(void **state)
+{
+    struct fixture *f = *state;
+    struct tsm_err err = {0};
+    struct tsm_raft_status st;
+    start_node(f);
+    f->m.fail_checkpoints = f->m.lags = true;
+    propose_many(f, 0, 10, 64);
+    assert_int_equal(tsm_raft_checkpoint(f->node, TSM_RAFT_COMMITTED, &err), TSM_EIO);
+    pthread_mutex_lock(&f->m.mutex);
+    f->m.fail_checkpoints = f->m.lags = false;
+    pthread_mutex_unlock(&f->m.mutex);
+    assert_int_equal(tsm_raft_checkpoint(f->node, TSM_RAFT_COMMITTED, &err), TSM_OK);
+    tsm_raft_status(f->node, &st);
+    assert_int_equal(st.checkpoint, st.committed);
+}
+
 static void a_log_that_was_not_begun_completely_is_begun_again(void **state)
 {
     struct fixture *f = *state;
@@ -218,6 +236,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_log_waits_for_a_checkpoint, setup_raft,
                                         teardown_raft),
         cmocka_unit_test_setup_teardown(a_checkpoint_that_fails_is_told_and_tried_again, setup_raft,
+                                        teardown_raft),
+        cmocka_unit_test_setup_teardown(an_earlier_checkpoint_that_fails_ends_the_wait, setup_raft,
                                         teardown_raft),
         cmocka_unit_test_setup_teardown(a_log_that_cannot_be_written_fails_and_goes_on, setup_raft,
                                         teardown_raft),
