@@ -52,6 +52,7 @@ static void on_called(void *ctx, bool was_sync)
         return;
     if (power_disk_is_off(m->disk)) {
         sim_network_hang_up(m->number);
+        m->node = NULL; /* it goes with the process */
         sim_process_kill(sim_process_here());
     }
     if (was_sync)
