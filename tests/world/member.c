@@ -129,6 +129,7 @@ static void on_log(void *ctx, const char *message)
     if (m->talks)
         printf("%8.3f member %u: %s\n", (double)sim_now() / 1e9, m->number, message);
     m->outdated |= strstr(message, "install a newer") != NULL;
+    m->left_out |= strstr(message, "can join again with an empty directory") != NULL;
 }
 
 /* The API, for proxies and other groups. */
@@ -226,7 +227,7 @@ void member_start(struct member *m)
     sim_process_set_data(m->process, m);
     sim_process_set_place(m->process, m->number);
     sim_process_set_skew(m->process, m->skew);
-    m->outdated = false;
+    m->outdated = m->left_out = false;
     m->node = NULL;
     m->code = TSM_OK;
     m->starts++;

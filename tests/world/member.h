@@ -32,6 +32,7 @@ struct member {
     unsigned failures;      /* so many entries fail half-way, as the disk does */
     int64_t back_at;        /* when it starts again, if it is down */
     bool outdated;          /* its group needs a newer program */
+    bool left_out;          /* it was told that it has been removed */
     bool talks;             /* prints what it tells */
     int64_t skew;           /* of its clock */
     int code;               /* of its last start */

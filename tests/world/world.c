@@ -65,7 +65,7 @@ static struct world {
     bool trouble, calm;           /* neither in the beginning */
     const struct member *damaged; /* has, or had, a damaged file */
     char damaged_path[100];
-    bool over, administered, renames;
+    bool over, administered, renames, restores;
     bool split[2]; /* whether the registers, and the lists, are split over the groups */
 } w;
 
@@ -301,8 +301,10 @@ static void restore_beside(const struct backup *b)
 {
     if (b->member == w.damaged || !w.trouble || sim_below(2))
         return;
+    w.restores = true;
     if (restore_again(power_disk_fs(b->member->disk), b->dir, ask_any))
         w.renamed = b;
+    w.restores = false;
     w.renames = true;
 }
 
@@ -547,6 +549,19 @@ static void end_trouble(void)
     }
 }
 
+/* Whether it waits for an entry that lets it in, though the group has lost that one. This is a
+ * limit in docs/design/replication.md. For a member with a vote it is a fault. */
+static bool was_never_let_in(const struct member *m)
+{
+    struct tsm_raft_status st;
+    if (!m->left_out || !m->node)
+        return false;
+    tsm_raft_status(m->node->raft, &st);
+    const struct tsm_raft_known *self = tsm_raft_find_known(
+        m->node->raft, tsm_raft_log_member(m->node->raft->log).id);
+    return !st.leader && !st.members_agreed && self && self->member.role == TSM_RAFT_LEARNER;
+}
+
 /* An administrator, or systemd: who is down starts again. */
 static void look_after(struct member *m)
 {
@@ -573,6 +588,9 @@ static void look_after(struct member *m)
         member_kill(m, false);
         m->level = m->outdated || m->code == TSM_EUSAGE ? LEVELS : m->level;
         m->back_at = sim_now() + TSM_SEC;
+    } else if (!w.restores && was_never_let_in(m)) {
+        member_kill(m, false);
+        member_replace(m, m->join);
     } else if (!m->process && m->back_at <= sim_now()) {
         if (m->level && m->level < LEVELS && sim_below(3) == 0)
             m->level++; /* an upgrade */
