@@ -142,7 +142,8 @@ int tsm_replica_join(struct tsm_replica *r, uint64_t now, const char *via, struc
     struct tsm_raft_message m = {
         .cluster = r->member.cluster, .from = r->member.id, .address = tsm_str_of(r->address)};
     m.core.type = TSM_RAFT_JOIN;
-    describe_members(r, &m.core.timeout_now);
+    if (self) /* else it has only what came before its admission; no member gets its removal */
+        describe_members(r, &m.core.timeout_now);
     tsm_raft_message_encode(&m, &b);
     if (via)
         r->send(r->ctx, 0, via, tsm_buf_view(&b));

@@ -11,7 +11,7 @@
 #include "raft/workarounds.h"
 #include "base/banned.h"
 
-enum { CLUSTER = 77, TERM = 5, FIRST = 2, ELECTION = 1000 };
+enum { CLUSTER = 77, TERM = 5, FIRST = 2, ELECTION = 1000, OUTSIDER = -1 };
 
 static struct fixture {
     struct power_disk *disk;
@@ -44,7 +44,8 @@ static void start(int role)
     struct raft_configuration c;
     struct raft_buffer b;
     raft_configuration_init(&c);
-    raft_configuration_add(&c, 1, "1", role);
+    if (role != OUTSIDER)
+        raft_configuration_add(&c, 1, "1", role);
     raft_configuration_add(&c, 2, "2", RAFT_VOTER);
     raft_configuration_add(&c, 3, "3", RAFT_VOTER);
     assert_int_equal(raft_configuration_encode(&c, &b), 0);
@@ -255,6 +256,29 @@ static void entries_before_the_snapshot_count_as_there(void **state)
     assert_int_equal(tsm_raft_log_term(f.log, FIRST + 1), TERM);
 }
 
+/* The leader would take it for a member that was removed. */
+static void a_snapshot_from_before_its_admission_makes_no_member(void **state)
+{
+    (void)state;
+    start(OUTSIDER);
+    assert_int_equal(tsm_replica_join(f.replica, f.now, NULL, NULL), TSM_OK);
+    assert_int_equal(f.sent.type, TSM_RAFT_JOIN);
+    assert_int_equal(f.sent.timeout_now.last_log_index, 0);
+}
+
+/* So its log still has it as a member when it asks to be let in. */
+static void a_member_does_not_get_the_entry_that_removes_it(void **state)
+{
+    uint64_t index;
+    (void)state;
+    lead();
+    f.sent = (struct raft_message){0};
+    assert_int_equal(tsm_replica_change(f.replica, f.now, 2, "2", TSM_RAFT_GONE, &index, NULL),
+                     TSM_OK);
+    time_out();
+    assert_int_equal(f.sent.type, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -267,6 +291,8 @@ int main(void)
         cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
         cmocka_unit_test_teardown(the_only_voter_syncs_its_log_before_it_leads, stop),
         cmocka_unit_test_teardown(a_membership_change_is_written_before_it_is_sent, stop),
+        cmocka_unit_test_teardown(a_snapshot_from_before_its_admission_makes_no_member, stop),
+        cmocka_unit_test_teardown(a_member_does_not_get_the_entry_that_removes_it, stop),
     };
     return cmocka_run_group_tests_name("raft_workarounds", tests, NULL, NULL);
 }
