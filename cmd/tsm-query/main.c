@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -140,7 +141,7 @@ static char **take_query(char **operands, struct tsm_buf *text)
 struct run {
     struct tsm_output out;
     struct tsm_result_options result;
-    bool damaged;
+    atomic_bool damaged; /* set by the threads of the query */
     uint64_t rows;
 };
 

@@ -13,7 +13,7 @@
 
 struct tsm_damage {
     bool skip; /* --skip-corrupt: skip damage; else the first damage is the error */
-    /* Called for everything that is skipped, by any thread but only one at a time. May be NULL. */
+    /* Called for everything that is skipped; by several threads at once in a scan. May be NULL. */
     void (*report)(void *ctx, const char *message);
     void *ctx;
     /* --skip-missing: go on without the blocks of evicted files that cannot be read (TSM_EAWAY) */
