@@ -145,12 +145,12 @@ struct tsm_raft_node {
         int64_t seen_at, none_at;
     } lag;
     uint64_t committed, given, applied;
-    uint64_t content;           /* the last entry with content that was given */
-    uint64_t given_bytes;       /* since the last checkpoint began */
-    uint64_t wanted;            /* a checkpoint, as soon as this index has been applied; 0: none */
-    void *checkpoint;           /* the machine's, while one is taken */
-    uint64_t checkpoint_index;  /* of it */
-    int64_t checkpoint_after;   /* monotonic: the last one failed */
+    uint64_t content;          /* the last entry with content that was given */
+    uint64_t given_bytes;      /* since the last checkpoint began */
+    uint64_t wanted;           /* a checkpoint, as soon as this index has been applied; 0: none */
+    void *checkpoint;          /* the machine's, while one is taken */
+    uint64_t checkpoint_index; /* of it */
+    int64_t checkpoint_after;  /* monotonic: the last one failed */
     unsigned checkpoint_failures; /* since the last one that was stored */
     uint64_t checkpoints_failed;  /* since the start */
     unsigned watchers;            /* threads that wait for `applied` */
