@@ -36,7 +36,8 @@ void tsm_raft_greet(struct tsm_raft_node *n, const char *address, uint64_t tag)
 static void answer(struct tsm_raft_node *n, const char *to, struct tsm_raft_hello *h, bool twin)
 {
     char addresses[TSM_RAFT_MEMBERS_MOST][TSM_RAFT_ADDRESS_SIZE];
-    h->flags = TSM_HELLO_ANSWER | (n->leads ? TSM_HELLO_LEADS : 0) | (twin ? TSM_HELLO_TWIN : 0) |
+    bool leads = n->leads && !n->hangs; /* else it would not hear of its successor */
+    h->flags = TSM_HELLO_ANSWER | (leads ? TSM_HELLO_LEADS : 0) | (twin ? TSM_HELLO_TWIN : 0) |
                (n->join.has_data ? TSM_HELLO_HAS_DATA : 0);
     h->n = n->nknown;
     for (size_t i = 0; i < h->n; i++) {
