@@ -13,6 +13,8 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "raft/hello.h"
+#include "raft/message.h"
 #include "raft/peers.h"
 #include "raft_machine.h"
 #include "temp_dir.h"
@@ -426,6 +428,55 @@ static void who_has_a_disk_that_hangs_does_not_lead(void **state)
     wait_for_all(g, 2); /* nobody knows what became of 1000 */
 }
 
+static void on_hello(void *ctx, struct tsm_buf *message)
+{
+    struct tsm_raft_run none = {0};
+    struct tsm_raft_message m;
+    struct tsm_raft_hello h;
+    if (tsm_raft_message_decode(message->data, message->len, &none, &m, NULL) == TSM_OK &&
+        tsm_raft_hello_decode(m.body, &h))
+        atomic_store((atomic_ullong *)ctx, h.flags);
+    tsm_buf_release(message);
+}
+
+/* The flags of its answer to a stranger. */
+static uint64_t greet(struct group *g, const struct fixture *f)
+{
+    char address[ADDRESS_SIZE];
+    atomic_ullong flags = 0;
+    struct tsm_buf body = {0}, bytes = {0};
+    struct tsm_raft_peers *peers;
+    find_address(address);
+    struct tsm_raft_peers_options opt = {
+        .address = address, .identity = g->identity, .received = on_hello, .ctx = &flags};
+    assert_int_equal(tsm_raft_peers_open(&opt, &peers, NULL), TSM_OK);
+    tsm_raft_hello_encode(&(struct tsm_raft_hello){.run = 1}, &body);
+    struct tsm_raft_message m = {.from = (uint64_t)tsm_monotonic(),
+                                 .address = tsm_str_of(address),
+                                 .core.type = TSM_RAFT_HELLO,
+                                 .body = tsm_buf_view(&body)};
+    tsm_raft_message_encode(&m, &bytes);
+    for (int i = 0; i < 300 && !flags; i++, usleep(100000))
+        tsm_raft_peers_send(peers, f->address, tsm_buf_view(&bytes));
+    tsm_raft_peers_close(peers);
+    tsm_buf_release(&body);
+    tsm_buf_release(&bytes);
+    return flags;
+}
+
+/* A node that the leader does not know is told that it has been removed. */
+static void who_has_a_disk_that_hangs_does_not_answer_as_leader(void **state)
+{
+    struct group *g = *state;
+    wait_for_votes(g);
+    struct fixture *leader = find_leader(g);
+    assert_int_equal(greet(g, leader), TSM_HELLO_ANSWER | TSM_HELLO_LEADS);
+    g->disks[leader - g->members].hangs = true;
+    for (int ms = 0; ms < 30000 && tsm_raft_health(leader->node, NULL) == TSM_OK; ms++)
+        usleep(1000);
+    assert_int_equal(greet(g, leader), TSM_HELLO_ANSWER);
+}
+
 #ifdef __SANITIZE_THREAD__
 /* libraft formats trace messages in static buffers, which the nodes of this test share. A daemon
  * has one node. */
@@ -450,6 +501,8 @@ int main(void)
                                         teardown_group),
         cmocka_unit_test_setup_teardown(who_was_away_gets_a_checkpoint, setup_group,
                                         teardown_group),
+        cmocka_unit_test_setup_teardown(who_has_a_disk_that_hangs_does_not_answer_as_leader,
+                                        setup_group, teardown_group),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests_name("raft_members", tests, NULL, NULL);
