@@ -35,6 +35,7 @@ enum {
     TROUBLE_MS = 25000,
     CALM_MS = 15000,  /* after the last fault every request must succeed */
     RETRY_MS = 6000,  /* of that time, until a delete that has met damage is tried again */
+    HEED_MS = 5000,   /* of that time, until advice in a log is followed */
     GOOD_MS = 5000,   /* for so long they do */
     STOP_MS = 60000,  /* a member takes no longer to stop */
     AGREE_MS = 60000, /* until all have the same files */
@@ -63,6 +64,7 @@ static struct world {
     size_t nbackups;
     const struct backup *renamed; /* what the database "again" has; NULL: there is none */
     bool trouble, calm;           /* neither in the beginning */
+    int64_t calm_at;
     const struct member *damaged; /* has, or had, a damaged file */
     char damaged_path[100];
     bool over, administered, renames, restores;
@@ -554,7 +556,7 @@ static void end_trouble(void)
 static bool was_never_let_in(const struct member *m)
 {
     struct tsm_raft_status st;
-    if (!m->left_out || !m->node)
+    if (!m->left_out || !m->node || !w.calm || sim_now() < w.calm_at + HEED_MS * TSM_MSEC)
         return false;
     tsm_raft_status(m->node->raft, &st);
     const struct tsm_raft_known *self = tsm_raft_find_known(
@@ -807,6 +809,7 @@ static void run(void *ctx)
     pass(start + TROUBLE_MS, true);
     w.trouble = false;
     w.calm = true;
+    w.calm_at = sim_now();
     end_trouble();
     pass(start + TROUBLE_MS + CALM_MS - RETRY_MS, false);
     await_repair();
