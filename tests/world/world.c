@@ -63,8 +63,8 @@ static struct world {
     struct backup backups[BACKUPS];
     size_t nbackups;
     const struct backup *renamed; /* what the database "again" has; NULL: there is none */
-    bool trouble, calm;           /* neither in the beginning */
-    int64_t calm_at;
+    bool trouble;
+    int64_t calm_at;              /* when the trouble ended; 0: not yet */
     const struct member *damaged; /* has, or had, a damaged file */
     char damaged_path[100];
     bool over, administered, renames, restores;
@@ -556,7 +556,7 @@ static void end_trouble(void)
 static bool was_never_let_in(const struct member *m)
 {
     struct tsm_raft_status st;
-    if (!m->left_out || !m->node || !w.calm || sim_now() < w.calm_at + HEED_MS * TSM_MSEC)
+    if (!m->left_out || !m->node || !w.calm_at || sim_now() < w.calm_at + HEED_MS * TSM_MSEC)
         return false;
     tsm_raft_status(m->node->raft, &st);
     const struct tsm_raft_known *self = tsm_raft_find_known(
@@ -585,7 +585,7 @@ static void look_after(struct member *m)
         if (m->code == TSM_ECORRUPT && w.opt.sabotage == HONEST)
             world_blame("member %u does not start: %s", m->number, m->err.msg);
         /* Nobody is there at once. But an outdated program is a fault until it is replaced. */
-        if (m->code == TSM_OK && !w.calm && sim_below(100))
+        if (m->code == TSM_OK && !w.calm_at && sim_below(100))
             return;
         member_kill(m, false);
         m->level = m->outdated || m->code == TSM_EUSAGE ? LEVELS : m->level;
@@ -808,7 +808,6 @@ static void run(void *ctx)
     int64_t start = sim_now() / TSM_MSEC;
     pass(start + TROUBLE_MS, true);
     w.trouble = false;
-    w.calm = true;
     w.calm_at = sim_now();
     end_trouble();
     pass(start + TROUBLE_MS + CALM_MS - RETRY_MS, false);
