@@ -43,8 +43,11 @@ static void *apply_main(void *arg)
     struct fixture *f = arg;
     struct tsm_raft_committed c;
     int rc;
-    while ((rc = tsm_raft_next(f->node, &c, NULL)) == TSM_OK)
+    while ((rc = tsm_raft_next(f->node, &c, NULL)) == TSM_OK) {
+        if (f->m.guard_ms)
+            f->m.guarded = tsm_raft_checkpoint_before(f->node, f->m.guard_ms, NULL);
         apply(&f->m, &c);
+    }
     assert_int_equal(rc, TSM_ECLOSING);
     return NULL;
 }

@@ -19,7 +19,9 @@ struct machine {
     uint64_t restored; /* numbers that a checkpoint stood for */
     uint64_t last_index;
     bool fail_checkpoints, hold_checkpoints, in_checkpoint;
-    bool lags; /* checkpoints leave out the last entry */
+    bool lags;         /* checkpoints leave out the last entry */
+    unsigned guard_ms; /* not 0: each entry waits so long for a checkpoint of the earlier ones */
+    int guarded;       /* how the last such wait ended */
     char log[4096];
 };
 

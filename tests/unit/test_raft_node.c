@@ -91,6 +91,14 @@ static void the_log_is_cut_by_its_size(void **state)
     assert_int_equal(f->m.restored + f->m.n, 4000);
 }
 
+static void hold_checkpoints(struct fixture *f, bool hold)
+{
+    pthread_mutex_lock(&f->m.mutex);
+    f->m.hold_checkpoints = hold;
+    pthread_cond_broadcast(&f->m.changed);
+    pthread_mutex_unlock(&f->m.mutex);
+}
+
 /* While a checkpoint takes long proposals wait as soon as the log is full, and go on after it. */
 static void a_full_log_waits_for_a_checkpoint(void **state)
 {
@@ -99,9 +107,7 @@ static void a_full_log_waits_for_a_checkpoint(void **state)
     f->checkpoint_bytes = 16 << 10;
     f->log_bytes = 32 << 10;
     start_node(f);
-    pthread_mutex_lock(&f->m.mutex);
-    f->m.hold_checkpoints = true;
-    pthread_mutex_unlock(&f->m.mutex);
+    hold_checkpoints(f, true);
     for (uint64_t i = 0; i < 100; i++)
         assert_int_equal(propose(f, i, 1024), TSM_OK);
     wait_for(f, 30);
@@ -151,6 +157,26 @@ static void an_earlier_checkpoint_that_fails_ends_the_wait(void **state)
     assert_int_equal(tsm_raft_checkpoint(f->node, TSM_RAFT_COMMITTED, &err), TSM_OK);
     tsm_raft_status(f->node, &st);
     assert_int_equal(st.checkpoint, st.committed);
+}
+
+/* As DROP FIELD does. The next such entry needs a newer checkpoint than the one that was late. */
+static void an_entry_waits_for_a_checkpoint_until_its_timeout(void **state)
+{
+    struct fixture *f = *state;
+    start_node(f);
+    propose_many(f, 0, 10, 64);
+    hold_checkpoints(f, true);
+    f->m.guard_ms = 100;
+    propose_many(f, 10, 11, 64);
+    hold_checkpoints(f, false);
+    assert_int_equal(f->m.guarded, TSM_EBUSY);
+    f->m.guard_ms = 60000;
+    propose_many(f, 11, 12, 64);
+    assert_int_equal(f->m.guarded, TSM_OK);
+    check_numbers(f, 0, 12);
+    restart_node(f);
+    assert_int_equal(f->m.restored, 11);
+    check_numbers(f, 11, 12);
 }
 
 static void a_log_that_was_not_begun_completely_is_begun_again(void **state)
@@ -239,6 +265,8 @@ int main(void)
                                         teardown_raft),
         cmocka_unit_test_setup_teardown(an_earlier_checkpoint_that_fails_ends_the_wait, setup_raft,
                                         teardown_raft),
+        cmocka_unit_test_setup_teardown(an_entry_waits_for_a_checkpoint_until_its_timeout,
+                                        setup_raft, teardown_raft),
         cmocka_unit_test_setup_teardown(a_log_that_cannot_be_written_fails_and_goes_on, setup_raft,
                                         teardown_raft),
         cmocka_unit_test_setup_teardown(a_log_that_was_not_begun_completely_is_begun_again,
