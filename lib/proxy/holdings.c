@@ -337,7 +337,7 @@ int tsm_holdings_check(struct tsm_holdings *h, size_t server, struct tsm_err *er
     return rc;
 }
 
-static int check_again(struct tsm_holdings *h, size_t server, struct tsm_err *err)
+int tsm_holdings_check_now(struct tsm_holdings *h, size_t server, struct tsm_err *err)
 {
     struct server *s = h->servers[server];
     pthread_mutex_lock(&s->checking);
@@ -361,7 +361,7 @@ int tsm_holdings_note(struct tsm_holdings *h, size_t server, struct tsm_err *err
             take_survey(s, &now);
         save_and_unlock(h);
         if (anew)
-            rc = check_again(h, server, err);
+            rc = tsm_holdings_check_now(h, server, err);
     }
     json_decref(now.databases);
     tsm_account_enter(account);

@@ -46,8 +46,10 @@ int tsm_holdings_begin(struct tsm_holdings *h, struct tsm_err *err);
  * has. An answer of a moment ago counts. TSM_EACCESS: it waits for its first administrator. Any
  * other error: it does not answer. */
 int tsm_holdings_check(struct tsm_holdings *h, size_t server, struct tsm_err *err);
-/* The same, but it finds a start of a moment ago as well, and notes what the server has now. After
- * a change, and now and then. */
+/* The same, but it finds a start of a moment ago as well. Comes before a statement: what that drops
+ * would look lost by the start. */
+int tsm_holdings_check_now(struct tsm_holdings *h, size_t server, struct tsm_err *err);
+/* The same, and it notes what the server has now. After a change, and now and then. */
 int tsm_holdings_note(struct tsm_holdings *h, size_t server, struct tsm_err *err);
 /* The server is about to get a database that it does not have: it lacks the points of others. */
 void tsm_holdings_miss(struct tsm_holdings *h, size_t server, struct tsm_str database);

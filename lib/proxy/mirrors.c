@@ -485,7 +485,8 @@ static void lost(void *mirrors, size_t server, const char *why)
         say(p, "%s", text.msg);
 }
 
-int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, struct tsm_err *err)
+int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, enum tsm_parcel_kind kind,
+                      struct tsm_err *err)
 {
     struct tsm_holdings *h = p->servers->holdings;
     struct tsm_mirror *m = p->list[tsm_server_number(p->servers, t)];
@@ -493,9 +494,10 @@ int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, struct tsm_er
     tsm_queue_state(p->servers->lanes[m->number].queue, &state);
     if (state.spool_parcels)
         atomic_store(&m->spooled, true);
-    int rc = tsm_holdings_get(h, m->number) == TSM_HOLDING_FILLING
-                 ? TSM_OK
-                 : tsm_holdings_check(h, m->number, err);
+    int rc = TSM_OK;
+    if (tsm_holdings_get(h, m->number) != TSM_HOLDING_FILLING)
+        rc = kind == TSM_PARCEL_STATEMENT ? tsm_holdings_check_now(h, m->number, err)
+                                          : tsm_holdings_check(h, m->number, err);
     enum tsm_holding holding = tsm_holdings_get(h, m->number);
     if (holding == TSM_HOLDING_FILLING || (holding == TSM_HOLDING_LACKING && rc == TSM_EACCESS)) {
         atomic_fetch_add(&m->refusals, 1);

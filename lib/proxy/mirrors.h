@@ -28,7 +28,8 @@ void tsm_mirrors_stop(struct tsm_mirrors *p);    /* before the lanes are closed 
 void tsm_mirrors_release(struct tsm_mirrors *p); /* after that */
 
 /* As admits() of struct tsm_queue_options. */
-int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, struct tsm_err *err);
+int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, enum tsm_parcel_kind kind,
+                      struct tsm_err *err);
 /* As missing() of struct tsm_queue_options. A server that is new, or whose disk was replaced, gets
  * the database first: else it would refuse its points. A database that was dropped elsewhere does
  * not come back. */

@@ -55,9 +55,9 @@ static int make_database(void *proxy, struct tsm_target *t, struct tsm_str datab
                     : tsm_err_set(err, TSM_ENOTFOUND, "the group has no such database");
 }
 
-static int admits(void *proxy, struct tsm_target *t, struct tsm_err *err)
+static int admits(void *proxy, struct tsm_target *t, enum tsm_parcel_kind kind, struct tsm_err *err)
 {
-    return tsm_mirrors_admit(&((struct tsm_proxy *)proxy)->mirrors, t, err);
+    return tsm_mirrors_admit(&((struct tsm_proxy *)proxy)->mirrors, t, kind, err);
 }
 
 static void differs(void *proxy)

@@ -211,10 +211,10 @@ static bool divide(struct tsm_queue *q, struct load *l, struct tsm_delivery *d,
     return false;
 }
 
-static bool is_admitted(struct tsm_queue *q, struct tsm_delivery *d)
+static bool is_admitted(struct tsm_queue *q, enum tsm_parcel_kind kind, struct tsm_delivery *d)
 {
     struct tsm_err err = {0};
-    int rc = q->opt.admits ? q->opt.admits(q->opt.ctx, q->opt.target, &err) : TSM_OK;
+    int rc = q->opt.admits ? q->opt.admits(q->opt.ctx, q->opt.target, kind, &err) : TSM_OK;
     if (rc == TSM_OK)
         return true;
     if (rc != TSM_ECONFLICT && rc != TSM_ESTOP)
@@ -233,7 +233,7 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
     d->accepted = !l->batch ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
     d->all = l->parcel->terms.all;
     d->form = l->parcel->form;
-    if (!is_admitted(q, d))
+    if (!is_admitted(q, l->parcel->kind, d))
         return TSM_DELIVERY_FAILED;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;
@@ -610,7 +610,7 @@ static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backl
 
 static bool is_ready(void *queue, struct tsm_delivery *d)
 {
-    return is_admitted(queue, d);
+    return is_admitted(queue, TSM_PARCEL_STATEMENT, d);
 }
 
 static void wake_sender(void *queue)

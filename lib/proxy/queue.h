@@ -63,7 +63,7 @@ struct tsm_queue_options {
     tsm_steer_fn *steer; /* for the backlog; NULL: there is no map */
     /* Before each request. TSM_ECONFLICT: the target is to get nothing for now. Any other error: it
      * does not answer. May be NULL. */
-    int (*admits)(void *ctx, struct tsm_target *t, struct tsm_err *err);
+    int (*admits)(void *ctx, struct tsm_target *t, enum tsm_parcel_kind kind, struct tsm_err *err);
     /* The first parcel has come into the backlog, and nothing in it was acknowledged yet. */
     void (*falls_behind)(void *ctx);
     /* The target has refused something out of the backlog, or may have missed a statement. May be
