@@ -264,6 +264,11 @@ int64_t power_disk_time(const struct power_disk *d)
 
 /* ---- looking ---- */
 
+void power_disk_trace_calls(struct power_disk *d)
+{
+    d->traces = true;
+}
+
 void power_disk_note(struct power_disk *d, const char *text)
 {
     pthread_mutex_lock(&d->mutex);

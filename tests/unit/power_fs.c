@@ -223,7 +223,7 @@ static ssize_t leave(struct power_disk *d, bool last, ssize_t result, const char
 /* After a call: notes it, gives the mutex back. */
 static ssize_t leave(struct power_disk *d, bool last, ssize_t result, const char *format, ...)
 {
-    if (!d->watch) { /* a simulation can be repeated, and has no time for this */
+    if (d->traces) {
         char *line = d->trace[d->traced++ % POWER_TRACE];
         int n = snprintf(line, POWER_TRACE_LINE, "%6ld %6d ", d->changes, (int)gettid());
         va_list args;

@@ -81,6 +81,7 @@ struct power_watch {
 void power_disk_watch(struct power_disk *d, const struct power_watch *watch, void *ctx);
 
 /* The last calls, and the tree with sizes: for people who look for a fault. */
+void power_disk_trace_calls(struct power_disk *d);            /* from now on; it takes time */
 void power_disk_note(struct power_disk *d, const char *text); /* a line in the trace */
 void power_disk_print_trace(const struct power_disk *d, FILE *out);
 void power_disk_print_tree(const struct power_disk *d, FILE *out);

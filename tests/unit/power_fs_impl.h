@@ -74,6 +74,7 @@ struct power_disk {
     void *watch_ctx;
     bool syncs; /* the present call */
     unsigned long traced;
+    bool traces; /* calls, too */
     char trace[POWER_TRACE][POWER_TRACE_LINE];
 };
 

@@ -558,6 +558,8 @@ bool power_run(const struct power_run_options *opt, struct power_run_figures *fi
         .opt = opt, .figures = figures, .message = message, .size = size, .random = opt->seed};
     pthread_mutex_init(&r->mutex, NULL);
     r->disk = power_disk_new();
+    if (opt->log)
+        power_disk_trace_calls(r->disk);
     r->fs = power_disk_fs(r->disk);
     r->oracle = oracle_new();
     r->dense = opt->seed & 4; /* callers choose failures by the lower bits */
