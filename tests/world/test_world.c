@@ -11,10 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "world.h"
 
+/* Of CPU time: a run never waits, but make torture gives it only what other steps leave. */
 enum { HANGS_SECONDS = 120 };
 
 static char command[200]; /* repeats the present run */
@@ -29,7 +31,7 @@ static uint64_t setting(const char *name, uint64_t otherwise)
 static void on_signal(int number)
 {
     static const char crashed[] = "not ok - crashed: ", hangs[] = "not ok - hangs: ";
-    const char *what = number == SIGALRM ? hangs : crashed;
+    const char *what = number == SIGPROF ? hangs : crashed;
     ssize_t ignored = write(1, what, strlen(what));
     ignored += write(1, command, strlen(command));
     _exit(ignored > 0);
@@ -53,9 +55,8 @@ static void run_one(uint64_t seed, unsigned groups, unsigned members, enum sabot
     snprintf(command, sizeof command,
              "SEED=%" PRIu64 " RUNS=1 CLUSTER=%d MEMBERS=%u SABOTAGE=%d build/unit/test_world\n",
              seed, groups > 1, members, (int)sabotage);
-    alarm(HANGS_SECONDS);
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = HANGS_SECONDS}, NULL);
     world_run(&opt, r);
-    alarm(0);
 }
 
 static void add_up(struct world_result *sum, const struct world_result *r)
@@ -108,7 +109,7 @@ int main(void)
 {
     signal(SIGSEGV, on_signal);
     signal(SIGABRT, on_signal);
-    signal(SIGALRM, on_signal);
+    signal(SIGPROF, on_signal);
     if (getenv("SEED")) {
         printf("1..1\n");
         agree(setting("CLUSTER", 0) ? 2 : 1, (unsigned)setting("MEMBERS", 3), setting("RUNS", 1),
