@@ -16,15 +16,22 @@ step() {
 }
 
 # The simulations have a clock of their own, so they can take the time that the other steps leave.
+# simulate PROGRAM FROM TO: with the seeds from 1000 + FROM up to 1000 + TO.
 simulate() {
-    SEED=1000 RUNS=$TORTURE_CUTS exec nice -n 19 "$BUILD/unit/$1" > "$BUILD/torture/$1.log" 2>&1
+    local seed=$((1000 + $2))
+    [ "$3" -gt "$2" ] || return 0
+    SEED=$seed RUNS=$(($3 - $2)) nice -n 19 "$BUILD/unit/$1" > "$BUILD/torture/$1-$seed.log" 2>&1 &
+    simulations[$!]=$1-$seed
 }
 
-simulate test_raft_group &
-group=$!
-simulate test_world &
-world=$!
-trap 'kill "$group" "$world"; exit 1' INT TERM
+simulations=()
+simulate test_raft_group 0 "$TORTURE_CUTS"
+# It has one thread and takes the longest, so each CPU gets a share of its seeds.
+cpus=$(nproc)
+for ((i = 0; i < cpus; i++)); do
+    simulate test_world $((i * TORTURE_CUTS / cpus)) $(((i + 1) * TORTURE_CUTS / cpus))
+done
+trap 'kill "${!simulations[@]}"; exit 1' INT TERM
 
 step "loss of power" "$BUILD/torture/cuts" "$TORTURE_CUTS"
 step "failures of calls by chance" "$BUILD/torture/cuts" --faults "$TORTURE_CUTS"
@@ -46,10 +53,10 @@ step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64
 # A sanitizer has an allocator of its own.
 [ -n "$SANITIZER" ] || step "no memory" python3 tests/torture/alloc.py 1 "$TORTURE_SECONDS"
-step "a simulated group" wait "$group"
-cat "$BUILD/torture/test_raft_group.log"
-step "a simulated group with its engine" wait "$world"
-cat "$BUILD/torture/test_world.log"
+for pid in "${!simulations[@]}"; do
+    step "a simulated group: ${simulations[pid]}" wait "$pid"
+    cat "$BUILD/torture/${simulations[pid]}.log"
+done
 if [ "$failed" -eq 0 ]; then
     echo "nothing lost"
 else
