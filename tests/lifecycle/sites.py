@@ -5,8 +5,10 @@ A site has `dir`, on which the tools run, and `dirs`, each of which must hold al
 
 import contextlib
 import json
+import os
 import re
 import signal
+import time
 from urllib.parse import urlencode
 
 from machine import request, wait_for
@@ -38,12 +40,27 @@ def files(directory, pattern):
             return {p.relative_to(directory) for p in directory.glob(f"data/*/*/*/{pattern}")}
 
 
-def dense_files(directory):
-    """Returns the local files that are dense."""
+def select_files(directory, test):
+    """Returns the local files whose paths pass the test, which may see one more than once."""
     while True:
         with contextlib.suppress(FileNotFoundError):  # a daemon has just compacted one
-            names = files(directory, "*.tsm")
-            return {name for name in names if (directory / name).read_bytes()[:4] == b"TSMD"}
+            return {name for name in files(directory, "*.tsm") if test(directory / name)}
+
+
+def dense_files(directory):
+    """Returns the local files that are dense."""
+    return select_files(directory, lambda path: path.read_bytes()[:4] == b"TSMD")
+
+
+def age_files(directory):
+    """Makes the local files count as finished."""
+    then = time.time() - 3 * 86400
+
+    def age(path):
+        if path.stat().st_mtime > then + 86400:
+            os.utime(path, (then, then))
+
+    select_files(directory, age)
 
 
 def is_guarded(directory):

@@ -1,16 +1,14 @@
 """The state of one run: a site, its pools and backups, and the model."""
 
 import functools
-import os
 import subprocess
-import time
 from collections import namedtuple
 
 from cluster import CLUSTERS
 from machine import expect, wait_for
 from model import Model
 from pools import POOLS
-from sites import SITES, files
+from sites import SITES, age_files, files
 
 # What all runs share: folders of programs, pause.so, MinIO's port. `last` and `minio` may be None.
 Setup = namedtuple("Setup", "programs last pause minio")
@@ -102,10 +100,7 @@ class World:
         if self.scene.site != "directory" or not self.pool.used:
             self.ship()  # makes a daemon write its files
         self.pool.used = True
-        then = time.time() - 3 * 86400
-        for path in (self.site.dir / name for name in self.local_files()):
-            if path.stat().st_mtime > then + 86400:
-                os.utime(path, (then, then))
+        age_files(self.site.dir)
 
     def no_grace(self):
         """Returns the options of an upload run that frees all that waits."""

@@ -1,6 +1,5 @@
 """Where a cluster keeps its points: place, split, move and drain, also interrupted."""
 
-import os
 import signal
 import time
 
@@ -10,7 +9,7 @@ from machine import wait_for
 from model import expect, split_series
 from points import DAY, WEEKS, line
 from registry import POINTS, operation
-from sites import files
+from sites import age_files
 
 from . import data
 
@@ -204,8 +203,7 @@ def evict_in_group(w, rng):
         return w.machine.run(*command, ok=(0, 75)).returncode == 0
 
     wait_for("an upload", ship)
-    for name in files(group.leader.dir, "*.tsm"):
-        os.utime(group.leader.dir / name, ns=(time.time_ns() - 3 * DAY,) * 2)
+    age_files(group.leader.dir)
     wait_for("an eviction", lambda: ship("--evict"))
     return w.tails(group.leader.dir)
 

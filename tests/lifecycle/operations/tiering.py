@@ -5,14 +5,14 @@ from checks import check_site
 from machine import wait_for
 from model import expect
 from registry import POINTS, TAILS, operation
-from sites import dense_files, is_guarded
+from sites import dense_files, is_guarded, select_files
 
 from . import data
 
 
 def something_to_evict(w, rng):
     """Makes sure that there is a large finished file."""
-    if all((w.site.dir / name).stat().st_size < 15000 for name in w.local_files()):
+    if not select_files(w.site.dir, lambda path: path.stat().st_size >= 15000):
         data.write(w, rng)
     w.age()
 
