@@ -106,6 +106,8 @@ enum { TSM_LEVEL_SERIES = 2 };
 enum { TSM_LEVEL_RUNS = 3 };
 /* From this one on a group may choose dense files. */
 enum { TSM_LEVEL_DENSE = 4 };
+/* From this one on the files of a group change only by edits of its inventory. */
+enum { TSM_LEVEL_INVENTORY = 5 };
 
 /* The highest level that this program knows. */
 uint64_t tsm_entry_level_known(void);

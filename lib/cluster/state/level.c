@@ -11,8 +11,9 @@
  * index of their series
  * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
  * levels of the groups in the map; the last runs of continuous queries
- * 4: dense files; continuous queries with extensions */
+ * 4: dense files; continuous queries with extensions
+ * 5: the inventory of files */
 uint64_t tsm_entry_level_known(void)
 {
-    return 4;
+    return 5;
 }
