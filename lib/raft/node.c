@@ -327,6 +327,12 @@ static void on_stamp(void *ctx, uint8_t *p, size_t len, bool leads)
         n->machine.stamp(n->machine.ctx, p, len, leads);
 }
 
+static void on_rolled_back(void *ctx, const char *address)
+{
+    tsm_raft_say(ctx, "member %s was rolled back: it gets the entries again that it has lost",
+                 address);
+}
+
 static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
 {
     struct tsm_replica_options opt = {.log = n->log,
@@ -334,6 +340,7 @@ static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
                                       .seed = (unsigned)tsm_raft_random(n->fs),
                                       .send = tsm_raft_send,
                                       .stamp = on_stamp,
+                                      .rolled_back = on_rolled_back,
                                       .ctx = n};
     int rc = tsm_replica_open(&opt, tsm_raft_now_ms(), &n->replica, err);
     if (rc == TSM_OK) {
@@ -561,6 +568,9 @@ static bool take_turn(struct tsm_raft_node *n, struct turn *t)
                        .late = tsm_replica_deadline(n->replica) <= now,
                        .look = n->peers && (n->look_now || n->look_at <= now),
                        .retiring = n->retiring};
+    /* Until a leader tells what is committed, the reports of the others do. */
+    for (size_t i = 0; i < n->nknown && n->status.led_at == n->opened_at; i++)
+        tsm_replica_hear_commit(n->replica, n->known[i].member.report.committed);
     n->letters = NULL;
     n->last_letter = &n->letters;
     n->letter_bytes = 0;

@@ -42,7 +42,7 @@ void tsm_raft_publish_members(struct tsm_raft_node *n)
         known[i] = old ? *old : (struct tsm_raft_known){.member.id = peers[i].id};
         snprintf(m->address, sizeof m->address, "%s", peers[i].address);
         m->role = peers[i].role;
-        m->has = peers[i].has > m->has ? peers[i].has : m->has;
+        m->has = peers[i].has;
     }
     n->nknown = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
     memcpy(n->known, known, n->nknown * sizeof *known);

@@ -52,6 +52,87 @@ static int write_entries(struct tsm_replica *r, const struct raft_update *u, str
     return tsm_raft_log_append(r->log, r->written, u->entries.n, err);
 }
 
+/* ---- members that cannot follow ---- */
+
+/* NULL: this member does not lead, or the group has no such member. */
+static struct tsm_replica_follower *find_follower(struct tsm_replica *r, uint64_t id,
+                                                  raft_index *match)
+{
+    const struct raft_configuration *c = &r->core.configuration;
+    for (unsigned i = 0; i < c->n && i < TSM_RAFT_MEMBERS_MOST; i++) {
+        struct tsm_replica_follower *f = &r->followers[i];
+        if (c->servers[i].id != id || raft_match_index(&r->core, id, match) != 0)
+            continue;
+        if (f->id != id || f->term != raft_current_term(&r->core))
+            *f = (struct tsm_replica_follower){.id = id, .term = raft_current_term(&r->core)};
+        return f;
+    }
+    return NULL;
+}
+
+static void back_off(struct tsm_replica *r, struct raft_message *m)
+{
+    raft_index match;
+    struct tsm_replica_follower *f = find_follower(r, m->server_id, &match);
+    if (f && m->append_entries.n_entries)
+        m->append_entries.n_entries = tsm_pace_allow(&f->pace, r->now, match, &m->append_entries);
+}
+
+static void hear_follower(struct tsm_replica *r, const struct raft_message *m)
+{
+    raft_index match;
+    struct tsm_replica_follower *f = find_follower(r, m->server_id, &match);
+    if (!f || m->append_entries_result.term != f->term ||
+        !tsm_pace_hear(&f->pace, r->now, match, &m->append_entries_result))
+        return;
+    tsm_libraft_forget_progress(&r->core, m->server_id);
+    *f = (struct tsm_replica_follower){0};
+    if (r->rolled_back)
+        r->rolled_back(r->ctx, m->server_address);
+}
+
+void tsm_replica_hear_commit(struct tsm_replica *r, uint64_t index)
+{
+    r->heard_index = index > r->heard_index ? index : r->heard_index;
+}
+
+static void hear_leader(struct tsm_replica *r, const struct raft_append_entries *a)
+{
+    tsm_replica_hear_commit(r, a->leader_commit);
+    if (a->prev_log_index <= a->leader_commit && a->prev_log_term > r->heard_term)
+        r->heard_term = a->prev_log_term;
+}
+
+/* Such a candidate can win only with the vote of a member that has lost entries. */
+static bool is_unfit_candidate(const struct tsm_replica *r, const struct raft_message *m)
+{
+    return m->type == RAFT_REQUEST_VOTE && (m->request_vote.last_log_index < r->heard_index ||
+                                            m->request_vote.last_log_term < r->heard_term);
+}
+
+/* Cuts a message of the leader before the first new entry that the disk has no room for. */
+static void cut_to_room(struct tsm_replica *r, struct tsm_raft_message *m)
+{
+    struct raft_append_entries *a = &m->core.append_entries;
+    size_t known = 0;
+    if (!r->fit || a->term < raft_current_term(&r->core) ||
+        tsm_raft_log_term(r->log, a->prev_log_index) != a->prev_log_term)
+        return;
+    while (known < a->n_entries &&
+           tsm_raft_log_term(r->log, a->prev_log_index + 1 + known) == m->entries[known].term)
+        known++;
+    if (known == a->n_entries)
+        return;
+    size_t n = known + r->fit(r->ctx, m->entries + known, a->n_entries - known);
+    r->paused = n < a->n_entries;
+    a->n_entries = (unsigned)n;
+}
+
+void tsm_replica_resume(struct tsm_replica *r)
+{
+    r->paused = false;
+}
+
 /* ---- messages ---- */
 
 void tsm_replica_send(struct tsm_replica *r, struct tsm_raft_message *m)
@@ -142,11 +223,13 @@ static int send_messages(struct tsm_replica *r, const struct raft_update *u, str
     int rc = TSM_OK;
     for (unsigned i = 0; i < u->messages.n && rc == TSM_OK; i++) {
         struct tsm_raft_message m = {.core = u->messages.batch[i]};
+        if (m.core.type == RAFT_APPEND_ENTRIES)
+            back_off(r, &m.core);
         if (m.core.type == RAFT_APPEND_ENTRIES && m.core.append_entries.n_entries)
             rc = send_entries(r, u, &m, err);
         else if (m.core.type == RAFT_INSTALL_SNAPSHOT)
             rc = send_checkpoint(r, &m, err);
-        else
+        else if (!is_unfit_candidate(r, &m.core))
             tsm_replica_send(r, &m);
     }
     return rc;
@@ -246,11 +329,10 @@ static void tell_commit(struct tsm_replica *r)
     for (unsigned i = 0; i < c->n && i < TSM_RAFT_MEMBERS_MOST; i++) {
         uint64_t id = c->servers[i].id;
         raft_index has;
-        if (id == r->member.id || raft_match_index(&r->core, id, &has) != 0 || has != committed ||
-            (r->told[i].id == id && r->told[i].committed == committed))
+        struct tsm_replica_follower *f = find_follower(r, id, &has);
+        if (id == r->member.id || !f || has != committed || f->told == committed)
             continue;
-        r->told[i].id = id;
-        r->told[i].committed = committed;
+        f->told = committed;
         struct tsm_raft_message m = {.core = {.type = RAFT_APPEND_ENTRIES,
                                               .server_id = id,
                                               .server_address = c->servers[i].address}};
@@ -267,6 +349,7 @@ static int step(struct tsm_replica *r, struct raft_event *e, struct tsm_err *err
 {
     struct raft_update u = {0};
     e->time = r->now;
+    e->capacity = r->paused ? TSM_RAFT_NO_ROOM : 0;
     int rv = tsm_libraft_step(&r->core, e, &u);
     if (rv != 0)
         return tsm_replica_failure(err, rv, "raft");
@@ -388,6 +471,8 @@ int tsm_replica_open(const struct tsm_replica_options *opt, uint64_t now, struct
     r->now = now;
     r->send = opt->send;
     r->stamp = opt->stamp;
+    r->fit = opt->fit;
+    r->rolled_back = opt->rolled_back;
     r->ctx = opt->ctx;
     raft_init(&r->core, NULL, NULL, r->member.id, "");
     raft_seed(&r->core, opt->seed);
@@ -575,7 +660,7 @@ int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str mess
         return TSM_OK;
     if (m.core.type == TSM_RAFT_JOIN)
         return tsm_replica_let_in(r, &m, message, err);
-    if (m.to != r->member.id || !tsm_libraft_admit(&r->core, &m.core))
+    if (m.to != r->member.id)
         return TSM_OK;
     if (r->member.cluster == 0) {
         r->member.cluster = m.cluster;
@@ -588,8 +673,15 @@ int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str mess
     tsm_buf_reset(&r->sender);
     tsm_buf_str(&r->sender, m.address);
     m.core.server_address = tsm_buf_cstr(&r->sender);
-    if (m.core.type == RAFT_APPEND_ENTRIES)
+    if (m.core.type == RAFT_APPEND_ENTRIES_RESULT)
+        hear_follower(r, &m.core);
+    if (!tsm_libraft_admit(&r->core, &m.core) || is_unfit_candidate(r, &m.core))
+        return TSM_OK;
+    if (m.core.type == RAFT_APPEND_ENTRIES) {
+        hear_leader(r, &m.core.append_entries);
         skip_forgotten(r, &m);
+        cut_to_room(r, &m);
+    }
     if (m.core.type == RAFT_APPEND_ENTRIES && m.core.append_entries.n_entries)
         return receive_entries(r, &m, err);
     if (m.core.type == RAFT_INSTALL_SNAPSHOT)

@@ -35,6 +35,11 @@ struct tsm_replica_options {
     /* Another member's entry comes into the log. leads: this one leads, and may change the bytes of
      * the proposal. NULL: nobody wants to know. */
     void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
+    /* How many of these entries of the leader the disk has room for. If not for all, the leader
+     * pauses until tsm_replica_resume(). NULL: all. */
+    size_t (*fit)(void *ctx, const struct tsm_raft_log_entry *entries, size_t n);
+    /* The member at this address has lost entries that it had acknowledged. May be NULL. */
+    void (*rolled_back)(void *ctx, const char *address);
     void *ctx;
 };
 
@@ -49,6 +54,12 @@ int tsm_replica_tick(struct tsm_replica *r, uint64_t now, struct tsm_err *err);
  * TSM_OK. The options' stamp() may change bytes of the message. */
 int tsm_replica_receive(struct tsm_replica *r, uint64_t now, struct tsm_str message,
                         struct tsm_err *err);
+
+/* The leader may send again what fit() has refused. */
+void tsm_replica_resume(struct tsm_replica *r);
+/* Another member says that this entry is committed. This member then helps no candidate that lacks
+ * it, itself included: its own log is no measure if it was rolled back. */
+void tsm_replica_hear_commit(struct tsm_replica *r, uint64_t index);
 
 /* Proposes entries, of which type, p and len are set; gets their index and term. They are durable
  * here when it returns, and committed when state.committed has come to their index and the log has

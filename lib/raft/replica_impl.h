@@ -3,11 +3,19 @@
 #define TSM_RAFT_REPLICA_IMPL_H
 
 #include "raft/message.h"
+#include "raft/pace.h"
 #include "raft/replica.h"
 
 /* A group does not begin with index 1: libraft takes a log that ends there for one that is
  * empty. */
 enum { TSM_RAFT_FIRST_INDEX = 2 };
+
+/* What a leader keeps of a member during one term. */
+struct tsm_replica_follower {
+    uint64_t id, term;
+    uint64_t told; /* to be committed; see tell_commit() */
+    struct tsm_pace pace;
+};
 
 struct tsm_replica {
     struct tsm_raft_log *log;
@@ -18,7 +26,12 @@ struct tsm_replica {
     uint64_t now;
     void (*send)(void *ctx, uint64_t to, const char *address, struct tsm_str message);
     void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
+    size_t (*fit)(void *ctx, const struct tsm_raft_log_entry *entries, size_t n);
+    void (*rolled_back)(void *ctx, const char *address);
     void *ctx;
+    bool paused; /* fit() has refused an entry */
+    /* A log that ends before this index, or in an earlier term, lacks a committed entry. */
+    uint64_t heard_index, heard_term;
     uint64_t members; /* index of the last committed entry with the members that libraft knows of */
     struct raft_entry *submitted;
     size_t capsubmitted;
@@ -32,10 +45,7 @@ struct tsm_replica {
     struct tsm_raft_origin *sessions;
     size_t nsessions, capsessions;
     uint64_t sessions_term;
-    /* Of a leader: what members have been told to be committed; see tell_commit(). */
-    struct {
-        uint64_t id, committed;
-    } told[TSM_RAFT_MEMBERS_MOST];
+    struct tsm_replica_follower followers[TSM_RAFT_MEMBERS_MOST]; /* in the order of the members */
 };
 
 int tsm_replica_failure(struct tsm_err *err, int rv, const char *what);

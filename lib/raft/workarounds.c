@@ -17,6 +17,29 @@ static bool is_outdated(const struct raft *core, struct raft_message *m)
     return a->rejected <= match;
 }
 
+/* The layout of what a leader knows of a member. raft.h only declares it. */
+struct raft_progress {
+    unsigned short mode, unused_flags[3];
+    raft_index next, match;
+    raft_time unused_times[2];
+    raft_index snapshot;
+    raft_time snapshot_time;
+};
+
+/* libraft never lowers a match index. Doing so is safe: it can only delay a commit. */
+void tsm_libraft_forget_progress(struct raft *core, raft_id id)
+{
+    enum { PROBING = 0 };
+    for (unsigned i = 0; i < core->configuration.n; i++) {
+        struct raft_progress *p = &core->leader_state.progress[i];
+        if (core->configuration.servers[i].id != id)
+            continue;
+        p->mode = PROBING;
+        p->match = p->snapshot = 0;
+        p->next = raft_last_index(core) + 1;
+    }
+}
+
 /* A leader does not hear of another one in its own term. libraft would not survive it. */
 static bool is_impossible(const struct raft *core, const struct raft_message *m)
 {

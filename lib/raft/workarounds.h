@@ -6,6 +6,8 @@
 
 /* Whether libraft may be given this received message. May correct the message. */
 bool tsm_libraft_admit(const struct raft *core, struct raft_message *m);
+/* The leader forgets what this member has acknowledged, and probes its log as after an election. */
+void tsm_libraft_forget_progress(struct raft *core, raft_id id);
 /* As raft_step(), with the corrections to elections. */
 int tsm_libraft_step(struct raft *core, struct raft_event *e, struct raft_update *u);
 

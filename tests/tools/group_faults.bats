@@ -196,3 +196,23 @@ write_is_taken() {
     [[ $shards == *'[3,"x",'* ]]
     [ "$(ask_all 2 'SHOW SHARDS')" = "$shards" ]
 }
+
+@test "a member whose directory is rolled back catches up under the same leader" {
+    has() { [ "$(count 2)" = "$1" ]; }
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    write_point 0 1
+    wait_until has 1
+    crash 2
+    cp -a node2 earlier
+    start 2
+    write_point 0 2
+    wait_until has 2
+    run ! grep 'rolled back' log0 log1
+    crash 2
+    rm -r node2
+    mv earlier node2
+    start 2
+    wait_until has 2
+    grep "member $(raft 2) was rolled back" log0 log1
+}

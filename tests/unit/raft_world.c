@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "power_fs.h"
+#include "raft/message.h"
 #include "raft/pending.h"
 #include "raft_world.h"
 #include "base/banned.h"
@@ -35,6 +36,8 @@ struct member {
     bool removed;        /* once, by hand */
     uint64_t back_at;    /* it is down until then; 0: it is up */
     uint64_t busy_until; /* its disk is slow */
+    uint64_t full_until; /* it has no room for entries of others */
+    uint64_t voted_in, voted_for;
 };
 
 /* What a client wants of a member: a number is to be agreed on, or it reads. */
@@ -125,6 +128,26 @@ struct sender {
     unsigned from;
 };
 
+static void check_vote(struct world *w, struct member *m, struct tsm_str message)
+{
+    struct tsm_raft_message sent;
+    const struct raft_request_vote_result *v = &sent.core.request_vote_result;
+    if (tsm_raft_message_kind(message) != RAFT_REQUEST_VOTE_RESULT ||
+        !tsm_raft_message_peek(message, &sent) || !v->vote_granted || v->pre_vote)
+        return;
+    if (m->voted_in == v->term && m->voted_for != sent.to)
+        blame(w, "member %" PRIu64 " votes twice in term %" PRIu64, m->id, m->voted_in);
+    m->voted_in = v->term;
+    m->voted_for = sent.to;
+}
+
+static size_t on_fit(void *ctx, const struct tsm_raft_log_entry *entries, size_t n)
+{
+    struct sender *s = ctx;
+    (void)entries;
+    return s->world->members[s->from].full_until ? below(s->world, n) / 2 : n;
+}
+
 static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str message)
 {
     struct sender *s = ctx;
@@ -134,6 +157,7 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
         blame(w, "member %u sends to %" PRIu64 " at %s", s->from + 1, to, address);
         return;
     }
+    check_vote(w, &w->members[s->from], message);
     bool faults = w->now < FAULTS_END;
     unsigned copies = faults && below(w, 100) == 0 ? 2 : 1;
     if (w->cut[s->from][receiver] || below(w, 1000) < (faults ? w->lossy : 0))
@@ -294,6 +318,7 @@ static void start(struct world *w, struct member *m)
                                           .log = m->log,
                                           .seed = (unsigned)power_random(&w->random),
                                           .send = on_send,
+                                          .fit = on_fit,
                                           .ctx = &senders[i]};
     if (rc == TSM_OK)
         rc = tsm_replica_open(&options, w->now, &m->replica, &err);
@@ -553,7 +578,7 @@ static void heal(struct world *w)
 static void make_trouble(struct world *w)
 {
     struct member *m = &w->members[below(w, w->n)];
-    switch (below(w, 8)) {
+    switch (below(w, 9)) {
     case 0:
     case 1:
         power_disk_plan_cut(m->disk, 1 + (long)below(w, 40));
@@ -578,6 +603,9 @@ static void make_trouble(struct world *w)
     case 6:
         w->lossy = (unsigned)below(w, 300);
         break;
+    case 7:
+        m->full_until = w->now + below(w, 4000);
+        break;
     default:
         heal(w);
     }
@@ -593,7 +621,7 @@ static void end_trouble(struct world *w)
             power_disk_plan_cut(m->disk, 0);
         else if (m->replica) /* it may not write for long */
             fell(w, m, TSM_EIO);
-        m->busy_until = w->now;
+        m->busy_until = m->full_until = w->now;
     }
 }
 
@@ -605,6 +633,10 @@ static void tick(struct world *w, struct member *m)
         come_back(w, m);
     if (!m->replica || m->busy_until > w->now)
         return;
+    if (m->full_until && m->full_until <= w->now) {
+        m->full_until = 0;
+        tsm_replica_resume(m->replica);
+    }
     if (tsm_replica_deadline(m->replica) <= w->now) {
         fell(w, m, tsm_replica_tick(m->replica, w->now, NULL));
         look_after(w, m);
@@ -692,6 +724,28 @@ static void check_end(struct world *w, uint64_t from, uint64_t to)
             blame(w, "number %" PRIu64 " was acknowledged and is lost", number);
 }
 
+/* A follower gets a disk with its state of a moment ago. */
+static void roll_back(struct world *w)
+{
+    struct member *m = &w->members[find_leader(w) == w->members];
+    struct tsm_raft_member self = tsm_raft_log_member(m->log);
+    struct power_disk *earlier = power_disk_new();
+    struct tsm_raft_checkpoint c;
+    struct tsm_buf bytes = {0};
+    take_checkpoint(w, m);
+    if (tsm_raft_log_load_checkpoint(m->log, &bytes, &c, NULL) != TSM_OK ||
+        tsm_fs_make_dirs(power_disk_fs(earlier), "/data", NULL) != TSM_OK ||
+        tsm_raft_log_create(power_disk_fs(earlier), DIR, &self, &c, NULL) != TSM_OK)
+        blame(w, "no copy of a member could be made");
+    tsm_buf_release(&bytes);
+    pass(w, w->now + below(w, 1000));
+    stop(w, m);
+    power_disk_free(m->disk);
+    m->disk = earlier;
+    start(w, m);
+    pass(w, w->now + 2000);
+}
+
 static void end(struct world *w)
 {
     for (unsigned i = 0; i < w->n; i++) {
@@ -728,6 +782,9 @@ void world_run(uint64_t seed, unsigned members, enum sabotage sabotage, struct w
     pass(&w, FAULTS_END + QUIET_MS);
     if (r->acknowledged == before)
         blame(&w, "nothing is agreed on any more, long after the last fault");
+    check_end(&w, from, to);
+    if (!r->fault[0])
+        roll_back(&w);
     check_end(&w, from, to);
     end(&w);
 }

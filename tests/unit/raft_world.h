@@ -9,7 +9,8 @@
  * - checkpoints stand for the same state everywhere;
  * - whatever was acknowledged is there at the end, and whatever was proposed without faults;
  * - readers see what was acknowledged before they asked, on whichever member;
- * - the group goes on within seconds after the last fault.
+ * - the group goes on within seconds after the last fault;
+ * - a follower that is then rolled back catches up.
  */
 #ifndef RAFT_WORLD_H
 #define RAFT_WORLD_H

@@ -21,6 +21,7 @@ static struct fixture {
     struct raft_message sent;          /* the last message to member 2 */
     struct tsm_raft_log_state at_send; /* the log at that moment */
     bool too_early;                    /* something was sent before the log was resumed */
+    unsigned entries;                  /* sent to member 2 */
 } f;
 
 static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str bytes)
@@ -33,6 +34,7 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
     assert_int_equal(tsm_raft_message_decode((const uint8_t *)bytes.p, bytes.n, &run, &m, NULL),
                      TSM_OK);
     f.sent = m.core;
+    f.entries += (unsigned)run.n;
     f.too_early |= f.log->mark_fd < 0;
     tsm_raft_log_state(f.log, &f.at_send);
     tsm_raft_run_release(&run);
@@ -192,6 +194,87 @@ static void a_late_refusal_does_not_move_the_leader_back(void **state)
     assert_int_equal(m.append_entries_result.last_log_index, FIRST + 1);
 }
 
+/* Member 3 keeps the leader in office. */
+static void next_heartbeat(void)
+{
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT};
+    m.append_entries_result.term = TERM + 1;
+    m.append_entries_result.last_log_index = tsm_replica_state(f.replica).last;
+    receive(3, m);
+    f.now += ELECTION / 10;
+    assert_int_equal(tsm_replica_tick(f.replica, f.now, NULL), TSM_OK);
+}
+
+static void lasting_refusals_move_the_leader_back(void **state)
+{
+    struct tsm_raft_peer peers[3];
+    (void)state;
+    lead();
+    f.entries = 0;
+    for (int i = 0; i < 10 && !f.entries; i++) {
+        next_heartbeat();
+        result_of_2(FIRST + 1, FIRST);
+    }
+    assert_int_equal(f.entries, 1);
+    assert_int_equal(f.sent.append_entries.prev_log_index, FIRST);
+    tsm_replica_members(f.replica, peers, 3);
+    assert_int_equal(peers[1].has, 0);
+    assert_int_equal(peers[2].has, FIRST + 1);
+    assert_int_equal(tsm_replica_state(f.replica).committed, FIRST + 1);
+}
+
+/* It may have acknowledged the entry before it was rolled back. */
+static void no_vote_for_a_log_without_a_committed_entry(void **state)
+{
+    struct raft_append_entries a = {
+        .term = TERM, .prev_log_index = 9, .prev_log_term = TERM, .leader_commit = 9};
+    static const raft_index ends[][2] = {{8, TERM}, {20, TERM - 1}, {9, TERM}};
+    (void)state;
+    start(RAFT_VOTER);
+    receive(3, (struct raft_message){.type = RAFT_APPEND_ENTRIES, .append_entries = a});
+    time_out();
+    assert_int_equal(f.sent.type, 0);
+    for (int i = 0; i < 3; i++) {
+        struct raft_request_vote v = {.version = 2, .term = TERM + 1, .candidate_id = 2};
+        v.last_log_index = ends[i][0];
+        v.last_log_term = ends[i][1];
+        receive(2, (struct raft_message){.type = RAFT_REQUEST_VOTE, .request_vote = v});
+        assert_int_equal(tsm_raft_log_member(f.log).vote, i == 2 ? 2 : 0);
+    }
+}
+
+/* Entries that member 2 is sent in ten seconds, while it stores none. */
+static unsigned count_repeated(bool responds, unsigned short capacity)
+{
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES_RESULT};
+    m.append_entries_result = (struct raft_append_entries_result){
+        .term = TERM + 1, .last_log_index = FIRST + 1, .capacity = capacity};
+    f.entries = 0;
+    for (int i = 0; i < 100; i++) {
+        if (responds)
+            receive(2, m);
+        next_heartbeat();
+        assert_int_equal(f.sent.type, RAFT_APPEND_ENTRIES);
+    }
+    return f.entries;
+}
+
+static void the_leader_backs_off(void **state)
+{
+    enum { ENTRIES = 50 };
+    struct tsm_raft_log_entry e = {.type = TSM_RAFT_BARRIER};
+    (void)state;
+    lead();
+    for (int i = 0; i < ENTRIES; i++)
+        assert_int_equal(tsm_replica_propose(f.replica, f.now, &e, 1, NULL), TSM_OK);
+    assert_int_equal(count_repeated(false, 0), ENTRIES);
+    assert_int_equal(count_repeated(false, 0), 0);
+    assert_int_equal(count_repeated(true, TSM_RAFT_NO_ROOM), 0);
+    assert_in_range(count_repeated(true, 0), 1, 8);
+    result_of_2(0, FIRST + 2);
+    assert_int_equal(f.sent.append_entries.n_entries, ENTRIES - 1);
+}
+
 static void a_leader_ignores_another_of_its_term(void **state)
 {
     (void)state;
@@ -287,6 +370,9 @@ int main(void)
         cmocka_unit_test_teardown(a_follower_votes_after_the_shortest_timeout, stop),
         cmocka_unit_test_teardown(a_refused_pre_vote_tells_the_newer_term, stop),
         cmocka_unit_test_teardown(a_late_refusal_does_not_move_the_leader_back, stop),
+        cmocka_unit_test_teardown(lasting_refusals_move_the_leader_back, stop),
+        cmocka_unit_test_teardown(no_vote_for_a_log_without_a_committed_entry, stop),
+        cmocka_unit_test_teardown(the_leader_backs_off, stop),
         cmocka_unit_test_teardown(entries_before_the_snapshot_count_as_there, stop),
         cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
         cmocka_unit_test_teardown(the_only_voter_syncs_its_log_before_it_leads, stop),

@@ -1,0 +1,44 @@
+/* raft/pace.c: the backoff of a leader. */
+#include "raft/pace.h"
+
+#include "base/banned.h"
+
+enum {
+    WAIT_FIRST_MS = 100,
+    WAIT_MOST_MS = 3200,
+    DENIAL_MS = 300, /* a single rejection may just be late */
+};
+
+unsigned tsm_pace_allow(struct tsm_pace *p, uint64_t now, uint64_t match,
+                        const struct raft_append_entries *a)
+{
+    unsigned n = a->n_entries;
+    if (a->prev_log_index < p->sent) {
+        bool stuck = match == p->match;
+        if (stuck && (!p->ready || now < p->repeat_at))
+            return 0;
+        if (!stuck || !p->wait)
+            p->wait = WAIT_FIRST_MS;
+        else if (p->wait < WAIT_MOST_MS)
+            p->wait *= 2;
+        p->repeat_at = now + p->wait;
+        p->match = match;
+        p->ready = false;
+        n = stuck ? 1 : n;
+    }
+    p->sent = a->prev_log_index + n;
+    return n;
+}
+
+bool tsm_pace_hear(struct tsm_pace *p, uint64_t now, uint64_t match,
+                   const struct raft_append_entries_result *a)
+{
+    p->ready = a->capacity != TSM_RAFT_NO_ROOM;
+    if (!p->ready)
+        p->match = match;
+    if (!a->rejected || a->last_log_index >= match)
+        p->denies_since = 0;
+    else if (!p->denies_since)
+        p->denies_since = now;
+    return p->denies_since && now - p->denies_since >= DENIAL_MS;
+}
