@@ -379,6 +379,8 @@ static ssize_t power_pread(void *ctx, int fd, void *p, size_t n, off_t offset)
         return leave(d, last, e ? e : -EBADF, "pread");
     if (h->node->dir || (h->flags & O_ACCMODE) == O_WRONLY)
         return leave(d, last, h->node->dir ? -EISDIR : -EBADF, "pread %s", h->path);
+    if (h->node->unreadable)
+        return leave(d, last, -EIO, "pread %s", h->path);
     size_t from = (size_t)offset, size = h->node->size;
     size_t got = from >= size ? 0 : size - from < n ? size - from : n;
     if (got)
@@ -705,6 +707,8 @@ static int power_mmap(void *ctx, int fd, size_t size, const uint8_t **p)
     struct power_handle *h = find_handle(d, fd);
     if (!e && (!h || size > h->node->size))
         e = h ? -EINVAL : -EBADF; /* reading behind the end would be SIGBUS */
+    if (!e && h->node->unreadable)
+        e = -EIO;
     if (!e) {
         memcpy(copy, h->node->data, size);
         *p = copy;
@@ -817,20 +821,6 @@ void power_disk_free(struct power_disk *d)
     pthread_mutex_destroy(&d->mutex);
     pthread_cond_destroy(&d->unlocked);
     tsm_free(d);
-}
-
-bool power_disk_damage(struct power_disk *d, const char *path, size_t at)
-{
-    int e = 0;
-    pthread_mutex_lock(&d->mutex);
-    struct power_node *n = find_node(d, path, &e);
-    bool there = n && !n->dir && at < n->size && at < n->stable_size;
-    if (there) {
-        n->data[at] ^= 1;
-        n->stable[at] ^= 1;
-    }
-    pthread_mutex_unlock(&d->mutex);
-    return there;
 }
 
 void power_disk_allow_loops(struct power_disk *d)

@@ -58,10 +58,6 @@ bool power_disk_has_failed(const struct power_disk *d); /* the planned failure h
 void power_disk_limit(struct power_disk *d, uint64_t bytes);
 uint64_t power_disk_used(const struct power_disk *d);
 
-/* The disk has forgotten a bit of this byte of a file, which nobody is told. False: there is no
- * such byte. */
-bool power_disk_damage(struct power_disk *d, const char *path, size_t at);
-
 /* From now on there are symbolic links. Each leads to itself, as the guard of dense files does. */
 void power_disk_allow_loops(struct power_disk *d);
 

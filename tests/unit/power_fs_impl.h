@@ -1,5 +1,5 @@
-/* tests/unit/power_fs_impl.h: the inside of the disk in memory, shared by power_fs.c and
- * power_cut.c alone. */
+/* tests/unit/power_fs_impl.h: the inside of the disk in memory, shared by power_fs.c,
+ * power_cut.c and tests/world/disk.c alone. */
 #ifndef TESTS_POWER_FS_IMPL_H
 #define TESTS_POWER_FS_IMPL_H
 
@@ -39,7 +39,8 @@ struct power_node {
     int refs;
     uint64_t number;
     bool dir;
-    bool loop; /* a symbolic link that leads to itself */
+    bool loop;       /* a symbolic link that leads to itself */
+    bool unreadable; /* a file with a bad sector */
     int64_t mtime;
     struct power_handle *locked_by;
     /* a file: as it is cached, and as it is durable */

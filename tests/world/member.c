@@ -128,6 +128,9 @@ static void on_log(void *ctx, const char *message)
     struct member *m = ctx;
     if (m->talks)
         printf("%8.3f member %u: %s\n", (double)sim_now() / 1e9, m->number, message);
+    if (!m->alarm[0] && !m->has_failed &&
+        (strstr(message, "damage: ") || strstr(message, "lacks files")))
+        snprintf(m->alarm, sizeof m->alarm, "%.199s", message);
     m->outdated |= strstr(message, "install a newer") != NULL;
     m->left_out |= strstr(message, "can join again with an empty directory") != NULL;
 }

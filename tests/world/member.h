@@ -33,6 +33,8 @@ struct member {
     int64_t back_at;        /* when it starts again, if it is down */
     bool outdated;          /* its group needs a newer program */
     bool left_out;          /* it was told that it has been removed */
+    bool has_failed;        /* its disk, so a file may have seemed unreadable */
+    char alarm[200];        /* its first message about damage, unless the disk had failed */
     bool talks;             /* prints what it tells */
     int64_t skew;           /* of its clock */
     int code;               /* of its last start */

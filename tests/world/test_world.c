@@ -4,7 +4,7 @@
  *
  * SEED, RUNS, MEMBERS: other runs than those of `make test`; a run that fails prints the command
  * that repeats it. TALK=1: the members print what they tell the administrator, and how they are.
- * SABOTAGE: a number of enum sabotage.
+ * SABOTAGE: a number of enum sabotage. DAMAGE=1: files are damaged, and disks rolled back.
  */
 #include <inttypes.h>
 #include <signal.h>
@@ -44,17 +44,14 @@ static void end_test(bool ok, const char *name)
     failed += !ok;
 }
 
-static void run_one(uint64_t seed, unsigned groups, unsigned members, enum sabotage sabotage,
-                    struct world_result *r)
+static void run_one(uint64_t seed, struct world_options opt, struct world_result *r)
 {
-    struct world_options opt = {.seed = seed,
-                                .groups = groups,
-                                .members = members,
-                                .sabotage = sabotage,
-                                .talks = setting("TALK", 0)};
+    opt.seed = seed;
+    opt.talks = setting("TALK", 0);
     snprintf(command, sizeof command,
-             "SEED=%" PRIu64 " RUNS=1 CLUSTER=%d MEMBERS=%u SABOTAGE=%d build/unit/test_world\n",
-             seed, groups > 1, members, (int)sabotage);
+             "SEED=%" PRIu64
+             " RUNS=1 CLUSTER=%d MEMBERS=%u DAMAGE=%d SABOTAGE=%d build/unit/test_world\n",
+             seed, opt.groups > 1, opt.members, opt.damages, (int)opt.sabotage);
     setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = HANGS_SECONDS}, NULL);
     world_run(&opt, r);
 }
@@ -73,13 +70,17 @@ static void print_counts(uint64_t runs, const struct world_result *r)
     printf("\n");
 }
 
-static void agree(unsigned groups, unsigned members, uint64_t runs, enum sabotage sabotage)
+static void agree(unsigned groups, unsigned members, uint64_t runs, bool damages)
 {
+    struct world_options opt = {.groups = groups,
+                                .members = members,
+                                .damages = damages,
+                                .sabotage = (enum sabotage)setting("SABOTAGE", HONEST)};
     struct world_result r, sum = {0};
     char name[60];
     uint64_t first = setting("SEED", 1), faults = 0;
     for (uint64_t seed = first; seed < first + runs; seed++) {
-        run_one(seed, groups, members, sabotage, &r);
+        run_one(seed, opt, &r);
         add_up(&sum, &r);
         if (!r.fault[0])
             continue;
@@ -88,8 +89,9 @@ static void agree(unsigned groups, unsigned members, uint64_t runs, enum sabotag
         fflush(stdout);
     }
     print_counts(runs, &sum);
-    snprintf(name, sizeof name, "%s of %u survive%s the troubles",
-             groups > 1 ? "proxies and two groups" : "a group", members, groups > 1 ? "" : "s");
+    snprintf(name, sizeof name, "%s of %u survive%s %s",
+             groups > 1 ? "proxies and two groups" : "a group", members, groups > 1 ? "" : "s",
+             damages ? "damaged disks" : "the troubles");
     end_test(!faults, name);
 }
 
@@ -97,10 +99,14 @@ static void agree(unsigned groups, unsigned members, uint64_t runs, enum sabotag
 static void notice(enum sabotage sabotage, unsigned groups, const char *what)
 {
     enum { MOST = 200 };
+    struct world_options opt = {.groups = groups,
+                                .members = 3,
+                                .sabotage = sabotage,
+                                .damages = sabotage == BELIEVES_SIZES};
     struct world_result r = {0};
     uint64_t seed = 0;
     while (!r.fault[0] && seed < MOST)
-        run_one(++seed, groups, 3, sabotage, &r);
+        run_one(++seed, opt, &r);
     printf("# run %" PRIu64 ": %s\n", seed, r.fault);
     end_test(r.fault[0], what);
 }
@@ -113,7 +119,7 @@ int main(void)
     if (getenv("SEED")) {
         printf("1..1\n");
         agree(setting("CLUSTER", 0) ? 2 : 1, (unsigned)setting("MEMBERS", 3), setting("RUNS", 1),
-              (enum sabotage)setting("SABOTAGE", HONEST));
+              setting("DAMAGE", 0));
         return failed > 0;
     }
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
@@ -121,10 +127,13 @@ int main(void)
     printf("1..1\nok 1 - a simulated group # skip with this sanitizer\n");
     return 0;
 #endif
-    printf("1..11\n");
-    agree(1, 3, 100, HONEST);
-    agree(1, 5, 20, HONEST);
-    agree(2, 3, 30, HONEST);
+    printf("1..14\n");
+    agree(1, 3, 100, false);
+    agree(1, 5, 20, false);
+    agree(2, 3, 30, false);
+    agree(1, 3, 20, true);
+    agree(1, 5, 4, true);
+    agree(2, 3, 4, true);
     notice(NO_FSYNC, 1, "disks that lie are noticed");
     notice(FORGETS_VOTES, 1, "forgotten votes are noticed");
     notice(IGNORES_TERMS, 1, "a leader that ignores terms is noticed");

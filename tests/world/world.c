@@ -12,6 +12,7 @@
 #include "clients.h"
 #include "backup/folder.h"
 #include "cluster/data_node_impl.h"
+#include "damage.h"
 #include "forming.h"
 #include "map.h"
 #include "member.h"
@@ -20,15 +21,13 @@
 #include "spoolers.h"
 #include "raft/node_impl.h"
 #include "restore.h"
-#include "store/disk/data_dir.h"
-#include "store/inspect/verify.h"
 
 enum {
     MOST_MEMBERS = 5,
     PROXIES = 2,            /* in front of several groups */
     MACHINES = 6 + PROXIES, /* two groups of three */
     BACKUPS = 4,
-    LEVELS = 4, /* of entries; programs of the past and of the future */
+    LEVELS = TSM_LEVEL_INVENTORY, /* of entries; programs of the past and the present */
     BEGIN_MS = 40000,
     JOIN_MS = 4000,  /* less than a leader waits before it sends a snapshot again */
     LEARN_MS = 2000, /* until all proxies have asked whether there is a map */
@@ -64,9 +63,8 @@ static struct world {
     size_t nbackups;
     const struct backup *renamed; /* what the database "again" has; NULL: there is none */
     bool trouble;
-    int64_t calm_at;              /* when the trouble ended; 0: not yet */
-    const struct member *damaged; /* has, or had, a damaged file */
-    char damaged_path[100];
+    int64_t calm_at; /* when the trouble ended; 0: not yet */
+    bool is_current; /* all programs are the present one from the start */
     bool over, administered, renames, restores;
     bool split[2]; /* whether the registers, and the lists, are split over the groups */
 } w;
@@ -87,6 +85,7 @@ const char *const world_count_names[WORLD_COUNTS] = {
     [FILLED] = "that were full",
     [SKEWED] = "clocks that were wrong",
     [DAMAGED] = "damaged files",
+    [ROLLED_BACK] = "disks rolled back",
     [LED] = "changes of the leader",
     [MOVED] = "measurements moved",
     [SPOOLED] = "writes spooled",
@@ -204,28 +203,11 @@ static bool all_vote(void)
     return false;
 }
 
-static int ignore_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
-{
-    (void)ctx, (void)kind, (void)line, (void)err;
-    return TSM_OK;
-}
-
-/* Whether the damaged file is still there, noticed or not. */
-static bool has_damage(void)
-{
-    if (!w.damaged || w.damaged >= w.members + w.n)
-        return false;
-    struct tsm_verify v = {
-        .fs = power_disk_fs(w.damaged->disk), .jobs = 1, .report = ignore_finding};
-    return tsm_verify_path(&v, w.damaged_path, NULL) == TSM_OK && v.stats.faults;
-}
-
 /* The machine is lost with its disk. A new one gets its address when the old member has been
- * removed. Three members bear the fault of one disk, not of two: a leader with damage would wait
- * for the lost one. */
+ * removed. The disk must not have the last intact copy of a file. */
 static void replace_member(struct member *m)
 {
-    if (!w.trouble || !find_id(m) || !all_vote() || (w.n == 3 && m != w.damaged && has_damage()))
+    if (!w.trouble || !find_id(m) || !all_vote() || damage_remains(m))
         return;
     m->lost = true;
     member_kill(m, false);
@@ -247,6 +229,7 @@ static void set_skew(struct member *m, int64_t skew)
 static void set_size(unsigned members)
 {
     w.n = w.machines = w.opt.members = members;
+    damage_set_groups(w.members, w.n, members);
 }
 
 /* Somebody joins for whom there is a place. */
@@ -278,7 +261,7 @@ static void remove_member(void)
 /* From three members to five, or back. */
 static void change_size(void)
 {
-    if (!w.trouble || !all_vote())
+    if (!w.trouble || !all_vote() || (w.n == MOST_MEMBERS && damage_remains(NULL)))
         return;
     if (w.n < MOST_MEMBERS) {
         add_member();
@@ -292,16 +275,35 @@ static void change_size(void)
     w.result->counts[RESIZED]++;
 }
 
+/* At the default consistency a member gives nothing older than it has given since its start. */
+static struct request *read_weakly(struct member *m, const char *text)
+{
+    uint64_t starts = m->starts;
+    struct request *strong = member_ask(m, REQUEST_READ, "SHOW USERS", false);
+    if (strong->code != TSM_OK)
+        return strong;
+    struct request *r = member_ask(m, REQUEST_READ, text, m->starts == starts);
+    r->began = strong->began;
+    return r;
+}
+
 static struct request *ask_any(enum request_kind kind, const char *text)
 {
     struct member *m = w.opt.groups > 1 ? &w.members[w.n + sim_below(PROXIES)] : any_member();
+    if (kind == REQUEST_READ && !m->is_proxy && sim_below(4) == 0)
+        return read_weakly(m, text);
     return member_ask(m, kind, text, false);
+}
+
+static bool draws_damage(unsigned once_in)
+{
+    return w.opt.damages && w.trouble && sim_below(once_in) == 0;
 }
 
 /* The machine of a backup may be lost any time, and with it the rest. */
 static void restore_beside(const struct backup *b)
 {
-    if (b->member == w.damaged || !w.trouble || sim_below(2))
+    if (!w.trouble || sim_below(2))
         return;
     w.restores = true;
     if (restore_again(power_disk_fs(b->member->disk), b->dir, ask_any))
@@ -318,6 +320,10 @@ static void mover(void *arg)
     while (!w.over) {
         bool lists = sim_below(2);
         unsigned parts = w.split[lists] ? (unsigned)sim_below(65) : 0;
+        if (draws_damage(4))
+            damage_roll_back(any_member(), &w.trouble);
+        if (draws_damage(2))
+            damage_file(any_member());
         if (map_move(lists ? "db.a" : "db.r", 1 + (unsigned)sim_below(w.opt.groups), parts))
             world_count(MOVED, 1);
         sim_sleep((int64_t)sim_below(10 * TSM_SEC));
@@ -333,6 +339,8 @@ static void back_up(void)
     *b = (struct backup){.member = any_member(), .from = sim_now()};
     snprintf(b->dir, sizeof b->dir, "/backup-%zu", w.nbackups);
     b->machine = b->member->machine;
+    if (draws_damage(2))
+        damage_file(b->member);
     struct request *r = member_ask(b->member, REQUEST_BACKUP, b->dir, false);
     b->till = sim_now();
     if (r->code != TSM_OK)
@@ -348,12 +356,16 @@ static void administrator(void *arg)
     w.administered = true;
     while (!w.over) {
         struct member *m = any_member();
+        if (draws_damage(3))
+            damage_roll_back(any_member(), &w.trouble);
         switch (w.n > 1 ? sim_below(7) : 6) {
         case 0:
             replace_member(m);
             break;
         case 1:
         case 2:
+            if (draws_damage(2))
+                damage_file(m);
             if (ask_about(REQUEST_LEAD, find_id(m), m)->code == TSM_OK)
                 w.result->counts[LED]++;
             break;
@@ -374,7 +386,7 @@ static void check_backup(const struct backup *b)
     char who[60], restored[40];
     struct member *m = b->member;
     struct tsm_err err = {0};
-    if (m == w.damaged || m->machine != b->machine)
+    if (m->machine != b->machine)
         return; /* it was lost with its machine */
     snprintf(who, sizeof who, "%s of member %u", b->dir, m->number);
     snprintf(restored, sizeof restored, "%s-restored", b->dir);
@@ -389,8 +401,6 @@ static void check_backup(const struct backup *b)
     while (!m->node && m->code == TSM_OK)
         sim_wait(m, TSM_SEC);
     struct request *r = member_ask(m, REQUEST_READ, "SELECT n FROM a", false);
-    if (r->code == TSM_ECORRUPT && w.damaged)
-        return; /* nobody had noticed yet, and the file had been copied */
     if (r->code != TSM_OK)
         world_blame("%s does not answer: %s %s", who, r->message, m->err.msg);
     else
@@ -411,48 +421,6 @@ static struct member *any_victim(void)
             return &w.members[i];
     }
     return any_machine();
-}
-
-/* Else a file may be the only copy. */
-static bool has_formed(const struct member *m)
-{
-    for (unsigned i = 0; i < w.n && w.n == 3; i++)
-        if (w.members[i].lost)
-            return false;
-    for (unsigned i = 0; i < m->listed; i++) {
-        const struct member *other = &w.members[m->first - 1 + i];
-        if (other->node && other->node->raft->status.voters >= w.opt.members)
-            return true;
-    }
-    return false;
-}
-
-/* The disk forgets a bit of a file; the others have it sound. */
-static void damage_file(struct member *m)
-{
-    struct tsm_snapshot list = {0};
-    struct tsm_meta meta;
-    const struct tsm_fs *fs = power_disk_fs(m->disk);
-    if (w.damaged || !has_formed(m) || tsm_meta_load(fs, MEMBER_DIR, &meta, NULL) != TSM_OK)
-        return;
-    if (tsm_snapshot_list(fs, MEMBER_DIR, &meta, NULL, 0, &list, NULL) == TSM_OK && list.n) {
-        const struct tsm_snapshot_shard *s = &list.shards[sim_below(list.n)];
-        const struct tsm_snapshot_file *f = &s->files[sim_below(s->n)];
-        char *dir = tsm_path_shard(MEMBER_DIR, s->db, s->rp, s->shard);
-        struct tsm_buf path = {0};
-        tsm_buf_printf(&path, "%s/%.*s", dir, (int)f->name.n, f->name.p);
-        /* The head of a tombstone's gzip has bytes that mean nothing. */
-        size_t head = strstr(tsm_buf_cstr(&path), ".tombstone") ? 14 : 5;
-        if (power_disk_damage(m->disk, tsm_buf_cstr(&path), head + sim_below(f->size / 4))) {
-            w.damaged = m;
-            snprintf(w.damaged_path, sizeof w.damaged_path, "%s", tsm_buf_cstr(&path));
-            w.result->counts[DAMAGED]++;
-        }
-        tsm_buf_release(&path);
-        tsm_free(dir);
-    }
-    tsm_snapshot_release(&list);
-    tsm_meta_release(&meta);
 }
 
 /* All members come back at other addresses, as containers do. */
@@ -477,6 +445,7 @@ static void make_trouble(void)
     case 2:
         power_disk_plan_failure(m->disk, 1 + (long)sim_below(100), sim_below(2) ? EIO : ENOSPC,
                                 sim_below(2));
+        m->has_failed = true;
         w.result->counts[FAILURES]++;
         break;
     case 3:
@@ -521,8 +490,9 @@ static void make_trouble(void)
             w.result->counts[SKEWED]++;
         }
         break;
-    case 11:
-        damage_file(m);
+    case 11: /* each member loses another file */
+        for (unsigned i = 0; i < w.n && w.opt.damages; i++)
+            damage_file(&w.members[i]);
         break;
     case 12: /* the disk works again at once, or after a while */
         m->failures = 1 + (unsigned)sim_below(sim_below(3) ? 2 : 12);
@@ -617,12 +587,14 @@ static void tell(void)
 
 static void pass(int64_t until_ms, bool trouble)
 {
-    uint64_t seldom = 10 + sim_below(50);
+    uint64_t seldom = 10 + sim_below(w.opt.damages ? 150 : 50); /* damage needs equal files */
     while (sim_now() < until_ms * TSM_MSEC && !w.result->fault[0]) {
         for (unsigned i = 0; i < w.machines; i++)
             look_after(&w.members[i]);
         if (trouble && sim_below(seldom) == 0)
             make_trouble();
+        if (draws_damage(100))
+            damage_file(any_member());
         sim_sleep(20 * TSM_MSEC);
     }
 }
@@ -756,6 +728,10 @@ static void begin(void)
     bool bootstraps = w.opt.members > 1 && sim_below(2);
     /* Else trouble meets the joins, and a program may be too old for the founder's level. */
     bool joins_in_peace = w.opt.seed % 10 == 0 && w.opt.sabotage == HONEST;
+    /* The level that programs know at first. */
+    uint64_t oldest = w.opt.seed % 3 == 1 ? 1 : LEVELS - 1;
+    w.is_current = w.opt.groups > 1 || w.opt.damages || w.opt.seed % 3 == 0;
+    damage_set_groups(w.members, w.n, w.opt.members);
     sim_set_observer(w.opt.talks ? tell : NULL);
     sim_set_haste(sim_below(2) ? 0 : 2 + (unsigned)sim_below(200));
     for (unsigned i = 0; i < w.n; i++) {
@@ -766,7 +742,7 @@ static void begin(void)
         w.members[i].listed = w.opt.members;
         w.members[i].odd = i == odd;
         w.members[i].map = w.opt.groups > 1 ? FIRST_GROUP : NULL;
-        w.members[i].level = w.opt.groups > 1 ? 0 : joins_in_peace ? 1 : 1 + sim_below(2);
+        w.members[i].level = w.is_current ? 0 : oldest + (joins_in_peace ? 0 : sim_below(2));
         if (w.opt.sabotage == NO_FSYNC)
             power_disk_lie(w.members[i].disk);
         if (!bootstraps)
@@ -793,7 +769,7 @@ static void begin(void)
 static void await_repair(void)
 {
     int64_t until = sim_now() / TSM_MSEC + AGREE_MS;
-    while (has_damage() && sim_now() / TSM_MSEC < until && !w.result->fault[0])
+    while (damage_remains(NULL) && sim_now() / TSM_MSEC < until && !w.result->fault[0])
         pass(sim_now() / TSM_MSEC + 1000, false);
 }
 
@@ -824,6 +800,10 @@ static void run(void *ctx)
         check_retention(&w.members[i]);
     if (!w.result->fault[0])
         check_files();
+    if (damage_remains(NULL))
+        world_blame("damage has not been repaired: %s", damage_remains(NULL));
+    if (w.is_current && w.opt.sabotage == HONEST)
+        damage_check_alarms();
     for (size_t i = 0; i < w.nbackups && !w.result->fault[0]; i++)
         check_backup(&w.backups[i]);
     clients_check_registers();
@@ -842,6 +822,7 @@ void world_run(const struct world_options *opt, struct world_result *r)
         world_blame("everybody waits for somebody else");
     for (unsigned i = 0; i < MACHINES; i++)
         member_release(&w.members[i]);
+    damage_release();
     clients_release();
     requests_free();
     sim_network_end();

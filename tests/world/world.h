@@ -7,6 +7,7 @@
  * - what was acknowledged is there at the end, on all members, and what was refused is not;
  * - histories of reads and writes are linearizable: so nothing is lost, taken back or done twice;
  * - all members have the same files in the end, with the same content;
+ * - no member reports damage in a run that has none;
  * - the group answers again within seconds after the last fault.
  */
 #ifndef WORLD_WORLD_H
@@ -34,7 +35,8 @@ struct world_options {
     unsigned groups;  /* 1; or 2, with proxies in front of them */
     unsigned members; /* of each: 1, 3 or 5; 3 when there are two */
     enum sabotage sabotage;
-    bool talks; /* members print what they tell the administrator */
+    bool damages; /* files are damaged, and disks rolled back (damage.h) */
+    bool talks;   /* members print what they tell the administrator */
 };
 
 enum world_count {
@@ -52,6 +54,7 @@ enum world_count {
     HANGS,
     FILLED,
     DAMAGED,
+    ROLLED_BACK,
     SKEWED,
     LED,
     MOVED,
