@@ -160,7 +160,7 @@ $(BUILD)/interop/%: $(BUILD)/tests/interop/%.o $(LIB)
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 torture-programs: $(BUILD)/torture/cuts $(BUILD)/torture/requests $(BUILD)/torture/allocfail.so $(BUILD)/torture/hang.so \
-	$(BUILD)/torture/pause.so $(BUILD)/torture/odd-raftd $(BUILD)/torture/next-raftd
+	$(BUILD)/torture/pause.so $(BUILD)/torture/bad_disk.so $(BUILD)/torture/odd-raftd $(BUILD)/torture/next-raftd
 
 # A member whose files have other bytes than those of the others.
 $(BUILD)/torture/odd-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture/odd_snappy.o $(LIB)

@@ -34,8 +34,9 @@ programs() {
                 interop/{http,ddl,access,releases}.test
             programs unit | grep -vE "/test_($SLOW_UNITS)$"
             ;;
-        lifecycle) printf '%s\n' lifecycle/{sites,clusters,upgrade} ;;
+        lifecycle) printf '%s\n' lifecycle/{sites,clusters,disks,cluster-disks,upgrade} ;;
         lifecycle/sites | lifecycle/clusters | lifecycle/upgrade) echo "$name" ;;
+        lifecycle/disks | lifecycle/cluster-disks) echo "$name" ;;
         lint | growth | unit/test_* | */*.bats | */*.test) echo "$name" ;;
         *) echo "tests/run.sh: no suite named '$name'" >&2 && return 2 ;;
         esac
@@ -50,6 +51,8 @@ start() {
     *.test) set -- "tests/$1" ;;
     lifecycle/sites) set -- python3 tests/lifecycle/run.py ;;
     lifecycle/clusters) set -- python3 tests/lifecycle/run.py --clusters --each-once ;;
+    lifecycle/disks) set -- python3 tests/lifecycle/run.py --disks --each-once --pools folder ;;
+    lifecycle/cluster-disks) set -- python3 tests/lifecycle/run.py --disks --each-once --clusters ;;
     lifecycle/upgrade) set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' ;;
     lint) set -- bash tests/lint.sh ;;
     growth) set -- build-fuzz/growth ;;

@@ -93,13 +93,17 @@ def check_groups(world):
     return wait_for("the right points in the groups", look)
 
 
-def check_answers(world, server=None):
+def check_answers(world, server=None, strong=True):
+    query = functools.partial(world.site.query, at=server, strong=strong)
     for policy in sorted(world.model.policies):
-        check_queries(functools.partial(world.site.query, at=server), world.model, *policy)
+        check_queries(query, world.model, *policy)
 
 
 def check_cluster(world, rng):
-    check_answers(world)
+    server, strong = world.site.some_server(), rng.random() < 0.5
+    if not strong:  # the default consistency promises all points, but not the newest catalog
+        server.query("SHOW DATABASES")
+    check_answers(world, server, strong)
     for subscriber in world.site.subscribers:
         subscriber.check()
     if rng.random() < 0.5:  # an export leaves no points in memory for the next step

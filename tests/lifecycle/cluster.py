@@ -17,7 +17,7 @@ from urllib.parse import urlencode
 
 from machine import connect, exchange, wait_for
 from model import expect, parse
-from sites import results
+from sites import metric, query_parameters, results
 
 ADMIN = "root"
 
@@ -67,13 +67,11 @@ class Server:
         self.idle[threading.get_ident()] = connection, time.monotonic()
         return response
 
-    def query(self, text, db="", user=None, **more):
-        more |= {"q": text, "db": db, "epoch": "ns", "consistency": "strong"}
+    def query(self, text, db="", user=None, strong=True, **more):
+        more |= query_parameters(text, db, strong)
         return results(self.ask("POST", "/query", user, **more).body)
 
-    def metric(self, name):
-        text = self.ask("GET", "/metrics").body.decode()
-        return sum(map(float, re.findall(rf"^{name}\b.* (\S+)$", text, re.MULTILINE)))
+    metric = metric
 
 
 class Proxy(Server):
@@ -91,6 +89,7 @@ class Node(Server):
         return (
             *("tsm-raftd", "--raft-address", self.raft, "--cluster-key", self.group.key),
             *("--backup-bind", "none", "--retention-interval", "300ms", "--reserve", "1M"),
+            *("--scrub-interval", "1s"),
             *self.site.membership(self),
         )
 
@@ -235,11 +234,11 @@ class Cluster:
     def some_server(self):
         return self.rng.choice(self.rng.choice((self.proxies, self.nodes)))
 
-    def query(self, text, db="", at=None):
+    def query(self, text, db="", at=None, strong=True):
         at = at or self.some_server()
         self.machine.note(f"{at.dir} {db}> {text}")
         self.dropped.update(re.findall('DROP DATABASE "(.*)"', text))
-        return at.query(text, db)
+        return at.query(text, db, strong=strong)
 
     def try_write(self, db, rp, lines, at=None, **more):
         at = at or self.some_server()

@@ -54,6 +54,15 @@ def request(port, method, path, body=None, headers=None):
         return exchange(connection, method, path, body, headers)
 
 
+def flush(directory):
+    """Asks a daemon to write its files, as the tools do. Returns whether it has."""
+    with contextlib.closing(connect(0)) as connection:
+        connection.sock = socket.socket(socket.AF_UNIX)
+        connection.sock.settimeout(PATIENCE)
+        connection.sock.connect(str(directory / "raftd.sock"))
+        return exchange(connection, "POST", "/flush", None, None).status < 300
+
+
 def fast_disk():
     """A file system in memory if there is a large one. Other tests are about fsync."""
     if not os.access(MEMORY, os.W_OK):
@@ -142,16 +151,20 @@ class Machine(contextlib.ExitStack):
         expect(process.poll() is None, f"{command[0]} does not start", log.read_text()[-500:])
         return process
 
+    def preloading(self, library):
+        """Returns the environment for that."""
+        options = self.env.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
+        return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": options}
+
     def pause(self, library, calls, *command, again=False):
         """Runs a command up to its n-th change (torture/pause.c). None: it has ended before.
 
         With `again` it pauses after as many more, until release().
         """
-        env = {"LD_PRELOAD": str(library), "PAUSE_AT": str(calls)}
+        env = self.preloading(library) | {"PAUSE_AT": str(calls)}
         if again:
             env["PAUSE_WHILE"] = str(self.root / "pausing")
             (self.root / "pausing").touch()
-        env["ASAN_OPTIONS"] = self.env.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         process = self.start(*command, env=env)
         self.note(f"(pauses at call {calls})")
         return self.paused(process)

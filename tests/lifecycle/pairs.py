@@ -42,7 +42,7 @@ def draw(world, rng, names, uncovered, effects, length, first=None):
     """Yields the steps of a run. The caller appends to `effects` after each."""
     goal = None
     in_vain = Counter()
-    upgrade_at = rng.randint(3, 8)
+    upgrade_at = min(rng.randint(3, 8), length // 3)
     for number in range(length):
         allowed = {name for name in names if OPERATIONS[name].allowed(world)}
         wanted = {pair for pair in uncovered - covered(effects) if pair[1] in allowed}
@@ -51,6 +51,10 @@ def draw(world, rng, names, uncovered, effects, length, first=None):
         elif not goal and first in allowed:
             goal, first = first, None
         elif not goal:
+            harmful = {name for name in allowed if OPERATIONS[name].disks}
+            if harmful:  # they take turns with the others, unsteered: pairs far outnumber runs
+                turn = allowed - harmful if harmful.intersection(effects[-1:]) else harmful
+                allowed = {rng.choice(sorted(turn))}
             goal = best(rng, sorted(allowed - {"upgrade"}), wanted, effects[-WINDOW:], in_vain)
         step = OPERATIONS[goal]
         while provider := step.lacks(world):

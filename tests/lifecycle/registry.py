@@ -42,6 +42,7 @@ class Operation:
     modern: bool = False  # needs options that release 0.3.0 lacks
     early: bool = False  # the last release does it right, so it may come before the upgrade
     cluster: bool = False  # it also runs on clusters
+    disks: bool = False  # it is drawn only with --disks
 
     @property
     def name(self):

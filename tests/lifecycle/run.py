@@ -19,7 +19,7 @@ import script
 from cluster import CLUSTERS
 from machine import Machine
 from pools import POOLS
-from registry import OPERATIONS, Scene
+from registry import OPERATIONS, REPLICATED, Scene
 from sites import SITES
 from world import Setup, knows_grace
 
@@ -34,11 +34,12 @@ def arguments():
     add("programs", type=Path, nargs="?", default=BUILD, help="folder of the programs to test")
     add("--last", type=Path, default=BUILD / "torture/last", help="those of the last release")
     add("--runs", type=int, default=60)
-    add("--steps", type=int, help="of each run (default 24; in clusters 8)")
+    add("--steps", type=int, help="of each run (default 24; with --clusters or --disks 8)")
     add("--seed", type=int, default=1)
     add("--jobs", type=int, default=min(LAG, 3 * os.cpu_count()), help="runs at a time")
     add("--sites", nargs="+", choices=SITES | CLUSTERS, default=list(SITES))
     add("--clusters", action="store_true", help="the sites of several groups")
+    add("--disks", action="store_true", help="damage a disk in every other operation")
     add("--pools", nargs="+", choices=POOLS, default=list(POOLS))
     add("--without", nargs="+", choices=OPERATIONS, default=[], metavar="OPERATION")
     add("--first", choices=OPERATIONS, metavar="OPERATION", help="as early as possible in each run")
@@ -47,9 +48,9 @@ def arguments():
     add("--each-once", action="store_true", help="deal the operations to a run for each scene")
     add("--replay", metavar="SCRIPT", help="play and shrink this script, and print its commands")
     args = parser.parse_args()
-    args.steps = args.steps or (8 if args.clusters else 24)
+    args.steps = args.steps or (8 if args.clusters or args.disks else 24)
     if args.clusters:
-        args.sites, args.pools = list(CLUSTERS), ["folder"]
+        args.sites, args.pools = list(REPLICATED if args.disks else CLUSTERS), ["folder"]
     return args
 
 
@@ -81,7 +82,8 @@ def prepare(args, machine, tap):
             args.pools.remove("bucket")
             tap.result(True, "buckets # SKIP there is no MinIO")
     pause = (BUILD / "torture/pause.so").resolve(strict=True)
-    return Setup(args.programs.resolve(), last, pause, port)
+    bad_disk = (BUILD / "torture/bad_disk.so").resolve(strict=True) if args.disks else None
+    return Setup(args.programs.resolve(), last, pause, port, bad_disk)
 
 
 def drawn_run(setup, scene, seed, names, uncovered, length, first):
@@ -135,11 +137,17 @@ def report(tap, done, reasons, uncovered):
 
 def explore(args, setup, tap):
     releases = ("present", "last", "present") if setup.last else ("present",)
+    if args.each_once and args.disks:  # it deals no upgrade
+        releases = ("present",) * (1 if args.clusters else 3)
     scenes = [Scene(s, p, r) for r in releases for p in args.pools for s in args.sites]
     scenes = [s for s in scenes if s.site in SITES or s.release == "present"]
     usable = [op for op in OPERATIONS.values() if knows_grace(setup.programs) or not op.modern]
     usable = [op for op in usable if any(map(op.fits, scenes))]
+    if args.each_once or not args.disks:
+        usable = [op for op in usable if op.disks == args.disks]
     reasons = pairs.classify([op for op in usable if op.name not in args.without], scenes)
+    if args.disks:
+        reasons = {p: why for p, why in reasons.items() if any(OPERATIONS[n].disks for n in p)}
     uncovered = {pair for pair, reason in reasons.items() if not reason}
     done, shrinking = [], {}
     with ProcessPoolExecutor(args.jobs) as workers:
@@ -166,6 +174,7 @@ def main():
         if args.replay:
             scene, steps = script.read(args.replay)
             args.pools = [scene.pool]
+            args.disks = any(OPERATIONS[name].disks for name, _ in steps)
             setup = prepare(args, machine, tap)
             outcome = script.replay(setup, scene, steps)
             if outcome.failure:

@@ -9,10 +9,11 @@ import traceback
 from collections import Counter
 from dataclasses import dataclass, field
 
+import disk
 from checks import check_cluster, check_site
 from cluster import CLUSTERS
 from machine import Machine
-from model import Difference
+from model import Difference, expect
 from operations import data, ending
 from registry import OPERATIONS, Scene
 from world import World
@@ -54,9 +55,15 @@ def step(world, name, seed):
     return effect
 
 
+def check_alarms(world, excused):
+    if not world.damaged:
+        raised = disk.alarms(world.machine) - excused
+        expect(not raised, "an alarm without damage", min(raised, default=None))
+
+
 def play(setup, scene, steps):
     """Runs what steps(world, effects) yields, then the checks of the end."""
-    outcome, name = Outcome(scene), "the start"
+    outcome, name, excused = Outcome(scene), "the start", set()
     with Machine() as machine:
         try:
             world = World(setup, scene, machine)
@@ -67,9 +74,14 @@ def play(setup, scene, steps):
                 start = time.monotonic()
                 outcome.effects.append(name if step(world, name, seed) else None)
                 outcome.seconds[name] += time.monotonic() - start
+                if world.outdated or name == "upgrade":  # release 0.4.0 raises false alarms
+                    excused = disk.alarms(machine)
+                check_alarms(world, excused)
             name = "the end"
             machine.note("== the end")
             (ending.end_cluster if scene.site in CLUSTERS else ending.end)(world)
+            if not world.outdated:
+                check_alarms(world, excused)
         except Difference as difference:
             outcome.failure = f"{name}: {difference.kind}"
             machine.note(f"FAILED: {difference}")

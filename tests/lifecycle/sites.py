@@ -23,8 +23,17 @@ def results(text):
     return [result.get("series", []) for result in answer["results"]]
 
 
-def http_query(port, text, db=""):
-    parameters = urlencode({"q": text, "db": db, "epoch": "ns", "consistency": "strong"})
+def query_parameters(text, db, strong):
+    return {"q": text, "db": db, "epoch": "ns"} | ({"consistency": "strong"} if strong else {})
+
+
+def metric(server, name):
+    text = server.ask("GET", "/metrics").body.decode()
+    return sum(map(float, re.findall(rf"^{name}\b.* (\S+)$", text, re.MULTILINE)))
+
+
+def http_query(port, text, db="", strong=True):
+    parameters = urlencode(query_parameters(text, db, strong))
     return results(request(port, "POST", "/query?" + parameters).body)
 
 
@@ -127,6 +136,15 @@ class Node:
         self.backup, self.raft = (f"127.0.0.1:{machine.port()}" for _ in range(2))
         self.options = ["--bind", f"127.0.0.1:{self.port}", "--backup-bind", self.backup]
         self.options += ["--retention-interval", "200ms", "--reserve", "1M"]
+        self.options += ["--scrub-interval", "1s"]
+
+    def ask(self, method, path, **parameters):
+        return request(self.port, method, f"{path}?{urlencode(parameters)}")
+
+    def query(self, text, db="", strong=True):
+        return http_query(self.port, text, db, strong)
+
+    metric = metric
 
     def start(self):
         self.process = self.machine.serve(self.port, "tsm-raftd", "-d", self.dir, *self.options)
@@ -142,7 +160,7 @@ class Daemon(Directory):
         super().__init__(machine, directory)
         self.leader = Node(machine, directory)
         self.nodes = [self.leader]
-        self.turn = 0
+        self.turn, self.avoided = 0, None
 
     def start(self):
         for node in self.nodes:
@@ -169,12 +187,19 @@ class Daemon(Directory):
     def next_node(self):
         """Clients use all members in turn."""
         self.turn += 1
-        return self.nodes[self.turn % len(self.nodes)]
+        nodes = [node for node in self.nodes if node is not self.avoided]
+        return nodes[self.turn % len(nodes)]
 
-    def query(self, text, db=""):
-        node = self.next_node()
+    @contextlib.contextmanager
+    def avoiding(self, node):
+        self.avoided = node
+        yield
+        self.avoided = None
+
+    def query(self, text, db="", at=None, strong=True):
+        node = at or self.next_node()
         self.machine.note(f"{node.dir} {db}> {text}")
-        return http_query(node.port, text, db)
+        return node.query(text, db, strong)
 
     def write(self, db, rp, lines):
         node = self.next_node()

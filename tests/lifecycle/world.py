@@ -11,7 +11,8 @@ from pools import POOLS
 from sites import SITES, age_files, files
 
 # What all runs share: folders of programs, pause.so, MinIO's port. `last` and `minio` may be None.
-Setup = namedtuple("Setup", "programs last pause minio")
+# Runs that damage disks have bad_disk.so.
+Setup = namedtuple("Setup", "programs last pause minio bad_disk", defaults=[None])
 
 
 @functools.cache
@@ -30,6 +31,10 @@ class World:
         self.waiting = []
         self.released_elsewhere = set()  # objects whose tails another member took away on purpose
         self.had_dense = False  # the site, or a backup of it, may be closed to influxd
+        self.damaged = False  # daemons have had a reason for an alarm
+        if setup.bad_disk:
+            machine.env |= machine.preloading(setup.bad_disk)
+            machine.env["FULL_DISK"] = str(machine.root / "full")
         self.focus = None  # a key that operations take instead of drawing one
         machine.env["AWS_SHARED_CREDENTIALS_FILE"] = str(machine.root / "credentials")
         self.change_key()
@@ -44,6 +49,11 @@ class World:
     def open_site(self, directory):
         self.site = (SITES | CLUSTERS)[self.scene.site](self.machine, directory)
         self.site.start()
+
+    def wait_for_inventory(self):
+        """The last release can be put under test, too, to see which faults the runs find."""
+        if self.setup.programs != self.setup.last:
+            self.site.wait_for_level(5)
 
     def new_pool(self, kind=None):
         self.pools.append(POOLS[kind or self.scene.pool](self))

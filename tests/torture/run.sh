@@ -31,6 +31,7 @@ cpus=$(nproc)
 for ((i = 0; i < cpus; i++)); do
     simulate test_world $((i * TORTURE_CUTS / cpus)) $(((i + 1) * TORTURE_CUTS / cpus))
 done
+DAMAGE=1 simulate test_world "$TORTURE_CUTS" $((TORTURE_CUTS * 11 / 10))
 trap 'kill "${!simulations[@]}"; exit 1' INT TERM
 
 step "loss of power" "$BUILD/torture/cuts" "$TORTURE_CUTS"
@@ -48,6 +49,10 @@ step "random queries to aged directories" tests/interop/differential.py --aged 1
 step "stores that die" python3 tests/torture/stores.py
 step "operations and mistakes" python3 tests/lifecycle/run.py --seed 2 --runs "${TORTURE_RUNS:-300}"
 step "the same in clusters" python3 tests/lifecycle/run.py --clusters --runs "${TORTURE_RUNS:-200}"
+disks=(python3 tests/lifecycle/run.py --disks)
+step "a group with damaged disks" "${disks[@]}" --sites group --pools folder --runs "${TORTURE_RUNS:-100}"
+step "damaged disks at all sites" "${disks[@]}" --seed 2 --runs "${TORTURE_RUNS:-54}"
+step "damaged disks in clusters" "${disks[@]}" --clusters --runs "${TORTURE_RUNS:-20}"
 step "upgrades of a cluster" python3 tests/lifecycle/upgrade.py
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64

@@ -12,10 +12,12 @@ from . import (
     damage,
     data,
     dense,
+    group_disks,
     influxd,
     interruptions,
     mistakes,
     servers,
+    single_disks,
     tiering,
 )
 
@@ -31,9 +33,11 @@ __all__ = [
     "damage",
     "data",
     "dense",
+    "group_disks",
     "influxd",
     "interruptions",
     "mistakes",
     "servers",
+    "single_disks",
     "tiering",
 ]

@@ -13,13 +13,13 @@ from . import cluster_members, cluster_moves, data
 
 
 class ClusterBackup:
-    def __init__(self, w, moving=None):
+    def __init__(self, w, moving=None, ok=(0,)):
         self.path, self.restored = w.machine.path("backup"), False
         self.model, self.users = w.model.copy(), dict(w.site.users)
         self.numbers = [group.number for group in w.site.groups]
         self.move = moving and (moving.name, moving.target.number)
-        w.site.order("backup", self.path)
-        w.backups[self.path.name] = self
+        if w.site.order("backup", self.path, ok=ok).returncode == 0:
+            w.backups[self.path.name] = self
 
     def restore(self, w):
         """All machines are lost, and the run goes on with new ones."""

@@ -45,6 +45,7 @@ def only_copies(w):
 @operation(TAILS)
 def damage_tail(w, rng):
     tiering.members_follow(w)
+    w.damaged = True
     damage_file(w, w.site.dir / rng.choice(sorted(w.tails())), rng)
     options = rng.choice(([], ["--fetch"]))
     # A leader that notices damage hands the lead over.
@@ -96,7 +97,7 @@ def damage_evicted(w, rng):
     """The only copy is damaged. It must stay, so that it can be mended."""
     if not (names := only_copies(w)):
         return False
-    name = rng.choice(names)
+    name, w.damaged = rng.choice(names), True
     sound = damage_in_pool(w, w.pool, name, rng)
     w.ship(*w.no_grace(), ok=(0, 5))
     expect(name in w.pool.objects(), "the damaged only copy is deleted", name)
