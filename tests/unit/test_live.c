@@ -114,7 +114,7 @@ static void test_reads_memory_and_files(void **state)
     tsm_engine_close(e);
 }
 
-/* Values of field a of the chosen series: "key time value". `all` (or NULL) may come first: the
+/* Values of field a of the chosen series: "key time value". `all` (or NULL) comes first: the
  * series in memory get their index only when an open shard has been asked twice. */
 static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *all,
                           const char *expected)
@@ -124,8 +124,7 @@ static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, cons
     struct tsm_choice *c;
     struct tsm_err err;
     struct tsm_buf out = {0};
-    int tries = 1000;
-    do {
+    for (int i = 0; i < (all ? 2 : 1); i++) {
         tsm_buf_reset(&out);
         must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
         assert_true(s->unread);
@@ -136,8 +135,8 @@ static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, cons
             print_keys(&c->shard, x->first, x->first + x->nkeys, &out);
         tsm_choice_free(c);
         tsm_engine_release_shard(e, s);
-    } while (all && strcmp(tsm_buf_cstr(&out), all) == 0 && --tries);
-    assert_string_equal(tsm_buf_cstr(&out), expected);
+        assert_string_equal(tsm_buf_cstr(&out), all && i == 0 ? all : expected);
+    }
     tsm_buf_release(&out);
 }
 

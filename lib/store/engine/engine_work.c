@@ -247,6 +247,9 @@ static void settle(struct tsm_engine *e, struct tsm_engine_work *w, const uint8_
 {
     uint8_t *due = tsm_calloc(w->nshards, 1);
     bool any = false;
+    /* A later sweep would discard the files that are prepared here, or that a reader has opened
+     * after the end of the flush. */
+    tsm_shard_cache_sweep(e->cache);
     for (uint32_t i = 0; i < w->nshards; i++) {
         due[i] = w->due[i] && (!now[i] || left[i]);
         any |= due[i];
@@ -274,7 +277,6 @@ static void settle(struct tsm_engine *e, struct tsm_engine_work *w, const uint8_
     pthread_mutex_unlock(&e->mutex);
     tsm_turn_give(&e->turn);
     tsm_free(due);
-    tsm_shard_cache_sweep(e->cache);
     if (apart)
         free_work(w);
 }
