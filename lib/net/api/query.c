@@ -386,6 +386,13 @@ static bool changes(const struct tsm_statement *st)
            (selects && st->u.select->target);
 }
 
+/* A misspelt value must not allow changes. */
+static bool wants_read_only(const struct tsm_query_request *q)
+{
+    struct tsm_str value = tsm_request_value(q->r, TSM_STR("read_only"));
+    return value.n && !tsm_str_eq(value, TSM_STR("false"));
+}
+
 static bool is_allowed(struct tsm_query_request *q)
 {
     struct tsm_request *r = q->r;
@@ -393,6 +400,11 @@ static bool is_allowed(struct tsm_query_request *q)
     for (size_t i = 0; i < q->ast.nstatements; i++) {
         if (!changes(&q->ast.statements[i]))
             continue;
+        if (wants_read_only(q)) {
+            tsm_request_error(r, MHD_HTTP_FORBIDDEN, "read_only: statement %zu changes something",
+                              i + 1);
+            return false;
+        }
         if (wants_sheet(q)) /* saving an answer must not repeat a change */
             tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "a sheet is for queries that only read");
         if (wants_sheet(q) || !tsm_request_may_change(r))

@@ -26,6 +26,8 @@ function decode(header) {
 }
 
 export class ApiError extends Error {}
+// The server has run nothing of a query, because it would change something.
+export class ChangeRefused extends ApiError {}
 
 // One request. Without the right to it, the reader is asked who he is, and it is sent again.
 async function request(path, options) {
@@ -62,8 +64,9 @@ export function parse(text) {
     return JSON.parse(text);
 }
 
+// No query changes anything, unless its options have read_only: false.
 function form(query, options) {
-    return new URLSearchParams({ q: query, ...options });
+    return new URLSearchParams({ q: query, read_only: true, ...options });
 }
 
 // The answer to a query: {results: [{series: […], error}, …], cut: whether there is more}. Options are
@@ -82,6 +85,7 @@ export async function ask(query, options = {}, signal = undefined) {
                 `The server answers with status ${response.status}: ${text.slice(0, 500)}`,
             );
         }
+        if (part.error?.startsWith("read_only:")) throw new ChangeRefused(part.error);
         if (part.error) throw new ApiError(part.error);
         for (const result of part.results || []) values += join(results, result);
         if (values > MOST_VALUES) return { results, cut: true };

@@ -29,15 +29,6 @@ export const quote = (name) =>
 export const quoteText = (text) =>
     "'" + text.replace(/\\/g, "\\\\").replace(/'/g, "\\'").replace(/\n/g, "\\n") + "'";
 
-// Whether a query from a link may run before its reader has seen it. Careful: these words may be
-// harmless in a name, but then somebody has to press "Run".
-export function onlyReads(query) {
-    return (
-        /^\s*(SELECT|SHOW|EXPLAIN)\b/i.test(query) &&
-        !/\b(INTO|CREATE|DROP|DELETE|ALTER|GRANT|REVOKE|KILL|SET)\b/i.test(query)
-    );
-}
-
 // Where an error of the parser is: {start, end} in the query. null: it does not say.
 export function errorPlace(message, query) {
     const found = /at line (\d+), char (\d+)/.exec(message);

@@ -2,9 +2,9 @@
 //
 // What the address has behind "#" (db, q, last or from and to, view) is all that a link needs.
 import { $, el, save } from "./dom.js";
-import { ApiError, ask, logOut, onLogin, rows, sheet, user } from "./api.js";
+import { ApiError, ChangeRefused, ask, logOut, onLogin, rows, sheet, user } from "./api.js";
 import { remember, setDatabase, setQuery, showEditor, showError } from "./editor.js";
-import { groupsByTime, measurementOf, onlyReads, pointsOf, usesRange } from "./influxql.js";
+import { groupsByTime, measurementOf, pointsOf, usesRange } from "./influxql.js";
 import { bounds, fromAddress, parameters, setRange, showRange, step, toAddress } from "./range.js";
 import { pivot, prepareChart, showChart } from "./chart.js";
 import { schema, showTree } from "./tree.js";
@@ -23,7 +23,8 @@ const options = () => ({ db: $("database").value, params: parameters() });
 
 /* ---- queries ---- */
 
-async function run({ keepAddress = false } = {}) {
+// mayChange: the reader has pressed Run. A link or another range of time never changes data.
+async function run({ keepAddress = false, mayChange = false } = {}) {
     const query = $("query").value.trim();
     if (!query) return;
     running?.abort();
@@ -33,13 +34,23 @@ async function run({ keepAddress = false } = {}) {
     if (!keepAddress) writeAddress(query);
     const began = performance.now();
     try {
-        const answer = await ask(query, options(), own.signal);
+        const given = options();
+        let changes = false;
+        const answer = await ask(query, given, own.signal).catch((e) => {
+            if (!(mayChange && e instanceof ChangeRefused)) throw e;
+            changes = true;
+            return ask(query, { ...given, read_only: false }, own.signal);
+        });
         remember($("database").value, query);
         showAnswer(query, answer, performance.now() - began);
-        if (!onlyReads(query)) showDatabases();
+        if (changes) showDatabases();
     } catch (e) {
         if (own !== running || e.name === "AbortError") return;
         if (!(e instanceof ApiError)) throw e;
+        if (e instanceof ChangeRefused) {
+            $("status").textContent = "This query may change data. Read it before you press Run.";
+            return;
+        }
         $("status").textContent = "";
         showError(e.message);
     }
@@ -136,8 +147,7 @@ function readAddress() {
         return;
     fromAddress(address);
     setQuery(address.get("q"), address.get("db"));
-    if (onlyReads(address.get("q"))) run({ keepAddress: true });
-    else $("status").textContent = "This query may change data. Read it before you press Run.";
+    run({ keepAddress: true });
 }
 
 /* ---- the start ---- */
@@ -180,11 +190,11 @@ async function showDatabases() {
 
 onLogin(logIn);
 showRange(() => run());
-showEditor(() => run());
+showEditor(() => run({ mayChange: true }));
 prepareChart((from, to) => usesRange($("query").value) && setRange(from, to));
 $("ask").onsubmit = (event) => {
     event.preventDefault();
-    run();
+    run({ mayChange: true });
 };
 $("menu").onclick = () => openMenu(!document.body.classList.contains("menu"));
 $("log-out").onclick = logOut;

@@ -120,7 +120,7 @@ function seconds(duration) {
 
 async function end(id, button) {
     button.disabled = true;
-    const { results } = await ask(`KILL QUERY ${id}`);
+    const { results } = await ask(`KILL QUERY ${id}`, { read_only: false });
     button.title = results[0]?.error || "";
 }
 
