@@ -17,8 +17,8 @@ def shard_files(directory):
 
 
 def inventory_files(directory):
-    paths = directory.glob("inventory/**/[0-9]*")
-    return {p.relative_to(directory) for p in paths if p.suffix != ".tmp" and p.is_file()}
+    paths = directory.glob("meta/inventory/*/*/*")
+    return {p.relative_to(directory) for p in paths if p.name.isdigit()}
 
 
 def content(path):

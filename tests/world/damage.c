@@ -180,7 +180,7 @@ void damage_file(struct member *m)
     enum harm how = (enum harm)sim_below(HARMS);
     bool inventory = how != FOLDER_REMOVED && sim_below(8) == 0;
     if (has_formed(m) && (!w.rolling || w.rolling == m))
-        walk(m, inventory ? MEMBER_DIR "/inventory" : MEMBER_DIR "/data", consider, &file);
+        walk(m, inventory ? MEMBER_DIR "/meta/inventory" : MEMBER_DIR "/data", consider, &file);
     if (file.candidates && how == FOLDER_REMOVED) {
         *strrchr(file.path, '/') = '\0';
         walk(m, file.path, consider, &folder);
@@ -241,9 +241,8 @@ static bool peers_have(const struct member *m, uint64_t term, uint64_t index)
 
 static void put_back(struct member *m)
 {
-    static const char *const choices[][4] = {
-        {NULL},        {NULL},  {"data"}, {"data", "inventory"}, {"meta", "data", "wal"},
-        {"inventory"}, {"raft"}};
+    static const char *const choices[][4] = {{NULL},   {NULL},  {"data"}, {"meta", "data", "wal"},
+                                             {"meta"}, {"raft"}};
     const char *const *folder = choices[sim_below(sizeof choices / sizeof *choices)];
     walk(m, MEMBER_DIR "/data", note_loss, NULL);
     if (!*folder) {

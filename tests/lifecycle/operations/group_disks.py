@@ -19,7 +19,7 @@ from . import backup, cluster_backup, cluster_moves, data, tiering
 GROUPS = ("group", *REPLICATED)
 ENDS = (signal.SIGTERM, signal.SIGKILL)
 CHANGES = (data.write, data.overwrite, data.delete, data.drop_series)
-FOLDERS = (".", ".", "data", "data inventory", "meta data wal", "inventory", "meta", "raft")
+FOLDERS = (".", ".", "data", "meta data wal", "meta/inventory", "meta", "raft")
 
 
 class Incident:
@@ -302,6 +302,10 @@ def roll_back_member(w, rng):
     return True
 
 
+def dropped_files(w, node):
+    return {name for name in disk.shard_files(node.dir) if name.parts[1:3] not in w.model.policies}
+
+
 @operation(sites=("group",), disks=True)
 def fill_disk(w, rng):
     """The two others go on. A full disk is no damage, unless a file is lost meanwhile."""
@@ -317,8 +321,11 @@ def fill_disk(w, rng):
         wait_for("a write", lambda: data.write_late(w, rng, key))
         if victim is not w.site.leader:
             flush(w.site.dir)
-            rng.choice((*CHANGES, data.drop_database))(w, rng)
+            rng.choice(CHANGES)(w, rng)
             check_answers(w, w.site.leader)
+            if w.model.points and rng.random() < 0.5:
+                data.drop_database(w, rng)
+                wait_for("a drop to free the full disk", lambda: not dropped_files(w, victim))
     incident.flush()
     return incident.end()
 
@@ -341,3 +348,16 @@ def lead_with_old_files(w, rng):
     incident.end()
     expect(not w.tails(), "fetched files are evicted again", w.tails())
     return True
+
+
+@operation(sites=("group",))
+def kill_after_delete(w, rng):
+    """The replay writes points again that are in files already. That is no damage."""
+    incident = Incident(w, rng)
+    data.write(w, rng)
+    data.delete(w, rng)
+    incident.catch_up()
+    incident.victim.stop(signal.SIGKILL)
+    incident.victim.start()
+    incident.flush()
+    return incident.end()
