@@ -176,11 +176,3 @@ int tsm_tail_map(const struct tsm_fs *fs, const char *tsm_path, struct tsm_map_f
         *err = gone; /* it names the file */
     return rc;
 }
-
-int tsm_tail_remove(const struct tsm_fs *fs, const char *tsm_path, struct tsm_err *err)
-{
-    char *tail = tsm_tail_path(tsm_path);
-    int rc = tsm_fs_remove(fs, tail, err);
-    tsm_free(tail);
-    return rc;
-}

@@ -57,7 +57,5 @@ int tsm_tail_stat(const struct tsm_fs *fs, const char *tsm_path, struct tsm_fs_s
 /* As tsm_map_open(); *is_tail: the whole file is not here. */
 int tsm_tail_map(const struct tsm_fs *fs, const char *tsm_path, struct tsm_map_file *m,
                  bool *is_tail, struct tsm_err *err);
-/* Removes the tail of a file; absence is success. Does not fsync the directory. */
-int tsm_tail_remove(const struct tsm_fs *fs, const char *tsm_path, struct tsm_err *err);
 
 #endif

@@ -3,6 +3,8 @@
 #include "base/time.h"
 #include "format/tsm_reader.h"
 #include "ship/impl.h"
+#include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 /* In the folder of the shard, which may be on another disk than the directory. */
@@ -21,12 +23,8 @@ static int put_back(struct tsm_ship *s, const struct tsm_backup_file *f, const c
     int rc = tsm_ship_note_release(s, f, TSM_FILE_RETURNED, err);
     if (rc != TSM_OK)
         return rc;
-    int e = s->fs->rename(s->fs->ctx, from, path);
-    rc = e ? tsm_err_sys(err, -e, "rename %s to %s", from, path)
-           : tsm_fs_sync_parent(s->fs, path, err);
-    if (rc == TSM_OK)
-        rc = tsm_tail_remove(s->fs, path, err);
-    return rc == TSM_OK ? tsm_fs_sync_parent(s->fs, path, err) : rc;
+    rc = tsm_inventory_install_file(s->fs, "fetch", from, path, err);
+    return rc == TSM_OK ? tsm_evict_remove_tail(s->fs, "fetch", path, err) : rc;
 }
 
 int tsm_ship_fetch_file(struct tsm_ship *s, struct tsm_backup_file *f, struct tsm_err *err)

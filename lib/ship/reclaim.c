@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "ship/impl.h"
 #include "store/compact/overlap.h"
+#include "store/disk/evict.h"
 #include "base/banned.h"
 
 enum { SHARE = 10, FREE_SHARE = 20 };
@@ -48,10 +49,8 @@ static int remove_file(struct tsm_ship *s, const struct tsm_backup_file *f, cons
 {
     char *tombstone = tsm_tombstone_path(path);
     int rc = tsm_ship_note_release(s, f, TSM_GONE_DELETE, err);
-    if (rc == TSM_OK)
-        rc = tsm_tail_remove(s->fs, path, err);
-    if (rc == TSM_OK) /* without its tombstones a tail would bring the points back */
-        rc = tsm_fs_sync_parent(s->fs, path, err);
+    if (rc == TSM_OK) /* first: without its tombstones a tail would bring the points back */
+        rc = tsm_evict_remove_tail(s->fs, "delete", path, err);
     if (rc == TSM_OK)
         rc = tsm_fs_remove(s->fs, tombstone, err);
     tsm_free(tombstone);

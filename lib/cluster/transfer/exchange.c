@@ -11,6 +11,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/influx_index.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum { LIST_MOST = 1 << 30 };
@@ -172,6 +173,20 @@ int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, stru
 
 /* ---- exchanging ---- */
 
+int tsm_exchange_list(const struct tsm_fs *fs, const char *folder,
+                      const struct tsm_snapshot_shard *s, struct tsm_err *err)
+{
+    struct tsm_arena a = {0};
+    struct tsm_listed_file *files = tsm_arena_calloc(&a, (s->n + 1) * sizeof *files);
+    for (size_t i = 0; i < s->n; i++)
+        files[i] = (struct tsm_listed_file){.name = tsm_arena_str(&a, s->files[i].name).p,
+                                            .size = s->files[i].size,
+                                            .digest = s->files[i].digest};
+    int rc = tsm_inventory_replace(fs, folder, "transfer", files, s->n, err);
+    tsm_arena_release(&a);
+    return rc;
+}
+
 /* May be done again and again. */
 static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_snapshot_shard *s,
                    struct tsm_err *err)
@@ -179,6 +194,8 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
     struct tsm_snapshot old = {0};
     char *shard = tsm_path_shard(dir, s->db, s->rp, s->shard);
     int rc = tsm_data_make_shard(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_exchange_list(fs, shard, s, err);
     if (rc == TSM_OK)
         rc = tsm_influx_index_reset(fs, shard, err);
     if (rc == TSM_OK)

@@ -33,5 +33,8 @@ int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, stru
 int tsm_exchange_run(struct tsm_exchange *x, struct tsm_err *err);
 /* At a start, before anybody uses the shards: completes what was interrupted. */
 int tsm_exchange_finish(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* Makes the files of s the inventory of the shard in this folder. */
+int tsm_exchange_list(const struct tsm_fs *fs, const char *folder,
+                      const struct tsm_snapshot_shard *s, struct tsm_err *err);
 
 #endif

@@ -333,8 +333,12 @@ static int delete_from(struct deletion *d, const struct target *t)
         .times = d->change->rows.n ? listed_times : NULL,
         .ctx = d,
     };
+    struct tsm_buf statement = {0};
+    tsm_change_encode(d->change, &statement);
+    run.statement = tsm_buf_view(&statement);
     start_target(d, t);
     int rc = d->place->delete (d->place->ctx, d->change->database, t->rp, t->id, &run, d->err);
+    tsm_buf_release(&statement);
     /* The compaction that would make room for more tombstones waits for this delete. */
     bool full = rc == TSM_ELIMIT && run.times;
     return full || (rc == TSM_OK && d->rc != TSM_OK) ? refuse(d) : rc;

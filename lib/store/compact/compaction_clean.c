@@ -16,11 +16,13 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/compact/file_set.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 struct cleaning {
     struct tsm_compaction_run *run;
     struct tsm_names names;
+    struct tsm_inventory inventory;
 };
 
 /* An output, open. */
@@ -218,7 +220,8 @@ static int remove_unfinished(const struct cleaning *c, struct tsm_err *err)
     int rc = TSM_OK;
     for (size_t i = 0; i < c->names.n && rc == TSM_OK; i++) {
         const char *text = c->names.names[i];
-        if (!is_unfinished(text) && !tsm_is_orphan_tombstone(&c->names, text))
+        if ((!is_unfinished(text) && !tsm_is_orphan_tombstone(&c->names, text)) ||
+            tsm_inventory_find(&c->inventory, text))
             continue;
         char *path = tsm_path_join(c->run->dir, text);
         rc = tsm_fs_remove(c->run->fs, path, err);
@@ -243,10 +246,14 @@ int tsm_compaction_clean(struct tsm_compaction_run *run, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(run->fs, run->dir, err);
     if (rc == TSM_OK)
+        rc = tsm_inventory_check(run->fs, run->dir, &c.inventory, err);
+    if (rc == TSM_OK)
         rc = remove_unfinished(&c, err);
     tsm_lock_release(&lock);
-    for (size_t i = 0; i < c.names.n && rc == TSM_OK; i++)
+    bool complete = tsm_inventory_complete(&c.inventory, NULL) == TSM_OK;
+    for (size_t i = 0; i < c.names.n && complete && rc == TSM_OK; i++)
         rc = clean_behind(&c, c.names.names[i], err);
+    tsm_inventory_release(&c.inventory);
     tsm_names_release(&c.names);
     return rc;
 }

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
@@ -12,6 +13,16 @@ int tsm_compaction_lock_deletes(const struct tsm_compaction_run *run, struct tsm
 {
     return tsm_delete_lock_take(run->fs, run->dir, run->holder ? run->holder : "a compaction", lock,
                                 err);
+}
+
+int tsm_compaction_check_inventory(const struct tsm_compaction_run *run, struct tsm_err *err)
+{
+    struct tsm_inventory v;
+    int rc = tsm_inventory_check(run->fs, run->dir, &v, err);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_complete(&v, err);
+    tsm_inventory_release(&v);
+    return rc;
 }
 
 char *tsm_compaction_find_file(const char *dir, const struct tsm_names *names,
@@ -48,7 +59,12 @@ static int refuse_evicted(const struct tsm_fs *fs, const char *path, struct tsm_
 int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *const *paths,
                                 size_t n, bool disjoint, struct tsm_err *err)
 {
-    int rc = TSM_OK;
+    struct tsm_edit edit = {.fs = fs,
+                            .reason = "compaction",
+                            .verb = TSM_EDIT_REMOVE,
+                            .paths = (const char *const *)paths,
+                            .n = n};
+    int rc = tsm_edit_announce(&edit, err);
     for (size_t from = 0, to; from < n && rc == TSM_OK; from = to) {
         to = disjoint ? n : from + 1;
         for (size_t i = from; i < to && rc == TSM_OK; i++)
@@ -62,5 +78,6 @@ int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *
     }
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(fs, dir, err);
+    rc = tsm_edit_record(&edit, rc, err);
     return rc == TSM_OK ? tsm_evict_settle_locked(fs, dir, err) : rc;
 }

@@ -21,5 +21,7 @@ char *tsm_compaction_find_file(const char *dir, const struct tsm_names *names,
  * deletes. */
 int tsm_compaction_remove_files(const struct tsm_fs *fs, const char *dir, char *const *paths,
                                 size_t n, bool disjoint, struct tsm_err *err);
+/* TSM_ECORRUPT: the shard lacks files or deletes. A compaction would make that permanent. */
+int tsm_compaction_check_inventory(const struct tsm_compaction_run *run, struct tsm_err *err);
 
 #endif

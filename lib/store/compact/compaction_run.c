@@ -18,6 +18,7 @@
 #include "store/read/scan.h"
 #include "meta/dense_guard.h"
 #include "store/compact/size_as.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 /* ---- what a compaction works on ---- */
@@ -178,11 +179,25 @@ static int install_outputs(struct job *j, struct tsm_err *err)
     const struct tsm_compaction_run *run = j->run;
     struct tsm_merge_outputs *outputs = &j->merge.outputs;
     struct tsm_lock lock = {0};
+    const char **paths = tsm_calloc(outputs->n + 1, sizeof *paths);
+    for (size_t i = 0; i < outputs->n; i++)
+        paths[i] = outputs->files[i].path;
+    struct tsm_edit edit = {.fs = run->fs,
+                            .reason = "compaction",
+                            .verb = TSM_EDIT_WRITE,
+                            .paths = paths,
+                            .n = outputs->n};
     int rc = tsm_compaction_lock_deletes(run, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_compaction_check_inventory(run, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_announce(&edit, err);
     if (rc == TSM_OK)
         rc = tsm_compaction_carry_deletes(j->inputs, outputs, err);
     if (rc == TSM_OK)
         rc = tsm_outputs_install(outputs, err);
+    rc = tsm_edit_record(&edit, rc, err);
+    tsm_free(paths);
     if (rc == TSM_OK)
         rc = tsm_compaction_remove_files(run->fs, run->dir, j->paths, j->c->ninputs,
                                          j->merge.figures.merged == 0, err);
@@ -254,9 +269,7 @@ static int run_move(struct job *j, struct tsm_err *err)
     } else if (rc == TSM_OK && tsm_fs_exists(fs, tombstones)) {
         rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has been deleted from", j->paths[0]);
     } else if (rc == TSM_OK) {
-        int m = fs->rename(fs->ctx, j->paths[0], to);
-        rc = m < 0 ? tsm_err_sys(err, -m, "rename %s to %s", j->paths[0], to)
-                   : tsm_fs_sync_dir(fs, j->run->dir, err);
+        rc = tsm_inventory_rename_file(fs, "compaction", j->paths[0], to, err);
     }
     tsm_lock_release(&lock);
     tsm_free(tombstones);
@@ -329,6 +342,8 @@ int tsm_compaction_execute(struct tsm_compaction_run *run, const struct tsm_comp
     if (c->ninputs == 0 || c->action == TSM_COMPACTION_EXPIRE)
         return tsm_err_set(err, TSM_EUSAGE, "%s: a compaction without inputs", run->dir);
     int rc = tsm_compaction_check(run->fs, run->dir, c, err);
+    if (rc == TSM_OK)
+        rc = tsm_compaction_check_inventory(run, err);
     if (rc == TSM_OK)
         rc = find_inputs(&j, err);
     if (rc == TSM_OK)

@@ -5,6 +5,7 @@
 #include "store/disk/damage.h"
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/alloc.h"
 #include "base/arena.h"
@@ -15,6 +16,7 @@
 enum { PLACE_SIZE = 12 };
 
 struct tsm_reported {
+    atomic_bool any;
     pthread_mutex_t mutex; /* guards what follows */
     struct tsm_map places; /* file and offset, as bytes in the arena */
     struct tsm_arena arena;
@@ -60,11 +62,18 @@ static bool is_first(struct tsm_reported *r, uint32_t file, uint64_t offset)
 int tsm_reported_pass(struct tsm_reported *r, uint32_t file, uint64_t offset,
                       const struct tsm_damage *damage, const struct tsm_err *err)
 {
+    if (r && err->code == TSM_ECORRUPT)
+        atomic_store(&r->any, true);
     if (err->code == TSM_EAWAY)
         offset = 0; /* one message for the whole file */
     if (may_skip(damage, err) && !is_first(r, file, offset))
         return TSM_OK;
     return tsm_damage_pass(damage, err);
+}
+
+bool tsm_reported_any(struct tsm_reported *r)
+{
+    return atomic_load(&r->any);
 }
 
 void tsm_reported_free(struct tsm_reported *r)

@@ -18,6 +18,9 @@ struct tsm_damage {
     void *ctx;
     /* --skip-missing: go on without the blocks of evicted files that cannot be read (TSM_EAWAY) */
     bool skip_missing;
+    /* Called when a shard is opened that lacks files of its inventory (store/disk/inventory.h). The
+     * work goes on without them, unless this returns an error. May be NULL. */
+    int (*incomplete)(void *ctx, const char *message, struct tsm_err *err);
 };
 
 /* TSM_OK when damage says to skip what err tells; it has then been reported. Else
@@ -32,6 +35,8 @@ struct tsm_reported *tsm_reported_new(void);
 /* As tsm_damage_pass(), but reports each (file, offset) only once. */
 int tsm_reported_pass(struct tsm_reported *r, uint32_t file, uint64_t offset,
                       const struct tsm_damage *damage, const struct tsm_err *err);
+/* Whether any damage has been passed to it, be it skipped or not. */
+bool tsm_reported_any(struct tsm_reported *r);
 void tsm_reported_free(struct tsm_reported *r); /* NULL is allowed */
 
 #endif

@@ -9,6 +9,7 @@
 #include "base/num.h"
 #include "base/sort.h"
 #include "meta/meta_db.h"
+#include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
 
@@ -207,7 +208,8 @@ int tsm_data_remove_fields(const struct tsm_fs *fs, const char *shard_dir, struc
     return rc == TSM_OK && any ? tsm_fs_sync_dir(fs, shard_dir, err) : rc;
 }
 
-static const char *const tops[] = {"data", "wal"};
+/* The inventory comes first: files that go after it are not missed. */
+static const char *const tops[] = {TSM_INVENTORY_FOLDER, "data", "wal"};
 
 static int compare_names(const void *a, const void *b)
 {
@@ -365,6 +367,15 @@ static int remove_folder(const struct removal *r, const char *path, enum level l
                : rc;
 }
 
+static int remove_inventory(const struct tsm_fs *fs, const char *path, enum level level,
+                            struct tsm_err *err)
+{
+    if (!tsm_fs_exists(fs, path))
+        return TSM_OK;
+    int rc = level == SHARD ? tsm_fs_remove(fs, path, err) : tsm_fs_remove_tree(fs, path, err);
+    return rc == TSM_OK ? tsm_fs_sync_parent(fs, path, err) : rc;
+}
+
 static int remove_below(const struct removal *r, const char *dir, struct tsm_str db,
                         struct tsm_str rp, const uint64_t *shard, struct tsm_err *err)
 {
@@ -372,7 +383,7 @@ static int remove_below(const struct removal *r, const char *dir, struct tsm_str
     int rc = TSM_OK;
     for (size_t i = 0; i < sizeof tops / sizeof *tops && rc == TSM_OK; i++) {
         char *path = path_below(dir, tops[i], db, rp, shard);
-        rc = remove_folder(r, path, level, err);
+        rc = i ? remove_folder(r, path, level, err) : remove_inventory(r->fs, path, level, err);
         tsm_free(path);
     }
     return rc;

@@ -7,6 +7,7 @@
 #include "base/bytes.h"
 #include "format/tsm_reader.h"
 #include "pool/pool.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum { FIRST_READ = 256 << 10 }; /* bytes from the end of an object: most tails are shorter */
@@ -80,8 +81,14 @@ int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct
         rc = tsm_file_sync(&file, err);
     if (rc == TSM_OK)
         rc = check_tail(fs, file.path, err);
+    const char *paths[] = {to};
+    struct tsm_edit edit = {
+        .fs = fs, .reason = "eviction", .verb = TSM_EDIT_WRITE, .paths = paths, .n = 1};
+    if (rc == TSM_OK)
+        rc = tsm_edit_announce(&edit, err);
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, to, err);
+    rc = tsm_edit_record(&edit, rc, err);
     tsm_file_abandon(&file);
     tsm_buf_release(&temporary);
     tsm_buf_release(&head);
@@ -120,11 +127,18 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
     tsm_reader_close(r);
     if (rc != TSM_OK || !is_worth)
         return rc;
-    rc = tsm_fs_remove(fs, path, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_sync_parent(fs, path, err);
+    rc = tsm_inventory_remove_file(fs, "eviction", path, err);
     *freed = rc == TSM_OK ? size - left : 0;
     return rc == TSM_OK ? settle_around(fs, path, err) : rc;
+}
+
+int tsm_evict_remove_tail(const struct tsm_fs *fs, const char *reason, const char *path,
+                          struct tsm_err *err)
+{
+    char *tail = tsm_tail_path(path);
+    int rc = tsm_inventory_remove_file(fs, reason, tail, err);
+    tsm_free(tail);
+    return rc;
 }
 
 /* ---- a tail from its object ------------------------------------------------------------------ */

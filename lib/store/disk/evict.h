@@ -23,6 +23,9 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
 /* Writes the tail of a file beside `path`. bytes: the file from offset `from` on. */
 int tsm_evict_write_tail(const struct tsm_fs *fs, const char *path, const struct tsm_tail *tail,
                          struct tsm_str bytes, struct tsm_err *err);
+/* Removes it, durably. reason: for the inventory. */
+int tsm_evict_remove_tail(const struct tsm_fs *fs, const char *reason, const char *path,
+                          struct tsm_err *err);
 
 struct tsm_pool;
 /* Writes or replaces the tail of `path` from the end of its object, with the same bytes as

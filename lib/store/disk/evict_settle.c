@@ -14,6 +14,7 @@
 #include "format/tombstone_impl.h"
 #include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
@@ -248,9 +249,10 @@ static int drop_deletes_of_tail(struct tsm_evict_shard *s, const struct tsm_evic
 }
 
 /* Deletes in one file only ever grow, so the noted ones can always be added. */
-static int unite_deletes(const struct tsm_fs *fs, const char *path, const struct tsm_buf *noted,
-                         struct tsm_err *err)
+static int unite_deletes(struct tsm_edit *edit, const struct tsm_buf *noted, struct tsm_err *err)
 {
+    const struct tsm_fs *fs = edit->fs;
+    const char *path = edit->paths[0];
     struct tsm_tombstones all = {0}, old = {0};
     bool any = false;
     int rc = tsm_tombstones_read(fs, path, &all, err);
@@ -262,6 +264,8 @@ static int unite_deletes(const struct tsm_fs *fs, const char *path, const struct
         at = tsm_tombstones_reaching(&all, at, to, t->tmax);
         any = at == to || all.items[at].tmin > t->tmin;
     }
+    if (rc == TSM_OK && any)
+        rc = tsm_edit_announce(edit, err);
     if (rc == TSM_OK && any) {
         for (size_t i = 0; i < old.n; i++)
             tsm_tombstones_add(&all, old.items[i].key, old.items[i].tmin, old.items[i].tmax);
@@ -282,9 +286,14 @@ static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_nam
     int rc = tsm_evict_read_deletes(s, f, &noted, err);
     if (rc == TSM_OK && noted.len && f->tombstones)
         rc = tsm_tombstones_bytes(s->fs, path, &now, err);
-    if (rc == TSM_OK && noted.len && !begins_with(&now, &noted))
-        rc = f->tombstones ? unite_deletes(s->fs, path, &noted, err)
-                           : tsm_fs_write_file(s->fs, path, tsm_buf_view(&noted), err);
+    if (rc == TSM_OK && noted.len && !begins_with(&now, &noted)) {
+        struct tsm_edit edit = {
+            .fs = s->fs, .reason = "restore", .verb = TSM_EDIT_WRITE, .paths = &path, .n = 1};
+        rc = f->tombstones ? unite_deletes(&edit, &noted, err) : tsm_edit_announce(&edit, err);
+        if (rc == TSM_OK && !f->tombstones)
+            rc = tsm_fs_write_file(s->fs, path, tsm_buf_view(&noted), err);
+        rc = tsm_edit_record(&edit, rc, err);
+    }
     tsm_buf_release(&now);
     tsm_buf_release(&noted);
     return rc;
@@ -295,10 +304,7 @@ static int restore_deletes(struct tsm_evict_shard *s, const struct tsm_evict_nam
 static int rename_file(struct tsm_evict_shard *s, const struct tsm_evict_name *f, const char *to,
                        struct tsm_err *err)
 {
-    const char *from = tsm_evict_path(s, f, ".tsm");
-    int e = s->fs->rename(s->fs->ctx, from, to);
-    return e < 0 ? tsm_err_sys(err, -e, "rename %s to %s", from, to)
-                 : tsm_fs_sync_dir(s->fs, s->dir, err);
+    return tsm_inventory_rename_file(s->fs, "adoption", tsm_evict_path(s, f, ".tsm"), to, err);
 }
 
 /* The tombstones are under the new name before the file is. */
@@ -349,9 +355,8 @@ static int part_twins(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
     if (f->twin != TSM_TWIN_SAME)
         return TSM_OK;
     int rc = tsm_fs_sync_dir(s->fs, s->dir, err); /* a killed fetch may not have got that far */
-    if (rc == TSM_OK)
-        rc = tsm_fs_remove(s->fs, tsm_evict_path(s, f, TAIL), err);
-    return rc == TSM_OK ? tsm_fs_sync_dir(s->fs, s->dir, err) : rc;
+    return rc == TSM_OK ? tsm_inventory_remove_file(s->fs, "fetch", tsm_evict_path(s, f, TAIL), err)
+                        : rc;
 }
 
 static int settle(struct tsm_evict_shard *s, struct tsm_err *err)
@@ -373,11 +378,24 @@ static int settle(struct tsm_evict_shard *s, struct tsm_err *err)
     return rc == TSM_OK ? tsm_evict_note(s->fs, s->dir, err) : rc;
 }
 
+/* A member gets the right files from its group. Here a stray file would displace a tail. */
+static int is_up_to_group(const struct tsm_evict_shard *s, bool *is, struct tsm_err *err)
+{
+    struct tsm_inventory v;
+    int rc = tsm_inventory_check(s->fs, s->dir, &v, err);
+    *is = (v.damaged || v.unlisted.n) && tsm_inventory_is_replicated(s->fs, v.dir);
+    tsm_inventory_release(&v);
+    return rc;
+}
+
 int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err)
 {
     struct tsm_evict_shard s;
     int rc = tsm_evict_shard_list(&s, fs, shard_dir, err);
-    if (rc == TSM_OK && (s.n || s.has_note))
+    bool left = false;
+    if (rc == TSM_OK && s.n)
+        rc = is_up_to_group(&s, &left, err);
+    if (rc == TSM_OK && (s.n || s.has_note) && !left)
         rc = settle(&s, err);
     tsm_evict_shard_release(&s);
     return rc;

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 /* A file that vanishes between listing and opening was compacted away: then the listing is made
@@ -143,9 +144,8 @@ static bool parse_name(const char *text, struct tsm_file_name *name)
     return strcmp(text, again) == 0;
 }
 
-int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
-                            tsm_shard_file_fn *each, tsm_shard_damage_fn *damage, void *ctx,
-                            struct tsm_err *err)
+static int list_files(const struct tsm_fs *fs, struct tsm_shard_files *s, tsm_shard_file_fn *each,
+                      tsm_shard_damage_fn *damage, void *ctx, struct tsm_err *err)
 {
     for (int listing = 0; listing < MAX_LISTINGS; listing++) {
         struct tsm_names names;
@@ -176,6 +176,32 @@ int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
     if (err)
         err->code = TSM_EIO; /* and its message says which; a link to nothing, most likely */
     return TSM_EIO;
+}
+
+/* A missing file keeps its name, and may have the newest values of any key. */
+static int heed_inventory(const struct tsm_fs *fs, struct tsm_shard_files *s, struct tsm_err *err)
+{
+    struct tsm_inventory v;
+    int rc = tsm_inventory_check(fs, s->dir, &v, err);
+    for (size_t i = 0; i < v.n; i++) {
+        const char *text = v.files[i].name;
+        struct tsm_file_name name;
+        if (v.files[i].state == TSM_LISTED_INTACT || tsm_inventory_is_tombstone(text) ||
+            !tsm_file_name_parse(tsm_str_of(text), strchr(text, '.'), &name))
+            continue;
+        take_generation(s, name.generation);
+        s->damaged |= v.files[i].state == TSM_LISTED_MISSING;
+    }
+    tsm_inventory_release(&v);
+    return rc;
+}
+
+int tsm_shard_files_refresh(const struct tsm_fs *fs, struct tsm_shard_files *s,
+                            tsm_shard_file_fn *each, tsm_shard_damage_fn *damage, void *ctx,
+                            struct tsm_err *err)
+{
+    int rc = heed_inventory(fs, s, err);
+    return rc == TSM_OK ? list_files(fs, s, each, damage, ctx, err) : rc;
 }
 
 /* Unfinished flushes. What a compactor is writing has a higher level. */

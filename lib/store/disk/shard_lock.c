@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 char *tsm_path_shard_lock(const char *shard_dir)
@@ -18,10 +19,7 @@ char *tsm_path_delete_lock(const char *shard_dir)
 int tsm_delete_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                          struct tsm_lock *l, struct tsm_err *err)
 {
-    char *path = tsm_path_delete_lock(shard_dir);
-    int rc = tsm_lock_wait(fs, path, holder, TSM_DELETE_LOCK_MS, l, err);
-    tsm_free(path);
-    return rc;
+    return tsm_inventory_lock(fs, shard_dir, holder, l, err);
 }
 
 int tsm_shard_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,

@@ -30,7 +30,7 @@ struct tsm_shard_lock {
  * and for a delete until it has ended. The folder must exist. TSM_ELOCKED names the holder. */
 int tsm_shard_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                         unsigned milliseconds, struct tsm_shard_lock *l, struct tsm_err *err);
-/* Takes delete.lock alone, and waits for it. */
+/* Takes delete.lock alone, and waits for it. The shard's inventory is up to date then. */
 int tsm_delete_lock_take(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                          struct tsm_lock *l, struct tsm_err *err);
 void tsm_shard_lock_release(struct tsm_shard_lock *l); /* accepts a zeroed lock */

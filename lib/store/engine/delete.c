@@ -14,6 +14,7 @@
 #include "store/engine/delete_file.h"
 #include "store/compact/file_set.h"
 #include "store/disk/influx_index.h"
+#include "store/disk/inventory.h"
 #include "store/disk/log.h"
 #include "store/disk/shard_lock.h"
 #include "store/disk/shard_wal.h"
@@ -40,14 +41,15 @@ static int by_name(const void *a, const void *b)
 /* Tombstones whose file is gone: a killed delete or compaction left them, and a later file may get
  * the name. */
 static int remove_orphans(const struct tsm_delete *d, const struct tsm_names *names,
-                          struct tsm_err *err)
+                          const struct tsm_inventory *v, struct tsm_err *err)
 {
     struct tsm_file_name name;
     bool any = false;
     for (size_t i = 0; i < names->n; i++) {
         struct tsm_str text = tsm_str_of(names->names[i]);
         if (!tsm_file_name_parse(text, ".tombstone.tmp", &name) &&
-            !tsm_is_orphan_tombstone(names, names->names[i]))
+            (!tsm_is_orphan_tombstone(names, names->names[i]) ||
+             tsm_inventory_find(v, names->names[i])))
             continue;
         char *path = tsm_path_join(d->dir, names->names[i]);
         int rc = tsm_fs_remove(d->fs, path, err);
@@ -63,6 +65,7 @@ static int remove_orphans(const struct tsm_delete *d, const struct tsm_names *na
 struct steps {
     struct tsm_delete_step *items;
     size_t n, cap;
+    struct tsm_inventory inventory; /* from before the delete */
 };
 
 static void release_steps(const struct tsm_delete *d, struct steps *s)
@@ -70,6 +73,7 @@ static void release_steps(const struct tsm_delete *d, struct steps *s)
     for (size_t i = 0; i < s->n; i++)
         tsm_delete_step_release(d, &s->items[i]);
     tsm_free(s->items);
+    tsm_inventory_release(&s->inventory);
 }
 
 /* Calls visit for the path of each TSM file, the oldest first. */
@@ -81,7 +85,8 @@ static int each_file(const struct tsm_delete *d, const struct tsm_names *names,
     size_t n = 0;
     int rc = TSM_OK;
     for (size_t i = 0; i < names->n; i++)
-        if (tsm_file_name_parse(tsm_str_of(names->names[i]), ".tsm", &files[n].name))
+        if (tsm_file_name_parse(tsm_str_of(names->names[i]), ".tsm", &files[n].name) &&
+            (!d->only || tsm_str_starts(tsm_str_of(d->only), tsm_str_of(names->names[i]))))
             files[n++].text = names->names[i];
     tsm_sort(files, n, sizeof *files, by_name);
     for (size_t i = 0; i < n && rc == TSM_OK; i++) {
@@ -105,15 +110,61 @@ static int prepare_file(void *ctx, const char *path, struct tsm_err *err)
     struct preparing *p = ctx;
     struct steps *s = p->steps;
     TSM_GROW(s->items, s->n + 1, s->cap);
-    return tsm_delete_prepare(p->d, path, p->alone, &s->items[s->n++], err);
+    struct tsm_delete_step *step = &s->items[s->n++];
+    const struct tsm_listed_file *old = tsm_inventory_tombstone(&s->inventory,
+                                                                strrchr(path, '/') + 1);
+    int rc = tsm_delete_prepare(p->d, path, p->alone, step, err);
+    if (rc != TSM_OK || step->skipped || !old || old->state == TSM_LISTED_INTACT)
+        return rc;
+    /* New tombstones would hide that the old ones are lost. */
+    tsm_delete_step_release(p->d, step);
+    *step = (struct tsm_delete_step){.path = tsm_strdup(path), .skipped = true};
+    tsm_inventory_fault(&s->inventory, old, err);
+    return tsm_damage_pass(p->d->damage, err);
+}
+
+/* Notes the delete for each listed data file that has got no step. */
+static int note_missed(const struct tsm_delete *d, struct steps *s, struct tsm_err *err)
+{
+    struct tsm_inventory *v = &s->inventory;
+    struct tsm_name_list missed = {0};
+    bool *reached = tsm_calloc(v->n + 1, sizeof *reached);
+    for (size_t i = 0; i < s->n; i++) {
+        const struct tsm_listed_file *f = tsm_inventory_data_file(
+            v, strrchr(s->items[i].path, '/') + 1);
+        if (f)
+            reached[f - v->files] = !s->items[i].skipped;
+    }
+    for (size_t i = 0; i < v->n; i++)
+        if (!reached[i] && tsm_inventory_data_file(v, v->files[i].name) == &v->files[i] &&
+            (!d->only || strcmp(d->only, v->files[i].name) == 0))
+            tsm_name_list_add(&missed, v->files[i].name);
+    int rc = d->only && missed.n
+                 ? tsm_err_set(err, TSM_ECORRUPT, "%s/%s: the file is damaged", d->dir, d->only)
+                 : tsm_inventory_miss(v, &missed, d->statement, err);
+    tsm_free(missed.names);
+    tsm_free(reached);
+    return rc;
+}
+
+/* Also the steps of files that have been lost since: they need their tombstones when they return. */
+static int commit_steps(struct preparing *p, size_t end, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    while (p->next < end && rc == TSM_OK)
+        rc = tsm_delete_commit(p->d, &p->steps->items[p->next++], err);
+    return rc;
 }
 
 /* Takes the step that was prepared for a file, or prepares one now. */
 static int commit_file(void *ctx, const char *path, struct tsm_err *err)
 {
     struct preparing *p = ctx;
-    if (p->next < p->steps->n && strcmp(p->steps->items[p->next].path, path) == 0)
-        return tsm_delete_commit(p->d, &p->steps->items[p->next++], err);
+    size_t at = p->next;
+    while (at < p->steps->n && strcmp(p->steps->items[at].path, path) != 0)
+        at++;
+    if (at < p->steps->n)
+        return commit_steps(p, at + 1, err);
     struct tsm_delete_step step;
     int rc = tsm_delete_prepare(p->d, path, p->alone, &step, err);
     if (rc == TSM_OK)
@@ -130,7 +181,7 @@ static int prepare_files(struct tsm_delete *d, struct steps *steps, bool alone, 
     int rc = tsm_tail_list(d->fs, d->dir, &names, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    rc = remove_orphans(d, &names, err);
+    rc = remove_orphans(d, &names, &steps->inventory, err);
     if (rc == TSM_OK)
         rc = each_file(d, &names, prepare_file, &p, err);
     tsm_names_release(&names);
@@ -145,10 +196,10 @@ static int commit_files(struct tsm_delete *d, struct steps *steps, bool alone, s
     struct preparing p = {d, steps, alone, 0};
     int rc = tsm_tail_list(d->fs, d->dir, &names, err);
     if (rc != TSM_OK)
-        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+        return rc == TSM_ENOTFOUND ? TSM_ESTOP : rc;
     rc = each_file(d, &names, commit_file, &p, err);
     tsm_names_release(&names);
-    return rc;
+    return rc == TSM_OK ? commit_steps(&p, steps->n, err) : rc;
 }
 
 /* ---- the log --------------------------------------------------------------------------------- */
@@ -294,7 +345,7 @@ static int take_locks(const struct tsm_delete *d, struct tsm_shard_lock *lock, b
     return tsm_delete_lock_take(d->fs, d->dir, d->holder, &lock->deletes, err);
 }
 
-/* TSM_ESTOP: somebody made the folder before its lock could be taken. */
+/* TSM_ESTOP: somebody made the folder before its lock could be taken, or removed it. */
 static int try_delete(struct tsm_delete *d, struct tsm_err *err)
 {
     struct tsm_shard_lock lock = {0};
@@ -311,15 +362,25 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         if (rc == TSM_OK)
             rc = tsm_evict_settle_locked(d->fs, d->dir, err);
         if (rc == TSM_OK)
+            rc = tsm_inventory_check(d->fs, d->dir, &steps.inventory, err);
+        /* In a damaged shard no file goes: it may be the last copy that another member can get. */
+        alone = alone && !steps.inventory.unlisted.n &&
+                !(steps.inventory.damaged &&
+                  tsm_inventory_is_replicated(d->fs, steps.inventory.dir));
+        if (rc == TSM_OK)
             rc = prepare_files(d, &steps, alone, err);
         if (rc == TSM_ENOTFOUND && !tsm_fs_exists(d->fs, d->dir))
             rc = TSM_ESTOP; /* the shard was removed while its locks were waited for */
+    } else {
+        rc = tsm_inventory_load(d->fs, d->dir, &steps.inventory, err);
     }
     if (rc == TSM_OK && d->wal)
         rc = tsm_wal_guard_take(d->fs, d->wal, &guard, err);
     if (rc == TSM_OK && !exists && tsm_fs_exists(d->fs, d->dir))
         /* a flush made the folder and files in it before we had the lock of the log */
         rc = TSM_ESTOP;
+    if (rc == TSM_OK)
+        rc = note_missed(d, &steps, err);
     if (rc == TSM_OK && exists)
         rc = commit_files(d, &steps, alone, err);
     if (rc == TSM_OK)

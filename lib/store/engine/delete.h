@@ -55,6 +55,10 @@ struct tsm_delete {
     const struct tsm_delete_times *(*times)(void *ctx, struct tsm_str series_key);
     void *ctx;
     struct tsm_str field; /* only this one; empty: all */
+    /* The inventory keeps these bytes for each damaged file that the delete cannot reach, so that
+     * it can be repeated when the file is back (query/change/missed.h). */
+    struct tsm_str statement;
+    const char *only; /* for that: the name of one data file; NULL: all */
     /* each call adds: tombstones written; files that got some or were removed */
     uint64_t keys, files;
 };

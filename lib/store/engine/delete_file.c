@@ -15,6 +15,7 @@
 #include "format/tombstone_writer.h"
 #include "format/tsm_reader.h"
 #include "store/disk/influx_index.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 struct work {
@@ -297,8 +298,9 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
     struct tsm_reader *r;
     *step = (struct tsm_delete_step){.path = tsm_strdup(path)};
     int rc = tsm_reader_open(d->fs, path, &r, err);
+    step->skipped = rc != TSM_OK;
     if (rc == TSM_ENOTFOUND)
-        return TSM_OK; /* the whole shard is being dropped */
+        return TSM_OK; /* it is lost, or the whole shard is being dropped */
     if (rc == TSM_ECORRUPT)
         return tsm_damage_pass(d->damage, err);
     if (rc != TSM_OK)
@@ -328,9 +330,7 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
 static int remove_both(const struct tsm_fs *fs, const char *path, const char *beside,
                        struct tsm_err *err)
 {
-    int rc = tsm_fs_remove(fs, path, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_sync_parent(fs, path, err);
+    int rc = tsm_inventory_remove_file(fs, "delete", path, err);
     if (rc != TSM_OK || !tsm_fs_exists(fs, beside))
         return rc;
     rc = tsm_fs_remove(fs, beside, err);
@@ -340,12 +340,12 @@ static int remove_both(const struct tsm_fs *fs, const char *path, const char *be
 static int install(const struct tsm_fs *fs, struct tsm_delete_step *step, const char *beside,
                    struct tsm_err *err)
 {
-    int e = fs->rename(fs->ctx, step->tmp, beside);
-    if (e < 0)
-        return tsm_err_sys(err, -e, "rename %s to %s", step->tmp, beside);
-    tsm_free(step->tmp);
-    step->tmp = NULL;
-    return tsm_fs_sync_parent(fs, beside, err);
+    int rc = tsm_inventory_install_file(fs, "delete", step->tmp, beside, err);
+    if (rc == TSM_OK) {
+        tsm_free(step->tmp);
+        step->tmp = NULL;
+    }
+    return rc;
 }
 
 int tsm_delete_commit(struct tsm_delete *d, struct tsm_delete_step *step, struct tsm_err *err)

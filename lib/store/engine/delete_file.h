@@ -24,6 +24,7 @@ struct tsm_delete_step {
     char *path;    /* of the TSM file */
     char *tmp;     /* its new tombstones, with a temporary name; NULL: none */
     bool remove;   /* the file has nothing left */
+    bool skipped;  /* the file could not be opened */
     uint64_t keys; /* new tombstones */
 };
 

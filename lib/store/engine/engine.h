@@ -244,6 +244,18 @@ int tsm_engine_read_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_st
 int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
                            uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
                            struct tsm_err *err);
+/* How the owner of the engine hears of damage that readers meet. Any thread calls these. */
+struct tsm_inventory_verdict;
+struct tsm_engine_guard {
+    void *ctx;
+    /* A shard is being opened. An error ends that, unless the reader skips damage. */
+    int (*admit)(void *ctx, uint64_t shard, const char *folder,
+                 const struct tsm_inventory_verdict *verdict, struct tsm_err *err);
+    /* Some file of the shard could not be read. */
+    void (*suspect)(void *ctx, uint64_t shard);
+};
+/* While there are no readers. */
+void tsm_engine_set_guard(struct tsm_engine *e, struct tsm_engine_guard guard);
 void tsm_engine_release_shard(struct tsm_engine *e, struct tsm_shard *s);
 
 /* ---- */

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "store/engine/engine_fence.h"
 #include "base/banned.h"
 
@@ -267,7 +268,9 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
         run->dir = dir;
         run->wal = wal;
         struct tsm_cached_shard *c = tsm_engine_keep_files(e, dir);
-        rc = tsm_delete_run(run, &cause);
+        rc = tsm_inventory_shorten(e->fs, dir, &cause);
+        if (rc == TSM_OK)
+            rc = tsm_delete_run(run, &cause);
         tsm_engine_renew_files(e, c);
         run->dir = run->wal = NULL;
         tsm_free(dir);

@@ -115,6 +115,7 @@ struct tsm_engine {
     struct tsm_write_limits limits;
     void (*warn)(void *ctx, const char *message);
     void *warn_ctx;
+    struct tsm_engine_guard guard;
 
     struct tsm_lock lock;
     struct tsm_room room;

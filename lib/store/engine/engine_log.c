@@ -17,6 +17,7 @@
 #include "format/influx_wal.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
@@ -68,7 +69,13 @@ static int remove_from_file(struct tsm_engine *e, const struct tsm_engine_shard 
     }
     if (rc == TSM_OK && any) {
         tsm_tombstones_sort(&all);
-        rc = tsm_tombstones_write(e->fs, beside, &all, err);
+        const char *paths[] = {beside};
+        struct tsm_edit edit = {
+            .fs = e->fs, .reason = "delete", .verb = TSM_EDIT_WRITE, .paths = paths, .n = 1};
+        rc = tsm_edit_announce(&edit, err);
+        if (rc == TSM_OK)
+            rc = tsm_tombstones_write(e->fs, beside, &all, err);
+        rc = tsm_edit_record(&edit, rc, err);
     }
     tsm_tombstones_release(&all);
     tsm_reader_close(r);

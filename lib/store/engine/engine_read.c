@@ -387,6 +387,8 @@ void tsm_engine_release_shard(struct tsm_engine *e, struct tsm_shard *s)
     struct given *g = (struct given *)s;
     if (!s)
         return;
+    if (e->guard.suspect && tsm_reported_any(s->reported))
+        e->guard.suspect(e->guard.ctx, s->id);
     if (s->live)
         release_live(e, s->live);
     tsm_live_views_free(s->views);
@@ -451,13 +453,35 @@ void tsm_engine_limit_readers(struct tsm_engine *e)
                 atomic_store(&l->outdated, true);
 }
 
+void tsm_engine_set_guard(struct tsm_engine *e, struct tsm_engine_guard guard)
+{
+    e->guard = guard;
+}
+
+/* rc: of opening the files. */
+static int admit(const struct reading *r, uint64_t id, const struct tsm_damage *damage, int rc,
+                 struct tsm_err *err)
+{
+    const struct tsm_engine_guard *g = &r->e->guard;
+    const struct tsm_inventory_verdict *verdict = rc == TSM_OK ? &r->files->inventory : NULL;
+    if (verdict && g->admit && !(damage && damage->skip) &&
+        (rc = g->admit(g->ctx, id, r->cached->dir, verdict, err)) != TSM_OK)
+        return rc;
+    if (verdict)
+        rc = tsm_open_files_pass(r->files, damage, err);
+    if (g->suspect && (rc == TSM_ECORRUPT || rc == TSM_EIO))
+        g->suspect(g->ctx, id);
+    return rc == TSM_OK && verdict->lack && damage && damage->incomplete
+               ? damage->incomplete(damage->ctx, verdict->lack, err)
+               : rc;
+}
+
 static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *damage,
                       struct tsm_shard **s, struct tsm_err *err)
 {
     struct tsm_live l = {0};
     int rc = take_all(r, id, err);
-    if (rc == TSM_OK)
-        rc = tsm_open_files_pass(r->files, damage, err);
+    rc = admit(r, id, damage, rc, err);
     if (rc != TSM_OK) {
         drop_tables(r);
         return rc;

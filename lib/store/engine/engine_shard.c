@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 struct opening {
@@ -151,6 +152,16 @@ void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm
                 tsm_engine_warn(e, err.msg);
 }
 
+/* Before a flush wipes out the traces of other programs. A disk that fails here fails the flush. */
+static void adopt(struct tsm_engine *e, const struct tsm_engine_policy *p, uint64_t shard)
+{
+    struct tsm_err err;
+    char *dir = tsm_path_shard(e->dir, p->db, p->rp, shard);
+    if (tsm_inventory_settle(e->fs, dir, e->holder, NULL, NULL, &err) != TSM_OK)
+        tsm_engine_warn(e, err.msg);
+    tsm_free(dir);
+}
+
 int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
                           const struct tsm_shard_group *g, struct tsm_engine_shard **out,
                           struct tsm_err *err)
@@ -162,6 +173,8 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
     int settled = e->read || e->dry_run ? TSM_OK : settle(e, p->db, p->rp, g->shards[0], err);
     if (settled != TSM_OK)
         return settled;
+    if (!e->dry_run)
+        adopt(e, p, g->shards[0]);
     struct tsm_engine_shard *s = tsm_calloc(1, sizeof *s);
     s->policy = p;
     s->id = g->shards[0];

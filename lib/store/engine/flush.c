@@ -15,6 +15,7 @@
 #include "base/sort.h"
 #include "meta/dense_guard.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum {
@@ -365,8 +366,12 @@ static int remove_derived(struct tsm_shard_flush *s, struct tsm_err *err)
 
 static int write_shard(struct tsm_shard_flush *s, struct tsm_err *err)
 {
-    int rc = s->shard->made ? TSM_OK : tsm_data_make_shard(s->f->fs, s->shard->files->dir, err);
+    const char *dir = s->shard->files->dir;
+    bool made = s->shard->made && tsm_fs_exists(s->f->fs, dir);
+    int rc = made ? TSM_OK : tsm_data_make_shard(s->f->fs, dir, err);
     s->shard->made = rc == TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_inventory_shorten(s->f->fs, dir, err);
     if (rc == TSM_OK)
         rc = tsm_flush_frontiers(s, err);
     if (rc == TSM_OK)

@@ -4,6 +4,7 @@
 
 #include "base/alloc.h"
 #include "meta/dense_guard.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum {
@@ -12,9 +13,21 @@ enum {
     CRC_SIZE = 4,
 };
 
+/* Somebody may have put a file there since the folder was listed. */
+static bool is_taken(const struct tsm_flush_file *f, uint32_t generation)
+{
+    struct tsm_fs_stat st;
+    char *path = tsm_shard_files_path(f->files, (struct tsm_file_name){generation, LEVEL});
+    bool is = f->fs->stat(f->fs->ctx, path, &st) == 0;
+    tsm_free(path);
+    return is;
+}
+
 static int start(struct tsm_flush_file *f, struct tsm_err *err)
 {
     uint32_t *next = f->late ? &f->files->next_late : &f->files->next_ordered;
+    while (*next <= LAST_GENERATION && is_taken(f, *next))
+        ++*next;
     if (*next > (f->late ? LAST_GENERATION : TSM_FIRST_LATE_GENERATION - 1))
         return tsm_err_set(err, TSM_ELIMIT, "%s: no free generation for a file", f->files->dir);
     f->name = (struct tsm_file_name){*next, LEVEL};
@@ -67,7 +80,13 @@ int tsm_flush_file_finish(struct tsm_flush_file *f, struct tsm_err *err)
 {
     if (!f->writer)
         return TSM_OK;
-    int rc = tsm_writer_finish(f->writer, NULL, err);
+    char *path = tsm_shard_files_path(f->files, f->name);
+    const char *paths[] = {path};
+    struct tsm_edit edit = {
+        .fs = f->fs, .reason = "flush", .verb = TSM_EDIT_FLUSH, .paths = paths, .n = 1};
+    int rc = tsm_writer_finish(f->writer, &edit.source, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_announce(&edit, err);
     uint64_t size = tsm_writer_size(f->writer);
     if (rc == TSM_OK && f->dense && f->guarded)
         rc = tsm_guard_check(f->fs, f->guarded, err);
@@ -76,6 +95,8 @@ int tsm_flush_file_finish(struct tsm_flush_file *f, struct tsm_err *err)
     else
         tsm_writer_abandon(f->writer);
     f->writer = NULL;
+    rc = tsm_edit_record(&edit, rc, err);
+    tsm_free(path);
     if (rc != TSM_OK)
         return rc;
     tsm_shard_files_add(f->files, f->name, f->tmin, f->tmax, tsm_buf_view(&f->first),

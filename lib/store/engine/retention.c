@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/compact/file_set.h"
+#include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
@@ -133,6 +134,7 @@ static int remove_files(const struct tsm_retention *r, const char *path, struct 
     int rc = tsm_file_set_list(r->fs, path, &set, err);
     if (rc != TSM_OK)
         return rc;
+    rc = tsm_inventory_drop(r->fs, path, err);
     for (size_t i = 0; i < set.n && rc == TSM_OK; i++) {
         static const char *const suffixes[] = {".tsm" TSM_TAIL_SUFFIX, ".tsm", ".tombstone"};
         for (int j = 0; j < 3 && rc == TSM_OK; j++) {

@@ -66,6 +66,7 @@ void tsm_open_files_close(struct tsm_open_files *o)
     tsm_free(o->places);
     tsm_free(o->first);
     tsm_free(o->slots);
+    tsm_free(o->inventory.lack);
     tsm_buf_release(&o->faults);
     pthread_mutex_destroy(&o->numbering);
     tsm_free(o);
@@ -211,8 +212,10 @@ static int open_folder(const struct tsm_fs *fs, const char *dir, const struct ts
             (*out)->missing = true;
             rc = TSM_OK;
         }
-        if (rc == TSM_OK)
+        if (rc == TSM_OK) {
+            (*out)->inventory = tsm_inventory_judge(fs, dir);
             return TSM_OK;
+        }
         tsm_open_files_close(*out);
         *out = NULL;
     }
@@ -224,7 +227,9 @@ static int open_folder(const struct tsm_fs *fs, const char *dir, const struct ts
 
 static bool same_files(const struct tsm_open_files *a, const struct tsm_open_files *b)
 {
-    bool same = a->missing == b->missing && a->nopened == b->nopened;
+    const char *x = a->inventory.lack, *y = b->inventory.lack;
+    bool same = a->missing == b->missing && a->nopened == b->nopened &&
+                (x && y ? strcmp(x, y) == 0 : x == y);
     for (size_t i = 0; same && i < a->nopened; i++)
         same = a->opened[i] == b->opened[i];
     return same;
@@ -235,6 +240,8 @@ bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
 {
     struct tsm_fs_stat st;
     int e = fs->stat(fs->ctx, dir, &st);
+    if (o->inventory.lack) /* a repair may change the inventory alone */
+        return false;
     if (o->missing)
         return e == -ENOENT;
     return e == 0 && st.mtime == o->mtime && o->mtime < o->listed - CLOCK_TICK;

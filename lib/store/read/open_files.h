@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 
 #include "store/read/shard.h"
+#include "store/disk/inventory.h"
 
 struct tsm_open_file;
 
@@ -30,7 +31,8 @@ struct tsm_open_files {
     uint32_t *first;
     struct tsm_buf faults; /* what was skipped: messages, each terminated */
     bool missing;          /* there is no folder */
-    atomic_size_t bytes;   /* memory, roughly */
+    struct tsm_inventory_verdict inventory;
+    atomic_size_t bytes; /* memory, roughly */
 
     /* for the owner alone: */
     int64_t mtime, listed; /* mtime of the folder, and when it was listed (wall clock) */

@@ -9,6 +9,7 @@
 #include "store/read/measurement.h"
 #include "store/read/shard_keys.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
@@ -165,6 +166,17 @@ static int finish(struct tsm_shard *s, int rc, struct tsm_shard **out, struct ts
     return rc;
 }
 
+static int check_complete(const struct tsm_fs *fs, const char *path,
+                          const struct tsm_damage *damage, int rc, struct tsm_err *err)
+{
+    if (!damage || !damage->incomplete || (rc != TSM_OK && rc != TSM_ENOTFOUND))
+        return rc;
+    char *lack = tsm_inventory_judge(fs, path).lack;
+    int told = lack ? damage->incomplete(damage->ctx, lack, err) : TSM_OK;
+    tsm_free(lack);
+    return told == TSM_OK ? rc : told;
+}
+
 static int open_shard(const struct tsm_fs *fs, const char *path, const char *wal_path,
                       const struct tsm_damage *damage, bool unread, struct tsm_shard **out,
                       struct tsm_err *err)
@@ -185,7 +197,7 @@ static int open_shard(const struct tsm_fs *fs, const char *path, const char *wal
         if (rc == TSM_ENOTFOUND && log == TSM_OK) /* all was still in the log when that was read */
             rc = TSM_OK;
     }
-    return finish(s, rc, out, err);
+    return finish(s, check_complete(fs, path, damage, rc, err), out, err);
 }
 
 int tsm_shard_open(const struct tsm_fs *fs, const char *path, const char *wal_path,

@@ -1,0 +1,320 @@
+/* store/disk/inventory_check.c: compares the folder of a shard with its inventory. */
+#include "store/disk/inventory_impl.h"
+
+#include <errno.h>
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "format/influx_wal.h"
+#include "format/tsm_reader.h"
+#include "base/banned.h"
+
+enum { TRIES = 100, LOCK_MOST = 4096 };
+
+int tsm_inventory_measure(const struct tsm_fs *fs, const char *path, struct tsm_listed_file *f,
+                          struct tsm_err *err)
+{
+    struct tsm_map_file map;
+    int rc = tsm_map_open(fs, path, &map, err);
+    if (rc != TSM_OK)
+        return rc;
+    f->size = map.size;
+    f->digest = tsm_map_digest(&map);
+    tsm_map_close(&map);
+    return f->digest ? TSM_OK : tsm_err_set(err, TSM_ECORRUPT, "%s: the file cannot be read", path);
+}
+
+/* ---- traces of other programs ---------------------------------------------------------------- */
+
+/* INT64_MIN: there is no such file. */
+static int64_t time_of(const struct tsm_fs *fs, const char *path)
+{
+    struct tsm_fs_stat st;
+    return fs->stat(fs->ctx, path, &st) == 0 ? st.mtime : INT64_MIN;
+}
+
+static bool has_old_lock(struct tsm_inventory *v, int64_t since)
+{
+    struct tsm_buf text = {0};
+    const char *path = tsm_inventory_path(v, "delete.lock");
+    bool has = time_of(v->fs, path) >= since &&
+               tsm_fs_read_file(v->fs, path, LOCK_MOST, &text, NULL) == TSM_OK && text.len &&
+               !strstr(tsm_buf_cstr(&text), TSM_LOCK_MARK);
+    tsm_buf_release(&text);
+    return has;
+}
+
+static bool has_influx_log(struct tsm_inventory *v, int64_t since)
+{
+    struct tsm_names log = {0};
+    const char *shard = v->path + strlen(v->dir) + strlen("/" TSM_INVENTORY_FOLDER);
+    const char *wal = tsm_arena_printf(&v->arena, "%s/wal%s", v->dir, shard);
+    bool has = false;
+    if (tsm_fs_list(v->fs, wal, &log, NULL) != TSM_OK)
+        return false;
+    for (size_t i = 0; i < log.n && !has; i++)
+        has = tsm_influx_wal_name(tsm_str_of(log.names[i]), NULL) &&
+              time_of(v->fs, tsm_arena_printf(&v->arena, "%s/%s", wal, log.names[i])) >= since;
+    tsm_names_release(&log);
+    return has;
+}
+
+bool tsm_inventory_was_visited(struct tsm_inventory *v)
+{
+    int64_t since = v->id ? time_of(v->fs, v->path) : INT64_MIN;
+    return since != INT64_MIN && tsm_fs_exists(v->fs, v->folder) &&
+           (has_old_lock(v, since) || has_influx_log(v, since) ||
+            time_of(v->fs, tsm_inventory_path(v, "fields.idx")) >= since ||
+            time_of(v->fs, tsm_inventory_path(v, "fields.idxl")) >= since);
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static bool is_being_removed(const struct tsm_inventory *v, const struct tsm_listed_file *f)
+{
+    const struct tsm_pending_file *p = f ? tsm_inventory_pending(v, f->name) : NULL;
+    return p && p->verb == TSM_EDIT_REMOVE;
+}
+
+static bool may_be_gone(struct tsm_inventory *v, const struct tsm_listed_file *f)
+{
+    const struct tsm_listed_file *data = tsm_inventory_data_file(v, f->name);
+    return is_being_removed(v, f) ||
+           (tsm_inventory_is_tombstone(f->name) && is_being_removed(v, data) &&
+            !tsm_fs_exists(v->fs, tsm_inventory_path(v, data->name)));
+}
+
+static enum tsm_listed_state compare_content(struct tsm_inventory *v,
+                                             const struct tsm_listed_file *f)
+{
+    struct tsm_listed_file now = {0};
+    int rc = tsm_inventory_measure(v->fs, tsm_inventory_path(v, f->name), &now, NULL);
+    if (rc != TSM_OK)
+        return rc == TSM_ENOTFOUND ? TSM_LISTED_MISSING : TSM_LISTED_UNREADABLE;
+    return !f->digest || now.digest == f->digest ? TSM_LISTED_INTACT : TSM_LISTED_CHANGED;
+}
+
+static enum tsm_listed_state look_at(struct tsm_inventory *v, const struct tsm_listed_file *f,
+                                     int64_t *newest)
+{
+    struct tsm_fs_stat st;
+    int e = v->fs->stat(v->fs->ctx, tsm_inventory_path(v, f->name), &st);
+    if (e < 0)
+        return e == -ENOENT || e == -ENOTDIR ? TSM_LISTED_MISSING : TSM_LISTED_UNREADABLE;
+    if (tsm_inventory_pending(v, f->name))
+        return TSM_LISTED_INTACT;
+    *newest = st.mtime > *newest ? st.mtime : *newest;
+    if (st.size != f->size || st.is_dir || st.is_special)
+        return TSM_LISTED_CHANGED;
+    if (tsm_inventory_is_tombstone(f->name))
+        return compare_content(v, f);
+    return tsm_inventory_has_missed(v, f->name) ? TSM_LISTED_STALE : TSM_LISTED_INTACT;
+}
+
+/* Tombstones without a data file delete nothing, so they do not count. A folder that cannot be
+ * listed fails its readers by itself. */
+static void find_unlisted(struct tsm_inventory *v)
+{
+    struct tsm_names names = {0};
+    const char *data = "";
+    if (tsm_fs_list(v->fs, v->folder, &names, NULL) != TSM_OK)
+        return;
+    for (size_t i = names.n; i-- > 0;) {
+        const char *name = names.names[i];
+        if (!tsm_inventory_is_name(name))
+            continue;
+        data = tsm_inventory_is_tombstone(name) ? data : name;
+        if (strncmp(name, data, strcspn(name, ".") + 1) == 0 && !tsm_inventory_find(v, name) &&
+            !tsm_inventory_pending(v, name))
+            tsm_name_list_add(&v->unlisted, tsm_arena_str(&v->arena, tsm_str_of(name)).p);
+    }
+    tsm_names_release(&names);
+}
+
+static void count_damaged(struct tsm_inventory *v)
+{
+    v->damaged = 0;
+    for (size_t i = 0; i < v->n; i++)
+        v->damaged += v->files[i].state != TSM_LISTED_INTACT;
+}
+
+/* ---- adopting -------------------------------------------------------------------------------- */
+
+static bool can_be_opened(struct tsm_inventory *v, const char *name)
+{
+    struct tsm_tombstones t = {0};
+    struct tsm_reader *r = NULL;
+    const char *path = tsm_inventory_path(v, name);
+    int rc = tsm_inventory_is_tombstone(name) ? tsm_tombstones_read(v->fs, path, &t, NULL)
+                                              : tsm_reader_open_bare(v->fs, path, &r, NULL);
+    tsm_tombstones_release(&t);
+    tsm_reader_close(r);
+    return rc == TSM_OK;
+}
+
+static uint64_t size_of(struct tsm_inventory *v, const char *name)
+{
+    struct tsm_fs_stat st;
+    bool is = v->fs->stat(v->fs->ctx, tsm_inventory_path(v, name), &st) == 0;
+    return is && !st.is_dir && !st.is_special ? st.size : UINT64_MAX;
+}
+
+static void adopt_file(struct tsm_inventory *v, const char *name)
+{
+    struct tsm_listed_file f = {.name = name, .size = size_of(v, name)};
+    if (f.size != UINT64_MAX)
+        tsm_inventory_put_file(&v->adoption, "add", &f);
+}
+
+/* Whether an unlisted file is f under another name, its tail, or the output of a compaction. */
+static bool has_successor(struct tsm_inventory *v, const struct tsm_listed_file *f)
+{
+    for (size_t i = 0; i < v->unlisted.n && !tsm_inventory_is_tombstone(f->name); i++) {
+        const char *name = v->unlisted.names[i];
+        struct tsm_file_name parsed;
+        if (tsm_inventory_is_tombstone(name))
+            continue;
+        if (tsm_inventory_data_file(v, name) == f || size_of(v, name) == f->size ||
+            (tsm_file_name_parse(tsm_str_of(name), ".tsm", &parsed) && parsed.level > 1))
+            return true;
+    }
+    return false;
+}
+
+/* No failing disk makes a valid file of another size, unless it cuts a tombstone file between two
+ * deletes. */
+static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *f, bool visited,
+                         int64_t edited)
+{
+    uint64_t size = size_of(v, f->name);
+    bool other = size > f->size || (size < f->size && !tsm_inventory_is_tombstone(f->name));
+    return (other || (visited && time_of(v->fs, tsm_inventory_path(v, f->name)) > edited)) &&
+           can_be_opened(v, f->name);
+}
+
+static void adopt(struct tsm_inventory *v, bool visited, int64_t edited)
+{
+    for (size_t i = 0; i < v->unlisted.n; i++)
+        adopt_file(v, v->unlisted.names[i]);
+    for (size_t i = 0; i < v->n; i++) {
+        const struct tsm_listed_file *f = &v->files[i];
+        if (tsm_inventory_pending(v, f->name))
+            continue;
+        if (f->state == TSM_LISTED_MISSING && (visited || has_successor(v, f)))
+            tsm_buf_printf(&v->adoption, " drop:%s vanished:%s", f->name, f->name);
+        else if (f->state != TSM_LISTED_MISSING && was_replaced(v, f, visited, edited))
+            adopt_file(v, f->name);
+    }
+    v->unlisted.n = 0;
+    tsm_inventory_apply(v, tsm_buf_view(&v->adoption));
+    count_damaged(v);
+}
+
+/* Returns whether anything differs. */
+static bool compare(struct tsm_inventory *v, bool visited)
+{
+    int64_t newest = INT64_MIN, edited = time_of(v->fs, v->path);
+    for (size_t i = 0; i < v->n; i++) {
+        struct tsm_listed_file *f = &v->files[i];
+        f->state = look_at(v, f, &newest);
+        if (f->state == TSM_LISTED_MISSING && may_be_gone(v, f))
+            f->state = TSM_LISTED_INTACT;
+    }
+    count_damaged(v);
+    find_unlisted(v);
+    bool differs = v->damaged || v->unlisted.n || newest > edited;
+    if (differs && !tsm_inventory_is_replicated(v->fs, v->dir))
+        adopt(v, visited || tsm_inventory_was_visited(v), edited);
+    return differs;
+}
+
+/* Every edit is announced first. So a difference is real if the journal has not changed. */
+static bool is_current(const struct tsm_inventory *v)
+{
+    struct tsm_inventory now;
+    bool is = tsm_inventory_load(v->fs, v->folder, &now, NULL) == TSM_OK && now.id == v->id &&
+              now.version == v->version;
+    tsm_inventory_release(&now);
+    return is;
+}
+
+int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool visited,
+                           struct tsm_inventory *v, struct tsm_err *err)
+{
+    for (int i = 0; i < TRIES; i++) {
+        int rc = tsm_inventory_load(fs, folder, v, err);
+        if (rc != TSM_OK || !v->id || !compare(v, visited) || is_current(v))
+            return rc;
+        tsm_inventory_release(v);
+    }
+    return tsm_err_set(err, TSM_EBUSY, "%s: its files keep changing", folder);
+}
+
+int tsm_inventory_check(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v,
+                        struct tsm_err *err)
+{
+    return tsm_inventory_check_as(fs, folder, false, v, err);
+}
+
+int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f, struct tsm_err *err)
+{
+    struct tsm_inventory now;
+    if (f->state != TSM_LISTED_INTACT || tsm_inventory_pending(v, f->name))
+        return tsm_inventory_fault(v, f, err);
+    enum tsm_listed_state state = compare_content(v, f);
+    if (state == TSM_LISTED_INTACT)
+        return TSM_OK;
+    int rc = tsm_inventory_check(v->fs, v->folder, &now, NULL);
+    const struct tsm_listed_file *same = tsm_inventory_find(&now, f->name);
+    /* The second reading: edits may have removed the file and brought it back. */
+    if (rc != TSM_OK || (same && same->digest == f->digest &&
+                         !tsm_inventory_pending(&now, f->name) && !may_be_gone(&now, same)))
+        f->state = now.version == v->version ? state : compare_content(v, f);
+    count_damaged(v);
+    tsm_inventory_release(&now);
+    return tsm_inventory_fault(v, f, err);
+}
+
+/* ---- messages -------------------------------------------------------------------------------- */
+
+int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
+                        struct tsm_err *err)
+{
+    static const char *const causes[] = {
+        [TSM_LISTED_MISSING] = "the file is missing",
+        [TSM_LISTED_CHANGED] = "the file has changed since it was written",
+        [TSM_LISTED_UNREADABLE] = "the file cannot be read",
+        [TSM_LISTED_STALE] = "the file has missed a delete while it was damaged",
+    };
+    return f->state == TSM_LISTED_INTACT
+               ? TSM_OK
+               : tsm_err_set(err, TSM_ECORRUPT, "%s/%s: %s", v->folder, f->name, causes[f->state]);
+}
+
+int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
+{
+    for (size_t i = v->damaged ? v->n : 0; i-- > 0;) { /* a data file before its tombstones */
+        const struct tsm_listed_file *f = &v->files[i];
+        if (f->state == TSM_LISTED_MISSING || f->state == TSM_LISTED_STALE ||
+            (f->state == TSM_LISTED_CHANGED && tsm_inventory_is_tombstone(f->name)))
+            return tsm_inventory_fault(v, f, err);
+    }
+    return v->unlisted.n ? tsm_err_set(err, TSM_ECORRUPT, "%s/%s: the file is not in the inventory",
+                                       v->folder, v->unlisted.names[0])
+                         : TSM_OK;
+}
+
+struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder)
+{
+    struct tsm_inventory v;
+    struct tsm_err err;
+    int rc = tsm_inventory_check(fs, folder, &v, &err);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_complete(&v, &err);
+    if (rc == TSM_OK && v.lossy && tsm_inventory_is_replicated(fs, v.dir))
+        rc = tsm_err_set(&err, TSM_ECORRUPT, "%s: " TSM_INVENTORY_LOSSY, folder);
+    struct tsm_inventory_verdict verdict = {v.id, v.version,
+                                            rc == TSM_OK ? NULL : tsm_strdup(err.msg)};
+    tsm_inventory_release(&v);
+    return verdict;
+}
