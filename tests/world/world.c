@@ -295,9 +295,22 @@ static struct request *ask_any(enum request_kind kind, const char *text)
     return member_ask(m, kind, text, false);
 }
 
-static bool draws_damage(unsigned once_in)
+/* Damaged files often forbid a rollback, so some runs have none. */
+static bool only_rolls_back(void)
 {
-    return w.opt.damages && w.trouble && sim_below(once_in) == 0;
+    return w.opt.seed % 5 == 0;
+}
+
+static void draw_damage(struct member *m, unsigned once_in)
+{
+    if (w.opt.damages && w.trouble && !only_rolls_back() && sim_below(once_in) == 0)
+        damage_file(m);
+}
+
+static void draw_rollback(void)
+{
+    if (w.opt.damages && w.trouble && (only_rolls_back() || sim_below(3) == 0))
+        damage_roll_back(any_member(), &w.trouble);
 }
 
 /* The machine of a backup may be lost any time, and with it the rest. */
@@ -320,10 +333,8 @@ static void mover(void *arg)
     while (!w.over) {
         bool lists = sim_below(2);
         unsigned parts = w.split[lists] ? (unsigned)sim_below(65) : 0;
-        if (draws_damage(4))
-            damage_roll_back(any_member(), &w.trouble);
-        if (draws_damage(2))
-            damage_file(any_member());
+        draw_rollback();
+        draw_damage(any_member(), 2);
         if (map_move(lists ? "db.a" : "db.r", 1 + (unsigned)sim_below(w.opt.groups), parts))
             world_count(MOVED, 1);
         sim_sleep((int64_t)sim_below(10 * TSM_SEC));
@@ -339,8 +350,7 @@ static void back_up(void)
     *b = (struct backup){.member = any_member(), .from = sim_now()};
     snprintf(b->dir, sizeof b->dir, "/backup-%zu", w.nbackups);
     b->machine = b->member->machine;
-    if (draws_damage(2))
-        damage_file(b->member);
+    draw_damage(b->member, 2);
     struct request *r = member_ask(b->member, REQUEST_BACKUP, b->dir, false);
     b->till = sim_now();
     if (r->code != TSM_OK)
@@ -356,16 +366,14 @@ static void administrator(void *arg)
     w.administered = true;
     while (!w.over) {
         struct member *m = any_member();
-        if (draws_damage(3))
-            damage_roll_back(any_member(), &w.trouble);
+        draw_rollback();
         switch (w.n > 1 ? sim_below(7) : 6) {
         case 0:
             replace_member(m);
             break;
         case 1:
         case 2:
-            if (draws_damage(2))
-                damage_file(m);
+            draw_damage(m, 2);
             if (ask_about(REQUEST_LEAD, find_id(m), m)->code == TSM_OK)
                 w.result->counts[LED]++;
             break;
@@ -491,8 +499,8 @@ static void make_trouble(void)
         }
         break;
     case 11: /* each member loses another file */
-        for (unsigned i = 0; i < w.n && w.opt.damages; i++)
-            damage_file(&w.members[i]);
+        for (unsigned i = 0; i < w.n; i++)
+            draw_damage(&w.members[i], 1);
         break;
     case 12: /* the disk works again at once, or after a while */
         m->failures = 1 + (unsigned)sim_below(sim_below(3) ? 2 : 12);
@@ -593,8 +601,7 @@ static void pass(int64_t until_ms, bool trouble)
             look_after(&w.members[i]);
         if (trouble && sim_below(seldom) == 0)
             make_trouble();
-        if (draws_damage(100))
-            damage_file(any_member());
+        draw_damage(any_member(), 100);
         sim_sleep(20 * TSM_MSEC);
     }
 }
