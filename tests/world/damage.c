@@ -233,7 +233,7 @@ static bool peers_have(const struct member *m, uint64_t term, uint64_t index)
 {
     for (unsigned i = 1; i < w.size; i++) {
         struct tsm_raft_status st = status_of(peer(m, i));
-        if (!st.leader || st.term < term || st.applied < index)
+        if (!st.leader || st.term < term || peer(m, i)->node->raft->applied < index)
             return false;
     }
     return !damage_remains(m);
