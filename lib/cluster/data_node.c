@@ -17,6 +17,7 @@
 #include "cluster/dense.h"
 #include "cluster/files.h"
 #include "cluster/readers.h"
+#include "cluster/reclaim.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/transfer/install.h"
@@ -136,7 +137,10 @@ static int on_fetch(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     int rc = decode(checkpoint, &s, err);
     if (rc != TSM_OK)
         return rc;
-    tsm_node_say(n, "too far behind: fetching the files of another member");
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (!st.paused) /* else it has said so, and tries again and again */
+        tsm_node_say(n, "too far behind: fetching the files of another member");
     rc = tsm_install_fetch(n->fs, n->dir, n->raft, &s, !checkpoint.n, err);
     tsm_snapshot_release(&s);
     return rc;
@@ -176,6 +180,12 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     return TSM_OK;
 }
 
+static void on_installed(void *ctx)
+{
+    const struct tsm_data_node *n = ctx;
+    tsm_install_unpin(n->fs, n->dir);
+}
+
 /* Damage that nobody has noticed must not spread: the last sound copy may leave the group next. */
 static bool may_keep(void *ctx, const struct tsm_backup_file *f)
 {
@@ -198,7 +208,8 @@ static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer 
     if (!first && !tsm_str_eq(question, TSM_STR("copy")))
         return tsm_copies_answer(n->copies, question, may_keep, n, answer) ||
                tsm_files_answer(n->files, question, answer) ||
-               tsm_readers_answer(n->fs, question, answer);
+               tsm_readers_answer(n->fs, question, answer) ||
+               tsm_reclaim_answer(n, question, answer);
     if (first && (atomic_load(&n->index) || atomic_load(&n->stored))) {
         /* It has no meta.db for the entries that there are. Soon there is a snapshot for it. */
         if (!atomic_load(&n->stored))
@@ -322,6 +333,9 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
                 .restore = on_restore,
                 .fetch = on_fetch,
                 .install = on_install,
+                .installed = on_installed,
+                .room = tsm_node_room,
+                .is_data = tsm_node_is_data,
                 .asked = on_asked,
                 .stamp = tsm_node_stamp,
                 .log = on_log,

@@ -163,6 +163,7 @@ struct tsm_data_node {
     atomic_bool caught_up; /* with its group, since the start */
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
+    atomic_ullong reclaimed; /* nor before this one (cluster/reclaim.h) */
     struct tsm_client_options client;
     struct {
         atomic_bool has_asked, stranger;        /* tsm_node_check_founder() */

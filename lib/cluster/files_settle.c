@@ -39,6 +39,8 @@ static int fetch(void *ctx, const struct tsm_snapshot_file *file, struct tsm_fil
     struct tsm_raft_node *raft = g.files->node->raft;
     char question[80];
     size_t n = tsm_raft_group(raft, members, TSM_RAFT_MEMBERS_MOST);
+    if (tsm_raft_check_room(raft, file->size, err) != TSM_OK)
+        return TSM_ENOSPC;
     int rc = tsm_err_set(err, TSM_ENOTFOUND, "no member has the file");
     snprintf(question, sizeof question, "bytes %" PRIu64 " %" PRIu64, file->digest, file->size);
     for (int leader = 1; leader >= 0; leader--)

@@ -63,9 +63,12 @@ int tsm_node_enter(void *node, struct tsm_str seen, bool strong, struct tsm_err 
 {
     struct tsm_data_node *n = node;
     struct tsm_raft_status st;
-    uint64_t index = atomic_load(&n->complete_from), more = 0;
+    uint64_t index = atomic_load(&n->complete_from), more = atomic_load(&n->reclaimed);
+    index = more > index ? more : index;
     tsm_raft_status(n->raft, &st);
     int rc = check_leader(&st, err);
+    if (rc == TSM_OK && st.paused)
+        rc = tsm_raft_health(n->raft, err);
     if (rc == TSM_OK && index == UINT64_MAX)
         rc = tsm_err_set(err, TSM_EBUSY, "this node is getting the data of another member");
     if (rc == TSM_OK && seen.n)
@@ -144,6 +147,17 @@ static bool clock_is_wrong(const struct tsm_raft_group_member *members, size_t c
                   m->heard_ms <= TSM_MEMBER_SILENT_MS && llabs(m->skew_ms) > SKEW_MS;
     }
     return differ > voters / 2;
+}
+
+int tsm_node_check_majority_room(struct tsm_data_node *n, struct tsm_err *err)
+{
+    struct tsm_raft_status st = {0};
+    if (n->grouped)
+        tsm_raft_status(n->raft, &st);
+    return st.majority_full
+               ? tsm_err_set(err, TSM_EBUSY,
+                             "no room on the disks of a majority: their reserve has been reached")
+               : TSM_OK;
 }
 
 int tsm_node_group_health(struct tsm_data_node *n, struct tsm_err *err)

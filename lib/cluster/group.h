@@ -34,4 +34,7 @@ bool tsm_member_is_silent(const struct tsm_raft_group_member *m);
 /* What is wrong with a member, for an administrator; NULL: nothing. */
 const char *tsm_member_trouble(const struct tsm_raft_group_member *m);
 
+/* TSM_EBUSY: new points would use the reserve of other members. */
+int tsm_node_check_majority_room(struct tsm_data_node *n, struct tsm_err *err);
+
 #endif

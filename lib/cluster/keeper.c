@@ -12,6 +12,7 @@
 #include "cluster/dense.h"
 #include "cluster/group.h"
 #include "cluster/health.h"
+#include "cluster/reclaim.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
@@ -103,7 +104,7 @@ static void catch_up(struct tsm_data_node *n)
 {
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
-    if (st.leader && !atomic_load(&n->caught_up))
+    if (st.leader && !st.paused && !atomic_load(&n->caught_up))
         (void)tsm_node_enter(n, TSM_STR(""), false, NULL);
 }
 
@@ -112,6 +113,7 @@ void *tsm_node_keeper_main(void *arg)
     struct tsm_data_node *n = arg;
     bool told = false;
     struct tsm_dense_keeping dense = {0};
+    struct tsm_reclaiming reclaiming = {0};
     int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic(), dirty = atomic_load(&n->dirty_since);
@@ -121,8 +123,10 @@ void *tsm_node_keeper_main(void *arg)
         tsm_node_raise_level(n);
         tsm_node_keep_dense(n, &dense);
         tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), atomic_load(&n->failing_since));
-        if (n->grouped)
+        if (n->grouped) {
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);
+            tsm_node_reclaim(n, &reclaiming);
+        }
         if (now >= neighbour_at) {
             look_for_neighbour(n, &told);
             tsm_copies_tidy(n->copies);

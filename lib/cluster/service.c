@@ -300,6 +300,8 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
     else
         rc = tsm_node_find_room(n, err);
     if (rc == TSM_OK)
+        rc = tsm_node_check_majority_room(n, err);
+    if (rc == TSM_OK)
         n->pending += bytes;
     else
         atomic_fetch_add(&n->counts.refused, 1);

@@ -18,7 +18,7 @@
 #include "raft/log_impl.h"
 #include "base/banned.h"
 
-enum { ALIGNMENT = 4096 };
+enum { ALIGNMENT = 4096, SEGMENT_LEAST = 256 << 10 };
 
 char *tsm_raft_log_segment_path(const char *dir, uint64_t number)
 {
@@ -210,11 +210,18 @@ static size_t aligned(size_t size)
     return (size + ALIGNMENT - 1) & ~(size_t)(ALIGNMENT - 1);
 }
 
+void tsm_raft_log_limit_segments(struct tsm_raft_log *l, uint64_t bytes)
+{
+    l->segment_limit = bytes > SEGMENT_LEAST ? bytes : SEGMENT_LEAST;
+}
+
 /* A segment that begins with this entry and has room for so many bytes. */
 static int begin_segment(struct tsm_raft_log *l, uint64_t first, size_t bytes,
                          struct tsm_raft_segment **out, struct tsm_err *err)
 {
-    size_t size = bytes > l->segment_bytes ? bytes : l->segment_bytes;
+    bool limited = l->segment_limit && l->segment_limit < l->segment_bytes;
+    size_t ahead = limited ? (size_t)l->segment_limit : l->segment_bytes;
+    size_t size = bytes > ahead ? bytes : ahead;
     struct tsm_raft_segment *s = tsm_calloc(1, sizeof *s);
     pthread_mutex_lock(&l->mutex);
     s->number = ++l->number;

@@ -23,6 +23,8 @@
 
 struct tsm_raft_log;
 
+enum { TSM_RAFT_SEGMENT_BYTES = 16 << 20 };
+
 struct tsm_raft_log_options {
     const struct tsm_fs *fs;
     const char *dir;      /* DIR/raft */
@@ -79,6 +81,9 @@ uint64_t tsm_raft_log_members(struct tsm_raft_log *l, uint64_t index, struct tsm
  * been appended in their place. */
 int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry *entries, size_t n,
                         struct tsm_err *err);
+/* New segments allocate about so much at most, unless their first write needs more. By who
+ * appends. */
+void tsm_raft_log_limit_segments(struct tsm_raft_log *l, uint64_t bytes);
 /* Writes something that is there already, and waits until it is durable: so it is known whether the
  * disk works. By who appends. */
 int tsm_raft_log_touch(struct tsm_raft_log *l, struct tsm_err *err);

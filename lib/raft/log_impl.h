@@ -22,7 +22,8 @@ struct tsm_raft_log {
     const struct tsm_fs *fs;
     char *dir;
     size_t segment_bytes;
-    int mark_fd; /* -1: not open */
+    uint64_t segment_limit; /* 0: none */
+    int mark_fd;            /* -1: not open */
     struct tsm_raft_mark mark;
     struct tsm_buf scratch; /* of who appends */
     char **removed;         /* paths of segments, by who appends */

@@ -14,8 +14,6 @@
 #include "raft/log_impl.h"
 #include "base/banned.h"
 
-enum { SEGMENT_MB = 16 };
-
 /* ---- making ---- */
 
 static int write_first_files(const struct tsm_fs *fs, const char *dir,
@@ -276,7 +274,7 @@ int tsm_raft_log_open(const struct tsm_raft_log_options *opt, struct tsm_raft_lo
     *out = NULL;
     l->fs = opt->fs;
     l->dir = tsm_strdup(opt->dir);
-    l->segment_bytes = opt->segment_bytes ? opt->segment_bytes : (size_t)SEGMENT_MB << 20;
+    l->segment_bytes = opt->segment_bytes ? opt->segment_bytes : TSM_RAFT_SEGMENT_BYTES;
     l->mark_fd = -1;
     pthread_mutex_init(&l->mutex, NULL);
     pthread_cond_init(&l->unread, NULL);

@@ -340,6 +340,7 @@ static int open_replica(struct tsm_raft_node *n, struct tsm_err *err)
                                       .seed = (unsigned)tsm_raft_random(n->fs),
                                       .send = tsm_raft_send,
                                       .stamp = on_stamp,
+                                      .fit = tsm_raft_room_fit,
                                       .rolled_back = on_rolled_back,
                                       .ctx = n};
     int rc = tsm_replica_open(&opt, tsm_raft_now_ms(), &n->replica, err);
@@ -515,6 +516,8 @@ static int look_after_group(struct tsm_raft_node *n, bool retiring, struct tsm_e
     if (rc == TSM_OK)
         rc = tsm_raft_join_look(n, now, err);
     if (rc == TSM_OK)
+        rc = tsm_raft_room_look(n, now, err);
+    if (rc == TSM_OK)
         rc = tsm_replica_grow(n->replica, now, err);
     return rc == TSM_OK && wish.id
                ? tsm_replica_ask(n->replica, now, wish.id, wish.address, wish.role, err)
@@ -535,7 +538,9 @@ static uint64_t bytes_to_keep(struct tsm_raft_node *n)
     for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
         behind |= tsm_replica_state(n->replica).leads && peers[i].has < log.checkpoint;
     uint64_t room = atomic_load(&n->free_bytes) / KEPT_SHARE, most = (uint64_t)KEPT_GB << 30;
-    return !behind ? n->log_bytes : room < most ? room : most;
+    if (!behind)
+        most = n->room.lacks || atomic_load(&n->disk_full) ? 0 : n->log_bytes;
+    return room < most ? room : most;
 }
 
 static void do_turn(struct tsm_raft_node *n, struct turn *t)
@@ -760,6 +765,8 @@ int tsm_raft_propose(struct tsm_raft_node *n, struct tsm_raft_proposal *p, struc
 {
     pthread_mutex_lock(&n->mutex);
     int rc = tsm_raft_not_writable(n, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_check_paused(n, err);
     if (rc == TSM_OK && !n->leads && !n->peers)
         rc = tsm_err_set(err, TSM_ENOLEADER, "this member does not lead its group");
     if (rc == TSM_OK) {
@@ -786,6 +793,8 @@ int tsm_raft_health(struct tsm_raft_node *n, struct tsm_err *err)
 {
     pthread_mutex_lock(&n->mutex);
     int rc = tsm_raft_not_writable(n, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_check_paused(n, err);
     pthread_mutex_unlock(&n->mutex);
     return rc;
 }
@@ -796,6 +805,9 @@ void tsm_raft_status(struct tsm_raft_node *n, struct tsm_raft_status *st)
     pthread_mutex_lock(&n->mutex);
     *st = n->status;
     st->writable = n->writable;
+    st->installs = n->offer.state != TSM_OFFER_NONE;
+    st->full = tsm_raft_is_full(n);
+    st->paused = tsm_raft_check_paused(n, NULL) != TSM_OK;
     st->shut_out = n->shut_out;
     st->admitted &= !n->shut_out;
     st->leads &= !n->shut_out;

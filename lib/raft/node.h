@@ -66,6 +66,12 @@ struct tsm_raft_machine {
      * machine may change the bytes, not their number. Quick; by the node's thread. NULL: it does
      * not want to know. */
     void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
+    /* After install(): no start needs what was fetched any more. By the applier. May be NULL. */
+    void (*installed)(void *ctx);
+    /* Free bytes beyond the reserve of the disk. Any thread. NULL: there always is room. */
+    uint64_t (*room)(void *ctx);
+    /* With room(): whether this entry must stay out of the reserve. */
+    bool (*is_data)(const uint8_t *p, size_t len);
 };
 
 /* What the log has for a node without peers. Nobody calls it. */
@@ -152,6 +158,10 @@ struct tsm_raft_status {
     bool members_agreed;      /* no change of them is under way */
     bool admitted;            /* the group has this node, at its present address */
     bool shut_out;            /* by tsm_raft_shut_out() */
+    bool installs;            /* it is getting a checkpoint of the leader */
+    bool full;                /* its disk has reached the reserve */
+    bool paused;              /* and so it takes no entries: tsm_raft_health() says that */
+    bool majority_full;       /* there is no majority without other members that are full */
     bool leads;
     uint64_t leader; /* id; 0: none is known */
     int64_t led_at;  /* monotonic: when one was known last, or since when this node is open */
@@ -183,6 +193,8 @@ struct tsm_raft_group_member {
 void tsm_raft_set_undone(struct tsm_raft_node *n, int64_t undone, int64_t failing);
 /* For the report, too: the disk has reached its reserve. */
 void tsm_raft_set_full(struct tsm_raft_node *n, bool full);
+/* Before so many bytes are fetched from other members. TSM_ENOSPC: they would use the reserve. */
+int tsm_raft_check_room(struct tsm_raft_node *n, uint64_t bytes, struct tsm_err *err);
 /* All members as this node knows them, at most so many; how many there are. It answers at once,
  * also while the disk hangs. */
 size_t tsm_raft_group(struct tsm_raft_node *n, struct tsm_raft_group_member *out, size_t most);

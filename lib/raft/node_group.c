@@ -112,7 +112,7 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .applied = n->applied,
                                 .clock = tsm_now(),
                                 .free_bytes = atomic_load(&n->free_bytes),
-                                .full = atomic_load(&n->disk_full),
+                                .full = tsm_raft_is_full(n),
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);
     snprintf(r.version, sizeof r.version, "%s", TSM_VERSION_TEXT);

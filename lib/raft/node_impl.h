@@ -33,6 +33,7 @@ struct tsm_raft_offer {
     bool fetched;         /* by the applier alone: all that belongs to it is here */
     unsigned outdated;    /* times that the first checkpoint of a group came too late */
     bool declines;        /* the leader has yet to hear of that */
+    unsigned no_room;     /* tries in a row for which the disk had no room */
 };
 
 /* For who wants to read what is acknowledged by now; see raft/node_read.c. */
@@ -134,6 +135,11 @@ struct tsm_raft_node {
     bool hangs;              /* for too long */
     _Atomic uint64_t free_bytes;
     atomic_bool disk_full;
+    struct {
+        uint64_t lacks;  /* the room that an entry has needed and not found; 0: it is there */
+        bool paused;     /* that entry was refused */
+        int64_t tell_at; /* monotonic; of the node's thread */
+    } room;
     int64_t undone_since, failing_since; /* tsm_raft_set_undone() */
     struct tsm_raft_known known[TSM_RAFT_MEMBERS_MOST];
     size_t nknown;
@@ -179,6 +185,15 @@ int tsm_raft_offer_settle(struct tsm_raft_node *n, struct tsm_err *err);
 int tsm_raft_offer_finish(struct tsm_raft_node *n, struct tsm_raft_log *log, struct tsm_err *err);
 /* The applier, with the mutex: the state is MADE. */
 void tsm_raft_offer_take(struct tsm_raft_node *n);
+
+/* ---- node_room.c ---- */
+
+/* With the mutex. */
+bool tsm_raft_is_full(const struct tsm_raft_node *n);
+int tsm_raft_check_paused(const struct tsm_raft_node *n, struct tsm_err *err);
+/* By the node's thread: as fit() of the replica, and from time to time. */
+size_t tsm_raft_room_fit(void *node, const struct tsm_raft_log_entry *entries, size_t count);
+int tsm_raft_room_look(struct tsm_raft_node *n, uint64_t now, struct tsm_err *err);
 
 /* ---- node_read.c ---- */
 

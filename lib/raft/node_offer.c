@@ -12,7 +12,7 @@
 #include "raft/node_impl.h"
 #include "base/banned.h"
 
-enum { RETRY_MS = 1000, OUTDATED_MOST = 10 };
+enum { RETRY_MS = 1000, RETRY_MOST_MS = 10000, OUTDATED_MOST = 10 };
 
 /* ---- the node's thread ---- */
 
@@ -114,6 +114,15 @@ static int take(struct tsm_raft_node *n, struct tsm_err *err)
     return rc == TSM_OK ? n->machine.install(n->machine.ctx, bytes, err) : rc;
 }
 
+/* Each try makes the leader pin all its files, so a full member tries less and less often. */
+static void wait_to_retry(struct tsm_raft_node *n)
+{
+    int64_t ms = RETRY_MS * (1 + (int64_t)n->offer.no_room / 2), left;
+    int64_t until = tsm_monotonic() + (ms < RETRY_MOST_MS ? ms : RETRY_MOST_MS) * TSM_MSEC;
+    while (!n->leaving && (left = until - tsm_monotonic()) > 0)
+        tsm_cond_wait_for(&n->entries, &n->mutex, left);
+}
+
 void tsm_raft_offer_take(struct tsm_raft_node *n)
 {
     struct tsm_err err = {0};
@@ -123,20 +132,26 @@ void tsm_raft_offer_take(struct tsm_raft_node *n)
      * for the first one. That is no fault, unless it goes on. */
     bool outdated = rc == TSM_ENOTFOUND && !n->offer.checkpoint.bytes.n &&
                     n->offer.outdated++ < OUTDATED_MOST;
-    if (rc != TSM_OK && !outdated)
+    if (rc != TSM_OK && !outdated && (rc != TSM_ENOSPC || !n->offer.no_room))
         tsm_raft_say(n, "a snapshot of the leader: %s", err.msg);
     n->run.n = 0;
     pthread_mutex_lock(&n->mutex);
     n->offer.declines = outdated;
+    n->offer.no_room = rc == TSM_ENOSPC ? n->offer.no_room + 1 : 0;
     if (rc == TSM_OK)
         n->offer.state = TSM_OFFER_TAKEN;
     else if (rc == TSM_ENOTFOUND)
         n->offer.state = TSM_OFFER_GONE;
-    else if (!n->leaving)
-        tsm_cond_wait_for(&n->entries, &n->mutex, RETRY_MS * TSM_MSEC);
+    else
+        wait_to_retry(n);
     pthread_cond_signal(&n->work);
     while (n->offer.state > TSM_OFFER_MADE && !n->leaving)
         pthread_cond_wait(&n->entries, &n->mutex);
+    if (rc != TSM_OK || n->offer.state == TSM_OFFER_TAKEN || !n->machine.installed)
+        return;
+    pthread_mutex_unlock(&n->mutex);
+    n->machine.installed(n->machine.ctx);
+    pthread_mutex_lock(&n->mutex);
 }
 
 int tsm_raft_ask(struct tsm_raft_node *n, struct tsm_str question, tsm_raft_take_fn *take_piece,

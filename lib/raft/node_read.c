@@ -62,6 +62,8 @@ int tsm_raft_read_index(struct tsm_raft_node *n, uint64_t *index, struct tsm_err
     while (rc == TSM_OK && n->barrier.reached < mine) {
         rc = n->leaving ? tsm_err_set(err, TSM_ECLOSING, "shutting down")
                         : tsm_raft_not_writable(n, err);
+        if (rc == TSM_OK)
+            rc = tsm_raft_check_paused(n, err);
         if (rc == TSM_OK && (left = until - tsm_monotonic()) <= 0)
             rc = late(n, err);
         if (rc != TSM_OK)

@@ -34,8 +34,10 @@ bool tsm_pace_hear(struct tsm_pace *p, uint64_t now, uint64_t match,
                    const struct raft_append_entries_result *a)
 {
     p->ready = a->capacity != TSM_RAFT_NO_ROOM;
-    if (!p->ready)
+    if (!p->ready) {
         p->match = match;
+        p->wait = 0;
+    }
     if (!a->rejected || a->last_log_index >= match)
         p->denies_since = 0;
     else if (!p->denies_since)

@@ -216,3 +216,16 @@ write_is_taken() {
     wait_until has 2
     grep "member $(raft 2) was rolled back" log0 log1
 }
+
+@test "the leader does not read its log again and again for a dead member" {
+    [ -r /proc/self/io ] || skip "the kernel does not count reads"
+    bytes_read() { awk '$1 == "rchar:" { print $2 }' "/proc/${pids[0]}/io"; }
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    crash 2
+    before=$(bytes_read)
+    head -c 750000 /dev/urandom | base64 -w 1000 | awk '{ print "m s=\"" $0 "\" " NR }' >rows
+    curl -sf --data-binary @rows "$(url 0)/write?db=x"
+    wait_until status_is 0 3 # 30 heartbeats later
+    [ $(($(bytes_read) - before)) -lt 6000000 ]
+}

@@ -22,6 +22,7 @@ static struct fixture {
     struct tsm_raft_log_state at_send; /* the log at that moment */
     bool too_early;                    /* something was sent before the log was resumed */
     unsigned entries;                  /* sent to member 2 */
+    bool full;                         /* its disk takes only empty entries */
 } f;
 
 static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str bytes)
@@ -38,6 +39,15 @@ static void on_send(void *ctx, uint64_t to, const char *address, struct tsm_str 
     f.too_early |= f.log->mark_fd < 0;
     tsm_raft_log_state(f.log, &f.at_send);
     tsm_raft_run_release(&run);
+}
+
+static size_t on_fit(void *ctx, const struct tsm_raft_log_entry *entries, size_t n)
+{
+    size_t fit = 0;
+    (void)ctx;
+    while (fit < n && !(f.full && entries[fit].len))
+        fit++;
+    return fit;
 }
 
 /* Member 1 starts in this role, beside two voters. */
@@ -61,8 +71,12 @@ static void start(int role)
     assert_int_equal(tsm_raft_log_create(log.fs, log.dir, &self, &first, NULL), TSM_OK);
     raft_free(b.base);
     assert_int_equal(tsm_raft_log_open(&log, &f.log, NULL), TSM_OK);
-    struct tsm_replica_options opt = {
-        .log = f.log, .address = "1", .seed = 1, .election = ELECTION, .send = on_send};
+    struct tsm_replica_options opt = {.log = f.log,
+                                      .address = "1",
+                                      .seed = 1,
+                                      .election = ELECTION,
+                                      .send = on_send,
+                                      .fit = on_fit};
     assert_int_equal(tsm_replica_open(&opt, f.now, &f.replica, NULL), TSM_OK);
 }
 
@@ -275,6 +289,29 @@ static void the_leader_backs_off(void **state)
     assert_int_equal(f.sent.append_entries.n_entries, ENTRIES - 1);
 }
 
+static void a_full_member_acknowledges_only_what_fits(void **state)
+{
+    const struct tsm_raft_log_entry entries[] = {
+        {FIRST + 1, TERM, TSM_RAFT_BARRIER, NULL, 0},
+        {FIRST + 2, TERM, TSM_RAFT_COMMAND, (uint8_t *)"a", 1}};
+    struct raft_message m = {.type = RAFT_APPEND_ENTRIES};
+    const struct raft_append_entries_result *result = &f.sent.append_entries_result;
+    (void)state;
+    m.append_entries = (struct raft_append_entries){
+        .term = TERM, .prev_log_index = FIRST, .prev_log_term = 1, .n_entries = 2};
+    start(RAFT_VOTER);
+    f.full = true;
+    receive_with(2, m, entries);
+    assert_int_equal(result->last_log_index, FIRST + 1);
+    assert_int_equal(result->capacity, TSM_RAFT_NO_ROOM);
+    f.full = false;
+    tsm_replica_resume(f.replica);
+    heartbeat(2, TERM);
+    assert_int_equal(result->capacity, 0);
+    receive_with(2, m, entries);
+    assert_int_equal(result->last_log_index, FIRST + 2);
+}
+
 static void a_leader_ignores_another_of_its_term(void **state)
 {
     (void)state;
@@ -373,6 +410,7 @@ int main(void)
         cmocka_unit_test_teardown(lasting_refusals_move_the_leader_back, stop),
         cmocka_unit_test_teardown(no_vote_for_a_log_without_a_committed_entry, stop),
         cmocka_unit_test_teardown(the_leader_backs_off, stop),
+        cmocka_unit_test_teardown(a_full_member_acknowledges_only_what_fits, stop),
         cmocka_unit_test_teardown(entries_before_the_snapshot_count_as_there, stop),
         cmocka_unit_test_teardown(a_leader_ignores_another_of_its_term, stop),
         cmocka_unit_test_teardown(the_only_voter_syncs_its_log_before_it_leads, stop),

@@ -142,22 +142,31 @@ static void remove_others(const struct tsm_fs *fs, const char *dir, char **wante
     tsm_free(folder);
 }
 
+void tsm_install_unpin(const struct tsm_fs *fs, const char *dir)
+{
+    char *list = tsm_incoming_path(dir, "list");
+    remove_others(fs, dir, &list, 1);
+    tsm_free(list);
+}
+
 static int fetch_all(const struct tsm_fs *fs, const char *dir, struct tsm_raft_node *raft,
                      uint64_t copy, const struct tsm_snapshot *s, struct tsm_err *err)
 {
     char **paths = NULL;
     size_t n = 0, cap = 0;
+    uint64_t missing = 0;
     for (size_t i = 0; i < s->n; i++)
         for (size_t j = 0; j < s->shards[i].n; j++) {
             TSM_GROW(paths, n + 1, cap);
             paths[n++] = path_of(dir, &s->shards[i], &s->shards[i].files[j]);
+            missing += tsm_fs_exists(fs, paths[n - 1]) ? 0 : s->shards[i].files[j].size;
         }
-    int rc = TSM_OK;
+    int rc = tsm_raft_check_room(raft, missing, err);
     uint64_t number = 0;
     for (size_t i = 0; i < s->n; i++)
         for (size_t j = 0; j < s->shards[i].n && rc == TSM_OK; j++, number++)
             rc = fetch_file(fs, raft, copy, number, paths[number], s->shards[i].files[j].size, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK || rc == TSM_ENOSPC)
         remove_others(fs, dir, paths, n);
     for (size_t i = 0; i < n; i++)
         tsm_free(paths[i]);

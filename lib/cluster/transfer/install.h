@@ -35,6 +35,8 @@ int tsm_install_run(const struct tsm_fs *fs, const char *dir, struct tsm_engine 
 /* The last entry of which this node's data may have something that it got in this way; 0: nothing.
  * The data is complete when that entry has been applied. */
 uint64_t tsm_install_index(const struct tsm_fs *fs, const char *dir);
+/* Removes the links to the installed files, which would keep their room after a drop. */
+void tsm_install_unpin(const struct tsm_fs *fs, const char *dir);
 void tsm_install_forget(const struct tsm_fs *fs, const char *dir);
 
 /* ---- for install.c ---- */

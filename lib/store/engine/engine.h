@@ -201,6 +201,10 @@ int tsm_engine_drop(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, 
 int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err);
 /* The same when other files will take their place: links to the folders of shards stay. */
 int tsm_engine_clear(struct tsm_engine *e, struct tsm_engine_fence *f, struct tsm_err *err);
+/* Removes the files of a shard that meta.db still has, and that is certain to be dropped. It waits
+ * for no flush, so it works on a full disk. Later points make new files. Any thread. */
+int tsm_engine_discard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
+                       bool *had_files, struct tsm_err *err);
 /* Ends the fence. */
 void tsm_engine_lift(struct tsm_engine *e, struct tsm_engine_fence *f);
 

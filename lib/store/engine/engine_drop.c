@@ -123,6 +123,38 @@ int tsm_engine_clear(struct tsm_engine *e, struct tsm_engine_fence *f, struct ts
     return tsm_engine_remove(e, f, err);
 }
 
+/* A flush expects the folder of a shard to stay, unless the drop has come meanwhile. */
+static int remake_folder(struct tsm_engine *e, uint64_t shard, const char *dir, struct tsm_err *err)
+{
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *g;
+    pthread_mutex_lock(&e->meta_mutex);
+    bool live = tsm_meta_find_shard(&e->meta, shard, &db, &rp, &g) && !g->deleted_at;
+    int rc = live ? tsm_fs_make_dirs(e->fs, dir, err) : TSM_OK;
+    pthread_mutex_unlock(&e->meta_mutex);
+    return rc;
+}
+
+int tsm_engine_discard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
+                       bool *had_files, struct tsm_err *err)
+{
+    const struct tsm_engine_fence what = {.db = db, .keeps_links = true};
+    struct tsm_names names = {0};
+    char *dir = tsm_path_shard(e->dir, db, rp, shard);
+    int rc = tsm_fs_list(e->fs, dir, &names, err);
+    *had_files = names.n != 0;
+    if (*had_files) {
+        rc = remove_shard(e, &what, rp, shard, err);
+        forget_readers(e, db, rp, shard);
+    }
+    if (rc == TSM_OK || rc == TSM_ENOTFOUND)
+        rc = remake_folder(e, shard, dir, err);
+    tsm_names_release(&names);
+    tsm_free(dir);
+    return rc;
+}
+
 int tsm_engine_find_folder(struct tsm_engine *e, uint64_t shard, struct tsm_arena *a,
                            struct tsm_str *db, struct tsm_str *rp, struct tsm_err *err)
 {

@@ -1,0 +1,116 @@
+#!/usr/bin/env bats
+# tests/tools/group_full.bats: members of a group whose disks are full.
+# shellcheck disable=SC2016,SC2030,SC2031,SC2154,SC2317 # each test has its own pids; group.bash has the rest
+bats_require_minimum_version 1.5.0
+
+load group
+
+# on_disks FUNCTION MB MB MB: runs it beside a group on disks of these sizes, which nobody else sees.
+# Node 0 leads. The database x has one point, and the database bulk none.
+on_disks() {
+    local how
+    mkdir node{0,1,2}
+    { declare -p ports && declare -f; } >functions
+    for how in -m -rm; do
+        if unshare "$how" mount -t tmpfs none node0 2>/dev/null; then
+            unshare "$how" bash -ec '. ./functions; trap finish EXIT; begin "$@"; $0' "$@"
+            return
+        fi
+    done
+    skip "mounting is not allowed here"
+}
+
+begin() {
+    local n=0 size
+    for size; do
+        mount -t tmpfs -o "size=${size}M" none "node$((n++))"
+    done
+    export TSM_RAFTD_RESERVE=4M TSM_RAFTD_RETENTION_INTERVAL=500ms
+    start_group
+    ask_all 0 'CREATE DATABASE x; CREATE DATABASE bulk'
+    write_point 0 1
+}
+
+finish() {
+    echo "the last command: $BASH_COMMAND"
+    teardown
+    tail -n 30 log?
+}
+
+# A megabyte that cannot be compressed, for this day of 1970.
+write_day() {
+    head -c 750000 /dev/urandom | base64 -w 1000 |
+        awk -v day="$1" '{ printf "m s=\"%s\" %d\n", $0, day * 86400 + NR }' >rows
+    [ "$(curl -s -o body -w '%{http_code}' --data-binary @rows "$(url 0)/write?db=bulk&precision=s")" = 204 ]
+}
+
+has() { [ "$(count "$1")" = "$2" ]; }
+keeps_reserve() { [ $(($(stat -f -c '%a * %S' "node$1"))) -gt 3500000 ]; }
+is_paused() { [[ $(ask_all "$1" 'SELECT * FROM m') == *'cannot follow its group'* ]]; }
+has_bulk() { [ -n "$(find node2/data/bulk -name '*.tsm')" ]; }
+
+# Node 2 lacks more than its whole disk could take, and the second point of x.
+overfill() {
+    local day
+    for ((day = 0; day < 18; day++)); do
+        write_day "$day"
+        ((day % 3 != 2)) || curl -sf -XPOST --unix-socket node0/raftd.sock http://localhost/flush
+    done
+    write_point 0 2
+    wait_until is_paused 2
+    wait_until has_bulk
+    keeps_reserve 2
+}
+
+catches_up() {
+    wait_until has 2 2
+    wait_until status_is 0 0
+    keeps_reserve 2
+    [[ $(curl -s "$(url 2)/query?db=bulk&q=SELECT+count(s)+FROM+m") != *series* ]]
+}
+
+drop_and_restart() {
+    overfill
+    crash 2
+    cat /dev/zero >node2/ballast || true # others take the rest
+    ask_all 0 'DROP DATABASE bulk; CREATE DATABASE bulk'
+    start 2
+    catches_up
+}
+
+@test "a full member keeps its reserve, and a drop far ahead frees it after a restart" {
+    on_disks drop_and_restart 1000 1000 16
+}
+
+expire() {
+    overfill
+    wait_until grep -q 'a snapshot of the leader: no room' log2
+    keeps_reserve 2
+    ask_all 0 'ALTER RETENTION POLICY autogen ON bulk DURATION 7d'
+    catches_up
+}
+
+@test "an expiry frees a member that has no room for the leader's snapshot" {
+    on_disks expire 36 1000 12
+}
+
+take_room() { fallocate -l $(($(stat -f -c '%a * %S' "node$1") - 3000000)) "node$1/ballast"; }
+
+fill_majority() {
+    leads_no_more() { status_is 1 3 && grep -q "^$(raft 0) .* voter .*its disk is full" table; }
+    is_refused() { ! write_point 2 2 && grep -q 'disks of a majority' body; }
+    take_room 0
+    wait_until leads_no_more
+    write_point 2 2
+    wait_until is_paused 0
+    take_room 1
+    wait_until is_refused
+    [[ $(ask_all 2 'DROP DATABASE bulk') != *error* ]]
+    wait_until has 0 2
+    rm node{0,1}/ballast
+    wait_until write_point 2 3
+}
+
+@test "a full leader hands over, and a full majority takes drops but no points" {
+    on_disks fill_majority 16 16 1000
+}
