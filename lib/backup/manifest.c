@@ -1,6 +1,7 @@
 /* backup/manifest.c: the list of a backup's files, and its bytes. */
 #include "backup/manifest.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -13,7 +14,12 @@
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
-enum { VERSION = 2, CHECKSUM = 8 };
+enum {
+    VERSION = 2,
+    VERSION_WITH_GAPS = 3,
+    CHECKSUM = 8,
+    GAP = 16, /* plus its fault: the state of a gap */
+};
 
 static bool ends_with(const char *name, const char *end)
 {
@@ -48,6 +54,24 @@ char *tsm_backup_file_path(const char *dir, const struct tsm_backup_file *f)
     return path;
 }
 
+int tsm_backup_file_fault(const struct tsm_backup_file *f, struct tsm_err *err)
+{
+    static const char *const causes[TSM_FAULTS] = {
+        [TSM_FAULT_MISSING] = "the file is missing",
+        [TSM_FAULT_CHANGED] = "the file has changed since it was written",
+        [TSM_FAULT_UNREADABLE] = "the file cannot be read",
+        [TSM_FAULT_STALE] = "the file has missed a delete",
+        [TSM_FAULT_UNLISTED] = "the file is not in the inventory",
+        [TSM_FAULT_NO_FOLDER] = "the shard's folder is missing",
+        [TSM_FAULT_INVALID] = "the file is damaged",
+    };
+    if (!f->fault && !f->stale)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_ECORRUPT, "%.*s/%.*s/%" PRIu64 "/%s: %s", (int)f->db.n, f->db.p,
+                       (int)f->rp.n, f->rp.p, f->shard, f->name,
+                       causes[f->fault ? f->fault : TSM_FAULT_STALE]);
+}
+
 bool tsm_backup_file_is_live(const struct tsm_meta *meta, const struct tsm_backup_file *f)
 {
     struct tsm_database *db;
@@ -79,7 +103,7 @@ struct tsm_backup_file *tsm_backup_shards(const struct tsm_meta *meta, size_t *n
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
-struct tsm_backup_file *tsm_manifest_add(struct tsm_manifest *m, const struct tsm_backup_file *f)
+static struct tsm_backup_file copy_of(struct tsm_manifest *m, const struct tsm_backup_file *f)
 {
     struct tsm_backup_file copy = *f;
     copy.db = tsm_arena_str(&m->arena, f->db);
@@ -87,6 +111,18 @@ struct tsm_backup_file *tsm_manifest_add(struct tsm_manifest *m, const struct ts
     copy.name = tsm_arena_str(&m->arena, tsm_str_of(f->name)).p;
     copy.fd = -1;
     copy.path = copy.pool = copy.object = NULL;
+    return copy;
+}
+
+void tsm_manifest_add_gap(struct tsm_manifest *m, const struct tsm_backup_file *f)
+{
+    TSM_GROW(m->gaps, m->ngaps + 1, m->capgaps);
+    m->gaps[m->ngaps++] = copy_of(m, f);
+}
+
+struct tsm_backup_file *tsm_manifest_add(struct tsm_manifest *m, const struct tsm_backup_file *f)
+{
+    struct tsm_backup_file copy = copy_of(m, f);
     TSM_GROW(m->files, m->n + 1, m->cap);
     m->files[m->n] = copy;
     return &m->files[m->n++];
@@ -104,6 +140,15 @@ static int compare(const void *x, const void *y)
     const struct tsm_backup_file *a = x, *b = y;
     int c = compare_shards(a, b);
     return c ? c : strcmp(a->name, b->name);
+}
+
+const struct tsm_backup_file *tsm_manifest_gap(const struct tsm_manifest *m,
+                                               const struct tsm_backup_file *f)
+{
+    for (size_t i = 0; i < m->ngaps; i++)
+        if (compare(&m->gaps[i], f) == 0)
+            return &m->gaps[i];
+    return NULL;
 }
 
 void tsm_manifest_close(const struct tsm_manifest *m, struct tsm_backup_file *f)
@@ -130,6 +175,7 @@ void tsm_manifest_release(struct tsm_manifest *m)
     for (size_t i = 0; i < m->n; i++)
         tsm_manifest_close(m, &m->files[i]);
     tsm_free(m->files);
+    tsm_free(m->gaps);
     tsm_meta_release(&m->meta);
     tsm_arena_release(&m->arena);
     *m = (struct tsm_manifest){0};
@@ -181,10 +227,10 @@ void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot 
     tsm_meta_encode(&m->meta, &meta);
     s->meta = tsm_arena_str(&s->arena, tsm_buf_view(&meta));
     tsm_buf_release(&meta);
-    for (size_t i = 0; i < m->n; i++) {
-        const struct tsm_backup_file *f = &m->files[i];
+    for (size_t i = 0; i < m->n + m->ngaps; i++) {
+        const struct tsm_backup_file *f = i < m->n ? &m->files[i] : &m->gaps[i - m->n];
         struct tsm_snapshot_shard next = {.db = f->db, .rp = f->rp, .shard = f->shard};
-        if (i == 0 || compare_shards(f - 1, f) != 0)
+        if (i == 0 || i == m->n || compare_shards(f - 1, f) != 0)
             tsm_snapshot_add_shard(s, &next);
         struct tsm_snapshot_shard *to = &s->shards[s->n - 1];
         TSM_GROW(to->files, to->n + 1, to->cap);
@@ -220,6 +266,52 @@ int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest
     return tsm_meta_decode((const uint8_t *)s->meta.p, s->meta.n, &m->meta, err);
 }
 
+void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s)
+{
+    struct tsm_buf notes = {0};
+    tsm_manifest_to_snapshot(m, s);
+    tsm_pack_number(&notes, m->replacement);
+    for (size_t i = 0; i < m->n; i++) {
+        const struct tsm_backup_file *f = &m->files[i];
+        if (!f->fault && !f->stale)
+            continue;
+        tsm_pack_number(&notes, i);
+        tsm_pack_number(&notes, f->fault);
+        tsm_pack_number(&notes, f->stale);
+        tsm_pack_number(&notes, f->found);
+    }
+    if (m->replacement || notes.len > 1) {
+        s->level = VERSION;
+        s->senders = tsm_arena_str(&s->arena, tsm_buf_view(&notes));
+    }
+    tsm_buf_release(&notes);
+}
+
+static bool take_fault(struct tsm_unpacker *u, struct tsm_manifest *m)
+{
+    uint64_t i, fault, stale;
+    if (!tsm_unpack_number(u, UINT64_MAX, &i) || i >= m->n ||
+        !tsm_unpack_number(u, TSM_FAULTS - 1, &fault) || !tsm_unpack_number(u, 1, &stale))
+        return false;
+    m->files[i].fault = (enum tsm_file_fault)fault;
+    m->files[i].stale = stale;
+    return tsm_unpack_number(u, UINT64_MAX, &m->files[i].found);
+}
+
+int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
+                           struct tsm_err *err)
+{
+    int rc = tsm_manifest_from_snapshot(s, m, err);
+    if (rc != TSM_OK || !s->senders.n)
+        return rc;
+    const uint8_t *p = (const uint8_t *)s->senders.p;
+    struct tsm_unpacker u = {p, p + s->senders.n};
+    bool valid = tsm_unpack_number(&u, UINT64_MAX, &m->replacement);
+    while (valid && u.p < u.end)
+        valid = take_fault(&u, m);
+    return valid ? TSM_OK : tsm_err_set(err, TSM_ECORRUPT, "the daemon's list of files is damaged");
+}
+
 void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
 {
     struct tsm_snapshot s;
@@ -231,8 +323,11 @@ void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
     tsm_pack_text(&notes, m->pool);
     for (size_t i = 0; i < m->n; i++)
         tsm_buf_byte(&notes, (uint8_t)m->files[i].state);
+    for (size_t i = 0; i < m->ngaps; i++)
+        tsm_buf_byte(&notes, (uint8_t)(GAP + m->gaps[i].fault));
     tsm_manifest_to_snapshot(m, &s);
-    s.level = VERSION;
+    s.index = m->replacement;
+    s.level = m->ngaps ? VERSION_WITH_GAPS : VERSION;
     s.senders = tsm_buf_view(&notes);
     tsm_snapshot_encode(&s, out);
     uint64_t sum = tsm_hash(tsm_str((const char *)out->data + start, out->len - start));
@@ -257,9 +352,16 @@ static bool take_notes(struct tsm_str notes, struct tsm_manifest *m)
     m->pin = tsm_arena_str(&m->arena, m->pin);
     m->pool = tsm_arena_str(&m->arena, m->pool);
     for (size_t i = 0; i < m->n; i++) {
-        if (u.p[i] > TSM_GONE_MISSING)
+        struct tsm_backup_file *f = &m->files[i];
+        if (u.p[i] <= TSM_GONE_MISSING) {
+            f->state = u.p[i];
+            continue;
+        }
+        if (u.p[i] <= GAP || u.p[i] >= GAP + TSM_FAULTS)
             return false;
-        m->files[i].state = u.p[i];
+        f->fault = (enum tsm_file_fault)(u.p[i] - GAP);
+        tsm_manifest_add_gap(m, f);
+        f->name = NULL;
     }
     return true;
 }
@@ -283,14 +385,15 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
     int rc = tsm_snapshot_decode(p, bytes.n - (sealed ? CHECKSUM : 0), &s, err);
     if (!sealed && (rc != TSM_OK || !unsealed || s.level != 1))
         rc = tsm_err_set(err, TSM_ECORRUPT, "its bytes are not those that were written");
-    if (rc == TSM_OK && s.level > VERSION)
+    if (rc == TSM_OK && s.level > VERSION_WITH_GAPS)
         rc = tsm_err_set(err, TSM_ECORRUPT, "was written by a newer version of tsmkit");
     if (rc == TSM_OK)
         rc = tsm_manifest_from_snapshot(&s, m, err);
-    if (rc == TSM_OK && s.level == VERSION && !take_notes(s.senders, m))
+    if (rc == TSM_OK && s.level >= VERSION && !take_notes(s.senders, m))
         rc = tsm_err_set(err, TSM_ECORRUPT, "the states of its files are damaged");
     if (rc == TSM_OK && s.level < VERSION)
         guess_states(m);
+    m->replacement = s.level >= VERSION ? s.index : 0;
     m->version = sealed ? (unsigned)s.level : 0;
     tsm_manifest_sort(m);
     tsm_snapshot_release(&s);

@@ -10,6 +10,7 @@
  *             a byte for each file, its state
  *
  * Version 1 lacks these fields. In a backup folder it lacks the checksum, too.
+ * Version 3 is written only for a backup with gaps (docs/format/manifest.md).
  */
 #ifndef TSM_BACKUP_MANIFEST_H
 #define TSM_BACKUP_MANIFEST_H
@@ -32,6 +33,19 @@ enum tsm_file_state {
     TSM_GONE_MISSING = 8, /* for none that is known */
 };
 
+/* What is wrong with a file at the source. The numbers are stored. */
+enum tsm_file_fault {
+    TSM_FAULT_NONE = 0,
+    TSM_FAULT_MISSING = 1,
+    TSM_FAULT_CHANGED = 2,
+    TSM_FAULT_UNREADABLE = 3,
+    TSM_FAULT_STALE = 4,
+    TSM_FAULT_UNLISTED = 5,
+    TSM_FAULT_NO_FOLDER = 6,
+    TSM_FAULT_INVALID = 7, /* an index or a block cannot be read */
+    TSM_FAULTS
+};
+
 enum tsm_file_kind {
     TSM_KIND_OTHER,
     TSM_KIND_TSM,
@@ -49,6 +63,11 @@ struct tsm_backup_file {
     int64_t mtime;
     enum tsm_file_state state;
 
+    /* With a fault, size and digest are those that the file should have. */
+    enum tsm_file_fault fault;
+    uint64_t found; /* the size that it has then */
+    bool stale;     /* it has missed a delete */
+
     /* Where the bytes are (backup/pin.h). Not stored. */
     int fd;                    /* negative: not open */
     const char *path;          /* by which it was opened; NULL: it never was */
@@ -61,15 +80,23 @@ struct tsm_manifest {
     struct tsm_meta meta;
     struct tsm_backup_file *files; /* after tsm_manifest_sort(): by shard, then by name */
     size_t n, cap;
-    int64_t time, grace;      /* of a record of deleted files (ship/waiting.c); nanoseconds */
-    struct tsm_str pin, pool; /* of a backup with references: the list that pins them, and where */
-    unsigned version;         /* that it was read from; 0: version 1 without a checksum */
-    const struct tsm_fs *fs;  /* of the descriptors */
+    struct tsm_backup_file *gaps; /* files of which the backup has no intact copy */
+    size_t ngaps, capgaps;
+    size_t damaged, unmounted; /* files with a fault; those without a folder. Not stored. */
+    uint64_t replacement;      /* identifies the last DIR/raft/replaced-N of the source; 0: none */
+    int64_t time, grace;       /* of a record of deleted files (ship/waiting.c); nanoseconds */
+    struct tsm_str pin, pool;  /* of a backup with references: the list that pins them, and where */
+    unsigned version;          /* that it was read from; 0: version 1 without a checksum */
+    const struct tsm_fs *fs;   /* of the descriptors */
     struct tsm_arena arena;
 };
 
 /* Adds a copy of the stored part of f. The result is valid until the next change of the list. */
 struct tsm_backup_file *tsm_manifest_add(struct tsm_manifest *m, const struct tsm_backup_file *f);
+void tsm_manifest_add_gap(struct tsm_manifest *m, const struct tsm_backup_file *f);
+/* The gap with the shard and the name of f; NULL: there is none. */
+const struct tsm_backup_file *tsm_manifest_gap(const struct tsm_manifest *m,
+                                               const struct tsm_backup_file *f);
 /* Takes out the files whose name has been set to NULL, and sorts the others. */
 void tsm_manifest_sort(struct tsm_manifest *m);
 /* Closes the descriptor of a file, if it has one. */
@@ -96,7 +123,13 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
 void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot *s);
 int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest *m,
                                struct tsm_err *err);
+/* The same for a daemon's copy, which also carries faults and m->replacement. */
+void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s);
+int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
+                           struct tsm_err *err);
 
+/* TSM_ECORRUPT, with name and cause, if the file has a fault or is stale. */
+int tsm_backup_file_fault(const struct tsm_backup_file *f, struct tsm_err *err);
 /* The folder and the path of a file in the data directory `dir`; tsm_free. */
 char *tsm_backup_file_folder(const char *dir, const struct tsm_backup_file *f);
 char *tsm_backup_file_path(const char *dir, const struct tsm_backup_file *f);

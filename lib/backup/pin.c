@@ -7,9 +7,12 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/map.h"
+#include "base/num.h"
 #include "format/tail.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
@@ -88,11 +91,85 @@ static int add_file(struct tsm_manifest *m, const char *dir, const struct tsm_ba
     struct tsm_fs_stat st = {0};
     char *path = tsm_backup_file_path(dir, f);
     int rc = tsm_pin_open(m, f, path, &st, err);
-    f->size = st.size;
+    f->size = f->found = st.size;
     f->mtime = st.mtime;
-    if (st.is_dir || st.is_special || (!st.size && tsm_file_kind(name) == TSM_KIND_LOG))
+    if (f->fd == -EIO) {
+        f->fault = TSM_FAULT_UNREADABLE;
+        rc = TSM_OK;
+    }
+    if (st.is_dir || st.is_special ||
+        (!st.size && !f->fault && tsm_file_kind(name) == TSM_KIND_LOG))
         tsm_manifest_close(m, &m->files[--m->n]);
     tsm_free(path);
+    return rc;
+}
+
+static bool is_pending(const struct tsm_inventory *v, const char *name)
+{
+    for (size_t i = 0; i < v->npending; i++)
+        if (strcmp(v->pending[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+static void take_listed(const struct tsm_inventory *v, const struct tsm_listed_file *listed,
+                        struct tsm_backup_file *f)
+{
+    if (listed->state == TSM_LISTED_MISSING)
+        f->fault = tsm_fs_exists(v->fs, v->folder) ? TSM_FAULT_MISSING : TSM_FAULT_NO_FOLDER;
+    else if (listed->state == TSM_LISTED_CHANGED)
+        f->fault = TSM_FAULT_CHANGED;
+    else if (listed->state == TSM_LISTED_UNREADABLE)
+        f->fault = TSM_FAULT_UNREADABLE;
+    for (size_t i = 0; i < v->nmissed; i++)
+        f->stale |= tsm_inventory_data_file(v, v->missed[i].name) == listed;
+    if (f->fault || !is_pending(v, f->name)) {
+        f->size = listed->size;
+        f->digest = listed->digest;
+    }
+}
+
+/* Gives the files from `first` on what the inventory says of them. False: they have changed since
+ * it was checked. */
+static bool take_inventory(struct tsm_manifest *m, size_t first, const struct tsm_inventory *v,
+                           const struct tsm_backup_file *shard)
+{
+    struct tsm_inventory now;
+    bool *pinned = tsm_calloc(v->n + 1, sizeof *pinned);
+    bool same = tsm_inventory_load(v->fs, v->folder, &now, NULL) == TSM_OK && now.id == v->id &&
+                now.version == v->version;
+    for (size_t i = first; i < m->n; i++) {
+        struct tsm_backup_file *f = &m->files[i];
+        const struct tsm_listed_file *listed = tsm_inventory_find(v, f->name);
+        if (listed) {
+            pinned[listed - v->files] = true;
+            take_listed(v, listed, f);
+        }
+        for (size_t j = 0; j < v->unlisted.n; j++)
+            if (strcmp(v->unlisted.names[j], f->name) == 0)
+                f->fault = TSM_FAULT_UNLISTED;
+        same &= f->fault || f->size == f->found;
+    }
+    for (size_t i = 0; i < v->n; i++) {
+        struct tsm_backup_file absent = {
+            .db = shard->db, .rp = shard->rp, .shard = shard->shard, .name = v->files[i].name};
+        if (!pinned[i] && v->files[i].state != TSM_LISTED_INTACT)
+            take_listed(v, &v->files[i], tsm_manifest_add(m, &absent));
+    }
+    tsm_inventory_release(&now);
+    tsm_free(pinned);
+    return same;
+}
+
+static int check_inventory(const struct tsm_fs *fs, const char *dir,
+                           const struct tsm_backup_file *shard, struct tsm_inventory *v,
+                           struct tsm_err *err)
+{
+    char *folder = tsm_path_shard(dir, shard->db, shard->rp, shard->shard);
+    int rc = tsm_inventory_check(fs, folder, v, err);
+    if (rc == TSM_OK && v->lossy && tsm_inventory_is_replicated(fs, dir))
+        rc = tsm_err_set(err, TSM_EBUSY, "%s: " TSM_INVENTORY_LOSSY, folder);
+    tsm_free(folder);
     return rc;
 }
 
@@ -101,16 +178,21 @@ static int pin_once(struct tsm_manifest *m, const char *dir, const struct tsm_ba
                     bool logs, struct tsm_err *err)
 {
     struct tsm_buf names = {0}, after = {0};
+    struct tsm_inventory v = {0};
     size_t first = m->n;
     int rc = list_shard(m->fs, dir, shard, logs, &names, err);
+    if (rc == TSM_OK)
+        rc = check_inventory(m->fs, dir, shard, &v, err);
     for (size_t at = 0; at < names.len && rc == TSM_OK; at += strlen((char *)names.data + at) + 1)
         rc = add_file(m, dir, shard, (char *)names.data + at, err);
     if (rc == TSM_OK)
         rc = list_shard(m->fs, dir, shard, logs, &after, err);
-    if (rc == TSM_OK && !tsm_str_eq(tsm_buf_view(&names), tsm_buf_view(&after)))
+    if (rc == TSM_OK && (!tsm_str_eq(tsm_buf_view(&names), tsm_buf_view(&after)) ||
+                         !take_inventory(m, first, &v, shard)))
         rc = tsm_err_set(err, TSM_ENOTFOUND, "its files keep changing");
     while (rc != TSM_OK && m->n > first)
         tsm_manifest_close(m, &m->files[--m->n]);
+    tsm_inventory_release(&v);
     tsm_buf_release(&names);
     tsm_buf_release(&after);
     return rc;
@@ -147,12 +229,46 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
     return rc;
 }
 
+int tsm_pin_check_faults(const struct tsm_manifest *m, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
+        rc = tsm_backup_file_fault(&m->files[i], err);
+    return rc;
+}
+
+/* The catalog counts, too: a number is used again when its folder has been removed. */
+int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
+                        struct tsm_err *err)
+{
+    const struct tsm_str prefix = TSM_STR("replaced-");
+    struct tsm_names names = {0};
+    struct tsm_buf catalog = {0};
+    uint64_t last = 0, number;
+    char *raft = tsm_path_raft(dir);
+    int rc = tsm_inventory_is_replicated(fs, dir) ? TSM_OK : tsm_fs_list(fs, raft, &names, err);
+    for (size_t i = 0; i < names.n; i++)
+        if (tsm_str_starts(tsm_str_of(names.names[i]), prefix) &&
+            tsm_parse_uint(tsm_str_of(names.names[i] + prefix.n), &number) && number > last)
+            last = number;
+    if (last) {
+        const char *path = tsm_arena_printf(&m->arena, "%s/%s%" PRIu64 "/meta.db", raft, prefix.p,
+                                            last);
+        rc = tsm_fs_read_file(fs, path, TSM_MANIFEST_MAX, &catalog, err);
+        m->replacement = tsm_hash(tsm_buf_view(&catalog)) + last;
+    }
+    tsm_buf_release(&catalog);
+    tsm_names_release(&names);
+    tsm_free(raft);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}
+
 static int pin_all(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
                    struct tsm_err *err)
 {
     size_t n;
     struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
-    int rc = TSM_OK;
+    int rc = tsm_pin_replacement(fs, dir, m, err);
     m->fs = fs;
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         rc = tsm_pin_shard(fs, dir, &shards[i], logs, m, err);
@@ -209,8 +325,14 @@ static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const cha
     int rc = tsm_pin_open(m, f, link, &st, err);
     if (rc == TSM_ENOTFOUND)
         rc = tsm_pin_open(m, f, path, &st, err);
-    if (rc == TSM_OK && (st.size != f->size || st.mtime != f->mtime))
+    if (rc == TSM_OK && (st.size != (f->fault ? f->found : f->size) || st.mtime != f->mtime))
         rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has changed", path);
+    if (f->fd == -EIO && !f->fault)
+        f->fault = TSM_FAULT_UNREADABLE;
+    if (rc != TSM_OK && f->fault) {
+        tsm_manifest_close(m, f);
+        rc = TSM_OK;
+    }
     f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p; /* the link will be gone soon */
     tsm_free(path);
     return rc;
@@ -225,7 +347,7 @@ int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer
     m->fs = fs;
     int rc = tsm_snapshot_decode(p + 8, answer.n - 8, &s, err);
     if (rc == TSM_OK)
-        rc = tsm_manifest_from_snapshot(&s, m, err);
+        rc = tsm_manifest_from_copy(&s, m, err);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         char *link = tsm_pin_copy_path(raft, tsm_get_be64(p), i);
         rc = pin_file(m, &m->files[i], dir, link, err);
@@ -306,7 +428,7 @@ static int check_twin(const struct tsm_fs *fs, struct tsm_backup_file *whole,
 
 int tsm_pin_resolve(struct tsm_manifest *m, struct tsm_err *err)
 {
-    int rc = TSM_OK;
+    int rc = tsm_pin_check_faults(m, err);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         struct tsm_backup_file *f = &m->files[i], evicted;
         if (tsm_file_kind(f->name) != TSM_KIND_TAIL)

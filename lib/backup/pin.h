@@ -11,8 +11,9 @@
 #include "backup/manifest.h"
 
 /* Adds the TSM files, tails and tombstones of a shard as of one moment, and with `logs` its WAL
- * segments. A shard without a folder has none. TSM_EBUSY: a link to the folder leads nowhere, or
- * the shard does not stop changing. The caller sorts the list. */
+ * segments. Files get the digests of the inventory. One that differs from it gets a fault, and is
+ * added also if it is missing. TSM_EBUSY: a link to the folder leads nowhere, the shard does not stop
+ * changing, or its group has yet to agree on a loss. The caller sorts the list. */
 int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
                   bool logs, struct tsm_manifest *m, struct tsm_err *err);
 /* The same for all shards, sorted. m is empty, and also gets the directory's meta.db. */
@@ -22,6 +23,11 @@ int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struc
  * TSM_ENOTFOUND: a file without a link has changed since; another copy is needed. */
 int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer,
                  struct tsm_manifest *m, struct tsm_err *err);
+/* Sets m->replacement. */
+int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
+                        struct tsm_err *err);
+/* TSM_ECORRUPT for the first file that has a fault, or is stale. */
+int tsm_pin_check_faults(const struct tsm_manifest *m, struct tsm_err *err);
 /* RAFT/copy-NUMBER/FILE; tsm_free. */
 #define TSM_PIN_COPY "copy-"
 char *tsm_pin_copy_path(const char *raft, uint64_t number, uint64_t file);

@@ -122,8 +122,9 @@ static int pin_files(const struct tsm_copies *c, struct copy *copy, struct tsm_e
     return rc;
 }
 
-int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
-                    uint64_t least, struct tsm_buf *out, struct tsm_err *err)
+/* A backup is told of damage. A member gets intact files, or none. */
+static int take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
+                uint64_t least, bool for_member, struct tsm_buf *out, struct tsm_err *err)
 {
     struct tsm_snapshot s;
     struct copy *copy = tsm_calloc(1, sizeof *copy);
@@ -134,11 +135,14 @@ int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const ato
     int rc = tsm_manifest_set_meta(&copy->list, meta, err);
     if (rc == TSM_OK)
         rc = pin_files(c, copy, err);
+    if (rc == TSM_OK)
+        rc = for_member ? tsm_pin_check_faults(&copy->list, err)
+                        : tsm_pin_replacement(c->fs, c->dir, &copy->list, err);
     if (rc != TSM_OK) {
         remove_copy(c, copy);
         return rc;
     }
-    tsm_manifest_to_snapshot(&copy->list, &s);
+    tsm_manifest_to_copy(&copy->list, &s);
     s.index = atomic_load(index); /* the files may have something of entries that came meanwhile */
     s.index = s.index > least ? s.index : least;
     tsm_put_be64(tsm_buf_room(out, 8), copy->number);
@@ -151,6 +155,12 @@ int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const ato
     c->first = copy;
     pthread_mutex_unlock(&c->mutex);
     return TSM_OK;
+}
+
+int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
+                    uint64_t least, struct tsm_buf *out, struct tsm_err *err)
+{
+    return take(c, meta, index, least, false, out, err);
 }
 
 /* ---- answering ---- */
@@ -233,7 +243,7 @@ bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const at
                      uint64_t least, struct tsm_raft_answer *answer)
 {
     struct tsm_buf out = {0};
-    bool sent = tsm_copies_take(c, meta, index, least, &out, NULL) == TSM_OK;
+    bool sent = take(c, meta, index, least, true, &out, NULL) == TSM_OK;
     if (sent && !tsm_raft_answer_write(answer, out.data, out.len)) {
         tsm_copies_use(c, tsm_get_be64(out.data), true);
         sent = false;

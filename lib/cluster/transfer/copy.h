@@ -38,10 +38,11 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
                        bool (*may_keep)(void *ctx, const struct tsm_backup_file *f), void *ctx,
                        struct tsm_raft_answer *answer);
 /* Answers "copy". meta is the node's, index that of the last entry that it has begun to apply; it
- * may have something of entries up to `least` all the same. Any thread. */
+ * may have something of entries up to `least` all the same. The snapshot has the digests of the
+ * inventory. False also if a shard differs from its inventory, or is lossy. Any thread. */
 bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
                      uint64_t least, struct tsm_raft_answer *answer);
-/* The same for this machine: appends what the answer would be. */
+/* The same for a backup: appends what the answer would be. Damaged files are marked in it. */
 int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
                     uint64_t least, struct tsm_buf *out, struct tsm_err *err);
 /* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */

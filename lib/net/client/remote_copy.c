@@ -76,7 +76,7 @@ static int take(struct tsm_remote_copy *c, bool last, struct tsm_err *err)
         rc = tsm_err_set(err, TSM_EIO, "%s: its answer is no copy", tsm_target_name(c->member));
     }
     if (rc == TSM_OK)
-        rc = tsm_manifest_from_snapshot(&s, &c->m, err);
+        rc = tsm_manifest_from_copy(&s, &c->m, err);
     tsm_target_answer_release(&a);
     tsm_snapshot_release(&s);
     tsm_buf_release(&out);
