@@ -10,10 +10,17 @@
 static int show(void *asker, const struct tsm_statement *st, struct tsm_sink *sink,
                 struct tsm_err *err)
 {
-    struct tsm_buf text = {0};
+    struct tsm_asker a = *(struct tsm_asker *)asker;
+    struct tsm_buf text = {0}, settings = {0};
     tsm_statement_print_again(&text, st);
+    tsm_buf_puts(&settings, "used_fields=true");
+    if (a.settings)
+        tsm_buf_printf(&settings, "&%s", a.settings);
+    a.settings = tsm_buf_cstr(&settings);
+    a.options.used_fields = true;
     uint64_t rows;
-    int rc = tsm_ask(asker, tsm_buf_view(&text), false, sink, &rows, err);
+    int rc = tsm_ask(&a, tsm_buf_view(&text), false, sink, &rows, err);
+    tsm_buf_release(&settings);
     tsm_buf_release(&text);
     return rc;
 }

@@ -16,6 +16,7 @@
 #include "tsm-query/continuous.h"
 #include "tsm-query/dry_run.h"
 #include "tsm-query/hint.h"
+#include "tsm-query/policy.h"
 #include "cli/options.h"
 #include "cli/server.h"
 #include "tsm-query/shell.h"
@@ -195,11 +196,23 @@ static void explain_nothing(struct tsm_asker *a, struct tsm_str text)
     tsm_buf_release(&hints);
 }
 
+/* A policy in the configuration file is a default for reading and writing, and limits no delete. */
+static bool names_policy(void)
+{
+    for (size_t i = 0; i < program.noptions; i++)
+        if (options[i].letter == 'p')
+            return common.named[i];
+    return false;
+}
+
 static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, struct tsm_err *err)
 {
-    struct tsm_buf counting = {0};
+    struct tsm_buf limited = {0}, counting = {0};
+    int rc = names_policy() ? tsm_policy_limit(a, &text, &limited, err) : TSM_OK;
     if (given.dry_run) {
-        int rc = tsm_dry_run_queries(a, text, &counting, err);
+        if (rc == TSM_OK)
+            rc = tsm_dry_run_queries(a, text, &counting, err);
+        tsm_buf_release(&limited);
         if (rc != TSM_OK) {
             tsm_buf_release(&counting);
             return rc;
@@ -209,7 +222,8 @@ static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, str
     struct tsm_sink *sink = tsm_result_writer_new(&r->result, &r->out);
     if (!sink->message)
         sink->message = tell_message;
-    int rc = tsm_ask(a, text, r->result.format == TSM_FORMAT_LINE, sink, &r->rows, err);
+    if (rc == TSM_OK)
+        rc = tsm_ask(a, text, r->result.format == TSM_FORMAT_LINE, sink, &r->rows, err);
     if (rc == TSM_EPARSE && r->result.format == TSM_FORMAT_JSON) {
         tsm_json_error(&r->out.buf, err->msg, r->result.pretty);
         tsm_result_writer_free(sink);
@@ -222,6 +236,7 @@ static int run_text(struct run *r, struct tsm_asker *a, struct tsm_str text, str
         explain_nothing(a, text);
     if (rc != TSM_OK)
         tsm_hint_error(a, err);
+    tsm_buf_release(&limited);
     tsm_buf_release(&counting);
     return rc;
 }
@@ -234,6 +249,7 @@ static int run_shell(struct run *r, struct tsm_asker *a, atomic_bool *stop, stru
         .result = r->result,
         .control = &control,
         .stop = stop,
+        .names_policy = names_policy(),
         .place = a->client ? tsm_client_name(a->client) : common.data,
     };
     a->options.control = &control;
@@ -329,6 +345,8 @@ int main(int argc, char **argv)
         tsm_usage(&program, "option --dry-run does not know what continuous queries would do");
     bool shell = !given.continuous && !given.file && !argv[first] && isatty(STDIN_FILENO) &&
                  isatty(STDOUT_FILENO);
+    if (shell && given.dry_run)
+        tsm_usage(&program, "option --dry-run needs a query");
     char **files = given.continuous || shell ? argv + first : take_query(argv + first, &text);
     tsm_output_init(&r.out, STDOUT_FILENO);
     choose_format(&r);

@@ -25,6 +25,7 @@
 #include "sys/ruler.h"
 #include "tsm-query/completer.h"
 #include "tsm-query/hint.h"
+#include "tsm-query/policy.h"
 #include "tsm-query/line_editor.h"
 #include "influxql/parser.h"
 #include "base/banned.h"
@@ -127,8 +128,13 @@ static void answer(struct session *s, struct tsm_str text)
     out.escapes = true; /* a pager may hand on what it gets */
     struct tsm_sink *sink = tsm_result_writer_new(&shell->result, &out);
     watch_start(&w, shell);
-    int rc = tsm_ask(shell->asker, text, shell->result.format == TSM_FORMAT_LINE, sink, &rows,
+    struct tsm_buf room = {0};
+    struct tsm_str limited = text;
+    int rc = shell->names_policy ? tsm_policy_limit(shell->asker, &limited, &room, &err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_ask(shell->asker, limited, shell->result.format == TSM_FORMAT_LINE, sink, &rows,
                      &err);
+    tsm_buf_release(&room);
     if (rc == TSM_OK)
         rc = tsm_result_writer_finish(sink, &err);
     else
@@ -186,6 +192,7 @@ static void use(struct session *s, struct tsm_str db, struct tsm_str rp)
     tsm_buf_str(&s->rp, rp);
     s->shell->asker->options.database = tsm_buf_view(&s->database);
     s->shell->asker->options.rp = tsm_buf_view(&s->rp);
+    s->shell->names_policy = true;
     tsm_completer_forget(&s->completer);
 }
 

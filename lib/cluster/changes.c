@@ -107,6 +107,8 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
 bool tsm_node_change_is_own(const struct tsm_change *c)
 {
     struct tsm_ast ast;
+    if (c->used_fields.n)
+        return false;
     bool own = tsm_parse_query(c->text, &ast, NULL) != TSM_OK || ast.nstatements != 1 ||
                tsm_statement_deletes(&ast.statements[0]) ||
                ast.statements[0].kind == TSM_STATEMENT_DROP_SHARD;

@@ -37,7 +37,8 @@ enum {
     DATABASE_DEFAULT = 2,
     DATABASE_RP = 3,
     DATABASE_CONTINUOUS = 4,
-    DATABASE_PLACEMENT = TSM_DATABASE_PLACEMENT, /* these two are ours */
+    DATABASE_USED_FIELDS = 29, /* ours, as the next ones */
+    DATABASE_PLACEMENT = TSM_DATABASE_PLACEMENT,
     DATABASE_CREATED = 31,
 
     RP_NAME = 1,
@@ -319,7 +320,7 @@ static int decode_database(struct decoder *d, struct tsm_str bytes, struct tsm_d
     const uint32_t required = BIT(DATABASE_NAME) | BIT(DATABASE_DEFAULT);
     while ((rc = next_field(&m, BIT(DATABASE_CREATED),
                             required | BIT(DATABASE_RP) | BIT(DATABASE_CONTINUOUS) |
-                                BIT(DATABASE_PLACEMENT))) > 0) {
+                                BIT(DATABASE_USED_FIELDS) | BIT(DATABASE_PLACEMENT))) > 0) {
         switch (m.f.number) {
         case DATABASE_NAME:
             db->name = m.f.bytes;
@@ -336,6 +337,9 @@ static int decode_database(struct decoder *d, struct tsm_str bytes, struct tsm_d
             TSM_META_ROOM(&d->m->arena, db->continuous, db->ncontinuous, db->capcontinuous);
             db->continuous[db->ncontinuous] = (struct tsm_continuous){0};
             rc = decode_continuous(d, m.f.bytes, &db->continuous[db->ncontinuous++]);
+            break;
+        case DATABASE_USED_FIELDS:
+            db->used_fields = m.f.bytes;
             break;
         case DATABASE_CREATED:
             db->created = m.f.value;
@@ -660,6 +664,8 @@ static void encode_database(const struct tsm_database *db, struct tsm_buf *out)
         tsm_buf_str(&part, db->continuous[i].unknown);
         tsm_pb_put_bytes(out, DATABASE_CONTINUOUS, tsm_buf_view(&part));
     }
+    if (db->used_fields.n)
+        tsm_pb_put_bytes(out, DATABASE_USED_FIELDS, db->used_fields);
     tsm_placements_encode(db, out);
     if (db->created)
         tsm_pb_put_varint(out, DATABASE_CREATED, db->created);

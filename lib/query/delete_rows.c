@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "meta/used_fields.h"
 #include "query/change/delete_check.h"
 #include "query/change/delete_plan.h"
 #include "query/change/row_list.h"
@@ -36,6 +37,7 @@ struct finding {
     struct tsm_query_ctx q;
     struct policy policy;
     struct tsm_change change; /* of the current part, without rows */
+    struct tsm_delete_part *part;
     struct tsm_change *changes;
     size_t n, cap;
     struct tsm_arena arena; /* of their texts */
@@ -138,6 +140,7 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     TSM_GROW(f->times, f->ntimes + rows->n, f->captimes);
     memcpy(f->times + f->ntimes, rows->columns[0].v.i, rows->n * sizeof *f->times);
     f->ntimes += rows->n;
+    f->part->rows += (int64_t)rows->n;
     int rc = count_values(f, rows, err);
     return rc == TSM_OK ? tsm_control_check(f->q.opt->control, 0, err) : rc;
 }
@@ -170,6 +173,7 @@ static int find_rows(struct finding *f, const struct tsm_database *db, struct ts
     if (f->policy.rp != rp)
         release_policy(&f->policy);
     f->policy.rp = rp;
+    f->part = part;
     int rc = tsm_change_set_text(&f->change, &logged, &f->arena, err);
     if (rc == TSM_OK)
         rc = tsm_select_run(&f->q, &select, &f->sink, err);
@@ -184,23 +188,33 @@ static int show(void *q, const struct tsm_statement *st, struct tsm_sink *sink, 
     return tsm_show_run(q, st, sink, err);
 }
 
+/* *db stays NULL if the plan does not depend on the database. */
+static int make_plan(struct tsm_query_ctx *q, const struct tsm_statement *st,
+                     const struct tsm_database **db, struct tsm_delete_plan *plan,
+                     struct tsm_err *err)
+{
+    const struct tsm_backend *b = q->backend;
+    bool asks = tsm_delete_plan_asks(st);
+    int rc = asks && b->catch_up ? b->catch_up(b->ctx, st, q->opt->database, err) : TSM_OK;
+    if (rc == TSM_OK && asks)
+        rc = tsm_query_ctx_find(q, q->opt->database, TSM_PRIVILEGE_WRITE, db, err);
+    if (rc != TSM_OK)
+        return rc;
+    size_t n = *db ? (*db)->nrps : 0;
+    struct tsm_str *policies = tsm_calloc(n + 1, sizeof *policies);
+    for (size_t i = 0; i < n; i++)
+        policies[i] = (*db)->rps[i].name;
+    rc = tsm_delete_plan_make(plan, st, &(struct tsm_delete_schema){policies, n, show, q}, err);
+    tsm_free(policies);
+    return rc;
+}
+
 /* Leaves the changes that carry the statement out in f. */
 static int prepare(struct finding *f, const struct tsm_statement *st, struct tsm_delete_plan *plan,
                    struct tsm_err *err)
 {
-    const struct tsm_backend *b = f->q.backend;
     const struct tsm_database *db = NULL;
-    bool asks = tsm_delete_plan_asks(st);
-    int rc = asks && b->catch_up ? b->catch_up(b->ctx, st, f->change.database, err) : TSM_OK;
-    if (rc == TSM_OK && asks)
-        rc = tsm_query_ctx_find(&f->q, f->change.database, TSM_PRIVILEGE_WRITE, &db, err);
-    if (rc != TSM_OK)
-        return rc;
-    size_t n = db ? db->nrps : 0;
-    struct tsm_str *policies = tsm_arena_calloc(&f->arena, (n + 1) * sizeof *policies);
-    for (size_t i = 0; i < n; i++)
-        policies[i] = db->rps[i].name;
-    rc = tsm_delete_plan_make(plan, st, &(struct tsm_delete_schema){policies, n, show, &f->q}, err);
+    int rc = make_plan(&f->q, st, &db, plan, err);
     for (size_t i = 0; i < plan->nparts && rc == TSM_OK; i++)
         rc = find_rows(f, db, &plan->parts[i], err);
     if (rc == TSM_OK && !plan->by_rows) {
@@ -216,6 +230,7 @@ static struct tsm_query_options reading_options(const struct tsm_query_options *
 {
     struct tsm_query_options reading = *opt;
     reading.authenticate = false;
+    reading.used_fields = true;
     reading.rp = TSM_STR("");
     reading.damage.skip = reading.damage.skip_missing = false;
     return reading;
@@ -229,23 +244,23 @@ static int explain(int rc, const struct tsm_delete_plan *plan, struct tsm_err *e
     return tsm_err_set(err, rc, "%.200s: %.700s", cause.msg, plan->why_no_fields);
 }
 
-/* ---- a field that has gone with its rows ----------------------------------------------------- */
+/* ---- fields that may go with their rows ------------------------------------------------------ */
 
 struct probe {
     struct tsm_sink sink; /* first */
-    bool found;
+    int64_t rows;
 };
 
 static int probe_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
 {
-    (void)head, (void)err;
-    ((struct probe *)s)->found = true;
+    (void)s, (void)head, (void)err;
     return TSM_OK;
 }
 
 static int probe_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
-    (void)s, (void)rows, (void)err;
+    (void)err;
+    ((struct probe *)s)->rows += (int64_t)rows->n;
     return TSM_OK;
 }
 
@@ -255,34 +270,89 @@ static int probe_end(struct tsm_sink *s, struct tsm_err *err)
     return TSM_OK;
 }
 
-/* An unknown name is a tag, so the same statement would mean all rows next time. A search that
- * fails leads to the warning, too. */
-static int warn_if_gone(struct tsm_query_ctx *q, struct tsm_delete_plan *plan,
-                        struct tsm_sink *sink, struct tsm_err *err)
+/* Refuses the statement unless some part has more values of the field than rows that go. */
+static int check_value_stays(struct tsm_query_ctx *q, struct tsm_delete_plan *plan,
+                             struct tsm_str name, const char *cause, struct tsm_err *err)
 {
-    struct probe p = {{.series_begin = probe_series, .rows = probe_rows, .series_end = probe_end},
-                      false};
-    struct tsm_expr field = {.kind = TSM_EXPR_VAR, .u.var = {plan->fragile, TSM_DATA_ANY_FIELD}};
-    struct tsm_select select = {.fields = &(struct tsm_select_field){.expr = &field},
-                                .nfields = 1,
-                                .nsources = 1,
-                                .limit = 1,
-                                .raw = true};
-    struct tsm_err cause = {0};
-    int rc = TSM_OK, n = (int)plan->fragile.n;
-    for (size_t i = 0; i < plan->nparts && !p.found && rc == TSM_OK; i++) {
-        select.sources = &plan->parts[i].source;
-        rc = tsm_select_run(q, &select, &p.sink, &cause);
+    struct tsm_expr field = {.kind = TSM_EXPR_VAR, .u.var = {name, TSM_DATA_ANY_FIELD}};
+    for (size_t i = 0; i < plan->nparts; i++) {
+        struct probe p = {
+            .sink = {.series_begin = probe_series, .rows = probe_rows, .series_end = probe_end}};
+        const struct tsm_select select = {.fields = &(struct tsm_select_field){.expr = &field},
+                                          .nfields = 1,
+                                          .sources = &plan->parts[i].source,
+                                          .nsources = 1,
+                                          .limit = plan->parts[i].rows + 1,
+                                          .raw = true};
+        int rc = tsm_select_run(q, &select, &p.sink, err);
+        if (rc != TSM_OK || p.rows >= select.limit)
+            return rc;
     }
-    if (p.found)
+    return tsm_err_set(
+        err, TSM_EQUERY,
+        "write %.*s::field, or this would match all rows once the field's last value has gone: "
+        "the name cannot be recorded as a field: %.600s",
+        (int)name.n, name.p, cause);
+}
+
+/* Only the first use of a field changes meta.db. */
+static int record_fields(struct finding *f, struct tsm_str used, struct tsm_err *err)
+{
+    const struct tsm_backend *b = f->q.backend;
+    struct tsm_change c = {.database = f->change.database, .now = f->change.now};
+    struct tsm_buf missing = {0};
+    tsm_used_fields_missing(tsm_meta_database(f->q.meta, c.database)->used_fields, used, &missing);
+    struct tsm_str left = tsm_buf_view(&missing), measurement, field;
+    int rc = TSM_OK;
+    while (left.n && rc == TSM_OK) {
+        c.used_fields = tsm_str(left.p, 0);
+        while (c.used_fields.n < LIST_BYTES && tsm_used_fields_next(&left, &measurement, &field))
+            c.used_fields.n = (size_t)(left.p - c.used_fields.p);
+        if (f->q.opt->show) /* it goes to another node, which may be too old to decode it */
+            rc = tsm_change_check_groups(&c, &f->q.meta->map, 0, err);
+        if (rc == TSM_OK)
+            rc = b->change(b->ctx, &c, err);
+    }
+    tsm_buf_release(&missing);
+    return rc;
+}
+
+/* A delete also works while meta.db cannot be changed: beside a writer that has the directory's
+ * lock, in a rolling upgrade, without the first group. But then it must be safe to repeat. */
+static int keep_fields(struct finding *f, struct tsm_delete_plan *plan, struct tsm_sink *sink,
+                       struct tsm_err *err)
+{
+    struct tsm_err cause = {0};
+    if (record_fields(f, tsm_buf_view(&plan->used), &cause) == TSM_OK || !plan->unmarked)
         return TSM_OK;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < plan->fragile.n && f->n && rc == TSM_OK; i++)
+        rc = check_value_stays(&f->q, plan, plan->fragile.items[i].s, cause.msg, err);
+    if (rc != TSM_OK)
+        return rc;
     return sink->message(
         sink, "warning",
-        tsm_arena_printf(&plan->arena,
-                         "no value of %.*s is left: without the field, this "
-                         "condition matches ALL rows; write %.*s::field to repeat it",
-                         n, plan->fragile.p, n, plan->fragile.p),
+        tsm_arena_printf(
+            &plan->arena,
+            "write name::field in later deletes, as the fields of this one cannot be recorded: %s",
+            cause.msg),
         err);
+}
+
+int tsm_delete_check_tags(const struct tsm_query_options *opt, const struct tsm_statement *st,
+                          struct tsm_err *err)
+{
+    const struct tsm_query_options reading = reading_options(opt);
+    const struct tsm_database *db = NULL;
+    struct tsm_statement by_tags = *st;
+    struct tsm_delete_plan plan = {0};
+    struct tsm_query_ctx q;
+    by_tags.kind = TSM_STATEMENT_DROP_SERIES;
+    tsm_query_ctx_init(&q, &reading);
+    int rc = make_plan(&q, &by_tags, &db, &plan, err);
+    tsm_delete_plan_release(&plan);
+    tsm_query_ctx_release(&q);
+    return rc;
 }
 
 int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
@@ -296,13 +366,13 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
     tsm_query_ctx_init(&f.q, &reading);
     f.q.write_memory = q->write_memory;
     int rc = prepare(&f, st, &plan, err);
+    if (rc == TSM_OK && plan.by_rows && plan.used.len)
+        rc = keep_fields(&f, &plan, sink, err);
     tsm_query_ctx_forget(&f.q);
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
         rc = explain(q->backend->change(q->backend->ctx, &f.changes[i], err), &plan, err);
     if (rc == TSM_OK && plan.warning)
         rc = sink->message(sink, "warning", plan.warning, err);
-    if (rc == TSM_OK && plan.fragile.n && f.n)
-        rc = warn_if_gone(&f.q, &plan, sink, err);
     tsm_query_ctx_release(&f.q);
     tsm_delete_plan_release(&plan);
     release_policy(&f.policy);

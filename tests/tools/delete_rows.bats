@@ -81,13 +81,69 @@ END
     gives "DELETE FROM m WHERE s::tag = 'b'; SELECT v FROM m" 1,1
 }
 
-@test "a delete that takes the last value of a field says how to repeat it" {
-    put <<<$'m v=1 1\nm v=2,s="bad" 2\nm v=3,s="worse" 3\nm v=4,s="ok" 4'
-    gives "DELETE FROM m WHERE s != 'ok' AND v = 2" ''
-    run -0 tsm-query -d data -b x "DELETE FROM m WHERE s != 'none'"
-    [[ $output == *'matches ALL rows; write s::field'* ]]
+@test "a field that a delete has used stays one, until its database is dropped" {
+    put <<<$'m v=1 1\nm v=2,s="bad" 2\nm v=3,t="bad" 3\nn v=4 1'
+    gives "DELETE FROM m WHERE s != 'ok'; DELETE FROM m WHERE t::field = 'bad'" ''
     tsm-compact -d data --cold 0
-    gives "DELETE FROM m WHERE s::field != 'none' OR s::field > 1; SELECT v FROM m" 1,1
+    for start in true daemon; do
+        "$start"
+        gives 'SHOW FIELD KEYS FROM m' v,float
+        gives "DELETE FROM m WHERE s != 'ok'" '' -n
+        gives "DELETE FROM m WHERE s != 'ok' OR v = 1" 0,1 -n
+        gives "DELETE FROM n WHERE s != 'ok'" 0,1 -n
+        refuses "DROP SERIES FROM m WHERE s != 'ok'" 'fields not supported'
+        gives "DELETE WHERE s != 'ok' OR t = '' OR s > 1; SELECT v FROM m, n" 'm,1,1 n,1,4'
+    done
+    gives 'DROP DATABASE x' ''
+    put <<<'m v=1 1'
+    gives "DELETE FROM m WHERE s != 'ok'; SELECT v FROM m" ''
+}
+
+@test "a slip in a name is refused with the likely form" {
+    put <<<$'m,host=host1,größe=xl,value=7 v=1,status="ok" 1\nm,host=b v=2,status="bad" 2'
+    while IFS='|' read -r condition words; do
+        refuses "DELETE FROM m WHERE $condition" "$words"
+        refuses "DELETE WHERE v > 9 OR ($condition)" "$words" -n
+        refuses "DROP SERIES WHERE $condition" "$words"
+    done <<'END'
+staus != 'ok'|write status != 'ok', or staus::tag
+STATUS !~ /ok/|write status !~ /ok/
+hots = ''|write host = ''
+'b' <> (hosts)|write 'b' != host
+hoxt =~ /.*/|write host =~ /.*/
+"große" != 'xl'|write "größe" != 'xl'
+tiem != '2020-01-01'|write time !=
+host != "host1"|write host != 'host1', or host1::tag
+"b" != host::tag|write 'b' != host::tag
+"b" != 'x'|write host != 'x'
+'host' != 'b'|write host != 'b'
+'b' = 'host'|write 'b' = host
+'status' !~ /ok/|write status !~ /ok/
+'v' > 100|a name takes double quotes
+END
+    gives "DELETE FROM m WHERE hots = 'b' OR host = 'status'; SELECT v FROM m" '1,1 2,2'
+    for meant in "hots::tag != 'b'" "hoxx != 'b'" "w = ''" "'all' = 'all'" 'host != rack'; do
+        gives "DELETE FROM m WHERE $meant" 0,2,2 -n
+    done
+    gives "DROP SERIES FROM m WHERE hots::tag != 'b'; SELECT v FROM m" ''
+}
+
+@test "-p limits DELETE and DROP FIELD, unlike a policy in the configuration file" {
+    gives 'CREATE DATABASE x; CREATE RETENTION POLICY "a b" ON x DURATION INF REPLICATION 1' ''
+    echo 'rp: autogen' >config
+    for start in true daemon; do
+        "$start"
+        tsm-ingest -q -d data -b x -p 'a b' --precision s <<<$'m v=7 1\nn v=8 1'
+        for text in 'DELETE FROM m' 'delete where time < now()' 'DELETE FROM /m/ WHERE v > 0' \
+            'DROP FIELD v FROM m'; do
+            put <<<'m v=1 1'
+            [[ $(tsm-query -d data -b x -p autogen -n --no-header "$text") =~ ^[^Z]*Z,1$ ]]
+            gives "$text; SELECT v FROM m; SELECT v FROM \"a b\".m" 1,7 -p autogen
+        done
+        refuses 'DELETE FROM m' 'retention policy not found: nowhere' -p nowhere
+        gives 'DELETE FROM m, "a b".n; SELECT v FROM "a b"././' m,1,7 -p autogen
+        gives 'DELETE FROM m; SELECT v FROM "a b".m' '' --config config
+    done
 }
 
 @test "--dry-run counts all types of a field that is to be dropped" {
@@ -129,7 +185,15 @@ END
     exec 5>pipe
     printf 'm v=%d,w=1 %d\n' 200 1 5 2 300 3 >&5
     wait_until gives 'SELECT count(v) FROM m' 0,3
-    gives 'DELETE FROM m WHERE v > 100; DROP FIELD w FROM m; SELECT * FROM m' 2,5
+    printf 'n s="%s" %d\n' ok 1 bad 2 >&5
+    wait_until gives 'SELECT count(s) FROM n' 0,2
+    # The writer has the lock of meta.db.
+    refuses "DELETE FROM n WHERE s != 'none'" 'write s::field'
+    run -0 tsm-query -d data -b x "DELETE FROM n WHERE s != 'ok'; DELETE FROM m WHERE v > 250"
+    [[ $output == *'cannot be recorded'* ]]
+    gives 'SELECT s FROM n' 1,ok
+    gives 'SELECT v FROM m' '1,200 2,5'
+    gives 'DELETE FROM m WHERE v::field > 100; DROP FIELD w FROM m; SELECT * FROM m' 2,5
     echo 'm v=400 3' >&5
     exec 5>&-
     wait "$writer"

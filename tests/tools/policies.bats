@@ -209,6 +209,26 @@ corrections_replace() {
     has_limits 2
 }
 
+@test "beside a group of level 4, a delete by fields runs if it is safe to repeat" {
+    old=$BUILD/torture/last
+    [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
+    tsm-ingest -q -d probe -b x <<<'m v=1'
+    "$old/tsm-query" -d probe -b x "DELETE WHERE vv = ''" || skip 'the last release has level 5'
+    two_groups "$old"
+    wait_until must 2 'DROP FIELD none FROM m'
+    put 204 2 '' 'm v=1 1' 'm v=2,s="ok" 2' 'm v=3,s="bad" 3'
+    must 2 "DELETE FROM m WHERE s != 'ok'"
+    grep 'warning.*needs level 5' body
+    fails 2 "DELETE FROM m WHERE s != 'none'" 'write s::field'
+    fails 2 "DELETE FROM m WHERE ss != 'none'" 'ss::tag'
+    holds 2 m '1 2'
+    stop 1
+    node 1 --map "$(at 0)"
+    wait_until must 2 "DELETE FROM m WHERE s != 'none'"
+    must 1 "DELETE FROM m WHERE s != 'none'"
+    holds 2 m 1
+}
+
 @test "a string above 1 MiB is rejected only as version 1.12" {
     local most
     most=$(head -c 1048576 /dev/zero | tr '\0' s)

@@ -44,8 +44,9 @@ static bool add_time(struct deletion *d, const json_t *body, const char *name,
     return true;
 }
 
-static bool add_equality(struct deletion *d, struct tsm_str key, struct tsm_str value)
+static bool add_equality(struct deletion *d, const struct tsm_expr *name, struct tsm_str value)
 {
+    struct tsm_str key = name->u.var.name;
     if (tsm_str_eq(key, TSM_STR("_field")))
         return refuse(d, "single fields cannot be deleted", "");
     if (tsm_str_eq(key, TSM_STR("_measurement"))) {
@@ -56,7 +57,7 @@ static bool add_equality(struct deletion *d, struct tsm_str key, struct tsm_str 
     }
     tsm_buf_puts(&d->condition, " AND ");
     tsm_quote_ident(&d->condition, key);
-    tsm_buf_puts(&d->condition, " = ");
+    tsm_buf_puts(&d->condition, name->u.var.type == TSM_DATA_TAG ? "::tag = " : " = ");
     tsm_quote_string(&d->condition, value);
     return true;
 }
@@ -73,8 +74,7 @@ static bool add_term(struct deletion *d, const struct tsm_expr *e)
     if (key->kind != TSM_EXPR_VAR ||
         (value->kind != TSM_EXPR_VAR && value->kind != TSM_EXPR_STRING))
         return refuse(d, "a term of the predicate has the form tag=\"value\"", "");
-    return add_equality(d, key->u.var.name,
-                        value->kind == TSM_EXPR_VAR ? value->u.var.name : value->u.string);
+    return add_equality(d, key, value->kind == TSM_EXPR_VAR ? value->u.var.name : value->u.string);
 }
 
 static bool add_predicate(struct deletion *d, const json_t *body)

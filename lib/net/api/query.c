@@ -253,6 +253,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         .dialect = opt->dialect,
         .stats = service->stats,
         .stats_ctx = service->ctx,
+        .used_fields = tsm_str_eq(tsm_request_value(r, TSM_STR("used_fields")), TSM_STR("true")),
         .list_items = tsm_str_eq(tsm_request_value(r, TSM_STR("items")), TSM_STR("true")),
     };
     tsm_call_name_group(r, &qo);

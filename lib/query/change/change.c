@@ -4,6 +4,7 @@
 #include "base/protobuf.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "meta/used_fields.h"
 
 #include "base/banned.h"
 
@@ -85,6 +86,10 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
     struct tsm_ast ast;
     const char *feature = NULL;
     int needed = TSM_LEVEL_LIMITS;
+    if (c->used_fields.n && level < TSM_LEVEL_USED_FIELDS)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "this needs level %d: upgrade all nodes to a release after 0.4.0 first",
+                           TSM_LEVEL_USED_FIELDS);
     if (level >= TSM_LEVEL_EXTENSIONS || c->map.n)
         return TSM_OK;
     if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
@@ -130,6 +135,7 @@ enum {
     CHANGE_SPARED = 36,
     CHANGE_RECORDS = 37,
     CHANGE_ROWS = 38,
+    CHANGE_USED_FIELDS = 39,
 };
 
 void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
@@ -152,6 +158,8 @@ void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
         tsm_pb_put_bytes(out, CHANGE_RECORDS, c->records);
     if (c->rows.n)
         tsm_pb_put_bytes(out, CHANGE_ROWS, c->rows);
+    if (c->used_fields.n)
+        tsm_pb_put_bytes(out, CHANGE_USED_FIELDS, c->used_fields);
     if (!c->shard_db.n)
         return;
     tsm_pb_put_bytes(out, CHANGE_SHARD_DB, c->shard_db);
@@ -163,12 +171,13 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
 {
     struct tsm_pb_reader r = {p, p + len};
     struct tsm_pb_field f;
-    struct tsm_str *texts[] = {[CHANGE_TEXT] = &c->text,         [CHANGE_DATABASE] = &c->database,
-                               [CHANGE_HASH] = &c->hash,         [CHANGE_SHARD_DB] = &c->shard_db,
-                               [CHANGE_SHARD_RP] = &c->shard_rp, [CHANGE_OWNER] = &c->owner,
-                               [CHANGE_MAP] = &c->map,           [CHANGE_PORTION] = &c->portion,
-                               [CHANGE_SPARED] = &c->spared,     [CHANGE_RECORDS] = &c->records,
-                               [CHANGE_ROWS] = &c->rows};
+    struct tsm_str *texts[] = {
+        [CHANGE_TEXT] = &c->text,         [CHANGE_DATABASE] = &c->database,
+        [CHANGE_HASH] = &c->hash,         [CHANGE_SHARD_DB] = &c->shard_db,
+        [CHANGE_SHARD_RP] = &c->shard_rp, [CHANGE_OWNER] = &c->owner,
+        [CHANGE_MAP] = &c->map,           [CHANGE_PORTION] = &c->portion,
+        [CHANGE_SPARED] = &c->spared,     [CHANGE_RECORDS] = &c->records,
+        [CHANGE_ROWS] = &c->rows,         [CHANGE_USED_FIELDS] = &c->used_fields};
     int more;
     bool timed = false;
     *c = (struct tsm_change){0};
@@ -186,12 +195,21 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
             break;
         }
     }
-    if (more < 0 || !!c->text.n + !!c->map.n + !!c->records.n != 1 || !timed)
+    if (more < 0 || !!c->text.n + !!c->map.n + !!c->records.n + !!c->used_fields.n != 1 || !timed)
         return tsm_err_set(err, TSM_ECORRUPT, "a change is malformed");
     return TSM_OK;
 }
 
 /* ---- carrying out ---------------------------------------------------------------------------- */
+
+static int use_fields(void *change, struct tsm_meta *m, struct tsm_err *err)
+{
+    const struct tsm_change *c = change;
+    int rc = tsm_meta_use_fields(m, c->database, c->used_fields, err);
+    if (rc == TSM_OK)
+        tsm_meta_map_changed(m, c->now, c->index);
+    return rc;
+}
 
 int tsm_change_carry_out(const struct tsm_change_place *place, const struct tsm_change *c,
                          struct tsm_err *err)
@@ -199,6 +217,8 @@ int tsm_change_carry_out(const struct tsm_change_place *place, const struct tsm_
     struct tsm_ast ast;
     if (c->map.n)
         return tsm_map_change_run(place, c, err);
+    if (c->used_fields.n)
+        return place->change_meta(place->ctx, true, use_fields, (struct tsm_change *)c, err);
     int rc = tsm_parse_query(c->text, &ast, err);
     if (rc != TSM_OK) {
         tsm_err_wrap(err, rc, "error parsing query");

@@ -39,6 +39,8 @@ struct tsm_change {
     /* From level 4 on: a DELETE removes these rows of its one source (query/change/row_list.h). Its
      * condition only tells how they were found. */
     struct tsm_str rows;
+    /* From level 5 on, instead of a text: a list to add to the database's (meta/used_fields.h). */
+    struct tsm_str used_fields;
     /* Not part of the bytes: */
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */
@@ -62,6 +64,8 @@ enum { TSM_LEVEL_CLUSTER = 3 };
 /* The level from which continuous queries may have extensions (influxql/extension.h), and rows and
  * fields can be deleted. */
 enum { TSM_LEVEL_EXTENSIONS = 4 };
+/* The level from which the fields that deletes have used are recorded. */
+enum { TSM_LEVEL_USED_FIELDS = 5 };
 /* TSM_EQUERY: the statement needs such a level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
 /* The same for all groups of a map but the one with the id `own`. */

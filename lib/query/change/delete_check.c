@@ -87,7 +87,10 @@ static void check_order(struct check *c, const struct tsm_expr *comparison,
         check_start(c, comparison, less);
     else if (!tsm_expr_is_time(less) &&
              (less->kind == TSM_EXPR_STRING || more->kind == TSM_EXPR_STRING))
-        refuse(c, comparison, "tags have no order, only time has");
+        refuse(c, comparison,
+               less->kind == TSM_EXPR_VAR || more->kind == TSM_EXPR_VAR
+                   ? "tags have no order, only time has"
+                   : "strings have no order; a name takes double quotes, as in \"v\" > 100");
 }
 
 static bool check(void *ctx, const struct tsm_expr *e)

@@ -4,7 +4,9 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "influxql/extension.h"
+#include "meta/used_fields.h"
 #include "query/change/delete_check.h"
+#include "query/change/delete_slip.h"
 #include "query/expr/reduce.h"
 #include "query/plan/tag_filter.h"
 #include "base/banned.h"
@@ -19,34 +21,33 @@ struct planner {
     const struct tsm_delete_schema *schema;
     struct tsm_name_set names; /* of the condition, that may be fields or tags */
     bool marked;               /* it has a name such as v::field */
+    struct tsm_name_set marked_names;
     struct tsm_name_set measurements, fields, tags;
+    struct tsm_name_set keys;   /* all names, as in struct tsm_slip_schema */
+    struct tsm_name_set listed; /* the policies of the parts */
     /* of the answer that comes */
     struct tsm_name_set *found;
     struct tsm_str policy;
     unsigned measurement;
+    bool any; /* it has a row */
 };
 
 /* ---- the condition --------------------------------------------------------------------------- */
 
-static bool is_name(const struct tsm_expr *e)
-{
-    return e->kind == TSM_EXPR_VAR && !tsm_expr_is_time(e) &&
-           !tsm_str_eq(e->u.var.name, TSM_STR("_name"));
-}
-
 static bool note_name(void *ctx, const struct tsm_expr *e)
 {
     struct planner *k = ctx;
-    if (is_name(e) && e->u.var.type == TSM_DATA_UNKNOWN)
+    if (tsm_delete_is_name(e) && e->u.var.type == TSM_DATA_UNKNOWN)
         tsm_name_set_add(&k->names, e->u.var.name, 0);
-    else if (is_name(e) && e->u.var.type != TSM_DATA_TAG)
-        k->marked = true;
+    else if (tsm_delete_is_name(e) && e->u.var.type != TSM_DATA_TAG)
+        tsm_name_set_add(&k->marked_names, e->u.var.name, 0);
+    k->marked = k->marked_names.n;
     return true;
 }
 
 static bool find_question(void *ctx, const struct tsm_expr *e)
 {
-    *(bool *)ctx |= (is_name(e) && e->u.var.type != TSM_DATA_TAG) ||
+    *(bool *)ctx |= (tsm_delete_is_name(e) && e->u.var.type != TSM_DATA_TAG) ||
                     tsm_expr_is_call(e, "date_part");
     return true;
 }
@@ -54,9 +55,10 @@ static bool find_question(void *ctx, const struct tsm_expr *e)
 bool tsm_delete_plan_asks(const struct tsm_statement *st)
 {
     bool asks = false;
-    if (st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_SERIES)
-        tsm_expr_walk(st->u.show.condition, find_question, &asks);
-    return asks;
+    if (st->kind != TSM_STATEMENT_DELETE && st->kind != TSM_STATEMENT_DROP_SERIES)
+        return false;
+    tsm_expr_walk(st->u.show.condition, find_question, &asks);
+    return asks || tsm_delete_may_slip(st->u.show.condition);
 }
 
 static bool find_date_part(void *ctx, const struct tsm_expr *e)
@@ -78,7 +80,7 @@ static bool has_term(struct planner *k, const struct tsm_expr *e,
 
 static bool find_unmarked(void *ctx, const struct tsm_expr *e)
 {
-    if (is_name(e) && e->u.var.type == TSM_DATA_UNKNOWN)
+    if (tsm_delete_is_name(e) && e->u.var.type == TSM_DATA_UNKNOWN)
         *(struct tsm_str *)ctx = e->u.var.name;
     return true;
 }
@@ -94,19 +96,16 @@ static struct tsm_str unmarked_name(const struct tsm_expr *term)
 /* Whether it would be true for all series if a field were taken for a tag. */
 static bool is_wide(struct planner *k, const struct tsm_expr *term)
 {
-    static const struct tsm_listed_series bare;
-    bool rows;
     (void)k;
-    return unmarked_name(term).p &&
-           tsm_filter_series(term, TSM_STR(""), &bare, &tsm_filter_no_fields, &rows, NULL) && !rows;
+    return unmarked_name(term).p && tsm_delete_is_wide(term);
 }
 
 static bool note_fragile(struct planner *k, const struct tsm_expr *term)
 {
     struct tsm_str name = unmarked_name(term);
     if (is_wide(k, term) && tsm_name_set_find(&k->fields, name, ANYWHERE) != SIZE_MAX)
-        k->plan->fragile = name;
-    return k->plan->fragile.n;
+        tsm_name_set_add(&k->plan->fragile, name, 0);
+    return false;
 }
 
 /* Whether it compares a name with something that no tag is compared with. */
@@ -154,9 +153,27 @@ static int on_measurement(struct tsm_sink *s, const struct tsm_series_head *head
     int meant = k->found == &k->fields ? is_meant(k, name, err) : 0;
     if (meant <= 0)
         return meant;
+    if (tsm_name_set_add(&k->listed, k->policy, k->measurement) < p->nparts)
+        return TSM_OK;
     TSM_GROW(p->parts, p->nparts + 1, p->capparts);
     p->parts[p->nparts++] = (struct tsm_delete_part){.source = {.rp = k->policy, .name = name}};
     return TSM_OK;
+}
+
+static bool has(const struct tsm_name_set *set, struct tsm_str name, unsigned kind)
+{
+    return tsm_name_set_find(set, name, kind) != SIZE_MAX;
+}
+
+static void note_key(struct planner *k, struct tsm_str key)
+{
+    bool field = k->found == &k->fields;
+    unsigned kind = field ? TSM_DATA_ANY_FIELD : TSM_DATA_TAG;
+    k->any = true;
+    if (!has(&k->keys, key, kind))
+        tsm_name_set_add(&k->keys, tsm_arena_str(&k->plan->arena, key), kind);
+    if (field && (has(&k->names, key, 0) || has(&k->marked_names, key, 0)))
+        tsm_used_fields_put(&k->plan->used, k->measurements.items[k->measurement].s, key);
 }
 
 static int on_keys(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
@@ -166,6 +183,7 @@ static int on_keys(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     if (rows->n && keys->type != TSM_STRING)
         return tsm_err_set(err, TSM_ECORRUPT, "the names of fields and tags cannot be read");
     for (size_t i = 0; i < rows->n; i++) {
+        note_key(k, keys->v.s[i]);
         size_t at = tsm_name_set_find(&k->names, keys->v.s[i], 0);
         if (at == SIZE_MAX)
             continue;
@@ -199,8 +217,9 @@ static int on_message(struct tsm_sink *s, const char *level, const char *text, s
     return TSM_OK;
 }
 
-/* Fills k->fields or k->tags. */
-static int look_up(struct planner *k, struct tsm_name_set *found, struct tsm_err *err)
+/* Fills k->fields or k->tags. condition: on the series, or NULL. */
+static int look_up(struct planner *k, struct tsm_name_set *found, struct tsm_expr *condition,
+                   struct tsm_err *err)
 {
     struct tsm_arena *a = &k->plan->arena;
     struct tsm_expr all = {.kind = TSM_EXPR_REGEX, .u.regex.text = TSM_STR(".*")};
@@ -211,7 +230,9 @@ static int look_up(struct planner *k, struct tsm_name_set *found, struct tsm_err
         .u.show = {.sources = tsm_arena_calloc(a, n * sizeof(struct tsm_source)), .nsources = n},
     };
     int rc = tsm_regex_compile(all.u.regex.text, &all.u.regex.re, err);
+    st.u.show.condition = condition;
     k->found = found;
+    k->any = false;
     for (size_t i = 0; i < k->schema->npolicies && rc == TSM_OK; i++) {
         k->policy = tsm_arena_str(a, k->schema->policies[i]);
         for (size_t s = 0; s < n; s++) {
@@ -225,18 +246,26 @@ static int look_up(struct planner *k, struct tsm_name_set *found, struct tsm_err
     return rc;
 }
 
-/* ---- the plan -------------------------------------------------------------------------------- */
-
-static bool has(const struct tsm_name_set *set, struct tsm_str name, unsigned measurement)
+static int has_tag_value(void *planner, struct tsm_str tag, struct tsm_str value,
+                         struct tsm_err *err)
 {
-    return tsm_name_set_find(set, name, measurement) != SIZE_MAX;
+    struct planner *k = planner;
+    struct tsm_expr name = {.kind = TSM_EXPR_VAR, .u.var = {tag, TSM_DATA_TAG}};
+    struct tsm_expr text = {.kind = TSM_EXPR_STRING, .u.string = value};
+    struct tsm_expr *equal = tsm_expr_binary(&k->plan->arena, TSM_TOK_EQ, &name, &text);
+    if (!tsm_filter_only_tags(&k->plan->arena, equal)) /* SHOW reserves the name */
+        return 0;
+    int rc = look_up(k, &k->tags, equal, err);
+    return rc == TSM_OK ? k->any : rc;
 }
+
+/* ---- the plan -------------------------------------------------------------------------------- */
 
 /* As in a SELECT, a field of one measurement is null in others. But a tag stays a tag. */
 static bool mark_field(void *ctx, const struct tsm_expr *e)
 {
     struct planner *k = ctx;
-    if (!is_name(e) || e->u.var.type != TSM_DATA_UNKNOWN)
+    if (!tsm_delete_is_name(e) || e->u.var.type != TSM_DATA_UNKNOWN)
         return true;
     struct tsm_str name = e->u.var.name, in = k->measurements.items[k->measurement].s;
     bool field = has(&k->fields, name, k->measurement), tag = has(&k->tags, name, k->measurement);
@@ -275,7 +304,7 @@ static struct tsm_expr *has_value(struct tsm_arena *a, struct tsm_str field)
 
 static bool find_marked(void *ctx, const struct tsm_expr *e)
 {
-    if (is_name(e) && e->u.var.type == TSM_DATA_ANY_FIELD)
+    if (tsm_delete_is_name(e) && e->u.var.type == TSM_DATA_ANY_FIELD)
         tsm_name_set_add(ctx, e->u.var.name, 0);
     return true;
 }
@@ -314,15 +343,15 @@ static int plan_rows(struct planner *k, struct tsm_err *err)
     if (has_term(k, k->what->condition, is_no_comparison))
         return tsm_err_set(err, TSM_EQUERY,
                            "a DELETE takes comparisons, as in WHERE v > 100 AND ok = false");
-    int rc = k->fields.n ? look_up(k, &k->tags, err) : TSM_OK;
-    for (size_t i = 0; i < p->nparts && rc == TSM_OK; i++) {
+    p->unmarked = k->fields.n;
+    for (size_t i = 0; i < p->nparts; i++) {
         struct tsm_delete_part *part = &p->parts[i];
         k->measurement = (unsigned)tsm_name_set_find(&k->measurements, part->source.name, 0);
         part->condition = tsm_expr_copy(&p->arena, k->what->condition);
         tsm_expr_walk(part->condition, mark_field, k);
         part->condition = guard(&p->arena, part->condition);
     }
-    return rc;
+    return TSM_OK;
 }
 
 static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_err *err)
@@ -336,10 +365,17 @@ static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_er
     tsm_expr_walk(computed, find_date_part, &k->marked);
     const struct tsm_expr *reduced = tsm_reduce(&p->arena, computed, NULL);
     bool wide = has_term(k, reduced, is_wide), no_tag = has_term(k, reduced, note_no_tag);
-    int rc = (deletes ? k->marked || k->names.n : wide) ? look_up(k, &k->fields, &cause) : TSM_OK;
+    bool suspect = wide || tsm_delete_may_slip(computed);
+    bool asks = suspect || (deletes && (k->marked || k->names.n));
+    int rc = asks ? look_up(k, &k->fields, NULL, &cause) : TSM_OK;
+    if (rc == TSM_OK && (suspect || k->fields.n))
+        rc = look_up(k, &k->tags, NULL, &cause);
+    if (rc == TSM_OK && suspect)
+        rc = tsm_delete_check_slips(computed, &(struct tsm_slip_schema){&k->keys, has_tag_value, k},
+                                    &cause);
     /* A damaged shard of another year must not stop `host = 'a'`. Where host is a field, that is
      * refused when it is carried out. */
-    if (rc != TSM_OK && (rc == TSM_EMOVED || k->marked || k->fields.n || wide || no_tag))
+    if (rc != TSM_OK && (rc == TSM_EMOVED || k->marked || k->fields.n || suspect || no_tag))
         return tsm_err_set(err, rc, "%s", cause.msg);
     if (rc != TSM_OK)
         p->why_no_fields = tsm_arena_printf(&p->arena, "they cannot be listed: %s", cause.msg);
@@ -368,6 +404,9 @@ int tsm_delete_plan_make(struct tsm_delete_plan *p, const struct tsm_statement *
         return TSM_OK;
     int rc = plan(&k, st, err);
     tsm_name_set_release(&k.names);
+    tsm_name_set_release(&k.marked_names);
+    tsm_name_set_release(&k.keys);
+    tsm_name_set_release(&k.listed);
     tsm_name_set_release(&k.measurements);
     tsm_name_set_release(&k.fields);
     tsm_name_set_release(&k.tags);
@@ -377,5 +416,7 @@ int tsm_delete_plan_make(struct tsm_delete_plan *p, const struct tsm_statement *
 void tsm_delete_plan_release(struct tsm_delete_plan *p)
 {
     tsm_free(p->parts);
+    tsm_buf_release(&p->used);
+    tsm_name_set_release(&p->fragile);
     tsm_arena_release(&p->arena);
 }

@@ -30,6 +30,8 @@ struct tsm_query_options {
     /* For another machine that merges answers: SHOW … CARDINALITY lists what it would count, except
      * series. */
     bool list_items;
+    /* For the plan of a delete: SHOW FIELD KEYS also lists those of meta/used_fields.h. */
+    bool used_fields;
     /* For another machine that asks several groups of a cluster: the number of this one. Only what
      * belongs to it is read. 0: all is. */
     uint64_t group;

@@ -17,6 +17,7 @@ from . import (
     interruptions,
     mistakes,
     servers,
+    slips,
     single_disks,
     tiering,
 )
@@ -38,6 +39,7 @@ __all__ = [
     "interruptions",
     "mistakes",
     "servers",
+    "slips",
     "single_disks",
     "tiering",
 ]
