@@ -201,7 +201,8 @@ short_files() {
 no_globals() {
     local object
     [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    find "$BUILD/lib" -name '*.o' | while read -r object; do
+    # A signal handler has no argument for its state.
+    find "$BUILD/lib" -name '*.o' ! -name bus_error.o | while read -r object; do
         objdump -t "$object" | awk -v o="$object" '/ O \.(data|bss)/ && !/ \.data\.rel\.ro/ {print o ": " $NF}'
     done | none
 }

@@ -68,6 +68,8 @@ static int compare_place(struct tsm_inspect *in, struct tsm_difference *d,
         rc = open_shards(in, b, in_b, &y, err);
     if (rc == TSM_OK)
         rc = tsm_difference_run(d, x.shards, x.n, y.shards, y.n, err);
+    for (size_t i = 0; i < x.n + y.n; i++)
+        rc = tsm_shard_check(i < x.n ? x.shards[i] : y.shards[i - x.n], rc, err);
     close_shards(&x);
     close_shards(&y);
     return rc;

@@ -244,7 +244,7 @@ static int dump_tsm(struct tsm_dump *d, const char *path, struct tsm_err *err)
     bool by_key = !d->in->origins && !d->in->series;
     for (size_t i = 0; i < r->nkeys && c == TSM_OK && by_key; i++)
         c = d->in->summaries ? dump_summaries(&rows, r, i, err) : dump_key(d, &rows, r, i, err);
-    c = tsm_rowset_end(&rows, c, err);
+    c = tsm_rowset_end(&rows, tsm_reader_check(r, c, err), err);
     tsm_reader_close(r);
     return c;
 }

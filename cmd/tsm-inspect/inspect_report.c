@@ -140,6 +140,7 @@ int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err)
         c = tsm_source_open(in->fs, &s.items[i], &in->damage, &shard, err);
         if (c == TSM_OK) {
             c = tsm_report_add(r, s.items[i].db, shard, in->jobs, err);
+            c = tsm_shard_check(shard, c, err);
             tsm_shard_close(shard);
         }
     }

@@ -33,10 +33,7 @@ int tsm_pin_open(struct tsm_manifest *m, struct tsm_backup_file *f, const char *
 int tsm_pin_map(const struct tsm_fs *fs, const struct tsm_backup_file *f, struct tsm_map_file *map,
                 struct tsm_err *err)
 {
-    *map = (struct tsm_map_file){.fs = fs};
-    int e = f->size ? fs->mmap(fs->ctx, f->fd, f->size, &map->data) : 0;
-    map->size = e ? 0 : f->size;
-    return e ? tsm_err_sys(err, -e, "map %s", f->path) : TSM_OK;
+    return tsm_map_fd(fs, f->fd, f->size, f->path ? f->path : f->name, map, err);
 }
 
 bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, const char *to)
@@ -367,6 +364,7 @@ static int take_digest(const struct tsm_fs *fs, struct tsm_backup_file *f, struc
     int rc = tsm_pin_map(fs, f, &map, err);
     if (rc == TSM_OK)
         f->digest = tsm_map_digest(&map);
+    rc = tsm_map_check(&map, rc, err);
     tsm_map_close(&map);
     return rc;
 }

@@ -18,7 +18,7 @@
 #include "base/time.h"
 #include "base/url.h"
 #include "base/utf8.h"
-#include "cli/bus_error.h"
+#include "sys/bus_error.h"
 #include "cli/config.h"
 #include "cli/option_hint.h"
 #include "cli/option_value.h"

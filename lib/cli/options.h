@@ -206,8 +206,8 @@ unsigned tsm_jobs(const struct tsm_program *p);
 /* The default of a tool's --memory: 512M, or half of the cgroup's memory if that is less. */
 uint64_t tsm_tool_memory(void);
 
-/* Every program calls this first. SIGPIPE ends the program quietly, and SIGBUS with a message
- * (cli/bus_error.h). When a standard descriptor is closed it is opened again, so that no data file
+/* Every program calls this first. SIGPIPE ends the program quietly, and SIGBUS becomes damage
+ * (sys/bus_error.h). When a standard descriptor is closed it is opened again, so that no data file
  * gets descriptor 1; using it still fails. */
 void tsm_program_start(void);
 

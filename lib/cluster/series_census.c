@@ -231,7 +231,7 @@ static int count_shard(struct count *t, struct tsm_str rp, uint64_t id, struct t
     int rc = tsm_engine_read_series(e, t->database->name, rp, id, NULL, &s, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
-    rc = count_keys(t, s, err);
+    rc = tsm_shard_check(s, count_keys(t, s, err), err);
     tsm_key_room_release(&t->room);
     tsm_engine_release_shard(e, s);
     return rc;

@@ -54,6 +54,7 @@ static int search_shard(struct search *s, const struct tsm_rp *rp, uint64_t id, 
     }
     tsm_name_set_release(&names);
     tsm_arena_release(&a);
+    rc = tsm_shard_check(shard, rc, err);
     tsm_engine_release_shard(s->node->engine, shard);
     return rc;
 }

@@ -147,6 +147,8 @@ int tsm_node_answer_types(struct tsm_data_node *n, struct tsm_reservations *r,
         const struct tsm_rp *rp = db ? tsm_meta_rp(db, q.rp) : NULL;
         if (rp)
             rc = find_stored(n->engine, rp, &q, &shard, &type, err);
+        if (shard)
+            rc = tsm_shard_check(shard, rc, err);
         if (rc == TSM_OK && rp && r && type == TSM_TYPE_FREE && q.type != TSM_TYPE_FREE)
             type = reserve(n, r, rp, &q);
         tsm_buf_byte(types, type);

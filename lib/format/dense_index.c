@@ -2,7 +2,8 @@
  * format/dense_index.c: opening, checking and mending the index of a dense file, and its keys.
  *
  * Invariant: a group of a table is marked as seen only when its rows, and all rows and texts that
- * they refer to, are sound. The functions for keys rely on it.
+ * they refer to, are sound. The functions for keys rely on it for their results. They still bound
+ * what they read and write, as a page may fail after its check.
  */
 #include "format/dense_index.h"
 
@@ -22,6 +23,8 @@ const unsigned tsm_dense_columns[TSM_DENSE_TABLES] = {TSM_WORD_COLUMNS, TSM_SERI
                                                       TSM_KEY_COLUMNS, TSM_BLOCK_COLUMNS};
 
 enum { DIGEST = 8, PIECE_MIN = 4 + 1 }; /* a CRC and a byte */
+
+enum { LENGTH = 4 }; /* stands before a kept text */
 
 struct kept_group {
     _Atomic(const char *) texts[TSM_TABLE_GROUP];
@@ -146,6 +149,26 @@ size_t tsm_dense_index_mend(uint8_t *p, uint64_t index_size)
     return left;
 }
 
+/* The end of the pages is recognized by a table whose directory stops right before it. */
+uint64_t tsm_dense_index_measure(const uint8_t *p, uint64_t n)
+{
+    for (uint64_t end = 8; end + TSM_DENSE_INDEX_END <= n && end <= INT32_MAX; end++) {
+        bool before = true, adjacent = false;
+        for (size_t i = 0; i < TSM_DENSE_TABLES && before; i++) {
+            uint64_t rows = tsm_get_be32(p + end + 8 * i + 4),
+                     head = TSM_TABLE_HEAD + (uint64_t)tsm_dense_columns[i] * TSM_TABLE_COLUMN,
+                     stop = tsm_get_be32(p + end + 8 * i) +
+                            (rows + TSM_TABLE_GROUP - 1) / TSM_TABLE_GROUP * head;
+            before = rows > 0 && stop <= end;
+            adjacent |= stop == end;
+        }
+        uint64_t size = end + TSM_DENSE_INDEX_END;
+        if (before && adjacent)
+            return with_digests(size) + tsm_dense_parity_size(size);
+    }
+    return 0;
+}
+
 /* ---- opening --------------------------------------------------------------------------------- */
 
 static size_t groups_of(const struct tsm_dense_index *x, enum tsm_dense_table table)
@@ -209,41 +232,63 @@ void tsm_dense_index_close(struct tsm_dense_index *x)
 
 /* ---- the text of keys ------------------------------------------------------------------------ */
 
+static inline struct tsm_str text_at(const struct tsm_dense_index *x, uint64_t at, uint64_t n)
+{
+    return at <= x->pages.size && n <= x->pages.size - at
+               ? tsm_str((const char *)x->pages.data + at, n)
+               : TSM_STR("");
+}
+
 static inline struct tsm_str word_at(const struct tsm_dense_index *x, size_t word)
 {
     struct tsm_table_row row = tsm_dense_row(x, TSM_WORDS, word);
-    return tsm_str((const char *)x->pages.data + tsm_table_cell(row, TSM_WORD_AT),
-                   tsm_table_cell(row, TSM_WORD_SIZE));
+    return text_at(x, tsm_table_cell(row, TSM_WORD_AT), tsm_table_cell(row, TSM_WORD_SIZE));
 }
 
 /* A token is a varint: twice the count of bytes that follow, or twice a word's number plus 1. */
 static struct tsm_bytes tokens_of(const struct tsm_dense_index *x, struct tsm_table_row series)
 {
-    const uint8_t *p = x->pages.data + tsm_table_cell(series, TSM_SERIES_AT);
-    return (struct tsm_bytes){p, p + tsm_table_cell(series, TSM_SERIES_SIZE), false};
+    struct tsm_str s = text_at(x, tsm_table_cell(series, TSM_SERIES_AT),
+                               tsm_table_cell(series, TSM_SERIES_SIZE));
+    return (struct tsm_bytes){(const uint8_t *)s.p, (const uint8_t *)s.p + s.n, false};
 }
 
 static inline struct tsm_str next_token(const struct tsm_dense_index *x, struct tsm_bytes *in)
 {
     uint64_t token = tsm_bytes_uvarint(in);
-    if (token % 2)
+    if (token % 2 && !in->bad)
         return word_at(x, token / 2);
-    in->p += token / 2;
-    return tsm_str((const char *)in->p - token / 2, token / 2);
+    size_t left = (size_t)(in->end - in->p), n = token / 2 < left && !in->bad ? token / 2 : left;
+    in->p += n;
+    return tsm_str((const char *)in->p - n, n);
 }
 
-static void write_series(const struct tsm_dense_index *x, struct tsm_table_row series, char *to)
+static size_t length_of(struct tsm_table_row series)
+{
+    uint64_t n = tsm_table_cell(series, TSM_SERIES_LENGTH);
+    return n <= TSM_KEY_MAX ? n : 0;
+}
+
+/* Writes exactly n bytes. */
+static void write_series(const struct tsm_dense_index *x, struct tsm_table_row series, char *to,
+                         size_t n)
 {
     for (struct tsm_bytes in = tokens_of(x, series); in.p < in.end;) {
         struct tsm_str s = next_token(x, &in);
+        if (s.n > n)
+            break;
         memcpy(to, s.p, s.n);
         to += s.n;
+        n -= s.n;
     }
+    if (n)
+        memset(to, 0, n);
 }
 
 static uint64_t series_of(const struct tsm_dense_index *x, size_t key)
 {
-    return tsm_table_cell(tsm_dense_row(x, TSM_KEYS, key), TSM_KEY_SERIES);
+    uint64_t series = tsm_table_cell(tsm_dense_row(x, TSM_KEYS, key), TSM_KEY_SERIES);
+    return series < x->tables[TSM_SERIES].rows ? series : 0;
 }
 
 struct tsm_str tsm_dense_suffix(const struct tsm_dense_index *x, size_t key)
@@ -259,9 +304,9 @@ struct tsm_str tsm_dense_key_in(const struct tsm_dense_index *x, size_t key,
         struct tsm_table_row row = tsm_dense_row(x, TSM_SERIES, series);
         room->index = x;
         room->series = series;
-        room->length = tsm_table_cell(row, TSM_SERIES_LENGTH);
+        room->length = length_of(row);
         tsm_buf_reset(&room->text);
-        write_series(x, row, (char *)tsm_buf_room(&room->text, room->length + 1));
+        write_series(x, row, (char *)tsm_buf_room(&room->text, room->length + 1), room->length);
     }
     room->text.len = room->length;
     tsm_buf_str(&room->text, tsm_dense_suffix(x, key));
@@ -285,13 +330,12 @@ int tsm_dense_key_compare(const struct tsm_dense_index *x, size_t key, struct ts
 static struct tsm_str keep(const struct tsm_dense_index *x, _Atomic(struct kept_group *) *groups,
                            size_t i, uint64_t series, struct tsm_str suffix)
 {
-    struct tsm_table_row row = tsm_dense_row(x, TSM_SERIES, series);
-    size_t n = tsm_table_cell(row, TSM_SERIES_LENGTH), at = i % TSM_TABLE_GROUP;
+    size_t at = i % TSM_TABLE_GROUP;
     _Atomic(struct kept_group *) *place = &groups[i / TSM_TABLE_GROUP];
     struct kept_group *g = atomic_load_explicit(place, memory_order_acquire);
     const char *text = g ? atomic_load_explicit(&g->texts[at], memory_order_acquire) : NULL;
     if (text)
-        return tsm_str(text, n + suffix.n);
+        return tsm_str(text + LENGTH, tsm_get_be32((const uint8_t *)text));
     struct tsm_account *before = tsm_account_enter(NULL);
     pthread_mutex_lock(&x->kept->mutex);
     g = atomic_load_explicit(place, memory_order_relaxed);
@@ -301,15 +345,18 @@ static struct tsm_str keep(const struct tsm_dense_index *x, _Atomic(struct kept_
     }
     text = atomic_load_explicit(&g->texts[at], memory_order_relaxed);
     if (!text) {
-        char *to = tsm_arena_bytes(&x->kept->arena, n + suffix.n + 1);
-        write_series(x, row, to);
-        memcpy(to + n, suffix.p, suffix.n);
+        struct tsm_table_row row = tsm_dense_row(x, TSM_SERIES, series);
+        size_t n = length_of(row);
+        char *to = tsm_arena_bytes(&x->kept->arena, LENGTH + n + suffix.n + 1);
+        tsm_put_be32((uint8_t *)to, (uint32_t)(n + suffix.n));
+        write_series(x, row, to + LENGTH, n);
+        memcpy(to + LENGTH + n, suffix.p, suffix.n);
         text = to;
         atomic_store_explicit(&g->texts[at], text, memory_order_release);
     }
     pthread_mutex_unlock(&x->kept->mutex);
     tsm_account_enter(before);
-    return tsm_str(text, n + suffix.n);
+    return tsm_str(text + LENGTH, tsm_get_be32((const uint8_t *)text));
 }
 
 struct tsm_str tsm_dense_series(const struct tsm_dense_index *x, size_t key)

@@ -69,6 +69,9 @@ enum { TSM_DENSE_STRIPE = 32 }; /* pages of a large index for each page of parit
 uint64_t tsm_dense_parity_size(uint64_t size);
 /* XORs the pages and the checksums behind them into parity, of tsm_dense_parity_size() bytes. */
 void tsm_dense_parity_add(uint8_t *parity, const uint8_t *pages, uint64_t size);
+/* The size that the index at p was written with, which may be more or less than the n bytes that
+ * are there. 0: the end of its pages is not among them. */
+uint64_t tsm_dense_index_measure(const uint8_t *p, uint64_t n);
 /* Restores damaged pages of an index, as far as its parity allows. Returns how many are left. */
 size_t tsm_dense_index_mend(uint8_t *p, uint64_t size);
 

@@ -58,27 +58,17 @@ int tsm_spool_spill(struct tsm_spool *s, const char *beside, const char *suffix,
     return TSM_OK;
 }
 
-static void drop_view(struct tsm_spool *s)
-{
-    if (s->view)
-        s->fs->munmap(s->fs->ctx, s->view, s->viewed);
-    s->view = NULL;
-}
-
 int tsm_spool_view(struct tsm_spool *s, const uint8_t **p, struct tsm_err *err)
 {
     *p = s->bytes.data;
     if (!s->path)
         return TSM_OK;
     int rc = s->bytes.len ? tsm_spool_spill(s, NULL, NULL, err) : TSM_OK;
-    drop_view(s);
-    int e = rc == TSM_OK ? s->fs->mmap(s->fs->ctx, s->fd, s->spilled, &s->view) : 0;
-    if (e < 0) {
-        s->view = NULL;
-        rc = tsm_err_sys(err, -e, "mmap %s", s->path);
-    }
-    s->viewed = s->spilled;
-    *p = s->view;
+    rc = tsm_map_check(&s->view, rc, err);
+    tsm_map_close(&s->view);
+    if (rc == TSM_OK)
+        rc = tsm_map_fd(s->fs, s->fd, s->spilled, s->path, &s->view, err);
+    *p = s->view.data;
     return rc;
 }
 
@@ -94,7 +84,7 @@ uint64_t tsm_spool_digest(struct tsm_spool *s)
 int tsm_spool_write(const struct tsm_spool *s, struct tsm_file *to, struct tsm_err *err)
 {
     uint8_t *piece = s->spilled ? tsm_alloc(PIECE) : NULL;
-    int rc = TSM_OK;
+    int rc = tsm_map_check(&s->view, TSM_OK, err);
     for (size_t at = 0; at < s->spilled && rc == TSM_OK;) {
         size_t left = s->spilled - at;
         ssize_t n = s->fs->pread(s->fs->ctx, s->fd, piece, left < PIECE ? left : PIECE, (off_t)at);
@@ -112,7 +102,7 @@ int tsm_spool_write(const struct tsm_spool *s, struct tsm_file *to, struct tsm_e
 
 void tsm_spool_release(struct tsm_spool *s)
 {
-    drop_view(s);
+    tsm_map_close(&s->view);
     if (s->path) {
         s->fs->close(s->fs->ctx, s->fd);
         s->fs->unlink(s->fs->ctx, s->path);

@@ -13,9 +13,8 @@ struct tsm_spool {
     size_t spilled;       /* bytes before them, in the temporary file */
     char *path;           /* of the temporary file; NULL: there is none */
     int fd;
-    void *digest;        /* of the bytes in the temporary file; NULL: there are none */
-    const uint8_t *view; /* a mapping of the temporary file; NULL: none */
-    size_t viewed;       /* its size */
+    void *digest;             /* of the bytes in the temporary file; NULL: there are none */
+    struct tsm_map_file view; /* of the temporary file, or zeroed */
 };
 
 /* A zeroed spool with fs set is empty. */

@@ -59,6 +59,7 @@ struct tsm_table_row {
 
 static inline struct tsm_table_row tsm_table_row(const struct tsm_table *t, size_t row)
 {
+    row = row < t->rows ? row : 0; /* the number may come from a page that has failed */
     const uint8_t *head = t->directory + row / TSM_TABLE_GROUP * t->head;
     return (struct tsm_table_row){head + TSM_TABLE_HEAD,
                                   t->data + tsm_get_le32(head) + row % TSM_TABLE_GROUP * head[4]};

@@ -53,6 +53,7 @@ static int copy_members(struct tsm_tombstone_writer *w, struct tsm_err *err)
     else
         rc = tsm_file_write(&w->file, m.data + TSM_TOMBSTONE_HEADER, m.size - TSM_TOMBSTONE_HEADER,
                             err);
+    rc = tsm_map_check(&m, rc, err);
     tsm_map_close(&m);
     return rc;
 }

@@ -22,10 +22,8 @@
 #include "base/banned.h"
 
 enum {
-    RECORD_MIN = 2 + 1 + 1 + 2 + TSM_ENTRY_SIZE, /* a key of one byte with one entry */
-    BLOCK_MIN = CRC_SIZE + 4, /* type, length of the times, a byte of each part */
-    KEPT_KEYS = 1 << 16,      /* of a large index that is gone through */
-    DIGESTED = 4 << 20,       /* bytes at a time */
+    KEPT_KEYS = 1 << 16, /* of a large index that is gone through */
+    DIGESTED = 4 << 20,  /* bytes at a time */
 };
 
 /* The XXH3-64 of [from, from + n) of the whole file. What is large does not stay in memory. */
@@ -446,6 +444,7 @@ static int open_file(const struct tsm_fs *fs, const char *path, bool all, struct
         e = check_file(r, err);
     }
     if (e != TSM_OK) {
+        e = tsm_map_check(&r->map, e, err);
         tsm_reader_close(r);
         return e;
     }
@@ -537,6 +536,14 @@ int tsm_reader_open_unread(const struct tsm_fs *fs, const char *path, struct tsm
                            struct tsm_err *err)
 {
     return open_with_tombstones(fs, path, false, out, err);
+}
+
+int tsm_reader_check(const struct tsm_reader *r, int rc, struct tsm_err *err)
+{
+    uint64_t footer = r->size - TSM_FOOTER_SIZE;
+    if (tsm_get_be64(at_offset(r, footer)) != r->index_offset)
+        rc = corrupt(r, footer, err, "the file was cut short or overwritten while it was read");
+    return tsm_map_check(&r->map, rc, err);
 }
 
 void tsm_reader_close(struct tsm_reader *r)

@@ -7,6 +7,9 @@
  * its CRC and its content, and a summary is only given when its own checksum is right. A reader
  * never changes, so several threads may use it.
  *
+ * A page may fail after its check, and then reads as zeros. The functions for keys stay within the
+ * file, but give nonsense. Call tsm_reader_check() before a result is stored or called complete.
+ *
  * A file that was evicted to a pool is opened like any other, by the tail that it left here
  * (format/tail.h). Only its blocks are missing: tsm_reader_load() fetches them, the other functions
  * for blocks fail with TSM_EAWAY.
@@ -76,6 +79,8 @@ int tsm_reader_open_unread(const struct tsm_fs *fs, const char *path, struct tsm
 /* Checks keys [from, to), unless that has been done. TSM_ECORRUPT: the index or the list of its
  * keys is damaged. Any thread. */
 int tsm_reader_check_keys(const struct tsm_reader *r, size_t from, size_t to, struct tsm_err *err);
+/* As tsm_map_check(). Also notices a cut within the last page, which raises no signal. */
+int tsm_reader_check(const struct tsm_reader *r, int rc, struct tsm_err *err);
 void tsm_reader_close(struct tsm_reader *r); /* NULL is allowed */
 /* Reads the tombstone file again: r->tombstones has its content as it was when r was opened. The
  * list shares the keys of r. The caller releases it (tsm_tombstones_release()). */

@@ -82,8 +82,11 @@ struct tsm_range tsm_reader_times(const struct tsm_reader *r, const struct tsm_e
 {
     if (!r->dense)
         return (struct tsm_range){e->offset, 0};
-    return (struct tsm_range){e->offset - block_cell(r, e, TSM_BLOCK_TIMES_BACK),
-                              block_cell(r, e, TSM_BLOCK_TIMES_SIZE)};
+    uint64_t back = block_cell(r, e, TSM_BLOCK_TIMES_BACK),
+             size = block_cell(r, e, TSM_BLOCK_TIMES_SIZE);
+    if (back > e->offset || size > back || (back && size <= CRC_SIZE)) /* a page has failed */
+        return (struct tsm_range){0, BLOCK_MIN};
+    return (struct tsm_range){e->offset - back, size};
 }
 
 int tsm_reader_block(const struct tsm_reader *r, const struct tsm_entry *e, const uint8_t **p,

@@ -7,7 +7,11 @@
 #include "base/bytes.h"
 #include "format/tsm_reader.h"
 
-enum { CRC_SIZE = 4 };
+enum {
+    CRC_SIZE = 4,
+    RECORD_MIN = 2 + 1 + 1 + 2 + TSM_ENTRY_SIZE, /* a key of one byte with one entry */
+    BLOCK_MIN = CRC_SIZE + 4, /* type, length of the times, a byte of each part */
+};
 
 /* The byte at this offset of the whole file. An evicted file has only those behind its blocks. */
 static inline const uint8_t *at_offset(const struct tsm_reader *r, uint64_t offset)

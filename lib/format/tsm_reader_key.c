@@ -37,18 +37,23 @@ void tsm_reader_forget(const struct tsm_reader *r, size_t from, size_t to, bool 
     }
 }
 
-/* The record of key i. */
-static const uint8_t *record_at(const struct tsm_reader *r, size_t i)
+/* Numbers of a checked index are bounded again: their page may have failed since. */
+static inline uint64_t at_most(uint64_t v, uint64_t most)
 {
-    return at_offset(r, r->index_offset) + record_offset(r, i);
+    return v < most ? v : most;
+}
+
+/* Key i of a TSM file. Its type, its count and an entry fit behind it. */
+static inline struct tsm_str stored_key(const struct tsm_reader *r, size_t i)
+{
+    uint64_t last = r->index_size - RECORD_MIN, at = at_most(record_offset(r, i), last);
+    const uint8_t *p = at_offset(r, r->index_offset) + at;
+    return tsm_str((const char *)p + 2, at_most(tsm_get_be16(p), last - at + 1));
 }
 
 struct tsm_str tsm_reader_key(const struct tsm_reader *r, size_t i)
 {
-    if (r->dense)
-        return tsm_dense_key(r->dense, i);
-    const uint8_t *p = record_at(r, i);
-    return tsm_str((const char *)p + 2, tsm_get_be16(p));
+    return r->dense ? tsm_dense_key(r->dense, i) : stored_key(r, i);
 }
 
 struct tsm_str tsm_reader_key_in(const struct tsm_reader *r, size_t i, struct tsm_key_room *room)
@@ -65,6 +70,7 @@ int tsm_reader_compare(const struct tsm_reader *r, size_t i, struct tsm_str key)
 bool tsm_reader_split(const struct tsm_reader *r, size_t i, struct tsm_str *series,
                       struct tsm_str *field)
 {
+    *series = *field = TSM_STR("");
     if (!r->dense)
         return tsm_key_split(tsm_reader_key(r, i), series, field);
     if (tsm_dense_suffix(r->dense, i).n == 0)
@@ -95,24 +101,29 @@ static inline uint64_t key_cell(const struct tsm_reader *r, size_t i, size_t col
 /* The part of a key's record behind the key: type, count, entries. */
 static const uint8_t *record_of(const struct tsm_reader *r, size_t i)
 {
-    const uint8_t *p = record_at(r, i);
-    return p + 2 + tsm_get_be16(p);
+    struct tsm_str key = stored_key(r, i);
+    return (const uint8_t *)key.p + key.n;
 }
 
 enum tsm_type tsm_reader_type(const struct tsm_reader *r, size_t i)
 {
-    return (enum tsm_type)(r->dense ? key_cell(r, i, TSM_KEY_TYPE) : record_of(r, i)[0]);
+    return (enum tsm_type)at_most(r->dense ? key_cell(r, i, TSM_KEY_TYPE) : record_of(r, i)[0],
+                                  TSM_TYPES - 1);
 }
 
 size_t tsm_reader_entries(const struct tsm_reader *r, size_t i)
 {
-    return r->dense ? key_cell(r, i, TSM_KEY_BLOCKS) : tsm_get_be16(record_of(r, i) + 1);
+    size_t n = r->dense ? key_cell(r, i, TSM_KEY_BLOCKS) : tsm_get_be16(record_of(r, i) + 1);
+    return n - 1 < TSM_MAX_ENTRIES ? n : 1;
 }
 
-struct tsm_entry tsm_reader_entry(const struct tsm_reader *r, size_t i, size_t entry)
+static inline struct tsm_entry stored_entry(const struct tsm_reader *r, size_t i, size_t entry)
 {
-    if (!r->dense)
-        return get_entry(record_of(r, i) + 3 + entry * TSM_ENTRY_SIZE);
+    if (!r->dense) {
+        const uint8_t *first = record_of(r, i) + 3,
+                      *last = at_offset(r, r->index_offset + r->index_size - TSM_ENTRY_SIZE);
+        return get_entry(first + at_most(entry * TSM_ENTRY_SIZE, (uint64_t)(last - first)));
+    }
     struct tsm_table_row key = tsm_dense_row(r->dense, TSM_KEYS, i);
     uint64_t block = tsm_table_cell(key, TSM_KEY_FIRST) + entry;
     struct tsm_table_row row = tsm_dense_row(r->dense, TSM_BLOCKS, block);
@@ -123,8 +134,16 @@ struct tsm_entry tsm_reader_entry(const struct tsm_reader *r, size_t i, size_t e
         .offset = tsm_table_cell(row, TSM_BLOCK_AT),
         .size = (uint32_t)tsm_table_cell(row, TSM_BLOCK_SIZE),
         .block = (uint32_t)block,
-        .type = (enum tsm_type)tsm_table_cell(key, TSM_KEY_TYPE),
+        .type = (enum tsm_type)at_most(tsm_table_cell(key, TSM_KEY_TYPE), TSM_TYPES - 1),
     };
+}
+
+struct tsm_entry tsm_reader_entry(const struct tsm_reader *r, size_t i, size_t entry)
+{
+    struct tsm_entry e = stored_entry(r, i, entry);
+    if (e.size <= CRC_SIZE || e.offset > r->size || e.size > r->size - e.offset || e.tmin > e.tmax)
+        return (struct tsm_entry){.size = BLOCK_MIN}; /* the header, which fails as a block */
+    return e;
 }
 
 size_t tsm_reader_entry_at(const struct tsm_reader *r, size_t i, size_t from, int64_t t)
@@ -198,9 +217,10 @@ static bool dense_summary(const struct tsm_reader *r, size_t i, size_t entry, st
     uint64_t at = tsm_table_cell(row, TSM_BLOCK_SUMMARY), left = pages->size - at;
     size_t n = left < TSM_DENSE_SUMMARY_MOST ? left : TSM_DENSE_SUMMARY_MOST;
     const uint8_t *p = tsm_pages_view(pages, at, n);
-    return p && tsm_dense_summary_get(p, n, (enum tsm_type)tsm_table_cell(key, TSM_KEY_TYPE),
-                                      (int64_t)tsm_table_cell(row, TSM_BLOCK_TMIN),
-                                      tsm_table_cell(row, TSM_BLOCK_COUNT), s);
+    return p && tsm_dense_summary_get(
+                    p, n, (enum tsm_type)at_most(tsm_table_cell(key, TSM_KEY_TYPE), TSM_TYPES - 1),
+                    (int64_t)tsm_table_cell(row, TSM_BLOCK_TMIN),
+                    tsm_table_cell(row, TSM_BLOCK_COUNT), s);
 }
 
 bool tsm_reader_summary(const struct tsm_reader *r, size_t i, size_t entry, struct tsm_summary *s)
@@ -209,8 +229,10 @@ bool tsm_reader_summary(const struct tsm_reader *r, size_t i, size_t entry, stru
         return false;
     if (r->dense)
         return dense_summary(r, i, entry, s);
-    const uint8_t *record = r->summaries +
-                            (tsm_key_place_get(r->places, i).block + entry) * TSM_SUMMARY_RECORD;
+    size_t block = tsm_key_place_get(r->places, i).block + entry;
+    if (block >= r->nsummaries)
+        return false;
+    const uint8_t *record = r->summaries + block * TSM_SUMMARY_RECORD;
     return tsm_summary_get(record, tsm_reader_entry(r, i, entry).offset, s) && s->n > 0;
 }
 

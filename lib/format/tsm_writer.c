@@ -455,8 +455,7 @@ static int make_series(struct tsm_writer *w, struct tsm_err *err)
             return tsm_err_set(err, TSM_EIO, "%s: the index reads back differently", w->path);
         }
     }
-    struct tsm_map_file mapping = {w->index.fs, w->index.view, w->index.viewed};
-    tsm_tag_index_make_mapped(&keys, mapping.data ? &mapping : NULL, w->limit, &to);
+    tsm_tag_index_make_mapped(&keys, w->index.view.data ? &w->index.view : NULL, w->limit, &to);
     tsm_dense_index_close(x);
     return tsm_page_writer_end(&to);
 }

@@ -58,6 +58,7 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
         if (rc == TSM_OK)
             rc = tsm_pool_keep_pace(&f->opt, &f->due, n, err);
     }
+    rc = tsm_map_check(m, rc, err);
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);

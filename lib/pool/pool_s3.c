@@ -346,7 +346,7 @@ static int sums_of(const struct s3 *s, const struct tsm_map_file *m, struct sums
     c->EVP_EncodeBlock((unsigned char *)sums->crc, crc, CRC_SIZE);
     for (size_t i = 0; i < MD5_SIZE; i++)
         snprintf(sums->hex + 2 * i, 3, "%02x", md5[i]);
-    return TSM_OK;
+    return tsm_map_check(m, TSM_OK, err);
 }
 
 /* *again: the store knows less than was assumed. */

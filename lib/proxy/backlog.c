@@ -127,23 +127,25 @@ static int open_done(struct tsm_backlog *b, struct tsm_err *err)
 }
 
 /* The last sequence of a segment; 0: it has none. */
-static uint64_t last_of(const struct tsm_backlog *b, const struct segment *s)
+static int last_of(const struct tsm_backlog *b, const struct segment *s, uint64_t *last,
+                   struct tsm_err *err)
 {
     struct tsm_map_file map;
     char *path = path_of(b, s->number, "");
     struct tsm_wal_record record;
-    uint64_t last = 0;
+    int rc = TSM_OK;
+    *last = 0;
     if (tsm_map_open(b->opt.fs, path, &map, NULL) == TSM_OK) {
         struct tsm_wal_reader r = {.p = map.data, .len = map.size};
-        int rc;
         while ((rc = tsm_wal_next(&r, &record, NULL)) != TSM_ENOTFOUND)
             if (rc == TSM_OK)
-                last = record.sequence;
+                *last = record.sequence;
         tsm_wal_reader_release(&r);
+        rc = tsm_map_check(&map, TSM_OK, err); /* else a sequence would be used twice */
         tsm_map_close(&map);
     }
     tsm_free(path);
-    return last;
+    return rc;
 }
 
 static int find_segments(struct tsm_backlog *b, struct tsm_err *err)
@@ -168,7 +170,8 @@ static int find_segments(struct tsm_backlog *b, struct tsm_err *err)
     tsm_names_release(&names);
     b->state.last = b->state.done;
     for (size_t i = b->n; i-- > 0 && rc == TSM_OK;) {
-        uint64_t last = last_of(b, &b->segments[i]);
+        uint64_t last;
+        rc = last_of(b, &b->segments[i], &last, err);
         if (!last)
             continue;
         b->state.last = last > b->state.done ? last : b->state.done;

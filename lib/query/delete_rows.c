@@ -185,7 +185,7 @@ static int find_rows(struct finding *f, const struct tsm_database *db, struct ts
 
 static int show(void *q, const struct tsm_statement *st, struct tsm_sink *sink, struct tsm_err *err)
 {
-    return tsm_show_run(q, st, sink, err);
+    return tsm_query_ctx_check(q, tsm_show_run(q, st, sink, err), err);
 }
 
 /* *db stays NULL if the plan does not depend on the database. */

@@ -25,6 +25,7 @@
 struct counter {
     struct tsm_sink base;
     struct tsm_sink *to;
+    struct tsm_query_ctx *q;
     struct tsm_query_control *control;
     struct tsm_series_head head;
     uint64_t rows;
@@ -61,6 +62,8 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
 {
     struct counter *c = (struct counter *)s;
     int rc = tsm_control_check(c->control, 0, err);
+    if (rc == TSM_OK)
+        rc = tsm_query_ctx_poll(c->q, err);
     if (rc != TSM_OK) /* this is no error of the sink */
         return rc;
     c->rows += rows->n;
@@ -270,7 +273,7 @@ static int run_settled(struct tsm_query_ctx *q, const struct tsm_statement *st, 
     for (int64_t pause = 0;; pause += TSM_MSEC) {
         int rc = tsm_control_check(c->control, 0, err);
         if (rc == TSM_OK)
-            rc = run_statement(q, st, &c->base, err);
+            rc = tsm_query_ctx_check(q, run_statement(q, st, &c->base, err), err);
         if (rc != TSM_EMOVED || c->begun || q->opt->group || tsm_monotonic() > until)
             return rc;
         tsm_sleep(pause, NULL);
@@ -350,6 +353,7 @@ int tsm_query_run_parsed(const struct tsm_query_options *opt, const struct tsm_a
         .base = {on_statement_begin, on_series_begin, on_rows, on_series_end, on_statement_end,
                  on_message},
         .to = sink,
+        .q = &q,
         .control = opt->control,
     };
     tsm_query_ctx_init(&q, opt);

@@ -354,6 +354,8 @@ static int map_parts(struct reading *r, size_t *closed, size_t *used)
     for (size_t i = 0; i < f->nparts && rc == TSM_OK; i++) {
         struct tsm_err err = {0};
         rc = pass(r, tsm_map_open(f->fs, f->parts[i].path, &f->parts[i].map, &err), &err);
+        if (rc == TSM_OK)
+            rc = pass(r, tsm_map_probe(&f->parts[i].map, &err), &err);
         *closed += !f->parts[i].open;
         if (rc == TSM_OK && !is_blank(&f->parts[i]))
             *used = i + 1;

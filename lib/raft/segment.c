@@ -346,6 +346,7 @@ int tsm_raft_segment_open(const struct tsm_fs *fs, const char *path, tsm_raft_en
         s->cut = m.size < s->size;
         s->durable = s->last;
         find_durable(s, m.data, m.size);
+        s->cut |= tsm_map_check(&m, TSM_OK, NULL) != TSM_OK; /* zeros look like the end */
     }
     tsm_map_close(&m);
     s->fd = fs->open(fs->ctx, path, O_RDONLY, 0);

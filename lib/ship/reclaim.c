@@ -36,6 +36,8 @@ static bool add_deletes(const struct tsm_fs *fs, const struct tsm_backup_file *f
     if (fs->stat(fs->ctx, tombstone, &st) == 0 &&
         tsm_reader_open(fs, f->path, &r, NULL) == TSM_OK && r->away &&
         (dead = tsm_dead_blocks_count(r)).blocks) {
+        if (tsm_reader_check(r, TSM_OK, NULL) != TSM_OK)
+            dead = (struct tsm_dead_blocks){.blocks = dead.blocks};
         d->bytes += dead.dead_bytes + dead.cut * (r->blocks_end / dead.blocks) / 2;
         d->last = st.mtime > d->last ? st.mtime : d->last;
     }

@@ -36,6 +36,7 @@ int tsm_ship_send(struct tsm_ship *s, const struct tsm_backup_file *f, struct ts
         rc = f->fd >= 0 ? map_local(s, f, &m, err) : map_evicted(s, f, &m, err);
     if (rc == TSM_OK)
         rc = s->pool->put(s->pool, object, &m, err);
+    rc = tsm_map_check(&m, rc, err);
     tsm_map_close(&m);
     if (f->fd < 0)
         tsm_fs_remove(s->fs, tsm_ship_path(s, "fetched"), NULL); /* else the next run does */

@@ -14,9 +14,11 @@
 #include <xxhash.h>
 
 #include "base/alloc.h"
+#include "sys/bus_error.h"
 #include "base/banned.h"
 
 enum {
+    SECTOR = 4096, /* the unit in which reading fails */
     WRITE_SIZE = 1 << 20,
     /* an fsync of somebody else may have to wait for what we have written; this is not much */
     SYNC_SIZE = 8 << 20,
@@ -191,16 +193,47 @@ int tsm_map_open(const struct tsm_fs *fs, const char *path, struct tsm_map_file 
     int r = open_regular(fs, path, &fd, &size, err);
     if (r != TSM_OK)
         return r;
-    int e = size > 0 ? fs->mmap(fs->ctx, fd, size, &m->data) : 0;
+    r = tsm_map_fd(fs, fd, size, path, m, err);
     fs->close(fs->ctx, fd);
+    return r;
+}
+
+int tsm_map_fd(const struct tsm_fs *fs, int fd, size_t size, const char *path,
+               struct tsm_map_file *m, struct tsm_err *err)
+{
+    const uint8_t *data = NULL;
+    *m = (struct tsm_map_file){.fs = fs};
+    int e = size > 0 ? fs->mmap(fs->ctx, fd, size, &data) : 0;
     if (e < 0)
         return tsm_err_sys(err, -e, "map %s", path);
+    m->data = data;
     m->size = size;
+    if (data && fs->mmap == tsm_fs_posix.mmap)
+        m->watched = tsm_watch_mapping(data, size, path);
     return TSM_OK;
+}
+
+int tsm_map_check(const struct tsm_map_file *m, int rc, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    size_t failed = m->watched ? m->watched->failed : 0;
+    if (!failed)
+        return rc;
+    bool cut = err && m->fs->stat(m->fs->ctx, m->watched->path, &st) == 0 && st.size < failed;
+    return tsm_err_set(err, TSM_ECORRUPT, "%s: offset %zu: %s", m->watched->path, failed - 1,
+                       cut ? "the file was cut short while it was read" : TSM_UNREADABLE);
+}
+
+int tsm_map_probe(const struct tsm_map_file *m, struct tsm_err *err)
+{
+    for (size_t at = 0; at < m->size; at += SECTOR)
+        (void)*(const volatile uint8_t *)(m->data + at);
+    return tsm_map_check(m, TSM_OK, err);
 }
 
 void tsm_map_close(struct tsm_map_file *m)
 {
+    tsm_unwatch_mapping(m->watched);
     if (m->data)
         m->fs->munmap(m->fs->ctx, m->data, m->size);
     *m = (struct tsm_map_file){0};
@@ -224,8 +257,18 @@ uint64_t tsm_map_digest(const struct tsm_map_file *m)
         size_t n = m->size - at < PIECE ? m->size - at : PIECE;
         XXH3_64bits_update(&state, m->data + at, n);
         tsm_map_forget(m, at, at + n);
+        if (tsm_map_check(m, TSM_OK, NULL) != TSM_OK)
+            return 0;
     }
     return XXH3_64bits_digest(&state);
+}
+
+/* After EIO: whether this place is at fault, and neither the moment nor the whole disk. */
+static bool is_bad_sector(const struct tsm_fs *fs, int fd, off_t offset)
+{
+    uint8_t byte;
+    struct tsm_fs_stat st;
+    return fs->pread(fs->ctx, fd, &byte, 1, offset) == -EIO && fs->fstat(fs->ctx, fd, &st) == 0;
 }
 
 int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, struct tsm_buf *out,
@@ -242,6 +285,14 @@ int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, st
         ssize_t n = fs->pread(fs->ctx, fd, tsm_buf_room(out, STEP), STEP, offset);
         if (n == -EINTR)
             continue;
+        uint64_t left = (uint64_t)offset < size ? size - (uint64_t)offset : 0;
+        if (n == -EIO && (r != TSM_OK || (left && is_bad_sector(fs, fd, offset)))) {
+            if (r == TSM_OK)
+                r = tsm_err_set(err, TSM_ECORRUPT, "%s: offset %lld: " TSM_UNREADABLE, path,
+                                (long long)offset);
+            n = left < SECTOR ? (ssize_t)left : SECTOR;
+            memset(out->data + out->len, 0, (size_t)n);
+        }
         if (n < 0)
             r = tsm_err_sys(err, (int)-n, "read %s", path);
         if (n <= 0)

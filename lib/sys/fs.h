@@ -136,24 +136,36 @@ int tsm_file_install(struct tsm_file *f, const char *path, struct tsm_err *err);
 void tsm_file_abandon(struct tsm_file *f);
 
 /* A whole file, mapped for reading. TSM_ECORRUPT when it is not a regular file. An empty file gives
- * data NULL and size 0. Nobody may truncate a file while it is mapped; tsmkit never does. */
+ * data NULL and size 0. A page that cannot be read turns into zeros (sys/bus_error.h). */
 struct tsm_map_file {
     const struct tsm_fs *fs;
     const uint8_t *data;
     size_t size;
+    struct tsm_watched *watched; /* NULL: no page can fail */
 };
+
+#define TSM_UNREADABLE "input/output error" /* ends the message about a bad sector */
 
 int tsm_map_open(const struct tsm_fs *fs, const char *path, struct tsm_map_file *m,
                  struct tsm_err *err);
+/* The same for the first bytes of an open file. path is for messages. */
+int tsm_map_fd(const struct tsm_fs *fs, int fd, size_t size, const char *path,
+               struct tsm_map_file *m, struct tsm_err *err);
+/* Call it after reading, with the result so far. TSM_ECORRUPT, which names the file: a page has
+ * failed since the file was mapped, so that the result means nothing. Else rc. */
+int tsm_map_check(const struct tsm_map_file *m, int rc, struct tsm_err *err);
+/* Reads every page, and then checks. */
+int tsm_map_probe(const struct tsm_map_file *m, struct tsm_err *err);
 void tsm_map_close(struct tsm_map_file *m);
 /* The bytes of [from, to) will hardly be read again: their pages no longer count as memory of this
  * process. */
 void tsm_map_forget(const struct tsm_map_file *m, uint64_t from, uint64_t to);
-/* The XXH3-64 of the whole content, of which no page stays in memory for it. */
+/* The XXH3-64 of the whole content, of which no page stays in memory for it. 0: a page has failed;
+ * tsm_map_check() gives the message. */
 uint64_t tsm_map_digest(const struct tsm_map_file *m);
 
 /* Reads a whole file of at most limit bytes (TSM_ELIMIT beyond) into out. TSM_ECORRUPT when it is
- * not a regular file. */
+ * not a regular file, or has bad sectors: out then has zeros in their place. */
 int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, struct tsm_buf *out,
                      struct tsm_err *err);
 /* Writes bytes to path + ".tmp", fsyncs, renames to path, fsyncs the directory. */

@@ -103,8 +103,9 @@ static int add_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
     for (size_t i = 0; i < shard->nkeys; i++)
         tsm_key_cost(shard, i, INT64_MIN, INT64_MAX, size_of(s, tsm_shard_key_in(shard, i, &room)));
     tsm_key_room_release(&room);
+    rc = tsm_shard_check(shard, rc, err);
     tsm_engine_release_shard(e, shard);
-    return TSM_OK;
+    return rc;
 }
 
 static int pack_database(struct tsm_engine *e, const struct tsm_database *db, struct tsm_buf *out,

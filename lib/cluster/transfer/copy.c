@@ -297,8 +297,9 @@ static int read_piece(const struct tsm_copies *c, const struct tsm_backup_file *
         uint64_t left = map.size - piece->offset;
         tsm_buf_add(out, map.data + piece->offset, left < MOST ? (size_t)left : MOST);
     }
+    rc = tsm_map_check(&map, rc, err);
     tsm_map_close(&map);
-    return TSM_OK;
+    return rc;
 }
 
 int tsm_copies_read(struct tsm_copies *c, const struct tsm_copy_piece *piece, struct tsm_buf *out,

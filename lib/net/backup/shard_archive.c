@@ -113,7 +113,7 @@ static int rewrite(struct writer *w, struct tsm_backup_file *f, struct tsm_err *
     if (rc == TSM_OK)
         rc = tsm_reader_open_bare(w->fs, whole, &r, err);
     if (rc == TSM_OK)
-        rc = copy_blocks(w, r, part, err);
+        rc = tsm_reader_check(r, copy_blocks(w, r, part, err), err);
     tsm_manifest_close(&w->list, f);
     if (rc == TSM_OK && tsm_fs_exists(w->fs, part))
         rc = tsm_pin_open(&w->list, f, part, &st, err);

@@ -284,7 +284,7 @@ static int check_target(struct deletion *d, struct target *t)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     find_fields(d, t, s);
     start_target(d, t);
-    rc = check_series(d, s);
+    rc = tsm_shard_check(s, check_series(d, s), d->err);
     place->close_shard(place->ctx, s);
     return rc;
 }

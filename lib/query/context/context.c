@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "query/context/access.h"
 #include "store/read/ahead.h"
+#include "sys/bus_error.h"
 
 #include "base/banned.h"
 
@@ -44,6 +45,22 @@ void tsm_query_ctx_release(struct tsm_query_ctx *q)
     tsm_query_ctx_forget(q);
     tsm_free(q->open);
     *q = (struct tsm_query_ctx){0};
+}
+
+int tsm_query_ctx_check(const struct tsm_query_ctx *q, int rc, struct tsm_err *err)
+{
+    for (size_t i = 0; i < q->nopen; i++)
+        rc = tsm_shard_check(q->open[i], rc, err);
+    return rc;
+}
+
+int tsm_query_ctx_poll(struct tsm_query_ctx *q, struct tsm_err *err)
+{
+    uint64_t errors = tsm_bus_errors();
+    int rc = errors == q->bus_errors ? TSM_OK : tsm_query_ctx_check(q, TSM_OK, err);
+    if (rc == TSM_OK)
+        q->bus_errors = errors;
+    return rc;
 }
 
 int tsm_query_ctx_meta(struct tsm_query_ctx *q, struct tsm_err *err)
@@ -133,6 +150,7 @@ static void remember(struct tsm_query_ctx *q, struct tsm_shard *s)
     TSM_GROW(q->open, q->nopen + 1, q->capopen);
     tsm_finder_add(&q->open_finder, s->id, (uint32_t)q->nopen);
     q->open[q->nopen++] = s;
+    q->bus_errors = 0;
     if (!q->remote && (q->remote = tsm_shard_remote(s))) {
         tsm_remote_hold(q->remote);
         tsm_remote_retry(q->remote);

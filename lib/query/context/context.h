@@ -24,11 +24,17 @@ struct tsm_query_ctx {
     /* For EXPLAIN ANALYZE: the monotonic time when planning ended and reading began. The first
      * SELECT that finds 0 here sets it. */
     int64_t planned;
+    uint64_t bus_errors; /* tsm_bus_errors() when all open shards were last found intact */
 };
 
 /* opt must have a backend or loose files. */
 void tsm_query_ctx_init(struct tsm_query_ctx *q, const struct tsm_query_options *opt);
 void tsm_query_ctx_release(struct tsm_query_ctx *q);
+
+/* tsm_shard_check() of all open shards. */
+int tsm_query_ctx_check(const struct tsm_query_ctx *q, int rc, struct tsm_err *err);
+/* The same before each part of an answer: it costs nothing until some page fails. */
+int tsm_query_ctx_poll(struct tsm_query_ctx *q, struct tsm_err *err);
 
 /* Reads meta.db, unless it has been read already. Does nothing over loose files. */
 int tsm_query_ctx_meta(struct tsm_query_ctx *q, struct tsm_err *err);

@@ -34,7 +34,7 @@ int tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct t
     if (!code)
         code = tsm_compile(&arena, s, q->opt->now, &c, err);
     if (!code)
-        code = tsm_run_select(q, &c, sink, err);
+        code = tsm_query_ctx_check(q, tsm_run_select(q, &c, sink, err), err);
     tsm_arena_release(&arena);
     return code;
 }

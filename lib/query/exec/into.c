@@ -83,7 +83,7 @@ static int flush(struct into *w, struct tsm_err *err)
     const struct tsm_backend *b = w->q->backend;
     if (w->points.n == 0 && !w->refused)
         return TSM_OK;
-    int rc = need_policy(w, err);
+    int rc = tsm_query_ctx_check(w->q, need_policy(w, err), err);
     if (rc == TSM_OK && w->points.n)
         rc = b->write(b->ctx, w->database, w->rp, &w->points, on_reject, w, err);
     if (rc == TSM_OK && w->refused)

@@ -261,6 +261,7 @@ int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str questi
     tsm_query_ctx_init(&q, opt);
     int code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink,
                       err);
+    code = tsm_query_ctx_check(&q, code, err);
     tsm_query_ctx_release(&q);
     return code;
 }

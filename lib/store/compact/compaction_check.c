@@ -348,6 +348,9 @@ int tsm_compaction_check(const struct tsm_fs *fs, const char *dir, const struct 
         rc = c->action == TSM_COMPACTION_MERGE  ? check_merge(&k)
              : c->action == TSM_COMPACTION_MOVE ? check_move(&k)
                                                 : check_drop(&k);
+    for (size_t i = 0; i < k.v.set.n; i++)
+        if (k.v.set.files[i].reader)
+            rc = tsm_reader_check(k.v.set.files[i].reader, rc, err);
     tsm_free(k.in);
     tsm_compaction_view_release(&k.v);
     return rc;

@@ -193,7 +193,7 @@ static int install_outputs(struct job *j, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_edit_announce(&edit, err);
     if (rc == TSM_OK)
-        rc = tsm_compaction_carry_deletes(j->inputs, outputs, err);
+        rc = tsm_shard_check(j->inputs, tsm_compaction_carry_deletes(j->inputs, outputs, err), err);
     if (rc == TSM_OK)
         rc = tsm_outputs_install(outputs, err);
     rc = tsm_edit_record(&edit, rc, err);
@@ -241,7 +241,9 @@ static int run_merge(struct job *j, struct tsm_err *err)
                     .max_size = run->max_size,
                     .dense = j->c->dense},
     };
-    rc = tsm_merge_write(&j->merge, err);
+    rc = tsm_shard_check(j->inputs, tsm_merge_write(&j->merge, err), err);
+    for (size_t i = 0; i < j->fences.n; i++)
+        rc = tsm_reader_check(j->fences.files[i], rc, err);
     if (rc == TSM_OK)
         rc = check_guard(j, err);
     if (rc == TSM_OK)
@@ -307,6 +309,7 @@ static int check_dead(const struct job *j, const char *path, uint64_t *points, s
         }
     }
     tsm_scan_free(scan);
+    rc = tsm_shard_check(s, rc, err);
     tsm_shard_close(s);
     return rc;
 }

@@ -251,6 +251,8 @@ int tsm_merge_verify(struct tsm_merge *m, const char *path, struct tsm_err *err)
         rc = check_order(m, r, err);
     m->out_points += v.points;
     tsm_free(v.tasks);
+    if (tsm_reader_check(r, TSM_OK, err) != TSM_OK)
+        rc = tsm_err_wrap(err, TSM_EIO, "what was written does not check");
     tsm_reader_close(r);
     return rc;
 }

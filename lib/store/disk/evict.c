@@ -124,6 +124,7 @@ int tsm_evict(const struct tsm_fs *fs, const char *path, const struct tsm_remote
         struct tsm_str bytes = tsm_str((const char *)r->map.data + r->blocks_end, left);
         rc = tsm_evict_write_tail(fs, path, &tail, bytes, err);
     }
+    rc = tsm_reader_check(r, rc, err);
     tsm_reader_close(r);
     if (rc != TSM_OK || !is_worth)
         return rc;

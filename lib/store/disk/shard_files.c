@@ -110,6 +110,11 @@ static int look_at(const struct tsm_fs *fs, struct tsm_shard_files *s, struct ts
      * compaction left. */
     for (size_t i = 0; i < r->norigins; i++)
         take_generation(s, r->origins[i].name.generation);
+    if (tsm_reader_check(r, TSM_OK, &cause) != TSM_OK) {
+        if (damage)
+            damage(ctx, cause.msg);
+        s->damaged = true;
+    }
     tsm_reader_close(r);
     return TSM_OK;
 }

@@ -227,8 +227,9 @@ static int open_newest(const struct tsm_fs *fs, const char *dir, const uint32_t 
         if (rc != TSM_OK)
             break;
         survey(m.data, m.size, sequence, &end);
+        rc = tsm_map_check(&m, rc, err);
         tsm_map_close(&m);
-        if (i + 1 < n)
+        if (rc != TSM_OK || i + 1 < n)
             continue;
         rc = open_segment(fs, dir, numbers[i], 0, newest, err);
         newest->end = end;

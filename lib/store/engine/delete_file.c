@@ -321,6 +321,7 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
     tsm_free(w.pieces);
     tsm_buf_release(&w.plain);
     tsm_buf_release(&w.members);
+    rc = tsm_reader_check(r, rc, err);
     tsm_reader_close(r);
     return rc;
 }

@@ -67,6 +67,8 @@ static int remove_from_file(struct tsm_engine *e, const struct tsm_engine_shard 
             tsm_tombstones_add(&all, d->key, d->tmin, d->tmax);
         any |= found;
     }
+    if (rc == TSM_OK)
+        rc = tsm_reader_check(r, rc, err);
     if (rc == TSM_OK && any) {
         tsm_tombstones_sort(&all);
         const char *paths[] = {beside};

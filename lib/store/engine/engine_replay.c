@@ -128,8 +128,12 @@ static int replay_segment(struct replay *r, size_t i, struct tsm_err *err)
     }
     if (rc != TSM_OK && err)
         *err = cause;
-    if (rc == TSM_OK && reader.torn)
+    if (tsm_map_check(&m, TSM_OK, NULL) != TSM_OK) { /* zeros look like the end */
+        warn(r, "%s: %s", TSM_UNREADABLE);
+        r->damaged[i] = true;
+    } else if (rc == TSM_OK && reader.torn) {
         warn(r, "%s: the last record is unfinished%s", ", as its writer was killed");
+    }
     tsm_wal_reader_release(&reader);
     tsm_map_close(&m);
     return rc;

@@ -182,12 +182,14 @@ static int read_file(struct tsm_shard_flush *s, struct tsm_file_name name, struc
     tsm_free(path);
     if (rc == TSM_OK) {
         walk_file(s, r);
+        rc = tsm_reader_check(r, rc, &cause);
         tsm_reader_close(r);
-    } else if (rc == TSM_ECORRUPT) {
+    }
+    if (rc == TSM_ECORRUPT) {
         s->f->damage(s->f->ctx, cause.msg);
         files->damaged = true;
         rc = TSM_OK;
-    } else if (err) {
+    } else if (rc != TSM_OK && err) {
         *err = cause;
     }
     return rc;

@@ -83,8 +83,9 @@ static int add_source(struct tsm_page_reader *p, uint64_t id, struct tsm_err *er
     size_t first = r->from.key.n ? tsm_shard_seek(s.shard, r->from.key, &found) : 0;
     s.key = first > s.key ? first : s.key;
     if (s.key >= s.end) {
+        rc = tsm_shard_check(s.shard, rc, err);
         tsm_engine_release_shard(p->engine, s.shard);
-        return TSM_OK;
+        return rc;
     }
     if (r->want != TSM_WANT_CHECK && s.end - s.key > KEYS_MOST) {
         s.end = s.key + KEYS_MOST;
@@ -294,6 +295,8 @@ int tsm_page_read(struct tsm_page_reader *p, struct tsm_portion_page *page, stru
     int rc = TSM_OK;
     for (struct tsm_str key; rc == TSM_OK && (key = next_key(p)).n;)
         rc = read_key(p, key, err);
+    for (size_t i = 0; i < p->n; i++)
+        rc = tsm_shard_check(p->sources[i].shard, rc, err);
     p->record.body = tsm_buf_view(&p->blocks);
     if (rc == TSM_OK && p->blocks.len)
         tsm_portion_record_pack(&p->records, &p->record);

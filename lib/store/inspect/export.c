@@ -275,7 +275,7 @@ static int write_text(void *ctx, size_t number, void *slot, struct tsm_err *err)
     struct text *t = slot;
     run->e->lines += t->nlines;
     run->e->values += t->nvalues;
-    int r = TSM_OK;
+    int r = tsm_shard_check(run->shard, TSM_OK, err);
     for (size_t i = 0; i < t->nmisfits && r == TSM_OK; i++) {
         struct tsm_err why;
         tsm_line_misfit(t->misfits[i].series, &why);
@@ -410,5 +410,5 @@ int tsm_export_shard(struct tsm_export *e, const struct tsm_shard *shard, struct
     int r = run.n ? tsm_parallel_run(&p, err) : TSM_OK;
     free_workers(&run, jobs);
     tsm_free(run.slices);
-    return r;
+    return tsm_shard_check(shard, r, err);
 }

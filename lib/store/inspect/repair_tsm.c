@@ -274,12 +274,15 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
     struct tsm_buf bytes = {0};
     struct tsm_tombstones sound;
     struct tsm_err failure = {0};
-    int rc = tsm_tombstones_bytes(r->fs, path, &bytes, err);
-    if (rc != TSM_OK) {
+    int rc = tsm_tombstones_bytes(r->fs, path, &bytes, &failure);
+    *damaged = rc == TSM_ECORRUPT && bytes.len; /* it has bad sectors */
+    if (rc != TSM_OK && !*damaged) {
         tsm_buf_release(&bytes);
-        return rc;
+        return tsm_err_set(err, rc, "%s", failure.msg);
     }
-    *damaged = tsm_tombstones_decode(path, bytes.data, bytes.len, NULL, &sound, &failure) != TSM_OK;
+    if (!*damaged)
+        *damaged = tsm_tombstones_decode(path, bytes.data, bytes.len, NULL, &sound, &failure) !=
+                   TSM_OK;
     if (!*damaged)
         tsm_tombstones_release(&sound);
     if (!*damaged || !act) {
@@ -287,6 +290,7 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
         return TSM_OK;
     }
     struct tombstones t = {0};
+    rc = TSM_OK;
     salvage_tombstones(&bytes, &t);
     const char *cause = failure.msg;
     size_t n = strlen(path);

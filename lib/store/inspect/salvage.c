@@ -695,6 +695,9 @@ int tsm_salvage_open(const struct tsm_fs *fs, const char *path,
         tsm_reader_close(r);
         return rc;
     }
+    /* From here on bad pages are zeros, also for write(2), which raises no signal. */
+    if (tsm_map_probe(&s->map, &failure) != TSM_OK)
+        set_cause(s, path, failure.msg);
     struct finder f = {.s = s,
                        .file = s->map.data,
                        .size = s->map.size,

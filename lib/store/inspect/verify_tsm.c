@@ -300,6 +300,11 @@ int tsm_verify_blocks(struct tsm_verify *v, struct tsm_reader *const *files, siz
     };
     if (r == TSM_OK && run.ntasks)
         r = tsm_parallel_run(&p, err);
+    for (size_t i = 0; i < n && r == TSM_OK; i++) {
+        struct tsm_err damage;
+        if (tsm_reader_check(files[i], TSM_OK, &damage) != TSM_OK)
+            r = tsm_verify_failure(v, &damage, err);
+    }
     for (unsigned i = 0; i < jobs; i++)
         tsm_values_release(&run.columns[i]);
     tsm_free(run.columns);

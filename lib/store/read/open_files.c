@@ -113,6 +113,22 @@ static bool is_same(const struct state *a, const struct state *b)
            a->tombstones_mtime == b->tombstones_mtime;
 }
 
+/* Such a file is opened again for the next reader: it may be restored in place, and a query that
+ * needs none of its bad pages can be answered. */
+static bool had_read_error(const struct tsm_open_file *f)
+{
+    return f->reader ? tsm_reader_check(f->reader, TSM_OK, NULL) != TSM_OK
+                     : strstr(f->fault, TSM_UNREADABLE) != NULL;
+}
+
+static bool are_intact(const struct tsm_open_files *o)
+{
+    for (size_t i = 0; i < o->nopened; i++)
+        if (!o->opened[i]->reader || had_read_error(o->opened[i]))
+            return false;
+    return true;
+}
+
 static struct tsm_open_file *find_file(const struct tsm_open_files *old, struct tsm_file_name name)
 {
     for (size_t i = 0; old && i < old->nopened; i++)
@@ -130,7 +146,7 @@ static int open_file(const struct tsm_fs *fs, const char *path, const struct lis
     if (rc != TSM_OK)
         return rc;
     struct tsm_open_file *f = find_file(old, l->name);
-    if (f && is_same(&f->state, &state)) {
+    if (f && is_same(&f->state, &state) && !had_read_error(f)) {
         atomic_fetch_add(&f->shares, 1);
         *out = f;
         return TSM_OK;
@@ -244,7 +260,7 @@ bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
         return false;
     if (o->missing)
         return e == -ENOENT;
-    return e == 0 && st.mtime == o->mtime && o->mtime < o->listed - CLOCK_TICK;
+    return e == 0 && st.mtime == o->mtime && o->mtime < o->listed - CLOCK_TICK && are_intact(o);
 }
 
 /* ---- the union of their keys ---- */
@@ -334,7 +350,7 @@ int tsm_open_files_open(const struct tsm_fs *fs, const char *dir, const struct t
         atomic_store(&(*now)->unread, true);
         return TSM_OK;
     }
-    if (!asked || !tsm_open_files_unite_over(old, *now))
+    if (!asked || !are_intact(old) || !tsm_open_files_unite_over(old, *now))
         rc = unite(*now, err);
     count_bytes(*now);
     if (rc != TSM_OK) {

@@ -48,6 +48,16 @@ void tsm_shard_close(struct tsm_shard *s)
     tsm_free(s);
 }
 
+int tsm_shard_check(const struct tsm_shard *s, int rc, struct tsm_err *err)
+{
+    struct tsm_err cause;
+    for (uint32_t i = 0; i < s->nfiles; i++)
+        if (tsm_reader_check(s->files[i], TSM_OK, &cause) != TSM_OK &&
+            tsm_reported_pass(s->reported, i, UINT64_MAX, s->damage, &cause) != TSM_OK)
+            return tsm_err_set(err, TSM_ECORRUPT, "%s", cause.msg);
+    return rc;
+}
+
 /* Opens one more file behind the others; a damaged one may be left out. */
 static int add_file(struct tsm_shard *s, const struct tsm_fs *fs, const char *path,
                     struct tsm_err *err)

@@ -71,6 +71,8 @@ int tsm_shard_open_unread(const struct tsm_fs *fs, const char *path, const char 
 int tsm_shard_open_files_unread(const struct tsm_fs *fs, char *const *paths, size_t n,
                                 const struct tsm_damage *damage, struct tsm_shard **s,
                                 struct tsm_err *err);
+/* tsm_reader_check() of all its files. If s->damage allows it, a failure is only reported. */
+int tsm_shard_check(const struct tsm_shard *s, int rc, struct tsm_err *err);
 void tsm_shard_close(struct tsm_shard *s); /* NULL is allowed */
 
 /* As the functions of format/tsm_reader.h with these names. Texts live as long as the shard. */

@@ -1,0 +1,29 @@
+/*
+ * sys/bus_error.h: keeps the process running when a page of a mapped file cannot be read, because
+ * the disk fails or somebody has cut the file.
+ *
+ * The kernel then sends SIGBUS. The handler notes the failure, and maps zeros in place of the page.
+ * So the user of a mapping calls tsm_map_check() before it relies on what it has read.
+ */
+#ifndef TSM_SYS_BUS_ERROR_H
+#define TSM_SYS_BUS_ERROR_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+/* A mapping that the handler knows. A fault anywhere else still kills the process. */
+struct tsm_watched {
+    struct tsm_watched *next, **link;
+    const uint8_t *data;
+    size_t size;
+    _Atomic size_t failed; /* 1 + the offset of the first page that failed; 0: none */
+    char path[];
+};
+
+void tsm_catch_bus_errors(void);
+struct tsm_watched *tsm_watch_mapping(const uint8_t *data, size_t size, const char *path);
+void tsm_unwatch_mapping(struct tsm_watched *w); /* NULL is allowed */
+/* Pages that have failed in this process. Loops check their mappings only when it has risen. */
+uint64_t tsm_bus_errors(void);
+
+#endif
