@@ -147,6 +147,22 @@ static void a_bit_outside_the_blocks_loses_nothing(void **state)
     }
 }
 
+static void another_length_loses_nothing(void **state)
+{
+    static const int more[] = {-300, -9, -8, -7, -1, 1, 7, 8, 9, 511, 3 * SECTOR};
+    (void)state;
+    for (size_t series = 4; series < 2000; series *= 16) {
+        make_file(series);
+        for (size_t i = 0; i < 2 * (sizeof more / sizeof *more); i++) {
+            fresh_copy();
+            memset(tsm_buf_room(&damaged, (size_t)3 * SECTOR), i % 2 ? 0 : 'x', (size_t)3 * SECTOR);
+            damaged.len += (size_t)more[i / 2];
+            store();
+            assert_salvaged(0);
+        }
+    }
+}
+
 /* An index of one to two pages has a copy as its parity. The others have stripes. */
 static void a_zeroed_sector_of_the_index_loses_nothing(void **state)
 {
@@ -276,6 +292,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(every_changed_byte_is_noticed),
         TEST(every_truncation_is_noticed),
+        TEST(another_length_loses_nothing),
         TEST(a_damaged_page_fails_only_its_keys),
         TEST(a_bit_outside_the_blocks_loses_nothing),
         TEST(a_zeroed_sector_of_the_index_loses_nothing),

@@ -21,21 +21,30 @@ bool tsm_is_dense_file(const struct tsm_map_file *map)
            (magic != TSM_MAGIC && at && tsm_index_is_dense(map->data + at, map->size - at));
 }
 
-/* NULL: the index is not at this offset, or too damaged. */
-static struct tsm_dense_index *try_at(const struct tsm_map_file *map, uint64_t at,
-                                      struct tsm_buf *index)
+/* NULL: the index has another offset or size, or is too damaged. */
+static struct tsm_dense_index *try_size(const struct tsm_map_file *map, uint64_t at, uint64_t size,
+                                        struct tsm_buf *index)
 {
-    uint64_t size = map->size - TSM_FOOTER_SIZE - at;
-    if (size > INT32_MAX)
+    if (size == 0 || size > INT32_MAX)
         return NULL;
     tsm_buf_reset(index);
-    tsm_buf_add(index, map->data + at, size);
+    memset(tsm_buf_room(index, size), 0, size);
+    tsm_buf_add(index, map->data + at, size < map->size - at ? size : map->size - at);
     tsm_dense_index_mend(index->data, size);
     struct tsm_dense_index *x = tsm_dense_index_open(index->data, size);
     if (x && x->blocks_end < at)
         return x;
     tsm_dense_index_close(x);
     return NULL;
+}
+
+/* The index ends at the footer, unless the file was cut or extended. */
+static struct tsm_dense_index *try_at(const struct tsm_map_file *map, uint64_t at,
+                                      struct tsm_buf *index)
+{
+    uint64_t left = map->size - at;
+    struct tsm_dense_index *x = try_size(map, at, left - TSM_FOOTER_SIZE, index);
+    return x ? x : try_size(map, at, tsm_dense_index_measure(map->data + at, left), index);
 }
 
 struct tsm_reader *tsm_mend_dense_file(const struct tsm_map_file *map, const char *path,
