@@ -411,11 +411,13 @@ uninstall:
 	[ ! -d $(CONFIGURATION) ] || rmdir --ignore-fail-on-non-empty $(CONFIGURATION)
 
 # Packages for the Debian that this runs on, in build-deb. Names have its number, so that a newer Debian's replace them.
+# For dpkg 1.0~dev comes before 1.0, and a native package has no hyphen.
+DEB_VERSION = $(subst -,~,$(VERSION))
 DEB_SOURCE = build-deb/tsmkit-$(VERSION)
 deb: deps-deb
 	rm -rf build-deb && mkdir -p $(DEB_SOURCE)
 	tar -c --exclude='./build*' --exclude=./.git --exclude=node_modules . | tar -x -C $(DEB_SOURCE)
-	sed -i "1s/(.*)/($(VERSION)~deb$$(. /etc/os-release && echo $$VERSION_ID))/" $(DEB_SOURCE)/debian/changelog
+	sed -i "1s/(.*)/($(DEB_VERSION)~deb$$(. /etc/os-release && echo $$VERSION_ID))/" $(DEB_SOURCE)/debian/changelog
 	cd $(DEB_SOURCE) && dpkg-buildpackage --build=binary --unsigned-changes $(if $(LIBRAFT),--no-check-builddeps)
 	rm -rf $(DEB_SOURCE)
 	lintian --fail-on error,warning build-deb/*.changes

@@ -34,8 +34,8 @@ programs() {
                 interop/{http,ddl,access,releases}.test
             programs unit | grep -vE "/test_($SLOW_UNITS)$"
             ;;
-        lifecycle) printf '%s\n' lifecycle/{sites,clusters,disks,cluster-disks,upgrade} ;;
-        lifecycle/sites | lifecycle/clusters | lifecycle/upgrade) echo "$name" ;;
+        lifecycle) printf '%s\n' lifecycle/{sites,clusters,disks,cluster-disks,upgrade,upgrade-before-last} ;;
+        lifecycle/sites | lifecycle/clusters | lifecycle/upgrade | lifecycle/upgrade-before-last) echo "$name" ;;
         lifecycle/disks | lifecycle/cluster-disks) echo "$name" ;;
         lint | growth | unit/test_* | */*.bats | */*.test) echo "$name" ;;
         *) echo "tests/run.sh: no suite named '$name'" >&2 && return 2 ;;
@@ -54,6 +54,9 @@ start() {
     lifecycle/disks) set -- python3 tests/lifecycle/run.py --disks --each-once --pools folder ;;
     lifecycle/cluster-disks) set -- python3 tests/lifecycle/run.py --disks --each-once --clusters ;;
     lifecycle/upgrade) set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' ;;
+    lifecycle/upgrade-before-last)
+        set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' --last "$BUILD/torture/before-last"
+        ;;
     lint) set -- bash tests/lint.sh ;;
     growth) set -- build-fuzz/growth ;;
     fuzz) set -- bash tests/fuzz/short.sh ;;

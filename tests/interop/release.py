@@ -30,7 +30,9 @@ PATHS = """/ /query /write /ping /status /health /metrics /debug/vars /debug/req
     /api/v1/prom/read /cluster/status /cluster/meta /cluster/lead /cluster/vote /cluster/remove
     /cluster/copy /cluster/compact /cluster/map /cluster/change /cluster/tap /cluster/files
     /source /cluster/read-object /cluster/store-add /cluster/store-remove /proxy/status
-    /proxy/look /objects /objects/a /scan"""
+    /proxy/look /objects /objects/a /scan /api/v2/buckets/a /cluster/backup /cluster/dense
+    /cluster/enrol /cluster/is-group /cluster/portion-change /cluster/portion-read /cluster/revoke
+    /cluster/sizes /cluster/strays /cluster/types /proxy/fill /proxy/mark"""
 
 
 def run(programs, name, *arguments, text=""):
@@ -168,6 +170,19 @@ def store_in_pool(programs, work):
         assert list(work.rglob("*.tail"))
 
 
+def store_dense(programs, work):
+    """A directory, an evicted one, and each kind of backup of that."""
+    (work / "dense-pool").mkdir()
+    ship = ["--to", f"file://{work}/dense-pool", "-d", work / "dense-evicted"]
+    shutil.copytree(work / "loaded", work / "dense", ignore=shutil.ignore_patterns("ship"))
+    run(programs, "tsm-compact", "-d", work / "dense", "--cold", "0", "--dense", "all")
+    shutil.copytree(work / "dense", work / "dense-evicted", symlinks=True)
+    run(programs, "tsm-ship", *ship, "--evict")
+    assert list((work / "dense-evicted/data/db").rglob("*.tail"))
+    run(programs, "tsm-ship", *ship, "--backup", "monday")
+    run(programs, "tsm-cluster", "-d", work / "dense-evicted", "backup", work / "dense-backup")
+
+
 def record(programs, version):
     work, to = Path("/var/tmp/tsmkit-release"), HERE / "releases" / version
     (work / "servers").mkdir(parents=True)
@@ -179,6 +194,8 @@ def record(programs, version):
         store_by_daemons(programs, work)
         if (programs / "tsm-ship").exists():
             store_in_pool(programs, work)
+        if "dense" in options(programs, "tsm-compact"):
+            store_dense(programs, work)
         names = sorted(path.name for path in work.iterdir() if path.is_dir())
         subprocess.run(["tar", "-cJf", f"{to}.tar.xz", "--hard-dereference", "--exclude=*.sock",
                         "--numeric-owner", "-C", work, *names], check=True)

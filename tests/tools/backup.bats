@@ -302,8 +302,8 @@ all_kinds() {
     tsm-inspect verify pool
 }
 
-@test "directories, pools and backups of the last release open whole" {
-    need_last
+@test "directories, pools and backups of release 0.3.0 open whole" {
+    need_last before-last
     weeks 0 2 m plant
     points data >all
     find data -name '*.tsm' -exec touch -d '3 days ago' {} +

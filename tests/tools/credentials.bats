@@ -227,12 +227,12 @@ says_fail() {
     grep 'current users are not known' body
 }
 
-@test "a group of the last release is served by the password, and enrols after its upgrade" {
-    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip "the last release is not built"
+@test "a group of release 0.3.0 is served by the password, and enrols after its upgrade" {
+    [ -x "$BUILD/torture/before-last/tsm-raftd" ] || skip "release 0.3.0 is not built"
     first_group
     stop 0
     node 0 --auth --map "$(at 0)"
-    PATH=$BUILD/torture/last:$PATH node 1 --auth --map "$(at 0)"
+    PATH=$BUILD/torture/before-last:$PATH node 1 --auth --map "$(at 0)"
     wait_until cluster place x.m 2
     TSM_PASSWORD=word proxy -u boss
     wait_until id_of 2

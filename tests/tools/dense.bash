@@ -57,10 +57,7 @@ sums() {
     (cd "$1" && find data meta ! -name '*lock' -printf '%p %y %l\n' -type f -exec md5sum {} + | sort)
 }
 
-need_last() {
-    last=$BUILD/torture/last
-    [ -x "$last/tsm-raftd" ] || skip 'needs make releases'
-    if "$last/tsm-compact" --help | grep -q -e --dense; then
-        skip 'the last release has dense files'
-    fi
+need_0_3_0() {
+    old=$BUILD/torture/before-last
+    [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
 }

@@ -485,21 +485,21 @@ killed() {
     unchanged
 }
 
-@test "the last release restores no backup with dense files, and leaves it sound" {
-    need_last
+@test "release 0.3.0 restores no backup with dense files, and leaves it sound" {
+    need_0_3_0
     mixed
     folder -q -d data --backup b
     tsm-cluster -q -d data backup backup
     find pool backup -type f -exec md5sum {} + >before
-    run ! "$last/tsm-ship" --to "file://$PWD/pool" --restore b -d shipped
-    run ! "$last/tsm-cluster" restore backup restored
+    run ! "$old/tsm-ship" --to "file://$PWD/pool" --restore b -d shipped
+    run ! "$old/tsm-cluster" restore backup restored
     [ -z "$(find . -path './shipped/*.tsm' -o -path './restored/*.tsm')" ]
     md5sum --quiet -c before
 
     # What it does for other backups in the pool takes nothing from this one.
-    rows 0 10 | "$last/tsm-ingest" -q -d other -b db
-    run "$last/tsm-ship" --to "file://$PWD/pool" -d other --backup old --take-over
-    run "$last/tsm-ship" --to "file://$PWD/pool" --forget old
+    rows 0 10 | "$old/tsm-ingest" -q -d other -b db
+    run "$old/tsm-ship" --to "file://$PWD/pool" -d other --backup old --take-over
+    run "$old/tsm-ship" --to "file://$PWD/pool" --forget old
     folder -q --restore b -d shipped
     unchanged shipped
 }
@@ -567,7 +567,7 @@ last_is_refused() {
     local line pool=file://$PWD/pool
     sums data >before
     while read -r line; do
-        eval "refused \"\$last\"/tsm-$line" || return
+        eval "refused \"\$old\"/tsm-$line" || return
     done <<END
 compact -d data
 compact -d data --cold 0 -b db
@@ -611,34 +611,34 @@ END
 }
 
 prepare_refusals() {
-    need_last
+    need_0_3_0
     mixed
     rows 0 1 >input
     compact --cold 0 --plan >plan
     age data
 }
 
-@test "each program of the last release fails on a dense directory, and changes nothing" {
+@test "each program of release 0.3.0 fails on a dense directory, and changes nothing" {
     prepare_refusals
     last_is_refused
     unchanged
 }
 
-@test "a plan that the last release understands does not let it merge or drop dense files" {
-    need_last
+@test "a plan that release 0.3.0 understands does not let it merge or drop dense files" {
+    need_0_3_0
     mixed
     compact --cold 0 --dense none --plan | grep -P '^merge\tdb\tautogen\t[12]\t000000001' >plan
     printf 'drop\tdb\tautogen\t1\t000000001-000000003\t-\nexpire\tdb\tautogen\t2\t-\t-\n' >>plan
     sums data >before
-    run -5 "$last/tsm-compact" -d data --run plan
+    run -5 "$old/tsm-compact" -d data --run plan
     [ "${#lines[@]}" -eq 4 ]
     sums data | diff before -
 }
 
-@test "no choice is made under a daemon of the last release, or under influxd" {
-    need_last
+@test "no choice is made under a daemon of release 0.3.0, or under influxd" {
+    need_0_3_0
     rows 0 7000 | put
-    PATH=$last:$PATH start_raftd --backup-bind none --compact-interval 0s
+    PATH=$old:$PATH start_raftd --backup-bind none --compact-interval 0s
     run -1 convert all
     [[ $output == *'too old for dense files'* ]]
     stop_server
@@ -650,8 +650,8 @@ prepare_refusals() {
     only_tsm data
 }
 
-@test "the last release fails on the log of a daemon with dense files" {
-    need_last
+@test "release 0.3.0 fails on the log of a daemon with dense files" {
+    need_0_3_0
     dense
     start_raftd --backup-bind none
     send 'm,host=h0 f=1 1600050000'
@@ -662,10 +662,10 @@ prepare_refusals() {
     tsm-raftd -d copy --flush
     remember copy
     sums data >before
-    refused "$last/tsm-raftd" -d data --flush
-    refused "$last/tsm-raftd" -d data --bind "127.0.0.1:$http" --backup-bind none
-    run ! "$last/tsm-cluster" -d data backup backup
-    "$last/tsm-cluster" -d data recover # it looks at the log alone
+    refused "$old/tsm-raftd" -d data --flush
+    refused "$old/tsm-raftd" -d data --bind "127.0.0.1:$http" --backup-bind none
+    run ! "$old/tsm-cluster" -d data backup backup
+    "$old/tsm-cluster" -d data recover # it looks at the log alone
     sums data | diff before -
     tsm-raftd -d data --flush
     only_dense data
@@ -694,12 +694,12 @@ influxd_is_refused() {
     served db | cmp all -
 }
 
-@test "the last release reads and changes all after --dense none" {
-    need_last
+@test "release 0.3.0 reads and changes all after --dense none" {
+    need_0_3_0
     mixed
     compact --dense none
     unguarded data
-    PATH=$last:$PATH
+    PATH=$old:$PATH
     unchanged
     tsm-inspect verify data
     compact --cold 0
@@ -722,11 +722,11 @@ on_a_mount_point() {
     fi
     compact --dense none
     unguarded data
-    PATH=$last:$PATH unchanged
+    PATH=$old:$PATH unchanged
 }
 
 @test "the guard holds where data is a mount point" {
-    need_last
+    need_0_3_0
     how=(unshare -m --propagation private)
     "${how[@]}" mount --bind pool pool || how=(unshare -rm --propagation private)
     "${how[@]}" mount --bind pool pool || skip "mounting is not allowed here"
@@ -735,7 +735,7 @@ on_a_mount_point() {
     rows 0 1 >input
     export -f on_a_mount_point compact ask points unchanged formats has_formats guarded unguarded \
         sums refused last_is_refused influxd_is_refused
-    export LINK last port http
+    export LINK old port http
     "${how[@]}" bash -ec on_a_mount_point
 }
 

@@ -98,9 +98,9 @@ dense_three() {
     for n in 0 1 2; do wait_until has_rows $n 19000; done
 }
 
-@test "a member of the last release keeps the group from dense files until it is upgraded" {
-    need_last
-    PATH=$last:$PATH member 0
+@test "a member of release 0.3.0 keeps the group from dense files until it is upgraded" {
+    need_0_3_0
+    PATH=$old:$PATH member 0
     join 1 --dense all
     join 2
     wait_until status_is 1 0
@@ -122,18 +122,18 @@ dense_three() {
     wait_until has_rows 0 200
 }
 
-@test "a node of the last release gets no files from a group with dense files" {
-    need_last
+@test "a node of release 0.3.0 gets no files from a group with dense files" {
+    need_0_3_0
     dense_three
-    PATH=$last:$PATH join 3
+    PATH=$old:$PATH join 3
     wait_until grep -q 'install a newer one' log3
     put 0 7000 100
     wait_until has_rows 1 7100
     [ -z "$(find node3 -name '*.tsm')" ]
 }
 
-@test "a store of the last release and dense files exclude each other until it is upgraded" {
-    need_last
+@test "a store of release 0.3.0 and dense files exclude each other until it is upgraded" {
+    need_0_3_0
     store() {
         tsm-raftd --role store -d store --bind "127.0.0.1:${ports[2]}" --cluster-key key 2>>log2 3>&- &
         pids[2]=$!
@@ -142,7 +142,7 @@ dense_three() {
     add() { tsm-cluster -H "$(url "$1")" store add "$(url 2)"; }
     member 0
     member 1 --dense cold # another group
-    PATH=$last:$PATH store
+    PATH=$old:$PATH store
     wait_until add 0
     choose 400 0 cold
     grep 'does not know dense files' body
@@ -201,12 +201,12 @@ dense_three() {
     for n in 0 1 2; do wait_until has_rows $n 7000; done
 }
 
-@test "a proxy of the last release goes on in front of dense files" {
-    need_last
+@test "a proxy of release 0.3.0 goes on in front of dense files" {
+    need_0_3_0
     member 0 --map "$(url 0)"
     wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     proxy() {
-        "$last/tsm-proxy" -d spool --bind "127.0.0.1:${ports[1]}" --cluster "$(url 0)" 2>>log1 3>&- &
+        "$old/tsm-proxy" -d spool --bind "127.0.0.1:${ports[1]}" --cluster "$(url 0)" 2>>log1 3>&- &
         pids[1]=$!
     }
     proxy

@@ -213,7 +213,7 @@ shards() {
     LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/ahead start 1 --join "$(raft 0)"
     LD_PRELOAD=$PWD/clock.so CLOCK_OFFSET=$PWD/behind start 2 --join "$(raft 0)"
     wait_until status_is 0 3
-    wait_until level_is 4
+    wait_until level_is 5
     tsm-cluster -H "$(url 0)" lead "$(raft 0)"
     ask_all 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 2h REPLICATION 1'
@@ -537,6 +537,7 @@ level_is() {
 
 # next-raftd stands for a later release, in which entries do something else.
 @test "a group goes on with what is new when all members know it, and refuses who does not" {
+    local level=5
     run_next() {
         tsm-raftd() { exec "$BUILD/torture/next-raftd" "$@"; }
         start "$@"
@@ -546,25 +547,25 @@ level_is() {
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
     for n in 0 1 2; do
         sleep 1
-        wait_until level_is 4
+        wait_until level_is $level
         kill "${pids[n]}"
         wait "${pids[n]}"
         run_next $n
         wait_until status_is 0 0
         wait_until write_point $n $((n + 1))
     done
-    wait_until level_is 5
+    wait_until level_is $((level + 1))
     kill "${pids[1]}"
     wait "${pids[1]}"
     start 1
-    wait_until grep -q "the group is at level 5, and this program knows level 4: install a newer one" log1
+    wait_until grep -q "the group is at level $((level + 1)), and this program knows level $level: install a newer one" log1
     wait_until write_point 0 4
     crash 1 || true # it may have ended already
     run_next 1
-    wait_until level_is 5
+    wait_until level_is $((level + 1))
     [ "$(count 0) $(count 1) $(count 2)" = "4 4 4" ]
     start 3 --join "$(raft 0)" # one that is new
-    wait_until grep -q "the group is at level 5" log3
+    wait_until grep -q "the group is at level $((level + 1))" log3
 }
 
 @test "the alarms for Prometheus come when they should, and their figures are there" {

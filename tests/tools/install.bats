@@ -43,5 +43,5 @@ run_make() {
 }
 
 @test "the package has the version of the Makefile" {
-    grep -q "^tsmkit ($(sed -n 's/^VERSION = //p' Makefile))" debian/changelog
+    grep -q "^tsmkit ($(sed -n 's/^VERSION = //p' Makefile | tr - '~'))" debian/changelog
 }

@@ -71,11 +71,8 @@ holds() {
 }
 
 need_level_2() {
-    old=$BUILD/torture/last
+    old=$BUILD/torture/before-last
     [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
-    if "$old/tsm-query" -d probe 'CREATE DATABASE x WITH PAST LIMIT 1h'; then
-        skip 'the last release has write limits'
-    fi
 }
 
 # Groups 1 and 2 are nodes 0 and 1, and number 2 is their proxy. Group 2 has x.m.

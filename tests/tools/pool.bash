@@ -80,9 +80,9 @@ stop_daemon() {
     wait "$daemon"
 }
 
-# Sets `last` to the folder with the programs of release 0.3.0.
+# need_last [before-last]: sets `last` to the folder with the programs of that release.
 need_last() {
-    last=$BUILD/torture/last
+    last=$BUILD/torture/${1:-last}
     [ -x "$last/tsm-ship" ] || skip "the last release is not built"
 }
 

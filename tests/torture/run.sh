@@ -53,7 +53,12 @@ disks=(python3 tests/lifecycle/run.py --disks)
 step "a group with damaged disks" "${disks[@]}" --sites group --pools folder --runs "${TORTURE_RUNS:-100}"
 step "damaged disks at all sites" "${disks[@]}" --seed 2 --runs "${TORTURE_RUNS:-54}"
 step "damaged disks in clusters" "${disks[@]}" --clusters --runs "${TORTURE_RUNS:-20}"
-step "upgrades of a cluster" python3 tests/lifecycle/upgrade.py
+step "operations after the before-last release" \
+    python3 tests/lifecycle/run.py --last "$BUILD/torture/before-last"
+for release in last before-last; do
+    step "upgrades of a cluster from the $release release" \
+        python3 tests/lifecycle/upgrade.py --last "$BUILD/torture/$release"
+done
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64
 # A sanitizer has an allocator of its own.

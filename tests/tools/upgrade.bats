@@ -1,0 +1,126 @@
+#!/usr/bin/env bats
+# tests/tools/upgrade.bats: groups of earlier releases, with evicted and dense files.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; group.bash sets names
+bats_require_minimum_version 1.5.0
+load group
+load dense
+
+member() {
+    start "$@" --backup-bind none --memory 64M --flush-interval 300ms --compact-interval 200ms
+}
+
+put() {
+    rows "$1" "$2" | tee -a written | tsm-ingest -q -H "$(url 0)" -b x
+}
+
+all_have() {
+    local n
+    for n in 0 1 2; do
+        [ -n "$(find "node$n/data" -name "$1")" ] || return
+    done
+}
+
+# Only the leader evicts, and only files that are merged and old.
+evict() {
+    local n
+    for n in 0 1 2; do
+        find "node$n/data" -name '*.tsm' -exec touch -c -d '3 days ago' {} +
+        tsm-ship -q -d "node$n" --to "file://$PWD/pool" --evict
+    done
+    all_have '*.tail'
+}
+
+# old_group RELEASE OPTION…: has an evicted shard, a local one, and a delete in both.
+old_group() {
+    local PATH=$BUILD/torture/$1:$PATH
+    [ -x "$BUILD/torture/$1/tsm-raftd" ] || skip 'needs make releases'
+    mkdir pool
+    member 0 "${@:2}"
+    member 1 --join "$(raft 0)"
+    member 2 --join "$(raft 0)"
+    wait_until status_is 0 0
+    [ $# -eq 1 ] || wait_until guarded node0
+    put 0 6000
+    wait_until all_have '*.tsm'
+    wait_until evict
+    put 7000 1000
+    wait_until all_have '*.tsm'
+    tsm-query -H "$(url 0)" -b x "DELETE WHERE host = 'h1'"
+    sed -i /host=h1/d written
+}
+
+has_level() {
+    curl -s "$(url "$1")/metrics" | grep -qx "tsmkit_raft_level $2"
+}
+
+# Each member has all points, first as a daemon and then as a directory.
+is_whole() {
+    local n
+    tsm-ingest -q -d model -b x written
+    tsm-query -d model -b x -f line 'SELECT * FROM m' >wanted
+    wait_until status_is 0 0
+    for n in 0 1 2; do
+        curl -sSf "$(url $n)/query?db=x&consistency=strong&q=SHOW+MEASUREMENTS" # it has caught up
+        tsm-query -H "$(url $n)" -b x -f line 'SELECT * FROM m' | cmp wanted -
+        curl -s "$(url $n)/metrics" | grep -x 'tsmkit_scrub_damaged_total 0'
+    done
+    for n in 0 1 2; do
+        kill "${pids[n]}"
+        wait "${pids[n]}"
+        tsm-inspect verify -q "node$n"
+        tsm-query -d "node$n" -b x -f line 'SELECT * FROM m' | cmp wanted -
+    done
+    all_have '*.tail'
+}
+
+starts_after_crash() {
+    old_group "$@"
+    put 8000 10
+    crash 0 1 2
+    for n in 0 1 2; do member $n; done
+    for n in 0 1 2; do wait_until has_level $n 5; done
+    is_whole
+}
+
+@test "a killed group of 0.3.0 with evicted files opens whole" {
+    starts_after_crash before-last
+}
+
+@test "a killed group of 0.4.0 with dense and evicted files opens whole" {
+    starts_after_crash last --dense all
+}
+
+# Writes to both shards, with a client that knows all members.
+write_on() {
+    local k
+    for ((k = 0; k < 3000; k++)); do
+        [ ! -e enough ] || return 0
+        { rows $((8000 + k)) 1 && rows $k 1; } | tee -a written |
+            tsm-ingest -q -H "$(url 0),$(url 1),$(url 2)" -b x || return
+        touch progress
+        sleep 0.05
+    done
+    return 1
+}
+
+@test "a group of 0.4.0 with dense and evicted files is upgraded under load" {
+    progress() { rm -f progress && wait_until test -e progress; }
+    old_group last --dense all
+    [ "$(head -qc 4 pool/x/*/*/*.tsm)" = TSMD ]
+    write_on 3>&- &
+    pids[3]=$!
+    for n in 1 0 2; do
+        progress
+        has_level $n 4
+        kill "${pids[n]}"
+        wait "${pids[n]}"
+        member $n
+        wait_until status_is $n 0
+    done
+    for n in 0 1 2; do wait_until has_level $n 5; done
+    progress
+    touch enough
+    wait "${pids[3]}"
+    is_whole
+    for n in 0 1 2; do only_dense "node$n"; done
+}
