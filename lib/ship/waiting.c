@@ -15,9 +15,10 @@
 #include "base/banned.h"
 
 #define GRACE (7 * TSM_DAY)
-#define SKEW TSM_HOUR       /* by which this machine's clock may be ahead of the pool's */
+#define SKEW TSM_HOUR       /* by which the times of a pool's objects may be out of order */
 #define RELEASED "released" /* a line for each file: object, state */
 #define NEVER INT64_MAX
+#define NOT_BEGUN INT64_MAX /* the time of a record that was made while all clocks were behind */
 
 static bool is_gone(const struct tsm_backup_file *f)
 {
@@ -36,6 +37,8 @@ static int64_t deadline_of(const struct tsm_manifest *record)
     for (size_t i = 0; i < record->n; i++)
         if (record->files[i].state == TSM_GONE_MISSING)
             return NEVER;
+    if (record->time == NOT_BEGUN && record->grace)
+        return NEVER;
     return record->grace < NEVER - record->time ? record->time + record->grace : NEVER - 1;
 }
 
@@ -93,9 +96,27 @@ static enum tsm_file_state find_reason(struct tsm_ship *s, const struct tsm_mani
 
 /* ---- the first step -------------------------------------------------------------------------- */
 
+/* The pool's clock at the start of this run; 0: unknown. */
+static int64_t pool_time(const struct tsm_ship *s)
+{
+    const struct tsm_pool_entry *begun = s->user ? tsm_pool_find(&s->there, s->user) : NULL;
+    return begun ? begun->time : 0;
+}
+
+/* The later of the two clocks. A local folder has no clock of its own, but an object from the
+ * future shows that the machine's is behind. */
+static int64_t start_time(const struct tsm_ship *s)
+{
+    int64_t own = tsm_now(), now = own > pool_time(s) ? own : pool_time(s);
+    for (size_t i = 0; i < s->there.n; i++)
+        if (s->there.items[i].time - SKEW > now)
+            return NOT_BEGUN;
+    return now;
+}
+
 static void start_grace(const struct tsm_ship *s, struct tsm_manifest *record)
 {
-    record->time = tsm_now();
+    record->time = start_time(s);
     record->grace = s->grace ? *s->grace : GRACE;
 }
 
@@ -209,6 +230,10 @@ static int review(struct tsm_ship *s, struct tsm_ship_list *l, bool *empty, stru
     const struct tsm_manifest *now = tsm_ship_manifest(s, TSM_SHIP_FINISHED);
     bool changed = s->grace && *s->grace != l->m.grace;
     l->m.grace = s->grace ? *s->grace : l->m.grace;
+    if (l->m.time == NOT_BEGUN) {
+        l->m.time = start_time(s);
+        changed |= l->m.time != NOT_BEGUN;
+    }
     *empty = true;
     for (size_t i = 0; i < l->m.n; i++) {
         struct tsm_backup_file *f = &l->m.files[i];
@@ -227,9 +252,8 @@ static int review(struct tsm_ship *s, struct tsm_ship_list *l, bool *empty, stru
 /* A clock that has jumped ahead must not end a grace period: the pool's has to agree. */
 static bool is_over(const struct tsm_ship *s, const struct tsm_manifest *record)
 {
-    const struct tsm_pool_entry *begun = tsm_pool_find(&s->there, s->user);
     int64_t deadline = deadline_of(record);
-    return deadline <= tsm_now() && (!record->grace || (begun && deadline - SKEW <= begun->time));
+    return record->grace ? deadline <= tsm_now() && deadline <= pool_time(s) : deadline != NEVER;
 }
 
 static void report(struct tsm_ship *s)
@@ -245,6 +269,11 @@ static void report(struct tsm_ship *s)
             t->waiting_bytes += is_gone(f) ? f->size : 0;
             missing += f->state == TSM_GONE_MISSING;
         }
+        if (tsm_ship_is_record(l) && l->m.time == NOT_BEGUN)
+            tsm_ship_say(
+                s, TSM_SHIP_PROBLEM,
+                "%s: its grace period has not begun: the clock is behind the pool's objects",
+                l->name);
         if (tsm_ship_is_record(l) && deadline_of(&l->m) < first)
             first = deadline_of(&l->m);
     }

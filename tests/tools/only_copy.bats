@@ -84,6 +84,29 @@ goes_in_two_steps() {
     [ "$(whole_files pool)" -eq 0 ]
 }
 
+@test "a clock that is behind shortens no grace period" {
+    need_odd_disk
+    evicted
+    tsm-query -d data 'DROP DATABASE db'
+    cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c"
+    echo $((-400 * 86400)) >offset
+    CLOCK_OFFSET=$PWD/offset LD_PRELOAD=$PWD/clock.so folder -d data
+    folder -d data
+    [ "$(whole_files pool)" -eq 2 ]
+    [[ $(folder --waiting | cut -f 3 | uniq) > $(date -u -d '6 days 23 hours' +%FT%T) ]]
+}
+
+@test "no grace period begins while the pool's clock is behind, too" {
+    evicted
+    tsm-query -d data 'DROP DATABASE db'
+    touch -d '400 days' pool/db/*/*/*.tsm
+    run -0 folder -d data
+    [[ $output == *'has not begun'* && $(folder --waiting | cut -f 3 | uniq) == never ]]
+    touch pool/db/*/*/*.tsm
+    folder -d data
+    [[ $(folder --waiting | cut -f 3 | uniq) == 2* && $(whole_files pool) -eq 2 ]]
+}
+
 @test "a tail that is just gone, or a lost meta.db, is no reason" {
     evicted
     mv data/data/db/autogen/1/*.tail .
