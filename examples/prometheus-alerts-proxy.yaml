@@ -22,6 +22,10 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.server }} does not catch up with the spool of {{ $labels.instance }}"}
+      - alert: TsmProxyCertificateExpires
+        expr: (tsm_http_certificate_expiry_seconds{job="tsm-proxy"} > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "the HTTPS certificate of {{ $labels.instance }} expires"}
       - alert: TsmProxyRejects
         expr: increase(tsmkit_proxy_rejected_total[1h]) > 0
         labels: {severity: warning}

@@ -34,6 +34,18 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.member }} cannot finish a delete"}
+      - alert: TsmkitCertificateExpires
+        expr: (tsm_http_certificate_expiry_seconds{job!="tsm-proxy"} > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "the HTTPS certificate of {{ $labels.instance }} expires"}
+      - alert: TsmkitRaftCertificateExpires
+        expr: (tsmkit_raft_certificate_expiry_seconds > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "the raft certificate of {{ $labels.instance }} expires"}
+      - alert: TsmkitRaftAuthorityExpires
+        expr: (tsmkit_raft_authority_expiry_seconds > 0) - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations: {summary: "the raft CA certificate of {{ $labels.instance }} expires"}
       - alert: TsmkitClockWrong
         expr: quantile by (job, member) (0.5, abs(tsmkit_member_clock_skew_seconds)) > 10
         for: 5m

@@ -348,10 +348,19 @@ static struct tsm_http_options http_options(const char *socket_path)
 
 static struct tsm_udp *udp;
 
+static struct tsm_identity *identity; /* NULL: it has no group */
+
+static void more_metrics(void *listeners, struct tsm_buf *out)
+{
+    tsm_identity_metrics(identity, out);
+    if (listeners)
+        tsm_udp_metrics(listeners, out);
+}
+
 static struct tsm_api_options api_options(void)
 {
     return (struct tsm_api_options){
-        .metrics = udp ? tsm_udp_metrics : NULL,
+        .metrics = more_metrics,
         .metrics_ctx = udp,
         .auth_enabled = opt.auth,
         .jwt_secret = tsm_given(opt.jwt_secret),
@@ -371,8 +380,7 @@ static struct tsm_api_options api_options(void)
     };
 }
 
-static struct tsm_account requests;   /* of all of them */
-static struct tsm_identity *identity; /* NULL: it has no group */
+static struct tsm_account requests; /* of all of them */
 static struct tsm_away away;
 static struct tsm_credential *credential; /* NULL: there is no map */
 

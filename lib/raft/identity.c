@@ -9,7 +9,9 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/metric.h"
 #include "base/time.h"
+#include "sys/certificate.h"
 #include "sys/changed.h"
 #include "base/banned.h"
 
@@ -43,6 +45,7 @@ struct tsm_identity {
     struct tsm_changed changed;
     struct keys keys;
     SSL_CTX *tls; /* another one after each change */
+    atomic_ullong certificate_expiry, authority_expiry;
 };
 
 /* ---- keys ---- */
@@ -166,16 +169,34 @@ static SSL_CTX *make_tls(struct tsm_identity *id, struct tsm_err *err)
     return NULL;
 }
 
+static int read_expiry(const char *path, uint64_t *expiry, struct tsm_err *err)
+{
+    struct tsm_buf pem = {0};
+    int rc = path ? tsm_fs_read_file(&tsm_fs_posix, path, INT32_MAX, &pem, err) : TSM_OK;
+    *expiry = rc == TSM_OK && pem.len ? tsm_certificate_expiry(tsm_buf_view(&pem)) : 0;
+    if (pem.len) /* the file may have the private key, too */
+        OPENSSL_cleanse(pem.data, pem.len);
+    tsm_buf_release(&pem);
+    return rc == TSM_OK ? rc : (err->code = TSM_EUSAGE);
+}
+
 /* All of it is taken, or nothing. The caller holds the mutex, or is alone. */
 static int read_files(struct tsm_identity *id, struct tsm_err *err)
 {
     struct keys keys = {0};
     int rc = id->paths[0] ? read_keys(id->paths[0], &keys, err) : TSM_OK;
+    uint64_t own = 0, authority = 0;
+    if (rc == TSM_OK)
+        rc = read_expiry(id->paths[1], &own, err);
+    if (rc == TSM_OK)
+        rc = read_expiry(id->paths[3], &authority, err);
     SSL_CTX *tls = rc == TSM_OK ? make_tls(id, err) : NULL;
     if (tls) {
         SSL_CTX_free(id->tls); /* its connections have it still */
         id->tls = tls;
         id->keys = keys;
+        id->certificate_expiry = own;
+        id->authority_expiry = authority;
     }
     OPENSSL_cleanse(&keys, sizeof keys);
     return tls ? TSM_OK : rc != TSM_OK ? rc : err->code;
@@ -236,6 +257,19 @@ void tsm_identity_free(struct tsm_identity *id)
     pthread_mutex_destroy(&id->mutex);
     OPENSSL_cleanse(&id->keys, sizeof id->keys);
     tsm_free(id);
+}
+
+void tsm_identity_metrics(struct tsm_identity *id, struct tsm_buf *out)
+{
+    if (id)
+        look(id); /* a member without peers has no handshakes */
+    const struct tsm_metric m[] = {
+        {"certificate_expiry_seconds", "End of this member's certificate, since 1970; 0: none.",
+         id ? (double)id->certificate_expiry : 0},
+        {"authority_expiry_seconds", "End of the authority's certificate, since 1970; 0: none.",
+         id ? (double)id->authority_expiry : 0},
+    };
+    tsm_metrics_print(out, (struct tsm_metrics){"tsmkit_raft_", NULL, NULL, m, 1, 2});
 }
 
 /* ---- handshakes ---- */

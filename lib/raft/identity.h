@@ -33,6 +33,8 @@ int tsm_identity_load(const struct tsm_identity_files *files,
                       void (*log)(void *ctx, const char *message), void *ctx,
                       struct tsm_identity **id, struct tsm_err *err);
 void tsm_identity_free(struct tsm_identity *id); /* NULL is allowed; its connections have ended */
+/* Prints when the certificates in use expire. id may be NULL. */
+void tsm_identity_metrics(struct tsm_identity *id, struct tsm_buf *out);
 
 /* How many keys a client may have to try, each with a connection of its own; at least 1. */
 unsigned tsm_identity_tries(struct tsm_identity *id);

@@ -2,6 +2,42 @@
 rule_files: [prometheus-alerts.yaml]
 evaluation_interval: 15s
 tests:
+  - name: the raft CA certificate has 14 days and 5 minutes left, or there is none
+    interval: 1m
+    input_series:
+      - {series: 'tsmkit_raft_authority_expiry_seconds{job="j", instance="a"}', values: '1209900x10'}
+      - {series: 'tsmkit_raft_authority_expiry_seconds{job="j", instance="b"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TsmkitRaftAuthorityExpires}
+      - eval_time: 6m
+        alertname: TsmkitRaftAuthorityExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a}
+            exp_annotations: {summary: "the raft CA certificate of a expires"}
+  - name: the raft certificate has 14 days and 5 minutes left, or there is none
+    interval: 1m
+    input_series:
+      - {series: 'tsmkit_raft_certificate_expiry_seconds{job="j", instance="a"}', values: '1209900x10'}
+      - {series: 'tsmkit_raft_certificate_expiry_seconds{job="j", instance="b"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TsmkitRaftCertificateExpires}
+      - eval_time: 6m
+        alertname: TsmkitRaftCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a}
+            exp_annotations: {summary: "the raft certificate of a expires"}
+  - name: the HTTPS certificate has 14 days and 5 minutes left, or there is none
+    interval: 1m
+    input_series:
+      - {series: 'tsm_http_certificate_expiry_seconds{job="j", instance="a"}', values: '1209900x10'}
+      - {series: 'tsm_http_certificate_expiry_seconds{job="j", instance="b"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TsmkitCertificateExpires}
+      - eval_time: 6m
+        alertname: TsmkitCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a}
+            exp_annotations: {summary: "the HTTPS certificate of a expires"}
   - name: all is well
     interval: 15s
     input_series: &well

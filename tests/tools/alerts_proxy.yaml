@@ -2,6 +2,18 @@
 rule_files: [prometheus-alerts-proxy.yaml]
 evaluation_interval: 15s
 tests:
+  - name: the HTTPS certificate has 14 days and 5 minutes left, or there is none
+    interval: 1m
+    input_series:
+      - {series: 'tsm_http_certificate_expiry_seconds{job="tsm-proxy", instance="a"}', values: '1209900x10'}
+      - {series: 'tsm_http_certificate_expiry_seconds{job="tsm-proxy", instance="b"}', values: '0x10'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TsmProxyCertificateExpires}
+      - eval_time: 6m
+        alertname: TsmProxyCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tsm-proxy, instance: a}
+            exp_annotations: {summary: "the HTTPS certificate of a expires"}
   - name: all is well, and a server was away for a moment
     interval: 15s
     input_series:

@@ -527,6 +527,36 @@ authority() {
     wait_until status_is 0 3
 }
 
+@test "metrics of a node and a proxy say when the certificates in use expire" {
+    lasts() { # NAME DAYS
+        openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$1.key" \
+            -subj "/CN=$1" -days "$2" -out "$1.pem" 2>/dev/null
+    }
+    reports() { # N METRIC NAME
+        curl -sk "https://127.0.0.1:${ports[$1]}/metrics" | grep -x "$2_expiry_seconds $(
+            date +%s -d "$(openssl x509 -in "$3.pem" -noout -enddate | cut -d = -f 2)")"
+    }
+    lasts web 3 && lasts own 4 && lasts early 5 && lasts late 6
+    cat late.pem early.pem late.pem >ca.pem
+    local https=(--tls-certificate web.pem --tls-key web.key)
+    start 0 "${https[@]}" --raft-tls-certificate own.pem --raft-tls-key own.key --raft-tls-ca ca.pem
+    tsm-proxy -d spool --bind "127.0.0.1:${ports[1]}" --cluster "https://127.0.0.1:${ports[0]}" \
+        --insecure "${https[@]}" 2>>log1 3>&- &
+    pids[1]=$!
+    for days in '' 30000; do
+        [ -z "$days" ] || { lasts web "$days" && lasts own 9; }
+        wait_until reports 0 tsm_http_certificate web
+        wait_until reports 1 tsm_http_certificate web
+        wait_until reports 0 tsmkit_raft_certificate own
+        reports 0 tsmkit_raft_authority early
+    done
+    cp web.pem served.pem
+    : >log0
+    cp late.pem web.pem # does not fit the key
+    wait_until grep -q 'going on with the certificate as it was' log0
+    reports 0 tsm_http_certificate served
+}
+
 # level_is LEVEL: of all members.
 level_is() {
     local n

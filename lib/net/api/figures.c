@@ -88,6 +88,8 @@ void tsm_api_metrics(struct tsm_request *r)
         {"tsm_http_writes_active", "Writes under way.", load(&c->writes_active)},
         {"tsm_http_body_bytes", "Memory of bodies that are being received.",
          load(&http->body_bytes)},
+        {"tsm_http_certificate_expiry_seconds",
+         "End of the HTTPS certificate, since 1970; 0: none.", load(&http->certificate_expiry)},
         {"tsm_request_memory_bytes", "Memory of all requests: bodies, queries and answers.",
          (double)memory_held(api)},
         {"tsm_queries_active", "Queries that run.",

@@ -14,6 +14,7 @@
 #include "sys/fs.h"
 #include "sys/machine.h"
 
+#include "sys/certificate.h"
 #include "base/banned.h"
 
 enum {
@@ -131,6 +132,8 @@ static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt
                              err);
     else
         close(fd);
+    if (rc == TSM_OK && tls)
+        s->figures.certificate_expiry = tsm_certificate_expiry(tsm_buf_view(&pem.certificate));
     tsm_buf_release(&pem.certificate);
     if (pem.key.len)
         memset(pem.key.data, 0, pem.key.len);

@@ -61,7 +61,8 @@ struct tsm_http_figures {
 #define X(name, text) atomic_ullong name;
     TSM_HTTP_FIGURES(X)
 #undef X
-    atomic_ullong body_bytes; /* memory of the bodies of requests under way */
+    atomic_ullong body_bytes;         /* memory of the bodies of requests under way */
+    atomic_ullong certificate_expiry; /* of the one that is served (sys/certificate.h) */
 };
 
 const struct tsm_http_figures *tsm_http_figures(const struct tsm_http *s);
