@@ -40,7 +40,7 @@ one_file() {
         [[ $output == *"${file##*/}"* ]]
         run -5 bad "$file" 9000 tsm-inspect verify node0
         [[ $output == *"$file: offset "*": input/output error"* ]]
-        run -3 bad "$file" 9000 tsm-inspect repair node0
+        run -5 bad "$file" 9000 tsm-inspect repair node0
         tsm-inspect verify node0
         [ "$(tsm-inspect export node0 | grep -c ',g=')" -ge 4000 ]
     done
@@ -53,7 +53,7 @@ one_file() {
     file=${file%.tsm}.tombstone
     run -5 bad "$file" 0 tsm-query -d node0 -b x 'SELECT count(f) FROM m'
     [[ $output == *"$file: offset 0: input/output error"* ]]
-    run -3 bad "$file" 0 tsm-inspect repair node0
+    run -5 bad "$file" 0 tsm-inspect repair node0
     [[ $output == *'may come back'* ]]
 }
 

@@ -90,13 +90,13 @@ starts_after_crash() {
     starts_after_crash last --dense all
 }
 
-# Writes to both shards, with a client that knows all members.
+# Writes to both shards, through the proxy. No request may fail.
 write_on() {
     local k
     for ((k = 0; k < 3000; k++)); do
         [ ! -e enough ] || return 0
         { rows $((8000 + k)) 1 && rows $k 1; } | tee -a written |
-            tsm-ingest -q -H "$(url 0),$(url 1),$(url 2)" -b x || return
+            curl -sSf --data-binary @- "$(url 3)/write?db=x" || return
         touch progress
         sleep 0.05
     done
@@ -107,6 +107,10 @@ write_on() {
     progress() { rm -f progress && wait_until test -e progress; }
     old_group last --dense all
     [ "$(head -qc 4 pool/x/*/*/*.tsm)" = TSMD ]
+    "$BUILD/torture/last/tsm-proxy" -d spool --bind "127.0.0.1:${ports[3]}" \
+        --cluster "$(url 0),$(url 1),$(url 2)" 2>>log3 3>&- &
+    pids[4]=$!
+    wait_until curl -sf "$(url 3)/health"
     write_on 3>&- &
     pids[3]=$!
     for n in 1 0 2; do
