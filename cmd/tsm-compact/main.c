@@ -13,6 +13,7 @@
 #include "net/client/client.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/neighbour.h"
+#include "cli/narrowed.h"
 #include "base/banned.h"
 
 static atomic_bool stop;
@@ -111,6 +112,8 @@ int main(int argc, char **argv)
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
     check_options();
+    if (!compact.common.quiet)
+        tsm_tell_narrowed(&program, &compact.common.data, 1);
     tsm_foreign_refuse(&program, compact.common.data);
     if (!compact.plan)
         tsm_stop_on_signals(on_signal);

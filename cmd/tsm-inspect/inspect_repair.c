@@ -106,7 +106,7 @@ int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
         r.db = tsm_inspect_database(in, in->operands[i]);
         r.rp = tsm_str_of(in->common.rp);
         rc = tsm_repair_path(&r, in->operands[i], err);
-        if (rc == TSM_OK && !r.db.n && tsm_is_data_dir(in->fs, in->operands[i]))
+        if (rc == TSM_OK && tsm_is_data_dir(in->fs, in->operands[i]))
             rc = tsm_raft_repair(&r, in->operands[i], in->jobs, err);
     }
     struct tsm_err other = {0};

@@ -101,7 +101,7 @@ int tsm_inspect_verify(struct tsm_inspect *in, int *status, struct tsm_err *err)
                 : tsm_inspect_is_influx_backup(in->fs, in->operands[i])
                     ? tsm_inspect_verify_influx_backup(in, &v, in->operands[i], &failure)
                     : tsm_inspect_verify_folder(in, &v, in->operands[i], &failure);
-        if (r == TSM_OK && !v.db.n && tsm_is_data_dir(in->fs, in->operands[i]))
+        if (r == TSM_OK && tsm_is_data_dir(in->fs, in->operands[i]))
             r = tsm_raft_verify(&v, in->operands[i], &failure);
         if (p.failed || r == TSM_EUSAGE)
             return tsm_err_set(err, r == TSM_OK ? TSM_EIO : r, "%s", failure.msg);

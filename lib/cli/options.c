@@ -103,7 +103,7 @@ uint64_t tsm_tool_memory(void)
 }
 
 /* TSM_RAFTD_MAX_BODY_SIZE for --max-body-size of tsm-raftd; of tsm_alloc(). */
-static char *variable_of(const struct tsm_program *p, const char *option)
+char *tsm_option_variable(const struct tsm_program *p, const char *option)
 {
     struct tsm_buf name = {0};
     tsm_buf_printf(&name, "%s_%s", p->name, option);
@@ -181,7 +181,7 @@ static void print_help(const struct tsm_program *p)
         print_option(&p->options[i]);
     for (size_t i = 0; i < sizeof always / sizeof *always; i++)
         print_option(&always[i]);
-    char *variable = variable_of(p, "long-name");
+    char *variable = tsm_option_variable(p, "long-name");
     printf("\nEach option has an environment variable: %s.\n", variable);
     tsm_free(variable);
     if (p->details)
@@ -322,7 +322,7 @@ static int read_variable(const struct tsm_option *o, const char *name, struct ts
 static int read_environment(const struct tsm_program *p, const struct tsm_option *o,
                             struct tsm_err *err)
 {
-    char *own = variable_of(p, o->name);
+    char *own = tsm_option_variable(p, o->name);
     int rc = read_variable(o, tsm_given(getenv(own)) ? own : o->env, err);
     if (tsm_given(getenv(own)))
         note_named(p, o);

@@ -169,6 +169,8 @@ int tsm_options_parse(const struct tsm_program *p, int argc, char **argv);
  * ending the program; some options have been set by then. A configuration file without any option
  * is an error here. */
 int tsm_options_read_again(const struct tsm_program *p, int argc, char **argv, struct tsm_err *err);
+/* The name of the program's own variable for an option; of tsm_alloc(). */
+char *tsm_option_variable(const struct tsm_program *p, const char *option);
 
 /* Exit statuses; the manual pages explain them. */
 enum {

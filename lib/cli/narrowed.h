@@ -1,0 +1,11 @@
+/* cli/narrowed.h: says when the environment keeps a command from a part of the data. */
+#ifndef TSM_CLI_NARROWED_H
+#define TSM_CLI_NARROWED_H
+
+#include "cli/options.h"
+
+/* Prints a line to stderr for each variable that chooses a database, a policy, a shard or a time,
+ * unless an argument overrides it. operands: paths or URLs. */
+void tsm_tell_narrowed(const struct tsm_program *p, const char *const *operands, size_t n);
+
+#endif
