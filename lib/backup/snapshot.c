@@ -248,13 +248,16 @@ int tsm_snapshot_list(const struct tsm_fs *fs, const char *dir, const struct tsm
             for (size_t k = 0; k < rp->ngroups; k++) {
                 if (rp->groups[k].deleted_at)
                     continue;
-                for (size_t m = 0; m < rp->groups[k].nshards && rc == TSM_OK; m++)
-                    rc = tsm_snapshot_list_shard(fs, dir, db->name, rp->name,
-                                                 rp->groups[k].shards[m], s, err);
+                for (size_t m = 0; m < rp->groups[k].nshards; m++) {
+                    int listed = tsm_snapshot_list_shard(fs, dir, db->name, rp->name,
+                                                         rp->groups[k].shards[m], s,
+                                                         rc == TSM_OK ? err : NULL);
+                    rc = rc == TSM_OK ? listed : rc; /* the other shards are listed all the same */
+                }
             }
         }
     }
-    for (size_t i = from; i < s->n && rc == TSM_OK; i++)
+    for (size_t i = from; i < s->n; i++)
         tsm_snapshot_digest(fs, dir, before, &budget, &s->shards[i]);
     return rc;
 }

@@ -4,10 +4,10 @@
  * One thread does this, and no other thread writes to the engine. A write that this node has
  * proposed still has its parsed points; all other entries are decoded.
  *
- * No entry is left out. When the disk fails, the same entry is tried again until the disk works:
- * applying an entry twice leads to the same state as applying it once. Meanwhile this node answers
- * no requests. After any other failure nothing is applied any more. The log has it all: the next
- * start applies it.
+ * An entry is rejected only for its content, so all members reject the same ones. The engine keeps
+ * the failure of a shard to that shard. When the log cannot be read, the same entry is tried again,
+ * and meanwhile this node answers no requests. After any other failure nothing is applied any more,
+ * and the log keeps it all. docs/design/replication.md lists the errors.
  */
 #include "base/alloc.h"
 #include "base/time.h"
@@ -25,6 +25,16 @@
 #define PATIENCE (5 * TSM_SEC)      /* of who waits for an entry */
 
 static const char UNKNOWN[] = "stored in the log, but the disk of this node fails";
+
+/* For the result of a step that reads no file. The entry has passed its checksum, so it is just as
+ * malformed on every member and in every replay. */
+static int reject_malformed(struct tsm_data_node *n, int rc, struct tsm_err *err)
+{
+    if (rc != TSM_ECORRUPT && rc != TSM_EUSAGE && rc != TSM_EEXISTS)
+        return rc;
+    tsm_node_say(n, "warning: entry %llu is rejected: %s", atomic_load(&n->index), err->msg);
+    return err->code = TSM_EQUERY;
+}
 
 /* ---- points ---- */
 
@@ -161,7 +171,7 @@ static int apply_own(struct tsm_own *own, const struct tsm_raft_committed *c, st
 static int apply_decoded(struct tsm_data_node *n, struct tsm_raft_entry *entry, struct tsm_err *err)
 {
     tsm_points_reset(&n->points);
-    int rc = tsm_entry_points(entry, &n->unpacked, &n->points, err);
+    int rc = reject_malformed(n, tsm_entry_points(entry, &n->unpacked, &n->points, err), err);
     tsm_points_settle(&n->points, entry->now);
     if (!entry->now) /* of version 1 */
         entry->now = tsm_now();
@@ -202,6 +212,8 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     tsm_node_runs_before(n, c);
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
+    if (n->removals_thread.runs || c->map.n) /* else a delete has read files */
+        rc = reject_malformed(n, rc, err);
     tsm_node_subscriptions_changed(n, c);
     if (rc == TSM_OK)
         tsm_node_runs_after(n, c);
@@ -304,8 +316,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         return apply_own(own, c, err);
     }
     int rc = tsm_entry_decode(c->p, c->len, &entry, err);
-    if (rc != TSM_OK)
-        return rc;
+    if (rc != TSM_OK) /* before an entry of a newer release, its level has stopped this node */
+        return reject_malformed(n, rc, err);
     entry.index = c->index;
     entry.ours = tsm_str((const char *)c->p, c->ours ? c->len : 0);
     switch (entry.kind) {
@@ -320,7 +332,7 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         return apply_level(n, entry.level, err);
     case TSM_ENTRY_RUNS:
         note_dirty(n);
-        return tsm_node_runs_apply(n, entry.body, err);
+        return reject_malformed(n, tsm_node_runs_apply(n, entry.body, err), err);
     default:
         if (n->end_replay)
             guard_replay(n, &entry.change);

@@ -24,7 +24,13 @@ static int check_choice(struct tsm_data_node *n, enum tsm_dense choice, struct t
                            "dense files need level %d: upgrade all members of the group, and have "
                            "all of them running",
                            TSM_LEVEL_DENSE);
-    return choice == TSM_DENSE_NONE ? TSM_OK : tsm_stores_know_dense(n->stores, err);
+    if (choice == TSM_DENSE_NONE)
+        return TSM_OK;
+    int rc = tsm_stores_know_dense(n->stores, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = tsm_guard_set(n->fs, n->dir, err); /* the keeper lifts it if the proposal fails */
+    return rc == TSM_ELIMIT || rc == TSM_EEXISTS ? (err->code = TSM_EQUERY) : rc;
 }
 
 int tsm_node_choose_dense(struct tsm_data_node *n, enum tsm_dense choice, struct tsm_err *err)

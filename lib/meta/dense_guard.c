@@ -167,6 +167,8 @@ int tsm_guard_set(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
     int e = rc == TSM_OK ? fs->symlink(fs->ctx, TSM_GUARD_NAME, path) : 0;
     if (e < 0 && !tsm_guard_is_set(fs, dir))
         rc = tsm_err_sys(err, -e, "make the symbolic link %s", path);
+    if (rc != TSM_OK && (e == -EPERM || e == -ENOTSUP || e == -ENOSYS))
+        rc = tsm_err_wrap(err, TSM_ELIMIT, "dense files need symbolic links");
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(fs, data, err);
     tsm_free(path);

@@ -9,6 +9,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/utf8.h"
+#include "meta/meta_agreed.h"
 #include "base/banned.h"
 
 enum { MAX_NAME = 255 }; /* bytes */
@@ -466,6 +467,14 @@ static int64_t group_end(int64_t start, int64_t t, int64_t duration)
     return end > TSM_TIME_MAX ? INT64_MAX : end;
 }
 
+void tsm_meta_add_shard(struct tsm_meta *m, struct tsm_shard_group *g)
+{
+    g->nshards = 1;
+    g->shards = tsm_arena_alloc(&m->arena, sizeof *g->shards);
+    g->shard_bytes = tsm_arena_calloc(&m->arena, sizeof *g->shard_bytes);
+    g->shards[0] = ++m->max_shard_id;
+}
+
 static struct tsm_shard_group *insert_group(struct tsm_meta *m, struct tsm_rp *rp, int64_t start,
                                             int64_t end)
 {
@@ -473,11 +482,8 @@ static struct tsm_shard_group *insert_group(struct tsm_meta *m, struct tsm_rp *r
         .id = ++m->max_shard_group_id,
         .start = start,
         .end = end,
-        .nshards = 1,
-        .shards = tsm_arena_alloc(&m->arena, sizeof *new.shards),
-        .shard_bytes = tsm_arena_calloc(&m->arena, sizeof *new.shard_bytes),
     };
-    new.shards[0] = ++m->max_shard_id;
+    tsm_meta_add_shard(m, &new);
     TSM_META_ROOM(&m->arena, rp->groups, rp->ngroups, rp->capgroups);
     size_t at = rp->ngroups++;
     for (; at > 0 && group_before(&new, &rp->groups[at - 1]); at--)

@@ -1,6 +1,7 @@
 /* meta/meta_file.c: loads and saves DIR/meta/meta.db. */
 #include "meta/meta_db.h"
 
+#include "meta/meta_agreed.h"
 #include "meta/meta_new.h"
 #include "base/banned.h"
 
@@ -99,7 +100,8 @@ int tsm_meta_load(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, 
     return rc;
 }
 
-int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, struct tsm_err *err)
+static int save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, bool needs_link,
+                struct tsm_err *err)
 {
     struct tsm_buf path = {0}, bytes = {0};
     int rc = tsm_fs_make_dirs(fs, meta_path(dir, "", &path), err);
@@ -108,8 +110,11 @@ int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, 
     /* A member of a group may still have dense files when the others have none, and it may go back
      * to an older meta.db for a while. So the guard goes by the files that are here. */
     bool was_set = tsm_guard_is_set(fs, dir);
-    if (rc == TSM_OK && m->dense)
+    if (rc == TSM_OK && m->dense) {
         rc = tsm_guard_set(fs, dir, err);
+        if (!needs_link && (rc == TSM_ELIMIT || rc == TSM_EEXISTS)) /* no retry would make it */
+            rc = TSM_OK;
+    }
     if (rc == TSM_OK) {
         m->index++;
         struct tsm_meta stored = *m;
@@ -125,4 +130,15 @@ int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, 
     tsm_buf_release(&bytes);
     tsm_buf_release(&path);
     return rc;
+}
+
+int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, struct tsm_err *err)
+{
+    return save(fs, dir, m, m->dense > TSM_DENSE_NONE, err); /* the way back is always open */
+}
+
+int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,
+                         struct tsm_err *err)
+{
+    return save(fs, dir, m, false, err);
 }

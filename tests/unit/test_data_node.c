@@ -778,31 +778,23 @@ static void one_bad_folder_stops_nobody_else(void **state)
     stop();
 }
 
-/* A file is where the folder of InfluxDB's logs would be. So no shard can be opened for writing. */
-static void a_disk_that_fails_for_a_while_holds_an_entry_back(void **state)
+/* A link to itself is where InfluxDB's logs would be. So a shard may have one, and is stopped. */
+static void an_unreadable_folder_of_logs_holds_no_entry_back(void **state)
 {
     (void)state;
-    static const struct timespec moment = {.tv_nsec = 10 * TSM_MSEC};
     struct answer a = ANSWER;
     char *in_the_way = in_temp("wal");
     struct tsm_err err = {0};
     start();
     do_change("CREATE DATABASE d");
-    FILE *f = fopen(in_the_way, "w");
-    assert_non_null(f);
-    fclose(f);
+    assert_int_equal(symlink("wal", in_the_way), 0);
     send_lines("d", "", "m,t=a x=1 10\nm,t=b x=\"no number\" 20\nm,t=c x=3 30\n", &a);
-    while (service->health(service->ctx, &err) == TSM_OK)
-        nanosleep(&moment, NULL);
-    assert_int_equal(err.code, TSM_EBUSY);
-    assert_non_null(strstr(err.msg, "tries again until its disk works"));
-    assert_int_equal(a.n, 0);
-
-    assert_int_equal(unlink(in_the_way), 0);
     await(&a, 1);
     assert_int_equal(a.rejected, 1);
     assert_int_equal(service->health(service->ctx, &err), TSM_OK);
-    assert_non_null(strstr(told, "the disk works again"));
+    assert_non_null(strstr(err.msg, "is stopped"));
+
+    assert_int_equal(unlink(in_the_way), 0);
     assert_int_equal(count_keys("d"), 2);
     stop();
 }
@@ -836,7 +828,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(nothing_is_taken_in_while_it_closes, setup, teardown),
         cmocka_unit_test_setup_teardown(one_bad_folder_stops_nobody_else, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_disk_that_fails_for_a_while_holds_an_entry_back, setup,
+        cmocka_unit_test_setup_teardown(an_unreadable_folder_of_logs_holds_no_entry_back, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -86,6 +86,17 @@ static void prepare_for_influxd(struct tsm_engine *e)
         e->warn(e->warn_ctx, err.msg);
 }
 
+/* A copy of the directory may lack the link. A daemon goes on without it, and writes TSM. */
+static int renew_guard(struct tsm_engine *e, struct tsm_err *err)
+{
+    struct tsm_err cause;
+    if (!e->daemon)
+        return tsm_guard_set(e->fs, e->dir, err);
+    if (tsm_guard_set(e->fs, e->dir, &cause) != TSM_OK)
+        tsm_engine_warn(e, cause.msg);
+    return TSM_OK;
+}
+
 int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *opt,
                     struct tsm_engine **out, struct tsm_err *err)
 {
@@ -94,6 +105,7 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
     e->fs = fs;
     e->dir = tsm_strdup(opt->dir);
     e->read = !opt->database.n && !opt->only_writes;
+    e->daemon = e->read && !opt->wal;
     e->holder = tsm_strdup(opt->holder ? opt->holder : "tsmkit");
     e->memory = opt->memory > MEMORY_MIN ? opt->memory : MEMORY_MIN;
     e->jobs = opt->jobs ? opt->jobs : 1;
@@ -119,15 +131,16 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
     tsm_turn_init(&e->turn);
 
     int rc = e->dry_run ? TSM_OK : take_lock(e, err);
+    if (rc == TSM_OK && opt->prepare)
+        rc = opt->prepare(opt->prepare_ctx, err);
     if (rc == TSM_OK && !e->read) /* else this is the daemon itself */
         rc = tsm_data_unflushed(fs, e->dir, err);
     if (rc == TSM_OK && !e->dry_run)
         rc = settle_meta(e, err);
     if (rc == TSM_OK)
         rc = tsm_meta_load(fs, e->dir, &e->meta, err);
-    if (rc == TSM_OK && e->meta.dense &&
-        !e->dry_run) /* a copy of the directory may lack the link */
-        rc = tsm_guard_set(fs, e->dir, err);
+    if (rc == TSM_OK && e->meta.dense && !e->dry_run)
+        rc = renew_guard(e, err);
     if (rc == TSM_OK && opt->database.n)
         rc = tsm_engine_choose_policy(e, opt->database, opt->rp, err);
     if (rc == TSM_OK)
@@ -154,6 +167,7 @@ void tsm_engine_close(struct tsm_engine *e)
     tsm_memtable_free(e->active);
     tsm_shard_cache_free(e->cache);
     tsm_engine_free_shards(e, true);
+    tsm_engine_free_stops(e);
     for (size_t i = 0; i < e->npolicies; i++)
         tsm_free(e->policies[i]);
     tsm_free(e->policies);
@@ -177,13 +191,21 @@ void tsm_engine_close(struct tsm_engine *e)
 
 static size_t lasting_bytes(struct tsm_engine *e)
 {
-    size_t bytes = tsm_distinct_bytes(&e->series) + atomic_load(&e->frontiers.bytes);
     tsm_turn_take(&e->turn); /* a delete that ends may change the types */
+    size_t bytes = tsm_distinct_bytes(&e->series) + atomic_load(&e->frontiers.bytes);
     for (size_t i = 0; i < e->nshards; i++)
-        if (e->shards[i])
+        if (e->shards[i] && !e->shards[i]->flush.dropped)
             bytes += sizeof *e->shards[i] + tsm_field_types_bytes(e->shards[i]->table.types);
     tsm_turn_give(&e->turn);
     return bytes;
+}
+
+int tsm_engine_check_names(struct tsm_engine *e, struct tsm_err *err)
+{
+    if (!atomic_load(&e->many_names) || lasting_bytes(e) <= e->memory / 2)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_ELIMIT,
+                       "the names of the fields alone take more than half of the memory limit");
 }
 
 /* What both memtables may take together. */
@@ -191,11 +213,12 @@ static int find_budget(struct tsm_engine *e, size_t *budget, struct tsm_err *err
 {
     size_t lasting = lasting_bytes(e);
     size_t index = 2 * (e->memory / INDEX_SHARE); /* of the blocks, and of the series */
-    if (lasting > e->memory / 2)
-        return tsm_err_set(err, TSM_ELIMIT,
-                           "the names of the fields alone take more than half of the memory limit");
-    *budget = e->memory - lasting - index;
-    return TSM_OK;
+    bool many = lasting > e->memory / 2;
+    atomic_store_explicit(&e->many_names, many, memory_order_relaxed);
+    *budget = e->memory - (many ? e->memory / 2 : lasting) - index;
+    /* A daemon refuses before its log: a member or an earlier run with more memory may have
+     * acknowledged these points. */
+    return e->daemon ? TSM_OK : tsm_engine_check_names(e, err);
 }
 
 /* A memtable may take two thirds of the budget, so that files are large. The next one has the rest

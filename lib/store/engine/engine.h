@@ -52,6 +52,10 @@ struct tsm_engine_options {
     tsm_room_fn *room;
     void *room_ctx;
     struct tsm_reserve reserve;
+    /* Called with the lock, before anything is read or changed. An error ends the opening. May be
+     * NULL. */
+    int (*prepare)(void *ctx, struct tsm_err *err);
+    void *prepare_ctx;
 };
 
 struct tsm_engine_stats {
@@ -226,9 +230,12 @@ int tsm_engine_exchange(struct tsm_engine *e, struct tsm_engine_fence *f,
 /* TSM_EBUSY, with the cause, while the files of some shard cannot be written. Its points wait in
  * memory, and in the caller's log. Any thread. */
 int tsm_engine_trouble(struct tsm_engine *e, struct tsm_err *err);
+/* TSM_EBUSY, with the cause, if this shard (0: any) is neither read nor flushed, because its log in
+ * DIR/wal could not be taken over. Any thread. */
+int tsm_engine_stopped(struct tsm_engine *e, uint64_t shard, struct tsm_err *err);
 /* Whether to accept a batch. Ask this before writing the batch to the caller's own log. TSM_EBUSY:
- * it has points for a shard that cannot be written, and too many wait already. rp may be empty. Any
- * thread. */
+ * it has points for a stopped shard, or for one that cannot be written while too many wait.
+ * TSM_ELIMIT: the names of fields fill the memory. rp may be empty. Any thread. */
 int tsm_engine_admit(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
                      const struct tsm_points *batch, struct tsm_err *err);
 

@@ -158,5 +158,14 @@ int tsm_engine_discard(struct tsm_engine *e, struct tsm_str db, struct tsm_str r
 int tsm_engine_find_folder(struct tsm_engine *e, uint64_t shard, struct tsm_arena *a,
                            struct tsm_str *db, struct tsm_str *rp, struct tsm_err *err)
 {
-    return tsm_data_find_shard(e->fs, e->dir, shard, a, db, rp, err);
+    struct tsm_err cause;
+    if (!e->daemon)
+        return tsm_data_find_shard(e->fs, e->dir, shard, a, db, rp, err);
+    /* The folder of any database may be unreadable, and no query reads what is left. */
+    if (tsm_data_find_shard(e->fs, e->dir, shard, a, db, rp, &cause) != TSM_OK) {
+        tsm_err_wrap(&cause, cause.code, "files may be left until DROP SHARD %llu is repeated",
+                     (unsigned long long)shard);
+        tsm_engine_warn(e, cause.msg);
+    }
+    return TSM_OK;
 }

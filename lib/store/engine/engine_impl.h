@@ -57,6 +57,16 @@ struct tsm_engine_shard {
     bool deleted_from; /* values were deleted from the memtable since then */
 };
 
+/* A stopped shard (engine_stop.c). Only `over` changes. */
+struct tsm_engine_stop {
+    struct tsm_engine_stop *next;
+    const struct tsm_engine_policy *policy;
+    uint64_t shard;
+    int64_t start, end;
+    struct tsm_err cause;
+    atomic_bool over;
+};
+
 /* What the engine needs for its log. Only the writer uses it. */
 struct tsm_engine_wal {
     bool on;
@@ -110,6 +120,7 @@ struct tsm_engine {
     bool dry_run;
     bool plain;     /* the next files; only the writer uses it */
     bool read;      /* others read from this engine (tsm_engine_read_shard()) */
+    bool daemon;    /* and its caller keeps the log, so it cannot refuse what it is given */
     bool overlap;   /* tsm_engine_allow_overlap() */
     bool overrides; /* the limits of the policies, by these: */
     struct tsm_write_limits limits;
@@ -136,6 +147,9 @@ struct tsm_engine {
     size_t free_shards;             /* how many of them are NULL */
     _Atomic uint64_t deletes;       /* counts deletes in the files of a shard */
     struct tsm_finder shard_finder; /* finds the others by their id */
+
+    struct tsm_engine_stop *_Atomic stops; /* only grows, by the writer */
+    atomic_bool many_names;                /* of fields: they took too much memory lately */
 
     /* What readers look at while the writer works. The fair lock protects it. The writer holds that
      * lock while it writes a few points. Nobody waits for anything else while holding it. */
@@ -189,6 +203,9 @@ void tsm_engine_warn(void *engine, const char *message);
 /* True when the active memtable has grown over its budget. */
 bool tsm_engine_is_full(struct tsm_engine *e);
 
+/* TSM_ELIMIT when the names of fields leave too little memory for points. Any thread. */
+int tsm_engine_check_names(struct tsm_engine *e, struct tsm_err *err);
+
 /* What the callbacks of the memtable get. */
 struct tsm_engine_writing {
     struct tsm_engine *engine;
@@ -222,6 +239,11 @@ void tsm_engine_settle(struct tsm_engine *e, struct tsm_str db, const struct tsm
  * files. It becomes the current shard of the policy. */
 int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int64_t t,
                           struct tsm_err *err);
+/* Call this when the log of a group's shard could not be taken over. A daemon's engine stops
+ * the shard, and opens it anew as *s. Otherwise the cause is returned. */
+int tsm_engine_stop_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
+                          const struct tsm_shard_group *g, const struct tsm_err *cause,
+                          struct tsm_engine_shard **s, struct tsm_err *err);
 /* Reads the files of a shard again. From then on it has the types of their fields, and those in
  * memory. No flush may write to it meanwhile: its fields would be in neither. */
 int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err);
@@ -285,6 +307,16 @@ void tsm_engine_end_trouble(struct tsm_engine *e, struct tsm_engine_shard *s);
 int tsm_engine_find_trouble(const struct tsm_engine *e, uint64_t mark, struct tsm_err *err);
 /* TSM_EBUSY, with the cause, when some points are in no file. */
 int tsm_engine_left(struct tsm_engine *e, struct tsm_err *err);
+
+/* ---- engine_stop.c --------------------------------------------------------------------------- */
+
+/* Whether the shard's folder in DIR/wal has segments, or cannot be listed. */
+bool tsm_engine_may_have_log(struct tsm_engine *e, const struct tsm_engine_policy *p, uint64_t id);
+void tsm_engine_add_stop(struct tsm_engine *e, const struct tsm_engine_policy *p,
+                         const struct tsm_shard_group *g, const struct tsm_err *cause);
+/* TSM_EBUSY until the log is gone, or turns out to be empty. Any thread. */
+int tsm_engine_check_stop(struct tsm_engine *e, struct tsm_engine_stop *s, struct tsm_err *err);
+void tsm_engine_free_stops(struct tsm_engine *e);
 
 /* ---- engine_fence.c -------------------------------------------------------------------------- */
 

@@ -239,7 +239,7 @@ int tsm_engine_take_log(struct tsm_engine *e, struct tsm_engine_shard *s, struct
     bool any = false;
     for (size_t i = 0; rc == TSM_OK && i < names.n; i++)
         any |= tsm_influx_wal_name(tsm_str_of(names.names[i]), NULL);
-    if (rc == TSM_ENOTFOUND)
+    if (rc == TSM_ENOTFOUND || (rc != TSM_OK && !tsm_engine_may_have_log(e, s->policy, s->id)))
         rc = TSM_OK;
     if (any) {
         struct taking t = {.engine = e, .shard = s};

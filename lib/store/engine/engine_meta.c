@@ -8,6 +8,7 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "meta/meta_agreed.h"
 #include "meta/meta_growth.h"
 #include "base/banned.h"
 
@@ -124,7 +125,8 @@ static int save(struct tsm_engine *e, struct tsm_meta *m, struct tsm_err *err)
     if (e->dry_run)
         return TSM_OK;
     do
-        rc = tsm_meta_save(e->fs, e->dir, m, &cause);
+        rc = e->daemon ? tsm_meta_save_agreed(e->fs, e->dir, m, &cause)
+                       : tsm_meta_save(e->fs, e->dir, m, &cause);
     while (rc == TSM_ENOSPC && !e->read && tsm_room_wait_after(&e->room, &cause));
     if (rc == TSM_OK)
         tsm_room_found(&e->room);

@@ -480,8 +480,9 @@ static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *d
                       struct tsm_shard **s, struct tsm_err *err)
 {
     struct tsm_live l = {0};
-    int rc = take_all(r, id, err);
-    rc = admit(r, id, damage, rc, err);
+    int rc = tsm_engine_stopped(r->e, id, err);
+    if (rc == TSM_OK)
+        rc = admit(r, id, damage, take_all(r, id, err), err);
     if (rc != TSM_OK) {
         drop_tables(r);
         return rc;

@@ -11,7 +11,6 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
-#include "format/influx_wal.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -252,20 +251,7 @@ static const struct tsm_shard_group *find_group(struct tsm_engine *e,
     return NULL;
 }
 
-/* Readers only look at memory and files. So the logs that influxd has left are read for all
- * shards. */
-static bool has_influx_log(struct tsm_engine *e, const char *dir)
-{
-    struct tsm_names names;
-    bool found = false;
-    if (tsm_fs_list(e->fs, dir, &names, NULL) != TSM_OK)
-        return false;
-    for (size_t i = 0; i < names.n; i++)
-        found |= tsm_influx_wal_name(tsm_str_of(names.names[i]), NULL);
-    tsm_names_release(&names);
-    return found;
-}
-
+/* Readers only look at memory and files. So for them the logs of influxd are taken over, too. */
 static int replay_shard(struct tsm_engine *e, struct tsm_engine_policy *p, uint64_t id,
                         struct tsm_err *err)
 {
@@ -282,7 +268,7 @@ static int replay_shard(struct tsm_engine *e, struct tsm_engine_policy *p, uint6
     else if (rc == TSM_OK && r.n && !group) {
         r.path = dir;
         warn(&r, "%s: a log of a shard that %s does not have stays where it is", "meta.db");
-    } else if (rc == TSM_OK && (r.n || (e->read && group && has_influx_log(e, dir)))) {
+    } else if (rc == TSM_OK && (r.n || (e->read && group && tsm_engine_may_have_log(e, p, id)))) {
         rc = tsm_engine_open_shard(e, p, group, &r.shard, err);
         if (rc == TSM_OK && r.n)
             rc = replay_log(&r, err);
@@ -291,6 +277,34 @@ static int replay_shard(struct tsm_engine *e, struct tsm_engine_policy *p, uint6
     }
     tsm_free(r.numbers);
     tsm_free(dir);
+    return rc;
+}
+
+static int replay_or_stop(struct tsm_engine *e, struct tsm_engine_policy *p, uint64_t id,
+                          struct tsm_err *err)
+{
+    struct tsm_engine_shard *s;
+    struct tsm_err cause = {0};
+    if (!e->daemon)
+        return replay_shard(e, p, id, err);
+    cause.code = replay_shard(e, p, id, &cause);
+    if (cause.code == TSM_OK)
+        return TSM_OK;
+    const struct tsm_shard_group *g = find_group(e, p, id);
+    if (g && tsm_engine_may_have_log(e, p, id))
+        return tsm_engine_stop_shard(e, p, g, &cause, &s, err);
+    tsm_engine_warn(e, cause.msg);
+    return TSM_OK;
+}
+
+/* For a policy whose folder cannot be listed. */
+static int replay_by_catalog(struct tsm_engine *e, struct tsm_engine_policy *p, struct tsm_err *err)
+{
+    const struct tsm_rp *rp = tsm_meta_rp(tsm_meta_database(&e->meta, p->db), p->rp);
+    int rc = TSM_OK;
+    for (size_t i = 0; i < rp->ngroups && rc == TSM_OK; i++)
+        if (rp->groups[i].nshards)
+            rc = replay_or_stop(e, p, rp->groups[i].shards[0], err);
     return rc;
 }
 
@@ -303,10 +317,12 @@ static int replay_policy(struct tsm_engine *e, struct tsm_engine_policy *p, stru
     tsm_buf_release(&path);
     if (rc == TSM_ENOTFOUND)
         rc = TSM_OK; /* names is empty */
+    else if (rc != TSM_OK && e->daemon)
+        rc = replay_by_catalog(e, p, err);
     for (size_t i = 0; rc == TSM_OK && i < names.n; i++) {
         uint64_t id;
         if (tsm_parse_uint(tsm_str_of(names.names[i]), &id) && names.names[i][0] != '0')
-            rc = replay_shard(e, p, id, err);
+            rc = replay_or_stop(e, p, id, err);
     }
     tsm_names_release(&names);
     p->replayed = rc == TSM_OK;

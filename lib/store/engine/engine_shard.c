@@ -2,6 +2,7 @@
 #include "store/engine/engine_impl.h"
 
 #include "base/alloc.h"
+#include "meta/meta_agreed.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
@@ -167,9 +168,6 @@ int tsm_engine_open_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
                           struct tsm_err *err)
 {
     *out = NULL;
-    if (g->nshards == 0)
-        return tsm_err_set(err, TSM_ECORRUPT, "meta.db: shard group %llu has no shard",
-                           (unsigned long long)g->id);
     int settled = e->read || e->dry_run ? TSM_OK : settle(e, p->db, p->rp, g->shards[0], err);
     if (settled != TSM_OK)
         return settled;
@@ -252,16 +250,50 @@ struct tsm_engine_shard *tsm_engine_known_shard(const struct tsm_engine *e, uint
     return NULL;
 }
 
-/* The shard group of time t, created when there is none. */
+/* What was read of a log is still in that log. In memory it would hold up every snapshot. */
+static void discard(struct tsm_engine *e, struct tsm_engine_shard *s)
+{
+    tsm_turn_take(&e->turn);
+    s->flush.dropped = true;
+    s->dropped_in = e->number;
+    tsm_turn_give(&e->turn);
+    pthread_mutex_lock(&e->mutex);
+    bool waits = s->trouble.cause;
+    e->resting &= !waits;
+    pthread_mutex_unlock(&e->mutex);
+    if (waits)
+        tsm_engine_start_work(e);
+}
+
+int tsm_engine_stop_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
+                          const struct tsm_shard_group *g, const struct tsm_err *cause,
+                          struct tsm_engine_shard **s, struct tsm_err *err)
+{
+    if (!e->daemon || cause->code == TSM_ELOCKED) /* another program has the directory */
+        return tsm_err_set(err, cause->code, "%s", cause->msg);
+    struct tsm_engine_shard *old = tsm_engine_known_shard(e, g->shards[0]);
+    tsm_engine_add_stop(e, p, g, cause);
+    if (old)
+        discard(e, old);
+    int rc = tsm_engine_open_shard(e, p, g, s, err);
+    if (rc == TSM_OK)
+        (*s)->log_taken = true; /* by the next start */
+    return rc;
+}
+
+/* The shard group of time t. It and its shard are created when they are missing. */
 static const struct tsm_shard_group *find_group(struct tsm_engine *e, struct tsm_rp *rp, int64_t t)
 {
-    const struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
-    if (g)
+    struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
+    if (g && g->nshards)
         return g;
     bool created;
     pthread_mutex_lock(&e->meta_mutex);
-    g = e->overlap ? tsm_meta_add_whole_group(&e->meta, rp, t)
-                   : tsm_meta_group_for(&e->meta, rp, t, &created);
+    if (g)
+        tsm_meta_add_shard(&e->meta, g);
+    else
+        g = e->overlap ? tsm_meta_add_whole_group(&e->meta, rp, t)
+                       : tsm_meta_group_for(&e->meta, rp, t, &created);
     e->meta_changed = true;
     e->meta_version++;
     pthread_mutex_unlock(&e->meta_mutex);
@@ -277,10 +309,14 @@ int tsm_engine_find_shard(struct tsm_engine *e, struct tsm_engine_policy *p, int
         return tsm_err_set(err, TSM_EQUERY, "retention policy not found: %.*s", (int)p->rp.n,
                            p->rp.p);
     const struct tsm_shard_group *g = find_group(e, rp, t);
-    struct tsm_engine_shard *s = g->nshards ? tsm_engine_known_shard(e, g->shards[0]) : NULL;
+    struct tsm_engine_shard *s = tsm_engine_known_shard(e, g->shards[0]);
     int rc = s ? TSM_OK : tsm_engine_open_shard(e, p, g, &s, err);
-    if (rc == TSM_OK && !s->log_taken && !e->dry_run)
-        rc = tsm_engine_take_log(e, s, err);
+    if (rc == TSM_OK && !s->log_taken && !e->dry_run) {
+        struct tsm_err cause = {0};
+        cause.code = tsm_engine_take_log(e, s, &cause);
+        if (cause.code != TSM_OK)
+            rc = tsm_engine_stop_shard(e, p, g, &cause, &s, err);
+    }
     if (rc != TSM_OK)
         return rc;
     p->current = s;

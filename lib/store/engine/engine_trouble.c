@@ -137,26 +137,42 @@ static bool is_crowded(const struct tsm_engine *e)
     return bytes > share;
 }
 
-static bool falls_into(const struct tsm_points *batch, const struct tsm_engine_shard *s)
+static bool falls_into(const struct tsm_points *batch, int64_t start, int64_t end)
 {
     for (size_t i = 0; i < batch->n; i++)
-        if (batch->points[i].time >= s->start && batch->points[i].time < s->end)
+        if (batch->points[i].time >= start && batch->points[i].time < end)
             return true;
     return false;
+}
+
+static bool is_named(struct tsm_engine *e, const struct tsm_engine_policy *p, struct tsm_str db,
+                     struct tsm_str rp)
+{
+    pthread_mutex_lock(&e->meta_mutex);
+    const struct tsm_database *d = tsm_str_eq(p->db, db) ? tsm_meta_database(&e->meta, db) : NULL;
+    bool named = d && tsm_str_eq(p->rp, rp.n ? rp : d->default_rp);
+    pthread_mutex_unlock(&e->meta_mutex);
+    return named;
 }
 
 int tsm_engine_admit(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
                      const struct tsm_points *batch, struct tsm_err *err)
 {
+    int rc = tsm_engine_check_names(e, err);
+    for (struct tsm_engine_stop *s = atomic_load(&e->stops); s && rc == TSM_OK; s = s->next)
+        if (falls_into(batch, s->start, s->end) && is_named(e, s->policy, db, rp))
+            rc = tsm_engine_check_stop(e, s, err);
+    if (rc != TSM_OK)
+        return rc;
     pthread_mutex_lock(&e->mutex);
     bool crowded = is_crowded(e);
-    int rc = crowded && e->retry_at ? tsm_err_set(err, TSM_EBUSY, "%s", e->err.msg) : TSM_OK;
+    rc = crowded && e->retry_at ? tsm_err_set(err, TSM_EBUSY, "%s", e->err.msg) : TSM_OK;
     for (const struct tsm_engine_work *w = crowded ? e->first : NULL; w && rc == TSM_OK;
          w = w->next) {
         for (uint32_t i = 0; i < w->nshards && rc == TSM_OK; i++) {
             const struct tsm_engine_shard *s = w->due[i] ? tsm_engine_shard_of(w->shards[i]) : NULL;
             if (s && tsm_str_eq(s->policy->db, db) && (!rp.n || tsm_str_eq(s->policy->rp, rp)) &&
-                falls_into(batch, s))
+                falls_into(batch, s->start, s->end))
                 rc = find_cause(e, w, i, err);
         }
     }

@@ -195,7 +195,9 @@ static int begin_shard(void *engine, uint32_t shard, struct tsm_err *err)
     struct tsm_engine *e = engine;
     struct tsm_engine_shard *s = tsm_engine_shard_of(e->writing->shards[shard]);
     note_shard(e, s);
-    int rc = s->unread ? tsm_engine_read_files(e, s, err) : TSM_OK;
+    int rc = s->flush.dropped ? TSM_OK : tsm_engine_stopped(e, s->id, err);
+    if (rc == TSM_OK && s->unread && !s->flush.dropped)
+        rc = tsm_engine_read_files(e, s, err);
     if (rc == TSM_OK)
         rc = tsm_engine_wal_begin(e, shard, err);
     if (rc != TSM_OK)

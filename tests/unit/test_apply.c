@@ -1,0 +1,51 @@
+/* Applying entries: a malformed one is rejected alone, and an unknown level stops the node. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "cluster/data_node_impl.h"
+#include "temp_dir.h"
+#include "base/banned.h"
+
+static void count_rejected(void *ctx, const char *message)
+{
+    *(int *)ctx += strstr(message, "is rejected") != NULL;
+}
+
+/* Frees the entry, and returns why the node applies nothing any more. */
+static int apply(struct tsm_data_node *n, uint8_t *entry, const size_t *len)
+{
+    tsm_node_apply(n, &(struct tsm_raft_committed){.index = n->index + 1, .p = entry, .len = *len});
+    tsm_free(entry);
+    return tsm_node_failure(n, NULL);
+}
+
+static void only_an_unknown_level_stops_the_node(void **state)
+{
+    (void)state;
+    int rejected = 0;
+    size_t len;
+    struct tsm_data_node_options opt = {
+        .fs = &tsm_fs_posix, .dir = temp_dir, .log = count_rejected, .log_ctx = &rejected};
+    struct tsm_data_node *n = tsm_node_new(&opt);
+    struct tsm_change edit = {.map = TSM_STR("\377\377"), .now = 1};
+    assert_int_equal(tsm_node_open_engine(n, &opt, NULL), TSM_OK);
+    assert_int_equal(apply(n, tsm_entry_body(TSM_ENTRY_BATCH, edit.map, &len), &len), TSM_OK);
+    assert_int_equal(apply(n, tsm_entry_body(TSM_ENTRY_RUNS, edit.map, &len), &len), TSM_OK);
+    assert_int_equal(apply(n, tsm_entry_change(2, &edit, &len), &len), TSM_OK);
+    assert_int_equal(rejected, 3);
+    assert_int_not_equal(apply(n, tsm_entry_level(1000, &len), &len), TSM_OK);
+    tsm_node_free(n);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_an_unknown_level_stops_the_node, make_temp,
+                                        remove_temp),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
