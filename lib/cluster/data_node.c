@@ -16,6 +16,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/dense.h"
 #include "cluster/files.h"
+#include "cluster/folders.h"
 #include "cluster/readers.h"
 #include "cluster/reclaim.h"
 #include "cluster/follower.h"
@@ -54,25 +55,35 @@ static int on_snapshot_take(void *ctx, void *snapshot, struct tsm_buf *out, stru
 {
     struct tsm_data_node *n = ctx;
     struct tsm_taking *t = snapshot;
-    int rc = t->code;
-    if (rc != TSM_OK) {
-        if (err)
-            *err = t->err;
-        return rc;
-    }
-    rc = tsm_engine_wait_flushed(n->engine, t->mark, err);
-    if (rc != TSM_OK)
-        return rc;
+    struct tsm_err unlisted;
+    if (t->code == TSM_OK)
+        t->code = tsm_engine_wait_flushed(n->engine, t->mark, &t->err);
+    if (t->code != TSM_OK)
+        return tsm_err_set(err, t->code, "%s", t->err.msg);
     struct tsm_buf meta = {0};
     tsm_meta_encode(t->meta, &meta);
     t->list.index = t->index;
     t->list.meta = tsm_arena_str(&t->list.arena, tsm_buf_view(&meta));
     tsm_buf_release(&meta);
-    rc = tsm_snapshot_list(n->fs, n->dir, t->meta, &n->known, (uint64_t)DIGEST_MB << 20, &t->list,
-                           err);
-    if (rc == TSM_OK)
-        tsm_snapshot_encode(&t->list, out);
-    return rc;
+    /* All points are in files, so the log has nothing for a shard that cannot be listed. */
+    if (tsm_snapshot_list(n->fs, n->dir, t->meta, &n->known, (uint64_t)DIGEST_MB << 20, &t->list,
+                          &unlisted) != TSM_OK)
+        tsm_node_say(n, "warning: %s", unlisted.msg);
+    tsm_snapshot_encode(&t->list, out);
+    return TSM_OK;
+}
+
+/* For /health. The engine itself tells what it is busy with, for just as long as that lasts. */
+static void note_outcome(struct tsm_data_node *n, const struct tsm_taking *t, bool stored)
+{
+    pthread_mutex_lock(&n->mutex);
+    if (stored || t->code == TSM_EBUSY)
+        n->snapshot_failure.code = TSM_OK;
+    else if (t->code != TSM_OK)
+        tsm_err_set(&n->snapshot_failure, t->code, "%s", t->err.msg);
+    else
+        tsm_err_set(&n->snapshot_failure, TSM_EIO, "%s/raft/checkpoint cannot be written", n->dir);
+    pthread_mutex_unlock(&n->mutex);
 }
 
 static void set_known(struct tsm_data_node *n, struct tsm_snapshot list)
@@ -88,6 +99,7 @@ static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
     struct tsm_data_node *n = ctx;
     struct tsm_taking *t = snapshot;
     uint64_t complete_from = atomic_load(&n->complete_from);
+    note_outcome(n, t, stored);
     if (stored && complete_from && t->index >= complete_from) {
         atomic_store(&n->complete_from, 0);
         tsm_install_forget(n->fs, n->dir);
@@ -163,6 +175,8 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         rc = tsm_senders_decode(n->senders, s.senders, err);
     if (rc == TSM_OK)
         rc = tsm_node_runs_restore(n, s.runs, err);
+    if (rc == TSM_OK && !checkpoint.n) /* else the log has no catalog */
+        rc = tsm_folders_note_start(n->fs, n->dir, n->engine, 0, err);
     uint64_t level = s.level, index = s.index;
     tsm_snapshot_release(&s);
     tsm_node_forget_flush(n);
@@ -218,6 +232,8 @@ static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer 
     }
     /* What came from another member itself can be given on, before there is a checkpoint of it. */
     uint64_t from = atomic_load(&n->complete_from);
+    if (tsm_engine_stopped(n->engine, 0, NULL) != TSM_OK) /* its files lack points */
+        return false;
     if (from == UINT64_MAX || tsm_files_withhold(n->files) ||
         tsm_engine_meta(n->engine, &meta, NULL) != TSM_OK)
         return false;
@@ -311,7 +327,6 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     size_t log_bytes = opt->log_bytes ? opt->log_bytes : (size_t)DEFAULT_LOG_MB << 20;
     const char *address = opt->address ? opt->address : TSM_RAFT_NO_ADDRESS;
     char *dir = tsm_path_raft(n->dir);
-    int rc = tsm_data_clear_flushed(n->fs, n->dir, err);
     struct tsm_raft_options raft = {
         .fs = n->fs,
         .dir = dir,
@@ -357,8 +372,11 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->series_limit = tsm_series_limit_new(n);
     n->census = tsm_series_limit_census(n->series_limit);
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
+    int rc = tsm_raft_open(&raft, &n->raft, err);
     if (rc == TSM_OK)
-        rc = tsm_raft_open(&raft, &n->raft, err);
+        rc = tsm_folders_note_start(n->fs, n->dir, n->engine, atomic_load(&n->stored), err);
+    if (rc == TSM_OK) /* not before: the repair of a damaged log needs to know of a clean stop */
+        rc = tsm_data_clear_flushed(n->fs, n->dir, err);
     if (rc == TSM_OK)
         tsm_node_subscriptions_open(n, opt);
     if (rc == TSM_OK)

@@ -209,6 +209,8 @@ struct tsm_data_node {
     unsigned tries;             /* of the present entry that have failed; of who applies */
     atomic_llong failing_since; /* monotonic; 0: nothing fails */
 
+    struct tsm_err snapshot_failure; /* of the last snapshot, if its code is set; under mutex */
+
     struct tsm_job removals_thread; /* without it, who applies removes, too */
     pthread_cond_t removing;        /* under mutex: something came, or was tried */
     struct tsm_removal *removals;

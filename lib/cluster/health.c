@@ -4,6 +4,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
+#include "cluster/stall.h"
 #include "cluster/standing.h"
 #include "proxy/watch.h"
 #include "base/banned.h"
@@ -66,7 +67,7 @@ int tsm_node_health(void *node, struct tsm_err *err)
         tsm_err_set(err, TSM_ECONFLICT, "the first group refuses this node, whose log says why");
         return TSM_OK;
     }
-    tsm_engine_trouble(n->engine, err); /* the other shards can be written */
+    tsm_node_find_stall(n, err); /* the other shards can be written */
     if (err->msg[0] || check_writing(n, err) == TSM_OK)
         tsm_watch_trouble(n->watch, err);
     return TSM_OK;

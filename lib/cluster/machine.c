@@ -10,6 +10,7 @@
 #include "base/wait.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/folders.h"
 #include "cluster/transfer/exchange.h"
 #include "cluster/ingress.h"
 #include "base/banned.h"
@@ -129,9 +130,16 @@ static bool write_room(void *ctx, enum tsm_room_event event, const char *message
 
 /* ---- the engine ---- */
 
+static int reconcile(void *folders, struct tsm_err *err)
+{
+    return tsm_folders_reconcile(folders, err);
+}
+
 int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err)
 {
+    struct tsm_folders folders = {
+        .fs = n->fs, .dir = n->dir, .grouped = opt->identity, .warn = warn, .ctx = n};
     struct tsm_engine_options engine = {
         .dir = opt->dir,
         .holder = opt->holder ? opt->holder : "tsm-raftd",
@@ -144,6 +152,8 @@ int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_opt
         /* The reserve is kept by refusing new writes. The engine itself may use all room:
          * statements that free some go through the same thread. */
         .reserve = {0, 0},
+        .prepare = reconcile,
+        .prepare_ctx = &folders,
     };
     int rc = tsm_engine_open(n->fs, &engine, &n->engine, err);
     if (rc == TSM_OK)
@@ -164,6 +174,8 @@ static int take_meta(void *ctx, struct tsm_meta *m, struct tsm_err *err)
     int rc = tsm_meta_decode((const uint8_t *)s->meta.p, s->meta.n, &taken, err);
     if (rc != TSM_OK)
         return rc;
+    if (taken.index < m->index) /* a lower one would mean that the file was replaced */
+        taken.index = m->index;
     tsm_meta_release(m);
     *m = taken;
     return TSM_OK;

@@ -2,7 +2,10 @@
 #include "cluster/salvage.h"
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/folders.h"
+#include "influxql/parser.h"
 #include "raft/recover.h"
 #include "raft/salvage.h"
 #include "store/disk/data_dir.h"
@@ -72,12 +75,126 @@ int tsm_raft_verify(struct tsm_verify *v, const char *dir, struct tsm_err *err)
 
 struct saving {
     struct tsm_data_node *node;
-    uint64_t entries;
+    struct tsm_repair *repair;
+    uint64_t entries, left_out;
+    uint64_t done;    /* entries up to this one are in the files */
+    uint64_t doubted; /* files may have newer points than entries up to here, which the log lacks */
+    /* For the search for gaps: */
+    int64_t written; /* when the newest file was */
+    uint64_t last;   /* the last intact entry */
+    int64_t time;    /* of the last one that has a time */
 };
+
+/* What cannot be listed may be of any time. */
+static int64_t find_newest_file(struct tsm_data_node *n)
+{
+    const struct tsm_meta *m;
+    struct tsm_snapshot list = {0};
+    int64_t newest = INT64_MAX;
+    if (tsm_engine_meta(n->engine, &m, NULL) == TSM_OK &&
+        tsm_snapshot_list(n->fs, n->dir, m, NULL, 0, &list, NULL) == TSM_OK)
+        newest = INT64_MIN;
+    for (size_t i = 0; i < list.n; i++)
+        for (size_t k = 0; k < list.shards[i].n; k++)
+            if (list.shards[i].files[k].mtime > newest)
+                newest = list.shards[i].files[k].mtime;
+    tsm_snapshot_release(&list);
+    tsm_meta_unref(m);
+    return newest;
+}
+
+/* The points of lost entries may have reached a file. File systems round its time down. */
+static void note_gap(struct saving *s)
+{
+    if (s->written >= s->time - 2 * TSM_SEC)
+        s->doubted = s->last;
+}
+
+static void look_for_gap(void *ctx, const struct tsm_raft_log_entry *e)
+{
+    struct saving *s = ctx;
+    struct tsm_raft_log_entry command = *e;
+    if (e->index != s->last + 1)
+        note_gap(s);
+    int64_t time = tsm_raft_to_command(&command) ? tsm_entry_time(command.p, command.len) : 0;
+    s->last = e->index;
+    s->time = time ? time : s->time;
+}
+
+/* A replay is right only if it goes on to all that the files have. That fails for entries from
+ * before the last start, as other programs may have written since, and for those before a gap. */
+static int plan(struct saving *s, struct tsm_raft_salvage *found, struct tsm_err *err)
+{
+    const struct tsm_fs *fs = s->node->fs;
+    struct tsm_raft_mark mark = {0};
+    int rc = found->checkpoint.n ? TSM_EUNFLUSHED : tsm_data_unflushed(fs, s->node->dir, err);
+    if (rc != TSM_EUNFLUSHED) {
+        s->done = UINT64_MAX;
+        return rc;
+    }
+    if (!found->checkpoint.n && !tsm_folders_started_at(fs, s->node->dir, &s->done)) {
+        if (s->repair->lost)
+            s->repair->lost(s->repair->ctx,
+                            "the log does not tell which of its writes the files have: all are "
+                            "repeated, also over later changes by other programs");
+        s->doubted = UINT64_MAX;
+        return TSM_OK;
+    }
+    if (!found->lossy || !found->log) {
+        s->doubted = found->lossy ? UINT64_MAX : 0;
+        return TSM_OK;
+    }
+    char *log = tsm_path_raft(s->node->dir);
+    s->written = find_newest_file(s->node);
+    rc = tsm_raft_log_salvage(found->log, look_for_gap, s, err);
+    if (rc == TSM_OK)
+        rc = tsm_raft_mark_load(fs, log, &mark, err);
+    if (mark.index != s->last)
+        note_gap(s);
+    tsm_free(log);
+    return rc;
+}
+
+/* Also by way of a shorter retention. */
+static bool removes_points(const struct tsm_change *c)
+{
+    struct tsm_ast ast;
+    bool removes = false;
+    if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1) {
+        const struct tsm_statement *st = ast.statements;
+        removes = tsm_statement_deletes(st) || st->kind == TSM_STATEMENT_DROP_SHARD ||
+                  st->kind == TSM_STATEMENT_DROP_DATABASE ||
+                  st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY ||
+                  st->kind == TSM_STATEMENT_ALTER_RETENTION_POLICY;
+    }
+    tsm_ast_release(&ast);
+    return removes;
+}
+
+static bool leave_out(struct saving *s, const struct tsm_raft_log_entry *e)
+{
+    struct tsm_raft_entry entry;
+    const struct tsm_change *c = &entry.change;
+    if (e->index > s->doubted || tsm_entry_decode(e->p, e->len, &entry, NULL) != TSM_OK ||
+        !c->text.n || !removes_points(c))
+        return false;
+    struct tsm_buf text = {0};
+    tsm_buf_puts(&text, "not repeated, as files may have newer points: ");
+    tsm_buf_str(&text, c->text);
+    if (c->database.n)
+        tsm_buf_printf(&text, " (database %.*s)", (int)c->database.n, c->database.p);
+    if (s->repair->lost)
+        s->repair->lost(s->repair->ctx, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    s->left_out++;
+    return true;
+}
 
 static void save_entry(void *ctx, const struct tsm_raft_log_entry *e)
 {
     struct saving *s = ctx;
+    if (e->index <= s->done || leave_out(s, e))
+        return;
     s->entries++;
     tsm_node_apply(s->node,
                    &(struct tsm_raft_committed){.index = e->index, .p = e->p, .len = e->len});
@@ -128,6 +245,8 @@ static int save_entries(struct tsm_repair *r, struct saving *s, const char *log,
     if (rc == TSM_ECORRUPT) /* then meta.db is as new as it can be had */
         rc = TSM_OK;
     if (rc == TSM_OK)
+        rc = plan(s, &found, err);
+    if (rc == TSM_OK)
         rc = tsm_raft_salvage_entries(&found, save_entry, s, err);
     if (rc == TSM_OK)
         rc = tsm_node_failure(s->node, err);
@@ -151,7 +270,7 @@ static int repair(struct tsm_repair *r, const char *dir, unsigned jobs, struct t
     tsm_memory_fit(&memory, 4, 64);
     struct tsm_data_node_options opt = {
         .fs = r->fs, .dir = dir, .holder = r->holder, .memory = memory, .jobs = jobs};
-    struct saving s = {.node = tsm_node_new(&opt)};
+    struct saving s = {.node = tsm_node_new(&opt), .repair = r};
     char *log = tsm_path_raft(dir);
     int rc = tsm_node_open_engine(s.node, &opt, err);
     if (rc == TSM_OK)
@@ -159,6 +278,8 @@ static int repair(struct tsm_repair *r, const char *dir, unsigned jobs, struct t
     tsm_node_free(s.node);
     tsm_free(log);
     what->blocks = s.entries;
+    if (s.left_out)
+        what->state = TSM_REPAIR_PART;
     what->kept_as = *aside;
     return rc;
 }

@@ -5,6 +5,7 @@
  *   HIDE=TEXT       listings lack the names that have this text
  *   KEEP=TEXT       files whose path has this text may not be removed
  *   NO_LINKS=1      there are no hard links
+ *   NO_SYMLINKS=1   there are no symbolic links
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -52,6 +53,11 @@ int unlink(const char *path)
 int link(const char *from, const char *to)
 {
     return getenv("NO_LINKS") ? fail(ENOTSUP) : linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
+}
+
+int symlink(const char *from, const char *to)
+{
+    return getenv("NO_SYMLINKS") ? fail(EPERM) : symlinkat(from, AT_FDCWD, to);
 }
 
 struct dirent *readdir(DIR *dir)

@@ -1,0 +1,35 @@
+/*
+ * cluster/folders.h: whether the folders meta, data and wal still belong to the log in DIR/raft.
+ *
+ * Scripts for InfluxDB replace those three and know nothing of the log. meta.db shows this: it
+ * counts its versions, and each start makes a new one.
+ */
+#ifndef TSM_CLUSTER_FOLDERS_H
+#define TSM_CLUSTER_FOLDERS_H
+
+#include "store/engine/engine.h"
+
+struct tsm_folders {
+    const struct tsm_fs *fs;
+    const char *dir;
+    bool grouped; /* the node will replay its log on the catalog of the snapshot */
+    void (*warn)(void *ctx, const char *message);
+    void *ctx;
+};
+
+/* Call this with the lock of the directory, before anything reads meta.db.
+ * - A member with peers gets the catalog of its log.
+ * - Otherwise, after a clean stop, the log gets the catalog of the folders. If they were replaced,
+ *   the former catalog goes to DIR/raft/replaced-N. The inventory comes and goes with meta.
+ * - TSM_ECORRUPT: they were replaced after a kill. Nothing has changed. */
+int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err);
+
+/* Writes DIR/raft/started, before any entry behind the snapshot at `index` is applied. If the disk
+ * does not take it there is none, which is no error. */
+int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
+                           uint64_t index, struct tsm_err *err);
+/* That index. Other programs may have changed the files after the entries up to it, so these must
+ * never be applied again. False: it is not known. */
+bool tsm_folders_started_at(const struct tsm_fs *fs, const char *dir, uint64_t *index);
+
+#endif

@@ -1,0 +1,178 @@
+#!/usr/bin/env bats
+# tests/tools/folders.bats: the raft log never undoes what was done to the folders while no daemon ran.
+# shellcheck disable=SC2034,SC2154
+bats_require_minimum_version 1.5.0
+load node
+
+# put_back COPY
+put_back() {
+    rm -rf node0/{meta,data,wal}
+    cp -a "$1"/{meta,data} node0
+}
+
+@test "folders that are put back or removed after a clean stop win, also after the next kill" {
+    for grouped in '' 1; do
+        rm -rf node0 copy
+        ingest x 1
+        cp -a node0 copy
+        serve
+        ask_all 0 'DROP DATABASE x; CREATE DATABASE later'
+        stop 0
+        put_back copy
+        serve
+        grep 'kept in node0/raft/replaced-1' log0
+        grep later node0/raft/replaced-1/meta.db
+        write_point 0 2
+        crash 0
+        serve
+        [ "$(values x)" = 1,2 ]
+        stop 0
+        ingest y 7
+        serve
+        [ "$(values y)" = 7 ]
+        stop 0
+        [ ! -e node0/raft/replaced-2 ]
+
+        rm -r copy # as a disk that is not mounted for one start
+        mkdir copy
+        mv node0/{meta,data} copy
+        serve
+        [[ $(ask_all 0 'SHOW DATABASES') == *'["name"]}'* ]]
+        stop 0
+        put_back copy
+        serve
+        [ "$(values x) $(values y)" = '1,2 7' ]
+        stop 0
+    done
+}
+
+@test "an older meta.db alone gives no new shard the folder of one that it lacks" {
+    ingest x 1
+    cp node0/meta/meta.db older
+    serve
+    ingest y 1
+    stop 0
+    cp older node0/meta/meta.db
+    serve
+    grep 'y/autogen/2: not served' log0
+    ingest y 2
+    [ "$(values y)" = 2 ]
+}
+
+@test "folders that are replaced after a kill are refused, and both ways on work" {
+    serve
+    ingest x 1
+    stop 0
+    cp -a node0 copy
+    serve
+    write_point 0 2
+    crash 0
+    cp -a node0 killed
+    put_back copy
+    cp -a node0 before
+    run -5 tsm-raftd --flush -d node0
+    [[ $output == *'put back'*'move node0/raft away' ]]
+    diff -r -x lock -x raftd.sock before node0
+    put_back killed
+    serve
+    [ "$(values x)" = 1,2 ]
+    stop 0
+    rm -rf node0 before/raft
+    mv before node0
+    serve
+    [ "$(values x)" = 1 ]
+}
+
+has_points() {
+    [ "$(count "$1")" = "$2" ]
+}
+
+@test "a member with peers takes the catalog of its log" {
+    ingest x 1
+    start_group
+    write_point 0 2
+    crash 2 # before any snapshot
+    rm -r node2/meta
+    start 2
+    wait_until has_points 2 2
+    stop 2
+    spoil node2/meta/meta.db 20
+    start 2
+    wait_until has_points 2 2
+    [ "$(grep -c 'takes the catalog of its log' log2)" = 2 ]
+    [ -s node2/meta/meta.db.bad ]
+}
+
+# The log has a write and a DROP, and the files have newer points.
+drop_and_load() {
+    serve
+    ingest x 1
+    ask_all 0 'DROP DATABASE x'
+    stop 0
+    ingest x 2
+}
+
+@test "repair repeats no entry after a clean stop, also when a start was refused since" {
+    drop_and_load
+    spoil node0/raft/checkpoint 20
+    run -5 timeout 60 tsm-raftd -d node0 --bind none --backup-bind none
+    tsm-inspect repair node0
+    [ "$(values x)" = 2 ]
+}
+
+@test "repair repeats the entries since the last start, and no DROP if that is unknown" {
+    drop_and_load
+    serve
+    write_point 0 3
+    write_point 0 4
+    ask_all 0 'DELETE FROM m WHERE time = 3'
+    crash 0
+    spoil node0/raft/checkpoint 20
+    cp -a node0 copy
+    tsm-inspect repair node0
+    [ "$(values x)" = 2,4 ]
+    rm -r node0 copy/raft/started
+    mv copy node0
+    run -5 tsm-inspect repair node0
+    [[ $output == *'not repeated'*'DROP DATABASE x'* ]]
+    [ "$(values x)" = 1,2,3,4 ]
+}
+
+# spoil_entry TEXT
+spoil_entry() {
+    IFS=: read -r file offset _ < <(grep -Haob "$1" node0/raft/segment-*)
+    spoil "$file" "$offset"
+}
+
+@test "repair repeats no DELETE over the flushed points of a lost entry" {
+    ingest x 1
+    serve
+    ask_all 0 'DELETE FROM m'
+    echo 'm,t=needle value=2i 2' | tsm-ingest -q -d node0 -b x
+    ask_all 0 'DELETE FROM other' # flushes without a snapshot
+    crash 0
+    spoil_entry needle
+    run -5 tsm-inspect repair node0
+    [[ $output == *'not repeated'*'DELETE FROM m'* && $output != *other* ]]
+    [ "$(values x)" = 2 ]
+}
+
+@test "a variable hides no damaged log, and is named when it leaves data out" {
+    ingest x 1
+    [ -z "$(TSM_DB=x tsm-inspect verify -q node0 2>&1)" ]
+    serve
+    ingest needle 1
+    write_point 0 2
+    crash 0
+    spoil_entry needle
+    TSM_DB=x run -5 tsm-inspect verify node0
+    TSM_DB=x run -5 tsm-inspect repair node0
+    [ "$(values x)" = 1,2 ]
+    for command in 'verify -q' 'repair -q' 'diff -q node0' export report; do
+        # shellcheck disable=SC2086
+        TSM_DB=x tsm-inspect $command node0 2>&1 | grep 'TSM_DB=x in the environment limits'
+    done
+    TSM_INSPECT_RP=autogen tsm-inspect verify -b x node0 2>&1 | grep TSM_INSPECT_RP=
+    TSM_COMPACT_SHARD=1 tsm-compact -d node0 2>&1 | grep TSM_COMPACT_SHARD=
+    [ -z "$(TSM_DB=x tsm-inspect verify -q -b x node0 2>&1)" ]
+}
