@@ -108,13 +108,23 @@ static void catch_up(struct tsm_data_node *n)
         (void)tsm_node_enter(n, TSM_STR(""), false, NULL);
 }
 
+/* Since when the disk keeps entries from being applied, or a shard stopped; 0: it does not. */
+static int64_t find_failing(struct tsm_data_node *n, int64_t *stopped_at)
+{
+    if (tsm_engine_stopped(n->engine, 0, NULL) == TSM_OK)
+        *stopped_at = 0;
+    else if (!*stopped_at)
+        *stopped_at = tsm_monotonic();
+    return *stopped_at ? *stopped_at : atomic_load(&n->failing_since);
+}
+
 void *tsm_node_keeper_main(void *arg)
 {
     struct tsm_data_node *n = arg;
     bool told = false;
     struct tsm_dense_keeping dense = {0};
     struct tsm_reclaiming reclaiming = {0};
-    int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at;
+    int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at, stopped_at = 0;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic(), dirty = atomic_load(&n->dirty_since);
         if (n->flush_interval > 0 && dirty && now - dirty >= n->flush_interval)
@@ -122,7 +132,7 @@ void *tsm_node_keeper_main(void *arg)
         catch_up(n);
         tsm_node_raise_level(n);
         tsm_node_keep_dense(n, &dense);
-        tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), atomic_load(&n->failing_since));
+        tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), find_failing(n, &stopped_at));
         if (n->grouped) {
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);
             tsm_node_reclaim(n, &reclaiming);

@@ -68,7 +68,7 @@ write_is_taken() {
     write_point 0 1
     says_so() { [[ $(curl -s -w '%{http_code}' "$(url 2)/health") == *"is stopped"*200 ]]; }
     wait_until says_so
-    shows_it() { status_is 0 3 && grep 'is stopped' table; }
+    shows_it() { status_is 0 3 && grep -F "$(raft 2)" table | grep 'its disk fails'; }
     wait_until shows_it
     [ "$(count 0) $(count 1)" = "1 1" ]
     [[ $(curl -s -w '%{http_code}' "$(url 2)/query?db=x&q=SELECT+*+FROM+m") == *"is stopped"* ]]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/stalls.bats: one bad thing stops only itself, and there is a way out that keeps the data.
-# shellcheck disable=SC2154
+# shellcheck disable=SC2034,SC2154
 bats_require_minimum_version 1.5.0
 load node
 
