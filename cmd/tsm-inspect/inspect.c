@@ -25,10 +25,22 @@ static void report_damage(void *ctx, const char *message)
     tsm_complain(in->program, "left out: %s", message);
 }
 
+static int report_incomplete(void *ctx, const char *message, struct tsm_err *err)
+{
+    struct tsm_inspect *in = ctx;
+    (void)err;
+    __atomic_add_fetch(&in->skipped, 1, __ATOMIC_RELAXED);
+    tsm_complain(in->program, TSM_INCOMPLETE "%s; " TSM_DAMAGE_CURE, message);
+    return TSM_OK;
+}
+
 void tsm_inspect_start(struct tsm_inspect *in)
 {
     tsm_output_init(&in->out, STDOUT_FILENO);
-    in->damage = (struct tsm_damage){.skip = in->skip_corrupt, .report = report_damage, .ctx = in};
+    in->damage = (struct tsm_damage){.skip = in->skip_corrupt,
+                                     .report = report_damage,
+                                     .ctx = in,
+                                     .incomplete = report_incomplete};
     in->jobs = tsm_jobs(in->program);
     if (!in->common.data)
         in->common.data = "tsm-data";

@@ -19,7 +19,8 @@ struct tsm_inspect {
     uint64_t top;
     unsigned jobs; /* filled by tsm_inspect_start() */
     bool blocks, origins, series, summaries, header, skip_corrupt, exit_status, dry_run;
-    bool incremental;
+    bool incremental, accept_loss;
+    const char *from; /* repair: a backup, or NULL */
     char **operands;
     size_t noperands;
     struct tsm_output out;

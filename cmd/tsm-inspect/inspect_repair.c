@@ -9,7 +9,9 @@
 
 #include "base/time.h"
 #include "tsm-inspect/rowset.h"
+#include "tsm-inspect/spares.h"
 #include "cluster/salvage.h"
+#include "query/change/missed.h"
 #include "base/banned.h"
 
 #define COLUMNS                                                                                    \
@@ -89,6 +91,8 @@ static void say_result(const struct tsm_inspect *in, const struct tsm_repair *r)
 int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
 {
     struct repairing p = {.in = in};
+    struct tsm_spare_files spares = {0};
+    const char *from = tsm_given(in->from);
     char holder[64];
     snprintf(holder, sizeof holder, "tsm-inspect, process %ld", (long)getpid());
     struct tsm_repair r = {
@@ -98,8 +102,16 @@ int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
         .report = print_file,
         .lost = print_lost,
         .ctx = &p,
+        .accept_loss = in->accept_loss,
+        .find = from ? tsm_spare_files_find : NULL,
+        .backup = &spares,
+        .catch_up = tsm_missed_deletes_apply,
     };
-    int rc = TSM_OK;
+    if (in->from && !from) /* an unset variable must not turn a restore into a loss */
+        return tsm_err_set(err, TSM_EUSAGE, "option --from: names no backup");
+    int rc = from ? tsm_spare_files_open(&spares, in->fs, from, tsm_inspect_is_pool(in, from),
+                                         tsm_given(in->pool), err)
+                  : TSM_OK;
     tsm_inspect_try_settle(in, true);
     p.sink = tsm_inspect_open_sink(in, "table");
     for (size_t i = 0; i < in->noperands && rc == TSM_OK; i++) {
@@ -109,6 +121,7 @@ int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
         if (rc == TSM_OK && tsm_is_data_dir(in->fs, in->operands[i]))
             rc = tsm_raft_repair(&r, in->operands[i], in->jobs, err);
     }
+    tsm_spare_files_close(&spares);
     struct tsm_err other = {0};
     struct tsm_err *why = rc == TSM_OK ? err : &other;
     int ended = p.begun ? tsm_rowset_end(&p.rows, TSM_OK, why)

@@ -41,13 +41,18 @@ static const struct tsm_option options[] = {
      "0..1000000", NULL, &in.top},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
      "skip damaged data and report it; the exit status is still 5", NULL, NULL, &in.skip_corrupt},
-    {0, "pool", TSM_OPT_STRING, "URL", "verify: where the pool that a backup refers to is now",
-     NULL, NULL, &in.pool},
+    {0, "pool", TSM_OPT_STRING, "URL",
+     "verify and repair: where the pool that a backup refers to is now", NULL, NULL, &in.pool},
     TSM_OPT_POOL_CACHE(&in.common),
     {'e', "exit-status", TSM_OPT_FLAG, NULL, "diff: exit with status 4 when there is no difference",
      NULL, NULL, &in.exit_status},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "repair and restore: only print what would be done", NULL,
      NULL, &in.dry_run},
+    {0, "from", TSM_OPT_STRING, "BACKUP",
+     "repair: take missing and damaged files from this backup folder or pool", NULL, NULL,
+     &in.from},
+    {0, "accept-loss", TSM_OPT_FLAG, NULL, "repair: give up the files that are missing", NULL, NULL,
+     &in.accept_loss},
     {0, "incremental", TSM_OPT_FLAG, NULL,
      "restore and verify: later portable backups were made with -since", NULL, NULL,
      &in.incremental},
@@ -74,7 +79,7 @@ static const struct tsm_program program = {
                "  diff A B  what A lacks, as line protocol: points that only B has, and points\n"
                "            with another value in B. Both may also be servers: http://...\n"
                "  repair    write damaged files again with their sound parts; keep the old ones\n"
-               "            as *.bad\n"
+               "            as *.bad. Missing files need --from or --accept-loss\n"
                "  restore BACKUP DIR\n"
                "            make a data directory DIR of a folder of 'influxd backup', or of\n"
                "            a backup or a directory of InfluxDB 2\n"
@@ -136,6 +141,8 @@ static void check_options(const struct command *c)
     refuse(c, "exit-status", in.exit_status, "diff");
     refuse(c, "insecure", in.common.insecure, "diff");
     refuse(c, "dry-run", in.dry_run, "repair and restore");
+    refuse(c, "from", in.from, "repair");
+    refuse(c, "accept-loss", in.accept_loss, "repair");
     refuse(c, "rename", in.renames, "restore");
     refuse(c, "incremental", in.incremental, "restore and verify");
     refuse(c, "top", in.top, "report");

@@ -8,6 +8,7 @@
 #include "cli/compact.h"
 #include "store/compact/compaction_all.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 static int plan_shard(struct tsm_compact *c, const struct tsm_source *source,
@@ -182,6 +183,18 @@ static void find_expired(struct tsm_compact *c, struct tsm_expired_shards *l)
     l->n = n;
 }
 
+/* A compaction would make the loss permanent. */
+static bool is_incomplete(struct tsm_compact *c, const struct tsm_source *source)
+{
+    char *lack = tsm_inventory_judge(c->fs, source->path).lack;
+    if (!lack)
+        return false;
+    c->totals.damaged++;
+    tsm_compact_say(c, "shard %" PRIu64 " is skipped: %s; " TSM_DAMAGE_CURE, source->id, lack);
+    tsm_free(lack);
+    return true;
+}
+
 static int look_at_all(struct tsm_compact *c, bool print, struct tsm_err *err)
 {
     struct tsm_sources sources;
@@ -200,8 +213,8 @@ static int look_at_all(struct tsm_compact *c, bool print, struct tsm_err *err)
     }
     for (size_t i = 0; i < sources.n && rc == TSM_OK && !tsm_compact_is_over(c); i++) {
         const struct tsm_source *source = &sources.items[i];
-        if (is_expired(&expired, source) || !tsm_fs_exists(c->fs, source->path) ||
-            !has_tsm(c, source->path))
+        if (is_expired(&expired, source) || is_incomplete(c, source) ||
+            !tsm_fs_exists(c->fs, source->path) || !has_tsm(c, source->path))
             continue;
         c->totals.shards++;
         if (!print) {

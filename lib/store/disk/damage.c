@@ -37,6 +37,12 @@ int tsm_damage_pass(const struct tsm_damage *damage, const struct tsm_err *err)
     return TSM_OK;
 }
 
+int tsm_damage_refuse(void *ctx, const char *message, struct tsm_err *err)
+{
+    (void)ctx;
+    return tsm_err_set(err, TSM_EQUERY, TSM_INCOMPLETE "%s; " TSM_DAMAGE_CURE, message);
+}
+
 struct tsm_reported *tsm_reported_new(void)
 {
     struct tsm_reported *r = tsm_calloc(1, sizeof *r);

@@ -11,6 +11,12 @@
 
 #include "base/err.h"
 
+/* For messages about a file that differs from the inventory. */
+#define TSM_DAMAGE_CURE \
+    "run \"tsm-inspect repair --from BACKUP DIR\", or give it up by --accept-loss"
+/* The warning about a shard that lacks files begins like this. */
+#define TSM_INCOMPLETE "incomplete shard: "
+
 struct tsm_damage {
     bool skip; /* --skip-corrupt: skip damage; else the first damage is the error */
     /* Called for everything that is skipped; by several threads at once in a scan. May be NULL. */
@@ -26,6 +32,9 @@ struct tsm_damage {
 /* TSM_OK when damage says to skip what err tells; it has then been reported. Else
  * err->code. err is not NULL. damage may be NULL: nothing is skipped. */
 int tsm_damage_pass(const struct tsm_damage *damage, const struct tsm_err *err);
+
+/* As `incomplete`, for a reader that needs all points or has no place for a warning: TSM_EQUERY. */
+int tsm_damage_refuse(void *ctx, const char *message, struct tsm_err *err);
 
 /* Remembers which places have been reported, as a query may read a damaged block several times.
  * Thread-safe. */

@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -33,12 +34,10 @@ static struct tsm_str cut_last(const char *path, size_t *n)
     return tsm_str(path + *n, end - *n);
 }
 
-void tsm_inventory_locate(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v)
+static void set_paths(struct tsm_inventory *v, const char *folder)
 {
     size_t n = strlen(folder);
     uint64_t id;
-    *v = (struct tsm_inventory){.fs = fs};
-    v->folder = tsm_arena_str(&v->arena, tsm_str(folder, n)).p;
     struct tsm_str shard = cut_last(folder, &n), rp = cut_last(folder, &n),
                    db = cut_last(folder, &n);
     if (!tsm_str_eq(cut_last(folder, &n), TSM_STR("data")) || !tsm_parse_uint(shard, &id))
@@ -46,6 +45,17 @@ void tsm_inventory_locate(const struct tsm_fs *fs, const char *folder, struct ts
     v->dir = n ? tsm_arena_str(&v->arena, tsm_str(folder, n > 1 ? n - 1 : n)).p : ".";
     v->path = tsm_arena_printf(&v->arena, "%s/" TSM_INVENTORY_FOLDER "/%.*s/%.*s/%.*s", v->dir,
                                (int)db.n, db.p, (int)rp.n, rp.p, (int)shard.n, shard.p);
+}
+
+void tsm_inventory_locate(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v)
+{
+    *v = (struct tsm_inventory){.fs = fs};
+    v->folder = tsm_arena_str(&v->arena, tsm_str_of(folder)).p;
+    set_paths(v, folder);
+    char *real = v->path ? NULL : realpath(folder, NULL); /* a user may say "." in a shard */
+    if (real)
+        set_paths(v, real);
+    free(real);
 }
 
 /* ---- lines ----------------------------------------------------------------------------------- */

@@ -13,6 +13,7 @@
 #include "store/disk/evict.h"
 #include "store/disk/neighbour.h"
 #include "store/inspect/repair_impl.h"
+#include "store/inspect/survey.h"
 #include "store/disk/shard_lock.h"
 #include "store/disk/shard_wal.h"
 #include "store/read/sources.h"
@@ -63,8 +64,29 @@ int tsm_repair_replace(const struct tsm_repair *r, const char *path, struct tsm_
     return rc == TSM_OK ? tsm_fs_write_file(r->fs, path, bytes, err) : rc;
 }
 
+static const char *base_name(const char *path)
+{
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
+}
+
+const char *tsm_repair_cause(const char *path, const char *message)
+{
+    size_t n = strlen(path);
+    bool begins = strncmp(message, path, n) == 0 && strncmp(message + n, ": ", 2) == 0;
+    return begins ? message + n + 2 : message;
+}
+
+bool tsm_repair_has_told(const struct tsm_repair *r, const char *path)
+{
+    const char *name = base_name(path);
+    return r->told && r->told->len && memmem(r->told->data, r->told->len, name, strlen(name) + 1);
+}
+
 int tsm_repair_tell(struct tsm_repair *r, struct tsm_repaired *what, struct tsm_err *err)
 {
+    if (r->told)
+        tsm_buf_add(r->told, base_name(what->path), strlen(base_name(what->path)) + 1);
     r->damaged++;
     r->lossy += what->state != TSM_REPAIR_WHOLE;
     return r->report(r->ctx, what, err);
@@ -73,13 +95,9 @@ int tsm_repair_tell(struct tsm_repair *r, struct tsm_repaired *what, struct tsm_
 static int impossible(struct tsm_repair *r, const char *path, const struct tsm_err *failure,
                       struct tsm_err *err)
 {
-    size_t n = strlen(path);
-    const char *cause = failure->msg;
-    if (strncmp(cause, path, n) == 0 && strncmp(cause + n, ": ", 2) == 0)
-        cause += n + 2;
     struct tsm_repaired what = {
         .path = path,
-        .cause = cause,
+        .cause = tsm_repair_cause(path, failure->msg),
         .state = TSM_REPAIR_IMPOSSIBLE,
         .lost_tmin = INT64_MAX,
         .lost_tmax = INT64_MIN,
@@ -95,12 +113,6 @@ static bool ends_with(const char *name, const char *suffix)
     return n > m && strcmp(name + n - m, suffix) == 0;
 }
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return slash ? slash + 1 : path;
-}
-
 /* The folder of a file; allocated. */
 static char *parent_of(const char *path)
 {
@@ -111,6 +123,18 @@ static char *parent_of(const char *path)
 typedef int repair_fn(struct tsm_repair *r, const char *path, bool act, bool *damaged,
                       struct tsm_err *err);
 
+/* Whether tsm_repair_listed_last() is going to report or give up a file that cannot be read. */
+static bool is_left_to_inventory(const struct tsm_repair *r, const char *shard, const char *path)
+{
+    struct tsm_inventory v;
+    int rc = tsm_inventory_check(r->fs, shard, &v, NULL);
+    struct tsm_listed_file *f = tsm_inventory_find(&v, base_name(path));
+    bool is = rc == TSM_OK && r->told && f && tsm_survey_read(&v, f, NULL) == TSM_ECORRUPT &&
+              f->state == TSM_LISTED_UNREADABLE;
+    tsm_inventory_release(&v);
+    return is;
+}
+
 /* Repairs one file of a shard, looking at it once more when the lock is held. */
 static int repair_under(struct tsm_repair *r, repair_fn *repair, const char *path,
                         const char *lock_path, const char *shard, struct tsm_err *err)
@@ -120,7 +144,9 @@ static int repair_under(struct tsm_repair *r, repair_fn *repair, const char *pat
     struct tsm_err failure = {0};
     bool damaged = false;
     r->files++;
-    int rc = repair(r, path, false, &damaged, &failure);
+    int rc = tsm_repair_has_told(r, path) ? TSM_OK : repair(r, path, false, &damaged, &failure);
+    if (rc == TSM_EIO && shard && is_left_to_inventory(r, shard, path))
+        return TSM_OK;
     if (rc == TSM_ECORRUPT) /* not a file */
         return impossible(r, path, &failure, err);
     if (rc == TSM_ENOTFOUND) /* a compaction took it */
@@ -264,7 +290,7 @@ static int check_types(struct tsm_repair *r, const char *dir, struct tsm_err *er
 static int repair_folder(struct tsm_repair *r, const char *dir, struct tsm_err *err)
 {
     struct tsm_names l;
-    bool log = false, evicted = false;
+    bool log = false, evicted = false, reported = r->told && r->told->len;
     uint64_t lossy = r->lossy, damaged = r->damaged;
     int rc = settle_folder(r, dir, err);
     if (rc == TSM_OK)
@@ -286,17 +312,41 @@ static int repair_folder(struct tsm_repair *r, const char *dir, struct tsm_err *
         tsm_free(path);
     }
     tsm_names_release(&l);
-    bool sound = r->dry_run ? r->damaged == damaged : r->lossy == lossy;
+    bool sound = !reported && (r->dry_run ? r->damaged == damaged : r->lossy == lossy);
     return rc == TSM_OK && evicted && sound ? check_types(r, dir, err) : rc;
+}
+
+static int repair_shard(struct tsm_repair *r, const char *dir, struct tsm_err *err)
+{
+    struct tsm_buf told = {0};
+    uint64_t lossy = r->lossy;
+    bool listed;
+    r->told = &told;
+    int rc = tsm_repair_listed_first(r, dir, &listed, err);
+    bool restored = told.len && !r->dry_run;
+    if (rc == TSM_OK)
+        rc = repair_folder(r, dir, err);
+    if (rc == TSM_OK && listed)
+        rc = tsm_repair_listed_last(r, dir, err);
+    /* A field may have got another type while its file was missing. */
+    if (rc == TSM_OK && restored && r->lossy == lossy &&
+        (rc = tsm_evict_settle(r->fs, dir, r->holder, err)) == TSM_OK)
+        rc = check_types(r, dir, err);
+    r->told = NULL;
+    tsm_buf_release(&told);
+    return rc;
 }
 
 static int repair_source(struct tsm_repair *r, const struct tsm_source *s, struct tsm_err *err)
 {
     int rc = TSM_OK;
+    if (s->nfiles && (r->find || r->accept_loss))
+        return tsm_err_set(err, TSM_EUSAGE, "%s: --from and --accept-loss need a directory",
+                           s->files[0]);
     for (size_t i = 0; i < s->nfiles && rc == TSM_OK; i++)
         rc = repair_file(r, s->files[i], err);
     if (rc == TSM_OK && s->path)
-        rc = repair_folder(r, s->path, err);
+        rc = repair_shard(r, s->path, err);
     if (rc == TSM_OK && s->wal && s->wal != s->path)
         rc = repair_folder(r, s->wal, err);
     return rc;

@@ -15,6 +15,8 @@
  * - Segments of tsmkit's log: keeps the sound records. Empty records take the place of lost ones,
  *   so that the sequence has no gap.
  * - Segments of influxd's log: keeps the sound records.
+ * - Files that differ from the inventory (store/disk/inventory.h): taken from a backup, or given up
+ *   on request. Every change of a shard's files is an edit of its inventory.
  * - meta.db is not repaired: a guess there would be worse than an error.
  *
  * Locks are only taken when something has to be changed: SHARD/lock for the files of a shard,
@@ -50,6 +52,14 @@ struct tsm_repaired {
     int64_t lost_tmin, lost_tmax; /* of lost blocks whose times are known; tmin > tmax: none */
 };
 
+/* A damaged file that is looked for in a backup. */
+struct tsm_repair_wish {
+    struct tsm_inventory *inventory;
+    const struct tsm_listed_file *file;
+    const char *to; /* gets the bytes, durably; NULL: they are only checked */
+    bool whole;     /* result: they are not those of the tail, but of its evicted file */
+};
+
 struct tsm_repair {
     const struct tsm_fs *fs;
     const char *holder; /* for the locks: "tsm-inspect, process 4711" */
@@ -60,6 +70,14 @@ struct tsm_repair {
     /* Gets each lost block, as text; may be NULL. */
     void (*lost)(void *ctx, const char *line);
     void *ctx;
+    bool accept_loss; /* files that cannot be brought back leave the inventory */
+    /* NULL: there is no backup. TSM_ENOTFOUND: it has no intact copy. */
+    int (*find)(void *backup, struct tsm_repair_wish *w, struct tsm_err *err);
+    void *backup;
+    /* Applies the deletes that files have missed (query/change/missed.h); may be NULL. */
+    int (*catch_up)(const struct tsm_fs *fs, const char *folder, uint64_t shard, const char *holder,
+                    struct tsm_err *err);
+    struct tsm_buf *told; /* private: the reported names of the current folder */
     /* Each call adds to these. */
     uint64_t files; /* files that were checked */
     uint64_t damaged, lossy;

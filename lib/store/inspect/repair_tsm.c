@@ -10,10 +10,23 @@
 #include "format/series_key.h"
 #include "format/tombstone_impl.h"
 #include "format/tsm_writer.h"
+#include "store/disk/inventory.h"
 #include "store/inspect/repair_impl.h"
 #include "store/inspect/salvage.h"
 #include "store/inspect/verify_tsm.h"
 #include "base/banned.h"
+
+/* The edit for a file that is replaced, or set aside if nothing is left of it. */
+static struct tsm_edit edit_for(const struct tsm_repair *r, const struct tsm_repaired *what)
+{
+    return (struct tsm_edit){.fs = r->fs,
+                             .reason = "repair",
+                             .verb = what->state == TSM_REPAIR_NOTHING ? TSM_EDIT_REMOVE
+                                                                       : TSM_EDIT_WRITE,
+                             .paths = &what->path,
+                             .n = 1,
+                             .lossy = what->state != TSM_REPAIR_WHOLE};
+}
 
 /* ---- TSM files ------------------------------------------------------------------------------- */
 
@@ -90,11 +103,11 @@ static int check_output(const struct tsm_repair *r, const struct tsm_salvage *s,
     return rc;
 }
 
-static int rewrite(const struct tsm_repair *r, const char *path, const struct tsm_salvage *s,
+static int rewrite(const struct tsm_repair *r, struct tsm_edit *edit, const struct tsm_salvage *s,
                    char **aside, struct tsm_err *err)
 {
     struct tsm_writer *w;
-    const char *tmp;
+    const char *path = edit->paths[0], *tmp;
     int rc = tsm_writer_open_as(s->dense != NULL, r->fs, path, &w, err);
     if (rc != TSM_OK)
         return rc;
@@ -105,6 +118,8 @@ static int rewrite(const struct tsm_repair *r, const char *path, const struct ts
         rc = check_output(r, s, tmp, err);
     if (rc == TSM_OK)
         rc = tsm_repair_keep(r, path, tsm_str((const char *)s->map.data, s->map.size), aside, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_announce(edit, err);
     if (rc == TSM_OK)
         return tsm_writer_install(w, err);
     tsm_writer_abandon(w);
@@ -152,12 +167,14 @@ int tsm_repair_tsm(struct tsm_repair *r, const char *path, bool act, bool *damag
     if (s.nkeys && s.doubted)
         what.warning = "the index contradicts its seal: the name of a key may be wrong";
     char *aside = NULL;
+    struct tsm_edit edit = edit_for(r, &what);
     if (!r->dry_run && s.nkeys)
-        rc = rewrite(r, path, &s, &aside, err);
-    else if (!r->dry_run)
+        rc = rewrite(r, &edit, &s, &aside, err);
+    else if (!r->dry_run && (rc = tsm_edit_announce(&edit, err)) == TSM_OK)
         rc = tsm_repair_move(r, path, &aside, err);
     if (rc == TSM_OK && !r->dry_run && !s.nkeys)
         rc = move_tombstones(r, path, err);
+    rc = tsm_edit_record(&edit, rc, err);
     what.kept_as = aside;
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);
@@ -292,13 +309,9 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
     struct tombstones t = {0};
     rc = TSM_OK;
     salvage_tombstones(&bytes, &t);
-    const char *cause = failure.msg;
-    size_t n = strlen(path);
-    if (strncmp(cause, path, n) == 0 && strncmp(cause + n, ": ", 2) == 0)
-        cause += n + 2;
     struct tsm_repaired what = {
         .path = path,
-        .cause = cause,
+        .cause = tsm_repair_cause(path, failure.msg),
         .state = !t.kept.n        ? TSM_REPAIR_NOTHING
                  : t.lost_members ? TSM_REPAIR_PART
                                   : TSM_REPAIR_WHOLE,
@@ -314,13 +327,17 @@ int tsm_repair_tombstone(struct tsm_repair *r, const char *path, bool act, bool 
     for (size_t i = 0; i < t.kept.n; i++)
         what.keys += i == 0 || !tsm_str_eq(t.kept.items[i].key, t.kept.items[i - 1].key);
     char *aside = NULL;
+    struct tsm_edit edit = edit_for(r, &what);
     if (!r->dry_run && t.kept.n) {
         rc = tsm_repair_keep(r, path, tsm_buf_view(&bytes), &aside, err);
         if (rc == TSM_OK)
+            rc = tsm_edit_announce(&edit, err);
+        if (rc == TSM_OK)
             rc = tsm_tombstones_write(r->fs, path, &t.kept, err);
-    } else if (!r->dry_run) {
+    } else if (!r->dry_run && (rc = tsm_edit_announce(&edit, err)) == TSM_OK) {
         rc = tsm_repair_move(r, path, &aside, err);
     }
+    rc = tsm_edit_record(&edit, rc, err);
     what.kept_as = aside;
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);

@@ -15,6 +15,7 @@
 #include "store/disk/influx2.h"
 #include "store/disk/evict.h"
 #include "store/read/sources.h"
+#include "store/inspect/verify_inventory.h"
 #include "store/inspect/verify_log.h"
 #include "store/inspect/verify_tsm.h"
 #include "base/banned.h"
@@ -287,7 +288,10 @@ static int verify_evicted(struct tsm_verify *v, const char *dir, const struct fi
 }
 
 static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner *o, unsigned depth,
-                      struct tsm_err *err)
+                      struct tsm_err *err);
+
+static int verify_content(struct tsm_verify *v, const char *dir, const struct owner *o,
+                          unsigned depth, struct tsm_err *err)
 {
     struct tsm_names l = {0};
     struct file_set set = {0};
@@ -326,6 +330,16 @@ static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner 
     }
     tsm_names_release(&l);
     return r == TSM_OK && has_log ? tsm_verify_log(v, dir, err) : r;
+}
+
+static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner *o, unsigned depth,
+                      struct tsm_err *err)
+{
+    struct tsm_verify_listed listed;
+    int r = tsm_verify_listed_begin(&listed, v, dir, err);
+    if (r == TSM_OK)
+        r = verify_content(v, dir, o, depth, err);
+    return tsm_verify_listed_end(&listed, r, err);
 }
 
 /* ---- a data directory ------------------------------------------------------------------------ */
@@ -401,8 +415,9 @@ static int verify_shard(const struct data_dir *d, const char *db, const char *rp
             r = tsm_verify_report(d->v, TSM_FINDING_NOTE, err,
                                   "%s: was dropped, tsm-compact removes it", path);
     }
+    bool live = !wal || (o.group && !o.group->deleted_at);
     if (r == TSM_OK)
-        r = verify_dir(d->v, path, &o, 0, err);
+        r = (live ? verify_dir : verify_content)(d->v, path, &o, 0, err);
     tsm_free(wal);
     return r;
 }
@@ -460,6 +475,25 @@ static int check_choice(const struct tsm_verify *v, const char *dir, struct tsm_
     return r;
 }
 
+static int verify_lost_folders(struct tsm_verify *v, const char *dir, struct tsm_err *err)
+{
+    struct tsm_sources s = {0};
+    struct tsm_err failure;
+    int r = TSM_OK;
+    if (tsm_sources_add(v->fs, dir, v->db, v->rp, &s, &failure) != TSM_OK &&
+        v->stats.faults + v->stats.unreadable == 0) /* else the walk has met the same */
+        r = tsm_verify_failure(v, &failure, err);
+    for (size_t i = 0; i < s.n && r == TSM_OK; i++) {
+        struct tsm_verify_listed listed;
+        if (!s.items[i].lost)
+            continue;
+        r = tsm_verify_listed_begin(&listed, v, s.items[i].path, err);
+        r = tsm_verify_listed_end(&listed, r, err);
+    }
+    tsm_sources_release(&s);
+    return r;
+}
+
 static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err *err)
 {
     struct tsm_meta meta = {0};
@@ -495,7 +529,7 @@ static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err
         r = walk_levels(&d, path, level, 0, err);
     tsm_free(path);
     tsm_meta_release(&meta);
-    return r;
+    return r == TSM_OK ? verify_lost_folders(v, dir, err) : r;
 }
 
 static int verify_file(struct tsm_verify *v, const char *path, struct tsm_err *err)
@@ -535,9 +569,10 @@ int tsm_verify_path(struct tsm_verify *v, const char *path, struct tsm_err *err)
         return verify_file(v, path, err);
     const struct tsm_verify_stats *s = &v->stats;
     uint64_t before = s->files + s->tombstones + s->segments + s->metas;
+    uint64_t faults = s->faults;
     int r = verify_dir(v, path, &(struct owner){0}, 0, err);
     if (r == TSM_OK && s->files + s->tombstones + s->segments + s->metas == before &&
-        s->unreadable == 0)
+        s->unreadable == 0 && s->faults == faults)
         return tsm_err_set(err, TSM_ENOTFOUND,
                            "%s: neither a data directory nor one with TSM files", path);
     return r;

@@ -1,7 +1,7 @@
 /*
  * store/inspect/verify.h: checks that data on disk are complete and undamaged: every checksum,
  * every block against its index, the order of keys and blocks, overlap among the ordered files,
- * tombstones, log segments (influxd's and tsmkit's), meta.db.
+ * tombstones, log segments (influxd's and tsmkit's), meta.db, and each shard against its inventory.
  *
  * Reports all faults, not only the first. Opens the files of one shard at a time. Needs 8 bytes of
  * memory for each key of the shard, and a few blocks for each thread.

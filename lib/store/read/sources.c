@@ -10,7 +10,9 @@
 #include "base/sort.h"
 #include "format/influx_wal.h"
 #include "format/wal.h"
+#include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum { MAX_DEPTH = 16 }; /* of directories; also ends a loop of links */
@@ -121,7 +123,9 @@ static int list_both(const struct tsm_fs *fs, const char *dir, const char *tail,
 static int compare_sources(const void *a, const void *b)
 {
     const struct tsm_source *x = a, *y = b;
-    return (x->id > y->id) - (x->id < y->id);
+    int c = tsm_str_cmp(x->db, y->db);
+    c = c ? c : tsm_str_cmp(x->rp, y->rp);
+    return c ? c : (x->id > y->id) - (x->id < y->id);
 }
 
 static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, const char *rp,
@@ -134,7 +138,6 @@ static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, 
     tsm_buf_release(&tail);
     if (r != TSM_OK)
         return r;
-    size_t first = s->n;
     struct tsm_str db_name = tsm_str_of(keep(s, db)), rp_name = tsm_str_of(keep(s, rp));
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
         uint64_t id;
@@ -153,7 +156,6 @@ static int add_policy(const struct tsm_fs *fs, const char *dir, const char *db, 
         tsm_free(wal);
     }
     tsm_names_release(&l);
-    tsm_sort(s->items + first, s->n - first, sizeof *s->items, compare_sources);
     return r;
 }
 
@@ -179,6 +181,48 @@ static int add_database(const struct tsm_fs *fs, const char *dir, const char *db
     return r;
 }
 
+/* first: where the shards of this directory begin in s. */
+static void add_if_lost(const struct tsm_fs *fs, const char *dir, struct tsm_source shard,
+                        size_t first, struct tsm_sources *s)
+{
+    struct tsm_inventory v = {0};
+    char *path = tsm_path_shard(dir, shard.db, shard.rp, shard.id);
+    if (!tsm_fs_exists(fs, path) && (tsm_inventory_load(fs, path, &v, NULL) != TSM_OK || v.n)) {
+        while (first < s->n && compare_sources(&s->items[first], &shard) != 0)
+            first++;
+        if (first == s->n)
+            *add(s) = (struct tsm_source){.db = tsm_arena_str(&s->arena, shard.db),
+                                          .rp = tsm_arena_str(&s->arena, shard.rp),
+                                          .id = shard.id,
+                                          .path = keep(s, path)};
+        s->items[first].lost = true;
+    }
+    tsm_inventory_release(&v);
+    tsm_free(path);
+}
+
+/* Points can be saved without meta.db, so its damage is left to those who need it. */
+static void add_lost(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
+                     size_t first, struct tsm_sources *s)
+{
+    struct tsm_meta m;
+    if (tsm_meta_load(fs, dir, &m, NULL) != TSM_OK)
+        return;
+    for (size_t i = 0; i < m.ndatabases; i++)
+        for (size_t j = 0; j < m.databases[i].nrps; j++) {
+            const struct tsm_rp *p = &m.databases[i].rps[j];
+            struct tsm_source shard = {.db = m.databases[i].name, .rp = p->name};
+            if ((db.n && !tsm_str_eq(db, shard.db)) || (rp.n && !tsm_str_eq(rp, shard.rp)))
+                continue;
+            for (size_t k = 0; k < p->ngroups; k++)
+                for (size_t n = 0; n < p->groups[k].nshards && !p->groups[k].deleted_at; n++) {
+                    shard.id = p->groups[k].shards[n];
+                    add_if_lost(fs, dir, shard, first, s);
+                }
+        }
+    tsm_meta_release(&m);
+}
+
 static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                         struct tsm_str rp, struct tsm_sources *s, struct tsm_err *err)
 {
@@ -191,6 +235,10 @@ static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str
         if (is_wanted(l.names[i], db))
             r = add_database(fs, dir, l.names[i], rp, s, err);
     tsm_names_release(&l);
+    if (r == TSM_OK)
+        add_lost(fs, dir, db, rp, before, s);
+    if (s->n > before)
+        tsm_sort(s->items + before, s->n - before, sizeof *s->items, compare_sources);
     if (r == TSM_OK && s->n == before && db.n + rp.n > 0)
         return tsm_err_set(err, TSM_ENOTFOUND, "%s: no shards of %s%.*s%s%.*s", dir,
                            db.n ? "database " : "", (int)db.n, db.n ? db.p : "",
@@ -220,6 +268,14 @@ static bool has_log(const struct tsm_names *l)
     return false;
 }
 
+static bool lists_files(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_inventory v;
+    bool any = tsm_inventory_load(fs, dir, &v, NULL) == TSM_OK && v.n;
+    tsm_inventory_release(&v);
+    return any;
+}
+
 static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, struct tsm_sources *s,
                     struct tsm_err *err)
 {
@@ -229,7 +285,7 @@ static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, st
     int r = tsm_tail_list(fs, dir, &l, err);
     if (r != TSM_OK)
         return r;
-    if (has_tsm(&l) || has_log(&l)) {
+    if (has_tsm(&l) || has_log(&l) || lists_files(fs, dir)) {
         struct tsm_source *source = add(s);
         source->path = keep(s, dir);
         source->wal = has_log(&l) ? source->path : NULL;
@@ -298,5 +354,8 @@ int tsm_source_open(const struct tsm_fs *fs, const struct tsm_source *s,
 {
     if (s->nfiles)
         return tsm_shard_open_files(fs, s->files, s->nfiles, damage, shard, err);
-    return tsm_shard_open(fs, s->path, s->wal, damage, shard, err);
+    int rc = tsm_shard_open(fs, s->path, s->wal, damage, shard, err);
+    if (rc == TSM_ENOTFOUND && s->lost && damage && damage->incomplete)
+        rc = tsm_shard_open_files(fs, NULL, 0, damage, shard, err);
+    return rc;
 }

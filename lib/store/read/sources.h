@@ -11,10 +11,11 @@
 struct tsm_source {
     struct tsm_str db, rp; /* empty outside of a data directory */
     uint64_t id;           /* the number of the shard; 0 outside of a data directory */
-    const char *path;      /* its folder; may be missing if wal exists */
+    const char *path;      /* its folder; may be missing if wal exists, or if lost */
     const char *wal;       /* its log folder, or NULL */
     char **files;          /* loose files instead of a folder */
     size_t nfiles;
+    bool lost; /* the folder is missing, but meta.db and an inventory have the shard */
 };
 
 struct tsm_sources {

@@ -1,0 +1,93 @@
+/* store/inspect/verify_inventory.c: missing and changed files, and what other programs have done. */
+#include "store/inspect/verify_inventory.h"
+
+#include "base/alloc.h"
+#include "store/disk/damage.h"
+#include "store/inspect/survey.h"
+#include "store/inspect/verify_tsm.h"
+#include "base/banned.h"
+
+static int overhear(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
+{
+    struct tsm_verify_listed *l = ctx;
+    for (size_t i = 0; i < l->inventory.n && kind != TSM_FINDING_NOTE; i++) {
+        const char *name = l->inventory.files[i].name;
+        /* A tail may go by the name of its file. */
+        l->named[i] |= memmem(line, strlen(line), name, strcspn(name, ".") + strlen(".tsm")) !=
+                       NULL;
+    }
+    return l->outer.report(l->outer.ctx, kind, line, err);
+}
+
+int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, const char *folder,
+                            struct tsm_err *err)
+{
+    struct tsm_err failure;
+    *l = (struct tsm_verify_listed){.v = v, .outer = *v};
+    int rc = tsm_survey_begin(v->fs, folder, &l->inventory, &failure);
+    if (rc != TSM_OK)
+        tsm_inventory_release(&l->inventory);
+    l->named = tsm_calloc(l->inventory.n + 1, sizeof *l->named);
+    v->report = overhear;
+    v->ctx = l;
+    if (rc == TSM_ECORRUPT)
+        return tsm_verify_report(v, TSM_FINDING_FAULT, err, "%s; tsm-inspect repair starts it anew",
+                                 failure.msg);
+    return rc == TSM_OK ? rc : tsm_verify_failure(v, &failure, err);
+}
+
+static int verify_file(struct tsm_verify_listed *l, struct tsm_listed_file *f, struct tsm_err *err)
+{
+    struct tsm_err failure;
+    int rc = tsm_survey_read(&l->inventory, f, &failure);
+    if (rc != TSM_ECORRUPT)
+        return rc == TSM_OK ? rc : tsm_verify_failure(l->v, &failure, err);
+    return tsm_verify_report(l->v, TSM_FINDING_FAULT, err, "%s; %s", failure.msg,
+                             f->state == TSM_LISTED_STALE ? "tsm-inspect repair applies it"
+                                                          : TSM_DAMAGE_CURE);
+}
+
+static int report_each(struct tsm_verify_listed *l, const struct tsm_name_list *files,
+                       enum tsm_finding kind, const char *text, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < files->n && rc == TSM_OK; i++)
+        rc = tsm_verify_report(l->v, kind, err, "%s/%s: %s", l->inventory.folder, files->names[i],
+                               text);
+    return rc;
+}
+
+static int note_adopted(struct tsm_verify_listed *l, struct tsm_err *err)
+{
+    struct tsm_inventory *v = &l->inventory;
+    struct tsm_name_list files = {0};
+    for (size_t i = 0; i < v->n && v->adoption.len; i++)
+        if (!l->named[i] && strstr(tsm_buf_cstr(&v->adoption), v->files[i].name))
+            tsm_name_list_add(&files, v->files[i].name);
+    int rc = report_each(l, &files, TSM_FINDING_NOTE, "another program has written it", err);
+    tsm_free(files.names);
+    return rc;
+}
+
+int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *err)
+{
+    struct tsm_inventory *v = &l->inventory;
+    l->v->report = l->outer.report;
+    l->v->ctx = l->outer.ctx;
+    for (size_t i = 0; i < v->n && rc == TSM_OK; i++)
+        if (!l->named[i])
+            rc = verify_file(l, &v->files[i], err);
+    if (rc == TSM_OK)
+        rc = report_each(l, &v->unlisted, TSM_FINDING_FAULT,
+                         "the file is not in the inventory of this member; move it away", err);
+    if (rc == TSM_OK)
+        rc = report_each(l, &v->vanished, TSM_FINDING_NOTE,
+                         "another program has removed or replaced it", err);
+    if (rc == TSM_OK)
+        rc = note_adopted(l, err);
+    if (rc == TSM_OK && v->lossy && tsm_inventory_is_replicated(v->fs, v->dir))
+        rc = tsm_verify_report(l->v, TSM_FINDING_NOTE, err, "%s: " TSM_INVENTORY_LOSSY, v->folder);
+    tsm_free(l->named);
+    tsm_inventory_release(v);
+    return rc;
+}
