@@ -166,16 +166,39 @@ static void adopt_file(struct tsm_inventory *v, const char *name)
         tsm_inventory_put_file(&v->adoption, "add", &f);
 }
 
+static bool is_copy_of(struct tsm_inventory *v, const char *name, const struct tsm_listed_file *f)
+{
+    struct tsm_listed_file copy = {.name = name, .digest = f->digest};
+    return size_of(v, name) == f->size && compare_content(v, &copy) == TSM_LISTED_INTACT;
+}
+
+/* influxd's files do not name their origins, and an origin may itself be an unlisted output. */
+static bool may_be_made_of(struct tsm_inventory *v, const char *name,
+                           const struct tsm_listed_file *f)
+{
+    struct tsm_file_name made, old;
+    struct tsm_reader *r;
+    if (!tsm_file_name_parse(tsm_str_of(name), ".tsm", &made) || made.level < 2 ||
+        !tsm_file_name_parse(tsm_str_of(f->name), strchr(f->name, '.'), &old) ||
+        tsm_reader_open_bare(v->fs, tsm_inventory_path(v, name), &r, NULL) != TSM_OK)
+        return false;
+    bool may = !r->sealed && made.generation >= old.generation;
+    for (size_t i = 0; i < r->norigins; i++)
+        may |= r->origins[i].name.level > 1 ||
+               (r->origins[i].name.generation == old.generation && r->origins[i].size == f->size);
+    tsm_reader_close(r);
+    return may;
+}
+
 /* Whether an unlisted file is f under another name, its tail, or the output of a compaction. */
 static bool has_successor(struct tsm_inventory *v, const struct tsm_listed_file *f)
 {
     for (size_t i = 0; i < v->unlisted.n && !tsm_inventory_is_tombstone(f->name); i++) {
         const char *name = v->unlisted.names[i];
-        struct tsm_file_name parsed;
         if (tsm_inventory_is_tombstone(name))
             continue;
-        if (tsm_inventory_data_file(v, name) == f || size_of(v, name) == f->size ||
-            (tsm_file_name_parse(tsm_str_of(name), ".tsm", &parsed) && parsed.level > 1))
+        if (tsm_inventory_data_file(v, name) == f || is_copy_of(v, name, f) ||
+            may_be_made_of(v, name, f))
             return true;
     }
     return false;
