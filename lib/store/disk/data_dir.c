@@ -67,6 +67,29 @@ char *tsm_path_wal(const char *dir, struct tsm_str db, struct tsm_str rp, uint64
     return path_below(dir, "wal", db, rp, &shard);
 }
 
+/* Without meta.db and shards the numbers of shards begin anew, and old inventories would claim
+ * them. Not so where a log brings the catalog back. */
+static int retire_inventory(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    struct tsm_meta m = {0};
+    struct tsm_fs_stat st;
+    struct tsm_buf aside = {0};
+    char *meta = tsm_path_meta(dir), *path = tsm_path_join(dir, TSM_INVENTORY_FOLDER);
+    int rc = TSM_OK;
+    if (!tsm_fs_exists(fs, meta) && fs->stat(fs->ctx, path, &st) == 0 &&
+        !tsm_inventory_is_replicated(fs, dir) && tsm_data_unflushed(fs, dir, NULL) == TSM_OK &&
+        tsm_meta_load(fs, dir, &m, NULL) == TSM_OK) {
+        tsm_buf_printf(&aside, "%s.replaced-%" PRId64, path, st.mtime);
+        int e = fs->rename(fs->ctx, path, tsm_buf_cstr(&aside));
+        rc = e < 0 ? tsm_err_sys(err, -e, "rename %s", path) : tsm_fs_sync_parent(fs, path, err);
+    }
+    tsm_meta_release(&m);
+    tsm_buf_release(&aside);
+    tsm_free(meta);
+    tsm_free(path);
+    return rc;
+}
+
 int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
                   struct tsm_lock *lock, struct tsm_err *err)
 {
@@ -77,6 +100,8 @@ int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
     char *path = tsm_path_lock(dir);
     rc = tsm_lock_take(fs, path, holder, lock, err);
     tsm_free(path);
+    if (rc == TSM_OK && (rc = retire_inventory(fs, dir, err)) != TSM_OK)
+        tsm_lock_release(lock);
     return rc;
 }
 
