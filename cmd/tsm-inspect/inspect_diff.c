@@ -122,7 +122,7 @@ static int copy_server(struct tsm_inspect *in, const char *url, struct side *s, 
         return rc;
     s->name = tsm_client_name(s->client);
     rc = tsm_server_copy(in->fs, s->client, tsm_str_of(in->common.database),
-                         tsm_str_of(in->common.rp), in->jobs, &s->copy, err);
+                         tsm_str_of(in->common.rp), in->jobs, &in->damage, &s->copy, err);
     return rc;
 }
 

@@ -258,12 +258,14 @@ static int make_directory(const struct tsm_fs *fs, struct tsm_server_copy *copy,
 }
 
 int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_str database,
-                    struct tsm_str rp, unsigned jobs, struct tsm_server_copy *copy,
-                    struct tsm_err *err)
+                    struct tsm_str rp, unsigned jobs, const struct tsm_damage *damage,
+                    struct tsm_server_copy *copy, struct tsm_err *err)
 {
     struct asker a = {.asker = {.client = c}, .database = database, .rp = rp};
     struct tsm_job thread;
     int ends[2];
+    a.asker.options.damage = (struct tsm_damage){.ctx = damage->ctx,
+                                                 .incomplete = damage->incomplete};
     *copy = (struct tsm_server_copy){0};
     int rc = make_directory(fs, copy, err);
     if (rc != TSM_OK)

@@ -17,11 +17,11 @@ static void report(void *ctx, const struct tsm_continuous_report *r)
     struct reporting *to = ctx;
     char from[TSM_TIME_TEXT_MAX], till[TSM_TIME_TEXT_MAX];
     int n = (int)tsm_format_rfc3339(from, r->start), m = (int)tsm_format_rfc3339(till, r->end);
-    if (r->error) {
+    if (r->error || r->warning)
         tsm_complain(to->program, "continuous query %.*s on %.*s: %s", (int)r->name.n, r->name.p,
-                     (int)r->database.n, r->database.p, r->error);
+                     (int)r->database.n, r->database.p, r->error ? r->error : r->warning);
+    if (r->error)
         return;
-    }
     if (r->written > 0)
         to->written += (uint64_t)r->written;
     if (to->program->common->verbose)

@@ -116,6 +116,17 @@ static void tell(const char *text)
     tsm_buf_release(&shown);
 }
 
+static int show_message(struct tsm_sink *s, const char *level, const char *text,
+                        struct tsm_err *err)
+{
+    struct tsm_buf shown = {0};
+    (void)s, (void)err;
+    tsm_buf_printf(&shown, "%s: %s", level, text);
+    tell(tsm_buf_cstr(&shown));
+    tsm_buf_release(&shown);
+    return TSM_OK;
+}
+
 static void answer(struct session *s, struct tsm_str text)
 {
     struct tsm_shell *shell = s->shell;
@@ -127,6 +138,8 @@ static void answer(struct session *s, struct tsm_str text)
     tsm_output_init(&out, pager ? fileno(pager) : STDOUT_FILENO);
     out.escapes = true; /* a pager may hand on what it gets */
     struct tsm_sink *sink = tsm_result_writer_new(&shell->result, &out);
+    if (!sink->message)
+        sink->message = show_message;
     watch_start(&w, shell);
     struct tsm_buf room = {0};
     struct tsm_str limited = text;

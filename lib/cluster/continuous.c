@@ -48,6 +48,7 @@ static void report(void *node, const struct tsm_continuous_report *r)
     switch (r->event) {
     case TSM_CONTINUOUS_DONE:
         atomic_fetch_add(&n->counts.continuous_runs, 1);
+        tsm_buf_puts(&text, r->warning ? r->warning : "");
         break;
     case TSM_CONTINUOUS_FAILED:
     case TSM_CONTINUOUS_POSTPONED:
@@ -135,9 +136,12 @@ static int run_statement(void *node, const struct tsm_query_options *opt, struct
                                         : NULL;
     struct tsm_backend backend = *service->backend;
     struct tsm_query_options query = *opt;
+    struct tsm_buf warnings = {0};
     backend.write = write_as_leader;
     query.backend = &backend;
     query.source = scope ? scope->source : NULL;
+    if (scope)
+        query.skipped = scope->incomplete = &warnings;
     int rc = scope ? TSM_OK : check_alone(n, err);
     if (rc == TSM_OK)
         rc = tsm_query_run(&query, text, sink, NULL, err);
@@ -145,6 +149,7 @@ static int run_statement(void *node, const struct tsm_query_options *opt, struct
         rc = TSM_EBUSY;
     if (scope)
         service->end_query(service->ctx, scope);
+    tsm_buf_release(&warnings);
     return rc;
 }
 

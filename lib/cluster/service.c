@@ -16,6 +16,7 @@
 #include "cluster/series_limit.h"
 #include "cluster/standing.h"
 #include "cluster/type_guard.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 /* A segment of the log holds so much, and an entry is in one. */
@@ -434,6 +435,12 @@ static int backend_meta(void *node, const struct tsm_meta **m, struct tsm_err *e
     return tsm_engine_meta(((struct tsm_data_node *)node)->engine, m, err);
 }
 
+static bool service_has_peers(void *node)
+{
+    const struct tsm_data_node *n = node;
+    return tsm_inventory_is_replicated(n->fs, n->dir);
+}
+
 static int backend_open_shard(void *node, struct tsm_str db, struct tsm_str rp, uint64_t id,
                               const struct tsm_damage *damage, struct tsm_shard **s,
                               struct tsm_err *err)
@@ -477,6 +484,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .backend = &n->backend,
         .tasks = opt->tasks,
         .requests = opt->requests,
+        .has_peers = service_has_peers,
         .write = service_write,
         .await_room = service_await_room,
         .pending = n->pending_max,

@@ -45,6 +45,8 @@ struct scope {
 struct taking {
     struct tsm_rows_reader *reader;
     struct tsm_account *account;
+    const struct tsm_query_scope *scope;
+    struct tsm_err lack; /* of a shard, if the answer has no place for a warning */
 };
 
 static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
@@ -61,8 +63,14 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
 /* What a group has left out. It may say so in the answer to each question. */
 static bool keep_skipped(void *ctx, const char *text)
 {
-    struct tsm_buf *texts = ctx;
+    struct taking *t = ctx;
+    bool incomplete = tsm_str_starts(tsm_str_of(text), TSM_STR(TSM_INCOMPLETE));
+    struct tsm_buf *texts = incomplete ? t->scope->incomplete : t->scope->skipped;
     size_t n = strlen(text) + 1;
+    if (!texts && incomplete)
+        tsm_err_set(&t->lack, TSM_EQUERY, "%s", text);
+    if (!texts)
+        return incomplete;
     if (!texts->len || !memmem(texts->data, texts->len, text, n))
         tsm_buf_add(texts, text, n);
     return true;
@@ -75,13 +83,13 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     tsm_account_enter(account);
-    struct taking taking = {tsm_rows_reader_new(answer), account};
+    struct taking taking = {
+        .reader = tsm_rows_reader_new(answer), .account = account, .scope = &m->scope->base};
     struct tsm_target_answer a = {0};
     struct tsm_err cause = {0};
     uint64_t rows;
     struct tsm_buf *skipped = m->scope->base.skipped;
-    if (skipped)
-        tsm_rows_reader_divert(taking.reader, keep_skipped, skipped);
+    tsm_rows_reader_divert(taking.reader, keep_skipped, &taking);
     struct tsm_client_request own = *r;
     own.accept = TSM_ROWS_CONTENT_TYPE;
     own.control = m->scope->control;
@@ -105,6 +113,8 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
         *err = cause;
     else
         rc = tsm_rows_reader_end(taking.reader, &rows, err);
+    if (rc == TSM_OK && taking.lack.code != TSM_OK)
+        rc = tsm_err_set(err, taking.lack.code, "%s", taking.lack.msg);
     m->scope->moved = m->scope->moved || rc == TSM_EMOVED;
     tsm_rows_reader_free(taking.reader);
     tsm_target_answer_release(&a);

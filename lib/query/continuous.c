@@ -66,6 +66,7 @@ static int print_run(struct tsm_buf *out, struct tsm_arena *a, const struct tsm_
 struct counter {
     struct tsm_sink sink;
     int64_t written;
+    struct tsm_err *warning;
 };
 
 static int no_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
@@ -92,6 +93,16 @@ static int no_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
     return TSM_OK;
 }
 
+static int take_message(struct tsm_sink *s, const char *level, const char *text,
+                        struct tsm_err *err)
+{
+    struct counter *c = (struct counter *)s;
+    (void)err;
+    if (c->warning->code == TSM_OK)
+        tsm_err_set(c->warning, TSM_EQUERY, "%s: %s", level, text);
+    return TSM_OK;
+}
+
 /* time, written */
 static int take_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
@@ -113,6 +124,7 @@ struct running {
     const struct tsm_continuous *cq;
     const struct tsm_select *select;
     struct tsm_schedule schedule;
+    struct tsm_err warning; /* of the last run */
 };
 
 static struct tsm_continuous_report report_on(const struct running *r, int64_t start, int64_t end)
@@ -133,8 +145,10 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
     const struct tsm_select *s = r->select;
     struct tsm_arena arena = {0};
     struct tsm_query_options query = *r->opt->query;
-    struct counter answer = {.sink = {no_begin, no_series, take_rows, no_series_end, no_end, NULL},
-                             .written = -1};
+    struct counter answer = {
+        .sink = {no_begin, no_series, take_rows, no_series_end, no_end, take_message},
+        .warning = &r->warning,
+        .written = -1};
     struct tsm_buf text = {0};
     struct tsm_select copy = *s;
     struct tsm_source target = *s->target;
@@ -150,12 +164,14 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
     /* the user may have lost a privilege since, or never had it on a database of that name */
     query.user = r->cq->owner;
     query.authenticate = query.user.n > 0;
+    r->warning.code = TSM_OK;
     int64_t from = tsm_monotonic();
     if (rc == TSM_OK)
         rc = daemon ? daemon->run(r->opt->ctx, &query, tsm_buf_view(&text), &answer.sink, err)
                     : tsm_query_run(&query, tsm_buf_view(&text), &answer.sink, NULL, err);
     report->took = tsm_monotonic() - from;
     report->written = answer.written;
+    report->warning = rc == TSM_OK && r->warning.code ? r->warning.msg : NULL;
     report->error = rc == TSM_OK ? NULL : err->msg;
     report->event = rc == TSM_OK   ? TSM_CONTINUOUS_DONE
                     : is_final(rc) ? TSM_CONTINUOUS_FAILED
@@ -231,7 +247,7 @@ static struct tsm_last_run *find_own(const struct running *r)
 
 static bool keeps_quiet(struct tsm_last_run *own, enum tsm_continuous_event event)
 {
-    int64_t now = tsm_monotonic(), *until = &own->quiet_until[event == TSM_CONTINUOUS_FAILED];
+    int64_t now = tsm_monotonic(), *until = &own->quiet_until[event];
     if (now < *until)
         return true;
     *until = now + QUIET;
@@ -271,6 +287,8 @@ static bool take_step(struct running *r, struct tsm_last_run *own,
             own->failing_since = 0;
         else
             note_failure(own, &report);
+        if (report.warning)
+            report.quiet = keeps_quiet(own, report.event);
         if (report.event == TSM_CONTINUOUS_FAILED)
             report.skipped = count_intervals(r, step->lost_to, step->done_to);
         r->opt->report(r->opt->ctx, &report);

@@ -25,12 +25,13 @@ enum tsm_continuous_event {
 struct tsm_continuous_report {
     enum tsm_continuous_event event;
     struct tsm_str database, name;
-    int64_t start, end; /* the intervals concerned: [start, end) */
-    int64_t written;    /* points; -1: not known */
-    int64_t took;       /* nanoseconds */
-    const char *error;  /* of a failure; else NULL */
-    uint64_t skipped;   /* in a daemon: intervals that will not be computed */
-    bool quiet;         /* in a daemon: such a failure of this query was reported within a minute */
+    int64_t start, end;  /* the intervals concerned: [start, end) */
+    int64_t written;     /* points; -1: not known */
+    int64_t took;        /* nanoseconds */
+    const char *error;   /* of a failure; else NULL */
+    const char *warning; /* the first one of a run that has succeeded, or NULL */
+    uint64_t skipped;    /* in a daemon: intervals that will not be computed */
+    bool quiet;          /* in a daemon: the like of it was reported within a minute */
 };
 
 /* A daemon makes missed runs one by one (query/catch_up.h), for a short time in each call. */

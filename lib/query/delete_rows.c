@@ -233,6 +233,7 @@ static struct tsm_query_options reading_options(const struct tsm_query_options *
     reading.used_fields = true;
     reading.rp = TSM_STR("");
     reading.damage.skip = reading.damage.skip_missing = false;
+    reading.damage.incomplete = tsm_damage_refuse;
     return reading;
 }
 

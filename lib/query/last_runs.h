@@ -19,7 +19,7 @@ struct tsm_last_run {
     /* These are monotonic. */
     int64_t retry_at;
     int64_t failing_since;  /* 0: the last run has succeeded */
-    int64_t quiet_until[2]; /* for failures that pass, and for final ones */
+    int64_t quiet_until[3]; /* for warnings, final failures, and those that pass */
 };
 
 /* A zeroed struct is empty. Only one thread at a time may use it. */

@@ -293,6 +293,12 @@ static int run_all(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct co
         rc = run_settled(q, st, c, &cause);
         if (rc == TSM_EMOVED && q->opt->group)
             return tsm_err_set(err, rc, "%s", cause.msg); /* who asks begins anew */
+        if (rc != TSM_OK && q->opt->gives_way && q->opt->gives_way(q->opt->gives_way_ctx, rc))
+            return tsm_err_set(err, TSM_EBUSY, "%s", cause.msg);
+        if (rc == TSM_OK && q->incomplete.len) {
+            rc = warn_of_skipped(&q->incomplete, &c->base, &cause);
+            tsm_query_ctx_forget(q); /* the next statement gets its own warnings */
+        }
         if (rc == TSM_OK)
             rc = warn_of_skipped(q->opt->skipped, &c->base, &cause);
         if (rc == TSM_OK) {

@@ -183,6 +183,7 @@ static int run_query(struct tsm_request *r, struct tsm_str text, const struct ts
         .authenticate = tsm_call_asks_rights(r),
         .user = r->user,
         .read_only = true,
+        .damage.incomplete = tsm_damage_refuse, /* the protocol has no warnings */
     };
     if (scope)
         qo.source = scope->source;

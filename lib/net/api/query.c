@@ -42,7 +42,8 @@ struct tsm_query_request {
     struct tsm_output out;
     uint64_t task;
     bool async, answered, chunked;
-    bool rfc3339; /* time_format asks for it */
+    bool gave_way; /* to another member */
+    bool rfc3339;  /* time_format asks for it */
     uint64_t rows;
     int code;
     struct tsm_err err;
@@ -57,7 +58,7 @@ static bool wants_sheet(const struct tsm_query_request *q)
  * failed. A sheet cannot, and must not look complete. */
 static bool is_answer(const struct tsm_query_request *q)
 {
-    if (wants_sheet(q))
+    if (wants_sheet(q) || q->gave_way)
         return q->code == TSM_OK;
     return q->code == TSM_OK || q->code == TSM_EQUERY || q->code == TSM_ESTOP ||
            q->code == TSM_ECORRUPT || tsm_call(q->r)->rows_stream;
@@ -162,7 +163,10 @@ static struct tsm_sink *make_sink(struct tsm_query_request *q)
 static void finish_sink(struct tsm_query_request *q, struct tsm_sink *sink)
 {
     int rc;
-    if (tsm_call(q->r)->rows_stream) {
+    if (tsm_call(q->r)->rows_stream && q->gave_way) {
+        tsm_rows_writer_free(sink);
+        rc = q->code;
+    } else if (tsm_call(q->r)->rows_stream) {
         rc = tsm_rows_writer_finish(sink, q->code, q->rows, q->err.msg, &q->err);
     } else if (is_answer(q) || q->answered) {
         rc = tsm_result_writer_finish(sink, &q->err);
@@ -227,6 +231,23 @@ static void remove_task(struct tsm_query_request *q)
     q->task = 0;
 }
 
+static bool changes(const struct tsm_statement *st)
+{
+    bool selects = st->kind == TSM_STATEMENT_SELECT || st->kind == TSM_STATEMENT_EXPLAIN;
+    return tsm_statement_changes(st) || st->kind == TSM_STATEMENT_KILL_QUERY ||
+           (selects && st->u.select->target);
+}
+
+/* The client sends the whole query again, so it must not have changed anything. */
+static bool gives_way(void *ctx, int code)
+{
+    struct tsm_query_request *q = ctx;
+    q->gave_way = !q->async && tsm_call_gives_way(q->r, code);
+    for (size_t i = 0; i < q->ast.nstatements; i++)
+        q->gave_way &= !changes(&q->ast.statements[i]);
+    return q->gave_way;
+}
+
 static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
                     struct tsm_sink *sink)
 {
@@ -251,6 +272,8 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         .read_only = tsm_str_eq(r->method, TSM_STR("GET")),
         .bindings = &q->bindings,
         .dialect = opt->dialect,
+        .gives_way = gives_way,
+        .gives_way_ctx = q,
         .stats = service->stats,
         .stats_ctx = service->ctx,
         .used_fields = tsm_str_eq(tsm_request_value(r, TSM_STR("used_fields")), TSM_STR("true")),
@@ -258,15 +281,16 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
     };
     tsm_call_name_group(r, &qo);
     tsm_call_skip_missing(r, &skipped, &qo);
+    bool complete = call->format == TSM_FORMAT_HTTP_CSV || wants_sheet(q);
+    qo.damage.incomplete = complete ? tsm_damage_refuse : NULL;
     if (scope) {
         qo.source = scope->source;
         qo.show = scope->show;
         qo.show_ctx = scope->show_ctx;
-        bool complete = call->format == TSM_FORMAT_HTTP_CSV || wants_sheet(q);
         bool deletes = false; /* what they read must be complete */
         for (size_t i = 0; i < q->ast.nstatements; i++)
             deletes = deletes || tsm_delete_plan_asks(&q->ast.statements[i]);
-        scope->warnings = complete || deletes ? NULL : &skipped.texts;
+        scope->incomplete = scope->warnings = complete || deletes ? NULL : &skipped.texts;
         scope->skipped = qo.damage.skip_missing && !deletes ? &skipped.texts : NULL;
         scope->rp = qo.rp;
     }
@@ -307,7 +331,7 @@ static void relay(struct tsm_query_request *q)
     note_slow(q);
 }
 
-/* influxd's CSV has no errors. But an answer that lacks a group must not look complete. */
+/* influxd's CSV has no errors. But an answer that lacks points must not look complete. */
 static void add_csv_error(struct tsm_query_request *q)
 {
     if (tsm_call(q->r)->format != TSM_FORMAT_HTTP_CSV || q->code == TSM_OK || q->code == TSM_ESTOP)
@@ -339,7 +363,7 @@ static void run(struct tsm_query_request *q)
         struct tsm_sink *sink = make_sink(q);
         execute(q, scope, sink);
         finish_sink(q, sink);
-        if (scope)
+        if (scope || q->code == TSM_ECORRUPT || strstr(q->err.msg, TSM_INCOMPLETE))
             add_csv_error(q);
     }
     if (scope)
@@ -378,13 +402,6 @@ static struct tsm_str query_text(const struct tsm_request *r)
         if (r->form.items[i].file && tsm_str_eq(r->form.items[i].name, TSM_STR("q")))
             return r->form.items[i].value;
     return text;
-}
-
-static bool changes(const struct tsm_statement *st)
-{
-    bool selects = st->kind == TSM_STATEMENT_SELECT || st->kind == TSM_STATEMENT_EXPLAIN;
-    return tsm_statement_changes(st) || st->kind == TSM_STATEMENT_KILL_QUERY ||
-           (selects && st->u.select->target);
 }
 
 /* A misspelt value must not allow changes. */

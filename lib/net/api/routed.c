@@ -103,3 +103,11 @@ struct tsm_str tsm_call_seen(const struct tsm_request *r)
     tsm_meta_unref(m);
     return seen;
 }
+
+bool tsm_call_gives_way(const struct tsm_request *r, int code)
+{
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    /* A client on the Unix socket has no other member, and wants to learn of damage. */
+    return (code == TSM_EBUSY || code == TSM_ECORRUPT || code == TSM_EIO) && !r->stream &&
+           !r->local && s->has_peers && s->has_peers(s->ctx);
+}

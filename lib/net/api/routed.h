@@ -21,5 +21,7 @@ const struct tsm_backend *tsm_call_backend(const struct tsm_request *r,
 /* The header X-Tsm-Index, unless it is of another group of the cluster. A query for the cluster
  * reads all that this other group has acknowledged anyway. */
 struct tsm_str tsm_call_seen(const struct tsm_request *r);
+/* Whether a read that has failed with this code shall get 503, so that another member is asked. */
+bool tsm_call_gives_way(const struct tsm_request *r, int code);
 
 #endif

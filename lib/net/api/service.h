@@ -69,8 +69,9 @@ struct tsm_query_scope {
     const struct tsm_backend *backend; /* for its statements; NULL: that of the service */
     /* Set by the caller, as `skipped` of the options. NULL: what needs a warning fails. */
     struct tsm_buf *warnings;
-    struct tsm_buf *skipped; /* likewise, with skip_missing=true; else NULL */
-    struct tsm_str rp;       /* likewise: the query's default policy */
+    struct tsm_buf *skipped;    /* likewise, with skip_missing=true; else NULL */
+    struct tsm_buf *incomplete; /* likewise, for shards that lack files; NULL: they are an error */
+    struct tsm_str rp;          /* likewise: the query's default policy */
     /* Set by a proxy: X-Tsm-Limits of the first group, which hold as if a node were asked. */
     char limits[64];
 };
@@ -129,6 +130,8 @@ struct tsm_service {
      */
     int (*enter)(void *ctx, struct tsm_str seen, bool strong, struct tsm_err *err);
     void (*index)(void *ctx, char text[TSM_INDEX_TEXT]);
+    /* Whether other members have the same points. May be NULL. */
+    bool (*has_peers)(void *ctx);
     /* In a cluster of several groups: waits until this one knows the databases and users that were
      * made before. NULL: there is one group. */
     int (*learn)(void *ctx, struct tsm_err *err);

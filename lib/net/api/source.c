@@ -55,7 +55,7 @@ static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *
                              TSM_STR(""), &call->control, &qo.task, err);
     if (!code)
         code = tsm_source_answer(&qo, tsm_buf_view(&r->body), sink, err);
-    if (!code && qo.damage.skip_missing && skipped.texts.len)
+    if (!code && skipped.texts.len)
         code = tell_skipped(&skipped.texts, sink, err);
     tsm_buf_release(&skipped.texts);
     if (qo.task)
@@ -63,7 +63,8 @@ static int answer(struct tsm_request *r, struct tsm_sink *sink, struct tsm_err *
     return code;
 }
 
-/* Every error is part of the stream, so that the other side has its code. */
+/* An error is part of the stream, so that the other side has its code, unless another member may
+ * do better. */
 static void run(struct tsm_request *r)
 {
     struct tsm_output out;
@@ -72,6 +73,12 @@ static void run(struct tsm_request *r)
     r->type = TSM_ROWS_CONTENT_TYPE;
     struct tsm_sink *sink = tsm_rows_writer_new(&out);
     int code = answer(r, sink, &err);
+    if (tsm_call_gives_way(r, code)) {
+        tsm_rows_writer_free(sink);
+        tsm_output_release(&out);
+        tsm_request_failed(r, TSM_EBUSY, err.msg);
+        return;
+    }
     code = tsm_rows_writer_finish(sink, code, 0, err.msg, &err);
     if (r->stream && !code)
         code = tsm_output_flush(&out, &err);

@@ -130,6 +130,14 @@ static int send_request(struct tsm_client *c, const struct tsm_client_request *r
 static bool report_skipped(void *ctx, const char *text)
 {
     const struct tsm_damage *damage = ctx;
+    const char *cure = strstr(text, "; " TSM_DAMAGE_CURE);
+    if (damage->incomplete && cure && tsm_str_starts(tsm_str_of(text), TSM_STR(TSM_INCOMPLETE))) {
+        const char *from = text + strlen(TSM_INCOMPLETE);
+        char *cause = tsm_strndup(from, (size_t)(cure - from));
+        int rc = damage->incomplete(damage->ctx, cause, NULL);
+        tsm_free(cause);
+        return rc == TSM_OK;
+    }
     bool skipped = (damage->skip || damage->skip_missing) && damage->report &&
                    tsm_str_starts(tsm_str_of(text), TSM_STR(TSM_LEFT_OUT));
     if (skipped)

@@ -12,10 +12,36 @@
 
 static const struct tsm_meta no_meta;
 
+static void pass_report(void *ctx, const char *message)
+{
+    const struct tsm_damage *d = &((struct tsm_query_ctx *)ctx)->opt->damage;
+    if (d->report)
+        d->report(d->ctx, message);
+}
+
+static int note_incomplete(void *ctx, const char *message, struct tsm_err *err)
+{
+    struct tsm_query_ctx *q = ctx;
+    (void)err;
+    /* A shard without a folder is not kept open, so it may come again. */
+    if (q->incomplete.len &&
+        memmem(q->incomplete.data, q->incomplete.len, message, strlen(message)))
+        return TSM_OK;
+    tsm_buf_printf(&q->incomplete, TSM_INCOMPLETE "%s; " TSM_DAMAGE_CURE, message);
+    tsm_buf_byte(&q->incomplete, '\0');
+    return TSM_OK;
+}
+
 void tsm_query_ctx_init(struct tsm_query_ctx *q, const struct tsm_query_options *opt)
 {
     *q = (struct tsm_query_ctx){
         .opt = opt, .loose = opt->nfiles > 0, .backend = opt->backend, .meta = &no_meta};
+    q->damage = opt->damage;
+    if (!q->damage.incomplete) {
+        q->damage.ctx = q;
+        q->damage.report = pass_report;
+        q->damage.incomplete = note_incomplete;
+    }
 }
 
 static void close_shards(struct tsm_query_ctx *q)
@@ -44,6 +70,7 @@ void tsm_query_ctx_release(struct tsm_query_ctx *q)
 {
     tsm_query_ctx_forget(q);
     tsm_free(q->open);
+    tsm_buf_release(&q->incomplete);
     *q = (struct tsm_query_ctx){0};
 }
 
@@ -171,8 +198,8 @@ static int open_shard(struct tsm_query_ctx *q, const struct tsm_database *db,
 {
     struct tsm_shard *s = find_open(q, id);
     if (!s) {
-        int rc = q->backend->open_shard(q->backend->ctx, db->name, rp->name, id, &q->opt->damage,
-                                        &s, err);
+        int rc = q->backend->open_shard(q->backend->ctx, db->name, rp->name, id, &q->damage, &s,
+                                        err);
         if (rc == TSM_ENOTFOUND)
             return TSM_OK;
         if (rc != TSM_OK)

@@ -24,10 +24,12 @@ struct tsm_query_ctx {
     /* For EXPLAIN ANALYZE: the monotonic time when planning ended and reading began. The first
      * SELECT that finds 0 here sets it. */
     int64_t planned;
-    uint64_t bus_errors; /* tsm_bus_errors() when all open shards were last found intact */
+    uint64_t bus_errors;       /* tsm_bus_errors() when all open shards were last found intact */
+    struct tsm_damage damage;  /* for the shards: that of opt, which also notes: */
+    struct tsm_buf incomplete; /* warnings about shards that lack files, each terminated */
 };
 
-/* opt must have a backend or loose files. */
+/* opt must have a backend or loose files. q must stay in place. */
 void tsm_query_ctx_init(struct tsm_query_ctx *q, const struct tsm_query_options *opt);
 void tsm_query_ctx_release(struct tsm_query_ctx *q);
 

@@ -50,10 +50,14 @@ struct tsm_query_options {
     /* the account of all queries that run at the same time; NULL: no common limit, or the caller
      * has entered its own account */
     struct tsm_account *requests;
-    struct tsm_damage damage;
+    struct tsm_damage damage; /* without `incomplete`, such a shard is a warning of the statement */
     /* What damage.report() has collected, each text terminated: a statement gives them as warnings,
      * and empties the buffer. NULL: nothing is collected. */
     struct tsm_buf *skipped;
+    /* Is asked when a statement fails. True: the query ends with TSM_EBUSY, and the sink is not
+     * told, as another server shall answer. May be NULL. */
+    bool (*gives_way)(void *ctx, int code);
+    void *gives_way_ctx;
     struct tsm_query_control *control; /* NULL: no limits */
     struct tsm_tasks *tasks;           /* NULL: SHOW QUERIES is empty */
     uint64_t task;                     /* number of this query in tasks */

@@ -262,6 +262,8 @@ int tsm_source_answer(const struct tsm_query_options *opt, struct tsm_str questi
     int code = answer(opt->source ? opt->source : tsm_source_shards(), &q, NULL, 0, question, sink,
                       err);
     code = tsm_query_ctx_check(&q, code, err);
+    if (opt->skipped)
+        tsm_buf_str(opt->skipped, tsm_buf_view(&q.incomplete));
     tsm_query_ctx_release(&q);
     return code;
 }
