@@ -65,8 +65,8 @@ static struct tsm_backup_file shard_of(const struct tsm_inventory *v)
 {
     const char *db = v->path + strlen(v->dir) + strlen("/" TSM_INVENTORY_FOLDER "/");
     const char *rp = strchr(db, '/') + 1;
-    struct tsm_backup_file f = {.db = tsm_str(db, strcspn(db, "/")),
-                                .rp = tsm_str(rp, strcspn(rp, "/"))};
+    struct tsm_backup_file f = {
+        .db = tsm_str(db, strcspn(db, "/")), .rp = tsm_str(rp, strcspn(rp, "/")), .name = ""};
     (void)tsm_parse_uint(tsm_str_of(rp + f.rp.n + 1), &f.shard);
     return f;
 }
