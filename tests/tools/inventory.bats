@@ -1,0 +1,327 @@
+#!/usr/bin/env bats
+# tests/tools/inventory.bats: a lost or changed file shows everywhere, and one command mends it.
+# shellcheck disable=SC2154,SC2030,SC2031
+
+bats_require_minimum_version 1.5.0
+load s3/store
+load influxd
+
+setup() {
+    prepare
+    read -r port http other < <(python3 "$root/tests/free_ports.py" 3)
+    shard=data/data/db/autogen/1
+    first=$shard/000000001-000000001.tsm
+    second=$shard/000000002-000000001.tsm
+    journal=data/meta/inventory/db/autogen/1
+    pool=file://$PWD/pool
+}
+
+teardown() {
+    end_all
+}
+
+# points FROM [MEASUREMENT]: 1000 points from that second on, with noise that is worth an eviction.
+points() {
+    awk -v from="$1" -v m="${2:-m}" 'BEGIN { for (i = 0; i < 1000; i++) print m, "v=" rand(), from + i }'
+}
+
+ingest() {
+    points "$@" | tsm-ingest -q -d data -b db --precision s
+}
+
+two_files() {
+    ingest 0
+    ingest 1000
+    [ -f "$first" ] && [ -f "$second" ]
+}
+
+query() {
+    tsm-query -d data -b db -f csv --no-header "$@"
+}
+
+# whole COUNT: so many points, without any complaint.
+whole() {
+    tsm-inspect verify data
+    run -0 --separate-stderr query 'SELECT count(v) FROM m'
+    echo "$output $stderr"
+    [ "${output##*,}" = "$1" ] && [ -z "$stderr" ]
+}
+
+missed() {
+    run -5 tsm-inspect verify data
+    [[ $output == *"$1: the file is missing"*--from*--accept-loss* ]]
+}
+
+state() {
+    find data -type f -exec cksum {} + -o -print | sort
+}
+
+ask() {
+    curl -sS "http://127.0.0.1:$1/query?db=db" --data-urlencode "q=$2" "${@:3}"
+}
+
+# warned PORT: each statement that touches the first shard has one warning.
+warned() {
+    ask "$1" 'SELECT count(v) FROM m; SELECT v FROM m LIMIT 1; SELECT v FROM m WHERE time > 100d;
+        SHOW SERIES; SELECT count(v) INTO n FROM m' | tee body
+    [ "$(jq -c '[.results[].messages | length]' body)" = '[1,1,0,1,1]' ]
+    jq -e '.results[0] | .series[0].values[0][1] == 1000 and (.messages[0].text | test("1.tsm: the file is missing"))' body
+    ask "$1" 'SELECT count(v) FROM m' -H 'Accept: application/csv' | grep 'incomplete shard'
+}
+
+@test "repair: a missing file stays a fault until its loss is accepted" {
+    two_files
+    query 'DELETE FROM m WHERE time < 10s'
+    rm "$first"
+    missed "$first"
+    (cd "$shard" && run -5 tsm-inspect verify .)
+    before=$(state)
+    run -5 tsm-inspect repair data
+    [[ $output == *--from*--accept-loss*'not repaired'* ]]
+    run -5 tsm-inspect repair -n --accept-loss data
+    run -1 tsm-inspect repair --from nowhere --accept-loss data
+    [ "$(state)" = "$before" ]
+    run -5 tsm-inspect repair --accept-loss data
+    whole 1000
+    tsm-inspect repair data
+}
+
+@test "repair: files come from a folder or a pool, and get the deletes that they have missed" {
+    two_files
+    query 'DELETE FROM m WHERE time < 10s'
+    tsm-cluster -q -d data backup saved
+    tsm-ship -q -d data --to "$pool" --backup all
+    mv data original
+    for from in saved "$pool" pool; do
+        rm -rf data && cp -a original data
+        rm "$first" "${first%tsm}tombstone"
+        query 'DELETE FROM m WHERE time < 100s'
+        flip "$second" 100
+        before=$(state)
+        run -5 tsm-inspect repair -n --from "$from" data
+        [[ $output == *'3 of'*'nothing is lost'* ]]
+        [ "$(state)" = "$before" ]
+        tsm-inspect repair --from "$from" data
+        [ -f "$second.bad" ]
+        whole 1900
+    done
+}
+
+@test "repair: a wrong copy is not taken, and the right one still fits afterwards" {
+    two_files
+    cp -a data good
+    flip "$first" 100
+    cp -a data bad
+    run -5 tsm-inspect repair --from bad data
+    [[ $output == *'no intact copy'* ]]
+    tsm-inspect repair --from good data
+    whole 2000
+}
+
+@test "repair: a file that is put back by hand gets its deletes; a salvage is recorded" {
+    two_files
+    mv "$first" away
+    query 'DELETE FROM m WHERE time < 100s'
+    mv away "$first"
+    run -5 tsm-inspect verify data
+    [[ $output == *'missed a delete'* ]]
+    tsm-inspect repair data
+    whole 1900
+    run -1 grep lossy "$journal"
+    truncate -s 100 "$second"
+    run -5 tsm-inspect repair data
+    grep lossy:1 "$journal"
+    whole 900
+}
+
+@test "repair: the folder of a shard, a policy or a database is gone" {
+    two_files
+    tsm-cluster -q -d data backup saved
+    for folder in db/autogen/1 db/autogen db; do
+        rm -rf "data/data/$folder" data/wal
+        missed "$second"
+        run -5 tsm-inspect export -b db data
+        tsm-inspect repair -b db --from saved data
+        whole 2000
+    done
+    rm -r data/data/db
+    run -5 tsm-inspect repair --accept-loss data
+    whole ''
+}
+
+@test "repair: a lost tail comes from its object, or as the whole file" {
+    ingest 0
+    tsm-compact -q -d data --cold 0s
+    tsm-ship -q -d data --to "$pool" --evict
+    tsm-cluster -q -d data backup saved
+    tail=$(echo "$shard"/*.tail)
+    query 'DELETE FROM m WHERE time < 10s'
+    mv "$tail" lost
+    missed "$tail"
+    tsm-inspect repair --from "$pool" data
+    cmp "$tail" lost
+    whole 990
+    rm -r "$tail" pool
+    tsm-inspect repair --from saved data
+    whole 990
+}
+
+@test "repair: a damaged inventory starts anew" {
+    two_files
+    for damage in "echo rubbish >$journal" "rm $journal; mkdir $journal"; do
+        eval "$damage"
+        run -5 tsm-inspect verify data
+        tsm-inspect repair data
+        whole 2000
+    done
+    rm "$first"
+    missed "$first"
+}
+
+@test "tools go on beside a missing file, and name it" {
+    two_files
+    cp -a data copy
+    query 'CREATE CONTINUOUS QUERY c ON db RESAMPLE FOR 9999w BEGIN SELECT count(v) INTO n FROM m GROUP BY time(1w) END'
+    rm "$first"
+    run -0 --separate-stderr query 'SELECT count(v) FROM m'
+    [[ $output == *,1000 && $stderr == *"warning: incomplete shard: $first"* ]]
+    run -1 query 'DELETE FROM m WHERE v > 0.5'
+    [[ $output == *"$first"* ]]
+    run -5 --separate-stderr tsm-inspect export data
+    [[ ${#lines[@]} = 1000 && $stderr == *"$first"* ]]
+    run -5 tsm-inspect report data
+    run -5 --separate-stderr tsm-inspect diff data copy
+    [[ ${#lines[@]} = 1000 && $stderr == *"$first"* ]]
+    ingest 2000
+    run -5 tsm-compact -d data --cold 0s
+    [ "$(grep -c "$first" <<<"$output")" = 1 ]
+    [ -f "$second" ]
+    run -0 tsm-query -d data --run-continuous-queries
+    [[ $output == *"continuous query c on db: warning: incomplete shard"* ]]
+}
+
+@test "a daemon warns until a repair beside it has ended" {
+    two_files
+    tsm-cluster -q -d data backup saved
+    rm "$first"
+    start_raftd --backup-bind none
+    warned "$http"
+    run -0 --separate-stderr query 'SELECT count(v) FROM m'
+    [[ $stderr == *'warning: incomplete shard'* ]]
+    run -5 tsm-inspect diff -b db "http://127.0.0.1:$http" saved
+    query 'DELETE FROM m WHERE time < 100s'
+    send 'm v=7 500'
+    tsm-inspect repair --from saved data
+    whole 1900
+    [[ $(query 'SELECT v FROM m WHERE time = 500s') == *,7 ]]
+    rm -r "$shard"
+    run -5 tsm-inspect repair --accept-loss data
+    send 'm v=7 500'
+    whole 1
+}
+
+@test "repair: a file returns beside newer points of the same times" {
+    two_files
+    tsm-cluster -q -d data backup saved
+    rm "$second"
+    echo 'm v=7 1500' | tsm-ingest -q -d data -b db --precision s
+    tsm-inspect repair --from saved data
+    whole 2000
+    [[ $(query 'SELECT v FROM m WHERE time = 1500s') == *,7 ]]
+}
+
+@test "others: a file that is copied in is adopted, and hides no loss" {
+    two_files
+    points 5000 | tsm-ingest -q -d more -b db --precision s
+    copied=$shard/000000009-000000002.tsm
+    cp more/data/db/autogen/1/*.tsm "$copied"
+    run -0 tsm-inspect verify data
+    [[ $output == *"note: $copied"* ]]
+    whole 3000
+    mv "$first" away
+    missed "$first"
+    mv away "$first"
+    ingest 6000
+    rm "$copied"
+    missed "$copied"
+}
+
+@test "others: no inventory outlives meta.db and data" {
+    two_files
+    rm -rf data/meta/meta.db data/data data/wal
+    ingest 5000
+    whole 1000
+}
+
+@test "others: influxd writes, deletes and compacts" {
+    two_files
+    ingest 0 gone
+    INFLUXDB_DATA_COMPACT_FULL_WRITE_COLD_DURATION=1s start_influxd
+    send_to_file 'm v=1 5000'
+    statement 'DROP MEASUREMENT gone; DELETE FROM m WHERE time < 100s'
+    wait_until test ! -e "$first"
+    stop_server
+    whole 1901
+    ingest 6000
+    whole 2901
+    start_influxd
+    [[ $(statement 'SELECT count(v) FROM m') == *,2901* ]]
+    stop_server
+    tsm-inspect repair data
+    files=("$shard"/*.tsm)
+    rm "${files[0]}"
+    missed "${files[0]}"
+}
+
+@test "others: the last release drops, compacts and evicts" {
+    old=$BUILD/torture/last
+    [ -x "$old/tsm-compact" ] || skip 'needs make releases'
+    two_files
+    ingest 0 gone
+    "$old/tsm-query" -d data -b db 'DROP MEASUREMENT gone; DELETE FROM m WHERE time < 100s'
+    whole 1900
+    ingest 2000
+    "$old/tsm-compact" -q -d data --cold 0s
+    [ ! -e "$first" ]
+    whole 2900
+    tsm-inspect repair data
+    "$old/tsm-ship" -q -d data --to "$pool" --evict
+    whole 2900
+    ingest 3000
+    tail=$(echo "$shard"/*.tail)
+    rm "$tail"
+    missed "$tail"
+}
+
+# cluster_node DIR PORT OPTION…
+cluster_node() {
+    tsm-raftd -d "$1" --bind "127.0.0.1:$2" --backup-bind none --memory 64M "${@:3}" 2>>"$1.log" 3>&- &
+    pids+=($!)
+    wait_until curl -sf "http://127.0.0.1:$2/ping"
+}
+
+start_proxy() {
+    tsm-proxy -d proxy --bind "127.0.0.1:$port" "$@" 2>>proxy.log 3>&- &
+    pids+=($!)
+    wait_until counts "$port" 2000
+}
+
+counts() {
+    ask "$1" 'SELECT count(v) FROM m' | grep ",$2]]"
+}
+
+@test "cluster: the warning passes a proxy and another node; the cluster's backup mends it" {
+    two_files
+    url=http://127.0.0.1:$http
+    cluster_node data "$http" --map "$url"
+    cluster_node two "$other" --map "$url"
+    wait_until tsm-cluster -H "$url" place db.n 2
+    start_proxy --cluster "$url"
+    tsm-cluster -q -H "$url" backup saved
+    rm "$first"
+    wait_until counts "$http" 1000
+    warned "$port"
+    warned "$other"
+    tsm-inspect repair --from saved data
+    counts "$port" 2000
+}
