@@ -58,7 +58,7 @@ def go_back(w):
     wait_until_tsm(w.site.dirs)
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS, modern=True, early=True)
 def to_dense(w, rng):
     """All shards, or only one."""
     data.write(w, rng)
@@ -73,7 +73,7 @@ def to_dense(w, rng):
     return dense_files(w.site.dir)
 
 
-@operation(POINTS, modern=True)
+@operation(POINTS, modern=True, early=True)
 def flush_dense(w, rng):
     """Only new files are dense, so shards have both formats."""
     key = data.some_key(w, rng)
