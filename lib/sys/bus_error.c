@@ -60,8 +60,10 @@ uint64_t tsm_bus_errors(void)
 
 static bool map_zeros(const uint8_t *p, size_t size)
 {
-    return mmap((void *)(uintptr_t)p, size, PROT_READ, MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS, -1,
-                0) != MAP_FAILED;
+    int flags = MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS;
+    // cppcheck-suppress leakReturnValNotUsed ; munmap() of the file frees it
+    bool mapped = mmap((void *)p, size, PROT_READ, flags, -1, 0) != MAP_FAILED;
+    return mapped;
 }
 
 /* The failure is noted first, so that any thread that reads the zeros also sees it. */

@@ -1,4 +1,4 @@
-"""A page of a data file fails at any moment: each program gives the right result, or names the file.
+"""A page of a file fails at any moment: each program gives the right result, or names the file.
 
 bad_sector.py LIBRARY DENSE FIRST_SEED RUNS
 """
