@@ -20,6 +20,7 @@ struct tsm_cluster {
     const char *format; /* of the status */
     int64_t timeout;    /* nanoseconds; 0: the default of the command */
     bool dry_run;
+    bool take_over;    /* backup: may give up the files of another catalog */
     bool references;   /* backup, restore: evicted files stay in their pool */
     const char *pool;  /* restore: where that is now; or NULL */
     const char *group; /* restore: its number; NULL: all */

@@ -21,6 +21,7 @@ int tsm_cluster_begin_run(const struct tsm_cluster *c, struct tsm_backup_run *r,
     r->content.opt.fs = &tsm_fs_posix;
     r->dry_run = c->dry_run;
     r->references = c->references;
+    r->take_over = c->take_over;
     r->fault = complain;
     r->ctx = (void *)c;
     return moved.url ? tsm_pool_open(&moved, &r->content.first, err) : TSM_OK;
@@ -52,15 +53,13 @@ static void say(void *ctx, enum tsm_ship_level level, const char *message)
         complain(ctx, message);
 }
 
-/* The URL in the first sound tail; NULL: there is none. *any: there are tails. */
-static const char *find_pool(struct tsm_manifest *m, bool *any, struct tsm_err *err)
+/* The URL in the first sound tail; NULL: there is none. */
+static const char *find_pool(struct tsm_manifest *m)
 {
     struct tsm_backup_file f = {0};
     for (size_t i = 0; i < m->n && !f.pool; i++)
-        if (tsm_file_kind(m->files[i].name) == TSM_KIND_TAIL) {
-            *any = true;
-            tsm_pin_evicted(m, &m->files[i], &f, err);
-        }
+        if (tsm_file_kind(m->files[i].name) == TSM_KIND_TAIL && m->files[i].fd >= 0)
+            tsm_pin_evicted(m, &m->files[i], &f, NULL);
     return f.pool;
 }
 
@@ -75,10 +74,20 @@ static const char *label_of(const char *folder, struct tsm_arena *a)
     return tsm_arena_printf(a, "%.40s-%08" PRIx32, name, (uint32_t)hash);
 }
 
-static int pin(struct tsm_cluster *c, const struct tsm_cluster_renewal *renewal,
-               struct tsm_manifest *m, struct tsm_err *err)
+struct pinning {
+    struct tsm_cluster *c;
+    struct tsm_cluster_renewal *renewal;
+};
+
+static int pin(void *ctx, struct tsm_manifest *m, struct tsm_err *err)
 {
-    struct tsm_ship s = {.to = {.fs = &tsm_fs_posix, .url = renewal->pool}, .say = say, .ctx = c};
+    const struct pinning *p = ctx;
+    struct tsm_cluster_renewal *renewal = p->renewal;
+    renewal->pool = find_pool(m); /* the backup may have kept tails of its own */
+    if (!renewal->pool)
+        return TSM_OK;
+    struct tsm_ship s = {
+        .to = {.fs = &tsm_fs_posix, .url = renewal->pool}, .say = say, .ctx = p->c};
     int rc = tsm_ship_start(&s, err);
     if (rc == TSM_OK)
         rc = tsm_ship_pin(&s, m, label_of(renewal->folder, &m->arena), err);
@@ -120,14 +129,15 @@ void tsm_cluster_unpin(struct tsm_cluster *c, const struct tsm_cluster_renewal *
 int tsm_cluster_renew(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
                       struct tsm_cluster_renewal *renewal, struct tsm_err *err)
 {
-    bool evicted = false;
+    struct pinning p = {c, renewal};
     renewal->folder = r->to;
-    renewal->pool = find_pool(m, &evicted, err);
-    int rc = evicted && !renewal->pool ? err->code : TSM_OK;
+    renewal->pool = find_pool(m);
     tsm_backup_load(&tsm_fs_posix, r->to, &renewal->earlier, NULL);
-    if (rc == TSM_OK && renewal->pool && c->references && !c->dry_run)
-        rc = pin(c, renewal, m, err);
-    return rc == TSM_OK ? tsm_backup_take(r, m, err) : rc;
+    r->chosen = c->references && !c->dry_run ? pin : NULL;
+    r->chosen_ctx = &p;
+    int rc = tsm_backup_take(r, m, err);
+    r->chosen_ctx = NULL;
+    return rc;
 }
 
 static int take(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
@@ -135,10 +145,10 @@ static int take(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_mani
 {
     struct tsm_cluster_renewal renewal;
     int rc = tsm_cluster_renew(c, r, m, &renewal, err);
-    tsm_cluster_unpin(c, &renewal, rc == TSM_OK ? &renewal.earlier : m);
+    tsm_cluster_unpin(c, &renewal, r->done ? &renewal.earlier : m);
     tsm_manifest_release(&renewal.earlier);
     const char *warning = tsm_cluster_part_warning(&m->meta);
-    if (rc == TSM_OK && warning)
+    if (r->done && warning)
         say(c, TSM_SHIP_NOTICE, warning);
     return rc;
 }
@@ -153,9 +163,9 @@ int tsm_cluster_backup(struct tsm_cluster *c, int *status, struct tsm_err *err)
         rc = tsm_ship_take_moment(&tsm_fs_posix, r.from, c->timeout, &m, err);
     if (rc == TSM_OK)
         rc = take(c, &r, &m, err);
-    if (rc == TSM_OK)
+    if (r.done)
         tell(c, &r);
-    if (rc == TSM_OK && m.pin.n)
+    if (r.done && m.pin.n)
         tsm_cluster_say(c, "%" PRIu64 " evicted files are only in %s, pinned as '%s'", r.evicted,
                         m.pool.p, m.pin.p);
     tsm_manifest_release(&m);
@@ -182,7 +192,7 @@ int tsm_cluster_restore(struct tsm_cluster *c, int *status, struct tsm_err *err)
     int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
         rc = tsm_backup_restore(&r, err);
-    if (rc == TSM_OK)
+    if (r.done)
         tsm_cluster_tell_restored(c, &r);
     tsm_cluster_end_run(&r);
     return rc;

@@ -34,6 +34,7 @@ struct taking {
     struct tsm_target *first;
     struct tsm_group_member host;
     struct group *groups;
+    struct tsm_err damage; /* at a source; it does not stop the backup */
 };
 
 /* ---- one moment ------------------------------------------------------------------------------ */
@@ -156,6 +157,10 @@ static int stage(struct taking *t, struct group *g, const char *scratch, struct 
         rc = tsm_remote_copy_fetch(&g->copy, t->b.fs, part->folder, scratch, err);
     if (rc == TSM_OK && scratch)
         rc = tsm_cluster_renew(t->c, &r, &g->copy.m, &g->renewal, err);
+    if (rc != TSM_OK && r.done) {
+        tsm_err_set(&t->damage, rc, "group %" PRIu64 ": %s", g->number, err->msg);
+        rc = TSM_OK;
+    }
     if (rc == TSM_OK && scratch)
         rc = tsm_fs_remove_tree(t->b.fs, scratch, err);
     if (rc == TSM_OK)
@@ -180,6 +185,11 @@ static int stage_all(struct taking *t, struct tsm_err *err)
     return rc;
 }
 
+static int conclude(int rc, const struct tsm_err *damage, struct tsm_err *err)
+{
+    return rc == TSM_OK && damage->code ? tsm_err_set(err, damage->code, "%s", damage->msg) : rc;
+}
+
 int tsm_cluster_backup_whole(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct taking t = {.c = c,
@@ -195,7 +205,7 @@ int tsm_cluster_backup_whole(struct tsm_cluster *c, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = stage_all(&t, err);
     bool commits = rc == TSM_OK && !c->dry_run;
-    if (commits && (rc = tsm_cluster_backup_commit(&t.b, err)) == TSM_OK)
+    if (commits && (rc = tsm_cluster_backup_commit(&t.b, err)) == TSM_OK && !t.damage.code)
         tsm_cluster_say(c, "%s: has the whole cluster", t.b.dir);
     for (struct group *g; (g = t.groups) != NULL; tsm_free(g)) {
         t.groups = g->next;
@@ -206,18 +216,24 @@ int tsm_cluster_backup_whole(struct tsm_cluster *c, struct tsm_err *err)
     }
     tsm_target_free(t.first);
     tsm_cluster_backup_release(&t.b);
-    return rc;
+    return conclude(rc, &t.damage, err);
 }
 
 /* ---- restore --------------------------------------------------------------------------------- */
 
+/* gaps: gets the error of a backup that is restored, but incomplete. */
 static int restore_group(struct tsm_cluster *c, const struct tsm_cluster_backup *b,
-                         const struct tsm_cluster_part *p, const char *to, struct tsm_err *err)
+                         const struct tsm_cluster_part *p, const char *to, struct tsm_err *gaps,
+                         struct tsm_err *err)
 {
     struct tsm_backup_run r = {.to = to};
     int rc = tsm_cluster_begin_run(c, &r, err);
     if (rc == TSM_OK)
         rc = tsm_cluster_backup_restore(b, p, &r, err);
+    if (rc != TSM_OK && r.gaps) {
+        *gaps = *err;
+        rc = TSM_OK;
+    }
     if (rc == TSM_OK)
         tsm_cluster_tell_restored(c, &r);
     if (rc == TSM_OK && p->id == b->meta.map.keeper)
@@ -233,7 +249,8 @@ static int clear_group(const struct tsm_fs *fs, const char *dir, struct tsm_err 
     return used ? TSM_OK : tsm_fs_remove_tree(fs, dir, err);
 }
 
-static int restore_all(struct tsm_cluster *c, struct tsm_cluster_backup *b, struct tsm_err *err)
+static int restore_all(struct tsm_cluster *c, struct tsm_cluster_backup *b, struct tsm_err *gaps,
+                       struct tsm_err *err)
 {
     struct tsm_lock lock = {0};
     const char *to = c->operands[1];
@@ -243,27 +260,28 @@ static int restore_all(struct tsm_cluster *c, struct tsm_cluster_backup *b, stru
         const char *dir = tsm_arena_printf(&b->arena, "%s/group-%" PRIu64, to, b->parts[i].number);
         rc = c->dry_run ? TSM_OK : clear_group(b->fs, dir, err);
         if (rc == TSM_OK)
-            rc = restore_group(c, b, &b->parts[i], dir, err);
+            rc = restore_group(c, b, &b->parts[i], dir, gaps, err);
     }
     return tsm_layout_end_restore(to, &lock, rc, err);
 }
 
 static int restore_one(struct tsm_cluster *c, const struct tsm_cluster_backup *b,
-                       struct tsm_err *err)
+                       struct tsm_err *gaps, struct tsm_err *err)
 {
     uint64_t number;
     for (size_t i = 0; i < b->n && tsm_parse_uint(tsm_str_of(c->group), &number); i++)
         if (b->parts[i].number == number)
-            return restore_group(c, b, &b->parts[i], c->operands[1], err);
+            return restore_group(c, b, &b->parts[i], c->operands[1], gaps, err);
     return tsm_err_set(err, TSM_EUSAGE, "%s: has no group '%s'", b->dir, c->group);
 }
 
 int tsm_cluster_restore_whole(struct tsm_cluster *c, struct tsm_err *err)
 {
     struct tsm_cluster_backup b = {.fs = &tsm_fs_posix, .dir = c->operands[0]};
+    struct tsm_err gaps = {0};
     int rc = tsm_cluster_backup_open(&b, err);
     if (rc == TSM_OK)
-        rc = c->group ? restore_one(c, &b, err) : restore_all(c, &b, err);
+        rc = c->group ? restore_one(c, &b, &gaps, err) : restore_all(c, &b, &gaps, err);
     tsm_cluster_backup_release(&b);
-    return rc;
+    return conclude(rc, &gaps, err);
 }

@@ -38,6 +38,8 @@ static const struct tsm_option options[] = {
      &cluster.cancel},
     {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
      NULL, NULL, &cluster.references},
+    {0, "take-over", TSM_OPT_FLAG, NULL, "backup: give up the files of a replaced data directory",
+     NULL, NULL, &cluster.take_over},
     {0, "pool", TSM_OPT_STRING, "URL", "restore: where the pool of such a backup is now", NULL,
      NULL, &cluster.pool},
     {0, "group", TSM_OPT_STRING, "N", "restore: only this group of a cluster's backup", NULL, NULL,

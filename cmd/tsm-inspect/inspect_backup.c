@@ -67,7 +67,7 @@ static void tell_references(const struct tsm_inspect *in, const struct tsm_backu
 }
 
 static int verify_manifest(struct tsm_inspect *in, struct tsm_verify *v, const char *dir,
-                           struct tsm_err *err)
+                           uint64_t *gaps, struct tsm_err *err)
 {
     struct tsm_backup_run r = {.content.opt.fs = in->fs, .from = dir, .fault = report, .ctx = v};
     struct tsm_pool_options moved = {.fs = in->fs, .url = tsm_given(in->pool)};
@@ -76,6 +76,7 @@ static int verify_manifest(struct tsm_inspect *in, struct tsm_verify *v, const c
         rc = tsm_backup_verify(&r, v->db, err);
     if ((rc == TSM_ECORRUPT || rc == TSM_ENOTFOUND) && !r.faults)
         report(v, err->msg);
+    *gaps = r.gaps;
     tell_references(in, &r);
     tsm_pool_free(r.content.first);
     tsm_content_release(&r.content);
@@ -89,8 +90,9 @@ static int verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const cha
     /* A daemon that was started on a backup has made an ordinary directory of it. */
     if (!tsm_backup_is_folder(in->fs, operand) || tsm_layout_has(in->fs, operand, "raft"))
         return tsm_verify_path(v, operand, err);
-    int rc = verify_manifest(in, v, operand, err);
-    bool whole = v->stats.faults == before;
+    uint64_t gaps;
+    int rc = verify_manifest(in, v, operand, &gaps, err);
+    bool whole = v->stats.faults == before + gaps;
     /* Files may have been damaged before they were backed up. */
     if (rc == TSM_OK && tsm_is_data_dir(in->fs, operand) && !tsm_backup_is_pending(in->fs, operand))
         rc = tsm_verify_path(v, operand, err);

@@ -372,6 +372,8 @@ static int run_engine(struct restore *r, struct tsm_influx2 from, struct tsm_err
         rc = tsm_influx_engine_copy(&e, &buckets, err);
     if (rc == TSM_OK)
         rc = save_buckets(r, &buckets, err);
+    if (rc == TSM_OK && r->to && r->told)
+        rc = tsm_layout_adopt(r->in->fs, r->to, err);
     r->files = e.files;
     r->bytes = e.bytes;
     tsm_buckets_release(&buckets);
@@ -430,6 +432,8 @@ static int run(struct restore *r, struct tsm_err *err)
         rc = check_earlier(r, err);
     if (rc == TSM_OK)
         rc = r->backup.of_buckets ? save_buckets(r, &r->backup.buckets, err) : restore_meta(r, err);
+    if (rc == TSM_OK && r->to && r->told)
+        rc = tsm_layout_adopt(r->in->fs, r->to, err);
     tsm_influx_backup_release(&r->backup);
     tsm_free(r->members);
     return tsm_layout_end_restore(r->to, &lock, rc, err);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -241,6 +242,40 @@ int tsm_content_save(struct tsm_content *c, const struct tsm_backup_file *f, con
         tsm_fs_remove(s.fs, path, NULL);
     tsm_file_abandon(&s.file);
     return rc;
+}
+
+struct writing {
+    int fd;
+    const char *path;
+    off_t offset;
+};
+
+static int start_again(void *ctx, struct tsm_err *err)
+{
+    (void)err;
+    ((struct writing *)ctx)->offset = 0;
+    return TSM_OK;
+}
+
+static int write_on(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    struct writing *w = ctx;
+    for (size_t at = 0; at < n;) {
+        ssize_t written = pwrite(w->fd, p + at, n - at, w->offset + (off_t)at);
+        if (written < 0 && errno != EINTR)
+            return tsm_err_sys(err, errno, "write %s", w->path);
+        at += written > 0 ? (size_t)written : 0;
+    }
+    w->offset += (off_t)n;
+    return TSM_OK;
+}
+
+int tsm_content_write(struct tsm_content *c, const struct tsm_backup_file *f, int fd,
+                      const char *path, struct tsm_err *err)
+{
+    struct writing w = {.fd = fd, .path = path};
+    struct reading r = {.file = f, .take = write_on, .rewind = start_again, .ctx = &w};
+    return read_anywhere(c, &r, err);
 }
 
 bool tsm_content_is_at(const struct tsm_fs *fs, const struct tsm_backup_file *f, const char *path)

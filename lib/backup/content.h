@@ -26,6 +26,9 @@ int tsm_content_read(struct tsm_content *c, const struct tsm_backup_file *f, tsm
 /* Writes them to a new file, and fsyncs that. After a failure there is no such file. */
 int tsm_content_save(struct tsm_content *c, const struct tsm_backup_file *f, const char *path,
                      struct tsm_err *err);
+/* Writes them to an empty file of the operating system, without fsync. path is for messages. */
+int tsm_content_write(struct tsm_content *c, const struct tsm_backup_file *f, int fd,
+                      const char *path, struct tsm_err *err);
 /* Reads the file's object in this pool alone. Errors as above. */
 int tsm_content_verify(struct tsm_pool *pool, const struct tsm_backup_file *f, struct tsm_err *err);
 /* Whether the file at this path has the size and the digest of f. */

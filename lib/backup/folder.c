@@ -3,8 +3,10 @@
 
 #include <inttypes.h>
 
+#include "backup/intact.h"
 #include "backup/layout.h"
 #include "backup/pin.h"
+#include "backup/renewal.h"
 #include "base/alloc.h"
 #include "base/map.h"
 #include "store/disk/data_dir.h"
@@ -159,6 +161,8 @@ static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_m
         tsm_free(from);
         tsm_free(to);
     }
+    if (rc == TSM_OK)
+        rc = tsm_layout_list(fs, dir, m, false, err);
     if (rc == TSM_OK)
         rc = tsm_layout_finish(fs, dir, m, err);
     if (rc == TSM_OK)
@@ -330,30 +334,64 @@ static int commit(struct tsm_backup_run *r, const struct tsm_manifest *m, struct
     return rc == TSM_OK ? complete(m->fs, dir, m, err) : rc;
 }
 
+struct target {
+    const struct tsm_backup_run *r;
+    const struct tsm_manifest *old;
+};
+
+static bool target_has(void *ctx, const struct tsm_backup_file *f)
+{
+    const struct target *t = ctx;
+    return has_file(t->r, t->old, f);
+}
+
+static void target_say(void *ctx, const char *message)
+{
+    const struct target *t = ctx;
+    if (t->r->fault)
+        t->r->fault(t->r->ctx, message);
+}
+
+static int choose_files(const struct tsm_backup_run *r, struct tsm_manifest *m,
+                        const struct tsm_manifest *old, struct tsm_err *err)
+{
+    struct target t = {r, old};
+    struct tsm_renewal renewal = {.before = old,
+                                  .folder = r->to,
+                                  .references = r->references,
+                                  .has = target_has,
+                                  .say = target_say,
+                                  .ctx = &t};
+    if (!r->take_over && tsm_pin_is_foreign(m, old))
+        return tsm_err_set(err, TSM_EEXISTS,
+                           "%s: is a backup of another installation than %s: use an empty folder, "
+                           "or --take-over",
+                           r->to, r->from);
+    int rc = r->take_over ? TSM_OK : tsm_renewal_check_replaced(m, old, r->to, err);
+    if (rc == TSM_OK)
+        rc = tsm_pin_check_complete(m, r->from, old, err);
+    if (rc == TSM_OK)
+        rc = tsm_renewal_plan(&renewal, m, err);
+    return rc == TSM_OK && r->chosen ? r->chosen(r->chosen_ctx, m, err) : rc;
+}
+
 int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_err *err)
 {
     struct tsm_manifest old = {0};
     struct tsm_lock lock = {0};
     int rc = check_target(r, m, err);
-    if (rc == TSM_OK && !r->references)
-        rc = tsm_pin_resolve(m, err);
     if (rc == TSM_OK)
         rc = open_target(r, &lock, &old, err);
-    if (rc == TSM_OK && tsm_pin_is_foreign(m, &old))
-        rc = tsm_err_set(err, TSM_EEXISTS,
-                         "%s: is a backup of another installation than %s: use an empty folder",
-                         r->to, r->from);
     if (rc == TSM_OK)
-        rc = tsm_pin_check_complete(m, r->from, &old, err);
-    if (rc == TSM_OK)
-        rc = tsm_pin_digest(m, &old, err);
+        rc = choose_files(r, m, &old, err);
     if (rc == TSM_OK)
         rc = gather(r, m, &old, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = commit(r, m, err);
     tsm_lock_release(&lock);
     tsm_manifest_release(&old);
-    return rc;
+    r->done = rc == TSM_OK;
+    return r->done ? tsm_renewal_result(m, err) : rc;
 }
 
 /* ---- reading a backup ------------------------------------------------------------------------ */
@@ -387,7 +425,7 @@ static int check_file(struct tsm_backup_run *r, struct tsm_manifest *m,
     if (rc != TSM_OK || tsm_manifest_find_same(m, &evicted))
         return rc;
     r->evicted++;
-    return objects ? tsm_content_read(&r->content, &evicted, NULL, NULL, err) : rc;
+    return objects ? tsm_intact_check_object(&r->content, &evicted, err) : rc;
 }
 
 /* Pins the files of a database (empty: of all), and reads them; with `objects` evicted ones,
@@ -407,12 +445,28 @@ static int open_backup(struct tsm_backup_run *r, struct tsm_manifest *m, struct 
     return conclude(r, rc, err);
 }
 
+static int report_gaps(struct tsm_backup_run *r, const struct tsm_manifest *m,
+                       struct tsm_str database, struct tsm_err *err)
+{
+    struct tsm_err cause;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->ngaps && rc == TSM_OK; i++)
+        if ((!database.n || tsm_str_eq(database, m->gaps[i].db)) &&
+            tsm_backup_file_is_live(&m->meta, &m->gaps[i])) {
+            r->gaps++;
+            rc = note(r, tsm_renewal_gap(r->from, &m->gaps[i], &cause), &cause, err);
+        }
+    return conclude(r, rc, err);
+}
+
 int tsm_backup_verify(struct tsm_backup_run *r, struct tsm_str database, struct tsm_err *err)
 {
     struct tsm_manifest m;
     int rc = tsm_backup_load(r->content.opt.fs, r->from, &m, err);
     if (rc == TSM_OK)
         rc = open_backup(r, &m, database, true, err);
+    if (rc == TSM_OK)
+        rc = report_gaps(r, &m, database, err);
     for (size_t i = 0; i < m.n; i++) {
         r->files += m.files[i].fd >= 0;
         r->copied_bytes += m.files[i].fd >= 0 ? m.files[i].size : 0;
@@ -463,8 +517,13 @@ int tsm_backup_restore_as(struct tsm_backup_run *r,
     if (rc == TSM_OK)
         rc = restore_files(r, &m, err);
     if (rc == TSM_OK && !r->dry_run)
+        rc = tsm_layout_list(fs, r->to, &m, true, err);
+    if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_finish(fs, r->to, &m, err);
     rc = tsm_layout_end_restore(r->to, &lock, rc, err);
+    r->done = rc == TSM_OK;
+    if (r->done)
+        rc = report_gaps(r, &m, tsm_str("", 0), err);
     tsm_manifest_release(&m);
     return rc;
 }

@@ -22,14 +22,20 @@ struct tsm_backup_run {
     const char *from, *to;
     bool dry_run;    /* only counts */
     bool references; /* tails stay tails */
+    bool take_over;  /* files from before the source's folders were replaced are given up */
     bool staged;     /* the new backup waits for tsm_backup_settle() */
     uint64_t seal;   /* of a staged backup: the hash of its manifest */
     /* Gets each file that is missing or damaged. NULL: the first one is the error. */
     void (*fault)(void *ctx, const char *message);
     void *ctx;
+    /* Is called when the files of the next manifest are chosen, before any is saved; or NULL. */
+    int (*chosen)(void *ctx, struct tsm_manifest *m, struct tsm_err *err);
+    void *chosen_ctx;
     uint64_t files, linked, copied; /* all; those that were new */
     uint64_t copied_bytes;
     uint64_t evicted, faults; /* files */
+    uint64_t gaps;            /* of the backups that were read */
+    bool done; /* the work is done, even if TSM_ECORRUPT or TSM_EBUSY reports damaged files */
 };
 
 /* Whether the folder has a manifest, or the beginning of a backup. */
@@ -45,7 +51,8 @@ int tsm_backup_hold(const struct tsm_fs *fs, const char *dir, struct tsm_lock *l
                     struct tsm_err *err);
 
 /* Makes r->to, which is new, empty or a backup, a backup of the pinned files of the directory
- * r->from. TSM_EEXISTS: there is something else. */
+ * r->from. TSM_EEXISTS: there is something else. After damage at the source, the result is that of
+ * tsm_renewal_result(). */
 int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_err *err);
 /* Lets the backup with this seal count, if it is still staged. TSM_ECORRUPT: the folder has another
  * one, or none. */
@@ -54,7 +61,8 @@ int tsm_backup_settle(const struct tsm_fs *fs, const char *dir, uint64_t seal, s
  * objects that it refers to. Counts them: files, copied_bytes. Errors as tsm_backup_load(). */
 int tsm_backup_verify(struct tsm_backup_run *r, struct tsm_str database, struct tsm_err *err);
 /* Makes the new data directory r->to out of the backup r->from. Every file is read and checked.
- * After a failure or a kill it can be done again. */
+ * After a failure or a kill it can be done again. A backup with gaps is restored, and gives
+ * TSM_ECORRUPT. */
 int tsm_backup_restore(struct tsm_backup_run *r, struct tsm_err *err);
 /* The same; adapt() may change meta.db and leave files out, after they were checked. */
 int tsm_backup_restore_as(struct tsm_backup_run *r,

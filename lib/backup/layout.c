@@ -6,6 +6,7 @@
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum { AS_FILE, AS_FOLDER };
@@ -79,7 +80,11 @@ int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct ts
         want(&w, tsm_backup_file_folder(dir, &shards[i]), AS_FOLDER);
     for (size_t i = 0; i < m->n; i++)
         want(&w, tsm_backup_file_path(dir, &m->files[i]), AS_FILE);
-    int rc = prune(fs, &w, dir, "data", err);
+    const char *meta = tsm_arena_printf(&w.arena, "%s/meta", dir);
+    int rc = tsm_layout_has(fs, dir, TSM_INVENTORY_FOLDER) ? prune(fs, &w, meta, "inventory", err)
+                                                           : TSM_OK;
+    if (rc == TSM_OK)
+        rc = prune(fs, &w, dir, "data", err);
     if (rc == TSM_OK)
         rc = prune(fs, &w, dir, "wal", err);
     if (rc == TSM_OK && m->meta.dense)
@@ -92,6 +97,94 @@ int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct ts
     tsm_name_set_release(&w.paths);
     tsm_arena_release(&w.arena);
     tsm_free(shards);
+    return rc;
+}
+
+struct listing {
+    struct tsm_listed_file *files;
+    size_t n, cap;
+    struct tsm_arena arena;
+};
+
+static struct tsm_listed_file *list_file(struct listing *l, const struct tsm_backup_file *f)
+{
+    TSM_GROW(l->files, l->n + 1, l->cap);
+    l->files[l->n] = (struct tsm_listed_file){
+        .name = f->name, .size = f->size, .digest = f->digest};
+    return &l->files[l->n++];
+}
+
+static int list_shard(const struct tsm_fs *fs, const char *folder, const struct tsm_manifest *m,
+                      uint64_t shard, bool all, struct tsm_err *err)
+{
+    struct listing l = {0};
+    int rc = TSM_OK;
+    for (size_t i = 0; i < m->ngaps; i++)
+        if (m->gaps[i].shard == shard && tsm_inventory_is_name(m->gaps[i].name))
+            list_file(&l, &m->gaps[i]);
+    for (size_t i = 0; i < m->n && (all || l.n) && rc == TSM_OK; i++) {
+        const struct tsm_backup_file *f = &m->files[i];
+        if (f->shard != shard || !tsm_inventory_is_name(f->name) || tsm_manifest_gap(m, f))
+            continue;
+        struct tsm_listed_file *listed = list_file(&l, f);
+        const char *tail = tsm_arena_printf(&l.arena, "%s/%s" TSM_TAIL_SUFFIX, folder, f->name);
+        if (!tsm_layout_has(fs, folder, f->name) && tsm_fs_exists(fs, tail)) {
+            listed->name = tail + strlen(folder) + 1;
+            rc = tsm_inventory_measure(fs, tail, listed, err);
+        }
+    }
+    if (rc == TSM_OK && l.n)
+        rc = tsm_inventory_replace(fs, folder, "restore", l.files, l.n, err);
+    tsm_free(l.files);
+    tsm_arena_release(&l.arena);
+    return rc;
+}
+
+int tsm_layout_list(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                    bool all, struct tsm_err *err)
+{
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
+        char *folder = tsm_backup_file_folder(dir, &shards[i]);
+        rc = list_shard(fs, folder, m, shards[i].shard, all, err);
+        tsm_free(folder);
+    }
+    tsm_free(shards);
+    return rc;
+}
+
+static int adopt_shard(const struct tsm_fs *fs, const char *folder, struct tsm_err *err)
+{
+    struct listing l = {0};
+    struct tsm_names names = {0};
+    int rc = tsm_fs_exists(fs, folder) ? tsm_fs_list(fs, folder, &names, err) : TSM_OK;
+    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
+        const struct tsm_backup_file f = {.name = names.names[i]};
+        if (tsm_inventory_is_name(f.name))
+            rc = tsm_inventory_measure(fs, tsm_arena_printf(&l.arena, "%s/%s", folder, f.name),
+                                       list_file(&l, &f), err);
+    }
+    if (rc == TSM_OK && l.n)
+        rc = tsm_inventory_replace(fs, folder, "restore", l.files, l.n, err);
+    tsm_names_release(&names);
+    tsm_free(l.files);
+    tsm_arena_release(&l.arena);
+    return rc;
+}
+
+int tsm_layout_adopt(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    struct tsm_meta meta;
+    size_t n;
+    int rc = tsm_meta_load(fs, dir, &meta, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_backup_file *shards = tsm_backup_shards(&meta, &n);
+    rc = each_folder(fs, dir, shards, n, adopt_shard, err);
+    tsm_free(shards);
+    tsm_meta_release(&meta);
     return rc;
 }
 

@@ -4,10 +4,16 @@
 
 #include "backup/manifest.h"
 
-/* Removes everything in DIR/data and DIR/wal that the manifest does not name, and makes the folders
+/* Removes the inventory and everything in DIR/data and DIR/wal that the manifest does not name, and makes the folders
  * of its shards and files. The caller has made sure that nothing there belongs to anybody else. */
 int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
                        struct tsm_err *err);
+/* Writes the inventories, once the files or their tails are in place. Gaps are listed, so they show
+ * as damage. Without `all`, only shards with gaps get one: older releases renew backup folders. */
+int tsm_layout_list(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                    bool all, struct tsm_err *err);
+/* The same for a restore without a manifest: reads the files of all shards of DIR's meta.db. */
+int tsm_layout_adopt(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Makes the names of the files durable, then writes meta.db. No program takes a directory that has
  * shards but no meta.db. */
 int tsm_layout_finish(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,

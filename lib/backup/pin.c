@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "base/num.h"
 #include "format/tail.h"
+#include "raft/state.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
@@ -33,7 +34,8 @@ int tsm_pin_open(struct tsm_manifest *m, struct tsm_backup_file *f, const char *
 int tsm_pin_map(const struct tsm_fs *fs, const struct tsm_backup_file *f, struct tsm_map_file *map,
                 struct tsm_err *err)
 {
-    return tsm_map_fd(fs, f->fd, f->size, f->path ? f->path : f->name, map, err);
+    uint64_t size = f->fault ? f->found : f->size;
+    return tsm_map_fd(fs, f->fd, size, f->path ? f->path : f->name, map, err);
 }
 
 bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, const char *to)
@@ -204,10 +206,20 @@ static int check_settled(const struct tsm_fs *fs, const char *folder, struct tsm
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
+/* Such damage looks like the work of influxd, but must not stop the backup of all else. */
+static bool has_damaged_tombstone(const struct tsm_manifest *m, size_t first)
+{
+    for (size_t i = first; i < m->n; i++)
+        if (m->files[i].fault && tsm_file_kind(m->files[i].name) == TSM_KIND_TOMBSTONE)
+            return true;
+    return false;
+}
+
 int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
                   bool logs, struct tsm_manifest *m, struct tsm_err *err)
 {
     struct tsm_lock lock = {0};
+    size_t first = m->n;
     char *folder = tsm_path_shard(dir, shard->db, shard->rp, shard->shard);
     m->fs = fs;
     /* The lock keeps out a delete or a replacement of files that is half done. A disk that is full
@@ -219,7 +231,7 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
         rc = pin_once(m, dir, shard, logs, err);
     if (rc == TSM_ENOTFOUND)
         rc = tsm_err_wrap(err, TSM_EBUSY, "shard %" PRIu64, shard->shard);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && !has_damaged_tombstone(m, first))
         rc = check_settled(fs, folder, err);
     tsm_lock_release(&lock);
     tsm_free(folder);
@@ -232,6 +244,26 @@ int tsm_pin_check_faults(const struct tsm_manifest *m, struct tsm_err *err)
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
         rc = tsm_backup_file_fault(&m->files[i], err);
     return rc;
+}
+
+/* Appends the catalog that the next start of a daemon is going to keep aside, if any. */
+static void find_replaced(const struct tsm_fs *fs, const char *dir, const char *raft,
+                          struct tsm_buf *catalog)
+{
+    struct tsm_buf bytes = {0};
+    struct tsm_raft_checkpoint c;
+    struct tsm_snapshot s = {0};
+    struct tsm_meta was = {0}, is = {0};
+    if (tsm_raft_checkpoint_load(fs, raft, TSM_RAFT_CHECKPOINT, &bytes, &c, NULL) == TSM_OK &&
+        tsm_snapshot_decode((const uint8_t *)c.bytes.p, c.bytes.n, &s, NULL) == TSM_OK &&
+        tsm_meta_decode((const uint8_t *)s.meta.p, s.meta.n, &was, NULL) == TSM_OK &&
+        was.ndatabases && tsm_meta_load(fs, dir, &is, NULL) == TSM_OK &&
+        (is.cluster_id != was.cluster_id || is.index < was.index))
+        tsm_meta_encode_sealed(&was, catalog);
+    tsm_meta_release(&was);
+    tsm_meta_release(&is);
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&bytes);
 }
 
 /* The catalog counts, too: a number is used again when its folder has been removed. */
@@ -248,7 +280,11 @@ int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_man
         if (tsm_str_starts(tsm_str_of(names.names[i]), prefix) &&
             tsm_parse_uint(tsm_str_of(names.names[i] + prefix.n), &number) && number > last)
             last = number;
-    if (last) {
+    if (names.n)
+        find_replaced(fs, dir, raft, &catalog);
+    if (catalog.len) {
+        m->replacement = tsm_hash(tsm_buf_view(&catalog)) + last + 1;
+    } else if (last) {
         const char *path = tsm_arena_printf(&m->arena, "%s/%s%" PRIu64 "/meta.db", raft, prefix.p,
                                             last);
         rc = tsm_fs_read_file(fs, path, TSM_MANIFEST_MAX, &catalog, err);
@@ -369,21 +405,6 @@ static int take_digest(const struct tsm_fs *fs, struct tsm_backup_file *f, struc
     return rc;
 }
 
-int tsm_pin_digest(struct tsm_manifest *m, const struct tsm_manifest *before, struct tsm_err *err)
-{
-    int rc = TSM_OK;
-    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
-        struct tsm_backup_file *f = &m->files[i];
-        const struct tsm_backup_file *known = tsm_manifest_find(before, f);
-        if (!f->digest && known && known->size == f->size && known->mtime == f->mtime &&
-            tsm_file_kind(f->name) == TSM_KIND_TSM)
-            f->digest = known->digest;
-        if (!f->digest)
-            rc = take_digest(m->fs, f, err);
-    }
-    return rc;
-}
-
 int tsm_pin_evicted(struct tsm_manifest *m, const struct tsm_backup_file *tail,
                     struct tsm_backup_file *file, struct tsm_err *err)
 {
@@ -426,7 +447,7 @@ static int check_twin(const struct tsm_fs *fs, struct tsm_backup_file *whole,
 
 int tsm_pin_resolve(struct tsm_manifest *m, struct tsm_err *err)
 {
-    int rc = tsm_pin_check_faults(m, err);
+    int rc = TSM_OK;
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         struct tsm_backup_file *f = &m->files[i], evicted;
         if (tsm_file_kind(f->name) != TSM_KIND_TAIL)
@@ -479,6 +500,8 @@ bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct t
         return false;
     char *folder = tsm_backup_file_folder(dir, f);
     bool lacks = !tsm_fs_exists(m->fs, folder);
+    for (size_t i = 0; i < m->n && lacks; i++)
+        lacks = m->files[i].shard != f->shard;
     tsm_free(folder);
     return lacks;
 }

@@ -41,9 +41,6 @@ int tsm_pin_resolve(struct tsm_manifest *m, struct tsm_err *err);
 /* The evicted file that a pinned tail stands for. Texts are in the arena of m. */
 int tsm_pin_evicted(struct tsm_manifest *m, const struct tsm_backup_file *tail,
                     struct tsm_backup_file *file, struct tsm_err *err);
-/* Fills in the missing digests. A TSM file that `before` (may be NULL) has with the same size and
- * time is not read. */
-int tsm_pin_digest(struct tsm_manifest *m, const struct tsm_manifest *before, struct tsm_err *err);
 /* Makes a hard link to a file that is open. False: that is not possible. */
 bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, const char *to);
 /* Maps a file that is open. */
@@ -55,7 +52,8 @@ int tsm_pin_check_links(const struct tsm_fs *fs, const char *folder, struct tsm_
 /* Whether `before` (may be NULL) has files of another installation. A daemon that was started on an
  * empty mount point is one, and must not replace the backup. */
 bool tsm_pin_is_foreign(const struct tsm_manifest *m, const struct tsm_manifest *before);
-/* Whether m has the shard of f, a file of the earlier list `before`, but `dir` lacks its folder. */
+/* Whether m has the shard of f, a file of the earlier list `before`, but `dir` lacks its folder
+ * and no inventory has said so. */
 bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct tsm_manifest *before,
                    const struct tsm_backup_file *f);
 /* TSM_EBUSY when that is so for any file of `before` (may be NULL): a disk may not be mounted. */

@@ -424,16 +424,17 @@ static int take_tail(struct tsm_reader *r, const char *suffix, struct tsm_err *e
     return TSM_OK;
 }
 
-static int open_file(const struct tsm_fs *fs, const char *path, bool all, struct tsm_reader **out,
-                     struct tsm_err *err)
+static int open_map(const char *path, struct tsm_map_file *map, bool is_tail, bool all,
+                    struct tsm_reader **out, struct tsm_err *err)
 {
     *out = NULL;
     struct tsm_reader *r = tsm_calloc(1, sizeof *r);
     r->path = tsm_strdup(path);
-    bool is_tail;
-    int e = tsm_tail_map(fs, path, &r->map, &is_tail, err);
+    r->map = *map;
+    *map = (struct tsm_map_file){0};
+    int e = TSM_OK;
     r->size = r->map.size;
-    if (e == TSM_OK && (is_tail || is_loose_tail(r)))
+    if (is_tail || is_loose_tail(r))
         e = take_tail(r, is_tail ? TSM_TAIL_SUFFIX : "", err);
     if (e == TSM_OK)
         e = check_frame(r, err);
@@ -450,6 +451,22 @@ static int open_file(const struct tsm_fs *fs, const char *path, bool all, struct
     }
     *out = r;
     return TSM_OK;
+}
+
+static int open_file(const struct tsm_fs *fs, const char *path, bool all, struct tsm_reader **out,
+                     struct tsm_err *err)
+{
+    struct tsm_map_file map = {0};
+    bool is_tail;
+    *out = NULL;
+    int e = tsm_tail_map(fs, path, &map, &is_tail, err);
+    return e == TSM_OK ? open_map(path, &map, is_tail, all, out, err) : e;
+}
+
+int tsm_reader_open_map(const char *path, struct tsm_map_file *map, struct tsm_reader **out,
+                        struct tsm_err *err)
+{
+    return open_map(path, map, false, true, out, err);
 }
 
 int tsm_reader_open_bare(const struct tsm_fs *fs, const char *path, struct tsm_reader **out,

@@ -71,6 +71,9 @@ int tsm_reader_open(const struct tsm_fs *fs, const char *path, struct tsm_reader
 /* The same without the tombstone file, for tools that check the two separately. */
 int tsm_reader_open_bare(const struct tsm_fs *fs, const char *path, struct tsm_reader **r,
                          struct tsm_err *err);
+/* The same for a mapped file or tail. Takes the map, also after an error. path is for messages. */
+int tsm_reader_open_map(const char *path, struct tsm_map_file *map, struct tsm_reader **r,
+                        struct tsm_err *err);
 /* As tsm_reader_open(), but when the file has a list of its keys and no tombstones, its index is
  * not read. Then the functions below may only be used for keys that tsm_reader_check_keys() has
  * checked. */

@@ -1,6 +1,8 @@
 /* ship/check.c: what a pool has, and whether its backups can be restored. */
 #include <inttypes.h>
 
+#include "backup/intact.h"
+#include "backup/renewal.h"
 #include "ship/impl.h"
 #include "base/banned.h"
 
@@ -29,6 +31,15 @@ static int print_fault(struct tsm_ship *s, const char *fault, const char *object
     return tsm_output_check(s->out, err);
 }
 
+static int read_object(struct tsm_ship *s, const struct tsm_backup_file *f, struct tsm_err *err)
+{
+    struct tsm_content here = {.opt.fs = s->fs, .first = s->pool};
+    struct tsm_backup_file object = *f;
+    object.fd = -1;
+    object.pool = NULL;
+    return tsm_intact_check_object(&here, &object, err);
+}
+
 /* *fault: what is wrong with a file's object; NULL: nothing. A backup may rest in an archive
  * storage class on purpose. An evicted file may not. */
 static int look_at(struct tsm_ship *s, const struct tsm_backup_file *f, const char **fault,
@@ -44,7 +55,7 @@ static int look_at(struct tsm_ship *s, const struct tsm_backup_file *f, const ch
              : e.archived && is_read ? "archived"
                                      : NULL;
     if (rc == TSM_OK && !*fault && s->read)
-        rc = tsm_content_verify(s->pool, f, err);
+        rc = read_object(s, f, err);
     if (rc == TSM_ECORRUPT)
         *fault = "damaged";
     return rc == TSM_ECORRUPT ? TSM_OK : rc;
@@ -65,7 +76,8 @@ static int check_files(struct tsm_ship *s, const struct tsm_manifest *m, struct 
         }
         if (rc == TSM_OK && fault)
             rc = print_fault(s, fault, object.p, err);
-        *faults += tsm_map_get(seen, object, hash);
+        if (!tsm_manifest_gap(m, &m->files[i]))
+            *faults += tsm_map_get(seen, object, hash);
     }
     return rc;
 }
@@ -102,11 +114,14 @@ int tsm_ship_check(struct tsm_ship *s, size_t *backups, struct tsm_err *err)
         size_t faults = l->damage != NULL;
         rc = l->damage ? print_fault(s, "damaged", l->object, err)
                        : check_files(s, &l->m, &seen, &faults, err);
+        for (size_t i = 0; i < l->m.ngaps && rc == TSM_OK; i++)
+            rc = tsm_ship_go_on(s, tsm_renewal_gap(l->name, &l->m.gaps[i], err), err);
         if (rc == TSM_OK)
             tsm_ship_say(s, TSM_SHIP_DETAIL, "backup '%s': %s", l->name,
-                         faults    ? "cannot be restored"
-                         : s->read ? "can be restored"
-                                   : "all its objects are there");
+                         faults       ? "cannot be restored"
+                         : l->m.ngaps ? "can be restored, but has faults"
+                         : s->read    ? "can be restored"
+                                      : "all its objects are there");
     }
     if (rc == TSM_OK && s->data)
         rc = check_directory(s, &seen, err);

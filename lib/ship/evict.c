@@ -139,7 +139,8 @@ int tsm_ship_choose(struct tsm_ship *s, struct tsm_manifest *m, const struct tsm
     int rc = TSM_OK;
     for (size_t i = 0; i < all->n && rc == TSM_OK; i++) {
         const struct tsm_backup_file *f = &all->files[i];
-        if (f->state != TSM_FILE_EVICTED && tsm_file_kind(f->name) == TSM_KIND_TSM)
+        if (f->state != TSM_FILE_EVICTED && tsm_file_kind(f->name) == TSM_KIND_TSM &&
+            !tsm_ship_is_damaged(m, f->shard))
             rc = choose(s, &c, f, tsm_manifest_find(m, f), err);
     }
     for (enum verdict v = s->run ? SMALL : YOUNG; v < VERDICTS && !s->plan; v++) {

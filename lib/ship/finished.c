@@ -1,5 +1,6 @@
 /* ship/finished.c: which files of a directory belong into the backup `finished`. */
 #include "backup/pin.h"
+#include "backup/renewal.h"
 #include "base/alloc.h"
 #include "base/time.h"
 #include "format/tsm_reader.h"
@@ -10,16 +11,57 @@
 
 #define FINISHED_AFTER TSM_DAY /* without a change; longer than a compaction waits */
 
+/* In doubt the list keeps the object. tsm_ship_send_all() looks again, and reports what it finds. */
+static bool has_object(void *ctx, const struct tsm_backup_file *f)
+{
+    struct tsm_pool_entry e;
+    struct tsm_err err;
+    return f->state == TSM_FILE_EVICTED || tsm_ship_look(ctx, f, &e, &err) != TSM_OK || e.name;
+}
+
+static void say(void *ctx, const char *message)
+{
+    tsm_ship_say(ctx, TSM_SHIP_PROBLEM, "%s", message);
+}
+
+int tsm_ship_plan_renewal(struct tsm_ship *s, const struct tsm_manifest *before,
+                          struct tsm_manifest *m, struct tsm_err *err)
+{
+    struct tsm_renewal r = {.before = before, .has = has_object, .say = say, .ctx = s};
+    return tsm_renewal_plan(&r, m, err);
+}
+
+void tsm_ship_count_damage(struct tsm_ship *s, const struct tsm_manifest *m)
+{
+    struct tsm_err result;
+    s->totals.different += m->damaged - m->unmounted;
+    s->totals.delayed += m->unmounted;
+    if (tsm_renewal_result(m, &result) != TSM_OK)
+        say(s, result.msg);
+}
+
+bool tsm_ship_is_damaged(const struct tsm_manifest *m, uint64_t shard)
+{
+    for (size_t i = 0; m->damaged && i < m->n + m->ngaps; i++) {
+        const struct tsm_backup_file *f = i < m->n ? &m->files[i] : &m->gaps[i - m->n];
+        if (f->shard == shard && f->fault)
+            return true;
+    }
+    return false;
+}
+
 int tsm_ship_pin_files(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_err *err)
 {
     const struct tsm_manifest *before = tsm_ship_manifest(s, TSM_SHIP_FINISHED);
     int rc = tsm_daemon_settle(s->fs, s->data, err);
     if (rc == TSM_OK)
         rc = tsm_pin_directory(s->fs, s->data, s->everything, m, err);
+    if (rc == TSM_OK && !s->take_over)
+        rc = tsm_renewal_check_replaced(m, before, TSM_SHIP_FINISHED, err);
     if (rc == TSM_OK)
-        rc = tsm_pin_resolve(m, err);
+        rc = tsm_ship_plan_renewal(s, before, m, err);
     if (rc == TSM_OK)
-        rc = tsm_pin_digest(m, before, err);
+        tsm_ship_count_damage(s, m);
     for (size_t i = 0; i < m->n; i++) {
         const struct tsm_backup_file *old = tsm_manifest_find_same(before, &m->files[i]);
         if (old && old->state != TSM_FILE_LOCAL && m->files[i].state == TSM_FILE_LOCAL)
@@ -41,6 +83,7 @@ static bool has_old_points(const struct tsm_ship *s, const struct tsm_backup_fil
 /* What a complete compaction would do in one shard. */
 struct outlook {
     enum tsm_dense dense;
+    const struct tsm_manifest *all;
     const struct tsm_backup_file *shard; /* NULL: none has been looked at */
     struct tsm_compactions plan;
 };
@@ -79,7 +122,8 @@ static int is_finished(const struct tsm_ship *s, const struct tsm_backup_file *f
         return TSM_OK;
     *is = f->state != TSM_FILE_LOCAL || name.level >= 2 || f->mtime < tsm_now() - FINISHED_AFTER ||
           tsm_manifest_find_same(tsm_ship_manifest(s, TSM_SHIP_FINISHED), f);
-    if (*is || !(s->evict || s->run) || !has_old_points(s, f))
+    if (*is || !(s->evict || s->run) || tsm_ship_is_damaged(o->all, f->shard) ||
+        !has_old_points(s, f))
         return TSM_OK;
     int rc = look_ahead(s, f, o, err);
     *is = rc == TSM_OK && !is_input(&o->plan, name);
@@ -88,7 +132,7 @@ static int is_finished(const struct tsm_ship *s, const struct tsm_backup_file *f
 
 int tsm_ship_keep_finished(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_err *err)
 {
-    struct outlook o = {.dense = m->meta.dense};
+    struct outlook o = {.dense = m->meta.dense, .all = m};
     bool *is = tsm_calloc(m->n + 1, sizeof *is);
     int rc = TSM_OK;
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)

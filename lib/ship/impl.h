@@ -168,6 +168,13 @@ int tsm_ship_remove_dead(struct tsm_ship *s, const struct tsm_manifest *tails, s
 int tsm_ship_reclaim(struct tsm_ship *s, int (*again)(struct tsm_ship *s, struct tsm_err *err),
                      struct tsm_err *err);
 
+/* tsm_renewal_plan() for a list. Damaged files are said, but not counted in s->totals. */
+int tsm_ship_plan_renewal(struct tsm_ship *s, const struct tsm_manifest *before,
+                          struct tsm_manifest *m, struct tsm_err *err);
+/* Counts them, for the exit status. */
+void tsm_ship_count_damage(struct tsm_ship *s, const struct tsm_manifest *m);
+/* Whether a file of this shard of m is damaged at the source. */
+bool tsm_ship_is_damaged(const struct tsm_manifest *m, uint64_t shard);
 /* Pins the files of the directory as they are now, with digests. */
 int tsm_ship_pin_files(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_err *err);
 /* Leaves out what compactions will replace soon, and its tombstones. */

@@ -7,6 +7,7 @@
  * after a kill.
  */
 #include "backup/layout.h"
+#include "backup/renewal.h"
 #include "base/alloc.h"
 #include "ship/impl.h"
 #include "store/disk/evict.h"
@@ -16,16 +17,16 @@
 enum { SMALL = 256 << 10 }; /* bytes: such files are fetched as a whole */
 #define MARK "restore"
 
-/* Gets a file's tail, or the file when it is small. An earlier run may have fetched it. */
+/* Gets a file's tail, or the file when it is small or damaged. An earlier run may have fetched it. */
 static int restore_file(struct tsm_ship *s, const struct tsm_backup_file *f, const char *path,
-                        struct tsm_err *err)
+                        bool damaged, struct tsm_err *err)
 {
     struct tsm_remote_object object = tsm_ship_remote(s, f);
     bool made = false;
     if (tsm_content_is_at(s->fs, f, path))
         return TSM_OK;
     int rc = tsm_fs_remove(s->fs, path, err);
-    if (rc == TSM_OK && f->size > SMALL && tsm_file_kind(f->name) == TSM_KIND_TSM)
+    if (rc == TSM_OK && !damaged && f->size > SMALL && tsm_file_kind(f->name) == TSM_KIND_TSM)
         rc = tsm_evict_make_tail(s->fs, s->pool, path, &object, &made, err);
     /* Reading all of a missing or damaged object tries its other copies, and says what is wrong. */
     if ((rc == TSM_OK && made) || (rc != TSM_OK && rc != TSM_ENOTFOUND && rc != TSM_ECORRUPT))
@@ -45,11 +46,14 @@ static int restore_tails(struct tsm_ship *s, const struct tsm_manifest *m, struc
         char *path = tsm_backup_file_path(s->data, &m->files[i]);
         s->totals.files++;
         s->totals.bytes += m->files[i].size;
-        rc = tsm_ship_go_on(s, restore_file(s, &m->files[i], path, err), err);
+        rc = tsm_ship_go_on(
+            s, restore_file(s, &m->files[i], path, tsm_manifest_gap(m, &m->files[i]), err), err);
         tsm_free(path);
     }
     if (rc == TSM_OK && s->totals.different)
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is not restored: it would lack files", s->data);
+    if (rc == TSM_OK)
+        rc = tsm_layout_list(s->fs, s->data, m, true, err);
     return rc == TSM_OK ? tsm_layout_finish(s->fs, s->data, m, err) : rc;
 }
 
@@ -91,6 +95,17 @@ static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
     return rc;
 }
 
+/* Also for a restore that goes on after a kill. Its backup may have been forgotten since. */
+static int report_gaps(struct tsm_ship *s, const char *name, struct tsm_err *err)
+{
+    struct tsm_manifest m;
+    int rc = tsm_ship_read_manifest(s, tsm_ship_list_object(s, name), &m, err);
+    for (size_t i = 0; i < m.ngaps && rc == TSM_OK; i++)
+        rc = tsm_ship_go_on(s, tsm_renewal_gap(name, &m.gaps[i], err), err);
+    tsm_manifest_release(&m);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}
+
 int tsm_ship_restore(struct tsm_ship *s, const char *name, struct tsm_err *err)
 {
     struct tsm_buf mark = {0};
@@ -113,5 +128,6 @@ int tsm_ship_restore(struct tsm_ship *s, const char *name, struct tsm_err *err)
     }
     if (rc != TSM_OK || s->totals.different || s->totals.delayed)
         return rc;
-    return tsm_fs_remove(s->fs, tsm_ship_path(s, MARK), err);
+    rc = report_gaps(s, name, err);
+    return rc == TSM_OK ? tsm_fs_remove(s->fs, tsm_ship_path(s, MARK), err) : rc;
 }

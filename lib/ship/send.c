@@ -20,7 +20,7 @@ static int map_evicted(struct tsm_ship *s, const struct tsm_backup_file *f, stru
 {
     const char *path = tsm_ship_path(s, "fetched");
     int rc = f->pool ? tsm_content_save(&s->content, f, path, err)
-                     : tsm_err_set(err, TSM_ECORRUPT, "the folder of its shard is missing");
+                     : tsm_err_set(err, TSM_ECORRUPT, "the directory lacks it, too");
     if (rc == TSM_ECORRUPT)
         return tsm_err_wrap(err, rc, "the pool has lost %s, and there is no other copy",
                             tsm_ship_object(s, f));

@@ -200,7 +200,7 @@ int tsm_ship_repoint(struct tsm_ship *s, const struct tsm_manifest *m, struct ts
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         const struct tsm_backup_file *f = &m->files[i];
         struct tsm_pool_entry e;
-        if (!f->pool ||
+        if (!f->pool || f->fault ||
             (strcmp(f->pool, s->pool->url) == 0 && strcmp(f->object, tsm_ship_object(s, f)) == 0))
             continue;
         rc = tsm_ship_look(s, f, &e, err);

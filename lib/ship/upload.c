@@ -3,6 +3,7 @@
 #include "backup/cluster.h"
 #include "backup/layout.h"
 #include "backup/pin.h"
+#include "backup/renewal.h"
 #include "ship/impl.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
@@ -138,17 +139,17 @@ int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
     int rc = tsm_ship_enter(s, false, err);
     if (rc == TSM_OK)
         rc = tsm_ship_take_moment(s->fs, s->data, 0, &m, err);
-    if (rc == TSM_OK)
-        rc = tsm_pin_resolve(&m, err);
     if (rc == TSM_OK && !s->take_over && tsm_pin_is_foreign(&m, tsm_ship_manifest(s, name)))
         rc = tsm_err_set(err, TSM_EEXISTS,
                          "'%s' is a backup of another installation than %s: to replace it, "
                          "use --take-over",
                          name, s->data);
+    if (rc == TSM_OK && !s->take_over)
+        rc = tsm_renewal_check_replaced(&m, tsm_ship_manifest(s, name), name, err);
     for (const struct tsm_ship_list *l = s->lists; l && rc == TSM_OK; l = l->next)
         rc = tsm_pin_check_complete(&m, s->data, &l->m, err);
     if (rc == TSM_OK)
-        rc = tsm_pin_digest(&m, find_earlier(s, name), err);
+        rc = tsm_ship_plan_renewal(s, find_earlier(s, name), &m, err);
     if (rc == TSM_OK)
         rc = tsm_ship_send_all(s, &m, err);
     if (rc == TSM_OK && s->totals.different)
@@ -157,6 +158,8 @@ int tsm_ship_backup(struct tsm_ship *s, const char *name, struct tsm_err *err)
     const char *warning = tsm_cluster_part_warning(&m.meta);
     if (rc == TSM_OK)
         rc = tsm_ship_replace(s, name, &m, NULL, err);
+    if (rc == TSM_OK)
+        tsm_ship_count_damage(s, &m);
     if (rc == TSM_OK && warning)
         tsm_ship_say(s, TSM_SHIP_NOTICE, "%s", warning);
     tsm_manifest_release(&m);

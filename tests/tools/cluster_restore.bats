@@ -364,3 +364,18 @@ pins() {
     must 4 'SELECT s FROM a'
     jq -r '.results[0].series[0].values[][1]' body | cmp - <(cut -d'"' -f2 large)
 }
+
+@test "the backup of a cluster keeps a file that a group has lost, and saves all else" {
+    filled
+    order 0 backup saved
+    rm dir0/data/x/*/*/*.tsm
+    put 204 2 '' 'm v=3 2'
+    run -5 order 0 backup saved
+    [[ $output == *'is missing; the backup has an intact copy'* ]]
+    tsm-cluster restore saved all
+    tsm-inspect export all/group-1 | grep -q '^a v=1'
+    tsm-inspect export all/group-2 | grep -q '^m v=3'
+    run -5 order 0 backup first
+    run -5 tsm-cluster restore first rest
+    tsm-inspect export rest/group-2 | grep -q '^m v=3'
+}

@@ -110,6 +110,9 @@ goes_in_two_steps() {
 @test "a tail that is just gone, or a lost meta.db, is no reason" {
     evicted
     mv data/data/db/autogen/1/*.tail .
+    run -5 folder -q -d data --grace 0
+    [[ $output == *"the file is missing"* && -z $(reasons) ]]
+    rm -r data/meta/inventory # as in a directory of an older release
     run -0 folder -q -d data --grace 0
     [[ $output == *"for no known reason: 1"* ]]
     [ "$(folder --waiting | cut -f 2,3)" = $'missing\tnever' ]

@@ -20,6 +20,7 @@
 #include "net/backup/restore.h"
 #include "net/backup/shard_archive.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum {
@@ -168,6 +169,16 @@ static int send_meta(struct tsm_backup *b, int fd, struct tsm_err *err)
     return rc;
 }
 
+/* A shard that has lost its folder is listed, so that the backup fails at it. */
+static bool has_files(const struct tsm_fs *fs, const char *folder)
+{
+    struct tsm_inventory v = {0};
+    bool has = tsm_fs_exists(fs, folder) || tsm_pin_check_links(fs, folder, NULL) != TSM_OK ||
+               tsm_inventory_load(fs, folder, &v, NULL) != TSM_OK || v.n;
+    tsm_inventory_release(&v);
+    return has;
+}
+
 static void add_shards(const struct tsm_backup *b, const struct tsm_database *db,
                        const struct tsm_rp *rp, json_t *paths)
 {
@@ -175,9 +186,7 @@ static void add_shards(const struct tsm_backup *b, const struct tsm_database *db
         const struct tsm_shard_group *g = &rp->groups[i];
         for (size_t k = 0; k < g->nshards && !g->deleted_at; k++) {
             char *path = tsm_path_shard(b->opt.dir, db->name, rp->name, g->shards[k]);
-            /* A shard whose disk is not mounted is listed, so that the backup fails at it. */
-            if (tsm_fs_exists(b->opt.fs, path) ||
-                tsm_pin_check_links(b->opt.fs, path, NULL) != TSM_OK)
+            if (has_files(b->opt.fs, path))
                 json_array_append_new(paths, json_sprintf("%.*s/%.*s/%llu", (int)db->name.n,
                                                           db->name.p, (int)rp->name.n, rp->name.p,
                                                           (unsigned long long)g->shards[k]));

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "backup/content.h"
+#include "backup/intact.h"
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/time.h"
@@ -147,6 +147,23 @@ static int make_tsm(struct writer *w, struct tsm_backup_file *f, struct tsm_err 
     return tsm_get_be32(magic) == TSM_DENSE_MAGIC ? rewrite(w, f, err) : TSM_OK;
 }
 
+/* An archive cannot say that it lacks a file, so a damaged shard gives none. */
+static int check_files(struct writer *w, struct tsm_err *err)
+{
+    int rc = tsm_pin_check_faults(&w->list, err);
+    for (size_t i = 0; i < w->list.n && rc == TSM_OK; i++) {
+        struct tsm_backup_file *f = &w->list.files[i];
+        int64_t tmin = INT64_MIN, tmax = INT64_MAX;
+        if (f->mtime <= w->wish->since)
+            continue;
+        if (w->wish->tmin != INT64_MIN || w->wish->tmax != INT64_MAX)
+            find_times(w, f, &tmin, &tmax);
+        if (tmin <= w->wish->tmax && tmax >= w->wish->tmin)
+            rc = tsm_intact_check(w->fs, f, err);
+    }
+    return rc == TSM_OK ? tsm_pin_check_faults(&w->list, err) : rc;
+}
+
 /* All files are on this disk before the first byte is sent. influxd asks again after a failure, and
  * appends the second answer to what it has of the first one. */
 static int gather(struct writer *w, struct tsm_err *err)
@@ -246,6 +263,8 @@ int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm
     int rc = tsm_archive_load(&w.api, err);
     if (rc == TSM_OK)
         rc = tsm_pin_shard(fs, dir, &wanted, false, &w.list, err);
+    if (rc == TSM_OK)
+        rc = check_files(&w, err);
     if (rc == TSM_OK)
         rc = tsm_pin_resolve(&w.list, err);
     if (rc == TSM_OK)

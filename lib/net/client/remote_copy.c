@@ -116,36 +116,40 @@ static int read_piece(const struct tsm_remote_copy *c, const struct tsm_backup_f
     return rc;
 }
 
-static int find_digest(const struct tsm_remote_copy *c, struct tsm_backup_file *f,
-                       const struct tsm_backup_file *known, struct tsm_err *err)
+/* Asks for the digest of the bytes that the node has; 0: it cannot read them. */
+static int find_digest(const struct tsm_remote_copy *c, struct tsm_backup_file *f, uint64_t *digest,
+                       struct tsm_err *err)
 {
     struct tsm_buf out = {0};
-    if (known && known->size == f->size && known->mtime == f->mtime &&
-        tsm_file_kind(f->name) == TSM_KIND_TSM) {
-        f->digest = known->digest;
+    *digest = 0;
+    if (f->fault && !f->found)
         return TSM_OK;
-    }
     int rc = read_piece(c, f, NULL, &out, err);
     if (rc == TSM_OK)
-        f->digest = tsm_get_be64(out.data);
+        *digest = tsm_get_be64(out.data);
+    if (rc == TSM_OK && !f->fault && (!*digest || (f->digest && f->digest != *digest))) {
+        f->fault = *digest ? TSM_FAULT_CHANGED : TSM_FAULT_UNREADABLE;
+        f->found = f->size;
+    }
     tsm_buf_release(&out);
     return rc;
 }
 
+/* bytes: f with the size and the digest that it has on the node. */
 static int download(const struct tsm_remote_copy *c, const struct tsm_backup_file *f,
-                    const char *path, struct tsm_err *err)
+                    const struct tsm_backup_file *bytes, const char *path, struct tsm_err *err)
 {
     struct tsm_file file = {0};
     struct tsm_buf piece = {0};
     int rc = tsm_file_create(c->m.fs, path, &file, err);
-    for (uint64_t at = 0; at < f->size && rc == TSM_OK; at += piece.len) {
+    for (uint64_t at = 0; at < bytes->size && rc == TSM_OK; at += piece.len) {
         rc = read_piece(c, f, &at, &piece, err);
         if (rc == TSM_OK)
             rc = tsm_file_write(&file, piece.data, piece.len, err);
     }
     if (rc == TSM_OK)
         rc = tsm_file_finish(&file, err);
-    if (rc == TSM_OK && !tsm_content_is_at(c->m.fs, f, path))
+    if (rc == TSM_OK && !tsm_content_is_at(c->m.fs, bytes, path))
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: shard %" PRIu64 ": %s has a wrong digest",
                          tsm_target_name(c->member), f->shard, f->name);
     tsm_file_abandon(&file);
@@ -162,19 +166,28 @@ static int make_folder(const struct tsm_fs *fs, const char *scratch,
     return rc;
 }
 
-static int pin_file(struct tsm_remote_copy *c, struct tsm_backup_file *f, const char *folder,
-                    const char *scratch, struct tsm_err *err)
+static int pin_file(struct tsm_remote_copy *c, struct tsm_backup_file *f,
+                    const struct tsm_backup_file *known, const char *folder, const char *scratch,
+                    struct tsm_err *err)
 {
     struct tsm_fs_stat st;
     char *old = tsm_backup_file_path(folder, f);
     char *new = scratch ? tsm_backup_file_path(scratch, f) : NULL;
-    bool there = tsm_content_is_at(c->m.fs, f, old);
+    struct tsm_backup_file bytes = *f;
+    bool untouched = known && !f->fault && known->size == f->size && known->mtime == f->mtime &&
+                     tsm_file_kind(f->name) == TSM_KIND_TSM;
+    bytes.size = f->fault ? f->found : f->size;
+    bytes.digest = untouched && !f->digest ? known->digest : f->digest;
+    bool there = untouched && tsm_content_is_at(c->m.fs, &bytes, old);
+    int rc = there ? TSM_OK : find_digest(c, f, &bytes.digest, err);
+    there = there || !bytes.digest || tsm_content_is_at(c->m.fs, &bytes, old);
     c->fetched += !there;
-    c->fetched_bytes += there ? 0 : f->size;
-    int rc = new ? make_folder(c->m.fs, scratch, f, err) : TSM_OK;
-    if (rc == TSM_OK && new && !there)
-        rc = download(c, f, new, err);
+    c->fetched_bytes += there ? 0 : bytes.size;
     if (rc == TSM_OK && new)
+        rc = make_folder(c->m.fs, scratch, f, err);
+    if (rc == TSM_OK && new && !there)
+        rc = download(c, f, &bytes, new, err);
+    if (rc == TSM_OK && new &&bytes.digest)
         rc = tsm_pin_open(&c->m, f, there ? old : new, &st, err);
     tsm_free(old);
     tsm_free(new);
@@ -202,9 +215,7 @@ int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, co
     (void)tsm_backup_load(fs, folder, &earlier, NULL); /* without one, the node reads each file */
     for (size_t i = 0; i < c->m.n && rc == TSM_OK; i++) {
         struct tsm_backup_file *f = &c->m.files[i];
-        rc = find_digest(c, f, tsm_manifest_find(&earlier, f), err);
-        if (rc == TSM_OK)
-            rc = pin_file(c, f, folder, scratch, err);
+        rc = pin_file(c, f, tsm_manifest_find(&earlier, f), folder, scratch, err);
     }
     tsm_manifest_sort(&c->m);
     for (size_t i = 0; i < earlier.n && scratch && rc == TSM_OK; i++)

@@ -1,0 +1,183 @@
+#!/usr/bin/env bats
+# tests/tools/backup_damage.bats: damage at the source never makes a backup worse, and is reported.
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; pool.bash sets names
+bats_require_minimum_version 1.5.0
+load pool
+
+shard=data/data/db/autogen/1
+
+second() {
+    mkdir -p second
+    tsm-ship --to "file://$PWD/second" "$@"
+}
+
+# ends STATUS TEXT COMMAND…
+ends() {
+    run "-$1" "${@:3}"
+    [[ $output == *"$2"* ]]
+}
+
+# renew STATUS TEXT [OPTION]: the backups in a folder and in a pool.
+renew() {
+    ends "$1" "$2" tsm-cluster -d data backup saved "${@:3}"
+    ends "$1" "$2" second -d data --backup a "${@:3}"
+}
+
+# restores STATUS TEXT: verifies both, and restores them to `one` and `two`.
+restores() {
+    rm -rf one two
+    ends "$@" tsm-inspect verify saved
+    ends "$@" tsm-inspect verify second
+    ends "$@" tsm-cluster restore saved one
+    ends "$@" second --restore a -d two
+}
+
+both_have_all() {
+    restores 0 ''
+    has_all one
+    has_all two
+}
+
+# count DIR MEASUREMENT
+count() {
+    tsm-query -d "$1" -b db -f csv "SELECT count(x) FROM $2" | tail -1 | sed 's/.*,//'
+}
+
+shorten() {
+    head -c 20 "$1" >stump
+    mv stump "$1"
+}
+
+@test "a backup keeps its copy of a file that is cut, changed or missing, and saves all else" {
+    weeks 0 4
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    renew 0 ''
+    weeks 4 1
+    points data >all
+    shorten $shard/*.tsm
+    flip $shard/../2/*.tsm 100
+    rm $shard/../3/*.tsm $shard/../4/*.tombstone
+    renew 5 '4 files are missing or damaged'
+    serve
+    renew 5 'tombstone: the file is missing; the backup has an intact copy'
+    both_have_all
+    rm {one,two}/data/db/autogen/1/*.tsm # a restored directory has an inventory
+    ends 5 'is missing' tsm-cluster -d one backup of-one
+    ends 5 'is missing' tsm-cluster -d two backup of-two
+}
+
+@test "without an inventory, a backup reads every block" {
+    weeks 0 1
+    points data >all
+    renew 0 ''
+    rm -r data/meta/inventory
+    flip $shard/*.tsm 100
+    renew 5 'the file is damaged; the backup has an intact copy'
+    both_have_all
+}
+
+@test "a backup keeps the inputs of a compaction whose result is damaged" {
+    weeks 0 1
+    weeks 0 1 other
+    renew 0 ''
+    tsm-compact -d data --cold 0
+    [ "$(whole_files data)" -eq 1 ]
+    flip $shard/*.tsm 100
+    weeks 1 1
+    renew 5 'no intact copy'
+    renew 5 'no intact copy'
+    restores 5 'is incomplete'
+    [ "$(count one m) $(count one other)" = '12000 6000' ]
+    [ "$(count two m) $(count two other)" = '12000 6000' ]
+}
+
+@test "a hard link is no intact copy; the gap closes when the file is back" {
+    weeks 0 1
+    points data >all
+    file=$(echo $shard/*.tsm)
+    cp "$file" intact
+    renew 0 ''
+    printf damage | dd of="$file" bs=1 seek=100 conv=notrunc
+    ends 5 'no intact copy' tsm-cluster -d data backup saved
+    ends 5 'is incomplete' tsm-cluster restore saved one
+    cmp "$file" "one/${file#data/}"
+    mv intact "$file"
+    renew 0 ''
+    [ ! -e saved/meta/inventory ]
+    both_have_all
+}
+
+@test "a backup says that its copy has missed a delete" {
+    weeks 0 1
+    weeks 0 1 other
+    renew 0 ''
+    files=("$shard"/*.tsm)
+    rm "${files[0]}"
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    renew 5 'a copy with deleted points'
+    restores 5 'has missed a delete'
+}
+
+@test "objects and pins stay when their files or tails are damaged" {
+    evicted
+    weeks 2 1
+    points data >all
+    folder -d data --backup finished
+    tsm-cluster -d data backup --references thin
+    renew 0 ''
+    find pool/db -type f | sort >objects
+    rm $shard/*.tail
+    shorten $shard/../2/*.tail
+    flip $shard/../3/*.tsm 100
+    renew 5 '3 files are'
+    ends 5 '3 files are' tsm-cluster -d data backup --references thin
+    ends 5 'an intact copy' folder -d data --evict --grace 0s
+    find pool/db -type f | sort | cmp - objects
+    [ "$(folder --list | awk '/^pin/ {print $3}')" = 2 ]
+    both_have_all
+    tsm-cluster restore thin three
+    folder --restore finished -d four
+    has_all three
+    has_all four
+}
+
+@test "verify reads the blocks of what release 0.4.0 has uploaded" {
+    need_last
+    weeks 0 1
+    flip $shard/*.tsm 100
+    mkdir second
+    "$last/tsm-ship" --to "file://$PWD/second" -d data --backup a
+    ends 5 damaged tsm-inspect verify second
+}
+
+@test "influxd backup gets no archive of a damaged shard" {
+    weeks 0 2
+    flip $shard/*.tsm 100
+    rm -r $shard/../2
+    serve
+    for id in 1 2; do
+        influxd backup -portable -host "127.0.0.1:$relay" -db db -rp autogen -shard $id "to$id" 3>&- &
+        pids+=("$!")
+    done
+    wait_until grep -q 'backup.*autogen/1/.*has changed' log
+    wait_until grep -q "backup.*autogen/2/.*folder is missing" log
+}
+
+@test "after the folders were put back, a backup gives up files only with --take-over" {
+    weeks 0 1
+    cp -a data earlier
+    serve
+    weeks 1 1
+    stop_daemon
+    points data >all
+    renew 0 ''
+    rm -rf data/{meta,data,wal}
+    cp -a earlier/{meta,data} data
+    renew 1 --take-over
+    serve
+    renew 1 --take-over
+    both_have_all
+    renew 0 '' --take-over
+    tsm-query -d data 'DROP DATABASE db'
+    renew 0 ''
+}
