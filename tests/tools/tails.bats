@@ -108,6 +108,7 @@ is_refused() {
     points 0 1 | ingest
     touch -d '3 days ago' "$shard"/*.tsm
     mv "$first".tsm aside # release 0.3.0 also evicted a file that overlaps an older one
+    rm -r data/meta/inventory
     folder -q -d data --evict
     mv aside "$first".tsm
     forget_notes
