@@ -327,7 +327,7 @@ int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
                          : TSM_OK;
 }
 
-struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder)
+static struct tsm_inventory_verdict judge_once(const struct tsm_fs *fs, const char *folder)
 {
     struct tsm_inventory v;
     struct tsm_err err;
@@ -340,4 +340,14 @@ struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const 
                                             rc == TSM_OK ? NULL : tsm_strdup(err.msg)};
     tsm_inventory_release(&v);
     return verdict;
+}
+
+/* One failed system call must not raise an alarm. */
+struct tsm_inventory_verdict tsm_inventory_judge(const struct tsm_fs *fs, const char *folder)
+{
+    struct tsm_inventory_verdict verdict = judge_once(fs, folder);
+    if (!verdict.lack)
+        return verdict;
+    tsm_free(verdict.lack);
+    return judge_once(fs, folder);
 }
