@@ -475,22 +475,34 @@ static int check_choice(const struct tsm_verify *v, const char *dir, struct tsm_
     return r;
 }
 
-static int verify_lost_folders(struct tsm_verify *v, const char *dir, struct tsm_err *err)
+static int verify_if_lost(struct tsm_verify *v, const char *folder, struct tsm_err *err)
 {
-    struct tsm_sources s = {0};
-    struct tsm_err failure;
+    struct tsm_verify_listed listed;
+    struct tsm_fs_stat st;
+    int e = v->fs->stat(v->fs->ctx, folder, &st);
+    if (e == 0)
+        return TSM_OK;
+    if (e != -ENOENT && e != -ENOTDIR) /* the walk has usually met the same */
+        return v->stats.unreadable ? TSM_OK : tsm_err_sys(err, -e, "open %s", folder);
+    int r = tsm_verify_listed_begin(&listed, v, folder, err);
+    return tsm_verify_listed_end(&listed, r, err);
+}
+
+/* The live shards of a policy that no walk finds. */
+static int verify_lost_folders(const struct data_dir *d, struct tsm_str db, const struct tsm_rp *p,
+                               struct tsm_err *err)
+{
+    struct tsm_verify *v = d->v;
     int r = TSM_OK;
-    if (tsm_sources_add(v->fs, dir, v->db, v->rp, &s, &failure) != TSM_OK &&
-        v->stats.faults + v->stats.unreadable == 0) /* else the walk has met the same */
-        r = tsm_verify_failure(v, &failure, err);
-    for (size_t i = 0; i < s.n && r == TSM_OK; i++) {
-        struct tsm_verify_listed listed;
-        if (!s.items[i].lost)
-            continue;
-        r = tsm_verify_listed_begin(&listed, v, s.items[i].path, err);
-        r = tsm_verify_listed_end(&listed, r, err);
-    }
-    tsm_sources_release(&s);
+    if ((v->db.n && !tsm_str_eq(v->db, db)) || (v->rp.n && !tsm_str_eq(v->rp, p->name)))
+        return r;
+    for (size_t i = 0; i < p->ngroups; i++)
+        for (size_t j = 0; j < p->groups[i].nshards && !p->groups[i].deleted_at && r == TSM_OK;
+             j++) {
+            char *folder = tsm_path_shard(d->path, db, p->name, p->groups[i].shards[j]);
+            r = verify_if_lost(v, folder, err);
+            tsm_free(folder);
+        }
     return r;
 }
 
@@ -528,8 +540,11 @@ static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err
     if (r == TSM_OK)
         r = walk_levels(&d, path, level, 0, err);
     tsm_free(path);
+    for (size_t i = 0; d.meta && i < meta.ndatabases; i++)
+        for (size_t j = 0; j < meta.databases[i].nrps && r == TSM_OK; j++)
+            r = verify_lost_folders(&d, meta.databases[i].name, &meta.databases[i].rps[j], err);
     tsm_meta_release(&meta);
-    return r == TSM_OK ? verify_lost_folders(v, dir, err) : r;
+    return r;
 }
 
 static int verify_file(struct tsm_verify *v, const char *path, struct tsm_err *err)
