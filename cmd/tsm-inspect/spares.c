@@ -10,6 +10,7 @@
 
 #include "backup/pin.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/num.h"
 #include "format/tail.h"
 #include "store/disk/inventory.h"
@@ -135,6 +136,17 @@ static int keep_end(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
     return TSM_OK;
 }
 
+/* Whether the blocks of a file of this size end there, by the index in its last bytes. */
+static bool blocks_end_at(uint64_t offset, uint64_t size, const struct tsm_buf *end)
+{
+    if (end->len < TSM_FOOTER_SIZE)
+        return false;
+    const uint8_t *footer = end->data + end->len - TSM_FOOTER_SIZE;
+    uint64_t n = size - TSM_FOOTER_SIZE - tsm_get_be64(footer), found;
+    return n <= end->len - TSM_FOOTER_SIZE && tsm_tail_find(footer - n, (size_t)n, &found) &&
+           found == offset;
+}
+
 /* Whether an eviction of f to this pool leaves the listed tail. out gets its bytes. */
 static bool leaves_tail(const struct tsm_backup_file *f, const struct tsm_buf *end, const char *url,
                         const struct tsm_listed_file *listed, struct tsm_buf *out)
@@ -155,7 +167,8 @@ static bool leaves_tail(const struct tsm_backup_file *f, const struct tsm_buf *e
     if (!url || rest > end->len)
         return false;
     tsm_buf_add(out, end->data + end->len - rest, (size_t)rest);
-    return XXH3_64bits(out->data, out->len) == listed->digest;
+    return listed->digest ? XXH3_64bits(out->data, out->len) == listed->digest
+                          : blocks_end_at(t.from, f->size, end);
 }
 
 /* The places that tsm-ship has used for the directory (ship/identity.c). They are only guesses. */
@@ -221,6 +234,12 @@ static bool may_be(const struct tsm_backup_file *f, const struct tsm_listed_file
                                                       : strcmp(f->name, listed->name) == 0);
 }
 
+static bool may_be_file_of(const struct tsm_backup_file *f, const struct tsm_listed_file *tail)
+{
+    return tsm_file_kind(tail->name) == TSM_KIND_TAIL && tsm_file_kind(f->name) == TSM_KIND_TSM &&
+           tsm_str_starts(tsm_str_of(tail->name), tsm_str_of(f->name));
+}
+
 /* TSM_ECORRUPT: none of the files is the one. */
 static int choose(struct tsm_spare_files *s, const struct tsm_manifest *m,
                   struct tsm_repair_wish *w, struct tsm_err *err)
@@ -228,7 +247,8 @@ static int choose(struct tsm_spare_files *s, const struct tsm_manifest *m,
     const struct tsm_listed_file *listed = w->file;
     size_t fitting = 0;
     for (size_t i = 0; i < m->n; i++)
-        fitting += may_be(&m->files[i], listed);
+        fitting += may_be(&m->files[i], listed) ||
+                   (s->is_pool && may_be_file_of(&m->files[i], listed));
     /* Each group numbers its shards from 1. */
     if (!listed->digest && (fitting > 1 || s->cluster.n > 1))
         return tsm_err_set(err, TSM_ECORRUPT,
@@ -242,9 +262,7 @@ static int choose(struct tsm_spare_files *s, const struct tsm_manifest *m,
             tsm_err_set(err, rc, "%s has no intact copy of it", s->from);
     }
     for (size_t i = 0; i < m->n && rc == TSM_ECORRUPT; i++)
-        if (tsm_file_kind(listed->name) == TSM_KIND_TAIL &&
-            tsm_file_kind(m->files[i].name) == TSM_KIND_TSM &&
-            tsm_str_starts(tsm_str_of(listed->name), tsm_str_of(m->files[i].name)))
+        if (may_be_file_of(&m->files[i], listed))
             rc = take_for_tail(s, m->files[i], w, err);
     return rc;
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/give_way.bats: a member with a damaged file leaves the answer to another one.
-# shellcheck disable=SC2154
+# shellcheck disable=SC2034,SC2154
 
 load group
 
@@ -23,11 +23,14 @@ answers() {
     tsm-proxy -d proxy --bind "127.0.0.1:${ports[3]}" --cluster "$(url 0)" 2>>log3 3>&- &
     pids[3]=$!
     wait_until answers 3
-    # The lock keeps the member from healing.
     for n in 0 1; do
         wait_until answers "$n"
+        wait_until test -e "node$n/raft/replicated"
         tsm-inspect verify "node$n" # which has the daemon flush
+    done
+    for n in 0 1; do
         files=("node$n"/data/x/autogen/*/*.tsm)
+        # The lock keeps the member from healing.
         exec {lock}>>"${files[0]%/*}/lock"
         python3 -c 'import fcntl, struct, sys
 fcntl.fcntl(int(sys.argv[1]), fcntl.F_OFD_SETLKW, struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, 0, 0, 0))' "$lock"
@@ -37,4 +40,41 @@ fcntl.fcntl(int(sys.argv[1]), fcntl.F_OFD_SETLKW, struct.pack("hhqqi4x", fcntl.F
     gives 503 0 -d local=true -d chunked=true
     gives 503 1 -d local=true -H 'Accept: application/x-tsm-rows'
     gives 503 1 -d local=true
+}
+
+# lose_everywhere: the only data file of the shard goes, on all members while they are stopped.
+lose_everywhere() {
+    crash 0 1 2
+    rm node?/data/x/autogen/*/*.tsm
+    for n in 0 1 2; do
+        start "$n"
+    done
+    wait_until names_damage 1
+}
+
+names_damage() {
+    gives 503 "$1" && grep damaged body
+}
+
+@test "a repair beside one member ends a loss that all members have" {
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    write_point 0 7
+    for n in 0 1 2; do
+        wait_until answers "$n"
+        wait_until test -e "node$n/raft/replicated"
+        tsm-inspect verify "node$n"
+    done
+    tsm-cluster -q -d node1 backup saved
+    lose_everywhere
+    tsm-inspect repair --from saved node1
+    for n in 0 1 2; do
+        wait_until answers "$n"
+    done
+    lose_everywhere
+    run tsm-inspect repair --accept-loss node1
+    [ "$status" = 5 ]
+    for n in 0 1 2; do
+        wait_until gives 200 "$n"
+    done
 }

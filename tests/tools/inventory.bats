@@ -291,6 +291,8 @@ warned() {
     tail=$(echo "$shard"/*.tail)
     rm "$tail"
     missed "$tail"
+    tsm-inspect repair --from "$pool" data
+    whole 3900
 }
 
 # cluster_node DIR PORT OPTION…

@@ -162,7 +162,8 @@ static int bring_back(struct tsm_repair *r, struct tsm_repair_wish *w, char **as
     w->to = tsm_inventory_path(v, COMING);
     rc = r->find(r->backup, w, err);
     if (rc == TSM_OK && !w->file->digest)
-        rc = check_content(r, w->file, w->to, &damaged, err);
+        rc = w->whole ? tsm_repair_tsm(r, w->to, false, &damaged, err)
+                      : check_content(r, w->file, w->to, &damaged, err);
     if (damaged)
         rc = tsm_err_set(err, TSM_ENOTFOUND, "its copy in the backup is damaged");
     if (rc == TSM_OK)
