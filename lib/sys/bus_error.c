@@ -62,8 +62,7 @@ static bool map_zeros(const uint8_t *p, size_t size)
 {
     int flags = MAP_FIXED | MAP_PRIVATE | MAP_ANONYMOUS;
     // cppcheck-suppress leakReturnValNotUsed ; munmap() of the file frees it
-    bool mapped = mmap((void *)p, size, PROT_READ, flags, -1, 0) != MAP_FAILED;
-    return mapped;
+    return p == mmap((void *)p, size, PROT_READ, flags, -1, 0);
 }
 
 /* The failure is noted first, so that any thread that reads the zeros also sees it. */
