@@ -9,6 +9,7 @@
 
 enum {
     VERSION = 1,
+    INVENTORY_LEVEL = 5,
     SHARD_MIN = 4, /* bytes of the smallest shard and file, which bound how many there can be */
     FILE_MIN = 11,
 };
@@ -65,10 +66,15 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
     }
     if (s->level > 1)
         tsm_pack_number(out, s->level);
-    if (s->level > 1 && (s->senders.n || s->runs.n))
+    struct tsm_buf both = {0};
+    tsm_pack_text(&both, s->runs);
+    tsm_pack_text(&both, s->inventory);
+    struct tsm_str last = s->level >= INVENTORY_LEVEL ? tsm_buf_view(&both) : s->runs;
+    if (s->level > 1 && (s->senders.n || last.n))
         tsm_pack_text(out, s->senders);
-    if (s->level > 1 && s->runs.n)
-        tsm_pack_text(out, s->runs);
+    if (s->level > 1 && last.n)
+        tsm_pack_text(out, last);
+    tsm_buf_release(&both);
 }
 
 static bool get_file(struct tsm_unpacker *u, struct tsm_snapshot_file *f)
@@ -109,7 +115,12 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         return false;
     if (u->p < u->end && !tsm_unpack_text(u, &s->senders))
         return false;
-    return u->p == u->end || (tsm_unpack_text(u, &s->runs) && u->p == u->end);
+    if (u->p < u->end && (!tsm_unpack_text(u, &s->runs) || u->p < u->end))
+        return false;
+    if (s->level < INVENTORY_LEVEL || !s->runs.n)
+        return true;
+    u->p = (const uint8_t *)s->runs.p; /* a later level may add more behind these two */
+    return tsm_unpack_text(u, &s->runs) && tsm_unpack_text(u, &s->inventory);
 }
 
 int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, struct tsm_err *err)

@@ -14,8 +14,8 @@
  *   uvarint   length, senders (cluster/state/senders.h); missing: there are none
  *   uvarint   length, last runs of continuous queries (query/last_runs.h); missing: there are none
  *
- * Each snapshot reads only some of the files that were there before the first one. So a digest may
- * come later than its file.
+ * From level 5 on the last text consists of two such texts: the runs, and the state of the
+ * inventory (docs/format/inventory.md). So an older program gets as far as to refuse the level.
  */
 #ifndef TSM_CLUSTER_SNAPSHOT_H
 #define TSM_CLUSTER_SNAPSHOT_H
@@ -40,7 +40,7 @@ struct tsm_snapshot_shard {
 struct tsm_snapshot {
     uint64_t index;
     uint64_t level; /* 0 is 1 */
-    struct tsm_str meta, senders, runs;
+    struct tsm_str meta, senders, runs, inventory;
     struct tsm_snapshot_shard *shards; /* in the order of meta.db */
     size_t n, cap;
     struct tsm_arena arena;

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/files.h"
 #include "cluster/ingress.h"
 #include "cluster/series_census.h"
 #include "cluster/subscriptions.h"
@@ -207,8 +208,6 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     if (tsm_change_check_level(c, atomic_load(&n->level), err) != TSM_OK)
         return TSM_EQUERY;
     tsm_taps_changing(n->taps, n->engine, c);
-    if (c->text.n)
-        atomic_store(&n->deleted, c->index);
     tsm_node_runs_before(n, c);
     int rc = n->removals_thread.runs ? tsm_change_begin(n->engine, c, &run, err)
                                      : tsm_change_apply(n->engine, c, err);
@@ -290,6 +289,9 @@ static void note_dirty(struct tsm_data_node *n)
 static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *err)
 {
     int rc = tsm_entry_check_level(level, err);
+    if (rc == TSM_OK && level >= TSM_LEVEL_INVENTORY &&
+        atomic_load(&n->level) < TSM_LEVEL_INVENTORY)
+        rc = tsm_files_begin(n->files, err);
     if (rc == TSM_OK && level > atomic_load(&n->level))
         tsm_node_set_level(n, level);
     return rc;

@@ -113,11 +113,15 @@ static int run(struct tsm_compactor *c, const struct tsm_compaction *item, bool 
     int rc = tsm_fs_exists(n->fs, dir)
                  ? tsm_lock_wait(n->fs, path, HOLDER, LOCK_MS, &lock, err)
                  : tsm_err_set(err, TSM_ENOTFOUND, "%s: there is no such shard", dir);
+    if (rc == TSM_OK && tsm_files_check_usable(n->files, item->shard, err) != TSM_OK)
+        rc = err->code = TSM_ELOCKED;
     if (rc == TSM_OK)
         rc = tsm_compaction_clean(&r, err);
     if (rc == TSM_OK)
         rc = tsm_compaction_execute(&r, item, err);
     tsm_lock_release(&lock);
+    if (rc == TSM_ECORRUPT || rc == TSM_EIO)
+        tsm_files_suspect(n->files, item->shard);
     atomic_fetch_add(&n->counts.compactions, r.figures.compactions);
     *figures = r.figures;
     tsm_free(path);
@@ -304,6 +308,8 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
                          uint64_t shard)
 {
     struct tsm_damage damage = {.skip = true, .report = on_damage, .ctx = c};
+    if (tsm_files_check_usable(c->node->files, shard, NULL) != TSM_OK)
+        return TSM_OK;
     char *dir = tsm_path_shard(c->node->dir, db, rp, shard);
     struct rest *rest = &c->rests[shard % RESTING];
     struct tsm_fs_stat st = {0};

@@ -33,12 +33,10 @@
 #include "cluster/type_guard.h"
 #include "proxy/watch.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
-enum {
-    DEFAULT_LOG_MB = 128, /* a start applies so much again in 2 to 4 seconds */
-    DIGEST_MB = 64 /* of old files that a snapshot reads at most, so that it does not take long */
-};
+enum { DEFAULT_LOG_MB = 128 }; /* a start applies so much again in 2 to 4 seconds */
 
 /* ---- the machine ---- */
 
@@ -55,7 +53,6 @@ static int on_snapshot_take(void *ctx, void *snapshot, struct tsm_buf *out, stru
 {
     struct tsm_data_node *n = ctx;
     struct tsm_taking *t = snapshot;
-    struct tsm_err unlisted;
     if (t->code == TSM_OK)
         t->code = tsm_engine_wait_flushed(n->engine, t->mark, &t->err);
     if (t->code != TSM_OK)
@@ -65,10 +62,7 @@ static int on_snapshot_take(void *ctx, void *snapshot, struct tsm_buf *out, stru
     t->list.index = t->index;
     t->list.meta = tsm_arena_str(&t->list.arena, tsm_buf_view(&meta));
     tsm_buf_release(&meta);
-    /* All points are in files, so the log has nothing for a shard that cannot be listed. */
-    if (tsm_snapshot_list(n->fs, n->dir, t->meta, &n->known, (uint64_t)DIGEST_MB << 20, &t->list,
-                          &unlisted) != TSM_OK)
-        tsm_node_say(n, "warning: %s", unlisted.msg);
+    tsm_files_snapshot(n->files, t->meta, &t->list);
     tsm_snapshot_encode(&t->list, out);
     return TSM_OK;
 }
@@ -86,14 +80,6 @@ static void note_outcome(struct tsm_data_node *n, const struct tsm_taking *t, bo
     pthread_mutex_unlock(&n->mutex);
 }
 
-static void set_known(struct tsm_data_node *n, struct tsm_snapshot list)
-{
-    pthread_mutex_lock(&n->mutex);
-    tsm_snapshot_release(&n->known);
-    n->known = list;
-    pthread_mutex_unlock(&n->mutex);
-}
-
 static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
 {
     struct tsm_data_node *n = ctx;
@@ -106,11 +92,9 @@ static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
     }
     if (stored) {
         atomic_store(&n->stored, t->index);
-        set_known(n, t->list);
         tsm_compactor_flushed(n->compactor);
-    } else {
-        tsm_snapshot_release(&t->list);
     }
+    tsm_snapshot_release(&t->list);
     tsm_meta_unref(t->meta);
     tsm_free(t);
 }
@@ -118,11 +102,15 @@ static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
 static int on_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
 {
     struct tsm_data_node *n = ctx;
+    struct tsm_snapshot s = {0};
     int rc = tsm_node_restore(n, checkpoint, err);
+    if (rc == TSM_OK)
+        rc = tsm_snapshot_decode((const uint8_t *)checkpoint.p, checkpoint.n, &s, err);
     if (rc == TSM_OK) {
-        atomic_store(&n->stored, n->known.index);
-        tsm_files_remember(n->files, checkpoint);
+        atomic_store(&n->stored, s.index);
+        rc = tsm_files_restore(n->files, &s, !atomic_load(&n->complete_from), err);
     }
+    tsm_snapshot_release(&s);
     return rc;
 }
 
@@ -169,8 +157,11 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     atomic_store(&n->complete_from, UINT64_MAX);
     tsm_taps_lose(n->taps);
     tsm_census_lose(n->census);
-    tsm_files_pause(n->files);
-    rc = tsm_install_run(n->fs, n->dir, n->engine, s.meta, err);
+    rc = tsm_files_pause(n->files, err);
+    if (rc == TSM_OK)
+        rc = tsm_install_run(n->fs, n->dir, n->engine, s.meta, err);
+    if (rc == TSM_OK)
+        rc = tsm_files_restore(n->files, &s, false, err);
     if (rc == TSM_OK)
         rc = tsm_senders_decode(n->senders, s.senders, err);
     if (rc == TSM_OK)
@@ -189,7 +180,6 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     tsm_census_lose(n->census);
     atomic_store(&n->stored, index);
-    set_known(n, (struct tsm_snapshot){0});
     tsm_node_say(n, "has the files of another member now");
     return TSM_OK;
 }
@@ -205,13 +195,16 @@ static bool may_keep(void *ctx, const struct tsm_backup_file *f)
 {
     struct tsm_data_node *n = ctx;
     char *shard = tsm_path_shard(n->dir, f->db, f->rp, f->shard);
-    char *path = tsm_path_join(shard, f->name);
-    bool damaged = tsm_node_is_damaged(n, path);
-    if (damaged)
-        tsm_files_damaged(n->files, f->shard, tsm_str_of(f->name));
-    tsm_free(path);
+    struct tsm_inventory v;
+    int rc = tsm_inventory_load(n->fs, shard, &v, NULL);
+    struct tsm_listed_file *listed = tsm_inventory_find(&v, f->name);
+    if (listed)
+        rc = tsm_files_verify(&v, listed, NULL);
+    if (rc != TSM_OK)
+        tsm_files_suspect(n->files, f->shard);
+    tsm_inventory_release(&v);
     tsm_free(shard);
-    return !damaged || !tsm_files_withhold(n->files);
+    return rc == TSM_OK;
 }
 
 static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer *answer)
@@ -261,13 +254,6 @@ static void renew_stats(struct tsm_data_node *n)
 static void dismiss(struct tsm_data_node *n, const char *message)
 {
     tsm_raft_dismiss(n->raft, message);
-}
-
-static bool damaged(struct tsm_data_node *n, bool passed)
-{
-    if (passed)
-        tsm_files_doubt(n->files);
-    return passed || tsm_node_find_damage(n);
 }
 
 /* A node that cannot take a snapshot goes on: the entry that ends its trouble may be the next. */
@@ -362,10 +348,9 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->grouped = opt->identity;
     n->order = tsm_node_order;
     n->dismiss = dismiss;
-    n->damaged = damaged;
     n->end_replay = end_replay;
     n->policy = (struct tsm_flush_policy){.least = log_bytes / 2, .fixed = opt->log_bytes};
-    n->files = n->grouped ? tsm_files_new(n) : NULL;
+    n->files = tsm_files_new(n);
     n->compactor = tsm_compactor_new(n, &compact);
     n->copies = tsm_copies_new(n->fs, n->dir);
     n->taps = tsm_taps_new();
@@ -447,7 +432,7 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
     /* Before the first write. After a failure the keeper tries again, and tells the cause. */
     if (rc == TSM_OK && !n->grouped && n->dense_option != TSM_DENSE_OFF)
         (void)tsm_node_choose_dense(n, n->dense_option, &(struct tsm_err){0});
-    return rc == TSM_OK && n->files ? tsm_files_start(n->files, err) : rc;
+    return rc == TSM_OK ? tsm_files_start(n->files, err) : rc;
 }
 
 static void stop_keeping(struct tsm_data_node *n)

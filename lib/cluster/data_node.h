@@ -22,7 +22,7 @@
  *   orders.c         entries about the files of all members
  *   compactor.[ch]   compactions
  *   dense.[ch]       the choice of dense files
- *   files.[ch]       all members of a group have the same files
+ *   files.[ch]       the files are as the inventory says, and the same on all members
  *   exchange.[ch]    files of another member take the place of this one's
  *   copy.[ch]        a copy of all files, for a member that is far behind
  *   moment.c         the same as of one entry, for a backup

@@ -145,7 +145,7 @@ struct tsm_data_node {
     bool grouped;              /* it may have peers */
     struct tsm_copies *copies; /* for other members */
     struct tsm_node_moment moment;
-    struct tsm_files *files; /* NULL: it has no peers */
+    struct tsm_files *files; /* NULL: there is only a log */
     struct tsm_compactor *compactor;
     struct tsm_follower *follower;    /* NULL: there is one group */
     struct tsm_node_routing *routing; /* with the follower */
@@ -191,9 +191,6 @@ struct tsm_data_node {
                  struct tsm_own *own, bool *later, struct tsm_err *err);
     /* Answers those who wait for entries that have not come out; set with `order`. */
     void (*dismiss)(struct tsm_data_node *n, const char *message);
-    /* In a group: whether a file here is damaged. Then the sound one of another member replaces it.
-     * passed: a delete has left the damaged file as it was, so the lists of files may be wrong. */
-    bool (*damaged)(struct tsm_data_node *n, bool passed);
     /* Takes a snapshot of all entries before the one that is to be applied; may be NULL.
      * advice: for the warning if it cannot. */
     void (*end_replay)(struct tsm_data_node *n, const char *advice);
@@ -226,9 +223,7 @@ struct tsm_data_node {
     struct tsm_entry_encoder *encoders[8]; /* not in use */
     unsigned nencoders;
 
-    atomic_llong dirty_since;  /* monotonic: the oldest point that may not be in a file; 0: none */
-    struct tsm_snapshot known; /* the last one, for its digests; changed under `mutex` */
-    atomic_ullong deleted;     /* the last entry that may have removed files of a shard */
+    atomic_llong dirty_since; /* monotonic: the oldest point that may not be in a file; 0: none */
 
     enum tsm_dense dense_option; /* as in the options */
     struct tsm_job keeper_thread, continuous_thread, scrub_thread, strays_thread;

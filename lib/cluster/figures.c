@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/metric.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/files.h"
 #include "cluster/group.h"
 #include "cluster/ingress.h"
 #include "cluster/series_census.h"
@@ -21,7 +22,7 @@ struct figure {
     uint64_t value;
 };
 
-enum { FIGURES = 38 };
+enum { FIGURES = 41 };
 
 static size_t collect(struct tsm_data_node *n, struct figure *f)
 {
@@ -35,6 +36,7 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
     uint64_t pending = n->pending;
     pthread_mutex_unlock(&n->flow);
     struct tsm_stores_figures stores = tsm_stores_figures(n->stores);
+    struct tsm_files_figures files = tsm_files_figures(n->files, NULL);
     const struct figure all[] = {
         {"write", "requests_total", "writes taken in", atomic_load(&n->counts.writes)},
         {"write", "rows_total", "rows in them", atomic_load(&n->counts.rows)},
@@ -57,6 +59,10 @@ static size_t collect(struct tsm_data_node *n, struct figure *f)
          atomic_load(&n->counts.exchanged)},
         {"engine", "dense", "which files are dense: 0 none, 1 some that are left, 2 cold, 3 all",
          tsm_engine_dense(n->engine)},
+        {"files", "damaged", "files that are missing, changed or unreadable", files.damaged},
+        {"files", "unavailable", "those of which no other member supplies a copy",
+         files.unavailable},
+        {"files", "healed_total", "damaged files that were fetched again", files.healed},
         {"scrub", "files_total", "files read again, to see whether they are sound",
          atomic_load(&n->counts.scrubbed)},
         {"scrub", "damaged_total", "those that were damaged", atomic_load(&n->counts.damaged)},

@@ -1,213 +1,194 @@
-/* cluster/files.c: the lists of files that a group agrees on, and the thread that keeps this
- * member's files as they say. */
+/* cluster/files.c: the thread that keeps this node's files as the inventory says. */
 #include "cluster/files_impl.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 #include "base/alloc.h"
 #include "base/bytes.h"
-#include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/group.h"
-#include "store/disk/data_dir.h"
 #include "base/banned.h"
 
 enum {
-    LOOK_MS = 500,          /* between two looks at what is not settled */
-    ASK_MS = 2000,          /* so long a shard may be in doubt before its list is asked for … */
-    ASK_MOST_MS = 8000,     /* … and so long later */
-    STAY_MS = 2000,         /* so long a member with damage leads when its turn comes again … */
-    STAY_MOST_MS = 64000,   /* … and so long later */
-    ASK_SHARDS = 1000,      /* in an entry */
-    BODY_BYTES = 512 << 10, /* of an entry, about */
+    LOOK_MS = 500,     /* between two looks at what is not settled */
+    CHECK_MS = 50000,  /* between two checks of a folder */
+    RETRY_MS = 5000,   /* at most, between two tries to restore a shard */
+    ASK_MS = 2000,     /* so long a shard may be in doubt before its list is asked for */
+    ASK_SHARDS = 1000, /* in an entry */
+    STAY_MS = 5000,    /* so long a member with damage leads a group that has no inventory */
 };
 
-/* ---- the leader tells ------------------------------------------------------------------------ */
+/* ---- with and without peers ------------------------------------------------------------------ */
 
-static bool leads(struct tsm_files *f, bool *alone)
+/* From here on a file that the inventory lacks is a stranger, so the inventory must be durable. */
+static bool prepare_shard(struct tsm_files *f, struct tsm_files_item *item)
 {
-    struct tsm_raft_status st;
-    tsm_raft_status(f->node->raft, &st);
-    *alone = st.members < 2;
-    return st.leads;
+    struct tsm_inventory v;
+    struct tsm_err err;
+    (void)tsm_files_check(f, item, &v);
+    int rc = tsm_inventory_confirm(&v, &err);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_sync(&v, true, &err);
+    tsm_inventory_release(&v);
+    return tsm_files_note_result(f, item, rc, &err);
 }
 
-static int propose(struct tsm_files *f, enum tsm_entry_kind kind, struct tsm_buf *body,
-                   struct tsm_err *err)
+static void forget_group(struct tsm_files *f)
 {
-    size_t len;
-    uint8_t *bytes = tsm_entry_body(kind, tsm_buf_view(body), &len);
-    tsm_buf_reset(body);
-    return tsm_node_propose(f->node, bytes, len, err);
-}
-
-static void begin_body(struct tsm_buf *body, uint64_t index)
-{
-    tsm_buf_reset(body);
-    tsm_put_be64(tsm_buf_room(body, 8), index);
-    body->len = 8;
-}
-
-static void add_list(struct tsm_buf *body, const struct tsm_buf *list)
-{
-    body->len += tsm_put_uvarint(tsm_buf_room(body, TSM_VARINT_MAX), list->len);
-    tsm_buf_add(body, list->data, list->len);
-}
-
-/* Adds the list of a shard, unless it is as agreed. */
-static int tell_shard(struct tsm_files *f, struct tsm_files_item *item,
-                      const struct tsm_files_cut *cut, struct tsm_buf *body, struct tsm_err *err)
-{
-    struct tsm_buf list = {0};
     pthread_mutex_lock(&f->mutex);
-    bool wanted = item->wanted, nothing = item->settled && !wanted, damaged = item->damaged.n;
-    pthread_mutex_unlock(&f->mutex);
-    if (damaged)
-        return tsm_err_set(err, TSM_EBUSY, "shard %" PRIu64 " has a damaged file", item->shard);
-    if (nothing && tsm_files_is_unchanged(f, item))
-        return TSM_OK;
-    int rc = tsm_files_examine(f, item, cut->mark, err);
-    pthread_mutex_lock(&f->mutex);
-    item->settled = rc == TSM_OK && tsm_files_is_as_agreed(item);
-    if (rc == TSM_OK && (wanted || (!item->settled && (item->own.n || item->agreed))))
-        tsm_files_encode(item, &list);
-    pthread_mutex_unlock(&f->mutex);
-    if (list.len)
-        add_list(body, &list);
-    tsm_buf_release(&list);
-    return rc;
-}
-
-/* The lists of all shards that have changed. False: some are still to come. */
-static bool tell(struct tsm_files *f, const struct tsm_files_cut *cut)
-{
-    struct tsm_buf body = {0};
-    struct tsm_err err = {0};
-    int rc = tsm_engine_wait_flushed(f->node->engine, cut->mark, &err);
-    bool all = rc == TSM_OK;
-    begin_body(&body, cut->index);
-    /* Only this thread changes the array, but for new items in it. */
-    for (uint64_t shard = 0; rc == TSM_OK && !tsm_files_is_closing(f);) {
-        pthread_mutex_lock(&f->work);
-        pthread_mutex_lock(&f->mutex);
-        size_t at = tsm_files_place(f, shard);
-        struct tsm_files_item *item = at < f->n ? f->items[at] : NULL;
-        pthread_mutex_unlock(&f->mutex);
-        int e = item ? tell_shard(f, item, cut, &body, &err) : TSM_OK;
-        shard = item ? item->shard + 1 : 0;
-        pthread_mutex_unlock(&f->work);
-        all &= e == TSM_OK || e == TSM_ENOTFOUND; /* newer points: told after the next flush */
-        if (body.len > BODY_BYTES || (!item && body.len > 8)) {
-            rc = propose(f, TSM_ENTRY_FILES, &body, &err);
-            begin_body(&body, cut->index);
-        }
-        if (!item)
-            break;
+    f->epoch++;
+    for (size_t i = 0; i < f->n; i++) {
+        struct tsm_files_item *item = f->items[i];
+        if (item->lost)
+            tsm_node_say(
+                f->node,
+                "warning: %s may lack files: its inventory was lost, and no other member is left",
+                item->folder);
+        item->id = item->version = 0;
+        item->lost = false;
+        item->due = true;
     }
-    tsm_buf_release(&body);
-    return all && rc == TSM_OK;
+    pthread_mutex_unlock(&f->mutex);
 }
 
-/* ---- what nobody tells by himself ------------------------------------------------------------ */
+static void follow_membership(struct tsm_files *f, const struct tsm_raft_status *st, bool renew)
+{
+    struct tsm_data_node *n = f->node;
+    struct tsm_files_item *item;
+    bool was = atomic_load(&f->replicated),
+         alone = st->members == 1 && st->leads && atomic_load(&n->caught_up);
+    bool is = n->grouped && (was ? !alone : st->members > 1 && tsm_files_have_begun(f));
+    for (uint64_t shard = 0; is && !was && (item = tsm_files_next(f, &shard));)
+        (void)prepare_shard(f, item);
+    if ((is == was && !renew) || tsm_files_is_closing(f) ||
+        tsm_inventory_set_replicated(n->fs, n->dir, is, NULL) != TSM_OK)
+        return;
+    atomic_store(&f->replicated, is);
+    if (was && !is)
+        forget_group(f);
+    if (is != was)
+        tsm_files_check_soon(f);
+}
 
-/* Wants the lists of shards that have been in doubt for a while. */
+/* ---- checking -------------------------------------------------------------------------------- */
+
+static void check_if_due(struct tsm_files *f, struct tsm_files_item *item)
+{
+    pthread_mutex_lock(&f->mutex);
+    int64_t pause = (item->tried_at - item->damaged_since) / 8;
+    pause = !item->cause ? 0 : pause < RETRY_MS * TSM_MSEC ? pause : RETRY_MS * TSM_MSEC;
+    bool due = item->due || ((item->cause || item->lost) &&
+                             tsm_monotonic() - item->tried_at > pause + LOOK_MS / 2 * TSM_MSEC);
+    item->due = false;
+    pthread_mutex_unlock(&f->mutex);
+    if (due)
+        tsm_files_heal(f, item);
+}
+
+static bool is_time_to_check(struct tsm_files *f)
+{
+    int64_t now = tsm_monotonic(), scrub = f->node->scrub_interval;
+    if (now < f->check_at)
+        return false;
+    f->check_at = now + (scrub > 0 && scrub < CHECK_MS * TSM_MSEC ? scrub : CHECK_MS * TSM_MSEC);
+    return true;
+}
+
+/* ---- in a group ------------------------------------------------------------------------------ */
+
+/* Wants the lists of shards that have been in doubt for a while. Each time costs a flush, so it is
+ * done less often when it does not help. */
 static void ask(struct tsm_files *f)
 {
     struct tsm_buf body = {0};
-    int64_t now = tsm_monotonic();
+    size_t len;
     pthread_mutex_lock(&f->mutex);
-    for (size_t i = 0; i < f->n && body.len < ASK_SHARDS * 8; i++)
+    for (size_t i = 0; i < f->n && body.len < (size_t)ASK_SHARDS * 8; i++)
         if (f->items[i]->doubt) {
             tsm_put_be64(tsm_buf_room(&body, 8), f->items[i]->shard);
             body.len += 8;
         }
+    bool urgent = f->urgent && body.len;
+    f->urgent &= !urgent;
     pthread_mutex_unlock(&f->mutex);
-    if (!body.len) {
-        f->ask_after = ASK_MS * TSM_MSEC;
-        f->ask_at = now + f->ask_after;
-    } else if (now >= f->ask_at) {
-        propose(f, TSM_ENTRY_FLUSH, &body, NULL);
-        if (f->ask_after < ASK_MOST_MS * TSM_MSEC)
-            f->ask_after *= 2;
-        f->ask_at = tsm_monotonic() + f->ask_after;
+    f->asked = urgent || !body.len ? 0 : f->asked;
+    bool due = body.len && (urgent || tsm_monotonic() >= f->ask_at);
+    if (due) {
+        uint8_t *bytes = tsm_entry_body(TSM_ENTRY_FLUSH, tsm_buf_view(&body), &len);
+        f->asked += tsm_node_propose(f->node, bytes, len, NULL) == TSM_OK;
     }
+    if (due || !body.len)
+        f->ask_at = tsm_monotonic() + ASK_MS * TSM_MSEC *
+                                          (f->asked < 4    ? 1
+                                           : f->asked < 20 ? 3
+                                                           : 15);
     tsm_buf_release(&body);
 }
 
-/* ---- the thread ------------------------------------------------------------------------------ */
-
-/* All get the leader's files. So one with a damaged file lets somebody else lead, and gets the
- * others'. So does one whose disk fails. They go round: two of them may have the same damage, when
- * one has got its data from the other. A member that needs a snapshot cannot take over: it gets
- * none while there is damage. */
-static bool hand_over(struct tsm_files *f)
+/* They go round. A member that needs a snapshot cannot take over. */
+static void hand_over(struct tsm_files *f, const struct tsm_raft_status *st)
 {
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     size_t n = tsm_raft_group(f->node->raft, members, TSM_RAFT_MEMBERS_MOST), self = 0;
     n = n < TSM_RAFT_MEMBERS_MOST ? n : TSM_RAFT_MEMBERS_MOST;
-    struct tsm_raft_status st;
-    tsm_raft_status(f->node->raft, &st);
     while (self < n && !members[self].self)
         self++;
     for (size_t i = 1; i < n; i++) {
         const struct tsm_raft_group_member *m = &members[(self + i) % n];
-        if (!m->self && !tsm_member_trouble(m) && m->report.last >= st.checkpoint &&
+        if (!m->self && !tsm_member_trouble(m) && m->report.last >= st->checkpoint &&
             tsm_raft_transfer(f->node->raft, m->id, NULL) == TSM_OK)
-            return true;
+            return;
     }
-    return false;
 }
 
-/* When the lead comes back, all may have damage. Then each stays for a while, and tells the lists
- * of its sound shards: without those nobody might ever be repaired. */
-static void give_way(struct tsm_files *f)
+/* A leader that cannot restore a shard fails continuous queries, and gives no snapshots. */
+static bool should_give_way(struct tsm_files *f)
 {
-    if (atomic_load(&f->node->failing_since)) {
-        (void)hand_over(f);
+    return atomic_load(&f->node->failing_since) ||
+           (tsm_monotonic() - f->led_since > STAY_MS * TSM_MSEC &&
+            tsm_files_figures(f, NULL).unavailable);
+}
+
+static void lead(struct tsm_files *f)
+{
+    struct tsm_files_cut cut;
+    pthread_mutex_lock(&f->mutex);
+    bool look = f->look;
+    f->look = false;
+    pthread_mutex_unlock(&f->mutex);
+    if (!look || (tsm_files_find_cut(f, 0, &cut) && tsm_files_tell(f, &cut)))
         return;
-    }
-    tsm_files_reread_damaged(f);
-    if (tsm_files_has_damage(f) && tsm_monotonic() - f->led_since >= f->stay && hand_over(f) &&
-        f->stay < STAY_MOST_MS * TSM_MSEC)
-        f->stay = f->stay ? 2 * f->stay : STAY_MS * TSM_MSEC;
+    pthread_mutex_lock(&f->mutex);
+    f->look = true;
+    pthread_mutex_unlock(&f->mutex);
 }
 
 static void work(struct tsm_files *f)
 {
-    bool alone, leader = leads(f, &alone);
-    if (alone || atomic_load(&f->node->complete_from))
-        return;
-    if (!f->led)
+    struct tsm_data_node *n = f->node;
+    struct tsm_files_item *item;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    bool all = is_time_to_check(f), peers = n->grouped && st.members > 1;
+    follow_membership(f, &st, all);
+    if (all || (f->led && !st.leads)) /* a tool may have changed files while this member led */
+        tsm_files_check_soon(f);
+    if (st.leads && !f->led) {
         f->led_since = tsm_monotonic();
-    if (!tsm_files_has_damage(f))
-        f->stay = 0;
-    if (leader) {
-        give_way(f);
-        leader = leads(f, &alone);
+        tsm_files_look(f);
     }
-    if (f->led && !leader)
-        tsm_files_compare_changed(f);
-    pthread_mutex_lock(&f->work);
-    tsm_files_follow_meta(f);
-    pthread_mutex_unlock(&f->work);
-    pthread_mutex_lock(&f->mutex);
-    f->look |= leader && !f->led; /* what the last leader has told may not be here */
-    f->led = leader;
-    bool look = f->look && f->ncuts;
-    struct tsm_files_cut cut = f->ncuts ? f->cuts[(f->ncuts - 1) % TSM_FILES_CUTS]
-                                        : (struct tsm_files_cut){0};
-    f->look &= !(look && leader);
-    pthread_mutex_unlock(&f->mutex);
-    if (!leader) {
-        tsm_files_settle_all(f);
-    } else if (look && !tell(f, &cut)) {
-        pthread_mutex_lock(&f->mutex);
-        f->look = true;
-        pthread_mutex_unlock(&f->mutex);
+    f->led = st.leads;
+    if (peers && st.leads && should_give_way(f))
+        hand_over(f, &st);
+    for (uint64_t shard = 0; (item = tsm_files_next(f, &shard));) {
+        check_if_due(f, item);
+        if (peers && tsm_files_are_current(f))
+            tsm_files_settle(f, item, tsm_node_leads(n));
     }
-    ask(f);
+    tsm_files_report(f);
+    if (peers && st.leads && tsm_files_are_current(f))
+        lead(f);
+    if (peers && st.leader && atomic_load(&n->caught_up))
+        ask(f);
 }
 
 static void *files_main(void *arg)
@@ -216,31 +197,28 @@ static void *files_main(void *arg)
     while (!tsm_files_is_closing(f)) {
         work(f);
         pthread_mutex_lock(&f->mutex);
-        if (!f->closing)
+        if (!f->closing && !f->woken)
             tsm_cond_wait_for(&f->changed, &f->mutex, LOOK_MS * TSM_MSEC);
+        f->woken = false;
         pthread_mutex_unlock(&f->mutex);
     }
     return NULL;
 }
 
+/* ---- beginning and ending -------------------------------------------------------------------- */
+
 struct tsm_files *tsm_files_new(struct tsm_data_node *n)
 {
     struct tsm_files *f = tsm_calloc(1, sizeof *f);
     f->node = n;
-    f->ask_after = ASK_MS * TSM_MSEC;
-    f->ask_at = tsm_monotonic() + f->ask_after;
+    f->ask_at = tsm_monotonic() + ASK_MS * TSM_MSEC;
+    atomic_init(&f->replicated, n->grouped && tsm_inventory_is_replicated(n->fs, n->dir));
     pthread_mutex_init(&f->work, NULL);
     pthread_mutex_init(&f->mutex, NULL);
     pthread_cond_init(&f->changed, NULL);
+    tsm_engine_set_guard(n->engine,
+                         (struct tsm_engine_guard){f, tsm_files_admit, tsm_files_suspect});
     return f;
-}
-
-void tsm_files_remember(struct tsm_files *f, struct tsm_str snapshot)
-{
-    if (!f)
-        return;
-    tsm_buf_str(&f->before_bytes, snapshot);
-    tsm_snapshot_decode(f->before_bytes.data, f->before_bytes.len, &f->before, NULL);
 }
 
 int tsm_files_start(struct tsm_files *f, struct tsm_err *err)
@@ -259,22 +237,12 @@ void tsm_files_stop(struct tsm_files *f)
     tsm_job_stop(&f->thread);
 }
 
-static void forget_all(struct tsm_files *f)
-{
-    for (size_t i = 0; i < f->n; i++)
-        tsm_files_free_item(f->items[i]);
-    f->n = f->ncuts = 0;
-    tsm_meta_unref(f->meta);
-    f->meta = NULL;
-    tsm_snapshot_release(&f->before);
-    tsm_buf_release(&f->before_bytes);
-}
-
 void tsm_files_free(struct tsm_files *f)
 {
     if (!f)
         return;
-    forget_all(f);
+    tsm_engine_set_guard(f->node->engine, (struct tsm_engine_guard){0});
+    tsm_files_forget_all(f);
     tsm_free(f->items);
     pthread_mutex_destroy(&f->work);
     pthread_mutex_destroy(&f->mutex);
@@ -282,139 +250,33 @@ void tsm_files_free(struct tsm_files *f)
     tsm_free(f);
 }
 
-/* ---- who applies entries --------------------------------------------------------------------- */
-
-void tsm_files_flushed(struct tsm_files *f, uint64_t index, uint64_t mark, struct tsm_str body)
+int tsm_files_pause(struct tsm_files *f, struct tsm_err *err)
 {
-    if (!f)
-        return;
-    pthread_mutex_lock(&f->mutex);
-    f->cuts[f->ncuts++ % TSM_FILES_CUTS] = (struct tsm_files_cut){index, mark};
-    for (size_t at = 0; at + 8 <= body.n; at += 8) {
-        struct tsm_files_item *item = tsm_files_find(f, tsm_get_be64((const uint8_t *)body.p + at));
-        if (item)
-            item->wanted = true;
-    }
-    f->look = true;
-    pthread_cond_signal(&f->changed);
-    pthread_mutex_unlock(&f->mutex);
-}
-
-static int agree_on(struct tsm_files *f, uint64_t index, const uint8_t *p, size_t n,
-                    struct tsm_err *err)
-{
-    struct tsm_snapshot list;
-    int rc = tsm_snapshot_decode(p, n, &list, err);
-    if (rc == TSM_OK && list.n == 1) {
-        const struct tsm_snapshot_shard *s = list.shards;
-        struct tsm_files_item *item = tsm_files_take(f, s->db, s->rp, s->shard);
-        tsm_free(item->agreed);
-        item->agreed = tsm_alloc(n);
-        memcpy(item->agreed, p, n);
-        item->nagreed = n;
-        item->cut = index;
-        item->wanted = item->doubt = false;
-        item->settled = tsm_files_is_as_agreed(item) && tsm_files_is_unchanged(f, item);
-        if (!item->settled)
-            f->look = true; /* if it leads: the list may be that of the last leader */
-    }
-    tsm_snapshot_release(&list);
-    return rc;
-}
-
-int tsm_files_agree(struct tsm_files *f, struct tsm_str body, struct tsm_err *err)
-{
-    const uint8_t *p = (const uint8_t *)body.p, *end = p + body.n;
-    if (!f)
-        return TSM_OK;
-    if (body.n < 8)
-        return tsm_err_set(err, TSM_ECORRUPT, "entry of the log: a bad list of files");
-    uint64_t index = tsm_get_be64(p), n = 0;
     int rc = TSM_OK;
-    p += 8;
-    pthread_mutex_lock(&f->mutex);
-    while (p < end && rc == TSM_OK) {
-        size_t head = tsm_get_uvarint(p, (size_t)(end - p), &n);
-        if (!head || n > (size_t)(end - p) - head)
-            rc = tsm_err_set(err, TSM_ECORRUPT, "entry of the log: a bad list of files");
-        else
-            rc = agree_on(f, index, p + head, n, err);
-        p += rc == TSM_OK ? head + n : 0;
+    pthread_mutex_lock(&f->work);
+    for (size_t i = 0; rc != TSM_ENOSPC; i++) {
+        pthread_mutex_lock(&f->mutex);
+        struct tsm_files_item *item = i < f->n ? f->items[i] : NULL;
+        if (!item)
+            tsm_files_forget_all(f);
+        pthread_mutex_unlock(&f->mutex);
+        if (!item)
+            return TSM_OK;
+        /* A shard that cannot be read must not keep its replacement out. */
+        rc = tsm_files_keep_unlisted(f, item, NULL, err);
+        tsm_files_note_result(f, item, rc, err);
     }
-    pthread_cond_signal(&f->changed);
-    pthread_mutex_unlock(&f->mutex);
     return rc;
-}
-
-void tsm_files_pause(struct tsm_files *f)
-{
-    if (f)
-        pthread_mutex_lock(&f->work);
 }
 
 void tsm_files_resume(struct tsm_files *f)
 {
-    if (!f)
-        return;
-    pthread_mutex_lock(&f->mutex);
-    forget_all(f);
-    pthread_mutex_unlock(&f->mutex);
     pthread_mutex_unlock(&f->work);
 }
 
-/* ---- any thread ------------------------------------------------------------------------------ */
-
-void tsm_files_doubt(struct tsm_files *f)
-{
-    pthread_mutex_lock(&f->mutex);
-    for (size_t i = 0; i < f->n; i++) {
-        f->items[i]->settled = false;
-        f->items[i]->doubt = true;
-    }
-    pthread_mutex_unlock(&f->mutex);
-}
-
-void tsm_files_compare_changed(struct tsm_files *f)
-{
-    if (!f)
-        return;
-    pthread_mutex_lock(&f->mutex);
-    for (size_t i = 0; i < f->n; i++)
-        f->items[i]->settled = f->items[i]->settled && tsm_files_is_unchanged(f, f->items[i]);
-    pthread_mutex_unlock(&f->mutex);
-}
-
-/* The path of a file with this content, or NULL; *shard is what it belongs to. */
-static char *find_file(struct tsm_files *f, uint64_t digest, uint64_t size, uint64_t *shard)
-{
-    struct tsm_buf path = {0};
-    pthread_mutex_lock(&f->mutex);
-    for (size_t i = 0; i < f->n && !path.len; i++) {
-        const struct tsm_snapshot_shard *s = f->items[i]->own.n ? f->items[i]->own.shards : NULL;
-        for (size_t j = 0; s && j < s->n && !path.len; j++)
-            if (s->files[j].digest == digest && s->files[j].size == size) {
-                char *dir = tsm_path_shard(f->node->dir, s->db, s->rp, s->shard);
-                tsm_buf_printf(&path, "%s/%.*s", dir, (int)s->files[j].name.n, s->files[j].name.p);
-                tsm_free(dir);
-                *shard = s->shard;
-            }
-    }
-    pthread_mutex_unlock(&f->mutex);
-    return path.len ? tsm_buf_detach(&path, NULL) : NULL;
-}
-
-/* Who asks has made another file. It may be this one that is wrong, if it was damaged before its
- * digest was taken: then nobody is to get it. */
 bool tsm_files_answer(struct tsm_files *f, struct tsm_str question, struct tsm_raft_answer *answer)
 {
-    uint64_t n[2], shard = 0;
-    if (!f || !tsm_question_parse(question, "bytes", n, 2))
-        return false;
-    char *path = find_file(f, n[0], n[1], &shard);
-    bool damaged = path && tsm_node_is_damaged(f->node, path);
-    if (damaged)
-        tsm_files_damaged(f, shard, tsm_str_of(strrchr(path, '/') + 1));
-    bool sent = path && !damaged && tsm_answer_file(f->node->fs, path, 0, answer);
-    tsm_free(path);
-    return sent;
+    return tsm_files_answer_content(f, question, answer) ||
+           tsm_files_answer_offer(f, question, answer) ||
+           tsm_files_answer_tails(f, question, answer);
 }

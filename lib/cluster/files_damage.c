@@ -1,251 +1,351 @@
-/* cluster/files_damage.c: which files of this member are damaged. */
+/* cluster/files_damage.c: finds the damaged files of this node, and keeps readers from them. */
 #include <inttypes.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/files_impl.h"
-#include "format/tail.h"
 #include "store/disk/data_dir.h"
 #include "store/inspect/verify.h"
 #include "base/banned.h"
 
 enum {
-    UNREADABLE = 1, /* in place of a digest */
-    REREAD_MS = 1000,
-    WITHHOLD_MINUTES = 10,
-    REREAD_RESTS = 20, /* times as long as it has read */
+    READ_RESTS = 20, /* times as long as it has read a shard */
+    FAILURES = 4,    /* after which an inventory that cannot be read is given up */
 };
+#define UNAVAILABLE (10 * TSM_SEC) /* no member has supplied a file for so long */
+
+/* ---- contents -------------------------------------------------------------------------------- */
 
 struct finding {
-    struct tsm_data_node *node; /* that tells of it; NULL: nobody */
-    const char *cure;
-    bool damaged;
+    bool tombstone; /* is being verified; else one beside the file does not count */
+    struct tsm_err first;
 };
 
 static int on_finding(void *ctx, enum tsm_finding kind, const char *line, struct tsm_err *err)
 {
     struct finding *f = ctx;
     (void)err;
-    if (kind == TSM_FINDING_NOTE)
-        return TSM_OK;
-    if (f->node && !f->damaged)
-        tsm_node_say(f->node, "damage: %s%s", line, f->cure);
-    f->damaged = true;
+    if (kind != TSM_FINDING_NOTE && !f->first.code && (f->tombstone || !strstr(line, ".tombstone")))
+        tsm_err_set(&f->first, TSM_ECORRUPT, "%s", line);
     return TSM_OK;
 }
 
-static int verify(struct tsm_data_node *n, const char *path, struct finding *found)
+int tsm_files_verify_blocks(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
 {
-    struct tsm_fs local = *n->fs;
+    struct tsm_fs local = *fs;
+    struct finding found = {.tombstone = tsm_inventory_is_tombstone(strrchr(path, '/') + 1)};
     local.remote = NULL; /* a damaged object must not count against this node's disk */
-    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = found};
-    return tsm_verify_path(&v, path, NULL);
+    struct tsm_verify v = {.fs = &local, .jobs = 1, .report = on_finding, .ctx = &found};
+    (void)tsm_verify_path(&v, path, NULL);
+    /* Whether a file that has gone is missed is for the inventory to say. */
+    return found.first.code && tsm_fs_exists(fs, path)
+               ? tsm_err_set(err, TSM_ECORRUPT, "%s", found.first.msg)
+               : TSM_OK;
 }
 
-bool tsm_node_is_damaged(struct tsm_data_node *n, const char *path)
+int tsm_files_verify(struct tsm_inventory *v, struct tsm_listed_file *file, struct tsm_err *err)
 {
-    bool is_tail = strstr(path, ".tsm" TSM_TAIL_SUFFIX) != NULL;
-    struct finding found = {
-        .node = n,
-        .cure = is_tail ? "; tsm-inspect repair makes a tail again from its object" : ""};
-    /* One that has gone meanwhile is no damage. */
-    if (tsm_fs_exists(n->fs, path))
-        (void)verify(n, path, &found);
-    return found.damaged && tsm_fs_exists(n->fs, path);
+    int rc = tsm_files_verify_blocks(v->fs, tsm_inventory_path(v, file->name), err);
+    return rc == TSM_OK ? tsm_inventory_read_file(v, file, err) : rc;
 }
 
-/* Lists what the file has now. False: it cannot be read. The caller holds `work`. */
-static bool renew_digest(struct tsm_files *f, struct tsm_files_item *item,
-                         struct tsm_snapshot_file *listed)
+void tsm_files_forget_corrupt(struct tsm_files_item *item, const char *name)
 {
-    struct tsm_snapshot_file file = *listed;
-    struct tsm_snapshot_shard one = *item->own.shards;
-    uint64_t budget = UINT64_MAX;
-    one.files = &file;
-    one.n = 1;
-    file.digest = 0;
-    bool read = tsm_snapshot_digest(f->node->fs, f->node->dir, NULL, &budget, &one);
+    struct tsm_names *l = &item->corrupt;
+    for (size_t i = l->n; i-- > 0;)
+        if (!name || strcmp(l->names[i], name) == 0) {
+            tsm_free(l->names[i]);
+            l->names[i] = l->names[--l->n];
+        }
+}
+
+static void read_contents(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v)
+{
+    struct tsm_names *l = &item->corrupt;
+    int64_t began = tsm_monotonic();
+    tsm_files_forget_corrupt(item, NULL);
+    for (size_t i = 0; i < v->n && !tsm_files_is_closing(f); i++) {
+        struct tsm_listed_file file = v->files[i];
+        struct tsm_err found;
+        file.state = file.state == TSM_LISTED_STALE ? TSM_LISTED_INTACT : file.state;
+        if (file.state != TSM_LISTED_INTACT || tsm_files_verify(v, &file, &found) == TSM_OK)
+            continue;
+        if (!l->n) {
+            tsm_free(item->finding);
+            item->finding = tsm_strdup(found.msg);
+        }
+        TSM_GROW(l->names, l->n + 1, l->cap);
+        l->names[l->n++] = tsm_strdup(file.name);
+    }
+    item->read_at = began + TSM_SEC + READ_RESTS * (tsm_monotonic() - began);
+}
+
+/* Damaged files are read again from time to time: a read may fail only once, and an operator may
+ * replace a file. */
+static void add_contents(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v)
+{
     pthread_mutex_lock(&f->mutex);
-    listed->digest = read ? file.digest : UNREADABLE;
-    item->settled = false;
+    bool reads = (item->suspect || item->corrupt.n) && tsm_monotonic() >= item->read_at;
+    item->suspect &= !reads;
+    item->due |= item->suspect;
     pthread_mutex_unlock(&f->mutex);
-    return read;
-}
-
-/* Where a file is in the item's list; NULL: there is none. The list may be older than the file:
- * then a new one is made. The caller holds `work`. */
-static struct tsm_snapshot_file *find_listed(struct tsm_files *f, struct tsm_files_item *item,
-                                             struct tsm_str name)
-{
-    struct tsm_snapshot now = {0};
-    uint64_t nothing = 0;
-    for (bool again = false;; again = true) {
-        struct tsm_snapshot_shard *own = item->own.n ? item->own.shards : NULL;
-        for (size_t i = 0; own && i < own->n; i++)
-            if (tsm_str_eq(own->files[i].name, name))
-                return &own->files[i];
-        if (again ||
-            tsm_snapshot_list_shard(f->node->fs, f->node->dir, tsm_str_of(item->db),
-                                    tsm_str_of(item->rp), item->shard, &now, NULL) != TSM_OK)
-            return NULL;
-        if (now.n)
-            tsm_snapshot_digest(f->node->fs, f->node->dir, &item->own, &nothing, now.shards);
-        pthread_mutex_lock(&f->mutex);
-        tsm_snapshot_release(&item->own);
-        item->own = now;
-        item->mtime = 0;
-        pthread_mutex_unlock(&f->mutex);
+    if (reads)
+        read_contents(f, item, v);
+    for (size_t i = item->corrupt.n; i-- > 0;) {
+        struct tsm_listed_file *file = tsm_inventory_find(v, item->corrupt.names[i]);
+        if (file) {
+            v->damaged += file->state == TSM_LISTED_INTACT;
+            file->state = TSM_LISTED_CHANGED;
+        } else {
+            tsm_free(item->corrupt.names[i]);
+            item->corrupt.names[i] = item->corrupt.names[--item->corrupt.n];
+        }
     }
 }
 
-static bool has_name(const struct tsm_names *l, struct tsm_str name)
+/* ---- checking -------------------------------------------------------------------------------- */
+
+static void say(void *node, const char *message)
 {
-    for (size_t i = 0; i < l->n; i++)
-        if (tsm_str_eq(tsm_str_of(l->names[i]), name))
-            return true;
-    return false;
+    tsm_node_say(node, "%s", message);
 }
 
-static void add_name(struct tsm_names *l, struct tsm_str name)
+/* It would stop all flushes of its shard. That meta.db can be read shows that the disk works. */
+static void give_up_inventory(struct tsm_files *f, struct tsm_files_item *item)
 {
-    if (has_name(l, name))
+    const struct tsm_data_node *n = f->node;
+    struct tsm_meta m;
+    if (++item->failures < FAILURES || tsm_meta_load(n->fs, n->dir, &m, NULL) != TSM_OK)
         return;
-    TSM_GROW(l->names, l->n + 1, l->cap);
-    l->names[l->n++] = tsm_strndup(name.p, name.n);
-}
-
-/* From here on the list is not as agreed, so it gets settled. The caller holds `work`. */
-static void note_damage(struct tsm_files *f, uint64_t shard, struct tsm_str name)
-{
-    tsm_files_follow_meta(f);
+    tsm_meta_release(&m);
     pthread_mutex_lock(&f->mutex);
-    struct tsm_files_item *item = tsm_files_find(f, shard);
+    item->lost = atomic_load(&f->replicated);
     pthread_mutex_unlock(&f->mutex);
-    struct tsm_snapshot_file *file = item ? find_listed(f, item, name) : NULL;
-    if (!file)
-        return;
+    if (tsm_inventory_drop(n->fs, item->folder, NULL) == TSM_OK)
+        tsm_node_say(f->node, "%s: its inventory cannot be read, and is made again", item->folder);
+}
+
+static int compare(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v,
+                   struct tsm_err *err)
+{
+    const struct tsm_fs *fs = f->node->fs;
+    int rc = TSM_OK;
+    *v = (struct tsm_inventory){0};
+    if (atomic_load(&f->replicated))
+        rc = tsm_files_track(f, item->shard, item->folder, v, err);
+    tsm_inventory_release(v);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_check(fs, item->folder, v, err);
+    if (rc == TSM_OK && tsm_inventory_is_unsettled(v)) {
+        rc = tsm_inventory_settle(fs, item->folder, TSM_FILES_HOLDER, say, f->node, err);
+        tsm_files_note_result(f, item, rc, err);
+        tsm_inventory_release(v);
+        rc = tsm_inventory_check(fs, item->folder, v, err);
+    }
+    if (rc == TSM_OK)
+        item->failures = 0;
+    else if (rc != TSM_EBUSY)
+        give_up_inventory(f, item);
+    return rc;
+}
+
+static int find_cause(struct tsm_files *f, const struct tsm_files_item *item,
+                      const struct tsm_inventory *v, struct tsm_err *err)
+{
+    int rc = item->corrupt.n ? tsm_err_set(err, TSM_ECORRUPT, "%s", item->finding)
+                             : tsm_inventory_complete(v, err);
+    for (size_t i = 0; i < v->n && rc == TSM_OK; i++)
+        rc = tsm_inventory_fault(v, &v->files[i], err);
+    if (rc == TSM_OK && v->lossy && atomic_load(&f->replicated))
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: " TSM_INVENTORY_LOSSY, item->folder);
+    return rc;
+}
+
+static const char *cure(struct tsm_files *f, bool unavailable)
+{
+    return !unavailable && tsm_files_has_peers(f)
+               ? "the shard is being restored from other members"
+               : "tsm-inspect repair saves what is sound, takes files from a backup with --from, "
+                 "or gives them up with --accept-loss";
+}
+
+void tsm_files_report(struct tsm_files *f)
+{
+    tsm_raft_set_damaged(f->node->raft, tsm_files_figures(f, NULL).damaged);
+}
+
+static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const char *cause,
+                        size_t files)
+{
     pthread_mutex_lock(&f->mutex);
-    add_name(&item->damaged, name);
+    bool is_new = !item->cause || strcmp(item->cause, cause) != 0;
+    if (!item->cause)
+        item->damaged_since = tsm_monotonic();
+    tsm_free(item->cause);
+    item->cause = tsm_strdup(cause);
+    item->damaged = files ? files : 1;
+    item->own = 0;
+    item->unsure = atomic_load(&f->node->index) + 1;
+    item->settled &= !is_new;
+    f->urgent |= is_new;
     pthread_mutex_unlock(&f->mutex);
-    (void)renew_digest(f, item, file);
-    tsm_files_look(f);
+    if (is_new) {
+        tsm_files_report(f);
+        tsm_node_say(f->node, "damage: %s; %s", cause, cure(f, false));
+    }
 }
 
-void tsm_files_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
+/* A drop that is still to be applied here may have removed the shard already. */
+static bool knows_of_drops(const struct tsm_data_node *n)
 {
-    if (!f)
-        return;
-    pthread_mutex_lock(&f->work);
-    note_damage(f, shard, name);
-    pthread_mutex_unlock(&f->work);
+    return atomic_load(&n->caught_up) && !atomic_load(&n->reclaimed);
 }
 
-static bool is_noted(struct tsm_files *f, uint64_t shard, struct tsm_str name)
+bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct tsm_inventory *v)
 {
+    struct tsm_err err;
+    int rc = compare(f, item, v, &err);
+    if (rc == TSM_OK) {
+        add_contents(f, item, v);
+        rc = find_cause(f, item, v, &err);
+    } else {
+        tsm_inventory_release(v);
+    }
+    pthread_mutex_lock(&f->mutex);
+    bool lost = item->lost;
+    pthread_mutex_unlock(&f->mutex);
+    if (lost && rc == TSM_OK && knows_of_drops(f->node))
+        rc = tsm_err_set(&err, TSM_ECORRUPT, "%s: its inventory was lost or set back",
+                         item->folder);
+    if (rc != TSM_OK && rc != TSM_EBUSY && tsm_files_is_live(f, item->shard))
+        note_damage(f, item, err.msg, v->damaged + v->unlisted.n);
+    return rc == TSM_OK && !lost;
+}
+
+void tsm_files_end_damage(struct tsm_files *f, struct tsm_files_item *item)
+{
+    pthread_mutex_lock(&f->mutex);
+    char *cause = item->cause;
+    item->cause = NULL;
+    item->damaged = 0;
+    /* Points in memory were accepted without knowing the types in the damaged files. */
+    if (cause) {
+        item->unsure = atomic_load(&f->node->index) + 1;
+        item->doubt = f->urgent = true;
+    }
+    pthread_mutex_unlock(&f->mutex);
+    if (cause)
+        tsm_node_say(f->node, "%s is no longer damaged", item->folder);
+    tsm_free(cause);
+}
+
+/* ---- who may use the files ------------------------------------------------------------------- */
+
+static int refuse(uint64_t shard, const char *cause, struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_EBUSY,
+                       "shard %" PRIu64 " is damaged here: %.800s; ask another member", shard,
+                       cause);
+}
+
+int tsm_files_check_usable(struct tsm_files *f, uint64_t shard, struct tsm_err *err)
+{
+    struct tsm_err why;
     pthread_mutex_lock(&f->mutex);
     const struct tsm_files_item *item = tsm_files_find(f, shard);
-    bool is = item && has_name(&item->damaged, name);
+    int rc = item && (item->cause || item->lost)
+                 ? refuse(shard, item->cause ? item->cause : "its inventory was lost", &why)
+                 : TSM_OK;
     pthread_mutex_unlock(&f->mutex);
-    return is;
+    return rc != TSM_OK && tsm_files_has_peers(f) ? tsm_err_set(err, rc, "%s", why.msg) : TSM_OK;
 }
 
-/* The repair of this very file may hold `work` for long, while a member is slow to send it. */
-bool tsm_files_try_damaged(struct tsm_files *f, uint64_t shard, struct tsm_str name)
+int tsm_files_admit(void *files, uint64_t shard, const char *folder,
+                    const struct tsm_inventory_verdict *verdict, struct tsm_err *err)
 {
-    if (pthread_mutex_trylock(&f->work) != 0)
-        return is_noted(f, shard, name);
-    note_damage(f, shard, name);
-    pthread_mutex_unlock(&f->work);
-    return true;
-}
-
-/* ---- damage that has gone -------------------------------------------------------------------- */
-
-/* What cannot be told stays damaged. The caller holds `work`. */
-static bool has_healed(struct tsm_files *f, struct tsm_files_item *item, const char *name)
-{
-    struct tsm_data_node *n = f->node;
-    struct finding found = {0};
-    struct tsm_fs_stat st;
-    bool there = true;
-    char *dir = tsm_path_shard(n->dir, tsm_str_of(item->db), tsm_str_of(item->rp), item->shard);
-    char *path = tsm_path_join(dir, name);
-    int rc = tsm_fs_look(n->fs, path, &st, &there, NULL);
-    if (rc == TSM_OK && !there) /* without its folder a disk may not be mounted */
-        rc = tsm_fs_exists(n->fs, dir) ? TSM_OK : TSM_ENOTFOUND;
-    else if (rc == TSM_OK)
-        rc = verify(n, path, &found);
-    tsm_free(path);
-    tsm_free(dir);
-    if (rc != TSM_OK || found.damaged)
-        return false;
-    struct tsm_snapshot_file *file = there ? find_listed(f, item, tsm_str_of(name)) : NULL;
-    return !file || renew_digest(f, item, file);
-}
-
-static void reread(struct tsm_files *f, struct tsm_files_item *item)
-{
-    struct tsm_names *damaged = &item->damaged;
-    for (size_t i = damaged->n; i-- > 0 && !tsm_files_is_closing(f);) {
-        if (!has_healed(f, item, damaged->names[i]))
-            continue;
-        tsm_node_say(f->node, "%s/%s/%" PRIu64 "/%s is no longer damaged", item->db, item->rp,
-                     item->shard, damaged->names[i]);
-        pthread_mutex_lock(&f->mutex);
-        tsm_free(damaged->names[i]);
-        damaged->names[i] = damaged->names[--damaged->n];
-        f->look = true;
-        pthread_mutex_unlock(&f->mutex);
-    }
-}
-
-/* The first shard with damage from this one on, or NULL. */
-static struct tsm_files_item *next_damaged(struct tsm_files *f, uint64_t shard)
-{
+    struct tsm_files *f = files;
+    struct tsm_inventory v = {0};
     pthread_mutex_lock(&f->mutex);
-    size_t at = tsm_files_place(f, shard);
-    while (at < f->n && !f->items[at]->damaged.n)
-        at++;
-    struct tsm_files_item *item = at < f->n ? f->items[at] : NULL;
+    struct tsm_files_item *item = tsm_files_find(f, shard);
+    bool older = item &&
+                 (verdict->version < item->version || (item->id && verdict->id != item->id));
+    if (verdict->lack && item && !item->cause) {
+        item->due = true;
+        tsm_files_wake(f);
+    }
     pthread_mutex_unlock(&f->mutex);
-    return item;
+    if (verdict->lack && tsm_files_has_peers(f))
+        return refuse(shard, verdict->lack, err);
+    /* Mostly it is just the verdict that is old. */
+    int rc = older ? tsm_files_track(f, shard, folder, &v, err) : TSM_OK;
+    tsm_inventory_release(&v);
+    return rc == TSM_OK ? tsm_files_check_usable(f, shard, err) : rc;
 }
 
+int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_str rp,
+                             uint64_t shard, struct tsm_err *err)
+{
+    char *folder = tsm_path_shard(f->node->dir, db, rp, shard);
+    struct tsm_inventory_verdict verdict = tsm_inventory_judge(f->node->fs, folder);
+    int rc = tsm_pin_check_links(f->node->fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_files_admit(f, shard, folder, &verdict, err);
+    if (rc == TSM_OK && verdict.lack)
+        rc = tsm_err_set(err, TSM_EBUSY, "%s: files are missing; is a disk not mounted? %s", folder,
+                         verdict.lack);
+    tsm_free(verdict.lack);
+    tsm_free(folder);
+    return rc;
+}
+
+/* After a minute a backup saves all else. But it goes by the inventory, so it waits for a lost one. */
 bool tsm_files_has_damage(struct tsm_files *f)
 {
-    return f && next_damaged(f, 0);
+    bool has = false;
+    pthread_mutex_lock(&f->mutex);
+    for (size_t i = 0; i < f->n && !has; i++)
+        has = f->items[i]->lost ||
+              (f->items[i]->cause && tsm_monotonic() - f->items[i]->damaged_since < TSM_MINUTE);
+    pthread_mutex_unlock(&f->mutex);
+    return has && tsm_files_has_peers(f);
 }
 
 bool tsm_files_withhold(struct tsm_files *f)
 {
-    struct tsm_raft_status st;
-    if (!tsm_files_has_damage(f))
-        return false;
-    tsm_raft_status(f->node->raft, &st);
-    if (st.voters < 2)
-        return false;
+    struct tsm_err why = {0};
     int64_t now = tsm_monotonic();
+    if (!tsm_files_figures(f, &why).damaged)
+        return tsm_files_has_damage(f);
     pthread_mutex_lock(&f->mutex);
-    bool begins = !f->withheld_at || now - f->withheld_at > TSM_MINUTE * WITHHOLD_MINUTES * 2;
-    f->withheld_at = begins ? now : f->withheld_at;
-    bool withholds = now - f->withheld_at < WITHHOLD_MINUTES * TSM_MINUTE;
+    bool tells = !f->withheld_at || now - f->withheld_at > 10 * TSM_MINUTE;
+    f->withheld_at = tells ? now : f->withheld_at;
     pthread_mutex_unlock(&f->mutex);
-    if (begins)
+    if (tells)
         tsm_node_say(f->node,
-                     "a file is damaged: a member that is too far behind gets no files until it "
-                     "is repaired, for %d minutes at most",
-                     WITHHOLD_MINUTES);
-    return withholds;
+                     "a member that is too far behind gets no files until it is repaired: %s",
+                     why.msg);
+    return true;
 }
 
-void tsm_files_reread_damaged(struct tsm_files *f)
+struct tsm_files_figures tsm_files_figures(struct tsm_files *f, struct tsm_err *err)
 {
-    pthread_mutex_lock(&f->work);
-    int64_t began = tsm_monotonic();
-    if (began >= f->reread_at) {
-        for (struct tsm_files_item *i = next_damaged(f, 0); i; i = next_damaged(f, i->shard + 1))
-            reread(f, i);
-        f->reread_at = began + REREAD_MS * TSM_MSEC + REREAD_RESTS * (tsm_monotonic() - began);
+    struct tsm_files_figures sum = {.healed = atomic_load(&f->healed)};
+    struct tsm_err first = {0};
+    bool alone = !tsm_files_has_peers(f);
+    pthread_mutex_lock(&f->mutex);
+    for (size_t i = 0; i < f->n; i++) {
+        const struct tsm_files_item *item = f->items[i];
+        if (!item->cause)
+            continue;
+        if (!sum.damaged)
+            tsm_err_set(&first, TSM_ECORRUPT, "%s", item->cause);
+        sum.damaged += item->damaged;
+        if (alone || item->tried_at - item->damaged_since > UNAVAILABLE)
+            sum.unavailable += item->damaged;
     }
-    pthread_mutex_unlock(&f->work);
+    pthread_mutex_unlock(&f->mutex);
+    if (sum.damaged)
+        tsm_err_set(err, TSM_ECORRUPT, "%" PRIu64 " damaged file%s: %.700s; %s", sum.damaged,
+                    sum.damaged == 1 ? "" : "s", first.msg, cure(f, sum.unavailable));
+    return sum;
 }

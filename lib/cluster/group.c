@@ -127,6 +127,8 @@ const char *tsm_member_trouble(const struct tsm_raft_group_member *m)
         return "its disk fails";
     if (m->report.full)
         return "its disk is full";
+    if (m->report.damaged)
+        return "has damaged files";
     if (m->report.behind_ms > LAG_MS)
         return "behind";
     if (m->report.undone_ms > UNDONE_MS)
@@ -229,7 +231,7 @@ void tsm_node_raise_level(struct tsm_data_node *n)
 
 void tsm_node_group_metrics(struct tsm_data_node *n, struct tsm_buf *out)
 {
-    enum { COLUMNS = 9 };
+    enum { COLUMNS = 10 };
     struct tsm_metric cells[TSM_RAFT_MEMBERS_MOST * COLUMNS];
     const char *names[TSM_RAFT_MEMBERS_MOST];
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
@@ -248,6 +250,8 @@ void tsm_node_group_metrics(struct tsm_data_node *n, struct tsm_buf *out)
             {"clock_skew_seconds", "how much its clock is ahead of this node's", m->skew_ms / 1e3},
             {"delete_waits_seconds", "since it cannot finish a delete; 0: it can",
              m->report.undone_ms / 1e3},
+            {"damaged_files", "files that are missing, changed or unreadable there",
+             m->report.damaged},
         };
         memcpy(cells + i * COLUMNS, row, sizeof row);
         names[i] = m->address;

@@ -2,6 +2,7 @@
 #include "cluster/health.h"
 
 #include "cluster/data_node_impl.h"
+#include "cluster/files.h"
 #include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/stall.h"
@@ -57,9 +58,8 @@ int tsm_node_check_ready(struct tsm_data_node *n, struct tsm_err *err)
     return rc == TSM_OK ? check_writing(n, err) : rc;
 }
 
-int tsm_node_health(void *node, struct tsm_err *err)
+static int find_trouble(struct tsm_data_node *n, struct tsm_err *err)
 {
-    struct tsm_data_node *n = node;
     int rc = check_working(n, err);
     if (rc != TSM_OK)
         return rc;
@@ -71,4 +71,17 @@ int tsm_node_health(void *node, struct tsm_err *err)
     if (err->msg[0] || check_writing(n, err) == TSM_OK)
         tsm_watch_trouble(n->watch, err);
     return TSM_OK;
+}
+
+/* Damage changes no status code: the other shards work. */
+int tsm_node_health(void *node, struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    struct tsm_err damage;
+    int rc = find_trouble(n, err);
+    struct tsm_err other = *err;
+    if (tsm_files_figures(n->files, &damage).damaged)
+        tsm_err_set(err, other.msg[0] ? other.code : damage.code, "%.500s%s%s", other.msg,
+                    other.msg[0] ? "; " : "", damage.msg);
+    return rc;
 }

@@ -70,7 +70,6 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)
 void tsm_node_free(struct tsm_data_node *n)
 {
     tsm_engine_close(n->engine);
-    tsm_snapshot_release(&n->known);
     tsm_senders_free(n->senders);
     tsm_last_runs_release(&n->last_runs);
     tsm_ingress_free(n->ingress);
@@ -211,15 +210,7 @@ int tsm_node_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         tsm_meta_unref(here);
     }
     tsm_meta_release(&there);
-    /* Its texts borrow from the checkpoint. */
-    for (size_t i = 0; i < s.n; i++) {
-        s.shards[i].db = tsm_arena_str(&s.arena, s.shards[i].db);
-        s.shards[i].rp = tsm_arena_str(&s.arena, s.shards[i].rp);
-        for (size_t j = 0; j < s.shards[i].n; j++)
-            s.shards[i].files[j].name = tsm_arena_str(&s.arena, s.shards[i].files[j].name);
-    }
-    s.meta = s.senders = s.runs = tsm_str(NULL, 0);
     tsm_node_set_level(n, s.level);
-    n->known = s;
+    tsm_snapshot_release(&s);
     return rc;
 }

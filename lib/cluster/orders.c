@@ -52,7 +52,7 @@ int tsm_node_order(struct tsm_data_node *n, uint64_t index, const struct tsm_raf
     case TSM_ENTRY_FLUSH:
         return flush(n, index, entry->body, own, err);
     case TSM_ENTRY_FILES:
-        return tsm_files_agree(n->files, entry->body, err);
+        return tsm_files_agree(n->files, index, entry->body, err);
     default:
         *later = true;
         tsm_compactor_add(n->compactor, entry->body, own);

@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "cluster/group.h"
+#include "format/tail.h"
 #include "pool/pool.h"
 #include "pool/remote.h"
 #include "base/banned.h"
@@ -25,6 +26,29 @@ static int read_object(const struct tsm_fs *fs, struct tsm_str question, struct 
     tsm_pool_free(pool);
     tsm_buf_release(&byte);
     tsm_free(object);
+    return rc;
+}
+
+static void make_question(struct tsm_buf *out, struct tsm_str pool, struct tsm_str object)
+{
+    tsm_buf_printf(out, WORD "%.*s %.*s", (int)object.n, object.n ? object.p : "", (int)pool.n,
+                   pool.n ? pool.p : "");
+}
+
+int tsm_readers_try_tail(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
+{
+    struct tsm_map_file map;
+    struct tsm_buf question = {0};
+    struct tsm_tail tail;
+    int rc = tsm_map_open(fs, path, &map, err);
+    if (rc == TSM_OK && tsm_tail_get_head(map.data, map.size, &tail)) {
+        make_question(&question, tail.object.pool, tail.object.name);
+        rc = read_object(fs, tsm_buf_view(&question), err);
+    } else if (rc == TSM_OK) {
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s: its head is damaged", path);
+    }
+    tsm_buf_release(&question);
+    tsm_map_close(&map);
     return rc;
 }
 
@@ -68,10 +92,7 @@ int tsm_readers_ask(struct tsm_data_node *n, struct tsm_str pool, struct tsm_str
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     struct tsm_buf question = {0};
     size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
-    tsm_buf_puts(&question, WORD);
-    tsm_buf_str(&question, object);
-    tsm_buf_byte(&question, ' ');
-    tsm_buf_str(&question, pool);
+    make_question(&question, pool, object);
     int rc = read_object(n->fs, tsm_buf_view(&question), err);
     if (rc != TSM_OK)
         tsm_err_wrap(err, rc, "tsm-raftd cannot read the pool");

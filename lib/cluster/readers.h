@@ -16,5 +16,7 @@ int tsm_readers_ask(struct tsm_data_node *n, struct tsm_str pool, struct tsm_str
 /* False: it is another question. */
 bool tsm_readers_answer(const struct tsm_fs *fs, struct tsm_str question,
                         struct tsm_raft_answer *answer);
+/* Whether this member can read from the object of the tail at this path. */
+int tsm_readers_try_tail(const struct tsm_fs *fs, const char *path, struct tsm_err *err);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/files.h"
 #include "cluster/tap.h"
 #include "base/banned.h"
 
@@ -57,26 +58,32 @@ static void answer(struct tsm_removal *r, int rc, const struct tsm_err *err)
     r->own = NULL;
 }
 
-static void on_damage(void *ctx, const char *message)
+static void on_damage(void *met, const char *message)
 {
-    (void)ctx, (void)message; /* it has been reported */
+    (void)message; /* the check of the shard reports it */
+    atomic_store((atomic_bool *)met, true);
 }
 
-/* A member of a group does not wait for a damaged file: nothing can be read from it, and soon a
- * sound one takes its place, which has the delete. Nor can it tell which fields the damaged file
- * has. So the delete may mean other series here than elsewhere, in any shard. The same holds
- * for a dropped shard that it has skipped. */
+static int on_incomplete(void *met, const char *message, struct tsm_err *err)
+{
+    (void)err;
+    on_damage(met, message);
+    return TSM_OK;
+}
+
+/* A member of a group does not wait for a damaged file: the inventory keeps the delete for it. But
+ * it cannot tell which fields that file has. So the delete may mean other series here than
+ * elsewhere, in any shard. The same holds for a dropped shard that it has skipped. */
 static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct tsm_err *err)
 {
-    static const struct tsm_damage pass = {.skip = true, .report = on_damage};
+    atomic_bool met = false;
+    const struct tsm_damage pass = {
+        .skip = true, .report = on_damage, .incomplete = on_incomplete, .ctx = &met};
+    tsm_change_set_damage(r->run, n->grouped ? &pass : NULL);
     int rc = tsm_change_remove(r->run, err);
-    bool passes = rc == TSM_ECORRUPT && n->files && n->damaged(n, false);
-    if (passes) {
-        tsm_change_set_damage(r->run, &pass);
-        rc = tsm_change_remove(r->run, err);
-    }
-    if (passes || (n->files && tsm_change_has_skipped(r->run)))
-        (void)n->damaged(n, true);
+    tsm_change_set_damage(r->run, NULL);
+    if (met || (n->grouped && tsm_change_has_skipped(r->run)))
+        tsm_files_doubt(n->files);
     return rc;
 }
 

@@ -9,10 +9,8 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/files.h"
-#include "format/tail.h"
-#include "format/tombstone.h"
-#include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum {
@@ -30,112 +28,52 @@ static void stand_back(void)
     (void)syscall(SYS_ioprio_set, THIS_THREAD, 0, IDLE);
 }
 
-static char *path_of(struct tsm_data_node *n, const struct tsm_snapshot_shard *s,
-                     const struct tsm_snapshot_file *file)
+/* An adopted file gets its digest here, once all its blocks have been read. */
+static void check_file(struct tsm_data_node *n, uint64_t shard, struct tsm_inventory *v,
+                       struct tsm_listed_file *file)
 {
-    struct tsm_buf path = {0};
-    char *dir = tsm_path_shard(n->dir, s->db, s->rp, s->shard);
-    tsm_buf_printf(&path, "%s/%.*s", dir, (int)file->name.n, file->name.p);
-    tsm_free(dir);
-    return tsm_buf_detach(&path, NULL);
-}
-
-static void check_file(struct tsm_data_node *n, const struct tsm_snapshot_shard *s,
-                       const struct tsm_snapshot_file *file)
-{
-    char *path = path_of(n, s, file);
-    if (tsm_node_is_damaged(n, path)) {
+    struct tsm_err err;
+    if (tsm_files_verify(v, file, &err) != TSM_OK) {
         atomic_fetch_add(&n->counts.damaged, 1);
-        tsm_files_damaged(n->files, s->shard, file->name);
+        tsm_files_suspect(n->files, shard);
+    } else if (!file->digest) { /* else the next round does it */
+        (void)tsm_inventory_learn(v, file, "tsm-raftd", &err);
     }
     atomic_fetch_add(&n->counts.scrubbed, 1);
-    tsm_free(path);
 }
 
 /* False: the node closes. */
-static bool check_shard(struct tsm_data_node *n, const struct tsm_snapshot_shard *s)
+static bool check_shard(struct tsm_data_node *n, const struct tsm_backup_file *s)
 {
-    for (size_t i = 0; i < s->n; i++) {
+    struct tsm_inventory v = {0};
+    char *folder = tsm_path_shard(n->dir, s->db, s->rp, s->shard);
+    bool goes_on = true;
+    if (tsm_inventory_check(n->fs, folder, &v, NULL) != TSM_OK || !v.id)
+        tsm_files_suspect(n->files, s->shard);
+    for (size_t i = 0; i < v.n && goes_on; i++) {
         int64_t began = tsm_monotonic();
-        check_file(n, s, &s->files[i]);
-        if (!tsm_job_wait(&n->scrub_thread, RESTS * (tsm_monotonic() - began)))
-            return false;
+        check_file(n, s->shard, &v, &v.files[i]);
+        goes_on = tsm_job_wait(&n->scrub_thread, RESTS * (tsm_monotonic() - began));
     }
-    return true;
+    tsm_inventory_release(&v);
+    tsm_free(folder);
+    return goes_on;
 }
 
-static bool list_all(struct tsm_data_node *n, struct tsm_snapshot *list)
-{
-    const struct tsm_meta *m;
-    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
-        return false;
-    bool all = tsm_snapshot_list(n->fs, n->dir, m, NULL, 0, list, NULL) == TSM_OK;
-    tsm_meta_unref(m);
-    return all;
-}
-
-/* All files that are there when it begins. Later ones wait for the next round. */
+/* All shards that are there when it begins. Later ones wait for the next round. */
 static bool check_all(struct tsm_data_node *n)
 {
-    struct tsm_snapshot list = {0};
-    bool all = list_all(n, &list);
-    for (size_t i = 0; i < list.n && all; i++)
-        all = check_shard(n, &list.shards[i]);
-    tsm_snapshot_release(&list);
+    const struct tsm_meta *m;
+    size_t count;
+    bool all = true;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return false;
+    struct tsm_backup_file *shards = tsm_backup_shards(m, &count);
+    for (size_t i = 0; i < count && all; i++)
+        all = check_shard(n, &shards[i]);
+    tsm_free(shards);
+    tsm_meta_unref(m);
     return all;
-}
-
-static int open_tombstones(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
-{
-    struct tsm_tombstones t = {0};
-    int rc = tsm_tombstones_read(fs, path, &t, err);
-    tsm_tombstones_release(&t);
-    return rc;
-}
-
-/* As a delete does it. What is left of an evicted file counts as the file. */
-static int open_file(const struct tsm_fs *fs, char *path, struct tsm_err *err)
-{
-    struct tsm_reader *r = NULL;
-    size_t n = strlen(path) - strlen(TSM_TAIL_SUFFIX);
-    if (strcmp(path + n, TSM_TAIL_SUFFIX) == 0)
-        path[n] = '\0';
-    int rc = tsm_reader_open(fs, path, &r, err);
-    tsm_reader_close(r);
-    return rc;
-}
-
-static bool is_unusable(struct tsm_data_node *n, const struct tsm_snapshot_shard *s,
-                        const struct tsm_snapshot_file *file)
-{
-    static const char TOMBSTONE[] = ".tombstone";
-    struct tsm_err err = {0};
-    char *path = path_of(n, s, file);
-    size_t len = strlen(path), end = strlen(TOMBSTONE);
-    int rc = len > end && strcmp(path + len - end, TOMBSTONE) == 0
-                 ? open_tombstones(n->fs, path, &err)
-                 : open_file(n->fs, path, &err);
-    if (rc == TSM_ECORRUPT)
-        tsm_node_say(n, "damage: %s", err.msg);
-    tsm_free(path);
-    return rc == TSM_ECORRUPT;
-}
-
-bool tsm_node_find_damage(struct tsm_data_node *n)
-{
-    struct tsm_snapshot list = {0};
-    bool found = false, noted = true;
-    list_all(n, &list);
-    for (size_t i = 0; i < list.n; i++)
-        for (size_t j = 0; j < list.shards[i].n; j++)
-            if (is_unusable(n, &list.shards[i], &list.shards[i].files[j])) {
-                atomic_fetch_add(&n->counts.damaged, 1);
-                noted &= tsm_files_try_damaged(n->files, list.shards[i].shard,
-                                               list.shards[i].files[j].name);
-                found = true;
-            }
-    tsm_snapshot_release(&list);
-    return found && noted;
 }
 
 void *tsm_node_scrub_main(void *arg)

@@ -12,8 +12,5 @@
 
 /* The thread; it ends when the node closes. */
 void *tsm_node_scrub_main(void *node);
-/* Looks for files that cannot be opened, as they are damaged. They are reported, and come from
- * another member. False: there is none, or this has to be tried again later. */
-bool tsm_node_find_damage(struct tsm_data_node *n);
 
 #endif

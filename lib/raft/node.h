@@ -193,6 +193,8 @@ struct tsm_raft_group_member {
 void tsm_raft_set_undone(struct tsm_raft_node *n, int64_t undone, int64_t failing);
 /* For the report, too: the disk has reached its reserve. */
 void tsm_raft_set_full(struct tsm_raft_node *n, bool full);
+/* And so many of the machine's files are damaged. */
+void tsm_raft_set_damaged(struct tsm_raft_node *n, uint64_t files);
 /* Before so many bytes are fetched from other members. TSM_ENOSPC: they would use the reserve. */
 int tsm_raft_check_room(struct tsm_raft_node *n, uint64_t bytes, struct tsm_err *err);
 /* All members as this node knows them, at most so many; how many there are. It answers at once,

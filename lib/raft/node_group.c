@@ -112,6 +112,7 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .applied = n->applied,
                                 .clock = tsm_now(),
                                 .free_bytes = atomic_load(&n->free_bytes),
+                                .damaged = atomic_load(&n->damaged),
                                 .full = tsm_raft_is_full(n),
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);
@@ -122,6 +123,11 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
         r.failing_ms = (uint64_t)((now - n->failing_since) / TSM_MSEC) + 1;
     measure_lag(n, now, &r);
     return r;
+}
+
+void tsm_raft_set_damaged(struct tsm_raft_node *n, uint64_t files)
+{
+    atomic_store(&n->damaged, files);
 }
 
 void tsm_raft_set_full(struct tsm_raft_node *n, bool full)

@@ -135,6 +135,7 @@ struct tsm_raft_node {
     bool hangs;              /* for too long */
     _Atomic uint64_t free_bytes;
     atomic_bool disk_full;
+    atomic_ullong damaged;
     struct {
         uint64_t lacks;  /* the room that an entry has needed and not found; 0: it is there */
         bool paused;     /* that entry was refused */

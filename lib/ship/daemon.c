@@ -1,9 +1,10 @@
 /*
  * ship/daemon.c: requests to the daemon that works on the directory.
  *
- * All members of a group have the files of their leader. So tsm-ship works on the leader's
+ * All members of a group have the same files. So tsm-ship works on the leader's
  * directory: one upload serves all. What it evicts or brings back there comes to the others by an
- * entry of the log (cluster/files.h).
+ * entry of the log (cluster/files.h). It goes on when a majority has that, so that no object is
+ * released which the group still needs.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -80,10 +81,18 @@ static int check_stopped(const struct tsm_fs *fs, const char *dir, struct tsm_er
 int tsm_ship_ask_group(struct tsm_ship *s, struct tsm_err *err)
 {
     struct call c = {.path = "/cluster/files",
-                     .parameters = {{"members", TSM_STR("true")}},
-                     .timeout = PATIENCE,
+                     .parameters = {{"members", TSM_STR("true")}, {"wait", TSM_STR("true")}},
+                     .timeout = READ_TIMEOUT,
                      .stop = s->to.stop};
+    int64_t until = tsm_monotonic() + COPY_TIMEOUT;
     int rc = ask(s->data, &c, err);
+    if (rc == TSM_OK && c.status == 504)
+        tsm_ship_say(s, TSM_SHIP_NOTICE, "waiting: %s", tsm_buf_cstr(&c.answer));
+    while (rc == TSM_OK && c.status == 504 && tsm_monotonic() < until) {
+        tsm_buf_reset(&c.answer);
+        c.status = 0;
+        rc = ask(s->data, &c, err);
+    }
     const char *text = tsm_buf_cstr(&c.answer);
     if (rc == TSM_OK && !c.status) {
         rc = check_stopped(s->fs, s->data, err);

@@ -43,6 +43,7 @@ int tsm_ship_fetch_file(struct tsm_ship *s, struct tsm_backup_file *f, struct ts
         return TSM_OK; /* dropped meanwhile */
     if (rc != TSM_OK)
         return rc;
+    f->state = TSM_FILE_RETURNED;
     s->totals.moved_files++;
     s->totals.moved_bytes += f->size;
     tsm_ship_say(s, TSM_SHIP_DETAIL, "fetched %s", f->path);
@@ -80,6 +81,14 @@ int tsm_ship_fetch(struct tsm_ship *s, struct tsm_err *err)
         if (tsm_ship_is_chosen(s, TSM_SHIP_FETCH, f))
             rc = tsm_ship_go_on(s, tsm_ship_fetch_file(s, f, err), err);
     }
+    rc = tsm_ship_tell_group(s, rc, err);
+    for (size_t i = 0; i < tails.n && *s->group && rc == TSM_OK; i++) {
+        const struct tsm_backup_file *f = &tails.files[i];
+        if (f->state == TSM_FILE_RETURNED && !tsm_fs_exists(s->fs, f->path) &&
+            tsm_tail_stat(s->fs, f->path, &(struct tsm_fs_stat){0}) == 0)
+            rc = tsm_err_set(err, TSM_EBUSY, "%s: the group has kept its tail: run this again",
+                             f->path);
+    }
     tsm_manifest_release(&tails);
-    return tsm_ship_tell_group(s, rc, err);
+    return rc;
 }

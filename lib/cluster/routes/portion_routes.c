@@ -4,7 +4,7 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/follower.h"
 #include "cluster/health.h"
-#include "cluster/lost_files.h"
+#include "cluster/files.h"
 #include "cluster/tap.h"
 #include "codec/block.h"
 #include "influxql/parser.h"
@@ -121,7 +121,7 @@ static int check_mounted(struct tsm_data_node *n, struct tsm_str database, const
     for (size_t i = 0; i < rp->ngroups; i++) {
         const struct tsm_shard_group *g = &rp->groups[i];
         for (size_t k = 0; k < g->nshards && !g->deleted_at && rc == TSM_OK; k++)
-            rc = tsm_node_check_files(n, database, rp->name, g->shards[k], err);
+            rc = tsm_files_check_complete(n->files, database, rp->name, g->shards[k], err);
     }
     return rc;
 }

@@ -16,21 +16,21 @@ static const char *leader_of(const struct tsm_raft_group_member *members, size_t
     return "nobody";
 }
 
-void tsm_cluster_post_files(struct tsm_request *r)
+static void tell_of_files(struct tsm_request *r)
 {
     struct tsm_data_node *n = r->ctx;
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     struct tsm_raft_status st;
-    if (!tsm_request_may_change(r) || !tsm_call_need_admin(r)) {
-        tsm_request_done(r);
-        return;
-    }
+    struct tsm_err err;
     tsm_raft_status(n->raft, &st);
+    if (n->grouped && st.leads) /* after a flush the leader lists all shards that have changed */
+        (void)tsm_node_flush(n, NULL);
     if (!n->grouped) {
         tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    } else if (st.leads && tsm_parameter(&r->url, TSM_STR("wait")).n &&
+               tsm_files_wait_for_majority(n->files, &err) != TSM_OK) {
+        tsm_request_error(r, MHD_HTTP_GATEWAY_TIMEOUT, "%s", err.msg);
     } else if (st.leads) {
-        /* After a flush the leader lists all shards that have changed. */
-        (void)tsm_node_flush(n, NULL);
         tsm_request_status(r, MHD_HTTP_OK);
         tsm_buf_printf(&r->text, "%016" PRIx64, st.cluster);
         if (tsm_parameter(&r->url, TSM_STR("members")).n)
@@ -38,10 +38,18 @@ void tsm_cluster_post_files(struct tsm_request *r)
     } else {
         size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
         count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
-        tsm_files_compare_changed(n->files); /* the lead may have moved during the run */
+        tsm_files_check_soon(n->files); /* the lead may have moved during the run */
         tsm_request_error(r, MHD_HTTP_CONFLICT, "%s leads the group", leader_of(members, count));
     }
     tsm_request_done(r);
+}
+
+void tsm_cluster_post_files(struct tsm_request *r)
+{
+    if (tsm_request_may_change(r) && tsm_call_need_admin(r))
+        tsm_request_hand_over(r, TSM_POOL_LOCAL, tell_of_files);
+    else
+        tsm_request_done(r);
 }
 
 /* Whoever may name any URL makes the node send signed requests there: so no client of the network

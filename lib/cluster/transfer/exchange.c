@@ -30,8 +30,7 @@ static char *list_of(const char *dir)
     return path;
 }
 
-/* Where a file is gathered: under its digest and size. */
-static char *path_of(const char *dir, const struct tsm_snapshot_file *f)
+char *tsm_exchange_path(const char *dir, const struct tsm_snapshot_file *f)
 {
     char *folder = folder_of(dir);
     struct tsm_buf b = {0};
@@ -83,24 +82,27 @@ static int fetch(const struct tsm_exchange *x, const struct tsm_snapshot_file *f
     return rc;
 }
 
-/* A file of this shard with the same content, under whichever name. */
+/* Takes a file of the shard if it has the content of f. Its digest may be older than damage. */
+static bool link_named(const struct tsm_exchange *x, struct tsm_str name,
+                       const struct tsm_snapshot_file *f, const char *path)
+{
+    char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
+    char *from = path_in_shard(shard, name);
+    bool linked = check_content(x->fs, from, f, NULL) == TSM_OK &&
+                  tsm_fs_link_or_copy(x->fs, from, path, NULL) == TSM_OK;
+    tsm_free(from);
+    tsm_free(shard);
+    return linked;
+}
+
+/* Under whichever name; a namesake may also be one that the own list lacks. */
 static bool link_own(const struct tsm_exchange *x, const struct tsm_snapshot_file *f,
                      const char *path)
 {
-    for (size_t i = 0; x->own && i < x->own->n; i++) {
-        const struct tsm_snapshot_file *o = &x->own->files[i];
-        if (o->digest != f->digest || o->size != f->size)
-            continue;
-        char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
-        char *from = path_in_shard(shard, o->name);
-        int rc = check_content(x->fs, from, f, NULL); /* its digest may be older than damage */
-        if (rc == TSM_OK)
-            rc = tsm_fs_link_or_copy(x->fs, from, path, NULL);
-        tsm_free(from);
-        tsm_free(shard);
-        return rc == TSM_OK;
-    }
-    return false;
+    for (size_t i = 0; x->own && i < x->own->n; i++)
+        if (x->own->files[i].digest == f->digest && x->own->files[i].size == f->size)
+            return link_named(x, x->own->files[i].name, f, path);
+    return x->own && link_named(x, f->name, f, path);
 }
 
 int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
@@ -111,8 +113,12 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
         struct tsm_fs_stat st;
         bool there;
-        char *path = path_of(x->dir, &s->files[i]);
+        char *path = tsm_exchange_path(x->dir, &s->files[i]);
         rc = tsm_fs_look(x->fs, path, &st, &there, err);
+        if (rc == TSM_OK && there && check_content(x->fs, path, &s->files[i], NULL) != TSM_OK) {
+            rc = tsm_fs_remove(x->fs, path, err);
+            there = false;
+        }
         if (rc == TSM_OK && !there && !link_own(x, &s->files[i], path))
             rc = fetch(x, &s->files[i], path, err);
         if (rc == TSM_OK)
@@ -125,50 +131,86 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
     return rc;
 }
 
-/* ---- keeping ---- */
-
-/* A TSM file, its tail and its tombstones have the same name up to the first dot. */
-static bool has_stem(const struct tsm_snapshot_shard *s, struct tsm_str name)
+static int link_gathered(const struct tsm_fs *fs, const char *dir,
+                         const struct tsm_snapshot_shard *s, const char *folder,
+                         struct tsm_err *err)
 {
-    const char *dot = memchr(name.p, '.', name.n);
-    struct tsm_str stem = tsm_str(name.p, dot ? (size_t)(dot - name.p) + 1 : name.n);
-    for (size_t i = 0; i < s->n; i++)
-        if (tsm_str_starts(s->files[i].name, stem))
-            return true;
-    return false;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
+        char *from = tsm_exchange_path(dir, &s->files[i]),
+             *to = path_in_shard(folder, s->files[i].name);
+        rc = tsm_fs_link_or_copy(fs, from, to, err);
+        tsm_free(from);
+        tsm_free(to);
+    }
+    return rc;
 }
 
-static int keep_file(const struct tsm_exchange *x, struct tsm_str name, const char *folder,
-                     struct tsm_err *err)
+int tsm_exchange_preview(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err)
 {
-    char *shard = tsm_path_shard(x->dir, x->own->db, x->own->rp, x->own->shard);
-    char *from = path_in_shard(shard, name), *to = path_in_shard(folder, name);
-    int rc = tsm_fs_make_dirs(x->fs, folder, err);
-    if (rc == TSM_OK && !tsm_fs_exists(x->fs, to))
-        rc = tsm_fs_link_or_copy(x->fs, from, to, err);
+    tsm_buf_printf(folder, "%s/raft/exchange/preview", x->dir);
+    const char *path = tsm_buf_cstr(folder);
+    int rc = tsm_fs_remove_tree(x->fs, path, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_make_dirs(x->fs, path, err);
+    return rc == TSM_OK ? link_gathered(x->fs, x->dir, x->wanted->shards, path, err) : rc;
+}
+
+int tsm_exchange_put_back(const struct tsm_exchange *x, struct tsm_err *err)
+{
+    const struct tsm_snapshot_shard *s = x->wanted->shards;
+    const struct tsm_fs *fs = x->fs;
+    char *shard = tsm_path_shard(x->dir, s->db, s->rp, s->shard),
+         *from = tsm_exchange_path(x->dir, s->files);
+    char *to = path_in_shard(shard, s->files->name), *near = tsm_path_join(shard, "restored.tmp");
+    int e, rc = tsm_data_remove_fields(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(fs, near, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_link_or_copy(fs, from, near, err);
+    if (rc == TSM_OK && (e = fs->rename(fs->ctx, near, to)) < 0)
+        rc = tsm_err_sys(err, -e, "rename %s to %s", near, to);
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_dir(fs, shard, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(fs, from, err);
+    tsm_free(near);
     tsm_free(to);
     tsm_free(from);
     tsm_free(shard);
-    return rc == TSM_OK ? tsm_fs_sync_dir(x->fs, folder, err) : rc;
+    return rc;
 }
 
-int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err)
+/* ---- keeping ---- */
+
+/* The folder is named after the contents, so a second try uses the same one. */
+int tsm_exchange_keep(const struct tsm_fs *fs, const char *dir, const char *shard,
+                      const struct tsm_name_list *names, struct tsm_buf *folder,
+                      struct tsm_err *err)
 {
-    const struct tsm_snapshot_shard *wanted = x->wanted->shards;
-    bool shrinks = x->own != NULL;
+    struct tsm_arena a = {0};
+    uint64_t sum = 0;
     int rc = TSM_OK;
-    for (size_t i = 0; i < wanted->n && shrinks; i++)
-        shrinks = has_stem(x->own, wanted->files[i].name);
-    for (size_t i = 0; shrinks && i < x->own->n && rc == TSM_OK; i++) {
-        const struct tsm_snapshot_file *f = &x->own->files[i];
-        if (has_stem(wanted, f->name))
-            continue;
-        if (!folder->len)
-            tsm_buf_printf(folder, "%s/raft/found/%" PRIu64 "-%016" PRIx64, x->dir, x->own->shard,
-                           f->digest);
-        rc = keep_file(x, f->name, tsm_buf_cstr(folder), err);
+    for (size_t i = 0; i < names->n; i++) {
+        struct tsm_listed_file f = {0};
+        if (tsm_inventory_measure(fs, tsm_arena_printf(&a, "%s/%s", shard, names->names[i]), &f,
+                                  NULL) == TSM_OK)
+            sum += f.digest;
     }
-    return rc;
+    for (size_t i = 0; i < names->n && rc == TSM_OK; i++) {
+        const char *from = tsm_arena_printf(&a, "%s/%s", shard, names->names[i]);
+        if (!tsm_fs_exists(fs, from))
+            continue;
+        if (!folder->len) {
+            tsm_buf_printf(folder, "%s/raft/found%s-%016" PRIx64, dir, strrchr(shard, '/'), sum);
+            rc = tsm_fs_make_dirs(fs, tsm_buf_cstr(folder), err);
+        }
+        const char *to = tsm_arena_printf(&a, "%s/%s", tsm_buf_cstr(folder), names->names[i]);
+        if (rc == TSM_OK && (rc = tsm_fs_link_or_copy(fs, from, to, err)) == TSM_EEXISTS)
+            rc = TSM_OK;
+    }
+    tsm_arena_release(&a);
+    return rc == TSM_OK && folder->len ? tsm_fs_sync_dir(fs, tsm_buf_cstr(folder), err) : rc;
 }
 
 /* ---- exchanging ---- */
@@ -202,15 +244,12 @@ static int replace(const struct tsm_fs *fs, const char *dir, const struct tsm_sn
         rc = tsm_snapshot_list_shard(fs, dir, s->db, s->rp, s->shard, &old, err);
     for (size_t i = 0; rc == TSM_OK && old.n && i < old.shards[0].n; i++) {
         char *path = path_in_shard(shard, old.shards[0].files[i].name);
-        rc = tsm_fs_remove(fs, path, err);
+        if (tsm_inventory_is_name(strrchr(path, '/') + 1))
+            rc = tsm_fs_remove(fs, path, err);
         tsm_free(path);
     }
-    for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
-        char *from = path_of(dir, &s->files[i]), *to = path_in_shard(shard, s->files[i].name);
-        rc = tsm_fs_link_or_copy(fs, from, to, err);
-        tsm_free(from);
-        tsm_free(to);
-    }
+    if (rc == TSM_OK)
+        rc = link_gathered(fs, dir, s, shard, err);
     if (rc == TSM_OK)
         rc = tsm_fs_sync_dir(fs, shard, err);
     if (rc == TSM_OK)

@@ -15,7 +15,7 @@
 struct tsm_exchange {
     const struct tsm_fs *fs;
     const char *dir;                      /* the data directory */
-    const struct tsm_snapshot_shard *own; /* with digests */
+    const struct tsm_snapshot_shard *own; /* with digests; may be NULL */
     const struct tsm_snapshot *wanted;    /* one shard */
     /* Gets the content of a file from another member. */
     int (*fetch)(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *to,
@@ -26,9 +26,19 @@ struct tsm_exchange {
 
 /* What was gathered by an earlier try stays. A dense file needs the guard (meta/dense_guard.h). */
 int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err);
-/* If files would go and none come in their place, the other member may have lost them. They are
- * kept in a folder below DIR/raft/found, whose path is put into the empty `folder`. */
-int tsm_exchange_keep(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err);
+/* Where a file is gathered; tsm_free. */
+char *tsm_exchange_path(const char *dir, const struct tsm_snapshot_file *f);
+/* Makes a folder in which the gathered files have their names, and puts its path into the empty
+ * `folder`. It goes with them. */
+int tsm_exchange_preview(const struct tsm_exchange *x, struct tsm_buf *folder, struct tsm_err *err);
+/* In place of tsm_exchange_run(), for a single wanted file: it replaces just its namesake. */
+int tsm_exchange_put_back(const struct tsm_exchange *x, struct tsm_err *err);
+/* Keeps these files of the folder `shard`, as far as they exist, in a folder below DIR/raft/found.
+ * Its path is put into the empty `folder`, unless there is nothing to keep. */
+struct tsm_name_list;
+int tsm_exchange_keep(const struct tsm_fs *fs, const char *dir, const char *shard,
+                      const struct tsm_name_list *names, struct tsm_buf *folder,
+                      struct tsm_err *err);
 /* The caller holds the shard still, and its locks. May be called again, with any result before. */
 int tsm_exchange_run(struct tsm_exchange *x, struct tsm_err *err);
 /* At a start, before anybody uses the shards: completes what was interrupted. */

@@ -11,8 +11,10 @@
 #include "base/bytes.h"
 #include "base/sort.h"
 #include "backup/snapshot.h"
+#include "cluster/transfer/exchange.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 /* A file is another one when anything of this differs: files of shards never change. */
@@ -45,8 +47,11 @@ static int take_content(void *ctx, const uint8_t *p, size_t n, struct tsm_err *e
 }
 
 static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint64_t copy,
-                      uint64_t number, const char *path, uint64_t size, struct tsm_err *err)
+                      uint64_t number, const char *path, const struct tsm_snapshot_file *f,
+                      struct tsm_err *err)
 {
+    uint64_t size = f->size;
+    struct tsm_listed_file got = {0};
     struct tsm_file file = {0};
     struct tsm_fs_stat st;
     char question[80];
@@ -61,6 +66,10 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     if (rc == TSM_OK && file.size != size)
         rc = tsm_err_set(err, TSM_ENOTFOUND,
                          "a file came with %" PRIu64 " bytes instead of %" PRIu64, file.size, size);
+    if (rc == TSM_OK && f->digest && (rc = tsm_file_sync(&file, err)) == TSM_OK)
+        rc = tsm_inventory_measure(fs, file.path, &got, err);
+    if (rc == TSM_OK && got.digest != f->digest)
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "a file came with another content");
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);
@@ -68,16 +77,16 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     return rc;
 }
 
-/* What the sender's checkpoint knows of this very file; 0: nothing. */
+/* 0: it is not known. A sender of 0.4.0 has it only in its checkpoint. */
 static uint64_t find_digest(const struct tsm_snapshot_shard *known,
                             const struct tsm_snapshot_file *f)
 {
-    for (size_t i = 0; i < known->n; i++) {
+    for (size_t i = 0; i < known->n && !f->digest; i++) {
         const struct tsm_snapshot_file *k = &known->files[i];
         if (tsm_str_eq(k->name, f->name) && k->size == f->size && k->mtime == f->mtime)
             return k->digest;
     }
-    return 0;
+    return f->digest;
 }
 
 /* The link is read, as the shard may change meanwhile. What fails here is fetched. */
@@ -165,7 +174,7 @@ static int fetch_all(const struct tsm_fs *fs, const char *dir, struct tsm_raft_n
     uint64_t number = 0;
     for (size_t i = 0; i < s->n; i++)
         for (size_t j = 0; j < s->shards[i].n && rc == TSM_OK; j++, number++)
-            rc = fetch_file(fs, raft, copy, number, paths[number], s->shards[i].files[j].size, err);
+            rc = fetch_file(fs, raft, copy, number, paths[number], &s->shards[i].files[j], err);
     if (rc == TSM_OK || rc == TSM_ENOSPC)
         remove_others(fs, dir, paths, n);
     for (size_t i = 0; i < n; i++)
@@ -263,7 +272,13 @@ static int make_folders_of(const struct tsm_fs *fs, const char *dir, struct tsm_
         const struct tsm_shard_group *g = &rp->groups[i];
         for (size_t j = 0; j < g->nshards && !g->deleted_at && rc == TSM_OK; j++) {
             char *folder = tsm_path_shard(dir, db, rp->name, g->shards[j]);
-            rc = tsm_fs_make_dirs(fs, folder, err);
+            struct tsm_inventory v;
+            rc = tsm_inventory_load(fs, folder, &v, err);
+            if (rc == TSM_OK && !v.id)
+                rc = tsm_inventory_replace(fs, folder, "transfer", NULL, 0, err);
+            if (rc == TSM_OK)
+                rc = tsm_fs_make_dirs(fs, folder, err);
+            tsm_inventory_release(&v);
             tsm_free(folder);
         }
     }
@@ -288,6 +303,8 @@ static int place_shard(const struct tsm_fs *fs, const char *dir, const struct ts
 {
     char *folder = tsm_path_shard(dir, s->db, s->rp, s->shard);
     int rc = tsm_data_make_shard(fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_exchange_list(fs, folder, s, err);
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
         struct tsm_buf to = {0};
         char *from = path_of(dir, s, &s->files[i]);

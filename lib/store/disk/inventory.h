@@ -171,8 +171,8 @@ int tsm_inventory_replace(const struct tsm_fs *fs, const char *folder, const cha
                           const struct tsm_listed_file *files, size_t n, struct tsm_err *err);
 /* Before a shard's files are removed for good. Needs no room on the disk. */
 int tsm_inventory_drop(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
-/* Makes durable all that v has been loaded from. */
-int tsm_inventory_sync(const struct tsm_inventory *v, struct tsm_err *err);
+/* Makes durable all that v has been loaded from. is_new: the journal's name, too. */
+int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_err *err);
 
 /* ---- crashes and other programs ---- */
 
@@ -185,6 +185,10 @@ int tsm_inventory_lock(const struct tsm_fs *fs, const char *folder, const char *
 int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char *holder,
                          void (*say)(void *ctx, const char *message), void *ctx,
                          struct tsm_err *err);
+/* After a check: whether that has anything to do. */
+bool tsm_inventory_is_unsettled(struct tsm_inventory *v);
+/* After a check: whether all digests are known, and no unrecorded edit has changed a file. */
+bool tsm_inventory_is_exact(struct tsm_inventory *v);
 /* Reads an adopted file of v, and records its digest. Takes the lock. */
 int tsm_inventory_learn(struct tsm_inventory *v, const struct tsm_listed_file *f,
                         const char *holder, struct tsm_err *err);

@@ -339,6 +339,30 @@ static int log_vanished(struct tsm_inventory *v, void (*say)(void *ctx, const ch
     return tsm_inventory_append(v, "adoption", TSM_STR(" logged"), false, err);
 }
 
+/* A flush that has failed, or is at work, has changed nothing while its file is absent. */
+static bool has_open_edit(struct tsm_inventory *v)
+{
+    for (size_t i = 0; i < v->npending; i++)
+        if (v->pending[i].verb != TSM_EDIT_FLUSH || is_there(v, v->pending[i].name))
+            return true;
+    return false;
+}
+
+bool tsm_inventory_is_exact(struct tsm_inventory *v)
+{
+    for (size_t i = 0; i < v->n; i++)
+        if (!v->files[i].digest)
+            return false;
+    return !v->adoption.len && !has_open_edit(v);
+}
+
+bool tsm_inventory_is_unsettled(struct tsm_inventory *v)
+{
+    if (!v->id)
+        return tsm_fs_exists(v->fs, v->folder);
+    return has_open_edit(v) || v->adoption.len || v->vanished.n || tsm_inventory_was_visited(v);
+}
+
 int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char *holder,
                          void (*say)(void *ctx, const char *message), void *ctx,
                          struct tsm_err *err)
@@ -350,8 +374,7 @@ int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char
     int rc = tsm_inventory_check(fs, folder, &v, err);
     if (rc == TSM_OK && !v.id) {
         rc = tsm_inventory_begin(&v, err);
-    } else if (rc == TSM_OK && (v.npending || v.adoption.len || (say && v.vanished.n) ||
-                                tsm_inventory_was_visited(&v))) {
+    } else if (rc == TSM_OK && tsm_inventory_is_unsettled(&v)) {
         tsm_inventory_release(&v);
         rc = take_lock(fs, folder, holder, 0, &lock, err);
         if (rc == TSM_OK)

@@ -231,7 +231,7 @@ int tsm_inventory_rewrite(struct tsm_inventory *v, const char *reason, struct ts
     return rc;
 }
 
-int tsm_inventory_sync(const struct tsm_inventory *v, struct tsm_err *err)
+int tsm_inventory_sync(const struct tsm_inventory *v, bool is_new, struct tsm_err *err)
 {
     enum { LEVELS = 4 }; /* policy, database, inventory, meta */
     const struct tsm_fs *fs = v->fs;
@@ -242,7 +242,7 @@ int tsm_inventory_sync(const struct tsm_inventory *v, struct tsm_err *err)
         fs->close(fs->ctx, fd);
     int rc = e ? tsm_err_sys(err, -e, "fsync %s", v->path) : TSM_OK;
     char *path = tsm_strdup(v->path);
-    for (int i = 0; i < LEVELS && rc == TSM_OK; i++) {
+    for (int i = 0; i < LEVELS && is_new && rc == TSM_OK; i++) {
         *strrchr(path, '/') = '\0';
         rc = tsm_fs_sync_dir(fs, path, err);
     }

@@ -255,6 +255,9 @@ int tsm_engine_read_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_st
 int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
                            uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
                            struct tsm_err *err);
+/* For who holds a shard: it has had other points than it will have, so the next flush must not rely
+ * on the newest times that earlier ones have seen. */
+void tsm_engine_forget_frontier(struct tsm_engine *e, const struct tsm_engine_fence *f);
 /* How the owner of the engine hears of damage that readers meet. Any thread calls these. */
 struct tsm_inventory_verdict;
 struct tsm_engine_guard {

@@ -272,6 +272,8 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
         if (rc == TSM_OK)
             rc = tsm_delete_run(run, &cause);
         tsm_engine_renew_files(e, c);
+        if (e->guard.suspect && (rc == TSM_ECORRUPT || rc == TSM_EIO))
+            e->guard.suspect(e->guard.ctx, shard);
         run->dir = run->wal = NULL;
         tsm_free(dir);
         tsm_free(wal);

@@ -50,6 +50,15 @@ static void forget_names(struct tsm_engine *e, uint64_t shard)
     tsm_turn_give(&e->turn);
 }
 
+void tsm_engine_forget_frontier(struct tsm_engine *e, const struct tsm_engine_fence *f)
+{
+    tsm_turn_take(&e->turn);
+    struct tsm_engine_shard *s = tsm_engine_known_shard(e, f->shard);
+    if (s)
+        s->flush.frontier_outdated = true;
+    tsm_turn_give(&e->turn);
+}
+
 int tsm_engine_exchange(struct tsm_engine *e, struct tsm_engine_fence *f,
                         int (*exchange)(void *ctx, const char *dir, struct tsm_err *err), void *ctx,
                         struct tsm_err *err)

@@ -15,6 +15,7 @@
 struct tsm_flush_shard {
     struct tsm_shard_files *files;
     struct tsm_frontier frontier;
+    atomic_bool frontier_outdated;
     atomic_bool dropped; /* the shard has been dropped: its points are not written */
     bool made;           /* its folder exists, durably */
     /* fields.idx has been removed: influxd would believe that it names all fields */

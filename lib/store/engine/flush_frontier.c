@@ -218,6 +218,8 @@ static int read_files(struct tsm_shard_flush *s, struct tsm_err *err)
 int tsm_flush_frontiers(struct tsm_shard_flush *s, struct tsm_err *err)
 {
     bool *damaged = &s->shard->files->damaged;
+    if (atomic_exchange(&s->shard->frontier_outdated, false))
+        tsm_frontier_drop(&s->shard->frontier);
     if (!*damaged)
         ask_table(s);
     if (!*damaged && s->nunknown > 0) {
