@@ -91,7 +91,7 @@ static int start_anew(struct tsm_repair *r, const struct tsm_inventory *old, con
         if (rc == TSM_OK) /* nothing proves that the folder is complete */
             rc = tsm_inventory_accept_loss(&v, err);
         if (rc == TSM_OK)
-            rc = tsm_inventory_sync(&v, err);
+            rc = tsm_inventory_sync(&v, true, err);
     }
     struct tsm_repaired what = {
         .path = old->path,
