@@ -61,6 +61,7 @@ static void make_unsealed(const char *path, int64_t time)
 static void make_visited_shard(void)
 {
     assert_int_equal(tsm_fs_remove_tree(fs, in_temp("data"), NULL), TSM_OK);
+    assert_int_equal(tsm_fs_remove_tree(fs, in_temp("meta"), NULL), TSM_OK);
     assert_int_equal(tsm_fs_make_dirs(fs, in_temp(SHARD), NULL), TSM_OK);
     make_unsealed(SHARD "/000000001-000000001.tsm", 1);
     make_evicted(SHARD "/000000002-000000001.tsm", 2);
