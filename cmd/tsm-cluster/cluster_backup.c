@@ -143,7 +143,7 @@ int tsm_cluster_renew(struct tsm_cluster *c, struct tsm_backup_run *r, struct ts
 static int take(struct tsm_cluster *c, struct tsm_backup_run *r, struct tsm_manifest *m,
                 struct tsm_err *err)
 {
-    struct tsm_cluster_renewal renewal;
+    struct tsm_cluster_renewal renewal = {0};
     int rc = tsm_cluster_renew(c, r, m, &renewal, err);
     tsm_cluster_unpin(c, &renewal, r->done ? &renewal.earlier : m);
     tsm_manifest_release(&renewal.earlier);
