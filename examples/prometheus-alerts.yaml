@@ -70,3 +70,17 @@ groups:
         expr: increase(tsmkit_scrub_damaged_total[1d]) > 0
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has found a damaged file"}
+      - alert: TsmkitFilesDamaged
+        expr: tsmkit_files_damaged > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $value }} files of {{ $labels.instance }} have too few intact copies"}
+      - alert: TsmkitFilesUnavailable
+        expr: tsmkit_files_unavailable > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} finds no intact copy of {{ $value }} files"}
+      - alert: TsmkitFilesHealed
+        expr: increase(tsmkit_files_healed_total[1d]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} has lost files, and restored them"}

@@ -2,6 +2,34 @@
 rule_files: [prometheus-alerts.yaml]
 evaluation_interval: 15s
 tests:
+  - name: a has lost two files for good, and b restores one within two minutes
+    interval: 1m
+    input_series:
+      - {series: 'tsmkit_files_damaged{job="j", instance="a"}', values: '0 2x9'}
+      - {series: 'tsmkit_files_unavailable{job="j", instance="a"}', values: '0 2x9'}
+      - {series: 'tsmkit_files_healed_total{job="j", instance="a"}', values: '0x10'}
+      - {series: 'tsmkit_files_damaged{job="j", instance="b"}', values: '0 1 1 0x7'}
+      - {series: 'tsmkit_files_unavailable{job="j", instance="b"}', values: '0x10'}
+      - {series: 'tsmkit_files_healed_total{job="j", instance="b"}', values: '0 0 0 1x7'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: TsmkitFilesDamaged}
+      - eval_time: 7m
+        alertname: TsmkitFilesDamaged
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a}
+            exp_annotations: {summary: "2 files of a have too few intact copies"}
+      - {eval_time: 1m, alertname: TsmkitFilesUnavailable}
+      - eval_time: 7m
+        alertname: TsmkitFilesUnavailable
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a}
+            exp_annotations: {summary: "a finds no intact copy of 2 files"}
+      - {eval_time: 1m, alertname: TsmkitFilesHealed}
+      - eval_time: 7m
+        alertname: TsmkitFilesHealed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: b}
+            exp_annotations: {summary: "b has lost files, and restored them"}
   - name: the raft CA certificate has 14 days and 5 minutes left, or there is none
     interval: 1m
     input_series:
