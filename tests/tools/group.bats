@@ -334,7 +334,7 @@ all_are_sound() {
     dd if=before of="$file" conv=notrunc status=none
     touch -r before "$file"
     wait_until all_are_sound
-    grep 'x/autogen/.*\.tsm is no longer damaged' log1
+    wait_until grep 'x/autogen/.* is no longer damaged' log1
     wait_until status_is 0 0
     [ "$(count 0) $(count 1) $(count 2)" = "1 1 1" ]
 }
@@ -374,29 +374,6 @@ all_are_sound() {
     touch -r before "$file"
     has_it() { [ "$(files 3)" = "$(cat sound)" ]; }
     wait_until has_it
-}
-
-@test "members keep a file that the leader has lost" {
-    local options=(--flush-interval 100ms --compact-interval 0s) lost
-    start 0 "${options[@]}"
-    start 1 "${options[@]}" --join "$(raft 0)"
-    start 2 "${options[@]}" --join "$(raft 0)"
-    wait_until status_is 0 0
-    ask_all 0 'CREATE DATABASE x'
-    wait_until write_point 0 7
-    wait_until flushed_to 1
-    lost=$(cd node0 && echo data/x/autogen/*/*.tsm)
-    is_kept() { # whichever member leads by now; a write to another shard brings a flush
-        for n in 0 1 2; do
-            if curl -s "$(url $n)/cluster/status" | grep -q '"leader":true,"self":true'; then
-                rm -f "node$n/$lost"
-            fi
-        done
-        write_point 0 1000000000000000000
-        grep -q 'the leader lacks files of x/autogen/' log?
-    }
-    wait_until is_kept
-    tsm-inspect export node?/raft/found/*/*.tsm | grep -x 'm value=7i 7'
 }
 
 @test "files that have changed on the leader alone are compared when it has lost the lead" {

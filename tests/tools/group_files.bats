@@ -1,0 +1,190 @@
+#!/usr/bin/env bats
+# tests/tools/group_files.bats: a group restores lost files, and no loss spreads.
+# shellcheck disable=SC2030,SC2031,SC2154,SC2317 # each test has its own pids; group.bash has the rest
+bats_require_minimum_version 1.5.0
+
+load group
+
+SHARD=data/x/autogen/1
+
+up() {
+    local n
+    for n; do
+        start "$n" --flush-interval 100ms --compact-interval 0s --scrub-interval 1s \
+            --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3
+    done
+}
+
+down() {
+    local n
+    for n; do
+        kill "${pids[n]}"
+        wait "${pids[n]}"
+    done
+}
+
+sums() {
+    (cd "node$1" && find data -name '*.tsm' -o -name '*.tombstone' | sort | xargs -r md5sum)
+}
+
+all_have() { # so many data files, and the same
+    [ "$(sums 0 | grep -c 'tsm$')" = "$1" ] && [ "$(sums 0)" = "$(sums 1)" ] && [ "$(sums 0)" = "$(sums 2)" ]
+}
+
+# Three files with the points 1, 2 and 3, whose names are in $file. Node 0 leads.
+three_files() {
+    local k
+    up 0 1 2
+    wait_until status_is 0 0
+    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    ask_all 0 'CREATE DATABASE x'
+    for k in 1 2 3; do
+        wait_until write_point 0 $k
+        wait_until all_have $k
+    done
+    mapfile -t file < <(cd node0 && ls $SHARD/*.tsm)
+}
+
+# settles_at COUNT: all members come to answer so. Before, they may only decline.
+settles_at() {
+    local n
+    answers() { got=$(count "$1") && [ -n "$got" ]; }
+    for n in 0 1 2; do
+        wait_until answers $n
+        [ "$got" = "$1" ]
+    done
+    wait_until status_is 0 0
+}
+
+has_metric() {
+    curl -s "$(url "$1")/metrics" | grep -qx "$2"
+}
+
+# The first file is gone on all members, and they know it.
+lose_all_copies() {
+    down 1 2 0
+    rm node?/"${file[0]}"
+    up 0 1 2
+    wait_until status_is 0 3
+    wait_until has_metric 1 'tsmkit_files_damaged 1'
+}
+
+@test "leader and followers get back a file, a shard's folder and all of data, unasked" {
+    three_files
+    sums 0 >intact
+    rm "node0/${file[0]}"
+    wait_until all_have 3
+    wait_until has_metric 0 'tsmkit_files_healed_total 1'
+    mv node1/$SHARD lost1
+    mv node2/data lost2
+    wait_until all_have 3
+    settles_at 3
+    sums 0 | diff intact -
+    grep "damage: node0/${file[0]}" log0
+    run ! ls -d node?/raft/found
+}
+
+@test "each member has lost another file, and a delete comes before the last one is back" {
+    three_files
+    down 1 2 0
+    rm node{0,1}/"${file[0]}" "node1/${file[1]}" "node2/${file[2]}"
+    up 0 1
+    wait_until write_point 0 4
+    ask_all 0 'DELETE FROM m WHERE time = 1' | grep -v error
+    [ "$(curl -s -o body -w '%{http_code}' "$(url 0)/query?db=x&q=SELECT+*+FROM+m")" = 503 ]
+    grep 'is damaged here' body
+    up 2
+    settles_at 3
+}
+
+@test "lost tombstones bring no point back" {
+    three_files
+    curl -sf --data-binary $'m value=4i 4\nm value=5i 5' "$(url 0)/write?db=x"
+    wait_until all_have 4
+    ask_all 0 'DELETE FROM m WHERE time = 5' | grep -v error
+    settles_at 4
+    down 1 2 0
+    rm node0/$SHARD/*.tombstone
+    truncate -s 4 node1/$SHARD/*.tombstone
+    up 0 1 2
+    settles_at 4
+}
+
+@test "without any copy the group is degraded, until one member gets the file from a backup" {
+    three_files
+    tsm-cluster -d node0 backup backup
+    lose_all_copies
+    wait_until has_metric 1 'tsmkit_files_unavailable 1'
+    has_metric 0 "tsmkit_member_damaged_files{.*$(raft 1).*} 1"
+    wait_until status_is 0 3
+    [ "$(grep -c 'has damaged files' table)" = 3 ]
+    curl -s "$(url 1)/health" | grep "${file[0]}.*--from"
+    wait_until write_point 0 4
+    tsm-inspect repair --from backup node1
+    settles_at 4
+    has_metric 1 'tsmkit_files_unavailable 0'
+}
+
+@test "a loss that is accepted on one member holds for all" {
+    three_files
+    lose_all_copies
+    run -5 tsm-inspect repair --accept-loss node2
+    settles_at 2
+}
+
+@test "an accepted loss does not count while an absent member has the file" {
+    three_files
+    down 1 2 0
+    rm node{0,1}/"${file[0]}"
+    run -5 tsm-inspect repair --accept-loss node0
+    up 0 1
+    wait_until write_point 0 4
+    wait_until has_metric 1 'tsmkit_files_unavailable 1'
+    up 2
+    settles_at 4
+}
+
+@test "a file that is copied to the leader is kept aside, and not served" {
+    three_files
+    echo 'm value=9i 9' | tsm-ingest -d other -b x
+    cp other/$SHARD/*.tsm stranger
+    mv stranger node0/$SHARD/000000009-000000001.tsm
+    wait_until grep 'are kept in' log0
+    settles_at 3
+    tsm-inspect export node0/raft/found/*/*.tsm | grep -x 'm value=9i 9'
+}
+
+@test "two members that have lost a file and their inventory do not outvote the third" {
+    three_files
+    down 1 2 0
+    rm -r node{0,1}/{"${file[0]}",meta/inventory}
+    up 0 1
+    wait_until write_point 0 4
+    up 2
+    settles_at 4
+}
+
+@test "members that are killed and compact raise no alarm" {
+    three_files
+    for n in 0 1 2; do
+        wait_until write_point $n $((4 + n))
+        crash $n
+        up $n
+        settles_at $((4 + n))
+    done
+    tsm-compact -d node0 --cold 0s
+    settles_at 6
+    run ! grep -E 'damage|are kept in' log?
+}
+
+@test "upgrade: a file that one member has lost under the last release comes back" {
+    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip "the last release is not built"
+    PATH=$BUILD/torture/last:$PATH three_files
+    down 1 2 0
+    rm "node0/${file[0]}"
+    up 0 1 2
+    wait_until status_is 0 0
+    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    wait_until all_have 3
+    settles_at 3
+}
