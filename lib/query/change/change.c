@@ -224,10 +224,13 @@ int tsm_change_carry_out(const struct tsm_change_place *place, const struct tsm_
         tsm_err_wrap(err, rc, "error parsing query");
     } else if (ast.nstatements != 1 || !tsm_statement_changes(&ast.statements[0])) {
         rc = tsm_err_set(err, TSM_EQUERY, "a change is one statement that changes something");
+    } else if (tsm_statement_deletes(&ast.statements[0])) {
+        struct tsm_buf encoded = {0};
+        tsm_change_encode(c, &encoded);
+        rc = tsm_delete_statement(place, &ast.statements[0], c, tsm_buf_view(&encoded), err);
+        tsm_buf_release(&encoded);
     } else {
-        const struct tsm_statement *st = &ast.statements[0];
-        rc = tsm_statement_deletes(st) ? tsm_delete_statement(place, st, c, err)
-                                       : tsm_ddl_run(place, st, c, err);
+        rc = tsm_ddl_run(place, &ast.statements[0], c, err);
     }
     tsm_ast_release(&ast);
     return rc;

@@ -54,6 +54,6 @@ int tsm_map_change_run(const struct tsm_change_place *place, const struct tsm_ch
                        struct tsm_err *err);
 /* delete.c: DELETE, DROP SERIES, DROP FIELD and DROP MEASUREMENT. */
 int tsm_delete_statement(const struct tsm_change_place *place, const struct tsm_statement *st,
-                         const struct tsm_change *c, struct tsm_err *err);
+                         const struct tsm_change *c, struct tsm_str encoded, struct tsm_err *err);
 
 #endif

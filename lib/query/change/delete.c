@@ -42,6 +42,7 @@ struct target {
 struct deletion {
     const struct tsm_change_place *place;
     const struct tsm_change *change;
+    struct tsm_str encoded; /* the change, for files that miss it */
     const struct tsm_meta *meta;
     const struct tsm_source *sources;
     size_t nsources;
@@ -332,13 +333,10 @@ static int delete_from(struct deletion *d, const struct target *t)
         .wanted = wanted,
         .times = d->change->rows.n ? listed_times : NULL,
         .ctx = d,
+        .statement = d->encoded,
     };
-    struct tsm_buf statement = {0};
-    tsm_change_encode(d->change, &statement);
-    run.statement = tsm_buf_view(&statement);
     start_target(d, t);
     int rc = d->place->delete (d->place->ctx, d->change->database, t->rp, t->id, &run, d->err);
-    tsm_buf_release(&statement);
     /* The compaction that would make room for more tombstones waits for this delete. */
     bool full = rc == TSM_ELIMIT && run.times;
     return full || (rc == TSM_OK && d->rc != TSM_OK) ? refuse(d) : rc;
@@ -424,10 +422,11 @@ static int run(struct deletion *d, const struct tsm_statement *st)
 }
 
 int tsm_delete_statement(const struct tsm_change_place *place, const struct tsm_statement *st,
-                         const struct tsm_change *c, struct tsm_err *err)
+                         const struct tsm_change *c, struct tsm_str encoded, struct tsm_err *err)
 {
     struct tsm_err local = {0};
-    struct deletion d = {.place = place, .change = c, .err = err ? err : &local};
+    struct deletion d = {
+        .place = place, .change = c, .encoded = encoded, .err = err ? err : &local};
     int rc = run(&d, st);
     for (size_t i = 0; i < d.ntargets; i++)
         tsm_free(d.targets[i].fields);
