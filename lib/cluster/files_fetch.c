@@ -133,6 +133,36 @@ int tsm_files_fetch(void *source, const struct tsm_snapshot_file *file, struct t
 
 /* ---- healing --------------------------------------------------------------------------------- */
 
+#define MEMBERS_FIRST (3 * TSM_SEC) /* before the pool is asked, which may be slow or cost money */
+
+struct healing {
+    struct tsm_files_source source;
+    struct tsm_files_item *item;
+    bool asks_pool;
+};
+
+static int fetch_anywhere(void *ctx, const struct tsm_snapshot_file *file, struct tsm_file *to,
+                          struct tsm_err *err)
+{
+    struct healing *h = ctx;
+    struct fetching g = {h->source.files, to};
+    const struct tsm_backup_file object = {.db = tsm_str_of(h->item->db),
+                                           .rp = tsm_str_of(h->item->rp),
+                                           .shard = h->item->shard,
+                                           .name = file->name.p,
+                                           .size = file->size,
+                                           .digest = file->digest};
+    int rc = tsm_files_fetch(&h->source, file, to, err);
+    if ((rc != TSM_ENOTFOUND && rc != TSM_EIO) || to->size || !h->asks_pool ||
+        tsm_file_kind(object.name) == TSM_KIND_TAIL)
+        return rc;
+    rc = tsm_files_read_pool(g.files->node, &object, take_content, &g, err);
+    /* A pool that hangs must not hold up the other files. */
+    h->asks_pool = rc == TSM_OK || rc == TSM_ENOTFOUND;
+    h->item->pool_at = tsm_monotonic() + TSM_MINUTE;
+    return rc;
+}
+
 /* No fence is needed, as the bytes are the listed ones. A flush or a delete that fails at the
  * damaged file would hold up a fence. */
 static int put_back(struct tsm_files *f, const struct tsm_files_item *item,
@@ -157,10 +187,10 @@ static int put_back(struct tsm_files *f, const struct tsm_files_item *item,
     return rc;
 }
 
-static int restore_file(struct tsm_files *f, struct tsm_files_item *item,
-                        const struct tsm_listed_file *file, struct tsm_err *err)
+static int restore_file(struct healing *h, const struct tsm_listed_file *file, struct tsm_err *err)
 {
-    struct tsm_files_source source = {f, item->shard};
+    struct tsm_files *f = h->source.files;
+    struct tsm_files_item *item = h->item;
     struct tsm_snapshot_file one = {
         .name = tsm_str_of(file->name), .size = file->size, .digest = file->digest};
     struct tsm_snapshot_shard shard = {.db = tsm_str_of(item->db),
@@ -172,8 +202,8 @@ static int restore_file(struct tsm_files *f, struct tsm_files_item *item,
     const struct tsm_exchange x = {.fs = f->node->fs,
                                    .dir = f->node->dir,
                                    .wanted = &wanted,
-                                   .fetch = tsm_files_fetch,
-                                   .ctx = &source};
+                                   .fetch = fetch_anywhere,
+                                   .ctx = h};
     int rc = tsm_exchange_gather(&x, err);
     if (rc == TSM_OK)
         rc = put_back(f, item, &x, file, err);
@@ -188,10 +218,13 @@ static void restore_all(struct tsm_files *f, struct tsm_files_item *item,
                         const struct tsm_inventory *v)
 {
     struct tsm_err err;
+    int64_t now = tsm_monotonic();
+    struct healing h = {
+        {f, item->shard}, item, now >= item->pool_at && now - item->damaged_since > MEMBERS_FIRST};
     for (size_t i = 0; i < v->n && tsm_files_has_peers(f) && !tsm_files_is_closing(f); i++) {
         const struct tsm_listed_file *file = &v->files[i];
         if (file->digest && file->state != TSM_LISTED_INTACT && file->state != TSM_LISTED_STALE)
-            tsm_files_note_result(f, item, restore_file(f, item, file, &err), &err);
+            tsm_files_note_result(f, item, restore_file(&h, file, &err), &err);
     }
     int rc = tsm_missed_deletes_apply(v->fs, item->folder, item->shard, TSM_FILES_HOLDER, &err);
     tsm_files_note_result(f, item, rc, &err);

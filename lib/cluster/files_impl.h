@@ -16,6 +16,7 @@
 #include "base/job.h"
 #include "cluster/files.h"
 #include "cluster/transfer/exchange.h"
+#include "pool/pool.h"
 #include "store/disk/inventory.h"
 
 #define TSM_FILES_HOLDER "tsm-raftd" /* of a shard's locks */
@@ -65,6 +66,7 @@ struct tsm_files_item {
     struct tsm_names corrupt; /* files whose content was found to be damaged */
     char *finding;            /* about the first of them */
     int64_t say_at, read_at;  /* monotonic: not before */
+    int64_t pool_at;          /* the same, for asking the pool */
     int64_t polled_since;     /* monotonic: the leader waits for better offers; 0: it does not */
     unsigned failures;        /* in a row, to read the own inventory */
     uint64_t counted;         /* hash of the files that have these points: */
@@ -219,5 +221,11 @@ int tsm_files_keep_unlisted(struct tsm_files *f, const struct tsm_files_item *it
 bool tsm_files_tell(struct tsm_files *f, const struct tsm_files_cut *cut);
 bool tsm_files_answer_tails(struct tsm_files *f, struct tsm_str question,
                             struct tsm_raft_answer *answer);
+
+/* ---- files_pool.c ---- */
+
+/* Gives the file's object to take(), unchecked. TSM_ENOTFOUND: there is none, or no pool. */
+int tsm_files_read_pool(const struct tsm_data_node *n, const struct tsm_backup_file *file,
+                        tsm_pool_take_fn *take, void *ctx, struct tsm_err *err);
 
 #endif

@@ -125,6 +125,22 @@ lose_all_copies() {
     has_metric 1 'tsmkit_files_unavailable 0'
 }
 
+@test "a file that all members have lost comes from the pool of their evicted files" {
+    three_files
+    ask_all 0 'CREATE DATABASE old'
+    seq 20000 | awk '{print "m v=" rand(), $1}' | curl -sf --data-binary @- "$(url 0)/write?db=old"
+    wait_until all_have 4
+    tsm-compact -d node0 --cold 0s
+    mkdir pool
+    tsm-ship -d node0 --to "file://$PWD/pool" --backup all
+    tsm-ship -d node0 --to "file://$PWD/pool" --evict --older-than 0s # the small file stays
+    wait_until all_have 1
+    down 1 2 0
+    rm node?/$SHARD/*.tsm
+    up 0 1 2
+    settles_at 3
+}
+
 @test "a loss that is accepted on one member holds for all" {
     three_files
     lose_all_copies
