@@ -13,6 +13,7 @@
 #include "cluster/folders.h"
 #include "cluster/transfer/exchange.h"
 #include "cluster/ingress.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 5, DEFAULT_QUERY_MB = 512 };
@@ -134,6 +135,19 @@ static int reconcile(void *folders, struct tsm_err *err)
     return tsm_folders_reconcile(folders, err);
 }
 
+/* One shard must not keep a member from starting. */
+static int finish_exchange(struct tsm_data_node *n, bool grouped, struct tsm_err *err)
+{
+    struct tsm_err why;
+    int rc = tsm_exchange_finish(n->fs, n->dir, &why);
+    if (rc == TSM_OK)
+        return TSM_OK;
+    if (!grouped || !tsm_inventory_is_replicated(n->fs, n->dir))
+        return tsm_err_set(err, rc, "%s", why.msg);
+    tsm_node_say(n, "warning: an interrupted exchange of files is given up: %s", why.msg);
+    return tsm_exchange_abandon(n->fs, n->dir, err);
+}
+
 int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err)
 {
@@ -158,7 +172,7 @@ int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_opt
     if (rc == TSM_OK)
         tsm_node_set_level(n, atomic_load(&n->level));
     if (rc == TSM_OK)
-        rc = tsm_exchange_finish(n->fs, n->dir, err);
+        rc = finish_exchange(n, folders.grouped, err);
     if (rc == TSM_OK)
         tsm_room_init(&n->room, n->fs, n->dir, opt->reserve, write_room, n);
     return rc;

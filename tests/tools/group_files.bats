@@ -180,6 +180,17 @@ lose_all_copies() {
     settles_at 4
 }
 
+@test "a member starts although an interrupted exchange of files cannot be completed" {
+    three_files
+    crash 1
+    mkdir -p node1/raft/exchange
+    echo damaged >node1/raft/exchange/list
+    rm node1/$SHARD/*.tsm
+    up 1
+    settles_at 3
+    grep 'exchange of files is given up' log1
+}
+
 @test "members that are killed and compact raise no alarm" {
     three_files
     for n in 0 1 2; do

@@ -131,6 +131,15 @@ int tsm_exchange_gather(const struct tsm_exchange *x, struct tsm_err *err)
     return rc;
 }
 
+int tsm_exchange_place(const struct tsm_fs *fs, const char *from, const char *to,
+                       struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    bool there;
+    int rc = tsm_fs_look(fs, from, &st, &there, err);
+    return rc == TSM_OK && there ? tsm_fs_link_or_copy(fs, from, to, err) : rc;
+}
+
 static int link_gathered(const struct tsm_fs *fs, const char *dir,
                          const struct tsm_snapshot_shard *s, const char *folder,
                          struct tsm_err *err)
@@ -139,7 +148,7 @@ static int link_gathered(const struct tsm_fs *fs, const char *dir,
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
         char *from = tsm_exchange_path(dir, &s->files[i]),
              *to = path_in_shard(folder, s->files[i].name);
-        rc = tsm_fs_link_or_copy(fs, from, to, err);
+        rc = tsm_exchange_place(fs, from, to, err);
         tsm_free(from);
         tsm_free(to);
     }
@@ -289,6 +298,16 @@ int tsm_exchange_run(struct tsm_exchange *x, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = clean_up(x->fs, x->dir, err);
     tsm_buf_release(&bytes);
+    tsm_free(list);
+    return rc;
+}
+
+int tsm_exchange_abandon(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    char *list = list_of(dir);
+    int rc = tsm_fs_remove(fs, list, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_parent(fs, list, err);
     tsm_free(list);
     return rc;
 }

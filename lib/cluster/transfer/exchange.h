@@ -43,6 +43,12 @@ int tsm_exchange_keep(const struct tsm_fs *fs, const char *dir, const char *shar
 int tsm_exchange_run(struct tsm_exchange *x, struct tsm_err *err);
 /* At a start, before anybody uses the shards: completes what was interrupted. */
 int tsm_exchange_finish(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* If that fails. The inventory changes before any file, so the shard is whole or shows as damaged. */
+int tsm_exchange_abandon(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
+/* Links a fetched file into a shard whose inventory lists it already. If the disk has lost it since,
+ * that is no error: it is fetched again, as any missing file. */
+int tsm_exchange_place(const struct tsm_fs *fs, const char *from, const char *to,
+                       struct tsm_err *err);
 /* Makes the files of s the inventory of the shard in this folder. */
 int tsm_exchange_list(const struct tsm_fs *fs, const char *folder,
                       const struct tsm_snapshot_shard *s, struct tsm_err *err);

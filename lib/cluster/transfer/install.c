@@ -309,7 +309,7 @@ static int place_shard(const struct tsm_fs *fs, const char *dir, const struct ts
         struct tsm_buf to = {0};
         char *from = path_of(dir, s, &s->files[i]);
         tsm_buf_printf(&to, "%s/%.*s", folder, (int)s->files[i].name.n, s->files[i].name.p);
-        rc = tsm_fs_link_or_copy(fs, from, tsm_buf_cstr(&to), err);
+        rc = tsm_exchange_place(fs, from, tsm_buf_cstr(&to), err);
         tsm_buf_release(&to);
         tsm_free(from);
     }
