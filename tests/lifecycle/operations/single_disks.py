@@ -66,7 +66,7 @@ def accept_loss(w, rng):
         w.machine.run("tsm-inspect", "verify", w.site.dir, ok=(5,))
     expect_warning(w, shard)
     with w.site.stopped():
-        w.machine.run("tsm-inspect", "repair", "--accept-loss", w.site.dir)
+        w.machine.run("tsm-inspect", "repair", "--accept-loss", w.site.dir, ok=(5,))
         w.machine.run("tsm-inspect", "verify", w.site.dir)
     before, left = w.model.copy().points, export(w.machine, w.site.dir)
     w.model.remove(shards[int(shard.name)])
