@@ -159,7 +159,7 @@ int tsm_tail_map(const struct tsm_fs *fs, const char *tsm_path, struct tsm_map_f
                  bool *is_tail, struct tsm_err *err)
 {
     struct tsm_err gone;
-    int rc = tsm_map_open(fs, tsm_path, m, &gone);
+    int rc = tsm_fs_blame(fs, tsm_path, tsm_map_open(fs, tsm_path, m, &gone), &gone);
     *is_tail = false;
     if (rc != TSM_ENOTFOUND) {
         if (rc != TSM_OK && err)
@@ -169,7 +169,7 @@ int tsm_tail_map(const struct tsm_fs *fs, const char *tsm_path, struct tsm_map_f
     for (int i = 1; i < LOOKS && rc == TSM_ENOTFOUND; i++) {
         *is_tail = i % 2;
         char *path = *is_tail ? tsm_tail_path(tsm_path) : tsm_strdup(tsm_path);
-        rc = tsm_map_open(fs, path, m, err);
+        rc = tsm_fs_blame(fs, path, tsm_map_open(fs, path, m, err), err);
         tsm_free(path);
     }
     if (rc == TSM_ENOTFOUND && err)

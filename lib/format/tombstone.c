@@ -325,7 +325,7 @@ int tsm_tombstones_decode(const char *path, const uint8_t *p, size_t len,
 int tsm_tombstones_bytes(const struct tsm_fs *fs, const char *path, struct tsm_buf *file,
                          struct tsm_err *err)
 {
-    return tsm_fs_read_file(fs, path, MAX_FILE_SIZE, file, err);
+    return tsm_fs_blame(fs, path, tsm_fs_read_file(fs, path, MAX_FILE_SIZE, file, err), err);
 }
 
 int tsm_tombstones_read(const struct tsm_fs *fs, const char *path, struct tsm_tombstones *t,

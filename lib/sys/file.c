@@ -271,6 +271,23 @@ static bool is_bad_sector(const struct tsm_fs *fs, int fd, off_t offset)
     return fs->pread(fs->ctx, fd, &byte, 1, offset) == -EIO && fs->fstat(fs->ctx, fd, &st) == 0;
 }
 
+int tsm_fs_blame(const struct tsm_fs *fs, const char *path, int rc, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    const char *slash = strrchr(path, '/');
+    if (rc != TSM_EIO || !slash)
+        return rc;
+    char *folder = tsm_strndup(path, (size_t)(slash - path) + 1);
+    int fd = fs->open(fs->ctx, path, O_RDONLY | O_NONBLOCK, 0);
+    bool bad = fd >= 0 ? is_bad_sector(fs, fd, 0)
+                       : (fd == -EIO || fd == -EUCLEAN || fd == -EBADMSG) &&
+                             fs->stat(fs->ctx, folder, &st) == 0;
+    if (fd >= 0)
+        fs->close(fs->ctx, fd);
+    tsm_free(folder);
+    return bad ? tsm_err_set(err, TSM_ECORRUPT, "%s: " TSM_UNREADABLE, path) : rc;
+}
+
 int tsm_fs_read_file(const struct tsm_fs *fs, const char *path, size_t limit, struct tsm_buf *out,
                      struct tsm_err *err)
 {

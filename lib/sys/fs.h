@@ -145,6 +145,9 @@ struct tsm_map_file {
 };
 
 #define TSM_UNREADABLE "input/output error" /* ends the message about a bad sector */
+/* rc is the result of opening a file. TSM_EIO becomes TSM_ECORRUPT if this file is at fault, and
+ * neither the moment nor the whole disk. */
+int tsm_fs_blame(const struct tsm_fs *fs, const char *path, int rc, struct tsm_err *err);
 
 int tsm_map_open(const struct tsm_fs *fs, const char *path, struct tsm_map_file *m,
                  struct tsm_err *err);
