@@ -34,6 +34,7 @@ struct tsm_raft_offer {
     unsigned outdated;    /* times that the first checkpoint of a group came too late */
     bool declines;        /* the leader has yet to hear of that */
     unsigned no_room;     /* tries in a row for which the disk had no room */
+    unsigned refused;     /* or the leader gave no files */
 };
 
 /* For who wants to read what is acknowledged by now; see raft/node_read.c. */

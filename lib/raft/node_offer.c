@@ -117,7 +117,7 @@ static int take(struct tsm_raft_node *n, struct tsm_err *err)
 /* Each try makes the leader pin all its files, so a full member tries less and less often. */
 static void wait_to_retry(struct tsm_raft_node *n)
 {
-    int64_t ms = RETRY_MS * (1 + (int64_t)n->offer.no_room / 2), left;
+    int64_t ms = RETRY_MS * (1 + (int64_t)(n->offer.no_room / 2 + n->offer.refused / 8)), left;
     int64_t until = tsm_monotonic() + (ms < RETRY_MOST_MS ? ms : RETRY_MOST_MS) * TSM_MSEC;
     while (!n->leaving && (left = until - tsm_monotonic()) > 0)
         tsm_cond_wait_for(&n->entries, &n->mutex, left);
@@ -138,6 +138,9 @@ void tsm_raft_offer_take(struct tsm_raft_node *n)
     pthread_mutex_lock(&n->mutex);
     n->offer.declines = outdated;
     n->offer.no_room = rc == TSM_ENOSPC ? n->offer.no_room + 1 : 0;
+    n->offer.refused = rc == TSM_ENOTFOUND && !outdated ? n->offer.refused + 1 : 0;
+    if (n->offer.refused > OUTDATED_MOST) /* the leader has damaged files, and says so in its log */
+        wait_to_retry(n);
     if (rc == TSM_OK)
         n->offer.state = TSM_OFFER_TAKEN;
     else if (rc == TSM_ENOTFOUND)
