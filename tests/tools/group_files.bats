@@ -10,7 +10,7 @@ SHARD=data/x/autogen/1
 up() {
     local n
     for n; do
-        start "$n" --flush-interval 100ms --compact-interval 0s --scrub-interval 1s \
+        start "$n" --flush-interval 100ms --compact-interval 0s --scrub-interval "${scrub:-1s}" \
             --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3
     done
 }
@@ -28,7 +28,7 @@ sums() {
 }
 
 all_have() { # so many data files, and the same
-    [ "$(sums 0 | grep -c 'tsm$')" = "$1" ] && [ "$(sums 0)" = "$(sums 1)" ] && [ "$(sums 0)" = "$(sums 2)" ]
+    [[ $(sums 0 | grep -c 'tsm$') =~ ^$1$ ]] && [ "$(sums 0)" = "$(sums 1)" ] && [ "$(sums 0)" = "$(sums 2)" ]
 }
 
 # Three files with the points 1, 2 and 3, whose names are in $file. Node 0 leads.
@@ -168,6 +168,28 @@ lose_all_copies() {
     wait_until grep 'are kept in' log0
     settles_at 3
     tsm-inspect export node0/raft/found/*/*.tsm | grep -x 'm value=9i 9'
+}
+
+@test "another valid file in the place of the leader's spreads by no compaction or delete" {
+    scrub=0s three_files
+    swap() { # unnoticed: size and time stay
+        touch -r "node0/$2" before
+        cp "node0/$1" "node0/$2"
+        touch -r before "node0/$2"
+    }
+    swap "${file[2]}" "${file[1]}"
+    ask_all 0 'DELETE FROM m WHERE time = 3' | grep -v error
+    wait_until all_have 2
+    settles_at 2
+    cp "node0/${file[0]}" "node0/${file[1]}"
+    down 0
+    scrub=0s up 0
+    settles_at 2
+    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    swap "${file[0]}" "${file[1]}"
+    run tsm-compact -d node0 --cold 0s
+    wait_until all_have '[12]'
+    settles_at 2
 }
 
 @test "two members that have lost a file and their inventory do not outvote the third" {

@@ -75,9 +75,10 @@ warned() {
     rm "$first"
     missed "$first"
     (cd "$shard" && run -5 tsm-inspect verify .)
-    before=$(state)
     run -5 tsm-inspect repair data
     [[ $output == *--from*--accept-loss*'not repaired'* ]]
+    missed "$first"
+    before=$(state)
     run -5 tsm-inspect repair -n --accept-loss data
     run -1 tsm-inspect repair --from nowhere --accept-loss data
     [ "$(state)" = "$before" ]
@@ -200,6 +201,26 @@ warned() {
     [[ $output == *"continuous query c on db: warning: incomplete shard"* ]]
 }
 
+@test "a compaction takes no file that has another digest" {
+    echo 'm v=1 1' | tsm-ingest -q -d data -b db
+    echo 'm v=1 2' | tsm-ingest -q -d data -b db
+    cp "$second" "$first"
+    run -5 tsm-compact -d data --cold 0s
+    [[ $output == *"$first: the file has changed"* ]]
+    run -5 tsm-inspect verify data
+}
+
+@test "a delete goes on beside lost tombstones, and is applied when they are back" {
+    two_files
+    query 'DELETE FROM m WHERE time < 100s'
+    mv "${first%tsm}tombstone" kept
+    query 'DELETE FROM m WHERE time >= 900000000000 AND time < 1100000000000'
+    run -5 tsm-inspect verify data
+    mv kept "${first%tsm}tombstone"
+    tsm-inspect repair data
+    whole 1700
+}
+
 @test "a daemon warns until a repair beside it has ended" {
     two_files
     tsm-cluster -q -d data backup saved
@@ -271,6 +292,38 @@ warned() {
     files=("$shard"/*.tsm)
     rm "${files[0]}"
     missed "${files[0]}"
+}
+
+@test "others: influxd makes no known loss forgotten" {
+    two_files
+    rm "$first"
+    run -5 tsm-inspect repair data
+    start_influxd
+    send_to_file 'm v=1 5000'
+    stop_server
+    missed "$first"
+}
+
+@test "others: influxd empties a shard" {
+    two_files
+    start_influxd
+    statement 'DROP MEASUREMENT m'
+    wait_until test ! -e "$first"
+    stop_server
+    tsm-inspect verify data
+}
+
+@test "repair: an old copy of a shard's folder brings no deleted point back" {
+    two_files
+    cp -r "$shard" old
+    query 'DELETE FROM m WHERE time < 100s'
+    tsm-compact -q -d data --cold 0s
+    cp -a data copy
+    rm -r "$shard"
+    mv old "$shard"
+    ingest 2000
+    tsm-inspect repair --from copy data
+    whole 2900
 }
 
 @test "others: the last release drops, compacts and evicts" {

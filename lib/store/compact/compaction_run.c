@@ -211,6 +211,20 @@ static int check_guard(const struct job *j, struct tsm_err *err)
                                           : TSM_OK;
 }
 
+/* Checksums do not cover influxd's index, nor show that a file is another one. */
+static int check_digests(const struct job *j, struct tsm_err *err)
+{
+    struct tsm_inventory v;
+    int rc = tsm_inventory_check(j->run->fs, j->run->dir, &v, err);
+    for (size_t i = 0; i < j->c->ninputs && rc == TSM_OK; i++) {
+        struct tsm_listed_file *f = tsm_inventory_find(&v, strrchr(j->paths[i], '/') + 1);
+        if (f && f->digest)
+            rc = tsm_inventory_read_file(&v, f, err);
+    }
+    tsm_inventory_release(&v);
+    return rc;
+}
+
 static int run_merge(struct job *j, struct tsm_err *err)
 {
     const struct tsm_compaction_run *run = j->run;
@@ -244,6 +258,8 @@ static int run_merge(struct job *j, struct tsm_err *err)
     rc = tsm_shard_check(j->inputs, tsm_merge_write(&j->merge, err), err);
     for (size_t i = 0; i < j->fences.n; i++)
         rc = tsm_reader_check(j->fences.files[i], rc, err);
+    if (rc == TSM_OK)
+        rc = check_digests(j, err);
     if (rc == TSM_OK)
         rc = check_guard(j, err);
     if (rc == TSM_OK)
@@ -321,6 +337,8 @@ static int run_drop(struct job *j, struct tsm_err *err)
     struct tsm_lock lock = {0};
     for (size_t i = 0; i < j->c->ninputs && rc == TSM_OK; i++)
         rc = check_dead(j, j->paths[i], &points, err);
+    if (rc == TSM_OK)
+        rc = check_digests(j, err);
     if (rc == TSM_OK)
         rc = tsm_compaction_lock_deletes(j->run, &lock, err);
     if (rc == TSM_OK)

@@ -47,6 +47,16 @@ bool tsm_inventory_is_name(const char *name)
            tsm_file_name_parse(tsm_str_of(name), ending, &parsed);
 }
 
+bool tsm_inventory_may_descend(const struct tsm_listed_file *f, const char *name)
+{
+    struct tsm_file_name made, old;
+    return !tsm_inventory_is_tombstone(f->name) &&
+           tsm_file_name_parse(tsm_str_of(f->name), strchr(f->name, '.'), &made) &&
+           tsm_file_name_parse(tsm_str_of(name), strchr(name, '.'), &old) &&
+           old.level < made.level &&
+           (old.generation <= made.generation || old.generation >= TSM_FIRST_LATE_GENERATION);
+}
+
 const char *tsm_inventory_sibling(struct tsm_inventory *v, const char *name, const char *ending)
 {
     return tsm_arena_printf(&v->arena, "%.*s%s", (int)strcspn(name, "."), name, ending);
@@ -208,6 +218,10 @@ static void apply_to_file(struct tsm_inventory *v, struct tsm_str verb, struct t
         unlist_file(v, f.name);
     } else if (is(verb, "cancel")) {
         end_pending(v, f.name);
+    } else if (is(verb, "damaged") || is(verb, "intact")) {
+        struct tsm_listed_file *listed = tsm_inventory_find(v, f.name);
+        if (listed)
+            listed->noted = is(verb, "damaged");
     } else if (is(verb, "vanished")) {
         tsm_name_list_add(&v->vanished, f.name);
     } else if (is(verb, "applied")) {
@@ -257,8 +271,11 @@ void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v)
 {
     tsm_buf_printf(items, " begin:%" PRIu64 ":%" PRIu64 "%s", v->id, v->version,
                    v->lossy ? " lossy:1" : "");
-    for (size_t i = 0; i < v->n; i++)
+    for (size_t i = 0; i < v->n; i++) {
         tsm_inventory_put_file(items, "add", &v->files[i]);
+        if (v->files[i].noted)
+            tsm_buf_printf(items, " damaged:%s", v->files[i].name);
+    }
     for (size_t i = 0; i < v->npending; i++)
         tsm_inventory_put_pending(items, v->pending[i].verb, v->pending[i].name);
     for (size_t i = 0; i < v->vanished.n; i++)

@@ -33,6 +33,7 @@ struct tsm_listed_file {
     uint64_t size;
     uint64_t digest; /* XXH3-64; 0: the file was adopted, and has not been read yet */
     enum tsm_listed_state state;
+    bool noted; /* the journal says that it was found damaged */
 };
 
 enum tsm_edit_verb { TSM_EDIT_FLUSH, TSM_EDIT_WRITE, TSM_EDIT_REMOVE };
@@ -74,9 +75,11 @@ struct tsm_inventory {
     bool torn;                     /* its last line has no end */
 
     /* Results of tsm_inventory_check(): */
-    size_t damaged;                /* listed files that are not intact */
-    struct tsm_name_list unlisted; /* files in the folder of a member that no edit has made */
-    struct tsm_buf adoption; /* elsewhere: the edit that tsm_inventory_settle() would record */
+    bool replicated; /* known only if something differs */
+    bool touched;    /* a member's file is newer than the journal, so all of it was read */
+    size_t damaged;  /* listed files that are not intact */
+    struct tsm_name_list unlisted; /* files that no edit has made, and that are not adopted */
+    struct tsm_buf adoption;       /* the edit that tsm_inventory_settle() would record */
     struct tsm_arena arena;
 };
 
@@ -99,13 +102,16 @@ struct tsm_listed_file *tsm_inventory_tombstone(const struct tsm_inventory *v, c
 /* Whether an inventory lists files of such a name. */
 bool tsm_inventory_is_name(const char *name);
 bool tsm_inventory_is_tombstone(const char *name);
+/* Whether, by their names, a compaction may have made the listed file out of that other one. */
+bool tsm_inventory_may_descend(const struct tsm_listed_file *f, const char *name);
 /* The path of a file of the shard, in the arena. */
 const char *tsm_inventory_path(struct tsm_inventory *v, const char *name);
 /* TSM_ECORRUPT, with path and cause, unless the file is intact. */
 int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
                         struct tsm_err *err);
 /* TSM_ECORRUPT for the first difference that would change an answer without any error: a missing,
- * stale or unlisted file, or changed tombstones. Readers notice other damage by themselves. */
+ * stale or unlisted file, or changed tombstones. Readers notice most other damage by themselves; on
+ * a member with peers any change counts. */
 int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err);
 /* What a reader keeps of a check. */
 struct tsm_inventory_verdict {

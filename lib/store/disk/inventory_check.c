@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "format/influx_wal.h"
 #include "format/tsm_reader.h"
 #include "base/banned.h"
@@ -59,6 +60,27 @@ static bool has_influx_log(struct tsm_inventory *v, int64_t since)
     return has;
 }
 
+/* With a shard's last point influxd removes its traces there. Its series file still shows it. */
+static bool was_emptied(struct tsm_inventory *v, int64_t since)
+{
+    enum { PARTITIONS = 8 };
+    const char *db = v->path + strlen(v->dir) + strlen("/" TSM_INVENTORY_FOLDER "/");
+    bool was = false;
+    if (!v->n || v->damaged < v->n || !tsm_fs_exists(v->fs, v->folder))
+        return false;
+    for (int i = 0; i < PARTITIONS && !was; i++) {
+        struct tsm_names names = {0};
+        const char *folder = tsm_arena_printf(&v->arena, "%s/data/%.*s/_series/%02d", v->dir,
+                                              (int)strcspn(db, "/"), db, i);
+        (void)tsm_fs_list(v->fs, folder, &names, NULL);
+        for (size_t k = 0; k < names.n; k++)
+            was |= time_of(v->fs, tsm_arena_printf(&v->arena, "%s/%s", folder, names.names[k])) >
+                   since;
+        tsm_names_release(&names);
+    }
+    return was;
+}
+
 bool tsm_inventory_was_visited(struct tsm_inventory *v)
 {
     int64_t since = v->id ? time_of(v->fs, v->path) : INT64_MIN;
@@ -106,8 +128,11 @@ static enum tsm_listed_state look_at(struct tsm_inventory *v, const struct tsm_l
     *newest = st.mtime > *newest ? st.mtime : *newest;
     if (st.size != f->size || st.is_dir || st.is_special)
         return TSM_LISTED_CHANGED;
-    if (tsm_inventory_is_tombstone(f->name))
-        return compare_content(v, f);
+    enum tsm_listed_state state = f->noted || tsm_inventory_is_tombstone(f->name)
+                                      ? compare_content(v, f)
+                                      : TSM_LISTED_INTACT;
+    if (state != TSM_LISTED_INTACT || tsm_inventory_is_tombstone(f->name))
+        return state;
     return tsm_inventory_has_missed(v, f->name) ? TSM_LISTED_STALE : TSM_LISTED_INTACT;
 }
 
@@ -215,21 +240,59 @@ static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *
            can_be_opened(v, f->name);
 }
 
+/* A loss that was known before another program came is not its work. */
+static bool was_removed(struct tsm_inventory *v, const struct tsm_listed_file *f, bool visited)
+{
+    return f->state == TSM_LISTED_MISSING && !f->noted && (visited || has_successor(v, f));
+}
+
+/* An old copy of the folder has the inputs of a file that is missing now. They lack its deletes. */
+static bool may_be_outdated(struct tsm_inventory *v, const char *name, bool visited)
+{
+    for (size_t i = 0; i < v->n && !visited; i++)
+        if (v->files[i].state == TSM_LISTED_MISSING && !was_removed(v, &v->files[i], false) &&
+            tsm_inventory_may_descend(&v->files[i], name))
+            return true;
+    return false;
+}
+
 static void adopt(struct tsm_inventory *v, bool visited, int64_t edited)
 {
+    struct tsm_name_list left = {0};
     for (size_t i = 0; i < v->unlisted.n; i++)
-        adopt_file(v, v->unlisted.names[i]);
+        if (may_be_outdated(v, v->unlisted.names[i], visited))
+            tsm_name_list_add(&left, v->unlisted.names[i]);
+        else
+            adopt_file(v, v->unlisted.names[i]);
     for (size_t i = 0; i < v->n; i++) {
         const struct tsm_listed_file *f = &v->files[i];
         if (tsm_inventory_pending(v, f->name))
             continue;
-        if (f->state == TSM_LISTED_MISSING && (visited || has_successor(v, f)))
+        if (was_removed(v, f, visited))
             tsm_buf_printf(&v->adoption, " drop:%s vanished:%s", f->name, f->name);
-        else if (f->state != TSM_LISTED_MISSING && was_replaced(v, f, visited, edited))
-            adopt_file(v, f->name);
+        if (f->state == TSM_LISTED_MISSING || !was_replaced(v, f, visited, edited))
+            continue;
+        if (f->state == TSM_LISTED_CHANGED && !tsm_inventory_is_tombstone(f->name))
+            tsm_buf_printf(&v->adoption, " vanished:%s", f->name);
+        adopt_file(v, f->name);
     }
-    v->unlisted.n = 0;
+    tsm_free(v->unlisted.names);
+    v->unlisted = left;
     tsm_inventory_apply(v, tsm_buf_view(&v->adoption));
+    count_damaged(v);
+}
+
+/* Somebody may have written another valid file of the same size over it. */
+static void read_touched(struct tsm_inventory *v, int64_t edited)
+{
+    for (struct tsm_listed_file *f = v->files; v->n && f < v->files + v->n; f++) {
+        int64_t time = time_of(v->fs, tsm_inventory_path(v, f->name));
+        if (f->state != TSM_LISTED_INTACT || !f->digest || time <= edited || time > tsm_now() ||
+            tsm_inventory_pending(v, f->name))
+            continue;
+        f->state = compare_content(v, f);
+        v->touched = true;
+    }
     count_damaged(v);
 }
 
@@ -246,8 +309,11 @@ static bool compare(struct tsm_inventory *v, bool visited)
     count_damaged(v);
     find_unlisted(v);
     bool differs = v->damaged || v->unlisted.n || newest > edited;
-    if (differs && !tsm_inventory_is_replicated(v->fs, v->dir))
-        adopt(v, visited || tsm_inventory_was_visited(v), edited);
+    v->replicated = differs && tsm_inventory_is_replicated(v->fs, v->dir);
+    if (v->replicated && newest > edited)
+        read_touched(v, edited);
+    if (differs && !v->replicated)
+        adopt(v, visited || tsm_inventory_was_visited(v) || was_emptied(v, edited), edited);
     return differs;
 }
 
@@ -319,7 +385,8 @@ int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
     for (size_t i = v->damaged ? v->n : 0; i-- > 0;) { /* a data file before its tombstones */
         const struct tsm_listed_file *f = &v->files[i];
         if (f->state == TSM_LISTED_MISSING || f->state == TSM_LISTED_STALE ||
-            (f->state == TSM_LISTED_CHANGED && tsm_inventory_is_tombstone(f->name)))
+            (f->state == TSM_LISTED_CHANGED &&
+             (v->replicated || tsm_inventory_is_tombstone(f->name))))
             return tsm_inventory_fault(v, f, err);
     }
     return v->unlisted.n ? tsm_err_set(err, TSM_ECORRUPT, "%s/%s: the file is not in the inventory",

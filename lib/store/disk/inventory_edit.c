@@ -56,6 +56,21 @@ static int put_if_found(struct tsm_inventory *v, struct tsm_buf *items, const ch
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
+/* Whether the journal has yet to say that the file is damaged, or no longer is. */
+static bool lacks_note(const struct tsm_listed_file *f)
+{
+    return f->state != TSM_LISTED_UNREADABLE &&
+           f->noted != (f->state == TSM_LISTED_MISSING || f->state == TSM_LISTED_CHANGED);
+}
+
+static void put_notes(const struct tsm_inventory *v, struct tsm_buf *items)
+{
+    for (size_t i = 0; i < v->n; i++)
+        if (lacks_note(&v->files[i]))
+            tsm_buf_printf(items, " %s:%s", v->files[i].noted ? "intact" : "damaged",
+                           v->files[i].name);
+}
+
 /* ---- edits ----------------------------------------------------------------------------------- */
 
 /* The tombstone file that a new data file may bring along; NULL: this is none. */
@@ -187,6 +202,7 @@ int tsm_inventory_miss(struct tsm_inventory *v, const struct tsm_name_list *file
     tsm_base64_encode(&items, statement);
     for (size_t i = 0; i < files->n; i++)
         tsm_buf_printf(&items, " missed:%s", files->names[i]);
+    put_notes(v, &items);
     return commit(v, "delete", &items, TSM_OK, err);
 }
 
@@ -284,13 +300,14 @@ static int settle_locked(const struct tsm_fs *fs, const char *folder, bool visit
     struct tsm_buf items = {0};
     int rc = tsm_inventory_check_as(fs, folder, visited, &v, err);
     bool lacking = lacks_output(&v) && !visited;
+    put_notes(&v, &items);
     for (size_t i = 0; i < v.npending && rc == TSM_OK; i++)
         rc = put_outcome(&v, &items, &v.pending[i], lacking, err);
     tsm_buf_str(&items, tsm_buf_view(&v.adoption));
     if (rc == TSM_OK && items.len) /* the journal must not be ahead of the disk */
         rc = tsm_fs_sync_dir(fs, folder, err);
     /* Also without items: the traces of a visit count only while they are newer than the journal. */
-    if (rc == TSM_OK && (items.len || visited))
+    if (rc == TSM_OK && (items.len || visited || v.touched))
         rc = tsm_inventory_append(&v, visited || v.adoption.len ? "adoption" : "recovery",
                                   tsm_buf_view(&items), items.len, err);
     tsm_buf_release(&items);
@@ -360,7 +377,11 @@ bool tsm_inventory_is_unsettled(struct tsm_inventory *v)
 {
     if (!v->id)
         return tsm_fs_exists(v->fs, v->folder);
-    return has_open_edit(v) || v->adoption.len || v->vanished.n || tsm_inventory_was_visited(v);
+    for (size_t i = 0; i < v->n; i++)
+        if (lacks_note(&v->files[i]))
+            return true;
+    return has_open_edit(v) || v->adoption.len || v->vanished.n || v->touched ||
+           tsm_inventory_was_visited(v);
 }
 
 int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char *holder,
@@ -369,10 +390,17 @@ int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char
 {
     struct tsm_inventory v;
     struct tsm_lock lock = {0};
-    if (!tsm_fs_exists(fs, folder))
-        return TSM_OK;
+    struct tsm_buf notes = {0};
     int rc = tsm_inventory_check(fs, folder, &v, err);
-    if (rc == TSM_OK && !v.id) {
+    if (!tsm_fs_exists(fs, folder)) { /* then it has no lock either */
+        put_notes(&v, &notes);
+        rc = commit(&v, "recovery", &notes, rc, err);
+    } else if (rc == TSM_OK && !v.id) {
+        if (v.bytes && say)
+            say(ctx,
+                tsm_arena_printf(&v.arena,
+                                 "%s: the inventory is unreadable, and starts anew from the folder",
+                                 v.path));
         rc = tsm_inventory_begin(&v, err);
     } else if (rc == TSM_OK && tsm_inventory_is_unsettled(&v)) {
         tsm_inventory_release(&v);

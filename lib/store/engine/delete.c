@@ -105,22 +105,36 @@ struct preparing {
     size_t next; /* of the steps, to be committed */
 };
 
+/* A step that was derived from a changed file would hide the damage, and a group would copy it. New
+ * tombstones would hide that the old ones are lost. */
+static int check_step(struct tsm_inventory *v, const struct tsm_delete_step *step,
+                      struct tsm_err *err)
+{
+    const char *name = strrchr(step->path, '/') + 1;
+    struct tsm_listed_file *data = tsm_inventory_data_file(v, name),
+                           *old = tsm_inventory_tombstone(v, name);
+    int rc = old ? tsm_inventory_fault(v, old, err) : TSM_OK;
+    if (rc != TSM_OK || !data || !data->digest || data->state == TSM_LISTED_STALE ||
+        !tsm_inventory_is_replicated(v->fs, v->dir))
+        return rc;
+    return step->remove || step->unsealed ? tsm_inventory_read_file(v, data, err)
+                                          : tsm_inventory_fault(v, data, err);
+}
+
 static int prepare_file(void *ctx, const char *path, struct tsm_err *err)
 {
     struct preparing *p = ctx;
     struct steps *s = p->steps;
     TSM_GROW(s->items, s->n + 1, s->cap);
     struct tsm_delete_step *step = &s->items[s->n++];
-    const struct tsm_listed_file *old = tsm_inventory_tombstone(&s->inventory,
-                                                                strrchr(path, '/') + 1);
     int rc = tsm_delete_prepare(p->d, path, p->alone, step, err);
-    if (rc != TSM_OK || step->skipped || !old || old->state == TSM_LISTED_INTACT)
+    if (rc != TSM_OK || step->skipped || check_step(&s->inventory, step, err) == TSM_OK)
         return rc;
-    /* New tombstones would hide that the old ones are lost. */
     tsm_delete_step_release(p->d, step);
     *step = (struct tsm_delete_step){.path = tsm_strdup(path), .skipped = true};
-    tsm_inventory_fault(&s->inventory, old, err);
-    return tsm_damage_pass(p->d->damage, err);
+    rc = tsm_damage_pass(p->d->damage, err);
+    /* Readers of an incomplete shard are warned, until the file is back and has got the delete. */
+    return tsm_inventory_complete(&s->inventory, NULL) == TSM_OK ? rc : TSM_OK;
 }
 
 /* Notes the delete for each listed data file that has got no step. */
@@ -372,7 +386,7 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         if (rc == TSM_ENOTFOUND && !tsm_fs_exists(d->fs, d->dir))
             rc = TSM_ESTOP; /* the shard was removed while its locks were waited for */
     } else {
-        rc = tsm_inventory_load(d->fs, d->dir, &steps.inventory, err);
+        rc = tsm_inventory_check(d->fs, d->dir, &steps.inventory, err);
     }
     if (rc == TSM_OK && d->wal)
         rc = tsm_wal_guard_take(d->fs, d->wal, &guard, err);

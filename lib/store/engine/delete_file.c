@@ -306,6 +306,7 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
     if (rc != TSM_OK)
         return rc;
     struct work w = {.d = d, .r = r};
+    step->unsealed = !r->sealed;
     w.marks = tsm_calloc(r->nkeys / 64 + 1, sizeof *w.marks);
     if (d->tmin <= r->tmax && d->tmax >= r->tmin) {
         rc = mark_keys(&w, err);

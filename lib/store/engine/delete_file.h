@@ -25,6 +25,7 @@ struct tsm_delete_step {
     char *tmp;     /* its new tombstones, with a temporary name; NULL: none */
     bool remove;   /* the file has nothing left */
     bool skipped;  /* the file could not be opened */
+    bool unsealed; /* no checksum covers its index */
     uint64_t keys; /* new tombstones */
 };
 

@@ -148,6 +148,31 @@ static int install(const struct tsm_repair *r, const struct tsm_repair_wish *w, 
     return rc;
 }
 
+/* An old copy of the folder may have the inputs of the file that comes back. Beside it they would be
+ * adopted, and bring back deleted points. */
+static int remove_outdated(struct tsm_repair *r, const struct tsm_repair_wish *w,
+                           struct tsm_err *err)
+{
+    struct tsm_inventory *v = w->inventory;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < v->unlisted.n && rc == TSM_OK; i++) {
+        const char *name = v->unlisted.names[i], *path = tsm_inventory_path(v, name);
+        char *aside = NULL;
+        if (!tsm_inventory_may_descend(w->file, name) || !tsm_fs_exists(r->fs, path))
+            continue;
+        r->files++;
+        rc = tsm_repair_move(r, path, &aside, err);
+        struct tsm_repaired what = {
+            .path = path,
+            .kept_as = aside,
+            .cause = "the file is not in the inventory",
+            .warning = "it seems to be from before a compaction; if not, export and ingest it"};
+        rc = rc == TSM_OK ? tell(r, what, err) : rc;
+        tsm_free(aside);
+    }
+    return rc;
+}
+
 /* TSM_ENOTFOUND: the backup has no intact copy. */
 static int bring_back(struct tsm_repair *r, struct tsm_repair_wish *w, char **aside,
                       struct tsm_err *err)
@@ -168,6 +193,8 @@ static int bring_back(struct tsm_repair *r, struct tsm_repair_wish *w, char **as
         rc = tsm_err_set(err, TSM_ENOTFOUND, "its copy in the backup is damaged");
     if (rc == TSM_OK)
         rc = tsm_delete_lock_take(r->fs, v->folder, r->holder, &lock.deletes, err);
+    if (rc == TSM_OK)
+        rc = remove_outdated(r, w, err);
     if (rc == TSM_OK)
         rc = install(r, w, aside, err);
     if (rc != TSM_OK)
@@ -262,7 +289,7 @@ static int tell_losses(struct tsm_repair *r, struct tsm_inventory *v, struct tsm
         struct tsm_repaired what = {
             .path = tsm_inventory_path(v, v->unlisted.names[i]),
             .state = r->accept_loss ? TSM_REPAIR_WHOLE : TSM_REPAIR_IMPOSSIBLE,
-            .cause = "the file is not in the inventory of this member",
+            .cause = "the file is not in the inventory",
             .warning = r->accept_loss ? NULL : "move it away, or list it by --accept-loss"};
         rc = tell(r, what, err);
     }

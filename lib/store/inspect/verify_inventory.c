@@ -79,7 +79,7 @@ int tsm_verify_listed_end(struct tsm_verify_listed *l, int rc, struct tsm_err *e
             rc = verify_file(l, &v->files[i], err);
     if (rc == TSM_OK)
         rc = report_each(l, &v->unlisted, TSM_FINDING_FAULT,
-                         "the file is not in the inventory of this member; move it away", err);
+                         "the file is not in the inventory; move it away", err);
     if (rc == TSM_OK)
         rc = report_each(l, &v->vanished, TSM_FINDING_NOTE,
                          "another program has removed or replaced it", err);
