@@ -61,7 +61,43 @@ static bool is_older(const struct tsm_ship *s, const char *path, int64_t time)
     return older;
 }
 
-int tsm_ship_fetch(struct tsm_ship *s, struct tsm_err *err)
+static int report_shard(struct tsm_ship *s, const struct tsm_backup_file *shard,
+                        struct tsm_err *err)
+{
+    struct tsm_inventory v;
+    struct tsm_err fault;
+    char *folder = tsm_backup_file_folder(s->data, shard);
+    int rc = tsm_inventory_check(s->fs, folder, &v, err);
+    for (size_t i = 0; i < v.n && rc == TSM_OK; i++) {
+        const struct tsm_listed_file *f = &v.files[i];
+        if (f->state != TSM_LISTED_MISSING || tsm_file_kind(f->name) != TSM_KIND_TAIL)
+            continue;
+        rc = tsm_inventory_fault(&v, f, &fault);
+        rc = tsm_ship_go_on(
+            s, tsm_err_set(err, rc, "%s; see 'tsm-inspect repair --from'", fault.msg), err);
+    }
+    tsm_inventory_release(&v);
+    tsm_free(folder);
+    return rc;
+}
+
+/* Their files stay in the pool, which the operator may be about to give up. */
+static int report_missing_tails(struct tsm_ship *s, struct tsm_err *err)
+{
+    struct tsm_meta meta;
+    size_t n;
+    int rc = tsm_meta_load(s->fs, s->data, &meta, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_backup_file *shards = tsm_backup_shards(&meta, &n);
+    for (size_t i = 0; i < n && rc == TSM_OK; i++)
+        rc = report_shard(s, &shards[i], err);
+    tsm_free(shards);
+    tsm_meta_release(&meta);
+    return rc;
+}
+
+int tsm_ship_fetch_present(struct tsm_ship *s, struct tsm_err *err)
 {
     struct tsm_manifest tails = {0};
     int64_t oldest = INT64_MIN;
@@ -91,4 +127,10 @@ int tsm_ship_fetch(struct tsm_ship *s, struct tsm_err *err)
     }
     tsm_manifest_release(&tails);
     return rc;
+}
+
+int tsm_ship_fetch(struct tsm_ship *s, struct tsm_err *err)
+{
+    int rc = tsm_ship_fetch_present(s, err);
+    return rc == TSM_OK ? report_missing_tails(s, err) : rc;
 }

@@ -161,6 +161,8 @@ int tsm_ship_send_all(struct tsm_ship *s, struct tsm_manifest *m, struct tsm_err
 
 /* Brings a file of tsm_ship_tails() back. */
 int tsm_ship_fetch_file(struct tsm_ship *s, struct tsm_backup_file *f, struct tsm_err *err);
+/* As tsm_ship_fetch(), but does not report missing tails. */
+int tsm_ship_fetch_present(struct tsm_ship *s, struct tsm_err *err);
 
 /* Removes the tails of files in which everything is deleted. */
 int tsm_ship_remove_dead(struct tsm_ship *s, const struct tsm_manifest *tails, struct tsm_err *err);

@@ -121,7 +121,7 @@ int tsm_ship_restore(struct tsm_ship *s, const char *name, struct tsm_err *err)
         rc = begin(s, name, err);
     struct tsm_ship_totals before = s->totals;
     if (rc == TSM_OK)
-        rc = tsm_ship_fetch(s, err);
+        rc = tsm_ship_fetch_present(s, err);
     if (before.files) {
         s->totals.files = before.files;
         s->totals.bytes = before.bytes;
