@@ -267,12 +267,57 @@ static int choose(struct tsm_spare_files *s, const struct tsm_manifest *m,
     return rc;
 }
 
+/* Tombstones only grow, so the longest of the shorter ones lack the fewest deletes. They must belong
+ * to the identical data file: those of another one would delete the wrong points. */
+static int choose_older(struct tsm_spare_files *s, struct tsm_manifest *m,
+                        const struct tsm_repair_wish *w, struct tsm_err *err)
+{
+    const char *name = w->file->name;
+    struct tsm_repair_wish data = {.inventory = w->inventory,
+                                   .file = tsm_inventory_data_file(w->inventory, name)};
+    const struct tsm_backup_file *best = NULL;
+    size_t owners = 0;
+    for (size_t i = 0; i < m->n; i++)
+        if (strncmp(m->files[i].name, name, strcspn(name, ".") + 1) != 0)
+            m->files[i].name = NULL;
+    tsm_manifest_sort(m);
+    for (size_t i = 0; i < m->n; i++) {
+        const struct tsm_backup_file *f = &m->files[i];
+        owners += tsm_file_kind(f->name) == TSM_KIND_TSM;
+        if (strcmp(f->name, name) == 0 && f->size < w->file->size &&
+            (!best || f->size > best->size))
+            best = f;
+    }
+    if (!best || !data.file || owners != 1)
+        return tsm_err_set(err, TSM_ECORRUPT, "%s has no older copy of it", s->from);
+    int rc = choose(s, m, &data, err);
+    return rc == TSM_OK ? take_copy(s, best, w->to, err) : rc;
+}
+
+/* Group by group, as they use the same names. */
+static int find_older_in_cluster(struct tsm_spare_files *s, const struct tsm_repair_wish *w,
+                                 struct tsm_err *err)
+{
+    int rc = TSM_ECORRUPT;
+    for (size_t i = 0; i < s->cluster.n && rc == TSM_ECORRUPT; i++) {
+        struct tsm_manifest m = {.fs = w->inventory->fs};
+        rc = add_folder(&m, s->cluster.parts[i].folder, shard_of(w->inventory), err);
+        if (rc == TSM_OK)
+            rc = choose_older(s, &m, w, err);
+        tsm_manifest_release(&m);
+    }
+    return rc;
+}
+
 int tsm_spare_files_find(void *spares, struct tsm_repair_wish *w, struct tsm_err *err)
 {
     struct tsm_manifest m = {.fs = w->inventory->fs};
-    int rc = list_shard(spares, shard_of(w->inventory), &m, err);
-    if (rc == TSM_OK)
-        rc = choose(spares, &m, w, err);
+    struct tsm_spare_files *s = spares;
+    int rc;
+    if (w->older && s->cluster.n)
+        rc = find_older_in_cluster(s, w, err);
+    else if ((rc = list_shard(s, shard_of(w->inventory), &m, err)) == TSM_OK)
+        rc = w->older ? choose_older(s, &m, w, err) : choose(s, &m, w, err);
     tsm_manifest_release(&m);
     return rc == TSM_ECORRUPT ? TSM_ENOTFOUND : rc;
 }

@@ -57,6 +57,7 @@ struct tsm_repair_wish {
     struct tsm_inventory *inventory;
     const struct tsm_listed_file *file;
     const char *to; /* gets the bytes, durably; NULL: they are only checked */
+    bool older;     /* of tombstones: any that the backup has for the identical data file will do */
     bool whole;     /* result: they are not those of the tail, but of its evicted file */
 };
 

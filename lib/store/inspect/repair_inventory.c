@@ -228,6 +228,61 @@ static int restore_file(struct tsm_repair *r, struct tsm_inventory *v,
     return rc;
 }
 
+static int set_aside(const struct tsm_repair *r, const char *path, struct tsm_err *err)
+{
+    char *aside = NULL;
+    int rc = tsm_fs_exists(r->fs, path) ? tsm_repair_move(r, path, &aside, err) : TSM_OK;
+    tsm_free(aside);
+    return rc;
+}
+
+/* Tombstones that are gone or cut give way to the backup's older ones, if those are longer. */
+static int take_older(struct tsm_repair *r, struct tsm_inventory *v,
+                      const struct tsm_listed_file *f, struct tsm_err *err)
+{
+    struct tsm_repair_wish w = {
+        .inventory = v, .file = f, .to = tsm_inventory_path(v, COMING), .older = true};
+    struct tsm_fs_stat own = {0}, copy = {0};
+    const char *path = tsm_inventory_path(v, f->name);
+    bool damaged = false, there;
+    int rc = r->find(r->backup, &w, err);
+    if (rc == TSM_OK)
+        rc = check_content(r, f, w.to, &damaged, err);
+    if (rc == TSM_OK)
+        rc = tsm_fs_look(r->fs, w.to, &copy, &there, err);
+    if (rc == TSM_OK && f->state == TSM_LISTED_CHANGED)
+        rc = tsm_fs_look(r->fs, path, &own, &there, err);
+    if (rc == TSM_OK && !damaged && copy.size > own.size &&
+        (rc = set_aside(r, path, err)) == TSM_OK) {
+        /* Not an edit: the file counts as damaged until the loss is accepted. */
+        int e = r->fs->rename(r->fs->ctx, w.to, path);
+        rc = e ? tsm_err_sys(err, -e, "rename %s to %s", w.to, path)
+               : tsm_fs_sync_parent(r->fs, path, err);
+        if (rc == TSM_OK && r->lost)
+            r->lost(r->ctx, tsm_arena_printf(&v->arena,
+                                             "%s: the backup's older copy takes its place", path));
+    }
+    tsm_fs_remove(r->fs, w.to, NULL);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+}
+
+static int restore_older(struct tsm_repair *r, const char *folder, struct tsm_err *err)
+{
+    struct tsm_shard_lock lock = {0};
+    struct tsm_inventory v = {0};
+    int rc = lock_files(r, folder, &lock, err);
+    if (rc == TSM_OK)
+        rc = tsm_delete_lock_take(r->fs, folder, r->holder, &lock.deletes, err);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_check(r->fs, folder, &v, err);
+    for (size_t i = 0; i < v.n && rc == TSM_OK; i++)
+        if (is_lost(&v.files[i]) && tsm_inventory_is_tombstone(v.files[i].name))
+            rc = take_older(r, &v, &v.files[i], err);
+    tsm_shard_lock_release(&lock);
+    tsm_inventory_release(&v);
+    return rc;
+}
+
 /* In the order of the names, so tombstones are back before their data file. */
 static int restore_files(struct tsm_repair *r, const char *folder, struct tsm_err *err)
 {
@@ -243,6 +298,8 @@ static int restore_files(struct tsm_repair *r, const char *folder, struct tsm_er
         if (rc == TSM_OK && is_lost(f))
             rc = restore_file(r, &v, f, err);
     }
+    if (rc == TSM_OK && v.damaged && r->accept_loss && !r->dry_run)
+        rc = restore_older(r, folder, err);
     tsm_inventory_release(&v);
     return rc;
 }
@@ -293,14 +350,6 @@ static int tell_losses(struct tsm_repair *r, struct tsm_inventory *v, struct tsm
             .warning = r->accept_loss ? NULL : "move it away, or list it by --accept-loss"};
         rc = tell(r, what, err);
     }
-    return rc;
-}
-
-static int set_aside(const struct tsm_repair *r, const char *path, struct tsm_err *err)
-{
-    char *aside = NULL;
-    int rc = tsm_fs_exists(r->fs, path) ? tsm_repair_move(r, path, &aside, err) : TSM_OK;
-    tsm_free(aside);
     return rc;
 }
 
