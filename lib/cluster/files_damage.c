@@ -298,14 +298,15 @@ int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_
     return rc;
 }
 
-/* After a minute a backup saves all else. But it goes by the inventory, so it waits for a lost one. */
+/* Once files are unavailable, a backup saves all else. But it goes by the inventory, so it waits for
+ * a lost one. */
 bool tsm_files_has_damage(struct tsm_files *f)
 {
     bool has = false;
     pthread_mutex_lock(&f->mutex);
     for (size_t i = 0; i < f->n && !has; i++)
         has = f->items[i]->lost ||
-              (f->items[i]->cause && tsm_monotonic() - f->items[i]->damaged_since < TSM_MINUTE);
+              (f->items[i]->cause && tsm_monotonic() - f->items[i]->damaged_since < UNAVAILABLE);
     pthread_mutex_unlock(&f->mutex);
     return has && tsm_files_has_peers(f);
 }
