@@ -3,10 +3,12 @@
 
 #include "base/alloc.h"
 #include "base/names.h"
+#include "base/pack.h"
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
+#include "store/disk/lineage.h"
 #include "base/banned.h"
 
 enum { AS_FILE, AS_FOLDER };
@@ -114,17 +116,47 @@ static struct tsm_listed_file *list_file(struct listing *l, const struct tsm_bac
     return &l->files[l->n++];
 }
 
+static int list_missed(const struct tsm_fs *fs, const char *folder,
+                       const struct tsm_backup_file *gap, struct tsm_err *err)
+{
+    const uint8_t *p = (const uint8_t *)gap->missed.p;
+    struct tsm_unpacker u = {p, p + gap->missed.n};
+    struct tsm_inventory v;
+    struct tsm_str statement;
+    const char *name = gap->name;
+    int rc = tsm_inventory_load(fs, folder, &v, err);
+    while (rc == TSM_OK && u.p < u.end && tsm_inventory_data_file(&v, name))
+        rc = tsm_unpack_text(&u, &statement)
+                 ? tsm_inventory_miss(&v, &(struct tsm_name_list){.names = &name, .n = 1},
+                                      statement, err)
+                 : tsm_err_set(err, TSM_ECORRUPT, "%s: its missed deletes are damaged", name);
+    tsm_inventory_release(&v);
+    return rc;
+}
+
+/* Else the backup has the file or its tail, which has only missed deletes. */
+static bool lacks_bytes(const struct tsm_backup_file *gap)
+{
+    return gap && gap->fault != TSM_FAULT_STALE;
+}
+
 static int list_shard(const struct tsm_fs *fs, const char *folder, const struct tsm_manifest *m,
                       uint64_t shard, bool all, struct tsm_err *err)
 {
     struct listing l = {0};
+    struct tsm_str lineage;
     int rc = TSM_OK;
-    for (size_t i = 0; i < m->ngaps; i++)
-        if (m->gaps[i].shard == shard && tsm_inventory_is_name(m->gaps[i].name))
+    for (size_t i = 0; i < m->ngaps; i++) {
+        if (m->gaps[i].shard != shard || !tsm_inventory_is_name(m->gaps[i].name))
+            continue;
+        all = true;
+        if (lacks_bytes(&m->gaps[i]))
             list_file(&l, &m->gaps[i]);
-    for (size_t i = 0; i < m->n && (all || l.n) && rc == TSM_OK; i++) {
+    }
+    for (size_t i = 0; i < m->n && all && rc == TSM_OK; i++) {
         const struct tsm_backup_file *f = &m->files[i];
-        if (f->shard != shard || !tsm_inventory_is_name(f->name) || tsm_manifest_gap(m, f))
+        if (f->shard != shard || !tsm_inventory_is_name(f->name) ||
+            lacks_bytes(tsm_manifest_gap(m, f)))
             continue;
         struct tsm_listed_file *listed = list_file(&l, f);
         const char *tail = tsm_arena_printf(&l.arena, "%s/%s" TSM_TAIL_SUFFIX, folder, f->name);
@@ -133,8 +165,13 @@ static int list_shard(const struct tsm_fs *fs, const char *folder, const struct 
             rc = tsm_inventory_measure(fs, tail, listed, err);
         }
     }
+    if (rc == TSM_OK && all && tsm_manifest_lineage(m, shard, &lineage))
+        rc = tsm_lineage_resume(fs, folder, lineage, err);
     if (rc == TSM_OK && l.n)
         rc = tsm_inventory_replace(fs, folder, "restore", l.files, l.n, err);
+    for (size_t i = 0; i < m->ngaps && rc == TSM_OK; i++)
+        if (m->gaps[i].shard == shard && m->gaps[i].missed.n)
+            rc = list_missed(fs, folder, &m->gaps[i], err);
     tsm_free(l.files);
     tsm_arena_release(&l.arena);
     return rc;

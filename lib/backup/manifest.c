@@ -65,7 +65,7 @@ int tsm_backup_file_fault(const struct tsm_backup_file *f, struct tsm_err *err)
         [TSM_FAULT_NO_FOLDER] = "the shard's folder is missing",
         [TSM_FAULT_INVALID] = "the file is damaged",
     };
-    if (!f->fault && !f->stale)
+    if (!f->fault && !f->missed.n)
         return TSM_OK;
     return tsm_err_set(err, TSM_ECORRUPT, "%.*s/%.*s/%" PRIu64 "/%s: %s", (int)f->db.n, f->db.p,
                        (int)f->rp.n, f->rp.p, f->shard, f->name,
@@ -109,6 +109,8 @@ static struct tsm_backup_file copy_of(struct tsm_manifest *m, const struct tsm_b
     copy.db = tsm_arena_str(&m->arena, f->db);
     copy.rp = tsm_arena_str(&m->arena, f->rp);
     copy.name = tsm_arena_str(&m->arena, tsm_str_of(f->name)).p;
+    if (f->missed.n)
+        copy.missed = tsm_arena_str(&m->arena, f->missed);
     copy.fd = -1;
     copy.path = copy.pool = copy.object = NULL;
     return copy;
@@ -220,6 +222,30 @@ const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *
 
 /* ---- bytes ----------------------------------------------------------------------------------- */
 
+bool tsm_manifest_lineage(const struct tsm_manifest *m, uint64_t shard, struct tsm_str *lineage)
+{
+    uint64_t id;
+    if (!m->lineages.n)
+        return false;
+    const uint8_t *p = (const uint8_t *)m->lineages.p;
+    struct tsm_unpacker u = {p, p + m->lineages.n};
+    size_t n;
+    if (!tsm_unpack_count(&u, 2, &n))
+        return false;
+    while (n-- && tsm_unpack_number(&u, UINT64_MAX, &id) && tsm_unpack_text(&u, lineage))
+        if (id == shard)
+            return true;
+    return false;
+}
+
+static bool take_text(struct tsm_unpacker *u, struct tsm_manifest *m, struct tsm_str *text)
+{
+    if (!tsm_unpack_text(u, text))
+        return false;
+    *text = tsm_arena_str(&m->arena, *text);
+    return true;
+}
+
 void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot *s)
 {
     struct tsm_buf meta = {0};
@@ -271,16 +297,17 @@ void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s)
     struct tsm_buf notes = {0};
     tsm_manifest_to_snapshot(m, s);
     tsm_pack_number(&notes, m->replacement);
+    tsm_pack_text(&notes, m->lineages);
     for (size_t i = 0; i < m->n; i++) {
         const struct tsm_backup_file *f = &m->files[i];
-        if (!f->fault && !f->stale)
+        if (!f->fault && !f->missed.n)
             continue;
         tsm_pack_number(&notes, i);
         tsm_pack_number(&notes, f->fault);
-        tsm_pack_number(&notes, f->stale);
+        tsm_pack_text(&notes, f->missed);
         tsm_pack_number(&notes, f->found);
     }
-    if (m->replacement || notes.len > 1) {
+    if (m->replacement || notes.len > 2) {
         s->level = VERSION;
         s->senders = tsm_arena_str(&s->arena, tsm_buf_view(&notes));
     }
@@ -289,12 +316,11 @@ void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s)
 
 static bool take_fault(struct tsm_unpacker *u, struct tsm_manifest *m)
 {
-    uint64_t i, fault, stale;
+    uint64_t i, fault;
     if (!tsm_unpack_number(u, UINT64_MAX, &i) || i >= m->n ||
-        !tsm_unpack_number(u, TSM_FAULTS - 1, &fault) || !tsm_unpack_number(u, 1, &stale))
+        !tsm_unpack_number(u, TSM_FAULTS - 1, &fault) || !take_text(u, m, &m->files[i].missed))
         return false;
     m->files[i].fault = (enum tsm_file_fault)fault;
-    m->files[i].stale = stale;
     return tsm_unpack_number(u, UINT64_MAX, &m->files[i].found);
 }
 
@@ -306,10 +332,35 @@ int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
         return rc;
     const uint8_t *p = (const uint8_t *)s->senders.p;
     struct tsm_unpacker u = {p, p + s->senders.n};
-    bool valid = tsm_unpack_number(&u, UINT64_MAX, &m->replacement);
+    bool valid = tsm_unpack_number(&u, UINT64_MAX, &m->replacement) &&
+                 take_text(&u, m, &m->lineages);
     while (valid && u.p < u.end)
         valid = take_fault(&u, m);
     return valid ? TSM_OK : tsm_err_set(err, TSM_ECORRUPT, "the daemon's list of files is damaged");
+}
+
+/* Lineages follow the URL's terminator, as older releases refuse a further field. */
+static void put_pool(struct tsm_buf *notes, const struct tsm_manifest *m)
+{
+    struct tsm_buf text = {0};
+    tsm_buf_str(&text, m->pool);
+    if (m->lineages.n) {
+        tsm_buf_byte(&text, 0);
+        tsm_buf_str(&text, m->lineages);
+    }
+    tsm_pack_text(notes, tsm_buf_view(&text));
+    tsm_buf_release(&text);
+}
+
+static bool take_pool(struct tsm_unpacker *u, struct tsm_manifest *m)
+{
+    struct tsm_str text;
+    if (!take_text(u, m, &text))
+        return false;
+    m->pool = tsm_str_of(text.p);
+    if (m->pool.n < text.n)
+        m->lineages = tsm_str(text.p + m->pool.n + 1, text.n - m->pool.n - 1);
+    return true;
 }
 
 void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
@@ -320,11 +371,13 @@ void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
     tsm_pack_number(&notes, (uint64_t)m->time);
     tsm_pack_number(&notes, (uint64_t)m->grace);
     tsm_pack_text(&notes, m->pin);
-    tsm_pack_text(&notes, m->pool);
+    put_pool(&notes, m);
     for (size_t i = 0; i < m->n; i++)
         tsm_buf_byte(&notes, (uint8_t)m->files[i].state);
     for (size_t i = 0; i < m->ngaps; i++)
         tsm_buf_byte(&notes, (uint8_t)(GAP + m->gaps[i].fault));
+    for (size_t i = 0; i < m->ngaps; i++)
+        tsm_pack_text(&notes, m->gaps[i].missed);
     tsm_manifest_to_snapshot(m, &s);
     s.index = m->replacement;
     s.level = m->ngaps ? VERSION_WITH_GAPS : VERSION;
@@ -344,13 +397,10 @@ static bool take_notes(struct tsm_str notes, struct tsm_manifest *m)
     struct tsm_unpacker u = {(const uint8_t *)notes.p, (const uint8_t *)notes.p + notes.n};
     uint64_t time, grace;
     if (!tsm_unpack_number(&u, INT64_MAX, &time) || !tsm_unpack_number(&u, INT64_MAX, &grace) ||
-        !tsm_unpack_text(&u, &m->pin) || !tsm_unpack_text(&u, &m->pool) ||
-        (size_t)(u.end - u.p) != m->n)
+        !take_text(&u, m, &m->pin) || !take_pool(&u, m) || (size_t)(u.end - u.p) < m->n)
         return false;
     m->time = (int64_t)time;
     m->grace = (int64_t)grace;
-    m->pin = tsm_arena_str(&m->arena, m->pin);
-    m->pool = tsm_arena_str(&m->arena, m->pool);
     for (size_t i = 0; i < m->n; i++) {
         struct tsm_backup_file *f = &m->files[i];
         if (u.p[i] <= TSM_GONE_MISSING) {
@@ -363,7 +413,11 @@ static bool take_notes(struct tsm_str notes, struct tsm_manifest *m)
         tsm_manifest_add_gap(m, f);
         f->name = NULL;
     }
-    return true;
+    u.p += m->n;
+    for (size_t i = 0; i < m->ngaps; i++)
+        if (!take_text(&u, m, &m->gaps[i].missed))
+            return false;
+    return u.p == u.end;
 }
 
 /* Version 1 gives evicted files no time. But any other one may have been evicted afterwards. */

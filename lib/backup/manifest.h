@@ -65,8 +65,8 @@ struct tsm_backup_file {
 
     /* With a fault, size and digest are those that the file should have. */
     enum tsm_file_fault fault;
-    uint64_t found; /* the size that it has then */
-    bool stale;     /* it has missed a delete */
+    uint64_t found;        /* the size that it has then */
+    struct tsm_str missed; /* the statements of deletes that it has missed, as packed texts */
 
     /* Where the bytes are (backup/pin.h). Not stored. */
     int fd;                    /* negative: not open */
@@ -84,6 +84,7 @@ struct tsm_manifest {
     size_t ngaps, capgaps;
     size_t damaged, unmounted; /* files with a fault; those without a folder. Not stored. */
     uint64_t replacement;      /* identifies the last DIR/raft/replaced-N of the source; 0: none */
+    struct tsm_str lineages;   /* of the shards of a single node; empty: not known */
     int64_t time, grace;       /* of a record of deleted files (ship/waiting.c); nanoseconds */
     struct tsm_str pin, pool;  /* of a backup with references: the list that pins them, and where */
     unsigned version;          /* that it was read from; 0: version 1 without a checksum */
@@ -114,6 +115,9 @@ struct tsm_backup_file *tsm_manifest_find_same(const struct tsm_manifest *m,
 const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *m,
                                                      const struct tsm_backup_file *f);
 
+/* The lineage of a shard (store/disk/lineage.h). False: m has no entry for it. */
+bool tsm_manifest_lineage(const struct tsm_manifest *m, uint64_t shard, struct tsm_str *lineage);
+
 void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out);
 /* Any bytes may be given: TSM_ECORRUPT. No name in the result leads out of its shard's folder.
  * unsealed: version 1 without a checksum is accepted. */
@@ -123,12 +127,12 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
 void tsm_manifest_to_snapshot(const struct tsm_manifest *m, struct tsm_snapshot *s);
 int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest *m,
                                struct tsm_err *err);
-/* The same for a daemon's copy, which also carries faults and m->replacement. */
+/* The same for a daemon's copy, which also carries faults, m->replacement and m->lineages. */
 void tsm_manifest_to_copy(const struct tsm_manifest *m, struct tsm_snapshot *s);
 int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
                            struct tsm_err *err);
 
-/* TSM_ECORRUPT, with name and cause, if the file has a fault or is stale. */
+/* TSM_ECORRUPT, with name and cause, if the file has a fault or has missed a delete. */
 int tsm_backup_file_fault(const struct tsm_backup_file *f, struct tsm_err *err);
 /* The folder and the path of a file in the data directory `dir`; tsm_free. */
 char *tsm_backup_file_folder(const char *dir, const struct tsm_backup_file *f);

@@ -9,11 +9,13 @@
 #include "base/bytes.h"
 #include "base/map.h"
 #include "base/num.h"
+#include "base/pack.h"
 #include "format/tail.h"
 #include "raft/state.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
+#include "store/disk/lineage.h"
 #include "store/disk/shard_lock.h"
 #include "base/banned.h"
 
@@ -111,17 +113,24 @@ static bool is_pending(const struct tsm_inventory *v, const char *name)
     return false;
 }
 
-static void take_listed(const struct tsm_inventory *v, const struct tsm_listed_file *listed,
-                        struct tsm_backup_file *f)
+static void take_listed(struct tsm_manifest *m, const struct tsm_inventory *v,
+                        const struct tsm_listed_file *listed, struct tsm_backup_file *f)
 {
-    if (listed->state == TSM_LISTED_MISSING)
-        f->fault = tsm_fs_exists(v->fs, v->folder) ? TSM_FAULT_MISSING : TSM_FAULT_NO_FOLDER;
+    struct tsm_buf missed = {0};
+    if (listed->state == TSM_LISTED_MISSING) /* a member does not wait for a disk to be mounted */
+        f->fault = tsm_fs_exists(v->fs, v->folder) || tsm_inventory_is_replicated(v->fs, v->dir)
+                       ? TSM_FAULT_MISSING
+                       : TSM_FAULT_NO_FOLDER;
     else if (listed->state == TSM_LISTED_CHANGED)
         f->fault = TSM_FAULT_CHANGED;
     else if (listed->state == TSM_LISTED_UNREADABLE)
         f->fault = TSM_FAULT_UNREADABLE;
     for (size_t i = 0; i < v->nmissed; i++)
-        f->stale |= tsm_inventory_data_file(v, v->missed[i].name) == listed;
+        if (tsm_inventory_data_file(v, v->missed[i].name) == listed)
+            tsm_pack_text(&missed, v->missed[i].statement);
+    if (missed.len)
+        f->missed = tsm_arena_str(&m->arena, tsm_buf_view(&missed));
+    tsm_buf_release(&missed);
     if (f->fault || !is_pending(v, f->name)) {
         f->size = listed->size;
         f->digest = listed->digest;
@@ -142,7 +151,7 @@ static bool take_inventory(struct tsm_manifest *m, size_t first, const struct ts
         const struct tsm_listed_file *listed = tsm_inventory_find(v, f->name);
         if (listed) {
             pinned[listed - v->files] = true;
-            take_listed(v, listed, f);
+            take_listed(m, v, listed, f);
         }
         for (size_t j = 0; j < v->unlisted.n; j++)
             if (strcmp(v->unlisted.names[j], f->name) == 0)
@@ -153,7 +162,7 @@ static bool take_inventory(struct tsm_manifest *m, size_t first, const struct ts
         struct tsm_backup_file absent = {
             .db = shard->db, .rp = shard->rp, .shard = shard->shard, .name = v->files[i].name};
         if (!pinned[i] && v->files[i].state != TSM_LISTED_INTACT)
-            take_listed(v, &v->files[i], tsm_manifest_add(m, &absent));
+            take_listed(m, v, &v->files[i], tsm_manifest_add(m, &absent));
     }
     tsm_inventory_release(&now);
     tsm_free(pinned);
@@ -266,6 +275,29 @@ static void find_replaced(const struct tsm_fs *fs, const char *dir, const char *
     tsm_buf_release(&bytes);
 }
 
+static int read_lineages(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
+                         struct tsm_err *err)
+{
+    struct tsm_buf all = {0}, one = {0};
+    size_t n;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    int rc = TSM_OK;
+    tsm_pack_number(&all, n);
+    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
+        char *folder = tsm_backup_file_folder(dir, &shards[i]);
+        tsm_buf_reset(&one);
+        rc = tsm_lineage_read(fs, folder, &one, err);
+        tsm_pack_number(&all, shards[i].shard);
+        tsm_pack_text(&all, tsm_buf_view(&one));
+        tsm_free(folder);
+    }
+    m->lineages = tsm_arena_str(&m->arena, tsm_buf_view(&all));
+    tsm_buf_release(&all);
+    tsm_buf_release(&one);
+    tsm_free(shards);
+    return rc;
+}
+
 /* The catalog counts, too: a number is used again when its folder has been removed. */
 int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_manifest *m,
                         struct tsm_err *err)
@@ -274,8 +306,10 @@ int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_man
     struct tsm_names names = {0};
     struct tsm_buf catalog = {0};
     uint64_t last = 0, number;
+    if (tsm_inventory_is_replicated(fs, dir))
+        return TSM_OK;
     char *raft = tsm_path_raft(dir);
-    int rc = tsm_inventory_is_replicated(fs, dir) ? TSM_OK : tsm_fs_list(fs, raft, &names, err);
+    int rc = tsm_fs_list(fs, raft, &names, err);
     for (size_t i = 0; i < names.n; i++)
         if (tsm_str_starts(tsm_str_of(names.names[i]), prefix) &&
             tsm_parse_uint(tsm_str_of(names.names[i] + prefix.n), &number) && number > last)
@@ -293,7 +327,7 @@ int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_man
     tsm_buf_release(&catalog);
     tsm_names_release(&names);
     tsm_free(raft);
-    return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+    return rc == TSM_OK || rc == TSM_ENOTFOUND ? read_lineages(fs, dir, m, err) : rc;
 }
 
 static int pin_all(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
@@ -301,13 +335,13 @@ static int pin_all(const struct tsm_fs *fs, const char *dir, bool logs, struct t
 {
     size_t n;
     struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
-    int rc = tsm_pin_replacement(fs, dir, m, err);
+    int rc = TSM_OK;
     m->fs = fs;
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
         rc = tsm_pin_shard(fs, dir, &shards[i], logs, m, err);
     tsm_manifest_sort(m);
     tsm_free(shards);
-    return rc;
+    return rc == TSM_OK ? tsm_pin_replacement(fs, dir, m, err) : rc;
 }
 
 /* *dropped: a shard of m has left meta.db, so the walk may have seen a part of it. */

@@ -2,11 +2,13 @@
 #include "backup/renewal.h"
 
 #include <errno.h>
+#include <inttypes.h>
 
 #include "backup/intact.h"
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "format/tail.h"
+#include "store/disk/lineage.h"
 #include "base/banned.h"
 
 #define TAIL ".tsm" TSM_TAIL_SUFFIX
@@ -186,14 +188,14 @@ static int decide(struct plan *p, struct tsm_backup_file *f, struct tsm_err *err
     if (rc != TSM_OK)
         return rc;
     gap.fault = intact ? TSM_FAULT_STALE : f->fault;
-    if (!intact || f->stale)
+    if (!intact || f->missed.n)
         tsm_manifest_add_gap(p->m, &gap);
     p->m->damaged++;
     p->m->unmounted += f->fault == TSM_FAULT_NO_FOLDER;
     p->r->say(p->r->ctx, tsm_arena_printf(&p->m->arena, "%s; the backup has %s", cause.msg,
-                                          !intact    ? "no intact copy"
-                                          : f->stale ? "a copy with deleted points"
-                                                     : "an intact copy"));
+                                          !intact       ? "no intact copy"
+                                          : f->missed.n ? "a copy with deleted points"
+                                                        : "an intact copy"));
     return TSM_OK;
 }
 
@@ -253,19 +255,35 @@ int tsm_renewal_result(const struct tsm_manifest *m, struct tsm_err *err)
                        unmounted ? "is a disk not mounted?" : "see 'tsm-inspect repair'");
 }
 
+/* Why the source cannot know what has become of the shard's files in `before`; or NULL. */
+static const char *find_break(const struct tsm_manifest *m, const struct tsm_manifest *before,
+                              uint64_t shard)
+{
+    struct tsm_str now, earlier;
+    if (m->replacement && m->replacement != before->replacement)
+        return "the folders of the data directory were replaced";
+    if (!m->lineages.n || tsm_pin_is_foreign(m, before))
+        return NULL;
+    if (shard > m->meta.max_shard_id)
+        return "meta.db was set back";
+    if (tsm_manifest_lineage(m, shard, &now) && tsm_manifest_lineage(before, shard, &earlier) &&
+        !tsm_lineage_descends(now, earlier))
+        return "their inventory was lost or set back";
+    return NULL;
+}
+
 int tsm_renewal_check_replaced(const struct tsm_manifest *m, const struct tsm_manifest *before,
                                const char *name, struct tsm_err *err)
 {
-    if (!before || !m->replacement || m->replacement == before->replacement)
-        return TSM_OK;
-    for (size_t i = 0; i < before->n; i++) {
+    for (size_t i = 0; before && i < before->n; i++) {
         const struct tsm_backup_file *own = &before->files[i], *f = counterpart(m, own);
-        if (!f || !is_copy_of(own, f))
+        const char *cause = f && is_copy_of(own, f) ? NULL : find_break(m, before, own->shard);
+        if (cause)
             return tsm_err_set(err, TSM_EEXISTS,
-                               "the backup '%s' has files from before the folders of the data "
-                               "directory were replaced; is a disk not mounted? To give them up, "
-                               "use --take-over",
-                               name);
+                               "the backup '%s' has files from before %s, such as %s of shard "
+                               "%" PRIu64
+                               "; is a disk not mounted? To give them up, use --take-over",
+                               name, cause, own->name, own->shard);
     }
     return TSM_OK;
 }

@@ -29,8 +29,8 @@ int tsm_renewal_plan(const struct tsm_renewal *r, struct tsm_manifest *m, struct
 /* The result of a backup that has been written: TSM_ECORRUPT if files were damaged, but TSM_EBUSY
  * if only whole folders were missing. */
 int tsm_renewal_result(const struct tsm_manifest *m, struct tsm_err *err);
-/* TSM_EEXISTS if the folders of the source were replaced since `before` (may be NULL), and m lacks
- * files of that. */
+/* TSM_EEXISTS if the folders of the source were replaced since `before` (may be NULL), or its
+ * catalog or an inventory was lost or set back, and m lacks files of that. */
 int tsm_renewal_check_replaced(const struct tsm_manifest *m, const struct tsm_manifest *before,
                                const char *name, struct tsm_err *err);
 /* TSM_ECORRUPT, with the message for a gap of the backup `name`. */

@@ -16,7 +16,14 @@ class Backup:
         self.world.machine.run(*self.command())
         return self.keep()
 
+    def consent(self):
+        """A site that has gone back may lack files of its later backups."""
+        w = self.world
+        due = w.went_back and self.name not in w.renewed and not w.outdated
+        return ["--take-over"] if due else []
+
     def keep(self):
+        self.world.renewed.add(self.name)
         self.model = self.world.model.copy()
         self.world.backups[self.name] = self
         return self
@@ -38,7 +45,7 @@ class FolderBackup(Backup):
     """With a pool it refers to evicted files instead of holding them."""
 
     def command(self):
-        options = ["--references"] if self.pool else []
+        options = (["--references"] if self.pool else []) + self.consent()
         return "tsm-cluster", "-d", self.world.site.dir, *options, "backup", self.path
 
     def pool_options(self):
@@ -63,7 +70,8 @@ class InfluxdBackup(Backup):
 
 class PoolBackup(Backup):
     def command(self):
-        return "tsm-ship", "--to", self.pool.url(), "-d", self.world.site.dir, "--backup", self.name
+        options = *self.consent(), "--backup", self.name
+        return "tsm-ship", "--to", self.pool.url(), "-d", self.world.site.dir, *options
 
     def restore_command(self, target):
         return "tsm-ship", "--to", self.pool.url(), "-d", target, "--restore", self.name

@@ -28,6 +28,7 @@ class World:
         machine.programs = setup.last if self.outdated else setup.programs
         self.model = Model()
         self.backups = {}  # by name
+        self.went_back, self.renewed = False, set()  # names of the backups made since
         self.waiting = []
         self.released_elsewhere = set()  # objects whose tails another member took away on purpose
         self.had_dense = False  # the site, or a backup of it, may be closed to influxd

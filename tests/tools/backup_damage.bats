@@ -43,6 +43,16 @@ count() {
     tsm-query -d "$1" -b db -f csv "SELECT count(x) FROM $2" | tail -1 | sed 's/.*,//'
 }
 
+restores_missed() {
+    restores 5 'has missed a delete'
+    for dir in one two; do
+        ends 0 'incomplete shard' tsm-query -d $dir -b db 'SELECT count(x) FROM m'
+        tsm-inspect repair $dir
+        tsm-inspect verify $dir
+        [ "$(count $dir m)" = 4000 ]
+    done
+}
+
 shorten() {
     head -c 20 "$1" >stump
     mv stump "$1"
@@ -107,7 +117,7 @@ shorten() {
     both_have_all
 }
 
-@test "a backup says that its copy has missed a delete" {
+@test "a backup keeps the deletes that its copy has missed" {
     weeks 0 1
     weeks 0 1 other
     renew 0 ''
@@ -115,7 +125,114 @@ shorten() {
     rm "${files[0]}"
     tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
     renew 5 'a copy with deleted points'
-    restores 5 'has missed a delete'
+    restores_missed
+    serve
+    renew 5 'a copy with deleted points'
+    restores_missed
+}
+
+@test "a backup keeps the deletes that an evicted file has missed" {
+    weeks 0 1
+    folder -d data --evict
+    renew 0 ''
+    rm $shard/*.tail
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    renew 5 'a copy with deleted points'
+    restores_missed
+}
+
+@test "after an inventory was lost, a backup gives up files only with --take-over" {
+    weeks 0 1
+    weeks 0 1 other
+    points data >all
+    renew 0 ''
+    files=("$shard"/*.tsm)
+    rm -r data/meta/inventory "${files[0]}"
+    renew 1 'inventory was lost'
+    serve
+    renew 1 'inventory was lost'
+    both_have_all
+    renew 0 '' --take-over
+}
+
+@test "a directory that was set back does not shrink its backup, also when it has grown again" {
+    weeks 0 1
+    cp -a data earlier
+    weeks 0 1 other
+    cp -a data later
+    weeks 1 1
+    renew 0 ''
+    rm -r data
+    mv later data
+    renew 1 'meta.db was set back'
+    renew 0 '' --take-over
+    rm -r data
+    mv earlier data
+    renew 1 'inventory was lost or set back'
+    for name in a b c; do weeks 0 1 $name; done
+    renew 1 'inventory was lost or set back'
+}
+
+@test "a restored directory renews its backup, also after an accepted loss" {
+    weeks 0 2
+    weeks 0 1 other
+    renew 0 ''
+    rm -r data
+    tsm-cluster restore saved data
+    tsm-compact -d data --cold 0
+    rm $shard/../2/*.tsm
+    run -5 tsm-inspect repair --accept-loss data
+    renew 0 ''
+}
+
+@test "release 0.4.0 restores and renews a backup with lineages" {
+    need_last
+    weeks 0 1
+    weeks 0 1 other
+    points data >all
+    serve
+    renew 0 ''
+    "$last/tsm-cluster" restore saved one
+    has_all one
+    "$last/tsm-cluster" -d data backup saved
+    stop_daemon
+    tsm-compact -d data --cold 0
+    renew 0 ''
+    folder -d data --evict
+    tsm-cluster -d data backup --references thin
+    "$last/tsm-inspect" verify thin second
+    "$last/tsm-cluster" -d data backup --references thin
+    [ "$(folder --list | grep -c ^pin)" = 1 ]
+}
+
+@test "a fetch names a missing tail; a lost object comes back from a backup" {
+    evicted
+    tsm-cluster -d data backup saved
+    rm pool/db/autogen/[12]/*.tsm
+    tsm-cluster -d data backup saved
+    run -5 folder -d data --check
+    cp saved/data/db/autogen/2/*.tsm "pool/$(grep -om1 'db/autogen/2/[^ ]*tsm' <<<"$output")"
+    rm $shard/*.tail
+    ends 5 'tail: the file is missing' tsm-ship -d data --fetch
+    tsm-inspect repair --from saved data
+    tsm-ship -d data --fetch
+    has_all data
+}
+
+@test "an accepted loss takes older tombstones, but only those of the identical file" {
+    weeks 0 1
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    renew 0 ''
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h2'"
+    for copy in one two three; do cp -a data $copy; done
+    rm -r one/data/db/autogen/1 three/data/db/autogen/1/*.tombstone
+    shorten two/data/db/autogen/1/*.tombstone
+    ends 5 'may come back' tsm-inspect repair --from saved --accept-loss one
+    ends 5 'may come back' tsm-inspect repair --from second --accept-loss two
+    flip saved/data/db/autogen/1/*.tsm 100
+    run -5 tsm-inspect repair --from saved --accept-loss three
+    [ "$(count one m) $(count two m) $(count three m)" = '4000 4000 6000' ]
+    tsm-inspect verify one two
 }
 
 @test "objects and pins stay when their files or tails are damaged" {

@@ -141,6 +141,22 @@ lose_all_copies() {
     settles_at 3
 }
 
+@test "with a shard lost on all members, a backup saves all else" {
+    three_files
+    tsm-cluster -d node1 backup saved
+    down 1 2 0
+    rm -r node?/$SHARD
+    up 0 1 2
+    wait_until has_metric 1 'tsmkit_files_unavailable 3'
+    ask_all 0 'CREATE DATABASE other'
+    curl -sf -d 'm v=7 1' "$(url 0)/write?db=other"
+    run -5 tsm-cluster -d node1 backup saved
+    run -5 tsm-cluster -d node1 backup fresh
+    tsm-inspect verify saved
+    [ -e "saved/${file[0]}" ]
+    tsm-query -d fresh -b other -f csv 'SELECT v FROM m' | grep ',7$'
+}
+
 @test "a loss that is accepted on one member holds for all" {
     three_files
     lose_all_copies

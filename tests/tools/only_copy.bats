@@ -112,8 +112,9 @@ goes_in_two_steps() {
     mv data/data/db/autogen/1/*.tail .
     run -5 folder -q -d data --grace 0
     [[ $output == *"the file is missing"* && -z $(reasons) ]]
-    rm -r data/meta/inventory # as in a directory of an older release
-    run -0 folder -q -d data --grace 0
+    rm -r data/meta/inventory
+    run -1 folder -q -d data --grace 0
+    run -0 folder -q -d data --grace 0 --take-over
     [[ $output == *"for no known reason: 1"* ]]
     [ "$(folder --waiting | cut -f 2,3)" = $'missing\tnever' ]
     mv ./*.tail data/data/db/autogen/1

@@ -84,6 +84,7 @@ def go_back(w, rng):
     backup.check(directory)
     w.model = backup.model.copy()
     w.open_site(directory)
+    w.went_back, w.renewed = True, set()
     if w.pool.used:
         w.ship(ok=(75,))
         w.ship("--take-over")
