@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|large|placement|dialects|extensions]...: measures tsmkit and prints tables, which are
+# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|large|placement|dialects|extensions|release]...: measures tsmkit and prints tables, which are
 # also in $BUILD/bench/*.md and *.json. Without an argument it runs the first eleven.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
@@ -16,6 +16,7 @@
 #   placement  CPU time for new measurements in a cluster, up to 200,000; only printed
 #   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL; only printed
+#   release    loading and starting beside the programs in BESIDE=FOLDER
 # The whole data (10,000 devices x 1,000 rows) takes about 20 minutes each and 8 GB of disk; DEVICES
 # and ROWS shrink it. GIB shrinks the large shard.
 set -eu
