@@ -194,6 +194,11 @@ static void work(struct tsm_files *f)
 static void *files_main(void *arg)
 {
     struct tsm_files *f = arg;
+    pthread_mutex_lock(&f->mutex);
+    if (!f->node->grouped &&
+        !f->closing) /* the first queries go first, and check their own shards */
+        tsm_cond_wait_for(&f->changed, &f->mutex, LOOK_MS * TSM_MSEC);
+    pthread_mutex_unlock(&f->mutex);
     while (!tsm_files_is_closing(f)) {
         work(f);
         pthread_mutex_lock(&f->mutex);

@@ -394,11 +394,25 @@ int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
                          : TSM_OK;
 }
 
+/* The usual case, without listing the folder: other files there would be adopted. */
+static bool is_plainly_complete(struct tsm_inventory *v)
+{
+    int64_t newest = INT64_MIN;
+    bool is = !v->id || !tsm_inventory_is_replicated(v->fs, v->dir);
+    for (size_t i = 0; i < v->n && is; i++)
+        is = look_at(v, &v->files[i], &newest) == TSM_LISTED_INTACT;
+    return is;
+}
+
 static struct tsm_inventory_verdict judge_once(const struct tsm_fs *fs, const char *folder)
 {
     struct tsm_inventory v;
     struct tsm_err err;
-    int rc = tsm_inventory_check(fs, folder, &v, &err);
+    int rc = tsm_inventory_load(fs, folder, &v, &err);
+    if (rc == TSM_OK && !is_plainly_complete(&v)) {
+        tsm_inventory_release(&v);
+        rc = tsm_inventory_check(fs, folder, &v, &err);
+    }
     if (rc == TSM_OK)
         rc = tsm_inventory_complete(&v, &err);
     if (rc == TSM_OK && v.lossy && tsm_inventory_is_replicated(fs, v.dir))
