@@ -43,6 +43,19 @@ void tsm_snapshot_add_shard(struct tsm_snapshot *s, const struct tsm_snapshot_sh
 
 /* ---- bytes ---- */
 
+#define WRAPPED TSM_STR("\0\0\0\0\0\0\0\0") /* the id of no sender */
+
+static void put_wrapped(const struct tsm_snapshot *s, struct tsm_buf *out)
+{
+    struct tsm_buf all = {0};
+    tsm_buf_str(&all, WRAPPED);
+    tsm_pack_text(&all, s->senders);
+    tsm_pack_text(&all, s->runs);
+    tsm_pack_text(&all, s->inventory);
+    tsm_pack_text(out, tsm_buf_view(&all));
+    tsm_buf_release(&all);
+}
+
 void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
 {
     tsm_buf_byte(out, VERSION);
@@ -66,15 +79,14 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
     }
     if (s->level > 1)
         tsm_pack_number(out, s->level);
-    struct tsm_buf both = {0};
-    tsm_pack_text(&both, s->runs);
-    tsm_pack_text(&both, s->inventory);
-    struct tsm_str last = s->level >= INVENTORY_LEVEL ? tsm_buf_view(&both) : s->runs;
-    if (s->level > 1 && (s->senders.n || last.n))
+    if (s->level >= INVENTORY_LEVEL && s->inventory.n) {
+        put_wrapped(s, out);
+        return;
+    }
+    if (s->level > 1 && (s->senders.n || s->runs.n))
         tsm_pack_text(out, s->senders);
-    if (s->level > 1 && last.n)
-        tsm_pack_text(out, last);
-    tsm_buf_release(&both);
+    if (s->level > 1 && s->runs.n)
+        tsm_pack_text(out, s->runs);
 }
 
 static bool get_file(struct tsm_unpacker *u, struct tsm_snapshot_file *f)
@@ -115,12 +127,13 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         return false;
     if (u->p < u->end && !tsm_unpack_text(u, &s->senders))
         return false;
-    if (u->p < u->end && (!tsm_unpack_text(u, &s->runs) || u->p < u->end))
-        return false;
-    if (s->level < INVENTORY_LEVEL || !s->runs.n)
+    if (u->p < u->end)
+        return tsm_unpack_text(u, &s->runs) && u->p == u->end;
+    if (s->level < INVENTORY_LEVEL || !tsm_str_starts(s->senders, WRAPPED))
         return true;
-    u->p = (const uint8_t *)s->runs.p; /* a later level may add more behind these two */
-    return tsm_unpack_text(u, &s->runs) && tsm_unpack_text(u, &s->inventory);
+    u->p = (const uint8_t *)s->senders.p + WRAPPED.n; /* a later level may add more texts */
+    return tsm_unpack_text(u, &s->senders) && tsm_unpack_text(u, &s->runs) &&
+           tsm_unpack_text(u, &s->inventory);
 }
 
 int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, struct tsm_err *err)

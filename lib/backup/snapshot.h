@@ -14,8 +14,8 @@
  *   uvarint   length, senders (cluster/state/senders.h); missing: there are none
  *   uvarint   length, last runs of continuous queries (query/last_runs.h); missing: there are none
  *
- * From level 5 on the last text consists of two such texts: the runs, and the state of the
- * inventory (docs/format/inventory.md). So an older program gets as far as to refuse the level.
+ * From level 5 on the text of the senders wraps these two and the state of the inventory
+ * (docs/format/raft-log.md). So an older program gets as far as to refuse the level.
  */
 #ifndef TSM_CLUSTER_SNAPSHOT_H
 #define TSM_CLUSTER_SNAPSHOT_H
