@@ -179,7 +179,9 @@ void damage_file(struct member *m)
     struct choice file = {0}, folder = {0};
     enum harm how = (enum harm)sim_below(HARMS);
     bool inventory = how != FOLDER_REMOVED && sim_below(8) == 0;
-    if (has_formed(m) && (!w.rolling || w.rolling == m))
+    /* Before, its inventory is not durable: a power cut could take the knowledge of the file. */
+    bool has_begun = disk_find(m->disk, MEMBER_DIR "/raft/replicated");
+    if (has_begun && has_formed(m) && (!w.rolling || w.rolling == m))
         walk(m, inventory ? MEMBER_DIR "/meta/inventory" : MEMBER_DIR "/data", consider, &file);
     if (file.candidates && how == FOLDER_REMOVED) {
         *strrchr(file.path, '/') = '\0';
