@@ -220,7 +220,7 @@ static int restore_file(struct tsm_repair *r, struct tsm_inventory *v,
         rc = TSM_OK;
     } else { /* once it is salvaged, no other backup would fit */
         what.state = TSM_REPAIR_IMPOSSIBLE;
-        what.warning = tsm_arena_printf(&v->arena, "%s; try another backup, or --accept-loss",
+        what.warning = tsm_arena_printf(&v->arena, "%s; try another backup, or add --accept-loss",
                                         cause.msg);
         rc = tell_file(r, v, f, what, err);
     }
