@@ -408,7 +408,12 @@ static int remove_below(const struct removal *r, const char *dir, struct tsm_str
     int rc = TSM_OK;
     for (size_t i = 0; i < sizeof tops / sizeof *tops && rc == TSM_OK; i++) {
         char *path = path_below(dir, tops[i], db, rp, shard);
+        bool was_there = tsm_fs_exists(r->fs, path);
         rc = i ? remove_folder(r, path, level, err) : remove_inventory(r->fs, path, level, err);
+        /* Else a power cut brings the files back, and nothing removes them again. */
+        if (rc == TSM_OK && i && was_there)
+            rc = tsm_fs_sync_parent(r->fs, path, err);
+        rc = rc == TSM_ENOTFOUND ? TSM_OK : rc; /* the parent was dropped, too */
         tsm_free(path);
     }
     return rc;
