@@ -13,7 +13,6 @@
 #include "base/time.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files.h"
 #include "cluster/ingress.h"
 #include "cluster/series_census.h"
 #include "cluster/subscriptions.h"
@@ -289,9 +288,9 @@ static void note_dirty(struct tsm_data_node *n)
 static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *err)
 {
     int rc = tsm_entry_check_level(level, err);
-    if (rc == TSM_OK && level >= TSM_LEVEL_INVENTORY &&
+    if (rc == TSM_OK && n->files && level >= TSM_LEVEL_INVENTORY &&
         atomic_load(&n->level) < TSM_LEVEL_INVENTORY)
-        rc = tsm_files_begin(n->files, err);
+        rc = n->begin_files(n->files, err);
     if (rc == TSM_OK && level > atomic_load(&n->level))
         tsm_node_set_level(n, level);
     return rc;

@@ -191,6 +191,9 @@ struct tsm_data_node {
                  struct tsm_own *own, bool *later, struct tsm_err *err);
     /* Answers those who wait for entries that have not come out; set with `order`. */
     void (*dismiss)(struct tsm_data_node *n, const char *message);
+    /* tsm_files_begin() and tsm_files_doubt(); set with `files`, so that tools link no network. */
+    int (*begin_files)(struct tsm_files *f, struct tsm_err *err);
+    void (*doubt_files)(struct tsm_files *f);
     /* Takes a snapshot of all entries before the one that is to be applied; may be NULL.
      * advice: for the warning if it cannot. */
     void (*end_replay)(struct tsm_data_node *n, const char *advice);

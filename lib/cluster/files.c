@@ -216,6 +216,8 @@ struct tsm_files *tsm_files_new(struct tsm_data_node *n)
 {
     struct tsm_files *f = tsm_calloc(1, sizeof *f);
     f->node = n;
+    n->begin_files = tsm_files_begin;
+    n->doubt_files = tsm_files_doubt;
     f->ask_at = tsm_monotonic() + ASK_MS * TSM_MSEC;
     atomic_init(&f->replicated, n->grouped && tsm_inventory_is_replicated(n->fs, n->dir));
     pthread_mutex_init(&f->work, NULL);

@@ -15,8 +15,8 @@
 int tsm_files_begin(struct tsm_files *f, struct tsm_err *err)
 {
     const struct tsm_meta *m;
-    int rc = f ? tsm_engine_meta(f->node->engine, &m, err) : TSM_OK;
-    if (!f || rc != TSM_OK)
+    int rc = tsm_engine_meta(f->node->engine, &m, err);
+    if (rc != TSM_OK)
         return rc;
     pthread_mutex_lock(&f->mutex);
     f->old_shards = m->max_shard_id;

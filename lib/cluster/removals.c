@@ -11,7 +11,6 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/files.h"
 #include "cluster/tap.h"
 #include "base/banned.h"
 
@@ -83,7 +82,7 @@ static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct 
     int rc = tsm_change_remove(r->run, err);
     tsm_change_set_damage(r->run, NULL);
     if (met || (n->grouped && tsm_change_has_skipped(r->run)))
-        tsm_files_doubt(n->files);
+        n->doubt_files(n->files);
     return rc;
 }
 
