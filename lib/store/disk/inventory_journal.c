@@ -180,7 +180,7 @@ static int list_folder(struct tsm_inventory *v, struct tsm_err *err)
     int rc = tsm_fs_list(v->fs, v->folder, &names, err);
     for (size_t i = names.n; rc == TSM_OK && i-- > 0;) {
         struct tsm_listed_file f = {.name = names.names[i]};
-        struct tsm_fs_stat st;
+        struct tsm_fs_stat st = {0};
         bool there = false;
         if (tsm_inventory_is_name(f.name) &&
             (!tsm_inventory_is_tombstone(f.name) || tsm_inventory_data_file(v, f.name)))
