@@ -409,7 +409,9 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
 
 int tsm_delete_run(struct tsm_delete *d, struct tsm_err *err)
 {
+    struct tsm_err local; /* damage is judged by its error */
     int rc = TSM_ESTOP;
+    err = err ? err : &local;
     for (int i = 0; i < MAX_TRIES && rc == TSM_ESTOP; i++)
         rc = try_delete(d, err);
     return rc == TSM_ESTOP ? tsm_err_set(err, TSM_EIO, "%s: comes and goes", d->dir) : rc;
