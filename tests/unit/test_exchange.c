@@ -67,8 +67,8 @@ static int fetch(void *ctx, const struct tsm_snapshot_file *f, struct tsm_file *
     return tsm_file_write(to, f->name.p[0] == '3' ? "new 3" : "new 1", 5, err);
 }
 
-static const char OLD[] = "1.tsm=old 1 2.tombstone=old 2 2.tsm=same ",
-                  NEW[] = "1.tsm=new 1 3.tsm=new 3 4.tsm=same ";
+static const char OLD[] = "1-1.tsm=old 1 2-1.tombstone=old 2 2-1.tsm=same ",
+                  NEW[] = "1-1.tsm=new 1 3-1.tsm=new 3 4-1.tsm=same ";
 
 static void clear(void)
 {
@@ -80,9 +80,9 @@ static void clear(void)
 static void make_old(void)
 {
     clear();
-    put("1.tsm", "old 1");
-    put("2.tsm", "same");
-    put("2.tombstone", "old 2");
+    put("1-1.tsm", "old 1");
+    put("2-1.tsm", "same");
+    put("2-1.tombstone", "old 2");
 }
 
 static void interrupt_everywhere(bool links)
@@ -93,9 +93,9 @@ static void interrupt_everywhere(bool links)
     struct tsm_fs sound = tsm_fs_posix;
     struct tsm_err err = {0};
     unsigned old = 0, new = 0;
-    put("1.tsm", "new 1");
-    put("3.tsm", "new 3");
-    put("4.tsm", "same");
+    put("1-1.tsm", "new 1");
+    put("3-1.tsm", "new 3");
+    put("4-1.tsm", "same");
     list(&wanted);
     faulty_fs_init(&faulty);
     if (!links)
@@ -160,9 +160,9 @@ static void the_next_try_succeeds_wherever_one_fails(void **state)
     struct tsm_buf found = {0};
     struct faulty_fs faulty;
     struct tsm_err err = {0};
-    put("1.tsm", "new 1");
-    put("3.tsm", "new 3");
-    put("4.tsm", "same");
+    put("1-1.tsm", "new 1");
+    put("3-1.tsm", "new 3");
+    put("4-1.tsm", "same");
     list(&wanted);
     faulty_fs_init(&faulty);
     for (unsigned at = 1, over = 0; !over; at++) {
@@ -194,7 +194,7 @@ static void the_next_try_succeeds_wherever_one_fails(void **state)
 static void a_kept_file_survives_every_cut_of_power(void **state)
 {
     (void)state;
-    static const char path[] = "/d/data/db/rp/7/1.tsm";
+    static const char path[] = "/d/data/db/rp/7/1-1.tsm";
     struct tsm_buf found = {0};
     struct tsm_err err = {0};
     for (long run = 0, over = 0; !over; run++) {
@@ -235,7 +235,7 @@ static void content_with_another_digest_is_refused(void **state)
     (void)state;
     struct tsm_snapshot wanted = {0};
     struct tsm_buf found = {0};
-    put("1.tsm", "new 1");
+    put("1-1.tsm", "new 1");
     list(&wanted);
     make_old();
     struct tsm_exchange x = {
