@@ -28,6 +28,7 @@
 #include "store/compact/compaction_run.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/inventory.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/delete.h"
 #include "store/engine/engine.h"
@@ -398,7 +399,7 @@ static int evict_file(const char *path, const char *pool, struct tsm_err *err)
                                    r->size - r->blocks_end);
     rc = tsm_evict_write_tail(&fs, path, &tail, bytes, err);
     if (rc == TSM_OK)
-        rc = tsm_fs_remove(&fs, path, err);
+        rc = tsm_inventory_remove_file(&fs, "eviction", path, err);
     tsm_reader_close(r);
     return rc;
 }
