@@ -17,14 +17,14 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export BUILD SANITIZER TEST_PORTS=$work/ports TEST_RESULTS=$work
 
-SLOW_UNITS='damage|engine_wal|numbers|query_memory|raft_(group|legacy|members|peers)|repair|world'
+SLOW_UNITS='damage|engine_wal|numbers|query_memory|raft_(group|legacy|members|peers)|repair|world.*'
 
 # Prints the programs that the names stand for.
 programs() {
     local name
     for name; do
         case $name in
-        unit) (cd tests && printf '%s\n' unit/test_world unit/test_*.c | sed 's/\.c$//') ;;
+        unit) (cd tests && printf '%s\n' unit/test_world:{groups,clusters,disks,sabotage} unit/test_*.c | sed 's/\.c$//') ;;
         tools) (cd tests && printf '%s\n' tools/*.bats) ;;
         daemon) (cd tests/tools && grep -l '^load both_ways' -- *.bats | sed 's|^|daemon/|') ;;
         interop | page) (cd tests && printf '%s\n' "$name"/*.test) ;;
@@ -46,6 +46,7 @@ programs() {
 start() {
     case $1 in
     daemon/*) set -- env BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
+    unit/test_world:*) set -- ${EMULATOR:+"$EMULATOR"} "$BUILD/${1%:*}" "${1#*:}" ;;
     unit/*) set -- env CMOCKA_MESSAGE_OUTPUT=TAP ${EMULATOR:+"$EMULATOR"} "$BUILD/$1" ;;
     *.bats) set -- bats --tap "tests/$1" ;;
     *.test) set -- "tests/$1" ;;

@@ -1,6 +1,6 @@
 /*
  * A whole group in simulated trouble, or two of them with two proxies in front (CLUSTER=1). Prints
- * TAP.
+ * TAP. An argument names one part: groups, clusters, disks or sabotage.
  *
  * SEED, RUNS, MEMBERS: other runs than those of `make test`; a run that fails prints the command
  * that repeats it. TALK=1: the members print what they tell the administrator, and how they are.
@@ -111,7 +111,7 @@ static void notice(enum sabotage sabotage, unsigned groups, const char *what)
     end_test(r.fault[0], what);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
     signal(SIGSEGV, on_signal);
     signal(SIGABRT, on_signal);
@@ -127,20 +127,28 @@ int main(void)
     printf("1..1\nok 1 - a simulated group # skip with this sanitizer\n");
     return 0;
 #endif
-    printf("1..14\n");
-    agree(1, 3, 100, false);
-    agree(1, 5, 20, false);
-    agree(2, 3, 30, false);
-    agree(1, 3, 20, true);
-    agree(1, 5, 4, true);
-    agree(2, 3, 4, true);
-    notice(NO_FSYNC, 1, "disks that lie are noticed");
-    notice(FORGETS_VOTES, 1, "forgotten votes are noticed");
-    notice(IGNORES_TERMS, 1, "a leader that ignores terms is noticed");
-    notice(READS_AT_ONCE, 1, "outdated reads are noticed");
-    notice(APPLIES_TWICE, 1, "a write that comes twice is noticed");
-    notice(FORGETS_SENDERS, 2, "a write that a proxy sends twice is noticed");
-    notice(LOSES_WRITES, 1, "a write that is missing on one member is noticed");
-    notice(BELIEVES_SIZES, 1, "digests that are not compared are noticed");
-    return failed > 0;
+    if (argc < 2 || strcmp(argv[1], "groups") == 0) {
+        agree(1, 3, 100, false);
+        agree(1, 5, 20, false);
+    }
+    if (argc < 2 || strcmp(argv[1], "clusters") == 0) {
+        agree(2, 3, 30, false);
+    }
+    if (argc < 2 || strcmp(argv[1], "disks") == 0) {
+        agree(1, 3, 20, true);
+        agree(1, 5, 4, true);
+        agree(2, 3, 4, true);
+    }
+    if (argc < 2 || strcmp(argv[1], "sabotage") == 0) {
+        notice(NO_FSYNC, 1, "disks that lie are noticed");
+        notice(FORGETS_VOTES, 1, "forgotten votes are noticed");
+        notice(IGNORES_TERMS, 1, "a leader that ignores terms is noticed");
+        notice(READS_AT_ONCE, 1, "outdated reads are noticed");
+        notice(APPLIES_TWICE, 1, "a write that comes twice is noticed");
+        notice(FORGETS_SENDERS, 2, "a write that a proxy sends twice is noticed");
+        notice(LOSES_WRITES, 1, "a write that is missing on one member is noticed");
+        notice(BELIEVES_SIZES, 1, "digests that are not compared are noticed");
+    }
+    printf("1..%u\n", tests);
+    return failed > 0 || !tests;
 }
