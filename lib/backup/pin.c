@@ -46,9 +46,9 @@ bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, cons
     if (f->fd < 0 || !fs->link || fs->link(fs->ctx, f->path, to) != 0)
         return false;
     if (fs->fstat(fs->ctx, f->fd, &pinned) == 0 && fs->stat(fs->ctx, to, &linked) == 0 &&
-        pinned.node == linked.node)
+        pinned.node == linked.node && linked.size == f->size)
         return true;
-    fs->unlink(fs->ctx, to); /* the path has led to another file */
+    fs->unlink(fs->ctx, to); /* the path has led to another file, or it has just been cut */
     return false;
 }
 
