@@ -17,6 +17,7 @@
 #include "faulty_fs.h"
 #include "shard_maker.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "store/engine/delete.h"
 #include "store/disk/shard_wal.h"
 #include "wal_maker.h"
@@ -210,6 +211,19 @@ static void test_log_of_influxd(void **state)
 
 /* ---- deletes of another process ---- */
 
+static void add_tombstone(const char *dir, const char *name, const char *key, int64_t tmin,
+                          int64_t tmax)
+{
+    char text[300];
+    const char *path = text;
+    snprintf(text, sizeof text, "%s/%.*s.tombstone", dir, (int)strcspn(name, "."), name);
+    struct tsm_edit edit = {
+        .fs = &tsm_fs_posix, .reason = "delete", .verb = TSM_EDIT_WRITE, .paths = &path, .n = 1};
+    assert_int_equal(tsm_edit_announce(&edit, NULL), TSM_OK);
+    make_tombstone(dir, name, key, tmin, tmax);
+    assert_int_equal(tsm_edit_record(&edit, TSM_OK, NULL), TSM_OK);
+}
+
 /* As a delete works: tombstones beside the files, a record in the log, with all locks of the log.
  * */
 static void delete_from_shard(int shard, const char *key, int64_t tmin, int64_t tmax)
@@ -227,7 +241,7 @@ static void delete_from_shard(int shard, const char *key, int64_t tmin, int64_t 
         for (size_t i = 0; i < names.n; i++)
             if (strlen(names.names[i]) > 4 &&
                 strcmp(names.names[i] + strlen(names.names[i]) - 4, ".tsm") == 0)
-                make_tombstone(dir, names.names[i], key, tmin, tmax);
+                add_tombstone(dir, names.names[i], key, tmin, tmax);
         tsm_names_release(&names);
     }
     tsm_wal_delete_begin(&payload, tmin, tmax);
