@@ -704,7 +704,8 @@ static void insist(enum request_kind kind, const char *text)
     do {
         pass(sim_now() / TSM_MSEC + 100, false);
         r = member_ask(&w.members[w.machines > w.n ? w.n : 0], kind, text, false);
-    } while ((r->code != TSM_OK || r->rejected) && sim_now() < BEGIN_MS * TSM_MSEC);
+    } while ((r->code != TSM_OK || r->rejected) && sim_now() < BEGIN_MS * TSM_MSEC &&
+             !w.result->fault[0]);
     if (r->code != TSM_OK || r->rejected)
         world_blame("%s: %s", text, r->message);
 }
@@ -721,7 +722,8 @@ static void begin_cluster(void)
     }
     insist(REQUEST_CHANGE, "CREATE DATABASE db");
     map_talks = w.opt.talks;
-    while (!map_place("db.a", w.opt.groups) && sim_now() < BEGIN_MS * TSM_MSEC)
+    while (!map_place("db.a", w.opt.groups) && sim_now() < BEGIN_MS * TSM_MSEC &&
+           !w.result->fault[0])
         pass(sim_now() / TSM_MSEC + 100, false); /* until there are all groups */
     map_place("db.r", 1);
     for (unsigned lists = 0; lists < 2; lists++)
