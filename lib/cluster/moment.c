@@ -60,5 +60,8 @@ int tsm_node_take_copy(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_
     if (rc == TSM_OK)
         rc = take_copy(n, out, err);
     pthread_mutex_unlock(&n->moment.turn);
-    return rc;
+    if (rc != TSM_ECORRUPT || !n->grouped)
+        return rc;
+    tsm_files_check_soon(n->files); /* an unreadable inventory, which is made again */
+    return tsm_err_wrap(err, TSM_EBUSY, "ask another member, or later");
 }
