@@ -7,6 +7,7 @@ import contextlib
 import functools
 import shutil
 import signal
+import time
 
 import disk
 from checks import check_answers, check_queries
@@ -17,6 +18,7 @@ from registry import POINTS, REPLICATED, TAILS, operation
 from . import backup, cluster_backup, cluster_moves, data, tiering
 
 GROUPS = ("group", *REPLICATED)
+CHECK_SECONDS = 3  # two rounds of checks, at a scrub interval of 1 s
 ENDS = (signal.SIGTERM, signal.SIGKILL)
 CHANGES = (data.write, data.overwrite, data.delete, data.drop_series)
 FOLDERS = (".", ".", "data", "meta data wal", "meta/inventory", "meta", "raft")
@@ -28,6 +30,7 @@ class Incident:
         self.group = w.site if w.scene.site == "group" else w.site.largest()
         self.evident = True  # no reader can miss the damage
         self.unflushed = False  # members may have other files until the next flush
+        self.noticed_at = 0.0  # by then a damaged inventory has been checked
         self.dropped = set()  # folders of shards that no longer exist
         w.wait_for_inventory()
         self.make_files()
@@ -82,6 +85,8 @@ class Incident:
         with contextlib.suppress(FileNotFoundError):  # the daemon has just compacted it
             how, path = self.rng.choice(disk.HARMS), node.dir / name
             self.evident &= disk.harm(self.w.machine, path, how, self.rng)
+        if name not in self.names:
+            self.noticed_at = time.monotonic() + CHECK_SECONDS
 
     def draw_file(self, but=()):
         names = (self.names | disk.inventory_files(self.victim.dir)).difference(but)
@@ -140,6 +145,7 @@ class Incident:
         if self.unflushed:
             self.flush()
         wait_for("equal files", self.have_equal_files)
+        time.sleep(max(0, self.noticed_at - time.monotonic()))  # equal files do not show that
         wait_for("the alarm to end", lambda: not any(map(shows_damage, self.group.nodes)))
         self.group.settle()
 
