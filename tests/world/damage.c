@@ -194,6 +194,7 @@ void damage_file(struct member *m)
     disk_put(m->disk, file.path, left);
     power_node_unref(left);
     tell(m, names[how], file.path);
+    m->harms++;
     world_count(DAMAGED, 1);
 }
 

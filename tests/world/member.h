@@ -34,6 +34,7 @@ struct member {
     bool outdated;          /* its group needs a newer program */
     bool left_out;          /* it was told that it has been removed */
     bool has_failed;        /* its disk, so a file may have seemed unreadable */
+    unsigned harms;         /* times that its files were damaged */
     char alarm[200];        /* its first message about damage, unless the disk had failed */
     bool talks;             /* prints what it tells */
     int64_t skew;           /* of its clock */

@@ -351,9 +351,11 @@ static void back_up(void)
     snprintf(b->dir, sizeof b->dir, "/backup-%zu", w.nbackups);
     b->machine = b->member->machine;
     draw_damage(b->member, 2);
+    unsigned harms = b->member->harms;
     struct request *r = member_ask(b->member, REQUEST_BACKUP, b->dir, false);
     b->till = sim_now();
-    if (r->code != TSM_OK)
+    /* A hard link shares damage that strikes after the file was checked. */
+    if (r->code != TSM_OK || b->member->harms != harms)
         return;
     w.nbackups++;
     if (!w.renames)
