@@ -48,6 +48,7 @@ def daemon(programs, directory):
 
 
 def ingest(programs, directory, path):
+    os.sync()  # else it pays for what the last step has written
     return run([programs + "/tsm-ingest", "-q", "-d", directory, "-b", "bench", path]).wall
 
 
