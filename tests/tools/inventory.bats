@@ -221,6 +221,15 @@ warned() {
     whole 1700
 }
 
+@test "a damaged list of keys also fails the first query beside points in memory" {
+    two_files
+    at=$(grep -abo KEYLIST1 "$first" | cut -d: -f1)
+    printf '\377' | dd of="$first" bs=1 seek=$((at + 33)) conv=notrunc status=none
+    start_raftd --scrub-interval 0s
+    curl -sf "http://127.0.0.1:$http/write?db=db&precision=s" -d 'm v=1 5000'
+    ask "$http" 'SELECT v FROM m LIMIT 1' | grep 'does not match the list of its keys'
+}
+
 @test "a daemon warns until a repair beside it has ended" {
     two_files
     tsm-cluster -q -d data backup saved

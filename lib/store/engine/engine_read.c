@@ -481,8 +481,12 @@ static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *d
 {
     struct tsm_live l = {0};
     int rc = tsm_engine_stopped(r->e, id, err);
-    if (rc == TSM_OK)
-        rc = admit(r, id, damage, take_all(r, id, err), err);
+    bool unread = false;
+    if (rc == TSM_OK) {
+        rc = take_all(r, id, err);
+        unread = rc == TSM_OK && atomic_load(&r->files->unread);
+        rc = admit(r, id, damage, rc, err);
+    }
     if (rc != TSM_OK) {
         drop_tables(r);
         return rc;
@@ -494,6 +498,9 @@ static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *d
     struct given *g = give(r, id, damage, &l);
     tsm_account_enter(NULL);
     *s = &g->shard;
+    /* The indexes have been read only now, and a damaged one was left out. */
+    if (rc == TSM_OK && unread && !atomic_load(&r->files->unread) && r->files->faults.len)
+        rc = admit(r, id, damage, rc, err);
     if (rc == TSM_OK)
         return TSM_OK;
     tsm_engine_release_shard(r->e, *s);
