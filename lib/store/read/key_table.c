@@ -237,5 +237,6 @@ int tsm_key_table_number(struct tsm_key_table *t, struct tsm_shard *s, struct ts
     s->nkeys = t->nkeys;
     s->places = t->places;
     s->first = t->first;
+    damaged |= !s->damage || !s->damage->skip; /* another reader may just have found it */
     return damaged ? tsm_open_files_pass(t->files, s->damage, err) : TSM_OK;
 }
