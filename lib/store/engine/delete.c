@@ -409,7 +409,7 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
 
 int tsm_delete_run(struct tsm_delete *d, struct tsm_err *err)
 {
-    struct tsm_err local; /* damage is judged by its error */
+    struct tsm_err local = {0}; /* damage is judged by its error */
     int rc = TSM_ESTOP;
     err = err ? err : &local;
     for (int i = 0; i < MAX_TRIES && rc == TSM_ESTOP; i++)
