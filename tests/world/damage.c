@@ -1,12 +1,14 @@
 /* tests/world/damage.c: draws damage that a group can bear, and follows its repair. */
 #include "damage.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/files_impl.h"
 #include "disk.h"
 #include "process.h"
 #include "raft/log_impl.h"
@@ -178,7 +180,8 @@ void damage_file(struct member *m)
                                              "changed", "unreadable", "folder removed"};
     struct choice file = {0}, folder = {0};
     enum harm how = (enum harm)sim_below(HARMS);
-    bool inventory = how != FOLDER_REMOVED && sim_below(8) == 0;
+    /* Without any intact inventory the group needs an operator, so one member keeps its own. */
+    bool inventory = how != FOLDER_REMOVED && sim_below(6) == 0 && m->number != m->first + 1;
     /* Before, its inventory is not durable: a power cut could take the knowledge of the file. */
     bool has_begun = disk_find(m->disk, MEMBER_DIR "/raft/replicated");
     if (has_begun && has_formed(m) && (!w.rolling || w.rolling == m))
@@ -198,6 +201,16 @@ void damage_file(struct member *m)
     world_count(DAMAGED, 1);
 }
 
+/* An old `data` can bring back the folder of a dropped shard, which is left to the operator. */
+static bool is_of_dropped_shard(const struct loss *l)
+{
+    const char *id = strrchr(l->path, '/');
+    while (id[-1] != '/')
+        id--;
+    return l->member->node && l->member->node->caught_up &&
+           !tsm_files_is_live(l->member->node->files, strtoull(id, NULL, 10));
+}
+
 /* A file that no member has any more was compacted, or has expired. */
 static bool is_repaired(const struct loss *l)
 {
@@ -207,7 +220,7 @@ static bool is_repaired(const struct loss *l)
     const struct power_node *now = disk_find(m->disk, l->path);
     for (unsigned i = 1; i < w.size && !now; i++)
         if (disk_find(peer(m, i)->disk, l->path))
-            return false;
+            return is_of_dropped_shard(l);
     return !now || !(now->unreadable || disk_files_equal(now, l->left));
 }
 
