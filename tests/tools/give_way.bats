@@ -26,6 +26,10 @@ all_answer() {
     answers 0 && answers 1 && answers 2
 }
 
+all_in_map() {
+    [ "$(tsm-cluster -H "$(url 0)" groups | grep -o http:// | wc -l)" = 3 ]
+}
+
 @test "damage gets 503, a proxy asks the next member, and a repair beside one serves all" {
     options=(--backup-bind none --map "$(url 0)")
     start 0 "${options[@]}"
@@ -34,6 +38,7 @@ all_answer() {
     wait_until status_is 0 0
     ask_all 0 'CREATE DATABASE x'
     wait_until write_point 0 7
+    wait_until all_in_map
     tsm-proxy -d proxy --bind "127.0.0.1:${ports[3]}" --cluster "$(url 0)" 2>>log3 3>&- &
     pids[3]=$!
     wait_until answers 3

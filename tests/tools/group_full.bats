@@ -47,9 +47,9 @@ write_day() {
 has() { [ "$(count "$1")" = "$2" ]; }
 keeps_reserve() { [ $(($(stat -f -c '%a * %S' "node$1"))) -gt 3500000 ]; }
 is_paused() { [[ $(ask_all "$1" 'SELECT * FROM m') == *'cannot follow its group'* ]]; }
-has_bulk() { [ -n "$(find node2/data/bulk -name '*.tsm')" ]; }
+has_bulk() { [ "$(du -sk node2/data/bulk | cut -f1)" -ge "$1" ]; }
 
-# Node 2 lacks more than its whole disk could take, and the second point of x.
+# Node 2 lacks more than it has room for, and the second point of x.
 overfill() {
     local day
     for ((day = 0; day < 18; day++)); do
@@ -58,7 +58,7 @@ overfill() {
     done
     write_point 0 2
     wait_until is_paused 2
-    wait_until has_bulk
+    wait_until has_bulk 500
     keeps_reserve 2
 }
 
@@ -71,6 +71,7 @@ catches_up() {
 
 drop_and_restart() {
     overfill
+    wait_until has_bulk 10000 # enough that the drop frees the reserve, and room for an entry
     crash 2
     cat /dev/zero >node2/ballast || true # others take the rest
     ask_all 0 'DROP DATABASE bulk; CREATE DATABASE bulk'
@@ -79,7 +80,7 @@ drop_and_restart() {
 }
 
 @test "a full member keeps its reserve, and a drop far ahead frees it after a restart" {
-    on_disks drop_and_restart 1000 1000 16
+    on_disks drop_and_restart 1000 1000 20
 }
 
 expire() {
