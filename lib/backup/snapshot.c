@@ -161,70 +161,6 @@ static bool is_wanted(struct tsm_str name)
     return false;
 }
 
-static const struct tsm_snapshot_shard *find_before(const struct tsm_snapshot *before,
-                                                    const struct tsm_snapshot_shard *s)
-{
-    for (size_t i = 0; before && i < before->n; i++)
-        if (before->shards[i].shard == s->shard && tsm_str_eq(before->shards[i].db, s->db) &&
-            tsm_str_eq(before->shards[i].rp, s->rp))
-            return &before->shards[i];
-    return NULL;
-}
-
-static uint64_t known_digest(const struct tsm_snapshot_shard *before,
-                             const struct tsm_snapshot_file *f)
-{
-    size_t lo = 0, hi = before ? before->n : 0;
-    while (lo < hi) {
-        size_t mid = (lo + hi) / 2;
-        int c = tsm_str_cmp(before->files[mid].name, f->name);
-        if (c == 0)
-            return before->files[mid].size == f->size && before->files[mid].mtime == f->mtime
-                       ? before->files[mid].digest
-                       : 0;
-        if (c < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return 0;
-}
-
-/* A file that cannot be read, or has gone, has none. */
-static uint64_t digest_of(const struct tsm_fs *fs, const char *path, uint64_t size,
-                          uint64_t *budget)
-{
-    struct tsm_map_file map;
-    if (size > *budget || tsm_map_open(fs, path, &map, NULL) != TSM_OK)
-        return 0;
-    *budget -= size;
-    uint64_t digest = map.size == size ? tsm_map_digest(&map) : 0;
-    tsm_map_close(&map);
-    return digest;
-}
-
-bool tsm_snapshot_digest(const struct tsm_fs *fs, const char *dir,
-                         const struct tsm_snapshot *before, uint64_t *budget,
-                         struct tsm_snapshot_shard *s)
-{
-    char *path = tsm_path_shard(dir, s->db, s->rp, s->shard);
-    const struct tsm_snapshot_shard *known = find_before(before, s);
-    bool all = true;
-    for (size_t i = 0; i < s->n; i++) {
-        struct tsm_snapshot_file *f = &s->files[i];
-        struct tsm_buf file = {0};
-        tsm_buf_printf(&file, "%s/%.*s", path, (int)f->name.n, f->name.p);
-        if (!f->digest)
-            f->digest = known_digest(known, f);
-        if (!f->digest)
-            f->digest = digest_of(fs, tsm_buf_cstr(&file), f->size, budget);
-        all &= f->digest != 0;
-        tsm_buf_release(&file);
-    }
-    tsm_free(path);
-    return all;
-}
-
 int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                             struct tsm_str rp, uint64_t id, struct tsm_snapshot *out,
                             struct tsm_err *err)
@@ -260,10 +196,8 @@ int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm
 }
 
 int tsm_snapshot_list(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *meta,
-                      const struct tsm_snapshot *before, uint64_t budget, struct tsm_snapshot *s,
-                      struct tsm_err *err)
+                      struct tsm_snapshot *s, struct tsm_err *err)
 {
-    size_t from = s->n;
     int rc = TSM_OK;
     for (size_t i = 0; i < meta->ndatabases; i++) {
         const struct tsm_database *db = &meta->databases[i];
@@ -281,7 +215,5 @@ int tsm_snapshot_list(const struct tsm_fs *fs, const char *dir, const struct tsm
             }
         }
     }
-    for (size_t i = from; i < s->n; i++)
-        tsm_snapshot_digest(fs, dir, before, &budget, &s->shards[i]);
     return rc;
 }

@@ -51,25 +51,16 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out);
 int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, struct tsm_err *err);
 void tsm_snapshot_release(struct tsm_snapshot *s);
 
-/* Adds the files of all shards that meta names and that have a folder in dir. A file that is in
- * `before` with the same name, size and time has its digest from there. Of the others at most
- * `budget` bytes are read. before may be NULL. */
+/* Adds the files of all shards that meta names and that have a folder in dir. Digests are 0. */
 int tsm_snapshot_list(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *meta,
-                      const struct tsm_snapshot *before, uint64_t budget, struct tsm_snapshot *s,
-                      struct tsm_err *err);
+                      struct tsm_snapshot *s, struct tsm_err *err);
 
-/* The same for one shard, without digests. Nothing is added when it has no file. */
+/* The same for one shard. Nothing is added when it has no file. */
 int tsm_snapshot_list_shard(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                             struct tsm_str rp, uint64_t shard, struct tsm_snapshot *s,
                             struct tsm_err *err);
 
 /* Adds a shard of another snapshot, whose texts must live as long as s. */
 void tsm_snapshot_add_shard(struct tsm_snapshot *s, const struct tsm_snapshot_shard *shard);
-
-/* Fills in the digests that are missing: from before (may be NULL), or by reading at most *budget
- * bytes, which it lowers. False: some are missing still. */
-bool tsm_snapshot_digest(const struct tsm_fs *fs, const char *dir,
-                         const struct tsm_snapshot *before, uint64_t *budget,
-                         struct tsm_snapshot_shard *s);
 
 #endif

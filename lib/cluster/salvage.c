@@ -92,7 +92,7 @@ static int64_t find_newest_file(struct tsm_data_node *n)
     struct tsm_snapshot list = {0};
     int64_t newest = INT64_MAX;
     if (tsm_engine_meta(n->engine, &m, NULL) == TSM_OK &&
-        tsm_snapshot_list(n->fs, n->dir, m, NULL, 0, &list, NULL) == TSM_OK)
+        tsm_snapshot_list(n->fs, n->dir, m, &list, NULL) == TSM_OK)
         newest = INT64_MIN;
     for (size_t i = 0; i < list.n; i++)
         for (size_t k = 0; k < list.shards[i].n; k++)

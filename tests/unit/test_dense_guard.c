@@ -8,6 +8,7 @@
 
 #include "cluster/transfer/exchange.h"
 #include "live_engine.h"
+#include "digests.h"
 
 #define SHARD "data/db/autogen/1"
 
@@ -77,13 +78,12 @@ static void test_a_member_takes_no_dense_file(void **state)
     struct tsm_snapshot wanted = {0};
     struct tsm_buf content = {0};
     struct tsm_err err;
-    uint64_t budget = UINT64_MAX;
     struct tsm_engine *e = open_dense(fs);
     put(e, "db", "m v=1 1577836800000000000\n");
     must(tsm_engine_sync(e, &err), &err);
     tsm_engine_close(e);
     must(tsm_snapshot_list_shard(fs, temp_dir, DB, TSM_STR("autogen"), 1, &wanted, &err), &err);
-    assert_true(tsm_snapshot_digest(fs, temp_dir, NULL, &budget, wanted.shards));
+    assert_true(read_digests(fs, temp_dir, &wanted));
     must(tsm_fs_read_file(fs, in_temp(SHARD "/000000001-000000001.tsm"), 1 << 20, &content, &err),
          &err);
     struct tsm_exchange x = {

@@ -15,6 +15,7 @@
 #include "backup/snapshot.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"
+#include "digests.h"
 #include "base/banned.h"
 
 /* ---- entries ---- */
@@ -279,7 +280,7 @@ static void a_snapshot_lists_files_and_comes_back(void **state)
 {
     (void)state;
     struct tsm_meta meta = {0};
-    struct tsm_snapshot first = {0}, second = {0}, third = {0}, back;
+    struct tsm_snapshot first = {0}, back;
     struct tsm_buf bytes = {0};
     bool created;
     assert_int_equal(tsm_meta_create_database(&meta, TSM_STR("db"), NULL, NULL), TSM_OK);
@@ -291,40 +292,27 @@ static void a_snapshot_lists_files_and_comes_back(void **state)
     make_file(temp_dir, shard, "000000002-000000001.tombstone", "stone");
     make_file(temp_dir, shard, "000000003-000000001.tsm.bad", "bad");
     make_file(temp_dir, shard, "lock", "");
-    assert_int_equal(tsm_snapshot_list(&tsm_fs_posix, temp_dir, &meta, NULL, 10, &first, NULL),
-                     TSM_OK);
+    assert_int_equal(tsm_snapshot_list(&tsm_fs_posix, temp_dir, &meta, &first, NULL), TSM_OK);
     assert_int_equal(first.n, 1);
     assert_int_equal(first.shards[0].shard, shard);
     assert_int_equal(first.shards[0].n, 3);
     const struct tsm_snapshot_file *f = first.shards[0].files;
     assert_true(tsm_str_eq(f[0].name, TSM_STR("000000001-000000001.tsm")));
     assert_int_equal(f[0].size, 5);
-    /* Ten bytes may be read: those of the two small ones. */
-    assert_true(f[0].digest && f[1].digest && !f[2].digest);
-    /* What is known is not read again, so the third has its turn. */
-    assert_int_equal(tsm_snapshot_list(&tsm_fs_posix, temp_dir, &meta, &first, 11, &second, NULL),
-                     TSM_OK);
-    assert_int_equal(second.shards[0].files[0].digest, f[0].digest);
-    assert_true(second.shards[0].files[2].digest);
-    /* Unless it has changed. */
-    make_file(temp_dir, shard, "000000001-000000001.tsm", "changed");
-    assert_int_equal(tsm_snapshot_list(&tsm_fs_posix, temp_dir, &meta, &second, 0, &third, NULL),
-                     TSM_OK);
-    assert_int_equal(third.shards[0].files[0].digest, 0);
-    assert_int_equal(third.shards[0].files[2].digest, second.shards[0].files[2].digest);
+    assert_true(read_digests(&tsm_fs_posix, temp_dir, &first));
 
-    second.index = 77;
-    second.meta = TSM_STR("some bytes");
-    tsm_snapshot_encode(&second, &bytes);
+    first.index = 77;
+    first.meta = TSM_STR("some bytes");
+    tsm_snapshot_encode(&first, &bytes);
     assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_OK);
     assert_int_equal(back.index, 77);
-    assert_true(tsm_str_eq(back.meta, second.meta));
+    assert_true(tsm_str_eq(back.meta, first.meta));
     assert_int_equal(back.n, 1);
     assert_true(tsm_str_eq(back.shards[0].db, TSM_STR("db")) &&
                 tsm_str_eq(back.shards[0].rp, TSM_STR("autogen")));
     assert_int_equal(back.shards[0].n, 3);
     for (size_t i = 0; i < 3; i++) {
-        const struct tsm_snapshot_file *a = &second.shards[0].files[i],
+        const struct tsm_snapshot_file *a = &first.shards[0].files[i],
                                        *b = &back.shards[0].files[i];
         assert_true(tsm_str_eq(a->name, b->name) && a->size == b->size && a->digest == b->digest &&
                     a->mtime == b->mtime);
@@ -352,8 +340,6 @@ static void a_snapshot_lists_files_and_comes_back(void **state)
     bytes.data[0] = 9;
     assert_int_equal(tsm_snapshot_decode(bytes.data, bytes.len, &back, NULL), TSM_ECORRUPT);
     tsm_snapshot_release(&first);
-    tsm_snapshot_release(&second);
-    tsm_snapshot_release(&third);
     tsm_buf_release(&bytes);
     tsm_meta_release(&meta);
 }

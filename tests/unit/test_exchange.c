@@ -14,6 +14,7 @@
 #include "power_fs.h"
 #include "store/disk/data_dir.h"
 #include "temp_dir.h"
+#include "digests.h"
 #include "base/banned.h"
 
 #define DB TSM_STR("db")
@@ -52,10 +53,9 @@ static void look(struct tsm_buf *out)
 
 static void list(struct tsm_snapshot *s)
 {
-    uint64_t budget = UINT64_MAX;
     assert_int_equal(tsm_snapshot_list_shard(&tsm_fs_posix, temp_dir, DB, RP, 7, s, NULL), TSM_OK);
     assert_int_equal(s->n, 1);
-    assert_true(tsm_snapshot_digest(&tsm_fs_posix, temp_dir, NULL, &budget, s->shards));
+    assert_true(read_digests(&tsm_fs_posix, temp_dir, s));
 }
 
 /* The other member: its files are "new" and a number. */
@@ -201,11 +201,10 @@ static void a_kept_file_survives_every_cut_of_power(void **state)
         struct power_disk *disk = power_disk_new();
         const struct tsm_fs *fs = power_disk_fs(disk);
         struct tsm_snapshot own = {0};
-        uint64_t budget = UINT64_MAX;
         assert_int_equal(tsm_fs_make_dirs(fs, "/d/data/db/rp/7", NULL), TSM_OK);
         assert_int_equal(tsm_fs_write_file(fs, path, TSM_STR("same"), NULL), TSM_OK);
         assert_int_equal(tsm_snapshot_list_shard(fs, "/d", DB, RP, 7, &own, NULL), TSM_OK);
-        assert_true(tsm_snapshot_digest(fs, "/d", NULL, &budget, own.shards));
+        assert_true(read_digests(fs, "/d", &own));
         struct tsm_exchange x = {.fs = fs, .dir = "/d", .own = own.shards, .wanted = &own};
         x.fetch = fetch;
         power_disk_plan_cut(disk, 1 + run / 32);

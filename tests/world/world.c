@@ -21,6 +21,7 @@
 #include "spoolers.h"
 #include "raft/node_impl.h"
 #include "restore.h"
+#include "../unit/digests.h"
 
 enum {
     MOST_MEMBERS = 5,
@@ -661,8 +662,10 @@ static void list_files(struct member *m, struct tsm_buf *out)
     tsm_buf_reset(out);
     if (tsm_meta_load(fs, MEMBER_DIR, &meta, NULL) != TSM_OK)
         return;
-    if (tsm_snapshot_list(fs, MEMBER_DIR, &meta, NULL, UINT64_MAX, &s, NULL) == TSM_OK)
+    if (tsm_snapshot_list(fs, MEMBER_DIR, &meta, &s, NULL) == TSM_OK) {
+        read_digests(fs, MEMBER_DIR, &s);
         print_list(&s, out);
+    }
     tsm_snapshot_release(&s);
     tsm_meta_release(&meta);
 }
