@@ -70,15 +70,15 @@ static int on_incomplete(void *met, const char *message, struct tsm_err *err)
     return TSM_OK;
 }
 
-/* A member of a group does not wait for a damaged file: the inventory keeps the delete for it. But
- * it cannot tell which fields that file has. So the delete may mean other series here than
+/* A delete does not wait for a damaged file: the inventory keeps it for that file. But a member
+ * cannot tell which fields that file has. So the delete may mean other series here than
  * elsewhere, in any shard. The same holds for a dropped shard that it has skipped. */
 static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct tsm_err *err)
 {
     atomic_bool met = false;
     const struct tsm_damage pass = {
         .skip = true, .report = on_damage, .incomplete = on_incomplete, .ctx = &met};
-    tsm_change_set_damage(r->run, n->grouped ? &pass : NULL);
+    tsm_change_set_damage(r->run, &pass);
     int rc = tsm_change_remove(r->run, err);
     tsm_change_set_damage(r->run, NULL);
     if (met || (n->grouped && tsm_change_has_skipped(r->run)))

@@ -119,18 +119,28 @@ has_logged() {
     [ "$(values x) $(values y)" = '1,2,3 1' ]
 }
 
-@test "a delete that waits for a damaged file ends with a repair beside the daemon" {
+@test "a delete passes a damaged file, which gets it with a repair beside the daemon" {
     ingest x 1
     ingest x 2
     truncate -s -3 $shard/000000002-000000001.tsm
     serve
-    ask_all 0 'DELETE FROM m WHERE time = 1'
+    [[ $(ask_all 0 'DELETE FROM m WHERE time > 1') != *error* ]]
     write_point 0 3
     wait_until health_has 0 000000002
     run tsm-inspect repair node0
     wait_until health_lacks 0 000000002
     stop 0
-    [ "$(values x)" = 2,3 ]
+    [ "$(values x)" = 1,3 ]
+}
+
+@test "a skipped file gets its delete also in a shard that had no inventory" {
+    ingest x 1
+    ingest x 2
+    rm -rf node0/meta/inventory $shard/*lock
+    truncate -s -3 $shard/000000002-000000001.tsm
+    run tsm-query -d node0 -b x --skip-corrupt 'DELETE FROM m WHERE time = 2'
+    run tsm-inspect repair node0
+    [ "$(values x)" = 1 ]
 }
 
 @test "snapshots that fail show in /health until one succeeds" {

@@ -137,6 +137,19 @@ static int prepare_file(void *ctx, const char *path, struct tsm_err *err)
     return tsm_inventory_complete(&s->inventory, NULL) == TSM_OK ? rc : TSM_OK;
 }
 
+/* Only an inventory can keep the delete for a file that it has skipped. */
+static int need_inventory(const struct tsm_delete *d, struct steps *s, struct tsm_err *err)
+{
+    bool skipped = false;
+    for (size_t i = 0; i < s->n; i++)
+        skipped |= s->items[i].skipped;
+    if (!skipped || s->inventory.id)
+        return TSM_OK;
+    tsm_inventory_release(&s->inventory);
+    int rc = tsm_inventory_settle(d->fs, d->dir, d->holder, NULL, NULL, err);
+    return rc == TSM_OK ? tsm_inventory_check(d->fs, d->dir, &s->inventory, err) : rc;
+}
+
 /* Notes the delete for each listed data file that has got no step. */
 static int note_missed(const struct tsm_delete *d, struct steps *s, struct tsm_err *err)
 {
@@ -383,6 +396,8 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
                   tsm_inventory_is_replicated(d->fs, steps.inventory.dir));
         if (rc == TSM_OK)
             rc = prepare_files(d, &steps, alone, err);
+        if (rc == TSM_OK)
+            rc = need_inventory(d, &steps, err);
         if (rc == TSM_ENOTFOUND && !tsm_fs_exists(d->fs, d->dir))
             rc = TSM_ESTOP; /* the shard was removed while its locks were waited for */
     } else {
