@@ -162,11 +162,11 @@ static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_m
         tsm_free(to);
     }
     if (rc == TSM_OK)
-        rc = tsm_layout_list(fs, dir, m, false, err);
-    if (rc == TSM_OK)
         rc = tsm_layout_finish(fs, dir, m, err);
     if (rc == TSM_OK)
         rc = save_manifest(fs, dir, LIST, m, err);
+    if (rc == TSM_OK) /* last, as a newer manifest is the trace of an older release */
+        rc = tsm_layout_list(fs, dir, m, err);
     if (rc == TSM_OK)
         rc = at(tsm_fs_remove_tree, fs, dir, COMING, err);
     return rc == TSM_OK ? tsm_fs_sync_dir(fs, dir, err) : rc;
@@ -517,7 +517,7 @@ int tsm_backup_restore_as(struct tsm_backup_run *r,
     if (rc == TSM_OK)
         rc = restore_files(r, &m, err);
     if (rc == TSM_OK && !r->dry_run)
-        rc = tsm_layout_list(fs, r->to, &m, true, err);
+        rc = tsm_layout_list(fs, r->to, &m, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_finish(fs, r->to, &m, err);
     rc = tsm_layout_end_restore(r->to, &lock, rc, err);

@@ -141,19 +141,16 @@ static bool lacks_bytes(const struct tsm_backup_file *gap)
 }
 
 static int list_shard(const struct tsm_fs *fs, const char *folder, const struct tsm_manifest *m,
-                      uint64_t shard, bool all, struct tsm_err *err)
+                      uint64_t shard, struct tsm_err *err)
 {
     struct listing l = {0};
     struct tsm_str lineage;
     int rc = TSM_OK;
-    for (size_t i = 0; i < m->ngaps; i++) {
-        if (m->gaps[i].shard != shard || !tsm_inventory_is_name(m->gaps[i].name))
-            continue;
-        all = true;
-        if (lacks_bytes(&m->gaps[i]))
+    for (size_t i = 0; i < m->ngaps; i++)
+        if (m->gaps[i].shard == shard && tsm_inventory_is_name(m->gaps[i].name) &&
+            lacks_bytes(&m->gaps[i]))
             list_file(&l, &m->gaps[i]);
-    }
-    for (size_t i = 0; i < m->n && all && rc == TSM_OK; i++) {
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         const struct tsm_backup_file *f = &m->files[i];
         if (f->shard != shard || !tsm_inventory_is_name(f->name) ||
             lacks_bytes(tsm_manifest_gap(m, f)))
@@ -165,7 +162,7 @@ static int list_shard(const struct tsm_fs *fs, const char *folder, const struct 
             rc = tsm_inventory_measure(fs, tail, listed, err);
         }
     }
-    if (rc == TSM_OK && all && tsm_manifest_lineage(m, shard, &lineage))
+    if (rc == TSM_OK && tsm_manifest_lineage(m, shard, &lineage))
         rc = tsm_lineage_resume(fs, folder, lineage, err);
     if (rc == TSM_OK && l.n)
         rc = tsm_inventory_replace(fs, folder, "restore", l.files, l.n, err);
@@ -178,14 +175,14 @@ static int list_shard(const struct tsm_fs *fs, const char *folder, const struct 
 }
 
 int tsm_layout_list(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
-                    bool all, struct tsm_err *err)
+                    struct tsm_err *err)
 {
     size_t n;
     struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
     int rc = TSM_OK;
     for (size_t i = 0; i < n && rc == TSM_OK; i++) {
         char *folder = tsm_backup_file_folder(dir, &shards[i]);
-        rc = list_shard(fs, folder, m, shards[i].shard, all, err);
+        rc = list_shard(fs, folder, m, shards[i].shard, err);
         tsm_free(folder);
     }
     tsm_free(shards);
@@ -253,6 +250,11 @@ bool tsm_layout_has(const struct tsm_fs *fs, const char *dir, const char *name)
     bool there = tsm_fs_exists(fs, path);
     tsm_free(path);
     return there;
+}
+
+bool tsm_layout_is_backup(const struct tsm_fs *fs, const char *dir)
+{
+    return tsm_layout_has(fs, dir, "backup.lock") && !tsm_layout_has(fs, dir, "raft");
 }
 
 int tsm_layout_check_new(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)

@@ -9,9 +9,9 @@
 int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
                        struct tsm_err *err);
 /* Writes the inventories, once the files or their tails are in place. Gaps are listed, so they show
- * as damage. Without `all`, only shards with gaps get one: older releases renew backup folders. */
+ * as damage. */
 int tsm_layout_list(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
-                    bool all, struct tsm_err *err);
+                    struct tsm_err *err);
 /* The same for a restore without a manifest: reads the files of all shards of DIR's meta.db. */
 int tsm_layout_adopt(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Makes the names of the files durable, then writes meta.db. No program takes a directory that has
@@ -31,5 +31,7 @@ int tsm_layout_begin_restore(const struct tsm_fs *fs, const char *dir, struct ts
 int tsm_layout_end_restore(const char *dir, struct tsm_lock *lock, int rc, struct tsm_err *err);
 /* Whether there is DIR/NAME. */
 bool tsm_layout_has(const struct tsm_fs *fs, const char *dir, const char *name);
+/* Whether it is a backup folder on which no daemon has worked. */
+bool tsm_layout_is_backup(const struct tsm_fs *fs, const char *dir);
 
 #endif

@@ -12,6 +12,7 @@
 #include "format/tail.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum {
@@ -56,20 +57,27 @@ char *tsm_backup_file_path(const char *dir, const struct tsm_backup_file *f)
 
 int tsm_backup_file_fault(const struct tsm_backup_file *f, struct tsm_err *err)
 {
-    static const char *const causes[TSM_FAULTS] = {
-        [TSM_FAULT_MISSING] = "the file is missing",
-        [TSM_FAULT_CHANGED] = "the file has changed since it was written",
-        [TSM_FAULT_UNREADABLE] = "the file cannot be read",
-        [TSM_FAULT_STALE] = "the file has missed a delete",
-        [TSM_FAULT_UNLISTED] = "the file is not in the inventory",
+    const char *const causes[TSM_FAULTS] = {
+        [TSM_FAULT_MISSING] = tsm_inventory_cause(TSM_LISTED_MISSING),
+        [TSM_FAULT_CHANGED] = tsm_inventory_cause(TSM_LISTED_CHANGED),
+        [TSM_FAULT_UNREADABLE] = tsm_inventory_cause(TSM_LISTED_UNREADABLE),
+        [TSM_FAULT_STALE] = tsm_inventory_cause(TSM_LISTED_STALE),
+        [TSM_FAULT_UNLISTED] = TSM_INVENTORY_UNLISTED,
         [TSM_FAULT_NO_FOLDER] = "the shard's folder is missing",
         [TSM_FAULT_INVALID] = "the file is damaged",
+        [TSM_FAULT_UNCHECKED] = "the shard's inventory or folder cannot be read",
+        [TSM_FAULT_STOPPED] = "the shard is stopped at its write-ahead log",
     };
     if (!f->fault && !f->missed.n)
         return TSM_OK;
     return tsm_err_set(err, TSM_ECORRUPT, "%.*s/%.*s/%" PRIu64 "/%s: %s", (int)f->db.n, f->db.p,
                        (int)f->rp.n, f->rp.p, f->shard, f->name,
                        causes[f->fault ? f->fault : TSM_FAULT_STALE]);
+}
+
+bool tsm_backup_file_is_shard(const struct tsm_backup_file *f)
+{
+    return strcmp(f->name, TSM_WHOLE_SHARD) == 0;
 }
 
 bool tsm_backup_file_is_live(const struct tsm_meta *meta, const struct tsm_backup_file *f)
@@ -238,6 +246,20 @@ bool tsm_manifest_lineage(const struct tsm_manifest *m, uint64_t shard, struct t
     return false;
 }
 
+void tsm_manifest_add_lineage(struct tsm_manifest *m, uint64_t shard, struct tsm_str lineage)
+{
+    struct tsm_buf all = {0};
+    const uint8_t *p = (const uint8_t *)(m->lineages.n ? m->lineages.p : "");
+    struct tsm_unpacker u = {p, p + m->lineages.n};
+    size_t n;
+    tsm_pack_number(&all, tsm_unpack_count(&u, 2, &n) ? n + 1 : 1);
+    tsm_pack_number(&all, shard);
+    tsm_pack_text(&all, lineage);
+    tsm_buf_add(&all, u.p, (size_t)(u.end - u.p));
+    m->lineages = tsm_arena_str(&m->arena, tsm_buf_view(&all));
+    tsm_buf_release(&all);
+}
+
 static bool take_text(struct tsm_unpacker *u, struct tsm_manifest *m, struct tsm_str *text)
 {
     if (!tsm_unpack_text(u, text))
@@ -285,7 +307,7 @@ int tsm_manifest_from_snapshot(const struct tsm_snapshot *s, struct tsm_manifest
                                         .digest = from->digest,
                                         .mtime = from->mtime};
             if (!is_name(f.db) || !is_name(f.rp) || !is_name(from->name) ||
-                tsm_file_kind(f.name) == TSM_KIND_OTHER)
+                (tsm_file_kind(f.name) == TSM_KIND_OTHER && !tsm_backup_file_is_shard(&f)))
                 return tsm_err_set(err, TSM_ECORRUPT, "has a file with a wrong name");
             tsm_manifest_add(m, &f);
         }
@@ -450,6 +472,9 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
     m->replacement = s.level >= VERSION ? s.index : 0;
     m->version = sealed ? (unsigned)s.level : 0;
     tsm_manifest_sort(m);
+    for (size_t i = 0; i < m->n && rc == TSM_OK; i++)
+        if (tsm_backup_file_is_shard(&m->files[i]))
+            rc = tsm_err_set(err, TSM_ECORRUPT, "has a gap among its files");
     tsm_snapshot_release(&s);
     if (rc != TSM_OK)
         tsm_manifest_release(m);

@@ -43,8 +43,14 @@ enum tsm_file_fault {
     TSM_FAULT_UNLISTED = 5,
     TSM_FAULT_NO_FOLDER = 6,
     TSM_FAULT_INVALID = 7, /* an index or a block cannot be read */
+    /* Of TSM_WHOLE_SHARD: */
+    TSM_FAULT_UNCHECKED = 8,
+    TSM_FAULT_STOPPED = 9,
     TSM_FAULTS
 };
+
+/* Names an entry without bytes: nobody knows which files its shard lacks. It becomes a gap. */
+#define TSM_WHOLE_SHARD "*"
 
 enum tsm_file_kind {
     TSM_KIND_OTHER,
@@ -117,6 +123,8 @@ const struct tsm_backup_file *tsm_manifest_main_file(const struct tsm_manifest *
 
 /* The lineage of a shard (store/disk/lineage.h). False: m has no entry for it. */
 bool tsm_manifest_lineage(const struct tsm_manifest *m, uint64_t shard, struct tsm_str *lineage);
+/* Adds the entry of a shard that has none. */
+void tsm_manifest_add_lineage(struct tsm_manifest *m, uint64_t shard, struct tsm_str lineage);
 
 void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out);
 /* Any bytes may be given: TSM_ECORRUPT. No name in the result leads out of its shard's folder.
@@ -134,6 +142,7 @@ int tsm_manifest_from_copy(const struct tsm_snapshot *s, struct tsm_manifest *m,
 
 /* TSM_ECORRUPT, with name and cause, if the file has a fault or has missed a delete. */
 int tsm_backup_file_fault(const struct tsm_backup_file *f, struct tsm_err *err);
+bool tsm_backup_file_is_shard(const struct tsm_backup_file *f); /* TSM_WHOLE_SHARD */
 /* The folder and the path of a file in the data directory `dir`; tsm_free. */
 char *tsm_backup_file_folder(const char *dir, const struct tsm_backup_file *f);
 char *tsm_backup_file_path(const char *dir, const struct tsm_backup_file *f);

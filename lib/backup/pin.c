@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 
+#include "backup/layout.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/map.h"
@@ -17,6 +18,7 @@
 #include "store/disk/inventory.h"
 #include "store/disk/lineage.h"
 #include "store/disk/shard_lock.h"
+#include "store/inspect/survey.h"
 #include "base/banned.h"
 
 enum {
@@ -169,16 +171,26 @@ static bool take_inventory(struct tsm_manifest *m, size_t first, const struct ts
     return same;
 }
 
+static void add_shard_fault(struct tsm_manifest *m, const struct tsm_backup_file *shard,
+                            enum tsm_file_fault fault)
+{
+    struct tsm_backup_file f = {
+        .db = shard->db, .rp = shard->rp, .shard = shard->shard, .name = TSM_WHOLE_SHARD};
+    tsm_manifest_add(m, &f)->fault = fault;
+}
+
+/* *damaged: the journal itself is. A member with peers fails then, as it soon has another one. */
 static int check_inventory(const struct tsm_fs *fs, const char *dir,
                            const struct tsm_backup_file *shard, struct tsm_inventory *v,
-                           struct tsm_err *err)
+                           bool *damaged, struct tsm_err *err)
 {
     char *folder = tsm_path_shard(dir, shard->db, shard->rp, shard->shard);
-    int rc = tsm_inventory_check(fs, folder, v, err);
+    int rc = tsm_survey_begin(fs, folder, v, err);
+    *damaged = rc == TSM_ECORRUPT && !tsm_inventory_is_replicated(fs, dir);
     if (rc == TSM_OK && v->lossy && tsm_inventory_is_replicated(fs, dir))
         rc = tsm_err_set(err, TSM_EBUSY, "%s: " TSM_INVENTORY_LOSSY, folder);
     tsm_free(folder);
-    return rc;
+    return *damaged ? TSM_OK : rc;
 }
 
 /* TSM_ENOTFOUND: the shard has changed meanwhile. */
@@ -188,16 +200,19 @@ static int pin_once(struct tsm_manifest *m, const char *dir, const struct tsm_ba
     struct tsm_buf names = {0}, after = {0};
     struct tsm_inventory v = {0};
     size_t first = m->n;
+    bool unchecked = false;
     int rc = list_shard(m->fs, dir, shard, logs, &names, err);
     if (rc == TSM_OK)
-        rc = check_inventory(m->fs, dir, shard, &v, err);
+        rc = check_inventory(m->fs, dir, shard, &v, &unchecked, err);
     for (size_t at = 0; at < names.len && rc == TSM_OK; at += strlen((char *)names.data + at) + 1)
         rc = add_file(m, dir, shard, (char *)names.data + at, err);
     if (rc == TSM_OK)
         rc = list_shard(m->fs, dir, shard, logs, &after, err);
     if (rc == TSM_OK && (!tsm_str_eq(tsm_buf_view(&names), tsm_buf_view(&after)) ||
-                         !take_inventory(m, first, &v, shard)))
+                         (!unchecked && !take_inventory(m, first, &v, shard))))
         rc = tsm_err_set(err, TSM_ENOTFOUND, "its files keep changing");
+    if (unchecked)
+        add_shard_fault(m, shard, TSM_FAULT_UNCHECKED);
     while (rc != TSM_OK && m->n > first)
         tsm_manifest_close(m, &m->files[--m->n]);
     tsm_inventory_release(&v);
@@ -247,6 +262,33 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
     return rc;
 }
 
+static bool is_unchecked(const struct tsm_manifest *m, uint64_t shard)
+{
+    for (size_t i = 0; i < m->n; i++)
+        if (m->files[i].shard == shard && m->files[i].fault == TSM_FAULT_UNCHECKED)
+            return true;
+    return false;
+}
+
+static bool try_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
+                      bool logs, struct tsm_manifest *m)
+{
+    struct tsm_err cause;
+    size_t first = m->n;
+    bool pinned = tsm_pin_shard(fs, dir, shard, logs, m, &cause) == TSM_OK;
+    while (!pinned && m->n > first)
+        tsm_manifest_close(m, &m->files[--m->n]);
+    return pinned;
+}
+
+void tsm_pin_stopped(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
+                     struct tsm_manifest *m)
+{
+    bool pinned = try_shard(fs, dir, shard, true, m) || try_shard(fs, dir, shard, false, m);
+    if (!is_unchecked(m, shard->shard))
+        add_shard_fault(m, shard, pinned ? TSM_FAULT_STOPPED : TSM_FAULT_UNCHECKED);
+}
+
 int tsm_pin_check_faults(const struct tsm_manifest *m, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -279,9 +321,12 @@ static int read_lineages(const struct tsm_fs *fs, const char *dir, struct tsm_ma
                          struct tsm_err *err)
 {
     struct tsm_buf all = {0}, one = {0};
-    size_t n;
-    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &n);
+    size_t live, n = 0;
+    struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &live);
     int rc = TSM_OK;
+    for (size_t i = 0; i < live; i++)
+        if (!is_unchecked(m, shards[i].shard))
+            shards[n++] = shards[i];
     tsm_pack_number(&all, n);
     for (size_t i = 0; i < n && rc == TSM_OK; i++) {
         char *folder = tsm_backup_file_folder(dir, &shards[i]);
@@ -306,8 +351,8 @@ int tsm_pin_replacement(const struct tsm_fs *fs, const char *dir, struct tsm_man
     struct tsm_names names = {0};
     struct tsm_buf catalog = {0};
     uint64_t last = 0, number;
-    if (tsm_inventory_is_replicated(fs, dir))
-        return TSM_OK;
+    if (tsm_inventory_is_replicated(fs, dir) || tsm_layout_is_backup(fs, dir))
+        return TSM_OK; /* their inventories begin anew with a transfer or a renewal */
     char *raft = tsm_path_raft(dir);
     int rc = tsm_fs_list(fs, raft, &names, err);
     for (size_t i = 0; i < names.n; i++)

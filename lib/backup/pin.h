@@ -13,10 +13,14 @@
 /* Adds the TSM files, tails and tombstones of a shard as of one moment, and with `logs` its WAL
  * segments. Files get the digests of the inventory. One that differs from it gets a fault, and is
  * added also if it is missing. TSM_EBUSY: a link to the folder leads nowhere, the shard does not stop
- * changing, or its group has yet to agree on a loss. The caller sorts the list. */
+ * changing, or its group has yet to agree on a loss. A damaged inventory adds TSM_WHOLE_SHARD.
+ * The caller sorts the list. */
 int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
                   bool logs, struct tsm_manifest *m, struct tsm_err *err);
-/* The same for all shards, sorted. m is empty, and also gets the directory's meta.db. */
+/* Adds what can be read of a shard that the daemon has stopped, and TSM_WHOLE_SHARD. */
+void tsm_pin_stopped(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *shard,
+                     struct tsm_manifest *m);
+/* Pins all shards, sorted. m is empty, and also gets the directory's meta.db. */
 int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struct tsm_manifest *m,
                       struct tsm_err *err);
 /* The same for the answer of a daemon that has made a copy (cluster/transfer/copy.h).

@@ -177,14 +177,38 @@ static int substitute(struct plan *p, struct tsm_backup_file *f, bool *intact, s
     return rc;
 }
 
+/* Nothing vouches for the logs of a stopped shard, nor for any file of an unchecked one. Logs and
+ * tombstones only grow, so the backup's own stay unless the source has longer ones. */
+static void keep_shard(struct plan *p, const struct tsm_backup_file *shard)
+{
+    struct tsm_str lineage;
+    bool unchecked = shard->fault == TSM_FAULT_UNCHECKED;
+    for (size_t i = 0; i < p->before->n; i++) {
+        const struct tsm_backup_file *own = &p->before->files[i], *f = counterpart(p->m, own);
+        if (own->shard != shard->shard || !tsm_backup_file_is_live(&p->m->meta, own) ||
+            (!unchecked && tsm_file_kind(own->name) != TSM_KIND_LOG) ||
+            (f && (is_data(f) || f->fault || f->size > own->size || f->digest == own->digest)))
+            continue;
+        p->kept[i] = true;
+        if (f)
+            p->omitted[f - p->m->files] = true;
+    }
+    /* A journal that starts anew must not make the next renewal give them up. */
+    if (unchecked && tsm_manifest_lineage(p->before, shard->shard, &lineage))
+        tsm_manifest_add_lineage(p->m, shard->shard, lineage);
+    p->omitted[shard - p->m->files] = true;
+}
+
 static int decide(struct plan *p, struct tsm_backup_file *f, struct tsm_err *err)
 {
     struct tsm_backup_file gap = *f;
     struct tsm_err cause;
-    bool intact = true;
+    bool whole = tsm_backup_file_is_shard(f), intact = !whole;
     if (tsm_backup_file_fault(f, &cause) == TSM_OK)
         return TSM_OK;
-    int rc = f->fault ? substitute(p, f, &intact, err) : TSM_OK;
+    if (whole)
+        keep_shard(p, f);
+    int rc = f->fault && !whole ? substitute(p, f, &intact, err) : TSM_OK;
     if (rc != TSM_OK)
         return rc;
     gap.fault = intact ? TSM_FAULT_STALE : f->fault;
@@ -193,7 +217,8 @@ static int decide(struct plan *p, struct tsm_backup_file *f, struct tsm_err *err
     p->m->damaged++;
     p->m->unmounted += f->fault == TSM_FAULT_NO_FOLDER;
     p->r->say(p->r->ctx, tsm_arena_printf(&p->m->arena, "%s; the backup has %s", cause.msg,
-                                          !intact       ? "no intact copy"
+                                          whole         ? "its earlier files and all readable ones"
+                                          : !intact     ? "no intact copy"
                                           : f->missed.n ? "a copy with deleted points"
                                                         : "an intact copy"));
     return TSM_OK;

@@ -21,11 +21,9 @@ void tsm_node_moment_comes(struct tsm_data_node *n, const struct tsm_own *own, u
                       ? tsm_err_set(&m->err, TSM_EBUSY,
                                     "this node has just got the data of another member")
                       : tsm_engine_wait_flushed(n->engine, mark, &m->err);
-        if (m->code == TSM_OK)
-            m->code = tsm_engine_stopped(n->engine, 0, &m->err);
         tsm_buf_reset(&m->copy);
         if (m->code == TSM_OK)
-            m->code = tsm_copies_take(n->copies, meta, &n->index, 0, &m->copy, &m->err);
+            m->code = tsm_copies_take(n->copies, meta, &n->index, n->engine, &m->copy, &m->err);
     }
     pthread_mutex_unlock(&m->mutex);
 }

@@ -57,7 +57,7 @@ struct facts {
     const char *here, *elsewhere; /* the URL in a tail that names this place, or another one */
 };
 
-static int find_facts(struct tsm_ship *s, struct facts *k, struct tsm_err *err)
+static int find_facts(struct tsm_ship *s, struct facts *k, bool owning, struct tsm_err *err)
 {
     struct tsm_manifest tails = {0};
     struct tsm_pool_entries lists = {0};
@@ -71,8 +71,8 @@ static int find_facts(struct tsm_ship *s, struct facts *k, struct tsm_err *err)
         rc = rc == TSM_ENOTFOUND ? TSM_OK : rc;
     }
     k->blank = !k->id && !k->owned && !lists.n;
-    if (rc == TSM_OK)
-        rc = tsm_ship_tails(s, false, &tails, err);
+    if (rc == TSM_OK && (rc = tsm_ship_tails(s, false, &tails, err)) != TSM_OK && !owning)
+        rc = TSM_OK; /* a backup reports an unreadable shard when it pins the files */
     for (size_t i = 0; i < tails.n; i++) {
         const char *url = tails.files[i].pool;
         bool here = url && tsm_str_eq(tsm_ship_place(url), tsm_ship_place(s->pool->url));
@@ -134,7 +134,7 @@ int tsm_ship_enter(struct tsm_ship *s, bool owning, struct tsm_err *err)
         rc = tsm_ship_read_note(s, POOLS, &pools, err);
     k.known = find_known(s, &pools);
     if (rc == TSM_OK)
-        rc = find_facts(s, &k, err);
+        rc = find_facts(s, &k, owning, err);
     if (rc == TSM_OK && !s->take_over)
         rc = judge(s, &k, owning, err);
     if (rc == TSM_OK && !s->plan)

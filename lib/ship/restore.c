@@ -53,7 +53,7 @@ static int restore_tails(struct tsm_ship *s, const struct tsm_manifest *m, struc
     if (rc == TSM_OK && s->totals.different)
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is not restored: it would lack files", s->data);
     if (rc == TSM_OK)
-        rc = tsm_layout_list(s->fs, s->data, m, true, err);
+        rc = tsm_layout_list(s->fs, s->data, m, err);
     return rc == TSM_OK ? tsm_layout_finish(s->fs, s->data, m, err) : rc;
 }
 

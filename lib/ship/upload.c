@@ -93,8 +93,7 @@ static int tend_tails(struct tsm_ship *s, struct tsm_err *err)
 
 int tsm_ship_upload(struct tsm_ship *s, struct tsm_err *err)
 {
-    if (s->evict && tsm_layout_has(s->fs, s->data, "backup.lock") &&
-        !tsm_layout_has(s->fs, s->data, "raft"))
+    if (s->evict && tsm_layout_is_backup(s->fs, s->data))
         return tsm_err_set(err, TSM_EUSAGE, "%s: is a backup; restore it first", s->data);
     /* Beside an influxd files are uploaded, but none is changed. */
     int neighbour = s->plan ? TSM_OK : tsm_neighbour_check(s->fs, s->data, err);

@@ -53,6 +53,12 @@ restores_missed() {
     done
 }
 
+is_complete() {
+    run -0 tsm-query -d "$1" -b db 'SELECT count(x) FROM m'
+    [[ $output != *incomplete* ]]
+    tsm-inspect verify "$1"
+}
+
 shorten() {
     head -c 20 "$1" >stump
     mv stump "$1"
@@ -74,6 +80,117 @@ shorten() {
     rm {one,two}/data/db/autogen/1/*.tsm # a restored directory has an inventory
     ends 5 'is missing' tsm-cluster -d one backup of-one
     ends 5 'is missing' tsm-cluster -d two backup of-two
+}
+
+@test "readers of a backup folder notice its lost files, until it is renewed" {
+    weeks 0 2
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    for lost in tsm tombstone; do
+        tsm-cluster -d data backup saved
+        is_complete saved
+        rm saved/data/db/autogen/1/*."$lost"
+        ends 0 'incomplete shard' tsm-query -d saved -b db 'SELECT count(x) FROM m'
+        ends 5 "$lost: the file is missing" tsm-inspect export saved
+    done
+    rm -r data
+    mv saved data
+    serve
+    wait_until grep -q 'damage: .*tombstone: the file is missing' log
+}
+
+@test "a renewal of a backup folder raises no alarm there or in its own backup, also by 0.4.0" {
+    need_last
+    for name in m a b; do weeks 0 1 $name; done
+    tsm-cluster -d data backup saved
+    second -d saved --backup a
+    tsm-query -d data -b db 'DROP MEASUREMENT a'
+    rm -r data/meta/inventory
+    tsm-cluster -d data backup --take-over saved
+    second -d saved --backup a
+    tsm-query -d data -b db 'DROP MEASUREMENT b'
+    "$last/tsm-cluster" -d data backup saved
+    [ "$(whole_files saved)" -eq 1 ]
+    is_complete saved
+    second -d saved --backup a
+}
+
+@test "with an unreadable inventory, a backup keeps what it has of the shard and saves all else" {
+    journal=data/meta/inventory/db/autogen/1
+    weeks 0 1
+    weeks 0 1 other
+    tsm-query -d data -b db "DELETE WHERE host = 'h1'"
+    renew 0 ''
+    weeks 0 2 new
+    points data >all
+    cp -a data intact
+    files=("$shard"/*.tsm)
+    rm $journal "${files[0]}" $shard/*.tombstone
+    mkdir $journal
+    renew 5 'inventory or folder cannot be read'
+    rmdir $journal
+    echo junk >$journal
+    renew 5 'inventory or folder cannot be read'
+    run tsm-inspect repair --accept-loss data
+    renew 1 'inventory was lost'
+    restores 5 'is incomplete'
+    has_all one
+    has_all two
+    rm -r data
+    mv intact data
+    tsm-compact -d data --cold 0
+    renew 0 ''
+    both_have_all
+}
+
+has_logged() {
+    [ "$(count data logged)" = 1 ]
+}
+
+@test "with a stopped shard, a backup keeps its files and its log, and saves all else" {
+    wal=data/wal/db/autogen/1
+    echo 'm x=1 1' | tsm-ingest -q -d data -b db
+    mkfifo lines
+    tsm-ingest -d data -b db --wal on --sync always <lines 3>&- &
+    pids+=("$!")
+    exec 4>lines
+    echo 'logged x=2 2' >&4
+    wait_until has_logged
+    kill -9 $!
+    wait $! || true
+    exec 4>&-
+    renew 0 ''
+    n=0
+    for place in $wal $shard; do
+        mv "$place" kept
+        ln -s 1 "$place"
+        serve
+        grep -q 'shard 1 of database db is stopped' log
+        weeks $((n++)) 1
+        renew 5 'db/autogen/1/*: the shard'
+        stop_daemon
+        restores 5 'is incomplete'
+        for dir in one two; do
+            [ "$(count $dir logged) $(count $dir m)" = "1 $((n * 6000 + 1))" ]
+        done
+        rm "$place"
+        mv kept "$place"
+    done
+    serve
+    renew 0 ''
+    restores 0 ''
+}
+
+@test "a daemon's delete at a file that cannot be opened holds up no backup" {
+    weeks 0 1
+    renew 0 ''
+    shorten $shard/*.tsm
+    serve
+    tsm-query -d data -b db "DELETE FROM m WHERE host = 'h1'"
+    renew 5 'a copy with deleted points'
+    restores_missed
+    stop_daemon
+    tsm-inspect repair --from saved data
+    [ "$(count data m)" = 4000 ]
 }
 
 @test "without an inventory, a backup reads every block" {
@@ -113,7 +230,7 @@ shorten() {
     cmp "$file" "one/${file#data/}"
     mv intact "$file"
     renew 0 ''
-    [ ! -e saved/meta/inventory ]
+    is_complete saved
     both_have_all
 }
 
@@ -267,7 +384,7 @@ shorten() {
     ends 5 damaged tsm-inspect verify second
 }
 
-@test "influxd backup gets no archive of a damaged shard" {
+@test "influxd backup gets no archive of a damaged shard, but of the others" {
     weeks 0 2
     flip $shard/*.tsm 100
     rm -r $shard/../2
@@ -278,6 +395,10 @@ shorten() {
     done
     wait_until grep -q 'backup.*autogen/1/.*has changed' log
     wait_until grep -q "backup.*autogen/2/.*folder is missing" log
+    weeks 2 1
+    influxd backup -portable -host "127.0.0.1:$relay" -db db -rp autogen -shard 3 rest
+    tsm-inspect restore rest one
+    [ "$(count one m)" = 6000 ]
 }
 
 @test "after the folders were put back, a backup gives up files only with --take-over" {

@@ -21,7 +21,7 @@
 #include "spoolers.h"
 #include "raft/node_impl.h"
 #include "restore.h"
-#include "../unit/digests.h"
+#include "digests.h"
 
 enum {
     MOST_MEMBERS = 5,

@@ -12,6 +12,8 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
+#include "store/engine/engine.h"
 #include "base/banned.h"
 
 enum {
@@ -101,8 +103,23 @@ void tsm_copies_free(struct tsm_copies *c)
 
 /* ---- making ---- */
 
+/* Where there are peers, one of them has all points of a stopped shard. engine may be NULL. */
+static int pin_shard(const struct tsm_copies *c, struct tsm_engine *engine,
+                     const struct tsm_backup_file *shard, struct tsm_manifest *m,
+                     struct tsm_err *err)
+{
+    int rc = engine ? tsm_engine_stopped(engine, shard->shard, err) : TSM_OK;
+    if (rc == TSM_OK)
+        return tsm_pin_shard(c->fs, c->dir, shard, false, m, err);
+    if (tsm_inventory_is_replicated(c->fs, c->dir))
+        return rc;
+    tsm_pin_stopped(c->fs, c->dir, shard, m);
+    return TSM_OK;
+}
+
 /* Shard by shard, so that few descriptors are open where links can be made. */
-static int pin_files(const struct tsm_copies *c, struct copy *copy, struct tsm_err *err)
+static int pin_files(const struct tsm_copies *c, struct tsm_engine *engine, struct copy *copy,
+                     struct tsm_err *err)
 {
     struct tsm_manifest *m = &copy->list;
     size_t n, file = 0;
@@ -111,7 +128,7 @@ static int pin_files(const struct tsm_copies *c, struct copy *copy, struct tsm_e
     bool has_folder = tsm_fs_make_dirs(c->fs, folder, NULL) == TSM_OK;
     int rc = TSM_OK;
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        for (rc = tsm_pin_shard(c->fs, c->dir, &shards[i], false, m, err); file < m->n; file++) {
+        for (rc = pin_shard(c, engine, &shards[i], m, err); file < m->n; file++) {
             char *to = tsm_pin_copy_path(c->raft, copy->number, file);
             if (has_folder && tsm_pin_link(c->fs, &m->files[file], to))
                 tsm_manifest_close(m, &m->files[file]);
@@ -122,9 +139,9 @@ static int pin_files(const struct tsm_copies *c, struct copy *copy, struct tsm_e
     return rc;
 }
 
-/* A backup is told of damage. A member gets intact files, or none. */
+/* A backup is told of damage. A member, for which engine is NULL, gets intact files, or none. */
 static int take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
-                uint64_t least, bool for_member, struct tsm_buf *out, struct tsm_err *err)
+                uint64_t least, struct tsm_engine *engine, struct tsm_buf *out, struct tsm_err *err)
 {
     struct tsm_snapshot s;
     struct copy *copy = tsm_calloc(1, sizeof *copy);
@@ -134,10 +151,10 @@ static int take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_
     pthread_mutex_unlock(&c->mutex);
     int rc = tsm_manifest_set_meta(&copy->list, meta, err);
     if (rc == TSM_OK)
-        rc = pin_files(c, copy, err);
+        rc = pin_files(c, engine, copy, err);
     if (rc == TSM_OK)
-        rc = for_member ? tsm_pin_check_faults(&copy->list, err)
-                        : tsm_pin_replacement(c->fs, c->dir, &copy->list, err);
+        rc = !engine ? tsm_pin_check_faults(&copy->list, err)
+                     : tsm_pin_replacement(c->fs, c->dir, &copy->list, err);
     if (rc != TSM_OK) {
         remove_copy(c, copy);
         return rc;
@@ -158,9 +175,9 @@ static int take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_
 }
 
 int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
-                    uint64_t least, struct tsm_buf *out, struct tsm_err *err)
+                    struct tsm_engine *engine, struct tsm_buf *out, struct tsm_err *err)
 {
-    return take(c, meta, index, least, false, out, err);
+    return take(c, meta, index, 0, engine, out, err);
 }
 
 /* ---- answering ---- */
@@ -243,7 +260,7 @@ bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const at
                      uint64_t least, struct tsm_raft_answer *answer)
 {
     struct tsm_buf out = {0};
-    bool sent = take(c, meta, index, least, true, &out, NULL) == TSM_OK;
+    bool sent = take(c, meta, index, least, NULL, &out, NULL) == TSM_OK;
     if (sent && !tsm_raft_answer_write(answer, out.data, out.len)) {
         tsm_copies_use(c, tsm_get_be64(out.data), true);
         sent = false;

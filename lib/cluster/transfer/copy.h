@@ -27,6 +27,7 @@
 #include "raft/peers.h"
 
 struct tsm_copies;
+struct tsm_engine;
 
 /* dir: the data directory. Removes what an earlier process has left. */
 struct tsm_copies *tsm_copies_new(const struct tsm_fs *fs, const char *dir);
@@ -42,9 +43,10 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
  * inventory. False also if a shard differs from its inventory, or is lossy. Any thread. */
 bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
                      uint64_t least, struct tsm_raft_answer *answer);
-/* The same for a backup: appends what the answer would be. Damaged files are marked in it. */
+/* The same for a backup: appends what the answer would be. Damaged files are marked in it, and so
+ * are the shards that the engine has stopped. */
 int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const atomic_ullong *index,
-                    uint64_t least, struct tsm_buf *out, struct tsm_err *err);
+                    struct tsm_engine *engine, struct tsm_buf *out, struct tsm_err *err);
 /* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */
 bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
 /* For a backup on another machine. A restart uses the numbers of copies again, so the file's time

@@ -17,6 +17,7 @@
 #include "sys/fs.h"
 
 #define TSM_INVENTORY_FOLDER "meta/inventory"
+#define TSM_INVENTORY_UNLISTED "the file is not in the inventory"
 #define TSM_INVENTORY_LOSSY "a repair has given up points, and the group has not agreed yet"
 
 enum tsm_listed_state {
@@ -106,6 +107,8 @@ bool tsm_inventory_is_tombstone(const char *name);
 bool tsm_inventory_may_descend(const struct tsm_listed_file *f, const char *name);
 /* The path of a file of the shard, in the arena. */
 const char *tsm_inventory_path(struct tsm_inventory *v, const char *name);
+/* What is wrong with a file in this state; NULL: it is intact. */
+const char *tsm_inventory_cause(enum tsm_listed_state state);
 /* TSM_ECORRUPT, with path and cause, unless the file is intact. */
 int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
                         struct tsm_err *err);

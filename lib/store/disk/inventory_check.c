@@ -81,11 +81,18 @@ static bool was_emptied(struct tsm_inventory *v, int64_t since)
     return was;
 }
 
+/* Older releases renew a backup folder, but not its inventory. */
+static bool was_renewed(struct tsm_inventory *v, int64_t since)
+{
+    return tsm_fs_exists(v->fs, tsm_arena_printf(&v->arena, "%s/backup.lock", v->dir)) &&
+           time_of(v->fs, tsm_arena_printf(&v->arena, "%s/backup", v->dir)) > since;
+}
+
 bool tsm_inventory_was_visited(struct tsm_inventory *v)
 {
     int64_t since = v->id ? time_of(v->fs, v->path) : INT64_MIN;
     return since != INT64_MIN && tsm_fs_exists(v->fs, v->folder) &&
-           (has_old_lock(v, since) || has_influx_log(v, since) ||
+           (has_old_lock(v, since) || has_influx_log(v, since) || was_renewed(v, since) ||
             time_of(v->fs, tsm_inventory_path(v, "fields.idx")) >= since ||
             time_of(v->fs, tsm_inventory_path(v, "fields.idxl")) >= since);
 }
@@ -366,8 +373,7 @@ int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f, 
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
-                        struct tsm_err *err)
+const char *tsm_inventory_cause(enum tsm_listed_state state)
 {
     static const char *const causes[] = {
         [TSM_LISTED_MISSING] = "the file is missing",
@@ -375,9 +381,15 @@ int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_f
         [TSM_LISTED_UNREADABLE] = "the file cannot be read",
         [TSM_LISTED_STALE] = "the file has missed a delete while it was damaged",
     };
-    return f->state == TSM_LISTED_INTACT
-               ? TSM_OK
-               : tsm_err_set(err, TSM_ECORRUPT, "%s/%s: %s", v->folder, f->name, causes[f->state]);
+    return causes[state];
+}
+
+int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
+                        struct tsm_err *err)
+{
+    return f->state == TSM_LISTED_INTACT ? TSM_OK
+                                         : tsm_err_set(err, TSM_ECORRUPT, "%s/%s: %s", v->folder,
+                                                       f->name, tsm_inventory_cause(f->state));
 }
 
 int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
@@ -389,7 +401,7 @@ int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
              (v->replicated || tsm_inventory_is_tombstone(f->name))))
             return tsm_inventory_fault(v, f, err);
     }
-    return v->unlisted.n ? tsm_err_set(err, TSM_ECORRUPT, "%s/%s: the file is not in the inventory",
+    return v->unlisted.n ? tsm_err_set(err, TSM_ECORRUPT, "%s/%s: " TSM_INVENTORY_UNLISTED,
                                        v->folder, v->unlisted.names[0])
                          : TSM_OK;
 }
