@@ -209,7 +209,7 @@ static int pin_once(struct tsm_manifest *m, const char *dir, const struct tsm_ba
     if (rc == TSM_OK)
         rc = list_shard(m->fs, dir, shard, logs, &after, err);
     if (rc == TSM_OK && (!tsm_str_eq(tsm_buf_view(&names), tsm_buf_view(&after)) ||
-                         (!unchecked && !take_inventory(m, first, &v, shard))))
+                         ((!unchecked || v.id) && !take_inventory(m, first, &v, shard))))
         rc = tsm_err_set(err, TSM_ENOTFOUND, "its files keep changing");
     if (unchecked)
         add_shard_fault(m, shard, TSM_FAULT_UNCHECKED);
