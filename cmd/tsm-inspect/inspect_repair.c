@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "tsm-inspect/rowset.h"
 #include "tsm-inspect/spares.h"
+#include "cluster/folders.h"
 #include "cluster/salvage.h"
 #include "query/change/missed.h"
 #include "base/banned.h"
@@ -88,6 +89,22 @@ static void say_result(const struct tsm_inspect *in, const struct tsm_repair *r)
                         r->lossy ? "something is lost" : "nothing is lost");
 }
 
+/* An unreadable inventory takes the entries of the snapshot only once it has been started anew. */
+static int repair_files(struct tsm_repair *r, const char *path, struct tsm_err *err)
+{
+    struct tsm_folders folders = {.fs = r->fs, .dir = path, .warn = r->lost, .ctx = r->ctx};
+    size_t unlisted = tsm_folders_recall(&folders, 0, r->dry_run);
+    int rc = tsm_repair_path(r, path, err);
+    if (rc == TSM_OK && !r->dry_run && (unlisted = tsm_folders_recall(&folders, 0, false)) > 0) {
+        rc = tsm_repair_path(r, path, err);
+        unlisted = tsm_folders_recall(&folders, 0, true);
+    }
+    r->files += unlisted;
+    r->damaged += unlisted;
+    r->lossy += unlisted;
+    return rc;
+}
+
 int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
 {
     struct repairing p = {.in = in};
@@ -117,7 +134,7 @@ int tsm_inspect_repair(struct tsm_inspect *in, int *status, struct tsm_err *err)
     for (size_t i = 0; i < in->noperands && rc == TSM_OK; i++) {
         r.db = tsm_inspect_database(in, in->operands[i]);
         r.rp = tsm_str_of(in->common.rp);
-        rc = tsm_repair_path(&r, in->operands[i], err);
+        rc = repair_files(&r, in->operands[i], err);
         if (rc == TSM_OK && tsm_is_data_dir(in->fs, in->operands[i]))
             rc = tsm_raft_repair(&r, in->operands[i], in->jobs, err);
     }

@@ -40,6 +40,11 @@ enum { DEFAULT_LOG_MB = 128 }; /* a start applies so much again in 2 to 4 second
 
 /* ---- the machine ---- */
 
+static void on_log(void *ctx, const char *message)
+{
+    tsm_node_say(ctx, "%s", message);
+}
+
 static void *on_snapshot_begin(void *ctx, uint64_t *index)
 {
     struct tsm_taking *t = tsm_calloc(1, sizeof *t);
@@ -62,6 +67,9 @@ static int on_snapshot_take(void *ctx, void *snapshot, struct tsm_buf *out, stru
     t->list.index = t->index;
     t->list.meta = tsm_arena_str(&t->list.arena, tsm_buf_view(&meta));
     tsm_buf_release(&meta);
+    struct tsm_folders folders = {.fs = n->fs, .dir = n->dir, .warn = on_log, .ctx = n};
+    if (!atomic_load(&n->reclaimed))
+        tsm_folders_recall(&folders, 0, false); /* before the last list is replaced */
     tsm_files_snapshot(n->files, t->meta, &t->list);
     tsm_snapshot_encode(&t->list, out);
     return TSM_OK;
@@ -91,6 +99,7 @@ static void on_snapshot_end(void *ctx, void *snapshot, bool stored)
         tsm_install_forget(n->fs, n->dir);
     }
     if (stored) {
+        tsm_folders_note_snapshot(n->fs, n->dir, t->index);
         atomic_store(&n->stored, t->index);
         tsm_compactor_flushed(n->compactor);
     }
@@ -233,11 +242,6 @@ static bool on_asked(void *ctx, struct tsm_str question, struct tsm_raft_answer 
     bool made = tsm_copies_make(n->copies, meta, &n->index, from, answer);
     tsm_meta_unref(meta);
     return made;
-}
-
-static void on_log(void *ctx, const char *message)
-{
-    tsm_node_say(ctx, "%s", message);
 }
 
 /* ---- applying ---- */

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/files_impl.h"
+#include "cluster/folders.h"
 #include "store/disk/data_dir.h"
 #include "store/inspect/verify.h"
 #include "base/banned.h"
@@ -137,6 +138,9 @@ static int compare(struct tsm_files *f, struct tsm_files_item *item, struct tsm_
     if (rc == TSM_OK)
         rc = tsm_inventory_check(fs, item->folder, v, err);
     if (rc == TSM_OK && tsm_inventory_is_unsettled(v)) {
+        struct tsm_folders folders = {.fs = fs, .dir = f->node->dir, .warn = say, .ctx = f->node};
+        if (!v->id && !atomic_load(&f->node->reclaimed))
+            tsm_folders_recall(&folders, item->shard, false);
         rc = tsm_inventory_settle(fs, item->folder, TSM_FILES_HOLDER, say, f->node, err);
         tsm_files_note_result(f, item, rc, err);
         tsm_inventory_release(v);

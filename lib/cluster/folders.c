@@ -5,14 +5,17 @@
 
 #include "backup/snapshot.h"
 #include "base/alloc.h"
+#include "base/time.h"
 #include "cluster/state/entry.h"
 #include "meta/meta_agreed.h"
 #include "raft/recover.h"
 #include "raft/salvage.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 #define STARTED "started"
+#define POSITION "meta/raft-position"
 
 struct comparison {
     const struct tsm_folders *f;
@@ -25,6 +28,44 @@ struct comparison {
     struct tsm_snapshot snapshot;
     struct tsm_meta logged, found;
 };
+
+/* ---- what the folders know of the log ---- */
+
+/* It is written after the log's own files, so no crash leaves it ahead of them. */
+struct position {
+    uint64_t start;    /* version of the catalog in raft/started */
+    uint64_t snapshot; /* index of the last one that was taken of these folders, or 0 */
+    int64_t time;      /* at which that was written */
+};
+
+/* Zeros: it is not known. */
+static struct position load_position(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_raft_checkpoint c;
+    struct tsm_buf bytes = {0};
+    int rc = tsm_raft_checkpoint_load(fs, dir, POSITION, &bytes, &c, NULL);
+    tsm_buf_release(&bytes);
+    return rc == TSM_OK ? (struct position){c.term, c.index, (int64_t)c.members_index}
+                        : (struct position){0};
+}
+
+/* A full disk must not stop the node, and an older position raises no alarm. */
+static void store_position(const struct tsm_fs *fs, const char *dir, struct position p)
+{
+    struct tsm_raft_checkpoint c = {
+        .term = p.start, .index = p.snapshot, .members_index = (uint64_t)p.time};
+    (void)tsm_raft_checkpoint_store(fs, dir, POSITION, &c, NULL);
+}
+
+void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index)
+{
+    char *raft = tsm_path_raft(dir), *path = tsm_raft_path(raft, TSM_RAFT_CHECKPOINT);
+    struct tsm_fs_stat st;
+    if (!tsm_raft_has_peers(fs, raft) && fs->stat(fs->ctx, path, &st) == 0)
+        store_position(fs, dir, (struct position){load_position(fs, dir).start, index, st.mtime});
+    tsm_free(path);
+    tsm_free(raft);
+}
 
 /* ---- what the log knows ---- */
 
@@ -107,6 +148,23 @@ static bool is_changed(const struct comparison *c)
     bool changed = !tsm_str_eq(tsm_buf_view(&bytes), c->snapshot.meta);
     tsm_buf_release(&bytes);
     return changed && c->snapshot.meta.n && !is_blank(&c->found);
+}
+
+/* Whether the folders have seen a later start or snapshot than the log has. */
+static bool is_outdated(const struct comparison *c)
+{
+    struct position p = load_position(c->f->fs, c->f->dir);
+    struct tsm_raft_checkpoint start;
+    struct tsm_buf bytes = {0};
+    struct tsm_meta m = {0};
+    bool behind = c->checkpoint.index < p.snapshot;
+    bool is = behind && c->logged.index < p.start; /* older releases note no start */
+    if (tsm_raft_checkpoint_load(c->f->fs, c->raft, STARTED, &bytes, &start, NULL) == TSM_OK &&
+        tsm_meta_decode((const uint8_t *)start.bytes.p, start.bytes.n, &m, NULL) == TSM_OK)
+        is = behind || m.index < p.start;
+    tsm_meta_release(&m);
+    tsm_buf_release(&bytes);
+    return is;
 }
 
 /* ---- the log wins ---- */
@@ -205,7 +263,8 @@ static int decide(struct comparison *c, struct tsm_err *err)
     struct tsm_err cause = {0};
     int loaded = tsm_meta_load(f->fs, f->dir, &c->found, &cause);
     bool replaced = loaded != TSM_OK || is_replaced(c);
-    if (!replaced && !(c->clean && is_changed(c)))
+    bool outdated = !replaced && !c->clean && is_outdated(c);
+    if (!replaced && !outdated && !(c->clean && is_changed(c)))
         return TSM_OK;
     if (loaded == TSM_OK && /* the catalog of the leader is being installed */
         tsm_fs_exists(f->fs, tsm_arena_printf(&c->texts, "%s/" TSM_RAFT_OFFER, c->raft)))
@@ -219,6 +278,14 @@ static int decide(struct comparison *c, struct tsm_err *err)
         return replaced ? take_logged(c, cause.msg, err) : TSM_OK;
     if (loaded != TSM_OK)
         return tsm_err_set(err, loaded, "%s", cause.msg);
+    if (outdated)
+        return tsm_err_set(
+            err, TSM_ECORRUPT,
+            "%s is older than meta and data, and would repeat old writes and deletes "
+            "over newer points: either put back the newer raft, or the meta, data "
+            "and wal of the same copy; or, to serve the folders as they are, move "
+            "%s away",
+            c->raft, c->raft);
     if (c->clean || !replaced)
         return take_found(c, replaced, err);
     return tsm_err_set(err, TSM_ECORRUPT,
@@ -259,7 +326,7 @@ int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
 /* ---- the start ---- */
 
 static int store_start(const struct tsm_fs *fs, const char *raft, struct tsm_engine *e,
-                       uint64_t index)
+                       uint64_t index, uint64_t *version)
 {
     const struct tsm_meta *m;
     int rc = tsm_engine_meta(e, &m, NULL);
@@ -267,6 +334,7 @@ static int store_start(const struct tsm_fs *fs, const char *raft, struct tsm_eng
         return rc;
     struct tsm_buf bytes = {0};
     tsm_meta_encode(m, &bytes);
+    *version = m->index;
     tsm_meta_unref(m);
     struct tsm_raft_checkpoint start = {.index = index, .bytes = tsm_buf_view(&bytes)};
     rc = tsm_raft_checkpoint_store(fs, raft, STARTED, &start, NULL);
@@ -279,11 +347,22 @@ int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_
 {
     char *raft = tsm_path_raft(dir), *meta = tsm_path_meta(dir);
     char *path = tsm_raft_path(raft, STARTED);
-    int rc = tsm_fs_exists(fs, meta) ? tsm_engine_renew_meta(e, NULL) : TSM_OK;
+    char *position = tsm_path_join(dir, POSITION);
+    struct position p = load_position(fs, dir);
+    p.snapshot = p.snapshot == index ? index : 0;
+    int rc = TSM_OK;
+    if (tsm_fs_exists(fs, position) && /* it may be that of another log */
+        (rc = tsm_fs_remove(fs, position, NULL)) == TSM_OK)
+        rc = tsm_fs_sync_parent(fs, position, NULL);
+    if (rc == TSM_OK && tsm_fs_exists(fs, meta))
+        rc = tsm_engine_renew_meta(e, NULL);
     if (rc == TSM_OK)
-        rc = store_start(fs, raft, e, index);
-    if (rc != TSM_OK) /* that of an earlier start would be wrong */
+        rc = store_start(fs, raft, e, index, &p.start);
+    if (rc == TSM_OK)
+        store_position(fs, dir, p);
+    else /* that of an earlier start would be wrong */
         rc = tsm_fs_exists(fs, path) ? tsm_fs_remove(fs, path, err) : TSM_OK;
+    tsm_free(position);
     tsm_free(path);
     tsm_free(meta);
     tsm_free(raft);
@@ -300,4 +379,90 @@ bool tsm_folders_started_at(const struct tsm_fs *fs, const char *dir, uint64_t *
     tsm_buf_release(&bytes);
     tsm_free(raft);
     return known;
+}
+
+/* ---- files that only the snapshot knows ---- */
+
+static bool lacks_file(const struct tsm_fs *fs, const char *folder,
+                       const struct tsm_snapshot_shard *s, struct tsm_arena *a)
+{
+    for (size_t i = 0; i < s->n; i++)
+        if (!tsm_fs_exists(fs, tsm_arena_printf(a, "%s/%.*s", folder, (int)s->files[i].name.n,
+                                                s->files[i].name.p)))
+            return true;
+    return false;
+}
+
+/* Asked after its files were missed, as a drop may be running. */
+static bool is_live(const struct tsm_folders *f, uint64_t shard)
+{
+    struct tsm_meta m = {0};
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *g;
+    bool is = tsm_meta_load(f->fs, f->dir, &m, NULL) == TSM_OK &&
+              tsm_meta_find_shard(&m, shard, &db, &rp, &g) && !g->deleted_at &&
+              (!rp->duration || g->end > tsm_now() - rp->duration);
+    tsm_meta_release(&m);
+    return is;
+}
+
+static size_t recall_shard(const struct tsm_folders *f, const char *folder,
+                           const struct tsm_snapshot_shard *s, int64_t when, bool dry_run)
+{
+    struct tsm_arena a = {0};
+    struct tsm_err err;
+    struct tsm_listed_file *files = tsm_calloc(s->n, sizeof *files);
+    size_t lost = 0;
+    for (size_t i = 0; i < s->n; i++)
+        files[i] = (struct tsm_listed_file){.name = tsm_arena_str(&a, s->files[i].name).p,
+                                            .size = s->files[i].size,
+                                            .digest = s->files[i].digest};
+    /* A journal that cannot be read is reported by its readers. */
+    if (tsm_inventory_recall(f->fs, folder, files, s->n, when, true, &err) == TSM_OK)
+        for (size_t i = 0; i < s->n; i++)
+            lost += files[i].state == TSM_LISTED_MISSING;
+    lost = lost && is_live(f, s->shard) ? lost : 0;
+    for (size_t i = 0; i < s->n && lost; i++)
+        if (files[i].state == TSM_LISTED_MISSING)
+            f->warn(f->ctx, tsm_arena_printf(&a,
+                                             "%s/%s: the file is missing, and the inventory has "
+                                             "lost its entry",
+                                             folder, files[i].name));
+    if (lost && !dry_run &&
+        tsm_inventory_recall(f->fs, folder, files, s->n, when, false, &err) != TSM_OK)
+        f->warn(f->ctx, err.msg);
+    tsm_free(files);
+    tsm_arena_release(&a);
+    return lost;
+}
+
+size_t tsm_folders_recall(const struct tsm_folders *f, uint64_t shard, bool dry_run)
+{
+    const struct tsm_fs *fs = f->fs;
+    struct position p = load_position(fs, f->dir);
+    if (!p.snapshot || tsm_inventory_is_replicated(fs, f->dir))
+        return 0;
+    struct tsm_raft_checkpoint c;
+    struct tsm_snapshot s = {0};
+    struct tsm_buf bytes = {0};
+    size_t lost = 0;
+    char *raft = tsm_path_raft(f->dir);
+    bool fits = tsm_raft_checkpoint_load(fs, raft, TSM_RAFT_CHECKPOINT, &bytes, &c, NULL) ==
+                    TSM_OK &&
+                c.index == p.snapshot && c.bytes.n &&
+                tsm_snapshot_decode((const uint8_t *)c.bytes.p, c.bytes.n, &s, NULL) == TSM_OK;
+    for (size_t i = 0; fits && i < s.n; i++) {
+        const struct tsm_snapshot_shard *t = &s.shards[i];
+        if (shard && t->shard != shard)
+            continue;
+        char *folder = tsm_path_shard(f->dir, t->db, t->rp, t->shard);
+        if (lacks_file(fs, folder, t, &s.arena))
+            lost += recall_shard(f, folder, t, p.time, dry_run);
+        tsm_free(folder);
+    }
+    tsm_snapshot_release(&s);
+    tsm_buf_release(&bytes);
+    tsm_free(raft);
+    return lost;
 }

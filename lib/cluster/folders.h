@@ -21,7 +21,8 @@ struct tsm_folders {
  * - A member with peers gets the catalog of its log.
  * - Otherwise, after a clean stop, the log gets the catalog of the folders. If they were replaced,
  *   the former catalog goes to DIR/raft/replaced-N. The inventory comes and goes with meta.
- * - TSM_ECORRUPT: they were replaced after a kill. Nothing has changed. */
+ * - TSM_ECORRUPT: they were replaced after a kill, or the log is an older copy with entries to
+ *   replay. Nothing has changed. */
 int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err);
 
 /* Writes DIR/raft/started, before any entry behind the snapshot at `index` is applied. If the disk
@@ -31,5 +32,11 @@ int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_
 /* That index. Other programs may have changed the files after the entries up to it, so these must
  * never be applied again. False: it is not known. */
 bool tsm_folders_started_at(const struct tsm_fs *fs, const char *dir, uint64_t *index);
+/* Tells DIR/meta of a snapshot that is durable. */
+void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index);
+
+/* Without peers: warns of the files of the last snapshot that have gone together with their entries
+ * in the inventory, and lists them there again. shard 0: all. Returns their number. */
+size_t tsm_folders_recall(const struct tsm_folders *f, uint64_t shard, bool dry_run);
 
 #endif

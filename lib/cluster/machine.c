@@ -132,7 +132,10 @@ static bool write_room(void *ctx, enum tsm_room_event event, const char *message
 
 static int reconcile(void *folders, struct tsm_err *err)
 {
-    return tsm_folders_reconcile(folders, err);
+    int rc = tsm_folders_reconcile(folders, err);
+    if (rc == TSM_OK)
+        tsm_folders_recall(folders, 0, false);
+    return rc;
 }
 
 /* One shard must not keep a member from starting. */

@@ -59,10 +59,12 @@ int tsm_raft_verify(struct tsm_verify *v, const char *dir, struct tsm_err *err)
     struct faults faults = {.verify = v};
     struct tsm_raft_salvage found = {0};
     int rc = TSM_OK;
-    if (!look(v->fs, dir, "tsm-inspect verify", &faults, &found, &rc, err))
-        return TSM_OK;
-    v->stats.segments += found.segments;
-    tsm_raft_salvage_close(&found);
+    struct tsm_folders folders = {.fs = v->fs, .dir = dir, .warn = on_fault, .ctx = &faults};
+    tsm_folders_recall(&folders, 0, true);
+    if (look(v->fs, dir, "tsm-inspect verify", &faults, &found, &rc, err)) {
+        v->stats.segments += found.segments;
+        tsm_raft_salvage_close(&found);
+    }
     if (rc == TSM_OK && faults.failure.code != TSM_OK) {
         rc = faults.failure.code;
         if (err)

@@ -83,6 +83,39 @@ put_back() {
     [ "$(values x)" = 1 ]
 }
 
+@test "an older copy of raft alone is refused, and the ways on work" {
+    for grouped in '' 1; do
+        rm -rf node0 older before
+        serve
+        ingest x 1
+        ask_all 0 'DELETE FROM m'
+        crash 0
+        cp -a node0 older
+        serve
+        write_point 0 2
+        if [ "$grouped" ]; then crash 0; else stop 0; fi
+        mv node0/raft newer
+        cp -a older/raft node0
+        cp -a node0 before
+        run -5 tsm-raftd --flush -d node0
+        [[ $output == *'raft is older'*'move node0/raft away' ]]
+        diff -r -x lock -x raftd.sock before node0
+        cp newer/started node0/raft # as a copy from the same run
+        [ "$grouped" ] || run -5 tsm-raftd --flush -d node0
+        rm -r node0/raft
+        mv newer node0/raft
+        serve
+        [ "$(values x)" = 2 ]
+        stop 0
+        rm -r node0/raft
+        serve
+        crash 0
+        serve
+        [ "$(values x)" = 2 ]
+        stop 0
+    done
+}
+
 has_points() {
     [ "$(count "$1")" = "$2" ]
 }

@@ -179,6 +179,96 @@ warned() {
     missed "$first"
 }
 
+@test "a damaged inventory is warned of until a repair, also after a write" {
+    two_files
+    echo rubbish >"$journal"
+    query 'SELECT count(v) FROM m' 2>&1 | grep 'inventory is damaged'
+    ingest 2000
+    query 'SELECT count(v) FROM m' 2>&1 | grep 'inventory is damaged'
+    run -5 tsm-inspect verify data
+    tsm-inspect repair data
+    whole 3000
+}
+
+# The daemon's last snapshot lists both files.
+two_served_files() {
+    two_files
+    start_raftd --backup-bind none
+    send 'other v=1 1'
+    stop_server
+    tsm-cluster -q -d data backup saved
+}
+
+@test "repair: the snapshot knows a file that is lost with its journal" {
+    two_served_files
+    mv data original
+    for damage in 'rm -r data/meta/inventory' ": >$journal" "truncate -s 20 $journal" \
+        "sed -i '2,\$d' $journal" "echo rubbish >$journal" "rm $journal; mkdir $journal" \
+        "rm -r $journal $shard"; do
+        rm -rf data && cp -a original data
+        rm "$first"
+        eval "$damage"
+        run -5 tsm-inspect verify data
+        before=$(state | grep -v lock)
+        run -5 tsm-inspect repair -n --from saved data
+        [ "$(state | grep -v lock)" = "$before" ]
+        tsm-inspect repair --from saved data
+        whole 2000
+    done
+}
+
+unhealthy() {
+    curl -s "http://127.0.0.1:$http/health" | grep 'the file is missing'
+}
+
+@test "a daemon warns of a file that is lost with its journal, also while it runs" {
+    two_served_files
+    rm "$first" "$journal"
+    start_raftd --backup-bind none
+    warned "$http"
+    wait_until unhealthy
+    rm "$journal"
+    send 'other v=1 2'
+    stop_server
+    missed "$first"
+    run -5 tsm-inspect repair --accept-loss data
+    whole 1000
+}
+
+@test "the snapshot misses no file that was deleted, compacted, dropped or never restored" {
+    two_served_files
+    cp -a data original
+    query 'DROP MEASUREMENT other'
+    whole 2000
+    rm -r data && cp -a original data
+    rm "$journal" # as after a power cut
+    whole 2000
+    tsm-compact -q -d data --cold 0s
+    rm "$journal"
+    whole 2000
+    query 'DROP SHARD 1'
+    whole ''
+    rm -r data/{meta,data}
+    cp -a saved/{meta,data} data
+    rm -rf "$first" data/meta/inventory
+    start_raftd --backup-bind none
+    stop_server
+    whole 1000
+}
+
+@test "repair: a field that got another type meanwhile loses no value" {
+    ingest 0
+    cp -a data copy
+    rm "$first"
+    echo 'm v="text" 5000' | tsm-ingest -q -d data -b db --precision s
+    newer=("$shard"/*.tsm)
+    run -5 tsm-inspect repair --from copy data
+    run ! query 'SELECT count(v) FROM m'
+    tsm-inspect export "${newer[0]}" | grep 'v="text"'
+    query 'DELETE FROM m WHERE time = 5000s'
+    whole 1000
+}
+
 @test "tools go on beside a missing file, and name it" {
     two_files
     cp -a data copy

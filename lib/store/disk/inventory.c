@@ -241,10 +241,13 @@ void tsm_inventory_apply(struct tsm_inventory *v, struct tsm_str items)
     while (items.n) {
         struct tsm_str rest = cut_at(&items, ' '), verb = cut_at(&rest, ':');
         if (is(verb, "begin")) {
+            v->lost = false;
             v->id = cut_number(&rest);
             v->version = cut_number(&rest);
         } else if (is(verb, "lossy")) {
             v->lossy = cut_number(&rest);
+        } else if (is(verb, "lost")) {
+            v->lost = cut_number(&rest);
         } else if (is(verb, "logged")) {
             v->vanished.n = 0;
         } else if (is(verb, "statement")) {
@@ -271,6 +274,8 @@ void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v)
 {
     tsm_buf_printf(items, " begin:%" PRIu64 ":%" PRIu64 "%s", v->id, v->version,
                    v->lossy ? " lossy:1" : "");
+    if (v->lost)
+        tsm_buf_puts(items, " lost:1");
     for (size_t i = 0; i < v->n; i++) {
         tsm_inventory_put_file(items, "add", &v->files[i]);
         if (v->files[i].noted)

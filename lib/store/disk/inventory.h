@@ -19,6 +19,7 @@
 #define TSM_INVENTORY_FOLDER "meta/inventory"
 #define TSM_INVENTORY_UNLISTED "the file is not in the inventory"
 #define TSM_INVENTORY_LOSSY "a repair has given up points, and the group has not agreed yet"
+#define TSM_INVENTORY_LOST "the inventory is damaged, so files may be missing"
 
 enum tsm_listed_state {
     TSM_LISTED_INTACT, /* as far as it was checked */
@@ -74,6 +75,8 @@ struct tsm_inventory {
     struct tsm_name_list vanished; /* removed by another program; nobody has logged them yet */
     size_t bytes;                  /* of the journal */
     bool torn;                     /* its last line has no end */
+    bool lost;     /* it is damaged, or has begun anew after that, and no repair has run since */
+    bool anchored; /* it has removed a file, so its name is durable */
 
     /* Results of tsm_inventory_check(): */
     bool replicated; /* known only if something differs */
@@ -203,6 +206,11 @@ int tsm_inventory_learn(struct tsm_inventory *v, const struct tsm_listed_file *f
                         const char *holder, struct tsm_err *err);
 /* Rewrites a journal that has grown long, if the lock is free. No flush may run in the shard. */
 int tsm_inventory_shorten(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
+
+/* The shard had these files at the time `when`. Sets TSM_LISTED_MISSING for those that have gone
+ * together with their lines in the journal, and lists them again unless this is a dry run. */
+int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
+                         size_t n, int64_t when, bool dry_run, struct tsm_err *err);
 
 /* The files of a member with peers belong to its group, so nothing is adopted there. The mark for
  * that is DIR/raft/replicated. */

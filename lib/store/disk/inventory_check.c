@@ -88,13 +88,17 @@ static bool was_renewed(struct tsm_inventory *v, int64_t since)
            time_of(v->fs, tsm_arena_printf(&v->arena, "%s/backup", v->dir)) > since;
 }
 
-bool tsm_inventory_was_visited(struct tsm_inventory *v)
+static bool was_visited_since(struct tsm_inventory *v, int64_t since)
 {
-    int64_t since = v->id ? time_of(v->fs, v->path) : INT64_MIN;
     return since != INT64_MIN && tsm_fs_exists(v->fs, v->folder) &&
            (has_old_lock(v, since) || has_influx_log(v, since) || was_renewed(v, since) ||
             time_of(v->fs, tsm_inventory_path(v, "fields.idx")) >= since ||
             time_of(v->fs, tsm_inventory_path(v, "fields.idxl")) >= since);
+}
+
+bool tsm_inventory_was_visited(struct tsm_inventory *v)
+{
+    return v->id && was_visited_since(v, time_of(v->fs, v->path));
 }
 
 /* ---- comparing ------------------------------------------------------------------------------- */
@@ -371,6 +375,74 @@ int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f, 
     return tsm_inventory_fault(v, f, err);
 }
 
+/* ---- lines that the journal has lost --------------------------------------------------------- */
+
+/* Only a journal that was never rewritten names every file that it has had. */
+static bool was_known(struct tsm_inventory *v, struct tsm_str journal, const char *name)
+{
+    static const char *const verbs[] = {"add", "flushed", "remove", "drop"};
+    const char *first = " adoption begin:";
+    bool was = v->id && journal.n && !memmem(journal.p, journal.n, first, strlen(first));
+    for (size_t i = 0; i < sizeof verbs / sizeof *verbs && v->id && journal.n && !was; i++) {
+        const char *item = tsm_arena_printf(&v->arena, " %s:%s", verbs[i], name);
+        was = memmem(journal.p, journal.n, item, strlen(item)) != NULL;
+    }
+    return was;
+}
+
+/* Leaves those files of `then` missing that neither v nor another program accounts for. */
+static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
+                          struct tsm_str journal, int64_t when, struct tsm_buf *items)
+{
+    count_damaged(then);
+    find_unlisted(then);
+    bool visited = was_visited_since(then, when) || was_emptied(then, when);
+    for (size_t i = then->n; i-- > 0;) { /* a data file before its tombstones */
+        struct tsm_listed_file *f = &then->files[i];
+        const struct tsm_listed_file *data = tsm_inventory_data_file(then, f->name);
+        if (f->state != TSM_LISTED_MISSING)
+            continue;
+        if (!data || was_known(v, journal, f->name) || was_removed(then, f, visited) ||
+            (data->state != TSM_LISTED_MISSING && size_of(then, data->name) != data->size)) {
+            f->state = TSM_LISTED_INTACT;
+            continue;
+        }
+        tsm_inventory_put_file(items, "add", f);
+        tsm_buf_printf(items, " damaged:%s", f->name);
+    }
+}
+
+int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
+                         size_t n, int64_t when, bool dry_run, struct tsm_err *err)
+{
+    struct tsm_inventory then, v;
+    struct tsm_buf journal = {0}, items = {0};
+    struct tsm_fs_stat st;
+    tsm_inventory_locate(fs, folder, &then);
+    then.files = files;
+    then.n = n;
+    for (size_t i = 0; i < n; i++) /* before the journal is read, as edits are announced first */
+        if (fs->stat(fs->ctx, tsm_inventory_path(&then, files[i].name), &st) == -ENOENT)
+            files[i].state = TSM_LISTED_MISSING;
+    int rc = tsm_inventory_load(fs, folder, &v, err);
+    if (rc == TSM_OK && v.id)
+        rc = tsm_inventory_read_lines(&v, &journal, err);
+    if (rc == TSM_OK && v.path)
+        put_forgotten(&then, &v, tsm_buf_view(&journal), when, &items);
+    if (items.len && !dry_run && !v.id)
+        rc = tsm_fs_exists(fs, folder) ? tsm_inventory_begin(&v, err)
+                                       : tsm_inventory_rewrite(&v, "adoption", err);
+    if (rc == TSM_OK && items.len && !dry_run &&
+        (rc = tsm_inventory_append(&v, "recovery", tsm_buf_view(&items), false, err)) == TSM_OK)
+        rc = tsm_inventory_sync(&v, true, err);
+    then.files = NULL;
+    tsm_inventory_release(&then);
+    tsm_inventory_release(&v);
+    tsm_buf_release(&journal);
+    tsm_buf_release(&items);
+    return rc;
+}
+
 /* ---- messages -------------------------------------------------------------------------------- */
 
 const char *tsm_inventory_cause(enum tsm_listed_state state)
@@ -401,6 +473,8 @@ int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
              (v->replicated || tsm_inventory_is_tombstone(f->name))))
             return tsm_inventory_fault(v, f, err);
     }
+    if (v->lost && !tsm_inventory_is_replicated(v->fs, v->dir))
+        return tsm_err_set(err, TSM_ECORRUPT, "%s: " TSM_INVENTORY_LOST, v->path);
     return v->unlisted.n ? tsm_err_set(err, TSM_ECORRUPT, "%s/%s: " TSM_INVENTORY_UNLISTED,
                                        v->folder, v->unlisted.names[0])
                          : TSM_OK;

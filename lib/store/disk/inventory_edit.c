@@ -221,7 +221,7 @@ int tsm_inventory_accept_loss(struct tsm_inventory *v, struct tsm_err *err)
 {
     struct tsm_buf items = {0};
     int rc = tsm_inventory_begin(v, err);
-    tsm_buf_puts(&items, " lossy:1");
+    tsm_buf_puts(&items, v->lost ? " lossy:1 lost:0" : " lossy:1");
     for (size_t i = 0; i < v->unlisted.n && rc == TSM_OK; i++)
         rc = put_found(v, &items, v->unlisted.names[i], err);
     for (size_t i = 0; i < v->n && rc == TSM_OK; i++)
@@ -239,7 +239,7 @@ int tsm_inventory_replace(const struct tsm_fs *fs, const char *folder, const cha
     struct tsm_buf items = {0};
     int rc = tsm_inventory_load(fs, folder, &v, err);
     v.n = v.npending = v.nmissed = v.vanished.n = 0;
-    v.lossy = false;
+    v.lossy = v.lost = false;
     for (size_t i = 0; i < n; i++)
         tsm_inventory_put_file(&items, "add", &files[i]);
     tsm_inventory_apply(&v, tsm_buf_view(&items));

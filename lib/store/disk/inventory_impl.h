@@ -27,6 +27,9 @@ void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v)
 
 /* Zeroes v, and sets its paths. */
 void tsm_inventory_locate(const struct tsm_fs *fs, const char *folder, struct tsm_inventory *v);
+/* Appends the lines of the journal that have a right checksum. */
+int tsm_inventory_read_lines(const struct tsm_inventory *v, struct tsm_buf *out,
+                             struct tsm_err *err);
 /* Appends a line, and applies it to v. Does nothing while there is no inventory. */
 int tsm_inventory_append(struct tsm_inventory *v, const char *reason, struct tsm_str items,
                          bool durable, struct tsm_err *err);

@@ -77,13 +77,39 @@ static void put_line(struct tsm_buf *out, const char *reason, struct tsm_str ite
     tsm_buf_byte(out, '\n');
 }
 
-static void take_line(struct tsm_inventory *v, struct tsm_str line)
+static bool removes(struct tsm_str items)
+{
+    return items.n && (memmem(items.p, items.n, " remove:", strlen(" remove:")) ||
+                       memmem(items.p, items.n, " drop:", strlen(" drop:")));
+}
+
+static bool is_valid(struct tsm_str line)
 {
     char sum[CHECKSUM + 1];
     if (line.n <= CHECKSUM + 1)
-        return;
+        return false;
     format_checksum(sum, line.p, line.n);
-    if (memcmp(sum, line.p, CHECKSUM) != 0)
+    return memcmp(sum, line.p, CHECKSUM) == 0;
+}
+
+int tsm_inventory_read_lines(const struct tsm_inventory *v, struct tsm_buf *out,
+                             struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    int rc = tsm_fs_read_file(v->fs, v->path, JOURNAL_MOST, &bytes, err);
+    for (size_t at = 0, n; rc == TSM_OK && at < bytes.len; at += n + 1) {
+        const char *line = (const char *)bytes.data + at, *end = memchr(line, '\n', bytes.len - at);
+        n = end ? (size_t)(end - line) : bytes.len - at;
+        if (is_valid(tsm_str(line, n)))
+            tsm_buf_add(out, line, n + (end != NULL));
+    }
+    tsm_buf_release(&bytes);
+    return rc;
+}
+
+static void take_line(struct tsm_inventory *v, struct tsm_str line)
+{
+    if (!is_valid(line))
         return;
     const char *blank = memchr(line.p + CHECKSUM + 1, ' ', line.n - CHECKSUM - 1);
     struct tsm_str items = blank ? tsm_str(blank, line.n - (size_t)(blank - line.p)) : TSM_STR("");
@@ -106,6 +132,10 @@ static int read_journal(struct tsm_inventory *v, struct tsm_err *err)
         take_line(v, tsm_str(line, n));
     }
     v->bytes = bytes.len;
+    v->anchored = removes(tsm_buf_view(&bytes));
+    /* A power cut may leave a journal short, or with holes. A member asks its group. */
+    if (!v->id && bytes.len && !v->torn && !memchr(bytes.data, 0, bytes.len))
+        v->lost = !tsm_inventory_is_replicated(v->fs, v->dir);
     tsm_buf_release(&bytes);
     return rc == TSM_OK || rc == TSM_ENOTFOUND ? TSM_OK : tsm_err_set(err, rc, "%s", cause.msg);
 }
@@ -151,7 +181,11 @@ int tsm_inventory_append(struct tsm_inventory *v, const char *reason, struct tsm
 {
     if (!v->id)
         return TSM_OK;
-    int rc = write_line(v, reason, items, 0, durable, err);
+    /* If a power cut took the whole journal, the removal would look like a loss. */
+    bool anchors = durable && !v->anchored && removes(items);
+    int rc = anchors ? tsm_inventory_sync(v, true, err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = write_line(v, reason, items, 0, durable, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* the shard has been dropped */
     tsm_inventory_apply(v, items);

@@ -82,7 +82,7 @@ static int start_anew(struct tsm_repair *r, const struct tsm_inventory *old, con
     int rc = TSM_OK;
     if (!r->dry_run) {
         rc = lock_files(r, old->folder, &lock, err);
-        if (rc == TSM_OK)
+        if (rc == TSM_OK && !old->id) /* else a writer has begun the new one */
             rc = tsm_repair_move(r, old->path, &aside, err);
         if (rc == TSM_OK)
             rc = tsm_delete_lock_take(r->fs, old->folder, r->holder, &lock.deletes, err);
@@ -97,7 +97,8 @@ static int start_anew(struct tsm_repair *r, const struct tsm_inventory *old, con
         .path = old->path,
         .cause = cause,
         .kept_as = aside,
-        .warning = "it starts anew from the folder, so an earlier loss of files goes unnoticed"};
+        .warning = "it starts anew from the folder, so files may be lost unnoticed; "
+                   "tsm-inspect diff compares with a backup"};
     r->files++;
     rc = rc == TSM_OK ? tell(r, what, err) : rc;
     tsm_shard_lock_release(&lock);

@@ -21,8 +21,8 @@ int tsm_survey_begin(const struct tsm_fs *fs, const char *folder, struct tsm_inv
                      struct tsm_err *err)
 {
     int rc = tsm_inventory_check(fs, folder, v, err);
-    if (rc == TSM_OK && !v->id && v->bytes && !v->torn)
-        return tsm_err_set(err, TSM_ECORRUPT, "%s: the inventory is damaged", v->path);
+    if (rc == TSM_OK && (v->lost || (!v->id && v->bytes && !v->torn)))
+        return tsm_err_set(err, TSM_ECORRUPT, "%s: " TSM_INVENTORY_LOST, v->path);
     if (rc == TSM_OK || !v->path || check_access(fs, v->path, NULL) != TSM_OK)
         return rc;
     tsm_inventory_release(v);

@@ -25,7 +25,7 @@ int tsm_verify_listed_begin(struct tsm_verify_listed *l, struct tsm_verify *v, c
     struct tsm_err failure;
     *l = (struct tsm_verify_listed){.v = v, .outer = *v};
     int rc = tsm_survey_begin(v->fs, folder, &l->inventory, &failure);
-    if (rc != TSM_OK)
+    if (rc != TSM_OK && !l->inventory.lost)
         tsm_inventory_release(&l->inventory);
     l->named = tsm_calloc(l->inventory.n + 1, sizeof *l->named);
     v->report = overhear;
