@@ -14,6 +14,7 @@ enum {
     FAILURES = 4,    /* after which an inventory that cannot be read is given up */
 };
 #define UNAVAILABLE (10 * TSM_SEC) /* no member has supplied a file for so long */
+#define HOPELESS (3 * TSM_SEC)     /* no member has supplied an inventory for so long */
 
 /* ---- contents -------------------------------------------------------------------------------- */
 
@@ -218,6 +219,9 @@ bool tsm_files_check(struct tsm_files *f, struct tsm_files_item *item, struct ts
     pthread_mutex_lock(&f->mutex);
     bool lost = item->lost;
     pthread_mutex_unlock(&f->mutex);
+    struct tsm_err failure;
+    if (lost && item->cause && tsm_monotonic() - item->damaged_since > HOPELESS)
+        tsm_files_note_result(f, item, tsm_inventory_mark_lost(v, &failure), &failure);
     if (lost && rc == TSM_OK && knows_of_drops(f->node))
         rc = tsm_err_set(&err, TSM_ECORRUPT, "%s: its inventory was lost or set back",
                          item->folder);

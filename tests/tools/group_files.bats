@@ -218,6 +218,31 @@ lose_all_copies() {
     settles_at 4
 }
 
+@test "with the inventory cut on all members, one repair takes a folder as it is" {
+    three_files
+    ask_all 0 'DELETE FROM m WHERE time = 1'
+    down 1 2 0
+    sed -i '3,$d' node?/meta/inventory/x/autogen/1
+    up 0 1 2
+    wait_until status_is 0 3
+    wait_until grep -q lost:1 node1/meta/inventory/x/autogen/1
+    write_point 0 4
+    tsm-inspect repair --accept-loss node1
+    settles_at 3
+}
+
+@test "with the inventory removed on all members, one repair takes a folder as it is" {
+    three_files
+    down 1 2 0
+    rm -r node?/meta/inventory node?/"${file[0]}"
+    up 0 1 2
+    wait_until status_is 0 3
+    wait_until grep -q lost:1 node1/meta/inventory/x/autogen/1
+    write_point 0 4
+    tsm-inspect repair --accept-loss node1
+    settles_at 3
+}
+
 @test "a member starts although an interrupted exchange of files cannot be completed" {
     three_files
     crash 1

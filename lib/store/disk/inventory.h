@@ -175,6 +175,8 @@ int tsm_inventory_caught_up(struct tsm_inventory *v, const char *name, struct ts
 /* After a check: the folder as it is becomes the inventory, for the files that are not intact or
  * not listed. */
 int tsm_inventory_accept_loss(struct tsm_inventory *v, struct tsm_err *err);
+/* A member knows that the journal lacks lines: a repair may begin it anew. */
+int tsm_inventory_mark_lost(struct tsm_inventory *v, struct tsm_err *err);
 /* The group has agreed on these files: v is no longer lossy. */
 int tsm_inventory_confirm(struct tsm_inventory *v, struct tsm_err *err);
 

@@ -232,6 +232,12 @@ int tsm_inventory_accept_loss(struct tsm_inventory *v, struct tsm_err *err)
     return commit(v, "accepted-loss", &items, rc, err);
 }
 
+int tsm_inventory_mark_lost(struct tsm_inventory *v, struct tsm_err *err)
+{
+    return v->lost || v->lossy ? TSM_OK
+                               : tsm_inventory_append(v, "damage", TSM_STR(" lost:1"), true, err);
+}
+
 int tsm_inventory_replace(const struct tsm_fs *fs, const char *folder, const char *reason,
                           const struct tsm_listed_file *files, size_t n, struct tsm_err *err)
 {
