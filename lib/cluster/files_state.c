@@ -211,6 +211,8 @@ static bool restore_item(struct tsm_files *f, struct tsm_unpacker *u, bool own)
     pthread_mutex_unlock(&f->mutex);
     /* Now, as the replay may add to it. */
     bool unknown = tsm_files_track(f, t->shard, t->folder, &v, NULL) != TSM_OK;
+    /* Another member's snapshot does not have the journal's id. */
+    unknown |= !own && v.adopted && v.id != numbers[ID];
     pthread_mutex_lock(&f->mutex);
     t->lost |= unknown && t->version;
     pthread_mutex_unlock(&f->mutex);

@@ -76,6 +76,7 @@ struct tsm_inventory {
     size_t bytes;                  /* of the journal */
     bool torn;                     /* its last line has no end */
     bool lost;     /* it is damaged, or has begun anew after that, and no repair has run since */
+    bool adopted;  /* it has begun with whatever was in the folder, and was never rewritten */
     bool anchored; /* it has removed a file, so its name is durable */
 
     /* Results of tsm_inventory_check(): */

@@ -132,6 +132,8 @@ static int read_journal(struct tsm_inventory *v, struct tsm_err *err)
         take_line(v, tsm_str(line, n));
     }
     v->bytes = bytes.len;
+    v->adopted = bytes.len &&
+                 memmem(bytes.data, bytes.len, " adoption begin:", strlen(" adoption begin:"));
     v->anchored = removes(tsm_buf_view(&bytes));
     /* A power cut may leave a journal short, or with holes. A member asks its group. */
     if (!v->id && bytes.len && !v->torn && !memchr(bytes.data, 0, bytes.len))
