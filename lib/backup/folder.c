@@ -244,7 +244,8 @@ static int open_target(const struct tsm_backup_run *r, struct tsm_lock *lock,
     return pending ? complete(fs, r->to, old, err) : rc;
 }
 
-/* A TSM file that nobody has written to since the earlier manifest is not read again. */
+/* A TSM file that nobody has written to since the earlier manifest is not read again. It is if the
+ * source has been restored since: as a hard link, it may have shared the damage. */
 static bool has_file(const struct tsm_backup_run *r, const struct tsm_manifest *old,
                      const struct tsm_backup_file *f)
 {
@@ -252,9 +253,9 @@ static bool has_file(const struct tsm_backup_run *r, const struct tsm_manifest *
     struct tsm_fs_stat st, list;
     char *path = tsm_backup_file_path(r->to, f);
     bool there = fs->stat(fs->ctx, path, &st) == 0 && st.size == f->size;
-    bool known = there && tsm_file_kind(f->name) == TSM_KIND_TSM &&
-                 tsm_manifest_find_same(old, f) && look(fs, r->to, LIST, &list) &&
-                 st.mtime < list.mtime;
+    const struct tsm_backup_file *same = tsm_manifest_find_same(old, f);
+    bool known = there && tsm_file_kind(f->name) == TSM_KIND_TSM && same &&
+                 same->mtime == f->mtime && look(fs, r->to, LIST, &list) && st.mtime < list.mtime;
     there = there && (known || tsm_content_is_at(fs, f, path));
     tsm_free(path);
     return there;

@@ -10,6 +10,14 @@
 #include "cluster/files.h"
 #include "base/banned.h"
 
+static int check_intact(struct tsm_data_node *n, struct tsm_err *err)
+{
+    return tsm_files_has_damage(n->files)
+               ? tsm_err_set(err, TSM_EBUSY,
+                             "a file of this member is damaged: ask another one, or later")
+               : TSM_OK;
+}
+
 void tsm_node_moment_comes(struct tsm_data_node *n, const struct tsm_own *own, uint64_t mark,
                            const struct tsm_meta *meta)
 {
@@ -22,6 +30,8 @@ void tsm_node_moment_comes(struct tsm_data_node *n, const struct tsm_own *own, u
                                     "this node has just got the data of another member")
                       : tsm_engine_wait_flushed(n->engine, mark, &m->err);
         tsm_buf_reset(&m->copy);
+        if (m->code == TSM_OK) /* the snapshot before may have found that an inventory is lost */
+            m->code = check_intact(n, &m->err);
         if (m->code == TSM_OK)
             m->code = tsm_copies_take(n->copies, meta, &n->index, n->engine, &m->copy, &m->err);
     }
@@ -50,9 +60,8 @@ static int take_copy(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_er
 
 int tsm_node_take_copy(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_err *err)
 {
-    if (tsm_files_has_damage(n->files))
-        return tsm_err_set(err, TSM_EBUSY,
-                           "a file of this member is damaged: ask another one, or later");
+    if (check_intact(n, err) != TSM_OK)
+        return TSM_EBUSY;
     pthread_mutex_lock(&n->moment.turn);
     int rc = tsm_data_node_flush(n, err);
     if (rc == TSM_OK)
