@@ -381,8 +381,7 @@ int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f, 
 static bool was_known(struct tsm_inventory *v, struct tsm_str journal, const char *name)
 {
     static const char *const verbs[] = {"add", "flushed", "remove", "drop"};
-    const char *first = " adoption begin:";
-    bool was = v->id && journal.n && !memmem(journal.p, journal.n, first, strlen(first));
+    bool was = v->id && journal.n && !v->adopted;
     for (size_t i = 0; i < sizeof verbs / sizeof *verbs && v->id && journal.n && !was; i++) {
         const char *item = tsm_arena_printf(&v->arena, " %s:%s", verbs[i], name);
         was = memmem(journal.p, journal.n, item, strlen(item)) != NULL;
