@@ -113,6 +113,11 @@ static bool get_shard(struct tsm_unpacker *u, struct tsm_snapshot_shard *s)
     return s->n == n;
 }
 
+static bool is_wrapped(const struct tsm_snapshot *s)
+{
+    return s->level >= INVENTORY_LEVEL && tsm_str_starts(s->senders, WRAPPED);
+}
+
 static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
 {
     size_t n;
@@ -129,7 +134,7 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         return false;
     if (u->p < u->end)
         return tsm_unpack_text(u, &s->runs) && u->p == u->end;
-    if (s->level < INVENTORY_LEVEL || !tsm_str_starts(s->senders, WRAPPED))
+    if (!is_wrapped(s))
         return true;
     u->p = (const uint8_t *)s->senders.p + WRAPPED.n; /* a later level may add more texts */
     return tsm_unpack_text(u, &s->senders) && tsm_unpack_text(u, &s->runs) &&
@@ -142,7 +147,7 @@ int tsm_snapshot_decode(const uint8_t *p, size_t len, struct tsm_snapshot *s, st
     if (len == 0 || *p != VERSION)
         return tsm_err_set(err, TSM_ECORRUPT, "snapshot: unknown version");
     struct tsm_unpacker u = {p + 1, p + len};
-    if (get_all(&u, s))
+    if (get_all(&u, s) && !is_wrapped(s))
         return TSM_OK;
     tsm_snapshot_release(s);
     return tsm_err_set(err, TSM_ECORRUPT, "snapshot: bad bytes at offset %zu", (size_t)(u.p - p));
