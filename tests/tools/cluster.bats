@@ -364,7 +364,7 @@ repair_log() {
     [ "$(write 'a v=1 1')" = 204 ]
     kill -9 "${pids[1]}"
     wait "${pids[1]}" || true
-    printf x | dd of=node1/raft/member bs=1 seek=20 conv=notrunc status=none # it has the group's id
+    printf xxxx | dd of=node1/raft/member bs=1 seek=20 conv=notrunc status=none # it has the group's id
     tsm-inspect repair node1
     start 1
     wait_until has_groups 3
