@@ -148,8 +148,8 @@ layers() {
             n = split("base sys pool raft net/http net/page codec format csv meta influxql " \
                 "store/memory store/disk store/read store/compact store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
-                "result net/api net/client net/objects net/backup proxy net/inlet " \
-                "cluster/state cluster/transfer cluster cluster/routes ship move cli", order, " ")
+                "result net/api net/client net/objects net/backup proxy proxy/mirror net/inlet " \
+                "cluster/state cluster/transfer cluster/sharding cluster cluster/routes ship move cli", order, " ")
             for (i = 1; i <= n; i++) rank[order[i]] = i
         }
         {

@@ -28,18 +28,18 @@ static const char *keep(struct tsm_buckets *l, struct tsm_str text)
     return tsm_arena_str(&l->meta.arena, text).p;
 }
 
-struct tsm_bucket *tsm_buckets_add(struct tsm_buckets *l, const char *id, const char *name,
-                                   const char *org_id, const char *org)
+struct tsm_v2_bucket *tsm_buckets_add(struct tsm_buckets *l, const char *id, const char *name,
+                                      const char *org_id, const char *org)
 {
     TSM_GROW(l->items, l->n + 1, l->cap);
-    l->items[l->n] = (struct tsm_bucket){.id = keep(l, tsm_str_of(id)),
-                                         .name = keep(l, tsm_str_of(name)),
-                                         .org_id = keep(l, tsm_str_of(org_id)),
-                                         .org = keep(l, tsm_str_of(org))};
+    l->items[l->n] = (struct tsm_v2_bucket){.id = keep(l, tsm_str_of(id)),
+                                            .name = keep(l, tsm_str_of(name)),
+                                            .org_id = keep(l, tsm_str_of(org_id)),
+                                            .org = keep(l, tsm_str_of(org))};
     return &l->items[l->n++];
 }
 
-struct tsm_bucket *tsm_buckets_find(const struct tsm_buckets *l, const char *id)
+struct tsm_v2_bucket *tsm_buckets_find(const struct tsm_buckets *l, const char *id)
 {
     for (size_t i = 0; i < l->n; i++)
         if (strcmp(l->items[i].id, id) == 0)
@@ -56,7 +56,7 @@ void tsm_buckets_release(struct tsm_buckets *l)
     *l = (struct tsm_buckets){0};
 }
 
-bool tsm_bucket_is_system(const struct tsm_bucket *b)
+bool tsm_bucket_is_system(const struct tsm_v2_bucket *b)
 {
     return strcmp(b->name, "_tasks") == 0 || strcmp(b->name, "_monitoring") == 0;
 }
@@ -77,7 +77,7 @@ static struct wish wish_of_name(struct tsm_buckets *l, enum claim claim, const c
 }
 
 /* Of several mappings that which agrees with the bucket's name, else a default, else the first. */
-static struct wish wish_of_bucket(struct tsm_buckets *l, const struct tsm_bucket *b)
+static struct wish wish_of_bucket(struct tsm_buckets *l, const struct tsm_v2_bucket *b)
 {
     struct wish own = wish_of_name(l, BY_NAME, b->name), w = own;
     for (const struct tsm_mapping *m = l->mappings; m && m < l->mappings + l->nmappings; m++) {
@@ -168,7 +168,7 @@ static int add_policy(struct tsm_meta *m, const char *db, const char *rp, struct
 static int give_name(struct tsm_buckets *l, const struct wish *wishes, size_t i,
                      struct tsm_meta *given, struct tsm_err *err)
 {
-    struct tsm_bucket *b = &l->items[i];
+    struct tsm_v2_bucket *b = &l->items[i];
     b->db = wishes[i].db;
     b->rp = wishes[i].rp;
     if (wishes[i].claim == BY_OPTION)
@@ -199,7 +199,7 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-static int add_to_meta(struct tsm_meta *m, const struct tsm_bucket *b, struct tsm_err *err)
+static int add_to_meta(struct tsm_meta *m, const struct tsm_v2_bucket *b, struct tsm_err *err)
 {
     int rc = add_policy(m, b->db, b->rp, err);
     if (rc != TSM_OK)
@@ -228,7 +228,7 @@ static const char *chosen_database(const struct tsm_inspect *in)
     return in->common.database == getenv("TSM_DB") ? NULL : tsm_given(in->common.database);
 }
 
-static bool is_taken(const struct tsm_inspect *in, const struct tsm_bucket *b, enum claim claim)
+static bool is_taken(const struct tsm_inspect *in, const struct tsm_v2_bucket *b, enum claim claim)
 {
     const char *db = chosen_database(in), *rp = tsm_given(in->common.rp);
     return (!rp || strcmp(rp, b->rp) == 0) &&
@@ -242,7 +242,7 @@ static int make_meta(const struct tsm_inspect *in, struct tsm_buckets *l, const 
     int rc = TSM_OK;
     for (unsigned turn = 0; turn <= CLAIMS; turn++)
         for (size_t i = 0; i < l->n && rc == TSM_OK; i++) {
-            struct tsm_bucket *b = &l->items[i];
+            struct tsm_v2_bucket *b = &l->items[i];
             b->taken = is_taken(in, b, wishes[i].claim);
             if (b->taken && turn == (wishes[i].is_default ? wishes[i].claim : CLAIMS))
                 rc = add_to_meta(&l->meta, b, err);

@@ -10,7 +10,7 @@
 
 struct tsm_inspect;
 
-struct tsm_bucket {
+struct tsm_v2_bucket {
     const char *id, *name;
     const char *org_id, *org; /* of its organization */
     struct tsm_rp shards;     /* durations and shard groups; no name */
@@ -27,7 +27,7 @@ struct tsm_mapping {
 
 /* A zeroed struct is empty. */
 struct tsm_buckets {
-    struct tsm_bucket *items;
+    struct tsm_v2_bucket *items;
     size_t n, cap;
     struct tsm_mapping *mappings;
     size_t nmappings, capmappings;
@@ -47,16 +47,16 @@ int tsm_buckets_read_mappings(const char *path, struct tsm_buckets *l, struct ts
 /* buckets.c */
 
 /* Copies the texts, and returns the new bucket, which may move. */
-struct tsm_bucket *tsm_buckets_add(struct tsm_buckets *l, const char *id, const char *name,
-                                   const char *org_id, const char *org);
-struct tsm_bucket *tsm_buckets_find(const struct tsm_buckets *l, const char *id); /* or NULL */
+struct tsm_v2_bucket *tsm_buckets_add(struct tsm_buckets *l, const char *id, const char *name,
+                                      const char *org_id, const char *org);
+struct tsm_v2_bucket *tsm_buckets_find(const struct tsm_buckets *l, const char *id); /* or NULL */
 /* Names each bucket, chooses by -b, -p and --rename, and makes l->meta. TSM_EUSAGE for a wrong
  * --rename, TSM_ENOTFOUND if -b and -p choose nothing. */
 int tsm_buckets_place(const struct tsm_inspect *in, struct tsm_buckets *l, struct tsm_err *err);
 void tsm_buckets_release(struct tsm_buckets *l);
 
 /* Whether it is one of the server's own, as _tasks and _monitoring are. */
-bool tsm_bucket_is_system(const struct tsm_bucket *b);
+bool tsm_bucket_is_system(const struct tsm_v2_bucket *b);
 /* The database and the policy that its name stands for: "a/b" is a and b, "a" is a and "". */
 void tsm_bucket_split(const char *name, struct tsm_str *db, struct tsm_str *rp);
 

@@ -77,7 +77,7 @@ static int on_bucket(void *ctx, struct tsm_str key, struct tsm_str value, struct
     int rc = read_row(r, key, value, names, 2, texts, &retention, err);
     if (rc != TSM_OK)
         return rc;
-    struct tsm_bucket *b = tsm_buckets_add(r->l, keep(r, key), texts[0], texts[1], texts[1]);
+    struct tsm_v2_bucket *b = tsm_buckets_add(r->l, keep(r, key), texts[0], texts[1], texts[1]);
     const struct tsm_database *db = tsm_meta_database(&r->l->source, key);
     const struct tsm_rp *rp = db ? tsm_meta_rp(db, TSM_STR("autogen")) : NULL;
     b->shards = rp ? *rp : (struct tsm_rp){.duration = retention > 0 ? retention : 0};

@@ -69,7 +69,7 @@ static bool read_policy(struct tsm_arena *a, const json_t *item, struct tsm_rp *
 
 static bool is_known(const struct tsm_buckets *l, const char *id, const char *name, const char *org)
 {
-    for (const struct tsm_bucket *b = l->items; b && b < l->items + l->n; b++)
+    for (const struct tsm_v2_bucket *b = l->items; b && b < l->items + l->n; b++)
         if (strcmp(b->id, id) == 0 || (strcmp(b->name, name) == 0 && strcmp(b->org, org) == 0))
             return true;
     return false;
@@ -82,7 +82,7 @@ int tsm_buckets_add_item(struct tsm_buckets *l, const json_t *item, tsm_manifest
                *org_id = text_of(item, "organizationID"), *org = text_of(item, "organizationName");
     const json_t *policies = json_object_get(item, "retentionPolicies"),
                  *policy = json_array_get(policies, 0);
-    struct tsm_bucket *b = NULL;
+    struct tsm_v2_bucket *b = NULL;
     struct tsm_rp rp;
     if (!id || !tsm_influx2_is_id(tsm_str_of(id)) || !name || !org_id || !org)
         return tsm_err_set(err, TSM_ECORRUPT, "a bucket lacks its id, name or organization");

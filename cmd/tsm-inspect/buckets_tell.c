@@ -9,13 +9,13 @@
 #include "base/banned.h"
 
 static const struct tsm_database *database_of(const struct tsm_buckets *l,
-                                              const struct tsm_bucket *b)
+                                              const struct tsm_v2_bucket *b)
 {
     return tsm_meta_database(&l->meta, tsm_str_of(b->db));
 }
 
 /* Whether a client that gives these names gets the bucket's points. rp empty: the default. */
-static bool leads_to(const struct tsm_buckets *l, const struct tsm_bucket *b, struct tsm_str db,
+static bool leads_to(const struct tsm_buckets *l, const struct tsm_v2_bucket *b, struct tsm_str db,
                      struct tsm_str rp)
 {
     return tsm_str_eq(db, tsm_str_of(b->db)) &&
@@ -23,7 +23,7 @@ static bool leads_to(const struct tsm_buckets *l, const struct tsm_bucket *b, st
 }
 
 static void tell_lost_names(const struct tsm_program *p, const struct tsm_buckets *l,
-                            const struct tsm_bucket *b)
+                            const struct tsm_v2_bucket *b)
 {
     struct tsm_str db, rp;
     tsm_bucket_split(b->name, &db, &rp);
@@ -46,7 +46,7 @@ static void add_shell_word(struct tsm_buf *out, const char *text)
     tsm_buf_byte(out, '\'');
 }
 
-static void tell_expired(const struct tsm_program *p, const struct tsm_bucket *b,
+static void tell_expired(const struct tsm_program *p, const struct tsm_v2_bucket *b,
                          const struct tsm_rp *rp, const char *dir)
 {
     struct tsm_buf statement = {0}, command = {0};
@@ -76,7 +76,7 @@ static void tell_expired(const struct tsm_program *p, const struct tsm_bucket *b
 }
 
 static void tell_taken(const struct tsm_program *p, const struct tsm_buckets *l,
-                       const struct tsm_bucket *b, const char *dir)
+                       const struct tsm_v2_bucket *b, const char *dir)
 {
     const struct tsm_database *db = database_of(l, b);
     const struct tsm_rp *rp = tsm_meta_rp(db, tsm_str_of(b->rp));
@@ -98,7 +98,7 @@ static void tell_taken(const struct tsm_program *p, const struct tsm_buckets *l,
 void tsm_buckets_tell(const struct tsm_program *p, const struct tsm_buckets *l, const char *dir)
 {
     for (size_t i = 0; i < l->n; i++) {
-        const struct tsm_bucket *b = &l->items[i];
+        const struct tsm_v2_bucket *b = &l->items[i];
         if (b->taken)
             tell_taken(p, l, b, dir);
         else if (!p->common->quiet)

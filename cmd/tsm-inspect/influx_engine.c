@@ -135,7 +135,7 @@ static int take_folder(struct tsm_influx_engine *e, const char *folder, bool is_
 static int take_shard(struct tsm_influx_engine *e, const struct tsm_buckets *l,
                       const struct tsm_source *s, struct tsm_err *err)
 {
-    const struct tsm_bucket *b = tsm_buckets_find(l, s->db.p);
+    const struct tsm_v2_bucket *b = tsm_buckets_find(l, s->db.p);
     const struct tsm_shard_group *g = NULL;
     for (size_t i = 0; b && tsm_str_eq(s->rp, TSM_STR("autogen")) && i < b->shards.ngroups; i++)
         for (size_t k = 0; k < b->shards.groups[i].nshards; k++)
@@ -163,7 +163,7 @@ static int take_shard(struct tsm_influx_engine *e, const struct tsm_buckets *l,
 
 /* ---- all shards ---- */
 
-static bool has_source(const struct tsm_sources *s, const struct tsm_bucket *b, uint64_t shard)
+static bool has_source(const struct tsm_sources *s, const struct tsm_v2_bucket *b, uint64_t shard)
 {
     for (size_t i = 0; i < s->n; i++)
         if (s->items[i].id == shard && tsm_str_eq(s->items[i].db, tsm_str_of(b->id)))
@@ -174,7 +174,7 @@ static bool has_source(const struct tsm_sources *s, const struct tsm_bucket *b, 
 /* influxd plans a shard ahead of its time, and makes the folder with the first point. The folder
  * of a bucket stays when its shards expire. */
 static int check_absent(const struct tsm_influx_engine *e, const struct tsm_sources *s,
-                        const struct tsm_bucket *b, struct tsm_err *err)
+                        const struct tsm_v2_bucket *b, struct tsm_err *err)
 {
     char *folder = tsm_path_rp(e->from.engine, tsm_str_of(b->id), TSM_STR(""));
     bool lost = !tsm_fs_exists(e->v->fs, folder), told = false;

@@ -140,7 +140,8 @@ static int on_file(void *ctx, struct archive_entry *e, struct tsm_err *err)
 }
 
 /* NULL in a backup of 1.x. */
-static const struct tsm_bucket *bucket_of(const struct restore *r, const struct tsm_influx_part *p)
+static const struct tsm_v2_bucket *bucket_of(const struct restore *r,
+                                             const struct tsm_influx_part *p)
 {
     return p->bucket ? tsm_buckets_find(&r->backup.buckets, p->bucket) : NULL;
 }
@@ -153,7 +154,7 @@ static int unpack(struct restore *r, const struct tsm_influx_part *part, bool ke
         return tsm_err_sys(err, errno, "open %s", part->path);
     const char *dir = keep ? r->to : r->scratch;
     struct tsm_unpacked u = {.left_out = on_left_out, .unpacked = on_file, .ctx = &g};
-    const struct tsm_bucket *b = bucket_of(r, part);
+    const struct tsm_v2_bucket *b = bucket_of(r, part);
     if (b)
         u.policy = tsm_arena_printf(&r->backup.arena, "%s/%s", b->db, b->rp);
     g.data = tsm_path_join(dir, "data");

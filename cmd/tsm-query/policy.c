@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "proxy/settle.h"
+#include "proxy/mirror/settle.h"
 #include "base/banned.h"
 
 /* Whether the statement has changed. */

@@ -4,12 +4,12 @@
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "format/tail.h"
+#include "meta/level.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
 enum {
     VERSION = 1,
-    INVENTORY_LEVEL = 5,
     SHARD_MIN = 4, /* bytes of the smallest shard and file, which bound how many there can be */
     FILE_MIN = 11,
 };
@@ -77,15 +77,15 @@ void tsm_snapshot_encode(const struct tsm_snapshot *s, struct tsm_buf *out)
             out->len += 8;
         }
     }
-    if (s->level > 1)
+    if (s->level >= TSM_LEVEL_MAP)
         tsm_pack_number(out, s->level);
-    if (s->level >= INVENTORY_LEVEL && s->inventory.n) {
+    if (s->level >= TSM_LEVEL_INVENTORY && s->inventory.n) {
         put_wrapped(s, out);
         return;
     }
-    if (s->level > 1 && (s->senders.n || s->runs.n))
+    if (s->level >= TSM_LEVEL_MAP && (s->senders.n || s->runs.n))
         tsm_pack_text(out, s->senders);
-    if (s->level > 1 && s->runs.n)
+    if (s->level >= TSM_LEVEL_MAP && s->runs.n)
         tsm_pack_text(out, s->runs);
 }
 
@@ -128,13 +128,13 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         if (!get_shard(u, add_shard(s)))
             return false;
     s->level = 1;
-    if (u->p < u->end && (!tsm_unpack_number(u, UINT64_MAX, &s->level) || s->level <= 1))
+    if (u->p < u->end && (!tsm_unpack_number(u, UINT64_MAX, &s->level) || s->level < TSM_LEVEL_MAP))
         return false;
     if (u->p < u->end && !tsm_unpack_text(u, &s->senders))
         return false;
     if (u->p < u->end)
         return tsm_unpack_text(u, &s->runs) && u->p == u->end;
-    if (!is_wrapped(s))
+    if (s->level < TSM_LEVEL_INVENTORY || !tsm_str_starts(s->senders, WRAPPED))
         return true;
     u->p = (const uint8_t *)s->senders.p + WRAPPED.n; /* a later level may add more texts */
     return tsm_unpack_text(u, &s->senders) && tsm_unpack_text(u, &s->runs) &&

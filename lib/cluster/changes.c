@@ -2,9 +2,9 @@
 #include "base/account.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
-#include "cluster/standing.h"
 #include "influxql/parser.h"
 #include "meta/placements.h"
+#include "base/time.h"
 #include "base/banned.h"
 
 /* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
@@ -13,7 +13,7 @@
 int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
                          struct tsm_err *err)
 {
-    bool lost = atomic_load(&n->level) < 2 &&
+    bool lost = atomic_load(&n->level) < TSM_LEVEL_MAP &&
                 (by_map || (id->sender && !atomic_load(&n->caught_up)));
     return lost ? tsm_err_set(err, TSM_EBUSY, "this node has just started") : TSM_OK;
 }
@@ -51,7 +51,7 @@ static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, 
                            "upgrade all nodes to a release after 0.3.0 first",
                            TSM_LEVEL_LIMITS);
     rc = tsm_change_check_level(c, atomic_load(&n->level), err);
-    if (rc != TSM_OK || !n->follower || tsm_node_change_is_own(c))
+    if (rc != TSM_OK || !n->sharding.follower || tsm_node_change_is_own(c))
         return rc;
     tsm_raft_status(n->raft, &st);
     rc = tsm_engine_meta(n->engine, &m, err);
@@ -69,7 +69,7 @@ static int check_open(struct tsm_data_node *n, const struct tsm_change *c, struc
 {
     const struct tsm_meta *m;
     struct tsm_ast ast = {0};
-    if (!n->follower || !c->text.n)
+    if (!n->sharding.follower || !c->text.n)
         return TSM_OK;
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc == TSM_OK && tsm_meta_moves(m) && tsm_parse_query(c->text, &ast, NULL) == TSM_OK &&
@@ -89,7 +89,7 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
     if (rc == TSM_OK)
         rc = tsm_node_check_level(n, &c->id, false, err);
     if (rc == TSM_OK && !c->map.n && !tsm_node_change_is_own(c))
-        rc = tsm_node_check_current(n, err);
+        rc = tsm_node_check_current(&n->sharding, err);
     if (rc == TSM_OK)
         rc = check_statement(n, c, err);
     if (rc == TSM_OK)
@@ -101,6 +101,17 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
     if (rc == TSM_OK)
         rc = check_open(n, c, err);
     tsm_account_enter(account);
+    return rc;
+}
+
+int tsm_node_propose_edit(struct tsm_data_node *n, const struct tsm_map_edit *e,
+                          struct tsm_err *err)
+{
+    struct tsm_buf bytes = {0};
+    tsm_map_edit_encode(e, &bytes);
+    struct tsm_change c = {.now = tsm_now(), .map = tsm_buf_view(&bytes)};
+    int rc = tsm_node_propose_change(n, &c, err);
+    tsm_buf_release(&bytes);
     return rc;
 }
 

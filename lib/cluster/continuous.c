@@ -12,7 +12,7 @@
 #include <inttypes.h>
 
 #include "base/time.h"
-#include "cluster/follower.h"
+#include "cluster/sharding/sharding.h"
 #include "cluster/group.h"
 #include "proxy/scope.h"
 #include "query/continuous.h"
@@ -120,7 +120,7 @@ static int check_alone(struct tsm_data_node *n, struct tsm_err *err)
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
-    if (n->follower && m->map.ngroups > 1)
+    if (n->sharding.follower && m->map.ngroups > 1)
         rc = tsm_err_set(err, TSM_EBUSY, "this node cannot ask the other groups yet");
     tsm_meta_unref(m);
     return rc;
@@ -203,7 +203,8 @@ static bool begin_round(struct runner *r)
     struct tsm_data_node *n = r->node;
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
-    if (!st.leads || !tsm_node_clock_agrees(n, false) || tsm_follower_is_elsewhere(n->follower))
+    if (!st.leads || !tsm_node_clock_agrees(n, false) ||
+        tsm_follower_is_elsewhere(n->sharding.follower))
         return false;
     if (!has_queries(n)) {
         tsm_last_runs_release(&r->runs);

@@ -19,18 +19,14 @@
 #include "cluster/folders.h"
 #include "cluster/readers.h"
 #include "cluster/reclaim.h"
-#include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/transfer/install.h"
-#include "cluster/routing.h"
 #include "cluster/scrub.h"
 #include "cluster/series_limit.h"
 #include "cluster/stores.h"
-#include "cluster/strays.h"
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
-#include "cluster/type_answers.h"
-#include "cluster/type_guard.h"
+#include "cluster/sharding/type_answers.h"
 #include "proxy/watch.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
@@ -311,6 +307,25 @@ static bool has_data(struct tsm_data_node *n)
     return has;
 }
 
+static void share_with_sharding(struct tsm_data_node *n, const struct tsm_data_node_options *opt)
+{
+    n->sharding = (struct tsm_sharding){.node = n,
+                                        .fs = n->fs,
+                                        .dir = n->dir,
+                                        .engine = n->engine,
+                                        .raft = n->raft,
+                                        .service = &n->service,
+                                        .backend = &n->backend,
+                                        .control = &n->continuous,
+                                        .level = &n->level,
+                                        .index = &n->index,
+                                        .stored = &n->stored,
+                                        .statements = &n->counts.statements,
+                                        .grouped = n->grouped,
+                                        .map_only = n->map_only,
+                                        .client = opt->client};
+}
+
 static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                     struct tsm_err *err)
 {
@@ -343,7 +358,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
                 .is_data = tsm_node_is_data,
                 .asked = on_asked,
                 .stamp = tsm_node_stamp,
-                .log = on_log,
+                .log = tsm_node_log,
             },
     };
     struct tsm_compactor_options compact = {.interval = opt->compact_interval,
@@ -362,6 +377,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->census = tsm_series_limit_census(n->series_limit);
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     int rc = tsm_raft_open(&raft, &n->raft, err);
+    share_with_sharding(n, opt);
     if (rc == TSM_OK)
         rc = tsm_folders_note_start(n->fs, n->dir, n->engine, atomic_load(&n->stored), err);
     if (rc == TSM_OK) /* not before: the repair of a damaged log needs to know of a clean stop */
@@ -378,9 +394,9 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
 
 static void release(struct tsm_data_node *n)
 {
-    tsm_type_guard_close(n->type_guard);
-    tsm_watch_close(n->watch);
-    tsm_reservations_free(n->reservations);
+    tsm_type_guard_close(n->sharding.type_guard);
+    tsm_watch_close(n->sharding.watch);
+    tsm_reservations_free(n->sharding.reservations);
     if (n->apply_thread.runs)
         tsm_raft_leave(n->raft);
     tsm_job_stop(&n->apply_thread);
@@ -402,13 +418,19 @@ static void release(struct tsm_data_node *n)
     tsm_node_free(n);
 }
 
-static int watch_others(struct tsm_data_node *n, const char *first, struct tsm_err *err)
+static int join_cluster(struct tsm_sharding *s, const struct tsm_data_node_options *opt,
+                        struct tsm_err *err)
 {
-    const struct tsm_watch_options o = {
-        .backend = &n->backend, .first = first, .client = tsm_node_client(n)};
-    n->reservations = tsm_reservations_new();
-    int rc = tsm_watch_open(&o, &n->watch, err);
-    return rc == TSM_OK ? tsm_type_guard_open(n, &n->type_guard, err) : rc;
+    const struct tsm_watch_options o = {s->backend, opt->map, s->client, NULL};
+    s->reservations = tsm_reservations_new();
+    int rc = tsm_watch_open(&o, &s->watch, err);
+    if (rc == TSM_OK)
+        rc = tsm_type_guard_open(s, &s->type_guard, err);
+    if (rc == TSM_OK)
+        rc = tsm_follower_open(s, opt->map, opt->url, &s->follower, err);
+    if (rc == TSM_OK)
+        rc = tsm_node_routing_open(s, opt->url, err);
+    return rc == TSM_OK ? tsm_job_start(&s->strays_thread, tsm_node_strays_main, s, err) : rc;
 }
 
 static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
@@ -422,13 +444,7 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
     if (rc == TSM_OK)
         rc = tsm_compactor_start(n->compactor, err);
     if (rc == TSM_OK && opt->map)
-        rc = watch_others(n, opt->map, err);
-    if (rc == TSM_OK && opt->map)
-        rc = tsm_follower_open(n, opt, &n->follower, err);
-    if (rc == TSM_OK && opt->map)
-        rc = tsm_node_routing_open(n, opt->url, err);
-    if (rc == TSM_OK && opt->map)
-        rc = tsm_job_start(&n->strays_thread, tsm_node_strays_main, n, err);
+        rc = join_cluster(&n->sharding, opt, err);
     if (rc == TSM_OK && n->continuous_interval > 0)
         rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && opt->stores.timeout)
@@ -451,10 +467,10 @@ static void stop_keeping(struct tsm_data_node *n)
     tsm_job_stop(&n->keeper_thread);
     tsm_job_stop(&n->continuous_thread);
     tsm_job_stop(&n->scrub_thread);
-    tsm_job_stop(&n->strays_thread);
-    tsm_node_routing_close(n);
-    tsm_follower_close(n->follower);
-    n->follower = NULL;
+    tsm_job_stop(&n->sharding.strays_thread);
+    tsm_node_routing_close(&n->sharding);
+    tsm_follower_close(n->sharding.follower);
+    n->sharding.follower = NULL;
     tsm_stores_close(n->stores);
     n->stores = NULL;
     tsm_compactor_stop(n->compactor);
@@ -468,7 +484,6 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
     struct tsm_data_node *n = tsm_node_new(opt);
     tsm_node_service_init(n, opt);
     n->map_only = opt->map_only;
-    n->client = opt->client;
     int rc = tsm_node_open_engine(n, opt, err);
     if (rc == TSM_OK)
         rc = open_log(n, opt, err);

@@ -34,10 +34,8 @@
  *   group.[ch]           when a member may answer, and how its group is
  *   cluster_routes.[ch]  the endpoints for tsm-cluster
  *   recover.[ch]         a new group, out of one member that is left
- *   follower.[ch]        the first group of a cluster, and those that follow it
+ *   sharding/            its part in a cluster of several groups
  *   tap.[ch]             points of a measurement that moves to another group
- *   claim.c              measurements that a group has, and the map does not know
- *   map_routes.c         the endpoints for that
  *
  * Rules that hold it together:
  * - The raft log is the write-ahead log. An answer comes when the entry is durable and applied.
@@ -57,9 +55,8 @@
 #ifndef TSM_CLUSTER_DATA_NODE_H
 #define TSM_CLUSTER_DATA_NODE_H
 
-#include "net/api/service.h"
+#include "cluster/state/node.h"
 #include "net/client/client.h"
-#include "store/engine/engine.h"
 
 struct tsm_identity;
 
@@ -96,7 +93,7 @@ struct tsm_data_node_options {
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */
     const char *address, *raft_bind, *join;
     unsigned expect;
-    /* Of a cluster with several groups (cluster/follower.h): members of the first group, separated
+    /* Of a cluster with several groups (cluster/sharding/follower.c): members of the first group, separated
      * by commas; and the URL of this node for other groups and proxies. map NULL: there is one
      * group. */
     const char *map, *url;
@@ -114,16 +111,12 @@ struct tsm_data_node_options {
     void *log_ctx;
 };
 
-struct tsm_data_node;
-
 /* Takes the directory's lock, replays; ready for writes and queries when it returns. */
 int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_node **n,
                        struct tsm_err *err);
 struct tsm_service *tsm_data_node_service(struct tsm_data_node *n);
 /* The most series of each database (cluster/series_limit.h); 0: no limit. By one thread only. */
 int tsm_data_node_limit_series(struct tsm_data_node *n, uint64_t most, struct tsm_err *err);
-/* Takes what has been written into files, and waits for it. */
-int tsm_data_node_flush(struct tsm_data_node *n, struct tsm_err *err);
 /* A clean stop: refuses new writes, waits for those on their way, writes all points to files, takes
  * a snapshot. influxd could open the directory then. After an error everything acknowledged is in
  * the log, for the next start. Frees the node in any case. */

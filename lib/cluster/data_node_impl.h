@@ -8,7 +8,7 @@
 #include "base/job.h"
 #include "cluster/transfer/copy.h"
 #include "cluster/data_node.h"
-#include "cluster/state/entry.h"
+#include "cluster/sharding/sharding.h"
 #include "cluster/state/senders.h"
 #include "backup/snapshot.h"
 #include "net/client/subscribers.h"
@@ -20,7 +20,6 @@
 
 struct tsm_compactor;
 struct tsm_files;
-struct tsm_follower;
 struct tsm_own;
 struct tsm_removal;
 struct tsm_stores;
@@ -64,48 +63,6 @@ struct tsm_node_moment {
     struct tsm_buf copy; /* of tsm_copies_take() */
 };
 
-/* A write from its arrival to its answer; made of one entry or several. */
-struct tsm_write {
-    struct tsm_data_node *node;
-    uint64_t level; /* of its entries */
-    enum tsm_entry_limits limited;
-    struct tsm_write_limits limits;
-    struct tsm_write_id id;
-    struct tsm_map_version map;
-    struct tsm_str db, rp;
-    const struct tsm_points *points;
-    struct tsm_points
-        owned; /* points is this, or the caller's who waits, or without some of them: */
-    struct tsm_points view; /* shares all but the array of points with one of these */
-    struct tsm_point *kept; /* that array, or NULL */
-    const char **conflicts; /* for each point why a guard refuses it, or NULL; may be NULL */
-    bool parsed;            /* as in struct tsm_write_to */
-    bool restores;          /* no limit on series holds */
-    bool spooled;           /* it may be many writes, which a proxy has acknowledged */
-    struct tsm_series_claim *claim; /* of cluster/series_limit.h, or NULL */
-    /* Of that, too, or NULL. The write has come again under its id, and `more` of its points did
-     * not reach the log the first time. If just so many have no series, rejects them and returns
-     * true. Else it may set `cause`. The caller holds the mutex. */
-    bool (*reject_again)(struct tsm_write *w, uint64_t more);
-    struct tsm_buf text;
-    size_t bytes; /* counted as pending */
-    tsm_written_fn *done;
-    void *done_ctx;
-    tsm_reject_fn *reject; /* or NULL */
-    void *reject_ctx;
-    /* Entries that are not applied and have not failed yet, and 1 while some are still proposed. */
-    atomic_uint left;
-
-    pthread_mutex_t mutex; /* entries fail on one thread and are applied on another */
-    int code;
-    char *message;
-    uint64_t rejected, expired;
-    char *cause;               /* of the first rejected point that had not expired */
-    struct tsm_rejected *list; /* all of them, when the write has an id; causes in the arena */
-    size_t nlist, caplist;
-    struct tsm_arena causes;
-};
-
 /* An entry that this node has proposed. */
 struct tsm_own {
     struct tsm_raft_proposal proposal; /* first */
@@ -147,12 +104,7 @@ struct tsm_data_node {
     struct tsm_node_moment moment;
     struct tsm_files *files; /* NULL: there is only a log */
     struct tsm_compactor *compactor;
-    struct tsm_follower *follower;    /* NULL: there is one group */
-    struct tsm_node_routing *routing; /* with the follower */
-    struct tsm_watch *watch;          /* the same for these three */
-    struct tsm_type_guard *type_guard;
-    struct tsm_reservations *reservations;
-    struct tsm_series_limit *series_limit; /* NULL: there is only a log */
+    struct tsm_series_quota *series_limit; /* NULL: there is only a log */
     struct tsm_census *census;             /* that of the limit */
     struct tsm_taps *taps;                 /* measurements that are moving */
     bool map_only;                         /* role meta: it takes no points */
@@ -164,11 +116,7 @@ struct tsm_data_node {
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
     atomic_ullong reclaimed; /* nor before this one (cluster/reclaim.h) */
-    struct tsm_client_options client;
-    struct {
-        atomic_bool has_asked, stranger;        /* tsm_node_check_founder() */
-        atomic_llong next_line, succeeds_since; /* monotonic */
-    } standing;                                 /* of standing.c and successor.c */
+    struct tsm_sharding sharding;
     struct tsm_service service;
     struct tsm_backend backend;
     size_t pending_max, entry_max;
@@ -229,25 +177,15 @@ struct tsm_data_node {
     atomic_llong dirty_since; /* monotonic: the oldest point that may not be in a file; 0: none */
 
     enum tsm_dense dense_option; /* as in the options */
-    struct tsm_job keeper_thread, continuous_thread, scrub_thread, strays_thread;
-    atomic_ullong strays; /* measurements that have some (cluster/strays.h), as of late */
+    struct tsm_job keeper_thread, continuous_thread, scrub_thread;
     struct tsm_query_control continuous; /* of the continuous query that runs */
     uint64_t continuous_term;            /* in which it runs; of that thread */
     struct tsm_last_runs last_runs;      /* as the log has them; under `mutex` */
     bool clock_told;                     /* that it is ahead; of the keeper */
 };
 
-/* How this node logs in to other nodes, for a target (net/client/target.h). */
-static inline struct tsm_client_options tsm_node_client(const struct tsm_data_node *n)
-{
-    return n->client;
-}
-
 /* The level of the group, which may decide what its files are like. */
 void tsm_node_set_level(struct tsm_data_node *n, uint64_t level);
-void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
-    __attribute__((format(printf, 2, 3)));
-bool tsm_node_is_closing(struct tsm_data_node *n);
 
 /* A node without a log, for who reads one himself, and gives the snapshot and the entries to it. */
 struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt);
@@ -316,9 +254,6 @@ void tsm_node_settle_removals(struct tsm_data_node *n);
 void tsm_node_cancel_removals(struct tsm_data_node *n);
 /* Since when (monotonic) some removal fails again and again; 0: none does. */
 int64_t tsm_node_undone_since(struct tsm_data_node *n);
-/* Waits until readers see nothing of what entries up to this one remove. TSM_EBUSY: not in time. */
-int tsm_node_wait_removed(struct tsm_data_node *n, uint64_t index, unsigned timeout_ms,
-                          struct tsm_err *err);
 
 /* ---- clock.c ---- */
 
@@ -331,8 +266,6 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
 
 /* ---- propose.c ---- */
 
-/* The leader alone looks at the clock: the others do what its entries say. */
-bool tsm_node_leads(struct tsm_data_node *n);
 void tsm_waiter_init(struct tsm_waiter *w);
 void tsm_waiter_done(struct tsm_waiter *w, int code, const char *message);
 int tsm_waiter_wait(struct tsm_waiter *w, struct tsm_err *err); /* and releases it */
@@ -347,11 +280,6 @@ int tsm_node_flush(struct tsm_data_node *n, struct tsm_err *err);
 
 int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id, bool by_map,
                          struct tsm_err *err);
-/* Carries out a change in this group. */
-int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
-                            struct tsm_err *err);
-/* Whether a change is about the points of this group, not about what all groups share. */
-bool tsm_node_change_is_own(const struct tsm_change *c);
 
 /* ---- figures.c: as struct tsm_service wants them ---- */
 

@@ -3,7 +3,7 @@
 
 #include "base/time.h"
 #include "cluster/group.h"
-#include "cluster/standing.h"
+#include "cluster/sharding/sharding.h"
 #include "cluster/stores.h"
 #include "base/banned.h"
 

@@ -89,6 +89,12 @@ int tsm_node_enter(void *node, struct tsm_str seen, bool strong, struct tsm_err 
     return rc;
 }
 
+int tsm_node_read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err)
+{
+    int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
+    return rc == TSM_OK ? tsm_engine_meta(n->engine, m, err) : rc;
+}
+
 /* Members report twice a second. */
 int tsm_node_wait_for_all(void *node, struct tsm_err *err)
 {

@@ -21,8 +21,6 @@ int tsm_node_wait_for_all(void *node, struct tsm_err *err);
  * clock decides, as the end of a retention, waits for that. learners: members without a vote are
  * asked, too. While a group begins one member alone has the vote, and its clock may be wrong. */
 bool tsm_node_clock_agrees(struct tsm_data_node *n, bool learners);
-/* The leader proposes the highest level that all members know (cluster/state/entry.h). */
-void tsm_node_raise_level(struct tsm_data_node *n);
 /* For /metrics: how each member is, as tsm-cluster shows it. */
 void tsm_node_group_metrics(struct tsm_data_node *n, struct tsm_buf *out);
 /* TSM_OK, or why clients had better ask another member. */

@@ -3,10 +3,8 @@
 
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
-#include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/stall.h"
-#include "cluster/standing.h"
 #include "proxy/watch.h"
 #include "base/banned.h"
 
@@ -46,7 +44,7 @@ static int check_writing(struct tsm_data_node *n, struct tsm_err *err)
     tsm_raft_status(n->raft, &st);
     if (n->grouped && !st.leader)
         return tsm_err_set(err, TSM_ENOLEADER, "the group has no leader");
-    int rc = n->service.learn ? tsm_node_check_current(n, err) : TSM_OK;
+    int rc = n->service.learn ? tsm_node_check_current(&n->sharding, err) : TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_node_check_majority_room(n, err);
     return rc == TSM_OK ? tsm_node_check_room(n, err) : rc;
@@ -63,13 +61,13 @@ static int find_trouble(struct tsm_data_node *n, struct tsm_err *err)
     int rc = check_working(n, err);
     if (rc != TSM_OK)
         return rc;
-    if (n->follower && tsm_follower_is_refused(n->follower)) {
+    if (n->sharding.follower && tsm_follower_is_refused(n->sharding.follower)) {
         tsm_err_set(err, TSM_ECONFLICT, "the first group refuses this node, whose log says why");
         return TSM_OK;
     }
     tsm_node_find_stall(n, err); /* the other shards can be written */
     if (err->msg[0] || check_writing(n, err) == TSM_OK)
-        tsm_watch_trouble(n->watch, err);
+        tsm_watch_trouble(n->sharding.watch, err);
     return TSM_OK;
 }
 

@@ -8,7 +8,6 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
 #include "cluster/dense.h"
 #include "cluster/group.h"
 #include "cluster/health.h"

@@ -18,6 +18,16 @@
 
 enum { DEFAULT_PENDING_MB = 64, DEFAULT_ENTRY_MB = 5, DEFAULT_QUERY_MB = 512 };
 
+struct tsm_sharding *tsm_node_sharding(struct tsm_data_node *n)
+{
+    return &n->sharding;
+}
+
+void tsm_node_log(void *node, const char *message)
+{
+    tsm_node_say(node, "%s", message);
+}
+
 void tsm_node_say(struct tsm_data_node *n, const char *fmt, ...)
 {
     char text[1100];

@@ -12,6 +12,13 @@ bool tsm_node_leads(struct tsm_data_node *n)
     return st.leads;
 }
 
+uint64_t tsm_node_group_id(struct tsm_data_node *n)
+{
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    return st.cluster;
+}
+
 /* ---- waiting ---- */
 
 void tsm_waiter_init(struct tsm_waiter *w)

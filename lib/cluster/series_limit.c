@@ -28,7 +28,7 @@ struct check {
     uint64_t version; /* of the census by then; 0: not known yet */
 };
 
-struct tsm_series_limit {
+struct tsm_series_quota {
     struct tsm_census census;
     struct tsm_job thread;
     atomic_ullong most;
@@ -68,7 +68,7 @@ static void find_new(const struct check *c, const struct tsm_series_set *stored,
 }
 
 /* Whether a claim in front of `end` has a series. */
-static bool is_claimed(const struct tsm_series_limit *l, const struct tsm_series_claim *end,
+static bool is_claimed(const struct tsm_series_quota *l, const struct tsm_series_claim *end,
                        struct tsm_str db, uint64_t hash)
 {
     for (const struct tsm_series_claim *c = l->claims; c != end; c = c->next)
@@ -78,7 +78,7 @@ static bool is_claimed(const struct tsm_series_limit *l, const struct tsm_series
 }
 
 /* The stored series and those of all claims; some may count twice. */
-static uint64_t count_all(const struct tsm_series_limit *l, const struct tsm_census_database *d)
+static uint64_t count_all(const struct tsm_series_quota *l, const struct tsm_census_database *d)
 {
     uint64_t all = d->series.n;
     for (const struct tsm_series_claim *c = l->claims; c; c = c->next)
@@ -88,7 +88,7 @@ static uint64_t count_all(const struct tsm_series_limit *l, const struct tsm_cen
 
 /* Whether the stored series and all claims fit. Claims may have the same series, and stored ones;
  * that is only looked at near the limit. */
-static bool fits(const struct tsm_series_limit *l, const struct tsm_census_database *d,
+static bool fits(const struct tsm_series_quota *l, const struct tsm_census_database *d,
                  uint64_t most)
 {
     if (count_all(l, d) <= most)
@@ -103,7 +103,7 @@ static bool fits(const struct tsm_series_limit *l, const struct tsm_census_datab
 }
 
 /* At least so many more series fit. */
-static uint64_t room_in(const struct tsm_series_limit *l, const struct tsm_census_database *d,
+static uint64_t room_in(const struct tsm_series_quota *l, const struct tsm_census_database *d,
                         uint64_t most)
 {
     uint64_t all = count_all(l, d);
@@ -111,7 +111,7 @@ static uint64_t room_in(const struct tsm_series_limit *l, const struct tsm_censu
 }
 
 /* False: there is no room for the first `some` new series of the write. */
-static bool claim(struct tsm_series_limit *l, const struct check *c,
+static bool claim(struct tsm_series_quota *l, const struct check *c,
                   const struct tsm_census_database *d, uint64_t most, uint64_t some)
 {
     struct tsm_series_claim own = {.next = l->claims, .db = c->write->db};
@@ -131,7 +131,7 @@ static bool claim(struct tsm_series_limit *l, const struct check *c,
 }
 
 /* A series that another write is just making counts as one that exists. */
-static void reject_new(const struct tsm_series_limit *l, const struct check *c,
+static void reject_new(const struct tsm_series_quota *l, const struct check *c,
                        const struct tsm_census_database *d, uint64_t most)
 {
     struct tsm_write *w = c->write;
@@ -159,7 +159,7 @@ static bool is_fenced(const struct tsm_write *w)
 }
 
 /* The caller holds the mutex. False: the write has to wait. */
-static bool decide(struct tsm_series_limit *l, struct check *c)
+static bool decide(struct tsm_series_quota *l, struct check *c)
 {
     struct tsm_census *census = &l->census;
     uint64_t most = atomic_load(&l->most);
@@ -216,7 +216,7 @@ static void catch_up_all(struct tsm_data_node *n, struct check *list)
 
 static void *run(void *limit)
 {
-    struct tsm_series_limit *l = limit;
+    struct tsm_series_quota *l = limit;
     struct check *list = NULL, **end = &list;
     while (tsm_job_wait(&l->thread, list ? LOOK_MS * TSM_MSEC : INT64_MAX)) {
         pthread_mutex_lock(&l->census.mutex);
@@ -260,7 +260,7 @@ static void read_policy(struct tsm_data_node *n, struct check *c)
 
 static bool reject_again(struct tsm_write *w, uint64_t more)
 {
-    struct tsm_series_limit *l = w->node->series_limit;
+    struct tsm_series_quota *l = w->node->series_limit;
     const struct tsm_points *points = w->points;
     struct tsm_buf key = {0};
     uint64_t most = atomic_load(&l->most), found = 0, hash;
@@ -281,7 +281,7 @@ static bool reject_again(struct tsm_write *w, uint64_t more)
     return cause;
 }
 
-void tsm_series_limit_check(struct tsm_series_limit *l, struct tsm_write *w, int64_t latest,
+void tsm_series_limit_check(struct tsm_series_quota *l, struct tsm_write *w, int64_t latest,
                             void (*go_on)(struct tsm_write *w))
 {
     if (!atomic_load(&l->most) || w->restores) {
@@ -311,7 +311,7 @@ void tsm_series_limit_check(struct tsm_series_limit *l, struct tsm_write *w, int
         go_on(w);
 }
 
-void tsm_series_limit_end(struct tsm_series_limit *l, struct tsm_write *w)
+void tsm_series_limit_end(struct tsm_series_quota *l, struct tsm_write *w)
 {
     if (!w->claim)
         return;
@@ -328,7 +328,7 @@ void tsm_series_limit_end(struct tsm_series_limit *l, struct tsm_write *w)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-int tsm_series_limit_set(struct tsm_series_limit *l, uint64_t most, struct tsm_err *err)
+int tsm_series_limit_set(struct tsm_series_quota *l, uint64_t most, struct tsm_err *err)
 {
     int rc = most && !l->thread.runs ? tsm_job_start(&l->thread, run, l, err) : TSM_OK;
     if (rc == TSM_OK)
@@ -338,7 +338,7 @@ int tsm_series_limit_set(struct tsm_series_limit *l, uint64_t most, struct tsm_e
     return rc;
 }
 
-struct tsm_census *tsm_series_limit_census(struct tsm_series_limit *l)
+struct tsm_census *tsm_series_limit_census(struct tsm_series_quota *l)
 {
     return &l->census;
 }
@@ -350,15 +350,15 @@ static bool settle(struct tsm_data_node *n)
            tsm_node_wait_removed(n, index, SETTLE_MS, NULL) == TSM_OK;
 }
 
-struct tsm_series_limit *tsm_series_limit_new(struct tsm_data_node *n)
+struct tsm_series_quota *tsm_series_limit_new(struct tsm_data_node *n)
 {
-    struct tsm_series_limit *l = tsm_calloc(1, sizeof *l);
+    struct tsm_series_quota *l = tsm_calloc(1, sizeof *l);
     tsm_census_init(&l->census, n, &l->thread, settle);
     l->last = &l->held;
     return l;
 }
 
-void tsm_series_limit_free(struct tsm_series_limit *l)
+void tsm_series_limit_free(struct tsm_series_quota *l)
 {
     if (!l)
         return;

@@ -10,12 +10,9 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
 #include "cluster/group.h"
 #include "cluster/health.h"
 #include "cluster/series_limit.h"
-#include "cluster/standing.h"
-#include "cluster/type_guard.h"
 #include "store/disk/inventory.h"
 #include "base/banned.h"
 
@@ -27,7 +24,7 @@ static const char TOO_MANY[] = "too many writes at once, try again";
 
 static int service_learn(void *node, struct tsm_err *err)
 {
-    return tsm_follower_catch_up(((struct tsm_data_node *)node)->follower, err);
+    return tsm_follower_catch_up(tsm_node_sharding(node)->follower, err);
 }
 
 /* ---- writes ---- */
@@ -332,7 +329,7 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     struct tsm_write *w = tsm_calloc(1, sizeof *w);
     w->node = n;
     w->level = atomic_load(&n->level);
-    if (w->level > 1) { /* before, others would not know them */
+    if (w->level >= TSM_LEVEL_MAP) { /* before, others would not know them */
         w->id = to->id;
         w->map = to->map;
     }
@@ -376,7 +373,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     atomic_fetch_add(&n->counts.values, points->nfields);
     struct tsm_write *w = new_write(n, to, bytes);
     w->owned = *points;
-    if (w->level < 2)
+    if (w->level < TSM_LEVEL_MAP)
         tsm_points_settle(&w->owned, tsm_now());
     w->points = &w->owned;
     w->text = *text;
@@ -384,7 +381,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     w->done_ctx = done_ctx;
     *points = (struct tsm_points){0};
     *text = (struct tsm_buf){0};
-    tsm_type_guard_check(n->type_guard, w, check_series);
+    tsm_type_guard_check(n->sharding.type_guard, w, check_series);
 }
 
 static void on_written(void *ctx, const struct tsm_write_result *r)
@@ -408,7 +405,7 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
     w->reject_ctx = reject_ctx;
     w->done = on_written;
     w->done_ctx = &waiter;
-    tsm_type_guard_check(n->type_guard, w, check_series);
+    tsm_type_guard_check(n->sharding.type_guard, w, check_series);
     return tsm_waiter_wait(&waiter, err);
 }
 

@@ -9,7 +9,7 @@
 #include "base/job.h"
 #include "base/parallel.h"
 #include "base/time.h"
-#include "cluster/follower.h"
+#include "cluster/sharding/sharding.h"
 #include "pool/pool.h"
 #include "pool/store_order.h"
 #include "pool/store_repair.h"
@@ -61,7 +61,7 @@ static int propose(struct tsm_stores *s, const char *url, uint64_t state, struct
 {
     struct tsm_buf bytes = {0};
     struct tsm_map_edit e = {.kind = TSM_MAP_STORE, .url = tsm_str_of(url), .state = state};
-    if (atomic_load(&s->node->level) < 2)
+    if (atomic_load(&s->node->level) < TSM_LEVEL_MAP)
         return tsm_err_set(err, TSM_EBUSY, "not all members of the group know stores yet");
     tsm_map_edit_encode(&e, &bytes);
     struct tsm_change c = {.map = tsm_buf_view(&bytes), .now = tsm_now()};

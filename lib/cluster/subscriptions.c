@@ -5,11 +5,6 @@
 #include "format/line_fit.h"
 #include "base/banned.h"
 
-static void log_line(void *node, const char *message)
-{
-    tsm_node_say(node, "%s", message);
-}
-
 static int render(void *node, struct tsm_str bytes, struct tsm_buf *lines, struct tsm_err *err)
 {
     struct tsm_raft_entry entry;
@@ -55,7 +50,7 @@ void tsm_node_subscriptions_open(struct tsm_data_node *n, const struct tsm_data_
     const struct tsm_subscribers_options o = {.memory = opt->subscriber_memory,
                                               .timeout = opt->subscriber_timeout,
                                               .ctx = n,
-                                              .log = log_line,
+                                              .log = tsm_node_log,
                                               .render = render,
                                               .catch_up = catch_up};
     n->subscribers = tsm_subscribers_new(&o);

@@ -18,7 +18,7 @@ static void *fly(void *flight)
     return NULL;
 }
 
-static int land(struct tsm_mirror *r, struct tsm_err *err)
+static int land(struct tsm_move_mirror *r, struct tsm_err *err)
 {
     struct tsm_flight *f = &r->flights[r->landed++ % TSM_FLIGHTS];
     int rc = TSM_OK;
@@ -40,13 +40,13 @@ static int land(struct tsm_mirror *r, struct tsm_err *err)
     return TSM_OK;
 }
 
-void tsm_flights_abandon(struct tsm_mirror *r)
+void tsm_flights_abandon(struct tsm_move_mirror *r)
 {
     while (r->landed < r->started)
         tsm_job_stop(&r->flights[r->landed++ % TSM_FLIGHTS].job);
 }
 
-int tsm_flights_land(struct tsm_mirror *r, unsigned keep, struct tsm_err *err)
+int tsm_flights_land(struct tsm_move_mirror *r, unsigned keep, struct tsm_err *err)
 {
     int rc = TSM_OK;
     while (
@@ -58,7 +58,7 @@ int tsm_flights_land(struct tsm_mirror *r, unsigned keep, struct tsm_err *err)
     return rc;
 }
 
-void tsm_flights_start(struct tsm_mirror *r, const struct tsm_portion_request *q,
+void tsm_flights_start(struct tsm_move_mirror *r, const struct tsm_portion_request *q,
                        const struct tsm_portion_page *page)
 {
     struct tsm_flight *f = &r->flights[r->started++ % TSM_FLIGHTS];
@@ -82,7 +82,7 @@ void tsm_flights_start(struct tsm_mirror *r, const struct tsm_portion_request *q
         (void)fly(f);
 }
 
-void tsm_flights_release(struct tsm_mirror *r)
+void tsm_flights_release(struct tsm_move_mirror *r)
 {
     tsm_flights_abandon(r);
     for (size_t i = 0; i < TSM_FLIGHTS; i++) {

@@ -29,16 +29,16 @@ enum {
     PAGES_A_SECOND = 4,     /* under a limit */
 };
 
-int tsm_mirror_open(struct tsm_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
+int tsm_mirror_open(struct tsm_move_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
                     struct tsm_err *err)
 {
-    *r = (struct tsm_mirror){.move = m, .portion = m->portion};
+    *r = (struct tsm_move_mirror){.move = m, .portion = m->portion};
     r->portion.slots = slots;
     int rc = tsm_move_link_open(&r->source, m, from, err);
     return rc == TSM_OK ? tsm_move_link_open(&r->target, m, m->opt->to, err) : rc;
 }
 
-void tsm_mirror_close(struct tsm_mirror *r)
+void tsm_mirror_close(struct tsm_move_mirror *r)
 {
     const struct tsm_portion_request end = {.portion = r->portion, .want = TSM_WANT_END};
     struct tsm_portion_page page;
@@ -62,7 +62,7 @@ static int unless_dropped(int rc)
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
 }
 
-static struct tsm_portion add_due(struct tsm_mirror *r, const struct tsm_portion_record *range)
+static struct tsm_portion add_due(struct tsm_move_mirror *r, const struct tsm_portion_record *range)
 {
     struct tsm_portion p = r->portion;
     p.rp = tsm_arena_str(&r->names, range->rp);
@@ -74,7 +74,7 @@ static struct tsm_portion add_due(struct tsm_mirror *r, const struct tsm_portion
     return p;
 }
 
-static void make_all_due(struct tsm_mirror *r)
+static void make_all_due(struct tsm_move_mirror *r)
 {
     const struct tsm_database *db = tsm_meta_database(r->move->meta, r->portion.database);
     r->ndue = 0;
@@ -85,7 +85,7 @@ static void make_all_due(struct tsm_mirror *r)
                                                 .tmax = INT64_MAX});
 }
 
-int tsm_mirror_check_empty(struct tsm_mirror *r, uint64_t slots, struct tsm_err *err)
+int tsm_mirror_check_empty(struct tsm_move_mirror *r, uint64_t slots, struct tsm_err *err)
 {
     struct tsm_portion_page page = {0};
     int rc = TSM_OK;
@@ -103,7 +103,7 @@ int tsm_mirror_check_empty(struct tsm_mirror *r, uint64_t slots, struct tsm_err 
     return rc;
 }
 
-int tsm_mirror_begin(struct tsm_mirror *r, struct tsm_err *err)
+int tsm_mirror_begin(struct tsm_move_mirror *r, struct tsm_err *err)
 {
     struct tsm_portion_page page;
     r->stale = r->stale || r->portion.tap;
@@ -129,7 +129,7 @@ static int malformed(struct tsm_err *err)
     return tsm_err_set(err, TSM_ECORRUPT, "the record of recent changes is malformed");
 }
 
-static int repeat_removal(struct tsm_mirror *r, const struct tsm_portion_record *record,
+static int repeat_removal(struct tsm_move_mirror *r, const struct tsm_portion_record *record,
                           struct tsm_err *err)
 {
     /* A shard that overlaps the dropped one keeps its points, so the range is read again. */
@@ -139,7 +139,7 @@ static int repeat_removal(struct tsm_mirror *r, const struct tsm_portion_record 
     return rc == TSM_EQUERY ? TSM_ESTOP : rc; /* a tag of the condition is a field there */
 }
 
-static int import_between(struct tsm_mirror *r, const uint8_t *from, const uint8_t *to,
+static int import_between(struct tsm_move_mirror *r, const uint8_t *from, const uint8_t *to,
                           struct tsm_err *err)
 {
     return tsm_move_link_import(&r->target, r->portion,
@@ -147,7 +147,7 @@ static int import_between(struct tsm_mirror *r, const uint8_t *from, const uint8
 }
 
 /* Does to the target what has happened to the source. */
-static int repeat_records(struct tsm_mirror *r, struct tsm_err *err)
+static int repeat_records(struct tsm_move_mirror *r, struct tsm_err *err)
 {
     struct tsm_unpacker u = tsm_portion_bytes(tsm_buf_view(&r->deferred));
     const uint8_t *unsent = u.p;
@@ -173,7 +173,7 @@ static int repeat_records(struct tsm_mirror *r, struct tsm_err *err)
 }
 
 /* may_wait: written points need not be repeated yet. */
-static int take_records(struct tsm_mirror *r, struct tsm_str records, bool may_wait,
+static int take_records(struct tsm_move_mirror *r, struct tsm_str records, bool may_wait,
                         struct tsm_err *err)
 {
     for (struct tsm_unpacker u = tsm_portion_bytes(records); u.p != u.end; r->source.taken++) {
@@ -187,7 +187,7 @@ static int take_records(struct tsm_mirror *r, struct tsm_str records, bool may_w
 }
 
 /* What others have done to the copies makes them due. */
-static int note_records(struct tsm_mirror *r, struct tsm_str records, struct tsm_err *err)
+static int note_records(struct tsm_move_mirror *r, struct tsm_str records, struct tsm_err *err)
 {
     for (struct tsm_unpacker u = tsm_portion_bytes(records); u.p != u.end; r->target.taken++) {
         struct tsm_portion_record record;
@@ -202,7 +202,7 @@ static int note_records(struct tsm_mirror *r, struct tsm_str records, struct tsm
 }
 
 /* Asks one side, and deals with the records that come before the page. */
-static int ask(struct tsm_mirror *r, struct tsm_move_link *side,
+static int ask(struct tsm_move_mirror *r, struct tsm_move_link *side,
                const struct tsm_portion_request *q, struct tsm_portion_page *page,
                struct tsm_err *err)
 {
@@ -222,7 +222,7 @@ static int ask(struct tsm_mirror *r, struct tsm_move_link *side,
     }
 }
 
-static int follow_target(struct tsm_mirror *r, struct tsm_err *err)
+static int follow_target(struct tsm_move_mirror *r, struct tsm_err *err)
 {
     const struct tsm_portion_request q = {.portion = r->portion, .want = TSM_WANT_TAP};
     struct tsm_portion_page page = {0};
@@ -230,7 +230,7 @@ static int follow_target(struct tsm_mirror *r, struct tsm_err *err)
     return ask(r, &r->target, &q, &page, err);
 }
 
-int tsm_mirror_follow(struct tsm_mirror *r, size_t *bytes, struct tsm_err *err)
+int tsm_mirror_follow(struct tsm_move_mirror *r, size_t *bytes, struct tsm_err *err)
 {
     const struct tsm_portion_request q = {.portion = r->portion, .want = TSM_WANT_TAP};
     struct tsm_portion_page page = {0};
@@ -242,7 +242,7 @@ int tsm_mirror_follow(struct tsm_mirror *r, size_t *bytes, struct tsm_err *err)
 /* ---- pages ----------------------------------------------------------------------------------- */
 
 /* Reads a page, and sends it off. Cuts the range of q to the shard. */
-static int mirror_page(struct tsm_mirror *r, struct tsm_portion_request *q,
+static int mirror_page(struct tsm_move_mirror *r, struct tsm_portion_request *q,
                        struct tsm_portion_page *page, struct tsm_err *err)
 {
     const struct tsm_move_options *opt = r->move->opt;
@@ -262,7 +262,7 @@ static int mirror_page(struct tsm_mirror *r, struct tsm_portion_request *q,
 }
 
 /* The first shard of a range, to which it is cut. Stops when a page differs after its copy. */
-static int mirror_pages(struct tsm_mirror *r, struct tsm_portion *range, bool compare_first,
+static int mirror_pages(struct tsm_move_mirror *r, struct tsm_portion *range, bool compare_first,
                         bool *equal, struct tsm_err *err)
 {
     struct tsm_portion_request q = {*range,
@@ -290,7 +290,7 @@ static int mirror_pages(struct tsm_mirror *r, struct tsm_portion *range, bool co
     return rc;
 }
 
-static int mirror_shard(struct tsm_mirror *r, struct tsm_portion *range, struct tsm_err *err)
+static int mirror_shard(struct tsm_move_mirror *r, struct tsm_portion *range, struct tsm_err *err)
 {
     const struct tsm_move_progress before = r->progress;
     char time[TSM_TIME_TEXT_MAX];
@@ -313,7 +313,7 @@ static int mirror_shard(struct tsm_mirror *r, struct tsm_portion *range, struct 
                        time);
 }
 
-static int mirror_range(struct tsm_mirror *r, struct tsm_portion range, struct tsm_err *err)
+static int mirror_range(struct tsm_move_mirror *r, struct tsm_portion range, struct tsm_err *err)
 {
     for (;;) {
         struct tsm_portion shard = range;
@@ -328,7 +328,7 @@ static int mirror_range(struct tsm_mirror *r, struct tsm_portion range, struct t
     }
 }
 
-int tsm_mirror_run(struct tsm_mirror *r, struct tsm_err *err)
+int tsm_mirror_run(struct tsm_move_mirror *r, struct tsm_err *err)
 {
     size_t bytes = SIZE_MAX, before;
     int rc = TSM_OK;

@@ -67,7 +67,7 @@ static void tell_owner(const struct tsm_move_link *l)
 }
 
 /* Proxies hold the points while this runs. TSM_ELOCKED: there is more to do first. */
-static int hand_over(struct tsm_mirror *r, struct tsm_err *err)
+static int hand_over(struct tsm_move_mirror *r, struct tsm_err *err)
 {
     struct tsm_move *m = r->move;
     size_t bytes;
@@ -96,7 +96,7 @@ static int hand_over(struct tsm_mirror *r, struct tsm_err *err)
 }
 
 /* anew: with new taps. */
-static int try_part(struct tsm_mirror *r, bool anew, struct tsm_err *err)
+static int try_part(struct tsm_move_mirror *r, bool anew, struct tsm_err *err)
 {
     const struct tsm_move_options *opt = r->move->opt;
     int rc = anew ? tsm_mirror_begin(r, err) : TSM_OK;
@@ -116,7 +116,7 @@ static int try_part(struct tsm_mirror *r, bool anew, struct tsm_err *err)
 }
 
 /* kept: slots of which an earlier run has left copies in the new group. */
-static int run_part(struct tsm_mirror *r, uint64_t kept, struct tsm_err *err)
+static int run_part(struct tsm_move_mirror *r, uint64_t kept, struct tsm_err *err)
 {
     struct tsm_move *m = r->move;
     int rc = drop_copies(m, kept, err);
@@ -142,7 +142,7 @@ static int move_part(struct tsm_move *m, uint64_t from, uint64_t slots, struct t
     const struct tsm_transit *t = &m->place.transit;
     uint64_t copies = t->copy_group == opt->to ? t->copy_slots : 0;
     uint64_t coming = t->slots & ~tsm_placement_slots(&m->place, opt->to);
-    struct tsm_mirror r;
+    struct tsm_move_mirror r;
     if (m->place.tag.n)
         opt->say(opt->ctx, "%d of 64 parts: from group %" PRIu64 " to %" PRIu64,
                  __builtin_popcountll(slots), from, opt->to);

@@ -69,7 +69,7 @@ struct tsm_flight {
     atomic_bool ended;
 };
 
-struct tsm_mirror {
+struct tsm_move_mirror {
     struct tsm_move *move;
     struct tsm_portion portion;
     struct tsm_move_link source, target;
@@ -88,28 +88,28 @@ struct tsm_mirror {
 };
 
 /* The caller closes it, also after an error. */
-int tsm_mirror_open(struct tsm_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
+int tsm_mirror_open(struct tsm_move_mirror *r, struct tsm_move *m, uint64_t from, uint64_t slots,
                     struct tsm_err *err);
-void tsm_mirror_close(struct tsm_mirror *r);
+void tsm_mirror_close(struct tsm_move_mirror *r);
 /* TSM_EEXISTS: the target has values of these slots. */
-int tsm_mirror_check_empty(struct tsm_mirror *r, uint64_t slots, struct tsm_err *err);
+int tsm_mirror_check_empty(struct tsm_move_mirror *r, uint64_t slots, struct tsm_err *err);
 /* Begins new taps, and makes everything due. After TSM_ESTOP of the others it is needed again. */
-int tsm_mirror_begin(struct tsm_mirror *r, struct tsm_err *err);
+int tsm_mirror_begin(struct tsm_move_mirror *r, struct tsm_err *err);
 /* Compares and copies what is due, and follows the taps until little comes. */
-int tsm_mirror_run(struct tsm_mirror *r, struct tsm_err *err);
+int tsm_mirror_run(struct tsm_move_mirror *r, struct tsm_err *err);
 /* Follows the taps once. If nothing is due then, both sides were equal at the call. */
-int tsm_mirror_follow(struct tsm_mirror *r, size_t *bytes, struct tsm_err *err);
+int tsm_mirror_follow(struct tsm_move_mirror *r, size_t *bytes, struct tsm_err *err);
 
 /* ---- flights.c ---- */
 
 /* Sends off the page that the source has just given for q, and takes its room over. Fewer than
  * TSM_FLIGHTS are on their way. */
-void tsm_flights_start(struct tsm_mirror *r, const struct tsm_portion_request *q,
+void tsm_flights_start(struct tsm_move_mirror *r, const struct tsm_portion_request *q,
                        const struct tsm_portion_page *page);
 /* Takes the results of those that have ended, in order, and waits until at most `keep` are on their
  * way. After an error none is. */
-int tsm_flights_land(struct tsm_mirror *r, unsigned keep, struct tsm_err *err);
-void tsm_flights_abandon(struct tsm_mirror *r); /* waits for all, and ignores their results */
-void tsm_flights_release(struct tsm_mirror *r);
+int tsm_flights_land(struct tsm_move_mirror *r, unsigned keep, struct tsm_err *err);
+void tsm_flights_abandon(struct tsm_move_mirror *r); /* waits for all, and ignores their results */
+void tsm_flights_release(struct tsm_move_mirror *r);
 
 #endif

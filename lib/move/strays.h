@@ -1,5 +1,5 @@
 /*
- * move/strays.h: points that a group holds without owning them (cluster/strays.h), for tsm-cluster.
+ * move/strays.h: points that a group holds without owning them (cluster/sharding/strays.c), for tsm-cluster.
  * They are read as portions, so values and types stay as they are stored.
  */
 #ifndef TSM_MOVE_STRAYS_H

@@ -17,9 +17,9 @@
 #include "net/http/request.h"
 #include "proxy/backlog.h"
 #include "proxy/catalog.h"
-#include "proxy/fill.h"
+#include "proxy/mirror/fill.h"
 #include "proxy/groups.h"
-#include "proxy/mirrors.h"
+#include "proxy/mirror/mirrors.h"
 #include "proxy/relay.h"
 #include "proxy/scope.h"
 #include "proxy/servers.h"
@@ -36,7 +36,7 @@ struct tsm_proxy {
     struct tsm_backend backend;
     struct tsm_catalog *catalog;
     struct tsm_proxy_groups *groups; /* NULL: plain */
-    struct tsm_watch *watch;         /* NULL: plain, or its node has one */
+    struct tsm_group_watch *watch;   /* NULL: plain, or its node has one */
     struct tsm_routes routes, fill_routes;
     bool plain; /* servers that each have everything; else groups that share it */
     struct tsm_servers servers;

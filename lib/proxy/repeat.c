@@ -2,7 +2,7 @@
 #include "proxy/repeat.h"
 
 #include "influxql/parser.h"
-#include "proxy/settle.h"
+#include "proxy/mirror/settle.h"
 #include "query/change/change.h"
 #include "query/expr/reduce.h"
 #include "query/plan/tag_filter.h"

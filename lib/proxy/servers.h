@@ -8,9 +8,9 @@
 #ifndef TSM_PROXY_SERVERS_H
 #define TSM_PROXY_SERVERS_H
 
-#include "proxy/holdings.h"
+#include "proxy/mirror/loss_detection.h"
 #include "proxy/lane.h"
-#include "proxy/peers.h"
+#include "proxy/mirror/peers.h"
 
 struct tsm_servers {
     struct tsm_lane *lanes; /* in front of groups: one, to the first group */

@@ -22,7 +22,7 @@ struct group {
     struct tsm_target *target;
 };
 
-struct tsm_watch {
+struct tsm_group_watch {
     struct tsm_watch_options opt;
     struct tsm_job thread;
     pthread_mutex_t mutex; /* only the thread changes the list */
@@ -30,7 +30,7 @@ struct tsm_watch {
     size_t n, cap;
 };
 
-static struct group *find(const struct tsm_watch *w, uint64_t number)
+static struct group *find(const struct tsm_group_watch *w, uint64_t number)
 {
     for (size_t i = 0; i < w->n; i++)
         if (w->groups[i].number == number)
@@ -44,7 +44,7 @@ static bool is_wanted(const struct tsm_group_map *map, uint64_t number)
     return number ? tsm_group_find(map, number) != NULL : !tsm_group_by_id(map, map->keeper);
 }
 
-static void follow_map(struct tsm_watch *w, const struct tsm_group_map *map)
+static void follow_map(struct tsm_group_watch *w, const struct tsm_group_map *map)
 {
     size_t kept = 0;
     pthread_mutex_lock(&w->mutex);
@@ -76,7 +76,7 @@ static int aim(const struct tsm_watch_options *o, const struct tsm_group_map *ma
     return rc;
 }
 
-static int ask(const struct tsm_watch *w, const struct tsm_group_map *map, struct group *g,
+static int ask(const struct tsm_group_watch *w, const struct tsm_group_map *map, struct group *g,
                struct tsm_buf *answer, struct tsm_err *err)
 {
     const struct tsm_client_request r = {.path = "/cluster/status?ready=true",
@@ -97,7 +97,7 @@ static int ask(const struct tsm_watch *w, const struct tsm_group_map *map, struc
     return rc;
 }
 
-static void look(struct tsm_watch *w, const struct tsm_group_map *map, struct group *g)
+static void look(struct tsm_group_watch *w, const struct tsm_group_map *map, struct group *g)
 {
     struct tsm_err err = {0};
     int64_t began = tsm_monotonic();
@@ -118,7 +118,7 @@ static void look(struct tsm_watch *w, const struct tsm_group_map *map, struct gr
 
 static void *run(void *watch)
 {
-    struct tsm_watch *w = watch;
+    struct tsm_group_watch *w = watch;
     while (tsm_job_wait(&w->thread, TSM_SEC)) {
         const struct tsm_meta *m;
         if (w->opt.backend->meta(w->opt.backend->ctx, &m, NULL) != TSM_OK)
@@ -131,7 +131,7 @@ static void *run(void *watch)
     return NULL;
 }
 
-struct tsm_watched tsm_watch_group(struct tsm_watch *w, uint64_t number)
+struct tsm_watched tsm_watch_group(struct tsm_group_watch *w, uint64_t number)
 {
     struct tsm_watched state = {0};
     if (!w)
@@ -145,7 +145,7 @@ struct tsm_watched tsm_watch_group(struct tsm_watch *w, uint64_t number)
     return state;
 }
 
-void tsm_watch_trouble(struct tsm_watch *w, struct tsm_err *trouble)
+void tsm_watch_trouble(struct tsm_group_watch *w, struct tsm_err *trouble)
 {
     struct tsm_buf text = {0};
     if (!w)
@@ -167,9 +167,10 @@ void tsm_watch_trouble(struct tsm_watch *w, struct tsm_err *trouble)
     tsm_buf_release(&text);
 }
 
-int tsm_watch_open(const struct tsm_watch_options *opt, struct tsm_watch **out, struct tsm_err *err)
+int tsm_watch_open(const struct tsm_watch_options *opt, struct tsm_group_watch **out,
+                   struct tsm_err *err)
 {
-    struct tsm_watch *w = *out = tsm_calloc(1, sizeof *w);
+    struct tsm_group_watch *w = *out = tsm_calloc(1, sizeof *w);
     w->opt = *opt;
     w->opt.first = tsm_strdup(opt->first);
     w->opt.client.stop = &w->thread.stop;
@@ -178,7 +179,7 @@ int tsm_watch_open(const struct tsm_watch_options *opt, struct tsm_watch **out, 
     return tsm_job_start(&w->thread, run, w, err);
 }
 
-void tsm_watch_close(struct tsm_watch *w)
+void tsm_watch_close(struct tsm_group_watch *w)
 {
     if (!w)
         return;

@@ -15,19 +15,20 @@ struct tsm_watch_options {             /* all but `first` outlives the watch */
     const char *jwt_secret;
 };
 
-struct tsm_watch;
+struct tsm_group_watch;
 
-int tsm_watch_open(const struct tsm_watch_options *opt, struct tsm_watch **w, struct tsm_err *err);
+int tsm_watch_open(const struct tsm_watch_options *opt, struct tsm_group_watch **w,
+                   struct tsm_err *err);
 /* Here and below w may be NULL: then all is well. */
-void tsm_watch_close(struct tsm_watch *w);
+void tsm_watch_close(struct tsm_group_watch *w);
 
 struct tsm_watched {
     int64_t down;    /* nanoseconds for which it has taken no writes; 0: it does, or is new */
     bool stalls;     /* it is down, and who asks it has to wait for a timeout */
     uint64_t strays; /* measurements with points that it does not own */
 };
-struct tsm_watched tsm_watch_group(struct tsm_watch *w, uint64_t number);
+struct tsm_watched tsm_watch_group(struct tsm_group_watch *w, uint64_t number);
 /* Adds the groups that are down to the message, with the causes. The code stays. */
-void tsm_watch_trouble(struct tsm_watch *w, struct tsm_err *trouble);
+void tsm_watch_trouble(struct tsm_group_watch *w, struct tsm_err *trouble);
 
 #endif

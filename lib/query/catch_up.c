@@ -26,7 +26,7 @@ static int64_t earlier(int64_t a, int64_t b)
 }
 
 /* When the next run is due, or was. */
-static int64_t due_at(const struct tsm_schedule *s, const struct tsm_progress *p)
+static int64_t due_at(const struct tsm_schedule *s, const struct tsm_run_progress *p)
 {
     return p->fresh ? p->last : tsm_schedule_after(s, p->last);
 }
@@ -44,7 +44,7 @@ static int64_t run_until(const struct tsm_catch_up *c, int64_t t)
     return tsm_schedule_at(c->schedule, NULL, t).last;
 }
 
-static void go_back(const struct tsm_catch_up *c, struct tsm_progress *p, bool far)
+static void go_back(const struct tsm_catch_up *c, struct tsm_run_progress *p, bool far)
 {
     int64_t from = p->fresh ? run_until(c, p->last) : p->last;
     if (p->last > c->now)
@@ -60,7 +60,7 @@ static void go_back(const struct tsm_catch_up *c, struct tsm_progress *p, bool f
     p->jumped = c->now;
 }
 
-bool tsm_catch_up_follow_clock(const struct tsm_catch_up *c, struct tsm_progress *p)
+bool tsm_catch_up_follow_clock(const struct tsm_catch_up *c, struct tsm_run_progress *p)
 {
     int64_t seen = p->seen ? p->seen : c->now;
     bool far = minus(later(p->last, seen), c->now) > c->slack;
@@ -122,7 +122,7 @@ static int64_t whole_from(const struct tsm_catch_up *c, int64_t due)
 }
 
 struct tsm_catch_up_step tsm_catch_up_step(const struct tsm_catch_up *c,
-                                           const struct tsm_progress *p, unsigned runs)
+                                           const struct tsm_run_progress *p, unsigned runs)
 {
     const struct tsm_schedule *s = c->schedule;
     struct tsm_catch_up_step step = {.at = p->last, .next = *p};
@@ -155,7 +155,7 @@ struct tsm_catch_up_step tsm_catch_up_step(const struct tsm_catch_up *c,
     return step;
 }
 
-unsigned tsm_catch_up_pace(const struct tsm_catch_up *c, const struct tsm_progress *p,
+unsigned tsm_catch_up_pace(const struct tsm_catch_up *c, const struct tsm_run_progress *p,
                            struct tsm_pace *pace)
 {
     const struct tsm_schedule *s = c->schedule;

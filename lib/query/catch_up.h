@@ -10,7 +10,7 @@
 
 #include "query/schedule.h"
 
-struct tsm_progress {
+struct tsm_run_progress {
     int64_t last; /* the last run, as of tsm_schedule_at() */
     bool fresh;   /* there was none, and `last` is when the query was created */
     /* A pause looks like a clock that has jumped. anchor is `last` before that, and jumped the time
@@ -31,7 +31,7 @@ struct tsm_catch_up {
 
 /* Called before the steps at a new `now`. If the clock is back from the future, the runs that were
  * made too early become due again. Returns whether it was set back by more than the slack. */
-bool tsm_catch_up_follow_clock(const struct tsm_catch_up *c, struct tsm_progress *p);
+bool tsm_catch_up_follow_clock(const struct tsm_catch_up *c, struct tsm_run_progress *p);
 
 struct tsm_catch_up_step {
     bool due;
@@ -39,13 +39,13 @@ struct tsm_catch_up_step {
     int64_t start, end; /* compute [start, end); nothing when it is empty */
     /* [lost_from, lost_to) is left out for good; [lost_to, done_to) is complete after this step. */
     int64_t lost_from, lost_to, done_to;
-    bool expired;             /* why: the source has expired; else the limit */
-    struct tsm_progress next; /* after this step */
+    bool expired;                 /* why: the source has expired; else the limit */
+    struct tsm_run_progress next; /* after this step */
 };
 
 /* runs: so many become one step, at most; at least 1. */
 struct tsm_catch_up_step tsm_catch_up_step(const struct tsm_catch_up *c,
-                                           const struct tsm_progress *p, unsigned runs);
+                                           const struct tsm_run_progress *p, unsigned runs);
 
 /* A query that takes longer than its interval would never catch up run by run. So runs are joined
  * while it keeps falling behind, up to ten minutes of them. A zeroed struct joins none. */
@@ -55,7 +55,7 @@ struct tsm_pace {
 };
 
 /* Called once before the steps at a new `now`. Returns `runs` for them. */
-unsigned tsm_catch_up_pace(const struct tsm_catch_up *c, const struct tsm_progress *p,
+unsigned tsm_catch_up_pace(const struct tsm_catch_up *c, const struct tsm_run_progress *p,
                            struct tsm_pace *pace);
 
 #endif

@@ -306,7 +306,7 @@ static bool take_step(struct running *r, struct tsm_last_run *own,
 
 static void follow_clock(struct running *r, const struct tsm_catch_up *c, struct tsm_last_run *own)
 {
-    const struct tsm_progress before = own->progress;
+    const struct tsm_run_progress before = own->progress;
     if (tsm_catch_up_follow_clock(c, &own->progress) && own->progress.last < before.last) {
         struct tsm_continuous_report report = report_on(r, own->progress.last, before.last);
         report.event = TSM_CONTINUOUS_SET_BACK;

@@ -131,10 +131,10 @@ static bool take_run(struct tsm_last_runs *r, struct tsm_str bytes)
         return false;
     run.digest = numbers[DIGEST];
     run.born = numbers[BORN];
-    run.progress = (struct tsm_progress){.last = (int64_t)numbers[LAST],
-                                         .fresh = numbers[FRESH] != 0,
-                                         .anchor = (int64_t)numbers[ANCHOR],
-                                         .jumped = (int64_t)numbers[JUMPED]};
+    run.progress = (struct tsm_run_progress){.last = (int64_t)numbers[LAST],
+                                             .fresh = numbers[FRESH] != 0,
+                                             .anchor = (int64_t)numbers[ANCHOR],
+                                             .jumped = (int64_t)numbers[JUMPED]};
     tsm_last_runs_put(r, &run);
     return true;
 }

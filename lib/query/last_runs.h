@@ -12,7 +12,7 @@ struct tsm_last_run {
     struct tsm_str database, name; /* the list owns them */
     uint64_t digest;               /* of the query's text; 0: any text is meant */
     uint64_t born;                 /* index of the entry that created the query; 0: not known */
-    struct tsm_progress progress;
+    struct tsm_run_progress progress;
     /* Not part of the bytes: */
     bool changed; /* since it was stored */
     struct tsm_pace pace;

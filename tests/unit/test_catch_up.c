@@ -17,7 +17,7 @@ static const struct tsm_schedule MINUTES = {.interval = TSM_MINUTE};
 /* What a daemon does with one query. */
 struct daemon {
     struct tsm_catch_up c;
-    struct tsm_progress p;
+    struct tsm_run_progress p;
     struct tsm_buf ranges; /* computed; one that is repeated at once is here once */
     int64_t start, end;    /* the last of them */
     int64_t first;         /* the lowest start */

@@ -1,9 +1,7 @@
 /* cluster/routes/backup_routes.c: gives a copy of this node's files to a backup elsewhere. */
 #include "base/num.h"
 #include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
 #include "cluster/routes/cluster_routes.h"
-#include "cluster/standing.h"
 #include "net/api/call.h"
 #include "base/banned.h"
 
@@ -15,9 +13,9 @@ static bool has_number(const struct tsm_request *r, const char *name, uint64_t *
 /* The map in the copy tells what the group owns, so it must be the newest one. */
 static int take_copy(struct tsm_data_node *n, struct tsm_buf *out, struct tsm_err *err)
 {
-    int rc = tsm_follower_catch_up(n->follower, err);
+    int rc = tsm_follower_catch_up(n->sharding.follower, err);
     if (rc == TSM_OK)
-        rc = tsm_node_check_current(n, err);
+        rc = tsm_node_check_current(&n->sharding, err);
     return rc == TSM_OK ? tsm_node_take_copy(n, out, err) : rc;
 }
 

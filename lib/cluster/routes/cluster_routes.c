@@ -11,7 +11,6 @@
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "cluster/health.h"
-#include "cluster/standing.h"
 #include "cluster/stores.h"
 #include "cluster/routes/portion_routes.h"
 #include "net/api/call.h"
@@ -37,7 +36,7 @@ static void put_copies(struct tsm_data_node *n, struct tsm_buf *out)
 {
     const struct tsm_meta *m;
     size_t count = 0;
-    if (!n->follower || tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+    if (!n->sharding.follower || tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
         return;
     for (size_t i = 0; i < m->map.ngroups; i++)
         if (tsm_group_is_copy(&m->map, &m->map.groups[i]))
@@ -113,7 +112,7 @@ static void give_status(struct tsm_request *r)
         put_member(&r->text, &members[i], trouble_of(&members[i], count, voters), last);
     }
     put_copies(n, &stores);
-    tsm_cluster_put_strays(n, st.cluster, &stores);
+    tsm_cluster_put_strays(&n->sharding, st.cluster, &stores);
     if (trouble.msg[0]) {
         tsm_buf_puts(&stores, ",\"trouble\":");
         tsm_json_string(&stores, tsm_str_of(trouble.msg));
@@ -124,7 +123,7 @@ static void give_status(struct tsm_request *r)
 
 static void give_ready(struct tsm_request *r)
 {
-    uint64_t strays = atomic_load(&((struct tsm_data_node *)r->ctx)->strays);
+    uint64_t strays = atomic_load(&tsm_node_sharding(r->ctx)->strays);
     tsm_request_status(r, strays ? MHD_HTTP_OK : MHD_HTTP_NO_CONTENT);
     if (strays)
         tsm_buf_printf(&r->text, "%" PRIu64, strays);
@@ -145,8 +144,9 @@ static void get_status(struct tsm_request *r)
 static bool may_give_meta(struct tsm_request *r)
 {
     struct tsm_err err;
-    int rc = tsm_parameter(&r->url, TSM_STR("known")).n ? tsm_node_check_current(r->ctx, &err)
-                                                        : TSM_OK;
+    int rc = tsm_parameter(&r->url, TSM_STR("known")).n
+                 ? tsm_node_check_current(tsm_node_sharding(r->ctx), &err)
+                 : TSM_OK;
     if (rc != TSM_OK)
         tsm_request_failed(r, rc, err.msg);
     return rc == TSM_OK;

@@ -1,11 +1,6 @@
 /* cluster/routes/map_routes.c: what other groups and proxies ask of the first group. */
 #include "cluster/routes/cluster_routes.h"
-#include "cluster/announce.h"
-#include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
-#include "cluster/standing.h"
-#include "cluster/successor.h"
-#include "cluster/twin.h"
+#include "cluster/sharding/sharding.h"
 #include "meta/meta_growth.h"
 #include "net/api/call.h"
 #include "base/banned.h"
@@ -20,13 +15,6 @@ static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)
         tsm_request_failed(r, rc, err->msg);
 }
 
-/* meta.db with all that was acknowledged before. */
-static int read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err)
-{
-    int rc = n->service.enter ? n->service.enter(n, TSM_STR(""), true, err) : TSM_OK;
-    return rc == TSM_OK ? tsm_engine_meta(n->engine, m, err) : rc;
-}
-
 void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m)
 {
     struct tsm_map_version known = tsm_map_version_parse(tsm_parameter(&r->url, TSM_STR("known")));
@@ -39,10 +27,10 @@ void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m)
         tsm_meta_encode_sealed(&told, &r->text);
 }
 
-static int give_map(struct tsm_request *r, struct tsm_data_node *n, struct tsm_err *err)
+static int give_map(struct tsm_request *r, struct tsm_sharding *n, struct tsm_err *err)
 {
     const struct tsm_meta *m;
-    int rc = read_meta(n, &m, err);
+    int rc = tsm_node_read_meta(n->node, &m, err);
     if (rc != TSM_OK)
         return rc;
     tsm_request_status(r, MHD_HTTP_OK);
@@ -53,7 +41,7 @@ static int give_map(struct tsm_request *r, struct tsm_data_node *n, struct tsm_e
 }
 
 /* The first group comes first: it may have had measurements before there was a map. */
-static int check_first(const struct tsm_data_node *n, uint64_t own, struct tsm_err *err)
+static int check_first(const struct tsm_sharding *n, uint64_t own, struct tsm_err *err)
 {
     const struct tsm_meta *m;
     int rc = n->map_only ? TSM_OK : tsm_engine_meta(n->engine, &m, err);
@@ -68,7 +56,7 @@ static int check_first(const struct tsm_data_node *n, uint64_t own, struct tsm_e
 /* A member of another group reports. */
 static int admit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own, struct tsm_err *err)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     const struct tsm_map_version known = tsm_map_version_parse(
         tsm_parameter(&r->url, TSM_STR("known")));
     int rc = check_first(n, own, err);
@@ -80,7 +68,7 @@ static int admit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own, st
     return rc;
 }
 
-static bool is_second_group(const struct tsm_data_node *n, uint64_t group, uint64_t own)
+static bool is_second_group(const struct tsm_sharding *n, uint64_t group, uint64_t own)
 {
     const struct tsm_meta *m;
     bool is = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK && m->map.ngroups == 1 &&
@@ -96,7 +84,7 @@ static int edit_here(void *node, const struct tsm_map_edit *e, struct tsm_err *e
 
 /* A group that is alone takes new measurements without placing them. It claims them before the
  * second group enters the map, and those that came meanwhile before that one is answered. */
-static int add_second_group(struct tsm_data_node *n, const struct tsm_map_edit *e, uint64_t own,
+static int add_second_group(struct tsm_sharding *n, const struct tsm_map_edit *e, uint64_t own,
                             struct tsm_err *err)
 {
     int rc = tsm_node_claim(n, own, edit_here, n, err);
@@ -109,7 +97,7 @@ static int add_second_group(struct tsm_data_node *n, const struct tsm_map_edit *
 static int apply_edit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t own,
                       struct tsm_err *err)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     bool reports = e->kind == TSM_MAP_MEMBER;
     int rc = tsm_successor_look(n, err);
     if (rc == TSM_OK && reports && e->group != own)
@@ -127,7 +115,8 @@ static int apply_edit(struct tsm_request *r, struct tsm_map_edit *e, uint64_t ow
 static bool refuses_twin(struct tsm_request *r, const struct tsm_map_edit *e)
 {
     struct tsm_err err = {0};
-    int rc = e->kind == TSM_MAP_MEMBER ? tsm_node_check_twin(r->ctx, e, &err) : TSM_OK;
+    int rc = e->kind == TSM_MAP_MEMBER ? tsm_node_check_twin(tsm_node_sharding(r->ctx), e, &err)
+                                       : TSM_OK;
     if (rc == TSM_ECONFLICT)
         tsm_request_error(r, TSM_HTTP_TWIN, "%s", err.msg);
     else
@@ -137,7 +126,7 @@ static bool refuses_twin(struct tsm_request *r, const struct tsm_map_edit *e)
 
 static void edit_map(struct tsm_request *r)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     struct tsm_map_edit e;
     struct tsm_err err = {0};
     struct tsm_raft_status st;
@@ -177,7 +166,7 @@ static void edit_map(struct tsm_request *r)
 }
 
 /* A database that was just made may not be known here yet. */
-static int find_database(struct tsm_data_node *n, struct tsm_str name, struct tsm_err *err)
+static int find_database(struct tsm_sharding *n, struct tsm_str name, struct tsm_err *err)
 {
     const struct tsm_meta *m;
     int rc = tsm_engine_meta(n->engine, &m, err);
@@ -190,7 +179,7 @@ static int find_database(struct tsm_data_node *n, struct tsm_str name, struct ts
 
 static void change(struct tsm_request *r)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     struct tsm_change c;
     struct tsm_err err = {0};
     if (tsm_request_may_change(r) && tsm_call_need_admin(r)) {
@@ -205,7 +194,7 @@ static void change(struct tsm_request *r)
         if (rc == TSM_OK)
             rc = find_database(n, c.database, &err);
         if (rc == TSM_OK)
-            rc = tsm_node_propose_change(n, &c, &err);
+            rc = tsm_node_propose_change(n->node, &c, &err);
         if (rc == TSM_OK)
             tsm_node_announce(n, &c);
         if (rc == TSM_OK)

@@ -2,11 +2,9 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "base/pack.h"
-#include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
-#include "cluster/group.h"
+#include "cluster/sharding/sharding.h"
 #include "cluster/routes/cluster_routes.h"
-#include "cluster/type_answers.h"
+#include "cluster/sharding/type_answers.h"
 #include "net/api/call.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
@@ -15,10 +13,10 @@ typedef int answer_fn(struct tsm_request *r, struct tsm_buf *out, struct tsm_err
 
 static void serve(struct tsm_request *r, answer_fn *answer)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     struct tsm_err err = {0};
     if (tsm_request_may_change(r) && tsm_call_need_admin(r)) {
-        int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, &err) : TSM_OK;
+        int rc = n->grouped ? n->service->enter(n->node, TSM_STR(""), true, &err) : TSM_OK;
         struct tsm_buf out = {0};
         if (rc == TSM_OK)
             rc = answer(r, &out, &err);
@@ -38,7 +36,7 @@ static void serve(struct tsm_request *r, answer_fn *answer)
 
 /* ---- types ----------------------------------------------------------------------------------- */
 
-static bool is_behind(struct tsm_data_node *n, const struct tsm_map_version *by)
+static bool is_behind(struct tsm_sharding *n, const struct tsm_map_version *by)
 {
     const struct tsm_meta *m;
     bool is = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK &&
@@ -49,9 +47,9 @@ static bool is_behind(struct tsm_data_node *n, const struct tsm_map_version *by)
 
 static int answer_types(struct tsm_request *r, struct tsm_buf *out, struct tsm_err *err)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     struct tsm_map_version by = tsm_map_version_parse(tsm_parameter(&r->url, TSM_STR("reserve")));
-    if (by.known && !tsm_node_leads(n))
+    if (by.known && !tsm_node_leads(n->node))
         return tsm_err_set(err, TSM_EBUSY, "only the leader reserves types");
     if (by.known && is_behind(n, &by)) /* if it fails, a new policy is left to the next group */
         (void)tsm_follower_catch_up(n->follower, err);
@@ -133,7 +131,7 @@ static int pack_database(struct tsm_engine *e, const struct tsm_database *db, st
 
 static int answer_sizes(struct tsm_request *r, struct tsm_buf *out, struct tsm_err *err)
 {
-    struct tsm_data_node *n = r->ctx;
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     const struct tsm_meta *m;
     int rc = tsm_engine_meta(n->engine, &m, err);
     for (size_t i = 0; rc == TSM_OK && i < m->ndatabases; i++)

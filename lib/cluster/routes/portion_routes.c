@@ -2,7 +2,6 @@
 #include "cluster/routes/portion_routes.h"
 
 #include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
 #include "cluster/health.h"
 #include "cluster/files.h"
 #include "cluster/tap.h"
@@ -66,7 +65,7 @@ static int enter(struct tsm_data_node *n, const struct tsm_portion *p, struct ts
     int rc = tsm_engine_meta(n->engine, m, err);
     bool behind = rc == TSM_OK && (is_behind(*m, p) || !knows_policies(*m, *p, records));
     if (behind)
-        rc = tsm_follower_catch_up(n->follower, err);
+        rc = tsm_follower_catch_up(n->sharding.follower, err);
     if (rc == TSM_OK)
         rc = n->service.enter ? n->service.enter(n, TSM_STR(""), strong || behind, err)
                               : tsm_node_failure(n, err);
@@ -155,7 +154,7 @@ static int check_complete(struct tsm_data_node *n, const struct tsm_meta *m,
     int rc = TSM_OK;
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++) {
         rc = check_mounted(n, db->name, &db->rps[i], err);
-        if (rc == TSM_OK && !db->rps[i].created && tsm_follower_is_elsewhere(n->follower))
+        if (rc == TSM_OK && !db->rps[i].created && tsm_follower_is_elsewhere(n->sharding.follower))
             rc = check_unused(n, p, db->rps[i].name, err);
     }
     return rc;

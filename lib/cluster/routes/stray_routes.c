@@ -1,9 +1,8 @@
 /* cluster/routes/stray_routes.c: the list of a group's strays, and their number in the status. */
 #include <inttypes.h>
 
-#include "cluster/data_node_impl.h"
+#include "cluster/sharding/sharding.h"
 #include "cluster/routes/cluster_routes.h"
-#include "cluster/strays.h"
 #include "net/api/call.h"
 #include "proxy/watch.h"
 #include "base/banned.h"
@@ -13,7 +12,7 @@ static void give_strays(struct tsm_request *r)
     struct tsm_err err = {0};
     if (tsm_request_may_change(r) && tsm_call_need_admin(r) && tsm_call_enter(r)) {
         tsm_request_status(r, MHD_HTTP_OK);
-        int rc = tsm_node_find_strays(r->ctx, &r->text, &err);
+        int rc = tsm_node_find_strays(tsm_node_sharding(r->ctx), &r->text, &err);
         if (rc == TSM_OK)
             r->type = "application/octet-stream";
         else
@@ -27,7 +26,7 @@ void tsm_cluster_post_strays(struct tsm_request *r)
     tsm_request_hand_over(r, TSM_POOL_LOCAL, give_strays);
 }
 
-void tsm_cluster_put_strays(struct tsm_data_node *n, uint64_t own, struct tsm_buf *out)
+void tsm_cluster_put_strays(struct tsm_sharding *n, uint64_t own, struct tsm_buf *out)
 {
     const struct tsm_meta *m;
     bool any = false;

@@ -1,10 +1,8 @@
 /* cluster/routes/trust_routes.c: the endpoints for credentials. */
 #include <inttypes.h>
 
-#include "cluster/data_node_impl.h"
-#include "cluster/follower.h"
+#include "cluster/sharding/sharding.h"
 #include "cluster/routes/cluster_routes.h"
-#include "cluster/trust.h"
 #include "meta/meta_credentials.h"
 #include "net/api/call.h"
 #include "base/banned.h"
@@ -12,7 +10,7 @@
 /* A credential must not bring about another one, which would outlast its revocation. */
 static bool may_change(struct tsm_request *r)
 {
-    const struct tsm_data_node *n = r->ctx;
+    const struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     if (!tsm_request_may_change(r) || !tsm_call_need_admin(r))
         return false;
     if (tsm_call(r)->enrolled)
@@ -45,7 +43,7 @@ static void enrol(struct tsm_request *r)
     else if (!tsm_call(r)->opt->auth_enabled) /* nobody has checked the password */
         tsm_request_error(r, MHD_HTTP_NOT_FOUND, "without --auth there are no credentials");
     else if (may_change(r))
-        answer(r, tsm_node_enrol(r->ctx, hash, holder, &err), &err);
+        answer(r, tsm_node_enrol(tsm_node_sharding(r->ctx), hash, holder, &err), &err);
     tsm_request_done(r);
 }
 
@@ -53,7 +51,9 @@ static void revoke_credential(struct tsm_request *r)
 {
     struct tsm_err err = {0};
     if (may_change(r))
-        answer(r, tsm_node_revoke(r->ctx, tsm_parameter(&r->url, TSM_STR("credential")), &err),
+        answer(r,
+               tsm_node_revoke(tsm_node_sharding(r->ctx),
+                               tsm_parameter(&r->url, TSM_STR("credential")), &err),
                &err);
     tsm_request_done(r);
 }
@@ -70,7 +70,7 @@ void tsm_cluster_post_revoke(struct tsm_request *r)
 
 void tsm_cluster_get_is_group(struct tsm_request *r)
 {
-    const struct tsm_data_node *n = r->ctx;
+    const struct tsm_sharding *n = tsm_node_sharding(r->ctx);
     struct tsm_raft_status st;
     tsm_raft_status(n->raft, &st);
     const char *own = tsm_arena_printf(&r->arena, "%016" PRIx64, st.cluster);

@@ -90,7 +90,7 @@ static uint8_t *put_map(uint8_t *to, const struct tsm_map_version *map)
 
 static uint8_t version_at(uint64_t level)
 {
-    return level > 1 ? STAMPED : VERSION;
+    return level >= TSM_LEVEL_MAP ? STAMPED : VERSION;
 }
 
 uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,

@@ -100,15 +100,6 @@ int64_t tsm_entry_time(const uint8_t *p, size_t len);
 /* Replaces the time in an entry of version 3; any other stays as it is. */
 void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now);
 
-/* From this level on files have a list of their keys and an index of their series. */
-enum { TSM_LEVEL_SERIES = 2 };
-/* From this one on there are entries `runs`. */
-enum { TSM_LEVEL_RUNS = 3 };
-/* From this one on a group may choose dense files. */
-enum { TSM_LEVEL_DENSE = 4 };
-/* From this one on the files of a group change only by edits of its inventory. */
-enum { TSM_LEVEL_INVENTORY = 5 };
-
 /* The highest level that this program knows. */
 uint64_t tsm_entry_level_known(void);
 /* TSM_EUSAGE: this program is too old for a group at that level. */

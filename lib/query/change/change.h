@@ -14,6 +14,7 @@
 #include "meta/meta_db.h"
 #include "format/write_id.h"
 #include "influxql/ast.h"
+#include "meta/level.h"
 #include "store/disk/damage.h"
 
 struct tsm_change {
@@ -56,16 +57,6 @@ bool tsm_statement_deletes(const struct tsm_statement *st);
 /* Whether it is a DELETE or DROP FIELD with a source that names a retention policy. */
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
-/* The level of a group (cluster/state/entry.h) from which it has write limits and DELETE FROM
- * rp.m. */
-enum { TSM_LEVEL_LIMITS = 3 };
-/* The level from which it checks ids, credentials and ownership, and moves blocks. */
-enum { TSM_LEVEL_CLUSTER = 3 };
-/* The level from which continuous queries may have extensions (influxql/extension.h), and rows and
- * fields can be deleted. */
-enum { TSM_LEVEL_EXTENSIONS = 4 };
-/* The level from which the fields that deletes have used are recorded. */
-enum { TSM_LEVEL_USED_FIELDS = 5 };
 /* TSM_EQUERY: the statement needs such a level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
 /* The same for all groups of a map but the one with the id `own`. */

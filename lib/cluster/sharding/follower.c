@@ -1,0 +1,603 @@
+/*
+ * cluster/sharding/follower.c: a node of a cluster with several groups, and the first group, which keeps the
+ * map (meta/meta_map.h).
+ *
+ * Every node tells the first group where it is and how much room it has, and asks for the map. A
+ * node of another group proposes what has changed as one entry, so that its group takes over
+ * databases, policies, users and the map as of one moment. A group that was away catches up at
+ * once.
+ */
+#include "cluster/sharding/sharding.h"
+
+#include "base/alloc.h"
+#include "base/group_id.h"
+#include "base/job.h"
+#include "base/num.h"
+#include "base/time.h"
+#include "meta/succession.h"
+#include "net/client/target.h"
+#include "meta/meta_credentials.h"
+#include "meta/meta_growth.h"
+#include "net/api/freshness.h"
+#include "base/banned.h"
+
+enum {
+    LOOK_MS = 1000,
+    SOON_MS = 100, /* until it has answered for the first time */
+    TIMEOUT_SECONDS = 10,
+    NOTABLE = 8, /* a change of free room by this part is told */
+};
+
+#define PATIENCE (10 * TSM_SEC)
+#define CLAIM (10 * TSM_SEC)
+#define MOVE_PATIENCE (10 * TSM_SEC) /* proxies hold points for longer */
+
+struct tsm_follower {
+    struct tsm_sharding *sharding;
+    struct tsm_target *first; /* its members */
+    char *url;                /* of this node */
+    char *map;                /* members of the first group */
+    struct tsm_job thread;
+    atomic_bool known, first_group; /* whether the first group has told that it is this one */
+    atomic_bool probed;             /* by tsm_node_find_first() */
+    struct tsm_freshness users;
+    atomic_bool refused;
+    pthread_mutex_t asking; /* one after the other */
+    uint64_t moving;        /* the oldest move that holds points: struct tsm_placement.move */
+    int64_t moves_since;    /* monotonic */
+};
+
+static uint64_t own_id(const struct tsm_sharding *n)
+{
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    size_t count = n->grouped ? tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST) : 0;
+    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
+        if (members[i].self)
+            return members[i].id;
+    return 1; /* it is alone */
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+/* TSM_EQUERY: the first group refuses it. heard: NULL, unless it asks for the users. */
+static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
+                const struct tsm_client_parameter *parameters, size_t n, struct tsm_buf *answer,
+                enum tsm_reply *heard, struct tsm_err *err)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    struct tsm_target_answer a = {0};
+    struct tsm_client_request r = {.path = path,
+                                   .parameters = parameters,
+                                   .nparameters = n,
+                                   .body = body,
+                                   .take = tsm_client_collect,
+                                   .ctx = answer};
+    if (heard)
+        r.hurry = TSM_FRESHNESS_HURRY;
+    int rc = tsm_target_change(f->first, &r, &a, err);
+    if (rc == TSM_OK && a.status == TSM_HTTP_TWIN)
+        tsm_raft_shut_out(f->sharding->raft, tsm_buf_cstr(&a.text));
+    if (heard && rc == TSM_OK && (a.status == 400 || a.status == 401 || a.status == 403))
+        *heard = TSM_REPLY_REFUSAL;
+    if (rc == TSM_OK && a.status / 100 != 2)
+        rc = tsm_err_set(err,
+                         a.status == 400   ? TSM_EQUERY
+                         : a.status == 409 ? TSM_EMOVED
+                         : a.status == 504 ? TSM_EUNKNOWN
+                                           : TSM_EBUSY,
+                         "%.*s", (int)a.text.len, (const char *)a.text.data);
+    if (rc != TSM_OK && rc != TSM_EQUERY)
+        tsm_err_wrap(err, rc, "the first group %s",
+                     a.status == 401 || a.status == 403 ? "refuses this node" : "does not answer");
+    tsm_target_answer_release(&a);
+    tsm_account_enter(account);
+    return rc;
+}
+
+/* Asks for the map; the answer is empty when this node has the newest one. TSM_EMOVED: the first
+ * group wants `own`, this node's meta.db. */
+static int ask(struct tsm_follower *f, struct tsm_str own, struct tsm_buf *answer,
+               enum tsm_reply *heard, struct tsm_err *err)
+{
+    struct tsm_sharding *n = f->sharding;
+    const struct tsm_meta *m;
+    struct tsm_buf body = {0};
+    char known[TSM_MAP_VERSION_SIZE];
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    tsm_map_version_print(&m->map, known);
+    tsm_target_expect(f->first, &m->map, NULL);
+    struct tsm_map_edit e = {.kind = TSM_MAP_MEMBER,
+                             .group = tsm_node_group_id(n->node),
+                             .node = own_id(n),
+                             .url = tsm_str_of(f->url)};
+    e.cluster = m->map.cluster;
+    e.heir_of = m->map.heir_of;
+    e.origin = m->ndatabases ? TSM_MEMBER_DATA : n->map_only ? TSM_MEMBER_META : 0;
+    e.meta = own;
+    tsm_meta_unref(m);
+    uint64_t total;
+    e.level = tsm_node_leads(n->node) ? atomic_load(n->level) : 0;
+    if (n->fs->space(n->fs->ctx, n->dir, &e.free, &total))
+        e.free = 0;
+    tsm_map_edit_encode(&e, &body);
+    const struct tsm_client_parameter parameters[] = {{"known", tsm_str_of(known)},
+                                                      {"growth", TSM_STR("true")}};
+    rc = post(f, "/cluster/map", tsm_buf_view(&body), parameters,
+              atomic_load(n->level) < TSM_LEVEL_CLUSTER ? 1 : 2, answer, heard, err);
+    tsm_buf_release(&body);
+    return rc;
+}
+
+/* TSM_EBUSY: this node knows no admin. */
+static int need_admin(const struct tsm_sharding *n, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (!tsm_meta_has_admin(m))
+        rc = tsm_err_set(err, TSM_EBUSY, "this node does not know the users of the cluster yet");
+    tsm_meta_unref(m);
+    return rc;
+}
+
+static int take_growth(struct tsm_sharding *n, struct tsm_str edit, struct tsm_err *err)
+{
+    const struct tsm_change c = {.now = tsm_now(), .map = edit};
+    int rc = tsm_node_propose_change(n->node, &c, err);
+    return rc == TSM_EQUERY ? TSM_OK : rc; /* another member was faster */
+}
+
+/* Proposes what the first group has. Its shards, and places in its log, are of no use here. */
+static int take_over(struct tsm_follower *f, const struct tsm_buf *answer, struct tsm_err *err)
+{
+    struct tsm_sharding *n = f->sharding;
+    struct tsm_buf meta = {0}, edit = {0};
+    struct tsm_meta m;
+    if (tsm_meta_is_growth(tsm_buf_view(answer)))
+        return take_growth(n, tsm_buf_view(answer), err);
+    int rc = tsm_meta_decode(answer->data, answer->len, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    for (size_t i = 0; i < m.ndatabases; i++)
+        for (size_t k = 0; k < m.databases[i].nrps; k++)
+            m.databases[i].rps[k].ngroups = 0;
+    m.map.nfences = 0;
+    bool has_admin = tsm_meta_has_admin(&m);
+    tsm_meta_encode(&m, &meta);
+    tsm_meta_release(&m);
+    tsm_map_edit_encode(&(struct tsm_map_edit){.kind = TSM_MAP_FOLLOW, .meta = tsm_buf_view(&meta)},
+                        &edit);
+    struct tsm_change c = {.now = tsm_now(), .map = tsm_buf_view(&edit)};
+    struct tsm_err cause = {0};
+    if (atomic_load(n->level) < TSM_LEVEL_MAP)
+        rc = tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
+    else
+        rc = tsm_node_propose_change(n->node, &c, &cause);
+    if (rc == TSM_EQUERY) /* another member was faster, or this group has a later map */
+        rc = has_admin ? need_admin(n, err) : TSM_OK;
+    else if (cause.code)
+        *err = cause;
+    tsm_buf_release(&meta);
+    tsm_buf_release(&edit);
+    return rc;
+}
+
+/* Whether the answer of the first group changes nobody's login. */
+static bool has_same_users(struct tsm_sharding *n, const struct tsm_buf *answer)
+{
+    const struct tsm_meta *own = NULL;
+    struct tsm_meta m;
+    if (answer->len <= 1 || tsm_meta_is_growth(tsm_buf_view(answer)))
+        return true;
+    if (tsm_meta_decode(answer->data, answer->len, &m, NULL) != TSM_OK)
+        return false;
+    bool same = tsm_engine_meta(n->engine, &own, NULL) == TSM_OK && tsm_meta_same_logins(own, &m);
+    tsm_meta_unref(own);
+    tsm_meta_release(&m);
+    return same;
+}
+
+/* A member of the first group knows that without a login: it has to create the first user, and to
+ * reset a lost password. */
+static int probe(struct tsm_follower *f, struct tsm_err *err)
+{
+    bool first = false;
+    struct tsm_raft_status st;
+    tsm_raft_status(f->sharding->raft, &st);
+    if (!st.cluster || !st.admitted) /* a copy of a member must not put its URL into the map */
+        return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
+    if (atomic_load(&f->probed))
+        return TSM_OK;
+    tsm_freshness_ask(&f->users);
+    int rc = tsm_node_find_first(f->sharding, tsm_node_group_id(f->sharding->node), f->first,
+                                 &first, err);
+    if (first)
+        rc = tsm_node_check_founder(f->sharding, f->map, err);
+    if (first && rc == TSM_OK) {
+        atomic_store(&f->first_group, true);
+        atomic_store(&f->users.original, true);
+    }
+    if (rc == TSM_OK)
+        atomic_store(&f->probed, true);
+    else
+        tsm_freshness_hear(&f->users, TSM_REPLY_NOTHING);
+    return rc;
+}
+
+static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
+{
+    struct tsm_buf answer = {0}, own = {0};
+    enum tsm_reply heard = TSM_REPLY_NOTHING;
+    pthread_mutex_lock(&f->asking);
+    tsm_freshness_ask(&f->users);
+    int rc = ask(f, TSM_STR(""), &answer, &heard, err);
+    if (rc == TSM_EMOVED && (rc = tsm_successor_tell(f->sharding, &own, err)) == TSM_OK)
+        rc = ask(f, tsm_buf_view(&own), &answer, &heard, err);
+    tsm_buf_release(&own);
+    if (rc == TSM_OK)
+        heard = has_same_users(f->sharding, &answer) ? TSM_REPLY_SAME : TSM_REPLY_NEWS;
+    tsm_freshness_hear(&f->users, heard);
+    if (rc == TSM_OK || rc == TSM_EQUERY)
+        atomic_store(&f->refused, rc == TSM_EQUERY);
+    if (rc == TSM_EQUERY || rc == TSM_EMOVED)
+        rc = tsm_err_wrap(err, TSM_EBUSY, "the first group refuses this node");
+    /* The first group answers its own members with one byte. */
+    if (rc == TSM_OK) {
+        atomic_store(&f->first_group, answer.len == 1);
+        atomic_store(&f->users.original, answer.len == 1);
+        atomic_store(&f->known, true);
+    }
+    if (rc == TSM_OK && answer.len > 1 && propose)
+        rc = take_over(f, &answer, err);
+    if (rc == TSM_OK && propose)
+        tsm_freshness_hear(&f->users, TSM_REPLY_SAME);
+    pthread_mutex_unlock(&f->asking);
+    tsm_buf_release(&answer);
+    return rc;
+}
+
+int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err)
+{
+    int rc = f ? probe(f, err) : TSM_OK;
+    return rc == TSM_OK && tsm_follower_is_elsewhere(f) ? look(f, true, err) : rc;
+}
+
+static int forward(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err)
+{
+    struct tsm_buf body = {0}, answer = {0};
+    tsm_change_encode(c, &body);
+    int rc = post(f, "/cluster/change", tsm_buf_view(&body), NULL, 0, &answer, NULL, err);
+    tsm_buf_release(&body);
+    tsm_buf_release(&answer);
+    return rc == TSM_OK ? tsm_follower_catch_up(f, err) : rc;
+}
+
+int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err)
+{
+    struct tsm_sharding *n = tsm_node_sharding(node);
+    if (tsm_follower_is_elsewhere(n->follower) && !tsm_node_change_is_own(c)) {
+        int rc = probe(n->follower, err);
+        if (rc != TSM_OK || tsm_follower_is_elsewhere(n->follower))
+            return rc == TSM_OK ? forward(n->follower, c, err) : rc;
+    }
+    int rc = tsm_node_propose_change(n->node, c, err);
+    if (rc == TSM_OK)
+        tsm_node_announce(n, c);
+    return rc;
+}
+
+static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    struct tsm_buf body = {0}, answer = {0};
+    tsm_map_edit_encode(e, &body);
+    int rc = post(ctx, "/cluster/map?quiet=true", tsm_buf_view(&body), NULL, 0, &answer, NULL, err);
+    tsm_buf_release(&body);
+    tsm_buf_release(&answer);
+    return rc;
+}
+
+static bool is_member(const struct tsm_sharding *n, uint64_t node)
+{
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    size_t count = n->grouped ? tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST) : 0;
+    bool is = count == 0 && node == own_id(n);
+    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
+        is = is || members[i].id == node;
+    return is;
+}
+
+/* Takes members out of the map that the group does not have any more. */
+static int forget_members(struct tsm_follower *f)
+{
+    struct tsm_sharding *n = f->sharding;
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, NULL);
+    if (rc != TSM_OK)
+        return rc;
+    for (size_t i = 0; i < m->map.ngroups && rc == TSM_OK; i++) {
+        const struct tsm_group_entry *g = &m->map.groups[i];
+        for (size_t k = 0; k < g->nmembers && g->id == tsm_node_group_id(n->node) && rc == TSM_OK;
+             k++) {
+            struct tsm_map_edit e = {
+                .kind = TSM_MAP_FORGET, .group = g->number, .node = g->members[k].node};
+            if (!is_member(n, e.node))
+                rc = send_edit(f, &e, NULL);
+        }
+    }
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* A claim lists all measurements, so it is made less often when there are many. */
+static int64_t claim_interval(const struct tsm_sharding *n)
+{
+    enum { MEASUREMENTS = 10000 };
+    const struct tsm_meta *m;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return CLAIM;
+    const struct tsm_group_entry *own = tsm_group_by_id(&m->map, tsm_node_group_id(n->node));
+    size_t count = own ? tsm_placements_count_all(m, own->number) : 0;
+    tsm_meta_unref(m);
+    return CLAIM * (int64_t)(1 + count / MEASUREMENTS);
+}
+
+static bool has_to_tell(const struct tsm_sharding *n)
+{
+    const struct tsm_meta *m;
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return false;
+    const struct tsm_group_entry *own = tsm_group_by_id(&m->map, tsm_node_group_id(n->node));
+    bool has = own && !own->told;
+    tsm_meta_unref(m);
+    return has;
+}
+
+/* From time to time, and at once when the map waits for it. */
+static void claim(struct tsm_follower *f, int64_t *next)
+{
+    struct tsm_sharding *n = f->sharding;
+    if (n->map_only || (tsm_monotonic() < *next && !has_to_tell(n)) || !tsm_node_leads(n->node))
+        return;
+    if (tsm_node_claim(n, tsm_node_group_id(n->node), send_edit, f, NULL) == TSM_OK &&
+        forget_members(f) == TSM_OK)
+        *next = tsm_monotonic() + claim_interval(n);
+}
+
+/* ---- moves that nobody ends ------------------------------------------------------------------ */
+
+/* The measurement whose move began first; NULL: nothing moves. */
+static const struct tsm_placement *oldest_move(const struct tsm_meta *m,
+                                               const struct tsm_database **db)
+{
+    const struct tsm_placement *oldest = NULL;
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t k = 0; k < m->databases[i].nplacements && m->databases[i].placed.closed; k++) {
+            const struct tsm_placement *p = &m->databases[i].placements[k];
+            if (p->closed && (!oldest || p->move < oldest->move)) {
+                oldest = p;
+                *db = &m->databases[i];
+            }
+        }
+    return oldest;
+}
+
+/* The leader of the first group gives up a move that takes too long: its tsm-cluster may have been
+ * killed while proxies hold the points. The old group keeps the measurement. */
+static void end_moves(struct tsm_follower *f)
+{
+    const struct tsm_meta *m;
+    const struct tsm_database *db = NULL;
+    if (!tsm_node_leads(f->sharding->node) ||
+        tsm_engine_meta(f->sharding->engine, &m, NULL) != TSM_OK)
+        return;
+    const struct tsm_placement *p = oldest_move(m, &db);
+    uint64_t moving = p ? p->move : 0;
+    if (moving != f->moving) {
+        f->moving = moving;
+        f->moves_since = tsm_monotonic();
+    } else if (p && tsm_monotonic() - f->moves_since > MOVE_PATIENCE) {
+        struct tsm_str name = p->measurement;
+        struct tsm_map_edit e = {.kind = TSM_MAP_SET,
+                                 .database = db->name,
+                                 .measurements = {&name, 1, 1},
+                                 .tag = p->tag,
+                                 .slots = p->slots,
+                                 .after = p->move,
+                                 .move = (uint64_t)tsm_now()};
+        tsm_node_say(f->sharding->node, "the move of %.*s.%.*s has not ended: its group keeps it",
+                     (int)db->name.n, db->name.p, (int)name.n, name.p);
+        (void)tsm_node_edit_map(f->sharding, &e, NULL); /* or with the next round */
+    }
+    tsm_meta_unref(m);
+}
+
+const char *tsm_follower_first(const struct tsm_follower *f)
+{
+    return f->map;
+}
+
+bool tsm_follower_has_url(const struct tsm_follower *f, struct tsm_str url)
+{
+    return f && tsm_str_eq(tsm_str_of(f->url), url);
+}
+
+bool tsm_follower_is_refused(const struct tsm_follower *f)
+{
+    return atomic_load(&f->refused);
+}
+
+bool tsm_follower_is_elsewhere(const struct tsm_follower *f)
+{
+    return f && !atomic_load(&f->first_group);
+}
+
+/* ---- the thread ------------------------------------------------------------------------------ */
+
+/* A member of the first group that has lost its leader may still route writes to other groups. So
+ * it compares its users with those of the majority. */
+static void check_contact(struct tsm_follower *f)
+{
+    struct tsm_sharding *n = f->sharding;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (!n->grouped || need_admin(n, NULL) != TSM_OK ||
+        (st.leader &&
+         n->service->enter(n->node, TSM_STR(""), atomic_load(&f->users.cut_off), NULL) == TSM_OK)) {
+        atomic_store(&f->users.cut_off, false);
+        return;
+    }
+    struct tsm_buf meta = {0};
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    const struct tsm_client_request r = {.path = "/cluster/meta?consistency=strong",
+                                         .get = true,
+                                         .timeout = TSM_FRESHNESS_HURRY,
+                                         .take = tsm_client_collect,
+                                         .ctx = &meta};
+    if (tsm_target_ask(f->first, &r, &a, &err) == TSM_OK)
+        atomic_store(&f->users.cut_off, a.status != 200 || !has_same_users(n, &meta));
+    tsm_target_answer_release(&a);
+    tsm_buf_release(&meta);
+}
+
+static void *run(void *arg)
+{
+    struct tsm_follower *f = arg;
+    int64_t answered = tsm_monotonic(), next = 0;
+    bool told = false;
+    do {
+        struct tsm_err err = {0};
+        int rc = probe(f, &err);
+        if (rc == TSM_OK)
+            rc = look(f, tsm_node_leads(f->sharding->node), &err);
+        if (atomic_load(&f->first_group))
+            check_contact(f);
+        if (!atomic_load(&f->users.silent))
+            tsm_node_keep_credential(f->sharding, tsm_follower_is_elsewhere(f) ? f->first : NULL);
+        if (rc == TSM_OK && atomic_load(&f->first_group))
+            rc = tsm_node_check_current(f->sharding, &err);
+        if (rc != TSM_OK) /* after a succession the first group waits for the claims */
+            next = 0;
+        if (rc == TSM_OK) {
+            claim(f, &next);
+            if (atomic_load(&f->first_group))
+                end_moves(f);
+            answered = tsm_monotonic();
+            told = false;
+        } else if (!told && tsm_monotonic() - answered > PATIENCE) { /* others are starting, too */
+            tsm_node_say(f->sharding->node, "%s; asking again", err.msg);
+            told = true;
+        }
+    } while (
+        tsm_job_wait(&f->thread, (atomic_load(&f->known) || told ? LOOK_MS : SOON_MS) * TSM_MSEC));
+    return NULL;
+}
+
+int tsm_follower_open(struct tsm_sharding *n, const char *map, const char *url,
+                      struct tsm_follower **out, struct tsm_err *err)
+{
+    struct tsm_follower *f = tsm_calloc(1, sizeof *f);
+    struct tsm_client_options client = n->client;
+    const struct tsm_meta *m;
+    f->sharding = n;
+    f->url = tsm_strdup(url);
+    f->map = tsm_strdup(map);
+    pthread_mutex_init(&f->asking, NULL);
+    client.stop = &f->thread.stop;
+    client.timeout = client.connect_timeout = TIMEOUT_SECONDS * TSM_SEC;
+    int rc = tsm_target_new(tsm_str_of(map), &client, NULL, &f->first, err);
+    *out = f;
+    if (rc == TSM_OK)
+        rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    /* Users from before the group came to the cluster have no rights in it. */
+    atomic_store(&f->users.unusable, !m->map.version);
+    tsm_meta_unref(m);
+    n->service->freshness = &f->users;
+    return tsm_job_start(&f->thread, run, f, err);
+}
+
+void tsm_follower_close(struct tsm_follower *f)
+{
+    if (!f)
+        return;
+    tsm_job_stop(&f->thread);
+    tsm_target_free(f->first);
+    pthread_mutex_destroy(&f->asking);
+    tsm_free(f->url);
+    tsm_free(f->map);
+    tsm_free(f);
+}
+
+/* ---- the first group ------------------------------------------------------------------------- */
+
+static bool is_known(const struct tsm_meta *m, const struct tsm_map_edit *e)
+{
+    for (size_t i = 0; i < m->map.ngroups && e->kind == TSM_MAP_MEMBER; i++)
+        for (size_t k = 0; k < m->map.groups[i].nmembers; k++) {
+            const struct tsm_group_member *old = &m->map.groups[i].members[k];
+            uint64_t more = old->free > e->free ? old->free - e->free : e->free - old->free;
+            if (m->map.groups[i].id == e->group && old->node == e->node)
+                return tsm_str_eq(old->url, e->url) && more <= old->free / NOTABLE &&
+                       (!m->map.succession || m->map.groups[i].heard) &&
+                       (!e->level || e->level == m->map.groups[i].level);
+        }
+    const struct tsm_database *db = tsm_meta_database(m, e->database);
+    for (size_t i = 0; i < e->measurements.n && db; i++)
+        if (!tsm_placement_find(db, e->measurements.items[i]))
+            return false;
+    /* A group may bring a database that the cluster does not have. Its measurements stay
+     * unplaced. */
+    return e->kind == TSM_MAP_PLACE && (db || (e->group && e->measurements.n));
+}
+
+/* A node without peers replays its log on the newest map. There a drained or forgotten group would
+ * refuse earlier steps of moves, and a new group would admit what was refused. Snapshots keep those
+ * entries out of a replay. The second one is for edits that come in between. */
+static int propose_edit(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    if (n->grouped && atomic_load(n->stored)) /* it replays on the map of its snapshot */
+        return tsm_node_propose_edit(n->node, e, err);
+    struct tsm_account *account = tsm_account_enter(NULL);
+    struct tsm_err cause = {0};
+    bool bars = e->kind == TSM_MAP_DRAIN || (e->kind == TSM_MAP_FORGET && !e->node);
+    int rc = bars ? tsm_data_node_flush(n->node, err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = tsm_node_propose_edit(n->node, e, err);
+    if ((bars || (e->kind == TSM_MAP_SET && rc == TSM_EQUERY)) &&
+        tsm_data_node_flush(n->node, &cause) != TSM_OK)
+        tsm_node_say(n->node, "no snapshot after an edit of the map: %s", cause.msg);
+    tsm_account_enter(account);
+    return rc;
+}
+
+int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    struct tsm_map_edit edit = *e;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (atomic_load(n->level) < TSM_LEVEL_LIMITS) /* older members would not keep it */
+        edit.level = 0;
+    bool known = is_known(m, &edit);
+    tsm_meta_unref(m);
+    if (known)
+        return TSM_OK;
+    if (atomic_load(n->level) < TSM_LEVEL_MAP)
+        return tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
+    bool places = e->kind == TSM_MAP_PLACE || e->kind == TSM_MAP_SET || e->kind == TSM_MAP_DRAIN;
+    if (places && (rc = tsm_node_check_current(n, err)) != TSM_OK)
+        return rc;
+    edit.epoch = tsm_group_epoch(tsm_node_group_id(n->node));
+    struct tsm_arena arena = {0};
+    rc = tsm_node_choose_owners(n, &edit, &arena, err);
+    if (rc == TSM_OK)
+        rc = propose_edit(n, &edit, err);
+    tsm_arena_release(&arena);
+    return rc;
+}

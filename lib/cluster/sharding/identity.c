@@ -1,0 +1,194 @@
+/* cluster/sharding/identity.c: whether a node is the one that others take it for (meta/addressee.h). */
+#include "cluster/sharding/sharding.h"
+
+#include <inttypes.h>
+
+#include "base/group_id.h"
+#include "base/time.h"
+#include "meta/addressee.h"
+#include "meta/succession.h"
+#include "net/client/target.h"
+#include "base/banned.h"
+
+#define NOT_MOUNTED "; is a disk not mounted?"
+
+static const char STRANGER[] =
+    "this node is empty, and other nodes of --map have a group already" NOT_MOUNTED;
+
+/* Who is refused asks again every second. */
+static void say_rarely(struct tsm_sharding *n, const char *what, const char *why)
+{
+    long long now = tsm_monotonic(), next = atomic_load(&n->next_line);
+    if (now >= next && atomic_compare_exchange_strong(&n->next_line, &next, now + 10 * TSM_SEC))
+        tsm_node_say(n->node, "%s is refused: %s", what, why);
+}
+
+static int check_current(const struct tsm_group_map *map, uint64_t own, struct tsm_err *err)
+{
+    if (map->keeper && map->keeper != own && !tsm_group_by_id(map, own))
+        return tsm_err_set(err, TSM_EBUSY,
+                           "this group was recovered or restored, and waits for the newest map");
+    return tsm_succession_check(map, err);
+}
+
+int tsm_node_check_current(struct tsm_sharding *n, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = n->service->learn ? check_current(&m->map, tsm_node_group_id(n->node), err) : TSM_OK;
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+/* Without an id in the map, all that can be told for sure is that a node is empty. */
+static bool is_of_cluster(const struct tsm_meta *m, const struct tsm_addressee *a)
+{
+    return !a->cluster || a->cluster == m->map.cluster || a->cluster == m->cluster_id ||
+           (!m->map.cluster && (a->group || m->ndatabases));
+}
+
+static int check_addressee(const struct tsm_meta *m, uint64_t own, struct tsm_str text,
+                           struct tsm_err *err)
+{
+    struct tsm_addressee a;
+    const char *hint = m->ndatabases ? "" : NOT_MOUNTED;
+    if (!tsm_addressee_parse(text, &a))
+        return tsm_err_set(err, TSM_EUSAGE, "X-Tsm-For is not CLUSTER:GROUP:EPOCH");
+    if (!own)
+        return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
+    if (!is_of_cluster(m, &a))
+        return tsm_err_set(err, TSM_ECONFLICT, "this node is not of cluster %016" PRIx64 "%s",
+                           a.cluster, hint);
+    bool recovered = tsm_group_same_data(own, a.group) &&
+                     tsm_group_epoch(own) > tsm_group_epoch(a.group);
+    if (a.group && a.group != own && !recovered)
+        return tsm_err_set(err, TSM_ECONFLICT,
+                           "this node is of group %016" PRIx64 ", not of %016" PRIx64 "%s", own,
+                           a.group, hint);
+    if (a.group || !m->map.keeper || check_current(&m->map, own, NULL) != TSM_OK)
+        return TSM_OK;
+    if (m->map.keeper != own)
+        return tsm_err_set(err, TSM_ECONFLICT, "this node is not of the first group");
+    if (a.epoch > m->map.epoch)
+        return tsm_err_set(err, TSM_ECONFLICT,
+                           "the first group was recovered or restored without this node");
+    return TSM_OK;
+}
+
+/* Who has routed a request has a map of its own. Other groups fetch that map; the first cannot. */
+static int check_points(const struct tsm_group_map *map, uint64_t own,
+                        const struct tsm_map_version *by, struct tsm_err *err)
+{
+    bool served = by->known && (!tsm_group_same_data(map->keeper, own) ||
+                                !tsm_map_is_before(map, by->epoch, by->version));
+    return served ? TSM_OK : check_current(map, own, err);
+}
+
+int tsm_node_accept(void *node, struct tsm_str addressee, const struct tsm_map_version *by,
+                    struct tsm_err *err)
+{
+    struct tsm_sharding *n = tsm_node_sharding(node);
+    const struct tsm_meta *m;
+    if (atomic_load(&n->stranger))
+        return tsm_err_set(err, addressee.n ? TSM_ECONFLICT : TSM_EBUSY, "%s", STRANGER);
+    bool points = by && n->service->learn;
+    if (!addressee.n && !points)
+        return TSM_OK;
+    struct tsm_raft_status st;
+    tsm_raft_status(n->raft, &st);
+    if (st.shut_out)
+        return tsm_raft_health(n->raft, err);
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    uint64_t own = st.cluster;
+    if (addressee.n)
+        rc = check_addressee(m, own, addressee, err);
+    if (rc == TSM_ECONFLICT)
+        say_rarely(n, "a request", err->msg);
+    if (rc == TSM_OK && points)
+        rc = check_points(&m->map, own, by, err);
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* ---- empty nodes ----------------------------------------------------------------------------- */
+
+static bool is_of_other_group(const struct tsm_sharding *n, struct tsm_str url)
+{
+    struct tsm_target *t;
+    struct tsm_target_answer a = {0};
+    struct tsm_err err = {0};
+    const struct tsm_client_options client = n->client;
+    const struct tsm_client_request r = {
+        .path = "/ping", .get = true, .anonymous = true, .timeout = 2 * TSM_SEC};
+    if (tsm_target_new(url, &client, NULL, &t, &err) != TSM_OK)
+        return false;
+    tsm_target_expect(t, &(struct tsm_group_map){0},
+                      &(struct tsm_group_entry){.id = tsm_node_group_id(n->node)});
+    bool other = tsm_target_ask(t, &r, &a, &err) != TSM_OK && a.status == 421;
+    tsm_target_answer_release(&a);
+    tsm_target_free(t);
+    return other;
+}
+
+int tsm_node_check_founder(struct tsm_sharding *n, const char *urls, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    bool asks = !m->map.version && !m->ndatabases && strchr(urls, ',') &&
+                !atomic_load(&n->has_asked);
+    tsm_meta_unref(m);
+    struct tsm_raft_group_member one;
+    asks = asks && (!n->grouped || tsm_raft_group(n->raft, &one, 1) == 1);
+    struct tsm_account *account = tsm_account_enter(NULL);
+    for (size_t len; asks && *urls; urls += len + (urls[len] == ',')) {
+        len = strcspn(urls, ",");
+        if (is_of_other_group(n, tsm_str(urls, len)) && !atomic_exchange(&n->stranger, true))
+            tsm_node_say(n->node, "all requests are refused: %s", STRANGER);
+    }
+    tsm_account_enter(account);
+    atomic_store(&n->has_asked, true);
+    return atomic_load(&n->stranger) ? tsm_err_set(err, TSM_ECONFLICT, "%s", STRANGER) : TSM_OK;
+}
+
+static int check_empty(const struct tsm_group_map *map, const struct tsm_map_edit *e,
+                       struct tsm_err *err)
+{
+    for (size_t i = 0; i < map->ngroups; i++)
+        if (tsm_group_same_data(map->groups[i].id, e->group))
+            return TSM_OK;
+    if (e->origin == TSM_MEMBER_META)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "%.*s has --role meta, but is not of the first group" NOT_MOUNTED,
+                           (int)e->url.n, e->url.p);
+    for (size_t i = 0; i < map->ngroups; i++)
+        if (tsm_group_has_url(&map->groups[i], e->url))
+            return tsm_err_set(err, TSM_EQUERY,
+                               "%.*s is empty, but has the address of a member of group "
+                               "%" PRIu64 NOT_MOUNTED,
+                               (int)e->url.n, e->url.p, map->groups[i].number);
+    return TSM_OK;
+}
+
+int tsm_node_check_newcomer(struct tsm_sharding *n, const struct tsm_map_edit *e,
+                            const struct tsm_map_version *known, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    if (known->version || e->origin == TSM_MEMBER_DATA)
+        return TSM_OK;
+    int rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = check_empty(&m->map, e, err);
+    if (rc != TSM_OK)
+        say_rarely(n, "a new group", err->msg);
+    tsm_meta_unref(m);
+    return rc;
+}

@@ -1,0 +1,200 @@
+/* proxy/mirror/peers.c: asks each peer once a second, and when one says so. */
+#include "proxy/mirror/peers.h"
+
+#include <jansson.h>
+#include <pthread.h>
+
+#include "base/account.h"
+#include "base/alloc.h"
+#include "base/job.h"
+#include "base/time.h"
+#include "net/api/api.h"
+#include "net/api/call.h"
+#include "net/http/request.h"
+#include "net/client/target.h"
+#include "base/banned.h"
+
+enum { PATIENCE_MS = 1000 };
+
+struct peer {
+    struct tsm_target *target;
+    json_t *status; /* what it said last, or NULL */
+};
+
+struct tsm_peers {
+    struct tsm_peers_options opt;
+    struct peer *list;
+    size_t n, cap;
+    struct tsm_job thread;
+    pthread_mutex_t looking; /* one thread at a time */
+    pthread_mutex_t mutex;   /* for what they said */
+};
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+static void look_at(struct tsm_peers *p, struct peer *peer)
+{
+    struct tsm_buf body = {0};
+    struct tsm_client_request r = {
+        .path = "/proxy/status", .get = true, .take = tsm_client_collect, .ctx = &body};
+    struct tsm_target_answer a = {0};
+    struct tsm_err err;
+    int rc = tsm_target_ask(peer->target, &r, &a, &err);
+    json_t *root = rc == TSM_OK && a.status == 200
+                       ? json_loadb((const char *)body.data, body.len, 0, NULL)
+                       : NULL;
+    if (json_is_array(json_object_get(root, "behind"))) {
+        pthread_mutex_lock(&p->mutex);
+        json_t *before = peer->status;
+        peer->status = root;
+        pthread_mutex_unlock(&p->mutex);
+        root = before;
+    }
+    json_decref(root);
+    tsm_buf_release(&body);
+    tsm_target_answer_release(&a);
+}
+
+void tsm_peers_look(struct tsm_peers *p)
+{
+    struct tsm_account *account = tsm_account_enter(NULL);
+    pthread_mutex_lock(&p->looking);
+    for (size_t i = 0; i < p->n; i++)
+        look_at(p, &p->list[i]);
+    pthread_mutex_unlock(&p->looking);
+    tsm_account_enter(account);
+}
+
+bool tsm_peers_have(struct tsm_peers *p, bool lagging, const char *server)
+{
+    bool found = false;
+    pthread_mutex_lock(&p->mutex);
+    for (size_t i = 0; i < p->n; i++) {
+        const json_t *names = json_object_get(p->list[i].status, lagging ? "lagging" : "behind");
+        for (size_t k = 0; k < json_array_size(names) && !found; k++) {
+            const char *name = json_string_value(json_array_get(names, k));
+            found = name && strcmp(name, server) == 0;
+        }
+    }
+    pthread_mutex_unlock(&p->mutex);
+    return found;
+}
+
+int tsm_peers_send(struct tsm_peers *p, const struct tsm_client_request *r, struct tsm_err *err)
+{
+    int first = TSM_OK;
+    for (size_t i = 0; i < p->n; i++) {
+        struct tsm_target_answer a = {0};
+        struct tsm_err cause;
+        int rc = tsm_target_ask(p->list[i].target, r, &a, &cause);
+        if (rc == TSM_OK && a.status / 100 != 2)
+            rc = tsm_err_set(&cause, TSM_EBUSY, "%s: %s", tsm_target_name(p->list[i].target),
+                             a.status == 404 ? "needs a release after 0.3.0"
+                                             : tsm_buf_cstr(&a.text));
+        if (rc != TSM_OK && first == TSM_OK)
+            first = tsm_err_set(err, TSM_EBUSY, "the peer %s", cause.msg);
+        tsm_target_answer_release(&a);
+    }
+    return first;
+}
+
+void tsm_peers_tell(struct tsm_peers *p)
+{
+    const struct tsm_client_request r = {.path = "/proxy/look"};
+    (void)tsm_peers_send(p, &r, NULL);
+}
+
+static void *run(void *peers)
+{
+    struct tsm_peers *p = peers;
+    while (tsm_job_wait(&p->thread, TSM_SEC))
+        tsm_peers_look(p);
+    return NULL;
+}
+
+/* ---- being asked ----------------------------------------------------------------------------- */
+
+static void get_status(struct tsm_request *r)
+{
+    const struct tsm_peers *p = r->ctx;
+    tsm_request_status(r, MHD_HTTP_OK);
+    tsm_buf_puts(&r->text, "{\"behind\":[");
+    p->opt.list(p->opt.ctx, false, &r->text);
+    tsm_buf_puts(&r->text, "],\"lagging\":[");
+    p->opt.list(p->opt.ctx, true, &r->text);
+    tsm_buf_puts(&r->text, "]}\n");
+}
+
+static void look_now(struct tsm_request *r)
+{
+    tsm_peers_look(r->ctx);
+    tsm_request_status(r, MHD_HTTP_NO_CONTENT);
+    tsm_request_done(r);
+}
+
+static void post_look(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, look_now);
+}
+
+static void refer_to_nodes(struct tsm_request *r)
+{
+    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s",
+                      "this is a tsm-proxy: give tsm-cluster the address of a node");
+}
+
+struct tsm_routes tsm_peers_routes(struct tsm_peers *p)
+{
+    static const struct tsm_route routes[] = {
+        {"GET", "/proxy/status", TSM_API_LOGIN, get_status},
+        {"POST", "/proxy/look", TSM_API_LOGIN | TSM_ROUTE_WAITS, post_look},
+        {"GET", "/cluster/", TSM_ROUTE_BELOW, refer_to_nodes},
+        {"POST", "/cluster/", TSM_ROUTE_BELOW, refer_to_nodes},
+    };
+    return (struct tsm_routes){.list = routes, .n = sizeof routes / sizeof *routes, .ctx = p};
+}
+
+/* ---- opening and closing --------------------------------------------------------------------- */
+
+int tsm_peers_open(const struct tsm_peers_options *opt, struct tsm_peers **out, struct tsm_err *err)
+{
+    struct tsm_peers *p = tsm_calloc(1, sizeof *p);
+    int rc = TSM_OK;
+    p->opt = *opt;
+    p->opt.client.timeout = p->opt.client.connect_timeout = PATIENCE_MS * TSM_MSEC;
+    pthread_mutex_init(&p->looking, NULL);
+    pthread_mutex_init(&p->mutex, NULL);
+    for (const char *at = opt->urls ? opt->urls : ""; *at && rc == TSM_OK; at += *at == ',') {
+        size_t n = strcspn(at, ",");
+        TSM_GROW(p->list, p->n + 1, p->cap);
+        p->list[p->n] = (struct peer){0};
+        if (n)
+            rc = tsm_target_new(tsm_str(at, n), &p->opt.client, opt->jwt_secret,
+                                &p->list[p->n].target, err);
+        p->n += n && rc == TSM_OK;
+        at += n;
+    }
+    if (rc == TSM_OK)
+        tsm_peers_look(p);
+    if (rc == TSM_OK && p->n)
+        rc = tsm_job_start(&p->thread, run, p, err);
+    *out = rc == TSM_OK ? p : NULL;
+    if (rc != TSM_OK)
+        tsm_peers_close(p);
+    return rc;
+}
+
+void tsm_peers_close(struct tsm_peers *p)
+{
+    if (!p)
+        return;
+    tsm_job_stop(&p->thread);
+    for (size_t i = 0; i < p->n; i++) {
+        tsm_target_free(p->list[i].target);
+        json_decref(p->list[i].status);
+    }
+    tsm_free(p->list);
+    pthread_mutex_destroy(&p->mutex);
+    pthread_mutex_destroy(&p->looking);
+    tsm_free(p);
+}
