@@ -341,6 +341,9 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         atomic_fetch_add(&n->counts.changes, 1);
         atomic_fetch_add(&n->counts.statements, entry.change.text.n != 0);
         entry.change.index = c->index;
+        if (entry.change.text.n || entry.change.used_fields.n)
+            atomic_store(&n->last_change, c->index);
+        entry.change.notes_drops = atomic_load(&n->level) >= TSM_LEVEL_DROPS;
         entry.change.old_rules = atomic_load(&n->level) < TSM_LEVEL_LIMITS;
         entry.change.stored = atomic_load(&n->stored);
         return apply_change_once(n, &entry, own, later, err);

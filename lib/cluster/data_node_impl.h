@@ -109,10 +109,11 @@ struct tsm_data_node {
     struct tsm_taps *taps;                 /* measurements that are moving */
     bool map_only;                         /* role meta: it takes no points */
     struct tsm_stores *stores;             /* or NULL */
-    atomic_ullong index;   /* of the last entry that the engine may have something of */
-    atomic_ullong level;   /* of the group (cluster/state/entry.h) */
-    atomic_llong clock;    /* the newest time that an entry has got */
-    atomic_bool caught_up; /* with its group, since the start */
+    atomic_ullong index;       /* of the last entry that the engine may have something of */
+    atomic_ullong last_change; /* of the last one with a statement, or with used fields */
+    atomic_ullong level;       /* of the group (cluster/state/entry.h) */
+    atomic_llong clock;        /* the newest time that an entry has got */
+    atomic_bool caught_up;     /* with its group, since the start */
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
     atomic_ullong reclaimed; /* nor before this one (cluster/reclaim.h) */

@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
+#include "net/api/freshness.h"
 #include "base/banned.h"
 
 enum {
@@ -114,6 +115,34 @@ int tsm_node_wait_for_all(void *node, struct tsm_err *err)
             return tsm_err_set(err, TSM_EUNKNOWN,
                                "stored, but %zu members have not applied it in time", behind);
     }
+}
+
+/* A member's report of this entry has every lease that it gave before. */
+void tsm_node_await_copies(struct tsm_data_node *n)
+{
+    enum { PATIENCE_MS = 2000, STEP_MS = 2 };
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    uint64_t index = atomic_load(&n->last_change);
+    int64_t began = tsm_monotonic(), lease = 0;
+    for (bool waits = true; waits;) {
+        size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
+        int64_t waited = tsm_monotonic() - began;
+        lease = tsm_raft_lease_left(n->raft);
+        waits = false;
+        for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
+            const struct tsm_raft_group_member *m = &members[i];
+            bool behind = !m->self && m->report.applied < index;
+            int64_t left = behind ? TSM_LEASE : (int64_t)m->report.lease_ms * TSM_MSEC;
+            lease = left > lease ? left : lease;
+            waits |= behind && m->heard_ms >= 0 && m->heard_ms < PATIENCE_MS &&
+                     m->report.behind_ms < PATIENCE_MS && waited < PATIENCE_MS * TSM_MSEC;
+        }
+        lease = lease < TSM_LEASE - waited ? lease : TSM_LEASE - waited;
+        if (waits)
+            tsm_sleep(STEP_MS * TSM_MSEC + waited / 4, NULL);
+    }
+    if (lease > 0)
+        tsm_sleep(lease, NULL);
 }
 
 /* ---- health ---------------------------------------------------------------------------------- */

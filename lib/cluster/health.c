@@ -44,7 +44,7 @@ static int check_writing(struct tsm_data_node *n, struct tsm_err *err)
     tsm_raft_status(n->raft, &st);
     if (n->grouped && !st.leader)
         return tsm_err_set(err, TSM_ENOLEADER, "the group has no leader");
-    int rc = n->service.learn ? tsm_node_check_current(&n->sharding, err) : TSM_OK;
+    int rc = n->service.in_cluster ? tsm_node_check_current(&n->sharding, err) : TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_node_check_majority_room(n, err);
     return rc == TSM_OK ? tsm_node_check_room(n, err) : rc;

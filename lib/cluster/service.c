@@ -22,11 +22,6 @@ enum { ENTRY_MOST = 7 << 20 };
 
 static const char TOO_MANY[] = "too many writes at once, try again";
 
-static int service_learn(void *node, struct tsm_err *err)
-{
-    return tsm_follower_catch_up(tsm_node_sharding(node)->follower, err);
-}
-
 /* ---- writes ---- */
 
 static struct tsm_entry_encoder *take_encoder(struct tsm_data_node *n)
@@ -488,7 +483,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .accept = tsm_node_accept,
         .enter = opt->identity ? tsm_node_enter : NULL,
         .index = opt->identity ? tsm_node_index : NULL,
-        .learn = opt->map ? service_learn : NULL,
+        .in_cluster = opt->map,
         .wait_for_all = opt->identity ? tsm_node_wait_for_all : NULL,
         .flush = service_flush,
         .health = tsm_node_health,

@@ -3,6 +3,7 @@
 
 #include "cluster/data_node_impl.h"
 #include "format/line_fit.h"
+#include "net/api/freshness.h"
 #include "base/banned.h"
 
 static int render(void *node, struct tsm_str bytes, struct tsm_buf *lines, struct tsm_err *err)
@@ -40,8 +41,7 @@ static bool catch_up(void *node)
     struct tsm_err err;
     if (n->service.enter && n->service.enter(n, TSM_STR(""), true, &err) != TSM_OK)
         return false;
-    if (n->service.learn_if_able)
-        n->service.learn_if_able(n);
+    tsm_freshness_await(n->service.freshness, tsm_monotonic() - TSM_LEASE);
     return true;
 }
 

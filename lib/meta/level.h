@@ -12,6 +12,7 @@ enum {
     TSM_LEVEL_EXTENSIONS = 4,  /* in continuous queries; rows and fields can be deleted */
     TSM_LEVEL_INVENTORY = 5,   /* files change only by edits of the inventory */
     TSM_LEVEL_USED_FIELDS = 5, /* the fields that deletes have used are recorded */
+    TSM_LEVEL_DROPS = 5,       /* a dropped name is free when its groups have confirmed the drop */
 };
 
 #endif

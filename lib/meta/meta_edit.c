@@ -5,6 +5,7 @@
 
 #include "meta/placements.h"
 #include "meta/meta_credentials.h"
+#include "meta/drops.h"
 #include "base/banned.h"
 
 /* ---- groups ---------------------------------------------------------------------------------- */
@@ -329,6 +330,10 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
         if (!refused && (!m->map.keeper || m->map.keeper == e->group))
             tsm_meta_map_changed(m, now, index);
         return refused;
+    }
+    if (e->kind == TSM_MAP_CONFIRM) { /* no copy needs it, so the version stays */
+        tsm_drops_confirm(&m->map, e);
+        return TSM_OK;
     }
     if (e->kind == TSM_MAP_KEEP)
         return tsm_succession_step(m, e, now, index, err);

@@ -89,8 +89,8 @@ static const struct field member_fields[] = {
 };
 
 struct group_message {
-    uint64_t number, id, heard, told, level, draining, copy_of;
-    struct tsm_texts members;
+    uint64_t number, id, heard, told, level, draining, copy_of, last_drop;
+    struct tsm_texts members, unconfirmed;
 };
 static const struct field group_fields[] = {
     {1, NUMBER, offsetof(struct group_message, number)},
@@ -101,6 +101,8 @@ static const struct field group_fields[] = {
     {20, NUMBER, offsetof(struct group_message, heard)},
     {21, NUMBER, offsetof(struct group_message, copy_of)},
     {35, NUMBER, offsetof(struct group_message, draining)},
+    {40, TEXTS, offsetof(struct group_message, unconfirmed)},
+    {41, NUMBER, offsetof(struct group_message, last_drop)},
 };
 
 static const struct field fence_fields[] = {
@@ -176,6 +178,8 @@ void tsm_group_map_encode(const struct tsm_group_map *map, struct tsm_buf *out)
                                       .heard = g->heard,
                                       .copy_of = g->copy_of,
                                       .level = g->level,
+                                      .unconfirmed = g->unconfirmed,
+                                      .last_drop = g->last_drop,
                                       .draining = g->draining};
         for (size_t k = 0; k < g->nmembers; k++)
             add_message(&a, &group.members, &g->members[k], member_fields, COUNT(member_fields));
@@ -213,6 +217,8 @@ bool tsm_group_map_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_
                                       .heard = group.heard,
                                       .copy_of = group.copy_of,
                                       .level = group.level,
+                                      .unconfirmed = group.unconfirmed,
+                                      .last_drop = group.last_drop,
                                       .draining = group.draining};
         for (size_t k = 0; k < group.members.n; k++) {
             TSM_META_ROOM(a, g->members, g->nmembers, g->capmembers);
@@ -330,7 +336,7 @@ int tsm_map_edit_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_ma
 {
     struct edit_message m = {0};
     if (!decode(bytes, a, &m, edit_fields, COUNT(edit_fields)) || m.kind < TSM_MAP_MEMBER ||
-        m.kind > TSM_MAP_DENSE)
+        m.kind > TSM_MAP_CONFIRM)
         return tsm_err_set(err, TSM_ECORRUPT, "a change of the map is malformed");
     *e = m.e;
     e->kind = (enum tsm_map_edit_kind)m.kind;

@@ -49,9 +49,11 @@ struct tsm_group_entry {
     size_t nmembers, capmembers;
     uint64_t
         level; /* of its entries (cluster/state/entry.h), as its leader has told; 0: not told */
-    uint64_t heard;    /* during a succession: enum tsm_heard */
-    uint64_t draining; /* 1: it is being emptied, and gets no measurements */
-    uint64_t copy_of;  /* the `heir_of` with which it has joined */
+    uint64_t heard;               /* during a succession: enum tsm_heard */
+    uint64_t draining;            /* 1: it is being emptied, and gets no measurements */
+    uint64_t copy_of;             /* the `heir_of` with which it has joined */
+    struct tsm_texts unconfirmed; /* meta/drops.h */
+    uint64_t last_drop;           /* index of the entry of the last of them */
 };
 
 /* A version of the map. Requests by an older map are refused. */
@@ -210,6 +212,7 @@ enum tsm_map_edit_kind {
     TSM_MAP_DRAIN,      /* `draining` of the group with the number `group` becomes `state` */
     TSM_MAP_CREDENTIAL, /* state 1: `hash` is enrolled for `holder`; 0: it is revoked */
     TSM_MAP_DENSE,      /* from level 4 on: `state` is asked for this group, as enum tsm_dense */
+    TSM_MAP_CONFIRM,    /* from level 5 on: the group with this id has its drops up to `after` */
 };
 
 struct tsm_map_edit {

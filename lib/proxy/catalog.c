@@ -24,14 +24,10 @@ enum {
 
 struct tsm_catalog {
     struct tsm_catalog_options opt;
-    struct tsm_job thread;
-    pthread_mutex_t asking; /* one request at a time */
-    atomic_ullong rounds;   /* that have begun */
-    int code;               /* of the last one */
-    struct tsm_err cause;
+    bool told; /* that no server answers */
     pthread_mutex_t mutex;
     const struct tsm_meta *meta; /* NULL: nobody has answered yet */
-    struct tsm_freshness users;
+    struct tsm_freshness copy;
     char why[256];
     int64_t save_at;      /* monotonic; 0: the file has all placements */
     struct tsm_buf saved; /* the content of the file; by who asks */
@@ -309,11 +305,11 @@ static int ask_server(void *asked, struct tsm_target *t, struct tsm_err *err)
                            : ask_group(t, a->c->meta, true, &a->m, &a->same, err);
 }
 
-/* With `asking`. */
-static int refresh(struct tsm_catalog *c, struct tsm_err *err)
+static int ask_round(void *catalog, bool insists, struct tsm_err *err)
 {
+    struct tsm_catalog *c = catalog;
     struct asked a = {.c = c};
-    tsm_freshness_ask(&c->users);
+    (void)insists;
     int rc = tsm_servers_ask(c->opt.servers, 0, ask_server, &a, err);
     bool news = rc == TSM_OK && !a.same;
     if (c->save_at && tsm_monotonic() > c->save_at)
@@ -333,43 +329,29 @@ static int refresh(struct tsm_catalog *c, struct tsm_err *err)
         memcpy(c->why, err->msg, sizeof c->why - 1);
     }
     pthread_mutex_unlock(&c->mutex);
-    tsm_freshness_hear(&c->users, rc == TSM_OK        ? TSM_REPLY_SAME
-                                  : rc == TSM_EACCESS ? TSM_REPLY_REFUSAL
-                                                      : TSM_REPLY_NOTHING);
+    tsm_freshness_hear(&c->copy, rc == TSM_OK        ? TSM_REPLY_SAME
+                                 : rc == TSM_EACCESS ? TSM_REPLY_REFUSAL
+                                                     : TSM_REPLY_NOTHING);
     return rc;
-}
-
-static int refresh_node(const struct tsm_service *node, struct tsm_err *err)
-{
-    int rc = node->learn(node->ctx, err);
-    return rc == TSM_OK && node->enter ? node->enter(node->ctx, TSM_STR(""), true, err) : rc;
 }
 
 int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err)
 {
-    struct tsm_account *account = tsm_account_enter(NULL); /* it outlives the request */
-    uint64_t before = atomic_load(&c->rounds);
-    pthread_mutex_lock(&c->asking);
-    /* Whoever waited for a round that began after his question has its result. */
-    if (atomic_load(&c->rounds) == before) {
-        atomic_fetch_add(&c->rounds, 1);
-        c->code = c->opt.node ? refresh_node(c->opt.node, &c->cause) : refresh(c, &c->cause);
-    }
-    int rc = c->code == TSM_OK ? TSM_OK : tsm_err_set(err, c->code, "%s", c->cause.msg);
-    pthread_mutex_unlock(&c->asking);
-    tsm_account_enter(account);
-    return rc;
+    const struct tsm_service *node = c->opt.node;
+    int rc = tsm_freshness_refresh(node ? node->freshness : &c->copy, err);
+    return rc == TSM_OK && node && node->enter ? node->enter(node->ctx, TSM_STR(""), true, err)
+                                               : rc;
 }
 
-const struct tsm_freshness *tsm_catalog_freshness(const struct tsm_catalog *c)
+struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c)
 {
-    return &c->users;
+    return &c->copy;
 }
 
 static void keep_credential(struct tsm_catalog *c)
 {
     const struct tsm_meta *m;
-    if (c->opt.plain || c->opt.node || atomic_load(&c->users.silent) ||
+    if (c->opt.plain || c->opt.node || atomic_load(&c->copy.silent) ||
         tsm_catalog_get(c, &m, NULL) != TSM_OK)
         return;
     tsm_target_keep_credential(c->opt.servers->lanes[0].target, m);
@@ -378,7 +360,7 @@ static void keep_credential(struct tsm_catalog *c)
 
 static void take_if_newer(struct tsm_catalog *c, struct tsm_meta *m)
 {
-    pthread_mutex_lock(&c->asking);
+    pthread_mutex_lock(&c->copy.round);
     if (m->map.epoch == c->meta->map.epoch && m->map.version > c->meta->map.version) {
         save(c, m);
         pthread_mutex_lock(&c->mutex);
@@ -388,7 +370,7 @@ static void take_if_newer(struct tsm_catalog *c, struct tsm_meta *m)
     } else {
         tsm_meta_release(m);
     }
-    pthread_mutex_unlock(&c->asking);
+    pthread_mutex_unlock(&c->copy.round);
 }
 
 /* The map may have changed while this proxy did not run. Only ids tell that a copy is of this
@@ -397,7 +379,7 @@ static void ask_other_groups(struct tsm_catalog *c)
 {
     const struct tsm_meta *known;
     struct tsm_client_options client = c->opt.client;
-    client.stop = &c->thread.stop;
+    client.stop = &c->copy.poller.stop;
     client.timeout = client.connect_timeout = OTHERS_SECONDS * TSM_SEC;
     if (tsm_catalog_get(c, &known, NULL) != TSM_OK)
         return;
@@ -416,24 +398,19 @@ static void ask_other_groups(struct tsm_catalog *c)
     tsm_meta_unref(known);
 }
 
-static void *run(void *catalog)
+static int64_t tend(void *catalog, int rc, struct tsm_err *err)
 {
     struct tsm_catalog *c = catalog;
-    bool told = false, slow;
-    do {
-        struct tsm_err err;
-        int rc = tsm_catalog_refresh(c, &err);
-        if (rc != TSM_OK && !told)
-            c->opt.log(c->opt.log_ctx, err.msg);
-        told = rc != TSM_OK;
-        if (rc != TSM_OK)
-            ask_other_groups(c);
-        keep_credential(c);
-        pthread_mutex_lock(&c->mutex);
-        slow = c->opt.plain && c->meta;
-        pthread_mutex_unlock(&c->mutex);
-    } while (tsm_job_wait(&c->thread, (slow ? PLAIN_SECONDS : GROUP_SECONDS) * TSM_SEC));
-    return NULL;
+    if (rc != TSM_OK && !c->told)
+        c->opt.log(c->opt.log_ctx, err->msg);
+    c->told = rc != TSM_OK;
+    if (rc != TSM_OK)
+        ask_other_groups(c);
+    keep_credential(c);
+    pthread_mutex_lock(&c->mutex);
+    bool slow = c->opt.plain && c->meta;
+    pthread_mutex_unlock(&c->mutex);
+    return (slow ? PLAIN_SECONDS : GROUP_SECONDS) * TSM_SEC;
 }
 
 int tsm_catalog_open(const struct tsm_catalog_options *opt, struct tsm_catalog **out,
@@ -443,7 +420,7 @@ int tsm_catalog_open(const struct tsm_catalog_options *opt, struct tsm_catalog *
     c->opt = *opt;
     c->opt.path = tsm_strdup(opt->path);
     memcpy(c->why, "no server has answered yet", 27);
-    pthread_mutex_init(&c->asking, NULL);
+    tsm_freshness_init(&c->copy, (struct tsm_freshness_owner){c, ask_round, tend});
     pthread_mutex_init(&c->mutex, NULL);
     *out = c;
     if (opt->node)
@@ -451,7 +428,7 @@ int tsm_catalog_open(const struct tsm_catalog_options *opt, struct tsm_catalog *
     load(c);
     if (!c->meta)
         (void)tsm_catalog_refresh(c, NULL);
-    int rc = tsm_job_start(&c->thread, run, c, err);
+    int rc = tsm_freshness_start(&c->copy, err);
     *out = rc == TSM_OK ? c : NULL;
     if (rc != TSM_OK)
         tsm_catalog_close(c);
@@ -462,13 +439,12 @@ void tsm_catalog_close(struct tsm_catalog *c)
 {
     if (!c)
         return;
-    tsm_job_stop(&c->thread);
+    tsm_freshness_release(&c->copy);
     if (c->save_at)
         save(c, c->meta);
     tsm_meta_unref(c->meta);
     tsm_buf_release(&c->saved);
     tsm_free((char *)c->opt.path);
     pthread_mutex_destroy(&c->mutex);
-    pthread_mutex_destroy(&c->asking);
     tsm_free(c);
 }

@@ -37,7 +37,7 @@ int tsm_catalog_get(struct tsm_catalog *c, const struct tsm_meta **m, struct tsm
 /* Asks now, with all that was acknowledged before. After a failure everything is as before. */
 int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err);
 
-const struct tsm_freshness *tsm_catalog_freshness(const struct tsm_catalog *c);
+struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c);
 
 /* Asks one server what it has. */
 int tsm_catalog_ask(struct tsm_target *t, bool plain, struct tsm_meta *m, struct tsm_err *err);

@@ -344,7 +344,10 @@ static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end 
 {
     tsm_target_end_id(q->opt.target, &batch->first->id);
     struct tsm_delivered result = {
-        .code = end == TSM_DELIVERY_MISSING ? TSM_ENOTFOUND : TSM_OK,
+        /* In a cluster the name may exist again: the metadata group is asked for the next try. */
+        .code = end != TSM_DELIVERY_MISSING ? TSM_OK
+                : q->opt.steer              ? TSM_EBUSY
+                                            : TSM_ENOTFOUND,
         .rejected = end == TSM_DELIVERY_PARTIAL ? d->rejected : 0,
         .message = end == TSM_DELIVERY_DONE ? TSM_STR("") : tsm_buf_view(&d->answer.text),
         .answer = tsm_buf_view(&d->body),

@@ -193,7 +193,12 @@ struct tsm_raft_group_member {
 void tsm_raft_set_undone(struct tsm_raft_node *n, int64_t undone, int64_t failing);
 /* For the report, too: the disk has reached its reserve. */
 void tsm_raft_set_full(struct tsm_raft_node *n, bool full);
-/* And so many of the machine's files are damaged. */
+/* A client may use what it reads next for so many nanoseconds. Reports tell what is left of that. */
+void tsm_raft_note_lease(struct tsm_raft_node *n, int64_t duration);
+int64_t tsm_raft_lease_left(struct tsm_raft_node *n);
+/* By the applier: the other members hear at once when its present entry is applied. */
+void tsm_raft_report_applied(struct tsm_raft_node *n);
+/* So many of the machine's files are damaged. */
 void tsm_raft_set_damaged(struct tsm_raft_node *n, uint64_t files);
 /* Before so many bytes are fetched from other members. TSM_ENOSPC: they would use the reserve. */
 int tsm_raft_check_room(struct tsm_raft_node *n, uint64_t bytes, struct tsm_err *err);

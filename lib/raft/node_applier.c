@@ -158,6 +158,11 @@ void tsm_raft_limit_log(struct tsm_raft_node *n, size_t checkpoint_bytes, size_t
 static void note_applied(struct tsm_raft_node *n)
 {
     n->applied = n->given;
+    if (n->reports_applied) {
+        n->reports_applied = false;
+        n->report_due = true;
+        pthread_cond_broadcast(&n->watch);
+    }
     if (n->watchers)
         pthread_cond_broadcast(&n->changed);
 }

@@ -121,8 +121,27 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
         r.undone_ms = (uint64_t)((now - n->undone_since) / TSM_MSEC) + 1;
     if (n->failing_since)
         r.failing_ms = (uint64_t)((now - n->failing_since) / TSM_MSEC) + 1;
+    r.lease_ms = (uint64_t)((tsm_raft_lease_left(n) + TSM_MSEC - 1) / TSM_MSEC);
     measure_lag(n, now, &r);
     return r;
+}
+
+void tsm_raft_note_lease(struct tsm_raft_node *n, int64_t duration)
+{
+    pthread_mutex_lock(&n->mutex); /* so that it never goes back */
+    atomic_store(&n->leased_until, tsm_monotonic() + duration);
+    pthread_mutex_unlock(&n->mutex);
+}
+
+int64_t tsm_raft_lease_left(struct tsm_raft_node *n)
+{
+    int64_t left = atomic_load(&n->leased_until) - tsm_monotonic();
+    return left > 0 ? left : 0;
+}
+
+void tsm_raft_report_applied(struct tsm_raft_node *n)
+{
+    n->reports_applied = true;
 }
 
 void tsm_raft_set_damaged(struct tsm_raft_node *n, uint64_t files)
@@ -224,13 +243,14 @@ void *tsm_raft_watch_main(void *arg)
         if (hangs)
             give_up(n, &refused, &unknown);
         send_reports(n);
+        n->report_due = false;
         pthread_mutex_unlock(&n->mutex);
         if (first)
             tsm_raft_say(n, "%s: writes are refused until it works again", HANGS);
         tsm_raft_queue_fail(&refused, TSM_EBUSY, HANGS);
         tsm_raft_queue_fail(&unknown, TSM_EUNKNOWN, HANGS);
         pthread_mutex_lock(&n->mutex);
-        if (!n->closing)
+        if (!n->closing && !n->report_due)
             tsm_cond_wait_for(&n->watch, &n->mutex, REPORT_MS * TSM_MSEC);
     }
     pthread_mutex_unlock(&n->mutex);

@@ -137,6 +137,8 @@ struct tsm_raft_node {
     _Atomic uint64_t free_bytes;
     atomic_bool disk_full;
     atomic_ullong damaged;
+    atomic_llong leased_until;        /* monotonic */
+    bool reports_applied, report_due; /* of the applier; under the mutex */
     struct {
         uint64_t lacks;  /* the room that an entry has needed and not found; 0: it is there */
         bool paused;     /* that entry was refused */

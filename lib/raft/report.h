@@ -23,6 +23,7 @@ struct tsm_raft_report {
     uint64_t failing_ms; /* since its disk does not let it apply entries; 0: it does */
     uint64_t full;       /* 1: it refuses points, as its disk has reached the reserve */
     uint64_t damaged;    /* files that are not as its inventory says */
+    uint64_t lease_ms;   /* for which others may still use what they have read from it */
     char version[32];    /* of its program */
 };
 

@@ -144,7 +144,6 @@ class Cluster:
         self.copies = False  # whether a group may hold points that it does not own
         self.written = Counter()  # of (key, value)
         self.subscribers = []
-        self.dropped = set()  # names of databases
         self.tls, self.options = None, ["--auth", "--threads", "2"]
         self.secure()
         machine.env |= self.login()
@@ -237,7 +236,6 @@ class Cluster:
     def query(self, text, db="", at=None, strong=True):
         at = at or self.some_server()
         self.machine.note(f"{at.dir} {db}> {text}")
-        self.dropped.update(re.findall('DROP DATABASE "(.*)"', text))
         return at.query(text, db, strong=strong)
 
     def try_write(self, db, rp, lines, at=None, **more):
@@ -249,10 +247,6 @@ class Cluster:
 
     def write(self, db, rp, lines, **more):
         response = self.try_write(db, rp, lines, **more)
-        if db in self.dropped and re.search(b"database (not found|was dropped)", response.body):
-            # For a moment a server takes the name for that of the dropped database.
-            wait_for("a write", lambda: self.try_write(db, rp, lines, **more).status == 204)
-            return
         expect(response.status == 204, "a write fails", response.body)
 
 

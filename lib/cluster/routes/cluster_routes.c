@@ -14,6 +14,7 @@
 #include "cluster/stores.h"
 #include "cluster/routes/portion_routes.h"
 #include "net/api/call.h"
+#include "net/api/freshness.h"
 #include "result/cell_text.h"
 #include "store/compact/compaction_report.h"
 #include "base/banned.h"
@@ -157,6 +158,8 @@ static void give_meta(struct tsm_request *r)
 {
     struct tsm_call *call = tsm_call(r);
     if (tsm_call_need_admin(r) && tsm_call_enter(r) && may_give_meta(r)) {
+        if (tsm_parameter(&r->url, TSM_STR("known")).n)
+            tsm_raft_note_lease(tsm_node_sharding(r->ctx)->raft, TSM_LEASE);
         tsm_meta_unref(call->meta);
         call->meta = NULL;
         if (tsm_call_need_meta(r)) {

@@ -3,6 +3,7 @@
 #include "cluster/sharding/sharding.h"
 #include "meta/meta_growth.h"
 #include "net/api/call.h"
+#include "net/api/freshness.h"
 #include "base/banned.h"
 
 static void answer(struct tsm_request *r, int rc, const struct tsm_err *err)
@@ -30,6 +31,7 @@ void tsm_cluster_put_map(struct tsm_request *r, const struct tsm_meta *m)
 static int give_map(struct tsm_request *r, struct tsm_sharding *n, struct tsm_err *err)
 {
     const struct tsm_meta *m;
+    tsm_raft_note_lease(n->raft, TSM_LEASE);
     int rc = tsm_node_read_meta(n->node, &m, err);
     if (rc != TSM_OK)
         return rc;
@@ -131,7 +133,8 @@ static void edit_map(struct tsm_request *r)
     struct tsm_err err = {0};
     struct tsm_raft_status st;
     int rc = tsm_map_edit_decode(tsm_buf_view(&r->body), &r->arena, &e, &err);
-    if (rc == TSM_OK && (e.kind == TSM_MAP_FOLLOW || e.kind == TSM_MAP_KEEP))
+    if (rc == TSM_OK &&
+        (e.kind == TSM_MAP_FOLLOW || e.kind == TSM_MAP_KEEP || e.kind == TSM_MAP_CONFIRM))
         rc = tsm_err_set(&err, TSM_EQUERY, "a group follows by itself");
     if (rc == TSM_OK && e.kind == TSM_MAP_CREDENTIAL)
         rc = tsm_err_set(&err, TSM_EQUERY, "credentials have their own routes");
@@ -194,9 +197,7 @@ static void change(struct tsm_request *r)
         if (rc == TSM_OK)
             rc = find_database(n, c.database, &err);
         if (rc == TSM_OK)
-            rc = tsm_node_propose_change(n->node, &c, &err);
-        if (rc == TSM_OK)
-            tsm_node_announce(n, &c);
+            rc = tsm_node_change_here(n, &c, &err);
         if (rc == TSM_OK)
             rc = tsm_call_check_map(r, false, &err);
         if (rc == TSM_OK)

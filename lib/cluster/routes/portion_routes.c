@@ -30,7 +30,7 @@ static void finish(struct tsm_request *r, int rc, const struct tsm_err *err)
 
 static unsigned pool_of(struct tsm_request *r)
 {
-    return tsm_call(r)->api->service->learn ? TSM_POOL_MOVES : TSM_POOL_LOCAL;
+    return tsm_call(r)->api->service->in_cluster ? TSM_POOL_MOVES : TSM_POOL_LOCAL;
 }
 
 static int malformed(struct tsm_err *err)

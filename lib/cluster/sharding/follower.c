@@ -34,17 +34,17 @@ enum {
 
 struct tsm_follower {
     struct tsm_sharding *sharding;
-    struct tsm_target *first; /* its members */
-    char *url;                /* of this node */
-    char *map;                /* members of the first group */
-    struct tsm_job thread;
+    struct tsm_target *first;       /* its members */
+    char *url;                      /* of this node */
+    char *map;                      /* members of the first group */
     atomic_bool known, first_group; /* whether the first group has told that it is this one */
     atomic_bool probed;             /* by tsm_node_find_first() */
-    struct tsm_freshness users;
+    struct tsm_freshness copy;
     atomic_bool refused;
-    pthread_mutex_t asking; /* one after the other */
-    uint64_t moving;        /* the oldest move that holds points: struct tsm_placement.move */
-    int64_t moves_since;    /* monotonic */
+    int64_t answered, claim_at; /* monotonic */
+    bool told;                  /* that it does not answer */
+    uint64_t moving;            /* the oldest move that holds points: struct tsm_placement.move */
+    int64_t moves_since;        /* monotonic */
 };
 
 static uint64_t own_id(const struct tsm_sharding *n)
@@ -211,19 +211,18 @@ static int probe(struct tsm_follower *f, struct tsm_err *err)
         return tsm_err_set(err, TSM_EBUSY, "this node has not joined its group yet");
     if (atomic_load(&f->probed))
         return TSM_OK;
-    tsm_freshness_ask(&f->users);
     int rc = tsm_node_find_first(f->sharding, tsm_node_group_id(f->sharding->node), f->first,
                                  &first, err);
     if (first)
         rc = tsm_node_check_founder(f->sharding, f->map, err);
     if (first && rc == TSM_OK) {
         atomic_store(&f->first_group, true);
-        atomic_store(&f->users.original, true);
+        atomic_store(&f->copy.original, true);
     }
     if (rc == TSM_OK)
         atomic_store(&f->probed, true);
     else
-        tsm_freshness_hear(&f->users, TSM_REPLY_NOTHING);
+        tsm_freshness_hear(&f->copy, TSM_REPLY_NOTHING);
     return rc;
 }
 
@@ -231,15 +230,13 @@ static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
 {
     struct tsm_buf answer = {0}, own = {0};
     enum tsm_reply heard = TSM_REPLY_NOTHING;
-    pthread_mutex_lock(&f->asking);
-    tsm_freshness_ask(&f->users);
     int rc = ask(f, TSM_STR(""), &answer, &heard, err);
     if (rc == TSM_EMOVED && (rc = tsm_successor_tell(f->sharding, &own, err)) == TSM_OK)
         rc = ask(f, tsm_buf_view(&own), &answer, &heard, err);
     tsm_buf_release(&own);
     if (rc == TSM_OK)
         heard = has_same_users(f->sharding, &answer) ? TSM_REPLY_SAME : TSM_REPLY_NEWS;
-    tsm_freshness_hear(&f->users, heard);
+    tsm_freshness_hear(&f->copy, heard);
     if (rc == TSM_OK || rc == TSM_EQUERY)
         atomic_store(&f->refused, rc == TSM_EQUERY);
     if (rc == TSM_EQUERY || rc == TSM_EMOVED)
@@ -247,22 +244,33 @@ static int look(struct tsm_follower *f, bool propose, struct tsm_err *err)
     /* The first group answers its own members with one byte. */
     if (rc == TSM_OK) {
         atomic_store(&f->first_group, answer.len == 1);
-        atomic_store(&f->users.original, answer.len == 1);
+        atomic_store(&f->copy.original, answer.len == 1);
         atomic_store(&f->known, true);
     }
-    if (rc == TSM_OK && answer.len > 1 && propose)
-        rc = take_over(f, &answer, err);
-    if (rc == TSM_OK && propose)
-        tsm_freshness_hear(&f->users, TSM_REPLY_SAME);
-    pthread_mutex_unlock(&f->asking);
+    if (rc == TSM_OK && answer.len > 1)
+        rc = propose ? take_over(f, &answer, err)
+                     : tsm_err_set(err, TSM_ENOLEADER, "the group has no leader");
+    if (rc == TSM_OK)
+        tsm_freshness_hear(&f->copy, TSM_REPLY_SAME);
     tsm_buf_release(&answer);
     return rc;
 }
 
+/* Without a leader a proposal would hold up the next rounds, which confirm the users. */
+static int ask_round(void *follower, bool insists, struct tsm_err *err)
+{
+    struct tsm_follower *f = follower;
+    struct tsm_raft_status st;
+    int rc = probe(f, err);
+    if (rc != TSM_OK || (insists && !tsm_follower_is_elsewhere(f)))
+        return rc;
+    tsm_raft_status(f->sharding->raft, &st);
+    return look(f, insists || st.leader, err);
+}
+
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err)
 {
-    int rc = f ? probe(f, err) : TSM_OK;
-    return rc == TSM_OK && tsm_follower_is_elsewhere(f) ? look(f, true, err) : rc;
+    return f ? tsm_freshness_refresh(&f->copy, err) : TSM_OK;
 }
 
 static int forward(struct tsm_follower *f, const struct tsm_change *c, struct tsm_err *err)
@@ -283,10 +291,7 @@ int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err)
         if (rc != TSM_OK || tsm_follower_is_elsewhere(n->follower))
             return rc == TSM_OK ? forward(n->follower, c, err) : rc;
     }
-    int rc = tsm_node_propose_change(n->node, c, err);
-    if (rc == TSM_OK)
-        tsm_node_announce(n, c);
-    return rc;
+    return tsm_node_change_here(n, c, err);
 }
 
 static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *err)
@@ -445,8 +450,8 @@ static void check_contact(struct tsm_follower *f)
     tsm_raft_status(n->raft, &st);
     if (!n->grouped || need_admin(n, NULL) != TSM_OK ||
         (st.leader &&
-         n->service->enter(n->node, TSM_STR(""), atomic_load(&f->users.cut_off), NULL) == TSM_OK)) {
-        atomic_store(&f->users.cut_off, false);
+         n->service->enter(n->node, TSM_STR(""), atomic_load(&f->copy.cut_off), NULL) == TSM_OK)) {
+        atomic_store(&f->copy.cut_off, false);
         return;
     }
     struct tsm_buf meta = {0};
@@ -458,42 +463,37 @@ static void check_contact(struct tsm_follower *f)
                                          .take = tsm_client_collect,
                                          .ctx = &meta};
     if (tsm_target_ask(f->first, &r, &a, &err) == TSM_OK)
-        atomic_store(&f->users.cut_off, a.status != 200 || !has_same_users(n, &meta));
+        atomic_store(&f->copy.cut_off, a.status != 200 || !has_same_users(n, &meta));
     tsm_target_answer_release(&a);
     tsm_buf_release(&meta);
 }
 
-static void *run(void *arg)
+static int64_t tend(void *follower, int rc, struct tsm_err *err)
 {
-    struct tsm_follower *f = arg;
-    int64_t answered = tsm_monotonic(), next = 0;
-    bool told = false;
-    do {
-        struct tsm_err err = {0};
-        int rc = probe(f, &err);
-        if (rc == TSM_OK)
-            rc = look(f, tsm_node_leads(f->sharding->node), &err);
-        if (atomic_load(&f->first_group))
-            check_contact(f);
-        if (!atomic_load(&f->users.silent))
-            tsm_node_keep_credential(f->sharding, tsm_follower_is_elsewhere(f) ? f->first : NULL);
-        if (rc == TSM_OK && atomic_load(&f->first_group))
-            rc = tsm_node_check_current(f->sharding, &err);
-        if (rc != TSM_OK) /* after a succession the first group waits for the claims */
-            next = 0;
-        if (rc == TSM_OK) {
-            claim(f, &next);
-            if (atomic_load(&f->first_group))
-                end_moves(f);
-            answered = tsm_monotonic();
-            told = false;
-        } else if (!told && tsm_monotonic() - answered > PATIENCE) { /* others are starting, too */
-            tsm_node_say(f->sharding->node, "%s; asking again", err.msg);
-            told = true;
-        }
-    } while (
-        tsm_job_wait(&f->thread, (atomic_load(&f->known) || told ? LOOK_MS : SOON_MS) * TSM_MSEC));
-    return NULL;
+    struct tsm_follower *f = follower;
+    struct tsm_sharding *n = f->sharding;
+    bool first = atomic_load(&f->first_group);
+    if (first)
+        check_contact(f);
+    if (!atomic_load(&f->copy.silent))
+        tsm_node_keep_credential(n, first ? NULL : f->first);
+    if (rc == TSM_OK && first)
+        rc = tsm_node_check_current(n, err);
+    if (rc != TSM_OK) /* after a succession the first group waits for the claims */
+        f->claim_at = 0;
+    if (rc == TSM_OK) {
+        claim(f, &f->claim_at);
+        if (first)
+            end_moves(f);
+        if (first && tsm_node_leads(n->node))
+            tsm_node_confirm_drops(n, false);
+        f->answered = tsm_monotonic();
+        f->told = false;
+    } else if (!f->told && tsm_monotonic() - f->answered > PATIENCE) { /* others start, too */
+        tsm_node_say(n->node, "%s; asking again", err->msg);
+        f->told = true;
+    }
+    return (atomic_load(&f->known) || f->told ? LOOK_MS : SOON_MS) * TSM_MSEC;
 }
 
 int tsm_follower_open(struct tsm_sharding *n, const char *map, const char *url,
@@ -505,8 +505,9 @@ int tsm_follower_open(struct tsm_sharding *n, const char *map, const char *url,
     f->sharding = n;
     f->url = tsm_strdup(url);
     f->map = tsm_strdup(map);
-    pthread_mutex_init(&f->asking, NULL);
-    client.stop = &f->thread.stop;
+    f->answered = tsm_monotonic();
+    tsm_freshness_init(&f->copy, (struct tsm_freshness_owner){f, ask_round, tend});
+    client.stop = &f->copy.poller.stop;
     client.timeout = client.connect_timeout = TIMEOUT_SECONDS * TSM_SEC;
     int rc = tsm_target_new(tsm_str_of(map), &client, NULL, &f->first, err);
     *out = f;
@@ -515,19 +516,19 @@ int tsm_follower_open(struct tsm_sharding *n, const char *map, const char *url,
     if (rc != TSM_OK)
         return rc;
     /* Users from before the group came to the cluster have no rights in it. */
-    atomic_store(&f->users.unusable, !m->map.version);
+    atomic_store(&f->copy.unusable, !m->map.version);
     tsm_meta_unref(m);
-    n->service->freshness = &f->users;
-    return tsm_job_start(&f->thread, run, f, err);
+    rc = tsm_freshness_start(&f->copy, err);
+    n->service->freshness = rc == TSM_OK ? &f->copy : NULL;
+    return rc;
 }
 
 void tsm_follower_close(struct tsm_follower *f)
 {
     if (!f)
         return;
-    tsm_job_stop(&f->thread);
+    tsm_freshness_release(&f->copy);
     tsm_target_free(f->first);
-    pthread_mutex_destroy(&f->asking);
     tsm_free(f->url);
     tsm_free(f->map);
     tsm_free(f);

@@ -37,7 +37,7 @@ int tsm_node_check_current(struct tsm_sharding *n, struct tsm_err *err)
     int rc = tsm_engine_meta(n->engine, &m, err);
     if (rc != TSM_OK)
         return rc;
-    rc = n->service->learn ? check_current(&m->map, tsm_node_group_id(n->node), err) : TSM_OK;
+    rc = n->service->in_cluster ? check_current(&m->map, tsm_node_group_id(n->node), err) : TSM_OK;
     tsm_meta_unref(m);
     return rc;
 }
@@ -95,7 +95,7 @@ int tsm_node_accept(void *node, struct tsm_str addressee, const struct tsm_map_v
     const struct tsm_meta *m;
     if (atomic_load(&n->stranger))
         return tsm_err_set(err, addressee.n ? TSM_ECONFLICT : TSM_EBUSY, "%s", STRANGER);
-    bool points = by && n->service->learn;
+    bool points = by && n->service->in_cluster;
     if (!addressee.n && !points)
         return TSM_OK;
     struct tsm_raft_status st;

@@ -12,7 +12,6 @@
 #include "proxy/groups.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"
-#include "proxy/watch.h"
 #include "base/banned.h"
 
 struct tsm_node_routing {
@@ -205,47 +204,19 @@ static int backend_change(void *node, const struct tsm_change *c, struct tsm_err
     return tsm_proxy_groups_change(groups_of(n), c, err);
 }
 
-static void learn_if_able(void *node)
-{
-    struct tsm_sharding *n = tsm_node_sharding(node);
-    const struct tsm_meta *m;
-    struct tsm_err err;
-    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
-        return;
-    const struct tsm_group_entry *first = tsm_group_by_id(&m->map, m->map.keeper);
-    if (!tsm_watch_group(n->watch, first ? first->number : 0).stalls)
-        (void)tsm_follower_catch_up(n->follower, &err); /* or the copy answers */
-    tsm_meta_unref(m);
-}
-
-/* Groups are asked for their newest points anyway. But a policy may be new. */
+/* Groups are asked for their newest points anyway. */
 static int backend_catch_up(void *node, const struct tsm_statement *st, struct tsm_str database,
                             struct tsm_err *err)
 {
     struct tsm_sharding *n = tsm_node_sharding(node);
-    if (tsm_follower_is_elsewhere(n->follower)) {
-        learn_if_able(n->node);
-        return TSM_OK;
-    }
-    return n->backend->catch_up(n->node, st, database, err);
-}
-
-/* Whether the node is so new that it has neither a map nor any data. */
-static bool knows_nothing(const struct tsm_sharding *n)
-{
-    const struct tsm_meta *m;
-    bool nothing = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK && !m->map.version &&
-                   !m->ndatabases;
-    tsm_meta_unref(m);
-    return nothing;
+    return tsm_follower_is_elsewhere(n->follower) ? TSM_OK
+                                                  : n->backend->catch_up(node, st, database, err);
 }
 
 static struct tsm_query_scope *begin_query(void *node, struct tsm_str database,
                                            struct tsm_query_control *control)
 {
     struct tsm_sharding *n = tsm_node_sharding(node);
-    if (database.n && knows_nothing(n))
-        learn_if_able(n->node);
     struct tsm_query_scope *scope = routes(n)
                                         ? tsm_proxy_groups_query(groups_of(n), database, control)
                                         : NULL;
@@ -289,7 +260,6 @@ int tsm_node_routing_open(struct tsm_sharding *n, const char *url, struct tsm_er
     n->service->await_room = service_await_room;
     n->service->begin_query = begin_query;
     n->service->end_query = end_query;
-    n->service->learn_if_able = learn_if_able;
     return tsm_proxy_open(&o, &r->proxy, err);
 }
 

@@ -95,9 +95,10 @@ int tsm_node_choose_owners(struct tsm_sharding *n, struct tsm_map_edit *e, struc
 
 /* ---- announce.c ---- */
 
-/* After the first group has applied the change. Waits for at most two seconds: a node that does not
- * answer learns of the drop when it asks for the map. */
-void tsm_node_announce(struct tsm_sharding *n, const struct tsm_change *c);
+/* Carries out a change in this group. TSM_EBUSY also if it creates a name that is not free yet. */
+int tsm_node_change_here(struct tsm_sharding *n, const struct tsm_change *c, struct tsm_err *err);
+/* Gives the map to the groups that have a drop to confirm, or to all, for about two seconds. */
+void tsm_node_confirm_drops(struct tsm_sharding *n, bool all);
 
 /* ---- follower.c ---- */
 

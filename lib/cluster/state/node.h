@@ -61,6 +61,9 @@ bool tsm_node_leads(struct tsm_data_node *n);
 uint64_t tsm_node_group_id(struct tsm_data_node *n); /* 0: it has not joined yet */
 /* The catalog with all that its group has acknowledged; tsm_meta_unref(). */
 int tsm_node_read_meta(struct tsm_data_node *n, const struct tsm_meta **m, struct tsm_err *err);
+/* After a change of the catalog: waits until the members that follow have applied it, and the leases
+ * on the old catalog have ended (net/api/freshness.h). */
+void tsm_node_await_copies(struct tsm_data_node *n);
 /* The leader proposes the highest level that all members know (cluster/state/entry.h). */
 void tsm_node_raise_level(struct tsm_data_node *n);
 /* Waits until readers see nothing of what entries up to this one remove. TSM_EBUSY: not in time. */

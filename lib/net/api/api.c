@@ -68,6 +68,7 @@ static void set_pools(struct tsm_workers_options pools[TSM_POOLS],
                                                          QUEUE, 0};
     pools[TSM_POOL_ROUTING] = pools[TSM_POOL_QUERIES];
     pools[TSM_POOL_LOCAL_ROUTING] = pools[TSM_POOL_LOCAL];
+    pools[TSM_POOL_CATALOG] = (struct tsm_workers_options){2 * cpus, 2 * cpus, 2 * cpus, QUEUE, 0};
     pools[TSM_POOL_MOVES] = pools[TSM_POOL_LOCAL];
     pools[TSM_POOL_WRITES] = (struct tsm_workers_options){cpus, cpus, cpus, QUEUE, 0};
     pools[TSM_POOL_ROUTED_WRITES] = pools[TSM_POOL_WRITES];
@@ -109,10 +110,13 @@ int tsm_api_start(const struct tsm_http_options *http, const struct tsm_api_opti
         .ctx = api,
         .routes = &api->routes,
         .pools = api->pools,
-        .npools = service->learn ? TSM_POOLS : TSM_POOL_ROUTING,
+        .npools = service->in_cluster  ? TSM_POOLS
+                  : service->freshness ? TSM_POOL_ROUTING
+                                       : TSM_POOL_CATALOG,
         .memory = service->requests,
         .begin = tsm_call_begin,
         .log_in = tsm_api_log_in,
+        .defer = tsm_api_defer,
         .error = tsm_call_error,
         .end = tsm_call_end,
         .check = tsm_call_check,

@@ -292,12 +292,13 @@ static bool refresh_users(struct tsm_request *r, bool *slow)
         *slow = !tsm_freshness_holds(s->freshness);
         return !*slow;
     }
-    if (tsm_freshness_wait(s->freshness))
+    if (!tsm_freshness_holds(s->freshness))
+        tsm_freshness_await(s->freshness, tsm_monotonic() - TSM_LEASE);
+    if (tsm_freshness_holds(s->freshness))
         return true;
     struct tsm_err err = {0};
-    int rc = s->learn && !atomic_load(&s->freshness->cut_off)
-                 ? s->learn(s->ctx, &err)
-                 : s->enter(s->ctx, TSM_STR(""), true, &err);
+    int rc = !atomic_load(&s->freshness->cut_off) ? tsm_freshness_refresh(s->freshness, &err)
+                                                  : s->enter(s->ctx, TSM_STR(""), true, &err);
     if (rc == TSM_OK || tsm_freshness_holds(s->freshness))
         return true;
     tsm_err_wrap(&err, rc, "the current users are not known here");
@@ -312,7 +313,7 @@ static bool know_users(struct tsm_request *r, bool *slow)
     const struct tsm_service *s = tsm_call(r)->api->service;
     if (!tsm_call_need_meta(r))
         return false;
-    if (tsm_access_has_admin(tsm_call(r)->meta) || (!s->enter && !s->learn) ||
+    if (tsm_access_has_admin(tsm_call(r)->meta) || (!s->enter && !s->in_cluster) ||
         (r->route->needs & TSM_API_GIVES_USERS))
         return true;
     if (slow) {
@@ -351,6 +352,30 @@ bool tsm_api_log_in(struct tsm_request *r, bool *slow)
         return false;
     holder = find_holder(r, secret); /* the check has caught up */
     return holder ? admit_holder(r, holder) : refuse(r, "authorization failed");
+}
+
+/* On a thread for the catalog. The login was decided by the old copy. */
+static void await_catalog(struct tsm_request *r)
+{
+    struct tsm_call *call = tsm_call(r);
+    tsm_request_share(r); /* its account is in use after the answer */
+    tsm_account_enter(&r->account);
+    tsm_freshness_await(call->api->service->freshness, r->started - TSM_LEASE);
+    tsm_meta_unref(call->meta);
+    call->meta = NULL;
+    if (tsm_api_log_in(r, NULL))
+        r->route->run(r);
+    else
+        tsm_request_done(r);
+    tsm_request_leave(r);
+}
+
+bool tsm_api_defer(struct tsm_request *r)
+{
+    if (!tsm_call(r)->unleased)
+        return false;
+    tsm_request_hand_over(r, TSM_POOL_CATALOG, await_catalog);
+    return true;
 }
 
 bool tsm_call_need_admin(struct tsm_request *r)

@@ -8,5 +8,7 @@ struct tsm_request;
 
 /* For struct tsm_application.log_in: slow if a password has to be hashed, or other nodes asked. */
 bool tsm_api_log_in(struct tsm_request *r, bool *slow);
+/* Lets a request wait for a new lease on the catalog, if it needs one (net/api/freshness.h). */
+bool tsm_api_defer(struct tsm_request *r);
 
 #endif

@@ -9,6 +9,8 @@
 #include "base/time.h"
 #include "base/num.h"
 #include "meta/meta_view.h"
+#include "meta/succession.h"
+#include "net/api/freshness.h"
 #include "net/api/routed.h"
 #include "net/api/spares.h"
 #include "net/http/stream.h"
@@ -137,6 +139,21 @@ static void check_accepted(struct tsm_request *r, const struct tsm_service *s)
         tsm_request_failed(r, rc, err.msg);
 }
 
+/* A request that was routed by a map that this node has is covered by its sender's lease. */
+static bool needs_lease(const struct tsm_request *r)
+{
+    const struct tsm_service *s = tsm_call(r)->api->service;
+    const struct tsm_meta *m = NULL;
+    if (!s->freshness || r->status || !r->route || !(r->route->needs & TSM_API_LOGIN) ||
+        tsm_str_starts(r->path, TSM_STR("/cluster/")))
+        return false;
+    const struct tsm_map_version by = tsm_call_map(r);
+    bool needs = !by.known || s->backend->meta(s->backend->ctx, &m, NULL) != TSM_OK ||
+                 tsm_map_is_before(&m->map, by.epoch, by.version);
+    tsm_meta_unref(m);
+    return needs;
+}
+
 static bool is_large_write(const struct tsm_request *r)
 {
     enum { PACKED = 8 }; /* times smaller */
@@ -162,6 +179,7 @@ void tsm_call_begin(void *api, struct tsm_request *r)
         add_cors(r);
     if (r->route && call->api->service->accept)
         check_accepted(r, call->api->service);
+    call->unleased = needs_lease(r) && !tsm_freshness_is_leased(call->api->service->freshness);
     if (is_large_write(r))
         tsm_spares_take_body(call->api->spares, &r->body);
 }
@@ -170,7 +188,7 @@ void tsm_call_begin(void *api, struct tsm_request *r)
 
 struct tsm_map_version tsm_call_map(const struct tsm_request *r)
 {
-    return tsm_call(r)->api->service->learn
+    return tsm_call(r)->api->service->in_cluster
                ? tsm_map_version_parse(tsm_parameter(&r->url, TSM_STR("map")))
                : (struct tsm_map_version){0};
 }
@@ -199,7 +217,7 @@ int tsm_call_check_map(struct tsm_request *r, bool ask, struct tsm_err *err)
     int rc = s->backend->meta(s->backend->ctx, &m, err);
     if (rc == TSM_OK && ask && tsm_meta_moves(m)) {
         tsm_meta_unref(m);
-        rc = s->learn(s->ctx, err);
+        rc = tsm_freshness_refresh(s->freshness, err);
         if (rc == TSM_OK)
             rc = s->backend->meta(s->backend->ctx, &m, err);
     }
@@ -249,11 +267,11 @@ bool tsm_call_catch_up(struct tsm_request *r)
     const struct tsm_service *s = call->api->service;
     const struct tsm_meta *newer;
     struct tsm_err err = {0};
-    if ((!s->enter && !s->learn) || call->caught_up)
+    if ((!s->enter && !s->in_cluster) || call->caught_up)
         return false;
     call->caught_up = true;
-    bool learns = s->learn && !(r->route->needs & TSM_API_GIVES_USERS);
-    int rc = learns ? s->learn(s->ctx, &err) : TSM_OK;
+    bool learns = s->in_cluster && !(r->route->needs & TSM_API_GIVES_USERS);
+    int rc = learns ? tsm_freshness_refresh(s->freshness, &err) : TSM_OK;
     if (rc == TSM_OK && s->enter)
         rc = s->enter(s->ctx, TSM_STR(""), true, &err);
     if (rc == TSM_OK)

@@ -47,6 +47,7 @@ enum tsm_api_pool {
     TSM_POOL_WRITES,     /* those that wait for room */
     /* The same with a map. Behind the others, two nodes that route could wait for each other. */
     TSM_POOL_ROUTED_WRITES,
+    TSM_POOL_CATALOG, /* requests that wait for a lease; only with a copy of the catalog */
     /* Only a node of a cluster has these, see tsm_call_pool(): */
     TSM_POOL_ROUTING,
     TSM_POOL_LOCAL_ROUTING,
@@ -85,6 +86,7 @@ struct tsm_call {
         *meta; /* as of the login, or of tsm_call_catch_up(); NULL: not asked for yet */
     struct tsm_query_control control;
     bool caught_up; /* this member has caught up with its group for this call */
+    bool unleased;  /* the copy of the catalog was too old when it began */
     bool enrolled;  /* a node or proxy asks, by its credential */
     /* Of a write (write.c): */
     bool has_room, parsed;

@@ -16,6 +16,7 @@
 #include "influxql/redact.h"
 #include "net/api/bind.h"
 #include "net/api/call.h"
+#include "net/api/freshness.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routed.h"
 #include "net/api/routes.h"
@@ -238,13 +239,25 @@ static bool changes(const struct tsm_statement *st)
            (selects && st->u.select->target);
 }
 
-/* The client sends the whole query again, so it must not have changed anything. */
+/* The name may not be free yet (meta/drops.h). */
+static bool creates_in_cluster(const struct tsm_query_request *q)
+{
+    bool creates = false;
+    for (size_t i = 0; i < q->ast.nstatements; i++)
+        creates |= q->ast.statements[i].kind == TSM_STATEMENT_CREATE_DATABASE ||
+                   q->ast.statements[i].kind == TSM_STATEMENT_CREATE_RETENTION_POLICY;
+    return creates && tsm_call(q->r)->api->service->freshness;
+}
+
+/* The client sends the whole query again, so it must not have changed anything. But a CREATE
+ * that has to wait always gets 503: a script that missed the error would go on to write. */
 static bool gives_way(void *ctx, int code)
 {
     struct tsm_query_request *q = ctx;
     q->gave_way = !q->async && tsm_call_gives_way(q->r, code);
     for (size_t i = 0; i < q->ast.nstatements; i++)
         q->gave_way &= !changes(&q->ast.statements[i]);
+    q->gave_way |= code == TSM_EBUSY && !q->async && !q->r->stream && creates_in_cluster(q);
     return q->gave_way;
 }
 
@@ -452,8 +465,7 @@ static bool read_time_format(struct tsm_query_request *q)
     return false;
 }
 
-/* A node of another group than the first learns of a new database or user a moment later. Without
- * the first group it answers from its copy. */
+/* The lease does not cover new placements, which a strong read wants to see. */
 static void look_at_catalog(const struct tsm_query_request *q)
 {
     struct tsm_call *call = tsm_call(q->r);
@@ -465,10 +477,10 @@ static void look_at_catalog(const struct tsm_query_request *q)
                              st->kind == TSM_STATEMENT_EXPLAIN || tsm_show_reads_shards(st->kind) ||
                              tsm_statement_deletes(st);
     }
-    if (s->learn_if_able && !call->control.operation && !tsm_call_was_routed(q->r) &&
+    if (s->in_cluster && !call->control.operation && !tsm_call_was_routed(q->r) &&
         !tsm_call_wants_local(q->r) &&
         tsm_str_eq(tsm_request_value(q->r, TSM_STR("consistency")), TSM_STR("strong")))
-        s->learn_if_able(s->ctx);
+        tsm_freshness_await(s->freshness, q->r->started);
 }
 
 /* Reads and parses the query. False: an answer has been set. When the query cannot run, q->code

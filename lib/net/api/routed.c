@@ -10,7 +10,7 @@
 
 static bool is_node_of_cluster(const struct tsm_request *r)
 {
-    return tsm_call(r)->api->service->learn != NULL;
+    return tsm_call(r)->api->service->in_cluster;
 }
 
 bool tsm_call_was_routed(const struct tsm_request *r)

@@ -132,13 +132,9 @@ struct tsm_service {
     void (*index)(void *ctx, char text[TSM_INDEX_TEXT]);
     /* Whether other members have the same points. May be NULL. */
     bool (*has_peers)(void *ctx);
-    /* In a cluster of several groups: waits until this one knows the databases and users that were
-     * made before. NULL: there is one group. */
-    int (*learn)(void *ctx, struct tsm_err *err);
-    /* The same, unless the first group is down. May be NULL. */
-    void (*learn_if_able)(void *ctx);
-    /* Of the users in the backend: net/api/freshness.h. NULL: they are no copy. */
-    const struct tsm_freshness *freshness;
+    bool in_cluster; /* it is a node with a map, and gets requests that others have routed */
+    /* Of the backend's catalog: net/api/freshness.h. NULL: that is no copy. */
+    struct tsm_freshness *freshness;
     /* Waits until all members that can be heard have what this one has now. TSM_EUNKNOWN: not in
      * time. */
     int (*wait_for_all)(void *ctx, struct tsm_err *err);

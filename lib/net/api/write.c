@@ -17,6 +17,7 @@
 #include "base/utf8.h"
 #include "format/string_limit.h"
 #include "net/api/bucket.h"
+#include "net/api/freshness.h"
 #include "net/api/key_cache.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routes.h"
@@ -335,7 +336,7 @@ static void learn_hand_over(struct tsm_request *r)
     const struct tsm_service *s = tsm_call(r)->api->service;
     struct tsm_err err = {0};
     tsm_call(r)->caught_up = true;
-    (void)s->learn(s->ctx, &err);
+    (void)tsm_freshness_refresh(s->freshness, &err);
     r->route->run(r);
 }
 
@@ -343,7 +344,7 @@ static bool waits_for_news(struct tsm_request *r, struct tsm_str database, struc
 {
     struct tsm_call *call = tsm_call(r);
     const struct tsm_service *s = call->api->service;
-    if ((!s->enter && !s->learn) || call->caught_up || !database.n || !tsm_call_need_meta(r))
+    if ((!s->enter && !s->in_cluster) || call->caught_up || !database.n || !tsm_call_need_meta(r))
         return false;
     bool may = may_write(r, database, rp);
     if (may && !(awaits_hand_over(find_database(r, database)) && tsm_call_is_behind(r)))

@@ -36,6 +36,8 @@ struct tsm_application {
      * *slow and return false without an answer: then it is called again, without slow, on a thread
      * for what takes long. */
     bool (*log_in)(struct tsm_request *r, bool *slow);
+    /* Before a route that may wait runs. True: the application runs it later. May be NULL. */
+    bool (*defer)(struct tsm_request *r);
     /* Sets the body and the headers of an answer that reports an error; its status has been set. */
     void (*error)(struct tsm_request *r, struct tsm_str message);
     /* Makes the work on the request end soon. */

@@ -279,6 +279,8 @@ static enum MHD_Result dispatch(struct tsm_request *r)
     if (r->status || !suspend(r))
         return tsm_request_queue(r);
     atomic_store(&r->phase, TSM_PHASE_RUNNING);
+    if (r->app->defer && r->app->defer(r))
+        return MHD_YES;
     if (r->body.len <= INLINE_BODY)
         r->route->run(r);
     else

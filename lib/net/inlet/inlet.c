@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "net/api/freshness.h"
 #include "proxy/router.h"
 #include "query/change/change.h"
 #include "base/banned.h"
@@ -228,6 +229,7 @@ static int make_database(const struct tsm_inlet *in, const struct tsm_meta **m, 
 {
     const struct tsm_backend *b = in->service->backend;
     struct tsm_change change = {.text = tsm_str_of(in->create), .now = tsm_now()};
+    tsm_freshness_await(in->service->freshness, tsm_monotonic() - TSM_LEASE);
     int rc = b->meta(b->ctx, m, err);
     if (rc != TSM_OK || tsm_meta_database(*m, tsm_str_of(in->database)))
         return rc;

@@ -46,12 +46,17 @@ struct tsm_change {
     uint64_t index;         /* of its entry in the log, when it is carried out; 0: there is none */
     uint64_t stored;        /* the last entry that the newest snapshot has; 0: there is none */
     struct tsm_write_id id; /* when it is proposed */
+    bool notes_drops;       /* it is carried out at TSM_LEVEL_DROPS or above */
     bool old_rules;         /* it is carried out below level 3: exactly as release 0.3.0 does */
 };
 
 /* Whether the statement is a change: all are, except SELECT (also with INTO), SHOW, EXPLAIN and
  * KILL QUERY. */
 bool tsm_statement_changes(const struct tsm_statement *st);
+struct tsm_meta;
+/* TSM_EMOVED: it creates a database or policy whose drop is not confirmed (meta/drops.h). */
+int tsm_statement_check_free(const struct tsm_statement *st, const struct tsm_meta *m,
+                             struct tsm_err *err);
 /* Whether it deletes values: DELETE, DROP SERIES, DROP FIELD, DROP MEASUREMENT. */
 bool tsm_statement_deletes(const struct tsm_statement *st);
 /* Whether it is a DELETE or DROP FIELD with a source that names a retention policy. */

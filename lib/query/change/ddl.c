@@ -9,6 +9,7 @@
 #include "query/change/repeat.h"
 #include "query/change/change_place.h"
 
+#include "meta/drops.h"
 #include "base/banned.h"
 
 struct ddl {
@@ -67,11 +68,25 @@ static int change_shard(struct ddl *run, struct tsm_meta *m)
     return tsm_meta_drop_shard(m, run->shard, run->change->now);
 }
 
+int tsm_statement_check_free(const struct tsm_statement *st, const struct tsm_meta *m,
+                             struct tsm_err *err)
+{
+    const struct tsm_ddl *d = &st->u.ddl;
+    if (st->kind != TSM_STATEMENT_CREATE_DATABASE &&
+        st->kind != TSM_STATEMENT_CREATE_RETENTION_POLICY)
+        return TSM_OK;
+    return tsm_drops_check(m, d->database,
+                           d->with_policy && !d->name.n ? TSM_STR("autogen") : d->name, err);
+}
+
 static int change_database(struct ddl *run, struct tsm_meta *m, struct tsm_err *err)
 {
     const struct tsm_ddl *d = &run->st->u.ddl;
     uint32_t replicas = (uint32_t)d->replication;
     struct tsm_rp_spec spec = policy_spec(d, &replicas);
+    bool notes = run->change->notes_drops;
+    if (notes && tsm_statement_check_free(run->st, m, err) != TSM_OK)
+        return TSM_EMOVED;
     switch (run->st->kind) {
     case TSM_STATEMENT_CREATE_DATABASE:
         return tsm_meta_create_database(m, d->database, d->with_policy ? &spec : NULL, err);
@@ -80,8 +95,12 @@ static int change_database(struct ddl *run, struct tsm_meta *m, struct tsm_err *
     case TSM_STATEMENT_ALTER_RETENTION_POLICY:
         return tsm_meta_alter_rp(m, d->database, &spec, err);
     case TSM_STATEMENT_DROP_DATABASE:
+        if (notes)
+            tsm_drops_note(m, d->database, TSM_STR(""), run->change->index);
         return tsm_meta_drop_database(m, d->database);
     case TSM_STATEMENT_DROP_RETENTION_POLICY:
+        if (notes && d->name.n)
+            tsm_drops_note(m, d->database, d->name, run->change->index);
         return tsm_meta_drop_rp(m, d->database, d->name);
     default:
         return change_shard(run, m);
