@@ -1,0 +1,101 @@
+#!/usr/bin/env bats
+# tests/tools/catalog.bats: an acknowledged change of the catalog holds for every later request.
+# shellcheck disable=SC2154 # nodes.bash has the variables
+bats_require_minimum_version 1.5.0
+load nodes
+
+# shows N QUERY TEXT: at the default consistency.
+shows() {
+    gives 200 "$1" 'query?db=x' --data-urlencode "q=$2" && grep -q "$3" body
+}
+
+is_not_free() {
+    gives 503 "$1" query --data-urlencode "q=$2" && grep -q 'group 2 has not confirmed' body
+}
+
+@test "a write after DROP and CREATE is stored, by any way" {
+    two_groups
+    for way in '2 any' '2 one' '1 one' '2 any'; do
+        read -r n consistency <<<"$way"
+        put 204 "$n" '' 'm v=1 1'
+        must 0 'DROP DATABASE x; CREATE DATABASE x'
+        put 204 "$n" "consistency=$consistency" 'm v=2 2'
+        wait_until holds 0 m 2
+    done
+    must 0 'DROP DATABASE x'
+    put 404 2 consistency=any 'm v=3 3'
+    put 404 1 '' 'm v=3 3'
+}
+
+@test "a new default policy holds at once, also at the proxy of a single node" {
+    two_groups
+    node 3
+    must 3 'CREATE DATABASE x'
+    serve 4 tsm-proxy --cluster "$(at 3)"
+    for way in '0 1 a' '0 2 b' '1 2 c' '2 1 d' '3 4 e' '3 4 f'; do
+        read -r changer n rp <<<"$way"
+        shows "$n" 'SHOW RETENTION POLICIES' autogen
+        must "$changer" "CREATE RETENTION POLICY $rp ON x DURATION INF REPLICATION 1 DEFAULT"
+        put 204 "$n" consistency=any 'm v=1 1'
+        shows "$n" 'SHOW RETENTION POLICIES' "\"$rp\""
+        wait_until holds "$changer" "$rp.m" 1
+    done
+}
+
+@test "a changed password and a revoked right hold at once" {
+    export TSM_PASSWORD=secret TSM_USER=root
+    echo 'm v=1 1' | tsm-ingest -q -d dir0 -b x
+    tsm-query -d dir0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES;
+        CREATE USER u WITH PASSWORD 'p1'"
+    node 0 --auth --map "$(at 0)" -u root
+    node 1 --auth --map "$(at 0)" -u root
+    serve 2 tsm-proxy --auth --cluster "$(at 0)" -u root
+    wait_until tsm-cluster -H "$(at 0)" place x.n 2
+    for n in 1 2; do
+        login=root:secret must 0 'GRANT ALL ON x TO u'
+        login=u:p$n put 204 $n '' 'n v=1 1'
+        login=root:secret must 0 'REVOKE WRITE ON x FROM u'
+        login=u:p$n put 403 $n '' 'n v=1 1'
+        login=root:secret must 0 "SET PASSWORD FOR u = 'p$((n + 1))'"
+        login=u:p$n gives 401 $n 'query?q=SHOW+DATABASES'
+    done
+}
+
+@test "a dropped name is free when the group that held it is back, or forgotten" {
+    two_groups
+    must 0 'CREATE DATABASE y; CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
+    put 204 1 '' 'm v=1 1'
+    stop 1
+    must 0 'DROP DATABASE y; CREATE DATABASE y; DROP RETENTION POLICY r ON x'
+    is_not_free 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
+    must 2 'CREATE DATABASE x; DROP DATABASE x'
+    is_not_free 2 'CREATE DATABASE x'
+    stop 0 KILL
+    node 0 --map "$(at 0)"
+    is_not_free 0 'CREATE DATABASE x'
+    node 1 --map "$(at 0)"
+    must 2 'CREATE DATABASE x'
+    tsm-cluster -H "$(at 0)" place x.m 2
+    put 204 1 '' 'm v=2 2'
+    holds 0 m 2
+
+    stop 1
+    must 0 'DROP DATABASE x'
+    is_not_free 0 'CREATE DATABASE x'
+    tsm-cluster -H "$(at 0)" forget 2
+    must 0 'CREATE DATABASE x'
+}
+
+@test "while the metadata group hangs or is down, known names are served and others get 503" {
+    two_groups
+    put 204 1 '' 'm v=1 1'
+    put 204 2 '' 'm v=2 2'
+    kill -STOP "${pids[0]}"
+    sleep 0.1 # the lease
+    put 204 1 '' 'm v=3 3'
+    put 204 2 '' 'm v=4 4'
+    stop 0 KILL
+    shows 2 'SELECT count(v) FROM m' ',4]]'
+    db=unknown put 503 1 '' 'm v=1 1'
+    db=unknown put 503 2 consistency=any 'm v=1 1'
+}
