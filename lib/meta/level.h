@@ -10,6 +10,7 @@ enum {
     TSM_LEVEL_CLUSTER = 3,     /* ids, credentials and ownership are checked; moves copy blocks */
     TSM_LEVEL_DENSE = 4,       /* a group may choose dense files */
     TSM_LEVEL_EXTENSIONS = 4,  /* in continuous queries; rows and fields can be deleted */
+    TSM_LEVEL_TYPES = 5,       /* the map has the field types of split measurements */
     TSM_LEVEL_INVENTORY = 5,   /* files change only by edits of the inventory */
     TSM_LEVEL_USED_FIELDS = 5, /* the fields that deletes have used are recorded */
     TSM_LEVEL_DROPS = 5,       /* a dropped name is free when its groups have confirmed the drop */

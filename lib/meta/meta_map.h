@@ -131,7 +131,9 @@ struct tsm_placement {
      * copies of points that belong to others. */
     uint64_t move;
     struct tsm_transit transit;
-    uint64_t added_to; /* not stored: the newest version that may lack it; 0 if it was decoded */
+    struct tsm_str types; /* of the fields, if it is split: meta/agreed_types.h */
+    uint64_t typed;       /* names their last change, and tells when it was made */
+    uint64_t added_to;    /* not stored: the newest version that may lack it; 0 if it was decoded */
 };
 
 /* What meta/placements.h knows about the placements of a database. It is not stored. */
@@ -213,6 +215,7 @@ enum tsm_map_edit_kind {
     TSM_MAP_CREDENTIAL, /* state 1: `hash` is enrolled for `holder`; 0: it is revoked */
     TSM_MAP_DENSE,      /* from level 4 on: `state` is asked for this group, as enum tsm_dense */
     TSM_MAP_CONFIRM,    /* from level 5 on: the group with this id has its drops up to `after` */
+    TSM_MAP_TYPES = 12, /* from level 5 on: meta/agreed_types.h */
 };
 
 struct tsm_map_edit {
@@ -241,6 +244,10 @@ struct tsm_map_edit {
     struct tsm_texts databases;
     uint64_t reaches;
     struct tsm_str hash, holder; /* CREDENTIAL */
+    /* TYPES: as in a placement, if its `typed` is still `after`, and no fence has come since the
+     * map that was seen. With `state` 1 the edit is a fence itself. */
+    struct tsm_str types;
+    uint64_t typed, seen_epoch, seen_version;
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out);

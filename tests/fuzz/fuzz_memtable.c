@@ -94,7 +94,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         repeats = 4;
 
     struct tsm_field_types types[2] = {{0}, {0}};
-    struct tsm_memtable_shard shards[2] = {{&types[0], 0}, {&types[1], 1}};
+    struct tsm_memtable_shard shards[2] = {{.types = &types[0]}, {.types = &types[1], .index = 1}};
     struct tsm_memtable_counts counts = {0};
     struct tsm_memtable *m = tsm_memtable_new();
     struct tsm_points points = {0};

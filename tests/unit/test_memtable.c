@@ -389,7 +389,7 @@ static void open_table(struct table *t)
 {
     *t = (struct table){.m = tsm_memtable_new()};
     for (uint32_t i = 0; i < N(t->shards); i++)
-        t->shards[i] = (struct tsm_memtable_shard){&t->types[i], i};
+        t->shards[i] = (struct tsm_memtable_shard){.types = &t->types[i], .index = i};
 }
 
 static void close_table(struct table *t)

@@ -39,7 +39,7 @@ static void begin(void)
 {
     table = tsm_memtable_new();
     for (uint32_t i = 0; i < SHARDS; i++)
-        shards[i] = (struct tsm_memtable_shard){&shard_types[i], i};
+        shards[i] = (struct tsm_memtable_shard){.types = &shard_types[i], .index = i};
     counts = (struct tsm_memtable_counts){0};
     rejected = 0;
     memset(model, 0, sizeof model);

@@ -304,6 +304,12 @@ static int send_edit(void *ctx, const struct tsm_map_edit *e, struct tsm_err *er
     return rc;
 }
 
+int tsm_follower_edit(struct tsm_follower *f, const struct tsm_map_edit *e, struct tsm_err *err)
+{
+    return tsm_follower_is_elsewhere(f) ? send_edit(f, e, err)
+                                        : tsm_node_edit_map(f->sharding, e, err);
+}
+
 static bool is_member(const struct tsm_sharding *n, uint64_t node)
 {
     struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];

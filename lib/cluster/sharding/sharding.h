@@ -118,6 +118,8 @@ bool tsm_follower_is_elsewhere(const struct tsm_follower *f);
 bool tsm_follower_is_refused(const struct tsm_follower *f);
 /* Takes over all that the first group has acknowledged by now. TSM_EBUSY: it does not answer. */
 int tsm_follower_catch_up(struct tsm_follower *f, struct tsm_err *err);
+/* Has the first group edit the map. TSM_EQUERY, TSM_EMOVED: as tsm_meta_edit(). */
+int tsm_follower_edit(struct tsm_follower *f, const struct tsm_map_edit *e, struct tsm_err *err);
 /* Carries out a change. The first group changes the catalog, and this node takes that over. */
 int tsm_node_change(void *node, const struct tsm_change *c, struct tsm_err *err);
 
@@ -146,7 +148,7 @@ void tsm_node_routing_close(struct tsm_sharding *n);
 int tsm_type_guard_open(struct tsm_sharding *n, struct tsm_type_guard **g, struct tsm_err *err);
 /* No write may be held any more. NULL is allowed, here and below. */
 void tsm_type_guard_close(struct tsm_type_guard *g);
-/* Sets w->conflicts and calls go_on(), at once or later from the thread. */
+/* Sets w->conflicts or w->code, and calls go_on(), at once or later from the thread. */
 void tsm_type_guard_check(struct tsm_type_guard *g, struct tsm_write *w,
                           void (*go_on)(struct tsm_write *w));
 

@@ -434,6 +434,15 @@ int tsm_shard_wal_append(struct tsm_shard_wal *w, struct tsm_str payload, tsm_wa
     return rc;
 }
 
+int tsm_shard_wal_catch_up(struct tsm_shard_wal *w, tsm_wal_remove_fn *remove, void *ctx,
+                           struct tsm_err *err)
+{
+    pthread_mutex_lock(&w->mutex);
+    int rc = catch_up(w, false, remove, ctx, err);
+    pthread_mutex_unlock(&w->mutex);
+    return rc;
+}
+
 static int sync_segment(struct tsm_shard_wal *w, struct segment *s, struct tsm_err *err)
 {
     if (s->fd < 0 || s->unsynced == 0)

@@ -46,6 +46,9 @@ void tsm_shard_wal_close(struct tsm_shard_wal *w); /* NULL is allowed */
  * try again. */
 int tsm_shard_wal_append(struct tsm_shard_wal *w, struct tsm_str payload, tsm_wal_remove_fn *remove,
                          void *ctx, struct tsm_err *err);
+/* Only calls remove(), as an append would. */
+int tsm_shard_wal_catch_up(struct tsm_shard_wal *w, tsm_wal_remove_fn *remove, void *ctx,
+                           struct tsm_err *err);
 /* fsyncs what has been appended since the last time. */
 int tsm_shard_wal_sync(struct tsm_shard_wal *w, struct tsm_err *err);
 /* Whether everything is synced. After a failure of sync this is always false. */

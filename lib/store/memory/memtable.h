@@ -26,6 +26,7 @@
 struct tsm_memtable_shard {
     struct tsm_field_types *types;
     uint32_t index; /* the caller's number of the shard; small */
+    bool doubted;   /* another process may have deleted the values that gave it a type */
 };
 
 /* The columns of a series in one shard. */
@@ -89,6 +90,9 @@ struct tsm_memtable_counts {
     uint64_t points, rows;
     uint64_t new_series;     /* first seen by this memtable */
     uint64_t dropped_fields; /* named "time", which InfluxDB does not store either */
+    /* A write ends before a point whose fields a doubted shard would reject. Then this gets a bit
+     * for each point that is neither added nor rejected. */
+    uint32_t put_off;
 };
 
 /* Called for each series that the memtable sees for the first time. */
