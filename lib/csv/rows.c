@@ -108,6 +108,8 @@ static bool make_key(struct parsing *p)
         return false;
     }
     if (!p->last_key.p || !tsm_str_eq(tsm_buf_view(&p->key), p->last_key)) {
+        if (tsm_line_has_separator(tsm_buf_view(&p->key)))
+            return fault(p, TSM_LINE_SEPARATOR, TSM_STR(""));
         p->last_key = tsm_arena_str(p->s.arena, tsm_buf_view(&p->key));
         p->last_hash = tsm_hash(p->last_key);
     }

@@ -33,6 +33,7 @@ struct parser {
     bool one_line_strings;  /* see slow_line() */
     size_t before, nbefore; /* the fields of the line before, if their names have no escapes */
     bool escaped;           /* a name of this line has one */
+    bool accepted;          /* see tsm_line_parse_accepted() */
 };
 
 void tsm_points_reset(struct tsm_points *b)
@@ -64,11 +65,16 @@ void tsm_points_settle(struct tsm_points *b, int64_t now)
 static inline const char *fast_key(const char *p, const char *end)
 {
     for (;;) {
-        p = tsm_find_any(p, end, ' ', '\\', '\n', '\n', '\n');
+        p = tsm_find_any(p, end, ' ', '\\', '\n', '!', '!');
         if (end - p < 2 || *p == '\n')
             return NULL;
         if (*p == ' ')
             return p;
+        if (*p == '!') {
+            if (*++p == '~')
+                return NULL; /* perhaps the field separator */
+            continue;
+        }
         if (p[1] == '\\' || p[1] == '\n')
             return NULL; /* the passes of the exact parser differ on these */
         p += 2;
@@ -405,11 +411,12 @@ static bool exact_line(struct parser *ps, struct tsm_str line, bool indented, st
     struct tsm_point *p = &out->points[out->n - 1];
     if (indented && tsm_str_starts(line, TSM_UTF8_MARK)) /* the blank makes it part of the name */
         p->text = tsm_str(line.p - 1, line.n + 1);
-    if (tsm_line_stands_alone(p->text) && tsm_line_fits(p, out->fields))
+    bool cut = !ps->accepted && tsm_line_has_separator(p->raw_key);
+    if (!cut && tsm_line_stands_alone(p->text) && tsm_line_fits(p, out->fields))
         return true;
     out->nfields = p->first_field;
     out->n--;
-    tsm_buf_puts(cause, TSM_LINE_MISFIT);
+    tsm_buf_puts(cause, cut ? TSM_LINE_SEPARATOR : TSM_LINE_MISFIT);
     return false;
 }
 
@@ -449,10 +456,11 @@ static inline bool has_utf8_mark(const char *p, const char *end)
     return __builtin_expect(*p == '\xef', 0) && end - p >= 3 && p[1] == '\xbb' && p[2] == '\xbf';
 }
 
-bool tsm_line_parse(struct tsm_str text, const struct tsm_line_options *opt, struct tsm_points *out,
-                    tsm_reject_fn *reject, void *ctx)
+static bool parse(struct tsm_str text, const struct tsm_line_options *opt, bool accepted,
+                  struct tsm_points *out, tsm_reject_fn *reject, void *ctx)
 {
-    struct parser ps = {.end = text.p + text.n, .opt = opt, .out = out, .line = 1};
+    struct parser ps = {
+        .end = text.p + text.n, .opt = opt, .out = out, .line = 1, .accepted = accepted};
     const char *p = text.p;
     while (p < ps.end) {
         if (has_utf8_mark(p, ps.end)) {
@@ -468,6 +476,18 @@ bool tsm_line_parse(struct tsm_str text, const struct tsm_line_options *opt, str
         if (out->points[i].time == TSM_TIME_OPEN)
             out->open_unit = opt->unit;
     return true;
+}
+
+bool tsm_line_parse(struct tsm_str text, const struct tsm_line_options *opt, struct tsm_points *out,
+                    tsm_reject_fn *reject, void *ctx)
+{
+    return parse(text, opt, false, out, reject, ctx);
+}
+
+bool tsm_line_parse_accepted(struct tsm_str text, const struct tsm_line_options *opt,
+                             struct tsm_points *out, tsm_reject_fn *reject, void *ctx)
+{
+    return parse(text, opt, true, out, reject, ctx);
 }
 
 size_t tsm_line_records(struct tsm_str text)

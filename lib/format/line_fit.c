@@ -103,13 +103,18 @@ static bool can_be_name(struct tsm_str s)
     return s.n && s.p[s.n - 1] != '\\';
 }
 
-/* The key of a TSM file is split at the first separator. */
-static bool hides_field(struct tsm_str key)
+bool tsm_line_has_separator(struct tsm_str raw_key)
 {
-    struct tsm_str mark = TSM_FIELD_SEPARATOR, series, field;
-    size_t head = mark.n - 1; /* the separator ends as it begins */
-    return tsm_key_split(key, &series, &field) ||
-           (key.n >= head && memcmp(key.p + key.n - head, mark.p, head) == 0);
+    if (!raw_key.n || !memchr(raw_key.p, '~', raw_key.n))
+        return false;
+    struct tsm_buf key = {0};
+    struct tsm_str series, field;
+    /* The separator ends as it begins, so it matters which tag is sorted to the end. */
+    bool valid = tsm_line_key(raw_key, &key, NULL) == TSM_OK;
+    tsm_buf_str(&key, TSM_FIELD_SEPARATOR);
+    bool has = valid && tsm_key_split(tsm_buf_view(&key), &series, &field) && field.n;
+    tsm_buf_release(&key);
+    return has;
 }
 
 bool tsm_line_make_key(struct tsm_buf *out, const struct tsm_series *s)
@@ -122,7 +127,8 @@ bool tsm_line_make_key(struct tsm_buf *out, const struct tsm_series *s)
     for (size_t i = 0; good && i < s->ntags; i++)
         good = !s->tags[i].value.n ||
                (can_be_name(s->tags[i].key) && can_be_name(s->tags[i].value));
-    return good && !hides_field(tsm_str((const char *)out->data + from, out->len - from));
+    return good &&
+           !tsm_line_has_separator(tsm_str((const char *)out->data + from, out->len - from));
 }
 
 bool tsm_line_stored(struct tsm_buf *out, struct tsm_str series, const struct tsm_field *fields,

@@ -15,6 +15,15 @@
 #include "format/line.h"
 
 #define TSM_LINE_MISFIT "line protocol cannot express a name"
+#define TSM_LINE_SEPARATOR "a series key must not contain #!~# or end in #!~"
+
+/* Whether the key of a TSM file, which is split at its first field separator, would be split inside
+ * this series. Whoever makes points rejects these, too. Logs are replayed without this check. */
+bool tsm_line_has_separator(struct tsm_str raw_key);
+
+/* tsm_line_parse() without that check, for spools: releases up to 0.4.0 acknowledged such lines. */
+bool tsm_line_parse_accepted(struct tsm_str text, const struct tsm_line_options *opt,
+                             struct tsm_points *out, tsm_reject_fn *reject, void *ctx);
 
 /* fields is the array of the point's batch. Faults that tsm_line_key() finds may pass. */
 bool tsm_line_fits(const struct tsm_point *p, const struct tsm_field *fields);

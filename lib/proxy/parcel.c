@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
+#include "format/line_fit.h"
 #include "base/banned.h"
 
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
@@ -71,7 +72,7 @@ static void ignore(void *ctx, uint32_t line, struct tsm_str text, const char *ca
 void tsm_parcel_parse(struct tsm_str content, struct tsm_points *out)
 {
     const struct tsm_line_options nanoseconds = {.unit = 1};
-    tsm_line_parse(content, &nanoseconds, out, ignore, NULL);
+    tsm_line_parse_accepted(content, &nanoseconds, out, ignore, NULL);
 }
 
 struct tsm_parcel *tsm_parcel_new(enum tsm_parcel_kind kind, struct tsm_str database,

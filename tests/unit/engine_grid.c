@@ -13,6 +13,7 @@
 #include "engine_grid.h"
 
 #include "base/alloc.h"
+#include "format/line_fit.h"
 #include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
 #include "store/read/scan.h"
@@ -131,7 +132,7 @@ int write_text(struct tsm_engine *e, struct tsm_str text, struct rejected *rejec
 {
     struct tsm_points points = {0};
     struct tsm_line_options opt = {.unit = 1, .now = START};
-    tsm_line_parse(text, &opt, &points, count_rejected, rejected);
+    tsm_line_parse_accepted(text, &opt, &points, count_rejected, rejected);
     int rc = tsm_engine_write(e, &points, count_rejected, rejected, err);
     tsm_points_release(&points);
     return rc;

@@ -165,7 +165,8 @@ static void stored_keys_come_back(void **state)
         tsm_series_make(&key, &s);
         if (!tsm_line_stored(&line, tsm_buf_view(&key), fields, n, round)) {
             assert_int_equal(line.len, 0);
-        } else if (tsm_line_key(tsm_buf_view(&key), &scratch, NULL) == TSM_OK) {
+        } else if (tsm_line_key(tsm_buf_view(&key), &scratch, NULL) == TSM_OK &&
+                   !tsm_line_has_separator(tsm_buf_view(&key))) {
             fitted++;
             read_back(tsm_buf_view(&line), fields, n, round, &m.arena, &back);
             assert_int_equal(tsm_series_parse(tsm_buf_view(&key), &m.arena, &s, NULL), TSM_OK);
@@ -236,6 +237,8 @@ static void examples(void **state)
         {"m", "a\nb", "f", false},
         {"m", "C:\\", "f", false},
         {"m", "a#!~#b", "f", false},
+        {"m", "a#!~", "f", false},
+        {"m#!~", "!~#", "!~#f#!~#", true},
         {"#m", "a", "f", false},
         {"\tm", "a", "f", false},
         {"", "a", "f", false},

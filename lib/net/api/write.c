@@ -15,6 +15,7 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/utf8.h"
+#include "format/line_fit.h"
 #include "format/string_limit.h"
 #include "net/api/bucket.h"
 #include "net/api/freshness.h"
@@ -222,6 +223,8 @@ static bool is_consistency(struct tsm_str level)
     return false;
 }
 
+static enum tsm_ignored ignores_limits(const struct tsm_request *r);
+
 /* Parses the body. False: there is nothing to write, and an answer has been set. */
 static bool parse(struct write *w, int64_t unit)
 {
@@ -231,7 +234,9 @@ static bool parse(struct write *w, int64_t unit)
     TSM_API_COUNT(call->api, write_bytes, r->body.len);
     if (r->body.len >= TSM_SPARES_BODY)
         tsm_spares_take_points(call->api->spares, &w->points);
-    if (!tsm_line_parse(tsm_buf_view(&r->body), &opt, &w->points, on_reject, w)) {
+    bool spooled = ignores_limits(r) == TSM_IGNORE_SPOOLED;
+    if (!(spooled ? tsm_line_parse_accepted : tsm_line_parse)(tsm_buf_view(&r->body), &opt,
+                                                              &w->points, on_reject, w)) {
         struct tsm_err err = {0};
         (void)tsm_account_check(&err);
         tsm_request_lacks_memory(r, err.msg);
