@@ -45,8 +45,11 @@ static int send_request(const struct tsm_cluster *c, struct tsm_client_request *
     if (rc == TSM_OK)
         rc = tsm_client_do(client, r, &status, &text, err);
     if (rc == TSM_OK && status / 100 != 2)
-        rc = tsm_err_set(err, status == 503 ? TSM_EBUSY : TSM_EIO, "%s: %s",
-                         tsm_client_name(client), tsm_buf_cstr(&text));
+        rc = tsm_err_set(err,
+                         status == 503   ? TSM_EBUSY
+                         : status == 404 ? TSM_ENOTFOUND
+                                         : TSM_EIO,
+                         "%s: %s", tsm_client_name(client), tsm_buf_cstr(&text));
     tsm_client_free(client);
     tsm_buf_release(&ignored);
     tsm_buf_release(&text);

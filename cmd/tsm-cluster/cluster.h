@@ -28,12 +28,15 @@ struct tsm_cluster {
     uint64_t parts;    /* move: so many of a measurement that is split; 0: all */
     uint64_t io_limit; /* move, drain: bytes in a second; 0: none */
     bool cancel;       /* drain */
+    uint64_t voters;   /* wait: at least so many */
+    uint64_t groups;   /* wait: at least so many */
     char **operands;
     int noperands;
 };
 
 /* Each returns TSM_OK, or the error that ended it. *status gets the exit status. */
 int tsm_cluster_status(struct tsm_cluster *c, int *status, struct tsm_err *err);
+int tsm_cluster_wait(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_lead(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_remove(struct tsm_cluster *c, int *status, struct tsm_err *err);
 int tsm_cluster_replace(struct tsm_cluster *c, int *status, struct tsm_err *err);

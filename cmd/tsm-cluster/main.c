@@ -27,6 +27,10 @@ static const struct tsm_option options[] = {
      "1s..", NULL, &cluster.timeout},
     {'f', "format", TSM_OPT_CHOICE, "FORMAT", "status, measurements: table or json (default table)",
      "table json", NULL, &cluster.format},
+    {0, "voters", TSM_OPT_COUNT, "N", "wait: until so many voters answer", "1..", NULL,
+     &cluster.voters},
+    {0, "groups", TSM_OPT_COUNT, "N", "wait: until the map has so many groups", "1..", NULL,
+     &cluster.groups},
     {0, "by", TSM_OPT_STRING, "TAG", "place: split the measurement by the values of this tag", NULL,
      NULL, &cluster.by},
     {0, "parts", TSM_OPT_COUNT, "N",
@@ -53,6 +57,7 @@ static const struct tsm_program program = {
     .synopsis = "[OPTION]... COMMAND [OPERAND]...",
     .summary = "Show a group of tsm-raftd, or change it. Ask any of its members.",
     .details = "status           the members: who leads, who is behind, and by how much\n"
+               "wait             until this node or proxy is ready for clients\n"
                "lead MEMBER      let this member lead\n"
                "remove MEMBER    take this member out of the group\n"
                "replace OLD NEW  wait until NEW has joined and has all data, give it a\n"
@@ -124,6 +129,7 @@ static const struct command {
     int (*run)(struct tsm_cluster *c, int *status, struct tsm_err *err);
 } commands[] = {
     {"status", 0, 0, tsm_cluster_status},
+    {"wait", 0, 0, tsm_cluster_wait},
     {"lead", 1, 0, tsm_cluster_lead},
     {"remove", 1, 0, tsm_cluster_remove},
     {"replace", 2, 0, tsm_cluster_replace},

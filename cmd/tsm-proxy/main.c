@@ -15,6 +15,7 @@
 #include "net/client/credential.h"
 #include "net/http/listen.h"
 #include "net/page/page.h"
+#include "proxy/map_route.h"
 #include "proxy/proxy.h"
 #include "sys/changed.h"
 #include "sys/machine.h"
@@ -313,9 +314,10 @@ static int run(int argc, char **argv, struct tsm_err *err)
         rc = lock_spool(&lock, err);
     if (rc == TSM_OK)
         rc = tsm_proxy_open(&o, &proxy, err);
-    struct tsm_routes page = tsm_page_routes();
+    struct tsm_routes page = tsm_page_routes(), map = tsm_proxy_map_route();
     if (rc == TSM_OK) {
-        page.next = tsm_proxy_routes(proxy);
+        page.next = &map;
+        map.next = tsm_proxy_routes(proxy);
         const struct tsm_routes *routes = strcmp(opt.page, "yes") == 0 ? &page : page.next;
         rc = tsm_api_start(&http, &api, tsm_proxy_service(proxy), routes, &server, err);
     }

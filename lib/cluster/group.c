@@ -241,19 +241,25 @@ bool tsm_node_clock_agrees(struct tsm_data_node *n, bool learners)
 /* ---- upgrades -------------------------------------------------------------------------------- */
 
 /* A member that is away may come back with the program that it had. */
-void tsm_node_raise_level(struct tsm_data_node *n)
+uint64_t tsm_members_level(const struct tsm_raft_group_member *members, size_t count)
 {
-    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
     uint64_t level = tsm_entry_level_known();
-    size_t len;
-    if (level <= atomic_load(&n->level) || !tsm_node_leads(n))
-        return;
-    size_t count = n->grouped ? tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST) : 0;
     for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++) {
         bool there = !tsm_member_is_silent(&members[i]);
         if (!there || members[i].report.level < level)
             level = there ? members[i].report.level : 0;
     }
+    return level;
+}
+
+void tsm_node_raise_level(struct tsm_data_node *n)
+{
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    size_t len;
+    if (tsm_entry_level_known() <= atomic_load(&n->level) || !tsm_node_leads(n))
+        return;
+    size_t count = n->grouped ? tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST) : 0;
+    uint64_t level = tsm_members_level(members, count);
     if (level <= atomic_load(&n->level))
         return;
     uint8_t *entry = tsm_entry_level(level, &len);

@@ -31,6 +31,8 @@ enum { TSM_MEMBER_SILENT_MS = 3000 };
 bool tsm_member_is_silent(const struct tsm_raft_group_member *m);
 /* What is wrong with a member, for an administrator; NULL: nothing. */
 const char *tsm_member_trouble(const struct tsm_raft_group_member *m);
+/* The highest feature version that all of them know; 0 while one is silent. */
+uint64_t tsm_members_level(const struct tsm_raft_group_member *members, size_t count);
 
 /* TSM_EBUSY: new points would use the reserve of other members. */
 int tsm_node_check_majority_room(struct tsm_data_node *n, struct tsm_err *err);

@@ -75,6 +75,46 @@ static void put_member(struct tsm_buf *out, const struct tsm_raft_group_member *
     tsm_buf_byte(out, '}');
 }
 
+static const char *pending_in_map(struct tsm_data_node *n, const struct tsm_group_map *map,
+                                  const struct tsm_raft_group_member *members, size_t count)
+{
+    const struct tsm_group_entry *own = tsm_group_by_id(map, tsm_node_group_id(n));
+    size_t listed = 0;
+    bool has_url = false;
+    if (n->map_only) /* such a group is not listed, and may start before all others */
+        return NULL;
+    if (!own)
+        return "no map with this group has arrived";
+    for (size_t k = 0; k < own->nmembers; k++) {
+        has_url |= tsm_follower_has_url(n->sharding.follower, own->members[k].url);
+        for (size_t i = 0; i < count; i++)
+            listed += members[i].id == own->members[k].node;
+    }
+    if (!has_url || listed < count)
+        return "the map lacks the address of a member";
+    return map->cluster && own->level < atomic_load(&n->level)
+               ? "the map has an older feature version of this group"
+               : NULL;
+}
+
+/* The step of a start or an upgrade that is still to come, for tsm-cluster wait; or NULL. */
+static const char *pending_step(struct tsm_data_node *n,
+                                const struct tsm_raft_group_member *members, size_t count)
+{
+    const struct tsm_meta *m;
+    if (atomic_load(&n->level) < tsm_members_level(members, count))
+        return "the group is not yet at the feature version that all members know";
+    if (!n->sharding.follower)
+        return NULL;
+    if (tsm_follower_is_refused(n->sharding.follower))
+        return "the first group refuses this node";
+    if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
+        return "the map cannot be read";
+    const char *step = pending_in_map(n, &m->map, members, count);
+    tsm_meta_unref(m);
+    return step;
+}
+
 static void give_status(struct tsm_request *r)
 {
     struct tsm_data_node *n = r->ctx;
@@ -112,6 +152,9 @@ static void give_status(struct tsm_request *r)
             tsm_buf_byte(&r->text, ',');
         put_member(&r->text, &members[i], trouble_of(&members[i], count, voters), last);
     }
+    const char *pending = pending_step(n, members, count);
+    if (pending)
+        tsm_buf_printf(&stores, ",\"pending\":\"%s\"", pending);
     put_copies(n, &stores);
     tsm_cluster_put_strays(&n->sharding, st.cluster, &stores);
     if (trouble.msg[0]) {

@@ -1,0 +1,9 @@
+/* proxy/map_route.h: GET /proxy/map, by which tsm-cluster wait sees a proxy's copy of the map. */
+#ifndef TSM_PROXY_MAP_ROUTE_H
+#define TSM_PROXY_MAP_ROUTE_H
+
+#include "net/api/call.h"
+
+struct tsm_routes tsm_proxy_map_route(void);
+
+#endif
