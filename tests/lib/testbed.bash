@@ -1,0 +1,95 @@
+# tests/lib/testbed.bash: ports, waits and servers for all tests in bats: `load ../lib/testbed`.
+# Server N listens on ports[N], is the process pids[N], and writes to the file logN.
+# shellcheck shell=bash disable=SC2034,SC2154
+
+! declare -F enter_test >/dev/null || return 0 # a second load would undo overrides
+root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+export BUILD=${BUILD:-$root/build}
+export TEST_PATIENCE=$((90 * ${TEST_SLOWDOWN:-1})) # seconds; only a failing test waits so long
+
+# enter_test [N]: goes to the test's own folder, and puts N free ports into `ports`.
+enter_test() {
+    PATH=$BUILD:$PATH
+    unset TSM_{DATA,DB,HOST,POOL,USER,PASSWORD,JWT_SECRET,HISTORY} NOTIFY_SOCKET JOURNAL_STREAM
+    cd "$BATS_TEST_TMPDIR" || exit 1
+    pids=()
+    [ $# -eq 0 ] || read -ra ports < <(free_ports "$1")
+}
+
+end_all() {
+    [ ${#pids[@]} -gt 0 ] || return 0
+    kill -9 "${pids[@]}" 2>/dev/null || true
+    wait "${pids[@]}" 2>/dev/null || true
+}
+
+setup() {
+    enter_test
+}
+
+teardown() {
+    end_all
+}
+
+# free_ports N [ROW]: each begins a row of so many free ports.
+free_ports() {
+    python3 -S "$root/tests/lib/testbed.py" "$@"
+}
+
+give_up() {
+    tail -n 8 log* ./*.log 2>/dev/null || true
+    echo "waited in vain for: $*"
+    return 1
+} >&2
+
+# wait_until COMMAND…
+wait_until() {
+    local _tries=0 _end=$((EPOCHSECONDS + TEST_PATIENCE))
+    until "$@"; do
+        [ "$EPOCHSECONDS" -lt $_end ] || give_up "$@" || return
+        sleep "0.0$((++_tries < 9 ? _tries : 9))"
+    done
+}
+export -f give_up wait_until
+
+# url N: with $login, which is USER:PASSWORD.
+url() {
+    echo "http://${login:+$login@}127.0.0.1:${ports[$1]}"
+}
+
+# spawn N PROGRAM OPTION…: returns at once.
+spawn() {
+    "$2" --bind "127.0.0.1:${ports[$1]}" "${@:3}" 2>>"log$1" 3>&- &
+    pids[$1]=$!
+}
+
+# launch N PROGRAM OPTION…: returns when the server answers, even if it cannot get ready.
+launch() {
+    spawn "$@"
+    wait_until curl -s -o /dev/null "$(url "$1")/ping"
+}
+
+# ready N… [OPTION…]: tsm-cluster wait for each of these servers; without N, for -H or -d.
+ready() {
+    local _host _hosts=()
+    while [[ ${1-} == [0-9]* ]]; do
+        _hosts+=("--host=$(url "$1")")
+        shift
+    done
+    for _host in "${_hosts[@]:--q}"; do
+        "$BUILD/tsm-cluster" "$_host" --timeout "${TEST_PATIENCE}s" "$@" wait ||
+            give_up "$_host" "$@" || return
+    done
+}
+
+# stop N [SIGNAL]: the exit status must be 0, unless the signal is KILL.
+stop() {
+    kill "-${2:-TERM}" "${pids[$1]}"
+    wait "${pids[$1]}" || [ "${2-}" = KILL ] || return
+    unset "pids[$1]"
+}
+
+# crash N…
+crash() {
+    local n
+    for n; do stop "$n" KILL; done
+}

@@ -1,0 +1,63 @@
+#!/usr/bin/env bats
+# tests/tools/wait.bats: tsm-cluster wait.
+# shellcheck disable=SC2034,SC2154 # the helpers use login, and set ports
+bats_require_minimum_version 1.5.0
+load ../lib/testbed
+
+setup() {
+    enter_test 6
+}
+
+# misses TEXT N OPTION…
+misses() {
+    run -75 tsm-cluster -H "$(url "$2")" --timeout 1s wait "${@:3}"
+    echo "$output"
+    [[ $output == *"not ready in time: "*"$1"* ]]
+}
+
+node() {
+    launch "$1" tsm-raftd -d "node$1" --backup-bind none "${@:2}"
+}
+
+@test "a group: a leader, the voters and the feature version" {
+    member() { node "$1" --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 3]}" "${@:2}"; }
+    head -c 32 /dev/urandom | base64 >key
+    misses "${ports[0]}" 0
+    member 0
+    ready 0
+    misses '1 of 3 voters answer' 0 --voters 3
+    for n in 1 2; do member $n --join "127.0.0.1:${ports[3]}"; done
+    ready 2 --voters 3
+    curl -s "$(url 2)/metrics" >metrics
+    [ "$(grep -c '^tsmkit_member_voter.* 1$' metrics)" = 3 ]
+    grep -x 'tsmkit_raft_level [5-9]' metrics
+    crash 0 1 2
+    member 2
+    misses 'no leader' 2
+}
+
+@test "a cluster with logins: the map at nodes and at a proxy" {
+    tsm-query -d node0 "CREATE DATABASE x; CREATE USER a WITH PASSWORD 'p' WITH ALL PRIVILEGES"
+    login=a:p
+    node 1 --map "$(url 0)"
+    misses 'no map with this group' 1
+    node 0 --auth --map "$(url 0)"
+    TSM_PASSWORD=p launch 2 tsm-proxy -d spool --auth -u a --cluster "127.0.0.1:${ports[0]}"
+    ready 2 --groups 2
+    tsm-cluster -H "$(url 0)" place x.m 2
+    curl -sSf "$(url 2)/write?db=x" -d $'m v=1\nnew v=1'
+    misses '2 of 3 groups' 2 --groups 3
+    misses '1 of 3 members of group 1' 2 --groups 2 --voters 3
+    login=a:wrong misses 'authorization failed' 0
+    run -2 tsm-cluster -H "$(url 2)" wait --voters 3
+}
+
+@test "a node and a proxy of the last release" {
+    [ -x "$BUILD/torture/last/tsm-proxy" ] || skip 'needs make releases'
+    PATH=$BUILD/torture/last:$PATH
+    node 0 --map "$(url 0)"
+    launch 1 tsm-proxy -d spool --cluster "$(url 0)"
+    ready 0 1 --groups 1
+    curl -sSf "$(url 1)/query" -d 'q=CREATE DATABASE x'
+    curl -sSf "$(url 1)/write?db=x" -d 'm v=1'
+}
