@@ -175,7 +175,10 @@ no_circles() {
 
 one_mechanism() {
     git grep -nE 'pthread_(create|join)\(|\b(nano|u)?sleep\(|# TYPE' -- 'lib/*.c' 'cmd/*.c' |
-        grep -vE '^lib/base/(job|wait|metric)\.c:' | none
+        grep -vE '^lib/base/(job|wait|metric)\.c:' | none || return
+    # Only lib/net/client interprets the error statuses of a server; pools have their own protocols.
+    git grep -nE 'status (/ 100|[=!<>]=? [345][0-9]{2}\b)' -- 'lib/*.c' 'cmd/*.c' |
+        grep -vE '^lib/(net/(client|api|http)|pool)/' | none
 }
 
 banned_last() {

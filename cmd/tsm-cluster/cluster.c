@@ -28,31 +28,27 @@ const char *tsm_cluster_text(const json_t *object, const char *name)
     return text ? text : "-";
 }
 
-static int send_request(const struct tsm_cluster *c, struct tsm_client_request *r, int64_t timeout,
-                        struct tsm_buf *out, struct tsm_err *err)
+static int send_request(const struct tsm_cluster *c, const struct tsm_client_request *r,
+                        int64_t timeout, struct tsm_buf *out, struct tsm_err *err)
 {
     struct tsm_client *client;
     struct tsm_client_options o = {.timeout = timeout};
-    struct tsm_buf ignored = {0}, text = {0};
-    long status = 0;
     int rc = tsm_server_client(&c->common, &o, &client, err);
     if (rc == TSM_OK && !client)
         rc = tsm_err_set(err, TSM_EBUSY,
                          "no daemon works on %s: start it, or name another member with --host",
                          c->common.data);
-    r->take = tsm_client_collect;
-    r->ctx = out ? out : &ignored;
+    struct tsm_response head = {0};
+    struct tsm_client_request own = *r;
+    own.expected[0] = TSM_EBUSY;
+    own.otherwise = TSM_EIO;
+    own.named = true;
+    own.response = &head;
     if (rc == TSM_OK)
-        rc = tsm_client_do(client, r, &status, &text, err);
-    if (rc == TSM_OK && status / 100 != 2)
-        rc = tsm_err_set(err,
-                         status == 503   ? TSM_EBUSY
-                         : status == 404 ? TSM_ENOTFOUND
-                                         : TSM_EIO,
-                         "%s: %s", tsm_client_name(client), tsm_buf_cstr(&text));
+        rc = tsm_client_call(client, &own, out, err);
+    if (head.reason == TSM_REASON_NO_ROUTE)
+        rc = TSM_ENOTFOUND;
     tsm_client_free(client);
-    tsm_buf_release(&ignored);
-    tsm_buf_release(&text);
     return rc;
 }
 

@@ -143,15 +143,13 @@ static void tell_group(const struct tsm_cluster *c, const struct tsm_group_map *
                                          .get = true,
                                          .timeout = MAP_TIMEOUT};
     struct tsm_target *t = NULL;
-    struct tsm_target_answer a = {0};
     struct tsm_err err = {0};
     int rc = tsm_target_of_group(map, g, &client, NULL, &t, &err);
     if (rc == TSM_OK)
-        rc = tsm_target_ask(t, &r, &a, &err);
-    if (rc != TSM_OK || a.status / 100 != 2)
+        rc = tsm_target_call(t, &r, NULL, &err);
+    if (rc != TSM_OK)
         tsm_cluster_say(c, "group %" PRIu64 " will learn of the split later: %s", g->number,
-                        rc == TSM_OK ? tsm_buf_cstr(&a.text) : err.msg);
-    tsm_target_answer_release(&a);
+                        err.msg);
     tsm_target_free(t);
 }
 
@@ -212,16 +210,14 @@ static bool answers(const struct tsm_cluster *c, const struct tsm_group_entry *g
                     struct tsm_str url)
 {
     struct tsm_target *t;
-    struct tsm_target_answer a = {0};
     struct tsm_err err;
     const struct tsm_client_options client = tsm_server_options(&c->common);
     const struct tsm_client_request ping = {.path = "/ping", .get = true, .timeout = 3 * TSM_SEC};
     int rc = tsm_target_new(url, &client, NULL, &t, &err);
     if (rc == TSM_OK) {
         tsm_target_expect(t, &(struct tsm_group_map){0}, g);
-        rc = tsm_target_ask(t, &ping, &a, &err);
+        rc = tsm_target_ask(t, &ping, NULL, &err);
     }
-    tsm_target_answer_release(&a);
     tsm_target_free(t);
     return rc == TSM_OK || rc == TSM_EIO; /* its certificate may be unknown */
 }

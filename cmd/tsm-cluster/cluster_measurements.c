@@ -40,20 +40,13 @@ static int ask_sizes(const struct tsm_cluster *c, const struct tsm_meta *m, stru
 {
     const struct tsm_client_request r = {.path = "/cluster/sizes",
                                          .timeout = c->timeout ? c->timeout : TIMEOUT,
-                                         .take = tsm_client_collect,
-                                         .ctx = &l->answer};
+                                         .no_route = "it needs a release after 0.3.0"};
     struct tsm_target *t = NULL;
-    struct tsm_target_answer a = {0};
     const struct tsm_client_options client = tsm_server_options(&c->common);
     int rc = tsm_target_of_group(&m->map, tsm_group_find(&m->map, l->group), &client, NULL, &t,
                                  err);
     if (rc == TSM_OK)
-        rc = tsm_target_ask(t, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, TSM_EIO, "%s",
-                         a.status == 404 ? "it needs a release after 0.3.0"
-                                         : tsm_buf_cstr(&a.text));
-    tsm_target_answer_release(&a);
+        rc = tsm_target_call(t, &r, &l->answer, err);
     tsm_target_free(t);
     return rc;
 }

@@ -72,22 +72,19 @@ static int find_first(struct taking *t, struct tsm_err *err)
 static int read_map(struct taking *t, struct tsm_err *err)
 {
     struct tsm_buf out = {0};
-    struct tsm_target_answer a = {0};
+    struct tsm_response head;
     struct tsm_client_request r = {.path = "/cluster/meta?consistency=strong&known=0.0",
                                    .get = true,
                                    .timeout = 20 * TSM_SEC,
-                                   .take = tsm_client_collect,
-                                   .ctx = &out};
-    int rc = tsm_target_ask(t->first, &r, &a, err);
-    if (a.status == 421 && !tsm_group_by_id(&t->b.meta.map, t->b.meta.map.keeper))
+                                   .response = &head};
+    int rc = tsm_target_call(t->first, &r, &out, err);
+    if (head.reason == TSM_REASON_OTHER_GROUP &&
+        !tsm_group_by_id(&t->b.meta.map, t->b.meta.map.keeper))
         rc = tsm_err_set(err, TSM_EUSAGE, "it has --role meta: name one of its nodes with --host");
-    if (rc == TSM_OK && a.status != 200)
-        rc = tsm_err_set(err, TSM_EIO, "%s", tsm_buf_cstr(&a.text));
     if (rc == TSM_OK) {
         tsm_meta_release(&t->b.meta);
         rc = tsm_meta_decode(out.data, out.len, &t->b.meta, err);
     }
-    tsm_target_answer_release(&a);
     tsm_buf_release(&out);
     return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "the first group");
 }

@@ -12,11 +12,10 @@
 
 #define PATIENCE (3 * TSM_SEC) /* for a daemon that says whether it has peers */
 
-static int ask(struct tsm_compact *c, struct tsm_str line, struct tsm_buf *answer, long *status,
-               struct tsm_err *err)
+static int ask(struct tsm_compact *c, struct tsm_str line, struct tsm_buf *answer,
+               struct tsm_response *head, struct tsm_err *err)
 {
     char max_file[24], io_limit[24];
-    struct tsm_buf text = {0};
     snprintf(max_file, sizeof max_file, "%" PRIu64, c->max_file);
     snprintf(io_limit, sizeof io_limit, "%" PRIu64, c->io_limit);
     struct tsm_client_parameter parameters[] = {{"max-file", tsm_str_of(max_file)},
@@ -25,12 +24,11 @@ static int ask(struct tsm_compact *c, struct tsm_str line, struct tsm_buf *answe
                                    .parameters = parameters,
                                    .nparameters = 2,
                                    .body = line,
-                                   .take = tsm_client_collect,
-                                   .ctx = answer};
-    int rc = tsm_client_do(c->group, &r, status, &text, err);
-    if (rc == TSM_OK && line.n && *status / 100 != 2)
-        rc = tsm_err_set(err, *status == 503 ? TSM_ELOCKED : TSM_EIO, "%s", tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
+                                   .otherwise = TSM_EIO,
+                                   .response = head};
+    int rc = tsm_client_call(c->group, &r, answer, err);
+    if (head->code == TSM_EBUSY)
+        rc = err->code = TSM_ELOCKED;
     return rc;
 }
 
@@ -46,14 +44,12 @@ static int connect_daemon(struct tsm_compact *c, int64_t timeout, struct tsm_err
  * waited for: the members compare their files later. */
 int tsm_compact_find_group(struct tsm_compact *c, struct tsm_err *err)
 {
-    struct tsm_buf ignored = {0};
-    long status = 0;
+    struct tsm_response head = {0};
     int rc = connect_daemon(c, PATIENCE, err);
     if (rc == TSM_OK && c->group)
-        rc = ask(c, tsm_str(NULL, 0), &ignored, &status, err);
-    tsm_buf_release(&ignored);
-    c->beside_daemon = rc == TSM_OK && status == 409;
-    if (rc == TSM_OK && status == 204)
+        rc = ask(c, tsm_str(NULL, 0), NULL, &head, err);
+    c->beside_daemon = head.code == TSM_EMOVED;
+    if (rc == TSM_OK && head.status == 204)
         return connect_daemon(c, 0, err);
     tsm_client_free(c->group);
     c->group = NULL;
@@ -64,9 +60,9 @@ int tsm_compact_ask_group(struct tsm_compact_shard *s, const struct tsm_compacti
                           struct tsm_err *err)
 {
     struct tsm_buf line = {0}, answer = {0};
-    long status;
+    struct tsm_response head;
     tsm_compaction_print(&line, item);
-    int rc = ask(s->c, tsm_str((char *)line.data, line.len - 1), &answer, &status, err);
+    int rc = ask(s->c, tsm_str((char *)line.data, line.len - 1), &answer, &head, err);
     if (rc == TSM_OK)
         rc = tsm_compaction_report_read(tsm_buf_view(&answer), &s->run.figures, err);
     tsm_buf_release(&line);

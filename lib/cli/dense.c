@@ -14,23 +14,16 @@ enum tsm_dense tsm_dense_option(const char *value)
 
 int tsm_dense_ask(struct tsm_client *server, enum tsm_dense choice, struct tsm_err *err)
 {
-    struct tsm_buf text = {0}, ignored = {0};
+    struct tsm_response head;
     struct tsm_client_parameter files = {"files", tsm_str_of(tsm_dense_name(choice))};
-    struct tsm_client_request r = {.path = "/cluster/dense",
-                                   .parameters = &files,
-                                   .nparameters = 1,
-                                   .take = tsm_client_collect,
-                                   .ctx = &ignored};
-    long status = 0;
-    int rc = tsm_client_do(server, &r, &status, &text, err);
-    if (rc == TSM_OK && status == 404)
+    struct tsm_client_request r = {
+        .path = "/cluster/dense", .parameters = &files, .nparameters = 1, .response = &head};
+    int rc = tsm_client_call(server, &r, NULL, err);
+    if (head.reason == TSM_REASON_NO_ROUTE)
         rc = tsm_err_set(err, TSM_EQUERY, "--dense: %s is no tsm-raftd, or too old for dense files",
                          tsm_client_name(server));
-    else if (rc == TSM_OK && status / 100 != 2)
-        rc = tsm_err_set(err, status == 503 ? TSM_ELOCKED : TSM_EQUERY, "--dense: %s",
-                         tsm_buf_cstr(&text));
-    tsm_buf_release(&text);
-    tsm_buf_release(&ignored);
+    else if (head.code != TSM_OK)
+        rc = tsm_err_wrap(err, rc == TSM_EBUSY ? TSM_ELOCKED : TSM_EQUERY, "--dense");
     return rc;
 }
 

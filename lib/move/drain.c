@@ -24,11 +24,9 @@ static bool is_up(const struct tsm_move_options *opt, const struct tsm_group_map
     const struct tsm_client_request r = {
         .path = "/cluster/status?ready=true", .get = true, .timeout = READY_TIMEOUT};
     struct tsm_target *t = NULL;
-    struct tsm_target_answer a = {0};
     struct tsm_err err;
     bool up = tsm_target_of_group(map, g, &opt->client, NULL, &t, &err) == TSM_OK &&
-              tsm_target_ask(t, &r, &a, &err) == TSM_OK && a.status / 100 == 2;
-    tsm_target_answer_release(&a);
+              tsm_target_call(t, &r, NULL, &err) == TSM_OK;
     tsm_target_free(t);
     return up;
 }

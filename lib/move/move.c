@@ -55,15 +55,13 @@ static void give_slots(struct tsm_move *m, uint64_t slots, uint64_t owner, uint6
 static void tell_owner(const struct tsm_move_link *l)
 {
     char version[TSM_MAP_VERSION_SIZE];
-    struct tsm_target_answer a = {0};
     struct tsm_err err;
     tsm_map_version_print(&l->move->meta->map, version);
     const struct tsm_client_parameter all[] = {{"map", tsm_str_of(version)},
                                                {"quiet", TSM_STR("true")}};
     const struct tsm_client_request r = {
         .path = "/cluster/meta", .parameters = all, .nparameters = 2, .get = true};
-    (void)tsm_target_ask(l->changes, &r, &a, &err);
-    tsm_target_answer_release(&a);
+    (void)tsm_target_call(l->changes, &r, NULL, &err);
 }
 
 /* Proxies hold the points while this runs. TSM_ELOCKED: there is more to do first. */

@@ -8,42 +8,15 @@
 #define PAGE_TIMEOUT (2 * TSM_MINUTE)
 #define DROP_TIMEOUT (60 * TSM_MINUTE)
 
-static int code_of(long status)
-{
-    static const struct {
-        long status;
-        int code;
-    } codes[] = {{400, TSM_EQUERY},    {401, TSM_EACCESS}, {403, TSM_EACCESS},   {409, TSM_EMOVED},
-                 {410, TSM_ENOTFOUND}, {412, TSM_ESTOP},   {422, TSM_ECONFLICT}, {423, TSM_ELOCKED},
-                 {503, TSM_EBUSY},     {504, TSM_EUNKNOWN}};
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-        if (codes[i].status == status)
-            return codes[i].code;
-    return TSM_EIO;
-}
-
-/* Releases the answer. */
-static int outcome(int rc, struct tsm_target_answer *a, struct tsm_err *err)
-{
-    if (rc == TSM_OK && a->status / 100 != 2)
-        rc = tsm_err_set(err, code_of(a->status), "%s", tsm_buf_cstr(&a->text));
-    tsm_target_answer_release(a);
-    return rc;
-}
-
 int tsm_portion_ask(struct tsm_target *t, const struct tsm_portion_request *q, struct tsm_buf *room,
                     struct tsm_portion_page *page, struct tsm_err *err)
 {
     struct tsm_buf body = {0};
-    struct tsm_target_answer a = {0};
     tsm_portion_request_pack(&body, q);
     tsm_buf_reset(room);
-    const struct tsm_client_request r = {.path = "/cluster/portion-read",
-                                         .body = tsm_buf_view(&body),
-                                         .timeout = PAGE_TIMEOUT,
-                                         .take = tsm_client_collect,
-                                         .ctx = room};
-    int rc = outcome(tsm_target_ask(t, &r, &a, err), &a, err);
+    const struct tsm_client_request r = {
+        .path = "/cluster/portion-read", .body = tsm_buf_view(&body), .timeout = PAGE_TIMEOUT};
+    int rc = tsm_target_call(t, &r, room, err);
     tsm_buf_release(&body);
     if (rc == TSM_OK && !tsm_portion_page_unpack(tsm_buf_view(room), page))
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: the page is malformed", tsm_target_name(t));
@@ -77,14 +50,13 @@ static int change(struct tsm_target *t, const struct tsm_portion *p, struct tsm_
                   struct tsm_err *err)
 {
     struct tsm_buf portion = {0}, body = {0};
-    struct tsm_target_answer a = {0};
     tsm_portion_pack(&portion, p);
     c->portion = tsm_buf_view(&portion);
     tsm_change_encode(c, &body);
     const struct tsm_client_request r = {.path = "/cluster/portion-change",
                                          .body = tsm_buf_view(&body),
                                          .timeout = c->records.n ? PAGE_TIMEOUT : DROP_TIMEOUT};
-    int rc = outcome(tsm_target_change(t, &r, &a, err), &a, err);
+    int rc = tsm_target_change(t, &r, NULL, err);
     tsm_buf_release(&portion);
     tsm_buf_release(&body);
     return rc;

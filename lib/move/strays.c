@@ -21,7 +21,6 @@ static int malformed(struct tsm_err *err)
 static int ask_list(const struct tsm_strays *s, struct tsm_buf *list, struct tsm_err *err)
 {
     char version[TSM_MAP_VERSION_SIZE];
-    struct tsm_target_answer a = {0};
     tsm_map_version_print(&s->meta->map, version);
     const struct tsm_client_parameter parameters[] = {{"map", tsm_str_of(version)},
                                                       {"consistency", TSM_STR("strong")}};
@@ -29,15 +28,8 @@ static int ask_list(const struct tsm_strays *s, struct tsm_buf *list, struct tsm
                                          .parameters = parameters,
                                          .nparameters = 2,
                                          .timeout = SEARCH_TIMEOUT,
-                                         .take = tsm_client_collect,
-                                         .ctx = list};
-    int rc = tsm_target_ask(s->holder, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, a.status == 409 ? TSM_EMOVED : TSM_EIO, "%s",
-                         a.status == 404 ? "it needs a release after 0.3.0"
-                                         : tsm_buf_cstr(&a.text));
-    tsm_target_answer_release(&a);
-    return rc;
+                                         .no_route = "it needs a release after 0.3.0"};
+    return tsm_target_call(s->holder, &r, list, err);
 }
 
 static int take_next(struct tsm_strays *s, struct tsm_unpacker *list, struct tsm_err *err)

@@ -13,7 +13,7 @@ static int ask(const struct tsm_asking *a, struct tsm_str query, struct tsm_clie
                struct tsm_err *err)
 {
     const struct tsm_client_parameter parameters[] = {{"q", query}, {"chunked", TSM_STR("true")}};
-    struct tsm_target_answer answer = {0};
+    struct tsm_response head;
     r.path = "/query";
     r.parameters = parameters;
     r.nparameters = sizeof parameters / sizeof *parameters;
@@ -21,13 +21,11 @@ static int ask(const struct tsm_asking *a, struct tsm_str query, struct tsm_clie
     r.watched = !a->timeout;
     r.timeout = a->timeout ? a->timeout : TSM_HOUR * 24 * 7;
     r.control = a->control;
-    int rc = tsm_target_ask(a->target, &r, &answer, err);
-    if (rc == TSM_OK && answer.status / 100 != 2) {
-        const char *text = tsm_buf_cstr(&answer.text);
-        rc = tsm_err_set(err, strstr(text, "create admin user first") ? TSM_EACCESS : TSM_EQUERY,
-                         "%s", text);
-    }
-    tsm_target_answer_release(&answer);
+    r.otherwise = TSM_EQUERY;
+    r.response = &head;
+    int rc = tsm_target_call(a->target, &r, NULL, err);
+    if (head.reason == TSM_REASON_NO_ADMIN)
+        rc = err->code = TSM_EACCESS;
     return rc;
 }
 

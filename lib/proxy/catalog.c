@@ -35,18 +35,18 @@ struct tsm_catalog {
 
 /* ---- a group --------------------------------------------------------------------------------- */
 
-/* Asks, and gives the body of the answer. */
-static int ask(struct tsm_target *t, struct tsm_client_request *r, struct tsm_buf *body,
+/* TSM_EACCESS: the server refuses this proxy. */
+static int ask(struct tsm_target *t, const struct tsm_client_request *r, struct tsm_buf *body,
                struct tsm_err *err)
 {
-    struct tsm_target_answer a = {0};
-    r->take = tsm_client_collect;
-    r->ctx = body;
-    int rc = tsm_target_ask(t, r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, a.status / 100 == 4 ? TSM_EACCESS : TSM_EBUSY, "%s: %.*s",
-                         tsm_target_name(t), (int)a.text.len, (const char *)a.text.data);
-    tsm_target_answer_release(&a);
+    struct tsm_response head;
+    struct tsm_client_request own = *r;
+    own.otherwise = TSM_EBUSY;
+    own.named = true;
+    own.response = &head;
+    int rc = tsm_target_call(t, &own, body, err);
+    if (head.client_error && head.reason != TSM_REASON_OTHER_GROUP)
+        rc = err->code = TSM_EACCESS;
     return rc;
 }
 

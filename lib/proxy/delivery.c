@@ -21,12 +21,6 @@ void tsm_delivery_release(struct tsm_delivery *d)
 
 /* ---- what the answer means ------------------------------------------------------------------- */
 
-static bool says(const struct tsm_delivery *d, const char *words)
-{
-    const struct tsm_buf *text = &d->answer.text;
-    return text->len && memmem(text->data, text->len, words, strlen(words));
-}
-
 /* "partial write: CAUSE dropped=N" becomes CAUSE and N. An old server does not count the lines that
  * it cannot parse. */
 static void split_partial(struct tsm_delivery *d)
@@ -68,50 +62,40 @@ static enum tsm_delivery_end too_large(struct tsm_delivery *d, const char *what)
 
 static enum tsm_delivery_end judge_points(struct tsm_delivery *d, const struct tsm_buf *refusal)
 {
-    long status = d->answer.status;
-    if (status / 100 == 2)
+    const struct tsm_response *head = &d->answer.head;
+    if (head->code == TSM_OK)
         return TSM_DELIVERY_DONE;
-    if ((status == 404 || status == 500) && /* 400 quotes lines */
-        (says(d, "database not found") || says(d, "retention policy not found")))
+    if (head->reason == TSM_REASON_NO_DATABASE || head->reason == TSM_REASON_NO_POLICY)
         return TSM_DELIVERY_MISSING;
-    if (status == 409)
+    if (head->code == TSM_EMOVED)
         return TSM_DELIVERY_MOVED;
-    if (status == 413)
+    if (head->code == TSM_ELIMIT)
         return too_large(d, "a line");
-    if (status == 400) {
+    if (head->code == TSM_EQUERY) {
         split_partial(d);
         if (refusal->len)
             d->nlist = tsm_rejected_parse(tsm_buf_view(refusal), &d->causes, &d->list);
         return TSM_DELIVERY_PARTIAL;
     }
-    return failed(d, status == 504 ? TSM_EUNKNOWN : TSM_EBUSY);
+    return failed(d, head->code == TSM_EUNKNOWN ? TSM_EUNKNOWN : TSM_EBUSY);
 }
 
 /* A statement that fails at the target has been carried out as far as it ever will. */
 static enum tsm_delivery_end judge_statement(struct tsm_delivery *d)
 {
-    long status = d->answer.status;
-    if (status / 100 == 2)
+    const struct tsm_response *head = &d->answer.head;
+    if (head->code == TSM_OK)
         return TSM_DELIVERY_DONE;
-    if (status == 413)
+    if (head->code == TSM_ELIMIT)
         return too_large(d, "the statement");
-    if (status == 400) {
+    if (head->code == TSM_EQUERY) {
         d->rejected = 1;
         return TSM_DELIVERY_PARTIAL;
     }
-    return failed(d, status >= 500 ? TSM_EUNKNOWN : TSM_EBUSY);
+    return failed(d, head->server_error ? TSM_EUNKNOWN : TSM_EBUSY);
 }
 
 /* ---- the request ----------------------------------------------------------------------------- */
-
-static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
-                struct tsm_err *err)
-{
-    struct tsm_delivery *d = ctx;
-    (void)content_type, (void)err;
-    tsm_buf_add(&d->body, p, n);
-    return TSM_OK;
-}
 
 static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_kind kind,
                                         struct tsm_str database, struct tsm_str rp,
@@ -157,8 +141,8 @@ static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_ki
         .watched = !points,
         .once = !points && !id->sender,
         .timeout = points ? 0 : TSM_HOUR * 24 * 7, /* a delete takes as long as it takes */
-        .take = points ? NULL : take,
-        .ctx = d,
+        .take = points ? NULL : tsm_client_collect,
+        .ctx = &d->body,
     };
     struct tsm_err err = {0};
     tsm_buf_reset(&d->body);
@@ -207,7 +191,7 @@ static enum tsm_delivery_end send_pieces(struct tsm_target *t, struct tsm_str da
         end = send_whole(t, TSM_PARCEL_POINTS, database, rp, lines_of(first, n), &none, d);
         if (end == TSM_DELIVERY_FAILED && at && d->code == TSM_EBUSY)
             d->code = TSM_EUNKNOWN;
-        if (end == TSM_DELIVERY_PARTIAL && d->answer.status == 413 && n > 1) {
+        if (end == TSM_DELIVERY_PARTIAL && d->answer.head.code == TSM_ELIMIT && n > 1) {
             most = lines_of(first, n).n / 2;
             n = 0;
         } else if (end == TSM_DELIVERY_PARTIAL) {
@@ -235,7 +219,8 @@ enum tsm_delivery_end tsm_deliver(struct tsm_target *t, enum tsm_parcel_kind kin
 {
     struct tsm_points points = {0};
     enum tsm_delivery_end end = send_whole(t, kind, database, rp, content, id, d);
-    if (end == TSM_DELIVERY_PARTIAL && kind == TSM_PARCEL_POINTS && d->answer.status == 413)
+    if (end == TSM_DELIVERY_PARTIAL && kind == TSM_PARCEL_POINTS &&
+        d->answer.head.code == TSM_ELIMIT)
         tsm_parcel_parse(content, &points);
     if (points.n > 1)
         end = send_pieces(t, database, rp, &points, d);

@@ -26,14 +26,12 @@ static int place(struct tsm_placer *p, const struct tsm_placing *w, struct tsm_e
     struct tsm_map_edit e = {
         .kind = TSM_MAP_PLACE, .database = w->database, .measurements = w->missing};
     struct tsm_buf body = {0};
-    struct tsm_target_answer a = {0};
     tsm_map_edit_encode(&e, &body);
-    struct tsm_client_request r = {.path = "/cluster/map?quiet=true", .body = tsm_buf_view(&body)};
-    int rc = tsm_target_ask(p->first, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, a.status == 409 ? TSM_EMOVED : TSM_EBUSY, "%.*s", (int)a.text.len,
-                         (const char *)a.text.data);
-    tsm_target_answer_release(&a);
+    struct tsm_client_request r = {.path = "/cluster/map?quiet=true",
+                                   .body = tsm_buf_view(&body),
+                                   .expected = {TSM_EMOVED},
+                                   .otherwise = TSM_EBUSY};
+    int rc = tsm_target_call(p->first, &r, NULL, err);
     tsm_buf_release(&body);
     return rc;
 }

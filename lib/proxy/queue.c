@@ -484,14 +484,12 @@ static void fail_late(struct tsm_queue *q, struct list *late)
 static void look_for_target(struct tsm_queue *q)
 {
     struct tsm_client_request r = {.path = "/health", .get = true};
-    struct tsm_target_answer a = {0};
     struct tsm_err err;
-    int rc = tsm_target_ask(q->opt.target, &r, &a, &err);
+    int rc = tsm_target_ask(q->opt.target, &r, NULL, &err);
     if (rc == TSM_OK)
         note_answer(q);
     else if (rc != TSM_ECLOSING)
         note_failure(q, err.msg);
-    tsm_target_answer_release(&a);
 }
 
 void tsm_queue_look(struct tsm_queue *q)
@@ -604,9 +602,11 @@ static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backl
     if (is_for_mirror(q, b->kind))
         load.id = (struct tsm_write_id){0};
     enum tsm_delivery_end end = deliver(q, &load, d);
-    long status = d->answer.status;
+    const struct tsm_response *head = &d->answer.head;
     pthread_mutex_lock(&q->mutex);
-    q->refuses = end == TSM_DELIVERY_FAILED && (status / 100 == 4 || status == 500);
+    q->refuses = end == TSM_DELIVERY_FAILED &&
+                 (head->client_error ||
+                  (head->server_error && head->code == TSM_EIO && !head->gateway_failed));
     pthread_mutex_unlock(&q->mutex);
     return end;
 }

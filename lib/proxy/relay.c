@@ -56,7 +56,7 @@ static int ask_for_sink(struct tsm_target *t, struct tsm_client_request *request
     request->accept = TSM_MSGPACK_CONTENT_TYPE;
     request->take = take_for_sink;
     int rc = tsm_target_ask(t, request, a, err);
-    if (rc == TSM_OK && a->status / 100 == 2)
+    if (rc == TSM_OK && a->head.code == TSM_OK)
         rc = tsm_answer_msgpack_end(relay->reader, &rows, err);
     if (rc == TSM_EBUSY && relay->begun) /* no other server can go on with this answer */
         rc = err->code = TSM_EUNKNOWN;
@@ -154,8 +154,8 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
     struct tsm_target_answer a = {0};
     int rc = what->sink ? ask_for_sink(t, &request, &relay, &a, err)
                         : tsm_target_ask(t, &request, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2) {
-        tsm_request_error_text(r, (int)a.status, tsm_buf_view(&a.text));
+    if (rc == TSM_OK && a.head.code != TSM_OK) {
+        tsm_request_error_text(r, (int)a.head.status, tsm_buf_view(&a.text));
         rc = TSM_EACCESS;
     }
     tsm_target_answer_release(&a);

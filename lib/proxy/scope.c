@@ -85,7 +85,6 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
     tsm_account_enter(account);
     struct taking taking = {
         .reader = tsm_rows_reader_new(answer), .account = account, .scope = &m->scope->base};
-    struct tsm_target_answer a = {0};
     struct tsm_err cause = {0};
     uint64_t rows;
     struct tsm_buf *skipped = m->scope->base.skipped;
@@ -101,10 +100,9 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
              r->path, m->scope->map, m->group.number, tsm_meta_view(m->scope->meta),
              skipped ? "&skip_missing=true" : "");
     own.path = path;
-    int rc = tsm_target_ask(m->group.target, &own, &a, &cause);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(&cause, a.status == 409 ? TSM_EMOVED : TSM_EBUSY, "%.*s", (int)a.text.len,
-                         (const char *)a.text.data);
+    own.expected[0] = TSM_EMOVED;
+    own.otherwise = TSM_EBUSY;
+    int rc = tsm_target_call(m->group.target, &own, NULL, &cause);
     m->silent = rc == TSM_EBUSY || rc == TSM_EUNKNOWN || rc == TSM_EIO || rc == TSM_ENOLEADER;
     if (m->silent)
         rc = tsm_err_set(err, TSM_EQUERY, "group %" PRIu64 " does not answer: %.900s",
@@ -117,7 +115,6 @@ static int ask_rows(struct machine *m, const struct tsm_client_request *r, struc
         rc = tsm_err_set(err, taking.lack.code, "%s", taking.lack.msg);
     m->scope->moved = m->scope->moved || rc == TSM_EMOVED;
     tsm_rows_reader_free(taking.reader);
-    tsm_target_answer_release(&a);
     return rc;
 }
 
@@ -566,23 +563,18 @@ int tsm_scope_change(struct tsm_target *t, const struct tsm_group_map *map,
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     struct tsm_buf body = {0};
-    struct tsm_target_answer a = {0};
     char version[TSM_MAP_VERSION_SIZE] = "";
     if (map)
         tsm_map_version_print(map, version);
     tsm_change_encode(c, &body);
     struct tsm_client_parameter p = {"map", tsm_str_of(version)};
-    struct tsm_client_request r = {
-        .path = "/cluster/change", .parameters = &p, .nparameters = 1, .body = tsm_buf_view(&body)};
-    int rc = tsm_target_change(t, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err,
-                         a.status == 400   ? TSM_EQUERY
-                         : a.status == 409 ? TSM_EMOVED
-                         : a.status == 504 ? TSM_EUNKNOWN
-                                           : TSM_EBUSY,
-                         "%.*s", (int)a.text.len, (const char *)a.text.data);
-    tsm_target_answer_release(&a);
+    struct tsm_client_request r = {.path = "/cluster/change",
+                                   .parameters = &p,
+                                   .nparameters = 1,
+                                   .body = tsm_buf_view(&body),
+                                   .expected = {TSM_EQUERY, TSM_EMOVED, TSM_EUNKNOWN},
+                                   .otherwise = TSM_EBUSY};
+    int rc = tsm_target_change(t, &r, NULL, err);
     tsm_buf_release(&body);
     tsm_account_enter(account);
     return rc;

@@ -79,17 +79,11 @@ static int aim(const struct tsm_watch_options *o, const struct tsm_group_map *ma
 static int ask(const struct tsm_group_watch *w, const struct tsm_group_map *map, struct group *g,
                struct tsm_buf *answer, struct tsm_err *err)
 {
-    const struct tsm_client_request r = {.path = "/cluster/status?ready=true",
-                                         .get = true,
-                                         .take = tsm_client_collect,
-                                         .ctx = answer};
-    struct tsm_target_answer a = {0};
+    const struct tsm_client_request r = {
+        .path = "/cluster/status?ready=true", .get = true, .otherwise = TSM_EBUSY};
     int rc = g->target ? TSM_OK : aim(&w->opt, map, g, err);
     if (rc == TSM_OK)
-        rc = tsm_target_ask(g->target, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&a.text));
-    tsm_target_answer_release(&a);
+        rc = tsm_target_call(g->target, &r, answer, err);
     if (rc != TSM_OK) { /* it may have other members by the next time */
         tsm_target_free(g->target);
         g->target = NULL;

@@ -30,8 +30,8 @@ struct call {
     struct tsm_client_parameter parameters[2];
     int64_t timeout;
     const atomic_bool *stop;
-    long status;           /* 0: there is no daemon */
-    struct tsm_buf answer; /* the body, or the text of an error; the caller releases it */
+    struct tsm_response head; /* status 0: there is no daemon */
+    struct tsm_buf answer;    /* the body, or the text of an error; the caller releases it */
 };
 
 static int ask(const char *dir, struct call *c, struct tsm_err *err)
@@ -50,7 +50,7 @@ static int ask(const char *dir, struct call *c, struct tsm_err *err)
     if (rc == TSM_OK && lives)
         rc = tsm_client_new(&opt, &daemon, err);
     if (rc == TSM_OK && lives)
-        rc = tsm_client_do(daemon, &r, &c->status, &text, err);
+        rc = tsm_client_do(daemon, &r, &c->head, &text, err);
     tsm_buf_str(&c->answer, tsm_buf_view(&text));
     tsm_client_free(daemon);
     tsm_buf_release(&url);
@@ -60,8 +60,9 @@ static int ask(const char *dir, struct call *c, struct tsm_err *err)
 
 static int refused(const char *dir, struct call *c, struct tsm_err *err)
 {
-    return tsm_err_set(err, c->status == 503 || c->status == 504 ? TSM_EBUSY : TSM_EIO,
-                       "the daemon of %s: %s", dir, tsm_buf_cstr(&c->answer));
+    return tsm_err_set(
+        err, c->head.code == TSM_EBUSY || c->head.code == TSM_EUNKNOWN ? TSM_EBUSY : TSM_EIO,
+        "the daemon of %s: %s", dir, tsm_buf_cstr(&c->answer));
 }
 
 /* No daemon has the directory. When it is that of a member, the others go on without it. */
@@ -86,23 +87,23 @@ int tsm_ship_ask_group(struct tsm_ship *s, struct tsm_err *err)
                      .stop = s->to.stop};
     int64_t until = tsm_monotonic() + COPY_TIMEOUT;
     int rc = ask(s->data, &c, err);
-    if (rc == TSM_OK && c.status == 504)
+    if (rc == TSM_OK && c.head.code == TSM_EUNKNOWN)
         tsm_ship_say(s, TSM_SHIP_NOTICE, "waiting: %s", tsm_buf_cstr(&c.answer));
-    while (rc == TSM_OK && c.status == 504 && tsm_monotonic() < until) {
+    while (rc == TSM_OK && c.head.code == TSM_EUNKNOWN && tsm_monotonic() < until) {
         tsm_buf_reset(&c.answer);
-        c.status = 0;
+        c.head = (struct tsm_response){0};
         rc = ask(s->data, &c, err);
     }
     const char *text = tsm_buf_cstr(&c.answer);
-    if (rc == TSM_OK && !c.status) {
+    if (rc == TSM_OK && !c.head.status) {
         rc = check_stopped(s->fs, s->data, err);
-    } else if (rc == TSM_OK && c.status == 409) {
+    } else if (rc == TSM_OK && c.head.code == TSM_EMOVED) {
         rc = tsm_err_set(err, TSM_EBUSY, "%s: %s, run tsm-ship on that machine", s->data, text);
-    } else if (rc == TSM_OK && c.status == 200) {
+    } else if (rc == TSM_OK && c.head.status == 200) {
         size_t n = strcspn(text, " ");
         snprintf(s->group, sizeof s->group, "%.*s", (int)n, text);
         s->alone = strcmp(text + n, " 1") == 0;
-    } else if (rc == TSM_OK && c.status != 204 && c.status != 404) {
+    } else if (rc == TSM_OK && c.head.code != TSM_OK && c.head.reason != TSM_REASON_NO_ROUTE) {
         rc = refused(s->data, &c, err);
     }
     tsm_buf_release(&c.answer);
@@ -118,14 +119,15 @@ int tsm_ship_ask_readers(struct tsm_ship *s, const struct tsm_backup_file *f, bo
                      .timeout = READ_TIMEOUT,
                      .stop = s->to.stop};
     int rc = ask(s->data, &c, err);
-    if (rc == TSM_OK && c.status == 409)
+    if (rc == TSM_OK && c.head.code == TSM_EMOVED)
         rc = tsm_err_set(err, TSM_EACCESS, "%s", tsm_buf_cstr(&c.answer));
-    else if (rc == TSM_OK && c.status >= 300 && c.status != 404)
+    else if (rc == TSM_OK && c.head.code != TSM_OK && c.head.reason != TSM_REASON_NO_ROUTE)
         rc = refused(s->data, &c, err);
-    else if (rc == TSM_OK && first && (c.status == 404 || c.answer.len))
+    else if (rc == TSM_OK && first && (c.head.reason == TSM_REASON_NO_ROUTE || c.answer.len))
         tsm_ship_say(s, TSM_SHIP_PROBLEM,
                      "not known to read the pool, as it is down or of an older version:%s",
-                     c.status == 404 ? " the daemon" : tsm_buf_cstr(&c.answer));
+                     c.head.reason == TSM_REASON_NO_ROUTE ? " the daemon"
+                                                          : tsm_buf_cstr(&c.answer));
     tsm_buf_release(&c.answer);
     return rc;
 }
@@ -147,13 +149,13 @@ static int take_once(const struct tsm_fs *fs, const char *dir, int64_t timeout,
 {
     struct call c = {.path = "/cluster/copy", .timeout = timeout};
     int rc = ask(dir, &c, err);
-    if (rc == TSM_OK && !c.status) {
+    if (rc == TSM_OK && !c.head.status) {
         rc = tsm_data_unflushed(fs, dir, err);
         if (rc == TSM_OK)
             rc = check_stopped(fs, dir, err);
         if (rc == TSM_OK)
             rc = tsm_pin_directory(fs, dir, true, m, err);
-    } else if (rc == TSM_OK && c.status == 200 && c.answer.len > 8) {
+    } else if (rc == TSM_OK && c.head.status == 200 && c.answer.len > 8) {
         rc = tsm_pin_copy(fs, dir, tsm_buf_view(&c.answer), m, err);
         release_copy(dir, tsm_get_be64(c.answer.data));
     } else if (rc == TSM_OK) {

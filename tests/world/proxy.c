@@ -63,10 +63,10 @@ static void write_lines(struct request *r, struct tsm_client *c)
                                    .parameters = all,
                                    .nparameters = r->weak ? 2 : 1,
                                    .body = tsm_str_of(r->text)};
-    long status;
-    int rc = tsm_client_do(c, &q, &status, &text, &err);
+    struct tsm_response head;
+    int rc = tsm_client_do(c, &q, &head, &text, &err);
     if (rc == TSM_OK)
-        rc = code_of(status);
+        rc = code_of(head.status);
     else
         tsm_buf_puts(&text, err.msg);
     request_finish(r, rc, tsm_buf_cstr(&text));

@@ -18,7 +18,6 @@ static bool tell(const struct tsm_sharding *n, const struct tsm_group_map *map,
                  const struct tsm_group_entry *g)
 {
     struct tsm_target *t;
-    struct tsm_target_answer a = {0};
     struct tsm_err err = {0};
     char version[TSM_MAP_VERSION_SIZE];
     struct tsm_client_options client = n->client;
@@ -31,8 +30,7 @@ static bool tell(const struct tsm_sharding *n, const struct tsm_group_map *map,
         {"map", tsm_str_of(version)}, {"known", tsm_str_of(version)}, {"quiet", TSM_STR("true")}};
     const struct tsm_client_request r = {
         .path = "/cluster/meta", .get = true, .parameters = parameters, .nparameters = 3};
-    bool has = tsm_target_ask(t, &r, &a, &err) == TSM_OK && a.status == 200;
-    tsm_target_answer_release(&a);
+    bool has = tsm_target_call(t, &r, NULL, &err) == TSM_OK;
     tsm_target_free(t);
     return has;
 }

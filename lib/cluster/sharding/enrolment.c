@@ -80,7 +80,7 @@ int tsm_node_find_first(struct tsm_sharding *n, uint64_t group, struct tsm_targe
                                    .hurry = TSM_FRESHNESS_HURRY};
     struct tsm_target_answer a = {0};
     rc = tsm_target_ask(first, &r, &a, err);
-    *is = rc == TSM_OK && a.status == 204;
+    *is = rc == TSM_OK && a.head.status == 204;
     tsm_target_answer_release(&a);
     return rc == TSM_OK ? rc : tsm_err_wrap(err, rc, "the first group does not answer");
 }

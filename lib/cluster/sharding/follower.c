@@ -65,31 +65,27 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                 enum tsm_reply *heard, struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
-    struct tsm_target_answer a = {0};
-    struct tsm_client_request r = {.path = path,
-                                   .parameters = parameters,
-                                   .nparameters = n,
-                                   .body = body,
-                                   .take = tsm_client_collect,
-                                   .ctx = answer};
+    struct tsm_response head;
+    struct tsm_err unread;
+    err = err ? err : &unread;
+    struct tsm_client_request r = {
+        .path = path,
+        .parameters = parameters,
+        .nparameters = n,
+        .body = body,
+        .expected = {TSM_EQUERY, TSM_EMOVED, TSM_EUNKNOWN},
+        .otherwise = TSM_EBUSY, /* a client is not to blame for our login */
+        .response = &head};
     if (heard)
         r.hurry = TSM_FRESHNESS_HURRY;
-    int rc = tsm_target_change(f->first, &r, &a, err);
-    if (rc == TSM_OK && a.status == TSM_HTTP_TWIN)
-        tsm_raft_shut_out(f->sharding->raft, tsm_buf_cstr(&a.text));
-    if (heard && rc == TSM_OK && (a.status == 400 || a.status == 401 || a.status == 403))
+    int rc = tsm_target_change(f->first, &r, answer, err);
+    if (head.code == TSM_ELOCKED && rc == TSM_EBUSY) /* TSM_HTTP_TWIN */
+        tsm_raft_shut_out(f->sharding->raft, err->msg);
+    if (heard && (head.code == TSM_EQUERY || head.code == TSM_EACCESS))
         *heard = TSM_REPLY_REFUSAL;
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err,
-                         a.status == 400   ? TSM_EQUERY
-                         : a.status == 409 ? TSM_EMOVED
-                         : a.status == 504 ? TSM_EUNKNOWN
-                                           : TSM_EBUSY,
-                         "%.*s", (int)a.text.len, (const char *)a.text.data);
     if (rc != TSM_OK && rc != TSM_EQUERY)
         tsm_err_wrap(err, rc, "the first group %s",
-                     a.status == 401 || a.status == 403 ? "refuses this node" : "does not answer");
-    tsm_target_answer_release(&a);
+                     head.code == TSM_EACCESS ? "refuses this node" : "does not answer");
     tsm_account_enter(account);
     return rc;
 }
@@ -469,7 +465,7 @@ static void check_contact(struct tsm_follower *f)
                                          .take = tsm_client_collect,
                                          .ctx = &meta};
     if (tsm_target_ask(f->first, &r, &a, &err) == TSM_OK)
-        atomic_store(&f->copy.cut_off, a.status != 200 || !has_same_users(n, &meta));
+        atomic_store(&f->copy.cut_off, a.head.code != TSM_OK || !has_same_users(n, &meta));
     tsm_target_answer_release(&a);
     tsm_buf_release(&meta);
 }

@@ -130,7 +130,8 @@ static bool is_of_other_group(const struct tsm_sharding *n, struct tsm_str url)
         return false;
     tsm_target_expect(t, &(struct tsm_group_map){0},
                       &(struct tsm_group_entry){.id = tsm_node_group_id(n->node)});
-    bool other = tsm_target_ask(t, &r, &a, &err) != TSM_OK && a.status == 421;
+    bool other = tsm_target_ask(t, &r, &a, &err) != TSM_OK &&
+                 a.head.reason == TSM_REASON_OTHER_GROUP;
     tsm_target_answer_release(&a);
     tsm_target_free(t);
     return other;

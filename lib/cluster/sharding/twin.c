@@ -37,7 +37,7 @@ static int ask(const struct tsm_sharding *n, uint64_t group, struct tsm_str url,
         return TSM_OK; /* it never was a URL */
     int64_t began = tsm_monotonic();
     int rc = tsm_target_ask(t, &r, &a, &cause);
-    if (rc == TSM_OK && a.status == 204)
+    if (rc == TSM_OK && a.head.status == 204)
         rc = tsm_err_set(err, TSM_ECONFLICT, "%s", tsm_target_name(t));
     else if (rc == TSM_EUNKNOWN && tsm_monotonic() - began > client.connect_timeout)
         rc = tsm_err_set(err, TSM_EBUSY, "this node may still run at %s: %s", tsm_target_name(t),

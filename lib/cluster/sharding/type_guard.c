@@ -111,17 +111,15 @@ static int post(struct tsm_type_guard *g, const struct tsm_group_map *map,
 {
     struct tsm_client_options client = g->sharding->client;
     struct tsm_target *t = NULL;
-    struct tsm_target_answer a = {0};
+    struct tsm_client_request own = *r;
+    own.otherwise = TSM_EBUSY;
     if (tsm_watch_group(g->sharding->watch, to->number).stalls)
         return tsm_err_set(err, TSM_EBUSY, "it does not answer");
     client.stop = &g->thread.stop;
     client.timeout = client.connect_timeout = TIMEOUT;
     int rc = tsm_target_of_group(map, to, &client, NULL, &t, err);
     if (rc == TSM_OK)
-        rc = tsm_target_ask(t, r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&a.text));
-    tsm_target_answer_release(&a);
+        rc = tsm_target_call(t, &own, NULL, err);
     tsm_target_free(t);
     return rc;
 }

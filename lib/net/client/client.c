@@ -45,8 +45,7 @@ struct tsm_client {
     int64_t heard; /* monotonic: the last sign of life */
     bool hangs;
     bool own; /* the answer is that of the server itself */
-    long status;
-    char content_type[64], index[64], limits[64];
+    char content_type[64], index[64], limits[64], reason[64];
     unsigned retry_after;
 };
 
@@ -196,11 +195,6 @@ unsigned tsm_client_retry_after(const struct tsm_client *c)
     return c->retry_after;
 }
 
-bool tsm_client_gateway_failed(const struct tsm_client *c)
-{
-    return c->status == 502 || (c->status == 504 && !c->own);
-}
-
 const char *tsm_client_index(const struct tsm_client *c)
 {
     return c->index;
@@ -227,7 +221,7 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
     n *= size;
     c->due = 0;
     if (n > 5 && strncmp(p, "HTTP/", 5) == 0) { /* a new answer; the one before was 100 Continue */
-        c->content_type[0] = c->index[0] = c->limits[0] = 0;
+        c->content_type[0] = c->index[0] = c->limits[0] = c->reason[0] = 0;
         c->retry_after = 0;
     } else if (tsm_curl_header(p, n, "X-Tsmkit-Version", &v)) {
         c->tsmkit = true;
@@ -239,6 +233,8 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
         keep(c->index, v);
     } else if (tsm_curl_header(p, n, "X-Tsm-Limits", &v)) {
         keep(c->limits, v);
+    } else if (tsm_curl_header(p, n, TSM_REASON_HEADER, &v)) {
+        keep(c->reason, v);
     } else if (tsm_curl_header(p, n, "Retry-After", &v)) {
         for (size_t i = 0; i < v.n && v.p[i] >= '0' && v.p[i] <= '9' && c->retry_after < 3600; i++)
             c->retry_after = c->retry_after * 10 + (unsigned)(v.p[i] - '0');
@@ -344,6 +340,27 @@ static void find_error(const char *content_type, const char *advice, struct tsm_
     tsm_buf_release(&error);
 }
 
+/* The one table from HTTP status to error code. 404 is not TSM_ENOTFOUND: a server that does not
+ * know a path has not said that the data is absent. */
+static struct tsm_response response_of(const struct tsm_client *c, long status)
+{
+    static const struct {
+        long status;
+        int code;
+    } codes[] = {{400, TSM_EQUERY},    {401, TSM_EACCESS}, {403, TSM_EACCESS}, {409, TSM_EMOVED},
+                 {410, TSM_ENOTFOUND}, {412, TSM_ESTOP},   {413, TSM_ELIMIT},  {422, TSM_ECONFLICT},
+                 {423, TSM_ELOCKED},   {429, TSM_EBUSY},   {503, TSM_EBUSY},   {504, TSM_EUNKNOWN}};
+    struct tsm_response head = {.status = status,
+                                .code = !status || status / 100 == 2 ? TSM_OK : TSM_EIO,
+                                .client_error = status / 100 == 4,
+                                .server_error = status >= 500,
+                                .gateway_failed = status == 502 || (status == 504 && !c->own)};
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+        if (codes[i].status == status)
+            head.code = codes[i].code;
+    return head;
+}
+
 /* ---- what goes out --------------------------------------------------------------------------- */
 
 static void add_parameters(struct tsm_client *c, const struct tsm_client_request *r,
@@ -436,13 +453,13 @@ static int code_of(const struct tsm_client_request *r, CURLcode code)
     }
 }
 
-int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long *status,
-                  struct tsm_buf *text, struct tsm_err *err)
+int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
+                  struct tsm_response *head, struct tsm_buf *text, struct tsm_err *err)
 {
     struct tsm_buf url = {0}, form = {0};
     struct curl_slist *headers = NULL;
     char why[CURL_ERROR_SIZE];
-    *status = 0;
+    long status = 0;
     tsm_buf_reset(text);
     tsm_buf_printf(&url, "%s%s", r->anonymous || r->authorization.n ? c->bare : c->base, r->path);
     add_parameters(c, r, r->form ? &form : &url);
@@ -469,8 +486,8 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     c->curl.easy_setopt(c->handle, CURLOPT_HTTPHEADER, headers);
 
     CURLcode done = c->curl.easy_perform(c->handle);
-    c->curl.easy_getinfo(c->handle, CURLINFO_RESPONSE_CODE, status);
-    c->status = *status;
+    c->curl.easy_getinfo(c->handle, CURLINFO_RESPONSE_CODE, &status);
+    *head = response_of(c, status);
     c->curl.slist_free_all(headers);
     tsm_buf_release(&url);
     tsm_buf_release(&form);
@@ -487,11 +504,44 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long
     if (done != CURLE_OK)
         return tsm_err_set(err, code_of(r, done), "%s: %s", c->shown,
                            *why ? why : c->curl.easy_strerror(done));
-    if (*status / 100 != 2 && r->refusal)
+    if (head->code == TSM_OK)
+        return TSM_OK;
+    if (r->refusal)
         tsm_buf_str(r->refusal, tsm_buf_view(text));
-    if (*status / 100 != 2)
-        find_error(c->content_type, c->opt.advice, text, *status);
+    find_error(c->content_type, c->opt.advice, text, status);
+    head->reason = tsm_reason_of(tsm_str_of(c->reason), status, tsm_buf_view(text));
     return TSM_OK;
+}
+
+int tsm_client_result(int rc, const struct tsm_client_request *r, const char *server,
+                      const struct tsm_response *head, struct tsm_buf *text, struct tsm_err *err)
+{
+    if (r->response)
+        *r->response = *head;
+    if (rc == TSM_OK && head->code != TSM_OK) {
+        bool expected = !r->otherwise,
+             no_route = r->no_route && head->reason == TSM_REASON_NO_ROUTE;
+        for (size_t i = 0; i < sizeof r->expected / sizeof *r->expected; i++)
+            expected |= r->expected[i] == head->code;
+        rc = tsm_err_set(err, expected ? head->code : r->otherwise, "%s",
+                         no_route ? r->no_route : tsm_buf_cstr(text));
+        if (r->named)
+            tsm_err_wrap(err, rc, "%s", server);
+    }
+    tsm_buf_release(text);
+    return rc;
+}
+
+int tsm_client_call(struct tsm_client *c, const struct tsm_client_request *r, struct tsm_buf *body,
+                    struct tsm_err *err)
+{
+    struct tsm_client_request own = *r;
+    struct tsm_response head;
+    struct tsm_buf text = {0};
+    own.take = body ? tsm_client_collect : r->take;
+    own.ctx = body ? body : r->ctx;
+    int rc = tsm_client_do(c, &own, &head, &text, err);
+    return tsm_client_result(rc, r, c->shown, &head, &text, err);
 }
 
 /* ---- who is there ---------------------------------------------------------------------------- */
@@ -501,8 +551,7 @@ int tsm_client_is_tsmkit(struct tsm_client *c, bool *is, struct tsm_err *err)
     if (!c->asked) {
         struct tsm_client_request ping = {.path = "/ping", .get = true};
         struct tsm_buf text = {0};
-        long status;
-        int rc = tsm_client_do(c, &ping, &status, &text, err);
+        int rc = tsm_client_do(c, &ping, &(struct tsm_response){0}, &text, err);
         tsm_buf_release(&text);
         if (rc != TSM_OK)
             return rc;

@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "format/reason.h"
 #include "query/context/control.h"
 
 struct tsm_client_options {
@@ -49,7 +50,16 @@ bool tsm_client_login(const struct tsm_client *c, struct tsm_buf *user, struct t
  * TSM_EUNKNOWN: it does not answer. */
 int tsm_client_is_tsmkit(struct tsm_client *c, bool *is, struct tsm_err *err);
 
-/* ---- for remote_*.c -------------------------------------------------------------------------- */
+/* ---- requests -------------------------------------------------------------------------------- */
+
+/* What a response means. All is zero if none has come. */
+struct tsm_response {
+    long status;
+    int code; /* TSM_OK for 2xx; else by the table in client.c */
+    enum tsm_reason reason;
+    bool client_error, server_error; /* 4xx, 5xx */
+    bool gateway_failed;             /* 502 or 504 of a web proxy that got no response */
+};
 
 struct tsm_client_parameter {
     const char *name;
@@ -88,21 +98,34 @@ struct tsm_client_request {
     bool of_member; /* a failed TLS handshake is TSM_EBUSY: another server may do */
     /* The request ends when this query has to end; may be NULL. */
     struct tsm_query_control *control;
+
+    /* The rest says how tsm_client_call() and tsm_target_call() report an error response. */
+    int expected[5],
+        otherwise;        /* a code that is not expected becomes `otherwise`, if that is set */
+    const char *no_route; /* the message if the server does not know the path; or NULL */
+    bool named;           /* the message begins with the name of the server */
+    struct tsm_response *response; /* is filled in, also after success; may be NULL */
 };
+
+/* Sends the request, and appends the body of a 2xx response to *body; body NULL: r->take gets it,
+ * if there is one. Any other response is an error with the server's message. TSM_EBUSY also when
+ * the server cannot be reached, TSM_EUNKNOWN when it may have the request and did not respond. */
+int tsm_client_call(struct tsm_client *c, const struct tsm_client_request *r, struct tsm_buf *body,
+                    struct tsm_err *err);
 
 /* A `take` that appends the body to ctx, a struct tsm_buf. */
 int tsm_client_collect(void *ctx, const char *type, const uint8_t *p, size_t n,
                        struct tsm_err *err);
-/* *status is the answer's; of one other than 2xx the error text is in *text (the member "error" of
- * its JSON, or its beginning). TSM_EBUSY when the server cannot be reached, TSM_EUNKNOWN when it
- * may have the request and did not answer. */
-int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r, long *status,
-                  struct tsm_buf *text, struct tsm_err *err);
+/* As tsm_client_call(), but any response is TSM_OK. The whole message of an error response is in
+ * *text: the member "error" of its JSON, or its first line. */
+int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
+                  struct tsm_response *head, struct tsm_buf *text, struct tsm_err *err);
+/* The result of a call for which tsm_client_do() has returned rc. Releases the text. */
+int tsm_client_result(int rc, const struct tsm_client_request *r, const char *server,
+                      const struct tsm_response *head, struct tsm_buf *text, struct tsm_err *err);
 const struct tsm_client_options *tsm_client_settings(const struct tsm_client *c);
 /* Seconds that the last answer asked to wait (Retry-After); 0: it did not. */
 unsigned tsm_client_retry_after(const struct tsm_client *c);
-/* Whether the last answer was that of a web proxy which got none from the server: 502 or 504. */
-bool tsm_client_gateway_failed(const struct tsm_client *c);
 /* X-Tsm-Index of the last answer; empty: it had none. */
 const char *tsm_client_index(const struct tsm_client *c);
 /* The same of X-Tsm-Limits. */

@@ -103,9 +103,9 @@ struct tsm_str tsm_credential_secret(struct tsm_credential *c, bool *alone)
     return tsm_str(c->secret, atomic_load(&c->exists) ? DIGITS : 0);
 }
 
-bool tsm_credential_refused(struct tsm_credential *c, struct tsm_str text)
+bool tsm_credential_refused(struct tsm_credential *c, bool revoked)
 {
-    if (tsm_str_starts(text, TSM_STR(TSM_CREDENTIAL_REVOKED)))
+    if (revoked)
         atomic_store(&c->revoked, true);
     atomic_store(&c->doubted, true);
     return !atomic_load(&c->revoked);

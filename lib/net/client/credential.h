@@ -28,8 +28,8 @@ void tsm_credential_close(struct tsm_credential *c); /* NULL is allowed */
 
 /* The secret; empty: there is none yet. *alone: no password goes along. Any thread. */
 struct tsm_str tsm_credential_secret(struct tsm_credential *c, bool *alone);
-/* A request with it got status 401 and this text. True: the password may help. Any thread. */
-bool tsm_credential_refused(struct tsm_credential *c, struct tsm_str text);
+/* A request with it got status 401. True: the password may help. Any thread. */
+bool tsm_credential_refused(struct tsm_credential *c, bool revoked);
 
 /* Puts a hash into the catalog. TSM_EBUSY, TSM_EUNKNOWN, TSM_ENOLEADER: not now. */
 typedef int tsm_enrol_fn(void *ctx, struct tsm_str hash, struct tsm_str holder,

@@ -14,21 +14,14 @@
 
 enum { DATAGRAM_MAX = 60000 };
 
-static enum tsm_delivery delivery_of(long status)
+static enum tsm_delivery delivery_of(const struct tsm_response *head)
 {
-    switch (status) {
-    case 400: /* a partial write */
-        return TSM_DELIVERY_SPOILT;
-    case 408:
-    case 429:
-    case 502:
-    case 503:
+    if (head->code == TSM_EBUSY || head->status == 408 || head->status == 502)
         return TSM_DELIVERY_AWAY;
-    case 504:
-        return TSM_DELIVERY_UNANSWERED;
-    default:
-        return status / 100 == 2 ? TSM_DELIVERY_TAKEN : TSM_DELIVERY_REFUSED;
-    }
+    return head->code == TSM_OK         ? TSM_DELIVERY_TAKEN
+           : head->code == TSM_EQUERY   ? TSM_DELIVERY_SPOILT /* a partial write */
+           : head->code == TSM_EUNKNOWN ? TSM_DELIVERY_UNANSWERED
+                                        : TSM_DELIVERY_REFUSED;
 }
 
 static enum tsm_delivery send_http(struct tsm_destination *d, struct tsm_str database,
@@ -43,15 +36,15 @@ static enum tsm_delivery send_http(struct tsm_destination *d, struct tsm_str dat
                                          .body = lines,
                                          .of_member = true};
     struct tsm_buf text = {0};
-    long status = 0;
+    struct tsm_response head = {0};
     int rc = d->client ? TSM_OK : tsm_client_new(&opt, &d->client, err);
     if (rc == TSM_OK)
-        rc = tsm_client_do(d->client, &r, &status, &text, err);
-    if (rc == TSM_OK && status / 100 != 2)
-        tsm_err_set(err, TSM_EQUERY, "status %ld: %.500s", status, tsm_buf_cstr(&text));
+        rc = tsm_client_do(d->client, &r, &head, &text, err);
+    if (rc == TSM_OK && head.code != TSM_OK)
+        tsm_err_set(err, TSM_EQUERY, "status %ld: %.500s", head.status, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
-    if (rc == TSM_OK || status >= 200) /* the status counts, even if the body breaks off */
-        return delivery_of(status);
+    if (rc == TSM_OK || head.status >= 200) /* the status counts, even if the body breaks off */
+        return delivery_of(&head);
     return rc == TSM_EBUSY                         ? TSM_DELIVERY_AWAY
            : rc == TSM_EUNKNOWN || rc == TSM_ESTOP ? TSM_DELIVERY_UNANSWERED
                                                    : TSM_DELIVERY_REFUSED;

@@ -16,28 +16,23 @@ enum { NUMBER = 8, PATH_SIZE = 160 };
 static int ask(const struct tsm_remote_copy *c, const char *path, struct tsm_buf *out,
                struct tsm_err *err)
 {
-    struct tsm_target_answer a = {0};
-    struct tsm_client_request r = {.path = path, .take = tsm_client_collect, .ctx = out};
+    struct tsm_client_request r = {.path = path,
+                                   .expected = {TSM_EUNKNOWN},
+                                   .otherwise = TSM_EIO,
+                                   .no_route = "needs a release after 0.3.0",
+                                   .named = true};
     tsm_buf_reset(out);
-    int rc = tsm_target_ask(c->member, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, a.status == 504 ? TSM_EBUSY : TSM_EIO, "%s: %s",
-                         tsm_target_name(c->member),
-                         a.status == 404 ? "needs a release after 0.3.0" : tsm_buf_cstr(&a.text));
-    tsm_target_answer_release(&a);
-    return rc;
+    return tsm_target_call(c->member, &r, out, err);
 }
 
 /* If this fails, the node drops the copy after a while, and the next read says so. */
 static void tell(const struct tsm_remote_copy *c, const char *what)
 {
-    struct tsm_target_answer a = {0};
     struct tsm_err err;
     struct tsm_client_parameter p = {what, tsm_str_of(c->number)};
     struct tsm_client_request r = {
         .path = "/cluster/copy", .parameters = &p, .nparameters = 1, .timeout = 10 * TSM_SEC};
-    (void)tsm_target_ask(c->member, &r, &a, &err);
-    tsm_target_answer_release(&a);
+    (void)tsm_target_call(c->member, &r, NULL, &err);
 }
 
 static void *keep(void *copy)
@@ -62,11 +57,10 @@ static int take(struct tsm_remote_copy *c, bool last, struct tsm_err *err)
 {
     struct tsm_buf out = {0};
     struct tsm_snapshot s = {0};
-    struct tsm_target_answer a = {0};
     /* A copy may take minutes. A member that hangs is not given that long, if there is another
      * one. */
     struct tsm_client_request ping = {.path = "/ping", .get = true, .timeout = 20 * TSM_SEC};
-    int rc = last ? TSM_OK : tsm_target_ask(c->member, &ping, &a, err);
+    int rc = last ? TSM_OK : tsm_target_ask(c->member, &ping, NULL, err);
     if (rc == TSM_OK)
         rc = ask(c, "/cluster/backup", &out, err);
     if (rc == TSM_OK && out.len > NUMBER) {
@@ -77,7 +71,6 @@ static int take(struct tsm_remote_copy *c, bool last, struct tsm_err *err)
     }
     if (rc == TSM_OK)
         rc = tsm_manifest_from_copy(&s, &c->m, err);
-    tsm_target_answer_release(&a);
     tsm_snapshot_release(&s);
     tsm_buf_release(&out);
     return rc == TSM_OK ? tsm_job_start(&c->keeper, keep, c, err) : rc;

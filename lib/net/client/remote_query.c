@@ -104,27 +104,17 @@ static int take_rows(void *ctx, const char *content_type, const uint8_t *p, size
     return tsm_rows_reader_feed(ctx, p, n, err);
 }
 
-static int refused(long status, const struct tsm_buf *text, struct tsm_err *err)
-{
-    int code = status == 401 || status == 403   ? TSM_EACCESS
-               : status == 400                  ? TSM_EPARSE
-               : status == 429 || status == 503 ? TSM_EBUSY
-               : status == 504                  ? TSM_EUNKNOWN
-               : status == 409                  ? TSM_EMOVED
-                                                : TSM_EQUERY;
-    return tsm_err_set(err, code, "%.*s", (int)text->len, (const char *)text->data);
-}
-
+/* A query that is refused as a whole is a usage error. */
 static int send_request(struct tsm_client *c, const struct tsm_client_request *r,
                         struct tsm_err *err)
 {
-    struct tsm_buf text = {0};
-    long status;
-    int rc = tsm_client_do(c, r, &status, &text, err);
-    if (rc == TSM_OK && status / 100 != 2)
-        rc = refused(status, &text, err);
-    tsm_buf_release(&text);
-    return rc;
+    struct tsm_response head;
+    struct tsm_client_request own = *r;
+    own.response = &head;
+    int rc = tsm_client_call(c, &own, NULL, err);
+    if (head.code == TSM_EQUERY && err)
+        err->code = TSM_EPARSE;
+    return head.code == TSM_EQUERY ? TSM_EPARSE : rc;
 }
 
 static bool report_skipped(void *ctx, const char *text)
@@ -187,6 +177,8 @@ static struct tsm_client_request query_request(const struct tsm_remote_query *wh
         .parameters = space,
         .nparameters = PARAMETERS,
         .form = true,
+        .expected = {TSM_EACCESS, TSM_EBUSY, TSM_EUNKNOWN, TSM_EMOVED},
+        .otherwise = TSM_EQUERY,
     };
 }
 

@@ -87,11 +87,6 @@ static int answer(const struct tsm_remote_writer *w, int code, struct tsm_err *e
     return tsm_err_set(err, code, "%.*s", (int)w->text.len, (const char *)w->text.data);
 }
 
-static bool says(const struct tsm_remote_writer *w, const char *beginning)
-{
-    return tsm_str_starts(tsm_buf_view(&w->text), tsm_str_of(beginning));
-}
-
 /* ---- database and policy --------------------------------------------------------------------- */
 
 /* A statement that fails is answered with status 200 and
@@ -121,12 +116,10 @@ int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str stat
                                    .parameters = &q,
                                    .nparameters = 1,
                                    .form = true,
-                                   .take = tsm_client_collect,
-                                   .ctx = &w->text};
-    long status;
-    int rc = tsm_client_do(w->client, &r, &status, &w->text, err);
-    if (rc == TSM_OK && status / 100 != 2)
-        return answer(w, status == 401 || status == 403 ? TSM_EACCESS : TSM_EQUERY, err);
+                                   .expected = {TSM_EACCESS},
+                                   .otherwise = TSM_EQUERY};
+    tsm_buf_reset(&w->text);
+    int rc = tsm_client_call(w->client, &r, &w->text, err);
     return rc == TSM_OK ? failure_in_results(w, err) : rc;
 }
 
@@ -155,7 +148,8 @@ static int make_database(struct tsm_remote_writer *w, struct tsm_err *err)
     tsm_buf_release(&s);
     w->made_database = true;
     /* Another writer has made it meanwhile, with another policy. */
-    if (rc == TSM_EQUERY && memmem(w->text.data, w->text.len, conflict, sizeof conflict - 1))
+    if (rc == TSM_EQUERY && w->text.len &&
+        memmem(w->text.data, w->text.len, conflict, sizeof conflict - 1))
         return TSM_OK;
     return name_place(w, rc, err);
 }
@@ -178,7 +172,7 @@ static int make_policy(struct tsm_remote_writer *w, struct tsm_err *err)
 
 /* Sends the body until somebody answers who is not busy: a status of 2xx, 400 or 413, or an
  * error. */
-static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
+static int post(struct tsm_remote_writer *w, struct tsm_response *head, struct tsm_err *err)
 {
     const struct tsm_client_options *opt = tsm_client_settings(w->client);
     char id[TSM_WRITE_ID_SIZE];
@@ -202,29 +196,27 @@ static int post(struct tsm_remote_writer *w, long *status, struct tsm_err *err)
                                   .stop = opt->stop};
     for (bool told = false;;) {
         tsm_buf_reset(&w->refusal);
-        int rc = tsm_client_do(w->client, &r, status, &w->text, err);
+        int rc = tsm_client_do(w->client, &r, head, &w->text, err);
         if (rc != TSM_OK && !tsm_is_passing(rc))
             return rc;
         if (rc == TSM_OK) {
-            if (*status / 100 == 2 || *status == 400 || *status == 413)
+            if (head->code == TSM_OK || head->code == TSM_EQUERY || head->code == TSM_ELIMIT)
                 return TSM_OK;
-            if (says(w, "database not found") && !w->made_database) {
+            if (head->reason == TSM_REASON_NO_DATABASE && !w->made_database) {
                 if ((rc = make_database(w, err)) != TSM_OK)
                     return rc;
                 continue;
             }
-            if (says(w, "retention policy not found") && !w->made_policy && w->rp.n) {
+            if (head->reason == TSM_REASON_NO_POLICY && !w->made_policy && w->rp.n) {
                 if ((rc = make_policy(w, err)) != TSM_OK)
                     return rc;
                 continue;
             }
-            if (*status == 401 || *status == 403)
-                return answer(w, TSM_EACCESS, err);
-            if (*status == 409)
-                return answer(w, TSM_EMOVED, err);
-            if (*status / 100 != 5 && *status != 429)
+            if (head->code == TSM_EACCESS || head->code == TSM_EMOVED)
+                return answer(w, head->code, err);
+            if (!head->server_error && head->code != TSM_EBUSY)
                 return answer(w, TSM_EQUERY, err);
-            rc = answer(w, *status == 504 ? TSM_EUNKNOWN : TSM_EBUSY, err);
+            rc = answer(w, head->code == TSM_EUNKNOWN ? TSM_EUNKNOWN : TSM_EBUSY, err);
         }
         if (!tsm_backoff_wait(&backoff, tsm_client_retry_after(w->client) * TSM_SEC))
             return rc;
@@ -242,7 +234,7 @@ struct sending {
 };
 
 /* Sends points [from, to). */
-static int post_points(const struct sending *s, size_t from, size_t to, long *status,
+static int post_points(const struct sending *s, size_t from, size_t to, struct tsm_response *head,
                        struct tsm_err *err)
 {
     struct tsm_remote_writer *w = s->w;
@@ -251,7 +243,7 @@ static int post_points(const struct sending *s, size_t from, size_t to, long *st
         tsm_line_point(&w->body, &s->batch->points[i], s->batch->fields);
         tsm_buf_byte(&w->body, '\n');
     }
-    return post(w, status, err);
+    return post(w, head, err);
 }
 
 /* The cause alone, as a directory gives it: without "partial write: " before it and " dropped=1"
@@ -324,11 +316,11 @@ static bool reject_listed(const struct sending *s, size_t from, size_t to)
 static int send_points(const struct sending *s, size_t from, size_t to, struct tsm_err *err)
 {
     struct tsm_remote_writer *w = s->w;
-    long status;
-    int rc = post_points(s, from, to, &status, err);
+    struct tsm_response head;
+    int rc = post_points(s, from, to, &head, err);
     if (rc != TSM_OK)
         return rc;
-    if (status / 100 == 2) {
+    if (head.code == TSM_OK) {
         count_stored(s, from, to);
     } else if (to - from == 1) {
         reject_point(s, from, bare_cause(&w->text));
@@ -354,9 +346,9 @@ static int write_batch(void *ctx, const struct tsm_points *batch, tsm_reject_fn 
 /* A write without points needs no other rights than one with points. */
 int tsm_remote_writer_finish(struct tsm_remote_writer *w, struct tsm_err *err)
 {
-    long status;
+    struct tsm_response head;
     tsm_buf_reset(&w->body);
-    return w->makes_empty && !w->posted && w->database.n ? post(w, &status, err) : TSM_OK;
+    return w->makes_empty && !w->posted && w->database.n ? post(w, &head, err) : TSM_OK;
 }
 
 static int use_policy(void *ctx, struct tsm_str database, struct tsm_str rp, struct tsm_err *err)

@@ -308,12 +308,12 @@ static bool hangs(void *ctx)
     struct tsm_client *c;
     struct tsm_buf text = {0};
     struct tsm_err err;
-    long status;
+    struct tsm_response head;
     if (take_client(t->target, t->member, &c, &err) != TSM_OK)
         return false;
     int64_t began = tsm_monotonic();
-    int rc = tsm_client_do(c, &ping, &status, &text, &err);
-    t->hangs = rc == TSM_OK ? status == 504
+    int rc = tsm_client_do(c, &ping, &head, &text, &err);
+    t->hangs = rc == TSM_OK ? head.code == TSM_EUNKNOWN
                             : rc == TSM_EUNKNOWN && tsm_monotonic() - began > TSM_SEC;
     give_back(t->target, t->member, c, rc == TSM_OK);
     tsm_buf_release(&text);
@@ -333,8 +333,7 @@ static int take(void *ctx, const char *content_type, const uint8_t *p, size_t n,
 /* The group has begun anew, after a recovery: its old indexes mean nothing any more. */
 static bool forgets_index(struct tsm_target *t, const struct tsm_target_answer *a)
 {
-    bool forgets = a->status == 400 && a->text.len &&
-                   memmem(a->text.data, a->text.len, "X-Tsm-Index", 11);
+    bool forgets = a->head.reason == TSM_REASON_FOREIGN_INDEX;
     pthread_mutex_lock(&t->mutex);
     if (forgets)
         t->seen[0] = 0;
@@ -367,24 +366,25 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     int rc = take_client(t, member, &c, err);
     if (rc == TSM_OK) {
         taking.client = c;
-        rc = tsm_client_do(c, &own, &a->status, &a->text, err);
+        rc = tsm_client_do(c, &own, &a->head, &a->text, err);
         memcpy(a->index, tsm_client_index(c), sizeof a->index);
         if (rc == TSM_OK)
             note_headers(t, c);
-        bool lost = rc == TSM_OK && tsm_client_gateway_failed(c);
+        bool lost = rc == TSM_OK && a->head.gateway_failed;
         if (lost)
             rc = tsm_err_set(err, TSM_EUNKNOWN, "%s: status %ld of a web proxy", tsm_client_name(c),
-                             a->status);
+                             a->head.status);
         if (rc == TSM_EUNKNOWN && (lost || taking.hangs) && r->watched && !r->once && !taking.taken)
             rc = err->code = TSM_EBUSY;
-        if (rc == TSM_OK && (a->status == 503 || a->status == 421))
+        if (rc == TSM_OK && (a->head.status == 503 || a->head.status == 421))
             rc = tsm_err_set(err, TSM_EBUSY, "%s: %.*s", tsm_client_name(c), (int)a->text.len,
                              (const char *)a->text.data);
         *anew = rc == TSM_OK && forgets_index(t, a) && !r->index.n && seen[0];
         if (*anew)
             rc = tsm_err_set(err, TSM_EBUSY, "the group has begun anew");
-        if (a->status == 401 && t->opt.credential && !r->authorization.n && !r->anonymous)
-            *anew = tsm_credential_refused(t->opt.credential, tsm_buf_view(&a->text)) &&
+        if (a->head.status == 401 && t->opt.credential && !r->authorization.n && !r->anonymous)
+            *anew = tsm_credential_refused(t->opt.credential,
+                                           a->head.reason == TSM_REASON_REVOKED) &&
                     own.anonymous && t->opt.user;
         give_back(t, member, c, rc == TSM_OK || *anew);
     }
@@ -411,19 +411,32 @@ int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
         if (!t->members[(t->last + i) % all].left)
             members[n++] = (t->last + i) % all;
     pthread_mutex_unlock(&t->mutex);
+    struct tsm_target_answer unused = {0};
     bool unknown = false, again = true;
     int rc = TSM_OK;
     for (size_t i = 0; i < n && again; i++) {
         struct tsm_client_request own = *r;
         own.of_member = true;
         own.hurry = i == 0 && n > 1 ? r->hurry : 0;
-        rc = ask_member(t, members[i], &own, a, &again, err);
+        rc = ask_member(t, members[i], &own, a ? a : &unused, &again, err);
         if (own.hurry && rc == TSM_EUNKNOWN)
             members[n++] = members[0];
         unknown |= rc == TSM_EUNKNOWN;
     }
+    tsm_target_answer_release(&unused);
     return rc == TSM_EBUSY && unknown ? tsm_err_set(err, TSM_EUNKNOWN, "%s: no answer", t->name)
                                       : rc;
+}
+
+int tsm_target_call(struct tsm_target *t, const struct tsm_client_request *r, struct tsm_buf *body,
+                    struct tsm_err *err)
+{
+    struct tsm_client_request own = *r;
+    struct tsm_target_answer a = {0};
+    own.take = body ? tsm_client_collect : r->take;
+    own.ctx = body ? body : r->ctx;
+    int rc = tsm_target_ask(t, &own, &a, err);
+    return tsm_client_result(rc, r, t->name, &a.head, &a.text, err);
 }
 
 /* ---- enrolment ------------------------------------------------------------------------------- */
@@ -431,14 +444,16 @@ int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
 static int enrol(void *target, struct tsm_str hash, struct tsm_str holder, struct tsm_err *err)
 {
     const struct tsm_client_parameter p = {"holder", holder};
-    struct tsm_client_request r = {
-        .path = "/cluster/enrol", .parameters = &p, .nparameters = 1, .body = hash};
-    struct tsm_target_answer a = {0};
-    int rc = tsm_target_ask(target, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2) /* 404: of release 0.3.0, or without --auth */
-        rc = tsm_err_set(err, a.status == 404 ? TSM_EBUSY : TSM_EACCESS, "%s",
-                         tsm_buf_cstr(&a.text));
-    tsm_target_answer_release(&a);
+    struct tsm_response head;
+    struct tsm_client_request r = {.path = "/cluster/enrol",
+                                   .parameters = &p,
+                                   .nparameters = 1,
+                                   .body = hash,
+                                   .otherwise = TSM_EACCESS,
+                                   .response = &head};
+    int rc = tsm_target_call(target, &r, NULL, err);
+    if (head.reason == TSM_REASON_NO_ROUTE) /* of release 0.3.0, or without --auth */
+        rc = err->code = TSM_EBUSY;
     return rc;
 }
 
@@ -472,7 +487,7 @@ void tsm_target_end_id(struct tsm_target *t, const struct tsm_write_id *id)
 }
 
 int tsm_target_change(struct tsm_target *t, const struct tsm_client_request *r,
-                      struct tsm_target_answer *a, struct tsm_err *err)
+                      struct tsm_buf *body, struct tsm_err *err)
 {
     struct tsm_client_request own = *r;
     struct tsm_client_parameter *all = tsm_calloc(r->nparameters + 1, sizeof *all);
@@ -484,7 +499,7 @@ int tsm_target_change(struct tsm_target *t, const struct tsm_client_request *r,
         all[i + 1] = r->parameters[i];
     own.parameters = all;
     own.nparameters = r->nparameters + 1;
-    int rc = tsm_target_ask(t, &own, a, err);
+    int rc = tsm_target_call(t, &own, body, err);
     tsm_target_end_id(t, &id);
     tsm_free(all);
     return rc;

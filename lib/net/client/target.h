@@ -53,14 +53,14 @@ void tsm_target_limits(struct tsm_target *t, char text[64]);
 
 /* Which answer it was: for tsm_target_ask(). */
 struct tsm_target_answer {
-    long status;
+    struct tsm_response head;
     struct tsm_buf text; /* of an error */
     char index[64];      /* X-Tsm-Index, or empty */
 };
 void tsm_target_answer_release(struct tsm_target_answer *a);
 
 /*
- * As tsm_client_do(). A member that cannot be reached, or that answers 503, is passed over: the
+ * As tsm_client_call(). A member that cannot be reached, or that answers 503, is passed over: the
  * next one is asked, each once, beginning with the one that answered last. A request that has been
  * sent and got no answer goes to the next one, too, unless r->take has got a part of the answer, or
  * r->once is set. 502 or 504 of a web proxy in front of a member is no answer.
@@ -71,6 +71,9 @@ void tsm_target_answer_release(struct tsm_target_answer *a);
  *
  * TSM_EBUSY: no member takes the request, and none has done it. TSM_EUNKNOWN: one may have.
  */
+int tsm_target_call(struct tsm_target *t, const struct tsm_client_request *r, struct tsm_buf *body,
+                    struct tsm_err *err);
+/* The same, but any response that does not pass a member over is TSM_OK. a may be NULL. */
 int tsm_target_ask(struct tsm_target *t, const struct tsm_client_request *r,
                    struct tsm_target_answer *a, struct tsm_err *err);
 
@@ -84,8 +87,8 @@ void tsm_target_keep_credential(struct tsm_target *first, const struct tsm_meta 
  */
 struct tsm_write_id tsm_target_take_id(struct tsm_target *t);
 void tsm_target_end_id(struct tsm_target *t, const struct tsm_write_id *id);
-/* As tsm_target_ask(), with an id of its own. */
+/* As tsm_target_call(), with an id of its own. */
 int tsm_target_change(struct tsm_target *t, const struct tsm_client_request *r,
-                      struct tsm_target_answer *a, struct tsm_err *err);
+                      struct tsm_buf *body, struct tsm_err *err);
 
 #endif

@@ -415,12 +415,11 @@ static int ask_password(void *ctx, struct tsm_target *t, struct tsm_err *err)
                                    .nparameters = 1,
                                    .form = true,
                                    .watched = true,
-                                   .authorization = tsm_buf_view(ctx)};
-    struct tsm_target_answer a = {0};
-    int rc = tsm_target_ask(t, &r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
+                                   .authorization = tsm_buf_view(ctx),
+                                   .otherwise = TSM_EMOVED};
+    int rc = tsm_target_call(t, &r, NULL, err);
+    if (rc == TSM_EMOVED)
         rc = tsm_err_set(err, TSM_EMOVED, "%s refuses the password", tsm_target_name(t));
-    tsm_target_answer_release(&a);
     return rc;
 }
 

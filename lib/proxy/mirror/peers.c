@@ -35,14 +35,10 @@ struct tsm_peers {
 static void look_at(struct tsm_peers *p, struct peer *peer)
 {
     struct tsm_buf body = {0};
-    struct tsm_client_request r = {
-        .path = "/proxy/status", .get = true, .take = tsm_client_collect, .ctx = &body};
-    struct tsm_target_answer a = {0};
+    struct tsm_client_request r = {.path = "/proxy/status", .get = true};
     struct tsm_err err;
-    int rc = tsm_target_ask(peer->target, &r, &a, &err);
-    json_t *root = rc == TSM_OK && a.status == 200
-                       ? json_loadb((const char *)body.data, body.len, 0, NULL)
-                       : NULL;
+    int rc = tsm_target_call(peer->target, &r, &body, &err);
+    json_t *root = rc == TSM_OK ? json_loadb((const char *)body.data, body.len, 0, NULL) : NULL;
     if (json_is_array(json_object_get(root, "behind"))) {
         pthread_mutex_lock(&p->mutex);
         json_t *before = peer->status;
@@ -52,7 +48,6 @@ static void look_at(struct tsm_peers *p, struct peer *peer)
     }
     json_decref(root);
     tsm_buf_release(&body);
-    tsm_target_answer_release(&a);
 }
 
 void tsm_peers_look(struct tsm_peers *p)
@@ -83,17 +78,14 @@ bool tsm_peers_have(struct tsm_peers *p, bool lagging, const char *server)
 int tsm_peers_send(struct tsm_peers *p, const struct tsm_client_request *r, struct tsm_err *err)
 {
     int first = TSM_OK;
+    struct tsm_client_request own = *r;
+    own.no_route = "needs a release after 0.3.0";
+    own.named = true;
     for (size_t i = 0; i < p->n; i++) {
-        struct tsm_target_answer a = {0};
         struct tsm_err cause;
-        int rc = tsm_target_ask(p->list[i].target, r, &a, &cause);
-        if (rc == TSM_OK && a.status / 100 != 2)
-            rc = tsm_err_set(&cause, TSM_EBUSY, "%s: %s", tsm_target_name(p->list[i].target),
-                             a.status == 404 ? "needs a release after 0.3.0"
-                                             : tsm_buf_cstr(&a.text));
+        int rc = tsm_target_call(p->list[i].target, &own, NULL, &cause);
         if (rc != TSM_OK && first == TSM_OK)
             first = tsm_err_set(err, TSM_EBUSY, "the peer %s", cause.msg);
-        tsm_target_answer_release(&a);
     }
     return first;
 }
