@@ -16,7 +16,7 @@
 #include "net/http/listen.h"
 #include "net/page/page.h"
 #include "proxy/map_route.h"
-#include "proxy/proxy.h"
+#include "proxy/mirror/mirrors.h"
 #include "sys/changed.h"
 #include "sys/machine.h"
 #include "sys/owner.h"
@@ -313,13 +313,13 @@ static int run(int argc, char **argv, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = lock_spool(&lock, err);
     if (rc == TSM_OK)
-        rc = tsm_proxy_open(&o, &proxy, err);
+        rc = o.backends ? tsm_mirrors_open(&o, &proxy, err) : tsm_proxy_open(&o, &proxy, err);
     struct tsm_routes page = tsm_page_routes(), map = tsm_proxy_map_route();
     if (rc == TSM_OK) {
         page.next = &map;
-        map.next = tsm_proxy_routes(proxy);
+        map.next = &proxy->routes;
         const struct tsm_routes *routes = strcmp(opt.page, "yes") == 0 ? &page : page.next;
-        rc = tsm_api_start(&http, &api, tsm_proxy_service(proxy), routes, &server, err);
+        rc = tsm_api_start(&http, &api, &proxy->service, routes, &server, err);
     }
     if (rc == TSM_OK) {
         serve(server, argc, argv);

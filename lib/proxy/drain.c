@@ -278,7 +278,7 @@ int tsm_drain_sift(struct tsm_drain *d, const struct tsm_sieve *sieve, bool ask,
     return rc;
 }
 
-int tsm_drain_shed(struct tsm_drain *d, uint64_t last, const struct tsm_before_copy *c,
+int tsm_drain_shed(struct tsm_drain *d, uint64_t last, tsm_shed_fn *fn, void *ctx,
                    struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -290,7 +290,7 @@ int tsm_drain_shed(struct tsm_drain *d, uint64_t last, const struct tsm_before_c
             break;
         forget_rejects(d);
         if (d->batch.kind == TSM_PARCEL_STATEMENT)
-            rc = tsm_send_before_copy(c, &d->batch, reject, d, err);
+            rc = fn(ctx, &d->batch, reject, d, err);
         if (rc == TSM_OK)
             rc = leave(d, err);
     }

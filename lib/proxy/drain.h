@@ -1,18 +1,23 @@
 /*
  * proxy/drain.h: a thread that sends a backlog to its target, batch by batch. What the target
  * refuses for good goes to rejects.lp (rejects.h). So does a statement that got no answer and must
- * not be repeated (repeat.h), or that has outlasted the wait for its answer several times.
+ * not be repeated (parcel.h), or that has outlasted the wait for its answer several times.
  */
 #ifndef TSM_PROXY_DRAIN_H
 #define TSM_PROXY_DRAIN_H
 
-#include "proxy/repeat.h"
+#include "proxy/backlog.h"
+#include "proxy/delivery.h"
 
 /* Whether a batch may go to this group now; it may get the version of a newer map. refused: the
  * group has a newer map than the batch. TSM_ENOTFOUND: its database or policy was dropped. Any
  * other error: later. */
 typedef int tsm_steer_fn(void *ctx, uint64_t group, struct tsm_backlog_batch *b, bool refused,
                          struct tsm_err *err);
+
+typedef int tsm_shed_fn(void *ctx, const struct tsm_backlog_batch *b,
+                        void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause),
+                        void *reject_ctx, struct tsm_err *err);
 
 struct tsm_drain_options {
     const struct tsm_fs *fs;
@@ -51,8 +56,8 @@ uint64_t tsm_drain_rejected(const struct tsm_drain *d); /* points, since the sta
 int tsm_drain_sift(struct tsm_drain *d, const struct tsm_sieve *sieve, bool ask,
                    struct tsm_err *err);
 /* Takes the batches up to a sequence out, as a copy will bring their effect. Statements go to
- * tsm_send_before_copy(). */
-int tsm_drain_shed(struct tsm_drain *d, uint64_t last, const struct tsm_before_copy *c,
+ * fn(). */
+int tsm_drain_shed(struct tsm_drain *d, uint64_t last, tsm_shed_fn *fn, void *ctx,
                    struct tsm_err *err);
 /* A statement that was not in the backlog got no answer, and is not sent again. */
 void tsm_drain_give_up(struct tsm_drain *d, const struct tsm_parcel *p, struct tsm_str why);

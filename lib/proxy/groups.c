@@ -29,19 +29,6 @@ struct tsm_proxy_groups {
 
 /* ---- lanes ----------------------------------------------------------------------------------- */
 
-/* The group does not have the database, even after it has caught up. */
-static int missing(void *ctx, struct tsm_target *t, struct tsm_str database, struct tsm_str rp,
-                   struct tsm_err *err)
-{
-    (void)ctx, (void)t, (void)database, (void)rp;
-    return tsm_err_set(err, TSM_ENOTFOUND, "the database was dropped");
-}
-
-static void ignore(void *ctx)
-{
-    (void)ctx;
-}
-
 static int get_map(struct tsm_proxy_groups *g, const struct tsm_meta **m, struct tsm_err *err)
 {
     return tsm_group_lanes_map(&g->lanes, m, err);
@@ -61,7 +48,7 @@ size_t tsm_proxy_groups_lanes(struct tsm_proxy_groups *g, const struct tsm_lane 
 {
     const struct tsm_meta *m;
     size_t n = 0;
-    if (!g || tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
+    if (tsm_catalog_get(g->lanes.catalog, &m, NULL) != TSM_OK)
         return 0;
     if (g->sorter) /* a failure shows with the next request */
         (void)tsm_group_lanes_follow(&g->lanes, m, NULL);
@@ -74,7 +61,7 @@ size_t tsm_proxy_groups_lanes(struct tsm_proxy_groups *g, const struct tsm_lane 
 
 int tsm_proxy_groups_trouble(struct tsm_proxy_groups *g, struct tsm_err *err)
 {
-    return g ? tsm_sorter_trouble(g->sorter, err) : TSM_OK;
+    return tsm_sorter_trouble(g->sorter, err);
 }
 
 int tsm_proxy_groups_steer(void *ctx, uint64_t group, struct tsm_backlog_batch *b, bool refused,
@@ -602,10 +589,9 @@ int tsm_proxy_groups_open(const struct tsm_proxy_options *opt, const atomic_bool
     g->lanes.stop = stop;
     g->lanes.first = first;
     g->lanes.catalog = catalog;
-    g->lanes.queue = (struct tsm_queue_options){.missing = missing,
-                                                .moved = tsm_proxy_groups_moved,
+    g->lanes.queue = (struct tsm_queue_options){.moved = tsm_proxy_groups_moved,
                                                 .steer = tsm_proxy_groups_steer,
-                                                .falls_behind = ignore,
+
                                                 .ctx = g};
     pthread_mutex_init(&g->lanes.mutex, NULL);
     int rc = tsm_placer_open(first->target, catalog, &g->placer, err);

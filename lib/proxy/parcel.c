@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "format/line_fit.h"
+#include "influxql/parser.h"
 #include "base/banned.h"
 
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
@@ -73,6 +74,17 @@ void tsm_parcel_parse(struct tsm_str content, struct tsm_points *out)
 {
     const struct tsm_line_options nanoseconds = {.unit = 1};
     tsm_line_parse_accepted(content, &nanoseconds, out, ignore, NULL);
+}
+
+bool tsm_may_repeat(struct tsm_str statements)
+{
+    struct tsm_ast ast = {0};
+    struct tsm_err err;
+    bool may = tsm_parse_query(statements, &ast, &err) == TSM_OK;
+    for (size_t i = 0; i < ast.nstatements && may; i++)
+        may = ast.statements[i].kind != TSM_STATEMENT_SELECT || !ast.statements[i].u.select->target;
+    tsm_ast_release(&ast);
+    return may;
 }
 
 struct tsm_parcel *tsm_parcel_new(enum tsm_parcel_kind kind, struct tsm_str database,

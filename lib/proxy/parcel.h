@@ -72,6 +72,9 @@ int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct ts
  * came from the client: none can be wrong. */
 void tsm_parcel_parse(struct tsm_str content, struct tsm_points *out);
 
+/* Whether the statements may be sent again to a server that may have carried them out. */
+bool tsm_may_repeat(struct tsm_str statements);
+
 /* The caller is the first user, and adds the content before anybody else sees it. */
 struct tsm_parcel *tsm_parcel_new(enum tsm_parcel_kind kind, struct tsm_str database,
                                   struct tsm_str rp);

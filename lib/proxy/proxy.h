@@ -2,17 +2,13 @@
  * proxy/proxy.h: tsm-proxy: InfluxDB's HTTP API over other servers. It is the API of net/api over
  * another service (net/api/service.h): one whose points go into queues.
  *
- *   proxy.c     the service: splits a write by targets, waits for all of them
+ *   proxy.c     the service for a cluster; mirror/: that for --backend; core.c: what they share
  *   parcel.c    what goes to a target
  *   queue.c     the way to one target: order, joining, trying again; delivery.c: one request
  *   backlog.c   what waits on disk for a target that does not answer; drain.c sends it
  *   groups.c    writes, queries and changes by the map; sorter.c: spools follow the map
  *   servers.c   which server can be asked
- *   mirrors.c   what keeps servers alike that each have everything
- *   settle.c    a statement with the time and the policies of its acceptance
- *   holdings.c  which server has lost its data; fill.c and copy.c bring it back
  *   catalog.c   databases, policies and users, as the servers have them
- *   peers.c     other proxies in front of the same servers
  *   relay.c     queries that another server answers
  *
  * Points reach a target in the order in which they were acknowledged. What was acknowledged out of
@@ -47,16 +43,13 @@ struct tsm_proxy_options {
     void *log_ctx;
 };
 
-struct tsm_proxy;
+struct tsm_proxy; /* core.h */
 
-/* Texts of the options outlive the proxy. Servers need not be there yet. */
+/* With opt->cluster. Texts of the options outlive the proxy. Servers need not be there yet. */
 int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **p, struct tsm_err *err);
 /* No request may be under way any more. What waits on disk stays there. */
 void tsm_proxy_close(struct tsm_proxy *p);
 
-struct tsm_service *tsm_proxy_service(struct tsm_proxy *p);
-struct tsm_proxy_groups *tsm_proxy_groups_of(struct tsm_proxy *p); /* NULL with `backends` */
-/* The endpoints that the API does not have; they live as long as the proxy. */
-const struct tsm_routes *tsm_proxy_routes(struct tsm_proxy *p);
+struct tsm_proxy_groups *tsm_proxy_groups_of(struct tsm_proxy *p);
 
 #endif

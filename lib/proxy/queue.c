@@ -244,13 +244,13 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
             note_failure(q, tsm_buf_cstr(&d->answer.text));
         if (end == TSM_DELIVERY_MOVED && !l->batch) /* the spool is sorted as a whole */
             break;
-        if (end == TSM_DELIVERY_MOVED && moved++ < MOVED_MOST) {
+        if (end == TSM_DELIVERY_MOVED && q->opt.moved && moved++ < MOVED_MOST) {
             if (!divide(q, l, d, &end))
                 break;
         } else if (end == TSM_DELIVERY_MOVED) {
             d->code = TSM_EUNKNOWN;
             return TSM_DELIVERY_FAILED;
-        } else if (end == TSM_DELIVERY_MISSING && missing++ < MISSING_MOST) {
+        } else if (end == TSM_DELIVERY_MISSING && q->opt.missing && missing++ < MISSING_MOST) {
             int rc = q->opt.missing(q->opt.ctx, q->opt.target, p->database, p->rp, &err);
             if (rc == TSM_ENOTFOUND)
                 break;
@@ -326,7 +326,7 @@ static struct list take_batch(struct tsm_queue *q)
         until = q->direct.first->until;
         append(&batch, pop(&q->direct));
     } while (may_send(q) && belongs(batch.first, q->direct.first, bytes));
-    if (q->opt.moved && !batch.first->id.sender && !is_for_mirror(q, batch.first->parcel->kind)) {
+    if (!batch.first->id.sender && !is_for_mirror(q, batch.first->parcel->kind)) {
         struct tsm_write_id id = tsm_target_take_id(q->opt.target);
         for (struct item *i = batch.first; i; i = i->next) {
             i->id = id;
@@ -433,8 +433,7 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
     while (batch->first) { /* each is sent again, and gets its own answer */
         struct list one = {0};
         append(&one, pop(batch));
-        if (q->opt.moved)
-            one.first->id = tsm_target_take_id(q->opt.target);
+        one.first->id = tsm_target_take_id(q->opt.target);
         if (!send_batch(q, &one, joined, d)) {
             pthread_mutex_lock(&q->mutex);
             land(q, batch);
@@ -555,7 +554,7 @@ static void keep_list(struct tsm_queue *q, struct list *l)
     }
     tsm_backlog_state(q->backlog, &before);
     int rc = tsm_backlog_append(q->backlog, parcels, n, &err);
-    if (rc == TSM_OK && before.done == before.last)
+    if (rc == TSM_OK && before.done == before.last && q->opt.falls_behind)
         q->opt.falls_behind(q->opt.ctx);
     if (rc != TSM_OK) {
         say(q, "%s", err.msg);
@@ -640,10 +639,10 @@ int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct ts
     return tsm_drain_sift(q->drain, sieve, !is_away(q), err);
 }
 
-int tsm_queue_shed(struct tsm_queue *q, uint64_t last, const struct tsm_before_copy *c,
+int tsm_queue_shed(struct tsm_queue *q, uint64_t last, tsm_shed_fn *fn, void *ctx,
                    struct tsm_err *err)
 {
-    return tsm_drain_shed(q->drain, last, c, err);
+    return tsm_drain_shed(q->drain, last, fn, ctx, err);
 }
 
 /* ---- taking in ------------------------------------------------------------------------------- */

@@ -50,7 +50,7 @@ struct tsm_queue_options {
     uint64_t spool_size;  /* bytes on disk */
     uint64_t drain_limit; /* bytes a second; 0: no limit */
     /* The target has no such database or policy. TSM_OK: it has now. TSM_ENOTFOUND: it was dropped.
-     * Else: try again later. */
+     * Else: try again later. NULL: it was dropped. */
     int (*missing)(void *ctx, struct tsm_target *t, struct tsm_str database, struct tsm_str rp,
                    struct tsm_err *err);
     /* The target has a newer map than the one by which points in memory came to it. Sends those
@@ -64,7 +64,7 @@ struct tsm_queue_options {
     /* Before each request. TSM_ECONFLICT: the target is to get nothing for now. Any other error: it
      * does not answer. May be NULL. */
     int (*admits)(void *ctx, struct tsm_target *t, enum tsm_parcel_kind kind, struct tsm_err *err);
-    /* The first parcel has come into the backlog, and nothing in it was acknowledged yet. */
+    /* The first parcel is in the backlog, and was not acknowledged yet. May be NULL. */
     void (*falls_behind)(void *ctx);
     /* The target has refused something out of the backlog, or may have missed a statement. May be
      * NULL. */
@@ -112,7 +112,7 @@ int tsm_queue_await(struct tsm_queue *q, int64_t until, struct tsm_err *err);
 /* tsm_backlog_sift(). No parcel may be on its way into the backlog. */
 int tsm_queue_sift(struct tsm_queue *q, const struct tsm_sieve *sieve, struct tsm_err *err);
 /* tsm_drain_shed(). */
-int tsm_queue_shed(struct tsm_queue *q, uint64_t last, const struct tsm_before_copy *c,
+int tsm_queue_shed(struct tsm_queue *q, uint64_t last, tsm_shed_fn *fn, void *ctx,
                    struct tsm_err *err);
 
 #endif

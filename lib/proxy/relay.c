@@ -2,6 +2,7 @@
 #include "proxy/relay.h"
 
 #include "base/account.h"
+#include "base/map.h"
 #include "base/time.h"
 #include "net/api/call.h"
 #include "net/client/answer_msgpack.h"
@@ -14,6 +15,7 @@ struct relay {
     struct tsm_request *r;
     const struct tsm_relayed *what;
     struct tsm_output *out;
+    size_t nheaders; /* of r, before any server has answered */
     bool begun;
     struct tsm_answer_msgpack *reader; /* for the sink, or NULL */
 };
@@ -115,10 +117,24 @@ static bool can_end(const struct tsm_ast *ast)
     return true;
 }
 
-int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct tsm_relayed *what,
-                    bool changes, struct tsm_output *out, struct tsm_err *err)
+bool tsm_relay_changes(const struct tsm_ast *ast)
 {
-    struct relay relay = {.r = r, .what = what, .out = out};
+    for (size_t i = 0; i < ast->nstatements; i++) {
+        const struct tsm_statement *st = &ast->statements[i];
+        if (tsm_statement_changes(st) || (st->kind == TSM_STATEMENT_SELECT && st->u.select->target))
+            return true;
+    }
+    return false;
+}
+
+static int ask(void *unbegun, struct tsm_target *t, struct tsm_err *err)
+{
+    struct relay relay = *(struct relay *)unbegun;
+    struct tsm_request *r = relay.r;
+    const struct tsm_relayed *what = relay.what;
+    bool changes = tsm_relay_changes(what->ast);
+    tsm_request_status(r, 0); /* of the server before */
+    r->nheaders = relay.nheaders;
     struct tsm_client_parameter *parameters = tsm_arena_alloc(
         &r->arena, (r->form.n + r->url.n + 2) * sizeof *parameters);
     size_t n = what->own ? 0 : join_parameters(r, what->sink != NULL, parameters);
@@ -160,5 +176,16 @@ int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct ts
     }
     tsm_target_answer_release(&a);
     tsm_buf_release(&scratch);
-    return rc;
+    return r->status == MHD_HTTP_UNAUTHORIZED ? TSM_EMOVED : rc;
+}
+
+int tsm_relay_query(const struct tsm_servers *s, struct tsm_request *r,
+                    const struct tsm_relayed *what, struct tsm_output *out, struct tsm_err *err)
+{
+    struct relay relay = {.r = r, .what = what, .out = out, .nheaders = r->nheaders};
+    struct tsm_buf host = {0}; /* a client stays with its server */
+    tsm_request_host(&host, r);
+    int rc = tsm_servers_ask(s, tsm_hash(tsm_buf_view(&host)), ask, &relay, err);
+    tsm_buf_release(&host);
+    return rc != TSM_OK && r->status == MHD_HTTP_UNAUTHORIZED ? TSM_EACCESS : rc;
 }

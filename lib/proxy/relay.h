@@ -3,12 +3,11 @@
 #ifndef TSM_PROXY_RELAY_H
 #define TSM_PROXY_RELAY_H
 
-#include "net/api/service.h"
-#include "net/client/target.h"
+#include "proxy/servers.h"
 
-/* As relay() of struct tsm_service. The caller's own credentials go along. changes: the query must
- * not be carried out twice. TSM_EUNKNOWN: nobody can tell whether it was. */
-int tsm_relay_query(struct tsm_target *t, struct tsm_request *r, const struct tsm_relayed *what,
-                    bool changes, struct tsm_output *out, struct tsm_err *err);
+bool tsm_relay_changes(const struct tsm_ast *ast); /* SELECT INTO does, too */
+/* As relay() of struct tsm_service. One of the servers answers, with the caller's credentials. */
+int tsm_relay_query(const struct tsm_servers *s, struct tsm_request *r,
+                    const struct tsm_relayed *what, struct tsm_output *out, struct tsm_err *err);
 
 #endif

@@ -5,17 +5,17 @@
 #include "result/cell_text.h"
 #include "base/banned.h"
 
-void tsm_server_name_of(struct tsm_buf *out, const char *name)
+struct tsm_str tsm_server_name_of(const char *name)
 {
     const char *user = strchr(name, '@'), *scheme = strstr(name, "://");
     name = user ? user + 1 : scheme ? scheme + 3 : name;
     size_t n = strlen(name);
-    tsm_buf_add(out, name, n && name[n - 1] == '/' ? n - 1 : n);
+    return tsm_str(name, n && name[n - 1] == '/' ? n - 1 : n);
 }
 
-void tsm_server_name(struct tsm_buf *out, const struct tsm_target *t)
+struct tsm_str tsm_server_name(const struct tsm_target *t)
 {
-    tsm_server_name_of(out, tsm_target_name(t));
+    return tsm_server_name_of(tsm_target_name(t));
 }
 
 size_t tsm_server_number(const struct tsm_servers *s, const struct tsm_target *t)
@@ -26,10 +26,14 @@ size_t tsm_server_number(const struct tsm_servers *s, const struct tsm_target *t
     return i;
 }
 
+static bool is_marked(const struct tsm_servers *s, const struct tsm_lane *l, enum tsm_server_mark m)
+{
+    return s->is_marked && s->is_marked(s->ctx, l, m);
+}
+
 bool tsm_server_is_whole(const struct tsm_servers *s, const struct tsm_lane *l)
 {
-    return !s->holdings ||
-           tsm_holdings_get(s->holdings, tsm_server_number(s, l->target)) == TSM_HOLDING_WHOLE;
+    return !is_marked(s, l, TSM_SERVER_LACKS_DATA);
 }
 
 static struct tsm_queue_state state_of(const struct tsm_lane *l)
@@ -55,43 +59,26 @@ static bool is_lagging(const struct tsm_servers *s, const struct tsm_lane *l)
     return !tsm_server_is_whole(s, l);
 }
 
-static bool peers_have(const struct tsm_servers *s, bool lagging, const struct tsm_lane *l)
-{
-    struct tsm_buf name = {0};
-    tsm_server_name(&name, l->target);
-    bool have = tsm_peers_have(s->peers, lagging, tsm_buf_cstr(&name));
-    tsm_buf_release(&name);
-    return have;
-}
-
-bool tsm_server_is_behind_elsewhere(const struct tsm_servers *s, const struct tsm_lane *l)
-{
-    return peers_have(s, false, l);
-}
-
 bool tsm_server_has_all(const struct tsm_servers *s, const struct tsm_lane *l)
 {
-    return !is_behind(s, l) && !peers_have(s, false, l);
+    return !is_behind(s, l) && !is_marked(s, l, TSM_SERVER_BEHIND_AT_PEER);
 }
 
 bool tsm_server_may_have_all(const struct tsm_servers *s, const struct tsm_lane *l)
 {
-    return !state_of(l).spool_parcels && tsm_server_is_whole(s, l) && !peers_have(s, true, l);
+    return !state_of(l).spool_parcels && tsm_server_is_whole(s, l) &&
+           !is_marked(s, l, TSM_SERVER_LAGS_AT_PEER);
 }
 
-void tsm_servers_list(void *servers, bool lagging, struct tsm_buf *out)
+void tsm_servers_list(const struct tsm_servers *s, bool lagging, struct tsm_buf *out)
 {
-    const struct tsm_servers *s = servers;
     bool first = true;
     for (size_t i = 0; i < s->n; i++) {
-        struct tsm_buf name = {0};
         if (!(lagging ? is_lagging : is_behind)(s, &s->lanes[i]))
             continue;
-        tsm_server_name(&name, s->lanes[i].target);
         if (!first)
             tsm_buf_byte(out, ',');
-        tsm_json_string(out, tsm_buf_view(&name));
-        tsm_buf_release(&name);
+        tsm_json_string(out, tsm_server_name(s->lanes[i].target));
         first = false;
     }
 }
@@ -102,9 +89,7 @@ int tsm_servers_admit(const struct tsm_servers *s, enum tsm_queue_way way, bool 
     int rc = TSM_OK;
     size_t there = 0;
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++) {
-        struct tsm_queue_state state;
-        tsm_queue_state(s->lanes[i].queue, &state);
-        there += !state.away;
+        there += !state_of(&s->lanes[i]).away;
         rc = tsm_queue_admit(s->lanes[i].queue, way, bytes, waited, err);
     }
     if (rc == TSM_OK && answering && !there)
@@ -119,7 +104,7 @@ static enum rank rank_of(const struct tsm_servers *s, const struct tsm_lane *l)
 {
     if (tsm_server_has_all(s, l))
         return HAS_ALL;
-    if (is_lagging(s, l) || peers_have(s, true, l))
+    if (is_lagging(s, l) || is_marked(s, l, TSM_SERVER_LAGS_AT_PEER))
         return UNFIT;
     return state_of(l).away ? AWAY : NOT_LAGGING;
 }
@@ -141,8 +126,8 @@ static size_t choose(const struct tsm_servers *s, uint64_t who, const bool *trie
 static size_t choose_by_news(const struct tsm_servers *s, uint64_t who, const bool *tried)
 {
     for (size_t i = 0; i < s->n; i++) {
-        if (!tried[i] && !is_lagging(s, &s->lanes[i])) {
-            tsm_peers_look(s->peers);
+        if (s->ask_peers && !tried[i] && !is_lagging(s, &s->lanes[i])) {
+            s->ask_peers(s->ctx);
             return choose(s, who, tried, UNFIT);
         }
     }
@@ -153,7 +138,7 @@ static int ask_one(const struct tsm_servers *s, size_t server, tsm_ask_fn *ask, 
                    struct tsm_err *err)
 {
     const struct tsm_lane *l = &s->lanes[server];
-    int rc = s->holdings ? tsm_holdings_check(s->holdings, server, err) : TSM_OK;
+    int rc = s->check ? s->check(s->ctx, server, err) : TSM_OK;
     if (!tsm_server_is_whole(s, l))
         return tsm_err_set(err, TSM_EBUSY, "%s lacks data", tsm_target_name(l->target));
     rc = rc == TSM_OK || rc == TSM_EACCESS ? ask(ctx, l->target, err) : (err->code = TSM_EBUSY);

@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "net/client/remote_query.h"
 #include "process.h"
-#include "proxy/proxy.h"
+#include "proxy/core.h"
 #include "taker.h"
 
 enum {
@@ -40,7 +40,7 @@ void proxy_open(void *member)
     };
     m->code = tsm_proxy_open(&opt, &proxy, &m->err);
     if (m->code == TSM_OK)
-        m->code = member_serve(m, tsm_proxy_service(proxy), tsm_proxy_routes(proxy));
+        m->code = member_serve(m, &proxy->service, &proxy->routes);
 }
 
 /* ---- clients --------------------------------------------------------------------------------- */

@@ -18,24 +18,21 @@ enum { PEER_SECONDS = 60 }; /* it waits for requests that are on their way */
 /* The server that the request names. False: an answer has been set. */
 static bool find_server(struct tsm_request *r, size_t *server)
 {
-    const struct tsm_servers *s = ((struct tsm_mirrors *)r->ctx)->servers;
-    struct tsm_buf wanted = {0}, name = {0}, all = {0};
+    const struct tsm_servers *s = &((struct tsm_mirrors *)r->ctx)->core.servers;
+    struct tsm_buf all = {0};
     if (!tsm_request_may_change(r) || !tsm_call_need_admin(r))
         return false;
-    tsm_server_name_of(&wanted,
-                       tsm_arena_str(&r->arena, tsm_parameter(&r->url, TSM_STR("server"))).p);
+    const struct tsm_str wanted = tsm_server_name_of(
+        tsm_arena_str(&r->arena, tsm_parameter(&r->url, TSM_STR("server"))).p);
     *server = s->n;
     for (size_t i = 0; i < s->n; i++) {
-        tsm_buf_reset(&name);
-        tsm_server_name(&name, s->lanes[i].target);
-        *server = tsm_str_eq(tsm_buf_view(&name), tsm_buf_view(&wanted)) ? i : *server;
-        tsm_buf_printf(&all, "%s%s", i ? ", " : "", tsm_buf_cstr(&name));
+        const struct tsm_str name = tsm_server_name(s->lanes[i].target);
+        *server = tsm_str_eq(name, wanted) ? i : *server;
+        tsm_buf_printf(&all, "%s%.*s", i ? ", " : "", (int)name.n, name.p);
     }
     if (*server == s->n)
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "the parameter server must be one of %s",
                           tsm_buf_cstr(&all));
-    tsm_buf_release(&wanted);
-    tsm_buf_release(&name);
     tsm_buf_release(&all);
     return *server < s->n;
 }
@@ -43,9 +40,8 @@ static bool find_server(struct tsm_request *r, size_t *server)
 static int mark_here(struct tsm_mirrors *p, size_t server, enum tsm_holding state,
                      struct tsm_query_control *control, struct tsm_err *err)
 {
-    return state == TSM_HOLDING_FILLING
-               ? tsm_mirrors_hold(p, server, control, err)
-               : tsm_holdings_set(p->servers->holdings, server, state, err);
+    return state == TSM_HOLDING_FILLING ? tsm_mirrors_hold(p, server, control, err)
+                                        : tsm_holdings_set(p->holdings, server, state, err);
 }
 
 static int mark_everywhere(struct tsm_mirrors *p, size_t server, enum tsm_holding state,
@@ -65,10 +61,10 @@ typedef bool fits_fn(const struct tsm_servers *s, const struct tsm_lane *l);
 static int find_source(struct tsm_mirrors *p, size_t server, fits_fn *fits, size_t *source,
                        struct tsm_err *err)
 {
-    const struct tsm_servers *s = p->servers;
-    tsm_peers_look(s->peers);
+    const struct tsm_servers *s = &p->core.servers;
+    tsm_peers_look(p->peers);
     for (*source = 0; *source < s->n; ++*source)
-        if (*source != server && tsm_holdings_check(s->holdings, *source, err) == TSM_OK &&
+        if (*source != server && tsm_holdings_check(p->holdings, *source, err) == TSM_OK &&
             fits(s, &s->lanes[*source]))
             return TSM_OK;
     return tsm_err_set(err, TSM_EBUSY, "no other server answers and has everything");
@@ -83,7 +79,7 @@ static int note_both(struct tsm_holdings *h, size_t source, size_t server, struc
 /* Either server may have lost its disk in the middle. */
 static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct tsm_err *err)
 {
-    struct tsm_holdings *h = p->servers->holdings;
+    struct tsm_holdings *h = p->holdings;
     size_t source;
     int rc = tsm_copy_log_in(c, err);
     if (rc == TSM_OK)
@@ -94,7 +90,7 @@ static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
         rc = find_source(p, server, tsm_server_has_all, &source, err);
     if (rc != TSM_OK)
         return rc;
-    c->from = p->servers->lanes[source].target;
+    c->from = p->core.servers.lanes[source].target;
     rc = note_both(h, source, server, err);
     uint64_t starts = tsm_holdings_starts(h, server) + tsm_holdings_starts(h, source);
     if (rc == TSM_OK && tsm_holdings_get(h, source) != TSM_HOLDING_WHOLE)
@@ -114,7 +110,7 @@ static int copy(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
  * copy then, and is not read. */
 static int fill(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct tsm_err *err)
 {
-    struct tsm_holdings *h = p->servers->holdings;
+    struct tsm_holdings *h = p->holdings;
     struct tsm_err later;
     size_t source;
     int rc = tsm_holdings_check(h, server, err);
@@ -122,7 +118,7 @@ static int fill(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
         rc = find_source(p, server, tsm_server_may_have_all, &source, err);
     if (rc != TSM_OK)
         return rc;
-    bool whole = tsm_server_has_all(p->servers, &p->servers->lanes[server]);
+    bool whole = tsm_server_has_all(&p->core.servers, &p->core.servers.lanes[server]);
     rc = mark_everywhere(p, server, TSM_HOLDING_FILLING, c->control, err);
     if (rc == TSM_OK) /* marking has sent a statement through all queues: now they know */
         rc = find_source(p, server, tsm_server_has_all, &source, err);
@@ -133,7 +129,7 @@ static int fill(struct tsm_mirrors *p, size_t server, struct tsm_copy *c, struct
         return mark_everywhere(p, server, TSM_HOLDING_WHOLE, c->control, err);
     if (mark_everywhere(p, server, whole ? TSM_HOLDING_WHOLE : TSM_HOLDING_LACKING, c->control,
                         &later) != TSM_OK)
-        p->opt->log(p->opt->log_ctx, later.msg);
+        p->core.opt.log(p->core.opt.log_ctx, later.msg);
     return rc;
 }
 
@@ -159,16 +155,16 @@ static void answer_fill(struct tsm_request *r, size_t server, bool copies)
 {
     struct tsm_mirrors *p = r->ctx;
     struct tsm_account *account = tsm_account_enter(NULL);
-    struct tsm_copy c = {.to = p->servers->lanes[server].target,
+    struct tsm_copy c = {.to = p->core.servers.lanes[server].target,
                          .control = &tsm_call(r)->control,
-                         .log = p->opt->log,
-                         .log_ctx = p->opt->log_ctx};
+                         .log = p->core.opt.log,
+                         .log_ctx = p->core.opt.log_ctx};
     struct tsm_err err = {0};
     struct tsm_buf text = {0};
     int rc = copies ? fill(p, server, &c, &err)
                     : mark_everywhere(p, server, TSM_HOLDING_WHOLE, c.control, &err);
     describe(&text, &c, rc, err.msg);
-    p->opt->log(p->opt->log_ctx, tsm_buf_cstr(&text));
+    p->core.opt.log(p->core.opt.log_ctx, tsm_buf_cstr(&text));
     tsm_account_enter(account);
     if (rc == TSM_OK) {
         tsm_request_status(r, MHD_HTTP_OK);
@@ -216,9 +212,9 @@ static void run_mark(struct tsm_request *r)
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST,
                           "the state must be whole, lacking, filling or shed");
     } else if (atomic_load(&p->fills) &&
-               tsm_holdings_get(p->servers->holdings, server) == TSM_HOLDING_FILLING) {
+               tsm_holdings_get(p->holdings, server) == TSM_HOLDING_FILLING) {
         tsm_request_error(r, MHD_HTTP_CONFLICT, "this proxy fills a server already");
-    } else if (sheds && tsm_holdings_get(p->servers->holdings, server) != TSM_HOLDING_FILLING) {
+    } else if (sheds && tsm_holdings_get(p->holdings, server) != TSM_HOLDING_FILLING) {
         tsm_request_error(r, MHD_HTTP_CONFLICT, "the server is not being filled");
     } else if ((sheds ? tsm_mirrors_shed(p, server, control, &err)
                       : mark_here(p, server, state, control, &err)) == TSM_OK) {

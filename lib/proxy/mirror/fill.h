@@ -6,7 +6,7 @@
  *   POST /proxy/mark?server=HOST:PORT&state=S   between peers: sets its enum tsm_holding
  *   POST /proxy/mark?server=HOST:PORT&state=shed  between peers: tsm_mirrors_shed()
  *
- * First every proxy stops sending to the server, and refuses what must not follow a copy (repeat.h).
+ * First every proxy stops sending to the server, and refuses what must not follow a copy.
  * Then each sheds its spool: the source has the effect of all that. Then comes the copy. Then the
  * spools are sent. They have every write and delete that the copy may have seen or missed, in order.
  * So the copy replaces no newer value, and what was deleted meanwhile is deleted again.

@@ -16,8 +16,8 @@
 #include "net/client/token.h"
 #include "net/http/request.h"
 #include "proxy/asking.h"
+#include "proxy/mirror/before_copy.h"
 #include "proxy/mirror/copy.h"
-#include "proxy/delivery.h"
 #include "proxy/mirror/settle.h"
 #include "query/change/change.h"
 #include "sys/output.h"
@@ -42,7 +42,7 @@ static void say(const struct tsm_mirrors *p, const char *fmt, ...)
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
-    p->opt->log(p->opt->log_ctx, text);
+    p->core.opt.log(p->core.opt.log_ctx, text);
 }
 
 /* ---- a database that a server does not have -------------------------------------------------- */
@@ -52,25 +52,26 @@ static int ask_others(struct tsm_mirrors *p, const struct tsm_target *t, struct 
                       struct tsm_err *err)
 {
     int rc = TSM_ENOTFOUND;
-    for (size_t i = 0; i < p->servers->n && rc != TSM_OK; i++) {
-        if (p->servers->lanes[i].target == t)
+    for (size_t i = 0; i < p->core.servers.n && rc != TSM_OK; i++) {
+        if (p->core.servers.lanes[i].target == t)
             continue;
-        rc = tsm_holdings_check(p->servers->holdings, i, err) == TSM_OK &&
-                     tsm_server_has_all(p->servers, &p->servers->lanes[i])
-                 ? tsm_catalog_ask(p->servers->lanes[i].target, true, m, err)
+        rc = tsm_holdings_check(p->holdings, i, err) == TSM_OK &&
+                     tsm_server_has_all(&p->core.servers, &p->core.servers.lanes[i])
+                 ? tsm_catalog_ask(p->core.servers.lanes[i].target, true, m, err)
                  : tsm_err_set(err, TSM_EBUSY, "no other server can tell about the database");
     }
     return rc;
 }
 
-int tsm_mirrors_make_database(struct tsm_mirrors *p, struct tsm_target *t, struct tsm_str database,
+int tsm_mirrors_make_database(void *mirrors, struct tsm_target *t, struct tsm_str database,
                               struct tsm_str rp, struct tsm_err *err)
 {
+    struct tsm_mirrors *p = mirrors;
     struct tsm_meta asked = {0};
     const struct tsm_meta *known = NULL;
     int rc = ask_others(p, t, &asked, err);
     if (rc == TSM_ENOTFOUND)
-        rc = tsm_catalog_get(p->catalog, &known, err);
+        rc = tsm_catalog_get(p->core.catalog, &known, err);
     if (rc != TSM_OK)
         return rc;
     const struct tsm_database *db = tsm_meta_database(known ? known : &asked, database);
@@ -79,10 +80,10 @@ int tsm_mirrors_make_database(struct tsm_mirrors *p, struct tsm_target *t, struc
         const struct tsm_write_id none = {0};
         struct tsm_delivery d = {0};
         tsm_copy_describe(&text, db);
-        size_t server = tsm_server_number(p->servers, t);
-        if (!tsm_server_is_behind_elsewhere(p->servers, &p->servers->lanes[server]))
-            tsm_holdings_miss(p->servers->holdings, server, database);
-        p->opt->log(p->opt->log_ctx, "a server has no such database: it is made there");
+        size_t server = tsm_server_number(&p->core.servers, t);
+        if (!tsm_peers_have(p->peers, false, tsm_server_name(t)))
+            tsm_holdings_miss(p->holdings, server, database);
+        p->core.opt.log(p->core.opt.log_ctx, "a server has no such database: it is made there");
         if (tsm_deliver(t, TSM_PARCEL_STATEMENT, TSM_STR(""), TSM_STR(""), tsm_buf_view(&text),
                         &none, &d) != TSM_DELIVERY_DONE)
             rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&d.answer.text));
@@ -168,7 +169,7 @@ static void changed(void *receipt, const struct tsm_delivered *d)
 static int check_fills(const struct tsm_mirrors *p, struct tsm_err *err)
 {
     for (size_t i = 0; i < p->n; i++)
-        if (tsm_holdings_get(p->servers->holdings, i) == TSM_HOLDING_FILLING)
+        if (tsm_holdings_get(p->holdings, i) == TSM_HOLDING_FILLING)
             return tsm_err_set(err, TSM_EBUSY,
                                "a server is being filled: repeat SELECT INTO, CREATE USER and "
                                "requests with several statements when POST /proxy/fill has ended");
@@ -189,8 +190,8 @@ static int send_to_all(struct tsm_mirrors *p, struct changing *c, struct tsm_str
     int rc = c->waits_for_fills ? check_fills(p, err) : TSM_OK;
     c->users = rc == TSM_OK ? p->n + 1 : 1;
     for (size_t i = 0; i < p->n && rc == TSM_OK; i++) {
-        receipts[i] = (struct receipt){c, p->servers, &p->servers->lanes[i]};
-        tsm_queue_put(p->servers->lanes[i].queue, TSM_WAY_SAFE, parcel, changed, &receipts[i]);
+        receipts[i] = (struct receipt){c, &p->core.servers, &p->core.servers.lanes[i]};
+        tsm_queue_put(p->core.servers.lanes[i].queue, TSM_WAY_SAFE, parcel, changed, &receipts[i]);
     }
     pthread_mutex_unlock(&p->order);
     tsm_parcel_unref(parcel);
@@ -281,8 +282,8 @@ static void tell_difference(struct tsm_mirrors *p, struct tsm_str statements)
     tsm_query_redact(&text, statements, NULL);
     tsm_buf_puts(&line, "the servers may differ, as they give different answers to: ");
     tsm_utf8_line(&line, tsm_buf_view(&text));
-    p->opt->log(p->opt->log_ctx, tsm_buf_cstr(&line));
-    atomic_fetch_add(&p->differences, 1);
+    p->core.opt.log(p->core.opt.log_ctx, tsm_buf_cstr(&line));
+    atomic_fetch_add(&p->core.differences, 1);
     tsm_buf_release(&text);
     tsm_buf_release(&line);
 }
@@ -296,7 +297,7 @@ void tsm_mirrors_write_differs(void *mirrors, struct tsm_str database, struct ts
     tsm_buf_puts(&line, ": ");
     tsm_utf8_line(&line, cause);
     say(p, "%s", tsm_buf_cstr(&line));
-    atomic_fetch_add(&p->differences, 1);
+    atomic_fetch_add(&p->core.differences, 1);
     tsm_buf_release(&line);
 }
 
@@ -319,9 +320,9 @@ static void note_changes(struct tsm_mirrors *p)
 {
     struct tsm_err later; /* the server's thread tries again */
     for (size_t i = 0; i < p->n; i++)
-        if (tsm_server_has_all(p->servers, &p->servers->lanes[i]))
-            (void)tsm_holdings_note(p->servers->holdings, i, &later);
-    (void)tsm_catalog_refresh(p->catalog, NULL);
+        if (tsm_server_has_all(&p->core.servers, &p->core.servers.lanes[i]))
+            (void)tsm_holdings_note(p->holdings, i, &later);
+    (void)tsm_catalog_refresh(p->core.catalog, NULL);
 }
 
 static int answer_with(const struct changing *c, struct tsm_request *r, struct tsm_buf *answer,
@@ -342,7 +343,7 @@ static int answer_with(const struct changing *c, struct tsm_request *r, struct t
 static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
                       struct tsm_str text, struct tsm_buf *answer, struct tsm_err *err)
 {
-    int rc = tsm_servers_admit(p->servers, TSM_WAY_SAFE, true, text.n, false, err);
+    int rc = tsm_servers_admit(&p->core.servers, TSM_WAY_SAFE, true, text.n, false, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
@@ -379,8 +380,8 @@ static int settle(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm
     for (size_t i = 0; i < what->ast->nstatements; i++)
         selects |= what->ast->statements[i].kind == TSM_STATEMENT_SELECT;
     if (rc == TSM_OK && selects && !tsm_request_value(r, TSM_STR("rp")).n) {
-        (void)tsm_catalog_refresh(p->catalog, NULL); /* else what was known last counts */
-        rc = tsm_catalog_get(p->catalog, &s.meta, err);
+        (void)tsm_catalog_refresh(p->core.catalog, NULL); /* else what was known last counts */
+        rc = tsm_catalog_get(p->core.catalog, &s.meta, err);
     }
     if (rc == TSM_OK)
         rc = tsm_settle_query(what->text, &s, text, err);
@@ -392,7 +393,7 @@ int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struc
                        struct tsm_output *out, struct tsm_err *err)
 {
     struct tsm_buf text = {0};
-    const char *fault = p->servers->n > 1 ? fault_of(p->servers, what->ast) : NULL;
+    const char *fault = p->core.servers.n > 1 ? fault_of(&p->core.servers, what->ast) : NULL;
     if (fault) {
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", fault);
         return TSM_EACCESS;
@@ -423,12 +424,13 @@ static int ask_password(void *ctx, struct tsm_target *t, struct tsm_err *err)
     return rc;
 }
 
-bool tsm_mirrors_check_password(struct tsm_mirrors *p, struct tsm_str user, struct tsm_str password)
+bool tsm_mirrors_check_password(void *mirrors, struct tsm_str user, struct tsm_str password)
 {
+    struct tsm_mirrors *p = mirrors;
     struct tsm_buf credentials = {0};
     struct tsm_err err;
     tsm_token_basic(&credentials, user, password);
-    int rc = tsm_servers_ask(p->servers, 0, ask_password, &credentials, &err);
+    int rc = tsm_servers_ask(&p->core.servers, 0, ask_password, &credentials, &err);
     tsm_buf_release(&credentials);
     return rc == TSM_OK;
 }
@@ -438,37 +440,33 @@ bool tsm_mirrors_check_password(struct tsm_mirrors *p, struct tsm_str user, stru
 int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, const char *state, int64_t timeout,
                            struct tsm_err *err)
 {
-    struct tsm_buf name = {0};
-    tsm_server_name(&name, p->servers->lanes[server].target);
-    const struct tsm_client_parameter parameters[] = {{"server", tsm_buf_view(&name)},
+    const struct tsm_str name = tsm_server_name(p->core.servers.lanes[server].target);
+    const struct tsm_client_parameter parameters[] = {{"server", name},
                                                       {"state", tsm_str_of(state)}};
     const struct tsm_client_request r = {
         .path = "/proxy/mark", .parameters = parameters, .nparameters = 2, .timeout = timeout};
-    int rc = tsm_peers_send(p->servers->peers, &r, err);
-    tsm_buf_release(&name);
-    return rc;
+    return tsm_peers_send(p->peers, &r, err);
 }
 
 static void describe_lack(const struct tsm_mirrors *p, size_t server, struct tsm_err *err)
 {
-    const struct tsm_target *t = p->servers->lanes[server].target;
-    struct tsm_buf name = {0};
-    tsm_server_name(&name, t);
-    if (tsm_holdings_get(p->servers->holdings, server) == TSM_HOLDING_FILLING)
-        tsm_err_set(err, TSM_EBUSY,
-                    "%s is not read and gets no writes until POST /proxy/fill?server=%s has ended",
-                    tsm_target_name(t), tsm_buf_cstr(&name));
+    const struct tsm_target *t = p->core.servers.lanes[server].target;
+    const struct tsm_str name = tsm_server_name(t);
+    if (tsm_holdings_get(p->holdings, server) == TSM_HOLDING_FILLING)
+        tsm_err_set(
+            err, TSM_EBUSY,
+            "%s is not read and gets no writes until POST /proxy/fill?server=%.*s has ended",
+            tsm_target_name(t), (int)name.n, name.p);
     else
         tsm_err_set(err, TSM_EBUSY,
-                    "%s lacks data and is not read; POST /proxy/fill?server=%s fills it",
-                    tsm_target_name(t), tsm_buf_cstr(&name));
-    tsm_buf_release(&name);
+                    "%s lacks data and is not read; POST /proxy/fill?server=%.*s fills it",
+                    tsm_target_name(t), (int)name.n, name.p);
 }
 
 void tsm_mirrors_trouble(const struct tsm_mirrors *p, struct tsm_err *err)
 {
     for (size_t i = 0; i < p->n; i++)
-        if (!tsm_server_is_whole(p->servers, &p->servers->lanes[i]))
+        if (!tsm_server_is_whole(&p->core.servers, &p->core.servers.lanes[i]))
             describe_lack(p, i, err);
 }
 
@@ -484,13 +482,14 @@ static void lost(void *mirrors, size_t server, const char *why)
         say(p, "%s", text.msg);
 }
 
-int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, enum tsm_parcel_kind kind,
+int tsm_mirrors_admit(void *mirrors, struct tsm_target *t, enum tsm_parcel_kind kind,
                       struct tsm_err *err)
 {
-    struct tsm_holdings *h = p->servers->holdings;
-    struct tsm_mirror *m = p->list[tsm_server_number(p->servers, t)];
+    struct tsm_mirrors *p = mirrors;
+    struct tsm_holdings *h = p->holdings;
+    struct tsm_mirror *m = p->list[tsm_server_number(&p->core.servers, t)];
     struct tsm_queue_state state;
-    tsm_queue_state(p->servers->lanes[m->number].queue, &state);
+    tsm_queue_state(p->core.servers.lanes[m->number].queue, &state);
     if (state.spool_parcels)
         atomic_store(&m->spooled, true);
     int rc = TSM_OK;
@@ -510,7 +509,7 @@ int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, enum tsm_parc
 int tsm_mirrors_hold(struct tsm_mirrors *p, size_t server, struct tsm_query_control *control,
                      struct tsm_err *err)
 {
-    struct tsm_holdings *h = p->servers->holdings;
+    struct tsm_holdings *h = p->holdings;
     int rc = tsm_holdings_set(h, server, TSM_HOLDING_FILLING, err);
     if (rc != TSM_OK)
         return rc;
@@ -531,22 +530,17 @@ int tsm_mirrors_hold(struct tsm_mirrors *p, size_t server, struct tsm_query_cont
     return rc;
 }
 
-static bool is_password(void *mirrors, struct tsm_str user, struct tsm_str password)
-{
-    return tsm_mirrors_check_password(mirrors, user, password);
-}
-
 int tsm_mirrors_shed(struct tsm_mirrors *p, size_t server, struct tsm_query_control *control,
                      struct tsm_err *err)
 {
-    const struct tsm_lane *l = &p->servers->lanes[server];
-    const struct tsm_before_copy before = {l->target, is_password, p};
+    const struct tsm_lane *l = &p->core.servers.lanes[server];
+    struct tsm_before_copy before = {l->target, tsm_mirrors_check_password, p};
     struct tsm_queue_state state;
     tsm_queue_state(l->queue, &state);
     int rc = tsm_mirrors_hold(p, server, control, err); /* the others get all up to there */
     struct tsm_account *account = tsm_account_enter(NULL);
     if (rc == TSM_OK)
-        rc = tsm_queue_shed(l->queue, state.spool_last, &before, err);
+        rc = tsm_queue_shed(l->queue, state.spool_last, tsm_send_before_copy, &before, err);
     tsm_account_enter(account);
     return rc;
 }
@@ -558,7 +552,7 @@ int tsm_mirrors_shed(struct tsm_mirrors *p, size_t server, struct tsm_query_cont
 static bool warn_of_continuous(struct tsm_mirror *m, int64_t since)
 {
     struct tsm_mirrors *p = m->all;
-    const struct tsm_asking a = {.target = p->servers->lanes[m->number].target};
+    const struct tsm_asking a = {.target = p->core.servers.lanes[m->number].target};
     struct tsm_listing queries = {0};
     struct tsm_err err;
     char time[TSM_TIME_TEXT_MAX + 1] = "the start of its outage";
@@ -570,7 +564,7 @@ static bool warn_of_continuous(struct tsm_mirror *m, int64_t since)
             "the servers may differ, as continuous queries on %s did not see all points since %s: "
             "run their SELECT INTO for that time through the proxy",
             tsm_target_name(a.target), time);
-        atomic_fetch_add(&p->differences, 1);
+        atomic_fetch_add(&p->core.differences, 1);
     }
     tsm_listing_release(&queries);
     return rc == TSM_OK;
@@ -579,19 +573,19 @@ static bool warn_of_continuous(struct tsm_mirror *m, int64_t since)
 static void *look_after(void *mirror)
 {
     struct tsm_mirror *m = mirror;
-    const struct tsm_servers *s = m->all->servers;
+    const struct tsm_servers *s = &m->all->core.servers;
     const struct tsm_lane *l = &s->lanes[m->number];
     uint64_t starts = 0;
     int64_t even = 0;
     do {
         struct tsm_err err;
         int64_t began = tsm_now();
-        int rc = tsm_holdings_note(s->holdings, m->number, &err);
+        int rc = tsm_holdings_note(m->all->holdings, m->number, &err);
         if (rc == TSM_EBUSY || rc == TSM_EUNKNOWN)
             tsm_queue_look(l->queue);
         if (rc != TSM_OK || s->n == 1 || !tsm_server_has_all(s, l))
             continue;
-        uint64_t now = tsm_holdings_starts(s->holdings, m->number);
+        uint64_t now = tsm_holdings_starts(m->all->holdings, m->number);
         if ((atomic_exchange(&m->spooled, false) || starts != now) && !warn_of_continuous(m, even))
             atomic_store(&m->spooled, true);
         else
@@ -604,11 +598,11 @@ static void *look_after(void *mirror)
 int tsm_mirrors_add(struct tsm_mirrors *p, struct tsm_target *t, const char *dir,
                     struct tsm_err *err)
 {
-    const struct tsm_holdings_options holdings = {p->opt->fs, lost, p, p->opt->log,
-                                                  p->opt->log_ctx};
+    const struct tsm_holdings_options holdings = {p->core.opt.fs, lost, p, p->core.opt.log,
+                                                  p->core.opt.log_ctx};
     if (!p->n) {
         pthread_mutex_init(&p->order, NULL);
-        p->servers->holdings = tsm_holdings_new(&holdings);
+        p->holdings = tsm_holdings_new(&holdings);
     }
     struct tsm_mirror *m = tsm_calloc(1, sizeof *m);
     m->all = p;
@@ -616,7 +610,7 @@ int tsm_mirrors_add(struct tsm_mirrors *p, struct tsm_target *t, const char *dir
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     TSM_GROW(p->list, p->n + 1, p->cap);
     p->list[p->n++] = m;
-    return tsm_holdings_add(p->servers->holdings, t, dir, err);
+    return tsm_holdings_add(p->holdings, t, dir, err);
 }
 
 int tsm_mirrors_start(struct tsm_mirrors *p, struct tsm_err *err)
@@ -624,7 +618,7 @@ int tsm_mirrors_start(struct tsm_mirrors *p, struct tsm_err *err)
     int rc = TSM_OK;
     for (size_t i = 0; i < p->n && rc == TSM_OK; i++) {
         struct tsm_err text;
-        if (!tsm_server_is_whole(p->servers, &p->servers->lanes[i])) {
+        if (!tsm_server_is_whole(&p->core.servers, &p->core.servers.lanes[i])) {
             describe_lack(p, i, &text);
             say(p, "%s", text.msg);
         }
@@ -633,19 +627,22 @@ int tsm_mirrors_start(struct tsm_mirrors *p, struct tsm_err *err)
     return rc;
 }
 
-void tsm_mirrors_stop(struct tsm_mirrors *p)
+void tsm_mirrors_stop(void *mirrors)
 {
+    struct tsm_mirrors *p = mirrors;
     for (size_t i = 0; i < p->n; i++)
         tsm_job_stop(&p->list[i]->thread);
 }
 
-void tsm_mirrors_release(struct tsm_mirrors *p)
+void tsm_mirrors_release(void *mirrors)
 {
+    struct tsm_mirrors *p = mirrors;
+    tsm_peers_close(p->peers);
     if (!p->n)
         return;
     for (size_t i = 0; i < p->n; i++)
         tsm_free(p->list[i]);
     tsm_free(p->list);
-    tsm_holdings_free(p->servers->holdings);
+    tsm_holdings_free(p->holdings);
     pthread_mutex_destroy(&p->order);
 }

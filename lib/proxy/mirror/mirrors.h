@@ -4,36 +4,40 @@
 
 #include <pthread.h>
 
-#include "proxy/catalog.h"
+#include "proxy/core.h"
+#include "proxy/mirror/loss_detection.h"
+#include "proxy/mirror/peers.h"
 
-/* The caller sets opt and servers, and the catalog before tsm_mirrors_start(). */
 struct tsm_mirrors {
-    const struct tsm_proxy_options *opt;
-    struct tsm_servers *servers;
-    struct tsm_catalog *catalog;
+    struct tsm_proxy core;
+    struct tsm_peers *peers;
+    struct tsm_holdings *holdings; /* numbered as the lanes */
+    struct tsm_routes routes;
     /* Is held while a parcel is put into the queues, so that all of them have the same order. */
     pthread_mutex_t order;
     struct tsm_mirror **list; /* for each lane */
     size_t n, cap;
-    atomic_ullong differences; /* times that the servers may have come to differ */
-    atomic_bool fills;         /* a server: fill.h */
+    atomic_bool fills; /* a server: fill.h */
 };
 
+/* As tsm_proxy_open(), with opt->backends. */
+int tsm_mirrors_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out,
+                     struct tsm_err *err);
 /* For each lane, in their order. dir: its folder. */
 int tsm_mirrors_add(struct tsm_mirrors *p, struct tsm_target *t, const char *dir,
                     struct tsm_err *err);
 /* Starts a thread for each server, which looks after it while nobody else does. */
 int tsm_mirrors_start(struct tsm_mirrors *p, struct tsm_err *err);
-void tsm_mirrors_stop(struct tsm_mirrors *p);    /* before the lanes are closed */
-void tsm_mirrors_release(struct tsm_mirrors *p); /* after that */
+void tsm_mirrors_stop(void *mirrors);    /* before the lanes are closed */
+void tsm_mirrors_release(void *mirrors); /* after that */
 
 /* As admits() of struct tsm_queue_options. */
-int tsm_mirrors_admit(struct tsm_mirrors *p, struct tsm_target *t, enum tsm_parcel_kind kind,
+int tsm_mirrors_admit(void *mirrors, struct tsm_target *t, enum tsm_parcel_kind kind,
                       struct tsm_err *err);
 /* As missing() of struct tsm_queue_options. A server that is new, or whose disk was replaced, gets
  * the database first: else it would refuse its points. A database that was dropped elsewhere does
  * not come back. */
-int tsm_mirrors_make_database(struct tsm_mirrors *p, struct tsm_target *t, struct tsm_str database,
+int tsm_mirrors_make_database(void *mirrors, struct tsm_target *t, struct tsm_str database,
                               struct tsm_str rp, struct tsm_err *err);
 
 /* Makes the server TSM_HOLDING_FILLING. Returns when nothing is on its way there any more, and the
@@ -55,8 +59,7 @@ int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struc
 /* For tsm_writing_compare(). */
 void tsm_mirrors_write_differs(void *mirrors, struct tsm_str database, struct tsm_str cause);
 
-bool tsm_mirrors_check_password(struct tsm_mirrors *p, struct tsm_str user,
-                                struct tsm_str password);
+bool tsm_mirrors_check_password(void *mirrors, struct tsm_str user, struct tsm_str password);
 /* For /health: sets *err if a server is not read for lack of data. */
 void tsm_mirrors_trouble(const struct tsm_mirrors *p, struct tsm_err *err);
 

@@ -8,9 +8,6 @@
 #include "base/alloc.h"
 #include "base/job.h"
 #include "base/time.h"
-#include "net/api/api.h"
-#include "net/api/call.h"
-#include "net/http/request.h"
 #include "net/client/target.h"
 #include "base/banned.h"
 
@@ -22,7 +19,6 @@ struct peer {
 };
 
 struct tsm_peers {
-    struct tsm_peers_options opt;
     struct peer *list;
     size_t n, cap;
     struct tsm_job thread;
@@ -60,7 +56,7 @@ void tsm_peers_look(struct tsm_peers *p)
     tsm_account_enter(account);
 }
 
-bool tsm_peers_have(struct tsm_peers *p, bool lagging, const char *server)
+bool tsm_peers_have(struct tsm_peers *p, bool lagging, struct tsm_str server)
 {
     bool found = false;
     pthread_mutex_lock(&p->mutex);
@@ -68,7 +64,7 @@ bool tsm_peers_have(struct tsm_peers *p, bool lagging, const char *server)
         const json_t *names = json_object_get(p->list[i].status, lagging ? "lagging" : "behind");
         for (size_t k = 0; k < json_array_size(names) && !found; k++) {
             const char *name = json_string_value(json_array_get(names, k));
-            found = name && strcmp(name, server) == 0;
+            found = name && tsm_str_eq(tsm_str_of(name), server);
         }
     }
     pthread_mutex_unlock(&p->mutex);
@@ -90,12 +86,6 @@ int tsm_peers_send(struct tsm_peers *p, const struct tsm_client_request *r, stru
     return first;
 }
 
-void tsm_peers_tell(struct tsm_peers *p)
-{
-    const struct tsm_client_request r = {.path = "/proxy/look"};
-    (void)tsm_peers_send(p, &r, NULL);
-}
-
 static void *run(void *peers)
 {
     struct tsm_peers *p = peers;
@@ -104,65 +94,23 @@ static void *run(void *peers)
     return NULL;
 }
 
-/* ---- being asked ----------------------------------------------------------------------------- */
-
-static void get_status(struct tsm_request *r)
-{
-    const struct tsm_peers *p = r->ctx;
-    tsm_request_status(r, MHD_HTTP_OK);
-    tsm_buf_puts(&r->text, "{\"behind\":[");
-    p->opt.list(p->opt.ctx, false, &r->text);
-    tsm_buf_puts(&r->text, "],\"lagging\":[");
-    p->opt.list(p->opt.ctx, true, &r->text);
-    tsm_buf_puts(&r->text, "]}\n");
-}
-
-static void look_now(struct tsm_request *r)
-{
-    tsm_peers_look(r->ctx);
-    tsm_request_status(r, MHD_HTTP_NO_CONTENT);
-    tsm_request_done(r);
-}
-
-static void post_look(struct tsm_request *r)
-{
-    tsm_request_hand_over(r, TSM_POOL_LOCAL, look_now);
-}
-
-static void refer_to_nodes(struct tsm_request *r)
-{
-    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s",
-                      "this is a tsm-proxy: give tsm-cluster the address of a node");
-}
-
-struct tsm_routes tsm_peers_routes(struct tsm_peers *p)
-{
-    static const struct tsm_route routes[] = {
-        {"GET", "/proxy/status", TSM_API_LOGIN, get_status},
-        {"POST", "/proxy/look", TSM_API_LOGIN | TSM_ROUTE_WAITS, post_look},
-        {"GET", "/cluster/", TSM_ROUTE_BELOW, refer_to_nodes},
-        {"POST", "/cluster/", TSM_ROUTE_BELOW, refer_to_nodes},
-    };
-    return (struct tsm_routes){.list = routes, .n = sizeof routes / sizeof *routes, .ctx = p};
-}
-
-/* ---- opening and closing --------------------------------------------------------------------- */
-
-int tsm_peers_open(const struct tsm_peers_options *opt, struct tsm_peers **out, struct tsm_err *err)
+int tsm_peers_open(const struct tsm_proxy_options *opt, const atomic_bool *stop,
+                   struct tsm_peers **out, struct tsm_err *err)
 {
     struct tsm_peers *p = tsm_calloc(1, sizeof *p);
     int rc = TSM_OK;
-    p->opt = *opt;
-    p->opt.client.timeout = p->opt.client.connect_timeout = PATIENCE_MS * TSM_MSEC;
+    struct tsm_client_options client = opt->client;
+    client.stop = stop;
+    client.timeout = client.connect_timeout = PATIENCE_MS * TSM_MSEC;
     pthread_mutex_init(&p->looking, NULL);
     pthread_mutex_init(&p->mutex, NULL);
-    for (const char *at = opt->urls ? opt->urls : ""; *at && rc == TSM_OK; at += *at == ',') {
+    for (const char *at = opt->peers ? opt->peers : ""; *at && rc == TSM_OK; at += *at == ',') {
         size_t n = strcspn(at, ",");
         TSM_GROW(p->list, p->n + 1, p->cap);
         p->list[p->n] = (struct peer){0};
         if (n)
-            rc = tsm_target_new(tsm_str(at, n), &p->opt.client, opt->jwt_secret,
-                                &p->list[p->n].target, err);
+            rc = tsm_target_new(tsm_str(at, n), &client, opt->jwt_secret, &p->list[p->n].target,
+                                err);
         p->n += n && rc == TSM_OK;
         at += n;
     }

@@ -12,33 +12,19 @@
 #ifndef TSM_PROXY_PEERS_H
 #define TSM_PROXY_PEERS_H
 
-#include "net/client/client.h"
-#include "net/http/route.h"
+#include "proxy/proxy.h"
 
 struct tsm_peers;
 
-struct tsm_peers_options {
-    const char *urls;                 /* separated by commas; NULL: there are none */
-    struct tsm_client_options client; /* without a URL */
-    const char *jwt_secret;
-    /* Appends the names of the servers in one of the lists, as JSON texts separated by commas. */
-    void (*list)(void *ctx, bool lagging, struct tsm_buf *out);
-    void *ctx;
-};
-
-int tsm_peers_open(const struct tsm_peers_options *opt, struct tsm_peers **p, struct tsm_err *err);
+int tsm_peers_open(const struct tsm_proxy_options *opt, const atomic_bool *stop,
+                   struct tsm_peers **p, struct tsm_err *err);
 void tsm_peers_close(struct tsm_peers *p); /* NULL is allowed */
 
 /* Whether a peer has this server in one of its lists. */
-bool tsm_peers_have(struct tsm_peers *p, bool lagging, const char *server);
+bool tsm_peers_have(struct tsm_peers *p, bool lagging, struct tsm_str server);
 /* Asks all peers for their lists, now. */
 void tsm_peers_look(struct tsm_peers *p);
 /* Sends a request to every peer. The error is that of the first one which does not answer 2xx. */
 int tsm_peers_send(struct tsm_peers *p, const struct tsm_client_request *r, struct tsm_err *err);
-/* Has all peers look here; does not wait long for one that is away. */
-void tsm_peers_tell(struct tsm_peers *p);
-
-/* The two endpoints; ctx is p. */
-struct tsm_routes tsm_peers_routes(struct tsm_peers *p);
 
 #endif

@@ -1,5 +1,5 @@
-/* proxy/repeat.c: judges by the kinds of the statements. */
-#include "proxy/repeat.h"
+/* proxy/mirror/before_copy.c: judges by the kinds of the statements. */
+#include "proxy/mirror/before_copy.h"
 
 #include "influxql/parser.h"
 #include "proxy/mirror/settle.h"
@@ -7,11 +7,6 @@
 #include "query/expr/reduce.h"
 #include "query/plan/tag_filter.h"
 #include "base/banned.h"
-
-static bool selects_into(const struct tsm_statement *st)
-{
-    return st->kind == TSM_STATEMENT_SELECT && st->u.select->target;
-}
 
 /* Whether it would remove other rows from a copy, which has later values. Which names are fields
  * only the server knows, but a tag is never compared with a number. */
@@ -38,24 +33,14 @@ static bool removes(const struct tsm_statement *st)
            st->kind == TSM_STATEMENT_DROP_SUBSCRIPTION;
 }
 
-bool tsm_may_repeat(struct tsm_str statements)
-{
-    struct tsm_ast ast = {0};
-    struct tsm_err err;
-    bool may = tsm_parse_query(statements, &ast, &err) == TSM_OK;
-    for (size_t i = 0; i < ast.nstatements && may; i++)
-        may = !selects_into(&ast.statements[i]);
-    tsm_ast_release(&ast);
-    return may;
-}
-
 /* CREATE USER would find its user with a random password. A server stops at a statement that fails,
  * and one may fail only because the copy has its effect; deletes do not. */
 bool tsm_may_follow_copy(const struct tsm_ast *ast)
 {
     for (size_t i = 0; i < ast->nstatements; i++) {
         const struct tsm_statement *st = &ast->statements[i];
-        if (selects_into(st) || st->kind == TSM_STATEMENT_CREATE_USER || depends_on_values(st) ||
+        if ((st->kind == TSM_STATEMENT_SELECT && st->u.select->target) ||
+            st->kind == TSM_STATEMENT_CREATE_USER || depends_on_values(st) ||
             (ast->nstatements > 1 && !tsm_statement_deletes(st)))
             return false;
     }
@@ -96,10 +81,11 @@ static int send_one(struct sending *s, const struct tsm_statement *st, struct ts
     return rc;
 }
 
-int tsm_send_before_copy(const struct tsm_before_copy *c, const struct tsm_backlog_batch *b,
+int tsm_send_before_copy(void *before, const struct tsm_backlog_batch *b,
                          void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause),
                          void *ctx, struct tsm_err *err)
 {
+    const struct tsm_before_copy *c = before;
     struct sending s = {c->target, b, reject, ctx};
     struct tsm_ast ast = {0};
     int rc = tsm_parse_query(tsm_buf_view(&b->content), &ast, err);
