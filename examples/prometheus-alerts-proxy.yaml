@@ -4,6 +4,8 @@
 #   scrape_configs:
 #     - job_name: tsm-proxy
 #       static_configs: [{targets: ["p:7076"]}]
+#       # with auth and metrics-auth; the user needs no privileges:
+#       # basic_auth: {username: prometheus, password_file: /etc/prometheus/tsmkit-password}
 groups:
   - name: tsm-proxy
     rules:

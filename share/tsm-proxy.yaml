@@ -24,7 +24,8 @@ drain-limit: 32M
 # ---- authentication; see docs/security.md ----
 auth: false
 ping-auth: false
-metrics-auth: false
+# The default is false, but metrics name databases and servers. It has no effect without auth.
+metrics-auth: true
 allow-origins: ""
 
 # ---- how the proxy logs in; the password is in the file, or in TSM_PASSWORD ----

@@ -26,7 +26,8 @@ max-row-limit: 0
 # ---- authentication; see docs/security.md ----
 auth: false
 ping-auth: false
-metrics-auth: false
+# The default is false, but metrics name databases and servers. It has no effect without auth.
+metrics-auth: true
 jwt-secret: ""
 allow-origins: ""
 
