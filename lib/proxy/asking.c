@@ -12,7 +12,8 @@
 static int ask(const struct tsm_asking *a, struct tsm_str query, struct tsm_client_request r,
                struct tsm_err *err)
 {
-    const struct tsm_client_parameter parameters[] = {{"q", query}, {"chunked", TSM_STR("true")}};
+    const struct tsm_client_parameter parameters[] = {
+        {"q", query}, {"chunked", TSM_STR("true")}, {"owner", a->owner}};
     struct tsm_response head;
     r.path = "/query";
     r.parameters = parameters;

@@ -7,6 +7,7 @@
 #include "query/context/sink.h"
 
 struct tsm_asking {
+    struct tsm_str owner; /* of the continuous queries that are created; may be empty */
     struct tsm_target *target;
     bool rows;       /* it is a daemon of ours, and is asked for a stream of rows */
     int64_t timeout; /* nanoseconds; 0: as long as the server is alive */

@@ -117,6 +117,7 @@ static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_ki
         {"created", to.created},
         {"rp_created", to.rp_created},
         {"map", to.map},
+        {"owner", to.owner},
         {"rp", rp},
         {"limits", tsm_str_of(points ? limits[d->accepted] : "")},
         {"consistency", d->all ? TSM_STR("all") : TSM_STR("")},
@@ -138,6 +139,7 @@ static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_ki
         .body = points ? content : TSM_STR(""),
         .refusal = id->sender ? &refusal : NULL,
         .accept = form.accept,
+        .authorization = form.authorization,
         .watched = !points,
         .once = !points && !id->sender,
         .timeout = points ? 0 : TSM_HOUR * 24 * 7, /* a delete takes as long as it takes */
@@ -149,8 +151,16 @@ static enum tsm_delivery_end send_whole(struct tsm_target *t, enum tsm_parcel_ki
     tsm_free(d->list);
     tsm_arena_release(&d->causes);
     d->list = NULL;
+    d->withheld = false;
     d->nlist = d->rejected = 0;
     int rc = tsm_target_ask(t, &r, &d->answer, &err);
+    if (rc == TSM_OK && r.authorization.n && d->answer.head.code == TSM_EACCESS) {
+        /* A filled server lacks the password. The proxy has checked the user's rights, and the
+         * other servers make the change, so this one has to. */
+        r.authorization = TSM_STR("");
+        rc = tsm_target_ask(t, &r, &d->answer, &err);
+        d->withheld = form.personal;
+    }
     enum tsm_delivery_end end;
     if (rc != TSM_OK) {
         tsm_buf_reset(&d->answer.text);

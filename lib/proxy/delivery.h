@@ -24,7 +24,8 @@ struct tsm_delivery {
     const struct tsm_answer_form *form; /* likewise; NULL: JSON */
     struct tsm_target_answer answer; /* its text: the cause alone, without the number of points */
     struct tsm_buf body;             /* answer to a statement */
-    int code; /* TSM_DELIVERY_FAILED: TSM_EBUSY, TSM_EUNKNOWN, TSM_ECLOSING */
+    int code;      /* TSM_DELIVERY_FAILED: TSM_EBUSY, TSM_EUNKNOWN, TSM_ECLOSING */
+    bool withheld; /* the body was made for the proxy, and is not for its client */
     uint64_t rejected;
     struct tsm_rejected *list; /* which ones; nlist 0: not known */
     size_t nlist;

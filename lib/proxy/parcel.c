@@ -26,6 +26,13 @@ void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, s
     }
 }
 
+void tsm_parcel_owned(struct tsm_buf *out, struct tsm_str database, struct tsm_str owner)
+{
+    tsm_buf_str(out, database);
+    tsm_buf_add(out, "\0\0\0\0", owner.n ? 4 : 0);
+    tsm_buf_str(out, owner);
+}
+
 /* Up to the next zero byte. */
 static struct tsm_str next_part(struct tsm_str *all)
 {
@@ -43,6 +50,7 @@ struct tsm_parcel_address tsm_parcel_split(struct tsm_str database)
     to.created = next_part(&database);
     to.map = next_part(&database);
     to.rp_created = next_part(&database);
+    to.owner = database;
     return to;
 }
 

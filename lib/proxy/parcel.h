@@ -28,6 +28,9 @@ struct tsm_answer_form {
     struct tsm_str epoch, chunked, chunk_size, time_format;
     bool pretty;
     bool get; /* the answer then warns of that method */
+    /* The credentials of a user who is no administrator, else empty. They are never spooled. */
+    struct tsm_str authorization;
+    bool personal; /* the answer may depend on who asks */
 };
 
 /* What the client asks of a write, as in struct tsm_write_to. It is never spooled. */
@@ -58,10 +61,13 @@ struct tsm_parcel_address {
     struct tsm_str created;    /* meta/meta_db.h: a later database with this name has another */
     struct tsm_str map;        /* EPOCH.VERSION of the map by which the group was chosen */
     struct tsm_str rp_created; /* of the policy, if the parcel may wait in a spool */
+    struct tsm_str owner;      /* of the continuous queries that a statement creates */
 };
 /* created, rp_created 0: not known. */
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
                          uint64_t created, uint64_t rp_created);
+/* The same for a statement of a user who is no administrator. */
+void tsm_parcel_owned(struct tsm_buf *out, struct tsm_str database, struct tsm_str owner);
 /* Takes that apart; what is missing is empty. */
 struct tsm_parcel_address tsm_parcel_split(struct tsm_str database);
 /* Finds the very database and policy of a parcel. TSM_ENOTFOUND: m lacks one of them. */

@@ -353,6 +353,7 @@ static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end 
         .answer = tsm_buf_view(&d->body),
         .list = d->list,
         .nlist = d->nlist,
+        .withheld = d->withheld,
     };
     finish(q, batch, &result);
 }

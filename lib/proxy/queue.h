@@ -31,6 +31,7 @@ struct tsm_delivered {
     struct tsm_str answer;           /* to a statement: JSON */
     const struct tsm_rejected *list; /* the rejected points; nlist 0: not known */
     size_t nlist;
+    bool withheld; /* as in struct tsm_delivery */
 };
 typedef void tsm_delivered_fn(void *ctx, const struct tsm_delivered *d);
 

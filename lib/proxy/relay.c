@@ -48,12 +48,23 @@ static int take_for_sink(void *ctx, const char *content_type, const uint8_t *p, 
     return rc;
 }
 
+/* The sink has no place for a warning, and must not look complete. */
+static int refuse_incomplete(struct tsm_sink *s, const char *level, const char *text,
+                             struct tsm_err *err)
+{
+    (void)s, (void)level;
+    return tsm_str_starts(tsm_str_of(text), TSM_STR(TSM_INCOMPLETE))
+               ? tsm_err_set(err, TSM_EQUERY, "%s", text)
+               : TSM_OK;
+}
+
 /* Asks in MessagePack, which every InfluxDB has. */
 static int ask_for_sink(struct tsm_target *t, struct tsm_client_request *request,
                         struct relay *relay, struct tsm_target_answer *a, struct tsm_err *err)
 {
     const struct tsm_answer_options options = {.sink = relay->what->sink, .ast = relay->what->ast};
     uint64_t rows;
+    options.sink->message = refuse_incomplete;
     relay->reader = tsm_answer_msgpack_new(&options);
     request->accept = TSM_MSGPACK_CONTENT_TYPE;
     request->take = take_for_sink;
@@ -97,8 +108,7 @@ static size_t join_parameters(struct tsm_request *r, bool for_sink,
     return n;
 }
 
-/* What the caller sent, in whichever way; empty: nothing. */
-static struct tsm_str credentials(const struct tsm_request *r, struct tsm_buf *scratch)
+struct tsm_str tsm_relay_credentials(const struct tsm_request *r, struct tsm_buf *scratch)
 {
     struct tsm_str user = tsm_parameter(&r->url, TSM_STR("u")),
                    password = tsm_parameter(&r->url, TSM_STR("p"));
@@ -157,7 +167,7 @@ static int ask(void *unbegun, struct tsm_target *t, struct tsm_err *err)
         .id = r->id,
         .body = what->body,
         .accept = accept.n && !what->own ? tsm_arena_str(&r->arena, accept).p : NULL,
-        .authorization = credentials(r, &scratch),
+        .authorization = tsm_relay_credentials(r, &scratch),
         .index = tsm_request_field(r, "X-Tsm-Index"),
         .anonymous = true,
         .once = changes,

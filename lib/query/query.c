@@ -160,7 +160,9 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
         rc = TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_change_of(st, q->meta, opt->database, opt->rp, opt->now, &arena, &c, err);
-    if (st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY && !tsm_query_ctx_is_admin(q))
+    /* without `authenticate`, a user is given only to be the owner */
+    if (st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY &&
+        (!opt->authenticate || !tsm_query_ctx_is_admin(q)))
         c.owner = opt->user;
     bool rounded = false;
     if (rc == TSM_OK && st->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)

@@ -292,6 +292,11 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         .used_fields = tsm_str_eq(tsm_request_value(r, TSM_STR("used_fields")), TSM_STR("true")),
         .list_items = tsm_str_eq(tsm_request_value(r, TSM_STR("items")), TSM_STR("true")),
     };
+    struct tsm_str owner = tsm_request_value(r, TSM_STR("owner"));
+    if (owner.n && (!qo.authenticate || tsm_access_is_admin(call->meta, r->user))) {
+        qo.authenticate = false; /* a proxy has checked the owner's rights when it took the query */
+        qo.user = owner;
+    }
     tsm_call_name_group(r, &qo);
     tsm_call_skip_missing(r, &skipped, &qo);
     bool complete = call->format == TSM_FORMAT_HTTP_CSV || wants_sheet(q);

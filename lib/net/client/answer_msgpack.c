@@ -325,6 +325,21 @@ static int end_statement(struct tsm_answer_msgpack *a, struct tsm_str error, str
     return rc == TSM_OK ? a->opt.sink->statement_end(a->opt.sink, NULL, err) : rc;
 }
 
+static int take_messages(struct tsm_sink *sink, const msgpack_object *list, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    if (!sink->message || !list || list->type != MSGPACK_OBJECT_ARRAY)
+        return rc;
+    struct tsm_arena texts = {0};
+    for (uint32_t i = 0; i < list->via.array.size && rc == TSM_OK; i++) {
+        const msgpack_object *m = &list->via.array.ptr[i];
+        rc = sink->message(sink, tsm_arena_str(&texts, text_of(member(m, "level"))).p,
+                           tsm_arena_str(&texts, text_of(member(m, "text"))).p, err);
+    }
+    tsm_arena_release(&texts);
+    return rc;
+}
+
 static int take_result(struct tsm_answer_msgpack *a, const msgpack_object *result,
                        struct tsm_err *err)
 {
@@ -345,6 +360,8 @@ static int take_result(struct tsm_answer_msgpack *a, const msgpack_object *resul
                          i < series->via.array.size;
          i++)
         rc = take_series(a, &series->via.array.ptr[i], err);
+    if (rc == TSM_OK)
+        rc = take_messages(a->opt.sink, member(result, "messages"), err);
     if (rc == TSM_OK && (error.n || !is_true(member(result, "partial"))))
         rc = end_statement(a, error, err);
     return rc;

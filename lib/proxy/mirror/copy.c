@@ -289,15 +289,33 @@ static int copy_database(struct copier *k, const struct tsm_database *db, struct
 
 /* ---- all of it ------------------------------------------------------------------------------- */
 
+static struct tsm_str owner_of(const struct tsm_meta *m, const struct tsm_listed *query)
+{
+    const struct tsm_database *db = tsm_meta_database(m, query->series);
+    for (size_t i = 0; db && i < db->ncontinuous; i++)
+        if (tsm_str_eq(db->continuous[i].name, tsm_listed_cell(query, "name")))
+            return db->continuous[i].owner;
+    return TSM_STR("");
+}
+
 /* Making one that is there already, with the same text, is no error. */
 static int copy_continuous(struct copier *k, struct tsm_err *err)
 {
     struct tsm_listing l = {0};
     int rc = tsm_asking_list(&k->from, TSM_STR("SHOW CONTINUOUS QUERIES"), &l, err);
+    struct tsm_meta owners = {0}; /* influxd has none */
+    if (rc == TSM_OK && l.n && k->from.rows && k->source.nusers) {
+        rc = tsm_catalog_ask(k->c->from, false, &owners, err);
+        if (rc != TSM_OK)
+            tsm_err_wrap(err, rc, "the owners of the continuous queries cannot be read");
+    }
     for (size_t i = 0; i < l.n && rc == TSM_OK; i++) {
         tsm_buf_str(&k->text, tsm_listed_cell(&l.rows[i], "query"));
+        k->to.owner = owner_of(&owners, &l.rows[i]);
         rc = change(k, err);
     }
+    k->to.owner = TSM_STR("");
+    tsm_meta_release(&owners);
     tsm_listing_release(&l);
     return rc;
 }
@@ -325,10 +343,10 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
     for (size_t i = 0; i < k.source.ndatabases && rc == TSM_OK; i++)
         if (!is_own(&k.source.databases[i]))
             rc = copy_database(&k, &k.source.databases[i], err);
-    if (rc == TSM_OK)
-        rc = copy_continuous(&k, err);
     for (size_t i = 0; i < k.source.nusers && rc == TSM_OK; i++)
         rc = copy_user(&k, &k.source.users[i], err);
+    if (rc == TSM_OK)
+        rc = copy_continuous(&k, err);
     tsm_meta_release(&k.source);
     tsm_meta_release(&k.present);
     tsm_listing_release(&k.groups);

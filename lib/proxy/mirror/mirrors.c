@@ -19,7 +19,9 @@
 #include "proxy/mirror/before_copy.h"
 #include "proxy/mirror/copy.h"
 #include "proxy/mirror/settle.h"
+#include "proxy/relay.h"
 #include "query/change/change.h"
+#include "query/context/access.h"
 #include "sys/output.h"
 #include "base/banned.h"
 
@@ -151,7 +153,12 @@ static void changed(void *receipt, const struct tsm_delivered *d)
     struct changing *c = from->changing;
     bool whole = tsm_server_is_whole(from->servers, from->lane);
     pthread_mutex_lock(&c->mutex);
-    if (d->code == TSM_OK && !d->spooled && whole) {
+    bool answered = d->code == TSM_OK && !d->spooled && whole;
+    if (answered && d->withheld) {
+        tsm_buf_reset(&c->message);
+        tsm_buf_puts(&c->message,
+                     "the statements were run, but the servers refuse this user their results");
+    } else if (answered) {
         struct tsm_str answer = d->rejected ? d->message : d->answer;
         c->differ |= c->answers && !tsm_str_eq(answer, tsm_buf_view(&c->answer));
         if (!c->answers++ || c->refused) {
@@ -340,10 +347,35 @@ static int answer_with(const struct changing *c, struct tsm_request *r, struct t
     return c->refused ? TSM_EACCESS : TSM_OK;
 }
 
+/* Decides once for all servers, so that one which gets the statements late does the same. The rights
+ * may have changed a moment ago, through another proxy. *user: empty for an administrator. */
+static int authorize(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
+                     struct tsm_str *user, struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    *user = TSM_STR("");
+    if (!r->user.n)
+        return TSM_OK;
+    (void)tsm_catalog_refresh(p->core.catalog, NULL); /* else what was known last counts */
+    int rc = tsm_catalog_get(p->core.catalog, &m, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = tsm_access_query(m, r->user, what->ast, what->database, err);
+    if (rc != TSM_OK)
+        tsm_request_error(r, MHD_HTTP_FORBIDDEN, "error authorizing query: %s", err->msg);
+    if (!tsm_access_is_admin(m, r->user))
+        *user = r->user;
+    tsm_meta_unref(m);
+    return rc;
+}
+
 static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
                       struct tsm_str text, struct tsm_buf *answer, struct tsm_err *err)
 {
-    int rc = tsm_servers_admit(&p->core.servers, TSM_WAY_SAFE, true, text.n, false, err);
+    struct tsm_str user;
+    int rc = authorize(p, r, what, &user, err);
+    if (rc == TSM_OK)
+        rc = tsm_servers_admit(&p->core.servers, TSM_WAY_SAFE, true, text.n, false, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_account *account = tsm_account_enter(NULL); /* it may outlive the request */
@@ -351,8 +383,15 @@ static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct
     c->waits_for_fills = !tsm_may_follow_copy(what->ast);
     if (!what->own)
         take_form(c, r);
-    rc = send_to_all(p, c, what->database, tsm_request_value(r, TSM_STR("rp")), text,
+    struct tsm_buf address = {0}, scratch = {0};
+    if (user.n)
+        c->form.authorization = tsm_arena_str(&c->arena, tsm_relay_credentials(r, &scratch));
+    c->form.personal = !has_one_answer(what->ast);
+    tsm_parcel_owned(&address, what->database, user);
+    rc = send_to_all(p, c, tsm_buf_view(&address), tsm_request_value(r, TSM_STR("rp")), text,
                      &tsm_call(r)->control, err);
+    tsm_buf_release(&address);
+    tsm_buf_release(&scratch);
     if (rc == TSM_OK && c->differ && has_one_answer(what->ast))
         tell_difference(p, text);
     if (rc == TSM_OK)
@@ -394,6 +433,8 @@ int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struc
 {
     struct tsm_buf text = {0};
     const char *fault = p->core.servers.n > 1 ? fault_of(&p->core.servers, what->ast) : NULL;
+    if (what->database.n && memchr(what->database.p, 0, what->database.n))
+        fault = "the name of the database has a zero byte"; /* it separates a parcel's address */
     if (fault) {
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", fault);
         return TSM_EACCESS;
