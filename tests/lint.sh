@@ -178,7 +178,9 @@ one_mechanism() {
         grep -vE '^lib/base/(job|wait|metric)\.c:' | none || return
     # Only lib/net/client interprets the error statuses of a server; pools have their own protocols.
     git grep -nE 'status (/ 100|[=!<>]=? [345][0-9]{2}\b)' -- 'lib/*.c' 'cmd/*.c' |
-        grep -vE '^lib/(net/(client|api|http)|pool)/' | none
+        grep -vE '^lib/(net/(client|api|http)|pool)/' | none || return
+    # These callbacks of a sink may be NULL.
+    git grep -nE '(->|\.)(statement|series)_(begin|end)\(' -- 'lib/*.c' 'cmd/*.c' | none
 }
 
 banned_last() {

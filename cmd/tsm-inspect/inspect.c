@@ -159,7 +159,7 @@ struct tsm_sink *tsm_inspect_open_sink(struct tsm_inspect *in, const char *forma
     struct tsm_result_options opt = {.header = true};
     tsm_format_by_name(tsm_str_of(name), &opt.format);
     struct tsm_sink *s = tsm_result_writer_new(&opt, &in->out);
-    s->statement_begin(s, 0, NULL);
+    tsm_sink_statement_begin(s, 0, NULL);
     return s;
 }
 
@@ -177,7 +177,7 @@ int tsm_inspect_close_sink(struct tsm_inspect *in, struct tsm_sink *s, const cha
     }
     if (json)
         return tsm_list_json_finish(s, err);
-    code = s->statement_end(s, NULL, err);
+    code = tsm_sink_statement_end(s, NULL, err);
     if (code == TSM_OK)
         return tsm_result_writer_finish(s, err);
     tsm_result_writer_free(s);

@@ -46,7 +46,7 @@ int tsm_rowset_begin(struct tsm_rowset *r, struct tsm_sink *sink, struct tsm_str
     r->head = (struct tsm_series_head){
         .name = name, .several = several, .columns = r->names, .ncolumns = n};
     make_room(r);
-    return sink->series_begin(sink, &r->head, err);
+    return tsm_sink_series_begin(sink, &r->head, err);
 }
 
 void tsm_rowset_text(struct tsm_rowset *r, struct tsm_str s)
@@ -88,7 +88,7 @@ int tsm_rowset_end(struct tsm_rowset *r, int code, struct tsm_err *err)
     /* What was collected before a failure is shown too. */
     int c = hand_on(r, code == TSM_OK ? err : NULL);
     if (c == TSM_OK)
-        c = r->sink->series_end(r->sink, code == TSM_OK ? err : NULL);
+        c = tsm_sink_series_end(r->sink, code == TSM_OK ? err : NULL);
     tsm_arena_release(&r->arena);
     return code != TSM_OK ? code : c;
 }

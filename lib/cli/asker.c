@@ -29,41 +29,6 @@ int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct ts
                      : tsm_query_run(&a->options, text, sink, rows, err);
 }
 
-struct row_sink {
-    struct tsm_sink sink;
-    const struct tsm_series_head *head;
-    tsm_row_fn *take;
-    void *ctx;
-};
-
-static int pass_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)err;
-    ((struct row_sink *)s)->head = head;
-    return TSM_OK;
-}
-
-static int take_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struct tsm_err *err)
-{
-    const struct row_sink *s = (struct row_sink *)sink;
-    (void)err;
-    for (size_t i = 0; i < rows->n; i++)
-        s->take(s->ctx, s->head, rows->columns, i);
-    return TSM_OK;
-}
-
-static int pass_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
 static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
 {
     (void)s;
@@ -74,11 +39,8 @@ int tsm_ask_rows(struct tsm_asker *a, struct tsm_str query, tsm_row_fn *take, vo
                  struct tsm_err *err)
 {
     uint64_t rows = 0;
-    struct row_sink s = {
-        .sink = {pass_statement, begin_series, take_rows, pass_series_end, end_statement, NULL},
-        .take = take,
-        .ctx = ctx,
-    };
+    struct tsm_row_reader s = tsm_row_reader(take, ctx);
+    s.sink.statement_end = end_statement;
     return tsm_ask(a, query, false, &s.sink, &rows, err);
 }
 

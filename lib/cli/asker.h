@@ -6,6 +6,7 @@
 #define TSM_CLI_ASKER_H
 
 #include "net/client/client.h"
+#include "query/context/row_reader.h"
 #include "query/query.h"
 
 struct tsm_asker {
@@ -18,8 +19,6 @@ struct tsm_asker {
 int tsm_ask(struct tsm_asker *a, struct tsm_str text, bool needs_tags, struct tsm_sink *sink,
             uint64_t *rows, struct tsm_err *err);
 
-typedef void tsm_row_fn(void *ctx, const struct tsm_series_head *head,
-                        const struct tsm_cells *columns, size_t row);
 /* Calls take() for each row of an answer. TSM_EQUERY with its text: a statement has failed. */
 int tsm_ask_rows(struct tsm_asker *a, struct tsm_str query, tsm_row_fn *take, void *ctx,
                  struct tsm_err *err);

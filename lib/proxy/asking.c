@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "net/client/answer_msgpack.h"
+#include "query/context/row_reader.h"
 #include "query/context/rows_stream.h"
 #include "base/banned.h"
 
@@ -19,13 +20,13 @@ static int ask(const struct tsm_asking *a, struct tsm_str query, struct tsm_clie
     r.parameters = parameters;
     r.nparameters = sizeof parameters / sizeof *parameters;
     r.form = true;
-    r.watched = !a->timeout;
-    r.timeout = a->timeout ? a->timeout : TSM_HOUR * 24 * 7;
+    r.watched = a->timeout <= 0;
+    r.timeout = a->timeout < 0 ? 0 : a->timeout ? a->timeout : TSM_WEEK;
     r.control = a->control;
     r.otherwise = TSM_EQUERY;
-    r.response = &head;
+    r.response = a->response ? a->response : &head;
     int rc = tsm_target_call(a->target, &r, NULL, err);
-    if (head.reason == TSM_REASON_NO_ADMIN)
+    if (r.response->reason == TSM_REASON_NO_ADMIN)
         rc = err->code = TSM_EACCESS;
     return rc;
 }
@@ -81,31 +82,9 @@ int tsm_asking_run(const struct tsm_asking *a, struct tsm_str query, struct tsm_
 /* ---- an answer as texts ---------------------------------------------------------------------- */
 
 struct lister {
-    struct tsm_sink sink;
+    struct tsm_row_reader reader;
     struct tsm_listing *out;
-    struct tsm_listed row; /* without cells */
 };
-
-static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)err;
-    ((struct lister *)s)->row.statement = id;
-    return TSM_OK;
-}
-
-static int begin_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    struct lister *l = (struct lister *)s;
-    struct tsm_str *columns = tsm_arena_calloc(&l->out->texts,
-                                               (head->ncolumns + 1) * sizeof *columns);
-    (void)err;
-    for (size_t i = 0; i < head->ncolumns; i++)
-        columns[i] = tsm_arena_str(&l->out->texts, head->columns[i].name);
-    l->row.series = tsm_arena_str(&l->out->texts, head->name);
-    l->row.columns = columns;
-    l->row.n = head->ncolumns;
-    return TSM_OK;
-}
 
 static struct tsm_str text_of(struct tsm_arena *a, const struct tsm_cells *c, size_t row)
 {
@@ -113,45 +92,37 @@ static struct tsm_str text_of(struct tsm_arena *a, const struct tsm_cells *c, si
         return TSM_STR("");
     if (c->type == TSM_TIME || c->type == TSM_INTEGER)
         return tsm_str_of(tsm_arena_printf(a, "%" PRId64, c->v.i[row]));
+    if (c->type == TSM_BOOLEAN)
+        return tsm_str_of(c->v.b[row] ? "true" : "false");
     return c->type == TSM_STRING ? tsm_arena_str(a, c->v.s[row]) : TSM_STR("");
 }
 
-static int add_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+static void add_row(void *ctx, const struct tsm_series_head *head, const struct tsm_cells *columns,
+                    size_t row)
 {
-    struct lister *l = (struct lister *)s;
+    const struct lister *l = ctx;
     struct tsm_listing *out = l->out;
-    (void)err;
-    for (size_t i = 0; i < rows->n; i++) {
-        struct tsm_str *cells = tsm_arena_calloc(&out->texts, (l->row.n + 1) * sizeof *cells);
-        for (size_t k = 0; k < l->row.n; k++)
-            cells[k] = text_of(&out->texts, &rows->columns[k], i);
-        TSM_GROW(out->rows, out->n + 1, out->cap);
-        out->rows[out->n] = l->row;
-        out->rows[out->n++].cells = cells;
+    size_t n = head->ncolumns;
+    struct tsm_str *texts = tsm_arena_calloc(&out->texts, (2 * n + 1) * sizeof *texts);
+    for (size_t i = 0; i < n; i++) {
+        texts[i] = tsm_arena_str(&out->texts, head->columns[i].name);
+        texts[n + i] = text_of(&out->texts, &columns[i], row);
     }
-    return TSM_OK;
-}
-
-static int end_series(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
-static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s, (void)error, (void)err; /* the reader returns it at the end */
-    return TSM_OK;
+    TSM_GROW(out->rows, out->n + 1, out->cap);
+    out->rows[out->n++] = (struct tsm_listed){
+        l->reader.statements - 1, tsm_arena_str(&out->texts, head->name), texts, texts + n, n};
 }
 
 int tsm_asking_list(const struct tsm_asking *a, struct tsm_str query, struct tsm_listing *out,
                     struct tsm_err *err)
 {
-    struct lister l = {
-        .sink = {begin_statement, begin_series, add_rows, end_series, end_statement, NULL},
-        .out = out};
+    struct lister l = {tsm_row_reader(add_row, &l), out};
     uint64_t rows = 0;
-    return tsm_asking_run(a, query, &l.sink, &rows, err);
+    int rc = tsm_asking_run(a, query, &l.reader.sink, &rows, err);
+    if (rc == TSM_OK && !l.reader.statements)
+        rc = tsm_err_set(err, TSM_ECORRUPT, "%s answers without results",
+                         tsm_target_name(a->target));
+    return rc;
 }
 
 void tsm_listing_release(struct tsm_listing *l)

@@ -10,8 +10,9 @@ struct tsm_asking {
     struct tsm_str owner; /* of the continuous queries that are created; may be empty */
     struct tsm_target *target;
     bool rows;       /* it is a daemon of ours, and is asked for a stream of rows */
-    int64_t timeout; /* nanoseconds; 0: as long as the server is alive */
+    int64_t timeout; /* nanoseconds; 0: as long as the server is alive; -1: the target's */
     struct tsm_query_control *control; /* may be NULL */
+    struct tsm_response *response;     /* gets the last one; may be NULL */
 };
 
 /* Finds out a->rows. */
@@ -22,7 +23,7 @@ int tsm_asking_begin(struct tsm_asking *a, struct tsm_err *err);
 int tsm_asking_run(const struct tsm_asking *a, struct tsm_str query, struct tsm_sink *sink,
                    uint64_t *rows, struct tsm_err *err);
 
-/* An answer as texts; times and integers are in decimal, other values empty. Zeroed, it is empty. */
+/* An answer as texts: times and integers in decimal, floats empty. Zeroed, it is empty. */
 struct tsm_listing {
     struct tsm_listed {
         unsigned statement;

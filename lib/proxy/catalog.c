@@ -2,16 +2,17 @@
 #include "proxy/catalog.h"
 
 #include <inttypes.h>
-#include <jansson.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/job.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "influxql/ast.h"
 #include "meta/meta_growth.h"
+#include "proxy/asking.h"
 #include "base/banned.h"
 
 enum {
@@ -79,152 +80,97 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow
 
 /* ---- an influxd ------------------------------------------------------------------------------ */
 
-/* Runs statements. The answer is the array "results"; json_decref(*root). */
-static int ask_results(struct tsm_target *t, struct tsm_str statements, json_t **root,
-                       const json_t **results, struct tsm_err *err)
+/* TSM_EACCESS: the server refuses the request or a statement. */
+static int list(struct tsm_target *t, struct tsm_str statements, struct tsm_listing *out,
+                struct tsm_err *err)
 {
-    struct tsm_client_parameter q = {"q", statements};
-    struct tsm_client_request r = {
-        .path = "/query", .parameters = &q, .nparameters = 1, .form = true, .watched = true};
-    struct tsm_buf body = {0};
-    *root = NULL;
-    int rc = ask(t, &r, &body, err);
-    if (rc == TSM_OK) {
-        *root = json_loadb((const char *)body.data, body.len, 0, NULL);
-        *results = json_object_get(*root, "results");
-        if (!json_is_array(*results))
-            rc = tsm_err_set(err, TSM_ECORRUPT, "%s answers without results", tsm_target_name(t));
-    }
-    for (size_t i = 0; rc == TSM_OK && i < json_array_size(*results); i++) {
-        const json_t *error = json_object_get(json_array_get(*results, i), "error");
-        if (error)
-            rc = tsm_err_set(err, TSM_EACCESS, "%s: %s", tsm_target_name(t),
-                             json_string_value(error));
-    }
-    tsm_buf_release(&body);
+    struct tsm_response head;
+    const struct tsm_asking a = {.target = t, .timeout = -1, .response = &head};
+    int rc = tsm_asking_list(&a, statements, out, err);
+    if (rc == TSM_EQUERY || rc == TSM_EACCESS)
+        rc = tsm_err_wrap(err, head.code == TSM_OK || head.client_error ? TSM_EACCESS : TSM_EBUSY,
+                          "%s", tsm_target_name(t));
     return rc;
 }
 
-/* The rows of a result: an array of arrays, or NULL. */
-static const json_t *rows_of(const json_t *results, size_t i)
+static bool is_true(const struct tsm_listed *row, const char *column)
 {
-    const json_t *series = json_object_get(json_array_get(results, i), "series");
-    return json_object_get(json_array_get(series, 0), "values");
+    return tsm_str_eq(tsm_listed_cell(row, column), TSM_STR("true"));
 }
 
-static struct tsm_str text_at(const json_t *row, size_t column)
+static int add_database(struct tsm_meta *m, struct tsm_str name, const struct tsm_listed *policies,
+                        size_t n, struct tsm_err *err)
 {
-    const json_t *v = json_array_get(row, column);
-    return tsm_str(json_is_string(v) ? json_string_value(v) : "", json_string_length(v));
-}
-
-/* The place of a column in a result; beyond all columns when there is none. */
-static size_t column_of(const json_t *results, size_t i, const char *name)
-{
-    const json_t *series = json_object_get(json_array_get(results, i), "series");
-    const json_t *columns = json_object_get(json_array_get(series, 0), "columns");
-    size_t at = 0;
-    while (at < json_array_size(columns) && !tsm_str_eq(text_at(columns, at), tsm_str_of(name)))
-        at++;
-    return at;
-}
-
-static int add_policies(struct tsm_meta *m, struct tsm_str database, const json_t *results,
-                        size_t result, struct tsm_err *err)
-{
-    enum { NAME, DURATION, SHARD_DURATION, REPLICAS }; /* what follows depends on the version */
-    const json_t *rows = rows_of(results, result);
-    size_t is_default = column_of(results, result, "default");
-    int rc = TSM_OK;
-    for (size_t i = 0; i < json_array_size(rows) && rc == TSM_OK; i++) {
-        const json_t *row = json_array_get(rows, i);
+    int rc = n ? TSM_OK : tsm_meta_create_database(m, name, NULL, err);
+    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
+        const struct tsm_listed *row = &policies[i];
         int64_t duration = 0, shard = 0, future = 0, past = 0;
-        uint32_t replicas = (uint32_t)json_integer_value(json_array_get(row, REPLICAS));
-        struct tsm_rp_spec rp = {.name = text_at(row, NAME),
+        uint64_t replicas = 0;
+        tsm_parse_uint(tsm_listed_cell(row, "replicaN"), &replicas);
+        tsm_parse_duration(tsm_listed_cell(row, "duration"), &duration);
+        tsm_parse_duration(tsm_listed_cell(row, "shardGroupDuration"), &shard);
+        tsm_parse_duration(tsm_listed_cell(row, "futureWriteLimit"), &future);
+        tsm_parse_duration(tsm_listed_cell(row, "pastWriteLimit"), &past);
+        struct tsm_rp_spec rp = {.name = tsm_listed_cell(row, "name"),
                                  .duration = &duration,
                                  .shard_group_duration = &shard,
                                  .future_limit = &future,
                                  .past_limit = &past,
-                                 .replica_n = &replicas,
-                                 .make_default = json_is_true(json_array_get(row, is_default))};
-        tsm_parse_duration(text_at(row, DURATION), &duration);
-        tsm_parse_duration(text_at(row, SHARD_DURATION), &shard);
-        tsm_parse_duration(text_at(row, column_of(results, result, "futureWriteLimit")), &future);
-        tsm_parse_duration(text_at(row, column_of(results, result, "pastWriteLimit")), &past);
-        rc = i ? tsm_meta_create_rp(m, database, &rp, err)
-               : tsm_meta_create_database(m, database, &rp, err);
-    }
-    return rc == TSM_OK && json_array_size(rows) == 0
-               ? tsm_meta_create_database(m, database, NULL, err)
-               : rc;
-}
-
-static int add_rights(struct tsm_meta *m, struct tsm_str user, const json_t *rows,
-                      struct tsm_err *err)
-{
-    int rc = TSM_OK;
-    for (size_t i = 0; i < json_array_size(rows) && rc == TSM_OK; i++) {
-        const json_t *row = json_array_get(rows, i);
-        int32_t privilege = TSM_PRIVILEGE_ALL;
-        while (privilege > 0 &&
-               !tsm_str_eq(text_at(row, 1), tsm_str_of(tsm_privilege_name(privilege))))
-            privilege--;
-        rc = tsm_meta_set_privilege(m, user, text_at(row, 0), privilege, err);
+                                 .replica_n = &(uint32_t){(uint32_t)replicas},
+                                 .make_default = is_true(row, "default")};
+        rc = i ? tsm_meta_create_rp(m, name, &rp, err)
+               : tsm_meta_create_database(m, name, &rp, err);
     }
     return rc;
 }
 
 /* The hash stands for a password that the server has checked. It changes, so that the server is
  * asked again. */
-static int add_user(struct tsm_meta *m, const json_t *row, struct tsm_err *err)
+static int add_user(struct tsm_meta *m, const struct tsm_listed *user,
+                    const struct tsm_listed *grants, size_t n, struct tsm_err *err)
 {
+    struct tsm_str name = tsm_listed_cell(user, "user");
     struct tsm_buf hash = {0};
     tsm_buf_printf(&hash, "asked %lld", (long long)(tsm_now() / (CHECKED_SECONDS * TSM_SEC)));
-    int rc = tsm_meta_create_user(m, text_at(row, 0), tsm_buf_view(&hash),
-                                  json_is_true(json_array_get(row, 1)), err);
+    int rc = tsm_meta_create_user(m, name, tsm_buf_view(&hash), is_true(user, "admin"), err);
+    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
+        struct tsm_str granted = tsm_listed_cell(&grants[i], "privilege");
+        int32_t privilege = TSM_PRIVILEGE_ALL;
+        while (privilege > 0 && !tsm_str_eq(granted, tsm_str_of(tsm_privilege_name(privilege))))
+            privilege--;
+        rc = tsm_meta_set_privilege(m, name, tsm_listed_cell(&grants[i], "database"), privilege,
+                                    err);
+    }
     tsm_buf_release(&hash);
     return rc;
 }
 
-static int ask_details(struct tsm_target *t, const json_t *databases, const json_t *users,
-                       struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_buf q = {0};
-    size_t ndatabases = json_array_size(databases), nusers = json_array_size(users);
-    json_t *root = NULL;
-    const json_t *results;
-    for (size_t i = 0; i < ndatabases; i++) {
-        tsm_buf_puts(&q, "SHOW RETENTION POLICIES ON ");
-        tsm_quote_ident(&q, text_at(json_array_get(databases, i), 0));
-        tsm_buf_byte(&q, ';');
-    }
-    for (size_t i = 0; i < nusers; i++) {
-        tsm_buf_puts(&q, "SHOW GRANTS FOR ");
-        tsm_quote_ident(&q, text_at(json_array_get(users, i), 0));
-        tsm_buf_byte(&q, ';');
-    }
-    int rc = q.len ? ask_results(t, tsm_buf_view(&q), &root, &results, err) : TSM_OK;
-    for (size_t i = 0; i < ndatabases && rc == TSM_OK; i++)
-        rc = add_policies(m, text_at(json_array_get(databases, i), 0), results, i, err);
-    for (size_t i = 0; i < nusers && rc == TSM_OK; i++) {
-        const json_t *user = json_array_get(users, i);
-        rc = add_user(m, user, err);
-        if (rc == TSM_OK)
-            rc = add_rights(m, text_at(user, 0), rows_of(results, ndatabases + i), err);
-    }
-    json_decref(root);
-    tsm_buf_release(&q);
-    return rc;
-}
-
+/* Statement i of the second request asks for the details of row i of the first. */
 static int ask_influxd(struct tsm_target *t, struct tsm_meta *m, struct tsm_err *err)
 {
-    json_t *root;
-    const json_t *results;
-    int rc = ask_results(t, TSM_STR("SHOW DATABASES; SHOW USERS"), &root, &results, err);
-    if (rc == TSM_OK)
-        rc = ask_details(t, rows_of(results, 0), rows_of(results, 1), m, err);
-    json_decref(root);
+    struct tsm_listing names = {0}, details = {0};
+    struct tsm_buf q = {0};
+    int rc = list(t, TSM_STR("SHOW DATABASES; SHOW USERS"), &names, err);
+    for (size_t i = 0; i < names.n; i++) {
+        bool user = names.rows[i].statement > 0;
+        tsm_buf_puts(&q, user ? "SHOW GRANTS FOR " : "SHOW RETENTION POLICIES ON ");
+        tsm_quote_ident(&q, tsm_listed_cell(&names.rows[i], user ? "user" : "name"));
+        tsm_buf_byte(&q, ';');
+    }
+    if (rc == TSM_OK && q.len)
+        rc = list(t, tsm_buf_view(&q), &details, err);
+    for (size_t i = 0, at = 0; i < names.n && rc == TSM_OK; i++) {
+        const struct tsm_listed *row = &names.rows[i],
+                                *first = details.n ? details.rows + at : NULL;
+        size_t n = 0;
+        for (; at < details.n && details.rows[at].statement == i; at++)
+            n++;
+        rc = row->statement ? add_user(m, row, first, n, err)
+                            : add_database(m, tsm_listed_cell(row, "name"), first, n, err);
+    }
+    tsm_listing_release(&names);
+    tsm_listing_release(&details);
+    tsm_buf_release(&q);
     return rc;
 }
 

@@ -447,12 +447,6 @@ struct joining {
     struct tsm_arena a;
 };
 
-static int pass_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
 static int pass_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
 {
     struct joining *j = (struct joining *)s;
@@ -463,7 +457,7 @@ static int pass_series(struct tsm_sink *s, const struct tsm_series_head *head, s
     j->begun = true;
     j->column = (struct tsm_column_head){tsm_arena_str(&j->a, head->columns->name),
                                          head->columns->role};
-    return j->to->series_begin(
+    return tsm_sink_series_begin(
         j->to, &(struct tsm_series_head){.columns = &j->column, .ncolumns = 1}, err);
 }
 
@@ -471,12 +465,6 @@ static int pass_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm
 {
     struct joining *j = (struct joining *)s;
     return j->to->rows(j->to, rows, err);
-}
-
-static int pass_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
 }
 
 static int pass_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
@@ -488,9 +476,7 @@ static int pass_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
 static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_sink *sink,
                    struct tsm_err *err)
 {
-    struct joining j = {
-        .sink = {pass_statement, pass_series, pass_rows, pass_series_end, pass_end, NULL},
-        .to = sink};
+    struct joining j = {.sink = {NULL, pass_series, pass_rows, NULL, pass_end, NULL}, .to = sink};
     struct tsm_buf text = {0};
     size_t asked = 0;
     int rc = renew_for(s, st->u.select->sources, st->u.select->nsources, s->database,
@@ -505,7 +491,7 @@ static int explain(struct scope *s, const struct tsm_statement *st, struct tsm_s
     }
     tsm_buf_release(&text);
     if (rc == TSM_OK && j.begun)
-        rc = sink->series_end(sink, err);
+        rc = tsm_sink_series_end(sink, err);
     tsm_arena_release(&j.a);
     return rc;
 }

@@ -25,12 +25,6 @@ static int unreadable(struct tsm_err *err)
     return tsm_err_set(err, TSM_ECORRUPT, "the answer of a group cannot be read");
 }
 
-static int on_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
 static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
 {
     struct tsm_shard_list *l = (struct tsm_shard_list *)s;
@@ -76,12 +70,6 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     return rc;
 }
 
-static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
 static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
 {
     (void)s;
@@ -91,8 +79,7 @@ static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_er
 struct tsm_shard_list *tsm_shard_list_new(void)
 {
     struct tsm_shard_list *l = tsm_calloc(1, sizeof *l);
-    l->sink = (struct tsm_sink){on_statement,  on_series,        on_rows,
-                                on_series_end, on_statement_end, NULL};
+    l->sink = (struct tsm_sink){NULL, on_series, on_rows, NULL, on_statement_end, NULL};
     return l;
 }
 
@@ -117,11 +104,11 @@ int tsm_shard_list_give(const struct tsm_shard_list *l, struct tsm_sink *sink, s
     int rc = TSM_OK;
     for (size_t i = 0; i < l->names.n && rc == TSM_OK; i++) {
         const struct series *s = &l->all[i];
-        rc = sink->series_begin(sink, &s->head, err);
+        rc = tsm_sink_series_begin(sink, &s->head, err);
         for (size_t at = 0; at < s->n && rc == TSM_OK; at += s->head.ncolumns)
             rc = sink->rows(sink, &(struct tsm_rows){1, s->cells + at}, err);
         if (rc == TSM_OK)
-            rc = sink->series_end(sink, err);
+            rc = tsm_sink_series_end(sink, err);
     }
     return rc;
 }

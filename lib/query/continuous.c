@@ -69,30 +69,6 @@ struct counter {
     struct tsm_err *warning;
 };
 
-static int no_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int no_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)s, (void)head, (void)err;
-    return TSM_OK;
-}
-
-static int no_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
-static int no_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s, (void)error, (void)err;
-    return TSM_OK;
-}
-
 static int take_message(struct tsm_sink *s, const char *level, const char *text,
                         struct tsm_err *err)
 {
@@ -145,10 +121,9 @@ static int run_select(struct running *r, int64_t now, struct tsm_continuous_repo
     const struct tsm_select *s = r->select;
     struct tsm_arena arena = {0};
     struct tsm_query_options query = *r->opt->query;
-    struct counter answer = {
-        .sink = {no_begin, no_series, take_rows, no_series_end, no_end, take_message},
-        .warning = &r->warning,
-        .written = -1};
+    struct counter answer = {.sink = {NULL, NULL, take_rows, NULL, NULL, take_message},
+                             .warning = &r->warning,
+                             .written = -1};
     struct tsm_buf text = {0};
     struct tsm_select copy = *s;
     struct tsm_source target = *s->target;

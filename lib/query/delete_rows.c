@@ -252,22 +252,10 @@ struct probe {
     int64_t rows;
 };
 
-static int probe_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)s, (void)head, (void)err;
-    return TSM_OK;
-}
-
 static int probe_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     (void)err;
     ((struct probe *)s)->rows += (int64_t)rows->n;
-    return TSM_OK;
-}
-
-static int probe_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
     return TSM_OK;
 }
 
@@ -277,8 +265,7 @@ static int check_value_stays(struct tsm_query_ctx *q, struct tsm_delete_plan *pl
 {
     struct tsm_expr field = {.kind = TSM_EXPR_VAR, .u.var = {name, TSM_DATA_ANY_FIELD}};
     for (size_t i = 0; i < plan->nparts; i++) {
-        struct probe p = {
-            .sink = {.series_begin = probe_series, .rows = probe_rows, .series_end = probe_end}};
+        struct probe p = {.sink = {.rows = probe_rows}};
         const struct tsm_select select = {.fields = &(struct tsm_select_field){.expr = &field},
                                           .nfields = 1,
                                           .sources = &plan->parts[i].source,
@@ -331,7 +318,7 @@ static int keep_fields(struct finding *f, struct tsm_delete_plan *plan, struct t
         rc = check_value_stays(&f->q, plan, plan->fragile.items[i].s, cause.msg, err);
     if (rc != TSM_OK)
         return rc;
-    return sink->message(
+    return tsm_sink_message(
         sink, "warning",
         tsm_arena_printf(
             &plan->arena,
@@ -373,7 +360,7 @@ int tsm_delete_execute(struct tsm_query_ctx *q, const struct tsm_statement *st,
     for (size_t i = 0; i < f.n && rc == TSM_OK; i++)
         rc = explain(q->backend->change(q->backend->ctx, &f.changes[i], err), &plan, err);
     if (rc == TSM_OK && plan.warning)
-        rc = sink->message(sink, "warning", plan.warning, err);
+        rc = tsm_sink_message(sink, "warning", plan.warning, err);
     tsm_query_ctx_release(&f.q);
     tsm_delete_plan_release(&plan);
     release_policy(&f.policy);

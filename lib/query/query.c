@@ -45,7 +45,7 @@ static int on_statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *e
 {
     struct counter *c = (struct counter *)s;
     c->begun = false;
-    return note(c, c->to->statement_begin(c->to, id, err));
+    return note(c, tsm_sink_statement_begin(c->to, id, err));
 }
 
 static int on_series_begin(struct tsm_sink *s, const struct tsm_series_head *head,
@@ -55,7 +55,7 @@ static int on_series_begin(struct tsm_sink *s, const struct tsm_series_head *hea
     c->head = *head;
     c->head.several = c->several;
     c->begun = true;
-    return note(c, c->to->series_begin(c->to, &c->head, err));
+    return note(c, tsm_sink_series_begin(c->to, &c->head, err));
 }
 
 static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
@@ -73,19 +73,19 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
 static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
 {
     struct counter *c = (struct counter *)s;
-    return note(c, c->to->series_end(c->to, err));
+    return note(c, tsm_sink_series_end(c->to, err));
 }
 
 static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
 {
     struct counter *c = (struct counter *)s;
-    return note(c, c->to->statement_end(c->to, error, err));
+    return note(c, tsm_sink_statement_end(c->to, error, err));
 }
 
 static int on_message(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err)
 {
     struct counter *c = (struct counter *)s;
-    return c->to->message ? note(c, c->to->message(c->to, level, text, err)) : TSM_OK;
+    return note(c, tsm_sink_message(c->to, level, text, err));
 }
 
 /* influxd does not let a query name its internal sources. */
@@ -121,7 +121,7 @@ static int warn(struct tsm_sink *sink, struct tsm_str statement, struct tsm_err 
     tsm_buf_printf(
         &text, "deprecated use of '%.*s' in a read only context, please use a POST request instead",
         (int)statement.n, statement.p);
-    int rc = sink->message(sink, "warning", tsm_buf_cstr(&text), err);
+    int rc = tsm_sink_message(sink, "warning", tsm_buf_cstr(&text), err);
     tsm_buf_release(&text);
     return rc;
 }
@@ -177,10 +177,10 @@ static int run_change(struct tsm_query_ctx *q, const struct tsm_statement *st,
             rc = q->backend->change(q->backend->ctx, &c, err);
     }
     if (rc == TSM_OK && rounded)
-        rc = sink->message(sink, "warning",
-                           "the continuous query exists in a less exact form, as older versions "
-                           "stored it: drop it and create it again",
-                           err);
+        rc = tsm_sink_message(sink, "warning",
+                              "the continuous query exists in a less exact form, as older versions "
+                              "stored it: drop it and create it again",
+                              err);
     if (rc == TSM_OK && opt->read_only)
         rc = warn_of_change(st, &c, sink, err);
     tsm_arena_release(&arena);
@@ -246,7 +246,7 @@ static int warn_of_skipped(struct tsm_buf *skipped, struct tsm_sink *sink, struc
     int rc = TSM_OK;
     for (size_t at = 0; skipped && at < skipped->len && rc == TSM_OK;) {
         const char *text = (const char *)skipped->data + at;
-        rc = sink->message(sink, "warning", text, err);
+        rc = tsm_sink_message(sink, "warning", text, err);
         at += strlen(text) + 1;
     }
     if (skipped)
@@ -258,11 +258,11 @@ static int warn_of_skipped(struct tsm_buf *skipped, struct tsm_sink *sink, struc
  * later one gets "not executed". */
 static int refuse_rest(struct counter *c, size_t failed, size_t n, const char *message)
 {
-    int rc = c->base.statement_end(&c->base, message, NULL);
+    int rc = tsm_sink_statement_end(&c->base, message, NULL);
     for (size_t i = failed + 1; i < n && rc == TSM_OK; i++) {
-        rc = c->base.statement_begin(&c->base, (unsigned)i, NULL);
+        rc = tsm_sink_statement_begin(&c->base, (unsigned)i, NULL);
         if (rc == TSM_OK)
-            rc = c->base.statement_end(&c->base, "not executed", NULL);
+            rc = tsm_sink_statement_end(&c->base, "not executed", NULL);
     }
     return rc;
 }
@@ -288,7 +288,7 @@ static int run_all(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct co
     for (size_t i = 0; i < ast->nstatements; i++) {
         struct tsm_err cause = {0};
         const struct tsm_statement *st = &ast->statements[i];
-        int rc = c->base.statement_begin(&c->base, (unsigned)i, err);
+        int rc = tsm_sink_statement_begin(&c->base, (unsigned)i, err);
         if (rc != TSM_OK)
             return rc;
         c->several = tsm_statement_several(st);
@@ -304,7 +304,7 @@ static int run_all(struct tsm_query_ctx *q, const struct tsm_ast *ast, struct co
         if (rc == TSM_OK)
             rc = warn_of_skipped(q->opt->skipped, &c->base, &cause);
         if (rc == TSM_OK) {
-            rc = c->base.statement_end(&c->base, NULL, err);
+            rc = tsm_sink_statement_end(&c->base, NULL, err);
             if (rc != TSM_OK)
                 return rc;
             continue;
@@ -379,9 +379,9 @@ int tsm_query_run_parsed(const struct tsm_query_options *opt, const struct tsm_a
 
 int tsm_query_refuse(struct tsm_sink *sink, const char *message)
 {
-    int rc = sink->statement_begin(sink, 0, NULL);
+    int rc = tsm_sink_statement_begin(sink, 0, NULL);
     if (rc == TSM_OK)
-        rc = sink->statement_end(sink, message, NULL);
+        rc = tsm_sink_statement_end(sink, message, NULL);
     return rc == TSM_OK ? TSM_EQUERY : rc;
 }
 

@@ -30,42 +30,12 @@ bool tsm_format_by_name(struct tsm_str name, enum tsm_format *format)
     return false;
 }
 
-static int no_statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s;
-    (void)id;
-    (void)err;
-    return TSM_OK;
-}
-
-static int no_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s;
-    (void)err;
-    return TSM_OK;
-}
-
-/* Formats without room for an error leave it to the program. */
-static int no_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    (void)error;
-    (void)err;
-    return TSM_OK;
-}
-
 struct tsm_sink *tsm_result_writer_new(const struct tsm_result_options *opt, struct tsm_output *out)
 {
     struct tsm_result_writer *w = formats[opt->format].make(opt);
     w->opt = *opt;
     w->out = out;
     tsm_time_text_init(&w->time, opt->epoch_unit);
-    if (!w->sink.statement_begin)
-        w->sink.statement_begin = no_statement_begin;
-    if (!w->sink.series_end)
-        w->sink.series_end = no_series_end;
-    if (!w->sink.statement_end)
-        w->sink.statement_end = no_statement_end;
     return &w->sink;
 }
 

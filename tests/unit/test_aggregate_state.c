@@ -116,11 +116,11 @@ static void send(const struct tsm_agg_state *s, struct tsm_output *out)
     struct tsm_series_head head = {.columns = heads, .ncolumns = s->values ? 2 : 3};
     *out = (struct tsm_output){.fd = -1, .limit = SIZE_MAX};
     struct tsm_sink *w = tsm_rows_writer_new(out);
-    assert_int_equal(w->statement_begin(w, 0, NULL), TSM_OK);
-    assert_int_equal(w->series_begin(w, &head, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_begin(w, 0, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(w, &head, NULL), TSM_OK);
     assert_int_equal(w->rows(w, &rows, NULL), TSM_OK);
-    assert_int_equal(w->series_end(w, NULL), TSM_OK);
-    assert_int_equal(w->statement_end(w, NULL, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_end(w, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_end(w, NULL, NULL), TSM_OK);
     assert_int_equal(tsm_rows_writer_finish(w, TSM_OK, rows.n, "", NULL), TSM_OK);
     tsm_arena_release(&a);
 }

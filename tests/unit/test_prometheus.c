@@ -227,11 +227,11 @@ static void answers(void **state)
     struct tsm_cells cells[] = {{.type = TSM_TIME, .v.i = t},
                                 {.type = TSM_FLOAT, .v.f = v, .nulls = nulls}};
     struct tsm_rows rows = {3, cells};
-    assert_int_equal(s->statement_begin(s, 0, NULL), 0);
-    assert_int_equal(s->series_begin(s, &head, NULL), 0);
+    assert_int_equal(tsm_sink_statement_begin(s, 0, NULL), 0);
+    assert_int_equal(tsm_sink_series_begin(s, &head, NULL), 0);
     assert_int_equal(s->rows(s, &rows, NULL), 0);
-    assert_int_equal(s->series_end(s, NULL), 0);
-    assert_int_equal(s->statement_end(s, NULL, NULL), 0);
+    assert_int_equal(tsm_sink_series_end(s, NULL), 0);
+    assert_int_equal(tsm_sink_statement_end(s, NULL, NULL), 0);
 
     struct tsm_buf packed = {0}, got = {0}, series = {0}, result = {0}, want = {0};
     struct tsm_err err;
@@ -254,10 +254,10 @@ static void answers(void **state)
     tsm_account_enter(&account);
     a = tsm_prometheus_answer_new();
     s = tsm_prometheus_answer_sink(a);
-    s->statement_begin(s, 0, NULL);
-    s->series_begin(s, &head, NULL);
+    tsm_sink_statement_begin(s, 0, NULL);
+    tsm_sink_series_begin(s, &head, NULL);
     s->rows(s, &rows, NULL);
-    assert_int_equal(s->series_end(s, NULL), TSM_ELIMIT);
+    assert_int_equal(tsm_sink_series_end(s, NULL), TSM_ELIMIT);
     assert_int_equal(tsm_prometheus_answer_pack(a, &packed, &err), TSM_ELIMIT);
     tsm_prometheus_answer_free(a);
     tsm_account_enter(NULL);

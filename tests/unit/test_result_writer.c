@@ -42,21 +42,21 @@ static void assert_output(struct fixture *f, const char *expected)
 
 static void begin(struct fixture *f, unsigned id)
 {
-    assert_int_equal(f->sink->statement_begin(f->sink, id, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_begin(f->sink, id, NULL), TSM_OK);
 }
 
 static void end(struct fixture *f, const char *error)
 {
-    assert_int_equal(f->sink->statement_end(f->sink, error, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_end(f->sink, error, NULL), TSM_OK);
 }
 
 static void series(struct fixture *f, const struct tsm_series_head *head,
                    const struct tsm_rows *rows)
 {
-    assert_int_equal(f->sink->series_begin(f->sink, head, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(f->sink, head, NULL), TSM_OK);
     if (rows)
         assert_int_equal(f->sink->rows(f->sink, rows, NULL), TSM_OK);
-    assert_int_equal(f->sink->series_end(f->sink, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_end(f->sink, NULL), TSM_OK);
 }
 
 /* ---- an answer with every type ----------------------------------------------------------------
@@ -188,14 +188,14 @@ static void test_json_errors(void **state)
     /* In the middle of a series: the error alone, as influxd answers; */
     start(&f, TSM_FORMAT_JSON);
     begin(&f, 0);
-    assert_int_equal(f.sink->series_begin(f.sink, &databases, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(f.sink, &databases, NULL), TSM_OK);
     assert_int_equal(f.sink->rows(f.sink, &name_rows, NULL), TSM_OK);
     end(&f, "broken");
     assert_output(&f, "{\"results\":[{\"statement_id\":0,\"error\":\"broken\"}]}\n");
     /* still a document when rows have been given away. */
     start(&f, TSM_FORMAT_JSON);
     begin(&f, 0);
-    assert_int_equal(f.sink->series_begin(f.sink, &databases, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(f.sink, &databases, NULL), TSM_OK);
     assert_int_equal(f.sink->rows(f.sink, &name_rows, NULL), TSM_OK);
     f.out.written = 1;
     end(&f, "broken");
@@ -400,11 +400,11 @@ static void test_csv_reused_memory(void **state)
     (void)state;
     start(&f, TSM_FORMAT_CSV);
     begin(&f, 0);
-    assert_int_equal(f.sink->series_begin(f.sink, &databases, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(f.sink, &databases, NULL), TSM_OK);
     assert_int_equal(f.sink->rows(f.sink, &row, NULL), TSM_OK);
     text[1] = ',';
     assert_int_equal(f.sink->rows(f.sink, &row, NULL), TSM_OK);
-    assert_int_equal(f.sink->series_end(f.sink, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_end(f.sink, NULL), TSM_OK);
     end(&f, NULL);
     assert_output(&f, "name\naa\n\"a,\"\n");
 }
@@ -526,7 +526,7 @@ static void test_line_without_fields_or_times(void **state)
     start(&f, TSM_FORMAT_LINE);
     begin(&f, 0);
     series(&f, &h, &(struct tsm_rows){3, c});
-    assert_int_equal(f.sink->series_begin(f.sink, &databases, &err), TSM_EUSAGE);
+    assert_int_equal(tsm_sink_series_begin(f.sink, &databases, &err), TSM_EUSAGE);
     assert_non_null(strstr(err.msg, "line protocol"));
     end(&f, err.msg);
     assert_output(&f, "a\\ b f=1e+21 1500000000123456789\n");
@@ -584,14 +584,14 @@ static void test_table_windows(void **state)
     struct tsm_cells c[] = {{.type = TSM_INTEGER, .v.i = &v}, {.type = TSM_INTEGER, .v.i = &v}};
     struct tsm_rows row = {1, c};
     begin(&f, 0);
-    assert_int_equal(f.sink->series_begin(f.sink, &h, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(f.sink, &h, NULL), TSM_OK);
     for (int i = 0; i < 2500; i++) {
         v = i == 2400 ? 123 : 1;
         assert_int_equal(f.sink->rows(f.sink, &row, NULL), TSM_OK);
     }
     assert_true(f.out.buf.len > 2000 * 5); /* two windows are out, the third is not */
     assert_true(f.out.buf.len < 2100 * 5);
-    assert_int_equal(f.sink->series_end(f.sink, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_end(f.sink, NULL), TSM_OK);
     end(&f, NULL);
     assert_non_null(strstr(tsm_buf_cstr(&f.out.buf), "name: m\nv  w\n-  -\n1  1\n"));
     assert_non_null(strstr(tsm_buf_cstr(&f.out.buf), "1  1\n  1    1\n"));

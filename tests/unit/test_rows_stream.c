@@ -41,16 +41,16 @@ static const struct tsm_cells cells[] = {
 static void drive(struct tsm_sink *s)
 {
     const struct tsm_rows rows = {3, cells};
-    assert_int_equal(s->statement_begin(s, 0, NULL), TSM_OK);
-    assert_int_equal(s->series_begin(s, &head, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_begin(s, 0, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_begin(s, &head, NULL), TSM_OK);
     assert_int_equal(s->rows(s, &rows, NULL), TSM_OK);
     assert_int_equal(s->rows(s, &rows, NULL), TSM_OK);
-    assert_int_equal(s->series_end(s, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_series_end(s, NULL), TSM_OK);
     if (s->message)
-        assert_int_equal(s->message(s, "warning", "take care", NULL), TSM_OK);
-    assert_int_equal(s->statement_end(s, NULL, NULL), TSM_OK);
-    assert_int_equal(s->statement_begin(s, 1, NULL), TSM_OK);
-    assert_int_equal(s->statement_end(s, "it failed", NULL), TSM_OK);
+        assert_int_equal(tsm_sink_message(s, "warning", "take care", NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_end(s, NULL, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_begin(s, 1, NULL), TSM_OK);
+    assert_int_equal(tsm_sink_statement_end(s, "it failed", NULL), TSM_OK);
 }
 
 static void encode(struct tsm_output *out)

@@ -5,55 +5,28 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/sharding/sharding.h"
+#include "query/context/row_reader.h"
 #include "query/query.h"
 #include "base/banned.h"
 
 enum { MEMORY_MB = 64 };
 
 struct names {
-    struct tsm_sink sink; /* first */
     const struct tsm_database *db;
     struct tsm_arena a;
     struct tsm_texts missing;
 };
 
-static int on_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
+static void note_missing(void *ctx, const struct tsm_series_head *head,
+                         const struct tsm_cells *columns, size_t row)
 {
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)s, (void)head, (void)err;
-    return TSM_OK;
-}
-
-static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
-{
-    struct names *n = (struct names *)s;
+    struct names *n = ctx;
     struct tsm_texts *l = &n->missing;
-    (void)err;
-    for (size_t i = 0; i < rows->n; i++) {
-        struct tsm_str name = rows->columns[0].v.s[i];
-        if (tsm_placement_find(n->db, name))
-            continue;
-        TSM_GROW(l->items, l->n + 1, l->cap);
-        l->items[l->n++] = tsm_arena_str(&n->a, name);
-    }
-    return TSM_OK;
-}
-
-static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
-static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s, (void)error, (void)err;
-    return TSM_OK;
+    (void)head;
+    if (tsm_placement_find(n->db, columns[0].v.s[row]))
+        return;
+    TSM_GROW(l->items, l->n + 1, l->cap);
+    l->items[l->n++] = tsm_arena_str(&n->a, columns[0].v.s[row]);
 }
 
 int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
@@ -68,9 +41,8 @@ int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
     if (!own)
         rc = tsm_err_set(err, TSM_EBUSY, "the map does not have this group yet");
     for (size_t i = 0; i < m->ndatabases && rc == TSM_OK; i++) {
-        struct names names = {
-            .sink = {on_statement, on_series, on_rows, on_series_end, on_statement_end, NULL},
-            .db = &m->databases[i]};
+        struct names names = {.db = &m->databases[i]};
+        struct tsm_row_reader reader = tsm_row_reader(note_missing, &names);
         struct tsm_query_options o = {.fs = n->fs,
                                       .backend = n->backend,
                                       .database = m->databases[i].name,
@@ -78,7 +50,7 @@ int tsm_node_claim(struct tsm_sharding *n, uint64_t group,
                                       .jobs = 1,
                                       .memory = (size_t)MEMORY_MB << 20,
                                       .control = n->control};
-        rc = tsm_query_run(&o, TSM_STR("SHOW MEASUREMENTS"), &names.sink, NULL, err);
+        rc = tsm_query_run(&o, TSM_STR("SHOW MEASUREMENTS"), &reader.sink, NULL, err);
         struct tsm_map_edit e = {.kind = TSM_MAP_PLACE,
                                  .group = group,
                                  .database = m->databases[i].name,

@@ -282,13 +282,13 @@ static int begin_series(struct tsm_answer_msgpack *a, const msgpack_object *seri
     a->nulls = tsm_calloc(n + 1, sizeof *a->nulls);
     a->values = tsm_calloc(n + 1, sizeof *a->values);
     a->in_series = true;
-    return a->opt.sink->series_begin(a->opt.sink, &a->head, err);
+    return tsm_sink_series_begin(a->opt.sink, &a->head, err);
 }
 
 static int end_series(struct tsm_answer_msgpack *a, struct tsm_err *err)
 {
     a->in_series = false;
-    return a->opt.sink->series_end(a->opt.sink, err);
+    return tsm_sink_series_end(a->opt.sink, err);
 }
 
 static int take_series(struct tsm_answer_msgpack *a, const msgpack_object *series,
@@ -320,9 +320,9 @@ static int end_statement(struct tsm_answer_msgpack *a, struct tsm_str error, str
         if (!a->failed) /* the first one is the cause of those that follow */
             a->err = e;
         a->failed = TSM_EQUERY;
-        return rc == TSM_OK ? a->opt.sink->statement_end(a->opt.sink, e.msg, err) : rc;
+        return rc == TSM_OK ? tsm_sink_statement_end(a->opt.sink, e.msg, err) : rc;
     }
-    return rc == TSM_OK ? a->opt.sink->statement_end(a->opt.sink, NULL, err) : rc;
+    return rc == TSM_OK ? tsm_sink_statement_end(a->opt.sink, NULL, err) : rc;
 }
 
 static int take_messages(struct tsm_sink *sink, const msgpack_object *list, struct tsm_err *err)
@@ -354,7 +354,7 @@ static int take_result(struct tsm_answer_msgpack *a, const msgpack_object *resul
     if (rc == TSM_OK && !a->in_statement) {
         a->in_statement = true;
         a->statement = statement;
-        rc = a->opt.sink->statement_begin(a->opt.sink, (unsigned)statement, err);
+        rc = tsm_sink_statement_begin(a->opt.sink, (unsigned)statement, err);
     }
     for (uint32_t i = 0; rc == TSM_OK && series && series->type == MSGPACK_OBJECT_ARRAY &&
                          i < series->via.array.size;

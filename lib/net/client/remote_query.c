@@ -7,6 +7,7 @@
 #include "base/map.h"
 #include "net/client/answer_msgpack.h"
 #include "influxql/parser.h"
+#include "query/context/row_reader.h"
 #include "query/context/rows_stream.h"
 #include "base/banned.h"
 
@@ -37,50 +38,17 @@ static bool is_tag(void *ctx, struct tsm_str measurement, struct tsm_str column)
     return tsm_map_get(&q->tags, name, tsm_hash(name)) != TSM_MAP_NONE;
 }
 
-/* A sink for the answer of SHOW TAG KEYS. */
-struct tag_sink {
-    struct tsm_sink sink;
-    struct remote_query *q;
-    struct tsm_str measurement;
-};
-
-static int tags_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
+/* A row of SHOW TAG KEYS. */
+static void note_tag(void *ctx, const struct tsm_series_head *head, const struct tsm_cells *columns,
+                     size_t row)
 {
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int tags_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)err;
-    ((struct tag_sink *)s)->measurement = head->name;
-    return TSM_OK;
-}
-
-static int tags_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
-{
-    struct tag_sink *t = (struct tag_sink *)s;
-    struct remote_query *q = t->q;
-    (void)err;
-    for (size_t i = 0; i < rows->n && rows->columns[0].type == TSM_STRING; i++) {
-        struct tsm_str name = tag_name(&q->key, t->measurement, rows->columns[0].v.s[i]);
-        uint64_t hash = tsm_hash(name);
-        if (tsm_map_get(&q->tags, name, hash) == TSM_MAP_NONE)
-            tsm_map_put(&q->tags, tsm_arena_str(&q->texts, name), hash, 1);
-    }
-    return TSM_OK;
-}
-
-static int tags_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
-static int tags_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s, (void)error, (void)err; /* the query itself will say what is wrong */
-    return TSM_OK;
+    struct remote_query *q = ctx;
+    if (columns[0].type != TSM_STRING)
+        return;
+    struct tsm_str name = tag_name(&q->key, head->name, columns[0].v.s[row]);
+    uint64_t hash = tsm_hash(name);
+    if (tsm_map_get(&q->tags, name, hash) == TSM_MAP_NONE)
+        tsm_map_put(&q->tags, tsm_arena_str(&q->texts, name), hash, 1);
 }
 
 /* ---- asking ---------------------------------------------------------------------------------- */
@@ -203,11 +171,8 @@ static int ask_msgpack(struct tsm_client *c, struct remote_query *q,
 static int learn_tags(struct tsm_client *c, struct remote_query *q,
                       const struct tsm_remote_query *what, struct tsm_err *err)
 {
-    struct tag_sink sink = {
-        .sink = {tags_statement, tags_series, tags_rows, tags_series_end, tags_end},
-        .q = q,
-    };
-    struct tsm_answer_options opt = {.sink = &sink.sink};
+    struct tsm_row_reader reader = tsm_row_reader(note_tag, q);
+    struct tsm_answer_options opt = {.sink = &reader.sink};
     struct tsm_remote_query show = {.text = TSM_STR("SHOW TAG KEYS"), .database = what->database};
     uint64_t rows;
     int rc = ask_msgpack(c, q, &show, &opt, &rows, err);

@@ -193,28 +193,10 @@ static int on_keys(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     return TSM_OK;
 }
 
-static int on_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
-static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
 static int on_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
 {
     (void)s;
     return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
-static int on_message(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err)
-{
-    (void)s, (void)level, (void)text, (void)err;
-    return TSM_OK;
 }
 
 /* Fills k->fields or k->tags. condition: on the series, or NULL. */
@@ -394,7 +376,7 @@ int tsm_delete_plan_make(struct tsm_delete_plan *p, const struct tsm_statement *
                          const struct tsm_delete_schema *schema, struct tsm_err *err)
 {
     struct planner k = {
-        .sink = {on_statement, on_measurement, on_keys, on_series_end, on_end, on_message},
+        .sink = {NULL, on_measurement, on_keys, NULL, on_end, NULL},
         .plan = p,
         .what = &st->u.show,
         .schema = schema,

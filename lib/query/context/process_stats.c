@@ -16,10 +16,10 @@
 int tsm_stats_row(struct tsm_sink *sink, const struct tsm_series_head *head,
                   const struct tsm_cells *cells, struct tsm_err *err)
 {
-    int rc = sink->series_begin(sink, head, err);
+    int rc = tsm_sink_series_begin(sink, head, err);
     if (rc == TSM_OK)
         rc = sink->rows(sink, &(struct tsm_rows){1, cells}, err);
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 /* The number after a name in /proc/self/status; 0: there is none. */

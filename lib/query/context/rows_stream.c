@@ -373,7 +373,7 @@ static int take_message(struct tsm_rows_reader *r, struct tsm_unpacker *c, struc
     if ((r->divert && r->divert(r->divert_ctx, tsm_arena_str(&r->cells, text).p)) ||
         !r->sink->message)
         return TSM_OK;
-    return r->sink->message(r->sink, tsm_arena_str(&r->cells, level).p,
+    return tsm_sink_message(r->sink, tsm_arena_str(&r->cells, level).p,
                             tsm_arena_str(&r->cells, text).p, err);
 }
 
@@ -386,7 +386,7 @@ static int take_statement_end(struct tsm_rows_reader *r, struct tsm_unpacker *c,
         return bad(err, "the end of a statement is damaged");
     char *error = tsm_strndup(text.p, text.n);
     r->state = OUTSIDE;
-    int rc = r->sink->statement_end(r->sink, failed ? error : NULL, err);
+    int rc = tsm_sink_statement_end(r->sink, failed ? error : NULL, err);
     tsm_free(error);
     return rc;
 }
@@ -413,19 +413,19 @@ static int take_frame(struct tsm_rows_reader *r, uint8_t type, struct tsm_unpack
         if (!tsm_unpack_number(c, UINT32_MAX, &id))
             return bad(err, "a statement is damaged");
         r->state = IN_STATEMENT;
-        return r->sink->statement_begin(r->sink, (unsigned)id, err);
+        return tsm_sink_statement_begin(r->sink, (unsigned)id, err);
     }
     if (type == 'S' && r->state == IN_STATEMENT) {
         if (!read_head(r, c))
             return bad(err, "the head of a series is damaged");
         r->state = IN_SERIES;
-        return r->sink->series_begin(r->sink, &r->head, err);
+        return tsm_sink_series_begin(r->sink, &r->head, err);
     }
     if (type == 'R' && r->state == IN_SERIES)
         return take_rows(r, c, err);
     if (type == 's' && r->state == IN_SERIES) {
         r->state = IN_STATEMENT;
-        return r->sink->series_end(r->sink, err);
+        return tsm_sink_series_end(r->sink, err);
     }
     if (type == 'm' && r->state == IN_STATEMENT)
         return take_message(r, c, err);

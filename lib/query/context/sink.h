@@ -69,6 +69,7 @@ struct tsm_rows {
     const struct tsm_cells *columns; /* as many as in the head */
 };
 
+/* Every callback but `rows` may be NULL, so call them through the functions below. */
 struct tsm_sink {
     int (*statement_begin)(struct tsm_sink *s, unsigned id, struct tsm_err *err);
     int (*series_begin)(struct tsm_sink *s, const struct tsm_series_head *head,
@@ -77,9 +78,35 @@ struct tsm_sink {
     int (*series_end)(struct tsm_sink *s, struct tsm_err *err);
     /* error: influxd's text if the statement failed, else NULL. */
     int (*statement_end)(struct tsm_sink *s, const char *error, struct tsm_err *err);
-    /* A message of influxd's beside the answer. level: "warning". NULL: this sink does not need
-     * them. */
+    /* A message of influxd's beside the answer. level: "warning". */
     int (*message)(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err);
 };
+
+static inline int tsm_sink_statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
+{
+    return s->statement_begin ? s->statement_begin(s, id, err) : TSM_OK;
+}
+
+static inline int tsm_sink_series_begin(struct tsm_sink *s, const struct tsm_series_head *head,
+                                        struct tsm_err *err)
+{
+    return s->series_begin ? s->series_begin(s, head, err) : TSM_OK;
+}
+
+static inline int tsm_sink_series_end(struct tsm_sink *s, struct tsm_err *err)
+{
+    return s->series_end ? s->series_end(s, err) : TSM_OK;
+}
+
+static inline int tsm_sink_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
+{
+    return s->statement_end ? s->statement_end(s, error, err) : TSM_OK;
+}
+
+static inline int tsm_sink_message(struct tsm_sink *s, const char *level, const char *text,
+                                   struct tsm_err *err)
+{
+    return s->message ? s->message(s, level, text, err) : TSM_OK;
+}
 
 #endif

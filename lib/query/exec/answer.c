@@ -23,7 +23,7 @@ static uint32_t name_series(struct tsm_select_output *o, const struct tsm_series
 static int take(struct tsm_select_output *o, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct answer *a = (struct answer *)o;
-    int code = a->begun ? TSM_OK : a->sink->series_begin(a->sink, &a->head, err);
+    int code = a->begun ? TSM_OK : tsm_sink_series_begin(a->sink, &a->head, err);
     a->begun = true;
     return code ? code : a->sink->rows(a->sink, &(struct tsm_rows){b->n, b->columns}, err);
 }
@@ -33,7 +33,7 @@ static int end_series(struct tsm_select_output *o, struct tsm_err *err)
     struct answer *a = (struct answer *)o;
     bool begun = a->begun;
     a->begun = false;
-    return begun ? a->sink->series_end(a->sink, err) : TSM_OK;
+    return begun ? tsm_sink_series_end(a->sink, err) : TSM_OK;
 }
 
 static void answer_free(struct tsm_select_output *o)

@@ -314,7 +314,7 @@ static int give_lines(struct tsm_sink *sink, const char *column, struct tsm_str 
 {
     struct tsm_column_head head = {tsm_str_of(column), TSM_ROLE_OTHER};
     struct tsm_series_head series = {.columns = &head, .ncolumns = 1};
-    int rc = sink->series_begin(sink, &series, err);
+    int rc = tsm_sink_series_begin(sink, &series, err);
     for (bool more = true; more && rc == TSM_OK;) {
         const char *end = text.n ? memchr(text.p, '\n', text.n) : NULL;
         struct tsm_str line = tsm_str(text.p ? text.p : "", end ? (size_t)(end - text.p) : text.n);
@@ -324,7 +324,7 @@ static int give_lines(struct tsm_sink *sink, const char *column, struct tsm_str 
         if (more)
             text = tsm_str(end + 1, text.n - line.n - 1);
     }
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 static int explain(struct explainer *x, const struct tsm_select *s)
@@ -358,13 +358,6 @@ static int count_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
     return TSM_OK;
 }
 
-static int end_series(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s;
-    (void)err;
-    return TSM_OK;
-}
-
 static const char *duration(struct tsm_arena *a, const char *name, int64_t d)
 {
     char text[TSM_TIME_TEXT_MAX];
@@ -376,8 +369,7 @@ static int analyze(struct explainer *x, const struct tsm_select *stmt)
 {
     struct tsm_arena *a = &x->arena;
     struct tsm_select s = *stmt;
-    struct silence quiet = {
-        .base = {.series_begin = count_series, .rows = count_rows, .series_end = end_series}};
+    struct silence quiet = {.base = {.series_begin = count_series, .rows = count_rows}};
     struct tsm_buf text = {0}, indent = {0};
     s.target = NULL; /* nothing is written */
     int64_t start = tsm_monotonic();

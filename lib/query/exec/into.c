@@ -101,14 +101,6 @@ static int flush(struct into *w, struct tsm_err *err)
 
 /* ---- from rows ------------------------------------------------------------------------------- */
 
-static int on_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s;
-    (void)id;
-    (void)err;
-    return TSM_OK;
-}
-
 static bool same_names(const struct into *w, const struct tsm_series_head *head)
 {
     bool same = w->named == head->columns && w->ncolumns == head->ncolumns;
@@ -293,21 +285,6 @@ static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_e
     return rc;
 }
 
-static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s;
-    (void)err;
-    return TSM_OK;
-}
-
-static int on_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
-{
-    (void)s;
-    (void)error;
-    (void)err;
-    return TSM_OK;
-}
-
 /* ---- the statement --------------------------------------------------------------------------- */
 
 /* Finds the database and policy as NormalizeStatement() does. */
@@ -356,17 +333,17 @@ static int tell(int64_t written, struct tsm_sink *sink, struct tsm_err *err)
     struct tsm_cells cells[] = {{.type = TSM_TIME, .v.i = &epoch},
                                 {.type = TSM_INTEGER, .v.i = &written}};
     struct tsm_rows rows = {1, cells};
-    int rc = sink->series_begin(sink, &head, err);
+    int rc = tsm_sink_series_begin(sink, &head, err);
     if (rc == TSM_OK)
         rc = sink->rows(sink, &rows, err);
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm_sink *sink,
                  struct tsm_err *err)
 {
     struct into w = {
-        .sink = {on_begin, on_series_begin, on_rows, on_series_end, on_end, NULL},
+        .sink = {NULL, on_series_begin, on_rows, NULL, NULL, NULL},
         .q = q,
     };
     if (q->loose)

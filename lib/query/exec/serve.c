@@ -36,7 +36,7 @@ static int begin_series(struct teller *k, const struct tsm_plan_group *g, size_t
                                    .ntags = k->r->plan->ndimensions,
                                    .columns = k->heads,
                                    .ncolumns = ncolumns};
-    return k->sink->series_begin(k->sink, &head, err);
+    return tsm_sink_series_begin(k->sink, &head, err);
 }
 
 /* What has been joined from stores comes by the number of its series. */
@@ -63,15 +63,16 @@ static const struct tsm_plan_group *group_of(struct teller *k, const struct tsm_
 static int take_state(struct teller *k, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct tsm_sink *s = k->sink;
-    int code = s->statement_begin(s, b->state - 1 + b->source * (unsigned)k->r->shape->ncalls, err);
+    int code = tsm_sink_statement_begin(s, b->state - 1 + b->source * (unsigned)k->r->shape->ncalls,
+                                        err);
     if (!code)
         code = begin_series(k, group_of(k, b), b->ncolumns, err);
     if (!code)
         code = s->rows(s, &(struct tsm_rows){b->n, b->columns}, err);
     if (!code)
-        code = s->series_end(s, err);
+        code = tsm_sink_series_end(s, err);
     tsm_arena_release(&k->a);
-    return code ? code : s->statement_end(s, NULL, err);
+    return code ? code : tsm_sink_statement_end(s, NULL, err);
 }
 
 /* The values of a dimension of each row's series. */
@@ -105,7 +106,7 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
     const struct tsm_plan_group *group = group_of(k, b);
     if (group != k->group) {
         if (k->group)
-            code = k->sink->series_end(k->sink, err);
+            code = tsm_sink_series_end(k->sink, err);
         if (!code)
             code = begin_series(k, group, n, err);
         k->group = group;
@@ -118,12 +119,12 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
 
 static int tell_rows(struct teller *k, const struct tsm_select_source *from, struct tsm_err *err)
 {
-    int code = k->sink->statement_begin(k->sink, 0, err);
+    int code = tsm_sink_statement_begin(k->sink, 0, err);
     if (!code)
         code = from->rows(from, k->r, &k->op, err);
     if (!code && k->group)
-        code = k->sink->series_end(k->sink, err);
-    return code ? code : k->sink->statement_end(k->sink, NULL, err);
+        code = tsm_sink_series_end(k->sink, err);
+    return code ? code : tsm_sink_statement_end(k->sink, NULL, err);
 }
 
 /* ---- names ----------------------------------------------------------------------------------- */
@@ -144,15 +145,15 @@ static int tell_unit(struct teller *k, const struct tsm_unit *u, struct tsm_str 
     struct tsm_series_head head = {
         .name = u->name, .tags = &tag, .ntags = shards.n != 0, .columns = k->heads, .ncolumns = 2};
     struct tsm_sink *s = k->sink;
-    int code = s->statement_begin(s, u->source, err);
+    int code = tsm_sink_statement_begin(s, u->source, err);
     if (!code)
-        code = s->series_begin(s, &head, err);
+        code = tsm_sink_series_begin(s, &head, err);
     if (!code && n)
         code = s->rows(s, &(struct tsm_rows){n, columns}, err);
     if (!code)
-        code = s->series_end(s, err);
+        code = tsm_sink_series_end(s, err);
     tsm_arena_release(&k->a);
-    return code ? code : s->statement_end(s, NULL, err);
+    return code ? code : tsm_sink_statement_end(s, NULL, err);
 }
 
 /* Most shards have the same names as the one before. */

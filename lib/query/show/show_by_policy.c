@@ -25,18 +25,6 @@ static bool is_full(const struct listing *l)
     return l->limit > 0 && l->n == (uint64_t)l->limit;
 }
 
-static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
-{
-    (void)s, (void)head, (void)err;
-    return TSM_OK;
-}
-
-static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
-}
-
 static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct listing *l = (struct listing *)s;
@@ -59,14 +47,14 @@ static int give(const struct listing *l, struct tsm_sink *sink, struct tsm_err *
                                               {TSM_STR("retention policy"), TSM_ROLE_OTHER}};
     struct tsm_series_head head = {
         .name = TSM_STR("measurements"), .columns = columns, .ncolumns = 3};
-    int rc = sink->series_begin(sink, &head, err);
+    int rc = tsm_sink_series_begin(sink, &head, err);
     for (size_t i = 0; i < l->n && rc == TSM_OK; i++) {
         struct tsm_cells cells[] = {{.type = TSM_STRING, .v.s = &l->rows[i].name},
                                     {.type = TSM_STRING, .v.s = &l->rows[i].database},
                                     {.type = TSM_STRING, .v.s = &l->rows[i].rp}};
         rc = sink->rows(sink, &(struct tsm_rows){1, cells}, err);
     }
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 /* Checks what follows ON. *database is set unless all are wanted. */
@@ -94,10 +82,7 @@ int tsm_show_by_policy(struct tsm_query_ctx *q, const struct tsm_statement *st, 
 {
     const struct tsm_show *s = &st->u.show;
     struct listing l = {
-        .sink = {.series_begin = on_series, .rows = on_rows, .series_end = on_series_end},
-        .one = *st,
-        .skip = s->offset,
-        .limit = s->limit};
+        .sink = {.rows = on_rows}, .one = *st, .skip = s->offset, .limit = s->limit};
     struct tsm_show *one = &l.one.u.show;
     struct tsm_str database = TSM_STR("");
     one->all_databases = one->all_rps = false;

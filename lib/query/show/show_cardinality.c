@@ -73,10 +73,10 @@ static int give_items(struct tsm_shower *s, const struct tsm_series_head *head,
                       const struct tsm_str *items, size_t n)
 {
     struct tsm_cells cell = {.type = TSM_STRING, .v.s = items};
-    int rc = s->sink->series_begin(s->sink, head, s->err);
+    int rc = tsm_sink_series_begin(s->sink, head, s->err);
     if (rc == TSM_OK && n)
         rc = s->sink->rows(s->sink, &(struct tsm_rows){n, &cell}, s->err);
-    return rc == TSM_OK ? s->sink->series_end(s->sink, s->err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(s->sink, s->err) : rc;
 }
 
 static int list_measurements(struct tsm_shower *s, const struct tsm_series_head *head)
@@ -107,10 +107,10 @@ static int give_estimate(struct tsm_shower *s, bool series)
         return rc;
     struct tsm_cells cell = {.type = TSM_INTEGER, .v.i = &count};
     struct tsm_rows row = {1, &cell};
-    rc = s->sink->series_begin(s->sink, &head, s->err);
+    rc = tsm_sink_series_begin(s->sink, &head, s->err);
     if (rc == TSM_OK)
         rc = s->sink->rows(s->sink, &row, s->err);
-    return rc == TSM_OK ? s->sink->series_end(s->sink, s->err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(s->sink, s->err) : rc;
 }
 
 /* ---- WITH KEY -------------------------------------------------------------------------------- */
@@ -494,11 +494,11 @@ static int give(struct counter *c)
         return TSM_OK;
     for (size_t i = 0; i < c->n && rc == TSM_OK; i++) {
         struct tsm_series_head head = head_of(c, c->items[i].group);
-        rc = c->s->sink->series_begin(c->s->sink, &head, c->s->err);
+        rc = tsm_sink_series_begin(c->s->sink, &head, c->s->err);
         if (rc == TSM_OK)
             rc = give_rows(c, c->items[i].n);
         if (rc == TSM_OK)
-            rc = c->s->sink->series_end(c->s->sink, c->s->err);
+            rc = tsm_sink_series_end(c->s->sink, c->s->err);
     }
     return rc;
 }

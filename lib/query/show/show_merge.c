@@ -56,22 +56,10 @@ void tsm_show_merge_question(const struct tsm_show_merge *m, struct tsm_buf *out
 
 /* ---- collecting ------------------------------------------------------------------------------ */
 
-static int on_statement(struct tsm_sink *s, unsigned id, struct tsm_err *err)
-{
-    (void)s, (void)id, (void)err;
-    return TSM_OK;
-}
-
 static int on_statement_end(struct tsm_sink *s, const char *error, struct tsm_err *err)
 {
     (void)s;
     return error ? tsm_err_set(err, TSM_EQUERY, "%s", error) : TSM_OK;
-}
-
-static int on_series_end(struct tsm_sink *s, struct tsm_err *err)
-{
-    (void)s, (void)err;
-    return TSM_OK;
 }
 
 static void note_tag(struct tsm_show_merge *m, struct tsm_str key)
@@ -161,8 +149,7 @@ struct tsm_show_merge *tsm_show_merge_new(const struct tsm_statement *st)
 {
     struct tsm_show_merge *m = tsm_calloc(1, sizeof *m);
     m->st = st;
-    m->sink = (struct tsm_sink){on_statement,  on_series,        on_rows,
-                                on_series_end, on_statement_end, NULL};
+    m->sink = (struct tsm_sink){NULL, on_series, on_rows, NULL, on_statement_end, NULL};
     return m;
 }
 
@@ -279,10 +266,10 @@ static int give_counts(struct tsm_show_merge *m, struct list *l, struct tsm_sink
                                    .columns = m->columns,
                                    .ncolumns = m->ncolumns};
     struct tsm_cells cells = {.type = TSM_INTEGER, .v.i = l->counts};
-    int code = to->series_begin(to, &head, err);
+    int code = tsm_sink_series_begin(to, &head, err);
     if (!code && l->ncounts)
         code = to->rows(to, &(struct tsm_rows){l->ncounts, &cells}, err);
-    return code ? code : to->series_end(to, err);
+    return code ? code : tsm_sink_series_end(to, err);
 }
 
 /* Each list gets all tags, in order. */

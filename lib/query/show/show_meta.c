@@ -29,7 +29,7 @@ static int begin(struct tsm_sink *sink, struct tsm_str name, const char *const *
     for (size_t i = 0; i < n; i++)
         heads[i] = (struct tsm_column_head){tsm_str_of(names[i]), TSM_ROLE_OTHER};
     *head = (struct tsm_series_head){.name = name, .columns = heads, .ncolumns = n};
-    return sink->series_begin(sink, head, err);
+    return tsm_sink_series_begin(sink, head, err);
 }
 
 static int give(struct tsm_sink *sink, const struct tsm_cells *cells, struct tsm_err *err)
@@ -52,7 +52,7 @@ int tsm_show_databases(struct tsm_query_ctx *q, struct tsm_sink *sink, struct ts
     struct tsm_series_head head = {.name = TSM_STR("databases"), .columns = &column, .ncolumns = 1};
     int rc = tsm_query_ctx_meta(q, err);
     if (rc == TSM_OK)
-        rc = sink->series_begin(sink, &head, err);
+        rc = tsm_sink_series_begin(sink, &head, err);
     for (size_t i = 0; i < q->meta->ndatabases && rc == TSM_OK; i++) {
         if (!may_see(q, q->meta->databases[i].name))
             continue;
@@ -60,7 +60,7 @@ int tsm_show_databases(struct tsm_query_ctx *q, struct tsm_sink *sink, struct ts
         struct tsm_rows row = {1, &cell};
         rc = sink->rows(sink, &row, err);
     }
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 /* InfluxDB 1.8 has no columns for the limits: "default" stands in the place of the first. */
@@ -100,7 +100,7 @@ int tsm_show_policies(struct tsm_query_ctx *q, struct tsm_str database, struct t
     rc = begin(sink, tsm_str("", 0), names, last + 1, heads, &head, err);
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++)
         rc = give_policy(sink, db, &db->rps[i], last, err);
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 /* ---- shards ---------------------------------------------------------------------------------- */
@@ -199,7 +199,7 @@ int tsm_show_shards(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_e
         if (rc == TSM_OK)
             rc = each_group(q, sink, &q->meta->databases[i], give_shards, err);
         if (rc == TSM_OK)
-            rc = sink->series_end(sink, err);
+            rc = tsm_sink_series_end(sink, err);
     }
     return rc;
 }
@@ -213,7 +213,7 @@ int tsm_show_shard_groups(struct tsm_query_ctx *q, struct tsm_sink *sink, struct
     int rc = begin(sink, TSM_STR("shard groups"), names, 6, heads, &head, err);
     for (size_t i = 0; i < q->meta->ndatabases && rc == TSM_OK; i++)
         rc = each_group(q, sink, &q->meta->databases[i], give_group, err);
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 /* ---- users ----------------------------------------------------------------------------------- */
@@ -229,7 +229,7 @@ int tsm_show_users(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_er
         struct tsm_cells cells[] = {STRING(&q->meta->users[i].name), BOOLEAN(&admin)};
         rc = give(sink, cells, err);
     }
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 int tsm_show_grants(struct tsm_query_ctx *q, struct tsm_str user, struct tsm_sink *sink,
@@ -250,7 +250,7 @@ int tsm_show_grants(struct tsm_query_ctx *q, struct tsm_str user, struct tsm_sin
         struct tsm_cells cells[] = {STRING(&u->privileges[k].database), STRING(&name)};
         rc = give(sink, cells, err);
     }
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 /* ---- continuous queries and subscriptions ---------------------------------------------------- */
@@ -293,7 +293,7 @@ int tsm_show_continuous_queries(struct tsm_query_ctx *q, struct tsm_sink *sink, 
             rc = give(sink, cells, err);
         }
         if (rc == TSM_OK)
-            rc = sink->series_end(sink, err);
+            rc = tsm_sink_series_end(sink, err);
     }
     return rc;
 }
@@ -347,14 +347,14 @@ int tsm_show_subscriptions(struct tsm_query_ctx *q, struct tsm_sink *sink, struc
         for (size_t p = 0; p < db->nrps; p++) {
             for (size_t k = 0; k < db->rps[p].nsubscriptions && rc == TSM_OK; k++) {
                 if (!begun)
-                    rc = sink->series_begin(sink, &head, err);
+                    rc = tsm_sink_series_begin(sink, &head, err);
                 begun = true;
                 if (rc == TSM_OK)
                     rc = give_subscription(sink, &db->rps[p], &db->rps[p].subscriptions[k], err);
             }
         }
         if (begun && rc == TSM_OK)
-            rc = sink->series_end(sink, err);
+            rc = tsm_sink_series_end(sink, err);
     }
     return rc;
 }

@@ -75,12 +75,12 @@ int tsm_show_queries(struct tsm_query_ctx *q, struct tsm_sink *sink, struct tsm_
         l.user = &q->opt->user;
     if (q->opt->tasks)
         tsm_tasks_each(q->opt->tasks, copy, &l);
-    rc = sink->series_begin(sink, &head, err);
+    rc = tsm_sink_series_begin(sink, &head, err);
     for (size_t i = 0; i < l.n && rc == TSM_OK; i++)
         rc = give(sink, &l.tasks[i], err);
     tsm_free(l.tasks);
     tsm_arena_release(&l.arena);
-    return rc == TSM_OK ? sink->series_end(sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
 }
 
 int tsm_kill_query(struct tsm_query_ctx *q, uint64_t id, struct tsm_err *err)

@@ -50,7 +50,7 @@ int tsm_show_rows_add(struct tsm_show_rows *s, struct tsm_str first, struct tsm_
         s->left--;
     if (!s->begun) {
         s->begun = true;
-        rc = s->sink->series_begin(s->sink, &s->head, err);
+        rc = tsm_sink_series_begin(s->sink, &s->head, err);
     }
     if (rc == TSM_OK && s->n == TSM_SHOW_BATCH)
         rc = flush(s, err);
@@ -65,5 +65,5 @@ int tsm_show_rows_end(struct tsm_show_rows *s, struct tsm_err *err)
         return TSM_OK;
     int rc = flush(s, err);
     s->begun = false;
-    return rc == TSM_OK ? s->sink->series_end(s->sink, err) : rc;
+    return rc == TSM_OK ? tsm_sink_series_end(s->sink, err) : rc;
 }
