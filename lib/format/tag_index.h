@@ -41,13 +41,6 @@
 
 #define TSM_TAG_INDEX_SECTION "SERIES_1"
 
-/* ---- writing ---- */
-
-/* Adds everything up to the checksums to `to`. memory: for sorting, in bytes; besides it takes 4
- * bytes for each series and tag. The result does not depend on it. */
-void tsm_tag_index_make(const struct tsm_key_texts *keys, size_t memory,
-                        struct tsm_page_writer *to);
-
 /* ---- reading ---- */
 
 struct tsm_tag_index {

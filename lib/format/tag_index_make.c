@@ -431,11 +431,6 @@ static void add_field(struct making *m, size_t i, struct tsm_str key, size_t at)
     tsm_name_set_add(&m->fields, tsm_str(field, key.n - at), (enum tsm_type)type);
 }
 
-void tsm_tag_index_make(const struct tsm_key_texts *keys, size_t memory, struct tsm_page_writer *to)
-{
-    tsm_tag_index_make_mapped(keys, NULL, memory, to);
-}
-
 void tsm_tag_index_make_mapped(const struct tsm_key_texts *keys, const struct tsm_map_file *mapping,
                                size_t memory, struct tsm_page_writer *to)
 {

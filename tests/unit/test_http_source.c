@@ -12,9 +12,11 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "net/client/remote_source.h"
+#include "net/client/client.h"
 #include "query/change/directory.h"
 #include "query/change/password.h"
+#include "query/context/rows_stream.h"
+#include "query/exec/source.h"
 #include "query_cases.h"
 #include "served.h"
 #include "temp_dir.h"
@@ -56,18 +58,48 @@ static struct tsm_query_options options(void)
     return o;
 }
 
+struct http_source {
+    struct tsm_client *client;
+    struct tsm_query_control *control;
+};
+
+static int feed(void *reader, const char *type, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    assert_string_equal(type, TSM_ROWS_CONTENT_TYPE);
+    return tsm_rows_reader_feed(reader, p, n, err);
+}
+
+static int post_question(void *ctx, struct tsm_str question, struct tsm_sink *sink,
+                         struct tsm_err *err)
+{
+    const struct http_source *s = ctx;
+    const struct tsm_client_request r = {.path = "/source?consistency=strong",
+                                         .body = question,
+                                         .accept = TSM_ROWS_CONTENT_TYPE,
+                                         .control = s->control,
+                                         .take = feed,
+                                         .ctx = tsm_rows_reader_new(sink)};
+    uint64_t rows;
+    int rc = tsm_client_call(s->client, &r, NULL, err);
+    if (rc == TSM_OK)
+        rc = tsm_rows_reader_end(r.ctx, &rows, err);
+    tsm_rows_reader_free(r.ctx);
+    return rc;
+}
+
 /* The answer of a query whose points come from the server. */
 static char *ask_far(const char *user, struct tsm_query_control *control, const char *query)
 {
     char url[64];
-    struct tsm_http_source s;
     struct tsm_query_options o = options();
     struct tsm_client *c;
     snprintf(url, sizeof url, "http://127.0.0.1:%u", tsm_api_port(served.server));
     struct tsm_client_options to = {.url = url, .user = user, .password = user ? "x" : NULL};
     assert_int_equal(tsm_client_new(&to, &c, NULL), TSM_OK);
-    tsm_http_source_init(&s, c, control);
-    o.source = &s.remote.source;
+    struct tsm_remote_source remote = {.ctx = &(struct http_source){c, control},
+                                       .ask = post_question};
+    tsm_remote_source_init(&remote);
+    o.source = &remote.source;
     o.control = control;
     char *answer = query_answer(&o, tsm_str_of(query));
     tsm_client_free(c);

@@ -118,12 +118,6 @@ static int ask_rows(struct tsm_client *c, struct tsm_client_request *r, struct t
     return rc;
 }
 
-int tsm_remote_rows(struct tsm_client *c, struct tsm_client_request *r, struct tsm_sink *sink,
-                    uint64_t *rows, struct tsm_err *err)
-{
-    return ask_rows(c, r, (struct tsm_damage){0}, sink, rows, err);
-}
-
 enum { PARAMETERS = 8 };
 
 static struct tsm_client_request query_request(const struct tsm_remote_query *what,

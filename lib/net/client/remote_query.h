@@ -26,9 +26,4 @@ struct tsm_remote_query {
 int tsm_remote_query_run(struct tsm_client *c, const struct tsm_remote_query *q,
                          struct tsm_sink *sink, uint64_t *rows, struct tsm_err *err);
 
-/* Sends any request that a daemon of ours answers with a stream of rows, and gives them to the
- * sink. Sets accept, take and ctx of the request. The same errors. */
-int tsm_remote_rows(struct tsm_client *c, struct tsm_client_request *r, struct tsm_sink *sink,
-                    uint64_t *rows, struct tsm_err *err);
-
 #endif

@@ -22,7 +22,6 @@ enum {
 struct tsm_remote_writer {
     struct tsm_client *client;
     struct tsm_str database, rp;
-    const char *map;        /* or NULL */
     const char *limits;     /* the parameter, or NULL */
     struct tsm_arena names; /* of those that use() was given */
     struct tsm_buf body, text;
@@ -46,11 +45,6 @@ struct tsm_remote_writer *tsm_remote_writer_new(struct tsm_client *c, struct tsm
     w->spellings.limit = w->series.limit = EXACT_SERIES;
     w->id.sender = tsm_write_id_sender();
     return w;
-}
-
-void tsm_remote_writer_set_map(struct tsm_remote_writer *w, const char *map)
-{
-    w->map = map;
 }
 
 void tsm_remote_writer_ignore_limits(struct tsm_remote_writer *w)
@@ -182,7 +176,6 @@ static int post(struct tsm_remote_writer *w, struct tsm_response *head, struct t
     struct tsm_client_parameter parameters[] = {{"db", w->database},
                                                 {"rp", w->rp},
                                                 {"precision", TSM_STR("ns")},
-                                                {"map", tsm_str_of(w->map)},
                                                 {"limits", tsm_str_of(w->limits)},
                                                 {"id", tsm_str_of(id)}};
     struct tsm_client_request r = {.path = "/write",

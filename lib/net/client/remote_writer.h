@@ -20,9 +20,6 @@ struct tsm_remote_writer *tsm_remote_writer_new(struct tsm_client *c, struct tsm
                                                 struct tsm_str rp);
 /* Whether the server did not know the database; NULL: false. */
 bool tsm_remote_writer_made_database(const struct tsm_remote_writer *w);
-/* For a cluster of several groups: the version of the map by which the server was chosen. The text
- * is borrowed, and may change. write() returns TSM_EMOVED when the server knows a newer map. */
-void tsm_remote_writer_set_map(struct tsm_remote_writer *w, const char *map);
 /* For points that were accepted earlier: asks the daemon not to apply its write limits. */
 void tsm_remote_writer_ignore_limits(struct tsm_remote_writer *w);
 /* Database and policy are also made if no points come for them: when use() names others, and by

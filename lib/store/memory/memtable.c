@@ -38,11 +38,6 @@ struct tsm_memtable *tsm_memtable_share(struct tsm_memtable *m)
     return m;
 }
 
-bool tsm_memtable_is_shared(const struct tsm_memtable *m)
-{
-    return atomic_load(&m->shares) > 1;
-}
-
 void tsm_memtable_forget_before(struct tsm_memtable *m)
 {
     for (struct tsm_slice_before *b = m->before, *next; b; b = next) {

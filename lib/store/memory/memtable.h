@@ -81,7 +81,6 @@ struct tsm_memtable *tsm_memtable_new(void);
 /* The caller no longer uses the memtable. The last user frees it. NULL is allowed. */
 void tsm_memtable_free(struct tsm_memtable *m);
 struct tsm_memtable *tsm_memtable_share(struct tsm_memtable *m);
-bool tsm_memtable_is_shared(const struct tsm_memtable *m);
 
 /* points per call: looking them up together waits for memory only once */
 enum { TSM_MEMTABLE_GROUP = 32 };
