@@ -64,11 +64,9 @@ static int series_end(struct tsm_sink *s, struct tsm_err *err)
 struct tsm_sink *tsm_list_json_new(struct tsm_output *out, const char *single)
 {
     struct list_json *j = tsm_calloc(1, sizeof *j);
-    j->sink.statement_begin = NULL;
     j->sink.series_begin = series_begin;
     j->sink.rows = write_rows;
     j->sink.series_end = series_end;
-    j->sink.statement_end = NULL;
     j->out = out;
     j->single = single;
     tsm_time_text_init(&j->time, 0);

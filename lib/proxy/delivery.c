@@ -55,7 +55,7 @@ static enum tsm_delivery_end failed(struct tsm_delivery *d, int code)
 static enum tsm_delivery_end too_large(struct tsm_delivery *d, const char *what)
 {
     tsm_buf_reset(&d->answer.text);
-    tsm_buf_printf(&d->answer.text, "%s " TSM_TOO_LARGE, what);
+    tsm_buf_printf(&d->answer.text, "%s is larger than a server accepts (status 413)", what);
     d->rejected = 1;
     return TSM_DELIVERY_PARTIAL;
 }
@@ -191,6 +191,7 @@ static enum tsm_delivery_end send_pieces(struct tsm_target *t, struct tsm_str da
     static const struct tsm_write_id none = {0};
     enum tsm_delivery_end end = TSM_DELIVERY_DONE;
     struct tsm_buf cause = {0};
+    struct tsm_response head = {0}; /* that came with the cause */
     uint64_t rejected = 0;
     size_t most = lines_of(points->points, points->n).n / 2;
     for (size_t at = 0; at < points->n && end == TSM_DELIVERY_DONE;) {
@@ -205,8 +206,10 @@ static enum tsm_delivery_end send_pieces(struct tsm_target *t, struct tsm_str da
             most = lines_of(first, n).n / 2;
             n = 0;
         } else if (end == TSM_DELIVERY_PARTIAL) {
-            if (!rejected)
+            if (!rejected) {
                 tsm_buf_str(&cause, tsm_buf_view(&d->answer.text));
+                head = d->answer.head;
+            }
             rejected += d->rejected;
         }
         end = end == TSM_DELIVERY_PARTIAL ? TSM_DELIVERY_DONE : end;
@@ -215,6 +218,7 @@ static enum tsm_delivery_end send_pieces(struct tsm_target *t, struct tsm_str da
     if (end == TSM_DELIVERY_DONE && rejected) {
         tsm_buf_reset(&d->answer.text);
         tsm_buf_str(&d->answer.text, tsm_buf_view(&cause));
+        d->answer.head = head;
         d->rejected = rejected;
         end = TSM_DELIVERY_PARTIAL;
     }

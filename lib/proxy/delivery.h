@@ -7,8 +7,6 @@
 #include "proxy/parcel.h"
 #include "net/client/target.h"
 
-#define TSM_TOO_LARGE "is larger than a server accepts (status 413)" /* in a cause */
-
 enum tsm_delivery_end {
     TSM_DELIVERY_DONE,
     TSM_DELIVERY_PARTIAL, /* points were rejected for good, the others are stored; or a statement */

@@ -350,6 +350,7 @@ static void tell(struct tsm_queue *q, struct list *batch, enum tsm_delivery_end 
                                             : TSM_ENOTFOUND,
         .rejected = end == TSM_DELIVERY_PARTIAL ? d->rejected : 0,
         .message = end == TSM_DELIVERY_DONE ? TSM_STR("") : tsm_buf_view(&d->answer.text),
+        .head = d->answer.head,
         .answer = tsm_buf_view(&d->body),
         .list = d->list,
         .nlist = d->nlist,
@@ -364,7 +365,7 @@ static void tell_each(struct tsm_queue *q, struct list *batch, const struct tsm_
     tsm_target_end_id(q->opt.target, &batch->first->id);
     for (uint64_t next = 1, end; batch->first; next = end) {
         struct list one = {0};
-        struct tsm_delivered result = {.code = TSM_OK};
+        struct tsm_delivered result = {.code = TSM_OK, .head = d->answer.head};
         append(&one, pop(batch));
         end = next + one.first->parcel->points;
         for (size_t i = 0; i < d->nlist; i++)

@@ -28,6 +28,7 @@ struct tsm_delivered {
     bool spooled;                    /* it is in the backlog */
     uint64_t rejected;               /* points */
     struct tsm_str message;          /* the cause of a failure, or of the first rejection */
+    struct tsm_response head;        /* of the response that rejected points */
     struct tsm_str answer;           /* to a statement: JSON */
     const struct tsm_rejected *list; /* the rejected points; nlist 0: not known */
     size_t nlist;

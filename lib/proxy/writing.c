@@ -40,6 +40,7 @@ struct tsm_writing {
     int code;   /* of the first failure */
     uint64_t rejected;
     struct tsm_buf message, cause;
+    struct tsm_response head; /* that came with the cause */
     struct tsm_name_set lost; /* measurements whose points were not stored, in the arena */
     struct tsm_arena names;
     struct tsm_parcel_terms terms;
@@ -111,10 +112,9 @@ static void note_rejected(struct tsm_writing *w, const struct tsm_delivered *d)
 
 /* Who gets the points out of the spool will reject a wrong type as well, but has its own limit of
  * size. */
-static bool may_differ(struct tsm_writing *w)
+static bool may_differ(const struct tsm_writing *w)
 {
-    return w->rejected && (w->fewest < w->rejected ||
-                           (w->spooled && strstr(tsm_buf_cstr(&w->cause), TSM_TOO_LARGE)));
+    return w->rejected && (w->fewest < w->rejected || (w->spooled && w->head.code == TSM_ELIMIT));
 }
 
 static void finish_write(struct tsm_writing *w)
@@ -132,7 +132,7 @@ static void finish_write(struct tsm_writing *w)
     if (r.code == TSM_OK && w->rejected) {
         r.rejected = w->rejected;
         r.first_cause = tsm_buf_cstr(&w->cause);
-        r.expired = strstr(r.first_cause, TSM_EXPIRED) != NULL;
+        r.expired = w->head.reason == TSM_REASON_EXPIRED;
     }
     if (w->nlist && w->nlist == r.rejected) {
         tsm_rejected_sort(w->list, w->nlist);
@@ -192,8 +192,10 @@ static void delivered(void *ctx, const struct tsm_delivered *d)
     }
     if (d->parcel->places)
         note_rejected(w, d);
-    if (d->rejected && !w->cause.len)
+    if (d->rejected && !w->cause.len) {
         tsm_buf_str(&w->cause, d->message);
+        w->head = d->head;
+    }
     if (w->parts)
         w->rejected += d->rejected;
     else

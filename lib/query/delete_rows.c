@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "format/reason.h"
 #include "meta/used_fields.h"
 #include "query/change/delete_check.h"
 #include "query/change/delete_plan.h"
@@ -239,7 +240,8 @@ static struct tsm_query_options reading_options(const struct tsm_query_options *
 
 static int explain(int rc, const struct tsm_delete_plan *plan, struct tsm_err *err)
 {
-    if (rc != TSM_EQUERY || !plan->why_no_fields || !err || !strstr(err->msg, TSM_DELETE_NO_FIELDS))
+    if (rc != TSM_EQUERY || !plan->why_no_fields || !err ||
+        tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) != TSM_REASON_NO_FIELDS)
         return rc;
     struct tsm_err cause = *err;
     return tsm_err_set(err, rc, "%.200s: %.700s", cause.msg, plan->why_no_fields);

@@ -200,8 +200,10 @@ static const struct tsm_credential_entry *find_holder(const struct tsm_request *
 static bool admit_holder(struct tsm_request *r, const struct tsm_credential_entry *holder)
 {
     char id[TSM_CREDENTIAL_ID_SIZE];
-    if (holder->revoked)
+    if (holder->revoked) {
+        tsm_call_add_reason(r, TSM_REASON_REVOKED);
         return refuse(r, TSM_CREDENTIAL_REVOKED);
+    }
     tsm_credential_id(holder->hash, id);
     r->user = tsm_str_of(tsm_arena_printf(&r->arena, TSM_CREDENTIAL_USER "%s", id));
     tsm_call(r)->enrolled = true;

@@ -252,6 +252,8 @@ bool tsm_call_enter(struct tsm_request *r)
     int rc = s->enter ? s->enter(s->ctx, tsm_call_seen(r), strong, &err) : TSM_OK;
     if (s->relay && tsm_call(r)->only_points) /* each group is asked for its newest points */
         rc = TSM_OK;
+    if (rc == TSM_EUSAGE)
+        tsm_call_add_reason(r, TSM_REASON_FOREIGN_INDEX);
     if (rc == TSM_OK)
         rc = tsm_call_check_map(r, true, &err);
     if (rc == TSM_EUSAGE)
@@ -295,6 +297,11 @@ void tsm_call_add_index(struct tsm_request *r)
     s->index(s->ctx, text);
     if (text[0])
         tsm_request_header(r, "X-Tsm-Index", tsm_str_of(text));
+}
+
+void tsm_call_add_reason(struct tsm_request *r, enum tsm_reason reason)
+{
+    tsm_request_header(r, TSM_REASON_HEADER, tsm_reason_name(reason));
 }
 
 void tsm_call_stream(struct tsm_request *r)

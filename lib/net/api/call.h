@@ -5,6 +5,7 @@
 
 #include <pthread.h>
 
+#include "format/reason.h"
 #include "net/api/api.h"
 #include "net/http/request.h"
 #include "result/writer.h"
@@ -141,6 +142,8 @@ int tsm_call_check_map(struct tsm_request *r, bool ask, struct tsm_err *err);
 void tsm_call_name_group(struct tsm_request *r, struct tsm_query_options *opt);
 /* In a group: says how new the answer is, in a header. */
 void tsm_call_add_index(struct tsm_request *r);
+/* Names the error of the response for our own clients. */
+void tsm_call_add_reason(struct tsm_request *r, enum tsm_reason reason);
 /* The answer to a query has become longer than one buffer: it begins with status 200, and goes to
  * r->stream from here on. The caller ends with tsm_request_leave(). */
 void tsm_call_stream(struct tsm_request *r);

@@ -453,6 +453,7 @@ static bool is_allowed(struct tsm_query_request *q)
         rc = tsm_access_query(tsm_call(r)->meta, r->user, &q->ast, q->database, &err);
     if (rc == TSM_OK || r->status)
         return rc == TSM_OK;
+    tsm_call_add_reason(r, tsm_call(r)->meta->nusers ? TSM_REASON_NONE : TSM_REASON_NO_ADMIN);
     tsm_request_error(r, MHD_HTTP_FORBIDDEN, "error authorizing query: %s", err.msg);
     return false;
 }

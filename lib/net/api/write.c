@@ -132,6 +132,12 @@ static void partial(struct tsm_request *r, struct tsm_str reason, uint64_t dropp
     tsm_buf_release(&text);
 }
 
+static void no_database(struct tsm_request *r, const char *message)
+{
+    tsm_call_add_reason(r, TSM_REASON_NO_DATABASE);
+    tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", message);
+}
+
 /* Collectors drop a batch at 4xx, and send it again at 5xx. Only who names a map knows 409. */
 static void refuse(struct tsm_request *r, int code, const char *message)
 {
@@ -139,7 +145,7 @@ static void refuse(struct tsm_request *r, int code, const char *message)
         tsm_request_error(r, MHD_HTTP_CONTENT_TOO_LARGE, "%s", message);
     else if ((code == TSM_ENOTFOUND || code == TSM_EQUERY) &&
              tsm_str_starts(tsm_str_of(message), TSM_STR("database not found")))
-        tsm_request_error(r, MHD_HTTP_NOT_FOUND, "%s", message);
+        no_database(r, message);
     else if (code == TSM_EMOVED && !tsm_parameter(&r->url, TSM_STR("map")).n)
         tsm_request_busy(r, message);
     else
@@ -158,6 +164,9 @@ static void answer(struct tsm_request *r, const struct tsm_write_result *result)
         tsm_call_add_index(r);
         TSM_API_COUNT(api, points_written, stored);
         TSM_API_COUNT(api, points_dropped, rejected);
+        if (rejected || call->parse_errors.len)
+            tsm_call_add_reason(r, result->expired && !call->withheld ? TSM_REASON_EXPIRED
+                                                                      : TSM_REASON_NONE);
         if (rejected)
             partial(r, tsm_str_of(call->withheld ? call->withheld_cause : result->first_cause),
                     rejected);
@@ -299,7 +308,7 @@ bool tsm_write_allowed(struct tsm_request *r, struct tsm_str database)
     else if (asks && tsm_access_write(meta, r->user, database, &err) != TSM_OK)
         tsm_request_error(r, MHD_HTTP_FORBIDDEN, "%s", err.msg);
     else if (!find_database(r, database))
-        tsm_request_error(r, MHD_HTTP_NOT_FOUND, "database not found: %s", tsm_buf_cstr(&name));
+        no_database(r, tsm_arena_printf(&r->arena, "database not found: %s", tsm_buf_cstr(&name)));
     tsm_buf_release(&name);
     return !r->status && tsm_request_may_change(r);
 }
@@ -412,6 +421,7 @@ static bool has_policy(struct tsm_request *r, struct tsm_str database, struct ts
     const struct tsm_database *db = tsm_meta_database(tsm_call(r)->meta, database);
     if (knows_policy(r, db, rp))
         return true;
+    tsm_call_add_reason(r, TSM_REASON_NO_POLICY);
     tsm_request_error(r, MHD_HTTP_INTERNAL_SERVER_ERROR, "retention policy not found: %.*s",
                       (int)rp.n, rp.p);
     return false;

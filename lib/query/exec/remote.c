@@ -3,6 +3,7 @@
  * becomes measurements in the plan, or batches for an operator. serve.c describes the form of the
  * answer.
  */
+#include "format/reason.h"
 #include "query/exec/question.h"
 #include "query/exec/source.h"
 
@@ -213,7 +214,8 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     struct tsm_buf question = {0};
     tsm_question_write(&question, kind, r);
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
-    if (code == TSM_ECORRUPT && strstr(err->msg, TSM_UNREADABLE_QUESTION) &&
+    if (code == TSM_ECORRUPT &&
+        tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_QUESTION &&
         (r->c->months.length || r->c->carry || tsm_expr_extension(r->shape->condition)))
         code = tsm_err_set(err, TSM_EQUERY,
                            "months, date_part() and fill(carry) need a release after 0.3.0 on all "
