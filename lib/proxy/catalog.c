@@ -8,19 +8,15 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/job.h"
-#include "base/num.h"
 #include "base/time.h"
-#include "influxql/ast.h"
 #include "meta/meta_growth.h"
-#include "proxy/asking.h"
 #include "base/banned.h"
 
 enum {
     GROUP_SECONDS = 1,
     UNSAVED_SECONDS = 30, /* of new placements in a large map */
     PLAIN_SECONDS = 5,
-    OTHERS_SECONDS = 4,   /* for an answer of another group than the first */
-    CHECKED_SECONDS = 60, /* a password of a user without a hash counts for so long */
+    OTHERS_SECONDS = 4, /* for an answer of another group than the first */
 };
 
 struct tsm_catalog {
@@ -36,21 +32,6 @@ struct tsm_catalog {
 
 /* ---- a group --------------------------------------------------------------------------------- */
 
-/* TSM_EACCESS: the server refuses this proxy. */
-static int ask(struct tsm_target *t, const struct tsm_client_request *r, struct tsm_buf *body,
-               struct tsm_err *err)
-{
-    struct tsm_response head;
-    struct tsm_client_request own = *r;
-    own.otherwise = TSM_EBUSY;
-    own.named = true;
-    own.response = &head;
-    int rc = tsm_target_call(t, &own, body, err);
-    if (head.client_error && head.reason != TSM_REASON_OTHER_GROUP)
-        rc = err->code = TSM_EACCESS;
-    return rc;
-}
-
 /* old: what is known; or NULL. *same: nothing has changed, and *m stays empty.
  * grow: *m may share with old, which is the newest copy and will be replaced by it. */
 static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow,
@@ -62,13 +43,19 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow
     struct tsm_client_parameter parameters[] = {{"consistency", TSM_STR("strong")},
                                                 {"known", tsm_str_of(known)},
                                                 {"growth", TSM_STR("true")}};
+    struct tsm_response head;
     struct tsm_client_request r = {.path = "/cluster/meta",
+                                   .otherwise = TSM_EBUSY,
+                                   .named = true,
+                                   .response = &head,
                                    .parameters = parameters,
                                    .nparameters = grow ? 3 : 2,
                                    .get = true,
                                    .hurry = TSM_FRESHNESS_HURRY};
     struct tsm_buf body = {0};
-    int rc = ask(t, &r, &body, err);
+    int rc = tsm_target_call(t, &r, &body, err);
+    if (head.client_error && head.reason != TSM_REASON_OTHER_GROUP)
+        rc = err->code = TSM_EACCESS; /* it refuses this proxy */
     *same = rc == TSM_OK && old && !body.len;
     if (rc == TSM_OK && old && grow && tsm_meta_is_growth(tsm_buf_view(&body)))
         rc = tsm_meta_copy_grown(old, tsm_buf_view(&body), m, err);
@@ -78,110 +65,11 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow
     return rc;
 }
 
-/* ---- an influxd ------------------------------------------------------------------------------ */
-
-/* TSM_EACCESS: the server refuses the request or a statement. */
-static int list(struct tsm_target *t, struct tsm_str statements, struct tsm_listing *out,
-                struct tsm_err *err)
-{
-    struct tsm_response head;
-    const struct tsm_asking a = {.target = t, .timeout = -1, .response = &head};
-    int rc = tsm_asking_list(&a, statements, out, err);
-    if (rc == TSM_EQUERY || rc == TSM_EACCESS)
-        rc = tsm_err_wrap(err, head.code == TSM_OK || head.client_error ? TSM_EACCESS : TSM_EBUSY,
-                          "%s", tsm_target_name(t));
-    return rc;
-}
-
-static bool is_true(const struct tsm_listed *row, const char *column)
-{
-    return tsm_str_eq(tsm_listed_cell(row, column), TSM_STR("true"));
-}
-
-static int add_database(struct tsm_meta *m, struct tsm_str name, const struct tsm_listed *policies,
-                        size_t n, struct tsm_err *err)
-{
-    int rc = n ? TSM_OK : tsm_meta_create_database(m, name, NULL, err);
-    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
-        const struct tsm_listed *row = &policies[i];
-        int64_t duration = 0, shard = 0, future = 0, past = 0;
-        uint64_t replicas = 0;
-        tsm_parse_uint(tsm_listed_cell(row, "replicaN"), &replicas);
-        tsm_parse_duration(tsm_listed_cell(row, "duration"), &duration);
-        tsm_parse_duration(tsm_listed_cell(row, "shardGroupDuration"), &shard);
-        tsm_parse_duration(tsm_listed_cell(row, "futureWriteLimit"), &future);
-        tsm_parse_duration(tsm_listed_cell(row, "pastWriteLimit"), &past);
-        struct tsm_rp_spec rp = {.name = tsm_listed_cell(row, "name"),
-                                 .duration = &duration,
-                                 .shard_group_duration = &shard,
-                                 .future_limit = &future,
-                                 .past_limit = &past,
-                                 .replica_n = &(uint32_t){(uint32_t)replicas},
-                                 .make_default = is_true(row, "default")};
-        rc = i ? tsm_meta_create_rp(m, name, &rp, err)
-               : tsm_meta_create_database(m, name, &rp, err);
-    }
-    return rc;
-}
-
-/* The hash stands for a password that the server has checked. It changes, so that the server is
- * asked again. */
-static int add_user(struct tsm_meta *m, const struct tsm_listed *user,
-                    const struct tsm_listed *grants, size_t n, struct tsm_err *err)
-{
-    struct tsm_str name = tsm_listed_cell(user, "user");
-    struct tsm_buf hash = {0};
-    tsm_buf_printf(&hash, "asked %lld", (long long)(tsm_now() / (CHECKED_SECONDS * TSM_SEC)));
-    int rc = tsm_meta_create_user(m, name, tsm_buf_view(&hash), is_true(user, "admin"), err);
-    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
-        struct tsm_str granted = tsm_listed_cell(&grants[i], "privilege");
-        int32_t privilege = TSM_PRIVILEGE_ALL;
-        while (privilege > 0 && !tsm_str_eq(granted, tsm_str_of(tsm_privilege_name(privilege))))
-            privilege--;
-        rc = tsm_meta_set_privilege(m, name, tsm_listed_cell(&grants[i], "database"), privilege,
-                                    err);
-    }
-    tsm_buf_release(&hash);
-    return rc;
-}
-
-/* Statement i of the second request asks for the details of row i of the first. */
-static int ask_influxd(struct tsm_target *t, struct tsm_meta *m, struct tsm_err *err)
-{
-    struct tsm_listing names = {0}, details = {0};
-    struct tsm_buf q = {0};
-    int rc = list(t, TSM_STR("SHOW DATABASES; SHOW USERS"), &names, err);
-    for (size_t i = 0; i < names.n; i++) {
-        bool user = names.rows[i].statement > 0;
-        tsm_buf_puts(&q, user ? "SHOW GRANTS FOR " : "SHOW RETENTION POLICIES ON ");
-        tsm_quote_ident(&q, tsm_listed_cell(&names.rows[i], user ? "user" : "name"));
-        tsm_buf_byte(&q, ';');
-    }
-    if (rc == TSM_OK && q.len)
-        rc = list(t, tsm_buf_view(&q), &details, err);
-    for (size_t i = 0, at = 0; i < names.n && rc == TSM_OK; i++) {
-        const struct tsm_listed *row = &names.rows[i],
-                                *first = details.n ? details.rows + at : NULL;
-        size_t n = 0;
-        for (; at < details.n && details.rows[at].statement == i; at++)
-            n++;
-        rc = row->statement ? add_user(m, row, first, n, err)
-                            : add_database(m, tsm_listed_cell(row, "name"), first, n, err);
-    }
-    tsm_listing_release(&names);
-    tsm_listing_release(&details);
-    tsm_buf_release(&q);
-    return rc;
-}
-
-int tsm_catalog_ask(struct tsm_target *t, bool plain, struct tsm_meta *m, struct tsm_err *err)
+int tsm_catalog_ask(struct tsm_target *t, struct tsm_meta *m, struct tsm_err *err)
 {
     *m = (struct tsm_meta){0};
     bool same;
-    int rc = plain ? ask_influxd(t, m, err) : ask_group(t, NULL, false, m, &same, err);
-    if (rc != TSM_OK)
-        tsm_meta_release(m);
-    return rc;
+    return ask_group(t, NULL, false, m, &same, err);
 }
 
 /* ---- what is known --------------------------------------------------------------------------- */
@@ -205,7 +93,7 @@ static void expect(const struct tsm_catalog *c, const struct tsm_meta *m)
     struct tsm_group_map ids = {.cluster = m->map.cluster, .epoch = m->map.epoch};
     if (!ids.cluster && m->ndatabases)
         ids.cluster = m->cluster_id;
-    if (!c->opt.plain)
+    if (!c->opt.ask)
         tsm_target_expect(c->opt.servers->lanes[0].target, &ids, NULL);
 }
 
@@ -247,8 +135,8 @@ struct asked {
 static int ask_server(void *asked, struct tsm_target *t, struct tsm_err *err)
 {
     struct asked *a = asked;
-    return a->c->opt.plain ? tsm_catalog_ask(t, true, &a->m, err)
-                           : ask_group(t, a->c->meta, true, &a->m, &a->same, err);
+    return a->c->opt.ask ? a->c->opt.ask(t, &a->m, err)
+                         : ask_group(t, a->c->meta, true, &a->m, &a->same, err);
 }
 
 static int ask_round(void *catalog, bool insists, struct tsm_err *err)
@@ -297,7 +185,7 @@ struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c)
 static void keep_credential(struct tsm_catalog *c)
 {
     const struct tsm_meta *m;
-    if (c->opt.plain || c->opt.node || atomic_load(&c->copy.silent) ||
+    if (c->opt.ask || c->opt.node || atomic_load(&c->copy.silent) ||
         tsm_catalog_get(c, &m, NULL) != TSM_OK)
         return;
     tsm_target_keep_credential(c->opt.servers->lanes[0].target, m);
@@ -354,7 +242,7 @@ static int64_t tend(void *catalog, int rc, struct tsm_err *err)
         ask_other_groups(c);
     keep_credential(c);
     pthread_mutex_lock(&c->mutex);
-    bool slow = c->opt.plain && c->meta;
+    bool slow = c->opt.ask && c->meta;
     pthread_mutex_unlock(&c->mutex);
     return (slow ? PLAIN_SECONDS : GROUP_SECONDS) * TSM_SEC;
 }

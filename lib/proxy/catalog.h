@@ -13,10 +13,13 @@
 #include "net/api/freshness.h"
 #include "proxy/servers.h"
 
+/* Asks one server what it has. */
+typedef int tsm_catalog_fn(struct tsm_target *t, struct tsm_meta *m, struct tsm_err *err);
+
 struct tsm_catalog_options {
     const struct tsm_servers *servers;
     const struct tsm_service *node; /* has the catalog: there is no copy, file or thread; or NULL */
-    bool plain;                     /* they are influxd */
+    tsm_catalog_fn *ask;            /* NULL: the servers are a group */
     /* For the other groups, whose copy may be newer while the first one is down. */
     struct tsm_client_options client;
     const char *jwt_secret;
@@ -39,7 +42,6 @@ int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err);
 
 struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c);
 
-/* Asks one server what it has. */
-int tsm_catalog_ask(struct tsm_target *t, bool plain, struct tsm_meta *m, struct tsm_err *err);
+tsm_catalog_fn tsm_catalog_ask; /* of a group */
 
 #endif

@@ -136,7 +136,7 @@ void tsm_proxy_init(struct tsm_proxy *p, const struct tsm_proxy_options *opt)
     p->service.enter = service_enter;
 }
 
-int tsm_proxy_open_catalog(struct tsm_proxy *p, bool plain, struct tsm_err *err)
+int tsm_proxy_open_catalog(struct tsm_proxy *p, tsm_catalog_fn *ask, struct tsm_err *err)
 {
     struct tsm_buf path = {0};
     if (p->opt.dir)
@@ -146,7 +146,7 @@ int tsm_proxy_open_catalog(struct tsm_proxy *p, bool plain, struct tsm_err *err)
         .node = p->opt.node,
         .client = p->opt.client,
         .jwt_secret = p->opt.jwt_secret,
-        .plain = plain,
+        .ask = ask,
         .fs = p->opt.fs,
         .path = tsm_buf_cstr(&path),
         .log = p->opt.log,

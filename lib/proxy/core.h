@@ -22,7 +22,7 @@ struct tsm_proxy {
 
 /* Adds the shared parts to p->service and p->backend. */
 void tsm_proxy_init(struct tsm_proxy *p, const struct tsm_proxy_options *opt);
-int tsm_proxy_open_catalog(struct tsm_proxy *p, bool plain, struct tsm_err *err);
+int tsm_proxy_open_catalog(struct tsm_proxy *p, tsm_catalog_fn *ask, struct tsm_err *err);
 /* Starts the queues, and reports each spool whose folder the service does not use. */
 int tsm_proxy_start(struct tsm_proxy *p, bool (*uses)(struct tsm_proxy *p, const char *folder),
                     struct tsm_err *err);

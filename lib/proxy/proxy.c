@@ -187,7 +187,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
     tsm_proxy_init(p, opt);
     int rc = open_lane(p, err);
     if (rc == TSM_OK)
-        rc = tsm_proxy_open_catalog(p, false, err);
+        rc = tsm_proxy_open_catalog(p, NULL, err);
     if (rc == TSM_OK) {
         p->service.freshness = tsm_catalog_freshness(p->catalog);
         rc = tsm_proxy_groups_open(&p->opt, &p->stop, p->servers.lanes, p->catalog, &c->groups,

@@ -15,7 +15,7 @@
 #include "base/time.h"
 #include "influxql/ast.h"
 #include "proxy/asking.h"
-#include "proxy/catalog.h"
+#include "proxy/mirror/mirrors.h"
 #include "proxy/delivery.h"
 #include "result/writer.h"
 #include "base/banned.h"
@@ -305,7 +305,7 @@ static int copy_continuous(struct copier *k, struct tsm_err *err)
     int rc = tsm_asking_list(&k->from, TSM_STR("SHOW CONTINUOUS QUERIES"), &l, err);
     struct tsm_meta owners = {0}; /* influxd has none */
     if (rc == TSM_OK && l.n && k->from.rows && k->source.nusers) {
-        rc = tsm_catalog_ask(k->c->from, false, &owners, err);
+        rc = tsm_catalog_ask(k->c->from, &owners, err);
         if (rc != TSM_OK)
             tsm_err_wrap(err, rc, "the owners of the continuous queries cannot be read");
     }
@@ -332,9 +332,9 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
                        .to = {.target = c->to, .control = c->control}};
     int rc = tsm_asking_begin(&k.from, err);
     if (rc == TSM_OK)
-        rc = tsm_catalog_ask(c->from, true, &k.source, err);
+        rc = tsm_shown_catalog(c->from, &k.source, err);
     if (rc == TSM_OK)
-        rc = tsm_catalog_ask(c->to, true, &k.present, err);
+        rc = tsm_shown_catalog(c->to, &k.present, err);
     if (rc == TSM_OK)
         rc = tsm_asking_list(&k.from, TSM_STR("SHOW SHARD GROUPS"), &k.groups, err);
     for (size_t i = 0; i < k.source.ndatabases && rc == TSM_OK; i++)

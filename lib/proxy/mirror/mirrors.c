@@ -59,7 +59,7 @@ static int ask_others(struct tsm_mirrors *p, const struct tsm_target *t, struct 
             continue;
         rc = tsm_holdings_check(p->holdings, i, err) == TSM_OK &&
                      tsm_server_has_all(&p->core.servers, &p->core.servers.lanes[i])
-                 ? tsm_catalog_ask(p->core.servers.lanes[i].target, true, m, err)
+                 ? tsm_shown_catalog(p->core.servers.lanes[i].target, m, err)
                  : tsm_err_set(err, TSM_EBUSY, "no other server can tell about the database");
     }
     return rc;

@@ -56,6 +56,7 @@ int tsm_mirrors_tell_peers(struct tsm_mirrors *p, size_t server, const char *sta
 int tsm_mirrors_change(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
                        struct tsm_output *out, struct tsm_err *err);
 
+tsm_catalog_fn tsm_shown_catalog; /* of any InfluxDB: without password hashes and shards */
 /* For tsm_writing_compare(). */
 void tsm_mirrors_write_differs(void *mirrors, struct tsm_str database, struct tsm_str cause);
 

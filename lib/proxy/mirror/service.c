@@ -199,7 +199,7 @@ int tsm_mirrors_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out
     if (rc == TSM_OK)
         rc = tsm_holdings_begin(m->holdings, err);
     if (rc == TSM_OK)
-        rc = tsm_proxy_open_catalog(p, true, err);
+        rc = tsm_proxy_open_catalog(p, tsm_shown_catalog, err);
     if (rc == TSM_OK)
         rc = tsm_proxy_start(p, uses, err);
     if (rc == TSM_OK)
