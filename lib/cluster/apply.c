@@ -124,8 +124,9 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         repeat_outcome(own, before, points->n);
         return TSM_OK;
     }
-    tsm_engine_override_limits(n->engine,
-                               entry->limited == TSM_LIMITS_OF_POLICY ? NULL : &entry->limits);
+    /* In a repair, a later PAST LIMIT must not reject acknowledged points. */
+    bool by_policy = entry->limited == TSM_LIMITS_OF_POLICY && !n->newer_catalog;
+    tsm_engine_override_limits(n->engine, by_policy ? NULL : &entry->limits);
     int rc = check_map(n, entry, err);
     if (rc == TSM_OK)
         rc = tsm_engine_policy(n->engine, entry->db, entry->rp, &policy, err);
@@ -156,7 +157,6 @@ static int apply_own(struct tsm_own *own, const struct tsm_raft_committed *c, st
                                    .id = w->id,
                                    .map = w->map,
                                    .limited = w->limited,
-                                   .limits = w->limits,
                                    .db = w->db,
                                    .rp = w->rp,
                                    .index = c->index,
@@ -296,17 +296,6 @@ static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *
     return rc;
 }
 
-/* Some changes need a snapshot before them. Without any, a member would replay its log on the
- * newest meta.db, and give other numbers to shards than its peers. Writes alone find their shards
- * again. */
-static void guard_replay(struct tsm_data_node *n, const struct tsm_change *c)
-{
-    if (atomic_load(&n->level) >= TSM_LEVEL_EXTENSIONS && tsm_change_drops_field(c))
-        n->end_replay(n, "write no other type to the dropped field until there is one");
-    else if (n->grouped && !atomic_load(&n->stored))
-        n->end_replay(n, "replace this member if it is killed before it has one");
-}
-
 static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed *c, bool *later,
                        struct tsm_err *err)
 {
@@ -335,8 +324,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         note_dirty(n);
         return reject_malformed(n, tsm_node_runs_apply(n, entry.body, err), err);
     default:
-        if (n->end_replay)
-            guard_replay(n, &entry.change);
+        if (n->guard && (rc = n->guard(n, &entry.change, err)) != TSM_OK)
+            return rc;
         note_dirty(n);
         atomic_fetch_add(&n->counts.changes, 1);
         atomic_fetch_add(&n->counts.statements, entry.change.text.n != 0);
@@ -464,33 +453,54 @@ void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *co
 
 /* ---- snapshots ---- */
 
+int tsm_node_freeze(struct tsm_data_node *n, uint64_t index, struct tsm_node_flush *f,
+                    struct tsm_err *err)
+{
+    *f = (struct tsm_node_flush){0};
+    int rc = tsm_engine_flush(n->engine, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_meta(n->engine, &f->meta, err);
+    if (rc != TSM_OK)
+        return rc;
+    f->index = index;
+    f->mark = tsm_engine_mark(n->engine);
+    f->level = atomic_load(&n->level);
+    tsm_senders_encode(n->senders, &f->senders);
+    tsm_node_runs_encode(n, &f->runs);
+    return TSM_OK;
+}
+
+/* The earlier state that the next snapshot must have, or NULL. */
+static const struct tsm_node_flush *find_frozen(struct tsm_data_node *n)
+{
+    uint64_t stored = atomic_load(&n->stored);
+    for (size_t i = 0; i < n->nowed; i++)
+        if (n->owed[i].index > stored)
+            return &n->owed[i];
+    while (n->nowed)
+        tsm_node_flush_release(&n->owed[--n->nowed]);
+    return n->flush.index > stored ? &n->flush : NULL;
+}
+
 void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t)
 {
+    struct tsm_node_flush now = {0};
+    const struct tsm_node_flush *f = find_frozen(n);
     t->code = tsm_node_failure(n, &t->err);
-    if (t->code == TSM_OK && n->flush.index > atomic_load(&n->stored)) {
-        t->index = n->flush.index;
-        t->mark = n->flush.mark;
-        t->list.level = n->flush.level;
-        t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&n->flush.senders));
-        t->list.runs = tsm_arena_str(&t->list.arena, tsm_buf_view(&n->flush.runs));
-        t->meta = tsm_meta_ref(n->flush.meta);
+    if (t->code == TSM_OK && !f)
+        t->code = tsm_node_freeze(n, t->index, &now, &t->err);
+    if (t->code != TSM_OK)
         return;
-    }
-    if (t->code == TSM_OK)
-        t->code = tsm_engine_flush(n->engine, &t->err);
-    if (t->code == TSM_OK)
-        t->code = tsm_engine_meta(n->engine, &t->meta, &t->err);
-    if (t->code == TSM_OK && !n->grouped) { /* other members still wait for a flush by the log */
+    if (!f && !n->grouped) { /* other members still wait for a flush by the log */
         atomic_store(&n->dirty_since, 0);
         n->policy.unflushed = 0;
     }
-    t->mark = tsm_engine_mark(n->engine);
-    t->list.level = atomic_load(&n->level);
-    struct tsm_buf bytes = {0};
-    tsm_senders_encode(n->senders, &bytes);
-    t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&bytes));
-    tsm_buf_reset(&bytes);
-    tsm_node_runs_encode(n, &bytes);
-    t->list.runs = tsm_arena_str(&t->list.arena, tsm_buf_view(&bytes));
-    tsm_buf_release(&bytes);
+    f = f ? f : &now;
+    t->index = f->index;
+    t->mark = f->mark;
+    t->list.level = f->level;
+    t->list.senders = tsm_arena_str(&t->list.arena, tsm_buf_view(&f->senders));
+    t->list.runs = tsm_arena_str(&t->list.arena, tsm_buf_view(&f->runs));
+    t->meta = tsm_meta_ref(f->meta);
+    tsm_node_flush_release(&now);
 }

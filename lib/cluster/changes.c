@@ -2,6 +2,7 @@
 #include "base/account.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/group.h"
+#include "cluster/replay.h"
 #include "influxql/parser.h"
 #include "meta/placements.h"
 #include "base/time.h"
@@ -92,6 +93,8 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
         rc = tsm_node_check_current(&n->sharding, err);
     if (rc == TSM_OK)
         rc = check_statement(n, c, err);
+    if (rc == TSM_OK)
+        rc = tsm_replay_admit(n, c, err);
     if (rc == TSM_OK)
         rc = check_open(n, c, err);
     if (rc == TSM_OK) {

@@ -14,6 +14,7 @@
 #include "base/time.h"
 #include "cluster/sharding/sharding.h"
 #include "cluster/group.h"
+#include "cluster/tap.h"
 #include "proxy/scope.h"
 #include "query/continuous.h"
 #include "base/banned.h"
@@ -68,6 +69,13 @@ static void report(void *node, const struct tsm_continuous_report *r)
         put_range(&text, r->start, r->end);
         tsm_buf_puts(&text, r->event == TSM_CONTINUOUS_EXPIRED ? ": the source has expired"
                                                                : ": beyond --continuous-catch-up");
+        break;
+    case TSM_CONTINUOUS_RESUMED:
+        tsm_buf_puts(&text, "its last run is not recorded: catching up ");
+        put_range(&text, r->start, r->end);
+        tsm_buf_puts(&text, "; earlier intervals are left as they are");
+        if (r->error)
+            tsm_buf_printf(&text, ", as the search for results has failed: %.600s", r->error);
         break;
     case TSM_CONTINUOUS_SET_BACK:
         tsm_buf_puts(&text, "the clock was set back: repeating the runs ");
@@ -156,17 +164,25 @@ static int run_statement(void *node, const struct tsm_query_options *opt, struct
 /* ---- rounds ---- */
 
 /* all: another leader may have gone on. Otherwise only new queries are taken. */
-static void take_runs(struct runner *r, bool all)
+static void take_runs(struct tsm_data_node *n, struct tsm_last_runs *runs, bool all)
 {
-    struct tsm_data_node *n = r->node;
     pthread_mutex_lock(&n->mutex);
     for (size_t i = 0; i < n->last_runs.n; i++) {
         const struct tsm_last_run *run = &n->last_runs.runs[i];
-        const struct tsm_last_run *own = tsm_last_runs_find(&r->runs, run->database, run->name);
+        const struct tsm_last_run *own = tsm_last_runs_find(runs, run->database, run->name);
         if (all || !own || own->born != run->born)
-            tsm_last_runs_put(&r->runs, run);
+            tsm_last_runs_put(runs, run);
     }
     pthread_mutex_unlock(&n->mutex);
+}
+
+/* An entry changes the catalog first, and then the runs. The taps are held for both. */
+static void take_created(void *node, struct tsm_last_runs *runs)
+{
+    struct tsm_data_node *n = node;
+    tsm_taps_hold(n->taps);
+    tsm_taps_let_go(n->taps);
+    take_runs(n, runs, false);
 }
 
 /* What fails here goes with the next round. */
@@ -216,7 +232,7 @@ static bool begin_round(struct runner *r)
         n->continuous_term = 0;
         return false;
     }
-    take_runs(r, new_term);
+    take_runs(n, &r->runs, new_term);
     return true;
 }
 
@@ -238,6 +254,7 @@ static bool run_round(struct runner *r)
         .slack = n->continuous_interval + (n->continuous_interval < TSM_WEEK ? SLACK : 0),
         .run = run_statement,
         .stop = must_stop,
+        .take_created = atomic_load(&n->level) >= TSM_LEVEL_RUNS ? take_created : NULL,
         .behind = &behind,
     };
     const struct tsm_continuous_options opt = {

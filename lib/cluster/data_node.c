@@ -19,6 +19,7 @@
 #include "cluster/folders.h"
 #include "cluster/readers.h"
 #include "cluster/reclaim.h"
+#include "cluster/replay.h"
 #include "cluster/group.h"
 #include "cluster/transfer/install.h"
 #include "cluster/scrub.h"
@@ -28,6 +29,7 @@
 #include "cluster/tap.h"
 #include "cluster/sharding/type_answers.h"
 #include "proxy/watch.h"
+#include "raft/legacy.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
 #include "base/banned.h"
@@ -175,7 +177,7 @@ static int on_install(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         rc = tsm_folders_note_start(n->fs, n->dir, n->engine, 0, err);
     uint64_t level = s.level, index = s.index;
     tsm_snapshot_release(&s);
-    tsm_node_forget_flush(n);
+    tsm_node_flush_release(&n->flush);
     tsm_files_resume(n->files);
     if (rc != TSM_OK)
         return rc;
@@ -256,15 +258,6 @@ static void dismiss(struct tsm_data_node *n, const char *message)
     tsm_raft_dismiss(n->raft, message);
 }
 
-/* A node that cannot take a snapshot goes on: the entry that ends its trouble may be the next. */
-static void end_replay(struct tsm_data_node *n, const char *advice)
-{
-    enum { WAIT_MS = 30000 };
-    struct tsm_err err = {0};
-    if (tsm_raft_checkpoint_before(n->raft, WAIT_MS, &err) != TSM_OK)
-        tsm_node_say(n, "warning: %s: %s", err.msg, advice);
-}
-
 static void *apply_main(void *arg)
 {
     enum { STATS_ENTRIES = 64 };
@@ -321,7 +314,6 @@ static void share_with_sharding(struct tsm_data_node *n, const struct tsm_data_n
                                         .control = &n->continuous,
                                         .level = &n->level,
                                         .index = &n->index,
-                                        .stored = &n->stored,
                                         .statements = &n->counts.statements,
                                         .grouped = n->grouped,
                                         .map_only = n->map_only,
@@ -369,7 +361,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->grouped = opt->identity;
     n->order = tsm_node_order;
     n->dismiss = dismiss;
-    n->end_replay = end_replay;
+    n->guard = tsm_replay_guard;
     n->policy = (struct tsm_flush_policy){.least = log_bytes / 2, .fixed = opt->log_bytes};
     n->files = tsm_files_new(n);
     n->compactor = tsm_compactor_new(n, &compact);
@@ -378,10 +370,11 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->series_limit = tsm_series_limit_new(n);
     n->census = tsm_series_limit_census(n->series_limit);
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
+    n->newer_catalog = tsm_legacy_log_exists(n->fs, dir);
     int rc = tsm_raft_open(&raft, &n->raft, err);
     share_with_sharding(n, opt);
     if (rc == TSM_OK)
-        rc = tsm_folders_note_start(n->fs, n->dir, n->engine, atomic_load(&n->stored), err);
+        rc = tsm_node_begin_replay(n, err);
     if (rc == TSM_OK) /* not before: the repair of a damaged log needs to know of a clean stop */
         rc = tsm_data_clear_flushed(n->fs, n->dir, err);
     if (rc == TSM_OK)
@@ -416,7 +409,6 @@ static void release(struct tsm_data_node *n)
     tsm_taps_free(n->taps);
     tsm_files_free(n->files);
     tsm_compactor_free(n->compactor);
-    tsm_node_forget_flush(n);
     tsm_node_free(n);
 }
 

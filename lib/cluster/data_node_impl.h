@@ -25,7 +25,7 @@ struct tsm_removal;
 struct tsm_stores;
 struct tsm_taps;
 
-/* The last entry `flush`: files are to have everything up to it. */
+/* The state after an entry, for a later snapshot. */
 struct tsm_node_flush {
     uint64_t index, mark, level;
     const struct tsm_meta *meta;
@@ -143,10 +143,12 @@ struct tsm_data_node {
     /* tsm_files_begin() and tsm_files_doubt(); set with `files`, so that tools link no network. */
     int (*begin_files)(struct tsm_files *f, struct tsm_err *err);
     void (*doubt_files)(struct tsm_files *f);
-    /* Takes a snapshot of all entries before the one that is to be applied; may be NULL.
-     * advice: for the warning if it cannot. */
-    void (*end_replay)(struct tsm_data_node *n, const char *advice);
-    struct tsm_node_flush flush;
+    /* tsm_replay_guard(); may be NULL. */
+    int (*guard)(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err);
+    struct tsm_node_flush flush; /* at the last entry `flush` */
+    struct tsm_node_flush *owed; /* snapshots for which barriers wait, oldest first */
+    size_t nowed, capowed;
+    bool newer_catalog;    /* meta.db is kept, as the log cannot rebuild it */
     atomic_ullong flushed; /* the last entry `flush` that has been applied */
     struct tsm_flush_policy policy;
     atomic_ullong stored; /* index of the last snapshot */
@@ -193,6 +195,9 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt);
 int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err);
 int tsm_node_restore(void *node, struct tsm_str snapshot, struct tsm_err *err);
+/* After the log is opened, and before its first entry: settles the catalog of replays. */
+int tsm_node_begin_replay(struct tsm_data_node *n, struct tsm_err *err);
+void tsm_node_flush_release(struct tsm_node_flush *f);
 void tsm_node_free(struct tsm_data_node *n);
 
 /* ---- apply.c ---- */
@@ -202,6 +207,9 @@ void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *c)
 /* Between two entries: says what a snapshot has, and how to wait for it. Everything up to t->index
  * is to go to files, or up to the last entry `flush`: then t->index is lowered. */
 void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t);
+/* Begins a flush of all that is applied, which is up to `index`. An error leaves *f zeroed. */
+int tsm_node_freeze(struct tsm_data_node *n, uint64_t index, struct tsm_node_flush *f,
+                    struct tsm_err *err);
 /* By who applies, when an entry cannot be read or applied. Waits for a while if the disk may work
  * again. False: nothing is applied any more. */
 bool tsm_node_retry(struct tsm_data_node *n, int rc, const struct tsm_err *err);
@@ -222,8 +230,6 @@ void tsm_write_reject(struct tsm_write *w, uint32_t line, struct tsm_str text, c
 /* Applies an entry `flush`, `files` or `compact`. *later: own is answered when it has been done. */
 int tsm_node_order(struct tsm_data_node *n, uint64_t index, const struct tsm_raft_entry *entry,
                    struct tsm_own *own, bool *later, struct tsm_err *err);
-/* As if no entry `flush` had come. */
-void tsm_node_forget_flush(struct tsm_data_node *n);
 
 /* ---- flush_policy.c ---- */
 

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/state/entry.h"
+#include "influxql/parser.h"
 #include "meta/meta_agreed.h"
 #include "raft/recover.h"
 #include "raft/salvage.h"
@@ -15,7 +16,8 @@
 #include "base/banned.h"
 
 #define STARTED "started"
-#define POSITION "meta/raft-position"
+#define POSITION "meta" TSM_META_POSITION
+#define BYPASSED "meta" TSM_META_BYPASSED
 
 struct comparison {
     const struct tsm_folders *f;
@@ -23,6 +25,8 @@ struct comparison {
     const char *raft, *meta; /* paths */
     bool clean;              /* no point and no statement is in the log alone */
     bool alone;
+    bool undoes;    /* an entry may remove or alter what another program has stored */
+    uint64_t level; /* the highest in the log */
     struct tsm_buf bytes, started;
     struct tsm_raft_checkpoint checkpoint;
     struct tsm_snapshot snapshot;
@@ -54,7 +58,10 @@ static void store_position(const struct tsm_fs *fs, const char *dir, struct posi
 {
     struct tsm_raft_checkpoint c = {
         .term = p.start, .index = p.snapshot, .members_index = (uint64_t)p.time};
-    (void)tsm_raft_checkpoint_store(fs, dir, POSITION, &c, NULL);
+    char *folder = tsm_path_join(dir, "meta");
+    if (tsm_fs_make_dirs(fs, folder, NULL) == TSM_OK)
+        (void)tsm_raft_checkpoint_store(fs, dir, POSITION, &c, NULL);
+    tsm_free(folder);
 }
 
 void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index)
@@ -81,6 +88,7 @@ static int read_logged(struct comparison *c, struct tsm_err *err)
         return rc;
     if (tsm_entry_check_level(c->snapshot.level, NULL) != TSM_OK) /* the start is refused */
         return TSM_ENOTFOUND;
+    c->level = c->snapshot.level;
     struct tsm_str meta = c->snapshot.meta;
     if (tsm_raft_checkpoint_load(fs, c->raft, STARTED, &c->started, &start, NULL) == TSM_OK &&
         (!meta.n || (!c->clean && start.index >= last->index)))
@@ -94,14 +102,28 @@ static void ignore_fault(void *ctx, const char *message)
     (void)ctx, (void)message; /* the caller opens the log next */
 }
 
-/* A member that has since been recovered may have stopped cleanly with such entries. */
+static bool only_adds(const struct tsm_change *change)
+{
+    struct tsm_ast ast;
+    bool adds = tsm_parse_query(change->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
+                ast.statements[0].kind == TSM_STATEMENT_CREATE_DATABASE;
+    tsm_ast_release(&ast);
+    return adds;
+}
+
 static void look_at_entry(void *ctx, const struct tsm_raft_log_entry *e)
 {
     struct comparison *c = ctx;
     struct tsm_raft_entry entry;
-    if (tsm_entry_decode(e->p, e->len, &entry, NULL) == TSM_OK &&
-        (entry.kind == TSM_ENTRY_BATCH || entry.change.text.n))
+    if (tsm_entry_decode(e->p, e->len, &entry, NULL) != TSM_OK)
+        return;
+    /* A member that has since been recovered may have stopped cleanly with such entries. */
+    if (entry.kind == TSM_ENTRY_BATCH || entry.change.text.n)
         c->clean = false;
+    if (entry.kind == TSM_ENTRY_CHANGE && !only_adds(&entry.change))
+        c->undoes = true;
+    if (entry.kind == TSM_ENTRY_LEVEL && entry.level > c->level)
+        c->level = entry.level;
 }
 
 /* The members may have changed since the snapshot. */
@@ -116,7 +138,7 @@ static int read_entries(struct comparison *c, struct tsm_err *err)
                    !group.others.len;
     else
         c->alone = !tsm_raft_has_peers(opt.fs, c->raft);
-    if (rc == TSM_OK && c->alone && c->clean)
+    if (rc == TSM_OK && c->alone)
         rc = tsm_raft_salvage_entries(&log, look_at_entry, c, err);
     tsm_buf_release(&group.others);
     tsm_raft_salvage_close(&log);
@@ -141,13 +163,37 @@ static bool is_replaced(const struct comparison *c)
 
 static bool is_changed(const struct comparison *c)
 {
-    struct tsm_buf bytes = {0};
+    struct tsm_buf is = {0}, was = {0};
     struct tsm_meta found = c->found;
     found.index = c->logged.index;
-    tsm_meta_encode(&found, &bytes);
-    bool changed = !tsm_str_eq(tsm_buf_view(&bytes), c->snapshot.meta);
-    tsm_buf_release(&bytes);
-    return changed && c->snapshot.meta.n && !is_blank(&c->found);
+    tsm_meta_encode(&found, &is);
+    tsm_meta_encode(&c->logged, &was);
+    bool changed = !tsm_str_eq(tsm_buf_view(&is), tsm_buf_view(&was));
+    tsm_buf_release(&is);
+    tsm_buf_release(&was);
+    return changed && !is_blank(&c->found);
+}
+
+/* Whether another program has changed meta.db after a kill. influxd writes no seal. */
+static bool is_foreign(struct comparison *c)
+{
+    if (c->clean || !is_changed(c))
+        return false;
+    struct tsm_buf file = {0}, sealed = {0};
+    tsm_meta_encode_sealed(&(struct tsm_meta){0}, &sealed);
+    bool is = c->found.cluster_id != c->logged.cluster_id ||
+              tsm_fs_exists(c->f->fs, tsm_arena_printf(&c->texts, "%s/" BYPASSED, c->f->dir)) ||
+              (tsm_fs_read_file(c->f->fs, c->meta, INT32_MAX, &file, NULL) == TSM_OK && file.len &&
+               file.data[0] != sealed.data[0]);
+    tsm_buf_release(&file);
+    tsm_buf_release(&sealed);
+    return is;
+}
+
+/* Whether the log was written for a replay on the newest catalog. */
+static bool is_old(const struct comparison *c)
+{
+    return !c->f->grouped && c->level < TSM_LEVEL_REPLAY;
 }
 
 /* Whether the folders have seen a later start or snapshot than the log has. */
@@ -234,28 +280,52 @@ static int set_aside(struct comparison *c, struct tsm_err *err)
     return spare_shards(c, err);
 }
 
+/* The start writes it anew, from meta.db. */
+static int forget_start(struct comparison *c, struct tsm_err *err)
+{
+    const char *path = tsm_arena_printf(&c->texts, "%s/" STARTED, c->raft);
+    int rc = tsm_fs_remove(c->f->fs, path, err);
+    return rc == TSM_OK ? tsm_fs_sync_parent(c->f->fs, path, err) : rc;
+}
+
 /* Replays and new members begin with the catalog of the snapshot, so it is changed there. */
 static int take_found(struct comparison *c, bool replaced, struct tsm_err *err)
 {
     int rc = replaced ? set_aside(c, err) : TSM_OK;
-    if (rc != TSM_OK || !c->snapshot.meta.n)
+    if (rc != TSM_OK)
         return rc;
+    if (!c->snapshot.meta.n)
+        return c->f->repairs ? TSM_OK : forget_start(c, err);
     struct tsm_buf meta = {0}, bytes = {0};
     struct tsm_snapshot s = c->snapshot;
     struct tsm_raft_checkpoint checkpoint = c->checkpoint;
     tsm_meta_encode(&c->found, &meta);
     s.meta = tsm_buf_view(&meta);
-    s.n = replaced ? 0 : s.n;
+    if (replaced) /* they have other files, and other results of continuous queries */
+        s.n = s.runs.n = 0;
     tsm_snapshot_encode(&s, &bytes);
     checkpoint.bytes = tsm_buf_view(&bytes);
     rc = tsm_raft_checkpoint_store(c->f->fs, c->raft, TSM_RAFT_CHECKPOINT, &checkpoint, err);
     tsm_buf_release(&meta);
     tsm_buf_release(&bytes);
-    /* A single node keeps a newer meta.db anyway, so it can start on a full disk. */
-    return rc == TSM_ENOSPC && !replaced && !c->f->grouped ? TSM_OK : rc;
+    return rc;
 }
 
 /* ---- deciding ---- */
+
+static bool may_undo(const struct comparison *c)
+{
+    return c->undoes && c->level >= TSM_LEVEL_REPLAY;
+}
+
+static int refuse_conflict(const struct comparison *c, struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_ECORRUPT,
+                       "%s was changed by another program after the daemon was killed, and "
+                       "statements in the log might undo its work: \"tsm-inspect repair %s\" keeps "
+                       "the points of both",
+                       c->meta, c->f->dir);
+}
 
 static int decide(struct comparison *c, struct tsm_err *err)
 {
@@ -264,7 +334,8 @@ static int decide(struct comparison *c, struct tsm_err *err)
     int loaded = tsm_meta_load(f->fs, f->dir, &c->found, &cause);
     bool replaced = loaded != TSM_OK || is_replaced(c);
     bool outdated = !replaced && !c->clean && is_outdated(c);
-    if (!replaced && !outdated && !(c->clean && is_changed(c)))
+    bool stopped = c->clean, foreign = !replaced && is_foreign(c);
+    if (!replaced && !outdated && !foreign && !((stopped || is_old(c)) && is_changed(c)))
         return TSM_OK;
     if (loaded == TSM_OK && /* the catalog of the leader is being installed */
         tsm_fs_exists(f->fs, tsm_arena_printf(&c->texts, "%s/" TSM_RAFT_OFFER, c->raft)))
@@ -286,6 +357,10 @@ static int decide(struct comparison *c, struct tsm_err *err)
             "and wal of the same copy; or, to serve the folders as they are, move "
             "%s away",
             c->raft, c->raft);
+    if (foreign && may_undo(c))
+        return f->repairs ? TSM_OK : refuse_conflict(c, err);
+    if (!replaced && !stopped && !foreign && !is_old(c)) /* the entries have made the change */
+        return TSM_OK;
     if (c->clean || !replaced)
         return take_found(c, replaced, err);
     return tsm_err_set(err, TSM_ECORRUPT,
@@ -295,7 +370,9 @@ static int decide(struct comparison *c, struct tsm_err *err)
                        cause.msg, c->raft);
 }
 
-int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
+/* Calls `judge` if the log has a catalog. */
+static int compare(const struct tsm_folders *f, int (*judge)(struct comparison *, struct tsm_err *),
+                   struct tsm_err *err)
 {
     struct comparison c = {.f = f};
     struct tsm_err cause = {0};
@@ -307,7 +384,7 @@ int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
     if (rc == TSM_OK || rc == TSM_EUNFLUSHED)
         rc = read_logged(&c, &cause);
     if (rc == TSM_OK)
-        rc = decide(&c, &cause);
+        rc = judge(&c, &cause);
     else if (rc == TSM_ENOTFOUND || rc == TSM_ECORRUPT) /* opening the log reports damage */
         rc = TSM_OK;
     if (rc != TSM_OK && err)
@@ -323,13 +400,62 @@ int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
     return rc;
 }
 
+int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
+{
+    return compare(f, decide, err);
+}
+
+static int find_conflict(struct comparison *c, struct tsm_err *err)
+{
+    bool found = tsm_meta_load(c->f->fs, c->f->dir, &c->found, NULL) == TSM_OK && !is_replaced(c) &&
+                 is_foreign(c) && read_entries(c, NULL) == TSM_OK && may_undo(c);
+    return found ? refuse_conflict(c, err) : TSM_OK;
+}
+
+bool tsm_folders_conflict(const struct tsm_folders *f, struct tsm_err *cause)
+{
+    return compare(f, find_conflict, cause) == TSM_ECORRUPT;
+}
+
+static int adopt(struct comparison *c, struct tsm_err *err)
+{
+    int rc = tsm_meta_load(c->f->fs, c->f->dir, &c->found, err);
+    return rc == TSM_OK && is_changed(c) ? take_found(c, false, err) : rc;
+}
+
+int tsm_folders_adopt(const struct tsm_folders *f, struct tsm_err *err)
+{
+    return compare(f, adopt, err);
+}
+
 /* ---- the start ---- */
 
+bool tsm_folders_first_catalog(const struct tsm_folders *f, struct tsm_buf *out)
+{
+    struct tsm_raft_checkpoint start;
+    struct tsm_meta was = {0}, is = {0};
+    struct tsm_buf bytes = {0};
+    char *raft = tsm_path_raft(f->dir);
+    bool has = tsm_raft_checkpoint_load(f->fs, raft, STARTED, &bytes, &start, NULL) == TSM_OK &&
+               !start.index &&
+               tsm_meta_decode((const uint8_t *)start.bytes.p, start.bytes.n, &was, NULL) ==
+                   TSM_OK &&
+               tsm_meta_load(f->fs, f->dir, &is, NULL) == TSM_OK &&
+               (is.cluster_id == was.cluster_id || is_blank(&is));
+    if (has && out)
+        tsm_buf_str(out, start.bytes);
+    tsm_meta_release(&was);
+    tsm_meta_release(&is);
+    tsm_buf_release(&bytes);
+    tsm_free(raft);
+    return has;
+}
+
 static int store_start(const struct tsm_fs *fs, const char *raft, struct tsm_engine *e,
-                       uint64_t index, uint64_t *version)
+                       uint64_t index, uint64_t *version, struct tsm_err *err)
 {
     const struct tsm_meta *m;
-    int rc = tsm_engine_meta(e, &m, NULL);
+    int rc = tsm_engine_meta(e, &m, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_buf bytes = {0};
@@ -337,7 +463,7 @@ static int store_start(const struct tsm_fs *fs, const char *raft, struct tsm_eng
     *version = m->index;
     tsm_meta_unref(m);
     struct tsm_raft_checkpoint start = {.index = index, .bytes = tsm_buf_view(&bytes)};
-    rc = tsm_raft_checkpoint_store(fs, raft, STARTED, &start, NULL);
+    rc = tsm_raft_checkpoint_store(fs, raft, STARTED, &start, err);
     tsm_buf_release(&bytes);
     return rc;
 }
@@ -347,21 +473,27 @@ int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_
 {
     char *raft = tsm_path_raft(dir), *meta = tsm_path_meta(dir);
     char *path = tsm_raft_path(raft, STARTED);
-    char *position = tsm_path_join(dir, POSITION);
+    char *position = tsm_path_join(dir, POSITION), *bypassed = tsm_path_join(dir, BYPASSED);
     struct position p = load_position(fs, dir);
+    struct tsm_err cause = {0};
     p.snapshot = p.snapshot == index ? index : 0;
-    int rc = TSM_OK;
-    if (tsm_fs_exists(fs, position) && /* it may be that of another log */
-        (rc = tsm_fs_remove(fs, position, NULL)) == TSM_OK)
-        rc = tsm_fs_sync_parent(fs, position, NULL);
+    int rc = tsm_fs_exists(fs, bypassed) ? tsm_fs_remove(fs, bypassed, &cause) : TSM_OK;
+    if (rc == TSM_OK && tsm_fs_exists(fs, position) && /* it may be that of another log */
+        (rc = tsm_fs_remove(fs, position, &cause)) == TSM_OK)
+        rc = tsm_fs_sync_parent(fs, position, &cause);
     if (rc == TSM_OK && tsm_fs_exists(fs, meta))
-        rc = tsm_engine_renew_meta(e, NULL);
+        rc = tsm_engine_renew_meta(e, &cause);
     if (rc == TSM_OK)
-        rc = store_start(fs, raft, e, index, &p.start);
+        rc = store_start(fs, raft, e, index, &p.start, &cause);
     if (rc == TSM_OK)
         store_position(fs, dir, p);
+    else if (!index)
+        rc = tsm_folders_first_catalog(&(struct tsm_folders){.fs = fs, .dir = dir}, NULL)
+                 ? TSM_OK
+                 : tsm_err_set(err, rc, "%s", cause.msg);
     else /* that of an earlier start would be wrong */
         rc = tsm_fs_exists(fs, path) ? tsm_fs_remove(fs, path, err) : TSM_OK;
+    tsm_free(bypassed);
     tsm_free(position);
     tsm_free(path);
     tsm_free(meta);

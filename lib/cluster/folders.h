@@ -9,10 +9,14 @@
 
 #include "store/engine/engine.h"
 
+/* Logs from this feature version on follow cluster/replay.h. */
+enum { TSM_LEVEL_REPLAY = 5 };
+
 struct tsm_folders {
     const struct tsm_fs *fs;
     const char *dir;
-    bool grouped; /* the node will replay its log on the catalog of the snapshot */
+    bool grouped; /* else releases up to 0.4.0 replayed on the newest catalog */
+    bool repairs; /* the caller keeps meta.db, and begins a new log */
     void (*warn)(void *ctx, const char *message);
     void *ctx;
 };
@@ -21,12 +25,21 @@ struct tsm_folders {
  * - A member with peers gets the catalog of its log.
  * - Otherwise, after a clean stop, the log gets the catalog of the folders. If they were replaced,
  *   the former catalog goes to DIR/raft/replaced-N. The inventory comes and goes with meta.
- * - TSM_ECORRUPT: they were replaced after a kill, or the log is an older copy with entries to
- *   replay. Nothing has changed. */
+ * - So it does after a kill, if it is a single node's log of an older release, or if others have
+ *   changed meta.db and the entries only add data.
+ * - TSM_ECORRUPT: tsm_folders_conflict(), or they were replaced after a kill, or the log is an
+ *   older copy with entries to replay. Nothing has changed. */
 int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err);
+/* Whether others have changed meta.db after a kill, and the log has statements that might undo
+ * their work. Changes nothing. */
+bool tsm_folders_conflict(const struct tsm_folders *f, struct tsm_err *cause);
+/* Makes meta.db the catalog on which the log is replayed. */
+int tsm_folders_adopt(const struct tsm_folders *f, struct tsm_err *err);
+/* Appends that catalog of a log without a snapshot. False: it is meta.db as it is. */
+bool tsm_folders_first_catalog(const struct tsm_folders *f, struct tsm_buf *out);
 
-/* Writes DIR/raft/started, before any entry behind the snapshot at `index` is applied. If the disk
- * does not take it there is none, which is no error. */
+/* Writes DIR/raft/started, before any entry behind the snapshot at `index` is applied. That the
+ * disk does not take it is an error only if the log has no other catalog. */
 int tsm_folders_note_start(const struct tsm_fs *fs, const char *dir, struct tsm_engine *e,
                            uint64_t index, struct tsm_err *err);
 /* That index. Other programs may have changed the files after the entries up to it, so these must

@@ -78,8 +78,20 @@ struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)
     return n;
 }
 
+void tsm_node_flush_release(struct tsm_node_flush *f)
+{
+    tsm_meta_unref(f->meta);
+    tsm_buf_release(&f->senders);
+    tsm_buf_release(&f->runs);
+    *f = (struct tsm_node_flush){0};
+}
+
 void tsm_node_free(struct tsm_data_node *n)
 {
+    tsm_node_flush_release(&n->flush);
+    while (n->nowed)
+        tsm_node_flush_release(&n->owed[--n->nowed]);
+    tsm_free(n->owed);
     tsm_engine_close(n->engine);
     tsm_senders_free(n->senders);
     tsm_last_runs_release(&n->last_runs);
@@ -164,8 +176,12 @@ static int finish_exchange(struct tsm_data_node *n, bool grouped, struct tsm_err
 int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_options *opt,
                          struct tsm_err *err)
 {
-    struct tsm_folders folders = {
-        .fs = n->fs, .dir = n->dir, .grouped = opt->identity, .warn = warn, .ctx = n};
+    struct tsm_folders folders = {.fs = n->fs,
+                                  .dir = n->dir,
+                                  .grouped = opt->identity,
+                                  .repairs = n->newer_catalog,
+                                  .warn = warn,
+                                  .ctx = n};
     struct tsm_engine_options engine = {
         .dir = opt->dir,
         .holder = opt->holder ? opt->holder : "tsm-raftd",
@@ -195,9 +211,9 @@ int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_opt
 
 static int take_meta(void *ctx, struct tsm_meta *m, struct tsm_err *err)
 {
-    const struct tsm_snapshot *s = ctx;
+    const struct tsm_str *bytes = ctx;
     struct tsm_meta taken = {0};
-    int rc = tsm_meta_decode((const uint8_t *)s->meta.p, s->meta.n, &taken, err);
+    int rc = tsm_meta_decode((const uint8_t *)bytes->p, bytes->n, &taken, err);
     if (rc != TSM_OK)
         return rc;
     if (taken.index < m->index) /* a lower one would mean that the file was replaced */
@@ -207,9 +223,23 @@ static int take_meta(void *ctx, struct tsm_meta *m, struct tsm_err *err)
     return TSM_OK;
 }
 
-/* In a group the entries after the snapshot must meet meta.db as it was there: applied to a newer
- * one they would give other numbers to shards than on other members. A node without peers keeps a
- * newer meta.db, as influxd may have changed it. */
+int tsm_node_begin_replay(struct tsm_data_node *n, struct tsm_err *err)
+{
+    const struct tsm_folders folders = {.fs = n->fs, .dir = n->dir};
+    struct tsm_buf first = {0};
+    uint64_t stored = atomic_load(&n->stored);
+    int rc = TSM_OK;
+    if (n->newer_catalog) { /* the log of release 0.1.0 has just been converted */
+        rc = tsm_folders_adopt(&folders, err);
+    } else if (!stored && tsm_folders_first_catalog(&folders, &first)) {
+        struct tsm_str bytes = tsm_buf_view(&first);
+        rc = tsm_engine_change_meta(n->engine, take_meta, &bytes, err);
+    }
+    n->newer_catalog = false;
+    tsm_buf_release(&first);
+    return rc == TSM_OK ? tsm_folders_note_start(n->fs, n->dir, n->engine, stored, err) : rc;
+}
+
 int tsm_node_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
 {
     struct tsm_data_node *n = ctx;
@@ -232,8 +262,8 @@ int tsm_node_restore(void *ctx, struct tsm_str checkpoint, struct tsm_err *err)
         bool older = there.index > here->index;
         if (older)
             tsm_node_say(n, "meta.db is older than the snapshot in the log: that one's is taken");
-        if (older || n->grouped)
-            rc = tsm_engine_change_meta(n->engine, take_meta, &s, err);
+        if (older || !n->newer_catalog)
+            rc = tsm_engine_change_meta(n->engine, take_meta, &s.meta, err);
         tsm_meta_unref(here);
     }
     tsm_meta_release(&there);

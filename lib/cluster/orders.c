@@ -4,39 +4,25 @@
  */
 #include "base/alloc.h"
 #include "cluster/compactor.h"
-#include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/files.h"
 #include "base/banned.h"
-
-void tsm_node_forget_flush(struct tsm_data_node *n)
-{
-    tsm_meta_unref(n->flush.meta);
-    tsm_buf_release(&n->flush.senders);
-    tsm_buf_release(&n->flush.runs);
-    n->flush = (struct tsm_node_flush){0};
-}
 
 /* Everything before this entry goes to files. The snapshot that follows has that, and no more. */
 static int flush(struct tsm_data_node *n, uint64_t index, struct tsm_str body,
                  const struct tsm_own *own, struct tsm_err *err)
 {
-    const struct tsm_meta *meta;
-    int rc = tsm_engine_flush(n->engine, err);
-    if (rc == TSM_OK)
-        rc = tsm_engine_meta(n->engine, &meta, err);
+    struct tsm_node_flush f;
+    int rc = tsm_node_freeze(n, index, &f, err);
     if (rc != TSM_OK)
         return rc;
-    uint64_t mark = tsm_engine_mark(n->engine);
-    tsm_node_moment_comes(n, own, mark, meta);
+    tsm_node_moment_comes(n, own, f.mark, f.meta);
     if (!n->grouped) { /* its snapshots need no such entry */
-        tsm_meta_unref(meta);
+        tsm_node_flush_release(&f);
         return TSM_OK;
     }
-    tsm_node_forget_flush(n);
-    n->flush = (struct tsm_node_flush){index, mark, atomic_load(&n->level), meta, {0}, {0}};
-    tsm_senders_encode(n->senders, &n->flush.senders);
-    tsm_node_runs_encode(n, &n->flush.runs);
+    tsm_node_flush_release(&n->flush);
+    n->flush = f;
     n->policy.unflushed = 0;
     n->policy.proposed = false;
     atomic_store(&n->dirty_since, 0);

@@ -12,6 +12,7 @@
 #include "base/wait.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/tap.h"
+#include "query/change/change_place.h"
 #include "base/banned.h"
 
 #define RETRY_FIRST (TSM_SEC / 4)
@@ -20,6 +21,7 @@
 struct tsm_removal {
     struct tsm_removal *next;
     uint64_t index; /* of its entry */
+    bool held;      /* a barrier that began without its snapshot (cluster/replay.h) */
     bool seen;      /* tsm_change_is_seen() */
     struct tsm_change_run *run;
     struct tsm_own *own; /* who waits for it; NULL: nobody, or he has been answered */
@@ -33,6 +35,7 @@ void tsm_node_remove_later(struct tsm_data_node *n, struct tsm_change_run *run, 
     struct tsm_removal *r = tsm_calloc(1, sizeof *r);
     r->index = atomic_load(&n->index);
     r->seen = tsm_change_is_seen(run);
+    r->held = n->nowed && n->owed[n->nowed - 1].index + 1 == r->index;
     r->run = run;
     r->own = own;
     pthread_mutex_lock(&n->mutex);
@@ -72,16 +75,22 @@ static int on_incomplete(void *met, const char *message, struct tsm_err *err)
 
 /* A delete does not wait for a damaged file: the inventory keeps it for that file. But a member
  * cannot tell which fields that file has. So the delete may mean other series here than
- * elsewhere, in any shard. The same holds for a dropped shard that it has skipped. */
+ * elsewhere, in any shard. The same holds for a dropped shard that it has skipped, and for a
+ * type that it has kept longer than others. */
 static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct tsm_err *err)
 {
     atomic_bool met = false;
     const struct tsm_damage pass = {
         .skip = true, .report = on_damage, .incomplete = on_incomplete, .ctx = &met};
+    if (r->held && atomic_load(&n->stored) + 1 < r->index) {
+        tsm_err_set(err, TSM_EBUSY, "DROP FIELD waits for a snapshot in %s/raft", n->dir);
+        if (tsm_change_postpone(r->run, err))
+            return TSM_EBUSY;
+    }
     tsm_change_set_damage(r->run, &pass);
     int rc = tsm_change_remove(r->run, err);
     tsm_change_set_damage(r->run, NULL);
-    if (met || (n->grouped && tsm_change_has_skipped(r->run)))
+    if (met || (n->grouped && (r->held || tsm_change_has_skipped(r->run))))
         n->doubt_files(n->files);
     return rc;
 }

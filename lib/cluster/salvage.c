@@ -16,6 +16,7 @@ struct faults {
     struct tsm_verify *verify; /* or NULL */
     struct tsm_repair *repair; /* or NULL */
     uint64_t n;
+    bool conflict; /* tsm_folders_conflict() */
     struct tsm_err first;
     struct tsm_err failure; /* of the one who was told */
 };
@@ -48,6 +49,11 @@ static bool look(const struct tsm_fs *fs, const char *dir, const char *holder,
             &(struct tsm_raft_log_options){
                 .fs = fs, .dir = log, .damaged = on_fault, .ctx = faults},
             found, err);
+    struct tsm_err cause;
+    faults->conflict = there &&
+                       tsm_folders_conflict(&(struct tsm_folders){.fs = fs, .dir = dir}, &cause);
+    if (faults->conflict)
+        on_fault(faults, cause.msg);
     tsm_lock_release(&lock);
     tsm_free(path);
     tsm_free(log);
@@ -78,6 +84,7 @@ int tsm_raft_verify(struct tsm_verify *v, const char *dir, struct tsm_err *err)
 struct saving {
     struct tsm_data_node *node;
     struct tsm_repair *repair;
+    bool conflict;
     uint64_t entries, left_out;
     uint64_t done;    /* entries up to this one are in the files */
     uint64_t doubted; /* files may have newer points than entries up to here, which the log lacks */
@@ -142,8 +149,8 @@ static int plan(struct saving *s, struct tsm_raft_salvage *found, struct tsm_err
         s->doubted = UINT64_MAX;
         return TSM_OK;
     }
-    if (!found->lossy || !found->log) {
-        s->doubted = found->lossy ? UINT64_MAX : 0;
+    if (s->conflict || !found->lossy || !found->log) {
+        s->doubted = s->conflict || found->lossy ? UINT64_MAX : 0;
         return TSM_OK;
     }
     char *log = tsm_path_raft(s->node->dir);
@@ -242,8 +249,11 @@ static int save_entries(struct tsm_repair *r, struct saving *s, const char *log,
     struct tsm_raft_log_options opt = {.fs = r->fs, .dir = log, .damaged = ignore_fault};
     struct tsm_raft_salvage found;
     int rc = tsm_raft_salvage_open(&opt, &found, err);
-    if (rc == TSM_OK && found.checkpoint.n)
+    if (rc == TSM_OK && found.checkpoint.n) {
+        s->node->newer_catalog = s->conflict || found.lossy || !found.log;
         rc = tsm_node_restore(s->node, found.checkpoint, err);
+    }
+    s->node->newer_catalog |= rc != TSM_OK;
     if (rc == TSM_ECORRUPT) /* then meta.db is as new as it can be had */
         rc = TSM_OK;
     if (rc == TSM_OK)
@@ -265,15 +275,16 @@ static int save_entries(struct tsm_repair *r, struct saving *s, const char *log,
     return rc;
 }
 
-static int repair(struct tsm_repair *r, const char *dir, unsigned jobs, struct tsm_repaired *what,
-                  char **aside, struct tsm_err *err)
+static int repair(struct tsm_repair *r, const char *dir, unsigned jobs, bool conflict,
+                  struct tsm_repaired *what, char **aside, struct tsm_err *err)
 {
     uint64_t memory = 256 << 20;
     tsm_memory_fit(&memory, 4, 64);
     struct tsm_data_node_options opt = {
         .fs = r->fs, .dir = dir, .holder = r->holder, .memory = memory, .jobs = jobs};
-    struct saving s = {.node = tsm_node_new(&opt), .repair = r};
+    struct saving s = {.node = tsm_node_new(&opt), .repair = r, .conflict = conflict};
     char *log = tsm_path_raft(dir);
+    s.node->newer_catalog = true; /* until the log is known to be complete */
     int rc = tsm_node_open_engine(s.node, &opt, err);
     if (rc == TSM_OK)
         rc = save_entries(r, &s, log, aside, err);
@@ -307,7 +318,7 @@ int tsm_raft_repair(struct tsm_repair *r, const char *dir, unsigned jobs, struct
         .lost_tmax = INT64_MIN,
     };
     if (!r->dry_run)
-        rc = repair(r, dir, jobs, &what, &aside, err);
+        rc = repair(r, dir, jobs, faults.conflict, &what, &aside, err);
     if (rc == TSM_OK)
         rc = tsm_repair_tell(r, &what, err);
     tsm_free(aside);

@@ -254,7 +254,8 @@ static void read_policy(struct tsm_data_node *n, struct check *c)
     const struct tsm_rp *rp = db ? tsm_meta_rp(db, w->rp) : NULL;
     if (rp && rp->duration > 0)
         c->earliest = c->now - rp->duration;
-    c->limits = rp && w->limited == TSM_LIMITS_OF_POLICY ? rp->limits : w->limits;
+    c->limits = rp && w->limited == TSM_LIMITS_OF_POLICY ? rp->limits
+                                                         : (struct tsm_write_limits){0};
     tsm_meta_unref(m);
 }
 

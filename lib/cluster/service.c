@@ -168,8 +168,7 @@ static bool propose_part(struct tsm_write *w, struct tsm_entry_encoder *e, size_
                                   .map = w->map,
                                   .db = w->db,
                                   .rp = w->rp,
-                                  .limited = w->limited,
-                                  .limits = w->limits};
+                                  .limited = w->limited};
     own->proposal.bytes = tsm_entry_batch(e, w->level, &head, w->points, from, to,
                                           &own->proposal.len);
     atomic_fetch_add(&w->left, 1);
@@ -302,20 +301,6 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
     return rc;
 }
 
-static void choose_limits(struct tsm_write *w)
-{
-    const struct tsm_meta *m;
-    w->limited = TSM_LIMITS_OF_POLICY;
-    if (w->node->grouped || tsm_engine_meta(w->node->engine, &m, NULL) != TSM_OK)
-        return;
-    const struct tsm_database *db = tsm_meta_database(m, w->db);
-    const struct tsm_rp *rp = db ? tsm_meta_rp(db, w->rp) : NULL;
-    w->limited = TSM_LIMITS_GIVEN;
-    if (rp)
-        w->limits = rp->limits;
-    tsm_meta_unref(m);
-}
-
 static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_write_to *to,
                                    size_t bytes)
 {
@@ -335,7 +320,7 @@ static struct tsm_write *new_write(struct tsm_data_node *n, const struct tsm_wri
     w->db = tsm_str(names, db.n);
     w->rp = tsm_str(names + db.n, rp.n);
     if (w->level >= TSM_LEVEL_LIMITS && !to->ignore_limits)
-        choose_limits(w);
+        w->limited = TSM_LIMITS_OF_POLICY;
     w->parsed = to->parsed;
     w->restores = to->ignore_limits == TSM_IGNORE_ALL;
     w->spooled = to->ignore_limits == TSM_IGNORE_SPOOLED;

@@ -4,6 +4,11 @@
 
 #include "meta/meta_db.h"
 
+/* In DIR/meta. The first says that a raft log belongs to the folders (cluster/folders.h).
+ * tsm_meta_save() creates the second if that log is away, and so may have entries to replay. */
+#define TSM_META_POSITION "/raft-position"
+#define TSM_META_BYPASSED "/raft-bypassed"
+
 /* As tsm_meta_save(), but also where the link of meta/dense_guard.h cannot be made. Without the
  * link no new file is dense. */
 int tsm_meta_save_agreed(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m,

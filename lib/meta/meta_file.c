@@ -132,8 +132,23 @@ static int save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, bo
     return rc;
 }
 
+static int note_bypass(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    struct tsm_buf path = {0};
+    int rc = TSM_OK;
+    tsm_buf_printf(&path, "%s/raft", dir);
+    if (!tsm_fs_exists(fs, tsm_buf_cstr(&path)) &&
+        tsm_fs_exists(fs, meta_path(dir, TSM_META_POSITION, &path)))
+        rc = tsm_fs_write_file(fs, meta_path(dir, TSM_META_BYPASSED, &path), TSM_STR(""), err);
+    tsm_buf_release(&path);
+    return rc;
+}
+
 int tsm_meta_save(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, struct tsm_err *err)
 {
+    int rc = note_bypass(fs, dir, err);
+    if (rc != TSM_OK)
+        return rc;
     return save(fs, dir, m, m->dense > TSM_DENSE_NONE, err); /* the way back is always open */
 }
 

@@ -7,6 +7,8 @@
  */
 #include "query/continuous.h"
 
+#include <inttypes.h>
+
 #include "base/time.h"
 #include "influxql/parser.h"
 
@@ -101,6 +103,7 @@ struct running {
     const struct tsm_select *select;
     struct tsm_schedule schedule;
     struct tsm_err warning; /* of the last run */
+    bool resumes;           /* the pass that only finds the last runs that are not recorded */
 };
 
 static struct tsm_continuous_report report_on(const struct running *r, int64_t start, int64_t end)
@@ -299,6 +302,8 @@ static int run_for_daemon(struct running *r, struct tsm_err *err)
     struct tsm_last_run *own = find_own(r);
     int64_t began = tsm_monotonic();
     int rc = TSM_OK;
+    if (own->unknown)
+        return TSM_OK;
     follow_clock(r, &c, own);
     if (began < own->retry_at)
         return TSM_OK;
@@ -310,6 +315,124 @@ static int run_for_daemon(struct running *r, struct tsm_err *err)
         if (!step.due || late || daemon->stop(r->opt->ctx) || !take_step(r, own, &step, &rc, err))
             return rc;
     }
+}
+
+/* ---- without a recorded run, as after a restore ---------------------------------------------- */
+
+struct probe {
+    struct tsm_sink sink;
+    bool results; /* it seeks the newest result; else the oldest point of the sources */
+    bool found;
+    int64_t time;
+};
+
+static int take_time(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    struct probe *p = (struct probe *)s;
+    (void)err;
+    for (size_t i = 0; i < rows->n; i++) {
+        int64_t t = rows->columns[0].v.i[i];
+        if (!p->found || (p->results ? t > p->time : t < p->time))
+            p->time = t;
+        p->found = true;
+    }
+    return TSM_OK;
+}
+
+static int no_message(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err)
+{
+    (void)s, (void)level, (void)text, (void)err;
+    return TSM_OK;
+}
+
+static int probe_source(const struct running *r, const struct tsm_source *from, struct probe *p,
+                        struct tsm_err *err)
+{
+    struct tsm_query_options query = *r->opt->query;
+    struct tsm_buf text = {0};
+    query.database = r->db->name;
+    query.now = r->now;
+    tsm_buf_puts(&text, "SELECT *::field FROM ");
+    tsm_source_print(&text, from);
+    tsm_buf_printf(&text, " WHERE time >= 0 AND time < %" PRId64 " ORDER BY time %s LIMIT 1",
+                   r->now, p->results ? "DESC" : "ASC");
+    int rc = r->opt->daemon->run(r->opt->ctx, &query, tsm_buf_view(&text), &p->sink, err);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+static int probe_select(const struct running *r, const struct tsm_select *s, struct probe *p,
+                        struct tsm_err *err)
+{
+    const struct tsm_source *target = r->select->target;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < s->nsources && rc == TSM_OK; i++) {
+        const struct tsm_source *source = &s->sources[i], *place = p->results ? target : source;
+        const struct tsm_source *named = place->name.n ? place : source; /* INTO :MEASUREMENT */
+        const struct tsm_source from = {.database = place->database,
+                                        .rp = place->rp,
+                                        .name = named->name,
+                                        .regex = named->regex};
+        rc = source->subquery ? probe_select(r, source->subquery, p, err)
+                              : probe_source(r, &from, p, err);
+    }
+    return rc;
+}
+
+/* The start of the first interval that may lack its result. */
+static int find_gap(const struct running *r, int64_t *from, struct tsm_err *err)
+{
+    const struct tsm_schedule *s = &r->schedule;
+    struct probe p = {.sink = {no_begin, no_series, take_time, no_series_end, no_end, no_message},
+                      .results = true,
+                      .time = r->now};
+    int rc = probe_select(r, r->select, &p, err);
+    if (rc == TSM_OK && !p.found) {
+        p.results = false;
+        rc = probe_select(r, r->select, &p, err);
+    }
+    bool complete = p.results && (!s->every || s->every >= s->interval);
+    *from = complete ? tsm_schedule_ceiling(s, p.time + 1) : tsm_schedule_floor(s, p.time);
+    return rc;
+}
+
+static int resume(struct running *r, struct tsm_err *err)
+{
+    const struct tsm_schedule *s = &r->schedule;
+    struct tsm_continuous_report report = report_on(r, 0, r->now);
+    int rc = find_gap(r, &report.start, err);
+    struct tsm_last_run *own = find_own(r);
+    own->unknown = true;
+    if (rc != TSM_OK && r->opt->daemon->stop(r->opt->ctx))
+        return rc;
+    if (rc != TSM_OK) {
+        struct tsm_continuous_report failure = report_on(r, 0, 0);
+        failure.event = is_final(rc) ? TSM_CONTINUOUS_FAILED : TSM_CONTINUOUS_POSTPONED;
+        failure.error = report.error = err->msg;
+        note_failure(own, &failure);
+        if (failure.event == TSM_CONTINUOUS_POSTPONED) {
+            r->opt->report(r->opt->ctx, &failure);
+            return rc;
+        }
+        report.start = tsm_schedule_before(s, r->now);
+    }
+    report.start = report.start < r->now ? report.start : r->now;
+    own->progress = (struct tsm_run_progress){.last = tsm_schedule_at(s, NULL, report.start).last};
+    own->unknown = false;
+    own->changed = true;
+    report.event = TSM_CONTINUOUS_RESUMED;
+    r->opt->report(r->opt->ctx, &report);
+    return rc;
+}
+
+static bool is_unknown(const struct running *r)
+{
+    const struct tsm_last_run *own = tsm_last_runs_find(r->runs, r->db->name, r->cq->name);
+    if (own)
+        return own->unknown;
+    r->opt->daemon->take_created(r->opt->ctx, r->runs);
+    tsm_last_runs_prune(r->runs, r->meta);
+    return !tsm_last_runs_find(r->runs, r->db->name, r->cq->name);
 }
 
 /* ---- all queries ----------------------------------------------------------------------------- */
@@ -335,6 +458,8 @@ static int run_query(struct running *r, struct tsm_err *err)
         report.error = err->msg;
         report.quiet = r->opt->daemon && keeps_quiet(find_own(r), report.event);
         r->opt->report(r->opt->ctx, &report);
+    } else if (r->resumes && r->schedule.interval > 0) {
+        rc = resume(r, err);
     } else if (r->schedule.interval > 0) {
         rc = r->opt->daemon ? run_for_daemon(r, err) : run_for_cron(r, err);
     }
@@ -353,7 +478,7 @@ static int run_all(struct running *r, struct tsm_err *err)
         for (size_t k = 0; k < r->db->ncontinuous; k++) {
             struct tsm_err cause = {0};
             r->cq = &r->db->continuous[k];
-            int rc = run_query(r, &cause);
+            int rc = !r->resumes || is_unknown(r) ? run_query(r, &cause) : TSM_OK;
             if (rc != TSM_OK && first == TSM_OK)
                 first = tsm_err_set(err, rc, "%s", cause.msg);
         }
@@ -374,6 +499,11 @@ int tsm_continuous_run(const struct tsm_continuous_options *opt, int64_t now,
         rc = tsm_err_set(err, TSM_EQUERY, "database not found: %.*s", (int)only.n, only.p);
     } else {
         tsm_last_runs_prune(r, running.meta);
+        /* Before any run, as queries may share a target. Failures are reported. */
+        running.resumes = opt->daemon && opt->daemon->take_created;
+        if (running.resumes)
+            run_all(&running, NULL);
+        running.resumes = false;
         rc = run_all(&running, err);
     }
     tsm_meta_unref(running.meta);

@@ -20,6 +20,7 @@ enum tsm_continuous_event {
     TSM_CONTINUOUS_TOO_LATE, /* intervals are left out, because of the limit */
     TSM_CONTINUOUS_EXPIRED,  /* or because their source is no longer whole */
     TSM_CONTINUOUS_SET_BACK, /* the clock was, and these runs will be made again */
+    TSM_CONTINUOUS_RESUMED,  /* the last run is unknown, and these intervals are taken as missed */
 };
 
 struct tsm_continuous_report {
@@ -41,7 +42,10 @@ struct tsm_continuous_daemon {
     int (*run)(void *ctx, const struct tsm_query_options *opt, struct tsm_str text,
                struct tsm_sink *sink, struct tsm_err *err);
     bool (*stop)(void *ctx); /* called before each run; true: stop */
-    bool *behind;            /* is set when runs are left for the next call */
+    /* Adds the runs of queries that have just been created. Any other query without one resumes
+     * after its newest result. NULL: runs are not recorded, and it starts now. */
+    void (*take_created)(void *ctx, struct tsm_last_runs *runs);
+    bool *behind; /* is set when runs are left for the next call */
 };
 
 struct tsm_continuous_options {

@@ -15,6 +15,7 @@ struct tsm_last_run {
     struct tsm_run_progress progress;
     /* Not part of the bytes: */
     bool changed; /* since it was stored */
+    bool unknown; /* the progress has yet to be found */
     struct tsm_pace pace;
     /* These are monotonic. */
     int64_t retry_at;

@@ -558,26 +558,6 @@ static bool is_known(const struct tsm_meta *m, const struct tsm_map_edit *e)
     return e->kind == TSM_MAP_PLACE && (db || (e->group && e->measurements.n));
 }
 
-/* A node without peers replays its log on the newest map. There a drained or forgotten group would
- * refuse earlier steps of moves, and a new group would admit what was refused. Snapshots keep those
- * entries out of a replay. The second one is for edits that come in between. */
-static int propose_edit(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err)
-{
-    if (n->grouped && atomic_load(n->stored)) /* it replays on the map of its snapshot */
-        return tsm_node_propose_edit(n->node, e, err);
-    struct tsm_account *account = tsm_account_enter(NULL);
-    struct tsm_err cause = {0};
-    bool bars = e->kind == TSM_MAP_DRAIN || (e->kind == TSM_MAP_FORGET && !e->node);
-    int rc = bars ? tsm_data_node_flush(n->node, err) : TSM_OK;
-    if (rc == TSM_OK)
-        rc = tsm_node_propose_edit(n->node, e, err);
-    if ((bars || (e->kind == TSM_MAP_SET && rc == TSM_EQUERY)) &&
-        tsm_data_node_flush(n->node, &cause) != TSM_OK)
-        tsm_node_say(n->node, "no snapshot after an edit of the map: %s", cause.msg);
-    tsm_account_enter(account);
-    return rc;
-}
-
 int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, struct tsm_err *err)
 {
     const struct tsm_meta *m;
@@ -600,7 +580,7 @@ int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, stru
     struct tsm_arena arena = {0};
     rc = tsm_node_choose_owners(n, &edit, &arena, err);
     if (rc == TSM_OK)
-        rc = propose_edit(n, &edit, err);
+        rc = tsm_node_propose_edit(n->node, &edit, err);
     tsm_arena_release(&arena);
     return rc;
 }

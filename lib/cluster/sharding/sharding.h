@@ -20,7 +20,7 @@ struct tsm_sharding {
     struct tsm_service *service;
     struct tsm_backend *backend;       /* of the node's own group */
     struct tsm_query_control *control; /* ends a query when the node closes */
-    const atomic_ullong *level, *index, *stored, *statements;
+    const atomic_ullong *level, *index, *statements;
     bool grouped, map_only;
     struct tsm_client_options client; /* for requests to other nodes */
 

@@ -31,10 +31,8 @@ static int step(struct tsm_sharding *n, const struct tsm_meta *m, enum tsm_keep_
     if (rc == TSM_OK && which == TSM_KEEP_BEGIN)
         tsm_node_say(n->node,
                      "the map may be outdated: nothing changes until each group has reported");
-    if (rc == TSM_OK && which == TSM_KEEP_END) {
+    if (rc == TSM_OK && which == TSM_KEEP_END)
         tsm_node_say(n->node, "each group has reported: a new epoch of the map begins");
-        rc = tsm_data_node_flush(n->node, err); /* no start applies older edits to this map */
-    }
     return rc == TSM_EQUERY ? TSM_OK : rc; /* another request was faster */
 }
 

@@ -112,10 +112,6 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
         at = put_map(put_id(at, &head->id), &head->map);
         at += tsm_put_uvarint(at, (uint64_t)points->open_unit);
     }
-    if (head->limited == TSM_LIMITS_GIVEN) {
-        at += tsm_put_uvarint(at, (uint64_t)head->limits.future);
-        at += tsm_put_uvarint(at, (uint64_t)head->limits.past);
-    }
     at = put_text(put_text(at, head->db), head->rp);
     at += tsm_put_uvarint(at, e->points.len);
     at += LZ4_compress_fast_extState(e->lz4, (const char *)e->points.data, (char *)at,

@@ -57,8 +57,8 @@ enum tsm_entry_kind {
     TSM_ENTRY_RUNS = 7,
 };
 
-/* The write limits that hold for a batch. A node without peers replays its log on a newer meta.db,
- * so its entries have the limits of their time. */
+/* The write limits that hold for a batch. Only single nodes up to release 0.4.0 gave them in the
+ * entry. */
 enum tsm_entry_limits { TSM_LIMITS_NONE, TSM_LIMITS_OF_POLICY, TSM_LIMITS_GIVEN };
 
 struct tsm_raft_entry {
@@ -85,7 +85,7 @@ struct tsm_entry_encoder *tsm_entry_encoder_new(void);
 void tsm_entry_encoder_free(struct tsm_entry_encoder *e);
 
 /* The points [from, to) as an entry, at bytes of tsm_alloc(). head has the rest: now, id, map, db,
- * rp, limits. level: that of the group; at level 1 all points have a time, and no entry an id. */
+ * rp, limited. level: that of the group; at level 1 all points have a time, and no entry an id. */
 uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
                          const struct tsm_raft_entry *head, const struct tsm_points *points,
                          size_t from, size_t to, size_t *len);

@@ -12,7 +12,8 @@
  * 3: shard groups are cut at their neighbours; write limits; DELETE in one retention policy; the
  * levels of the groups in the map; the last runs of continuous queries
  * 4: dense files; continuous queries with extensions
- * 5: the inventory of files; the fields that deletes have used */
+ * 5: the inventory of files; the fields that deletes have used; a single node
+ * replays on the catalog of its snapshot */
 uint64_t tsm_entry_level_known(void)
 {
     return 5;

@@ -14,7 +14,6 @@ struct tsm_write {
     struct tsm_data_node *node;
     uint64_t level; /* of its entries */
     enum tsm_entry_limits limited;
-    struct tsm_write_limits limits;
     struct tsm_write_id id;
     struct tsm_map_version map;
     struct tsm_str db, rp;

@@ -195,6 +195,20 @@ int tsm_change_remove(struct tsm_change_run *run, struct tsm_err *err)
     return rc;
 }
 
+bool tsm_change_postpone(struct tsm_change_run *run, const struct tsm_err *cause)
+{
+    const struct tsm_database *db = tsm_meta_database(run->meta, run->change.database);
+    for (size_t i = 0; db && i < db->nrps; i++)
+        for (size_t k = 0; k < db->rps[i].ngroups; k++) {
+            const struct tsm_shard_group *g = &db->rps[i].groups[k];
+            if (g->nshards && !g->deleted_at && !skips(run, g->shards[0], cause->code)) {
+                tsm_engine_note_failure(run->engine, run->fences[0], cause);
+                return true;
+            }
+        }
+    return false;
+}
+
 void tsm_change_end(struct tsm_change_run *run, bool done)
 {
     for (size_t i = 0; i < run->n && done; i++)

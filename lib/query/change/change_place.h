@@ -46,6 +46,9 @@ struct tsm_change_place {
 int tsm_change_carry_out(const struct tsm_change_place *place, const struct tsm_change *c,
                          struct tsm_err *err);
 
+/* change_engine.c: in place of tsm_change_remove() of a delete, a try that fails with this cause.
+ * False: all its shards have been dropped since, and their removal waits for it. */
+bool tsm_change_postpone(struct tsm_change_run *run, const struct tsm_err *cause);
 /* ddl.c: all but deletes. */
 int tsm_ddl_run(const struct tsm_change_place *place, const struct tsm_statement *st,
                 const struct tsm_change *c, struct tsm_err *err);

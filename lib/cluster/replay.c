@@ -1,0 +1,38 @@
+/* cluster/replay.c: takes the snapshots that keep entries out of a replay. */
+#include "cluster/replay.h"
+
+#include "base/alloc.h"
+#include "cluster/folders.h"
+#include "base/banned.h"
+
+enum { WAIT_MS = 30000 };
+
+int tsm_replay_admit(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
+{
+    if (!tsm_change_drops_field(c))
+        return TSM_OK;
+    pthread_mutex_lock(&n->mutex);
+    struct tsm_err cause = n->snapshot_failure;
+    pthread_mutex_unlock(&n->mutex);
+    if (cause.code == TSM_OK && tsm_engine_trouble(n->engine, &cause) == TSM_OK)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EBUSY, "DROP FIELD is refused while snapshots fail: %.900s",
+                       cause.msg);
+}
+
+int tsm_replay_guard(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
+{
+    uint64_t level = atomic_load(&n->level);
+    bool barrier = level >= TSM_LEVEL_EXTENSIONS && tsm_change_drops_field(c);
+    /* Members of 0.4.0 flush here, too. No replay depends on this snapshot. */
+    bool first = n->grouped && !atomic_load(&n->stored);
+    if ((!barrier && !first) || tsm_raft_checkpoint_before(n->raft, WAIT_MS, NULL) == TSM_OK)
+        return TSM_OK;
+    if (!barrier || (level < TSM_LEVEL_REPLAY && !atomic_load(&n->open))) /* as its release did */
+        return TSM_OK;
+    /* The applier goes on: the entry that ends the trouble may be the next. */
+    TSM_GROW(n->owed, n->nowed + 1, n->capowed);
+    int rc = tsm_node_freeze(n, atomic_load(&n->index) - 1, &n->owed[n->nowed], err);
+    n->nowed += rc == TSM_OK;
+    return rc == TSM_OK ? tsm_raft_checkpoint(n->raft, 0, err) : rc;
+}
