@@ -43,7 +43,7 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow
     struct tsm_client_parameter parameters[] = {{"consistency", TSM_STR("strong")},
                                                 {"known", tsm_str_of(known)},
                                                 {"growth", TSM_STR("true")}};
-    struct tsm_response head;
+    struct tsm_response head = {0};
     struct tsm_client_request r = {.path = "/cluster/meta",
                                    .otherwise = TSM_EBUSY,
                                    .named = true,

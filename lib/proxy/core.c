@@ -61,12 +61,12 @@ void tsm_proxy_metrics(const struct tsm_proxy *p, const struct tsm_lane **lanes,
         tsm_queue_state(l->queue, &s);
         const struct tsm_metric row[COLUMNS] = {
             {"up", "whether the server takes writes", !s.away},
-            {"pending_bytes", "of points in memory, on their way", s.pending_bytes},
-            {"spool_bytes", "on disk, for a server that did not answer", s.spool_bytes},
-            {"spool_writes", "the same as a number of writes", s.spool_parcels},
+            {"pending_bytes", "of points in memory, on their way", (double)s.pending_bytes},
+            {"spool_bytes", "on disk, for a server that did not answer", (double)s.spool_bytes},
+            {"spool_writes", "the same as a number of writes", (double)s.spool_parcels},
             {"rejected_total", "points and statements out of the spool that it refused",
-             s.rejected},
-            {"spool_damaged_total", "stretches of the spool", s.damaged},
+             (double)s.rejected},
+            {"spool_damaged_total", "stretches of the spool", (double)s.damaged},
             {"lacks_data", "whether it is not read until it is filled",
              !tsm_server_is_whole(&p->servers, l)},
         };
@@ -78,7 +78,8 @@ void tsm_proxy_metrics(const struct tsm_proxy *p, const struct tsm_lane **lanes,
     const struct tsm_metric own[] = {
         {"differences_total", "times that the servers may have come to differ",
          atomic_load(&p->differences)},
-        {"abandoned_spools", "with writes for a server that is not given any more", p->strangers},
+        {"abandoned_spools", "with writes for a server that is not given any more",
+         (double)p->strangers},
     };
     tsm_metrics_print(
         out, (struct tsm_metrics){"tsmkit_proxy_", NULL, NULL, own, 1, sizeof own / sizeof *own});

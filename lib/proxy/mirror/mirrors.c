@@ -347,7 +347,7 @@ static int answer_with(const struct changing *c, struct tsm_request *r, struct t
     return c->refused ? TSM_EACCESS : TSM_OK;
 }
 
-/* Decides once for all servers, so that one which gets the statements late does the same. The rights
+/* Decides once for all servers, so one that gets the statements late does the same. The rights
  * may have changed a moment ago, through another proxy. *user: empty for an administrator. */
 static int authorize(struct tsm_mirrors *p, struct tsm_request *r, const struct tsm_relayed *what,
                      struct tsm_str *user, struct tsm_err *err)

@@ -13,7 +13,7 @@ enum { CHECKED_SECONDS = 60 }; /* a password of a user without a hash counts for
 static int list(struct tsm_target *t, struct tsm_str statements, struct tsm_listing *out,
                 struct tsm_err *err)
 {
-    struct tsm_response head;
+    struct tsm_response head = {0};
     const struct tsm_asking a = {.target = t, .timeout = -1, .response = &head};
     int rc = tsm_asking_list(&a, statements, out, err);
     if (rc == TSM_EQUERY || rc == TSM_EACCESS)
