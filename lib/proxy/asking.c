@@ -15,7 +15,7 @@ static int ask(const struct tsm_asking *a, struct tsm_str query, struct tsm_clie
 {
     const struct tsm_client_parameter parameters[] = {
         {"q", query}, {"chunked", TSM_STR("true")}, {"owner", a->owner}};
-    struct tsm_response head;
+    struct tsm_response head = {0};
     r.path = "/query";
     r.parameters = parameters;
     r.nparameters = sizeof parameters / sizeof *parameters;

@@ -176,7 +176,7 @@ static int send_lines(struct copier *k, size_t n, struct tsm_err *err)
     k->lines.len -= n;
     memmove(k->lines.data, k->lines.data + n, k->lines.len);
     const char *cause = tsm_buf_cstr(&d->answer.text);
-    if (end == TSM_DELIVERY_PARTIAL && strstr(cause, TSM_EXPIRED))
+    if (end == TSM_DELIVERY_PARTIAL && d->answer.head.reason == TSM_REASON_EXPIRED)
         k->c->expired += d->rejected;
     else if (end != TSM_DELIVERY_DONE)
         return tsm_err_set(err, TSM_EIO, "%s", cause);
