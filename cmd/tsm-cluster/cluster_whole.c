@@ -72,7 +72,7 @@ static int find_first(struct taking *t, struct tsm_err *err)
 static int read_map(struct taking *t, struct tsm_err *err)
 {
     struct tsm_buf out = {0};
-    struct tsm_response head;
+    struct tsm_response head = {0};
     struct tsm_client_request r = {.path = "/cluster/meta?consistency=strong&known=0.0",
                                    .get = true,
                                    .timeout = 20 * TSM_SEC,

@@ -60,7 +60,7 @@ int tsm_compact_ask_group(struct tsm_compact_shard *s, const struct tsm_compacti
                           struct tsm_err *err)
 {
     struct tsm_buf line = {0}, answer = {0};
-    struct tsm_response head;
+    struct tsm_response head = {0};
     tsm_compaction_print(&line, item);
     int rc = ask(s->c, tsm_str((char *)line.data, line.len - 1), &answer, &head, err);
     if (rc == TSM_OK)

@@ -14,7 +14,7 @@ enum tsm_dense tsm_dense_option(const char *value)
 
 int tsm_dense_ask(struct tsm_client *server, enum tsm_dense choice, struct tsm_err *err)
 {
-    struct tsm_response head;
+    struct tsm_response head = {0};
     struct tsm_client_parameter files = {"files", tsm_str_of(tsm_dense_name(choice))};
     struct tsm_client_request r = {
         .path = "/cluster/dense", .parameters = &files, .nparameters = 1, .response = &head};

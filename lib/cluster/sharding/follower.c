@@ -65,8 +65,8 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
                 enum tsm_reply *heard, struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
-    struct tsm_response head;
-    struct tsm_err unread;
+    struct tsm_response head = {0};
+    struct tsm_err unread = {0};
     err = err ? err : &unread;
     struct tsm_client_request r = {
         .path = path,

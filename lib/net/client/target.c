@@ -308,7 +308,7 @@ static bool hangs(void *ctx)
     struct tsm_client *c;
     struct tsm_buf text = {0};
     struct tsm_err err;
-    struct tsm_response head;
+    struct tsm_response head = {0};
     if (take_client(t->target, t->member, &c, &err) != TSM_OK)
         return false;
     int64_t began = tsm_monotonic();
@@ -444,7 +444,7 @@ int tsm_target_call(struct tsm_target *t, const struct tsm_client_request *r, st
 static int enrol(void *target, struct tsm_str hash, struct tsm_str holder, struct tsm_err *err)
 {
     const struct tsm_client_parameter p = {"holder", holder};
-    struct tsm_response head;
+    struct tsm_response head = {0};
     struct tsm_client_request r = {.path = "/cluster/enrol",
                                    .parameters = &p,
                                    .nparameters = 1,
