@@ -65,6 +65,21 @@ start() {
     timeout 1200 "$@"
 }
 
+# Prints each "not ok" of a report with the last comments before it, where a seed may be, and with
+# the first and last lines after it, where bats has the failed command and its output.
+failures() {
+    awk 'function show(last,  i) {
+            for (i = 1; i <= n; i++)
+                if (failed ? i <= 10 || i > n - 16 : i > n - last) print kept[i]
+                else if (failed && i == 11) print "# ..."
+            n = 0
+        }
+        /^not ok / { show(10); failed = 1; print; next }
+        /^ok / { show(0); failed = 0; next }
+        failed || /^#/ { kept[++n] = $0 }
+        END { show(10) }' "$1"
+}
+
 # Runs one program, prints its report in one piece, and notes its counts.
 run() {
     local log=$TEST_RESULTS/${1//\//-} status report
@@ -104,13 +119,12 @@ run() {
             exit bad > 0
         }' "$log.out" >"$log" || {
         # A traceback has its cause last, so the end of stderr gets a share.
-        { cat "$log" && grep -a -A25 '^not ok ' "$log.out"; } | head -28 >"$log.again"
-        tail -12 "$log.err" >>"$log.again"
-        { grep -a -A25 '^not ok ' "$log.out" | head -150 && tail -40 "$log.err"; } >>"$log"
+        { cat "$log" && failures "$log.out" | head -60 && tail -12 "$log.err"; } >"$log.again"
+        { failures "$log.out" | head -200 && tail -40 "$log.err"; } >>"$log"
     }
     flock "$TEST_RESULTS" cat "$log"
 }
-export -f start run
+export -f start failures run
 
 if [ $# -gt 0 ]; then
     programs "$@" >"$work/named" || exit
