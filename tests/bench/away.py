@@ -23,7 +23,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
-from runs import PATH, Cluster, Wrong, tool, wait_until  # noqa: E402
+from runs import PATH, Cluster, Wrong, tool  # noqa: E402
+from testbed import Late, wait_until  # noqa: E402
 
 WRITERS = 4
 GROUP = (7, 8, 9)  # nodes
@@ -99,7 +100,7 @@ def measure(cluster, seconds, rate):
             if w.wrong:
                 raise Wrong("a write failed: %s" % w.wrong)
         rows = sum(w.rows for w in writers)
-        wait_until("all %d rows" % rows, lambda: values(cluster, "SELECT count(v) FROM rows") == [[rows]], DRAIN_SECONDS)
+        wait_until(lambda: values(cluster, "SELECT count(v) FROM rows") == [[rows]], "all %d rows" % rows, DRAIN_SECONDS)
         drained = time.monotonic() - started
         last = [[w.requests - 1] for w in writers]
         if values(cluster, "SELECT v FROM last GROUP BY writer") != last:
@@ -125,7 +126,7 @@ def main():
     try:
         cluster.wait()
         measure(cluster, options.seconds, options.rate)
-    except Wrong as e:
+    except (Wrong, Late) as e:
         print("WRONG: %s; see %s" % (e, work))
         status = 1
     finally:

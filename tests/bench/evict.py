@@ -13,6 +13,8 @@ import tempfile
 import time
 import urllib.request
 
+from testbed import wait_until
+
 BUILD = os.environ["BUILD"]
 ROWS = int(os.environ.get("EVICTED", 10_000_000))
 PORT = 29127
@@ -75,8 +77,7 @@ def measure():
         os.utime(file, (0, 0))  # old: finished
     here = {name: query("data", text) for name, text in QUERIES.items()}
     curl = ["curl", "-sSf", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", "plantkey:plantsecret"]
-    while subprocess.run([*curl, "-X", "PUT", f"http://127.0.0.1:{PORT}/pool"], capture_output=True, check=False).returncode:
-        time.sleep(0.2)
+    wait_until(lambda: subprocess.run([*curl, "-X", "PUT", f"http://127.0.0.1:{PORT}/pool"], capture_output=True, check=False).returncode == 0)
     by_curl = sum(timed(*curl, "-T", file, f"http://127.0.0.1:{PORT}/pool/curl/{i}")[0] for i, file in enumerate(files))
     ship = [f"{BUILD}/tsm-ship", "--path-style", "--to", "s3://pool/plant", "-q"]
     upload = timed(*ship, "-d", "data")[0]

@@ -17,12 +17,13 @@ import urllib.parse
 import urllib.request
 from pathlib import Path
 
+from testbed import free_ports
+
 TESTS = Path(__file__).resolve().parent.parent
 BUILD = os.environ["BUILD"]
 FOLDERS = [os.path.abspath(f) for f in (BUILD, os.environ.get("BESIDE")) if f]
 RUNS = int(os.environ.get("RUNS", "5"))
-STORE, RELAY, HTTP = subprocess.check_output(
-    [sys.executable, TESTS / "free_ports.py", "3"], text=True).split()
+STORE, RELAY, HTTP = map(str, free_ports(3))
 POINTS = r"""awk 'BEGIN {srand(1); for (i = 0; i < 50 * 2016; i++) for (h = 0; h < 20; h++)
     printf "m,host=h%d v=%.4f %d000000000\n", h, rand(), 1578268800 + i * 300}'"""
 MEAN = "SELECT mean(v) FROM m WHERE time >= '2020-01-06' AND time < '2020-12-21'"

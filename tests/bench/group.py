@@ -21,27 +21,15 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
-from raftd import Raftd  # noqa: E402
-from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, say, seconds  # noqa: E402
+from raftd import Raftd, unite  # noqa: E402
+from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, seconds  # noqa: E402
 from measure import Failed, cpu_of, peak_memory_of, run  # noqa: E402
+from testbed import leader_of, start_group  # noqa: E402
 
+Raftd.patience = 600  # new members get all files
 WRITERS = 8
 TROUBLES = 3  # of each kind
 PAIRS = 5  # runs of two versions, one after the other
-
-
-def status_of(node):
-    connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=5)
-    connection.request("GET", "/cluster/status")
-    return json.loads(connection.getresponse().read())
-
-
-def wait_for(what, condition, limit=600):
-    end = time.monotonic() + limit
-    while not condition():
-        if time.monotonic() > end:
-            raise Failed("%s: not within %d s" % (what, limit))
-        time.sleep(0.05)
 
 
 class Group:
@@ -51,18 +39,9 @@ class Group:
         self.data = data  # of the first one
 
     def __enter__(self):
-        key = os.path.join(WORK, "key")
-        with open(key, "w") as f:
-            f.write("0123456789" * 4)
-        self.nodes = []
-        for i in range(3):
-            address = "127.0.0.1:%d" % influxd._free_port()
-            join = ["--join", self.nodes[0].address] if i else []
-            directory = self.data if self.data and i == 0 else fresh("node%d" % i)
-            node = Raftd(directory, "-q", "--raft-address", address, "--cluster-key", key, *join)
-            node.address = address
-            self.nodes.append(node.start())
-        wait_for("three voters", self.is_healthy)
+        directories = self.data or fresh("node0"), fresh("node1"), fresh("node2")
+        self.nodes = unite([Raftd(directory, "-q") for directory in directories])
+        start_group(self.nodes)
         self.nodes[0].execute("CREATE DATABASE bench")
         return self
 
@@ -70,16 +49,8 @@ class Group:
         for node in self.nodes:
             node.kill()
 
-    def is_healthy(self):
-        status = status_of(self.nodes[0])
-        return status["state"] == "healthy" and len(status["members"]) == 3
-
     def leader(self):
-        for node in self.nodes:
-            for m in status_of(node)["members"]:
-                if m["leader"]:
-                    return next(n for n in self.nodes if n.address == m["address"])
-        raise Failed("the group has no leader")
+        return leader_of(self.nodes)
 
     def others(self):
         leader = self.leader()
@@ -167,9 +138,7 @@ def measure_trouble(group, trouble):
         w.join(60)
     if leader.process.poll() is None:
         leader.process.send_signal(signal.SIGCONT)
-    else:
-        leader.start()
-    wait_for("a healthy group", group.is_healthy)
+    start_group(group.nodes)
     lost = sum(count(group, w.number) != max(w.written, b) for w, b in zip(writers, before))
     return {"pause": max(w.pause for w in writers), "refused": sum(w.refused for w in writers),
             "failed": sum(w.failed for w in writers), "wrong counts": lost, "written": sum(w.written for w in writers)}
@@ -201,13 +170,6 @@ def measure_pauses(results):
 
 # ---- a member that was away ---------------------------------------------------------------------
 
-def reads_all(node):
-    """Whether it has applied all that was acknowledged before this question."""
-    connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=60)
-    connection.request("GET", "/query?consistency=strong&q=SHOW+DATABASES")
-    return connection.getresponse().status == 200
-
-
 def measure_absence(results, path):
     with Group() as group:
         leader, away = group.leader(), group.others()[0]
@@ -218,9 +180,9 @@ def measure_absence(results, path):
         written, memory = DEVICES * ROWS, peak_memory_of(leader.process.pid)
         writer = Writer(door, 0)
         start = time.monotonic()
-        away.start()
+        away.launch()
         writer.start()
-        wait_for("caught up", lambda: reads_all(away))
+        away.ready()
         took = time.monotonic() - start
         writer.ends = True
         writer.join(60)

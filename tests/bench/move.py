@@ -20,6 +20,7 @@ sys.dont_write_bytecode = True
 from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, seconds  # noqa: E402
 from measure import run  # noqa: E402
 from runs import Cluster, Wrong, finish_load, load  # noqa: E402
+from testbed import Late  # noqa: E402
 
 CLIENTS = 8
 READERS = 2
@@ -128,7 +129,7 @@ def main():
     try:
         report(results, {name: measure_programs(name, folder, wrong, path)
                          for name, folder in programs.items()})
-    except Wrong as e:
+    except (Wrong, Late) as e:
         wrong.append(str(e))
     finally:
         if not os.environ.get("KEEP"):

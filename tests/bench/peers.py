@@ -13,9 +13,9 @@ DUCK_VERSION = "1.5.6-r.1"
 
 class Victoria(Raftd):
     program = "victoria-metrics"
-    stop = Influxd.stop
+    __exit__ = Influxd.__exit__
 
-    def _command(self):
+    def command(self):
         return [self.program, "-storageDataPath=" + self.directory, "-retentionPeriod=100y",
                 f"-httpListenAddr=127.0.0.1:{self.port}", "-loggerLevel=WARN", *self.options]
 

@@ -8,7 +8,6 @@ import contextlib
 import json
 import os
 import shutil
-import socket
 import statistics
 import subprocess
 import sys
@@ -17,6 +16,7 @@ import urllib.request
 
 from measure import Failed, run
 from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh, seconds
+from testbed import free_port
 
 REPEAT = int(os.environ.get("REPEAT", "5"))
 SHARDS = 1000
@@ -31,8 +31,7 @@ def ask(url, query):
 @contextlib.contextmanager
 def daemon(programs, directory):
     """Its URL. It is polled often, as a start takes only milliseconds."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        address = f"127.0.0.1:{free.getsockname()[1]}"
+    address = f"127.0.0.1:{free_port()}"
     options = ["-q", "-d", directory, "--bind", address, "--backup-bind", "none"]
     with subprocess.Popen([programs + "/tsm-raftd", *options]) as process:
         try:

@@ -34,9 +34,9 @@ sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
 from measure import peak_memory_of  # noqa: E402
+from testbed import BUILD, Late, free_ports, wait_until  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(HERE))
-BUILD = os.path.abspath(os.environ.get("BUILD", os.path.join(ROOT, "build")))
 PATH = BUILD + ":" + os.environ["PATH"]
 DATABASES = ("one", "two")
 GROUPS = {4: "group-2", 7: "group-3"}  # the first node of each, and where its files are in the stores
@@ -62,14 +62,6 @@ class Wrong(Exception):
     pass
 
 
-def wait_until(what, condition, seconds=SECONDS):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            raise Wrong("after %d s: not %s" % (seconds, what))
-        time.sleep(0.1)
-
-
 def tool(*command, env=None):
     """The exit status and the output of a tool."""
     done = subprocess.run(command, env=env or dict(os.environ, PATH=PATH), capture_output=True, text=True, check=False)
@@ -80,8 +72,7 @@ class Cluster:
     """examples/cluster.sh in a directory. Processes have the names of their directories: node4, store1, spool."""
 
     def __init__(self, directory, compact, programs=BUILD, secure=False):
-        ports = subprocess.run([sys.executable, os.path.join(ROOT, "tests/free_ports.py"), "1", "50"], capture_output=True, check=True)
-        self.directory, self.port, self.trouble = directory, int(ports.stdout), ""
+        self.directory, self.port, self.trouble = directory, free_ports(1, 50)[0], ""
         self.secure, self.env = secure, dict(os.environ, PATH=programs + ":" + os.environ["PATH"])
         if secure:
             self.env.update(CLUSTER_PASSWORD=PASSWORD, TSM_USER="root", TSM_PASSWORD=PASSWORD,
@@ -94,7 +85,7 @@ class Cluster:
 
     def wait(self):
         """Until it is ready."""
-        wait_until("ready", lambda: self.shell.poll() is not None or "is ready" in self.log())
+        wait_until(lambda: self.shell.poll() is not None or "is ready" in self.log(), "ready", SECONDS)
         if self.shell.poll() is None:
             self.pids = dict(self.processes())
         if len(self.pids) != 9 + STORES + 1:
@@ -234,9 +225,9 @@ def do_run(number, cluster, lines, rows, most_stores):
         for node in nodes:
             cluster.kill("node%d" % node)
         for i in range(1, stores + 1):
-            wait_until("all copies in the stores", lambda k=i - 1: cluster.copies_are_there(k))
+            wait_until(lambda k=i - 1: cluster.copies_are_there(k), "all copies in the stores", SECONDS)
             cluster.kill("store%d" % i)
-        wait_until("all copies in the stores", lambda: cluster.copies_are_there(stores))
+        wait_until(lambda: cluster.copies_are_there(stores), "all copies in the stores", SECONDS)
 
     def ship_once():
         if loaded.is_set():  # only files that were merged are sent: there has to be a second one
@@ -250,8 +241,8 @@ def do_run(number, cluster, lines, rows, most_stores):
         while not loaded.wait(PAUSE):
             ship_once()
         try:
-            wait_until("files of both groups in the stores", ship_once)
-        except Wrong as e:
+            wait_until(ship_once, "files of both groups in the stores", SECONDS)
+        except (Wrong, Late) as e:
             raise Wrong("%s: %s" % (e, cluster.trouble)) from e
 
     start = time.monotonic()
@@ -298,7 +289,7 @@ def main():
             cluster = Cluster(os.path.join(work, "run%d" % number), options.compact, *side)
             cluster.wait()
             rates.append(do_run(number, cluster, lines, options.rows // devices * devices, options.stores))
-        except Wrong as e:
+        except (Wrong, Late) as e:
             print("%d  %s: WRONG: %s; see %s" % (number, RUNS[number][0], e, work), flush=True)
             status = 1
         finally:

@@ -11,6 +11,8 @@ import tempfile
 import time
 import urllib.request
 
+from testbed import wait_until
+
 BUILD = os.environ["BUILD"]
 MEGABYTES = int(os.environ.get("SHIPPED", 1000))
 PORT = 29140  # MinIO; then the daemon and the stores
@@ -22,14 +24,6 @@ POINTS = ("""head -c %d /dev/urandom | base64 -w 1000 | awk '{printf "m,host=h%%
 
 def url(n):
     return f"http://127.0.0.1:{PORT + n}"
-
-
-def wait_until(condition, seconds=120):
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            raise TimeoutError
-        time.sleep(0.05)
 
 
 def get(address):
@@ -118,7 +112,7 @@ def stores(data, size, processes):
         began = time.monotonic()
         points = "\n".join(f"m x={i} {dead * 1000 + i}" for i in range(1000))
         urllib.request.urlopen(url(1) + "/write?db=db", points.encode()).close()
-        wait_until(lambda dead=dead: is_whole(dead), 200)
+        wait_until(lambda dead=dead: is_whole(dead), seconds=200)
         times.append(time.monotonic() - began)
     count = json.loads(get(url(1) + "/query?db=db&q=SELECT%20count(x)%20FROM%20m"))["results"][0]["series"][0]["values"][0][1]
     subprocess.run(ship(pool, "--check", "--read"), check=True)

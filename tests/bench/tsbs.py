@@ -426,7 +426,7 @@ def chosen(variable, known):
 
 def main():
     start, results, notes, wrong = time.monotonic(), Results(), [], []
-    influxd.START_SECONDS = 600  # a start after a kill reads the log
+    influxd.Influxd.patience = 600  # a start after a kill reads the log
     parts, peers = chosen("PARTS", PARTS), []
     for peer in chosen("PEERS", ["dense", "beside", "duckdb", "victoria", "influxd"]):
         if why := why_missing(peer):

@@ -2,11 +2,10 @@
 
 import os
 import subprocess
-import time
 
-import influxd
 from harness import BUILD
 from raftd import Raftd
+from testbed import free_port
 
 
 class Proxy(Raftd):
@@ -14,8 +13,8 @@ class Proxy(Raftd):
 
     def __init__(self, directory, groups=2):
         super().__init__(directory)
-        self.fixed = influxd._free_port()
-        first = "127.0.0.1:%d" % influxd._free_port()
+        self.fixed = free_port()
+        first = "127.0.0.1:%d" % free_port()
         os.makedirs(directory, exist_ok=True)
         self.groups = []
         for i in range(groups):
@@ -27,17 +26,17 @@ class Proxy(Raftd):
     def start(self):
         for node in self.groups:
             node.start()
-        super().start()
-        while len(self.cluster("groups").splitlines()) <= len(self.groups):
-            time.sleep(0.05)
-        return self
+        return super().start().ready("--groups", len(self.groups))
+
+    def access(self):
+        return "-H", "http://127.0.0.1:%d" % self.port
 
     def cluster(self, *arguments):
         """What tsm-cluster says."""
         return subprocess.run([os.path.join(BUILD, "tsm-cluster"), "-H", "http://" + self.first, *arguments],
-                              capture_output=True, text=True, check=False).stdout
+                              capture_output=True, text=True, check=True).stdout
 
-    def _command(self):
+    def command(self):
         return [os.path.join(BUILD, "tsm-proxy"), "-d", os.path.join(self.directory, "spool"), "--bind", "127.0.0.1:%d" % self.port,
                 "--cluster", self.first, "--query-memory", "512M"]
 

@@ -32,7 +32,6 @@ import re
 import shutil
 import sys
 import tempfile
-import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
@@ -45,6 +44,7 @@ from generator import AgedWorld, World  # noqa: E402
 from harness import Failure, difference, excerpt, must, query, report, tool  # noqa: E402
 from influxd import Influxd, available, go_version  # noqa: E402
 from raftd import Group, Raftd  # noqa: E402
+from testbed import wait_until  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
 EPOCHS = ["", "", "ns", "ms", "s"]
@@ -203,10 +203,8 @@ def overlaps(server):
 
 def make_dense(directory):
     """Returns whether there are files. A daemon that compacts makes the command skip a shard."""
-    deadline = time.monotonic() + 60
     command = "tsm-compact", "-d", directory, "--cold", "0", "--dense", "all"
-    while (done := tool(*command))[0] == 75 and time.monotonic() < deadline:
-        time.sleep(0.1)
+    done = wait_until(lambda: (done := tool(*command))[0] != 75 and done)
     if done[0]:
         raise Failure("tsm-compact --dense all: exit status %d: %r" % (done[0], done[2]))
     magics = set()

@@ -12,7 +12,6 @@ import contextlib
 import json
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
@@ -22,10 +21,11 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, HERE)
 sys.dont_write_bytecode = True
 
-from fronts import node, until  # noqa: E402
+from fronts import node  # noqa: E402
 from generator import FIELDS, SECOND, Measurement, World  # noqa: E402
-from harness import BUILD, excerpt, must, query, report, tool  # noqa: E402
-from influxd import _free_port  # noqa: E402
+from harness import excerpt, must, query, report  # noqa: E402
+from raftd import Raftd  # noqa: E402
+from testbed import free_port  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
 ROWS = 120000  # of a world: small files are not worth a question to a store
@@ -42,21 +42,11 @@ class Large(Measurement):
 
 class Stores:
     def __init__(self, work):
-        ports = subprocess.check_output([sys.executable, os.path.join(HERE, "../free_ports.py"), "3"], text=True).split()
-        self.urls = ["http://127.0.0.1:" + port for port in ports]
-        self.processes = [subprocess.Popen([os.path.join(BUILD, "tsm-raftd"), "-q", "--role", "store", "-d", os.path.join(work, "s" + port),
-                                            "--bind", "127.0.0.1:" + port]) for port in ports]
-        for url in self.urls:
-            self.wait(url)
-
-    @staticmethod
-    def wait(url):
-        for _ in range(200):
-            try:
-                return urllib.request.urlopen(url + "/ping", timeout=5).close()
-            except OSError:
-                time.sleep(0.05)
-        raise TimeoutError(url)
+        self.processes, self.urls = [], []
+        for i in range(3):
+            store = Raftd(os.path.join(work, "s%d" % i), "--role", "store").start()
+            self.processes.append(store.process)
+            self.urls.append("http://127.0.0.1:%d" % store.port)
 
     def figures(self):
         """(questions answered, bytes sent) by those that are alive"""
@@ -88,11 +78,10 @@ def fill(world, path, rng):
 
 def through_proxy(stack, directory):
     """What asks the directory, with the result of harness.query()."""
-    port = _free_port()
+    port = free_port()
     group = node(directory, "--map", "127.0.0.1:%d" % port, "--retention-interval", "0s", "--pool-cache", "0")
     group.fixed = port
     stack.enter_context(group)
-    until(lambda: len(tool("tsm-cluster", "-H", "http://127.0.0.1:%d" % port, "measurements")[1].splitlines()) > 1)
     proxy = stack.enter_context(Proxy(directory + "-spool", "--cluster", "127.0.0.1:%d" % port, "--query-memory", "512M"))
     return lambda text: (*proxy.query(text, "d"), b"")
 

@@ -5,25 +5,15 @@ of them the same.
 import concurrent.futures
 import contextlib
 import os
-import time
 
 import influxd
 from harness import must
 from raftd import Raftd
+from testbed import free_port
 from tsmproxy import Proxy
 
 ONE_GROUP, GROUPS, BACKEND = KINDS = ("one group", "two groups", "backend")
 ADMIN = "CREATE USER boss WITH PASSWORD '%s' WITH ALL PRIVILEGES"
-
-
-def until(what, seconds=30):
-    """Waits until it gives something, and returns that."""
-    deadline = time.monotonic() + seconds
-    while not (got := what()):
-        if time.monotonic() > deadline:
-            raise TimeoutError("line %d" % what.__code__.co_firstlineno)
-        time.sleep(0.02)
-    return got
 
 
 def node(directory, *options):
@@ -31,9 +21,8 @@ def node(directory, *options):
 
 
 def place(proxy, *arguments, login=""):
-    """With two groups: waits for both, and places a measurement. login: "user:password@"."""
+    """With two groups: places a measurement. login: "user:password@"."""
     if len(proxy.servers) > 1:
-        until(lambda: proxy.request("GET", "/metrics")[1].count(b"\ntsmkit_proxy_up{") == 2)
         must(
             "tsm-cluster",
             "-H",
@@ -48,7 +37,7 @@ def servers_of(kind, directory, nodes, backend):
         return [influxd.Influxd(os.path.join(directory, "influxd"), **backend)]
     if kind == ONE_GROUP:
         return [node(os.path.join(directory, "node"), *nodes)]
-    port = influxd._free_port()
+    port = free_port()
     servers = [
         node(os.path.join(directory, "group%d" % i), "--map", "127.0.0.1:%d" % port, *nodes)
         for i in (1, 2)
@@ -76,7 +65,7 @@ def front(kind, directory, proxy=(), nodes=(), backend=None, make=Proxy, passwor
             stack.callback(server.kill)
             server.start()
             if password and server is servers[0]:
-                until(lambda: servers[0].query(ADMIN % password, method="POST")[0] == 200)
+                server.execute(ADMIN % password)
         result = make(
             os.path.join(directory, "spool"),
             "--backend" if kind == BACKEND else "--cluster",
@@ -86,7 +75,10 @@ def front(kind, directory, proxy=(), nodes=(), backend=None, make=Proxy, passwor
         )
         stack.callback(result.kill)
         result.servers = servers
-        yield result.start()
+        result.user = password and ("boss", password)
+        result.start().ready(*["--groups", 2] * (kind == GROUPS))
+        result.user = None
+        yield result
 
 
 def each_kind(run, kinds=KINDS):

@@ -6,7 +6,7 @@ import os
 import re
 import subprocess
 
-BUILD = os.environ.get("BUILD") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../build")
+from testbed import BUILD
 
 
 class Failure(Exception):

@@ -1,18 +1,11 @@
 """tests/interop/http_server.py: our HTTP API over a data directory (http_server.c), as Influxd stands for influxd's."""
 
-import ctypes
 import http.client
 import os
-import signal
 import subprocess
 
 from harness import BUILD
-
-PR_SET_PDEATHSIG = 1
-
-
-def _die_with_parent():
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
+from testbed import spawn
 
 
 class HttpServer:
@@ -23,9 +16,8 @@ class HttpServer:
     def __enter__(self):
         os.makedirs(self.directory, exist_ok=True)
         self.log = open(os.path.join(self.directory, "server.log"), "ab")
-        self.process = subprocess.Popen([os.path.join(BUILD, "interop/http_server"), self.directory, *self.options],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log,
-                                        preexec_fn=_die_with_parent)
+        self.process = spawn([os.path.join(BUILD, "interop/http_server"), self.directory, *self.options],
+                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.log)
         line = self.process.stdout.readline()
         if not line:
             self.stop()

@@ -8,10 +8,8 @@ The directory has the parts that the tools know: meta/, data/ and wal/. The serv
 stopped or collected, when the test ends in whatever way, and, by the kernel, when the test itself is killed.
 """
 
-import atexit
 import base64
 import contextlib
-import ctypes
 import functools
 import glob
 import http.client
@@ -20,12 +18,9 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
-import time
 import urllib.parse
 
-START_SECONDS = 60
-PR_SET_PDEATHSIG = 1
+from testbed import Server, becomes, end_all, free_port, wait_until
 
 CONFIG = """
 reporting-disabled = true
@@ -62,26 +57,8 @@ bind-address = "127.0.0.1:{rpc}"
   run-interval = "200ms"
 """
 
-_running = []
-
-
-def _free_port():
-    script = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../free_ports.py")
-    return int(subprocess.check_output([sys.executable, script, "1"]))
-
-
-def _die_with_parent():
-    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-
-
-def _stop_all():
-    for server in list(_running):
-        server.kill()
-
-
-atexit.register(_stop_all)
 for _number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
-    signal.signal(_number, lambda number, frame: os._exit(_stop_all() or 128 + number))
+    signal.signal(_number, lambda number, frame: os._exit(end_all() or 128 + number))
 
 
 def available():
@@ -95,22 +72,22 @@ def go_version():
         return 1, int(re.search(rb"Go buildinf:.{18}.go1\.(\d+)", program.read(), re.S)[1])
 
 
-class Influxd:
+class Influxd(Server):
+    stop_signal = signal.SIGINT  # what is in the cache stays in the log
+
     def __init__(self, directory, cold="10m", full="4h", data="", processors=None, auth=False, continuous=False,
                  http="", max_body=0, coordinator="", max_series=0):
         """cold: how soon an idle cache is written to a TSM file; full: how soon an idle shard is compacted
         fully; data: more lines of the [data] section; processors: how many it uses (None: all); auth: users
         have to log in; continuous: continuous queries are run; http, coordinator: more lines of their sections."""
-        self.directory = os.path.abspath(directory)
+        super().__init__(directory)
         self.fixed = None
         self.settings = {"cold": cold, "full": full, "data": data, "http": http, "max_body": max_body, "coordinator": coordinator,
                          "max_series": max_series,
                          "auth": "true" if auth else "false", "continuous": "true" if continuous else "false"}
         self.environment = dict(os.environ, **({"GOMAXPROCS": str(processors)} if processors else {}))
-        self.process = None
         self.connection = None
         self.user = None  # (name, password)
-        self.port = None  # the one that it gets at its first start; it can be started again there
 
     def start_again(self):
         """At the same port, for those who know it."""
@@ -123,54 +100,23 @@ class Influxd:
     def __exit__(self, *exc):
         self.stop()
 
-    def start(self):
-        for attempt in range(3):  # a port may be taken between asking for it and using it
-            if self._try_start():
-                return self
-        with open(os.path.join(self.directory, "influxd.log"), errors="replace") as log:
-            raise RuntimeError("influxd does not start: " + log.read()[-2000:])
-
-    def _try_start(self):
-        os.makedirs(self.directory, exist_ok=True)
-        self.port, rpc = self.fixed or _free_port(), _free_port()
-        path = os.path.join(self.directory, "influxd.conf")
-        with open(path, "w") as f:
-            f.write(CONFIG.format(dir=self.directory, rpc=rpc, port=self.port, **self.settings))
-        with open(os.path.join(self.directory, "influxd.log"), "w") as log:
-            self.process = subprocess.Popen(["influxd", "-config", path], stdin=subprocess.DEVNULL, env=self.environment,
-                                            stdout=log, stderr=log, preexec_fn=_die_with_parent)
-        _running.append(self)
-        deadline = time.monotonic() + START_SECONDS
-        while time.monotonic() < deadline and self.process.poll() is None:
-            try:
-                self.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=300)
-                if self.request("GET", "/ping")[0] == 204:
-                    return True
-            except OSError:
-                time.sleep(0.02)
-        self.kill()
+    def launch(self):
+        for _ in range(3):  # a port may be taken between asking for it and using it
+            self.port = self.fixed or free_port()
+            if super().launch():
+                return True
         return False
 
-    def stop(self):
-        """An orderly end; what is in the cache stays in the log."""
-        if self.process is None:
-            return
-        self.process.send_signal(signal.SIGINT)
-        try:
-            self.process.wait(60)
-        except subprocess.TimeoutExpired:
-            pass
-        self.kill()
+    def command(self):
+        os.makedirs(self.directory, exist_ok=True)
+        self.log_path, path = (os.path.join(self.directory, "influxd." + x) for x in ("log", "conf"))
+        with open(path, "w") as f, open(self.log_path, "w"):
+            f.write(CONFIG.format(dir=self.directory, rpc=free_port(), port=self.port, **self.settings))
+        return ["influxd", "-config", path]
 
-    def kill(self):
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait()
-            _running.remove(self)
-            self.process = None
-        if self.connection is not None:
-            self.connection.close()
-            self.connection = None
+    def answers(self):
+        self.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=300)
+        return self.request("GET", "/ping")[0] == 204
 
     def _headers(self):
         if not self.user:
@@ -183,10 +129,7 @@ class Influxd:
             self.process.wait(0.2)  # its sockets close before it has ended
         status = self.process.returncode
         text = "the server still runs" if status is None else "the server has ended with status %d" % status
-        for path in (self.directory + ".log", os.path.join(self.directory, "influxd.log")):
-            with contextlib.suppress(OSError), open(path, errors="replace") as log:
-                return text + "; its log ends:\n" + "".join(log.readlines()[-6:]).rstrip()
-        return text
+        return text + "; its log ends:\n" + "\n".join(self.log().splitlines()[-6:])
 
     def request(self, method, path, body=None, headers=None):
         try:
@@ -227,23 +170,13 @@ class Influxd:
 
     def wait_flushed(self, seconds=60):
         """Waits until the log holds nothing that is not in a TSM file; needs a short cold=."""
-        deadline = time.monotonic() + seconds
-        while time.monotonic() < deadline:
-            segments = glob.glob(os.path.join(glob.escape(self.directory), "wal/*/*/*/*.wal"))
-            with contextlib.suppress(FileNotFoundError):  # influxd has just removed a segment
-                if all(os.path.getsize(s) == 0 for s in segments):
-                    return
-            time.sleep(0.1)
-        raise RuntimeError("influxd has not flushed its cache within %d seconds" % seconds)
+        pattern = os.path.join(glob.escape(self.directory), "wal/*/*/*/*.wal")
+        wait_until(lambda: not any(map(os.path.getsize, glob.glob(pattern))), "a flush", seconds, FileNotFoundError)
 
     def wait_compacted(self, seconds=60):
         """Waits until no shard has more than one TSM file; needs a short full=. The shard that is not, at the end."""
-        deadline = time.monotonic() + seconds
-        while True:
-            left = None
-            for shard in glob.glob(os.path.join(glob.escape(self.directory), "data/*/*/[0-9]*")):
-                if len(glob.glob(os.path.join(glob.escape(shard), "*.tsm*"))) > 1:
-                    left = shard
-            if left is None or time.monotonic() > deadline:
-                return left
-            time.sleep(0.2)
+        def left():
+            shards = glob.glob(os.path.join(glob.escape(self.directory), "data/*/*/[0-9]*"))
+            return next((s for s in shards if len(glob.glob(glob.escape(s) + "/*.tsm*")) > 1), None)
+
+        return None if becomes(lambda: not left(), seconds=seconds) else left()

@@ -7,9 +7,9 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 
 from harness import Failure
+from testbed import wait_until
 
 NOBODY = 65534
 PR_SET_PDEATHSIG = 1
@@ -55,12 +55,10 @@ class Postgres:
                 [programs() + "/postgres", "-D", "data", "-k", self.folder,
                  *("--" + setting for setting in SETTINGS)], stdin=subprocess.DEVNULL, stdout=log,
                 stderr=log, preexec_fn=_quit_with_parent, **self.how)
-            for _ in range(2400):
-                if subprocess.run([programs() + "/pg_isready", "-q"], **self.how).returncode == 0:
-                    return
-                if self.process.poll() is not None:
-                    break
-                time.sleep(0.05)
+            probe, status = [programs() + "/pg_isready", "-q"], self.process.poll
+            wait_until(lambda: status() is not None or subprocess.call(probe, **self.how) == 0)
+            if status() is None:
+                return
             log.seek(0)
             raise Failure("PostgreSQL does not start: " + log.read()[-2000:])
 

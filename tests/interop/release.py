@@ -10,11 +10,11 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from contextlib import ExitStack
 from pathlib import Path
 
 from raftd import Raftd
+from testbed import free_port, wait_until
 
 HERE = Path(__file__).resolve().parent
 POINTS = [f'boiler,site={site} heat={i * i % 997 / 7!r},n={i}i,on=t,note="n {i}" {i * 10**12}'
@@ -32,7 +32,7 @@ PATHS = """/ /query /write /ping /status /health /metrics /debug/vars /debug/req
     /source /cluster/read-object /cluster/store-add /cluster/store-remove /proxy/status
     /proxy/look /objects /objects/a /scan /api/v2/buckets/a /cluster/backup /cluster/dense
     /cluster/enrol /cluster/is-group /cluster/portion-change /cluster/portion-read /cluster/revoke
-    /cluster/sizes /cluster/strays /cluster/types /proxy/fill /proxy/mark"""
+    /cluster/sizes /cluster/strays /cluster/types /proxy/fill /proxy/mark /proxy/map"""
 
 
 def run(programs, name, *arguments, text=""):
@@ -41,8 +41,7 @@ def run(programs, name, *arguments, text=""):
 
 
 def address():
-    port = subprocess.check_output([sys.executable, HERE.parent / "free_ports.py", "1"], text=True)
-    return "127.0.0.1:" + port.strip()
+    return f"127.0.0.1:{free_port()}"
 
 
 def options(programs, name):
@@ -56,14 +55,6 @@ def server(programs, directory, *more, name="tsm-raftd"):
     result = Raftd(str(directory), *closed, *more)
     result.program = str(programs / name)
     return result
-
-
-def wait_until(condition):
-    for _ in range(600):
-        if condition():
-            return
-        time.sleep(0.1)
-    raise TimeoutError
 
 
 def of_server(role, running):

@@ -1,6 +1,6 @@
 # tests/lib/testbed.bash: ports, waits and servers for all tests in bats: `load ../lib/testbed`.
 # Server N listens on ports[N], is the process pids[N], and writes to the file logN.
-# shellcheck shell=bash disable=SC2034,SC2154
+# shellcheck shell=bash disable=SC2034,SC2119,SC2120,SC2154
 
 ! declare -F enter_test >/dev/null || return 0 # a second load would undo overrides
 root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -41,11 +41,11 @@ give_up() {
     return 1
 } >&2
 
-# wait_until COMMAND…
+# wait_until COMMAND…: an exit status of 98 ends the wait, as a client would not try again.
 wait_until() {
     local _tries=0 _end=$((EPOCHSECONDS + TEST_PATIENCE))
     until "$@"; do
-        [ "$EPOCHSECONDS" -lt $_end ] || give_up "$@" || return
+        (($? != 98 && EPOCHSECONDS < _end)) || give_up "$@" || return
         sleep "0.0$((++_tries < 9 ? _tries : 9))"
     done
 }

@@ -86,7 +86,7 @@ def _die_with_parent():
 
 def spawn(command, **how):
     """Starts a process that ends with the calling thread at the latest."""
-    how |= {"stdin": subprocess.DEVNULL, "preexec_fn": _die_with_parent}
+    how = {"stdin": subprocess.DEVNULL, "preexec_fn": _die_with_parent} | how
     _processes.append(process := subprocess.Popen(command, **how))
     return process
 
@@ -118,8 +118,9 @@ class Server:
             return True
 
     def spawn(self):
+        command = self.command()
         with open(self.log_path, "a") as log:
-            self.process = spawn(self.command(), env=self.environment, stdout=log, stderr=log)
+            self.process = spawn(command, env=self.environment, stdout=log, stderr=log)
 
     def launch(self):
         """Returns whether the server answers. Otherwise it has exited."""
@@ -169,8 +170,11 @@ def leader_of(nodes):
     return next((node for raft in leaders for node in nodes if node.raft == raft), None)
 
 
-def formed(nodes):
-    """Waits until all members vote and are ready, and returns the leader."""
+def start_group(nodes):
+    """Starts the members that are down, waits until all vote and are ready, returns the leader."""
+    for node in nodes:
+        if node.process is None or node.process.poll() is not None:
+            Server.start(node)
     for node in nodes:
         node.ready("--voters", len(nodes))
     return wait_until(lambda: leader_of(nodes), "a leader")

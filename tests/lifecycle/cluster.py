@@ -5,7 +5,6 @@ Clients draw a server for each request, a proxy or a node.
 
 import base64
 import functools
-import json
 import random
 import re
 import signal
@@ -15,44 +14,39 @@ import time
 from collections import Counter
 from urllib.parse import urlencode
 
-from machine import connect, exchange, wait_for
+from machine import Server, connect, exchange, wait_for
 from model import expect, parse
-from sites import metric, query_parameters, results
+from sites import healthy_leader, metric, query_parameters, results
 
 ADMIN = "root"
 
 
-class Server:
-    """A kind of server adds command()."""
+class Part(Server):
+    """A node or a proxy, which adds role()."""
 
     def __init__(self, site, stem):
-        self.site, self.machine = site, site.machine
-        self.dir, self.process = self.machine.path(stem), None
-        self.env = site.login()  # is not updated when the password changes
+        super().__init__(site.machine, site.machine.path(stem))
+        self.site = site
+        self.environment = site.login()  # is not updated when the password changes
         self.new_address()
 
     def new_address(self):
         self.port, self.raft = self.machine.port(), f"127.0.0.1:{self.machine.port()}"
         self.url = f"{'https' if self.site.tls else 'http'}://127.0.0.1:{self.port}"
 
-    def launch(self):
-        """Returns whether the server answers. Otherwise it has exited."""
+    def spawn(self):
         self.idle = {}  # for each thread a connection, and its last use
-        program, *options = self.command()
-        options += ["-d", self.dir, "--bind", f"127.0.0.1:{self.port}", *self.site.options]
-        self.log = self.machine.root / f"{program}-{self.dir.name}.log"
-        with self.log.open("a") as output:
-            self.process = self.machine.start(program, *options, env=self.env, output=output)
-        wait_for(program, lambda: self.process.poll() is not None or self.ask("GET", "/ping", ()))
-        return self.process.poll() is None
+        super().spawn()
 
-    def start(self):
-        expect(self.launch(), "a server does not start", self.log.read_text()[-500:])
+    def command(self):
+        return *self.role(), "-d", self.dir, "--bind", f"127.0.0.1:{self.port}", *self.site.options
 
-    def stop(self, how=signal.SIGTERM):
-        self.machine.note(f"({how.name} for {self.dir})")
-        self.process.send_signal(how)
-        self.machine.finish(self.process, (0,) if how == signal.SIGTERM else (-how,))
+    def answers(self):
+        return self.ask("GET", "/ping", ())
+
+    def access(self):
+        trust = ["--ca-file", self.machine.root / "ca.pem"] if self.site.tls else []
+        return "-H", self.url.replace("//", f"//{ADMIN}:{self.site.users[ADMIN]}@"), *trust
 
     def ask(self, method, path, user=None, body=None, **parameters):
         """`user` is a name and a password, or () for nobody. The default is the administrator."""
@@ -74,18 +68,18 @@ class Server:
     metric = metric
 
 
-class Proxy(Server):
-    def command(self):
+class Proxy(Part):
+    def role(self):
         return "tsm-proxy", "--cluster", self.site.first.urls()
 
 
-class Node(Server):
+class Node(Part):
     def __init__(self, group):
         super().__init__(group.site, "node")
         self.group = group
         self.founds = False  # starts without --join
 
-    def command(self):
+    def role(self):
         return (
             *("tsm-raftd", "--raft-address", self.raft, "--cluster-key", self.group.key),
             *("--backup-bind", "none", "--retention-interval", "300ms", "--reserve", "1M"),
@@ -119,13 +113,6 @@ class Group:
         self.nodes, self.pool = [Node(self) for _ in self.nodes], None
         return self.nodes[0].dir
 
-    def find_leader(self):
-        status = json.loads(self.nodes[0].ask("GET", "/cluster/status").body)
-        voters = {m["address"]: m for m in status.get("members", ()) if m["role"] == "voter"}
-        expect(voters.keys() == {node.raft for node in self.nodes}, "other voters", status)
-        expect(status["state"] == "healthy", "not healthy", status)
-        return next((node for node in self.nodes if voters[node.raft]["leader"]), None)
-
     def find_number(self):
         listed, urls = self.site.listed(), {node.url for node in self.nodes}
         numbers = [number for number in listed if listed[number] == urls]
@@ -133,11 +120,13 @@ class Group:
         return numbers[0]
 
     def settle(self):
-        self.leader = wait_for("a healthy group", self.find_leader)
+        self.leader = healthy_leader(self.nodes)
         self.number = wait_for("the group in the map", self.find_number)
 
 
 class Cluster:
+    upgraded = True  # all servers run the present programs
+
     def __init__(self, sizes, machine, _directory=None):
         self.machine, self.rng = machine, random.Random(0)
         self.users = {ADMIN: "first"}  # with their passwords
@@ -207,12 +196,13 @@ class Cluster:
         for group in self.groups:
             group.settle()
         for server in self.servers:
+            server.settle("--groups", len(self.groups))
             wait_for("a server to work", lambda s=server: s.query("SHOW DATABASES"))
 
     def spread(self, show):
-        """Waits until all servers have the part of the catalog that this statement shows."""
+        """A request renews a server's catalog, which its background tasks then follow, too."""
         newest = self.first.nodes[0].query(show)
-        wait_for(show, lambda: all(server.query(show) == newest for server in self.servers))
+        expect(all(server.query(show) == newest for server in self.servers), "an old catalog", show)
 
     def wait_for_level(self, level):
         """A new cluster has the newest level."""

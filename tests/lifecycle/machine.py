@@ -11,28 +11,22 @@ import socket
 import ssl
 import subprocess
 import tempfile
-import time
 from pathlib import Path
 
+import testbed
 from model import Difference, expect
 
-PATIENCE = 60  # seconds; only a failing run waits so long
+PATIENCE = testbed.PATIENCE * testbed.SLOWDOWN
 MEMORY = "/dev/shm"
 
 
 def wait_for(what, condition):
     """Returns the first true result. A Difference counts as "not yet" until the time is up."""
-    deadline, pause = time.monotonic() + PATIENCE, 0.004
-    while True:
-        cause = ""
-        try:
-            if result := condition():
-                return result
-        except (Difference, ConnectionError, FileNotFoundError, ssl.SSLEOFError) as error:
-            cause = error
-        expect(time.monotonic() < deadline, f"waited in vain for {what}", cause)
-        time.sleep(pause)
-        pause = min(pause * 1.3, 0.2)
+    not_yet = Difference, ConnectionError, FileNotFoundError, ssl.SSLEOFError
+    try:
+        return testbed.wait_until(condition, what, ignore=not_yet)
+    except testbed.Late as late:
+        raise Difference(*str(late).split(": ", 1)) from None
 
 
 def connect(port, tls=None):
@@ -71,6 +65,33 @@ def fast_disk():
     return MEMORY if space.f_bavail * space.f_frsize > 2 << 30 else None
 
 
+class Server(testbed.Server):
+    """Its machine notes its start and end, and chooses the release. A kind adds ask(), too."""
+
+    def __init__(self, machine, directory):
+        super().__init__(directory)
+        self.machine, self.dir = machine, directory
+
+    def spawn(self):
+        command, self.is_new = self.command(), True
+        self.log_path = self.machine.root / f"{command[0]}-{self.dir.name}.log"
+        with self.log_path.open("a") as output:
+            self.process = self.machine.start(*command, env=self.environment, output=output)
+
+    def answers(self):
+        return self.ask("GET", "/ping")
+
+    def settle(self, *options):
+        if self.is_new:
+            self.ready(*options)
+        self.is_new = False
+
+    def stop(self, how=signal.SIGTERM):
+        self.machine.note(f"({how.name} for {self.dir})")
+        self.process.send_signal(how)
+        self.machine.finish(self.process, (0,) if how == signal.SIGTERM else (-how,))
+
+
 class Machine(contextlib.ExitStack):
     def __init__(self, programs=None):
         super().__init__()
@@ -101,7 +122,7 @@ class Machine(contextlib.ExitStack):
     def port(self):
         """Returns a port that stays reserved while its server is down.
 
-        The UDP port of that number is held, which other runs and tests/free_ports.py respect.
+        The UDP port of that number is held, which other runs and free_ports() respect.
         """
         for port in random.SystemRandom().sample(range(10000, 15000), 200):
             with contextlib.suppress(OSError), socket.socket() as probe:

@@ -11,7 +11,7 @@ import signal
 import time
 from urllib.parse import urlencode
 
-from machine import request, wait_for
+from machine import Server, request, wait_for
 from model import expect
 
 
@@ -30,6 +30,19 @@ def query_parameters(text, db, strong):
 def metric(server, name):
     text = server.ask("GET", "/metrics").body.decode()
     return sum(map(float, re.findall(rf"^{name}\b.* (\S+)$", text, re.MULTILINE)))
+
+
+def healthy_leader(nodes):
+    """Waits until just these nodes vote, and all are well."""
+
+    def look():
+        status = json.loads(nodes[0].ask("GET", "/cluster/status").body)
+        voters = {m["address"]: m for m in status.get("members", ()) if m["role"] == "voter"}
+        expect(voters.keys() == {node.raft for node in nodes}, "other voters", status)
+        expect(status["state"] == "healthy", "not healthy", status)
+        return next((node for node in nodes if voters[node.raft]["leader"]), None)
+
+    return wait_for("a healthy group", look)
 
 
 def http_query(port, text, db="", strong=True):
@@ -129,9 +142,9 @@ class Directory:
         self.machine.run("tsm-compact", "-d", self.dir)
 
 
-class Node:
+class Node(Server):
     def __init__(self, machine, directory):
-        self.machine, self.dir, self.process = machine, directory, None
+        super().__init__(machine, directory)
         self.port = machine.port()
         self.backup, self.raft = (f"127.0.0.1:{machine.port()}" for _ in range(2))
         self.options = ["--bind", f"127.0.0.1:{self.port}", "--backup-bind", self.backup]
@@ -146,13 +159,8 @@ class Node:
 
     metric = metric
 
-    def start(self):
-        self.process = self.machine.serve(self.port, "tsm-raftd", "-d", self.dir, *self.options)
-
-    def stop(self, how=signal.SIGTERM):
-        self.machine.note(f"({how.name} for the daemon of {self.dir})")
-        self.process.send_signal(how)
-        self.machine.finish(self.process, (0,) if how == signal.SIGTERM else (-how,))
+    def command(self):
+        return "tsm-raftd", "-d", self.dir, *self.options
 
 
 class Daemon(Directory):
@@ -226,17 +234,11 @@ class Group(Daemon):
     def followers(self):
         return [node for node in self.nodes if node is not self.leader]
 
-    def find_leader(self):
-        status = json.loads(request(self.leader.port, "GET", "/cluster/status").body)
-        voters = [m for m in status.get("members", ()) if m["role"] == "voter"]
-        expect(len(voters) == 3 and status["state"] == "healthy", "not healthy", status)
-        leaders = [m["address"] for m in voters if m["leader"]]
-        return next((node for node in self.nodes if node.raft in leaders), None)
-
     def settle(self):
-        self.leader = wait_for("a healthy group", self.find_leader)
+        self.leader = healthy_leader(self.nodes)
         self.dir = self.leader.dir
         for node in self.nodes:
+            node.settle("--voters", 3)
             wait_for("a member to catch up", lambda n=node: http_query(n.port, "SHOW DATABASES"))
 
 

@@ -71,7 +71,7 @@ class OldCluster(Cluster):
         """The administrator has to exist before the map. Nodes have the password in --map only."""
         self.password = self.users[ADMIN]
         for node in self.nodes:
-            node.env = dict.fromkeys(node.env)
+            node.environment = dict.fromkeys(node.environment)
         self.first.nodes[0].start()
         self.create_admin()
         self.first.nodes[0].stop()

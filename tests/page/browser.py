@@ -16,6 +16,8 @@ import subprocess
 import tempfile
 import time
 
+from testbed import wait_until
+
 WAIT_SECONDS = 60
 
 KEYS = {"Enter": 13, "Tab": 9, "Escape": 27, "ArrowUp": 38, "ArrowDown": 40, "ArrowLeft": 37, "ArrowRight": 39}
@@ -111,14 +113,8 @@ class Tab:
 
     def wait(self, condition):
         """Until an expression is true. Its value."""
-        deadline = time.monotonic() + WAIT_SECONDS
-        while time.monotonic() < deadline:
-            value = self.eval("(() => { try { const v = %s; return v instanceof Node || v } catch { return null } })()"
-                              % condition)
-            if value:
-                return value
-            time.sleep(0.02)
-        raise RuntimeError("waited in vain for " + condition)
+        text = "(() => { try { const v = %s; return v instanceof Node || v } catch { return null } })()" % condition
+        return wait_until(lambda: self.eval(text), condition)
 
     def place(self, selector):
         """The middle of an element, when it is there and can be seen."""

@@ -107,7 +107,7 @@ all_routes_work() {
     TSM_PASSWORD=a serve 2 tsm-proxy --cluster "$(at 0)" -u a --auth
     for n in 0 2; do
         login=
-        wait_until gives 401 $n $BUCKETS
+        gives 401 $n $BUCKETS
         delete 401 $n x
         login=a:a
         gives 201 $n $BUCKETS -d '{"name":"x/more"}'

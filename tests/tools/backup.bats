@@ -166,7 +166,7 @@ all_kinds() {
 @test "a member that is stopped, or has lost its group, gives no backup" {
     weeks 0 1
     local raft
-    read -ra raft < <(python3 "$root/tests/free_ports.py" 3)
+    read -ra raft < <(free_ports 3)
     head -c 32 /dev/urandom | base64 >key
     serve --cluster-key key --raft-address "127.0.0.1:${raft[0]}"
     for n in 1 2; do
@@ -174,8 +174,7 @@ all_kinds() {
             --raft-address "127.0.0.1:${raft[n]}" --join "127.0.0.1:${raft[0]}" 2>/dev/null 3>&- &
         pids+=($!)
     done
-    wait_until tsm-cluster -d n1 status
-    wait_until tsm-cluster -d n2 status
+    for n in 1 2; do ready -d n$n --voters 3; done
     for member in data n1 n2; do tsm-cluster -d $member backup saved; done
     kill "${pids[@]: -2}"
     wait "${pids[@]: -2}"

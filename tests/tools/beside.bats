@@ -12,10 +12,6 @@ setup() {
     mkdir alone served
 }
 
-teardown() {
-    end_all
-}
-
 # serve OPTION…: a daemon on served/data.
 serve() {
     (cd served && exec tsm-raftd -d data --bind "127.0.0.1:$http" --backup-bind none \

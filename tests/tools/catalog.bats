@@ -50,7 +50,8 @@ is_not_free() {
     node 0 --auth --map "$(at 0)" -u root
     node 1 --auth --map "$(at 0)" -u root
     serve 2 tsm-proxy --auth --cluster "$(at 0)" -u root
-    wait_until tsm-cluster -H "$(at 0)" place x.n 2
+    ready 0 1 2 --groups 2
+    tsm-cluster -H "$(at 0)" place x.n 2
     for n in 1 2; do
         login=root:secret must 0 'GRANT ALL ON x TO u'
         login=u:p$n put 204 $n '' 'n v=1 1'

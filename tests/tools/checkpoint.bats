@@ -3,13 +3,11 @@
 bats_require_minimum_version 1.5.0
 # shellcheck disable=SC2218 # this is the load of bats
 load both_ways
+# shellcheck disable=SC2218 # likewise
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     here=$(pwd -P)
 }
 

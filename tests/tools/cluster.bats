@@ -2,48 +2,25 @@
 # tests/tools/cluster.bats: two groups and a proxy: the map, databases, and what happens when a group is away.
 # shellcheck disable=SC2016,SC2030,SC2031 # eval expands; each test has its own pids
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST
-    cd "$BATS_TEST_TMPDIR" || exit 1
-    read -ra ports < <(python3 "$root/tests/free_ports.py" 3)
-    pids=()
+    enter_test 3
     start 0
     start 1
     tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" --cluster "127.0.0.1:${ports[0]}" 2>proxy.log 3>&- &
     pids[2]=$!
-    wait_until has_groups 2
+    ready 0 1 2 --groups 2
     ask 2 "CREATE DATABASE x"
-}
-
-teardown() {
-    kill -9 "${pids[@]}" 2>/dev/null || true
-    wait 2>/dev/null || true
 }
 
 # start N: a group of one; number 0 is the first group.
 start() {
-    tsm-raftd -d "node$1" --bind "127.0.0.1:${ports[$1]}" --backup-bind none --memory 64M \
-        --map "127.0.0.1:${ports[0]}" 2>>"log$1" 3>&- &
-    pids[$1]=$!
+    spawn "$1" tsm-raftd -d "node$1" --backup-bind none --memory 64M --map "127.0.0.1:${ports[0]}"
 }
 
 has_groups() {
     [ "$(tsm-cluster -H "http://127.0.0.1:${ports[0]}" groups 2>/dev/null | tail -n +2 | wc -l)" -eq "$1" ]
-}
-
-wait_until() {
-    for ((i = 0; i < 300; i++)); do
-        if "$@"; then
-            return 0
-        fi
-        sleep 0.1
-    done
-    tail -n 20 log* proxy.log
-    return 1
 }
 
 # ask N QUERY: of the own group of node N, or of the proxy (2).
@@ -164,7 +141,7 @@ place() {
 @test "a running proxy finds nodes that are new, or have a new address" {
     place x.b "$(group_of 1)"
     [ "$(write 'b v=1 1')" = 204 ]
-    read -ra more < <(python3 "$root/tests/free_ports.py" 2)
+    read -ra more < <(free_ports 2)
     ports+=("${more[@]}")
     start 3
     wait_until has_groups 3
@@ -178,7 +155,7 @@ place() {
 }
 
 @test "a database that another proxy has just made is found" {
-    read -ra more < <(python3 "$root/tests/free_ports.py" 1)
+    read -ra more < <(free_ports 1)
     ports+=("${more[@]}")
     tsm-proxy -d spool2 --bind "127.0.0.1:${ports[3]}" --cluster "127.0.0.1:${ports[0]}" 2>>proxy.log 3>&- &
     pids[3]=$!
@@ -408,7 +385,7 @@ has_members() {
 }
 
 @test "a group that was recovered out of one member is the same group for the others" {
-    read -ra more < <(python3 "$root/tests/free_ports.py" 6)
+    read -ra more < <(free_ports 6)
     ports+=("${more[@]}")
     head -c 32 /dev/urandom | base64 >key
     member 3
@@ -464,7 +441,7 @@ refuses_writes() {
     run -1 tsm-cluster -H "$first" forget "$old"
     [[ $output == *"still has x.a"* ]]
 
-    read -ra more < <(python3 "$root/tests/free_ports.py" 4)
+    read -ra more < <(free_ports 4)
     ports+=("${more[@]}")
     tsm-cluster -q restore saved node3
     start 3

@@ -19,7 +19,7 @@ has_groups() {
 filled() {
     two_groups
     order 0 place x.a 1
-    wait_until put 204 2 '' 'a v=1 1' 'm v=2 1'
+    put 204 2 '' 'a v=1 1' 'm v=2 1'
 }
 
 # from_backup FIRST [N]…: nodes for the groups 1, 2 … of the folder `saved`.
@@ -83,8 +83,9 @@ is_refused() {
 @test "a proxy in front of one group without a map does not take an empty node for it" {
     node 0
     serve 2 tsm-proxy --cluster "$(at 0)"
-    wait_until must 2 'CREATE DATABASE x'
-    wait_until put 204 2 '' 'm v=1 1'
+    ready 0 2
+    must 2 'CREATE DATABASE x'
+    put 204 2 '' 'm v=1 1'
     lose 0
     node 0
     wait_until grep -q 'is not of cluster' log0
@@ -93,7 +94,8 @@ is_refused() {
 
 @test "an empty node founds no cluster beside the other nodes of its --map" {
     node 0 --map "$(at 0),$(at 1)" --role meta
-    wait_until must 0 'CREATE DATABASE x'
+    ready 0
+    must 0 'CREATE DATABASE x'
     node 1 --map "$(at 1),$(at 0)" --role meta
     wait_until grep -q 'all requests are refused' log1
     gives 503 1 query -d 'q=CREATE DATABASE y'
@@ -109,7 +111,7 @@ is_refused() {
     must 2 'DROP DATABASE gone'
     order 0 place x.new 2
     order 0 move x.a 2
-    wait_until put 204 2 '' 'a v=5 1' 'new v=6 1'
+    put 204 2 '' 'a v=5 1' 'new v=6 1'
     stop 1
     lose 0
     tsm-cluster restore saved dir0
@@ -127,7 +129,7 @@ is_refused() {
     has_groups 0 '1 2'
     for n in 0 1 2; do
         wait_until holds "$n" a,new '5 6'
-        db=later wait_until put 204 "$n" '' 'm v=1 1'
+        db=later put 204 "$n" '' 'm v=1 1'
         must "$n" 'SHOW DATABASES'
         [ "$(jq -c '.results[0].series[0].values' body)" = '[["x"],["later"]]' ]
     done
@@ -189,7 +191,8 @@ is_refused() {
         node "$n" --map "$(at 0)"
         wait_until has_groups 0 "$(seq -s ' ' "$n")"
     done
-    wait_until put 204 0 '' new{1..8}' v=1 1'
+    ready 0
+    put 204 0 '' new{1..8}' v=1 1'
     order 0 place x.split --by host
     run -1 order 0 place x.other 3
     run -2 order 0 move x.a 4
@@ -218,8 +221,9 @@ has_copy() {
 @test "a backup has a measurement that moves to a group whose files are pinned already" {
     filled
     node 3 --map "$(at 0)"
-    wait_until order 0 place x.far 3
-    wait_until put 204 2 '' 'far v=7 1'
+    ready 3 0 --groups 3
+    order 0 place x.far 3
+    put 204 2 '' 'far v=7 1'
     kill -STOP "${pids[1]}"
     tsm-cluster -H "$(at 0)" backup saved 3>&- &
     pids[9]=$!
@@ -240,11 +244,13 @@ has_copy() {
     export TSM_USER=root TSM_PASSWORD=secret TSM_RAFTD_AUTH=true
     node 0 --map "$(at 0)" --role meta
     node 1 --map "$(at 0)"
-    wait_until must 0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
-    wait_until gives 401 1 cluster/backup -X POST
+    ready -d dir0
+    must 0 "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
+    ready -d dir1 --groups 1
+    gives 401 1 cluster/backup -X POST
     login=root:secret
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until put 204 1 '' 'm v=1 1'
+    must 0 'CREATE DATABASE x'
+    put 204 1 '' 'm v=1 1'
     run -2 order 1 backup saved
     order 0 backup saved
     tsm-cluster restore saved dir3 --group 0
@@ -301,10 +307,11 @@ member() {
     member 0 4
     member 3 5 --join "127.0.0.1:${ports[4]}"
     node 1 --map "$(at 0),$(at 3)"
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until has_groups 0 '1 2'
-    wait_until order 0 place x.m 1
-    wait_until put 204 0 '' 'm v=1 1' 'm v=2 2'
+    ready 1 3 0 --groups 2
+    must 0 'CREATE DATABASE x'
+    has_groups 0 '1 2'
+    order 0 place x.m 1
+    put 204 0 '' 'm v=1 1' 'm v=2 2'
     wait_until holds 3 m '1 2'
     stop 3 KILL
     wait_until order 0 move x.m 2
@@ -322,7 +329,7 @@ member() {
 @test "a group out of an older backup brings nothing back that has moved" {
     filled
     order 0 place x.stays 2
-    wait_until put 204 2 '' 'm v=3 2' 'stays v=4 1'
+    put 204 2 '' 'm v=3 2' 'stays v=4 1'
     order 0 backup saved
     order 0 move x.m 1
     must 2 'DELETE FROM m WHERE time = 1s'

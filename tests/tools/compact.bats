@@ -2,13 +2,10 @@
 # tests/tools/compact.bats: tsm-compact: plans and what runs them, levels, locks, damage, retention, limits, signals, exit status.
 bats_require_minimum_version 1.5.0
 load both_ways
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     export TSM_DATA=data
     shard=data/data/db/autogen/1
     in_files
@@ -227,7 +224,7 @@ open("held", "w").close()
 time.sleep(60)
 END
     held=$!
-    for _ in $(seq 100); do [ -e held ] && break || sleep 0.1; done
+    wait_until [ -e held ]
     run tsm-compact
     echo "$output"
     [ "$status" -eq 75 ]
@@ -356,7 +353,7 @@ END
     held=$!
     exec 7>pipe
     printf 'm v=5 %d\n' "$now" >&7
-    for _ in $(seq 100); do grep -q . data/lock 2>/dev/null && break || sleep 0.1; done
+    wait_until grep -q . data/lock 2>/dev/null
     cp data/meta/meta.db before
     run --separate-stderr tsm-compact --summary json
     echo "$stderr"
@@ -411,7 +408,7 @@ END
     before=$(stored)
     tsm-compact --cold 0 --io-limit 1k &
     held=$!
-    for _ in $(seq 100); do [ -n "$(find data -name '*.tsm.tmp')" ] && break || sleep 0.05; done
+    wait_until eval "find data -name '*.tsm.tmp' | grep -q ."
     [ -n "$(find data -name '*.tsm.tmp')" ]
     kill -TERM $held
     status=0
@@ -431,7 +428,7 @@ END
     before=$(stored)
     tsm-compact --cold 0 --io-limit 1k &
     held=$!
-    for _ in $(seq 100); do [ -n "$(find data -name '*.tsm.tmp')" ] && break || sleep 0.05; done
+    wait_until eval "find data -name '*.tsm.tmp' | grep -q ."
     kill -KILL $held
     wait $held || true
     held=

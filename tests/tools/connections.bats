@@ -53,7 +53,8 @@ tls=(--tls-certificate own.pem --tls-key own.key)
     local first=https://127.0.0.1:$http second=https://127.0.0.1:$port
     daemon data "$http" "${tls[@]}" --map "$first" --ca-file own.pem
     SSL_CERT_FILE=own.pem daemon second "$port" "${tls[@]}" --map "$first"
-    wait_until tsm-cluster -H "$first" --ca-file own.pem move x.pump 2
+    ready -H "$first" --ca-file own.pem --groups 2
+    tsm-cluster -H "$first" --ca-file own.pem move x.pump 2
     reads -H "$second" --ca-file own.pem
     tsm-query -d second "CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$AWS_ENDPOINT_URL'"
     tsm-ingest -q -H "$second" --ca-file own.pem -b x <<<'pump v=1 200'

@@ -9,16 +9,7 @@ COUNT='CREATE CONTINUOUS QUERY c ON x BEGIN SELECT count(v) INTO sums FROM m GRO
 
 # alone N OPTION…: a daemon without peers.
 alone() {
-    local n=$1
-    shift
-    tsm-raftd -d "node$n" --bind "127.0.0.1:${ports[n]}" --backup-bind none --continuous-interval 100ms "$@" 2>>"log$n" 3>&- &
-    pids[n]=$!
-    wait_until curl -sf "$(url "$n")/ping"
-}
-
-stop() {
-    kill "${pids[$1]}"
-    wait "${pids[$1]}"
+    launch "$1" tsm-raftd -d "node$1" --backup-bind none --continuous-interval 100ms "${@:2}"
 }
 
 succeeds() {
@@ -162,9 +153,10 @@ has_failed() {
 @test "runs wait for a group that is down, also if the first group has no points" {
     alone 0 --map "$(url 0)" --role meta
     alone 1 --map "$(url 0)"
-    wait_until succeeds 1 'CREATE DATABASE x'
-    wait_until tsm-cluster -H "$(url 0)" place x.m 1
-    wait_until fill 1
+    ready 1 0 --groups 1
+    succeeds 1 'CREATE DATABASE x'
+    tsm-cluster -H "$(url 0)" place x.m 1
+    fill 1
     create 1
     wait_until reaches 1 "$created"
     crash 1

@@ -45,7 +45,8 @@ first_group() {
     must 0 "CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
     login=boss:word
     must 0 "CREATE DATABASE x; CREATE USER ann WITH PASSWORD 'a'; GRANT ALL ON x TO ann"
-    wait_until cluster place x.n 1
+    ready 0
+    cluster place x.n 1
 }
 
 # And node 1, which has x.m, and the proxy.
@@ -53,9 +54,10 @@ enrolled_cluster() {
     first_group
     member 1 -u boss --password-file password
     TSM_PASSWORD=word proxy -u boss
-    wait_until cluster place x.m 2
+    ready 0 1 2 --groups 2
+    cluster place x.m 2
     for n in 0 1 2; do wait_until id_of $n; done
-    wait_until put 204 2 '' 'm v=1 1' 'n v=2 1'
+    put 204 2 '' 'm v=1 1' 'n v=2 1'
 }
 
 @test "changes of users reach all servers after the password of the enrolment has changed" {
@@ -160,10 +162,10 @@ says_fail() {
 @test "a routed request has the rights of its client" {
     enrolled_cluster
     must 0 "CREATE DATABASE y; GRANT READ ON x TO ann"
-    db=y wait_until put 204 2 '' 'hidden v=3 1'
+    db=y put 204 2 '' 'hidden v=3 1'
     login=ann:a
     for n in 0 1 2; do
-        wait_until put 403 $n '' 'm v=1 1' 'n v=2 1'
+        put 403 $n '' 'm v=1 1' 'n v=2 1'
         wait_until holds $n 'm, n' '1 2'
         for q in 'DELETE FROM m' 'SELECT v INTO n FROM m' 'SHOW SERIES ON y' \
             'SELECT v FROM (SELECT v FROM y..hidden)' 'SHOW SHARDS' 'GRANT ALL TO ann'; do
@@ -204,7 +206,7 @@ says_fail() {
 }
 
 @test "a member that is cut off from the first group's log does not admit an old password" {
-    read -ra ports < <(python3 "$root/tests/free_ports.py" 7)
+    read -ra ports < <(free_ports 7)
     (umask 077 && openssl rand -hex 32 >key && openssl rand -hex 32 >other)
     map=$(at 0),$(at 1),$(at 2)
     voter() {
@@ -233,7 +235,8 @@ says_fail() {
     stop 0
     node 0 --auth --map "$(at 0)"
     PATH=$BUILD/torture/before-last:$PATH node 1 --auth --map "$(at 0)"
-    wait_until cluster place x.m 2
+    ready 0 --groups 2
+    cluster place x.m 2
     TSM_PASSWORD=word proxy -u boss
     wait_until id_of 2
     wait_until put 204 2 '' 'm v=1 1'

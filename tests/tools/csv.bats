@@ -2,12 +2,10 @@
 # tests/tools/csv.bats: what tsm-ingest decides and reports about CSV files. interop/dialects.test has the dialects.
 bats_require_minimum_version 1.5.0
 load both_ways
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     export TSM_DATA=data TSM_DB=db
 }
 
@@ -24,14 +22,6 @@ stored() {
 
 has_rows() {
     [ "$(stored | wc -l)" -eq "$1" ]
-}
-
-await() {
-    for _ in $(seq 300); do
-        "$@" && return
-        sleep 0.1
-    done
-    return 1
 }
 
 # rows FROM TO TEXT: a row for each second, with TEXT after its time.
@@ -205,9 +195,9 @@ rows() {
     exec 7>pipe
     printf 'Logger 7\nwhen;v;w\n' >&7
     printf '2024-03-05 08:15;1,5;ERR\n' >&7
-    await has_rows 2
+    wait_until has_rows 2
     printf '2024-03-05 08:16;2;7\n2024-03-05 08:17;3;8' >&7
-    await has_rows 3
+    wait_until has_rows 3
     kill $!
     wait $! || status=$?
     exec 7>&-

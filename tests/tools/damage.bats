@@ -3,14 +3,11 @@
 # a message with the file and the place; never another answer, a crash or a hang.
 # shellcheck disable=SC2030,SC2031,SC2154 # functions look at what run has set
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
+    enter_test
     golden=$root/tests/unit/golden
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
     shard=data/data/db/autogen/1
 }
 

@@ -13,9 +13,7 @@ put() {
 }
 
 daemon() {
-    tsm-raftd -d data --bind "127.0.0.1:${ports[0]}" --backup-bind none 2>>log0 3>&- &
-    pids[0]=$!
-    wait_until curl -sf "$(url 0)/ping"
+    launch 0 tsm-raftd -d data --backup-bind none
 }
 
 # gives QUERY ROWS [OPTION]…: ROWS is CSV on one line.

@@ -11,10 +11,6 @@ setup() {
     prepare
 }
 
-teardown() {
-    end_all
-}
-
 put() {
     tsm-ingest -q -d data -b db "$@"
 }

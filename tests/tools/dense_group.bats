@@ -19,13 +19,7 @@ three() {
     member 0
     join 1
     join 2
-    wait_until status_is 0 0
-}
-
-stop() {
-    kill "${pids[$1]}"
-    wait "${pids[$1]}"
-    unset "pids[$1]"
+    formed
 }
 
 # put N FIRST COUNT OPTION…
@@ -204,7 +198,8 @@ dense_three() {
 @test "a proxy of release 0.3.0 goes on in front of dense files" {
     need_0_3_0
     member 0 --map "$(url 0)"
-    wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    ready 0
+    tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     proxy() {
         "$old/tsm-proxy" -d spool --bind "127.0.0.1:${ports[1]}" --cluster "$(url 0)" 2>>log1 3>&- &
         pids[1]=$!
@@ -224,12 +219,11 @@ dense_three() {
 
 @test "a measurement moves from a group with dense files to one without, and back" {
     for n in 0 1; do
-        tsm-raftd -d "node$n" --bind "127.0.0.1:${ports[n]}" --map "$(url 0)" "${OPTIONS[@]}" 2>"log$n" 3>&- &
-        pids[n]=$!
-        wait_until curl -sf "$(url $n)/ping"
+        launch $n tsm-raftd -d "node$n" --map "$(url 0)" "${OPTIONS[@]}"
     done
-    wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
-    wait_until tsm-cluster -H "$(url 0)" place x.other 2
+    ready 0 1 --groups 2
+    tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    tsm-cluster -H "$(url 0)" place x.other 2
     tsm-cluster -H "$(url 0)" place x.m 1
     wait_until choose 204 0 all
     put 0 0 7000

@@ -3,13 +3,10 @@
 # room, and nothing is lost. A disk that takes no larger file, or a full one when it cannot wait: exit status 1, the message
 # says what is durable, what was there is not harmed, and the next run with room completes the work.
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     awk 'BEGIN {for (i = 0; i < 40; i++) printf "m,host=h%d f=%d,s=\"text %d\" %d\n", i % 4, i, i * i, 1500000000 + 60 * i}' >first
     # Late points, which change some of the first; a new shard; new series: enough for several files of some pages.
     awk 'BEGIN {srand(5); for (i = 0; i < 2500; i++) printf "m,host=h%d f=%f,s=\"%d\" %d\n", i % 20, rand(), rand() * 1e9,

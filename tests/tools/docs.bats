@@ -67,11 +67,7 @@ tsm-proxy() {
 
 # Retries, since a reader is slower than a new member or group.
 tsm-cluster() {
-    local until=$((SECONDS + 30))
-    until "$BUILD/tsm-cluster" "$@"; do
-        [ $SECONDS -lt $until ] || return 1
-        sleep 0.2
-    done
+    wait_until "$BUILD/tsm-cluster" "$@"
 }
 
 # Runs the commands on standard input, with hosts, ports and folders of this test.
@@ -142,14 +138,10 @@ shows() {
     as_written <<<"$2 >shown" && grep -- "$1" shown
 }
 
-three_voters() {
-    shows 3 "tsm-cluster -H http://a:8086 status | grep -cE 'leader|voter'"
-}
-
 start_group() {
     open_page replication.md
     follow status
-    wait_until three_voters
+    as_written <<<"ready -H http://a:8086 --voters 3"
 }
 
 @test "docs/replication.md: start, failover, replace, remove, recover" {
@@ -321,7 +313,7 @@ tsm_files() {
 
 @test "tsm-cluster(1) and tsm-proxy(1): the examples" {
     start_group
-    wait_until tsm-query -d a-data 'CREATE DATABASE plant'
+    tsm-query -d a-data 'CREATE DATABASE plant'
     on d
     tsm-raftd -d independent
     tsm-query -d independent 'CREATE DATABASE plant'

@@ -14,10 +14,6 @@ setup() {
     prepare
 }
 
-teardown() {
-    end_all
-}
-
 # rows FIRST N: points of five hosts, in files that look as if they had been there for days.
 rows() {
     awk -v from="$1" -v n="$2" 'BEGIN {srand(from); for (i = from; i < from + n; i++)

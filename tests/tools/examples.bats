@@ -1,12 +1,12 @@
 #!/usr/bin/env bats
 # tests/tools/examples.bats: the examples of docs/tools.md and examples/ do what they say.
+# shellcheck disable=SC2154 # testbed.bash sets root
 load both_ways
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    BUILD=${BUILD:-$root/build}
+    enter_test
     PATH=$BUILD:$root/examples:$PATH
-    cd "$BATS_TEST_TMPDIR" || exit 1
 }
 
 # Ten minutes of two boilers in directory data, database plant.
@@ -43,14 +43,10 @@ run_blocks() {
 }
 
 @test "cluster.sh: a whole cluster is there within seconds, answers, and ends" {
-    read -ra ports < <(python3 "$root/tests/free_ports.py" 1 50)
+    read -ra ports < <(free_ports 1 50)
     cluster.sh dir "${ports[0]}" >out 2>&1 3>&- &
     pid=$!
-    for ((i = 0; i < 600; i++)); do
-        grep -q "is ready" out && break
-        kill -0 "$pid"
-        sleep 0.1
-    done
+    wait_until eval "grep -q 'is ready' out || ! kill -0 $pid"
     cat out
     url=http://127.0.0.1:${ports[0]}
     curl -fsS "$url/query" -d 'q=CREATE DATABASE home'

@@ -54,9 +54,7 @@ cron() {
 }
 
 daemon() {
-    tsm-raftd -d data --bind "127.0.0.1:${ports[0]}" --backup-bind none "$@" 2>>log0 3>&- &
-    pids[0]=$!
-    wait_until curl -sf "$(url 0)/ping"
+    launch 0 tsm-raftd -d data --backup-bind none "$@"
 }
 
 @test "the error for a wrong use names the right form" {

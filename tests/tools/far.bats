@@ -17,10 +17,6 @@ setup() {
     start_counting
 }
 
-teardown() {
-    end_all
-}
-
 start_counting() {
     python3 "$root/tests/tools/s3/distance.py" "$relay" "$port" 0 >relay.log 2>&1 3>&- &
     counter=$!

@@ -7,41 +7,20 @@ load s3/store
 
 setup() {
     prepare
-    read -ra ports < <(python3 "$root/tests/free_ports.py" 5)
+    read -ra ports < <(free_ports 5)
     first=http://boss:word@127.0.0.1:${ports[0]}
     boss="CREATE USER boss WITH PASSWORD 'word' WITH ALL PRIVILEGES"
     visitor="CREATE USER visitor WITH PASSWORD 'v' WITH ALL PRIVILEGES"
 }
 
-teardown() {
-    end_all
-    wait 2>/dev/null || true
-}
-
-listens() {
-    curl -s -o /dev/null "127.0.0.1:${ports[$1]}/ping"
-}
-
 # node N OPTION…: number 0 is the first group.
 node() {
-    tsm-raftd -d "node$1" --bind "127.0.0.1:${ports[$1]}" --backup-bind none --memory 64M \
-        "${@:2}" 2>>"log$1" 3>&- &
-    pids[$1]=$!
-    wait_until listens "$1"
+    launch "$1" tsm-raftd -d "node$1" --backup-bind none --memory 64M "${@:2}"
 }
 
 # proxy OPTION…: has number 2.
 proxy() {
-    TSM_PASSWORD=word tsm-proxy -d spool --bind "127.0.0.1:${ports[2]}" -u boss \
-        --cluster "127.0.0.1:${ports[0]}" "$@" 2>>log2 3>&- &
-    pids[2]=$!
-    wait_until listens 2
-}
-
-stop() {
-    kill "${pids[$1]}"
-    wait "${pids[$1]}"
-    unset "pids[$1]"
+    TSM_PASSWORD=word launch 2 tsm-proxy -d spool -u boss --cluster "127.0.0.1:${ports[0]}" "$@"
 }
 
 # answers N QUERY TEXT [OPTION…]: the response, followed by its status, has the text.

@@ -32,12 +32,9 @@ all_in_map() {
 
 @test "damage gets 503, a proxy asks the next member, and a repair beside one serves all" {
     options=(--backup-bind none --map "$(url 0)")
-    start 0 "${options[@]}"
-    start 1 --join "$(raft 0)" "${options[@]}"
-    start 2 --join "$(raft 0)" "${options[@]}"
-    wait_until status_is 0 0
+    start_group "${options[@]}"
     ask_all 0 'CREATE DATABASE x'
-    wait_until write_point 0 7
+    write_point 0 7
     wait_until all_in_map
     tsm-proxy -d proxy --bind "127.0.0.1:${ports[3]}" --cluster "$(url 0)" 2>>log3 3>&- &
     pids[3]=$!

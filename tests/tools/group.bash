@@ -1,25 +1,10 @@
 # tests/tools/group.bash: groups of tsm-raftd for group.bats and group_faults.bats.
 # shellcheck shell=bash disable=SC2034,SC2154
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test 8
     head -c 32 /dev/urandom | base64 >key
-    read -r -a ports < <(python3 "$root/tests/free_ports.py" 8)
-    pids=()
-}
-
-teardown() {
-    for pid in "${pids[@]}"; do
-        kill -9 "$pid" 2>/dev/null || true
-    done
-}
-
-url() {
-    echo "http://127.0.0.1:${ports[$1]}"
 }
 
 raft() {
@@ -28,39 +13,21 @@ raft() {
 
 # start N OPTION…: node N, from 0.
 start() {
-    local n=$1
-    shift
-    tsm-raftd -d "node$n" --bind "127.0.0.1:${ports[n]}" --raft-address "$(raft "$n")" --cluster-key key "$@" 2>>"log$n" 3>&- &
-    pids[n]=$!
+    spawn "$1" tsm-raftd -d "node$1" --raft-address "$(raft "$1")" --cluster-key key "${@:2}"
 }
 
-# crash N…: these nodes end at once, and their ports are free.
-crash() {
-    local n
-    for n in "$@"; do
-        kill -9 "${pids[n]}"
-        wait "${pids[n]}" || true
-    done
-}
-
-start_group() {
-    start 0
-    start 1 --join "$(raft 0)"
-    start 2 --join "$(raft 0)"
+# formed: nodes 0 to 2 are ready, and their group is healthy.
+formed() {
+    ready 0 1 2 --voters 3
     wait_until status_is 0 0
 }
 
-# wait_until COMMAND…: for at most 60 seconds.
-wait_until() {
-    for ((i = 0; i < 600; i++)); do
-        if "$@"; then
-            return 0
-        fi
-        sleep 0.1
-    done
-    tail -n 20 log*
-    tsm-cluster -H "$(url 0)" || true
-    return 1
+# start_group OPTION…
+start_group() {
+    start 0 "$@"
+    start 1 "$@" --join "$(raft 0)"
+    start 2 "$@" --join "$(raft 0)"
+    formed
 }
 
 # status_is N STATUS: node N says that its group of three is so.
@@ -72,6 +39,7 @@ status_is() {
 
 write_point() {
     curl -s -o body -w '%{http_code}' --data-binary "m value=$2i $2" "$(url "$1")/write?db=x" >code
+    [[ $(<code) != 40[0-4] ]] || return 98
     [ "$(cat code)" = 204 ]
 }
 

@@ -104,10 +104,7 @@ flushed_to() {
 }
 
 @test "what was deleted on one member is not seen on a member that still deletes it" {
-    start 0 --flush-interval 100ms --compact-interval 0s
-    start 1 --flush-interval 100ms --compact-interval 0s --join "$(raft 0)"
-    start 2 --flush-interval 100ms --compact-interval 0s --join "$(raft 0)"
-    wait_until status_is 0 0
+    start_group --flush-interval 100ms --compact-interval 0s
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
     write_point 0 1
     wait_until flushed_to 1
@@ -137,13 +134,10 @@ with open(sys.argv[1], "a") as file:
 }
 
 @test "all members have the same files, and tsm-compact lets all of them compact" {
-    start 0 --flush-interval 100ms --compact-interval 0s
-    start 1 --flush-interval 100ms --compact-interval 0s --join "$(raft 0)"
-    start 2 --flush-interval 100ms --compact-interval 0s --join "$(raft 0)"
-    wait_until status_is 0 0
+    start_group --flush-interval 100ms --compact-interval 0s
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
     for ((p = 1; p <= 6; p++)); do
-        wait_until write_point $((p % 3)) "$p"
+        write_point $((p % 3)) "$p"
         wait_until flushed_to "$p"
     done
     tsm-compact -d node1 --plan >plan
@@ -163,7 +157,8 @@ with open(sys.argv[1], "a") as file:
 
 @test "tsm-compact says what is up to the group: its settings, and expired shards" {
     start 0 --retention-interval 0s
-    wait_until tsm-query -H "$(url 0)" 'CREATE DATABASE x'
+    ready 0
+    tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     write_point 0 1
     tsm-query -d node0 'ALTER RETENTION POLICY autogen ON x DURATION 2w'
     run -0 tsm-compact -d node0 --reserve 0
@@ -260,12 +255,9 @@ damage() {
 
 @test "a file that a disk has damaged is found, and comes from another member" {
     local options=(--flush-interval 100ms --compact-interval 0s --scrub-interval 1s)
-    start 0 "${options[@]}"
-    start 1 "${options[@]}" --join "$(raft 0)"
-    start 2 "${options[@]}" --join "$(raft 0)"
-    wait_until status_is 0 0
+    start_group "${options[@]}"
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
-    wait_until write_point 0 1
+    write_point 0 1
     wait_until flushed_to 1
     files 0 >sound
     for n in 0 1 2; do # the leader, too
@@ -282,13 +274,10 @@ damage() {
 # digests are in "sound".
 stop_with_shards() {
     local n week=$((7 * 24 * 3600 * 1000000000)) options=(--flush-interval 100ms --compact-interval 0s)
-    start 0 "${options[@]}"
-    start 1 "${options[@]}" --join "$(raft 0)"
-    start 2 "${options[@]}" --join "$(raft 0)"
-    wait_until status_is 0 0
+    start_group "${options[@]}"
     ask_all 0 'CREATE DATABASE x'
     for ((n = 0; n < $1; n++)); do
-        wait_until write_point 0 $((n * week + 1))
+        write_point 0 $((n * week + 1))
     done
     has_all() { [ "$(find node0 -name '*.tsm' -path 'node0/data/*' | wc -l)" -eq "$1" ] && files_are_equal; }
     wait_until has_all "$1"
@@ -391,10 +380,7 @@ all_are_sound() {
 
 @test "DELETE by fields and DROP FIELD leave the same tombstones on all members" {
     local options=(--flush-interval 100ms --compact-interval 0s) before
-    start 0 "${options[@]}"
-    start 1 "${options[@]}" --join "$(raft 0)"
-    start 2 "${options[@]}" --join "$(raft 0)"
-    wait_until status_is 0 0
+    start_group "${options[@]}"
     ask_all 0 'CREATE DATABASE x'
     printf 'm,host=%s value=%s,other=1 %s\n' a 1 1 a 200 2 a 3 3 b 300 1 b 5 2 >lines
     curl -sf --data-binary @lines "$(url 1)/write?db=x"
@@ -436,7 +422,7 @@ noticed() {
     start 0 --cluster-key key0
     start 1 --cluster-key key1 --join "$(raft 0)"
     start 2 --cluster-key key2 --join "$(raft 0)"
-    wait_until status_is 0 0
+    formed
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
     for n in 0 1 2; do
         put "$new"$'\n'"$old" "key$n"
@@ -631,7 +617,8 @@ level_is() {
     run -0 tsm-cluster -d node2 recover
     [[ $output == *"nothing to do"* ]]
     start 2
-    wait_until write_point 2 10
+    ready 2
+    write_point 2 10
     [ "$(count 2)" = 10 ]
     curl -s -D - -o /dev/null "$(url 2)/query?db=x&q=SHOW+MEASUREMENTS" | grep -F 'X-Tsm-Index: 2:'
     run curl -s -H "X-Tsm-Index: $index" "$(url 2)/query?db=x&q=SHOW+MEASUREMENTS"

@@ -107,10 +107,7 @@ write_is_taken() {
 
 @test "with one member down all queries are answered, and continuous queries and retention go on" {
     options=(--continuous-interval 200ms --retention-interval 200ms)
-    start 0 "${options[@]}"
-    start 1 "${options[@]}" --join "$(raft 0)"
-    start 2 "${options[@]}" --join "$(raft 0)"
-    wait_until status_is 0 0
+    start_group "${options[@]}"
     ask_all 0 'CREATE DATABASE x'
     ask_all 0 'CREATE RETENTION POLICY old ON x DURATION INF REPLICATION 1 SHARD DURATION 1h'
     ask_all 0 'CREATE CONTINUOUS QUERY c ON x BEGIN SELECT count(value) INTO sums FROM m GROUP BY time(1s) END'

@@ -35,11 +35,11 @@ all_have() { # so many data files, and the same
 three_files() {
     local k
     up 0 1 2
-    wait_until status_is 0 0
+    formed
     tsm-cluster -H "$(url 0)" lead "$(raft 0)"
     ask_all 0 'CREATE DATABASE x'
     for k in 1 2 3; do
-        wait_until write_point 0 $k
+        write_point 0 $k
         wait_until all_have $k
     done
     mapfile -t file < <(cd node0 && ls $SHARD/*.tsm)

@@ -42,10 +42,6 @@ setup() {
     mkdir scratch
 }
 
-teardown() {
-    end_all
-}
-
 # two SOURCE OPTION…: makes `old`.
 two() {
     python3 "$root/tests/tools/influx2.py" "$BATS_FILE_TMPDIR/$1" old "${@:2}"

@@ -2,13 +2,10 @@
 # tests/tools/ingest.bats: tsm-ingest: every option and exit status, bad lines, damaged input, full disks, signals.
 bats_require_minimum_version 1.5.0
 load both_ways
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     export TSM_DATA=data
 }
 
@@ -480,11 +477,7 @@ start_held() {
     tsm-ingest -b db "$@" <pipe >out 2>err 7>&- &
     held=$!
     exec 7>pipe
-    for _ in $(seq 500); do
-        [ -s data/lock ] && return
-        sleep 0.02
-    done
-    return 1
+    wait_until test -s data/lock
 }
 
 # Waits for the held ingest; its exit status is in $status.
@@ -514,10 +507,8 @@ wait_held() {
         start_held
         lines 1000 >&7
         printf 'm,host=a v=1 16000' >&7 # half a line
-        for _ in $(seq 500); do # until it has been read
-            [ "$(stored 2>/dev/null | wc -l)" -eq 1000 ] && break
-            sleep 0.02
-        done
+        is_read() { [ "$(stored 2>/dev/null | wc -l)" -eq 1000 ]; }
+        wait_until is_read
         kill -$signal "$held"
         wait_held
         cat err
@@ -741,7 +732,8 @@ b",v=3 1800000000000000000' ]
     tsm-ingest --sync always pipe & pid=$!
     exec 7>pipe
     two_places >&7
-    for _ in $(seq 100); do [ "$(tsm-query -b two --no-header 'SELECT v FROM m' 2>/dev/null | cut -d, -f2)" = 3 ] && break; sleep 0.1; done
+    is_stored() { [ "$(tsm-query -b two --no-header 'SELECT v FROM m' 2>/dev/null | cut -d, -f2)" = 3 ]; }
+    wait_until is_stored
     kill -9 "$pid"
     exec 7>&-
     wait "$pid" || true

@@ -1,15 +1,13 @@
 #!/usr/bin/env bats
 # tests/tools/inspect.bats: tsm-inspect: every command and option, exit status, damage, closed and full outputs.
+# shellcheck disable=SC2154 # testbed.bash sets root
 bats_require_minimum_version 1.5.0
 load both_ways
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
+    enter_test
     golden=$root/tests/unit/golden
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
 }
 
 split() {

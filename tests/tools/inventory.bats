@@ -8,16 +8,12 @@ load influxd
 
 setup() {
     prepare
-    read -r port http other < <(python3 "$root/tests/free_ports.py" 3)
+    read -r port http other < <(free_ports 3)
     shard=data/data/db/autogen/1
     first=$shard/000000001-000000001.tsm
     second=$shard/000000002-000000001.tsm
     journal=data/meta/inventory/db/autogen/1
     pool=file://$PWD/pool
-}
-
-teardown() {
-    end_all
 }
 
 # points FROM [MEASUREMENT]: 1000 points from that second on, with noise that is worth an eviction.
@@ -469,7 +465,8 @@ counts() {
     url=http://127.0.0.1:$http
     cluster_node data "$http" --map "$url"
     cluster_node two "$other" --map "$url"
-    wait_until tsm-cluster -H "$url" place db.n 2
+    ready -d two --groups 2
+    tsm-cluster -H "$url" place db.n 2
     start_proxy --cluster "$url"
     tsm-cluster -q -H "$url" backup saved
     rm "$first"

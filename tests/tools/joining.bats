@@ -18,6 +18,7 @@ logs() {
 
 healthy() {
     local n
+    ready 0 1 2 --voters 3
     for n in 0 1 2; do
         wait_until status_is "$n" 0
     done
@@ -82,9 +83,9 @@ in_map() {
         boot $n --map "$(url 0)"
     done
     healthy
-    wait_until created 0
-    wait_until write_point 0 1
-    read -r -a new < <(python3 "$root/tests/free_ports.py" 4)
+    created 0
+    write_point 0 1
+    read -r -a new < <(free_ports 4)
     crash 0 1 2
     # Two exchange their raft addresses, and only one address is given.
     ports=("${new[@]:0:3}" 0 "${new[3]}" "${ports[6]}" "${ports[5]}")
@@ -96,7 +97,7 @@ in_map() {
         wait_until in_map "$(url $n)"
     done
     healthy
-    wait_until write_point 1 2
+    write_point 1 2
     wait_until counts 2 2
 }
 
@@ -105,11 +106,12 @@ in_map() {
         boot $n --map "$(url 0)"
     done
     healthy
-    wait_until created 0
+    created 0
     crash 2
     cp -a node2 node3
     boot 2 --map "$(url 0)"
-    wait_until write_point 2 1
+    ready 2
+    write_point 2 1
     boot 3 --map "$(url 0)"
     logs 3 "the member at $(raft 2) has the same id"
     wait_until write_point 2 2
@@ -126,12 +128,14 @@ in_map() {
     local alone=(--cluster-key '' --backup-bind none --map "$(url 0)")
     start 0 "${alone[@]}"
     start 1 "${alone[@]}"
-    wait_until created 1
+    ready 0 1 --groups 2
+    created 1
     wait_until in_map "$(url 1)"
     crash 1
     cp -a node1 node2
     start 1 "${alone[@]}"
-    wait_until write_point 1 1
+    ready 1
+    write_point 1 1
     start 2 "${alone[@]}"
     logs 2 "the member at $(url 1)/ has the same id"
     wait_until in_map "$(url 1)"
@@ -176,7 +180,8 @@ in_map() {
     local n=0 host
     for host in '' 0.0.0.0 '[::]'; do
         start $n --backup-bind none --raft-bind "$(raft $n)" --raft-address "$host:${ports[n + 4]}"
-        wait_until created $n
+        ready $n
+        created $n
         curl -s "$(url $n)/cluster/status" | grep -F "\"$(uname -n):${ports[n + 4]}\""
         : <"/dev/tcp/127.0.0.1/${ports[n + 4]}"
         crash $n

@@ -6,9 +6,7 @@ bats_require_minimum_version 1.5.0
 load group
 
 alone() {
-    tsm-raftd -d node0 --bind "127.0.0.1:${ports[0]}" --backup-bind none "$@" 2>>log0 3>&- &
-    pids[0]=$!
-    wait_until curl -sf "$(url 0)/ping"
+    launch 0 tsm-raftd -d node0 --backup-bind none "$@"
     ask_all 0 'CREATE DATABASE x'
 }
 

@@ -1,13 +1,12 @@
 #!/usr/bin/env bats
 # tests/tools/machine.bats: other machines: the defaults under limits, and what the build says is missing.
 # shellcheck disable=SC2030,SC2031 # each test sets its own limits
+# shellcheck disable=SC2154 # testbed.bash sets root
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    PATH=${BUILD:-$root/build}:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     pid='' limited=()
 }
 
@@ -37,11 +36,7 @@ threads() {
 
 # logs TEXT: waits for it.
 logs() {
-    for _ in {1..1200}; do
-        ! grep -qF -- "$1" log || return 0
-        sleep 0.05
-    done
-    cat log && false
+    wait_until grep -qF -- "$1" log
 }
 
 # serve PROGRAM OPTION...: ends the one before.
@@ -100,7 +95,7 @@ serve() {
 @test "the proxy fits its defaults to the cgroup" {
     cgroup max $((256 << 20))
     serve tsm-proxy -c "$root/share/tsm-proxy.yaml" \
-        --backend "http://127.0.0.1:$(python3 "$root/tests/free_ports.py" 1)"
+        --backend "http://127.0.0.1:$(free_ports 1)"
     logs 'the cgroup allows 256M: --memory is 128M, --query-memory 32M'
 }
 

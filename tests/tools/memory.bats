@@ -2,16 +2,13 @@
 # tests/tools/memory.bats: the largest resident memory of tsm-query and tsm-raftd against their limits.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own daemon
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 program=24 # MB that a program takes besides: its code, its threads, what the system reads ahead
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST
+    enter_test
     [ -z "$SANITIZER" ] || skip "sanitizers take memory of their own"
-    cd "$BATS_TEST_TMPDIR" || exit 1
     pid=
 }
 
@@ -67,11 +64,7 @@ start_daemon() {
     : >log
     tsm-raftd -d data --bind 127.0.0.1:0 "$@" 2>>log 3>&- &
     pid=$!
-    for ((i = 0; i < 1200; i++)); do
-        grep -q 'ready on' log && break
-        kill -0 "$pid"
-        sleep 0.05
-    done
+    wait_until grep -q 'ready on' log
     url=http://127.0.0.1:$(sed -n 's/.*ready on 127\.0\.0\.1:\([0-9]*\) .*/\1/p' log)
 }
 

@@ -71,14 +71,9 @@ begin() {
 
 # Fails if the move has ended.
 is_held() {
-    local state tries
-    for ((tries = 0; tries < 6000; tries++)); do
-        read -r _ _ state _ <"/proc/${pids[9]}/stat" || break
-        [ "$state" != T ] || return 0
-        sleep 0.01
-    done
-    cat said
-    return 1
+    local state
+    pauses() { read -r _ _ state _ <"/proc/${pids[9]}/stat" || return 98; [ "$state" = T ]; }
+    wait_until pauses || { cat said && false; }
 }
 
 # advance_until CONDITION…: the move is unfinished then.
@@ -163,11 +158,13 @@ drop_first_shard() {
     [ -z "$(find dir0 -name '*.tsm')" ]
     node 0 --map "$(at 0)"
     node 1 --map "$(at 0)"
-    wait_until cluster place x.other 2
+    ready 0 1 --groups 2
+    cluster place x.other 2
     serve 2 tsm-proxy --cluster "$(at 0)"
-    wait_until cluster -n move x.m 2
+    ready 2
+    cluster -n move x.m 2
     must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 1h'
-    wait_until must 1 'CREATE DATABASE x'
+    must 1 'CREATE DATABASE x'
     put 204 2 '' 'other v=1 4000'
     must 2 'DELETE FROM m, r WHERE time > 100000000000 AND time <= 200000000000'
     both ' v=5 2500' ,n={1..9000}' v=1 1'
@@ -189,7 +186,8 @@ drop_first_shard() {
     node 0 --map "$(at 0)"
     node 1 --map "$(at 0)"
     serve 2 tsm-proxy --cluster "$(at 0)"
-    wait_until cluster -n move x.m 2
+    ready 0 1 2 --groups 2
+    cluster -n move x.m 2
     run -1 cluster move x.m 2
     [[ $output == *'two overlapping shards have a value'* ]]
     [ "$(stored 0)" = 5 ]
@@ -417,9 +415,10 @@ drop_first_shard() {
     }
     two_groups
     run ! cluster place x.a 3
-    wait_until put 204 2 '' 'a v=1 1'
+    put 204 2 '' 'a v=1 1'
     node 3 --map "$(at 0)"
-    wait_until cluster -n move x.a 3
+    ready 3 0 --groups 3
+    cluster -n move x.a 3
     replays
     cluster place x.b 3
     wait_until put 204 2 '' 'b v=2 1'
@@ -434,10 +433,12 @@ drop_first_shard() {
     tsm-query -d dir1 'CREATE DATABASE x WITH NAME old'
     printf '%s\n' {m,stray}' v=1 1' | tsm-ingest -q -d dir1 -b x
     node 0 --map "$(at 0)"
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until cluster place x.stray 1
+    ready 0
+    must 0 'CREATE DATABASE x'
+    cluster place x.stray 1
     node 1 --map "$(at 0)"
-    wait_until cluster -n move x.m 1
+    ready 0 1 --groups 2
+    cluster -n move x.m 1
     run -1 cluster move x.m 1
     [[ $output == *'policy old, which the cluster lacks'* ]]
     run ! cluster strays merge
@@ -565,7 +566,7 @@ drop_first_shard() {
 @test "the old group keeps its points if the new one is restored before they are dropped" {
     two_groups
     cluster place x.a 1
-    wait_until put 204 2 '' 'a v=1 1' 'm v=2 1'
+    put 204 2 '' 'a v=1 1' 'm v=2 1'
     tsm-cluster -d dir1 backup saved
     begin move x.a 2
     advance_until says 'have moved'

@@ -11,17 +11,11 @@ serve() {
     if [ -n "${grouped-}" ]; then
         start 0 "$@"
     else
-        tsm-raftd -d node0 --bind "127.0.0.1:${ports[0]}" --backup-bind none "$@" 2>>log0 3>&- &
-        pids[0]=$!
+        spawn 0 tsm-raftd -d node0 --backup-bind none "$@"
     fi
     wait_until answers 0
     cat log0
     kill -0 "${pids[0]}"
-}
-
-stop() {
-    kill "${pids[$1]}"
-    wait "${pids[$1]}"
 }
 
 # ingest DATABASE TIME [VALUE]

@@ -5,36 +5,22 @@ load s3/store
 
 setup() {
     prepare
-    read -ra ports < <(python3 "$root/tests/free_ports.py" 6)
+    read -ra ports < <(free_ports 6)
     now=$(date +%s)
     login=
 }
 
-teardown() {
-    end_all
-    wait 2>/dev/null || true
-}
-
 at() {
-    echo "http://${login:+$login@}127.0.0.1:${ports[$1]}"
+    url "$1"
 }
 
 # serve N PROGRAM OPTION…
 serve() {
-    "$2" -d "dir$1" --bind "127.0.0.1:${ports[$1]}" "${@:3}" 2>>"log$1" 3>&- &
-    pids[$1]=$!
-    wait_until curl -s -o /dev/null "$(at "$1")/ping"
+    launch "$1" "$2" -d "dir$1" "${@:3}"
 }
 
 node() {
     serve "$1" tsm-raftd --backup-bind none --memory 64M "${@:2}"
-}
-
-# stop N [SIGNAL]
-stop() {
-    kill "-${2:-TERM}" "${pids[$1]}"
-    wait "${pids[$1]}" || [ "$2" = KILL ]
-    unset "pids[$1]"
 }
 
 # gives STATUS N PATH OPTION…: the response is in the file `body`.
@@ -42,6 +28,7 @@ gives() {
     local got
     got=$(curl -sS -m 60 -o body -w '%{http_code}' "$(at "$2")/$3" "${@:4}")
     echo "$3: $got $(head -c 400 body)"
+    [[ $1-$got != 204-40[0-4] ]] || return 98
     [ "$got" = "$1" ]
 }
 
@@ -78,8 +65,11 @@ need_level_2() {
 # Groups 1 and 2 are nodes 0 and 1, and number 2 is their proxy. Group 2 has x.m.
 two_groups() {
     node 0 --map "$(at 0)"
+    ready 0
     PATH=${1:+$1:}$PATH node 1 --map "$(at 0)"
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until tsm-cluster -H "$(at 0)" place x.m 2
+    ready 1 0 --groups 2
+    must 0 'CREATE DATABASE x'
+    tsm-cluster -H "$(at 0)" place x.m 2
     serve 2 tsm-proxy --cluster "$(at 0)"
+    ready 2
 }

@@ -2,12 +2,10 @@
 # tests/tools/owner.bats: whose files they are: tools run by root or by another user than the directory's, who may read, links.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own daemon; functions look at what run has set
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST
+    enter_test
     # A folder that every user may enter.
     work=$(mktemp -d)
     chmod 755 "$work"
@@ -39,11 +37,7 @@ start_daemon() {
     : >log
     "$@" -d data --bind 127.0.0.1:0 2>>log 3>&- &
     pid=$!
-    for ((i = 0; i < 600; i++)); do
-        grep -q 'ready on' log && break
-        kill -0 "$pid" || break
-        sleep 0.05
-    done
+    wait_until eval "grep -q 'ready on' log || ! kill -0 $pid"
     grep 'ready on' log || { cat log; return 1; }
     url=http://127.0.0.1:$(sed -n 's/.*ready on 127\.0\.0\.1:\([0-9]*\) .*/\1/p' log)
 }

@@ -12,10 +12,12 @@ cluster() {
     (umask 077 && echo 0123456789abcdef0123456789abcdef >key)
     local options=(--map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[5]}")
     node 0 "${options[@]}"
-    wait_until must 0 'CREATE DATABASE x'
+    ready 0
+    must 0 'CREATE DATABASE x'
     for n in 1 2; do
         node $n --map "$(at 0)"
-        wait_until cluster place x.m$n $((n + 1))
+        ready $n
+        cluster place x.m$n $((n + 1))
     done
     cluster place x.a 1
     put 204 0 '' 'a v=7 1'
@@ -30,12 +32,14 @@ cluster() {
 @test "what the only group under --role meta has just got stays its own when a second one comes" {
     node 0 --map "$(at 0)" --role meta
     node 1 --map "$(at 0)"
-    wait_until must 1 'CREATE DATABASE x'
-    wait_until cluster place x.a 1
-    wait_until put 204 0 '' 'told v=1 1'
+    ready 1 0 --groups 1
+    must 1 'CREATE DATABASE x'
+    cluster place x.a 1
+    put 204 0 '' 'told v=1 1'
     put 204 1 '' m{1..4}' v=1 1'
     node 2 --map "$(at 0)"
-    wait_until cluster place x.b 2
-    wait_until put 204 0 '' m{1..4}' v=2 2'
+    ready 2 0 --groups 2
+    cluster place x.b 2
+    put 204 0 '' m{1..4}' v=2 2'
     holds 0 /^m/ '1 2 1 2 1 2 1 2'
 }

@@ -26,15 +26,15 @@ hosts() {
 
 split() {
     two_groups
-    wait_until must 1 'SHOW RETENTION POLICIES'
+    must 1 'SHOW RETENTION POLICIES'
     [ -z "$(cluster place x.s --by host 2>&1)" ]
-    wait_until put 204 2 '' "$(hosts other=1 1)"
+    put 204 2 '' "$(hosts other=1 1)"
     [ "$(listed 'map(select(.bytes + .unflushed > 0).group)')" = '[1,2]' ]
 }
 
 @test "a dead group gets no new measurements, and status, health and the list name it" {
     two_groups
-    wait_until put 204 2 '' 'm v=1 1'
+    put 204 2 '' 'm v=1 1'
     wait_until cluster status
     stop 1 KILL
     wait_until health 0 '"group 2 is not ready'
@@ -93,7 +93,7 @@ split() {
     db=older put 204 1 '' 'a\ b v=1 1'
     stop 1
     two_groups
-    wait_until put 204 2 '' 'm v=1,w=1 1'
+    put 204 2 '' 'm v=1,w=1 1'
     put 204 2 '' 'fresh v=1 1'
     [ "$(listed 'map(select(.database == "older") | [.group, .measurement, .parts, .bytes > 0])')" \
         = '[[2,"a b",0,true]]' ]
@@ -103,7 +103,7 @@ split() {
 
 @test "a large map has its new placements at every node, and after a kill" {
     two_groups
-    wait_until put 204 2 '' "$(seq -f 'a%.0f v=1 1' 2000)"
+    put 204 2 '' "$(seq -f 'a%.0f v=1 1' 2000)"
     for i in 1 2 3 4 5 6; do
         put 204 $((i % 3)) '' "b$i v=$i 1"
         holds $(((i + 1) % 3)) "b$i" "$i"
@@ -185,7 +185,7 @@ split() {
 
 @test "the list shows a move until it is finished" {
     two_groups
-    wait_until put 204 2 '' "$(awk 'BEGIN {for (i = 0; i < 50000; i++) print "m v=" rand(), i}')"
+    put 204 2 '' "$(awk 'BEGIN {for (i = 0; i < 50000; i++) print "m v=" rand(), i}')"
     moves() {
         [ "$(listed 'map([.group, .parts, .to])')" = "$1" ]
     }
@@ -200,7 +200,7 @@ split() {
 
 @test "the list of measurements sends no control characters to a terminal" {
     two_groups
-    wait_until put 204 2 '' $'a\033[5m v=1 1'
+    put 204 2 '' $'a\033[5m v=1 1'
     shown() {
         script -qec "tsm-cluster -H $(at 0) measurements" /dev/null </dev/null | grep -F 'x.a\x1b[5m'
     }

@@ -124,7 +124,8 @@ corrections_replace() {
     put 204 2 consistency=any 'm v=1 5'
     stop 2
     node 1 --map "$(at 0)"
-    wait_until must 1 "$ALTER $LIMITS"
+    ready 1
+    must 1 "$ALTER $LIMITS"
     has_limits 1
     serve 2 tsm-proxy --cluster "$(at 0)"
     wait_until holds 2 m 1
@@ -204,7 +205,8 @@ corrections_replace() {
     holds 2 m,n '1 2'
     stop 1
     node 1 --map "$(at 0)"
-    wait_until must 2 'DELETE FROM autogen././'
+    ready 1 2
+    must 2 'DELETE FROM autogen././'
     holds 2 m,n ''
     has_limits 2
 }
@@ -224,7 +226,8 @@ corrections_replace() {
     holds 2 m '1 2'
     stop 1
     node 1 --map "$(at 0)"
-    wait_until must 2 "DELETE FROM m WHERE s != 'none'"
+    ready 1 2
+    must 2 "DELETE FROM m WHERE s != 'none'"
     must 1 "DELETE FROM m WHERE s != 'none'"
     holds 2 m 1
 }

@@ -3,40 +3,14 @@
 # tests/interop/proxy.test has what it is there for.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own proxy
 bats_require_minimum_version 1.5.0
-
-setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_USER TSM_PASSWORD TSM_JWT_SECRET NOTIFY_SOCKET JOURNAL_STREAM
-    cd "$BATS_TEST_TMPDIR" || exit 1
-    pids=()
-}
-
-teardown() {
-    for pid in "${pids[@]}"; do
-        kill -9 "$pid" 2>/dev/null || true
-    done
-}
-
-# wait_for TEXT FILE: for at most 30 seconds.
-wait_for() {
-    for ((i = 0; i < 600; i++)); do
-        if grep -q "$1" "$2"; then
-            return 0
-        fi
-        sleep 0.05
-    done
-    cat "$2"
-    return 1
-}
+load ../lib/testbed
 
 # start_group OPTION…: one tsm-raftd; sets group to its address.
 start_group() {
     : >group.log
     tsm-raftd -d group --bind 127.0.0.1:0 --backup-bind none "$@" 2>>group.log 3>&- &
     pids+=($!)
-    wait_for 'ready on' group.log
+    wait_until grep -q 'ready on' group.log
     group=$(sed -n 's/.*ready on \([0-9.:]*\) .*/\1/p' group.log)
 }
 
@@ -46,7 +20,7 @@ start_proxy() {
     tsm-proxy -d spool --bind 127.0.0.1:0 "$@" 2>>log 3>&- &
     proxy=$!
     pids+=("$proxy")
-    wait_for 'ready on' log
+    wait_until grep -q 'ready on' log
     url=http://$(sed -n 's/.*ready on \([0-9.:]*\),.*/\1/p' log)
 }
 
@@ -77,11 +51,11 @@ start_proxy() {
     start_proxy -c config.yaml
     printf 'cluster: %s\nlog-requests: true\nspool-size: 1G\n' "$group" >config.yaml
     kill -HUP "$proxy"
-    wait_for 'changed: --log-requests' log
+    wait_until grep -q 'changed: --log-requests' log
     grep -q 'option --spool-size has changed: that needs a restart' log
     printf 'cluster: ""\n' >config.yaml
     kill -HUP "$proxy"
-    wait_for 'going on with the configuration as it was' log
+    wait_until grep -q 'going on with the configuration as it was' log
     curl -sSf "$url/ping"
 }
 

@@ -2,6 +2,7 @@
 # tests/tools/query.bats: tsm-query from the outside: every option, format and exit status.
 # shellcheck disable=SC2030,SC2031 # each test has its own environment
 load both_ways
+load ../lib/testbed
 
 setup_file() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -418,10 +419,7 @@ open(sys.argv[2], "w").close()
 time.sleep(60)
 END
     holder=$!
-    for _ in {1..500}; do
-        [ -e "$work/held" ] && break
-        sleep 0.02
-    done
+    wait_until [ -e "$work/held" ]
     query -d "$work/data" 'DELETE FROM cpu'
     kill -0 "$holder"
     kill "$holder"
@@ -470,10 +468,7 @@ END
     tsm-ingest -q -d "$work/data" -b db <"$work/pipe" &
     writer=$!
     exec 9>"$work/pipe"
-    for _ in $(seq 100); do
-        grep -q tsm-ingest "$work/data/lock" 2>/dev/null && break
-        sleep 0.05
-    done
+    wait_until grep -q tsm-ingest "$work/data/lock" 2>/dev/null
     expect_status 75 -d "$work/data" 'CREATE DATABASE x'
     [[ $error == *tsm-ingest* ]]
     expect_status 0 -d "$work/data" 'SELECT usage FROM cpu'

@@ -2,13 +2,10 @@
 # tests/tools/raftd.bats: tsm-raftd as a service: start, stop, kill -9, damage to its log, a full disk, its configuration.
 # shellcheck disable=SC2030,SC2031,SC2154 # each test starts its own daemon
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST TSM_JWT_SECRET NOTIFY_SOCKET JOURNAL_STREAM
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     pid=
 }
 
@@ -31,24 +28,16 @@ ready_or_gone() {
     grep -q 'ready on' log || ! kill -0 "$pid" 2>/dev/null
 }
 
-# wait_until COMMAND…: for at most 60 seconds.
-wait_until() {
-    for ((i = 0; i < 1200; i++)); do
-        if "$@"; then
-            return 0
-        fi
-        sleep 0.05
-    done
-    cat log
-    return 1
-}
-
 # The exit status of the daemon when it has ended.
 end_of_daemon() {
     local status=0
     wait "$pid" || status=$?
     pid=
     return "$status"
+}
+
+is_taken() {
+    [ "$(write "$1")" = 204 ]
 }
 
 stop_daemon() {
@@ -101,7 +90,7 @@ select_all='SELECT * FROM m'
     run -1 grep error answer
     live=$(query "$select_all")
     stop_daemon
-    port=$(python3 "$root/tests/free_ports.py" 1 2)
+    port=$(free_ports 1 2)
     cat >influxd.conf <<END
 reporting-disabled = true
 bind-address = "127.0.0.1:$((port + 1))"
@@ -471,7 +460,7 @@ in_namespace() {
     mkdir mnt
     for how in "unshare -m --propagation private" "unshare -rm --propagation private"; do
         if $how mount -t tmpfs none mnt 2>/dev/null; then
-            export -f "${1?}" start_daemon ready_or_gone wait_until stop_daemon end_of_daemon kill_daemon query write
+            export -f "${1?}" start_daemon ready_or_gone stop_daemon end_of_daemon kill_daemon query write is_taken
             export select_all
             $how bash -euc "trap 'kill -9 \$pid 2>/dev/null || true' EXIT; $1; echo done" >out 2>&1 || true
             tail -30 out
@@ -506,12 +495,7 @@ fill_the_disk() {
     [ "$(write 'm f=3 3000')" = 503 ]
     # Room again: it goes on by itself.
     rm mnt/ballast*
-    for ((i = 0; i < 100; i++)); do
-        code=$(write 'm f=4 4000')
-        [ "$code" = 204 ] && break
-        sleep 0.1
-    done
-    [ "$code" = 204 ]
+    wait_until is_taken 'm f=4 4000'
     [[ $(query 'SELECT count(f) FROM m') == *',2]'* ]]
     kill_daemon
     start_daemon --memory 64M --reserve 8M
@@ -544,12 +528,7 @@ start_without_room() {
         [ "$(write 'm f=2 2000')" = 503 ]
     fi
     rm -r mnt/ballast
-    for ((k = 0; k < 200; k++)); do
-        code=$(write 'm f=3 3000')
-        [ "$code" = 204 ] && break
-        sleep 0.1
-    done
-    [ "$code" = 204 ]
+    wait_until is_taken 'm f=3 3000'
     stop_daemon
     start_daemon --memory 64M --reserve 1M
     [[ $(query "$select_all") == *',1]'*',3]'* ]]

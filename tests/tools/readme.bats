@@ -17,7 +17,6 @@ teardown() {
             $0 = $0 "\necho $! >daemon; wait_until grep -qs ready log"
         }
         {gsub(/8086/, port); print}' "$root/README.md" >steps
-    export -f wait_until
     run bash -eu -o pipefail steps
     echo "$output"
     [ "$status" -eq 0 ]

@@ -12,8 +12,9 @@ cluster() {
 begin() {
     node 0 --map "$(at 0)"
     node 1 --map "$(at 0)"
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until cluster place x.b 2
+    ready 0 1 --groups 2
+    must 0 'CREATE DATABASE x'
+    cluster place x.b 2
     cluster place x.a 1
     cluster place x.s --by h
     must 1 'SHOW DATABASES'
@@ -88,7 +89,7 @@ figure() {
     is 2 'SELECT v FROM a, b' '2 2 2'
     put 400 0 id=7.3.1 'a v=3 3' 'b v="x" 3' 'b v=3 4' 'a v="x" 4'
     [ "$(jq -c '[.rejected[][0]]' body)" = '[2,4]' ]
-    wait_until must 1 'ALTER RETENTION POLICY autogen ON x PAST LIMIT 1h'
+    must 1 'ALTER RETENTION POLICY autogen ON x PAST LIMIT 1h'
     put 400 0 '' 'b v=5 5'
     put 204 0 limits=ignore 'b v=5 5'
 }
@@ -99,7 +100,7 @@ figure() {
     node 0 --map "$(at 0)" --udp-bind "127.0.0.1:${ports[4]}" --udp-database x
     node 3
     must 3 'CREATE DATABASE x'
-    wait_until must 1 "CREATE SUBSCRIPTION c ON x.autogen DESTINATIONS ALL '$(at 3)'"
+    must 1 "CREATE SUBSCRIPTION c ON x.autogen DESTINATIONS ALL '$(at 3)'"
     echo 'b v=1 1' >"/dev/udp/127.0.0.1/${ports[4]}"
     wait_until own_is 1 'SELECT v FROM b' 1
     put 204 0 '' 'a v=2 2' 'b v=2 2'
@@ -140,8 +141,9 @@ figure() {
     for n in 0 1; do
         node $n --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[n + 4]}"
     done
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until cluster place x.b 2
+    ready 0 1 --groups 2
+    must 0 'CREATE DATABASE x'
+    cluster place x.b 2
     gives 204 1 'write?db=x' -d 'b v=1 1' -D head
     local index
     index=$(grep -i '^X-Tsm-Index' head | tr -d '\r')
@@ -197,12 +199,14 @@ figure() {
 
 @test "what a single group has just got stays its own when a second one comes" {
     node 0 --map "$(at 0)"
-    wait_until must 0 'CREATE DATABASE x'
+    ready 0
+    must 0 'CREATE DATABASE x'
     serve 2 tsm-proxy --cluster "$(at 0)"
-    wait_until cluster place x.a 1
+    cluster place x.a 1
     put 204 0 '' m{1..4}' v=1 1'
     node 1 --map "$(at 0)"
-    wait_until cluster place x.b 2
+    ready 0 1 --groups 2
+    cluster place x.b 2
     put 204 1 '' m{1..4}' v=1 2'
     is 0 'SELECT count(v) FROM /^m/' '2 2 2 2'
 }
@@ -318,13 +322,16 @@ make_strays() {
         node "$1" --map "$(at 0)" --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 3]}" "${@:2}"
     }
     member 0
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until cluster place x.a 1
+    ready 0
+    must 0 'CREATE DATABASE x'
+    cluster place x.a 1
     member 2 --join "127.0.0.1:${ports[3]}"
-    wait_until put 204 2 '' 'a v=1 1'
+    ready 2
+    put 204 2 '' 'a v=1 1'
     stop 2
     node 1 --map "$(at 0)"
-    wait_until cluster place x.b 2
+    ready 0 1 --groups 2
+    cluster place x.b 2
     kill -STOP "${pids[0]}"
     member 2
     { sleep 1 && kill -CONT "${pids[0]}"; } 3>&- &

@@ -39,13 +39,13 @@ program() {
 }
 
 @test "the reports of failed programs are repeated at the end, in short" {
-    program tests/interop/a.test 1 '1..1\nnot ok 1 a\n# the cause'
+    program tests/interop/a.test 1 '1..1\n# seed 7\nnot ok 1 a\n# the cause'
     sed -i '$i seq 100; seq 200 300 >&2' tests/interop/a.test
     program tests/interop/b.test 0 '1..1\nok 1 b'
     TEST_JOBS=1 run bash tests/run.sh interop
     again=${output#*interop/b.test}
-    [[ $again == *interop/a.test*'# the cause'*300$'\n1 passed, 1 failed, 0 skipped' ]]
-    [ "$(wc -l <<<"$again")" -le 43 ]
+    [[ $again == *interop/a.test*'# seed 7'*'# the cause'*$'\n100\n'*300$'\n1 passed, 1 failed, 0 skipped' ]]
+    [ "$(wc -l <<<"$again")" -le 45 ]
 }
 
 # reported WORDS: faulty.c fails a program that ignores its exit status, with these words.
@@ -73,6 +73,6 @@ reported() {
 
 @test "no port is given twice in a run" {
     printf '%s\n' 150 150 150 |
-        TEST_PORTS=${TEST_PORTS:-ports} xargs -n 1 -P 3 python3 "$BATS_TEST_DIRNAME/../free_ports.py" >given
+        TEST_PORTS=${TEST_PORTS:-ports} xargs -n 1 -P 3 python3 "$BATS_TEST_DIRNAME/../lib/testbed.py" >given
     [ "$(tr ' ' '\n' <given | sort -u | wc -l)" -eq 450 ]
 }

@@ -1,12 +1,11 @@
 #!/usr/bin/env bats
 # tests/tools/shell.bats: tsm-query on a terminal.
+# shellcheck disable=SC2154 # testbed.bash sets root
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    PATH=${BUILD:-$root/build}:$PATH
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     export HOME=$PWD PAGER=''
-    unset TSM_DATA TSM_DB TSM_HOST TSM_HISTORY
     echo leak:wcsdup >suppressions # libedit forgets the names that EL_ADDFN gets
     export LSAN_OPTIONS="suppressions=$PWD/suppressions:print_suppressions=0"
     tsm-ingest -q -d data -b plant <<<'machine,site=north temperature=81.5,pressure=4i 1600000000000000000'

@@ -15,10 +15,6 @@ setup() {
     prepare
 }
 
-teardown() {
-    end_all
-}
-
 # rows FIRST N: points that do not compress, as a file of each shard.
 rows() {
     awk -v from="$1" -v n="$2" 'BEGIN {srand(from); for (i = from; i < from + n; i++)

@@ -3,14 +3,7 @@
 # goes away, an output that is closed or full.
 # shellcheck disable=SC2154 # stderr is set by run
 bats_require_minimum_version 1.5.0
-
-setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
-}
+load ../lib/testbed
 
 # Answers of some megabytes, which fit into no pipe.
 large_data() {

@@ -35,7 +35,7 @@ spool() {
 spooled() {
     two_groups
     cluster place x.k 2
-    wait_until put 204 2 '' 'm v=0 0' 'k v=0 0'
+    put 204 2 '' 'm v=0 0' 'k v=0 0'
     stop 1
     spool 'm v=1 1' 'k v=1 1'
     spool 'm v=2 1' 'm v=3 2' 'k v=2 1'
@@ -98,12 +98,13 @@ move_unseen() {
 @test "only the moved parts of a split measurement leave a spool" {
     two_groups
     cluster place x.m --by host
-    wait_until put 204 2 '' m,host={1..40}' v=0 0'
+    put 204 2 '' m,host={1..40}' v=0 0'
     stop 1
     spool m,host={1..40}' v=1 1'
     stop 2
     second
-    wait_until cluster move x.m 1 --parts 32
+    ready 1
+    cluster move x.m 1 --parts 32
     stop 1
     proxy
     arrived() { # N
@@ -144,7 +145,8 @@ move_unseen() {
     stop 2 KILL
     rmdir dir2/group-2/000000001.log.tmp
     second
-    wait_until cluster move x.m 2
+    ready 1
+    cluster move x.m 2
     proxy
     wait_until put 204 2 '' 'm v=4 2'
     wait_until is_empty
@@ -191,10 +193,10 @@ move_unseen() {
 
 @test "a proxy whose spool is refused says so once, and does not count the group as up" {
     node 0 --auth
-    wait_until tsm-query -d dir0 "CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"
+    tsm-query -d dir0 "CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"
     tsm-query -d dir0 'CREATE DATABASE x'
     TSM_USER=root TSM_PASSWORD=p proxy
-    wait_until put 204 2 '' 'm v=0 0'
+    put 204 2 '' 'm v=0 0'
     stop 0
     spool 'm v=1 1'
     stop 2
@@ -214,9 +216,9 @@ move_unseen() {
 @test "rejects.lp goes back to a database and a policy whose names have outer blanks" {
     two_groups
     must 2 'CREATE DATABASE " y" WITH NAME "r "'
-    wait_until cluster place ' y.m' 2
+    cluster place ' y.m' 2
     export db=%20y
-    wait_until put 204 2 '' 'm v=0 0'
+    put 204 2 '' 'm v=0 0'
     stop 1
     spool 'm v=1i 1'
     second
@@ -227,7 +229,7 @@ move_unseen() {
 
 @test "without a map, deletes and drops wait for the spool" {
     node 0
-    wait_until must 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     proxy --drain-limit 1K
     hold_up r
     spool 'm v=1 1'
@@ -240,7 +242,7 @@ move_unseen() {
 @test "a spool from before the map, and one of release 0.3.0, reach the groups" {
     [ -x "$BUILD/torture/before-last/tsm-proxy" ] || skip 'needs make releases'
     node 0
-    wait_until must 0 'CREATE DATABASE x'
+    must 0 'CREATE DATABASE x'
     PATH=$BUILD/torture/before-last:$PATH proxy
     wait_until put 204 2 '' 'm v=0 0'
     stop 0
@@ -248,7 +250,8 @@ move_unseen() {
     stop 2
     node 0 --map "$(at 0)"
     second
-    wait_until cluster move x.m 2
+    ready 0 1 --groups 2
+    cluster move x.m 2
     proxy
     wait_until put 204 2 '' 'new v=3 1'
     wait_until holds 0 m '0 1'

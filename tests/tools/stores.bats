@@ -5,17 +5,7 @@ bats_require_minimum_version 1.5.0
 load s3/store
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB TSM_HOST TSM_POOL TSM_JWT_SECRET
-    cd "$BATS_TEST_TMPDIR" || exit 1
-    read -r -a ports < <(python3 "$root/tests/free_ports.py" 12)
-    pids=()
-}
-
-teardown() {
-    end_all
+    enter_test 12
 }
 
 # start N [OPTION]…: store N with its directory sN.
@@ -25,15 +15,6 @@ start() {
     tsm-raftd --role store -d "s$n" --bind "127.0.0.1:${ports[n]}" "$@" >>"s$n.log" 2>&1 3>&- &
     pids[n]=$!
     wait_until curl -sf -o /dev/null "$(url "$n")/ping"
-}
-
-stop() {
-    kill -9 "${pids[$1]}"
-    wait "${pids[$1]}" || true
-}
-
-url() {
-    echo "http://127.0.0.1:${ports[$1]}"
 }
 
 # pool N: the pool of the first N stores.
@@ -77,7 +58,7 @@ same() {
     curl -sf -X DELETE "$u/x/y.tsm"
     [ "$(status "$u/x/y.tsm")" = 404 ]
     [ "$(status -T a -H 'X-Tsm-Version: 1' "$u/x/y.tsm")" = 409 ] # somebody who has missed the delete
-    stop 0
+    crash 0
     start 0
     [[ $(curl -sf "$u") == "gone 0 "*" x/y.tsm" ]]
     curl -sf -X DELETE "$u/x/y.tsm?forget=ffffffffffffffff"
@@ -107,13 +88,13 @@ same() {
     tsm-ship --to "$(pool 3)" -d data --backup a
     [ "$(find s? -name '=*' | grep -c 'tsm/=')" -eq "$((2 * $(find data -name '*.tsm' | wc -l)))" ]
     for n in 0 1 2; do
-        stop "$n"
+        crash "$n"
         tsm-ship --to "$(pool 3)" --restore a -d "new$n"
         same data "new$n"
         start "$n"
     done
     # A new backup while one is away; that one then has an old list, which nobody takes for the new one.
-    stop 1
+    crash 1
     rows 20000 20000
     tsm-ship --to "$(pool 3)" -d data --backup a
     start 1
@@ -146,7 +127,7 @@ figure() {
     ask | diff before -
     [ "$(figure scans)" -ge 9 ]
     [ $(($(figure sent) - sent)) -lt 400000 ] # of files with 2 MB, which would be read three times
-    stop 1
+    crash 1
     ask | diff before -
 
     # What a store does not know: deletes, and late points.
@@ -201,8 +182,8 @@ figure() {
     ask '' "$fetched" >>after
     cmp before after
 
-    stop 0
-    stop 1
+    crash 0
+    crash 1
     run -22 ask '' 'SELECT stddev(x) FROM m'
     [[ $output == *503 ]]
     [[ $(ask skip_missing=true 'SELECT stddev(x) FROM m') == *'"level":"warning","text":"left out: '* ]]
@@ -311,7 +292,7 @@ start_small() {
     [ "$(find data -name '*.tail' | wc -l)" -ge 3 ]
     middle | diff right -
     tsm-ship --to "$(pool 3)" --check --read
-    stop 1
+    crash 1
     rm -rf data/cache
     middle | diff right -
     tsm-ship --to "$(pool 3)" -d data --fetch
@@ -361,7 +342,7 @@ all_there() {
     run -1 cluster store remove nonsense
     tsm-ship --to "$(pool 5)" -d data --backup a
     for n in 0 1 2; do
-        stop "$n"
+        crash "$n"
         rows $((20000 + n)) 1 # a point goes through the daemon meanwhile
         wait_until all_there $((n + 1))
     done
@@ -412,11 +393,11 @@ all_there() {
     wait_until all_there 0
     tsm-ship --to "$(pool 3)" -d data --backup a
     away=$(find s? -path '*list/a/=*' | head -c 2 | tail -c 1)
-    stop "$away"
+    crash "$away"
     wait_until all_there 1
     cluster store remove "$(url "$away")"
     tsm-ship --to "$(pool 3)" --forget a
-    stop 10
+    crash 10
     start_daemon # which has the marks forgotten
     no_marks() { [ -z "$(find s[!"$away"] -name '*-gone')" ]; }
     wait_until no_marks
@@ -424,7 +405,7 @@ all_there() {
     run -1 cluster store add "$(url "$away")"
     [[ $output == *"was on the list before"*"empty directory"* ]]
     [ -z "$(tsm-ship --to "$(pool 3)" --list)" ]
-    stop "$away"
+    crash "$away"
     rm -r "s$away"
     start "$away"
     cluster store add "$(url "$away")"
@@ -440,8 +421,8 @@ all_there() {
     wait_until all_there 0
     for ((i = 0; i < 10; i++)); do rows $((i * 20000)) 100; done # in files of their own, which are everywhere
     tsm-ship --to "$(pool 4)" -d data --backup a
-    stop 0
-    stop 1
+    crash 0
+    crash 1
     wait_until grep -q '2 of 4 stores are silent at the same time' daemon.log
     some_missing() { [ "$(cluster -f json status | jq .missing_copies)" -gt 0 ]; } # nobody may count on them
     wait_until some_missing
@@ -541,7 +522,7 @@ answers() {
     [ "$(answers)" = "$before" ]
 
     # The others go on without a member that is stopped: its files are old.
-    stop 2
+    crash 2
     run -75 tsm-ship -d n2 --to "$(pool 2)" --cluster-key key --evict
     [[ $output == *"is stopped"* ]]
 }

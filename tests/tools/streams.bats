@@ -1,12 +1,11 @@
 #!/usr/bin/env bats
 # tests/tools/streams.bats: what comes into tsm-raftd by UDP, and what goes out to subscriptions.
 # shellcheck disable=SC2016 # wait_until expands it, again and again
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    PATH=${BUILD:-$root/build}:$PATH
-    cd "$BATS_TEST_TMPDIR" || exit 1
-    read -r http udp sink < <(python3 "$root/tests/free_ports.py" 3)
+    enter_test
+    read -r http udp sink < <(free_ports 3)
     tsm-raftd -d data --bind "127.0.0.1:$http" --backup-bind none --udp-bind "127.0.0.1:$udp" 2>log 3>&- &
     daemon=$!
     wait_until curl -fsS "http://127.0.0.1:$http/ping"
@@ -16,14 +15,6 @@ teardown() {
     kill "$daemon" ${receiver:+"$receiver"} 2>/dev/null || :
     wait "$daemon" || :
     cat log
-}
-
-wait_until() {
-    for _ in {1..200}; do
-        "$@" >/dev/null 2>&1 && return
-        sleep 0.1
-    done
-    echo "did not come true: $*" && return 1
 }
 
 query() {

@@ -53,16 +53,13 @@ metric_is() {
 # Members 0, 1 and 2.
 three() {
     local n
-    read -ra rafts < <(python3 "$root/tests/free_ports.py" 3)
+    read -ra rafts < <(free_ports 3)
     head -c 32 /dev/urandom | base64 >key
     for n in 0 1 2; do
         member $n
     done
-    for n in 0 1 2; do # until healthy: the founder is the only voter at first
-        wait_until tsm-cluster -H "$(at $n)" status
-    done
-    wait_until must 0 'CREATE DATABASE x'
-    wait_until eval "curl -s $(at 0)/metrics | grep -q '^tsmkit_raft_level [2-9]'"
+    ready 0 1 2 --voters 3
+    must 0 'CREATE DATABASE x'
 }
 
 member() {
@@ -223,7 +220,8 @@ leader() {
     done
     stop 1 KILL
     member 1
-    wait_until put 204 1 id=7.2.1 'm v=1 1'
+    ready 1
+    put 204 1 id=7.2.1 'm v=1 1'
     send 1 3
     wait_until got 3 0 1 2 3
 }

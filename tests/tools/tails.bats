@@ -11,10 +11,6 @@ setup() {
     first=$shard/000000001-000000001
 }
 
-teardown() {
-    end_all
-}
-
 # points FROM VALUE: 2000 points from second FROM on. The noise makes them worth an eviction.
 points() {
     awk -v from="$1" -v v="$2" 'BEGIN {for (i = from; i < from + 2000; i++)

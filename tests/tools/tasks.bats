@@ -1,12 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/tasks.bats: what docs/replication.md tells to do with a group, while writers write (tests/torture/tasks.py).
-
-setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    unset TSM_DATA TSM_HOST
-    cd "$BATS_TEST_TMPDIR" || exit 1
-}
+# shellcheck disable=SC2154 # testbed.bash sets root
+load ../lib/testbed
 
 @test "a group under writers: all that an administrator does with it, and a leader that fails in three ways" {
     ONLY="lead grow shrink replace backup restore keys certificates kill freeze hang" python3 "$root/tests/torture/tasks.py"

@@ -1,13 +1,12 @@
 #!/usr/bin/env bats
 # tests/tools/torture.bats: short versions of what `make torture` does at length with the real programs.
+# shellcheck disable=SC2154 # testbed.bash sets root
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
+    enter_test
     export ALLOCFAIL=$BUILD/torture/allocfail.so
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
 }
 
 @test "no memory: a program whose allocation fails ends with status 1, and nothing is lost" {

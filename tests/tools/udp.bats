@@ -3,12 +3,11 @@
 # shellcheck disable=SC2030,SC2031 # each test has its own variables
 
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    PATH=${BUILD:-$root/build}:$PATH
-    cd "$BATS_TEST_TMPDIR" || exit 1
-    read -r http one two raft0 raft1 raft2 < <(python3 "$root/tests/free_ports.py" 6)
+    enter_test
+    read -r http one two raft0 raft1 raft2 < <(free_ports 6)
     A=127.0.0.1:$one B=127.0.0.1:$two
     daemons=()
 }
@@ -20,14 +19,6 @@ teardown() {
         wait "$pid" || :
     done
     cat log 2>/dev/null || :
-}
-
-wait_until() {
-    for _ in {1..300}; do
-        "$@" >/dev/null 2>&1 && return
-        sleep 0.1
-    done
-    "$@"
 }
 
 start() {
@@ -193,8 +184,10 @@ second() {
 two_groups() {
     start --udp-bind "$A" --map "http://127.0.0.1:$http" "$@"
     second
-    wait_until lines 'CREATE DATABASE udp'
-    wait_until cluster place udp.down 2
+    ready -d second --groups 2
+    ready -d data
+    lines 'CREATE DATABASE udp'
+    cluster place udp.down 2
     cluster place udp.up 1
     cluster place udp.split --by h
     send "$one" 'down v=0 0' 'up v=0 0' 'split,h='{1..20}' v=0 0'

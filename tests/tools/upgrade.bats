@@ -38,7 +38,7 @@ old_group() {
     member 0 "${@:2}"
     member 1 --join "$(raft 0)"
     member 2 --join "$(raft 0)"
-    wait_until status_is 0 0
+    formed
     [ $# -eq 1 ] || wait_until guarded node0
     put 0 6000
     wait_until all_have '*.tsm'

@@ -8,11 +8,15 @@ setup() {
     enter_test 6
 }
 
-# misses TEXT N OPTION…
-misses() {
-    run -75 tsm-cluster -H "$(url "$2")" --timeout 1s wait "${@:3}"
+times_out() {
+    run -75 tsm-cluster -H "$(url "$2")" --timeout 1s wait "${@:3}" || return 98
     echo "$output"
     [[ $output == *"not ready in time: "*"$1"* ]]
+}
+
+# misses TEXT N OPTION…: on a busy machine the first message may be about a slow response.
+misses() {
+    wait_until times_out "$@"
 }
 
 node() {

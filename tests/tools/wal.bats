@@ -2,13 +2,10 @@
 # tests/tools/wal.bats: live pipes: the log of tsm-ingest, seen by others while it runs, replayed after a kill.
 # shellcheck disable=SC2154 # stderr is what run has set
 bats_require_minimum_version 1.5.0
+load ../lib/testbed
 
 setup() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH
-    unset TSM_DATA TSM_DB
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
     export TSM_DATA=data TSM_DB=db
     mkfifo pipe
 }
@@ -40,17 +37,6 @@ killed() {
     wait "$writer" || true
     writer=
     exec 7>&-
-}
-
-# until_true COMMAND...: tries for up to 20 seconds.
-until_true() {
-    local left=400
-    while [ $((left--)) -gt 0 ]; do
-        "$@" && return 0
-        sleep 0.05
-    done
-    echo "never true: $*"
-    return 1
 }
 
 count() {
@@ -90,10 +76,10 @@ json() {
 @test "what a pipe gave is seen by a query at once, and is in TSM files at the end" {
     start
     lines 10 >&7
-    until_true counts 10
+    wait_until counts 10
     [ -z "$(find data -name '*.tsm')" ]
     lines 10 10 >&7
-    until_true counts 20
+    wait_until counts 20
     tsm-inspect verify data
     finish
     [ "$(segments)" -eq 0 ]
@@ -107,7 +93,7 @@ json() {
 @test "after kill -9 the log is read by all, and replayed by the next run" {
     start --sync always
     lines 10 >&7
-    until_true counts 10
+    wait_until counts 10
     killed
     [ "$(segments)" -eq 1 ]
     counts 10
@@ -115,9 +101,9 @@ json() {
     tsm-inspect verify data
     start
     lines 5 5 >&7
-    until_true counts 10
+    wait_until counts 10
     lines 5 10 >&7
-    until_true counts 15
+    wait_until counts 15
     finish
     [ "$(json replayed)" -eq 10 ]
     [ "$(json rows)" -eq 10 ]
@@ -129,7 +115,7 @@ json() {
     for option in off on auto; do
         start
         lines 10 >&7
-        until_true counts 10
+        wait_until counts 10
         killed
         run -0 --separate-stderr tsm-ingest --wal "$option" --summary json /dev/null
         [ "$(jq .replayed <<<"$stderr")" -eq 10 ]
@@ -142,7 +128,7 @@ json() {
 @test "a dry run leaves the log alone" {
     start
     lines 10 >&7
-    until_true counts 10
+    wait_until counts 10
     killed
     lines 3 | tsm-ingest -n
     [ "$(segments)" -eq 1 ]
@@ -170,11 +156,11 @@ json() {
 @test "--sync and --flush-interval: by the clock, also while nothing comes" {
     start --sync 50ms --flush-interval 200ms
     lines 10 >&7
-    until_true has_files 1
-    until_true has_no_segments
+    wait_until has_files 1
+    wait_until has_no_segments
     lines 10 10 >&7
-    until_true counts 20
-    until_true has_files 2
+    wait_until counts 20
+    wait_until has_files 2
     finish
     [ "$(json files)" -eq 2 ]
     for wrong in 1 1x -1s ''; do
@@ -196,7 +182,7 @@ json() {
     start
     for i in 0 1 2 3; do
         lines 10 $((10 * i)) >&7
-        until_true counts $((10 * i + 10))
+        wait_until counts $((10 * i + 10))
     done
     killed
     segment=$(find data/wal -name '*.log')
@@ -217,7 +203,7 @@ json() {
     start
     for i in 0 1 2; do
         lines 10 $((10 * i)) >&7
-        until_true counts $((10 * i + 10))
+        wait_until counts $((10 * i + 10))
     done
     killed
     segment=$(find data/wal -name '*.log')
@@ -237,22 +223,22 @@ END
 @test "a second writer gets 75 and the holder's name, whatever it reads" {
     start
     lines 10 >&7
-    until_true counts 10
+    wait_until counts 10
     run -75 --separate-stderr tsm-ingest </dev/null
     [[ $stderr == *"data/lock: held by tsm-ingest, process $writer"* ]]
     lines 10 10 >&7
-    until_true counts 20
+    wait_until counts 20
     finish
 }
 
 @test "a delete beside the writer: what came before is gone, what comes later stays" {
     start
     lines 10 >&7
-    until_true counts 10
+    wait_until counts 10
     tsm-query 'DELETE FROM m WHERE time < 1600000005s'
     counts 5
     lines 2 >&7
-    until_true counts 7
+    wait_until counts 7
     finish
     counts 7
 }
@@ -260,7 +246,7 @@ END
 @test "SIGTERM: what was read is flushed, nothing stays in the log" {
     start
     lines 10 >&7
-    until_true counts 10
+    wait_until counts 10
     kill -TERM "$writer"
     status=0
     wait "$writer" || status=$?
@@ -278,7 +264,7 @@ END
     writer=$!
     for i in 0 1 2 3 4; do
         lines 100 $((100 * i)) >>app.lp
-        until_true counts $((100 * i + 100))
+        wait_until counts $((100 * i + 100))
     done
     kill -9 "$writer"
     echo >>app.lp # tail finds out that nobody reads

@@ -15,6 +15,8 @@ import sys
 import tempfile
 import time
 
+from testbed import wait_until
+
 BUILD = os.environ["BUILD"]
 PRELOAD = os.environ["ALLOCFAIL"]
 STEP = int(sys.argv[1]) if len(sys.argv) > 1 else 1
@@ -82,11 +84,7 @@ def leave_log():
         with open("e.lp", "rb") as f:
             writer.stdin.write(f.read() + b"m,host=last f=1 1500000000\n")
         writer.stdin.flush()
-        for _ in range(300):
-            if b"host=last" in must(program("tsm-inspect"), "export", "-b", "db", "base"):
-                return
-            time.sleep(0.1)
-        raise SystemExit("what goes into the log is not to be seen")
+        wait_until(lambda: b"host=last" in must(program("tsm-inspect"), "export", "-b", "db", "base"))
     finally:
         writer.kill()
         writer.wait()

@@ -24,7 +24,8 @@ import threading
 import time
 import urllib.parse
 
-BUILD = os.environ["BUILD"]
+from testbed import BUILD, Server, end_all, free_port, leader_of, start_group, wait_until
+
 HERE = os.path.abspath(__file__)
 SECONDS = float(sys.argv[1]) if len(sys.argv) > 1 else 120
 OLD = os.environ.get("OLD")
@@ -54,23 +55,18 @@ def own_network():
     command("ip", "link", "set", "bridge", "up")
 
 
-def free_ports(count):
-    """Below those that the system gives to clients: a node that starts again finds them free."""
-    script = os.path.join(os.path.dirname(HERE), "../free_ports.py")
-    return map(int, subprocess.run([sys.executable, script, str(count)], stdout=subprocess.PIPE, check=True).stdout.split())
-
-
-class Node:
+class Node(Server):
     def __init__(self, number, first):
-        self.number = number
-        self.port, self.raft = free_ports(2)
-        self.host = "127.0.0.1"
-        self.join = first.address() if first else None
-        self.process = None
+        super().__init__("node%d" % number)
+        self.number, self.port = number, free_port()
+        self.host = "10.77.0.%d" % number if NETWORK else "127.0.0.1"
+        self.raft = "%s:%d" % (self.host, free_port())
+        self.join = first.raft if first else None
+        if not os.environ.get("SANITIZER"):  # else nothing can be preloaded
+            self.environment = dict(os.environ, LD_PRELOAD=BUILD + "/torture/hang.so", HANG=os.path.abspath("hang%d" % number))
         self.options = ["--cluster-key", "key", "--flush-interval", "2s", "--memory", "64M", "--compact-interval", "3s",
                         "--retention-interval", "1s"]
         if NETWORK:
-            self.host = "10.77.0.%d" % number
             command("ip", "netns", "add", "node%d" % number)
             command("ip", "link", "add", "wire%d" % number, "type", "veth", "peer", "eth0", "netns", "node%d" % number)
             command("ip", "link", "set", "wire%d" % number, "master", "bridge", "up")
@@ -86,23 +82,12 @@ class Node:
             return OLD
         return os.path.join(BUILD, "torture/odd-raftd" if self.number == MEMBERS else "tsm-raftd")  # its strings have other bytes
 
-    def start(self):
+    def command(self):
         words = ["ip", "netns", "exec", "node%d" % self.number] if NETWORK else []
         self.runs = self.program()
         words += [self.runs, "-d", "node%d" % self.number, "--bind", "%s:%d" % (self.host, self.port),
-                  "--raft-address", self.address(), *self.options]
-        if self.join:
-            words += ["--join", self.join]
-        with open("node%d.log" % self.number, "a") as log:
-            self.process = subprocess.Popen(words, stderr=log, stdin=subprocess.DEVNULL, env=self.environment())
-
-    def address(self):
-        return "%s:%d" % (self.host, self.raft)
-
-    def environment(self):
-        if os.environ.get("SANITIZER"):  # nothing can be preloaded
-            return None
-        return dict(os.environ, LD_PRELOAD=os.path.join(BUILD, "torture/hang.so"), HANG=os.path.abspath("hang%d" % self.number))
+                  "--raft-address", self.raft, *self.options]
+        return words + ["--join", self.join] * bool(self.join)
 
     def hang(self, seconds):
         """Its disk takes nothing for so long."""
@@ -124,10 +109,6 @@ class Node:
                     path = os.path.relpath(os.path.join(folder, name), "node%d" % self.number)
                     found.add((path, len(content), hashlib.sha256(content).hexdigest()[:12]))
         return found
-
-    def end(self, sig):
-        self.process.send_signal(sig)
-        return self.process.wait(60)
 
 
 class Client:
@@ -158,13 +139,8 @@ class Client:
 def query(node, text, deadline=60):
     """The answer of a member, which has to come in time."""
     path = "/query?" + urllib.parse.urlencode({"db": "x", "q": text, "epoch": "s", "consistency": "strong"})
-    until = time.monotonic() + deadline
-    while time.monotonic() < until:
-        answer = Client(node).request(path)
-        if answer and answer[0] == 200:
-            return json.loads(answer[2])["results"][0]
-        time.sleep(0.1)
-    raise SystemExit("no answer of node %d within %d s: %s" % (node.number, deadline, answer))
+    answer = wait_until(lambda: (got := Client(node).request(path)) and got[0] == 200 and got, "node %d" % node.number, deadline)
+    return json.loads(answer[2])["results"][0]
 
 
 class Writer(threading.Thread):
@@ -321,25 +297,11 @@ def metric(node, name):
 
 def wait_for_snapshots(nodes):
     """Up to 0.3.0 a member that is killed before its first snapshot numbers its shards anew."""
-    until = time.monotonic() + 60
-    while not all(metric(node, "tsmkit_raft_snapshots_total") for node in nodes):
-        if time.monotonic() > until:
-            raise SystemExit("a member has no snapshot within 60 s")
-        time.sleep(0.1)
+    wait_until(lambda: all(metric(node, "tsmkit_raft_snapshots_total") for node in nodes), "snapshots")
 
 
 def leader(nodes):
-    for node in nodes:
-        try:
-            connection = http.client.HTTPConnection(node.host, node.port, timeout=5)
-            connection.request("GET", "/cluster/status")
-            members = json.loads(connection.getresponse().read())["members"]
-        except (OSError, http.client.HTTPException):
-            continue
-        for member in members:
-            if member["leader"]:
-                return next(n for n in nodes if member["address"] == n.address())
-    return nodes[0]
+    return leader_of(nodes) or nodes[0]
 
 
 def fault(rng, nodes):
@@ -367,15 +329,15 @@ def fault(rng, nodes):
         time.sleep(rng.uniform(0.5, 6))
         node.process.send_signal(signal.SIGCONT)
     elif kind == "stop":
-        if node.end(signal.SIGTERM) != 0:
+        if node.stop(signal.SIGTERM) != 0:
             raise SystemExit("a clean stop of node %d failed" % node.number)
         time.sleep(rng.uniform(0, 3))
-        node.start()
+        node.spawn()
     else:
         for _ in range(1 + (kind == "kill twice")):
-            node.end(signal.SIGKILL)
+            node.stop(signal.SIGKILL)
             time.sleep(rng.uniform(0, 3))
-            node.start()
+            node.spawn()
             time.sleep(rng.uniform(0, 1))
     return "%s of node %d" % (kind, node.number)
 
@@ -387,16 +349,9 @@ def main():
     nodes = []
     for i in range(MEMBERS):
         nodes.append(Node(i + 1, nodes[0] if nodes else None))
-        nodes[i].start()
     try:
-        until = time.monotonic() + 60
-        while True:
-            answer = Client(nodes[-1]).request("/query?q=CREATE+DATABASE+x")
-            if answer and answer[0] == 200:
-                break
-            if time.monotonic() > until:
-                raise SystemExit("no database within 60 s: %s" % (answer,))
-            time.sleep(0.1)
+        start_group(nodes)
+        query(nodes[-1], "CREATE DATABASE x", 0)
         writers = [Writer(i, nodes) for i in range(WRITERS)]
         writing = writers + [Churn(nodes)]
         for w in writing:
@@ -427,9 +382,7 @@ def main():
             [metric(n, "tsmkit_engine_exchanges_total") for n in nodes]))
         return 1 if wrong else 0
     finally:
-        for node in nodes:
-            node.process.kill()
-            node.process.wait()
+        end_all()
 
 
 if __name__ == "__main__":

@@ -11,7 +11,6 @@ import http.client
 import json
 import os
 import random
-import re
 import signal
 import subprocess
 import sys
@@ -19,6 +18,8 @@ import tempfile
 import threading
 import time
 import urllib.parse
+
+from testbed import Server, free_port
 
 BUILD = os.environ["BUILD"]
 SECONDS = float(sys.argv[1]) if len(sys.argv) > 1 else 120
@@ -33,29 +34,14 @@ def tool(name):
     return os.path.join(BUILD, name)
 
 
-class Daemon:
-    """A running tsm-raftd; its messages are kept."""
-
+class Daemon(Server):
     def __init__(self):
-        self.messages = []
-        self.process = subprocess.Popen(
-            [tool("tsm-raftd"), "-d", "data", "--bind", "127.0.0.1:0", "--flush-interval", "300ms", "--memory", "64M"],
-            stderr=subprocess.PIPE, text=True)
-        self.port = None
-        for line in self.process.stderr:
-            self.messages.append(line)
-            found = re.search(r"ready on 127\.0\.0\.1:(\d+)", line)
-            if found:
-                self.port = int(found.group(1))
-                break
-        if self.port is None:
-            raise SystemExit("tsm-raftd did not start: %s" % "".join(self.messages))
-        self.reader = threading.Thread(target=lambda: self.messages.extend(self.process.stderr), daemon=True)
-        self.reader.start()
+        super().__init__("data")
+        self.port = free_port()
+        self.start().ready()
 
-    def kill(self):
-        self.process.kill()
-        self.process.wait(60)
+    def command(self):
+        return [tool("tsm-raftd"), "-d", "data", "--bind", "127.0.0.1:%d" % self.port, "--flush-interval", "300ms", "--memory", "64M"]
 
     def stop(self):
         self.process.send_signal(random.choice([signal.SIGTERM, signal.SIGINT]))
@@ -64,7 +50,7 @@ class Daemon:
             self.process.send_signal(signal.SIGTERM)
         status = self.process.wait(120)
         if status != 0:
-            raise SystemExit("a clean stop gave %d: %s" % (status, "".join(self.messages)))
+            raise SystemExit("a clean stop gave %d: %s" % (status, self.log()[-2000:]))
 
 
 def request(connection, path, body):

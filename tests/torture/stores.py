@@ -15,8 +15,8 @@ import time
 import urllib.parse
 import urllib.request
 
-BUILD = os.path.abspath(os.environ.get("BUILD", "build"))
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")
+from testbed import BUILD, end_all, free_ports, spawn, wait_until
+
 STORES, DIE, BATCH = 9, 6, 20000
 
 
@@ -25,21 +25,12 @@ def program(name, *args, **more):
 
 
 def daemon(*args):
-    return subprocess.Popen([os.path.join(BUILD, "tsm-raftd"), "-q", *args])
-
-
-def wait_until(what, condition, limit=120):
-    end = time.monotonic() + limit
-    while not condition():
-        if time.monotonic() > end:
-            sys.exit("%s: not within %d s" % (what, limit))
-        time.sleep(0.1)
+    return spawn([os.path.join(BUILD, "tsm-raftd"), "-q", *args])
 
 
 class Run:
     def __init__(self, work):
-        ports = subprocess.check_output([sys.executable, os.path.join(ROOT, "tests/free_ports.py"), str(STORES + 1)], text=True)
-        self.urls = ["http://127.0.0.1:" + p for p in ports.split()]
+        self.urls = ["http://127.0.0.1:%d" % p for p in free_ports(STORES + 1)]
         self.url, self.data = self.urls.pop(), os.path.join(work, "data")
         self.stores = [daemon("--role", "store", "-d", os.path.join(work, "s%d" % i), "--bind", u[7:]) for i, u in enumerate(self.urls)]
         self.node = daemon("-d", self.data, "--bind", self.url[7:], "--backup-bind", "none", "--store-timeout", "2s",
@@ -76,25 +67,20 @@ class Run:
         with urllib.request.urlopen(self.url + "/query?" + q) as answer:
             return json.load(answer)["results"][0]["series"][0]["values"][0][1]
 
-    def end(self):
-        for p in [self.node] + self.stores:
-            p.kill()
-            p.wait()
-
 
 def main():
     work = tempfile.mkdtemp(prefix="stores.")
     run = Run(work)
     try:
-        wait_until("the list of stores", run.add_stores)
+        wait_until(run.add_stores, "the list of stores")
         threads = [threading.Thread(target=t) for t in (run.write, run.ship)]
         for t in threads:
             t.start()
-        wait_until("a shipment", lambda: run.shipped > 0)
+        wait_until(lambda: run.shipped > 0, "a shipment")
         for i in range(DIE):
             began = time.monotonic()
             run.stores[i].kill()
-            wait_until("all copies", lambda: run.has_all_copies(i + 1))
+            wait_until(lambda: run.has_all_copies(i + 1), "all copies")
             print("store %d killed: all copies again after %.1f s" % (i + 1, time.monotonic() - began))
         run.over = True
         for t in threads:
@@ -104,7 +90,7 @@ def main():
         return count != run.batches * BATCH or not evicted
     finally:
         run.over = True
-        run.end()
+        end_all()
         shutil.rmtree(work, ignore_errors=True)
 
 

@@ -17,6 +17,7 @@ import time
 sys.dont_write_bytecode = True
 import group  # noqa: E402
 from group import BUILD, Client, Node, Writer, check, check_files, leader, rest  # noqa: E402
+from testbed import end_all, wait_until  # noqa: E402
 
 WRITERS = 4
 PATIENCE = 120
@@ -85,15 +86,13 @@ class Group:
 
     def wait(self, members=None):
         """Until the group says that it is healthy."""
-        until = time.monotonic() + PATIENCE
-        while True:
-            done = subprocess.run([os.path.join(BUILD, "tsm-cluster"), "-H", self.nodes[0].url(), "status"], stdout=subprocess.PIPE,
-                                  stderr=subprocess.STDOUT)
-            if done.returncode == 0 and done.stdout.count(b"127.0.0.1:") == (members or len(self.nodes)):
-                return
-            if time.monotonic() > until:
-                raise SystemExit("the group is not healthy:\n" + done.stdout.decode())
-            time.sleep(0.1)
+        def is_healthy():
+            status = self.nodes[0].status()
+            return status.get("state") == "healthy" and len(status["members"]) == (members or len(self.nodes))
+
+        wait_until(is_healthy, "a healthy group")
+        for node in self.nodes:
+            node.ready()
 
     def leave(self, node):
         """Clients are told not to use it any more."""
@@ -101,7 +100,7 @@ class Group:
         time.sleep(0.5)
 
     def restart(self, node):
-        if node.end(signal.SIGTERM) != 0:
+        if node.stop(signal.SIGTERM) != 0:
             raise SystemExit("a clean stop of node %d failed" % node.number)
         node.start()
         self.wait()
@@ -118,7 +117,7 @@ class Group:
     def lead(self):
         """another member leads, three times"""
         for node in self.nodes:
-            cluster("-H", node.url(), "lead", node.address())
+            cluster("-H", node.url(), "lead", node.raft)
             time.sleep(0.5)
 
     def grow(self):
@@ -133,22 +132,22 @@ class Group:
             if node not in self.nodes:
                 continue
             self.leave(node)
-            cluster("-H", self.nodes[0].url(), "remove", node.address())
-            node.end(signal.SIGTERM)
+            cluster("-H", self.nodes[0].url(), "remove", node.raft)
+            node.stop(signal.SIGTERM)
         while len(self.nodes) > 3:
             node = self.nodes[-1]
             self.leave(node)
-            cluster("-H", self.nodes[0].url(), "remove", node.address())
-            node.end(signal.SIGTERM)
+            cluster("-H", self.nodes[0].url(), "remove", node.raft)
+            node.stop(signal.SIGTERM)
         self.wait()
 
     def replace(self):
         """a machine dies, and another one takes its place"""
         old = self.nodes[-1]
-        old.end(signal.SIGKILL)
+        old.stop(signal.SIGKILL)
         self.nodes.remove(old)
         new = self.begin()
-        cluster("-H", self.nodes[0].url(), "replace", old.address(), new.address())
+        cluster("-H", self.nodes[0].url(), "replace", old.raft, new.raft)
         self.nodes.append(new)
         self.wait()
 
@@ -181,21 +180,13 @@ class Group:
 
     def noticed(self, node):
         """The node has read its files again."""
-        node.seen = getattr(node, "seen", 0)
-        until = time.monotonic() + PATIENCE
-        while time.monotonic() < until:
-            with open("node%d.log" % node.number) as log:
-                seen = log.read().count("members know each other by has changed")
-            if seen > node.seen:
-                node.seen = seen
-                return
-            time.sleep(0.1)
-        raise SystemExit("node %d does not notice that its key or certificate has changed" % node.number)
+        before, words = getattr(node, "seen", 0), "members know each other by has changed"
+        node.seen = wait_until(lambda: (seen := node.log().count(words)) > before and seen, words)
 
     def kill(self):
         """kill -9 of the leader"""
         node = leader(self.nodes)
-        node.end(signal.SIGKILL)
+        node.stop(signal.SIGKILL)
         time.sleep(3)
         node.start()
         self.wait()
@@ -259,9 +250,7 @@ def main():
               sum(w.rows for w in writers))
         return 1 if wrong else 0
     finally:
-        for node in g.all:
-            node.process.kill()
-            node.process.wait()
+        end_all()
 
 
 if __name__ == "__main__":

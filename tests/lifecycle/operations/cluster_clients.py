@@ -1,21 +1,16 @@
 """Users, whom the first group keeps for all."""
 
 from cluster import ADMIN, CLUSTERS
-from machine import wait_for
 from model import expect
 from registry import POINTS, operation
 
 from . import data
 
 
-def wait_for_login(w, user, status):
-    def reached(server):
-        response = server.ask("GET", "/query", user, q="SHOW DATABASES")
-        expect(response.status == status, server.dir.name, response.body)
-        return True
-
+def check_login(w, user, status):
     for server in w.site.servers:
-        wait_for(f"status {status} for a login", lambda s=server: reached(s))
+        response = server.ask("GET", "/query", user, q="SHOW DATABASES")
+        expect(response.status == status, f"a login does not get {status}", response.body)
 
 
 @operation(POINTS, sites=CLUSTERS)
@@ -23,7 +18,7 @@ def reader(w, rng):
     """Creates a user who may only read, or drops that user. No server lends its own rights."""
     if password := w.site.users.pop("reader", None):
         w.site.query("DROP USER reader")
-        wait_for_login(w, ("reader", password), 401)
+        check_login(w, ("reader", password), 401)
         return True
     key, user = data.some_key(w, rng), ("reader", w.machine.path("word").name)
     w.site.query(f"CREATE USER reader WITH PASSWORD '{user[1]}'")
@@ -31,7 +26,7 @@ def reader(w, rng):
     w.site.users["reader"] = user[1]
     count = f'SELECT count(s) FROM "{key.rp}"./.*/'
     for server in rng.sample(w.site.servers, 3):
-        found = wait_for("a grant", lambda s=server: s.query(count, key.db, user))
+        found = server.query(count, key.db, user)
         expect(found == server.query(count, key.db), "a reader gets another answer", found)
         for response in (
             server.ask("POST", "/write", user, f"{key.series} i=0i".encode(), db=key.db),
@@ -49,6 +44,6 @@ def change_password(w, _rng):
     w.site.query(f"SET PASSWORD FOR {ADMIN} = '{new}'")
     w.site.users[ADMIN] = new
     w.machine.env |= w.site.login()
-    wait_for_login(w, (ADMIN, old), 401)
-    wait_for_login(w, (ADMIN, new), 200)
+    check_login(w, (ADMIN, old), 401)
+    check_login(w, (ADMIN, new), 200)
     return True

@@ -10,11 +10,6 @@ setup() {
         tsm-ingest -q -d data -b x
 }
 
-teardown() {
-    end_all
-    wait 2>/dev/null || true
-}
-
 # certificate NAME: NAME.pem, its own authority, and NAME.key.
 certificate() {
     command -v openssl >/dev/null || skip "there is no openssl"

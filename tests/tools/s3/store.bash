@@ -1,40 +1,20 @@
 # tests/tools/s3/store.bash: for the tests of pools: a real object store (MinIO), a bad network before it, processes that end.
 # shellcheck shell=bash
 # shellcheck disable=SC2034,SC2154 # the tests use http; bats sets stderr
+load ../lib/testbed
 
 # MinIO is the one that is installed, or comes from conda-forge once per build, where there is micromamba.
 install_store() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     bash "$root/tests/find_tool.sh" minio minio-server >/dev/null || true
 }
 
 prepare() {
-    root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
-    export BUILD=${BUILD:-$root/build}
-    PATH=$BUILD:$PATH:$BUILD/minio/bin
-    unset TSM_DATA TSM_DB TSM_HOST TSM_POOL AWS_PROFILE AWS_SESSION_TOKEN AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL
-    cd "$BATS_TEST_TMPDIR" || exit 1
+    enter_test
+    PATH=$PATH:$BUILD/minio/bin
+    unset AWS_PROFILE AWS_SESSION_TOKEN AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL
     export HOME=$PWD AWS_ACCESS_KEY_ID=plantkey AWS_SECRET_ACCESS_KEY=plantsecret
-    read -r port relay http < <(python3 "$root/tests/free_ports.py" 3)
-    pids=()
+    read -r port relay http < <(free_ports 3)
     mkdir pool
-}
-
-end_all() {
-    for pid in "${pids[@]}"; do
-        kill -9 "$pid" 2>/dev/null || true
-    done
-}
-
-# wait_until COMMAND…: for at most 30 seconds.
-wait_until() {
-    for ((i = 0; i < 300; i++)); do
-        if "$@"; then
-            return 0
-        fi
-        sleep 0.1
-    done
-    return 1
 }
 
 # store_request NAME OPTION…: curl for an object, or for the bucket when NAME is empty.
