@@ -339,12 +339,6 @@ static int take_time(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm
     return TSM_OK;
 }
 
-static int no_message(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err)
-{
-    (void)s, (void)level, (void)text, (void)err;
-    return TSM_OK;
-}
-
 static int probe_source(const struct running *r, const struct tsm_source *from, struct probe *p,
                         struct tsm_err *err)
 {
@@ -383,9 +377,7 @@ static int probe_select(const struct running *r, const struct tsm_select *s, str
 static int find_gap(const struct running *r, int64_t *from, struct tsm_err *err)
 {
     const struct tsm_schedule *s = &r->schedule;
-    struct probe p = {.sink = {no_begin, no_series, take_time, no_series_end, no_end, no_message},
-                      .results = true,
-                      .time = r->now};
+    struct probe p = {.sink = {.rows = take_time}, .results = true, .time = r->now};
     int rc = probe_select(r, r->select, &p, err);
     if (rc == TSM_OK && !p.found) {
         p.results = false;
