@@ -1,209 +1,81 @@
-/*
- * tsm-inspect/server_copy.c: a thread asks the server for line protocol and writes it into a pipe;
- * this thread loads what comes out. Comments in the text name database and policy, as in a file of
- * tsm-inspect export --header.
- */
+/* tsm-inspect/server_copy.c: an engine in a temporary directory takes the lines of the copier. */
 #include "tsm-inspect/server_copy.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/alloc.h"
-#include "base/job.h"
+#include "base/time.h"
 #include "cli/asker.h"
-#include "format/import_line.h"
 #include "influxql/ast.h"
-#include "result/writer.h"
-#include "store/disk/data_dir.h"
-#include "store/engine/load.h"
+#include "net/client/copier.h"
+#include "store/engine/engine.h"
 #include "base/banned.h"
 
-enum { REQUEST_BYTES = 16 << 10 };
-
-/* ---- the thread that asks -------------------------------------------------------------------- */
-
-struct asker {
+struct loader {
     struct tsm_asker asker;
-    struct tsm_str database, rp;
-    struct tsm_names groups;       /* database, policy and start time of each shard group */
-    struct tsm_names measurements; /* of the present database */
-    struct tsm_output out;
-    int rc;
-    struct tsm_err err;
+    struct tsm_copier copier;
+    struct tsm_engine *engine;
+    struct tsm_str database, rp, shard_duration;
 };
 
-/* Names such as _series are only read by a regular expression. */
-static void add_measurement(struct tsm_buf *text, const char *name)
+static int ask(void *loader, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err)
 {
-    size_t letters = *name == '_';
-    while (letters && isalpha((unsigned char)name[letters]))
-        letters++;
-    if (letters && !name[letters])
-        tsm_buf_printf(text, "/^%s$/", name);
-    else
-        tsm_quote_ident(text, tsm_str_of(name));
+    return tsm_ask(&((struct loader *)loader)->asker, text, false, sink, NULL, err);
 }
 
-static int copy_answer(struct asker *a, struct tsm_str text)
+static void refuse(void *first, uint32_t line, struct tsm_str text, const char *cause)
 {
-    struct tsm_result_options opt = {.format = TSM_FORMAT_LINE, .epoch_unit = 1};
-    struct tsm_sink *sink = tsm_result_writer_new(&opt, &a->out);
-    uint64_t rows;
-    /* With GROUP BY * no column is a tag. */
-    int rc = tsm_ask(&a->asker, text, false, sink, &rows, &a->err);
-    if (rc == TSM_OK)
-        return tsm_result_writer_finish(sink, &a->err);
-    tsm_result_writer_free(sink);
-    return rc;
+    (void)line, (void)text;
+    if (!((struct tsm_err *)first)->code)
+        tsm_err_set(first, TSM_EPARSE, "%s", cause);
 }
 
-/* Copies the points in [from, to). NULL: no bound. One statement for each measurement, because
- * SELECT casts fields of the same name to one type. */
-static int copy_range(struct asker *a, struct tsm_str db, struct tsm_str rp, const char *from,
-                      const char *to)
+static int store(void *loader, struct tsm_str lines, struct tsm_err *err)
 {
-    struct tsm_buf text = {0};
-    int rc = TSM_OK;
-    for (size_t i = 0; i < a->measurements.n && rc == TSM_OK; i++) {
-        tsm_buf_puts(&text, "SELECT * FROM ");
-        tsm_quote_ident(&text, db);
-        tsm_buf_byte(&text, '.');
-        tsm_quote_ident(&text, rp);
-        tsm_buf_byte(&text, '.');
-        add_measurement(&text, a->measurements.names[i]);
-        if (from)
-            tsm_buf_printf(&text, " WHERE time >= '%s'", from);
-        if (to)
-            tsm_buf_printf(&text, " %s time < '%s'", from ? "AND" : "WHERE", to);
-        tsm_buf_puts(&text, " GROUP BY *;");
-        if (text.len >= REQUEST_BYTES || i + 1 == a->measurements.n) {
-            rc = copy_answer(a, tsm_buf_view(&text));
-            tsm_buf_reset(&text);
-        }
-    }
-    tsm_buf_release(&text);
-    return rc;
+    struct tsm_points points = {0};
+    struct tsm_err first = {0};
+    tsm_line_parse(lines, &(struct tsm_line_options){.unit = 1}, &points, refuse, &first);
+    int rc = tsm_engine_write(((struct loader *)loader)->engine, &points, refuse, &first, err);
+    tsm_points_release(&points);
+    return rc == TSM_OK && first.code ? tsm_err_set(err, first.code, "%s", first.msg) : rc;
 }
 
-/* One query for each shard group, because SELECT casts a field to one type for all shards that it
- * reads. The ranges cover all time, whichever groups the server has listed. */
-static int copy_policy(struct asker *a, struct tsm_str db, struct tsm_str rp)
+/* With the server's shards, a field can change its type at the same times. */
+static int set_shard_duration(void *loader, struct tsm_meta *m, struct tsm_err *err)
 {
-    const char *from = NULL, *latest = NULL;
-    int rc = TSM_OK;
-    tsm_import_line_add(&a->out.buf, TSM_IMPORT_DATABASE, "", db);
-    tsm_import_line_add(&a->out.buf, TSM_IMPORT_POLICY, "", rp);
-    for (size_t i = 0; i + 3 <= a->groups.n && rc == TSM_OK; i += 3) {
-        char **group = a->groups.names + i;
-        if (!tsm_str_eq(db, tsm_str_of(group[0])) || !tsm_str_eq(rp, tsm_str_of(group[1])) ||
-            (latest && strcmp(group[2], latest) <= 0))
-            continue;
-        if (latest) {
-            rc = copy_range(a, db, rp, from, group[2]);
-            from = group[2];
-        }
-        latest = group[2];
-    }
-    return rc == TSM_OK ? copy_range(a, db, rp, from, NULL) : rc;
+    const struct loader *l = loader;
+    int64_t duration;
+    (void)err;
+    if (tsm_parse_duration(l->shard_duration, &duration) && duration > 0)
+        tsm_meta_rp(tsm_meta_database(m, l->database), l->rp)->shard_group_duration = duration;
+    return TSM_OK;
 }
 
-static int copy_database(struct asker *a, struct tsm_str db)
+static int copy_database(struct loader *l, struct tsm_str only, struct tsm_err *err)
 {
     struct tsm_names rps = {0};
     struct tsm_buf text = {0};
     tsm_buf_puts(&text, "SHOW RETENTION POLICIES ON ");
-    tsm_quote_ident(&text, db);
-    int rc = tsm_ask_names(&a->asker, tsm_buf_cstr(&text), 0, &rps, &a->err);
-    tsm_buf_reset(&text);
-    tsm_buf_puts(&text, "SHOW MEASUREMENTS ON ");
-    tsm_quote_ident(&text, db);
-    if (rc == TSM_OK)
-        rc = tsm_ask_names(&a->asker, tsm_buf_cstr(&text), 0, &a->measurements, &a->err);
-    for (size_t i = 0; i < rps.n && rc == TSM_OK; i++)
-        if (!a->rp.n || tsm_str_eq(a->rp, tsm_str_of(rps.names[i])))
-            rc = copy_policy(a, db, tsm_str_of(rps.names[i]));
-    tsm_names_release(&a->measurements);
+    tsm_quote_ident(&text, l->database);
+    int rc = tsm_ask_columns(&l->asker, tsm_buf_cstr(&text), 0, 3, &rps, err);
+    for (size_t i = 0; i + 3 <= rps.n && rc == TSM_OK; i += 3) {
+        l->rp = tsm_str_of(rps.names[i]);
+        l->shard_duration = tsm_str_of(rps.names[i + 2]);
+        if (only.n && !tsm_str_eq(only, l->rp))
+            continue;
+        rc = tsm_engine_use(l->engine, l->database, l->rp, err);
+        if (rc == TSM_OK)
+            rc = tsm_engine_change_meta(l->engine, set_shard_duration, l, err);
+        if (rc == TSM_OK)
+            rc = tsm_copier_run(&l->copier, l->database, l->rp, err);
+    }
     tsm_names_release(&rps);
     tsm_buf_release(&text);
-    return rc;
-}
-
-static void *ask(void *arg)
-{
-    struct asker *a = arg;
-    struct tsm_names dbs = {0};
-    sigset_t pipe;
-    sigemptyset(&pipe);
-    sigaddset(&pipe, SIGPIPE); /* when the loading has failed, writing says so */
-    pthread_sigmask(SIG_BLOCK, &pipe, NULL);
-    tsm_buf_puts(&a->out.buf, "# DML\n");
-    /* Only an admin may ask this. Without an answer each policy is one range. */
-    (void)tsm_ask_columns(&a->asker, "SHOW SHARD GROUPS", 1, 3, &a->groups, &a->err);
-    a->rc = tsm_ask_names(&a->asker, "SHOW DATABASES", 0, &dbs, &a->err);
-    for (size_t i = 0; i < dbs.n && a->rc == TSM_OK; i++) {
-        struct tsm_str name = tsm_str_of(dbs.names[i]);
-        if (a->database.n ? tsm_str_eq(a->database, name)
-                          : !tsm_str_eq(name, tsm_str_of("_internal")))
-            a->rc = copy_database(a, name);
-    }
-    tsm_names_release(&dbs);
-    tsm_names_release(&a->groups);
-    int rc = tsm_output_close(&a->out, a->rc == TSM_OK ? &a->err : NULL); /* ends the loading */
-    if (a->rc == TSM_OK)
-        a->rc = rc;
-    return NULL;
-}
-
-/* ---- the thread that loads ------------------------------------------------------------------- */
-
-static int refuse(void *ctx, const struct tsm_load_reject *r, struct tsm_err *err)
-{
-    (void)ctx;
-    return tsm_err_set(err, TSM_EPARSE, "the server sent '%.*s': %s",
-                       (int)(r->text.n < 200 ? r->text.n : 200), r->text.p ? r->text.p : "",
-                       r->cause);
-}
-
-static int load(const struct tsm_fs *fs, const char *dir, int fd, unsigned jobs,
-                struct tsm_err *err)
-{
-    char path[32];
-    char *paths[] = {path};
-    uint64_t memory = tsm_tool_memory() / 2;
-    struct tsm_engine *engine;
-    struct tsm_engine_options options = {
-        .dir = dir,
-        .only_writes = true,
-        .holder = "tsm-inspect",
-        .memory = memory,
-        .jobs = jobs,
-    };
-    struct tsm_load_options opt = {
-        .paths = paths,
-        .npaths = 1,
-        .unit = 1,
-        .jobs = jobs,
-        .memory = memory / 8,
-        .reject = refuse,
-    };
-    struct tsm_load_result result = {0};
-    snprintf(path, sizeof path, "/dev/fd/%d", fd);
-    int rc = tsm_engine_open(fs, &options, &engine, err);
-    if (rc != TSM_OK)
-        return rc;
-    struct tsm_load_target target = tsm_load_into_engine(engine);
-    rc = tsm_load_run(fs, &target, &opt, &result, err);
-    if (rc == TSM_OK)
-        rc = tsm_engine_sync(engine, err);
-    tsm_load_result_release(&result);
-    tsm_engine_close(engine);
     return rc;
 }
 
@@ -261,31 +133,30 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
                     struct tsm_str rp, unsigned jobs, const struct tsm_damage *damage,
                     struct tsm_server_copy *copy, struct tsm_err *err)
 {
-    struct asker a = {.asker = {.client = c}, .database = database, .rp = rp};
-    struct tsm_job thread;
-    int ends[2];
-    a.asker.options.damage = (struct tsm_damage){.ctx = damage->ctx,
-                                                 .incomplete = damage->incomplete};
+    struct loader l = {.asker = {.client = c},
+                       .copier = {.ctx = &l, .ask = ask, .write = store, .damage = damage}};
+    struct tsm_engine_options options = {.only_writes = true,
+                                         .holder = "tsm-inspect",
+                                         .memory = tsm_tool_memory() / 2,
+                                         .jobs = jobs};
+    struct tsm_names dbs = {0};
     *copy = (struct tsm_server_copy){0};
     int rc = make_directory(fs, copy, err);
-    if (rc != TSM_OK)
+    options.dir = copy->dir;
+    if (rc != TSM_OK || (rc = tsm_engine_open(fs, &options, &l.engine, err)) != TSM_OK)
         return rc;
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return tsm_err_sys(err, errno, "pipe");
-    tsm_output_init(&a.out, ends[1]);
-    if (tsm_job_start(&thread, ask, &a, NULL) != TSM_OK) {
-        close(ends[0]);
-        close(ends[1]);
-        return tsm_err_set(err, TSM_EIO, "no thread");
+    rc = tsm_client_is_tsmkit(c, &l.copier.ours, err);
+    if (rc == TSM_OK)
+        rc = tsm_ask_names(&l.asker, "SHOW DATABASES", 0, &dbs, err);
+    for (size_t i = 0; i < dbs.n && rc == TSM_OK; i++) {
+        l.database = tsm_str_of(dbs.names[i]);
+        if (database.n ? tsm_str_eq(database, l.database) : strcmp(dbs.names[i], "_internal") != 0)
+            rc = copy_database(&l, rp, err);
     }
-    rc = load(fs, copy->dir, ends[0], jobs, err);
-    close(ends[0]); /* after a failure the other thread gets EPIPE */
-    tsm_job_stop(&thread);
-    tsm_output_release(&a.out);
-    if (a.rc != TSM_OK && a.rc != TSM_EPIPE) { /* the cause of what the loading saw */
-        *err = a.err;
-        rc = a.rc;
-    }
+    if (rc == TSM_OK)
+        rc = tsm_engine_sync(l.engine, err);
+    tsm_engine_close(l.engine);
+    tsm_names_release(&dbs);
     return rc;
 }
 

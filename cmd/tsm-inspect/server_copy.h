@@ -20,7 +20,7 @@ struct tsm_server_copy {
 /* Copies a database (empty: all but _internal) and in it a retention policy (empty: all) into a new
  * directory below TMPDIR, or else /var/tmp. The caller removes it with tsm_server_copy_remove(),
  * also after an error. When this process is killed before that, the directory goes, too. Call this
- * before starting any thread. damage is told of incomplete shards. */
+ * before starting any thread. damage is told what cannot be read. */
 int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_str database,
                     struct tsm_str rp, unsigned jobs, const struct tsm_damage *damage,
                     struct tsm_server_copy *copy, struct tsm_err *err);

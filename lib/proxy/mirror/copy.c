@@ -1,33 +1,24 @@
-/*
- * proxy/mirror/copy.c: SELECT on one side, /write on the other.
- *
- * SELECT casts a field to one type for all measurements and shards that it reads. So there is a
- * query for each measurement, and for each stretch of time between two borders of shard groups.
- */
+/* proxy/mirror/copy.c: statements make the catalog, and /write takes the lines of the copier. */
 #include "proxy/mirror/copy.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/random.h>
 
-#include "base/alloc.h"
-#include "base/sort.h"
 #include "base/time.h"
 #include "influxql/ast.h"
+#include "net/client/copier.h"
 #include "proxy/asking.h"
 #include "proxy/mirror/mirrors.h"
 #include "proxy/delivery.h"
-#include "result/writer.h"
 #include "base/banned.h"
 
 struct copier {
     struct tsm_copy *c;
     struct tsm_asking from, to;
     struct tsm_meta source, present;
-    struct tsm_listing groups; /* of the source */
     struct tsm_str database, rp;
-    struct tsm_buf text;  /* a query */
-    struct tsm_buf lines; /* that have not been sent */
+    struct tsm_buf text; /* a query */
     struct tsm_delivery delivery;
 };
 
@@ -164,17 +155,14 @@ static int make_database(struct copier *k, const struct tsm_database *db, struct
 
 /* ---- points ---------------------------------------------------------------------------------- */
 
-static int send_lines(struct copier *k, size_t n, struct tsm_err *err)
+static int send_lines(void *copier, struct tsm_str lines, struct tsm_err *err)
 {
+    struct copier *k = copier;
     static const struct tsm_write_id none = {0};
     struct tsm_delivery *d = &k->delivery;
-    if (!n)
-        return TSM_OK;
     d->accepted = TSM_IGNORE_ALL;
-    enum tsm_delivery_end end = tsm_deliver(k->c->to, TSM_PARCEL_POINTS, k->database, k->rp,
-                                            tsm_str((const char *)k->lines.data, n), &none, d);
-    k->lines.len -= n;
-    memmove(k->lines.data, k->lines.data + n, k->lines.len);
+    enum tsm_delivery_end end = tsm_deliver(k->c->to, TSM_PARCEL_POINTS, k->database, k->rp, lines,
+                                            &none, d);
     const char *cause = tsm_buf_cstr(&d->answer.text);
     if (end == TSM_DELIVERY_PARTIAL && d->answer.head.reason == TSM_REASON_EXPIRED)
         k->c->expired += d->rejected;
@@ -183,106 +171,26 @@ static int send_lines(struct copier *k, size_t n, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int put_lines(void *copier, const void *p, size_t n, struct tsm_err *err)
+static int ask(void *copier, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err)
 {
-    struct copier *k = copier;
-    tsm_buf_add(&k->lines, p, n);
-    return k->lines.len < TSM_PARCEL_MOST / 2
-               ? TSM_OK
-               : send_lines(k, tsm_line_records(tsm_buf_view(&k->lines)), err);
-}
-
-/* The points in [from, to). */
-static int copy_stretch(struct copier *k, struct tsm_str measurement, int64_t from, int64_t to,
-                        struct tsm_err *err)
-{
-    const struct tsm_result_options line = {.format = TSM_FORMAT_LINE, .epoch_unit = 1};
-    const struct tsm_source source = {.database = k->database, .rp = k->rp, .name = measurement};
-    struct tsm_output out;
-    tsm_output_init_put(&out, put_lines, k);
-    struct tsm_sink *sink = tsm_result_writer_new(&line, &out);
-    tsm_buf_puts(&k->text, "SELECT *::field FROM ");
-    tsm_source_print(&k->text, &source);
-    if (from > INT64_MIN)
-        tsm_buf_printf(&k->text, " WHERE time >= %" PRId64, from);
-    if (to < INT64_MAX)
-        tsm_buf_printf(&k->text, " %s time < %" PRId64, from > INT64_MIN ? "AND" : "WHERE", to);
-    tsm_buf_puts(&k->text, " GROUP BY *");
-    int rc = tsm_asking_run(&k->from, tsm_buf_view(&k->text), sink, &k->c->points, err);
-    if (rc == TSM_OK)
-        rc = tsm_result_writer_finish(sink, err);
-    else
-        tsm_result_writer_free(sink);
-    if (rc == TSM_OK)
-        rc = tsm_output_flush(&out, err);
-    if (rc == TSM_OK)
-        rc = send_lines(k, k->lines.len, err);
-    if (rc != TSM_OK)
-        tsm_err_wrap(err, rc, "database %.*s, policy %.*s, measurement %.*s", (int)k->database.n,
-                     k->database.p, (int)k->rp.n, k->rp.p, (int)measurement.n, measurement.p);
-    tsm_output_release(&out);
-    tsm_buf_reset(&k->text);
-    return rc;
-}
-
-static int compare_times(const void *x, const void *y)
-{
-    int64_t a = *(const int64_t *)x, b = *(const int64_t *)y;
-    return (a > b) - (a < b);
-}
-
-/* Ascending; the first and the last are the ends of time. The caller frees them. */
-static int64_t *list_borders(const struct copier *k, size_t *n)
-{
-    int64_t *borders = tsm_calloc(2 * k->groups.n + 2, sizeof *borders);
-    *n = 0;
-    borders[(*n)++] = INT64_MIN;
-    borders[(*n)++] = INT64_MAX;
-    for (size_t i = 0; i < k->groups.n; i++) {
-        const struct tsm_listed *g = &k->groups.rows[i];
-        if (!tsm_str_eq(tsm_listed_cell(g, "database"), k->database) ||
-            !tsm_str_eq(tsm_listed_cell(g, "retention_policy"), k->rp))
-            continue;
-        *n += tsm_parse_time(tsm_listed_cell(g, "start_time"), &borders[*n]);
-        *n += tsm_parse_time(tsm_listed_cell(g, "end_time"), &borders[*n]);
-    }
-    tsm_sort(borders, *n, sizeof *borders, compare_times);
-    return borders;
-}
-
-static int copy_policy(struct copier *k, const struct tsm_listing *measurements,
-                       struct tsm_err *err)
-{
-    size_t n;
-    int64_t *borders = list_borders(k, &n);
-    int rc = TSM_OK;
-    for (size_t i = 0; i + 1 < n && rc == TSM_OK; i++)
-        for (size_t m = 0; m < measurements->n && borders[i] < borders[i + 1] && rc == TSM_OK; m++)
-            rc = copy_stretch(k, tsm_listed_cell(&measurements->rows[m], "name"), borders[i],
-                              borders[i + 1], err);
-    tsm_free(borders);
-    return rc;
+    return tsm_asking_run(&((struct copier *)copier)->from, text, sink, &(uint64_t){0}, err);
 }
 
 static int copy_database(struct copier *k, const struct tsm_database *db, struct tsm_err *err)
 {
-    struct tsm_listing measurements = {0};
-    tsm_buf_puts(&k->text, "SHOW MEASUREMENTS ON ");
-    tsm_quote_ident(&k->text, db->name);
-    int rc = tsm_asking_list(&k->from, tsm_buf_view(&k->text), &measurements, err);
+    int rc = TSM_OK;
     k->database = db->name;
     for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++) {
         k->rp = db->rps[i].name;
-        tsm_buf_reset(&k->text);
         tsm_buf_printf(&k->text, "%s gets %.*s.%.*s; %" PRIu64 " points so far",
                        tsm_target_name(k->c->to), (int)db->name.n, db->name.p, (int)k->rp.n,
                        k->rp.p, k->c->points);
         k->c->log(k->c->log_ctx, tsm_buf_cstr(&k->text));
         tsm_buf_reset(&k->text);
-        rc = copy_policy(k, &measurements, err);
+        struct tsm_copier c = {.ctx = k, .ask = ask, .ours = k->from.rows, .write = send_lines};
+        rc = tsm_copier_run(&c, db->name, k->rp, err);
+        k->c->points += c.points;
     }
-    tsm_buf_reset(&k->text);
-    tsm_listing_release(&measurements);
     k->c->databases++;
     return rc;
 }
@@ -335,8 +243,6 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
         rc = tsm_shown_catalog(c->from, &k.source, err);
     if (rc == TSM_OK)
         rc = tsm_shown_catalog(c->to, &k.present, err);
-    if (rc == TSM_OK)
-        rc = tsm_asking_list(&k.from, TSM_STR("SHOW SHARD GROUPS"), &k.groups, err);
     for (size_t i = 0; i < k.source.ndatabases && rc == TSM_OK; i++)
         if (!is_own(&k.source.databases[i]))
             rc = make_database(&k, &k.source.databases[i], err);
@@ -349,9 +255,7 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
         rc = copy_continuous(&k, err);
     tsm_meta_release(&k.source);
     tsm_meta_release(&k.present);
-    tsm_listing_release(&k.groups);
     tsm_buf_release(&k.text);
-    tsm_buf_release(&k.lines);
     tsm_delivery_release(&k.delivery);
     return rc;
 }

@@ -1,0 +1,375 @@
+/*
+ * net/client/copier.c: SELECT casts a field to one type for all that it reads. So each measurement
+ * has its own statement, and one with a field of several types is read shard by shard. Only an
+ * administrator may list the shards; for others the time is halved until EXPLAIN counts one.
+ */
+#include "net/client/copier.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/names.h"
+#include "base/num.h"
+#include "base/sort.h"
+#include "base/time.h"
+#include "format/line_fit.h"
+#include "influxql/ast.h"
+#include "query/context/row_reader.h"
+#include "base/banned.h"
+
+enum { REQUEST_BYTES = 16 << 10, BATCH_BYTES = 512 << 10 };
+
+struct key { /* a row of SHOW FIELD KEYS */
+    struct tsm_str measurement, field, type;
+};
+
+struct run {
+    struct tsm_row_reader reader; /* first */
+    struct tsm_copier *c;
+    struct tsm_str database, rp;
+    struct tsm_buf policy; /* "database"."policy". */
+    struct tsm_str name;   /* of the measurement that gets the next statement */
+    struct key *keys;
+    int64_t *ends; /* of shard groups */
+    size_t nkeys, capkeys, nends, capends;
+    struct tsm_buf text, selects; /* that have not been sent */
+    /* Of the measurement that is being read: MessagePack has one type for all small integers. */
+    struct tsm_name_set unsigned_fields;
+    struct tsm_name_set told;
+    struct tsm_arena texts;
+    struct tsm_buf measurement, key, lines;
+    bool expressed; /* the key */
+    struct tsm_field *fields;
+    size_t capfields;
+};
+
+static int leave_out(struct run *r, const char *cause, struct tsm_err *err)
+{
+    if (!r->c->damage)
+        return tsm_err_set(err, TSM_EQUERY, "%s", cause);
+    if (tsm_name_set_find(&r->told, tsm_str_of(cause), 0) == SIZE_MAX) {
+        tsm_name_set_add(&r->told, tsm_arena_str(&r->texts, tsm_str_of(cause)), 0);
+        r->c->damage->report(r->c->damage->ctx, cause);
+    }
+    return TSM_OK;
+}
+
+/* ---- rows to lines --------------------------------------------------------------------------- */
+
+/* influxd answers for these fields with texts from its index. */
+static bool is_hidden(const struct run *r, struct tsm_str field)
+{
+    return !r->c->ours &&
+           (tsm_str_eq(field, TSM_STR("_name")) || tsm_str_eq(field, TSM_STR("_seriesKey")) ||
+            tsm_str_eq(field, TSM_STR("_tagKey")) || tsm_str_eq(field, TSM_STR("_tagValue")));
+}
+
+static int write_lines(struct run *r, struct tsm_err *err)
+{
+    int rc = r->lines.len ? r->c->write(r->c->ctx, tsm_buf_view(&r->lines), err) : TSM_OK;
+    tsm_buf_reset(&r->lines);
+    return rc ? tsm_err_wrap(err, rc, "measurement %s", tsm_buf_cstr(&r->measurement)) : rc;
+}
+
+static int on_series(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
+{
+    struct run *r = (struct run *)s;
+    int rc = tsm_str_eq(head->name, tsm_buf_view(&r->measurement)) ? TSM_OK : write_lines(r, err);
+    tsm_buf_reset(&r->measurement);
+    tsm_buf_str(&r->measurement, head->name);
+    tsm_buf_reset(&r->key);
+    r->expressed = tsm_line_make_key(
+        &r->key, &(struct tsm_series){head->name, (struct tsm_tag *)head->tags, head->ntags});
+    r->reader.head = head;
+    TSM_GROW(r->fields, head->ncolumns, r->capfields);
+    return rc;
+}
+
+static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
+{
+    struct run *r = (struct run *)s;
+    struct tsm_err cause;
+    int rc = TSM_OK;
+    if (!r->reader.head->ncolumns || rows->columns->type != TSM_TIME)
+        return tsm_err_set(err, TSM_ECORRUPT, "the server's answer has no times");
+    for (size_t row = 0; row < rows->n && rc == TSM_OK; row++) {
+        struct tsm_point p = {.raw_key = tsm_buf_view(&r->key), .time = rows->columns->v.i[row]};
+        for (size_t i = 1; i < r->reader.head->ncolumns; i++) {
+            const struct tsm_cells *c = &rows->columns[i];
+            struct tsm_field f = {.name = r->reader.head->columns[i].name, .type = c->type};
+            if ((c->nulls && c->nulls[row]) || is_hidden(r, f.name))
+                continue;
+            f.value = tsm_values_get(&(struct tsm_values){.type = f.type, .v.p = (void *)c->v.p},
+                                     row);
+            if (f.type == TSM_INTEGER &&
+                tsm_name_set_find(&r->unsigned_fields, f.name, 0) != SIZE_MAX)
+                f.type = TSM_UNSIGNED;
+            r->fields[p.nfields++] = f;
+        }
+        if (p.nfields && r->expressed && tsm_line_fits(&p, r->fields)) {
+            tsm_line_point(&r->lines, &p, r->fields);
+            tsm_buf_byte(&r->lines, '\n');
+            r->c->points++;
+            rc = r->lines.len < BATCH_BYTES ? TSM_OK : write_lines(r, err);
+        } else if (p.nfields) {
+            rc = leave_out(r, tsm_line_misfit(p.raw_key, &cause), err);
+        }
+    }
+    return rc;
+}
+
+/* Every warning that a SELECT or SHOW can get says that points may be missing. */
+static int on_message(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err)
+{
+    (void)level;
+    return leave_out((struct run *)s, text, err);
+}
+
+/* ---- statements ------------------------------------------------------------------------------ */
+
+/* Runs r->text. */
+static int list(struct run *r, tsm_row_fn *take, void *ctx, struct tsm_err *err)
+{
+    r->reader = tsm_row_reader(take, ctx);
+    r->reader.sink.message = on_message;
+    int rc = r->c->ask(r->c->ctx, tsm_buf_view(&r->text), &r->reader.sink, err);
+    tsm_buf_reset(&r->text);
+    return rc;
+}
+
+static struct tsm_str cell(const struct tsm_series_head *h, const struct tsm_cells *c, size_t i,
+                           size_t row)
+{
+    return i < h->ncolumns && c[i].type == TSM_STRING ? c[i].v.s[row] : TSM_STR("");
+}
+
+static int send_selects(struct run *r, struct tsm_err *err)
+{
+    struct tsm_sink *s = &r->reader.sink;
+    *s = (struct tsm_sink){.series_begin = on_series, .rows = on_rows, .message = on_message};
+    int rc = r->selects.len ? r->c->ask(r->c->ctx, tsm_buf_view(&r->selects), s, err) : TSM_OK;
+    tsm_buf_reset(&r->selects);
+    return rc == TSM_OK ? write_lines(r, err) : rc;
+}
+
+/* In these measurements influxd finds only the tags and typed fields that a statement names. */
+static bool needs_types(const struct run *r)
+{
+    return !r->c->ours &&
+           (tsm_str_eq(r->name, TSM_STR("_fieldKeys")) || tsm_str_eq(r->name, TSM_STR("_series")) ||
+            tsm_str_eq(r->name, TSM_STR("_tagKeys")));
+}
+
+/* k NULL: all fields. Names such as _tags are only read by a regular expression. */
+static void put_select(const struct run *r, struct tsm_buf *out, const struct key *k, int64_t from,
+                       int64_t to)
+{
+    struct tsm_str name = r->name;
+    tsm_buf_puts(out, k ? "SELECT " : "SELECT *");
+    if (k)
+        tsm_quote_ident(out, k->field);
+    tsm_buf_printf(out, "::%s FROM ", k && needs_types(r) ? k->type.p : "field");
+    tsm_buf_str(out, tsm_buf_view(&r->policy));
+    size_t letters = tsm_str_starts(name, TSM_STR("_"));
+    while (letters && letters < name.n && isalpha((unsigned char)name.p[letters]))
+        letters++;
+    if (letters == name.n)
+        tsm_buf_printf(out, "/^%.*s$/", (int)name.n, name.p);
+    else
+        tsm_quote_ident(out, name);
+    tsm_buf_printf(out, " WHERE time >= %" PRId64 " AND time <= %" PRId64 " GROUP BY *", from, to);
+}
+
+struct plan {
+    uint64_t shards, most; /* of all groups of a cluster, and of one */
+    bool is_unsigned;
+};
+
+static void take_plan(void *plan, const struct tsm_series_head *h, const struct tsm_cells *c,
+                      size_t row)
+{
+    const struct tsm_str count = TSM_STR("NUMBER OF SHARDS: "), type = TSM_STR("::unsigned");
+    struct tsm_str s = cell(h, c, 0, row);
+    struct plan *p = plan;
+    uint64_t n;
+    p->is_unsigned |= s.n > type.n && tsm_str_eq(tsm_str(s.p + s.n - type.n, type.n), type);
+    if (tsm_str_starts(s, count) && tsm_parse_uint(tsm_str(s.p + count.n, s.n - count.n), &n)) {
+        p->shards += n;
+        p->most = n > p->most ? n : p->most;
+    }
+}
+
+static int explain(struct run *r, const struct key *k, int64_t from, int64_t to, struct plan *p,
+                   struct tsm_err *err)
+{
+    tsm_buf_puts(&r->text, "EXPLAIN ");
+    put_select(r, &r->text, k, from, to);
+    return list(r, take_plan, p, err);
+}
+
+/* ---- a measurement, given by its n rows of SHOW FIELD KEYS ----------------------------------- */
+
+static void take_tag(void *out, const struct tsm_series_head *h, const struct tsm_cells *c,
+                     size_t row)
+{
+    tsm_buf_byte(out, ',');
+    tsm_quote_ident(out, cell(h, c, 0, row));
+}
+
+/* Each field has one type in [from, to]. */
+static int copy_range(struct run *r, const struct key *keys, size_t n, int64_t from, int64_t to,
+                      struct tsm_err *err)
+{
+    struct tsm_err cause;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && rc == TSM_OK && !r->c->ours; i++) {
+        struct tsm_str field = keys[i].field;
+        struct plan p = {0};
+        if (is_hidden(r, field)) {
+            tsm_err_set(&cause, TSM_EQUERY,
+                        "measurement %.*s: influxd cannot select the field %.*s", (int)r->name.n,
+                        r->name.p, (int)field.n, field.p);
+            rc = leave_out(r, cause.msg, err);
+        } else if (tsm_str_eq(keys[i].type, TSM_STR("unsigned")) &&
+                   (rc = send_selects(r, err)) == TSM_OK) {
+            rc = explain(r, &keys[i], from, to, &p, err);
+        }
+        if (p.is_unsigned)
+            tsm_name_set_add(&r->unsigned_fields, field, 0);
+    }
+    for (size_t i = 0; i < (needs_types(r) ? n : 1) && rc == TSM_OK; i++) {
+        put_select(r, &r->selects, needs_types(r) ? &keys[i] : NULL, from, to);
+        if (needs_types(r)) {
+            tsm_buf_puts(&r->text, "SHOW TAG KEYS ON ");
+            tsm_quote_ident(&r->text, r->database);
+            tsm_buf_printf(&r->text, " FROM /^%s$/", r->name.p);
+            rc = list(r, take_tag, &r->selects, err);
+        }
+        tsm_buf_byte(&r->selects, ';');
+    }
+    if (rc == TSM_OK && (r->unsigned_fields.n || r->selects.len >= REQUEST_BYTES))
+        rc = send_selects(r, err);
+    tsm_name_set_release(&r->unsigned_fields);
+    return rc;
+}
+
+/* The time in (from, to] where a shard most likely begins, near the middle. */
+static int64_t middle(int64_t from, int64_t to)
+{
+    static const int64_t units[] = {24 * TSM_HOUR, TSM_HOUR, TSM_SEC, 1};
+    int64_t half = to - (int64_t)(((uint64_t)to - (uint64_t)from) / 2);
+    for (const int64_t *unit = units;; unit++)
+        if (half - half % *unit > from && half - half % *unit <= to)
+            return half - half % *unit;
+}
+
+static int copy_shards(struct run *r, const struct key *keys, size_t n, int64_t from, int64_t to,
+                       struct tsm_err *err)
+{
+    struct plan all = {0}, first = {0}, last = {0};
+    struct tsm_err cause;
+    if (needs_types(r)) {
+        tsm_err_set(&cause, TSM_EQUERY, "measurement %s: a field has several types", r->name.p);
+        return leave_out(r, cause.msg, err);
+    }
+    int rc = explain(r, NULL, from, to, &all, err);
+    if (rc == TSM_OK && all.shards > 1)
+        rc = explain(r, NULL, from, from, &first, err);
+    if (rc == TSM_OK && first.shards > 1)
+        rc = explain(r, NULL, to, to, &last, err);
+    if (rc != TSM_OK)
+        return rc;
+    if (all.shards > 1 && from < to && (first.shards < all.shards || last.shards < all.shards)) {
+        rc = copy_shards(r, keys, n, from, middle(from, to) - 1, err);
+        return rc == TSM_OK ? copy_shards(r, keys, n, middle(from, to), to, err) : rc;
+    }
+    if (all.most <= 1) /* groups agree on the types of a shard */
+        return copy_range(r, keys, n, from, to, err);
+    tsm_err_set(&cause, TSM_EQUERY,
+                "measurement %.*s from %" PRId64 " to %" PRId64
+                ": shards overlap, and a field has several types",
+                (int)r->name.n, r->name.p, from, to);
+    return leave_out(r, cause.msg, err);
+}
+
+/* ---- a retention policy ---------------------------------------------------------------------- */
+
+static void take_key(void *run, const struct tsm_series_head *h, const struct tsm_cells *c,
+                     size_t row)
+{
+    struct run *r = run;
+    TSM_GROW(r->keys, r->nkeys + 1, r->capkeys);
+    r->keys[r->nkeys++] = (struct key){tsm_arena_str(&r->texts, h->name),
+                                       tsm_arena_str(&r->texts, cell(h, c, 0, row)),
+                                       tsm_arena_str(&r->texts, cell(h, c, 1, row))};
+}
+
+static void take_group(void *run, const struct tsm_series_head *h, const struct tsm_cells *c,
+                       size_t row)
+{
+    struct run *r = run;
+    TSM_GROW(r->ends, r->nends + 1, r->capends);
+    if (tsm_str_eq(cell(h, c, 1, row), r->database) && tsm_str_eq(cell(h, c, 2, row), r->rp))
+        r->nends += tsm_parse_time(cell(h, c, 4, row), &r->ends[r->nends]);
+}
+
+static int compare_keys(const void *x, const void *y)
+{
+    const struct key *a = x, *b = y;
+    int c = tsm_str_cmp(a->measurement, b->measurement);
+    return c ? c : tsm_str_cmp(a->field, b->field);
+}
+
+static int copy_measurements(struct run *r, int64_t from, int64_t to, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0, n; i < r->nkeys && rc == TSM_OK; i += n) {
+        const struct key *k = &r->keys[i];
+        bool mixed = false;
+        r->name = k->measurement;
+        for (n = 1; i + n < r->nkeys && tsm_str_eq(k[n].measurement, r->name); n++)
+            mixed |= tsm_str_eq(k[n - 1].field, k[n].field);
+        rc = (mixed ? copy_shards : copy_range)(r, k, n, from, to, err);
+    }
+    return rc == TSM_OK ? send_selects(r, err) : rc;
+}
+
+int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str rp,
+                   struct tsm_err *err)
+{
+    struct run r = {.c = c, .database = database, .rp = rp};
+    int64_t from = TSM_TIME_MIN;
+    tsm_buf_puts(&r.text, "SHOW SHARD GROUPS"); /* only keeps the queries small, so it may fail */
+    (void)list(&r, take_group, &r, &(struct tsm_err){0});
+    tsm_quote_ident(&r.policy, database);
+    tsm_buf_printf(&r.text, "SHOW FIELD KEYS ON %s FROM ", tsm_buf_cstr(&r.policy));
+    tsm_buf_byte(&r.policy, '.');
+    tsm_quote_ident(&r.policy, rp);
+    tsm_buf_byte(&r.policy, '.');
+    tsm_buf_printf(&r.text, "%s/.*/", tsm_buf_cstr(&r.policy));
+    int rc = list(&r, take_key, &r, err);
+    tsm_sort(r.keys, r.nkeys, sizeof *r.keys, compare_keys);
+    for (size_t i = 0; i < r.nends && rc == TSM_OK; i++)
+        if (from < r.ends[i] && r.ends[i] <= TSM_TIME_MAX) {
+            rc = copy_measurements(&r, from, r.ends[i] - 1, err);
+            from = r.ends[i];
+        }
+    if (rc == TSM_OK)
+        rc = copy_measurements(&r, from, TSM_TIME_MAX, err);
+    if (rc != TSM_OK)
+        tsm_err_wrap(err, rc, "database %.*s, policy %.*s", (int)database.n, database.p, (int)rp.n,
+                     rp.p);
+    tsm_free(r.keys);
+    tsm_free(r.ends);
+    tsm_buf_release(&r.text);
+    tsm_name_set_release(&r.told);
+    tsm_arena_release(&r.texts);
+    tsm_buf_release(&r.policy);
+    tsm_buf_release(&r.selects);
+    tsm_buf_release(&r.measurement);
+    tsm_buf_release(&r.key);
+    tsm_buf_release(&r.lines);
+    tsm_free(r.fields);
+    return rc;
+}
