@@ -317,7 +317,12 @@ int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
     struct tsm_engine_policy *policy = w->policy;
     const struct tsm_point *points = &w->batch->points[from];
     bool limited = w->limits.future || w->limits.past;
-    for (size_t i = 0; i < n; i++) {
+    bool doubts = w->reviews && !e->read && !e->dry_run; /* a daemon makes all deletes itself */
+    uint32_t rest = e->counts.put_off;
+    e->counts.put_off = 0;
+    for (size_t i = 0; i < n && rest; i++)
+        shards[i] = rest >> i & 1 ? shards[i] : NULL;
+    for (size_t i = 0; i < n && !rest; i++) {
         const struct tsm_point *p = &points[i];
         const char *cause = p->time < w->oldest_allowed ? TSM_EXPIRED
                             : limited ? tsm_write_limits_check(&w->limits, w->now, p->time)
@@ -332,6 +337,7 @@ int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
             if (rc != TSM_OK)
                 return rc;
         }
+        policy->current->table.doubted = doubts && policy->current->reviewed <= e->mark;
         shards[i] = &policy->current->table;
     }
     tsm_engine_wait_for_types(e, w->batch, points, shards, n);
@@ -345,14 +351,20 @@ int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
 /* For an engine without a log. */
 static int write_points(struct tsm_engine_writing *w, size_t budget, struct tsm_err *err)
 {
+    struct tsm_engine *e = w->engine;
     const struct tsm_memtable_shard *shards[TSM_MEMTABLE_GROUP];
     uint32_t added;
     int rc = TSM_OK;
     for (size_t from = 0, n; from < w->batch->n && rc == TSM_OK; from += n) {
         n = w->batch->n - from < TSM_MEMTABLE_GROUP ? w->batch->n - from : TSM_MEMTABLE_GROUP;
         rc = tsm_engine_write_group(w, from, n, shards, &added, err);
+        while (rc == TSM_OK && e->counts.put_off) {
+            rc = tsm_engine_review_types(e, tsm_engine_put_off_at(e, shards), err);
+            if (rc == TSM_OK)
+                rc = tsm_engine_write_group(w, from, n, shards, &added, err);
+        }
         if (rc == TSM_OK)
-            rc = keep_budget(w->engine, budget, err);
+            rc = keep_budget(e, budget, err);
     }
     return rc;
 }
@@ -361,7 +373,7 @@ int tsm_engine_write_to(struct tsm_engine *e, struct tsm_engine_policy *policy, 
                         const struct tsm_points *batch, tsm_reject_fn *reject, void *ctx,
                         struct tsm_err *err)
 {
-    struct tsm_engine_writing w = {e, policy, INT64_MIN, batch, reject, ctx, now, {0}};
+    struct tsm_engine_writing w = {e, policy, INT64_MIN, batch, reject, ctx, now, {0}, true};
     size_t budget = 0;
     int rc = tsm_engine_failure(e, err);
     /* A daemon looks for room before a batch gets into its log. Here it must not wait for that: a
@@ -380,6 +392,7 @@ int tsm_engine_write_to(struct tsm_engine *e, struct tsm_engine_policy *policy, 
         rc = write_points(&w, budget, err);
     if (rc == TSM_OK && batch->n && e->wal.on)
         rc = tsm_engine_wal_write(&w, err);
+    e->counts.put_off = 0; /* after a failure */
     if (rc != TSM_OK)
         return rc;
     e->mark += batch->n > 0;

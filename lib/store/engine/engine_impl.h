@@ -55,6 +55,12 @@ struct tsm_engine_shard {
     uint32_t *taken;           /* points of the current batch that have to be logged */
     size_t ntaken, captaken;
     bool deleted_from; /* values were deleted from the memtable since then */
+
+    /* When a load read the types: the version of the inventory, and whether the log has brought a
+     * delete since. */
+    uint64_t typed_at;
+    bool lost_values;
+    uint64_t reviewed; /* the mark of the last batch that has checked these two */
 };
 
 /* A stopped shard (engine_stop.c). Only `over` changes. */
@@ -216,15 +222,23 @@ struct tsm_engine_writing {
     void *ctx;
     int64_t now;
     struct tsm_write_limits limits;
+    bool reviews; /* points may be put off for tsm_engine_review_types() */
 };
 
 /* After values were added: freezes the memtable, or waits, as the memory limit demands. */
 int tsm_engine_keep_limit(struct tsm_engine *e, struct tsm_err *err);
 /* Writes the points [from, from + n) of the batch into the active memtable. n is at most
- * TSM_MEMTABLE_GROUP. Bit i of *added: point from + i was added, to shard *shards[i]. */
+ * TSM_MEMTABLE_GROUP. Bit i of *added: point from + i was added, to shard *shards[i]. After
+ * `counts.put_off` the same group has to come again, and only those points are written. */
 int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
                            const struct tsm_memtable_shard **shards, uint32_t *added,
                            struct tsm_err *err);
+
+static inline struct tsm_engine_shard *
+tsm_engine_put_off_at(const struct tsm_engine *e, const struct tsm_memtable_shard *const *shards)
+{
+    return e->shards[shards[__builtin_ctz(e->counts.put_off)]->index];
+}
 
 /* ---- engine_shard.c -------------------------------------------------------------------------- */
 
@@ -247,6 +261,9 @@ int tsm_engine_stop_shard(struct tsm_engine *e, struct tsm_engine_policy *p,
 /* Reads the files of a shard again. From then on it has the types of their fields, and those in
  * memory. No flush may write to it meanwhile: its fields would be in neither. */
 int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err);
+/* For the shard at which points were put off: if another process may have deleted from it, flushes
+ * and reads its types again. It is not doubted for the rest of the batch. */
+int tsm_engine_review_types(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err);
 /* An open shard, or NULL. */
 struct tsm_engine_shard *tsm_engine_known_shard(const struct tsm_engine *e, uint64_t id);
 /* Frees dropped shards that are in no memtable; all: frees every shard. */
@@ -355,10 +372,11 @@ int tsm_engine_take_log(struct tsm_engine *e, struct tsm_engine_shard *s, struct
 /* Renames a damaged segment in folder dir, for somebody who wants to look at it. */
 int tsm_engine_set_aside(struct tsm_engine *e, const char *dir, const char *path,
                          struct tsm_err *err);
-/* Applies deletes from a log to all files that the shard has now, and empties the list. The caller
- * holds the lock of deletes (tsm_engine_lock_deletes()). */
+/* Sorts the deletes of a log, applies them to the shard's files, and reads its types again. None of
+ * its points are in memory. The caller holds the lock of deletes (tsm_engine_lock_deletes()). */
+struct tsm_log_deletes;
 int tsm_engine_apply_removals(struct tsm_engine *e, struct tsm_engine_shard *s,
-                              struct tsm_tombstones *removed, struct tsm_err *err);
+                              struct tsm_log_deletes *removed, struct tsm_err *err);
 /* Takes the lock of deletes, and waits for a running one. *lock stays empty when the shard has no
  * folder. */
 int tsm_engine_lock_deletes(struct tsm_engine *e, const struct tsm_engine_shard *s,

@@ -20,16 +20,17 @@
 #include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
+#include "store/engine/log_deletes.h"
 #include "base/banned.h"
 
 struct taking {
     struct tsm_engine *engine;
     struct tsm_engine_shard *shard;
-    struct tsm_lock lock;          /* of the shard; taken with the first delete */
-    struct tsm_tombstones removed; /* deletes that the files do not have yet */
-    bool flushed;                  /* a part of the log is in files */
-    bool damaged;                  /* the present segment is damaged */
-    struct tsm_names bad;          /* names of damaged segments */
+    struct tsm_lock lock; /* of the shard, if there are deletes */
+    struct tsm_log_deletes removed;
+    struct tsm_values kept;
+    bool damaged;         /* the present segment is damaged */
+    struct tsm_names bad; /* names of damaged segments */
 };
 
 /* ---- deletes that a log has for the files ---------------------------------------------------- */
@@ -49,7 +50,7 @@ int tsm_engine_lock_deletes(struct tsm_engine *e, const struct tsm_engine_shard 
 
 /* Adds the deletes to those of one file. */
 static int remove_from_file(struct tsm_engine *e, const struct tsm_engine_shard *s,
-                            const struct tsm_tombstones *removed, struct tsm_file_name name,
+                            const struct tsm_log_deletes *removed, struct tsm_file_name name,
                             struct tsm_err *err)
 {
     char *path = tsm_shard_files_path(&s->files, name), *beside = tsm_tombstone_path(path);
@@ -60,7 +61,7 @@ static int remove_from_file(struct tsm_engine *e, const struct tsm_engine_shard 
         rc = tsm_tombstones_read(e->fs, beside, &all, err);
     bool any = false;
     for (size_t i = 0; i < removed->n && rc == TSM_OK; i++) {
-        const struct tsm_tombstone *d = &removed->items[i];
+        const struct tsm_tombstone *d = &removed->items[i].range;
         bool found;
         tsm_reader_seek(r, d->key, &found);
         if (found)
@@ -87,17 +88,19 @@ static int remove_from_file(struct tsm_engine *e, const struct tsm_engine_shard 
 }
 
 int tsm_engine_apply_removals(struct tsm_engine *e, struct tsm_engine_shard *s,
-                              struct tsm_tombstones *removed, struct tsm_err *err)
+                              struct tsm_log_deletes *removed, struct tsm_err *err)
 {
     if (removed->n == 0)
         return TSM_OK;
+    tsm_log_deletes_sort(removed);
     int rc = tsm_engine_wait(e, err);
     if (rc == TSM_OK)
         rc = tsm_shard_files_refresh(e->fs, &s->files, NULL, NULL, NULL, err);
     for (size_t i = 0; i < s->files.n && rc == TSM_OK; i++)
         rc = remove_from_file(e, s, removed, s->files.files[i].name, err);
-    tsm_tombstones_release(removed);
-    return rc == TSM_OK ? tsm_evict_settle_locked(e->fs, s->files.dir, err) : rc;
+    if (rc == TSM_OK)
+        rc = tsm_evict_settle_locked(e->fs, s->files.dir, err);
+    return rc == TSM_OK ? tsm_engine_read_files(e, s, err) : rc;
 }
 
 /* ---- the log --------------------------------------------------------------------------------- */
@@ -129,36 +132,26 @@ static int visit_damage(void *ctx, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int apply_removals(struct taking *t, struct tsm_err *err)
-{
-    int rc = TSM_OK;
-    if (t->removed.n && !t->lock.fs)
-        rc = tsm_engine_lock_deletes(t->engine, t->shard, &t->lock, err);
-    return rc == TSM_OK ? tsm_engine_apply_removals(t->engine, t->shard, &t->removed, err) : rc;
-}
-
 static int visit_write(void *ctx, struct tsm_str key, const struct tsm_values *values,
                        struct tsm_err *err)
 {
     struct taking *t = ctx;
-    int rc = t->flushed ? apply_removals(t, err) : TSM_OK;
-    if (rc == TSM_OK)
-        rc = tsm_memtable_add(t->engine->active, &t->shard->table, key, values, err);
+    values = tsm_log_deletes_filter(&t->removed, key, values, &t->kept);
+    if (!values->n)
+        return TSM_OK;
+    int rc = tsm_memtable_add(t->engine->active, &t->shard->table, key, values, err);
     if (rc == TSM_ECONFLICT || rc == TSM_ECORRUPT)
         rc = visit_damage(t, err);
-    if (rc != TSM_OK || !tsm_engine_is_full(t->engine))
-        return rc;
-    rc = apply_removals(t, err);
-    t->flushed = true;
-    return rc == TSM_OK ? tsm_engine_freeze(t->engine, err) : rc;
+    return rc == TSM_OK && tsm_engine_is_full(t->engine) ? tsm_engine_freeze(t->engine, err) : rc;
 }
 
 static int visit_remove(void *ctx, struct tsm_str key, int64_t tmin, int64_t tmax,
                         struct tsm_err *err)
 {
     struct taking *t = ctx;
-    tsm_tombstones_add(&t->removed, key, tmin, tmax);
-    return tsm_memtable_remove(t->engine->active, &t->shard->table, key, tmin, tmax, err);
+    (void)key, (void)tmin, (void)tmax, (void)err;
+    t->removed.passed++;
+    return TSM_OK;
 }
 
 /* The segment with the smallest number from *from on, which moves behind it; NULL: there is
@@ -208,12 +201,43 @@ static int remove_segments(const struct taking *t, const char *dir, const struct
     return rc;
 }
 
+static int skip_write(void *ctx, struct tsm_str key, const struct tsm_values *values,
+                      struct tsm_err *err)
+{
+    (void)ctx, (void)key, (void)values, (void)err;
+    return TSM_OK;
+}
+
+static int skip_damage(void *ctx, struct tsm_err *err)
+{
+    (void)ctx, (void)err;
+    return TSM_OK;
+}
+
+/* The first pass. Damage is left to the second. */
+static int apply_removals(struct taking *t, const char *dir, const struct tsm_names *names,
+                          struct tsm_err *err)
+{
+    const struct tsm_wal_visitor visitor = {&t->removed, skip_write, tsm_log_deletes_add,
+                                            skip_damage};
+    uint64_t from = 0, torn;
+    for (const char *name; (name = next_segment(names, &from));) {
+        char *path = tsm_path_join(dir, name);
+        int rc = tsm_influx_wal_read(t->engine->fs, path, &visitor, &torn, err);
+        tsm_free(path);
+        if (rc != TSM_OK && rc != TSM_ECORRUPT)
+            return rc;
+    }
+    int rc = t->removed.n ? tsm_engine_lock_deletes(t->engine, t->shard, &t->lock, err) : TSM_OK;
+    return rc == TSM_OK ? tsm_engine_apply_removals(t->engine, t->shard, &t->removed, err) : rc;
+}
+
 static int read_segments(struct taking *t, const char *dir, const struct tsm_names *names,
                          struct tsm_err *err)
 {
     struct tsm_wal_visitor visitor = {
         .ctx = t, .write = visit_write, .remove = visit_remove, .damage = visit_damage};
-    int rc = TSM_OK;
+    int rc = apply_removals(t, dir, names, err);
     uint64_t from = 0;
     for (const char *name; rc == TSM_OK && (name = next_segment(names, &from));) {
         char *path = tsm_path_join(dir, name);
@@ -228,7 +252,7 @@ static int read_segments(struct taking *t, const char *dir, const struct tsm_nam
         }
         tsm_free(path);
     }
-    return rc == TSM_OK ? apply_removals(t, err) : rc;
+    return rc == TSM_OK ? tsm_log_deletes_check(&t->removed, dir, err) : rc;
 }
 
 int tsm_engine_take_log(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err)
@@ -253,7 +277,8 @@ int tsm_engine_take_log(struct tsm_engine *e, struct tsm_engine_shard *s, struct
             rc = tsm_engine_sync(e, err);
         if (rc == TSM_OK)
             rc = remove_segments(&t, dir, &names, err);
-        tsm_tombstones_release(&t.removed);
+        tsm_log_deletes_release(&t.removed);
+        tsm_values_release(&t.kept);
         tsm_lock_release(&t.lock);
         tsm_names_release(&t.bad);
         tsm_names_release(&names);

@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "store/disk/data_dir.h"
+#include "store/engine/log_deletes.h"
 #include "base/banned.h"
 
 struct replay {
@@ -20,10 +21,10 @@ struct replay {
     const char *dir; /* of the log */
     uint32_t *numbers;
     size_t n;
-    struct tsm_tombstones removed; /* deletes that the files do not have yet */
-    bool *damaged;                 /* by segment */
-    const char *path;              /* of the present segment */
-    uint64_t offset;               /* of the present record */
+    struct tsm_log_deletes removed;
+    bool *damaged;    /* by segment */
+    const char *path; /* of the present segment */
+    uint64_t offset;  /* of the present record */
     struct tsm_wal_order order;
     struct tsm_points points;
 };
@@ -37,11 +38,6 @@ static void warn(const struct replay *r, const char *format, const char *cause)
 }
 
 /* ---- records --------------------------------------------------------------------------------- */
-
-static int apply_removals(struct replay *r, struct tsm_err *err)
-{
-    return tsm_engine_apply_removals(r->engine, r->shard, &r->removed, err);
-}
 
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
 {
@@ -79,19 +75,17 @@ static int replay_points(struct replay *r, const struct tsm_wal_record *record, 
     if (rc != TSM_OK)
         return tsm_err_set(err, TSM_ECORRUPT, "record at offset %llu: %s",
                            (unsigned long long)r->offset, cause.msg);
+    tsm_log_deletes_filter_points(&r->removed, &r->points);
     write_points(r);
-    if (!tsm_engine_is_full(r->engine))
-        return TSM_OK;
-    /* older deletes must not touch the newer points that the freeze writes to files */
-    rc = apply_removals(r, err);
-    return rc == TSM_OK ? tsm_engine_freeze(r->engine, err) : rc;
+    return tsm_engine_is_full(r->engine) ? tsm_engine_freeze(r->engine, err) : TSM_OK;
 }
 
 static int on_remove(void *ctx, struct tsm_str key, int64_t tmin, int64_t tmax, struct tsm_err *err)
 {
     struct replay *r = ctx;
-    tsm_tombstones_add(&r->removed, key, tmin, tmax);
-    return tsm_memtable_remove(r->engine->active, &r->shard->table, key, tmin, tmax, err);
+    (void)key, (void)tmin, (void)tmax, (void)err;
+    r->removed.passed++;
+    return TSM_OK;
 }
 
 static int replay_record(struct replay *r, const struct tsm_wal_record *record, struct tsm_err *err)
@@ -147,12 +141,18 @@ static char *segment_path(const struct replay *r, size_t i)
 
 /* ---- a log ----------------------------------------------------------------------------------- */
 
-/* Whether some segment has a delete. */
-static int find_deletes(struct replay *r, bool *found, struct tsm_err *err)
+static int list_segments(struct replay *r, struct tsm_err *err)
 {
-    int rc = TSM_OK;
-    *found = false;
-    for (size_t i = 0; i < r->n && rc == TSM_OK && !*found; i++) {
+    tsm_free(r->numbers);
+    return tsm_wal_list(r->engine->fs, r->dir, &r->numbers, &r->n, err);
+}
+
+/* The first pass. Damage is left to the second. */
+static int find_deletes(struct replay *r, struct tsm_err *err)
+{
+    tsm_log_deletes_release(&r->removed);
+    int rc = list_segments(r, err);
+    for (size_t i = 0; i < r->n && rc == TSM_OK; i++) {
         struct tsm_map_file m;
         struct tsm_wal_record record;
         char *path = segment_path(r, i);
@@ -161,8 +161,9 @@ static int find_deletes(struct replay *r, bool *found, struct tsm_err *err)
         if (rc != TSM_OK)
             break;
         struct tsm_wal_reader reader = {.p = m.data, .len = m.size};
-        for (int next; !*found && (next = tsm_wal_next(&reader, &record, NULL)) != TSM_ENOTFOUND;)
-            *found = next == TSM_OK && record.kind == TSM_WAL_DELETE;
+        for (int next; (next = tsm_wal_next(&reader, &record, NULL)) != TSM_ENOTFOUND;)
+            if (next == TSM_OK && record.kind == TSM_WAL_DELETE)
+                (void)tsm_wal_delete_read(record.payload, tsm_log_deletes_add, &r->removed, NULL);
         tsm_wal_reader_release(&reader);
         tsm_map_close(&m);
     }
@@ -189,6 +190,8 @@ static int replay_segments(struct replay *r, struct tsm_err *err)
     /* Makes the log durable first, as before every freeze: points may only get into files when the
      * log has them, too, as long as it also has deletes that are applied again. */
     int rc = tsm_wal_settle(r->engine->fs, r->dir, r->numbers, r->n, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_apply_removals(r->engine, r->shard, &r->removed, err);
     for (size_t i = 0; i < r->n && rc == TSM_OK; i++) {
         char *path = segment_path(r, i);
         r->path = path;
@@ -196,7 +199,7 @@ static int replay_segments(struct replay *r, struct tsm_err *err)
         tsm_free(path);
     }
     if (rc == TSM_OK)
-        rc = apply_removals(r, err);
+        rc = tsm_log_deletes_check(&r->removed, r->dir, err);
     if (rc == TSM_OK)
         rc = tsm_engine_sync(r->engine, err);
     if (rc == TSM_OK)
@@ -205,36 +208,27 @@ static int replay_segments(struct replay *r, struct tsm_err *err)
     return rc;
 }
 
-static int list_segments(struct replay *r, struct tsm_err *err)
-{
-    tsm_free(r->numbers);
-    return tsm_wal_list(r->engine->fs, r->dir, &r->numbers, &r->n, err);
-}
-
 /* The shard's lock of deletes comes before those of the log. */
 static int replay_log(struct replay *r, struct tsm_err *err)
 {
     struct tsm_lock lock = {0};
     struct tsm_wal_guard guard;
-    bool deletes = false;
     int rc = tsm_wal_guard_take(r->engine->fs, r->dir, &guard, err);
     if (rc == TSM_OK)
-        rc = list_segments(r, err);
-    if (rc == TSM_OK)
-        rc = find_deletes(r, &deletes, err);
-    if (rc == TSM_OK && deletes) {
+        rc = find_deletes(r, err);
+    if (rc == TSM_OK && r->removed.n) {
         tsm_wal_guard_release(&guard);
         rc = tsm_engine_lock_deletes(r->engine, r->shard, &lock, err);
         if (rc == TSM_OK)
             rc = tsm_wal_guard_take(r->engine->fs, r->dir, &guard, err);
         if (rc == TSM_OK)
-            rc = list_segments(r, err);
+            rc = find_deletes(r, err);
     }
     if (rc == TSM_OK)
         rc = replay_segments(r, err);
     tsm_wal_guard_release(&guard);
     tsm_lock_release(&lock);
-    tsm_tombstones_release(&r->removed);
+    tsm_log_deletes_release(&r->removed);
     tsm_points_release(&r->points);
     return rc;
 }

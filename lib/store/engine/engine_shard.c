@@ -108,12 +108,27 @@ void tsm_engine_free_shards(struct tsm_engine *e, bool all)
     tsm_finder_release(&e->shard_finder);
 }
 
+/* It changes with each edit of the shard's files. Who needs the inventory reports its damage. */
+static uint64_t version_of(const struct tsm_engine *e, const struct tsm_engine_shard *s)
+{
+    struct tsm_inventory v;
+    char *dir = tsm_path_shard(e->dir, s->policy->db, s->policy->rp, s->id);
+    uint64_t version = tsm_inventory_load(e->fs, dir, &v, NULL) == TSM_OK ? v.id + v.version : 0;
+    tsm_inventory_release(&v);
+    tsm_free(dir);
+    return version;
+}
+
 /* Reads the files of a shard, and the types of their fields. */
 static int read_files(struct tsm_engine *e, struct tsm_engine_shard *s, tsm_shard_damage_fn *damage,
                       struct tsm_shard_files *files, struct tsm_field_types **types,
                       struct tsm_err *err)
 {
     struct opening o = {e, tsm_field_types_new()};
+    if (!e->read) {
+        s->typed_at = version_of(e, s);
+        s->lost_values = false;
+    }
     char *dir = tsm_path_shard(e->dir, s->policy->db, s->policy->rp, s->id);
     int rc = tsm_shard_files_open(e->fs, dir, learn_types, damage, &o, files, err);
     tsm_free(dir);
@@ -240,6 +255,16 @@ int tsm_engine_read_files(struct tsm_engine *e, struct tsm_engine_shard *s, stru
     pthread_mutex_unlock(&e->mutex);
     tsm_turn_give(&e->turn);
     return TSM_OK;
+}
+
+int tsm_engine_review_types(struct tsm_engine *e, struct tsm_engine_shard *s, struct tsm_err *err)
+{
+    s->reviewed = e->mark + 1;
+    s->table.doubted = false;
+    if (!s->lost_values && s->typed_at == version_of(e, s))
+        return TSM_OK;
+    int rc = tsm_engine_sync(e, err);
+    return rc == TSM_OK ? tsm_engine_read_files(e, s, err) : rc;
 }
 
 struct tsm_engine_shard *tsm_engine_known_shard(const struct tsm_engine *e, uint64_t id)

@@ -133,7 +133,7 @@ static int remove_active(void *ctx, struct tsm_str key, int64_t tmin, int64_t tm
                          struct tsm_err *err)
 {
     struct removing *r = ctx;
-    r->shard->deleted_from = true;
+    r->shard->deleted_from = r->shard->lost_values = true;
     return tsm_memtable_remove(r->engine->active, &r->shard->table, key, tmin, tmax, err);
 }
 
@@ -215,21 +215,10 @@ static const struct tsm_points *drop_fields(struct tsm_engine *e, const struct t
     return k;
 }
 
-/* Writes points; the logs of all their shards are open. */
-static int write_part(struct tsm_engine_writing *w, size_t from, size_t to, struct tsm_err *err)
+/* Logs the points that were taken, unless rc is an error. dropped: that count before them. */
+static int append_taken(struct tsm_engine_writing *w, uint64_t dropped, int rc, struct tsm_err *err)
 {
     struct tsm_engine *e = w->engine;
-    const struct tsm_memtable_shard *shards[TSM_MEMTABLE_GROUP];
-    uint64_t dropped = e->counts.dropped_fields;
-    uint32_t added = 0;
-    int rc = TSM_OK;
-    for (size_t n; from < to && rc == TSM_OK; from += n) {
-        n = to - from < TSM_MEMTABLE_GROUP ? to - from : TSM_MEMTABLE_GROUP;
-        rc = tsm_engine_write_group(w, from, n, shards, &added, err);
-        for (size_t i = 0; i < n && rc == TSM_OK; i++)
-            if (added >> i & 1)
-                take(e, e->shards[shards[i]->index], from + i);
-    }
     const struct tsm_points *points = w->batch;
     if (e->counts.dropped_fields != dropped)
         points = drop_fields(e, points);
@@ -240,6 +229,39 @@ static int write_part(struct tsm_engine_writing *w, size_t from, size_t to, stru
     }
     e->wal.ntouched = 0;
     return rc;
+}
+
+/* A review may flush, so what is in the memtable is logged first. */
+static int review_types(struct tsm_engine_writing *w, struct tsm_engine_shard *s, uint64_t dropped,
+                        struct tsm_err *err)
+{
+    struct removing r = {w->engine, s};
+    int rc = append_taken(w, dropped, TSM_OK, err);
+    if (rc == TSM_OK)
+        rc = tsm_shard_wal_catch_up(s->wal, remove_active, &r, err);
+    return rc == TSM_OK ? tsm_engine_review_types(w->engine, s, err) : rc;
+}
+
+/* Writes points; the logs of all their shards are open. */
+static int write_part(struct tsm_engine_writing *w, size_t from, size_t to, struct tsm_err *err)
+{
+    struct tsm_engine *e = w->engine;
+    const struct tsm_memtable_shard *shards[TSM_MEMTABLE_GROUP];
+    uint64_t dropped = e->counts.dropped_fields;
+    uint32_t added = 0;
+    int rc = TSM_OK;
+    while (from < to && rc == TSM_OK) {
+        size_t n = to - from < TSM_MEMTABLE_GROUP ? to - from : TSM_MEMTABLE_GROUP;
+        rc = tsm_engine_write_group(w, from, n, shards, &added, err);
+        for (size_t i = 0; i < n && rc == TSM_OK; i++)
+            if (added >> i & 1)
+                take(e, e->shards[shards[i]->index], from + i);
+        if (e->counts.put_off)
+            rc = review_types(w, tsm_engine_put_off_at(e, shards), dropped, err);
+        else
+            from += n;
+    }
+    return append_taken(w, dropped, rc, err);
 }
 
 int tsm_engine_wal_write(struct tsm_engine_writing *w, struct tsm_err *err)

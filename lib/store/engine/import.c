@@ -128,8 +128,8 @@ static int import_blocks(struct import *im, struct tsm_err *err)
 static int import_points(struct import *im, struct tsm_err *err)
 {
     struct tsm_points points = {0};
-    struct tsm_engine_writing w = {im->engine, im->policy, INT64_MIN, &points,
-                                   on_reject,  im,         0,         {0}};
+    struct tsm_engine_writing w = {im->engine, im->policy, INT64_MIN, &points, on_reject,
+                                   im,         0,          {0},       false};
     const struct tsm_memtable_shard *shards[TSM_MEMTABLE_GROUP];
     uint32_t added;
     int rc = tsm_batch_decode((const uint8_t *)im->record.body.p, im->record.body.n, &points, NULL);

@@ -715,11 +715,18 @@ uint32_t tsm_memtable_write(struct tsm_memtable *m, const struct tsm_points *bat
             prefetch_bytes(&batch->fields[p[AHEAD].first_field], p[AHEAD].nfields * sizeof *fields);
         if (!series[i])
             continue;
+        if (counts->put_off) {
+            counts->put_off |= 1u << i;
+            continue;
+        }
         if (stage_point(m, series[i], shards[i]->index, p, fields, &staged)) {
             counts->points += p->nfields;
             counts->rows++;
         } else if (!write_point(m, series[i], shards[i], p, fields, &model, counts, &cause)) {
-            reject_point(p, tsm_buf_cstr(&cause), false, reject, ctx);
+            if (shards[i]->doubted)
+                counts->put_off = 1u << i;
+            else
+                reject_point(p, tsm_buf_cstr(&cause), false, reject, ctx);
             tsm_buf_release(&cause);
             continue;
         }
