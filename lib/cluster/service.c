@@ -220,7 +220,10 @@ static void propose_write(struct tsm_write *w)
 
 static void check_series(struct tsm_write *w)
 {
-    tsm_series_limit_check(w->node->series_limit, w, latest_time(w->node), propose_write);
+    if (w->code != TSM_OK)
+        part_done(w, TSM_OK, NULL);
+    else
+        tsm_series_limit_check(w->node->series_limit, w, latest_time(w->node), propose_write);
 }
 
 static size_t memory_of(const struct tsm_points *points, size_t text)

@@ -1,5 +1,6 @@
 /* meta/meta_edit.c: changes of the map (meta_map.h). */
 #include "base/group_id.h"
+#include "meta/agreed_types.h"
 #include "meta/meta_rules.h"
 #include "meta/succession.h"
 
@@ -281,6 +282,8 @@ static int edit_set(struct tsm_meta *m, const struct tsm_map_edit *e, struct tsm
     struct tsm_placement *p = tsm_placements_add(m, db, e->measurements.items[0],
                                                  e->slots.items[0]);
     set_slots(m, p, e->slots.items, e->slots.n);
+    if (!e->tag.n || !tsm_types_are_mapped(&m->map, p))
+        tsm_types_forget(p);
     p->tag = e->tag.n ? tsm_arena_str(&m->arena, e->tag) : (struct tsm_str){0};
     p->closed = e->closed;
     p->move = e->move;
@@ -338,9 +341,11 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
     if (e->kind == TSM_MAP_KEEP)
         return tsm_succession_step(m, e, now, index, err);
     size_t groups = m->map.ngroups;
+    bool unknown = e->kind == TSM_MAP_MEMBER && !tsm_group_by_id(&m->map, e->group);
     int rc = e->kind == TSM_MAP_MEMBER   ? edit_member(m, e, err)
              : e->kind == TSM_MAP_FORGET ? edit_forget(m, e, err)
              : e->kind == TSM_MAP_DRAIN  ? edit_drain(m, e, err)
+             : e->kind == TSM_MAP_TYPES  ? tsm_types_edit(m, e, index, err)
              : e->kind == TSM_MAP_PLACE  ? edit_place(m, e, err)
                                          : edit_set(m, e, err);
     if (rc)
@@ -358,7 +363,12 @@ int tsm_meta_edit(struct tsm_meta *m, const struct tsm_map_edit *e, int64_t now,
     m->map.epoch = e->epoch > m->map.epoch ? e->epoch : m->map.epoch;
     m->map.version += m->map.version == 0; /* here it begins */
     tsm_meta_map_changed(m, now, index);
-    if (e->slots.n || m->map.ngroups > groups) { /* something has another group now */
+    /* A group that was alone has not asked the map. A recovered one or an heir has older values. */
+    bool unchecked = (unknown && (groups == 1 || groups == m->map.ngroups)) ||
+                     (e->kind == TSM_MAP_FORGET && e->slots.n);
+    bool withdraws = e->kind == TSM_MAP_TYPES ? e->state != 0
+                                              : unchecked && tsm_types_forget_all(m);
+    if (withdraws || e->slots.n || m->map.ngroups > groups) { /* or something has another group */
         uint64_t fence = index ? index : m->map.version;
         m->map.fence = fence > m->map.fence ? fence : m->map.fence;
     }

@@ -96,6 +96,7 @@ static void take_placements(struct tsm_arena *a, struct tsm_database *to,
         *p = *sorted[i];
         p->measurement = tsm_arena_str(a, p->measurement);
         p->tag = tsm_arena_str(a, p->tag);
+        p->types = tsm_arena_str(a, p->types);
         p->slots.items = copy_array(a, p->slots.items, p->slots.n, sizeof *p->slots.items);
         p->slots.cap = p->slots.n;
     }

@@ -140,6 +140,8 @@ static const struct field placement_fields[] = {
     {36, NUMBER, offsetof(struct tsm_placement, transit.slots)},
     {37, NUMBER, offsetof(struct tsm_placement, transit.copy_group)},
     {38, NUMBER, offsetof(struct tsm_placement, transit.copy_slots)},
+    {45, TEXT, offsetof(struct tsm_placement, types)},
+    {46, NUMBER, offsetof(struct tsm_placement, typed)},
 };
 
 static const struct field store_fields[] = {
@@ -323,6 +325,10 @@ static const struct field edit_fields[] = {
     {36, NUMBER, offsetof(struct edit_message, e.transit.slots)},
     {37, NUMBER, offsetof(struct edit_message, e.transit.copy_group)},
     {38, NUMBER, offsetof(struct edit_message, e.transit.copy_slots)},
+    {45, TEXT, offsetof(struct edit_message, e.types)},
+    {46, NUMBER, offsetof(struct edit_message, e.typed)},
+    {47, NUMBER, offsetof(struct edit_message, e.seen_epoch)},
+    {48, NUMBER, offsetof(struct edit_message, e.seen_version)},
 };
 
 void tsm_map_edit_encode(const struct tsm_map_edit *e, struct tsm_buf *out)
@@ -336,7 +342,7 @@ int tsm_map_edit_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_ma
 {
     struct edit_message m = {0};
     if (!decode(bytes, a, &m, edit_fields, COUNT(edit_fields)) || m.kind < TSM_MAP_MEMBER ||
-        m.kind > TSM_MAP_CONFIRM)
+        m.kind > TSM_MAP_TYPES)
         return tsm_err_set(err, TSM_ECORRUPT, "a change of the map is malformed");
     *e = m.e;
     e->kind = (enum tsm_map_edit_kind)m.kind;

@@ -50,7 +50,8 @@ static uint32_t find_item(struct tsm_split_fields *s, struct walk *w, struct tsm
     if (at == SIZE_MAX) {
         at = tsm_name_set_add(&s->keys, tsm_arena_str(&s->arena, tsm_buf_view(&w->key)), 0);
         TSM_GROW(s->items, s->n + 1, s->cap);
-        s->items[s->n++] = (struct tsm_split_field){w->placement, name, w->time, 0};
+        s->items[s->n++] = (struct tsm_split_field){
+            w->placement, {s->rp->created, name, w->time, w->time, 0}, w->start, w->end, 0};
     }
     return (uint32_t)at + 1;
 }
@@ -67,9 +68,12 @@ static void add_point(struct tsm_split_fields *s, struct walk *w, const struct t
     for (uint32_t i = 0; i < p->nfields; i++) {
         const struct tsm_field *f = &points->fields[p->first_field + i];
         uint32_t item = w->before && i < w->before->nfields ? s->of[w->before->first_field + i] : 0;
-        if (!item || !tsm_str_eq(s->items[item - 1].name, f->name))
+        if (!item || !tsm_str_eq(s->items[item - 1].span.field, f->name))
             item = find_item(s, w, f->name);
-        s->items[item - 1].types |= 1u << f->type;
+        struct tsm_split_field *found = &s->items[item - 1];
+        found->types |= 1u << f->type;
+        found->span.tmin = w->time < found->span.tmin ? w->time : found->span.tmin;
+        found->span.tmax = w->time > found->span.tmax ? w->time : found->span.tmax;
         s->of[p->first_field + i] = item;
     }
     w->before = p;

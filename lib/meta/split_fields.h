@@ -7,13 +7,13 @@
 
 #include "base/names.h"
 #include "format/line.h"
-#include "meta/meta_db.h"
+#include "meta/agreed_types.h"
 
 struct tsm_split_field {
     const struct tsm_placement *placement;
-    struct tsm_str name;
-    int64_t time;   /* of its first point */
-    unsigned types; /* a bit for each type that the write gives it */
+    struct tsm_type_span span; /* of its points; without a type */
+    int64_t start, end;        /* of the shard */
+    unsigned types;            /* a bit for each type that the write gives it */
 };
 
 /* It borrows from the map and the points. */

@@ -5,6 +5,7 @@
 
 #include "base/group_id.h"
 #include "base/time.h"
+#include "meta/agreed_types.h"
 #include "meta/meta_rules.h"
 #include "base/banned.h"
 
@@ -40,6 +41,7 @@ static void begin_epoch(struct tsm_meta *m, int64_t now, uint64_t index)
     map->heir_of = 0;
     for (size_t i = 0; i < map->ngroups; i++)
         map->groups[i].told = 0; /* it may have measurements that are newer than any map */
+    tsm_types_forget_all(m);
     tsm_map_note_fence(&m->arena, map, index);
 }
 

@@ -425,6 +425,7 @@ struct tsm_routes tsm_cluster_routes(struct tsm_data_node *n)
         {"POST", "/cluster/sizes", CHANGE, tsm_cluster_post_sizes},
         {"POST", "/cluster/strays", CHANGE, tsm_cluster_post_strays},
         {"POST", "/cluster/types", CHANGE, tsm_cluster_post_types},
+        {"POST", "/cluster/shard-types", CHANGE, tsm_cluster_post_shard_types},
         {"POST", "/cluster/files", CHANGE, tsm_cluster_post_files},
         {"POST", "/cluster/read-object", CHANGE, tsm_cluster_post_read_object},
         {"GET", "/cluster/is-group", 0, tsm_cluster_get_is_group},

@@ -53,6 +53,7 @@ void tsm_cluster_post_strays(struct tsm_request *r);
 /* Appends the member "strays" of the status, if there are any. own: the id of this group. */
 void tsm_cluster_put_strays(struct tsm_sharding *n, uint64_t own, struct tsm_buf *out);
 void tsm_cluster_post_types(struct tsm_request *r);
+void tsm_cluster_post_shard_types(struct tsm_request *r);
 /* ship_routes.c */
 void tsm_cluster_post_files(struct tsm_request *r);
 void tsm_cluster_post_read_object(struct tsm_request *r);

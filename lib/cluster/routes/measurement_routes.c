@@ -5,6 +5,7 @@
 #include "cluster/sharding/sharding.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/sharding/type_answers.h"
+#include "meta/succession.h"
 #include "net/api/call.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
@@ -40,7 +41,7 @@ static bool is_behind(struct tsm_sharding *n, const struct tsm_map_version *by)
 {
     const struct tsm_meta *m;
     bool is = tsm_engine_meta(n->engine, &m, NULL) == TSM_OK &&
-              (by->epoch > m->map.epoch || by->version > m->map.version);
+              tsm_map_is_before(&m->map, by->epoch, by->version);
     tsm_meta_unref(m);
     return is;
 }
@@ -53,8 +54,8 @@ static int answer_types(struct tsm_request *r, struct tsm_buf *out, struct tsm_e
         return tsm_err_set(err, TSM_EBUSY, "only the leader reserves types");
     if (by.known && is_behind(n, &by)) /* if it fails, a new policy is left to the next group */
         (void)tsm_follower_catch_up(n->follower, err);
-    return tsm_node_answer_types(n, by.known ? n->reservations : NULL, tsm_buf_view(&r->body), out,
-                                 err);
+    return tsm_node_answer_types(n, by.known ? n->reservations : NULL, false,
+                                 tsm_buf_view(&r->body), out, err);
 }
 
 static void serve_types(struct tsm_request *r)
@@ -65,6 +66,31 @@ static void serve_types(struct tsm_request *r)
 void tsm_cluster_post_types(struct tsm_request *r)
 {
     tsm_request_hand_over(r, TSM_POOL_LOCAL, serve_types);
+}
+
+/* The asker's map is in the log first, so no write of a type that it has withdrawn can follow. */
+static int answer_shard_types(struct tsm_request *r, struct tsm_buf *out, struct tsm_err *err)
+{
+    struct tsm_sharding *n = tsm_node_sharding(r->ctx);
+    struct tsm_map_version by = tsm_map_version_parse(tsm_parameter(&r->url, TSM_STR("known")));
+    int rc = is_behind(n, &by) ? tsm_follower_catch_up(n->follower, err) : TSM_OK;
+    if (rc == TSM_OK && is_behind(n, &by))
+        rc = tsm_err_set(err, TSM_EBUSY, "this node does not have that map yet");
+    if (rc != TSM_OK)
+        return rc;
+    return tsm_node_shard_types(n, tsm_parameter(&r->url, TSM_STR("db")),
+                                tsm_parameter(&r->url, TSM_STR("rp")), tsm_buf_view(&r->body), out,
+                                err);
+}
+
+static void serve_shard_types(struct tsm_request *r)
+{
+    serve(r, answer_shard_types);
+}
+
+void tsm_cluster_post_shard_types(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, serve_shard_types);
 }
 
 /* ---- sizes ----------------------------------------------------------------------------------- */

@@ -573,7 +573,10 @@ int tsm_node_edit_map(struct tsm_sharding *n, const struct tsm_map_edit *e, stru
         return TSM_OK;
     if (atomic_load(n->level) < TSM_LEVEL_MAP)
         return tsm_err_set(err, TSM_EBUSY, "the group has members that do not know maps yet");
-    bool places = e->kind == TSM_MAP_PLACE || e->kind == TSM_MAP_SET || e->kind == TSM_MAP_DRAIN;
+    if (e->kind == TSM_MAP_TYPES && atomic_load(n->level) < TSM_LEVEL_TYPES)
+        return tsm_err_set(err, TSM_EQUERY, "the group has members that keep no field types");
+    bool places = e->kind == TSM_MAP_TYPES || e->kind == TSM_MAP_PLACE || e->kind == TSM_MAP_SET ||
+                  e->kind == TSM_MAP_DRAIN;
     if (places && (rc = tsm_node_check_current(n, err)) != TSM_OK)
         return rc;
     edit.epoch = tsm_group_epoch(tsm_node_group_id(n->node));

@@ -100,26 +100,64 @@ static int compare_field(const void *name, const void *field)
                        ((const struct tsm_shard_field *)field)->name);
 }
 
-/* *shard stays open for the next question. */
-static int find_stored(struct tsm_engine *e, const struct tsm_rp *rp,
-                       const struct tsm_type_question *q, struct tsm_shard **shard, uint8_t *type,
+struct reading {
+    struct tsm_sharding *sharding;
+    const struct tsm_meta *meta;
+    const struct tsm_database *db;
+    const struct tsm_rp *rp;
+    bool copies;
+    struct tsm_damage damage;
+    struct tsm_shard *shard; /* stays open for the next question */
+};
+
+/* As for the engine, a damaged file has no types, unless another member can be asked. */
+static int begin_reading(struct reading *r, struct tsm_sharding *n, struct tsm_err *err)
+{
+    *r = (struct reading){.sharding = n, .damage.skip = !n->service->has_peers(n->node)};
+    return tsm_engine_meta(n->engine, &r->meta, err);
+}
+
+static void close_shard(struct reading *r)
+{
+    if (r->shard)
+        tsm_engine_release_shard(r->sharding->engine, r->shard);
+    r->shard = NULL;
+}
+
+static void choose_policy(struct reading *r, struct tsm_str database, struct tsm_str policy)
+{
+    r->db = tsm_meta_database(r->meta, database);
+    r->rp = r->db ? tsm_meta_rp(r->db, policy) : NULL;
+}
+
+static int find_measurement(struct reading *r, const struct tsm_shard_group *g, struct tsm_str name,
+                            const struct tsm_measurement **m, struct tsm_err *err)
+{
+    struct tsm_sharding *n = r->sharding;
+    *m = NULL;
+    if (!g || !g->nshards || g->deleted_at)
+        return TSM_OK;
+    if (!r->shard || r->shard->id != g->shards[0]) {
+        close_shard(r);
+        int rc = tsm_engine_read_series(n->engine, r->db->name, r->rp->name, g->shards[0],
+                                        &r->damage, &r->shard, err);
+        if (rc != TSM_OK)
+            return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+        const struct tsm_group_entry *own = tsm_group_by_id(&r->meta->map,
+                                                            tsm_node_group_id(n->node));
+        if (own && !r->copies)
+            r->shard->share = (struct tsm_share){r->db, own->number};
+    }
+    return tsm_shard_check(r->shard, tsm_measurement_find(r->shard, name, m, err), err);
+}
+
+static int find_stored(struct reading *r, const struct tsm_type_question *q, uint8_t *type,
                        struct tsm_err *err)
 {
-    const struct tsm_shard_group *g = tsm_rp_group_at(rp, q->time);
-    const struct tsm_measurement *m = NULL;
-    if (!g || !g->nshards)
-        return TSM_OK;
-    if (*shard && (*shard)->id != g->shards[0]) {
-        tsm_engine_release_shard(e, *shard);
-        *shard = NULL;
-    }
-    int rc = *shard
-                 ? TSM_OK
-                 : tsm_engine_read_series(e, q->database, rp->name, g->shards[0], NULL, shard, err);
-    if (rc == TSM_OK)
-        rc = tsm_measurement_find(*shard, q->measurement, &m, err);
+    const struct tsm_measurement *m;
+    int rc = find_measurement(r, tsm_rp_group_at(r->rp, q->time), q->measurement, &m, err);
     if (rc != TSM_OK || !m || !m->nfields)
-        return rc == TSM_ENOTFOUND ? TSM_OK : rc;
+        return rc;
     const struct tsm_shard_field *f = bsearch(&q->field, m->fields, m->nfields, sizeof *f,
                                               compare_field);
     if (f)
@@ -127,14 +165,14 @@ static int find_stored(struct tsm_engine *e, const struct tsm_rp *rp,
     return TSM_OK;
 }
 
-int tsm_node_answer_types(struct tsm_sharding *n, struct tsm_reservations *r,
+int tsm_node_answer_types(struct tsm_sharding *n, struct tsm_reservations *r, bool copies,
                           struct tsm_str questions, struct tsm_buf *types, struct tsm_err *err)
 {
     const uint8_t *p = (const uint8_t *)(questions.n ? questions.p : "");
     struct tsm_unpacker u = {p, p + questions.n};
-    struct tsm_shard *shard = NULL;
-    const struct tsm_meta *m;
-    int rc = tsm_engine_meta(n->engine, &m, err);
+    struct reading in;
+    int rc = begin_reading(&in, n, err);
+    in.copies = copies;
     while (rc == TSM_OK && u.p < u.end) {
         struct tsm_type_question q;
         uint8_t type = TSM_TYPE_FREE;
@@ -142,18 +180,43 @@ int tsm_node_answer_types(struct tsm_sharding *n, struct tsm_reservations *r,
             rc = tsm_err_set(err, TSM_EQUERY, "a question for a type is malformed");
             break;
         }
-        const struct tsm_database *db = tsm_meta_database(m, q.database);
-        const struct tsm_rp *rp = db ? tsm_meta_rp(db, q.rp) : NULL;
-        if (rp)
-            rc = find_stored(n->engine, rp, &q, &shard, &type, err);
-        if (shard)
-            rc = tsm_shard_check(shard, rc, err);
-        if (rc == TSM_OK && rp && r && type == TSM_TYPE_FREE && q.type != TSM_TYPE_FREE)
-            type = reserve(n, r, rp, &q);
+        choose_policy(&in, q.database, q.rp);
+        if (in.rp)
+            rc = find_stored(&in, &q, &type, err);
+        if (rc == TSM_OK && in.rp && r && type == TSM_TYPE_FREE && q.type != TSM_TYPE_FREE)
+            type = reserve(n, r, in.rp, &q);
         tsm_buf_byte(types, type);
     }
-    if (shard)
-        tsm_engine_release_shard(n->engine, shard);
-    tsm_meta_unref(m);
+    close_shard(&in);
+    tsm_meta_unref(in.meta);
+    return rc;
+}
+
+int tsm_node_shard_types(struct tsm_sharding *n, struct tsm_str database, struct tsm_str policy,
+                         struct tsm_str measurement, struct tsm_buf *table, struct tsm_err *err)
+{
+    struct tsm_arena a = {0};
+    struct tsm_type_spans spans = {0};
+    struct reading in;
+    int rc = begin_reading(&in, n, err);
+    if (rc != TSM_OK)
+        return rc;
+    choose_policy(&in, database, policy);
+    const struct tsm_placement *p = in.db ? tsm_placement_find(in.db, measurement) : NULL;
+    in.copies = p && p->move;
+    for (size_t i = 0; in.rp && i < in.rp->ngroups && rc == TSM_OK; i++) {
+        const struct tsm_shard_group *g = &in.rp->groups[i];
+        const struct tsm_measurement *m;
+        rc = find_measurement(&in, g, measurement, &m, err);
+        for (size_t k = 0; rc == TSM_OK && m && k < m->nfields; k++) {
+            const struct tsm_type_span s = {in.rp->created, tsm_arena_str(&a, m->fields[k].name),
+                                            g->start, g->end - 1, (uint8_t)m->fields[k].type};
+            tsm_type_spans_add(&spans, s, &a);
+        }
+    }
+    tsm_buf_str(table, tsm_type_spans_encode(&spans, &a));
+    tsm_arena_release(&a);
+    close_shard(&in);
+    tsm_meta_unref(in.meta);
     return rc;
 }

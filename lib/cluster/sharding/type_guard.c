@@ -1,61 +1,94 @@
 /*
- * cluster/sharding/type_guard.c: a field of a split measurement has one type in a shard, in all groups.
+ * cluster/sharding/type_guard.c: a field of a split measurement has one type in a shard, in all
+ * groups.
  *
- * A type that this group has stored needs no check. A write with another one is held before the
- * log, while a thread asks the groups of the measurement. If none has the field, the leader of the
- * first of them reserves the type, which decides between writes that come at the same time. A group
- * that does not answer is passed over; a query finds such conflicts (query/exec/conflict.h).
+ * A write with the types of the map passes. Any other is held before the log, while a thread asks
+ * the owners for the types in its shards. Stored values decide. A field without any gets its type
+ * through the map (type_change.c), or else by a reservation at the leader of the first owner. Both
+ * need all owners.
  */
-#include "cluster/sharding/sharding.h"
-
-#include <inttypes.h>
+#include "cluster/sharding/type_change.h"
 
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/sharding/type_answers.h"
-#include "meta/split_fields.h"
-#include "proxy/watch.h"
+#include "meta/succession.h"
 #include "store/memory/memtable.h"
 #include "base/banned.h"
 
 #define TIMEOUT (5 * TSM_SEC)
-#define CACHED (60 * TSM_SEC) /* files may also be replaced by those of another member */
+#define CACHED (10 * TSM_SEC) /* then the map gets another try */
+#define PAUSE (50 * TSM_MSEC) /* between the tries of a write that meets another change */
+enum { TRIES_POLITE = 20, TRIES_MOST = 100 };
 
 struct held {
     struct held *next;
     struct tsm_write *write;
     void (*go_on)(struct tsm_write *w);
-    const struct tsm_meta *meta;
-    struct tsm_split_fields fields;
-    uint8_t *types;  /* for each field: the one that counts */
-    uint8_t *wanted; /* the same, with what this write gives to the free ones */
+    struct tsm_type_check check;
+    unsigned tries;
+    int64_t due; /* monotonic: of the next try */
 };
 
 struct tsm_type_guard {
     struct tsm_sharding *sharding;
+    struct tsm_client_options client;
     struct tsm_job thread;
-    int64_t quiet_until; /* monotonic: nothing is logged before */
     pthread_mutex_t mutex;
     struct held *waiting, **last;
-    struct tsm_name_set stored; /* keys of fields, with the bit of the type as their kind */
+    /* Keys of fields that this group has, with the bit of the type as their kind. */
+    struct tsm_name_set stored;
     struct tsm_arena arena;
-    uint64_t changes; /* of the node, when they were read: each later one may be a delete */
+    uint64_t changes; /* count_changes() when they were read */
     int64_t until;    /* monotonic */
 };
 
-/* ---- what this group has --------------------------------------------------------------------- */
+/* ---- what needs nobody else ------------------------------------------------------------------ */
 
-static bool is_cached(struct tsm_type_guard *g, const struct tsm_split_fields *s)
+/* Each statement may be a delete, and each map may withdraw a type. */
+static uint64_t count_changes(const struct tsm_type_check *c)
 {
+    return atomic_load(c->sharding->statements) + c->meta->map.version;
+}
+
+static uint8_t agreed(const struct tsm_split_field *f)
+{
+    return tsm_types_agreed(f->placement->types, &f->span);
+}
+
+static bool has_only(const struct tsm_split_field *f, uint8_t type)
+{
+    return type != TSM_TYPE_FREE && f->types == 1u << type;
+}
+
+static bool is_cached(struct tsm_type_guard *g, const struct tsm_type_check *c, size_t i)
+{
+    const struct tsm_split_fields *s = &c->fields;
     pthread_mutex_lock(&g->mutex);
-    bool is = g->changes == atomic_load(g->sharding->statements) && tsm_monotonic() < g->until;
-    for (size_t i = 0; i < s->n && is; i++)
-        is = tsm_name_set_find(&g->stored, s->keys.items[i].s, s->items[i].types) != SIZE_MAX;
+    bool is = g->changes == count_changes(c) && tsm_monotonic() < g->until &&
+              tsm_name_set_find(&g->stored, s->keys.items[i].s, s->items[i].types) != SIZE_MAX;
     pthread_mutex_unlock(&g->mutex);
     return is;
 }
 
-static void cache(struct tsm_type_guard *g, const struct held *h, uint64_t changes)
+/* Finds the fields by the node's present map. Returns whether all their types are known. */
+static bool look(struct tsm_type_guard *g, struct held *h)
+{
+    struct tsm_type_check *c = &h->check;
+    const struct tsm_write *w = h->write;
+    tsm_split_fields_release(&c->fields);
+    tsm_meta_unref(c->meta);
+    c->meta = NULL;
+    if (tsm_engine_meta(g->sharding->engine, &c->meta, NULL) == TSM_OK && c->meta->map.ngroups > 1)
+        tsm_split_fields_find(tsm_meta_database(c->meta, w->db), w->rp, w->points, tsm_now(),
+                              &c->fields);
+    for (size_t i = 0; i < c->fields.n; i++)
+        if (!has_only(&c->fields.items[i], agreed(&c->fields.items[i])) && !is_cached(g, c, i))
+            return false;
+    return true;
+}
+
+static void cache(struct tsm_type_guard *g, struct tsm_str key, unsigned kind, uint64_t changes)
 {
     pthread_mutex_lock(&g->mutex);
     if (changes != g->changes || tsm_monotonic() >= g->until) {
@@ -64,82 +97,86 @@ static void cache(struct tsm_type_guard *g, const struct held *h, uint64_t chang
         g->changes = changes;
         g->until = tsm_monotonic() + CACHED;
     }
-    for (size_t i = 0; i < h->fields.n; i++) {
-        struct tsm_str key = h->fields.keys.items[i].s;
-        unsigned kind = h->fields.items[i].types;
-        if (h->types[i] != TSM_TYPE_FREE && tsm_name_set_find(&g->stored, key, kind) == SIZE_MAX)
-            tsm_name_set_add(&g->stored, tsm_arena_str(&g->arena, key), kind);
-    }
+    if (tsm_name_set_find(&g->stored, key, kind) == SIZE_MAX)
+        tsm_name_set_add(&g->stored, tsm_arena_str(&g->arena, key), kind);
     pthread_mutex_unlock(&g->mutex);
 }
 
-static void pack_question(struct tsm_buf *out, const struct held *h, size_t i)
+static void pack_question(struct tsm_buf *out, const struct tsm_type_check *c, size_t i)
 {
-    const struct tsm_split_field *f = &h->fields.items[i];
+    const struct tsm_split_field *f = &c->fields.items[i];
     const struct tsm_type_question q = {
-        h->fields.db->name, h->fields.rp->name, f->placement->measurement, f->name, f->time,
-        h->wanted[i]};
+        c->fields.db->name, c->fields.rp->name, f->placement->measurement,
+        f->span.field,      f->span.tmin,       c->wanted[i]};
     tsm_type_question_pack(out, &q);
+}
+
+static int ask_here(const struct tsm_type_check *c, bool copies, struct tsm_buf *types,
+                    struct tsm_err *err)
+{
+    struct tsm_buf questions = {0};
+    for (size_t i = 0; i < c->fields.n; i++)
+        pack_question(&questions, c, i);
+    int rc = tsm_node_answer_types(c->sharding, NULL, copies, tsm_buf_view(&questions), types, err);
+    tsm_buf_release(&questions);
+    return rc;
 }
 
 /* This member may be behind, so its data can confirm a type but not refuse one. What fails here is
  * left to the question to its group. */
-static void confirm(struct tsm_type_guard *g, struct held *h)
+static void confirm(struct tsm_type_guard *g, struct tsm_type_check *c)
 {
     struct tsm_sharding *n = g->sharding;
-    struct tsm_buf questions = {0}, types = {0};
-    uint64_t changes = atomic_load(n->statements), index = atomic_load(n->index);
-    bool settled = tsm_raft_wait(n->raft, index, TIMEOUT / TSM_MSEC, NULL) == TSM_OK &&
-                   tsm_node_wait_removed(n->node, index, 0, NULL) == TSM_OK;
-    for (size_t i = 0; i < h->fields.n; i++)
-        pack_question(&questions, h, i);
-    if (tsm_node_answer_types(n, NULL, tsm_buf_view(&questions), &types, NULL) == TSM_OK)
-        for (size_t i = 0; i < h->fields.n; i++)
-            if (types.data[i] != TSM_TYPE_FREE && h->fields.items[i].types == 1u << types.data[i])
-                h->types[i] = types.data[i];
-    if (settled)
-        cache(g, h, changes);
-    tsm_buf_release(&questions);
+    struct tsm_buf types = {0};
+    struct tsm_err ignored;
+    uint64_t changes = count_changes(c), index = atomic_load(n->index);
+    bool read = tsm_raft_wait(n->raft, index, TIMEOUT / TSM_MSEC, NULL) == TSM_OK &&
+                tsm_node_wait_removed(n->node, index, 0, NULL) == TSM_OK &&
+                ask_here(c, false, &types, &ignored) == TSM_OK;
+    for (size_t i = 0; i < c->fields.n; i++) {
+        const struct tsm_split_field *f = &c->fields.items[i];
+        if (has_only(f, agreed(f))) {
+            c->types[i] = agreed(f);
+        } else if (read && has_only(f, types.data[i])) {
+            c->types[i] = types.data[i];
+            cache(g, c->fields.keys.items[i].s, f->types, changes);
+        }
+    }
     tsm_buf_release(&types);
 }
 
 /* ---- what all groups have -------------------------------------------------------------------- */
 
-static int post(struct tsm_type_guard *g, const struct tsm_group_map *map,
-                const struct tsm_group_entry *to, const struct tsm_client_request *r,
-                struct tsm_err *err)
+/* Whether the write gives field i a type that neither the map nor a shard has. */
+static bool is_new(const struct tsm_type_check *c, size_t i)
 {
-    struct tsm_client_options client = g->sharding->client;
-    struct tsm_target *t = NULL;
-    struct tsm_client_request own = *r;
-    own.otherwise = TSM_EBUSY;
-    if (tsm_watch_group(g->sharding->watch, to->number).stalls)
-        return tsm_err_set(err, TSM_EBUSY, "it does not answer");
-    client.stop = &g->thread.stop;
-    client.timeout = client.connect_timeout = TIMEOUT;
-    int rc = tsm_target_of_group(map, to, &client, NULL, &t, err);
-    if (rc == TSM_OK)
-        rc = tsm_target_call(t, &own, NULL, err);
-    tsm_target_free(t);
-    return rc;
+    return c->types[i] == TSM_TYPE_FREE && c->wanted[i] != TSM_TYPE_FREE &&
+           c->wanted[i] != agreed(&c->fields.items[i]);
 }
 
-static bool is_asked(const struct held *h, size_t i, uint64_t group, bool reserve)
+static const struct tsm_split_field *first_new(const struct tsm_type_check *c)
 {
-    return h->types[i] == TSM_TYPE_FREE && (!reserve || h->wanted[i] != TSM_TYPE_FREE) &&
-           tsm_placement_has(h->fields.items[i].placement, group);
+    for (size_t i = 0; i < c->fields.n; i++)
+        if (is_new(c, i))
+            return &c->fields.items[i];
+    return NULL;
 }
 
-static void ask(struct tsm_type_guard *g, struct held *h, const struct tsm_group_entry *to,
-                bool reserve)
+static bool is_asked(const struct tsm_type_check *c, size_t i, uint64_t group, bool reserve)
+{
+    return (reserve ? is_new(c, i) : c->types[i] == TSM_TYPE_FREE) &&
+           tsm_placement_has(c->fields.items[i].placement, group);
+}
+
+static int ask(struct tsm_type_check *c, const struct tsm_group_entry *to, bool reserve,
+               struct tsm_err *err)
 {
     struct tsm_buf questions = {0}, types = {0};
-    struct tsm_err err = {0};
-    for (size_t i = 0; i < h->fields.n; i++)
-        if (is_asked(h, i, to->number, reserve))
-            pack_question(&questions, h, i);
+    for (size_t i = 0; i < c->fields.n; i++)
+        if (is_asked(c, i, to->number, reserve))
+            pack_question(&questions, c, i);
     char map[TSM_MAP_VERSION_SIZE];
-    tsm_map_version_print(&h->meta->map, map);
+    tsm_map_version_print(&c->meta->map, map);
     const struct tsm_client_parameter p = {"reserve", tsm_str_of(map)};
     const struct tsm_client_request r = {.path = "/cluster/types",
                                          .parameters = &p,
@@ -147,34 +184,43 @@ static void ask(struct tsm_type_guard *g, struct held *h, const struct tsm_group
                                          .body = tsm_buf_view(&questions),
                                          .take = tsm_client_collect,
                                          .ctx = &types};
-    int rc = questions.len ? post(g, &h->meta->map, to, &r, &err) : TSM_OK;
-    for (size_t i = 0, at = 0; i < h->fields.n && rc == TSM_OK; i++) {
-        if (!is_asked(h, i, to->number, reserve))
+    int rc = questions.len ? tsm_types_ask(c, &c->meta->map, to, &r, err) : TSM_OK;
+    for (size_t i = 0, at = 0; i < c->fields.n && rc == TSM_OK; i++) {
+        if (!is_asked(c, i, to->number, reserve))
             continue;
-        if (at < types.len && (types.data[at] <= TSM_UNSIGNED || types.data[at] == TSM_TYPE_FREE))
-            h->types[i] = types.data[at++];
+        if (at < types.len && (types.data[at] < TSM_TYPES || types.data[at] == TSM_TYPE_FREE))
+            c->types[i] = types.data[at++];
         else
-            rc = tsm_err_set(&err, TSM_ECORRUPT, "its answer cannot be read");
-    }
-    if (rc != TSM_OK && tsm_monotonic() >= g->quiet_until) {
-        tsm_node_say(g->sharding->node,
-                     "new fields are stored without asking group %" PRIu64 " for their types: %s",
-                     to->number, err.msg);
-        g->quiet_until = tsm_monotonic() + 60 * TSM_SEC;
+            rc = tsm_err_set(err, TSM_EBUSY, "the types of a group are malformed");
     }
     tsm_buf_release(&questions);
     tsm_buf_release(&types);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* release 0.3.0 checks no types either */
+}
+
+/* The engine would reject a type for good that only the copies of a move contradict. */
+static int check_copies(const struct tsm_type_check *c, struct tsm_err *err)
+{
+    struct tsm_buf types = {0};
+    int rc = c->fields.db->placed.moving ? ask_here(c, true, &types, err) : TSM_OK;
+    for (size_t i = 0; i < types.len && rc == TSM_OK; i++)
+        if (c->fields.items[i].placement->move && has_only(&c->fields.items[i], c->wanted[i]) &&
+            types.data[i] != TSM_TYPE_FREE && types.data[i] != c->wanted[i])
+            rc = tsm_err_set(err, TSM_EBUSY, "the copies of a move still have the old type");
+    tsm_buf_release(&types);
+    return rc;
 }
 
 /* ---- a write --------------------------------------------------------------------------------- */
 
-/* The first field of a point that has another type than in the list; NULL: none. */
+/* The first field of a point that has another type than is wanted; NULL: none. */
 static const struct tsm_field *find_conflict(const struct held *h, const struct tsm_point *p,
-                                             const uint8_t *types, enum tsm_type *known)
+                                             enum tsm_type *known)
 {
     const struct tsm_field *fields = h->write->points->fields;
-    for (uint32_t k = p->first_field; k < p->first_field + p->nfields && h->fields.of[k]; k++) {
-        uint8_t type = types[h->fields.of[k] - 1];
+    const uint32_t *of = h->check.fields.of;
+    for (uint32_t k = p->first_field; k < p->first_field + p->nfields && of[k]; k++) {
+        uint8_t type = h->check.wanted[of[k] - 1];
         if (type != TSM_TYPE_FREE && type != fields[k].type) {
             *known = (enum tsm_type)type;
             return &fields[k];
@@ -187,14 +233,15 @@ static const struct tsm_field *find_conflict(const struct held *h, const struct 
 static void find_wanted(struct held *h)
 {
     const struct tsm_points *points = h->write->points;
+    struct tsm_type_check *c = &h->check;
     enum tsm_type known;
-    memcpy(h->wanted, h->types, h->fields.n);
+    memcpy(c->wanted, c->types, c->fields.n);
     for (size_t i = 0; i < points->n; i++) {
         const struct tsm_point *p = &points->points[i];
-        if (find_conflict(h, p, h->wanted, &known))
+        if (find_conflict(h, p, &known))
             continue;
-        for (uint32_t k = p->first_field; k < p->first_field + p->nfields && h->fields.of[k]; k++)
-            h->wanted[h->fields.of[k] - 1] = (uint8_t)points->fields[k].type;
+        for (uint32_t k = p->first_field; k < p->first_field + p->nfields && c->fields.of[k]; k++)
+            c->wanted[c->fields.of[k] - 1] = (uint8_t)points->fields[k].type;
     }
 }
 
@@ -206,7 +253,7 @@ static void mark_conflicts(const struct held *h)
     w->conflicts = tsm_arena_calloc(&w->causes, w->points->n * sizeof *w->conflicts);
     for (size_t i = 0; i < w->points->n; i++) {
         enum tsm_type known;
-        const struct tsm_field *f = find_conflict(h, &w->points->points[i], h->types, &known);
+        const struct tsm_field *f = find_conflict(h, &w->points->points[i], &known);
         if (!f)
             continue;
         tsm_buf_reset(&cause);
@@ -218,42 +265,150 @@ static void mark_conflicts(const struct held *h)
     tsm_buf_release(&cause);
 }
 
-static void settle(struct tsm_type_guard *g, struct held *h)
+/* Only new types depend on its success. Those that the map cannot keep are left to be reserved. */
+static int record(struct held *h, const struct tsm_placement *p, struct tsm_err *err)
 {
-    const struct tsm_group_map *map = &h->meta->map;
-    h->types = tsm_arena_bytes(&h->fields.arena, 2 * h->fields.n);
-    h->wanted = h->types + h->fields.n;
-    memset(h->types, TSM_TYPE_FREE, 2 * h->fields.n);
-    confirm(g, h);
-    for (size_t i = 0; i < map->ngroups; i++)
-        ask(g, h, &map->groups[i], false);
-    find_wanted(h);
-    for (size_t i = 0; i < map->ngroups; i++)
-        ask(g, h, &map->groups[i], true);
-    mark_conflicts(h);
+    struct tsm_type_check *c = &h->check;
+    int rc, result = TSM_OK;
+    while ((rc = tsm_types_record(c, p, err)) == TSM_ECONFLICT)
+        find_wanted(h);
+    for (size_t i = 0; i < c->fields.n; i++) {
+        const struct tsm_split_field *f = &c->fields.items[i];
+        if (f->placement != p || !is_new(c, i))
+            continue;
+        if (rc == TSM_OK)
+            c->types[i] = c->wanted[i];
+        else if (rc != TSM_EQUERY || tsm_types_have_field(p->types, &f->span))
+            result = rc;
+    }
+    return result;
 }
 
+static int record_all(struct held *h, struct tsm_err *err)
+{
+    const struct tsm_type_check *c = &h->check;
+    struct tsm_name_set done = {0};
+    int rc = TSM_OK;
+    for (size_t i = 0; i < c->fields.n && rc == TSM_OK; i++) {
+        const struct tsm_placement *p = c->fields.items[i].placement;
+        size_t before = done.n;
+        if (tsm_type_is_due(c, i) && tsm_name_set_add(&done, p->measurement, 0) == before)
+            rc = record(h, p, err);
+    }
+    tsm_name_set_release(&done);
+    return rc;
+}
+
+/* TSM_EMOVED: to be tried again. */
+static int settle(struct tsm_type_guard *g, struct held *h, struct tsm_err *err)
+{
+    struct tsm_type_check *c = &h->check;
+    const struct tsm_group_map *map = &c->meta->map;
+    int rc = TSM_OK;
+    c->types = tsm_arena_bytes(&c->fields.arena, 2 * c->fields.n);
+    c->wanted = c->types + c->fields.n;
+    memset(c->types, TSM_TYPE_FREE, 2 * c->fields.n);
+    confirm(g, c);
+    for (size_t i = 0; i < map->ngroups; i++) {
+        struct tsm_err cause;
+        if (ask(c, &map->groups[i], false, &cause) != TSM_OK)
+            rc = tsm_err_set(err, TSM_EBUSY, "%s", cause.msg);
+    }
+    find_wanted(h);
+    if (rc == TSM_OK)
+        rc = record_all(h, err);
+    else if (!first_new(c))
+        rc = TSM_OK;
+    for (size_t i = 0; i < map->ngroups && rc == TSM_OK; i++)
+        rc = ask(c, &map->groups[i], true, err);
+    find_wanted(h);
+    return rc == TSM_OK ? check_copies(c, err) : rc;
+}
+
+static void refuse(const struct held *h, struct tsm_err *err)
+{
+    const struct tsm_split_field *f = first_new(&h->check);
+    if (f)
+        tsm_err_wrap(err, TSM_EBUSY, "field \"%.*s\" on measurement \"%.*s\"", (int)f->span.field.n,
+                     f->span.field.p, (int)f->placement->measurement.n,
+                     f->placement->measurement.p);
+    h->write->code = tsm_err_wrap(err, TSM_EBUSY, TSM_TYPE_UNSETTLED);
+    h->write->message = tsm_strdup(err->msg);
+}
+
+static bool learns_newer_map(const struct tsm_type_check *c)
+{
+    const struct tsm_meta *m;
+    struct tsm_err ignored;
+    bool does = tsm_types_newest_map(c, &m, &ignored) == TSM_OK &&
+                tsm_map_is_before(&c->meta->map, m->map.epoch, m->map.version);
+    tsm_meta_unref(m);
+    return does;
+}
+
+/* False: the write stays held. Others go on meanwhile, as it may wait for one of them. */
+static bool try_write(struct tsm_type_guard *g, struct held *h)
+{
+    struct tsm_err err = {0};
+    if (look(g, h))
+        return true;
+    h->check.has_waited = ++h->tries > TRIES_POLITE;
+    int rc = settle(g, h, &err);
+    if (rc == TSM_OK) {
+        mark_conflicts(h);
+        return true;
+    }
+    bool newer = learns_newer_map(&h->check);
+    h->due = newer ? 0 : tsm_monotonic() + PAUSE;
+    if (rc == TSM_EMOVED ? h->tries < TRIES_MOST : newer && h->tries == 1)
+        return false;
+    refuse(h, &err);
+    return true;
+}
+
+/* The entry names the map that has checked it, if that is older than the one that has routed it. So
+ * a fence in between refuses it. */
 static void let_go(struct held *h)
 {
-    tsm_split_fields_release(&h->fields);
-    tsm_meta_unref(h->meta);
+    const struct tsm_meta *m = h->check.meta;
+    struct tsm_map_version *by = &h->write->map;
+    if (m && m->map.version && tsm_map_is_before(&m->map, by->epoch, by->version))
+        *by = (struct tsm_map_version){true, m->map.epoch, m->map.version};
+    tsm_split_fields_release(&h->check.fields);
+    tsm_meta_unref(m);
     h->go_on(h->write);
+}
+
+static void hold(struct tsm_type_guard *g, struct held *h)
+{
+    h->next = NULL;
+    pthread_mutex_lock(&g->mutex);
+    *g->last = h;
+    g->last = &h->next;
+    if (!h->due)
+        tsm_job_wake(&g->thread);
+    pthread_mutex_unlock(&g->mutex);
 }
 
 static void *run(void *guard)
 {
     struct tsm_type_guard *g = guard;
-    while (tsm_job_wait(&g->thread, INT64_MAX)) {
+    for (int64_t pause = INT64_MAX; tsm_job_wait(&g->thread, pause);) {
         pthread_mutex_lock(&g->mutex);
         struct held *list = g->waiting;
         g->waiting = NULL;
         g->last = &g->waiting;
         pthread_mutex_unlock(&g->mutex);
-        for (struct held *h; (h = list); tsm_free(h)) {
+        pause = INT64_MAX;
+        for (struct held *h; (h = list);) {
             list = h->next;
-            if (!is_cached(g, &h->fields))
-                settle(g, h);
-            let_go(h);
+            if (h->due <= tsm_monotonic() && try_write(g, h)) {
+                let_go(h);
+                tsm_free(h);
+            } else {
+                hold(g, h);
+                pause = PAUSE;
+            }
         }
     }
     return NULL;
@@ -264,20 +419,14 @@ void tsm_type_guard_check(struct tsm_type_guard *g, struct tsm_write *w,
 {
     struct tsm_account *account = tsm_account_enter(NULL);
     struct held h = {.write = w, .go_on = go_on};
-    if (g && tsm_engine_meta(g->sharding->engine, &h.meta, NULL) == TSM_OK &&
-        h.meta->map.ngroups > 1)
-        tsm_split_fields_find(tsm_meta_database(h.meta, w->db), w->rp, w->points, tsm_now(),
-                              &h.fields);
-    if (!g || !h.fields.n || is_cached(g, &h.fields)) {
+    if (g)
+        h.check = (struct tsm_type_check){.sharding = g->sharding, .client = &g->client};
+    if (!g || look(g, &h)) {
         let_go(&h);
     } else {
         struct held *kept = tsm_alloc(sizeof *kept);
         *kept = h;
-        pthread_mutex_lock(&g->mutex);
-        *g->last = kept;
-        g->last = &kept->next;
-        tsm_job_wake(&g->thread);
-        pthread_mutex_unlock(&g->mutex);
+        hold(g, kept);
     }
     tsm_account_enter(account);
 }
@@ -286,6 +435,9 @@ int tsm_type_guard_open(struct tsm_sharding *n, struct tsm_type_guard **out, str
 {
     struct tsm_type_guard *g = *out = tsm_calloc(1, sizeof *g);
     g->sharding = n;
+    g->client = n->client;
+    g->client.stop = &g->thread.stop;
+    g->client.timeout = g->client.connect_timeout = TIMEOUT;
     g->last = &g->waiting;
     pthread_mutex_init(&g->mutex, NULL);
     return tsm_job_start(&g->thread, run, g, err);
