@@ -1,5 +1,6 @@
 """Where a cluster keeps its points: place, split, move and drain, also interrupted."""
 
+import json
 import signal
 import time
 
@@ -105,6 +106,11 @@ def move_parts(w, rng):
     return holders(w, name) == w.site.groups
 
 
+def moves_between_owners(w):
+    rows = map(json.loads, w.site.order("measurements", "-f", "json").out.splitlines())
+    return any(row.get("to") and 0 < row["parts"] < 64 for row in rows)
+
+
 def change(w, rng, key):
     """A drawn operation, which aims at the measurement of `key` in most cases."""
     w.focus = key if rng.random() < 0.7 else None
@@ -113,6 +119,8 @@ def change(w, rng, key):
         + (data.drop_series, data.drop_measurement, data.drop_policy, data.drop_database)
         + (data.delete_rows, data.delete_rows, data.drop_field)
     )
+    if chosen in (data.write, data.drop_field) and moves_between_owners(w):
+        chosen = data.overwrite  # these two change types, which would get 503
     chosen(w, rng)
     w.focus = None
     data.ensure(w, key.db, key.rp)

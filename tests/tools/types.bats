@@ -1,0 +1,134 @@
+#!/usr/bin/env bats
+# tests/tools/types.bats: a field's type lives as long as its values, and groups agree on it.
+# shellcheck disable=SC2034,SC2154 # the helpers use pids and ports
+bats_require_minimum_version 1.5.0
+
+load nodes
+
+stored() {
+    [ "$(tsm-query -d dir0 -b x -f json "SELECT v FROM $1" |
+        jq -r '[.results[0].series[]?.values[][1]] | join(" ")')" = "$2" ]
+}
+
+# start_load: tsm-ingest reads descriptor 5.
+start_load() {
+    mkfifo pipe
+    tsm-ingest -q -d dir0 -b x <pipe 2>log0 3>&- &
+    pids[0]=$!
+    exec 5>pipe
+}
+
+@test "a running load takes a new type after a delete in files or in its log" {
+    echo 'filed v=1i 1' | tsm-ingest -q -d dir0 -b x
+    start_load
+    printf '%s\n' 'logged v=1i 1' 'kept v=1i 1' >&5
+    wait_until stored kept 1
+    for name in logged filed; do
+        tsm-query -d dir0 -b x "DROP FIELD v FROM $name"
+        printf '%s\n' 'kept v=2i 2' "$name v=2.5 2" 'kept v=true 3' "$name v=3.5 3" >&5
+        wait_until stored "$name" '2.5 3.5'
+    done
+    exec 5>&-
+    wait "${pids[0]}" || true
+    [ "$(grep -c 'field type conflict' log0)" = 2 ]
+    stored /./ '2.5 3.5 1 2 2.5 3.5'
+}
+
+@test "values that a log deletes leave no type" {
+    start_load
+    printf '%s\n' 'm v=1i,w=1i 1' 'kept v=1i 1' >&5
+    wait_until stored kept 1
+    crash 0
+    tsm-query -d dir0 -b x 'DROP FIELD v FROM m'
+    node 0
+    put 204 0 '' 'm v=2.5 2'
+    put 400 0 '' 'm w=2.5 2'
+    holds 0 /./ '1 2.5'
+}
+
+# x.s is split. Node N owns the series ${of[N]}.
+split() {
+    two_groups "$@"
+    tsm-cluster -H "$(url 0)" place x.s --by host
+    put 204 2 '' "$(seq -f 's,host=h%.0f other=1 1' 12)"
+    for n in 0 1; do
+        db='x&local=true' must "$n" 'SELECT host, other FROM s'
+        of[n]=s,host=$(jq -er '.results[0].series[0].values[0][1]' body)
+    done
+}
+
+restart() {
+    node "$1" --map "$(url 0)"
+    ready 0 1 2
+}
+
+@test "while either group is down, known types are written and others get 503" {
+    split
+    for down in 1 0; do
+        local series=${of[1 - down]} v=v$down
+        put 204 2 '' "${of[down]} $v=1.5 1"
+        crash "$down"
+        put 503 2 '' "$series $v=true 2"
+        grep -F "field \\\"$v\\\" on measurement" body
+        put 503 $((1 - down)) '' "$series new=1 2"
+        put 204 2 '' "$series $v=2.5 2" "$series $v=3.5 7000000" "$series $v=4.5 -7000000"
+        put 400 2 '' "$series $v=true 2"
+        restart "$down"
+        must 2 "SELECT sum($v) FROM s"
+        grep -F ',12]' body
+    done
+}
+
+@test "a new field waits in the spool for a group that is down" {
+    split
+    crash 1
+    put 204 2 consistency=any "${of[0]} v=1 1"
+    restart 1
+    wait_until holds 2 s 1
+}
+
+@test "a type changes after DROP FIELD and in a new shard, and then holds without the other group" {
+    split
+    put 204 2 '' "${of[0]} v=1i 1"
+    must 2 'DROP FIELD v FROM s'
+    put 204 1 '' "${of[1]} v=1.5 1"
+    put 400 0 '' "${of[0]} v=1i 1"
+    put 204 2 '' "${of[1]} v=true 700000"
+    crash 1 0
+    node 0 --map "$(url 0)"
+    put 503 0 '' "${of[0]} v=1i 1"
+    put 204 0 '' "${of[0]} v=2.5 2" "${of[0]} v=false 7000000"
+}
+
+@test "the copies of a move reject no new type for good" {
+    split
+    put 204 2 '' "$(awk -v s="${of[1]}" 'BEGIN {for (i = 0; i < 50000; i++) print s, "v=" rand(), i}')"
+    tsm-cluster -H "$(url 0)" move x.s 1 --io-limit 1K 3>&- &
+    pids[3]=$!
+    copied() {
+        db='x&local=true' must 0 'SELECT count(v) FROM s' && grep -q values body
+    }
+    wait_until copied
+    crash 3
+    must 2 'DROP FIELD v FROM s'
+    put 503 2 '' "${of[0]} v=true 1"
+    put 204 2 '' "${of[0]} other=2,new=1 1"
+    tsm-cluster -H "$(url 0)" move x.s 1
+    put 204 2 '' "${of[0]} v=true 1"
+    holds 2 s true
+}
+
+@test "a group of the last release agrees on types, and is not passed over" {
+    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip 'needs make releases'
+    split "$BUILD/torture/last"
+    put 204 2 '' "${of[0]} a=1 1" "${of[1]} b=1 1"
+    put 400 2 '' "${of[1]} a=true 1"
+    put 400 2 '' "${of[0]} b=true 1"
+    stop 1
+    put 503 2 '' "${of[0]} b=true 1"
+    put 204 2 '' "${of[0]} a=2 1"
+    restart 1
+    put 204 2 '' "${of[0]} a=3 1"
+    stop 1
+    put 204 2 '' "${of[0]} b=1 1"
+}
