@@ -9,6 +9,7 @@
 #include "base/buf.h"
 
 #define TSM_REASON_HEADER "X-Tsm-Reason"
+#define TSM_TYPE_UNSETTLED "the groups cannot agree on a field type now"
 
 enum tsm_reason {
     TSM_REASON_NONE,
@@ -20,6 +21,7 @@ enum tsm_reason {
     TSM_REASON_REVOKED,       /* the credential of a node or proxy */
     TSM_REASON_NO_FIELDS,     /* a delete has a field in its condition */
     TSM_REASON_BAD_QUESTION,  /* query/exec/question.h */
+    TSM_REASON_UNSETTLED,     /* a field type of this write; the group takes others */
     TSM_REASON_OTHER_GROUP,   /* meta/addressee.h */
     TSM_REASON_NO_ROUTE,
 };

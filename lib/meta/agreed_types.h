@@ -12,14 +12,6 @@
 /* Types are bytes here: an enum tsm_type, or this. */
 enum { TSM_TYPE_FREE = 255 };
 
-/* Begins the text of a 503 that concerns one write, and not the group. */
-#define TSM_TYPE_UNSETTLED "the groups cannot agree on a field type now"
-
-static inline bool tsm_says_type_unsettled(struct tsm_str text)
-{
-    return text.n && memmem(text.p, text.n, TSM_TYPE_UNSETTLED, sizeof TSM_TYPE_UNSETTLED - 1);
-}
-
 struct tsm_type_span {
     uint64_t policy;      /* its `created` */
     struct tsm_str field; /* borrowed */

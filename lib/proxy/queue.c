@@ -225,6 +225,12 @@ static bool is_admitted(struct tsm_queue *q, enum tsm_parcel_kind kind, struct t
     return false;
 }
 
+/* The group works, but cannot take a field type of these points now. */
+static bool is_unsettled(const struct tsm_delivery *d)
+{
+    return d->code == TSM_EBUSY && d->answer.head.reason == TSM_REASON_UNSETTLED;
+}
+
 /* Delivers. Has a missing database made, and what has moved brought to its group. */
 static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct tsm_delivery *d)
 {
@@ -233,12 +239,13 @@ static enum tsm_delivery_end deliver(struct tsm_queue *q, struct load *l, struct
     d->accepted = !l->batch ? TSM_IGNORE_SPOOLED : l->parcel->terms.ignore_limits;
     d->all = l->parcel->terms.all;
     d->form = l->parcel->form;
+    d->answer.head.reason = TSM_REASON_NONE;
     if (!is_admitted(q, l->parcel->kind, d))
         return TSM_DELIVERY_FAILED;
     for (unsigned missing = 0, moved = 0;;) {
         const struct tsm_parcel *p = l->parcel;
         end = tsm_deliver(q->opt.target, p->kind, p->database, p->rp, l->content, &l->id, d);
-        if (end != TSM_DELIVERY_FAILED)
+        if (end != TSM_DELIVERY_FAILED || (l->batch && is_unsettled(d)))
             note_answer(q);
         else if (d->code != TSM_ECLOSING)
             note_failure(q, tsm_buf_cstr(&d->answer.text));
@@ -417,11 +424,19 @@ static bool send_batch(struct tsm_queue *q, struct list *batch, struct tsm_buf *
         fail(q, batch, TSM_EUNKNOWN, tsm_buf_cstr(&d->answer.text));
         return false;
     }
-    if (end == TSM_DELIVERY_FAILED) {
+    /* Such a write neither holds up others nor fails them. */
+    bool unsettled = end == TSM_DELIVERY_FAILED && is_unsettled(d) &&
+                     batch->first->way != TSM_WAY_SAFE && !batch->first->unsure;
+    if (end == TSM_DELIVERY_FAILED && !unsettled) {
         keep_for_later(q, batch, d);
         return false;
     }
-    if (end != TSM_DELIVERY_PARTIAL || !several) {
+    if (unsettled && !several) {
+        tsm_target_end_id(q->opt.target, &batch->first->id);
+        fail(q, batch, TSM_EBUSY, tsm_buf_cstr(&d->answer.text));
+        return true;
+    }
+    if (!unsettled && (end != TSM_DELIVERY_PARTIAL || !several)) {
         tell(q, batch, end, d);
         return true;
     }
@@ -606,7 +621,7 @@ static enum tsm_delivery_end deliver_spooled(void *queue, const struct tsm_backl
     const struct tsm_response *head = &d->answer.head;
     pthread_mutex_lock(&q->mutex);
     q->refuses = end == TSM_DELIVERY_FAILED &&
-                 (head->client_error ||
+                 (head->client_error || is_unsettled(d) ||
                   (head->server_error && head->code == TSM_EIO && !head->gateway_failed));
     pthread_mutex_unlock(&q->mutex);
     return end;

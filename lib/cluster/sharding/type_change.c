@@ -32,16 +32,15 @@ int tsm_types_ask(const struct tsm_type_check *c, const struct tsm_group_map *ma
                   struct tsm_err *err)
 {
     struct tsm_target *t = NULL;
-    struct tsm_target_answer a = {0};
+    struct tsm_response head = {0};
+    struct tsm_client_request own = *r;
+    own.response = &head;
     int rc = tsm_watch_group(c->sharding->watch, to->number).stalls
                  ? tsm_err_set(err, TSM_EBUSY, "it does not answer")
                  : tsm_target_of_group(map, to, c->client, NULL, &t, err);
     if (rc == TSM_OK)
-        rc = tsm_target_ask(t, r, &a, err);
-    if (rc == TSM_OK && a.status / 100 != 2)
-        rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&a.text));
-    int failure = a.status == 404 ? TSM_ENOTFOUND : TSM_EBUSY;
-    tsm_target_answer_release(&a);
+        rc = tsm_target_call(t, &own, NULL, err);
+    int failure = head.reason == TSM_REASON_NO_ROUTE ? TSM_ENOTFOUND : TSM_EBUSY;
     tsm_target_free(t);
     return rc == TSM_OK ? rc : tsm_err_wrap(err, failure, "group %" PRIu64, to->number);
 }

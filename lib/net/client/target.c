@@ -390,7 +390,8 @@ static int ask_once(struct tsm_target *t, size_t member, const struct tsm_client
     }
     tsm_buf_release(&own_token);
     tsm_account_enter(account);
-    *again = (rc == TSM_EBUSY || (rc == TSM_EUNKNOWN && !r->once)) && !taking.taken;
+    *again = (rc == TSM_EBUSY || (rc == TSM_EUNKNOWN && !r->once)) && !taking.taken &&
+             a->head.reason != TSM_REASON_UNSETTLED;
     return rc;
 }
 
