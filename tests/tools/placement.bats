@@ -164,8 +164,9 @@ split() {
     grep -F ',6]' body
 }
 
-@test "a type that was stored while another group was down fails the query" {
+@test "a type that was stored outside of the cluster fails the query" {
     split
+    put 204 2 '' "$(hosts v=1 -700000)"
     stop 1 KILL
     put 504 2 '' "$(hosts v=1 1)" || grep -F 'group 2' body
     run ! grep -F 'no points were stored' body

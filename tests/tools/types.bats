@@ -30,7 +30,7 @@ start_load() {
     done
     exec 5>&-
     wait "${pids[0]}" || true
-    [ "$(grep -c 'field type conflict' log0)" = 2 ]
+    grep -F ': 2 lines were rejected' log0
     stored /./ '2.5 3.5 1 2 2.5 3.5'
 }
 

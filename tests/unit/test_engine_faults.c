@@ -45,6 +45,9 @@ static void make_log(void)
     char shard[200];
     snprintf(shard, sizeof shard, "%s/data/db/autogen/1", temp_dir);
     make_tombstone(shard, "000000001-000000001.tsm", H0, grid_time(0), grid_time(0));
+    /* Deleted values give no type: b gets integers later, and the files may have them already. */
+    log_value(&first, "m,host=h1,x=odd#!~#b", 2, 0.5);
+    wal_add_delete(&first, TSM_STR("m,host=h1,x=odd#!~#b"), grid_time(2), grid_time(2));
     log_value(&first, H0, 1, 10.5); /* over a file */
     log_value(&first, H0, 2, 11.5);
     log_value(&first, H1, 3, 12.5);
