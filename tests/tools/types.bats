@@ -132,3 +132,30 @@ restart() {
     stop 1
     put 204 2 '' "${of[0]} b=1 1"
 }
+
+@test "of two changes of type at the same time, one wins" {
+    split
+    local values=(1i true '"a"' 1.5) writers
+    for round in 0 1 2; do
+        writers=()
+        for n in 0 1; do
+            curl -sS -o /dev/null -w '%{http_code}\n' "$(url "$n")/write?db=x" \
+                -d "${of[n]} v=${values[round % 2 * 2 + n]} 1" >"code$n" 3>&- &
+            writers+=($!)
+        done
+        wait "${writers[@]}"
+        [ "$(sort code? | xargs)" = '204 400' ]
+        must 2 'DROP FIELD v FROM s'
+    done
+}
+
+@test "the map forgets many fields without values" {
+    split
+    put 204 2 '' "${of[0]} $(seq -s, -f 'gone%.0f=1' 100) 1"
+    gives 200 0 cluster/meta >/dev/null
+    grep -q gone99 body
+    must 2 'DROP MEASUREMENT s'
+    put 204 2 '' "${of[1]} v=1 1"
+    gives 200 0 cluster/meta >/dev/null
+    run ! grep -q gone99 body
+}
