@@ -13,7 +13,7 @@ static void give_map(struct tsm_request *r)
         if (tsm_call_need_meta(r)) {
             tsm_request_status(r, MHD_HTTP_OK);
             r->type = "application/octet-stream";
-            tsm_meta_encode(&(struct tsm_meta){.map = call->meta->map}, &r->text);
+            tsm_meta_encode(&(struct tsm_meta){.map = tsm_call(r)->meta->map}, &r->text);
         }
     }
     tsm_request_done(r);

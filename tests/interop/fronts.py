@@ -63,9 +63,13 @@ def front(kind, directory, proxy=(), nodes=(), backend=None, make=Proxy, passwor
     with contextlib.ExitStack() as stack:
         for server in servers:
             stack.callback(server.kill)
-            server.start()
-            if password and server is servers[0]:
+            if password and server is servers[0]:  # there is no map before the administrator
+                server.launch()
                 server.execute(ADMIN % password)
+                if kind != BACKEND:
+                    server.ready()
+            else:
+                server.start()
         result = make(
             os.path.join(directory, "spool"),
             "--backend" if kind == BACKEND else "--cluster",

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/dense_group.bats: a group chooses dense files together, and goes back together.
-# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
+# shellcheck disable=SC2034,SC2030,SC2031,SC2154 # each test has its own environment; bats sets stderr
 bats_require_minimum_version 1.5.0
 load group
 load dense
@@ -201,8 +201,7 @@ dense_three() {
     ready 0
     tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     proxy() {
-        "$old/tsm-proxy" -d spool --bind "127.0.0.1:${ports[1]}" --cluster "$(url 0)" 2>>log1 3>&- &
-        pids[1]=$!
+        spawn 1 "$old/tsm-proxy" -d spool --cluster "$(url 0)"
     }
     proxy
     put 1 0 100
