@@ -56,6 +56,8 @@ static int compare(const void *x, const void *y)
 
 void tsm_type_spans_add(struct tsm_type_spans *l, struct tsm_type_span span, struct tsm_arena *a)
 {
+    if (!l->items)
+        l->n = l->cap = 0;
     TSM_META_ROOM(a, l->items, l->n, l->cap);
     l->items[l->n++] = span;
 }
@@ -70,22 +72,24 @@ bool tsm_type_spans_decode(struct tsm_type_spans *l, struct tsm_str table, struc
 
 struct tsm_str tsm_type_spans_encode(struct tsm_type_spans *l, struct tsm_arena *a)
 {
-    struct tsm_buf out = {0};
+    struct tsm_buf offsets = {0}, out = {0};
     if (!l->n)
         return TSM_STR("");
     tsm_sort(l->items, l->n, sizeof *l->items, compare);
-    tsm_buf_room(&out, l->n * OFFSET);
-    out.len = l->n * OFFSET;
     for (size_t i = 0; i < l->n; i++) {
         const struct tsm_type_span *s = &l->items[i];
-        tsm_put_be32(out.data + i * OFFSET, (uint32_t)out.len);
+        uint8_t offset[OFFSET];
+        tsm_put_be32(offset, (uint32_t)(l->n * OFFSET + out.len));
+        tsm_buf_add(&offsets, offset, OFFSET);
         tsm_pack_number(&out, s->policy);
         tsm_pack_text(&out, s->field);
         tsm_pack_number(&out, (uint64_t)(s->tmin ^ INT64_MIN));
         tsm_pack_number(&out, (uint64_t)(s->tmax ^ INT64_MAX));
         tsm_buf_byte(&out, s->type);
     }
-    struct tsm_str table = tsm_arena_str(a, tsm_buf_view(&out));
+    tsm_buf_str(&offsets, tsm_buf_view(&out));
+    struct tsm_str table = tsm_arena_str(a, tsm_buf_view(&offsets));
+    tsm_buf_release(&offsets);
     tsm_buf_release(&out);
     return table;
 }

@@ -51,8 +51,10 @@ int tsm_types_newest_map(const struct tsm_type_check *c, const struct tsm_meta *
     struct tsm_sharding *n = c->sharding;
     const struct tsm_group_entry *first = tsm_group_by_id(&c->meta->map, c->meta->map.keeper);
     *m = NULL;
-    if (tsm_watch_group(n->watch, first ? first->number : 0).stalls)
-        return tsm_err_set(err, TSM_EBUSY, "the first group does not answer");
+    if (tsm_watch_group(n->watch, first ? first->number : 0).stalls) {
+        tsm_err_set(err, TSM_EBUSY, "the first group does not answer");
+        return TSM_EBUSY;
+    }
     int rc = tsm_follower_catch_up(n->follower, err);
     return rc == TSM_OK ? tsm_node_read_meta(n->node, m, err) : rc;
 }

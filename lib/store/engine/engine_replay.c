@@ -75,7 +75,9 @@ static int replay_points(struct replay *r, const struct tsm_wal_record *record, 
     if (rc != TSM_OK)
         return tsm_err_set(err, TSM_ECORRUPT, "record at offset %llu: %s",
                            (unsigned long long)r->offset, cause.msg);
+    size_t logged = r->points.n;
     tsm_log_deletes_filter_points(&r->removed, &r->points);
+    r->engine->stats.replayed += logged - r->points.n;
     write_points(r);
     return tsm_engine_is_full(r->engine) ? tsm_engine_freeze(r->engine, err) : TSM_OK;
 }
