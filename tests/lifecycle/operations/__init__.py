@@ -3,6 +3,7 @@
 from . import (
     backup,
     cluster_backup,
+    cluster_catalog,
     cluster_clients,
     cluster_continuous,
     cluster_members,
@@ -26,6 +27,7 @@ from . import (
 __all__ = [
     "backup",
     "cluster_backup",
+    "cluster_catalog",
     "cluster_clients",
     "cluster_continuous",
     "cluster_members",
