@@ -102,16 +102,18 @@ place() {
     wait_until eval '[[ $(ask 1 "SHOW DATABASES; SHOW USERS") == *"y"*"\"u\""* ]]'
 }
 
-@test "a database is dropped and made again while a group is away: no old point comes back" {
+@test "a database is dropped while a group is away, and made again: no old point comes back" {
     place x.b "$(group_of 1)"
     [ "$(write 'b v=1 1')" = 204 ]
     kill -9 "${pids[1]}"
     wait "${pids[1]}" || true
     [ "$(write 'b v=2 2' consistency=any)" = 204 ]
-    ask 2 "DROP DATABASE x; CREATE DATABASE x"
+    [[ $(ask 2 "DROP DATABASE x; CREATE DATABASE x") == *'not confirmed the drop'* ]]
+    start 1
+    ready 1
+    ask 2 "CREATE DATABASE x"
     place x.b "$(group_of 1)"
     [ "$(write 'b v=3 3' consistency=any)" = 204 ]
-    start 1
     wait_until eval '[[ $(ask 2 "SELECT v FROM b") == *"3]"* ]]'
     [[ $(ask 2 "SELECT count(v) FROM b") == *',1]'* ]]
 }

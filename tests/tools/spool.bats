@@ -179,14 +179,16 @@ move_unseen() {
     must 2 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
     rp=r spool 'm v=5 1' 'm v=6 2'
     must 2 'DROP RETENTION POLICY r ON x'
-    must 2 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1 DEFAULT'
-    spool 'm v=7 3'
+    kill -STOP "${pids[2]}" # so that the spool is still there when the name is free
     second
+    must 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1 DEFAULT'
+    kill -CONT "${pids[2]}"
+    spool 'm v=7 3'
     wait_until is_empty
     holds 0 autogen.m '0 2 3'
     holds 0 r.m 7
     [ "$(metric rejected_total)" = 2 ]
-    grep -q 'refuses points for good, see dir2/group-2/rejects.lp: the retention policy was' log2
+    grep -q 'refuses points for good, see dir2/group-2/rejects.lp: .*retention policy' log2
     grep -q '^# CONTEXT-RETENTION-POLICY: r$' dir2/group-2/rejects.lp
     put 500 1 'rp=r&rp_created=1' 'm v=8 4'
 }
