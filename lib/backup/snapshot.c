@@ -115,7 +115,7 @@ static bool get_shard(struct tsm_unpacker *u, struct tsm_snapshot_shard *s)
 
 static bool is_wrapped(const struct tsm_snapshot *s)
 {
-    return s->level >= INVENTORY_LEVEL && tsm_str_starts(s->senders, WRAPPED);
+    return s->level >= TSM_LEVEL_INVENTORY && tsm_str_starts(s->senders, WRAPPED);
 }
 
 static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
@@ -134,7 +134,7 @@ static bool get_all(struct tsm_unpacker *u, struct tsm_snapshot *s)
         return false;
     if (u->p < u->end)
         return tsm_unpack_text(u, &s->runs) && u->p == u->end;
-    if (s->level < TSM_LEVEL_INVENTORY || !tsm_str_starts(s->senders, WRAPPED))
+    if (!is_wrapped(s))
         return true;
     u->p = (const uint8_t *)s->senders.p + WRAPPED.n; /* a later level may add more texts */
     return tsm_unpack_text(u, &s->senders) && tsm_unpack_text(u, &s->runs) &&
