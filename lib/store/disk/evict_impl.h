@@ -44,6 +44,8 @@ void tsm_evict_shard_init(struct tsm_evict_shard *s, const struct tsm_fs *fs, co
 int tsm_evict_shard_list(struct tsm_evict_shard *s, const struct tsm_fs *fs, const char *dir,
                          struct tsm_err *err);
 void tsm_evict_shard_release(struct tsm_evict_shard *s);
+/* False: the folder has no trace of an eviction. Costs half of a listing. */
+bool tsm_evict_may_concern(const struct tsm_fs *fs, const char *dir);
 /* Lives as long as s. */
 const char *tsm_evict_path(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
                            const char *suffix);

@@ -44,6 +44,22 @@ static void add_entry(struct tsm_evict_shard *s, const char *text)
     f->deletes |= strcmp(suffix, DELETES) == 0;
 }
 
+static bool is_of_eviction(const char *name)
+{
+    return strstr(name, TSM_TAIL_SUFFIX) || strstr(name, DELETES);
+}
+
+static int stop_at_trace(void *unused, const char *name)
+{
+    (void)unused;
+    return is_of_eviction(name) || strcmp(name, NOTE) == 0;
+}
+
+bool tsm_evict_may_concern(const struct tsm_fs *fs, const char *dir)
+{
+    return fs->list(fs->ctx, dir, stop_at_trace, NULL) != 0;
+}
+
 void tsm_evict_shard_init(struct tsm_evict_shard *s, const struct tsm_fs *fs, const char *dir,
                           const struct tsm_names *listing)
 {
@@ -53,7 +69,7 @@ void tsm_evict_shard_init(struct tsm_evict_shard *s, const struct tsm_fs *fs, co
         const char *text = listing->names[i];
         s->has_note |= strcmp(text, NOTE) == 0;
         s->has_fields |= strcmp(text, "fields.idx") == 0 || strcmp(text, "fields.idxl") == 0;
-        concerned |= strstr(text, TSM_TAIL_SUFFIX) || strstr(text, DELETES);
+        concerned |= is_of_eviction(text);
     }
     for (size_t i = 0; i < listing->n && concerned; i++)
         add_entry(s, listing->names[i]);

@@ -408,6 +408,8 @@ int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char 
     struct tsm_shard_lock lock = {0};
     struct findings found = {0};
     bool due = false;
+    if (!tsm_evict_may_concern(fs, shard_dir))
+        return TSM_OK;
     int rc = tsm_evict_shard_list(&s, fs, shard_dir, err);
     if (rc == TSM_OK)
         rc = examine(&s, &found, err);

@@ -364,11 +364,27 @@ static int remove_derived(struct tsm_shard_flush *s, struct tsm_err *err)
     return rc;
 }
 
+/* The folders above a shard are synced once for all new shards of a policy. */
+static int make_folder(struct tsm_flush *f, const char *dir, struct tsm_err *err)
+{
+    const char *slash = strrchr(dir, '/');
+    struct tsm_str policy = tsm_str(dir, slash ? (size_t)(slash - dir) : 0);
+    int rc;
+    if (f->policy && tsm_str_eq(policy, tsm_str_of(f->policy))) {
+        rc = tsm_fs_make_dirs(f->fs, dir, err);
+        return rc == TSM_OK ? tsm_fs_sync_parent(f->fs, dir, err) : rc;
+    }
+    rc = tsm_data_make_shard(f->fs, dir, err);
+    tsm_free(f->policy);
+    f->policy = rc == TSM_OK ? tsm_strndup(policy.p, policy.n) : NULL;
+    return rc;
+}
+
 static int write_shard(struct tsm_shard_flush *s, struct tsm_err *err)
 {
     const char *dir = s->shard->files->dir;
     bool made = s->shard->made && tsm_fs_exists(s->f->fs, dir);
-    int rc = made ? TSM_OK : tsm_data_make_shard(s->f->fs, dir, err);
+    int rc = made ? TSM_OK : make_folder(s->f, dir, err);
     s->shard->made = rc == TSM_OK;
     if (rc == TSM_OK)
         rc = tsm_inventory_shorten(s->f->fs, dir, err);
@@ -485,6 +501,8 @@ int tsm_flush_run(struct tsm_flush *f, struct tsm_err *err)
     }
     if (rc == TSM_OK)
         memcpy(f->left, stays, f->nshards);
+    tsm_free(f->policy);
+    f->policy = NULL;
     tsm_free(stays);
     tsm_free(r.runs);
     return rc;

@@ -50,6 +50,7 @@ struct tsm_flush {
     /* Results; each run adds to them. */
     uint64_t late;
     uint64_t files, file_bytes;
+    char *policy; /* private: the last folder of a policy that this run has made durable */
 };
 
 /* After a failure the finished files stay, and there is no unfinished one. The same call again goes
