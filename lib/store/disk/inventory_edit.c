@@ -99,8 +99,10 @@ int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err)
     }
     if (e->lossy)
         tsm_buf_puts(&items, " lossy:1");
-    /* Outside of a group a flushed file is adopted if a power cut takes its lines. */
-    bool durable = e->verb != TSM_EDIT_FLUSH || tsm_inventory_is_replicated(e->fs, v->dir);
+    /* A flushed file is adopted if a power cut takes its lines, but not on a member with peers,
+     * which a daemon may become at any moment. */
+    bool durable = e->verb != TSM_EDIT_FLUSH ||
+                   tsm_fs_exists(e->fs, tsm_arena_printf(&v->arena, "%s/raft", v->dir));
     if (rc == TSM_OK)
         rc = tsm_inventory_append(v, e->reason, tsm_buf_view(&items), durable, err);
     tsm_buf_release(&items);
