@@ -100,13 +100,14 @@ void __wrap_tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_commit
         m->late = copy;
 }
 
-/* ---- BELIEVES_SIZES: files of the same size count as equal ---- */
+/* ---- BELIEVES_SIZES: data files of the same size count as equal ---- */
 
 uint64_t __real_tsm_map_digest(const struct tsm_map_file *m);
 uint64_t __wrap_tsm_map_digest(const struct tsm_map_file *m);
 uint64_t __wrap_tsm_map_digest(const struct tsm_map_file *m)
 {
-    bool blind = world_sabotage() == BELIEVES_SIZES && sim_process_here();
+    /* Tombstones begin with a zero. Without their digests a run would take minutes. */
+    bool blind = world_sabotage() == BELIEVES_SIZES && sim_process_here() && m->size && *m->data;
     return blind ? m->size + 1 : __real_tsm_map_digest(m);
 }
 

@@ -104,8 +104,7 @@ static void notice(enum sabotage sabotage, unsigned groups, const char *what)
                                 .sabotage = sabotage,
                                 .damages = sabotage == BELIEVES_SIZES};
     struct world_result r = {0};
-    /* Without digests no tombstones are restored. A run that loses some early takes minutes. */
-    uint64_t seed = sabotage == BELIEVES_SIZES ? 4 : 0;
+    uint64_t seed = 0;
     while (!r.fault[0] && seed < MOST)
         run_one(++seed, opt, &r);
     printf("# run %" PRIu64 ": %s\n", seed, r.fault);
