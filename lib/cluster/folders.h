@@ -9,9 +9,6 @@
 
 #include "store/engine/engine.h"
 
-/* Logs from this feature version on follow cluster/replay.h. */
-enum { TSM_LEVEL_REPLAY = 5 };
-
 struct tsm_folders {
     const struct tsm_fs *fs;
     const char *dir;
