@@ -18,6 +18,7 @@
 #include "store/compact/compaction_run.h"
 #include "store/engine/delete.h"
 #include "store/disk/shard_lock.h"
+#include "named_merge.h"
 #include "temp_dir.h"
 
 static uint64_t seed = 1;
@@ -29,47 +30,6 @@ static uint64_t rnd(uint64_t n)
 }
 
 /* ---- running one ---- */
-
-static struct tsm_compaction_run new_run(unsigned jobs)
-{
-    return (struct tsm_compaction_run){
-        .fs = &tsm_fs_posix, .dir = temp_dir, .jobs = jobs, .memory = 64 << 20};
-}
-
-/* names: as in a plan, separated by commas. */
-static size_t parse_names(const char *names, struct tsm_file_name out[16])
-{
-    size_t n = 0;
-    for (const char *p = names; *p; n++) {
-        unsigned generation, level;
-        int used;
-        assert_int_equal(sscanf(p, "%u-%u%n", &generation, &level, &used), 2);
-        out[n] = (struct tsm_file_name){generation, level};
-        p += used + (p[used] == ',');
-    }
-    return n;
-}
-
-static int execute(struct tsm_compaction_run *run, enum tsm_compaction_action action,
-                   const char *inputs, const char *output, struct tsm_err *err)
-{
-    struct tsm_file_name in[16], out[16] = {{0, 0}};
-    struct tsm_compaction c = {
-        .action = action, .db = TSM_STR("db"), .rp = TSM_STR("rp"), .shard = 1, .inputs = in};
-    c.ninputs = parse_names(inputs, in);
-    parse_names(output, out);
-    c.output = out[0];
-    return tsm_compaction_execute(run, &c, err);
-}
-
-static struct tsm_compaction_figures merge(const char *inputs, const char *output)
-{
-    struct tsm_compaction_run run = new_run(2);
-    struct tsm_err err;
-    if (execute(&run, TSM_COMPACTION_MERGE, inputs, output, &err))
-        fail_msg("%s", err.msg);
-    return run.figures;
-}
 
 static void assert_names(const char *want)
 {
@@ -574,7 +534,8 @@ static void delete_now(struct meanwhile *m)
                            .tmin = m->tmin,
                            .tmax = m->tmax,
                            .wanted = is_meant,
-                           .ctx = m};
+                           .ctx = m,
+                           .fenced = true};
     if (tsm_delete_run(&d, &err) != TSM_OK)
         fail_msg("%s", err.msg);
 }
@@ -639,6 +600,38 @@ static void deletes_that_come_meanwhile_count(void **state)
         assert_int_equal(remove_temp(state), 0);
         assert_int_equal(make_temp(state), 0);
     }
+}
+
+/* Deletes all from `tmin` on during a merge. Returns whether the key is gone from the output. */
+static bool merge_beside_delete(int64_t tmin, const char *inputs, const char *output)
+{
+    struct meanwhile m = {tmin, INT64_MAX, KEYS, false, false};
+    struct tsm_compaction_run run = new_run(1);
+    struct tsm_lock lock;
+    struct tsm_err err;
+    char *path = tsm_path_shard_lock(temp_dir);
+    assert_int_equal(tsm_lock_take(&tsm_fs_posix, path, "test", &lock, &err), TSM_OK);
+    run.stop = delete_early;
+    run.ctx = &m;
+    assert_int_equal(execute(&run, TSM_COMPACTION_MERGE, inputs, output, &err), TSM_OK);
+    struct tsm_reader *r = open_output(output);
+    assert_int_equal(tsm_reader_tombstones(&tsm_fs_posix, r, &r->tombstones, &err), TSM_OK);
+    bool gone = tsm_reader_key_is_deleted(r, 0);
+    tsm_reader_close(r);
+    tsm_lock_release(&lock);
+    tsm_free(path);
+    return gone;
+}
+
+static void a_key_goes_with_its_last_value(void **state)
+{
+    (void)state;
+    one_block("000000001-000000001", "m#!~#v", 0, 100, 2, 1);
+    one_block("000000002-000000001", "m#!~#v", 10, 10, 3, 1);
+    delete_now(&(struct meanwhile){0, 0, KEYS, false, false});
+    assert_false(merge_beside_delete(100, "1-1,2-1", "000000001-000000002"));
+    delete_now(&(struct meanwhile){20, 20, KEYS, false, false});
+    assert_true(merge_beside_delete(0, "1-2", "000000001-000000003"));
 }
 
 /* ---- influxd's files ---- */
@@ -839,6 +832,7 @@ int main(void)
         TEST(a_dead_file_is_dropped),
         TEST(a_late_file_is_moved),
         TEST(deletes_that_come_meanwhile_count),
+        TEST(a_key_goes_with_its_last_value),
         TEST(generations_of_several_files),
         TEST(too_many_blocks_of_one_key),
         TEST(large_outputs_become_several_files),

@@ -9,6 +9,7 @@
 #include "store/compact/compaction_deletes.h"
 
 #include "base/alloc.h"
+#include "store/disk/remains.h"
 #include "base/banned.h"
 
 /* Adds [tmin, tmax] without what the old tombstones of the key, from *at on, cover. */
@@ -62,6 +63,32 @@ static int write_beside(const struct tsm_fs *fs, const char *path, const struct 
     return rc;
 }
 
+/* The output has other blocks than the inputs, so a deleted key and its type might come back. */
+static int close_gaps(const struct tsm_fs *fs, const char *path, struct tsm_tombstones *t,
+                      struct tsm_err *err)
+{
+    struct tsm_reader *r;
+    int rc = tsm_reader_open_bare(fs, path, &r, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_key_tombstones of = {.all = t};
+    for (size_t n = t->n; of.from < n; of.from = of.to) {
+        struct tsm_str key = t->items[of.from].key;
+        bool found = false;
+        while (of.to < n && tsm_str_eq(t->items[of.to].key, key))
+            of.to++;
+        size_t i = of.to - of.from > 1 ? tsm_reader_seek(r, key, &found) : 0;
+        if (found && tsm_remains_of(r, i, tsm_key_tombstones_cover, &of) == TSM_REMAINS_GAPS) {
+            struct tsm_tombstone all = tsm_remains_cover(r, i, key);
+            tsm_tombstones_add(t, key, all.tmin, all.tmax);
+        }
+    }
+    tsm_tombstones_sort(t);
+    rc = tsm_reader_check(r, rc, err);
+    tsm_reader_close(r);
+    return rc;
+}
+
 int tsm_compaction_carry_deletes(const struct tsm_shard *inputs,
                                  const struct tsm_merge_outputs *outputs, struct tsm_err *err)
 {
@@ -76,6 +103,8 @@ int tsm_compaction_carry_deletes(const struct tsm_shard *inputs,
         tsm_tombstones_release(&now);
     }
     tsm_tombstones_sort(&more);
+    for (size_t i = 0; i < outputs->n && more.n && rc == TSM_OK; i++)
+        rc = close_gaps(fs, outputs->files[i].tmp, &more, err);
     for (size_t i = 0; i < outputs->n && rc == TSM_OK; i++)
         rc = write_beside(fs, outputs->files[i].path, &more, err);
     tsm_tombstones_release(&more);

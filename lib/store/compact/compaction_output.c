@@ -45,11 +45,10 @@ static int begin_file(struct tsm_merge_outputs *o, struct tsm_err *err)
 static int end_file(struct tsm_merge_outputs *o, bool last, struct tsm_err *err)
 {
     struct tsm_output_file *f = last_file(o);
-    const char *tmp;
     name_origins(o, last);
-    int rc = tsm_writer_finish(f->writer, &tmp, err);
+    int rc = tsm_writer_finish(f->writer, &f->tmp, err);
     f->size = tsm_writer_size(f->writer);
-    return rc == TSM_OK ? o->check(o->ctx, tmp, err) : rc;
+    return rc == TSM_OK ? o->check(o->ctx, f->tmp, err) : rc;
 }
 
 int tsm_outputs_block(struct tsm_merge_outputs *o, struct tsm_str key, enum tsm_type type,

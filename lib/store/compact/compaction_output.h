@@ -24,6 +24,7 @@ struct tsm_output_file {
     struct tsm_file_name name;
     char *path;
     struct tsm_writer *writer; /* NULL: it has its name */
+    const char *tmp;           /* the writer's name for the finished file */
     uint64_t size;             /* of the finished file */
 };
 

@@ -8,6 +8,7 @@
 #include "format/influx_wal.h"
 #include "format/series_key.h"
 #include "format/tsm_file.h"
+#include "format/tsm_reader.h"
 #include "store/compact/compaction.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
@@ -103,6 +104,7 @@ struct preparing {
     struct steps *steps;
     bool alone;  /* no compaction is at work: files may go */
     size_t next; /* of the steps, to be committed */
+    struct tsm_delete_files all;
 };
 
 /* A step that was derived from a changed file would hide the damage, and a group would copy it. New
@@ -127,7 +129,7 @@ static int prepare_file(void *ctx, const char *path, struct tsm_err *err)
     struct steps *s = p->steps;
     TSM_GROW(s->items, s->n + 1, s->cap);
     struct tsm_delete_step *step = &s->items[s->n++];
-    int rc = tsm_delete_prepare(p->d, path, p->alone, step, err);
+    int rc = tsm_delete_prepare(p->d, path, p->alone, &p->all, step, err);
     if (rc != TSM_OK || step->skipped || check_step(&s->inventory, step, err) == TSM_OK)
         return rc;
     tsm_delete_step_release(p->d, step);
@@ -193,24 +195,42 @@ static int commit_file(void *ctx, const char *path, struct tsm_err *err)
     if (at < p->steps->n)
         return commit_steps(p, at + 1, err);
     struct tsm_delete_step step;
-    int rc = tsm_delete_prepare(p->d, path, p->alone, &step, err);
+    int rc = tsm_delete_prepare(p->d, path, p->alone, &p->all, &step, err);
     if (rc == TSM_OK)
         rc = tsm_delete_commit(p->d, &step, err);
     tsm_delete_step_release(p->d, &step);
     return rc;
 }
 
+static int list_file(void *files, const char *path, struct tsm_err *err)
+{
+    struct tsm_delete_files *all = files;
+    (void)err;
+    TSM_GROW(all->items, all->n + 1, all->cap);
+    all->items[all->n++] = (struct tsm_delete_file){tsm_strdup(path), NULL};
+    return TSM_OK;
+}
+
 /* The caller holds the lock of deletes. Writers may go on. */
 static int prepare_files(struct tsm_delete *d, struct steps *steps, bool alone, struct tsm_err *err)
 {
     struct tsm_names names;
-    struct preparing p = {d, steps, alone, 0};
+    struct preparing p = {d, steps, alone, 0, {0}};
     int rc = tsm_tail_list(d->fs, d->dir, &names, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     rc = remove_orphans(d, &names, &steps->inventory, err);
+    /* Otherwise a merge may have an input that is not among these. */
+    bool complete = (alone || d->fenced) && !d->only && !steps->inventory.damaged;
+    if (rc == TSM_OK && complete && !d->leaves_gaps)
+        rc = each_file(d, &names, list_file, &p.all, err);
     if (rc == TSM_OK)
         rc = each_file(d, &names, prepare_file, &p, err);
+    for (size_t i = 0; i < p.all.n; i++) {
+        tsm_free(p.all.items[i].path);
+        tsm_reader_close(p.all.items[i].r);
+    }
+    tsm_free(p.all.items);
     tsm_names_release(&names);
     return rc;
 }
@@ -220,7 +240,7 @@ static int prepare_files(struct tsm_delete *d, struct steps *steps, bool alone, 
 static int commit_files(struct tsm_delete *d, struct steps *steps, bool alone, struct tsm_err *err)
 {
     struct tsm_names names;
-    struct preparing p = {d, steps, alone, 0};
+    struct preparing p = {d, steps, alone, 0, {0}};
     int rc = tsm_tail_list(d->fs, d->dir, &names, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_ESTOP : rc;

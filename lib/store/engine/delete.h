@@ -59,6 +59,8 @@ struct tsm_delete {
      * it can be repeated when the file is back (query/change/missed.h). */
     struct tsm_str statement;
     const char *only; /* for that: the name of one data file; NULL: all */
+    bool fenced;      /* no file is flushed meanwhile */
+    bool leaves_gaps; /* as release 0.4.0 (store/disk/remains.h) */
     /* each call adds: tombstones written; files that got some or were removed */
     uint64_t keys, files;
 };

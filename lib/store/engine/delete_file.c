@@ -16,11 +16,13 @@
 #include "format/tsm_reader.h"
 #include "store/disk/influx_index.h"
 #include "store/disk/inventory.h"
+#include "store/disk/remains.h"
 #include "base/banned.h"
 
 struct work {
     struct tsm_delete *d;
     const struct tsm_reader *r;
+    struct tsm_delete_files *all;
     uint64_t *marks; /* a bit per key: it gets a tombstone */
     size_t nmarks;   /* or of single times: */
     struct tsm_buf plain, members;
@@ -60,9 +62,9 @@ struct key {
 static bool has_tombstone_over(const struct key *k, int64_t tmin, int64_t tmax)
 {
     const struct tsm_tombstones *t = &k->r->tombstones;
-    size_t from = k->nold ? (size_t)(k->old - t->items) : 0, to = from + k->nold;
-    size_t at = tsm_tombstones_reaching(t, from, to, tmax);
-    return at < to && t->items[at].tmin <= tmin;
+    size_t from = k->nold ? (size_t)(k->old - t->items) : 0;
+    return tsm_key_tombstones_cover(&(struct tsm_key_tombstones){t, from, from + k->nold}, tmin,
+                                    tmax);
 }
 
 /* Whether the range touches values that are still there. */
@@ -169,6 +171,56 @@ static int pack_times(struct work *w, const struct key *k, struct tsm_str key,
     return rc;
 }
 
+/* A key in one file after the delete. Times outside `within` count as deleted. */
+struct outcome {
+    const struct tsm_delete *d;
+    const struct tsm_delete_times *times;
+    struct tsm_tombstone within;
+    struct tsm_key_tombstones old;
+};
+
+static bool covers(const void *outcome, int64_t tmin, int64_t tmax)
+{
+    const struct outcome *o = outcome;
+    tmin = tmin > o->within.tmin ? tmin : o->within.tmin;
+    tmax = tmax < o->within.tmax ? tmax : o->within.tmax;
+    if (tmin > tmax || tsm_key_tombstones_cover(&o->old, tmin, tmax))
+        return true;
+    size_t at = o->times ? tsm_delete_times_from(*o->times, tmin) : 0;
+    return o->d->tmin <= tmin && tmax <= o->d->tmax &&
+           (!o->times || (tmin == tmax && at < o->times->n && o->times->t[at] == tmin));
+}
+
+static enum tsm_remains find_remains(struct outcome *o, const struct tsm_reader *r, size_t key)
+{
+    o->old.all = &r->tombstones;
+    tsm_reader_find_tombstones(r, key, &o->old.from, &o->old.to);
+    return tsm_remains_of(r, key, covers, o);
+}
+
+/* Gives one tombstone to a key of which only gaps remain. A merge would pass it on to its output,
+ * so no other file may have a value there. The delete of that value comes here again. */
+static bool close_gaps(struct work *w, size_t i, struct tsm_str key,
+                       const struct tsm_delete_times *times)
+{
+    struct outcome o = {w->d, times, tsm_remains_cover(w->r, i, key), {0}};
+    if (!w->all->n || find_remains(&o, w->r, i) != TSM_REMAINS_GAPS)
+        return false;
+    for (struct tsm_delete_file *f = w->all->items; f < w->all->items + w->all->n; f++) {
+        bool found;
+        if (strcmp(f->path, w->r->path) == 0)
+            continue;
+        if (!f->r && tsm_reader_open(w->d->fs, f->path, &f->r, NULL) != TSM_OK)
+            return false; /* its own step reports that */
+        size_t at = tsm_reader_seek(f->r, key, &found);
+        if (found && find_remains(&o, f->r, at) == TSM_REMAINS_VALUES)
+            return false;
+    }
+    tsm_tombstone_entry(&w->plain, key, o.within.tmin, o.within.tmax);
+    w->nmarks++;
+    return true;
+}
+
 static int mark_keys(struct work *w, struct tsm_err *err)
 {
     struct tsm_delete *d = w->d;
@@ -189,6 +241,10 @@ static int mark_keys(struct work *w, struct tsm_err *err)
             tsm_delete_choose(d, series, &choice);
         }
         bool taken = tsm_delete_takes(d, &choice, key);
+        if (taken && (k.nold || choice.times) && close_gaps(w, i, key, choice.times)) {
+            rc = w->plain.len >= TSM_TOMBSTONE_MEMBER ? pack_plain(w, err) : TSM_OK;
+            continue;
+        }
         if (taken && choice.times && tsm_reader_entries(w->r, i))
             rc = pack_times(w, &k, key, *choice.times, err);
         bool marked = taken && !choice.times && touches(&k, d->tmin, d->tmax);
@@ -284,8 +340,10 @@ static int write_tombstones(struct work *w, const char *path, char **tmp, struct
     };
     if (p.jobs > p.tasks)
         p.jobs = (unsigned)p.tasks;
-    rc = w->d->times ? tsm_tombstone_writer_add(&w->writer, &w->members, err)
-                     : tsm_parallel_run(&p, err);
+    if (w->members.len)
+        rc = tsm_tombstone_writer_add(&w->writer, &w->members, err);
+    if (rc == TSM_OK && p.tasks)
+        rc = tsm_parallel_run(&p, err);
     if (rc == TSM_OK)
         return tsm_tombstone_writer_finish(&w->writer, tmp, err);
     tsm_tombstone_writer_abandon(&w->writer);
@@ -293,7 +351,8 @@ static int write_tombstones(struct work *w, const char *path, char **tmp, struct
 }
 
 int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
-                       struct tsm_delete_step *step, struct tsm_err *err)
+                       struct tsm_delete_files *all, struct tsm_delete_step *step,
+                       struct tsm_err *err)
 {
     struct tsm_reader *r;
     *step = (struct tsm_delete_step){.path = tsm_strdup(path)};
@@ -305,7 +364,7 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
         return tsm_damage_pass(d->damage, err);
     if (rc != TSM_OK)
         return rc;
-    struct work w = {.d = d, .r = r};
+    struct work w = {.d = d, .r = r, .all = all};
     step->unsealed = !r->sealed;
     w.marks = tsm_calloc(r->nkeys / 64 + 1, sizeof *w.marks);
     if (d->tmin <= r->tmax && d->tmax >= r->tmin) {

@@ -29,11 +29,21 @@ struct tsm_delete_step {
     uint64_t keys; /* new tombstones */
 };
 
+/* All data files of the shard. They are opened when a key needs them. */
+struct tsm_delete_files {
+    struct tsm_delete_file {
+        char *path;
+        struct tsm_reader *r;
+    } * items;
+    size_t n, cap;
+};
+
 /* The caller holds the lock of deletes from here to the commit, so nobody else changes tombstones.
  * may_remove: a file that has nothing left may be removed, unless it is evicted. path is copied.
- * Release step also after an error. */
+ * all: empty if gaps must stay (store/disk/remains.h). Release step also after an error. */
 int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
-                       struct tsm_delete_step *step, struct tsm_err *err);
+                       struct tsm_delete_files *all, struct tsm_delete_step *step,
+                       struct tsm_err *err);
 /* Durable when it returns. */
 int tsm_delete_commit(struct tsm_delete *d, struct tsm_delete_step *step, struct tsm_err *err);
 /* Removes what was prepared but not committed. */

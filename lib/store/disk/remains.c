@@ -1,0 +1,46 @@
+/* store/disk/remains.c: asks the index first, then the times in the blocks. */
+#include "store/disk/remains.h"
+
+#include "base/banned.h"
+
+static bool has_values(const struct tsm_reader *r, size_t key, const struct tsm_entry *e,
+                       tsm_covers_fn *covers, const void *ctx)
+{
+    struct tsm_values v = {0};
+    bool has = r->away || tsm_reader_decode(r, key, e, &v, NULL) != TSM_OK;
+    for (size_t i = 0; !has && i < v.n; i++)
+        has = !covers(ctx, v.t[i], v.t[i]);
+    tsm_values_release(&v);
+    return has;
+}
+
+enum tsm_remains tsm_remains_of(const struct tsm_reader *r, size_t key, tsm_covers_fn *covers,
+                                const void *ctx)
+{
+    enum tsm_remains remains = TSM_REMAINS_NOTHING;
+    size_t n = tsm_reader_entries(r, key);
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_entry e = tsm_reader_entry(r, key, i);
+        if (!covers(ctx, e.tmin, e.tmin) || !covers(ctx, e.tmax, e.tmax))
+            return TSM_REMAINS_VALUES;
+    }
+    for (size_t i = 0; i < n && remains != TSM_REMAINS_VALUES; i++) {
+        struct tsm_entry e = tsm_reader_entry(r, key, i);
+        if (!covers(ctx, e.tmin, e.tmax))
+            remains = has_values(r, key, &e, covers, ctx) ? TSM_REMAINS_VALUES : TSM_REMAINS_GAPS;
+    }
+    return remains;
+}
+
+struct tsm_tombstone tsm_remains_cover(const struct tsm_reader *r, size_t key, struct tsm_str name)
+{
+    return (struct tsm_tombstone){name, tsm_reader_entry(r, key, 0).tmin,
+                                  tsm_reader_entry(r, key, tsm_reader_entries(r, key) - 1).tmax};
+}
+
+bool tsm_key_tombstones_cover(const void *ctx, int64_t tmin, int64_t tmax)
+{
+    const struct tsm_key_tombstones *t = ctx;
+    size_t at = tsm_tombstones_reaching(t->all, t->from, t->to, tmax);
+    return at < t->to && t->all->items[at].tmin <= tmin;
+}
