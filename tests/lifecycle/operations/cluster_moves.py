@@ -1,13 +1,14 @@
 """Where a cluster keeps its points: place, split, move and drain, also interrupted."""
 
 import json
+import re
 import signal
 import time
 
 from checks import check_answers, check_groups, held
 from cluster import CLUSTERS, Group
 from machine import wait_for
-from model import expect, split_series
+from model import expect, parse, split_series
 from points import DAY, WEEKS, line
 from registry import POINTS, operation
 from sites import age_files
@@ -111,6 +112,22 @@ def moves_between_owners(w):
     return any(row.get("to") and 0 < row["parts"] < 64 for row in rows)
 
 
+def store_or_postpone(w, db, rp, lines):
+    """A line with a field whose type changes may be refused until the move ends."""
+    for text in lines.splitlines():
+        points, written = parse(text, db, rp), w.site.written.copy()
+        response = w.site.try_write(db, rp, text)
+        if response.status == 204:
+            w.model.points |= points
+            continue
+        changes = any(key.field in ("changing", "wrong") for key in points)
+        postponed = response.status == 503 and re.search(b"field type.*a move", response.body)
+        expect(changes and postponed, "a write fails", response.body)
+        w.machine.note("(refused until the move ends)")
+        w.site.written = written
+    return True
+
+
 def change(w, rng, key):
     """A drawn operation, which aims at the measurement of `key` in most cases."""
     w.focus = key if rng.random() < 0.7 else None
@@ -120,8 +137,9 @@ def change(w, rng, key):
         + (data.delete_rows, data.delete_rows, data.drop_field)
     )
     if chosen in (data.write, data.drop_field) and moves_between_owners(w):
-        chosen = data.overwrite  # these two change types, which would get 503
-    chosen(w, rng)
+        chosen(w, rng, store_or_postpone)
+    else:
+        chosen(w, rng)
     w.focus = None
     data.ensure(w, key.db, key.rp)
 

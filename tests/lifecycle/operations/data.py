@@ -42,7 +42,7 @@ def store(w, db, rp, lines):
     return True
 
 
-def store_batch(w, db, rp, rng):
+def store_batch(w, db, rp, rng, store=store):
     """Below level 3, as in release 0.3.0, a second day would make shards that overlap."""
     if w.modern:
         w.site.wait_for_level(3)
@@ -50,10 +50,10 @@ def store_batch(w, db, rp, rng):
 
 
 @operation(early=True, cluster=True)
-def write(w, rng):
+def write(w, rng, store=store):
     db, rp = (rng.choices(names, (3, 1))[0] for names in (DATABASES, POLICIES))
     ensure(w, db, rp)
-    return store_batch(w, db, rp, rng)
+    return store_batch(w, db, rp, rng, store)
 
 
 @operation(POINTS, cluster=True)
@@ -159,7 +159,7 @@ def delete_rows(w, rng):
 
 
 @operation(POINTS, modern=True, cluster=True)
-def drop_field(w, rng):
+def drop_field(w, rng, store=store):
     """A field of its own comes back with another type, beside a value that it overwrites."""
     key = some_key(w, rng)
     name = split_series(key.series)[0]
