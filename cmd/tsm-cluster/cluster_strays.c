@@ -9,6 +9,7 @@
 #include "tsm-cluster/cluster.h"
 #include "base/banned.h"
 
+enum { REPEATS_MOST = 20 };
 enum action { LIST, EXPORT, MERGE, DISCARD, ACTIONS };
 static const char *const verbs[ACTIONS] = {"list", "export", "merge", "discard"};
 
@@ -17,6 +18,8 @@ struct run {
     enum action action;
     struct tsm_str database, measurement; /* empty: all */
     bool found;
+    bool fenced;      /* as when merged values have changed a type in the map */
+    unsigned repeats; /* that are left for this case */
     int status;
 };
 
@@ -74,6 +77,10 @@ static int clear(const struct run *r, const struct tsm_strays *s, const char *na
 
 static void complain(struct run *r, uint64_t group, int code, const struct tsm_err *err)
 {
+    if (code == TSM_EMOVED && r->repeats) {
+        r->fenced = true;
+        return;
+    }
     tsm_complain(r->c->program, "group %" PRIu64 ": %s", group, err->msg);
     r->status = code == TSM_EMOVED ? TSM_EXIT_LATER : tsm_exit_status(code);
 }
@@ -102,30 +109,40 @@ static void handle(void *run, const struct tsm_strays *s)
     tsm_buf_release(&name);
 }
 
-int tsm_cluster_strays(struct tsm_cluster *c, int *status, struct tsm_err *err)
+static int visit_groups(struct tsm_cluster *c, struct run *r, struct tsm_err *err)
 {
     const struct tsm_client_options client = tsm_server_options(&c->common);
-    struct run r = {.c = c};
     struct tsm_meta m;
-    while (c->noperands && r.action < ACTIONS && strcmp(c->operands[0], verbs[r.action]) != 0)
-        r.action++;
-    if (r.action == ACTIONS)
-        return tsm_err_set(err, TSM_EUSAGE, "'strays' takes list, export, merge or discard");
+    r->fenced = false;
     int rc = tsm_cluster_get_map(c, &m, err);
     if (rc != TSM_OK)
         return rc;
     if (c->noperands > 1)
-        rc = tsm_cluster_split_name(&m, c->operands[1], &r.database, &r.measurement, err);
-    if (rc == TSM_OK && r.action == EXPORT)
+        rc = tsm_cluster_split_name(&m, c->operands[1], &r->database, &r->measurement, err);
+    if (rc == TSM_OK && r->action == EXPORT)
         rc = put(TSM_STR("# DML\n"), err);
     for (size_t i = 0; i < m.map.ngroups && rc == TSM_OK; i++) {
-        int code = tsm_strays_each(&m, &m.map.groups[i], &client, handle, &r, err);
+        int code = tsm_strays_each(&m, &m.map.groups[i], &client, handle, r, err);
         if (code != TSM_OK)
-            complain(&r, m.map.groups[i].number, code, err);
+            complain(r, m.map.groups[i].number, code, err);
     }
+    tsm_meta_release(&m);
+    return rc;
+}
+
+int tsm_cluster_strays(struct tsm_cluster *c, int *status, struct tsm_err *err)
+{
+    struct run r = {.c = c};
+    while (c->noperands && r.action < ACTIONS && strcmp(c->operands[0], verbs[r.action]) != 0)
+        r.action++;
+    if (r.action == ACTIONS)
+        return tsm_err_set(err, TSM_EUSAGE, "'strays' takes list, export, merge or discard");
+    int rc;
+    r.repeats = r.action == MERGE ? REPEATS_MOST : 0;
+    while ((rc = visit_groups(c, &r, err)) == TSM_OK && r.fenced)
+        r.repeats--;
     if (rc == TSM_OK && !r.found && !r.status && r.action != EXPORT && !wants_json(&r))
         tsm_cluster_say(c, "there are no strays");
     *status = r.status;
-    tsm_meta_release(&m);
     return rc;
 }

@@ -6,8 +6,7 @@
 #include "base/time.h"
 #include "base/banned.h"
 
-/* The times of the shard that has t, or would be made for it. */
-static void find_shard(const struct tsm_rp *rp, int64_t t, int64_t *start, int64_t *end)
+void tsm_split_fields_shard(const struct tsm_rp *rp, int64_t t, int64_t *start, int64_t *end)
 {
     const struct tsm_shard_group *g = tsm_rp_group_at(rp, t);
     *start = g ? g->start : tsm_time_truncate(t, rp->shard_group_duration);
@@ -31,7 +30,7 @@ void tsm_split_field_key(struct tsm_buf *out, const struct tsm_rp *rp, struct ts
                          struct tsm_str field, int64_t time)
 {
     int64_t start, end;
-    find_shard(rp, time, &start, &end);
+    tsm_split_fields_shard(rp, time, &start, &end);
     pack_key(out, rp, measurement, field, start);
 }
 
@@ -62,7 +61,7 @@ static void add_point(struct tsm_split_fields *s, struct walk *w, const struct t
     if (!s->of)
         s->of = tsm_calloc(points->nfields + 1, sizeof *s->of);
     if (w->time < w->start || w->time >= w->end) {
-        find_shard(s->rp, w->time, &w->start, &w->end);
+        tsm_split_fields_shard(s->rp, w->time, &w->start, &w->end);
         w->before = NULL;
     }
     for (uint32_t i = 0; i < p->nfields; i++) {

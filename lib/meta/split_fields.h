@@ -33,6 +33,8 @@ void tsm_split_fields_find(const struct tsm_database *db, struct tsm_str rp,
                            struct tsm_split_fields *s);
 void tsm_split_fields_release(struct tsm_split_fields *s);
 
+/* The times of the shard that has t, or would be made for it. */
+void tsm_split_fields_shard(const struct tsm_rp *rp, int64_t t, int64_t *start, int64_t *end);
 /* Appends what identifies a field in the shard of a time. */
 void tsm_split_field_key(struct tsm_buf *out, const struct tsm_rp *rp, struct tsm_str measurement,
                          struct tsm_str field, int64_t time);

@@ -46,6 +46,24 @@ start_load() {
     holds 0 /./ '1 2.5'
 }
 
+@test "a type ends with the last of several deletes" {
+    for last in 'time = 3' 'v = 3'; do
+        rm -rf dir0
+        printf 'm v=%di %d\n' 1 1 5 5 9 9 | sed '$a kept v=1 1' | tsm-ingest -q -d dir0 -b x
+        echo 'm v=3i 3' | tsm-ingest -q -d dir0 -b x
+        tsm-query -d dir0 -b x 'DELETE FROM m WHERE time = 1; DELETE FROM m WHERE time = 9'
+        stored m '3 5'
+        node 0
+        must 0 'DELETE FROM m WHERE v = 5'
+        put 400 0 '' 'm v=true 2'
+        must 0 "DELETE FROM m WHERE $last"
+        put 204 0 '' 'm v=true 2'
+        stop 0
+        stored kept 1
+        stored m true
+    done
+}
+
 # x.s is split. Node N owns the series ${of[N]}.
 split() {
     two_groups "$@"
@@ -116,6 +134,17 @@ restart() {
     tsm-cluster -H "$(url 0)" move x.s 1
     put 204 2 '' "${of[0]} v=true 1"
     holds 2 s true
+}
+
+@test "merged strays get their types as a write does" {
+    split
+    put 204 2 '' "${of[0]} v=1i 1"
+    stop 0
+    echo "${of[1]} v=1.5 700000" | tsm-ingest -q -d dir0 -b x --precision s
+    restart 0
+    tsm-cluster -H "$(url 0)" strays merge
+    put 400 2 '' "${of[0]} v=1i 700000"
+    holds 2 s '1 1.5'
 }
 
 @test "a group of the last release agrees on types, and is not passed over" {

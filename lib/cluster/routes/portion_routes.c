@@ -1,12 +1,15 @@
 /* cluster/routes/portion_routes.c: reads, stores and drops portions. */
 #include "cluster/routes/portion_routes.h"
 
+#include "base/alloc.h"
+#include "base/time.h"
 #include "cluster/data_node_impl.h"
 #include "cluster/health.h"
 #include "cluster/files.h"
 #include "cluster/tap.h"
 #include "codec/block.h"
 #include "influxql/parser.h"
+#include "meta/split_fields.h"
 #include "net/api/call.h"
 #include "store/engine/page.h"
 #include "base/banned.h"
@@ -263,6 +266,64 @@ static int check_import(struct tsm_data_node *n, const struct tsm_meta *m,
     return rc == TSM_OK ? tsm_node_check_room(n, err) : rc;
 }
 
+/* Adds points without values that stand for a block in each shard that it may reach. */
+static void add_samples(struct tsm_points *out, struct tsm_str key, const struct tsm_values *v,
+                        const struct tsm_rp *rp)
+{
+    struct tsm_str series, name;
+    if (!tsm_key_split(key, &series, &name))
+        return;
+    for (size_t i = 0; i < v->n;) {
+        int64_t start, end, first = v->t[i];
+        tsm_split_fields_shard(rp, first, &start, &end);
+        for (i++; i < v->n && v->t[i] < end;)
+            i++;
+        TSM_GROW(out->fields, out->nfields + 1, out->capfields);
+        TSM_GROW(out->points, out->n + 2, out->cap);
+        struct tsm_point p = {
+            .raw_key = series, .time = first, .first_field = (uint32_t)out->nfields, .nfields = 1};
+        out->fields[out->nfields++] = (struct tsm_field){.name = name, .type = v->type};
+        out->points[out->n++] = p;
+        p.time = v->t[i - 1];
+        out->points[out->n++] = p;
+    }
+}
+
+static void on_checked(struct tsm_write *w)
+{
+    const char *conflict = NULL;
+    for (size_t i = 0; w->conflicts && i < w->points->n && !conflict; i++)
+        conflict = w->conflicts[i];
+    tsm_waiter_done(w->done_ctx, conflict ? TSM_ECONFLICT : w->code,
+                    conflict ? conflict : w->message);
+}
+
+/* Merged strays are new to the cluster, so the groups agree on their types as for a write. The
+ * import rejects what is malformed. */
+static int check_types(struct tsm_data_node *n, const struct tsm_database *db,
+                       const struct tsm_portion_record *r, struct tsm_err *err)
+{
+    const struct tsm_rp *rp = tsm_meta_rp(db, r->rp);
+    struct tsm_points samples = {0};
+    struct tsm_values values = {0};
+    struct tsm_waiter waiter;
+    struct tsm_write w = {.db = db->name, .rp = r->rp, .points = &samples, .done_ctx = &waiter};
+    struct tsm_unpacker u = tsm_portion_bytes(r->body);
+    for (struct tsm_str key, block; rp && tsm_unpack_text(&u, &key) && tsm_unpack_text(&u, &block);)
+        if (tsm_block_decode((const uint8_t *)block.p, block.n, &values, NULL) == TSM_OK)
+            add_samples(&samples, key, &values, rp);
+    struct tsm_account *account = tsm_account_enter(NULL);
+    tsm_waiter_init(&waiter);
+    tsm_type_guard_check(n->sharding.type_guard, &w, on_checked);
+    int rc = tsm_waiter_wait(&waiter, err);
+    tsm_free(w.message);
+    tsm_arena_release(&w.causes);
+    tsm_account_enter(account);
+    tsm_values_release(&values);
+    tsm_points_release(&samples);
+    return rc;
+}
+
 /* The values in the blocks of a page. */
 static size_t count_values(struct tsm_str records)
 {
@@ -296,6 +357,11 @@ static int propose(struct tsm_request *r, struct tsm_err *err)
     int rc = enter(n, &p, c.records, false, &m, err);
     if (rc == TSM_OK)
         rc = c.records.n ? check_import(n, m, &p, err) : check_drop(n, m, &p, c.text, err);
+    u = tsm_portion_bytes(c.records);
+    for (struct tsm_portion_record one;
+         rc == TSM_OK && !p.tap && tsm_portion_record_unpack(&u, &one);)
+        if (one.kind == TSM_PORTION_BLOCKS)
+            rc = check_types(n, tsm_meta_database(m, p.database), &one, err);
     tsm_meta_unref(m);
     if (rc == TSM_OK)
         rc = tsm_node_propose_change(n, &c, err);
