@@ -17,7 +17,9 @@
 #include "cluster/series_census.h"
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
+#include "meta/split_fields.h"
 #include "store/engine/import.h"
+#include "store/memory/memtable.h"
 #include "base/banned.h"
 
 #define RETRY_FIRST (TSM_SEC / 10)
@@ -45,6 +47,7 @@ struct writing {
     struct tsm_outcome outcome;
     const struct tsm_points *points;
     bool *rejected; /* for each of them; NULL: none is */
+    bool conflict;  /* one is, for a type */
 };
 
 static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
@@ -52,6 +55,7 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
     struct writing *w = ctx;
     struct tsm_own *own = w->own;
     bool expired = strcmp(cause, TSM_EXPIRED) == 0;
+    w->conflict |= tsm_str_starts(tsm_str_of(cause), TSM_STR(TSM_TYPE_CONFLICT));
     if (!w->rejected)
         w->rejected = tsm_calloc(w->points->n + 1, sizeof *w->rejected);
     w->rejected[tsm_write_find_point(w->points, line) - 1] = true;
@@ -87,10 +91,28 @@ static void repeat_outcome(struct tsm_own *own, const struct tsm_outcome *outcom
     pthread_mutex_unlock(&w->mutex);
 }
 
+/* A field enters the map without a fence. A write that was checked before may have another type. */
+static bool misses_types(const struct tsm_meta *m, const struct tsm_raft_entry *entry,
+                         const struct tsm_points *points)
+{
+    struct tsm_split_fields s;
+    bool misses = false;
+    if (entry->map.epoch != m->map.epoch || entry->map.version >= m->map.version ||
+        m->map.ngroups < 2)
+        return false;
+    tsm_split_fields_find(tsm_meta_database(m, entry->db), entry->rp, points, entry->now, &s);
+    for (size_t i = 0; i < s.n && !misses; i++) {
+        uint8_t type = tsm_types_agreed(s.items[i].placement->types, &s.items[i].span);
+        misses = type != TSM_TYPE_FREE && s.items[i].types != 1u << type;
+    }
+    tsm_split_fields_release(&s);
+    return misses;
+}
+
 /* A move copies what came before the fence to the new group. What comes after it would stay here
- * for ever. */
+ * for ever. points may be NULL. */
 static int check_map(struct tsm_data_node *n, const struct tsm_raft_entry *entry,
-                     struct tsm_err *err)
+                     const struct tsm_points *points, struct tsm_err *err)
 {
     const struct tsm_meta *m;
     int rc = entry->map.known ? tsm_engine_meta(n->engine, &m, err) : TSM_OK;
@@ -98,6 +120,9 @@ static int check_map(struct tsm_data_node *n, const struct tsm_raft_entry *entry
         return rc;
     if (tsm_map_version_was_old(&m->map, &entry->map, entry->index))
         rc = tsm_err_set(err, TSM_EMOVED, "another group may have this by now");
+    else if (points && !n->newer_catalog && atomic_load(&n->level) >= TSM_LEVEL_TYPES &&
+             misses_types(m, entry, points))
+        rc = tsm_err_set(err, TSM_EMOVED, "the groups have agreed on another field type by now");
     tsm_meta_unref(m);
     return rc;
 }
@@ -127,11 +152,13 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
     /* In a repair, a later PAST LIMIT must not reject acknowledged points. */
     bool by_policy = entry->limited == TSM_LIMITS_OF_POLICY && !n->newer_catalog;
     tsm_engine_override_limits(n->engine, by_policy ? NULL : &entry->limits);
-    int rc = check_map(n, entry, err);
+    int rc = check_map(n, entry, points, err);
     if (rc == TSM_OK)
         rc = tsm_engine_policy(n->engine, entry->db, entry->rp, &policy, err);
     if (rc == TSM_OK)
         rc = tsm_engine_write_to(n->engine, policy, entry->now, points, on_reject, &w, err);
+    if (w.conflict)
+        atomic_store(&n->conflict, entry->index);
     if (rc == TSM_OK)
         tsm_taps_written(n->taps, n->engine, entry->db, entry->rp, points, w.rejected);
     if (rc == TSM_OK)
@@ -236,7 +263,7 @@ static int apply_portion(struct tsm_data_node *n, const struct tsm_change *c, st
     struct tsm_portion p;
     if (!tsm_portion_unpack(&u, &p))
         return tsm_err_set(err, TSM_EQUERY, "the portion is malformed");
-    int rc = check_map(n, &(struct tsm_raft_entry){.map = p.map, .index = c->index}, err);
+    int rc = check_map(n, &(struct tsm_raft_entry){.map = p.map, .index = c->index}, NULL, err);
     if (rc == TSM_OK)
         rc = tsm_engine_meta(n->engine, &m, err);
     if (rc == TSM_OK && !tsm_portion_exists(&p, m))
@@ -249,6 +276,8 @@ static int apply_portion(struct tsm_data_node *n, const struct tsm_change *c, st
         return apply_change(n, c, own, later, err);
     tsm_taps_changing(n->taps, n->engine, c);
     rc = tsm_engine_import(n->engine, &p, c->records, err);
+    if (rc == TSM_ECONFLICT)
+        atomic_store(&n->conflict, c->index);
     if (rc == TSM_OK || rc == TSM_ECONFLICT)
         tsm_census_imported(n->census, p.database, c->records);
     return rc;
@@ -440,8 +469,11 @@ void tsm_node_apply(struct tsm_data_node *n, const struct tsm_raft_committed *co
     int rc = tsm_node_failure(n, &err);
     atomic_store_explicit(&n->index, c.index, memory_order_release);
     if (rc == TSM_OK) {
-        while (!is_refusal(rc = apply_tapped(n, &c, &later, &err)) && tsm_node_retry(n, rc, &err))
+        while (!is_refusal(rc = apply_tapped(n, &c, &later, &err)) && tsm_node_retry(n, rc, &err)) {
             answer_late(n, &c, &copy);
+            if (n->guard)
+                (void)n->guard(n, NULL, NULL); /* the next try tells */
+        }
         if (is_refusal(rc))
             tsm_node_go_on(n);
     }
@@ -486,7 +518,8 @@ void tsm_node_mark(struct tsm_data_node *n, struct tsm_taking *t)
 {
     struct tsm_node_flush now = {0};
     const struct tsm_node_flush *f = find_frozen(n);
-    t->code = tsm_node_failure(n, &t->err);
+    /* What is owed was frozen before the entry that is tried again. */
+    t->code = n->nowed && n->tries ? TSM_OK : tsm_node_failure(n, &t->err);
     if (t->code == TSM_OK && !f)
         t->code = tsm_node_freeze(n, t->index, &now, &t->err);
     if (t->code != TSM_OK)

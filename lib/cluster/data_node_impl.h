@@ -148,8 +148,9 @@ struct tsm_data_node {
     struct tsm_node_flush flush; /* at the last entry `flush` */
     struct tsm_node_flush *owed; /* snapshots for which barriers wait, oldest first */
     size_t nowed, capowed;
-    bool newer_catalog;    /* meta.db is kept, as the log cannot rebuild it */
-    atomic_ullong flushed; /* the last entry `flush` that has been applied */
+    atomic_ullong conflict; /* the last entry in which a field type was rejected */
+    bool newer_catalog;     /* meta.db is kept, as the log cannot rebuild it */
+    atomic_ullong flushed;  /* the last entry `flush` that has been applied */
     struct tsm_flush_policy policy;
     atomic_ullong stored; /* index of the last snapshot */
     pthread_mutex_t mutex;

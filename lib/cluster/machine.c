@@ -46,6 +46,7 @@ void tsm_node_set_level(struct tsm_data_node *n, uint64_t level)
         return;
     tsm_engine_write_plain(n->engine, level < TSM_LEVEL_SERIES);
     tsm_engine_allow_overlap(n->engine, level < TSM_LEVEL_LIMITS);
+    tsm_engine_keep_old_types(n->engine, level < TSM_LEVEL_TYPES);
 }
 
 struct tsm_data_node *tsm_node_new(const struct tsm_data_node_options *opt)

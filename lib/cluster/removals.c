@@ -83,7 +83,7 @@ static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct 
     const struct tsm_damage pass = {
         .skip = true, .report = on_damage, .incomplete = on_incomplete, .ctx = &met};
     if (r->held && atomic_load(&n->stored) + 1 < r->index) {
-        tsm_err_set(err, TSM_EBUSY, "DROP FIELD waits for a snapshot in %s/raft", n->dir);
+        tsm_err_set(err, TSM_EBUSY, "the delete waits for a snapshot in %s/raft", n->dir);
         if (tsm_change_postpone(r->run, err))
             return TSM_EBUSY;
     }

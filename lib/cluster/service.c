@@ -281,6 +281,8 @@ static int admit(struct tsm_data_node *n, struct tsm_str db, struct tsm_str rp,
         rc = tsm_err_set(err, TSM_EBUSY, "this group takes no points: add one that does");
     if (rc == TSM_OK)
         rc = tsm_engine_admit(n->engine, db, rp, points, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_admit_types(n->engine, db, rp, points, err);
     if (rc != TSM_OK)
         return rc;
     pthread_mutex_lock(&n->flow);

@@ -133,6 +133,22 @@ with open(sys.argv[1], "a") as file:
     wait_until status_is 0 0
 }
 
+@test "a member whose DROP FIELD waits loses no point of the next type" {
+    start_group
+    ask_all 0 'CREATE DATABASE x' | grep -v error
+    write_point 0 1
+    ask_all 1 'DROP FIELD none FROM m' | grep -v error
+    break_snapshots() { rm node1/raft/checkpoint && mkdir node1/raft/checkpoint; }
+    wait_until break_snapshots
+    write_point 0 1
+    ask_all 0 'DROP FIELD value FROM m' | grep -v error
+    curl -fsS "$(url 0)/write?db=x" -d $'m value=2.5 2\nm value=3.5 3'
+    wait_until grep -q 'field type waits for a delete' log1
+    rmdir node1/raft/checkpoint
+    has_both() { [ "$(count 1)" = 2 ]; }
+    wait_until has_both
+}
+
 @test "all members have the same files, and tsm-compact lets all of them compact" {
     start_group --flush-interval 100ms --compact-interval 0s
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error

@@ -155,6 +155,51 @@ hold_drop() {
     wait_until test ! -e node0/data/x/autogen/1
 }
 
+@test "a rejected type stays rejected, although a delete has freed the field since" {
+    for grouped in '' 1; do
+        rm -rf node0
+        ingest x 1
+        serve
+        execute 'DROP FIELD none FROM m' # waits for the feature version
+        send 400 'm value=2.5 2'
+        execute 'DELETE FROM m WHERE time = 1'
+        send 204 'm value=3i 3'
+        replays_alike
+        stop 0
+    done
+}
+
+# As long as this is a folder, deletes fail.
+lock=node0/data/x/autogen/1/delete.lock
+
+@test "another type gets 503 while a delete fails" {
+    ingest x 1
+    serve
+    rm -f $lock && mkdir $lock
+    ask_all 0 'DELETE FROM m' | grep 'tried again'
+    send 503 'm value=2.5 2'
+    send 204 'm value=3i 3'
+    send 400 $'new value=1 1\nnew value=true 2'
+    crash 0
+    rmdir $lock
+    serve
+    [ "$(values x)" = 3 ]
+}
+
+@test "a delete that fails in the replay costs no point of the next type" {
+    serve
+    ingest x 1
+    execute 'DELETE FROM m'
+    send 204 'm value=2.5 2'
+    crash 0
+    rm -f $lock && mkdir $lock
+    run ! tsm-raftd --flush -d node0
+    [[ $output == *'field type waits for a delete'*delete.lock* ]]
+    rmdir $lock
+    serve
+    [ "$(values x)" = 2.5 ]
+}
+
 # sums MEASUREMENT VALUES
 sums() {
     [ "$(execute "SELECT sum FROM $1" | sed 's/.*,//' | paste -sd,)" = "$2" ]

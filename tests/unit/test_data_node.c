@@ -17,80 +17,13 @@
 #include "base/time.h"
 #include "cluster/data_node.h"
 #include "cluster/group.h"
+#include "meta/agreed_types.h"
 #include "query/change/change.h"
 #include "store/read/measurement.h"
 #include "store/disk/data_dir.h"
+#include "one_node.h"
 #include "temp_dir.h"
 #include "base/banned.h"
-
-static struct tsm_data_node *node;
-static struct tsm_service *service;
-static size_t entry_max, pending, log_bytes;
-static int64_t retention_interval, flush_interval, compact_interval, future_limit;
-static char told[8192];
-static pthread_mutex_t telling = PTHREAD_MUTEX_INITIALIZER;
-
-static void on_log(void *ctx, const char *message)
-{
-    (void)ctx;
-    pthread_mutex_lock(&telling);
-    size_t n = strlen(told);
-    snprintf(told + n, sizeof told - n, "%s\n", message);
-    pthread_mutex_unlock(&telling);
-}
-
-static int open_node(struct tsm_err *err)
-{
-    struct tsm_data_node_options opt = {
-        .fs = &tsm_fs_posix,
-        .dir = temp_dir,
-        .memory = 32 << 20,
-        .log_bytes = log_bytes,
-        .pending = pending,
-        .entry_max = entry_max,
-        .retention_interval = retention_interval,
-        .flush_interval = flush_interval,
-        .compact_interval = compact_interval,
-        .future_limit = future_limit,
-        .jobs = 1,
-        .log = on_log,
-    };
-    told[0] = '\0';
-    int rc = tsm_data_node_open(&opt, &node, err);
-    service = rc == TSM_OK ? tsm_data_node_service(node) : NULL;
-    return rc;
-}
-
-static void start(void)
-{
-    struct tsm_err err = {0};
-    if (open_node(&err) != TSM_OK)
-        fail_msg("%s", err.msg);
-}
-
-static void stop(void)
-{
-    struct tsm_err err = {0};
-    int rc = tsm_data_node_close(node, &err);
-    node = NULL;
-    if (rc != TSM_OK)
-        fail_msg("%s", err.msg);
-}
-
-static int setup(void **state)
-{
-    entry_max = pending = log_bytes = 0;
-    retention_interval = flush_interval = compact_interval = future_limit = 0;
-    return make_temp(state);
-}
-
-static int teardown(void **state)
-{
-    if (node)
-        tsm_data_node_close(node, NULL);
-    node = NULL;
-    return remove_temp(state);
-}
 
 /* ---- asking ---- */
 
@@ -315,11 +248,9 @@ static void a_write_with_an_id_counts_once(void **state)
     stop();
 }
 
-/* A group comes into the map, which makes a fence. *now: the map after that. */
-static void add_group(uint64_t id, struct tsm_map_version *now)
+/* *now: the map after that. */
+static void edit_map(struct tsm_map_edit e, struct tsm_map_version *now)
 {
-    const struct tsm_map_edit e = {
-        .kind = TSM_MAP_MEMBER, .group = id << 32 | 1, .node = 1, .url = TSM_STR("http://a")};
     const struct tsm_meta *m;
     struct tsm_buf bytes = {0};
     tsm_map_edit_encode(&e, &bytes);
@@ -329,6 +260,52 @@ static void add_group(uint64_t id, struct tsm_map_version *now)
     assert_int_equal(service->backend->meta(service->backend->ctx, &m, NULL), TSM_OK);
     *now = (struct tsm_map_version){true, m->map.epoch, m->map.version};
     tsm_meta_unref(m);
+}
+
+/* A group comes into the map, which makes a fence. */
+static void add_group(uint64_t id, struct tsm_map_version *now)
+{
+    const struct tsm_map_edit e = {
+        .kind = TSM_MAP_MEMBER, .group = id << 32 | 1, .node = 1, .url = TSM_STR("http://a")};
+    edit_map(e, now);
+}
+
+static void a_write_that_a_new_type_overtakes_is_refused(void **state)
+{
+    struct tsm_str name = TSM_STR("m");
+    struct tsm_arena a = {0};
+    const struct tsm_meta *m;
+    uint64_t slots[TSM_SLOTS];
+    struct tsm_map_edit e = {.kind = TSM_MAP_SET,
+                             .database = TSM_STR("db"),
+                             .measurements = {&name, 1, 1},
+                             .tag = name,
+                             .slots = {slots, TSM_SLOTS, TSM_SLOTS}};
+    (void)state;
+    for (size_t i = 0; i < TSM_SLOTS; i++)
+        slots[i] = 1;
+    start();
+    do_change("CREATE DATABASE db");
+    add_group(1, &by);
+    add_group(2, &by);
+    edit_map(e, &by);
+    assert_int_equal(service->backend->meta(service->backend->ctx, &m, NULL), TSM_OK);
+    struct tsm_type_span f = {m->databases->rps->created, TSM_STR("f"), 0, INT64_MAX, TSM_FLOAT};
+    tsm_meta_unref(m);
+    e = (struct tsm_map_edit){
+        .kind = TSM_MAP_TYPES,
+        .database = e.database,
+        .measurements = e.measurements,
+        .types = tsm_type_spans_encode(&(struct tsm_type_spans){&f, 1, 1}, &a),
+        .typed = 1,
+        .seen_epoch = by.epoch,
+        .seen_version = by.version};
+    edit_map(e, &(struct tsm_map_version){0});
+    assert_int_equal(write_lines("db", "", "m f=1i 1000").code, TSM_EMOVED);
+    do_write("db", "m f=1,other=1i 1000");
+    by = (struct tsm_map_version){0};
+    tsm_arena_release(&a);
+    stop();
 }
 
 /* What was written before the map changed is taken again after a kill; what was refused is not. */
@@ -807,6 +784,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_conflict_is_told_with_the_points_that_it_drops, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_write_with_an_id_counts_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_write_that_a_new_type_overtakes_is_refused, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_write_by_an_old_map_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(the_first_answer_counts, setup, teardown),
         cmocka_unit_test_setup_teardown(points_that_no_entry_holds_are_rejected_alone, setup,

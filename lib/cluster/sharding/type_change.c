@@ -74,7 +74,7 @@ static bool is_due(const struct change *c, size_t i)
 
 /* ---- what the owners have -------------------------------------------------------------------- */
 
-/* shards NULL: the owners only take over the map. */
+/* The owners take over the map before they answer. */
 static int ask_owners(struct change *c, struct tsm_type_spans *shards, struct tsm_err *err)
 {
     const struct tsm_group_map *map = &c->meta->map;
@@ -86,7 +86,7 @@ static int ask_owners(struct change *c, struct tsm_type_spans *shards, struct ts
                                                {"rp", c->check->fields.rp->name}};
     const struct tsm_client_request r = {.path = "/cluster/shard-types",
                                          .parameters = all,
-                                         .nparameters = shards ? 3 : 1,
+                                         .nparameters = 3,
                                          .body = c->of->measurement,
                                          .timeout = SURVEY_TIMEOUT,
                                          .watched = true,
@@ -99,7 +99,7 @@ static int ask_owners(struct change *c, struct tsm_type_spans *shards, struct ts
         tsm_buf_reset(&answer);
         rc = tsm_types_ask(c->check, map, &map->groups[i], &r, err);
         struct tsm_str table = tsm_arena_str(&c->arena, tsm_buf_view(&answer));
-        if (rc == TSM_OK && shards && !tsm_type_spans_decode(shards, table, &c->arena))
+        if (rc == TSM_OK && !tsm_type_spans_decode(shards, table, &c->arena))
             rc = tsm_err_set(err, TSM_EBUSY, "the types of a group are malformed");
     }
     tsm_buf_release(&answer);
@@ -240,10 +240,14 @@ static int add_fresh(struct change *c, struct tsm_err *err)
     if (!all.n)
         return TSM_OK;
     add_table(c, &all, c->placement->types, TSM_STR(""));
+    struct tsm_str before = tsm_arena_str(&c->arena, c->placement->types);
     int rc = edit(c, tsm_type_spans_encode(&all, &c->arena), false, err);
-    if (rc == TSM_OK) /* in case the first group goes down before they ask it */
-        (void)ask_owners(c, NULL, &ignored);
-    return rc;
+    /* An older write may have arrived since the survey. Once an owner has this map, it refuses
+     * such writes (cluster/apply.c), and can do without the first group. */
+    if (rc != TSM_OK || survey(c, &ignored) != TSM_ECONFLICT)
+        return rc;
+    rc = edit(c, before, true, err);
+    return rc == TSM_OK ? TSM_ECONFLICT : rc;
 }
 
 int tsm_types_record(struct tsm_type_check *check, const struct tsm_placement *p,

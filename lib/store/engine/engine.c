@@ -340,7 +340,9 @@ int tsm_engine_write_group(struct tsm_engine_writing *w, size_t from, size_t n,
         policy->current->table.doubted = doubts && policy->current->reviewed <= e->mark;
         shards[i] = &policy->current->table;
     }
-    tsm_engine_wait_for_types(e, w->batch, points, shards, n);
+    int rc = tsm_engine_wait_for_types(e, w->batch, points, shards, n, err);
+    if (rc != TSM_OK)
+        return rc;
     tsm_turn_take(&e->turn);
     *added = tsm_memtable_write(e->active, w->batch, points, shards, n, &e->counts, count_series,
                                 count_reject, w);

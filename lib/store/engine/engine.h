@@ -112,6 +112,9 @@ int tsm_engine_renew_meta(struct tsm_engine *e, struct tsm_err *err);
 /* Whether shards are made and chosen as in release 0.3.0: new groups may overlap others, and a
  * point goes to the shard of the point before if that has its time. For logs and groups of then. */
 void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow);
+/* Whether types outlive their values as in release 0.4.0: while a delete fails, and after several
+ * deletes have emptied a block. For logs and groups of then. */
+void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep);
 /* From now on these write limits hold instead of those of the policies. NULL: those hold again. */
 void tsm_engine_override_limits(struct tsm_engine *e, const struct tsm_write_limits *limits);
 
@@ -230,6 +233,9 @@ int tsm_engine_exchange(struct tsm_engine *e, struct tsm_engine_fence *f,
 /* TSM_EBUSY, with the cause, while the files of some shard cannot be written. Its points wait in
  * memory, and in the caller's log. Any thread. */
 int tsm_engine_trouble(struct tsm_engine *e, struct tsm_err *err);
+/* Before a log. TSM_EBUSY: a point has another type than a shard in which a delete fails. */
+int tsm_engine_admit_types(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
+                           const struct tsm_points *batch, struct tsm_err *err);
 /* TSM_EBUSY, with the cause, if this shard (0: any) is neither read nor flushed, because its log in
  * DIR/wal could not be taken over. Any thread. */
 int tsm_engine_stopped(struct tsm_engine *e, uint64_t shard, struct tsm_err *err);

@@ -70,26 +70,71 @@ static bool has_other_type(const struct tsm_points *batch, const struct tsm_poin
     return other;
 }
 
-/* Whether a delete in the shard ends soon. Unless s is NULL: in any shard. With the mutex. */
+/* Whether a delete in the shard ends soon. With the mutex. */
 static bool is_deleting(const struct tsm_engine *e, const struct tsm_engine_shard *s)
 {
     for (const struct tsm_engine_work *w = e->first; w; w = w->next)
-        if (w->fence && !w->fence->cause && (!s || is_meant(w->fence, s)))
+        if (w->fence && !w->fence->cause && is_meant(w->fence, s))
             return e->code == TSM_OK && !atomic_load(&e->room.waiting);
     return false;
 }
 
-void tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *batch,
-                               const struct tsm_point *points,
-                               const struct tsm_memtable_shard *const *shards, size_t n)
+/* For a point with another type than its shard. The conflict is certain if no delete is left, or
+ * if values after the last one cause it. With the mutex. */
+static int check_certain(const struct tsm_engine *e, const struct tsm_engine_shard *s,
+                         const struct tsm_points *batch, const struct tsm_point *p,
+                         struct tsm_err *err)
 {
+    const struct tsm_engine_fence *last = NULL;
+    struct tsm_field_types later = {0};
+    for (const struct tsm_engine_work *w = e->first; w; w = w->next)
+        if (w->fence && !w->fence->old_types && tsm_engine_is_fenced(w->fence, s))
+            last = w->fence;
+    if (!last)
+        return TSM_OK;
+    for (const struct tsm_engine_work *w = last->work; w; w = w->next)
+        if (w->table && s->table.index < w->nshards && w->due[s->table.index])
+            tsm_memtable_types(w->table, s->table.index, &later);
+    tsm_memtable_types(e->active, s->table.index, &later);
+    bool certain = has_other_type(batch, p, &later);
+    tsm_field_types_release(&later);
+    if (certain)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EBUSY, "another field type waits for a delete: %.800s",
+                       last->cause ? last->cause : "the disk takes no files");
+}
+
+static bool has_fence(const struct tsm_engine *e)
+{
+    const struct tsm_engine_work *w = e->first;
+    while (w && !w->fence)
+        w = w->next;
+    return w;
+}
+
+int tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *batch,
+                              const struct tsm_point *points,
+                              const struct tsm_memtable_shard *const *shards, size_t n,
+                              struct tsm_err *err)
+{
+    int rc = TSM_OK;
     pthread_mutex_lock(&e->mutex);
-    for (size_t i = 0; i < n && is_deleting(e, NULL); i++) {
+    for (size_t i = 0; i < n && rc == TSM_OK && has_fence(e); i++) {
         const struct tsm_engine_shard *s = shards[i] ? e->shards[shards[i]->index] : NULL;
-        while (s && is_deleting(e, s) && has_other_type(batch, &points[i], s->table.types))
+        bool other;
+        while ((other = s && has_other_type(batch, &points[i], s->table.types)) &&
+               is_deleting(e, s))
             tsm_cond_wait_for(&e->work_done, &e->mutex, TSM_ENGINE_ROOM_CHECK);
+        if (other)
+            rc = check_certain(e, s, batch, &points[i], err);
     }
     pthread_mutex_unlock(&e->mutex);
+    return rc;
+}
+
+void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep)
+{
+    e->old_types = keep;
 }
 
 /* ---- making, by the thread that writes ------------------------------------------------------- */
@@ -142,6 +187,7 @@ int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
     struct tsm_engine_fence *f = tsm_engine_new_fence(db, rp, shard);
     *out = NULL;
     f->newest = e->meta.max_shard_id;
+    f->old_types = e->old_types;
     int rc = has_points(e, f) ? tsm_engine_freeze(e, err) : TSM_OK;
     if (rc != TSM_OK) {
         tsm_engine_free_fence(f);
@@ -211,6 +257,7 @@ void tsm_engine_note_removed(struct tsm_engine *e, struct tsm_engine_fence *f, u
     pthread_mutex_lock(&e->mutex);
     tsm_free(f->cause);
     f->cause = rc == TSM_OK ? NULL : tsm_strdup(err->msg);
+    f->has_failed |= rc != TSM_OK;
     if (rc == TSM_OK && shard) {
         TSM_GROW(f->deleted, f->n + 1, f->cap);
         f->deleted[f->n++] = shard;
@@ -267,6 +314,8 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
         run->fs = e->fs;
         run->dir = dir;
         run->wal = wal;
+        run->fenced = true;
+        run->leaves_gaps = f->old_types;
         struct tsm_cached_shard *c = tsm_engine_keep_files(e, dir);
         rc = tsm_inventory_shorten(e->fs, dir, &cause);
         if (rc == TSM_OK)

@@ -1,5 +1,4 @@
-/* store/engine/engine_fence.h: the inside of a fence, for engine_fence.c and engine_drop.c alone.
- * engine.h says what a fence is. */
+/* store/engine/engine_fence.h: the inside of a fence, which engine.h explains. */
 #ifndef TSM_STORE_ENGINE_FENCE_H
 #define TSM_STORE_ENGINE_FENCE_H
 
@@ -13,11 +12,13 @@ struct tsm_engine_fence {
     uint64_t newest;       /* shards with a larger number are newer than the fence */
     uint64_t mark;         /* of everything that was written before it, and of itself */
     bool keeps_links;      /* see tsm_engine_clear() */
+    bool old_types;        /* of the engine, when it was made */
     /* The engine's mutex protects the rest: */
     uint64_t *deleted; /* shards in which everything has gone that the fence is about */
     size_t n, cap;
-    bool removed; /* everything has been removed, with all files */
-    char *cause;  /* why the last try failed; NULL: it did not fail */
+    bool removed;    /* everything has been removed, with all files */
+    bool has_failed; /* any try */
+    char *cause;     /* why the last try failed; NULL: it did not fail */
 };
 
 /* A fence that is not in the list yet. Texts are copied. */

@@ -127,6 +127,7 @@ struct tsm_engine {
     bool plain;     /* the next files; only the writer uses it */
     bool read;      /* others read from this engine (tsm_engine_read_shard()) */
     bool daemon;    /* and its caller keeps the log, so it cannot refuse what it is given */
+    bool old_types; /* tsm_engine_keep_old_types() */
     bool overlap;   /* tsm_engine_allow_overlap() */
     bool overrides; /* the limits of the policies, by these: */
     struct tsm_write_limits limits;
@@ -344,11 +345,12 @@ int tsm_engine_fence_trouble(const struct tsm_engine_fence *f, struct tsm_err *e
 void tsm_engine_free_fence(struct tsm_engine_fence *f); /* NULL is allowed */
 /* Call this before writing n points. A point may have a field of another type than its shard knows,
  * while a delete is under way that may remove the old type: then waits for the end of the delete.
- * Without this the log, applied again after a crash, would refuse what was accepted before. Does
- * not wait for a delete that has failed, nor for a full disk. */
-void tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *batch,
-                               const struct tsm_point *points,
-                               const struct tsm_memtable_shard *const *shards, size_t n);
+ * Without this the log, applied again after a crash, would refuse what was accepted before.
+ * TSM_EBUSY: that delete fails, or the disk is full. The points have to come again. */
+int tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *batch,
+                              const struct tsm_point *points,
+                              const struct tsm_memtable_shard *const *shards, size_t n,
+                              struct tsm_err *err);
 
 /* ---- engine_read.c --------------------------------------------------------------------------- */
 

@@ -56,8 +56,8 @@ static int enter_shard(struct import *im, int64_t t, struct tsm_err *err)
 }
 
 /* Adds the values [from, to) to the current shard. */
-static void add_values(struct import *im, struct tsm_str series, struct tsm_str name,
-                       struct tsm_str block, size_t from, size_t to)
+static int add_values(struct import *im, struct tsm_str series, struct tsm_str name,
+                      struct tsm_str block, size_t from, size_t to, struct tsm_err *err)
 {
     struct tsm_engine *e = im->engine;
     const struct tsm_values *all = &im->values;
@@ -69,13 +69,17 @@ static void add_values(struct import *im, struct tsm_str series, struct tsm_str 
     struct tsm_field field = {.name = name, .type = all->type};
     const struct tsm_point point = {.raw_key = series, .nfields = 1};
     struct tsm_err cause;
-    tsm_engine_wait_for_types(e, &(struct tsm_points){.fields = &field}, &point, &shard, 1);
+    int rc = tsm_engine_wait_for_types(e, &(struct tsm_points){.fields = &field}, &point, &shard, 1,
+                                       err);
+    if (rc != TSM_OK)
+        return rc;
     tsm_turn_take(&e->turn);
-    int rc = tsm_memtable_add_block(e->active, shard, series, name, &part,
-                                    part.n == all->n ? block : TSM_STR(""), &cause);
+    rc = tsm_memtable_add_block(e->active, shard, series, name, &part,
+                                part.n == all->n ? block : TSM_STR(""), &cause);
     tsm_turn_give(&e->turn);
     if (rc != TSM_OK)
         on_reject(im, 0, series, cause.msg);
+    return TSM_OK;
 }
 
 static bool can_store(const struct tsm_values *v)
@@ -103,7 +107,9 @@ static int import_block(struct import *im, struct tsm_str key, struct tsm_str bl
         if (rc != TSM_OK)
             return rc;
         to = tsm_values_lower_bound(v, im->policy->end);
-        add_values(im, series, field, block, from, to);
+        rc = add_values(im, series, field, block, from, to, err);
+        if (rc != TSM_OK)
+            return rc;
     }
     im->uncounted += key.n + block.n + v->n * sizeof *v->t;
     if (im->uncounted < UNCOUNTED_MOST)

@@ -366,7 +366,7 @@ static inline uint32_t find_column(struct tsm_memtable *m, struct tsm_slice *sl,
 void tsm_memtable_type_conflict(struct tsm_buf *cause, const struct tsm_field *f,
                                 struct tsm_str key, enum tsm_type known)
 {
-    tsm_buf_puts(cause, "field type conflict: input field \"");
+    tsm_buf_puts(cause, TSM_TYPE_CONFLICT ": input field \"");
     tsm_buf_str(cause, f->name);
     tsm_buf_puts(cause, "\" on measurement \"");
     add_measurement(cause, key);
