@@ -421,10 +421,11 @@ static bool add_parcel(const struct tsm_backlog *b, struct tsm_backlog_batch *ba
     struct tsm_str content = tsm_str(names.p + names.n, record->payload.n - PARCEL_HEAD - names.n);
     if (batch->last && batch->id.sender && record->sequence > b->sent)
         return false;
-    if (batch->last &&
-        (head[0] != batch->kind || batch->kind != TSM_PARCEL_POINTS ||
-         batch->database.n != database || !tsm_str_eq(names, tsm_buf_view(&batch->names)) ||
-         batch->content.len + content.n > most))
+    if (batch->last && (head[0] != batch->kind || batch->kind != TSM_PARCEL_POINTS ||
+                        !tsm_str_eq(tsm_parcel_undated(tsm_str(names.p, database)),
+                                    tsm_parcel_undated(batch->database)) ||
+                        !tsm_str_eq(tsm_str(names.p + database, rp), batch->rp) ||
+                        batch->content.len + content.n > most))
         return false;
     if (!batch->last) {
         batch->kind = (enum tsm_parcel_kind)head[0];

@@ -75,7 +75,7 @@ int tsm_backlog_leave(struct tsm_backlog *b, const struct tsm_backlog_batch *bat
                       struct tsm_err *err);
 
 struct tsm_sieve {
-    /* May take points out of a parcel that waits, and sets *changed then. */
+    /* May take points out of a parcel that waits, or readdress it, and sets *changed then. */
     int (*sift)(void *ctx, struct tsm_parcel *p, bool *changed, struct tsm_err *err);
     /* Makes what was taken out durable elsewhere. Then its segment is replaced. */
     int (*secure)(void *ctx, struct tsm_err *err);

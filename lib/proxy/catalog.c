@@ -25,6 +25,7 @@ struct tsm_catalog {
     pthread_mutex_t mutex;
     const struct tsm_meta *meta; /* NULL: nobody has answered yet */
     struct tsm_freshness copy;
+    atomic_llong skew; /* the first group's clock minus ours */
     char why[256];
     int64_t save_at;      /* monotonic; 0: the file has all placements */
     struct tsm_buf saved; /* the content of the file; by who asks */
@@ -32,9 +33,17 @@ struct tsm_catalog {
 
 /* ---- a group --------------------------------------------------------------------------------- */
 
+/* The server read its clock between `sent` and now. The least correction that fits this keeps a
+ * slow response from moving a right estimate. */
+static void note_clock(struct tsm_catalog *c, int64_t sent, int64_t time)
+{
+    int64_t skew = atomic_load(&c->skew), least = time - tsm_now(), most = time - sent;
+    atomic_store(&c->skew, skew < least ? least : skew > most ? most : skew);
+}
+
 /* old: what is known; or NULL. *same: nothing has changed, and *m stays empty.
- * grow: *m may share with old, which is the newest copy and will be replaced by it. */
-static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow,
+ * grow: NULL, or the catalog whose newest copy is old. *m may share with that, and replaces it. */
+static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct tsm_catalog *grow,
                      struct tsm_meta *m, bool *same, struct tsm_err *err)
 {
     char known[TSM_MAP_VERSION_SIZE] = "0.0";
@@ -53,7 +62,10 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, bool grow
                                    .get = true,
                                    .hurry = TSM_FRESHNESS_HURRY};
     struct tsm_buf body = {0};
+    int64_t sent = tsm_now();
     int rc = tsm_target_call(t, &r, &body, err);
+    if (grow && head.time > 0)
+        note_clock(grow, sent, head.time);
     if (head.client_error && head.reason != TSM_REASON_OTHER_GROUP)
         rc = err->code = TSM_EACCESS; /* it refuses this proxy */
     *same = rc == TSM_OK && old && !body.len;
@@ -69,7 +81,7 @@ int tsm_catalog_ask(struct tsm_target *t, struct tsm_meta *m, struct tsm_err *er
 {
     *m = (struct tsm_meta){0};
     bool same;
-    return ask_group(t, NULL, false, m, &same, err);
+    return ask_group(t, NULL, NULL, m, &same, err);
 }
 
 /* ---- what is known --------------------------------------------------------------------------- */
@@ -127,7 +139,7 @@ static void save(struct tsm_catalog *c, const struct tsm_meta *m)
 
 /* What a server has; same: as in ask_group(). */
 struct asked {
-    const struct tsm_catalog *c;
+    struct tsm_catalog *c;
     struct tsm_meta m;
     bool same;
 };
@@ -136,7 +148,7 @@ static int ask_server(void *asked, struct tsm_target *t, struct tsm_err *err)
 {
     struct asked *a = asked;
     return a->c->opt.ask ? a->c->opt.ask(t, &a->m, err)
-                         : ask_group(t, a->c->meta, true, &a->m, &a->same, err);
+                         : ask_group(t, a->c->meta, a->c, &a->m, &a->same, err);
 }
 
 static int ask_round(void *catalog, bool insists, struct tsm_err *err)
@@ -175,6 +187,13 @@ int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err)
     int rc = tsm_freshness_refresh(node ? node->freshness : &c->copy, err);
     return rc == TSM_OK && node && node->enter ? node->enter(node->ctx, TSM_STR(""), true, err)
                                                : rc;
+}
+
+int64_t tsm_catalog_cut_off(struct tsm_catalog *c)
+{
+    bool cut_off = atomic_load(&c->copy.silent) || atomic_load(&c->copy.unusable) ||
+                   tsm_monotonic() - atomic_load(&c->copy.confirmed) > TSM_FRESHNESS_HURRY;
+    return cut_off ? tsm_now() + atomic_load(&c->skew) : 0;
 }
 
 struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c)
@@ -225,7 +244,7 @@ static void ask_other_groups(struct tsm_catalog *c)
         bool same;
         if (g->id != known->map.keeper &&
             tsm_target_of_group(&known->map, g, &client, c->opt.jwt_secret, &t, &err) == TSM_OK &&
-            ask_group(t, known, false, &m, &same, &err) == TSM_OK && !same)
+            ask_group(t, known, NULL, &m, &same, &err) == TSM_OK && !same)
             take_if_newer(c, &m);
         tsm_target_free(t);
     }

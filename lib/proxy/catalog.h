@@ -40,6 +40,9 @@ int tsm_catalog_get(struct tsm_catalog *c, const struct tsm_meta **m, struct tsm
 /* Asks now, with all that was acknowledged before. After a failure everything is as before. */
 int tsm_catalog_refresh(struct tsm_catalog *c, struct tsm_err *err);
 
+/* 0 while the first group confirms the copy. Else the time now, by that group's clock. */
+int64_t tsm_catalog_cut_off(struct tsm_catalog *c);
+
 struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c);
 
 tsm_catalog_fn tsm_catalog_ask; /* of a group */

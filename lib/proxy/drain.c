@@ -176,6 +176,8 @@ static int offer(struct tsm_drain *d, bool refused, struct tsm_err *err)
     else if (end == TSM_DELIVERY_PARTIAL)
         end = tsm_find_rejected(d->opt.target, b->database, b->rp, tsm_buf_view(&b->content),
                                 reject, d, &d->delivery);
+    if (end == TSM_DELIVERY_MISSING && d->opt.steer && tsm_parcel_split(b->database).accepted)
+        return TSM_EMOVED; /* they may be meant for a successor */
     if (end == TSM_DELIVERY_MISSING)
         reject_all(d, tsm_buf_view(&d->delivery.answer.text));
     return end == TSM_DELIVERY_MOVED ? TSM_EMOVED : end == TSM_DELIVERY_FAILED ? TSM_EBUSY : TSM_OK;

@@ -6,6 +6,7 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/num.h"
+#include "meta/meta_view.h"
 #include "base/banned.h"
 
 #define PREFIX "group-"
@@ -125,6 +126,32 @@ void tsm_group_lanes_release(struct tsm_group_lanes *l)
 }
 
 /* ---- spools ---------------------------------------------------------------------------------- */
+
+void tsm_group_lanes_note(struct tsm_group_lanes *l, int64_t accepted)
+{
+    long long last = atomic_load(&l->accepted);
+    while (accepted > last && !atomic_compare_exchange_weak(&l->accepted, &last, accepted))
+        continue;
+}
+
+bool tsm_group_lanes_missed(struct tsm_group_lanes *l, const struct tsm_meta *a,
+                            const struct tsm_meta *b)
+{
+    uint64_t accepted = (uint64_t)atomic_load(&l->accepted);
+    const struct tsm_meta *newer = a->map.version > b->map.version ? a : b;
+    if (!accepted || a->map.version == b->map.version || tsm_meta_view(a) == tsm_meta_view(b))
+        return false;
+    for (size_t i = 0; i < newer->ndatabases; i++) {
+        const struct tsm_database *db = &newer->databases[i];
+        const struct tsm_database *old = tsm_meta_database(newer == a ? b : a, db->name);
+        for (size_t k = 0; k < db->nrps; k++) {
+            const struct tsm_rp *rp = old ? tsm_meta_rp(old, db->rps[k].name) : NULL;
+            if (db->rps[k].created <= accepted && (!rp || rp->created != db->rps[k].created))
+                return true;
+        }
+    }
+    return false;
+}
 
 int tsm_group_lanes_each_spool(struct tsm_group_lanes *l,
                                int (*each)(void *ctx, uint64_t number, struct tsm_err *err),

@@ -24,7 +24,8 @@ struct tsm_group_lanes {
     struct tsm_queue_options queue; /* what the queues call */
     pthread_mutex_t mutex;          /* for opening lanes */
     struct tsm_group_lane *all[TSM_PROXY_GROUPS_MOST];
-    atomic_size_t n; /* those below stay in place, also when their group is forgotten */
+    atomic_size_t n;       /* those below stay in place, also when their group is forgotten */
+    atomic_llong accepted; /* the latest such time of a spooled parcel (proxy/parcel.h) */
 };
 
 /* Closes the lanes. Their queues have been stopped. */
@@ -37,6 +38,12 @@ int tsm_group_lanes_follow(struct tsm_group_lanes *l, const struct tsm_meta *m,
                            struct tsm_err *err);
 /* tsm_catalog_get(), and the above. */
 int tsm_group_lanes_map(struct tsm_group_lanes *l, const struct tsm_meta **m, struct tsm_err *err);
+
+/* Before a parcel with this time of acceptance enters a spool, or when it is found there. */
+void tsm_group_lanes_note(struct tsm_group_lanes *l, int64_t accepted);
+/* Whether the newer of two catalogs may give spooled points another policy. */
+bool tsm_group_lanes_missed(struct tsm_group_lanes *l, const struct tsm_meta *a,
+                            const struct tsm_meta *b);
 
 /* Calls each() for 0, and for each group that has a folder, with or without a lane. */
 int tsm_group_lanes_each_spool(struct tsm_group_lanes *l,

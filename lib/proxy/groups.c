@@ -81,6 +81,7 @@ struct waiting {
     struct tsm_buf names; /* database and policy */
     struct tsm_str db, rp;
     bool any, waited;
+    int64_t accepted; /* proxy/parcel.h */
     struct tsm_parcel_terms terms;
     struct tsm_routing routing;
     tsm_written_fn *done;
@@ -177,6 +178,7 @@ static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct
     tsm_writing_set_terms(writing, &w->terms, &m->map);
     tsm_writing_find_rounds(writing, db, policy, &w->points);
     tsm_parcel_database(&name, &m->map, db->name, db->created, rp ? rp->created : 0);
+    tsm_parcel_date(&name, !w->rp.n, w->accepted);
     if (undivided)
         tsm_writing_cut(writing, g->lanes.first->queue, tsm_buf_view(&name), policy, &w->points,
                         NULL, 0);
@@ -233,6 +235,8 @@ static struct waiting *new_waiting(struct tsm_proxy_groups *g, const struct tsm_
     w->db = tsm_str((char *)w->names.data, db.n);
     w->rp = tsm_str((char *)w->names.data + db.n, rp.n);
     w->any = any && g->sorter;
+    w->accepted = w->any ? tsm_catalog_cut_off(g->lanes.catalog) : 0;
+    tsm_group_lanes_note(&g->lanes, w->accepted);
     w->waited = to->has_room;
     w->done = done;
     w->ctx = ctx;

@@ -26,6 +26,24 @@ void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, s
     }
 }
 
+void tsm_parcel_date(struct tsm_buf *out, bool by_default, int64_t accepted)
+{
+    if (!accepted || !tsm_parcel_split(tsm_buf_view(out)).rp_created.n)
+        return;
+    tsm_buf_add(out, "\0\0", 2);
+    tsm_buf_puts(out, by_default ? "default" : "");
+    tsm_buf_byte(out, 0);
+    tsm_buf_printf(out, "%" PRId64, accepted);
+}
+
+struct tsm_str tsm_parcel_undated(struct tsm_str database)
+{
+    if (tsm_parcel_split(database).accepted)
+        while (database.p[database.n - 1])
+            database.n--;
+    return database;
+}
+
 void tsm_parcel_owned(struct tsm_buf *out, struct tsm_str database, struct tsm_str owner)
 {
     tsm_buf_str(out, database);
@@ -50,7 +68,10 @@ struct tsm_parcel_address tsm_parcel_split(struct tsm_str database)
     to.created = next_part(&database);
     to.map = next_part(&database);
     to.rp_created = next_part(&database);
-    to.owner = database;
+    to.owner = to.map.n ? next_part(&database) : database; /* a user's name may have any byte */
+    to.by_default = to.map.n && next_part(&database).n;
+    if (!to.map.n || !tsm_parse_int(database, &to.accepted))
+        to.accepted = 0;
     return to;
 }
 
@@ -71,6 +92,25 @@ int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct ts
     if (!policy || is_other(to.rp_created, policy->created))
         return tsm_err_set(err, TSM_ENOTFOUND, "the retention policy was dropped");
     return TSM_OK;
+}
+
+const struct tsm_rp *tsm_parcel_successor(const struct tsm_meta *m, const struct tsm_parcel *p)
+{
+    const struct tsm_parcel_address to = tsm_parcel_split(p->database);
+    const struct tsm_database *db = tsm_meta_database(m, to.name);
+    bool dropped = false; /* and not just missing, as after a restore */
+    for (size_t i = 0; db && to.accepted && i < m->map.dropped.n; i++)
+        dropped |= !is_other(to.created, m->map.dropped.items[i]) ||
+                   !is_other(to.rp_created, m->map.dropped.items[i]);
+    if (!dropped)
+        return NULL;
+    /* In the same database nothing tells since when another policy has been the default. */
+    for (int named = !to.by_default || !is_other(to.created, db->created); named < 2; named++) {
+        const struct tsm_rp *rp = tsm_meta_rp(db, named ? p->rp : db->default_rp);
+        if (rp && rp->created <= (uint64_t)to.accepted)
+            return rp;
+    }
+    return NULL;
 }
 
 static void ignore(void *ctx, uint32_t line, struct tsm_str text, const char *cause)

@@ -62,17 +62,26 @@ struct tsm_parcel_address {
     struct tsm_str map;        /* EPOCH.VERSION of the map by which the group was chosen */
     struct tsm_str rp_created; /* of the policy, if the parcel may wait in a spool */
     struct tsm_str owner;      /* of the continuous queries that a statement creates */
+    /* Only of points that were accepted by a catalog that may have been out of date: */
+    bool by_default;  /* their client named no policy */
+    int64_t accepted; /* as tsm_catalog_cut_off() gives it */
 };
 /* created, rp_created 0: not known. */
 void tsm_parcel_database(struct tsm_buf *out, const struct tsm_group_map *map, struct tsm_str name,
                          uint64_t created, uint64_t rp_created);
-/* The same for a statement of a user who is no administrator. */
+/* Adds the last two parts to that, unless accepted is 0. */
+void tsm_parcel_date(struct tsm_buf *out, bool by_default, int64_t accepted);
+/* Without that time: parcels that are equal in the rest can be sent together. */
+struct tsm_str tsm_parcel_undated(struct tsm_str database);
+/* The address for a statement of a user who is no administrator. */
 void tsm_parcel_owned(struct tsm_buf *out, struct tsm_str database, struct tsm_str owner);
 /* Takes that apart; what is missing is empty. */
 struct tsm_parcel_address tsm_parcel_split(struct tsm_str database);
 /* Finds the very database and policy of a parcel. TSM_ENOTFOUND: m lacks one of them. */
 int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
                     const struct tsm_database **db, struct tsm_err *err);
+/* After that has failed: the policy that had replaced the parcel's when it was accepted, or NULL. */
+const struct tsm_rp *tsm_parcel_successor(const struct tsm_meta *m, const struct tsm_parcel *p);
 
 /* Appends the points of a content, or of a part of it. Each line has been parsed before, when it
  * came from the client: none can be wrong. */

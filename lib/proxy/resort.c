@@ -16,7 +16,8 @@ struct pass {
     uint64_t group; /* whose spool is sifted */
     bool gone;      /* it is not in the map */
     bool unplaced;
-    uint64_t points; /* that have left this spool */
+    bool readdressed; /* the parcel in hand */
+    uint64_t points;  /* that have left this spool */
     struct tsm_routing routing;
     size_t unsaved;
     pthread_mutex_t mutex; /* for all below */
@@ -87,13 +88,16 @@ static int place(struct pass *p, struct tsm_str database, const struct tsm_point
 }
 
 /* Leaves the own points in the parcel. The others keep the old version of the map, so their new
- * queue looks whether they may be sent. From before the map they get the identities now. */
+ * queue looks whether they may be sent. From before the map they get the identities now.
+ * Points for a successor keep their old address while one of them is unplaced. */
 static int divide(struct pass *p, struct tsm_parcel *parcel, const struct tsm_database *db,
-                  const struct tsm_points *points, struct tsm_err *err)
+                  const struct tsm_rp *successor, const struct tsm_points *points,
+                  struct tsm_err *err)
 {
     const struct tsm_group_map *map = &p->opt->meta->map;
-    const struct tsm_rp *rp = tsm_meta_rp(db, parcel->rp);
-    const struct tsm_map_version by = tsm_map_version_parse(tsm_parcel_split(parcel->database).map);
+    const struct tsm_rp *rp = successor ? successor : tsm_meta_rp(db, parcel->rp);
+    const struct tsm_parcel_address to = tsm_parcel_split(parcel->database);
+    const struct tsm_map_version by = tsm_map_version_parse(to.map);
     const struct tsm_group_map old = {.epoch = by.epoch, .version = by.version};
     uint64_t *groups = p->routing.groups;
     struct tsm_buf name = {0};
@@ -103,9 +107,12 @@ static int divide(struct pass *p, struct tsm_parcel *parcel, const struct tsm_da
         groups[i] = groups[i] ? groups[i] : p->group;
         staying += groups[i] == p->group;
     }
-    if (rc != TSM_OK || staying == points->n)
+    p->readdressed = successor && !p->routing.missing.n;
+    if (rc != TSM_OK || (staying == points->n && !p->readdressed))
         return rc;
-    tsm_parcel_database(&name, &old, db->name, db->created, rp->created);
+    tsm_parcel_database(&name, successor && !p->routing.closed ? map : &old, db->name, db->created,
+                        rp->created);
+    tsm_parcel_date(&name, to.by_default, to.accepted);
     for (size_t i = 0; i < map->ngroups && rc == TSM_OK; i++) {
         uint64_t owner = map->groups[i].number;
         struct tsm_parcel *part = tsm_writing_pack(tsm_buf_view(&name), rp->name, points, groups,
@@ -114,11 +121,12 @@ static int divide(struct pass *p, struct tsm_parcel *parcel, const struct tsm_da
             rc = hand_on(p, owner, part, err);
         tsm_parcel_unref(part);
     }
-    struct tsm_parcel *own = tsm_writing_pack(parcel->database, parcel->rp, points, groups,
-                                              p->group);
-    const struct tsm_buf all = parcel->content;
-    parcel->content = own->content;
-    own->content = all;
+    struct tsm_parcel *own = tsm_writing_pack(
+        p->readdressed ? tsm_buf_view(&name) : parcel->database,
+        p->readdressed ? rp->name : parcel->rp, points, groups, p->group);
+    const struct tsm_parcel all = *parcel; /* each has one user */
+    *parcel = *own;
+    *own = all;
     tsm_parcel_unref(own);
     tsm_buf_release(&name);
     return rc;
@@ -158,17 +166,22 @@ static int sift(void *pass, struct tsm_parcel *parcel, bool *changed, struct tsm
     int rc = TSM_OK;
     if (atomic_load(p->opt->lanes->stop))
         return tsm_err_set(err, TSM_ECLOSING, "shutting down");
+    tsm_group_lanes_note(p->opt->lanes, tsm_parcel_split(parcel->database).accepted);
+    bool exists = tsm_parcel_find(m, parcel->database, parcel->rp, &db, NULL) == TSM_OK;
+    const struct tsm_rp *successor = exists ? NULL : tsm_parcel_successor(m, parcel);
+    p->readdressed = false;
     if (tsm_map_is_before(&m->map, by.epoch, by.version) ||
-        (!p->gone && !tsm_map_version_is_old(&m->map, &by) && !may_be_astray(p, parcel)))
+        (!p->gone && !successor && !tsm_map_version_is_old(&m->map, &by) &&
+         !may_be_astray(p, parcel)))
         return TSM_OK;
-    if (tsm_parcel_find(m, parcel->database, parcel->rp, &db, NULL) == TSM_OK) {
+    if (exists || successor) {
         tsm_parcel_parse(tsm_buf_view(&parcel->content), &points);
         tsm_route(db, &points, &p->routing);
-        rc = divide(p, parcel, db, &points, err);
+        rc = divide(p, parcel, db, successor, &points, err);
     } else if (p->gone) {
         rc = hand_on_dropped(p, parcel, err);
     }
-    *changed = p->points != left || parcel->content.len != before;
+    *changed = p->readdressed || p->points != left || parcel->content.len != before;
     tsm_points_release(&points);
     return rc;
 }
@@ -208,7 +221,8 @@ static int sort_spool(void *pass, uint64_t group, struct tsm_err *err)
     if (lane)
         tsm_queue_state(lane->queue, &state);
     if (!state.spool_parcels ||
-        (!p->gone && opt->before && !has_lost(opt->before, opt->meta, group)))
+        (!p->gone && opt->before && !has_lost(opt->before, opt->meta, group) &&
+         !tsm_group_lanes_missed(opt->lanes, opt->before, opt->meta)))
         return TSM_OK;
     int rc = tsm_group_lanes_sift(opt->lanes, group, &sieve, err);
     int secured = secure(p, rc == TSM_OK ? err : NULL);

@@ -32,10 +32,11 @@ struct tsm_sorter {
     struct tsm_err failure;
 };
 
-static bool same_owners(const struct tsm_meta *a, const struct tsm_meta *b)
+static bool same_owners(const struct tsm_sorter *s, const struct tsm_meta *a,
+                        const struct tsm_meta *b)
 {
     return a && a->map.epoch == b->map.epoch && a->map.fence == b->map.fence &&
-           a->map.ngroups == b->map.ngroups;
+           a->map.ngroups == b->map.ngroups && !tsm_group_lanes_missed(s->lanes, a, b);
 }
 
 /* ---- the gate -------------------------------------------------------------------------------- */
@@ -46,7 +47,7 @@ bool tsm_sorter_enter(struct tsm_sorter *s, const struct tsm_meta *m, bool spool
     if (!s)
         return true;
     pthread_mutex_lock(&s->mutex);
-    bool open = !s->sorting && same_owners(s->sorted, m);
+    bool open = !s->sorting && same_owners(s, s->sorted, m);
     if (open && m->map.version > s->sorted->map.version) { /* it has more measurements */
         older = s->sorted;
         s->sorted = tsm_meta_ref(m);
@@ -146,7 +147,7 @@ static int renew(struct tsm_sorter *s, const struct tsm_meta *m, const struct ts
     struct tsm_routing routing = {0};
     struct tsm_buf name = {0};
     pthread_mutex_lock(&s->mutex);
-    bool may = same_owners(s->sorting ? s->sorting : s->sorted, m);
+    bool may = same_owners(s, s->sorting ? s->sorting : s->sorted, m);
     if (!may)
         (void)call_thread(s, INT64_MAX, NULL);
     pthread_mutex_unlock(&s->mutex);
@@ -158,12 +159,27 @@ static int renew(struct tsm_sorter *s, const struct tsm_meta *m, const struct ts
     for (size_t i = 0; i < points.n && may; i++)
         may = routing.groups[i] == group;
     tsm_parcel_database(&name, &m->map, db->name, db->created, tsm_meta_rp(db, b->rp)->created);
+    const struct tsm_parcel_address to = tsm_parcel_split(b->database);
+    tsm_parcel_date(&name, to.by_default, to.accepted);
     if (may)
         tsm_backlog_batch_rename(b, tsm_buf_view(&name));
     tsm_buf_release(&name);
     tsm_routing_release(&routing);
     tsm_points_release(&points);
     return may ? TSM_OK : TSM_EBUSY;
+}
+
+/* Points that were accepted without the first group are rejected only by its current catalog, once
+ * those for a successor have been sorted out. */
+static bool may_reject(struct tsm_sorter *s)
+{
+    const struct tsm_meta *m;
+    if (tsm_catalog_refresh(s->lanes->catalog, NULL) != TSM_OK ||
+        tsm_catalog_get(s->lanes->catalog, &m, NULL) != TSM_OK)
+        return false;
+    bool sorted = tsm_sorter_enter(s, m, false);
+    tsm_meta_unref(m);
+    return sorted;
 }
 
 int tsm_sorter_steer(struct tsm_sorter *s, uint64_t group, struct tsm_backlog_batch *b,
@@ -180,6 +196,8 @@ int tsm_sorter_steer(struct tsm_sorter *s, uint64_t group, struct tsm_backlog_ba
     int rc = tells     ? tsm_parcel_find(m, b->database, b->rp, &db, err)
              : refused ? TSM_EBUSY
                        : TSM_OK;
+    if (rc == TSM_ENOTFOUND && tsm_parcel_split(b->database).accepted && !may_reject(s))
+        rc = TSM_EBUSY;
     /* A batch that may have arrived goes as it was: the group knows its id. */
     if (tells && rc == TSM_OK &&
         (refused || (!b->id.sender && tsm_map_version_is_old(&m->map, &by))))

@@ -4,6 +4,8 @@
  * Order holds within a queue. So when the map gives a measurement to another group, or forgets a
  * group, a thread takes the points out of the old spool and appends them to the new one. No write
  * or delete goes by the new map before that. The old group need not answer.
+ * The same pass readdresses points whose database or policy had been created again, unknown to this
+ * proxy, before it accepted them.
  *
  * Points are in both spools for a moment. The file `sorting` has the map meanwhile, and a start
  * finishes with that map: copies that went on by a newer one could come out of order.

@@ -100,3 +100,57 @@ is_not_free() {
     db=unknown put 503 1 '' 'm v=1 1'
     db=unknown put 503 2 consistency=any 'm v=1 1'
 }
+
+# cut_off_proxy SECONDS: the proxy's clock is so far ahead. The groups move to other ports meanwhile.
+cut_off_proxy() {
+    two_groups
+    stop 2
+    echo "$1" >offset
+    [ -n "${SANITIZER-}" ] || cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c"
+    LD_PRELOAD=$(find "$PWD" -name clock.so) CLOCK_OFFSET=$PWD/offset \
+        serve 2 tsm-proxy --cluster "$(at 0)"
+    ready 2
+    put 204 2 '' 'm v=0 0' 'n v=0 0'
+    swap_ports
+    put 204 2 consistency=any 'm v=1 1' 'n v=1 1'
+}
+
+swap_ports() {
+    stop 1
+    stop 0
+    ports=("${ports[@]:3:2}" "${ports[2]}" "${ports[@]:0:2}")
+    node 0 --map "$(at 0)"
+    node 1 --map "$(at 0)"
+    ready 0 1 --groups 2
+}
+
+rejects_are_the_first_write() {
+    [ "$(grep -hv '^#' dir2/*/rejects.lp | sort)" = $'m v=1 1000000000\nn v=1 1000000000' ]
+}
+
+@test "a proxy that has missed DROP and CREATE gives the new database only later writes, in order" {
+    cut_off_proxy 3600
+    must 0 'DROP DATABASE x; CREATE DATABASE x WITH NAME other'
+    tsm-cluster -H "$(at 0)" place x.m 1
+    put 204 2 consistency=any 'm v=2 2' 'm v=0 3' 'n v=2 2'
+    swap_ports
+    ready 2
+    put 204 2 consistency=any 'm v=3 3'
+    wait_until holds 0 m '2 3'
+    wait_until holds 0 n 2
+    wait_until rejects_are_the_first_write
+}
+
+@test "the same holds for a policy, and after a kill of the proxy" {
+    cut_off_proxy -3600
+    must 0 'DROP RETENTION POLICY autogen ON x;
+        CREATE RETENTION POLICY autogen ON x DURATION INF REPLICATION 1 DEFAULT'
+    put 204 2 'consistency=any&rp=autogen' 'n v=2 2'
+    put 204 2 consistency=any 'm v=2 2'
+    crash 2
+    swap_ports
+    serve 2 tsm-proxy --cluster "$(at 0)"
+    wait_until holds 0 m 2
+    wait_until holds 0 n 2
+    wait_until rejects_are_the_first_write
+}

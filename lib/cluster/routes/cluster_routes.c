@@ -209,6 +209,8 @@ static void give_meta(struct tsm_request *r)
             tsm_request_status(r, MHD_HTTP_OK);
             r->type = "application/octet-stream";
             tsm_call_add_limits(r);
+            tsm_request_header(r, "X-Tsm-Time",
+                               tsm_str_of(tsm_arena_printf(&r->arena, "%" PRId64, tsm_now())));
             tsm_cluster_put_map(r, call->meta);
         }
     }

@@ -75,8 +75,12 @@ int tsm_node_change_here(struct tsm_sharding *n, const struct tsm_change *c, str
     const struct tsm_statement *st = one ? ast.statements : NULL;
     if (st && is_taken(n, st, &why))
         tsm_node_confirm_drops(n, false);
+    struct tsm_change dated = *c;
+    if (st && (st->kind == TSM_STATEMENT_CREATE_DATABASE ||
+               st->kind == TSM_STATEMENT_CREATE_RETENTION_POLICY))
+        dated.now = tsm_now(); /* becomes `created`, which proxies compare with this clock */
     int rc = why.code && is_taken(n, st, &why) ? tsm_err_set(err, TSM_EBUSY, "%s", why.msg)
-                                               : tsm_node_propose_change(n->node, c, err);
+                                               : tsm_node_propose_change(n->node, &dated, err);
     if (rc == TSM_OK)
         tsm_node_await_copies(n->node);
     if (rc == TSM_OK && st &&

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "base/time.h"
 #include "base/url.h"
 #include "store/disk/data_dir.h"
@@ -46,6 +47,7 @@ struct tsm_client {
     bool hangs;
     bool own; /* the answer is that of the server itself */
     char content_type[64], index[64], limits[64], reason[64];
+    int64_t time;
     unsigned retry_after;
 };
 
@@ -235,6 +237,9 @@ static size_t on_header(char *p, size_t size, size_t n, void *ctx)
         keep(c->limits, v);
     } else if (tsm_curl_header(p, n, TSM_REASON_HEADER, &v)) {
         keep(c->reason, v);
+    } else if (tsm_curl_header(p, n, "X-Tsm-Time", &v)) {
+        if (!tsm_parse_int(v, &c->time))
+            c->time = 0;
     } else if (tsm_curl_header(p, n, "Retry-After", &v)) {
         for (size_t i = 0; i < v.n && v.p[i] >= '0' && v.p[i] <= '9' && c->retry_after < 3600; i++)
             c->retry_after = c->retry_after * 10 + (unsigned)(v.p[i] - '0');
@@ -473,6 +478,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     c->retry_after = 0;
     c->heard = tsm_monotonic();
     c->hangs = c->own = false;
+    c->time = 0;
     set_options(c, r, tsm_buf_cstr(&url), r->form ? tsm_buf_view(&form) : r->body, why);
     headers = add_header(c, headers, "Accept", tsm_str_of(r->accept));
     headers = add_header(c, headers, "X-Tsm-Index", r->index);
@@ -488,6 +494,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     CURLcode done = c->curl.easy_perform(c->handle);
     c->curl.easy_getinfo(c->handle, CURLINFO_RESPONSE_CODE, &status);
     *head = response_of(c, status);
+    head->time = c->time;
     c->curl.slist_free_all(headers);
     tsm_buf_release(&url);
     tsm_buf_release(&form);

@@ -59,6 +59,7 @@ struct tsm_response {
     enum tsm_reason reason;
     bool client_error, server_error; /* 4xx, 5xx */
     bool gateway_failed;             /* 502 or 504 of a web proxy that got no response */
+    int64_t time;                    /* X-Tsm-Time: the server's clock; 0: not told */
 };
 
 struct tsm_client_parameter {

@@ -31,6 +31,7 @@ struct tsm_change {
      * written at the same place, with the same points. */
     struct tsm_str shard_db, shard_rp;
     int64_t shard_start;
+    bool expiry; /* from level 5 on: the shard stays unless it has expired by `now` */
     /* A change of the map (meta/meta_map.h), as bytes. Then there is no text. Groups know this
      * from level 2 on (cluster/state/entry.h). */
     struct tsm_str map;
