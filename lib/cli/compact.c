@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cli/server.h"
+#include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
@@ -315,6 +316,16 @@ static void on_expired(void *ctx, const struct tsm_expired_shard *shard, int cod
         tsm_compact_say(c, "%s: expired, %" PRIu64 " files removed", text, shard->files);
 }
 
+/* Whether the policies are a copy of the first group's, which may be out of date. */
+static bool follows_cluster(const struct tsm_compact *c)
+{
+    struct tsm_meta m;
+    bool follows = tsm_meta_load(c->fs, c->common.data, &m, NULL) == TSM_OK && m.map.cluster &&
+                   m.map.cluster != m.cluster_id;
+    tsm_meta_release(&m);
+    return follows;
+}
+
 int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, size_t n,
                        struct tsm_err *err)
 {
@@ -326,7 +337,8 @@ int tsm_compact_expire(struct tsm_compact *c, struct tsm_expired_shard *shards, 
         .done = on_expired,
         .ctx = c,
     };
-    if (c->group) { /* it takes the clocks of a majority, and all members drop at the same entry */
+    /* It takes the clocks of a majority, and all members drop at the same entry. */
+    if (c->group || (n && follows_cluster(c))) {
         if (n && !c->common.quiet)
             tsm_compact_say(c, "expired shards are left to the leader of the group: %zu", n);
         return TSM_OK;

@@ -431,14 +431,14 @@ static int start_keeping(struct tsm_data_node *n, const struct tsm_data_node_opt
                          struct tsm_err *err)
 {
     int rc = tsm_data_node_limit_series(n, opt->max_series, err);
-    if (rc == TSM_OK)
-        rc = tsm_job_start(&n->keeper_thread, tsm_node_keeper_main, n, err);
     if (rc == TSM_OK && n->scrub_interval > 0)
         rc = tsm_job_start(&n->scrub_thread, tsm_node_scrub_main, n, err);
     if (rc == TSM_OK)
         rc = tsm_compactor_start(n->compactor, err);
     if (rc == TSM_OK && opt->map)
         rc = join_cluster(&n->sharding, opt, err);
+    if (rc == TSM_OK) /* it has to know whether the policies are a copy */
+        rc = tsm_job_start(&n->keeper_thread, tsm_node_keeper_main, n, err);
     if (rc == TSM_OK && n->continuous_interval > 0)
         rc = tsm_job_start(&n->continuous_thread, tsm_node_continuous_main, n, err);
     if (rc == TSM_OK && opt->stores.timeout)

@@ -12,14 +12,32 @@
 #include "cluster/group.h"
 #include "cluster/health.h"
 #include "cluster/reclaim.h"
+#include "net/api/freshness.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
 #include "base/banned.h"
 
 enum { LOOK_MS = 500, NEIGHBOUR_SECONDS = 5 };
 
-/* As DROP SHARD, by way of the log: all replicas drop it at the same place among the writes. */
-static void drop_shard(struct tsm_data_node *n, const struct tsm_database *db,
+/* A copy of the catalog serves requests while the first group is down, but it removes nothing. */
+static int confirm(struct tsm_data_node *n, const struct tsm_database *db, const struct tsm_rp *rp,
+                   struct tsm_err *err)
+{
+    const struct tsm_meta *m;
+    int rc = tsm_freshness_refresh(n->service.freshness, err);
+    if (rc != TSM_OK || (rc = tsm_engine_meta(n->engine, &m, err)) != TSM_OK)
+        return rc;
+    const struct tsm_database *found = tsm_meta_database(m, db->name);
+    const struct tsm_rp *current = found ? tsm_meta_rp(found, rp->name) : NULL;
+    if (!current || current->duration != rp->duration)
+        rc = tsm_err_set(err, TSM_EQUERY, "its retention policy has changed");
+    tsm_meta_unref(m);
+    return rc;
+}
+
+/* As DROP SHARD, by way of the log: all replicas drop it at the same place among the writes.
+ * False: the policy cannot be confirmed, or has changed. */
+static bool drop_shard(struct tsm_data_node *n, const struct tsm_database *db,
                        const struct tsm_rp *rp, const struct tsm_shard_group *g, uint64_t shard,
                        int64_t now)
 {
@@ -30,14 +48,17 @@ static void drop_shard(struct tsm_data_node *n, const struct tsm_database *db,
                            .now = now,
                            .shard_db = db->name,
                            .shard_rp = rp->name,
-                           .shard_start = g->start};
-    if (tsm_node_change(n, &c, &err) == TSM_OK)
+                           .shard_start = g->start,
+                           .expiry = atomic_load(&n->level) >= TSM_LEVEL_DROPS};
+    bool confirmed = confirm(n, db, rp, &err) == TSM_OK;
+    if (confirmed && tsm_node_change(n, &c, &err) == TSM_OK)
         tsm_node_say(n,
                      "shard %" PRIu64 " of database %.*s, policy %.*s has expired and was removed",
                      shard, (int)db->name.n, db->name.p, (int)rp->name.n, rp->name.p);
     else
         tsm_node_say(n, "shard %" PRIu64 " has expired, and could not be removed: %s", shard,
                      err.msg);
+    return confirmed;
 }
 
 static int64_t expiry_time(struct tsm_data_node *n)
@@ -64,6 +85,7 @@ static void drop_expired(struct tsm_data_node *n)
         return;
     if (tsm_engine_meta(n->engine, &m, NULL) != TSM_OK)
         return;
+    bool confirmed = true;
     for (size_t i = 0; i < m->ndatabases; i++) {
         const struct tsm_database *db = &m->databases[i];
         for (size_t j = 0; j < db->nrps; j++) {
@@ -72,8 +94,8 @@ static void drop_expired(struct tsm_data_node *n)
                 const struct tsm_shard_group *g = &rp->groups[k];
                 if (g->deleted_at || g->end >= now - rp->duration)
                     continue;
-                for (size_t s = 0; s < g->nshards; s++)
-                    drop_shard(n, db, rp, g, g->shards[s], now);
+                for (size_t s = 0; s < g->nshards && confirmed; s++)
+                    confirmed = drop_shard(n, db, rp, g, g->shards[s], now);
             }
         }
     }

@@ -154,3 +154,21 @@ rejects_are_the_first_write() {
     wait_until holds 0 n 2
     wait_until rejects_are_the_first_write
 }
+
+@test "no shard expires by a policy that has become longer" {
+    two_groups
+    stop 1
+    node 1 --map "$(at 0)" --retention-interval 0
+    ready 1
+    put 204 1 '' 'm v=1 1' "m v=2 $((now - 30 * 86400))"
+    must 1 'ALTER RETENTION POLICY autogen ON x DURATION 7d'
+    stop 1
+    must 0 'ALTER RETENTION POLICY autogen ON x DURATION 100d'
+    stop 0
+    tsm-compact -d dir1
+    node 1 --map "$(at 0)" --retention-interval 100ms
+    wait_until grep -q 'has expired' log1
+    node 0 --map "$(at 0)"
+    ready 0 1 --groups 2
+    wait_until holds 0 m 2
+}

@@ -136,6 +136,7 @@ enum {
     CHANGE_RECORDS = 37,
     CHANGE_ROWS = 38,
     CHANGE_USED_FIELDS = 39,
+    CHANGE_EXPIRY = 40,
 };
 
 void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
@@ -165,6 +166,8 @@ void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
     tsm_pb_put_bytes(out, CHANGE_SHARD_DB, c->shard_db);
     tsm_pb_put_bytes(out, CHANGE_SHARD_RP, c->shard_rp);
     tsm_pb_put_varint(out, CHANGE_SHARD_START, (uint64_t)c->shard_start);
+    if (c->expiry)
+        tsm_pb_put_varint(out, CHANGE_EXPIRY, 1);
 }
 
 int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct tsm_err *err)
@@ -187,6 +190,8 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
             timed = true;
         } else if (f.number == CHANGE_SHARD_START && f.wire == TSM_PB_VARINT) {
             c->shard_start = (int64_t)f.value;
+        } else if (f.number == CHANGE_EXPIRY && f.wire == TSM_PB_VARINT) {
+            c->expiry = f.value != 0;
         } else if (f.number < sizeof texts / sizeof *texts && texts[f.number] &&
                    f.wire == TSM_PB_BYTES) {
             *texts[f.number] = f.bytes;

@@ -53,7 +53,7 @@ static bool find_again(const struct tsm_meta *m, const struct tsm_change *c, uin
     return g && g->nshards;
 }
 
-static int change_shard(struct ddl *run, struct tsm_meta *m)
+static int change_shard(struct ddl *run, struct tsm_meta *m, struct tsm_err *err)
 {
     struct tsm_database *db;
     struct tsm_rp *rp;
@@ -63,6 +63,8 @@ static int change_shard(struct ddl *run, struct tsm_meta *m)
         (!find_again(m, run->change, &run->shard) ||
          !tsm_meta_find_shard(m, run->shard, &db, &rp, &g)))
         return TSM_OK;
+    if (run->change->expiry && (rp->duration <= 0 || g->end >= run->change->now - rp->duration))
+        return tsm_err_set(err, TSM_EQUERY, "its retention policy has become longer");
     run->db = tsm_arena_str(&run->arena, db->name);
     run->rp = tsm_arena_str(&run->arena, rp->name);
     return tsm_meta_drop_shard(m, run->shard, run->change->now);
@@ -103,7 +105,7 @@ static int change_database(struct ddl *run, struct tsm_meta *m, struct tsm_err *
             tsm_drops_note(m, d->database, d->name, run->change->index);
         return tsm_meta_drop_rp(m, d->database, d->name);
     default:
-        return change_shard(run, m);
+        return change_shard(run, m, err);
     }
 }
 
