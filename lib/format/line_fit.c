@@ -41,9 +41,27 @@ static bool is_plain_field(size_t key_length, struct tsm_str name)
            key_length + TSM_FIELD_SEPARATOR.n + 2 * name.n <= TSM_KEY_MAX;
 }
 
+/* Older releases stored keys that are split inside a tag, before its value. Returns where the comma
+ * of that tag is; else series.n. */
+static size_t find_cut_tag(struct tsm_str series, struct tsm_str field)
+{
+    struct tsm_str head, tail;
+    if (!tsm_key_split(field, &head, &tail) && !tsm_str_starts(field, TSM_STR("!~#")))
+        return series.n;
+    for (size_t i = series.n; i-- > 1;) {
+        if (series.p[i - 1] == '\\')
+            continue;
+        if (series.p[i] == ',')
+            return i;
+        if (series.p[i] == '=' && i + 1 < series.n)
+            break;
+    }
+    return series.n;
+}
+
 bool tsm_line_is_plain(struct tsm_str key, struct tsm_str field)
 {
-    return is_plain_key(key) && is_plain_field(key.n, field);
+    return is_plain_key(key) && is_plain_field(key.n, field) && find_cut_tag(key, field) == key.n;
 }
 
 /* Numbers and booleans always come back as they were. */
@@ -131,11 +149,29 @@ bool tsm_line_make_key(struct tsm_buf *out, const struct tsm_series *s)
            !tsm_line_has_separator(tsm_str((const char *)out->data + from, out->len - from));
 }
 
+/* The whole tag becomes part of the field's name, so that no two series are merged. */
+static bool put_cut(struct tsm_buf *out, struct tsm_str series, size_t comma, struct tsm_field f,
+                    int64_t time)
+{
+    struct tsm_buf name = {0};
+    tsm_buf_add(&name, series.p + comma + 1, series.n - comma - 1);
+    tsm_buf_str(&name, TSM_FIELD_SEPARATOR);
+    tsm_buf_str(&name, f.name);
+    f.name = tsm_buf_view(&name);
+    series.n = comma;
+    bool fits = find_cut_tag(series, f.name) == comma && tsm_line_stored(out, series, &f, 1, time);
+    tsm_buf_release(&name);
+    return fits;
+}
+
 bool tsm_line_stored(struct tsm_buf *out, struct tsm_str series, const struct tsm_field *fields,
                      size_t n, int64_t time)
 {
     struct tsm_buf key = {0};
     struct tsm_point p = {.raw_key = series, .time = time, .nfields = (uint32_t)n};
+    size_t comma = n ? find_cut_tag(series, fields->name) : series.n;
+    if (comma < series.n)
+        return n == 1 && put_cut(out, series, comma, *fields, time);
     if (!is_plain_key(series)) {
         struct tsm_str name = tsm_series_measurement(series);
         tsm_buf_str(&key, name);

@@ -38,3 +38,24 @@ cause='must not contain #!~#'
     run -0 tsm-query -d data -b d -f line "DROP SERIES WHERE a = 'b'; SELECT * FROM m"
     [[ $output != *m,a=* ]]
 }
+
+@test "stored keys that are cut inside a tag are intact, and can be moved, exported and dropped" {
+    enter_test 2
+    launch 0 tsm-raftd -d data0 --backup-bind none --map "$(url 0)"
+    ready 0 --groups 1
+    tsm-query -H "$(url 0)" 'CREATE DATABASE d'
+    printf '%s v=1,w=2 1\n' 'm,'{a,b,}'#!~#b=c' 'm,a=#!~'{,#c} 'm,a=b,c#!~#=d' >lines
+    curl -sf "$(url 0)/write?db=d&limits=spooled" --data-binary @lines
+    stop 0
+    tsm-inspect verify -d data0
+    tsm-inspect export -q -d data0 >before
+    grep -Fx 'm,a=b c#!~#\=d#!~#v=1 1' before
+    tsm-ingest -d copy -b d before
+    [ "$(tsm-inspect export -q -d copy | grep -o '#[vw]=' | wc -l)" = 12 ]
+    for n in 0 1; do launch $n tsm-raftd -d data$n --backup-bind none --map "$(url 0)"; done
+    ready 0 1 --groups 2
+    tsm-cluster -H "$(url 0)" move d.m 2
+    tsm-inspect export -q -d data1 -b d | diff before -
+    tsm-query -H "$(url 0)" -b d 'DROP MEASUREMENT m'
+    for n in 0 1; do [ -z "$(tsm-inspect export -q -d data$n -b d)" ]; done
+}

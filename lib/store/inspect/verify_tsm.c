@@ -172,15 +172,17 @@ static void check_block(const struct tsm_reader *r, size_t key, size_t entry,
 }
 
 /* A name that was damaged where no seal protects it: queries read it as influxd does, with other
- * tags. Nothing can tell the right one, so repair leaves it. */
+ * tags. Nothing can tell the right one, so repair leaves it. A second separator is no damage:
+ * older releases took tags that have one. */
 static void check_key(const struct tsm_reader *r, size_t key, struct outcome *o)
 {
-    struct tsm_str series, field;
+    struct tsm_str series, field, rest;
     struct tsm_err err;
     struct tsm_entry first = tsm_reader_entry(r, key, 0);
     if (!tsm_key_split(tsm_reader_key_in(r, key, &o->room), &series, &field))
         add_fault(o, r, key, &first, "damaged name: no field");
-    else if (tsm_series_check(series, &err) != TSM_OK)
+    else if (tsm_series_check(series, &err) != TSM_OK &&
+             !(series.n && tsm_key_split(field, &rest, &field)))
         add_fault(o, r, key, &first, "damaged name: %s", err.msg);
 }
 
