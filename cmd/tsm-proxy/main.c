@@ -314,8 +314,9 @@ static int run(int argc, char **argv, struct tsm_err *err)
         rc = lock_spool(&lock, err);
     if (rc == TSM_OK)
         rc = o.backends ? tsm_mirrors_open(&o, &proxy, err) : tsm_proxy_open(&o, &proxy, err);
-    struct tsm_routes page = tsm_page_routes(), map = tsm_proxy_map_route();
+    struct tsm_routes page = tsm_page_routes(), map;
     if (rc == TSM_OK) {
+        map = tsm_proxy_map_route(&proxy->servers);
         page.next = &map;
         map.next = &proxy->routes;
         const struct tsm_routes *routes = strcmp(opt.page, "yes") == 0 ? &page : page.next;

@@ -80,8 +80,17 @@ static int ask_group(struct tsm_target *t, const struct tsm_meta *old, struct ts
 int tsm_catalog_ask(struct tsm_target *t, struct tsm_meta *m, struct tsm_err *err)
 {
     *m = (struct tsm_meta){0};
-    bool same;
-    return ask_group(t, NULL, NULL, m, &same, err);
+    struct tsm_response head = {0};
+    struct tsm_buf body = {0};
+    const struct tsm_client_request r = {
+        .path = "/proxy/databases", .get = true, .named = true, .response = &head};
+    int rc = tsm_target_call(t, &r, &body, err);
+    if (rc == TSM_OK)
+        rc = tsm_meta_decode(body.data, body.len, m, err);
+    else if (head.reason == TSM_REASON_NO_ROUTE)
+        rc = ask_group(t, NULL, NULL, m, &(bool){false}, err);
+    tsm_buf_release(&body);
+    return rc;
 }
 
 /* ---- what is known --------------------------------------------------------------------------- */

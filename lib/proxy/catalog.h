@@ -45,6 +45,7 @@ int64_t tsm_catalog_cut_off(struct tsm_catalog *c);
 
 struct tsm_freshness *tsm_catalog_freshness(struct tsm_catalog *c);
 
-tsm_catalog_fn tsm_catalog_ask; /* of a group */
+/* Of a node or a proxy: at least the databases, with the owners of their continuous queries. */
+tsm_catalog_fn tsm_catalog_ask;
 
 #endif

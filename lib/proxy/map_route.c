@@ -1,7 +1,7 @@
-/* proxy/map_route.c: the response is a meta.db without databases and users. */
+/* proxy/map_route.c: each response is a part of a meta.db. */
 #include "proxy/map_route.h"
 
-#include "meta/meta_db.h"
+#include "proxy/catalog.h"
 #include "base/banned.h"
 
 static void give_map(struct tsm_request *r)
@@ -24,9 +24,41 @@ static void get_map(struct tsm_request *r)
     tsm_request_hand_over(r, TSM_POOL_LOCAL, give_map);
 }
 
-struct tsm_routes tsm_proxy_map_route(void)
+static int ask_server(void *meta, struct tsm_target *t, struct tsm_err *err)
 {
-    static const struct tsm_route route = {"GET", "/proxy/map", TSM_API_LOGIN | TSM_ROUTE_WAITS,
-                                           get_map};
-    return (struct tsm_routes){.list = &route, .n = 1};
+    return tsm_catalog_ask(t, meta, err);
+}
+
+static void give_databases(struct tsm_request *r)
+{
+    struct tsm_meta m = {0};
+    struct tsm_err err = {0};
+    if (tsm_call_need_admin(r)) {
+        if (tsm_servers_ask(r->ctx, 0, ask_server, &m, &err) == TSM_OK) {
+            tsm_request_status(r, MHD_HTTP_OK);
+            r->type = "application/octet-stream";
+            tsm_meta_encode(&(struct tsm_meta){.databases = m.databases,
+                                               .ndatabases = m.ndatabases,
+                                               .map = m.map},
+                            &r->text);
+        } else {
+            tsm_request_failed(r, TSM_EBUSY, err.msg);
+        }
+    }
+    tsm_meta_release(&m);
+    tsm_request_done(r);
+}
+
+static void get_databases(struct tsm_request *r)
+{
+    tsm_request_hand_over(r, TSM_POOL_LOCAL, give_databases);
+}
+
+struct tsm_routes tsm_proxy_map_route(struct tsm_servers *servers)
+{
+    static const struct tsm_route routes[] = {
+        {"GET", "/proxy/map", TSM_API_LOGIN | TSM_ROUTE_WAITS, get_map},
+        {"GET", "/proxy/databases", TSM_API_LOGIN | TSM_ROUTE_WAITS, get_databases},
+    };
+    return (struct tsm_routes){.list = routes, .n = sizeof routes / sizeof *routes, .ctx = servers};
 }

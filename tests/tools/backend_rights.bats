@@ -6,7 +6,7 @@ bats_require_minimum_version 1.5.0
 load ../lib/testbed
 
 setup() {
-    enter_test 3
+    enter_test 5
     login=boss:b
     for n in 0 1; do
         first_admin $n
@@ -82,6 +82,21 @@ is_even() {
     backend 1
     curl -sS --fail-with-body -X POST "$(url 2)/proxy/fill?server=127.0.0.1:${ports[1]}"
     wait_until grep -q 'u not authorized.*late' log1
+}
+
+@test "a continuous query keeps its owner in a fill from one proxy to another" {
+    stop 2
+    as_user 0 "$(continuous own)"
+    ask 0 'REVOKE READ ON lent FROM u'
+    ask 1 'REVOKE READ ON lent FROM u'
+    TSM_PASSWORD=b launch 3 tsm-proxy -d spool3 --auth --cluster "$(login='' url 0)" -u boss
+    launch 4 tsm-proxy -d spool4 --auth --backend "$(url 1)"
+    ready 3 4
+    launch 2 tsm-proxy -d spool2 --auth --backend "$(url 3),$(url 4)"
+    curl -sS --fail-with-body -X POST "$(url 2)/proxy/fill?server=127.0.0.1:${ports[4]}"
+    wait_until grep -q 'u not authorized.*own' log1
+    curl -sf "$(url 4)/proxy/databases" | grep -a 'QUERY own' >/dev/null
+    run -22 curl -sf "$(login=u:open-sesame url 4)/proxy/databases"
 }
 
 @test "a sheet fails at an incomplete shard of a server" {

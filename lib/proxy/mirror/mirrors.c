@@ -387,7 +387,8 @@ static int change_all(struct tsm_mirrors *p, struct tsm_request *r, const struct
     if (user.n)
         c->form.authorization = tsm_arena_str(&c->arena, tsm_relay_credentials(r, &scratch));
     c->form.personal = !has_one_answer(what->ast);
-    tsm_parcel_owned(&address, what->database, user);
+    tsm_parcel_owned(&address, what->database,
+                     user.n ? user : tsm_request_value(r, TSM_STR("owner")));
     rc = send_to_all(p, c, tsm_buf_view(&address), tsm_request_value(r, TSM_STR("rp")), text,
                      &tsm_call(r)->control, err);
     tsm_buf_release(&address);
