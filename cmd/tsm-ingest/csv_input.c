@@ -149,5 +149,5 @@ int tsm_csv_describe(struct tsm_asker *a, struct tsm_str measurement, bool tags,
     }
     int rc = tsm_ask_rows(a, tsm_buf_view(&q), take_name, known, err);
     tsm_buf_release(&q);
-    return rc == TSM_EQUERY && strstr(err->msg, "not found") ? TSM_ENOTFOUND : rc;
+    return rc == TSM_EQUERY && tsm_ask_is_missing(a, a->options.rp) ? TSM_ENOTFOUND : rc;
 }

@@ -35,7 +35,7 @@ static void ask(struct tsm_dry_server *d, struct tsm_str query, tsm_row_fn *take
 {
     struct tsm_err err = {0};
     int rc = d->failed ? TSM_OK : tsm_ask_rows(&d->asker, query, take, ctx, &err);
-    if (rc == TSM_OK || tsm_str_starts(tsm_str_of(err.msg), TSM_STR("database not found")))
+    if (rc == TSM_OK || (rc == TSM_EQUERY && tsm_ask_is_missing(&d->asker, TSM_STR(""))))
         return;
     d->failed = true;
     tsm_err_wrap(&err, rc, "the input is not checked against the server's field types");

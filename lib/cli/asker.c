@@ -78,3 +78,19 @@ int tsm_ask_columns(struct tsm_asker *a, const char *query, size_t column, size_
     return tsm_ask_rows(a, tsm_str_of(query), take_names, &(struct wanted){names, column, count},
                         err);
 }
+
+static bool lacks(struct tsm_asker *a, const char *query, struct tsm_str name)
+{
+    struct tsm_names names = {0};
+    bool absent = name.n && tsm_ask_names(a, query, 0, &names, &(struct tsm_err){0}) == TSM_OK;
+    for (size_t i = 0; i < names.n && absent; i++)
+        absent = !tsm_str_eq(tsm_str_of(names.names[i]), name);
+    tsm_names_release(&names);
+    return absent;
+}
+
+bool tsm_ask_is_missing(struct tsm_asker *a, struct tsm_str rp)
+{
+    return lacks(a, "SHOW DATABASES", a->options.database) ||
+           lacks(a, "SHOW RETENTION POLICIES", rp);
+}

@@ -80,7 +80,7 @@ struct tsm_parcel_address tsm_parcel_split(struct tsm_str database);
 /* Finds the very database and policy of a parcel. TSM_ENOTFOUND: m lacks one of them. */
 int tsm_parcel_find(const struct tsm_meta *m, struct tsm_str database, struct tsm_str rp,
                     const struct tsm_database **db, struct tsm_err *err);
-/* After that has failed: the policy that had replaced the parcel's when it was accepted, or NULL. */
+/* If that fails: the policy that had replaced the parcel's when it was accepted, or NULL. */
 const struct tsm_rp *tsm_parcel_successor(const struct tsm_meta *m, const struct tsm_parcel *p);
 
 /* Appends the points of a content, or of a part of it. Each line has been parsed before, when it

@@ -83,7 +83,8 @@ static int post(struct tsm_follower *f, const char *path, struct tsm_str body,
         tsm_raft_shut_out(f->sharding->raft, err->msg);
     if (heard && (head.code == TSM_EQUERY || head.code == TSM_EACCESS))
         *heard = TSM_REPLY_REFUSAL;
-    if (rc != TSM_OK && rc != TSM_EQUERY)
+    /* Its answer to a change speaks for itself. */
+    if (rc != TSM_OK && rc != TSM_EQUERY && (heard || head.code != TSM_EBUSY))
         tsm_err_wrap(err, rc, "the first group %s",
                      head.code == TSM_EACCESS ? "refuses this node" : "does not answer");
     tsm_account_enter(account);

@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "format/write_id.h"
-#include "influxql/ast.h"
+#include "influxql/parser.h"
 #include "net/api/rejected.h"
 #include "store/memory/distinct.h"
 #include "base/banned.h"
@@ -84,8 +84,7 @@ static int answer(const struct tsm_remote_writer *w, int code, struct tsm_err *e
 /* ---- database and policy --------------------------------------------------------------------- */
 
 /* A statement that fails is answered with status 200 and
- * {"results":[{"statement_id":0,"error":"…"}]}. Points can go into a policy that exists, whatever
- * its settings are. */
+ * {"results":[{"statement_id":0,"error":"…"}]}. */
 static int failure_in_results(const struct tsm_remote_writer *w, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -95,15 +94,14 @@ static int failure_in_results(const struct tsm_remote_writer *w, struct tsm_err 
     for (size_t i = 0; i < json_array_size(results) && rc == TSM_OK; i++) {
         const char *message = json_string_value(
             json_object_get(json_array_get(results, i), "error"));
-        if (message && strcmp(message, "retention policy already exists") != 0)
+        if (message)
             rc = tsm_err_set(err, TSM_EQUERY, "%s", message);
     }
     json_decref(root);
     return rc;
 }
 
-int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str statement,
-                                struct tsm_err *err)
+static int run(struct tsm_remote_writer *w, struct tsm_str statement, struct tsm_err *err)
 {
     struct tsm_client_parameter q = {"q", statement};
     struct tsm_client_request r = {.path = "/query",
@@ -115,6 +113,38 @@ int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str stat
     tsm_buf_reset(&w->text);
     int rc = tsm_client_call(w->client, &r, &w->text, err);
     return rc == TSM_OK ? failure_in_results(w, err) : rc;
+}
+
+/* Whether the server has the policy; with rp empty, the database. */
+static bool exists(struct tsm_remote_writer *w, struct tsm_str database, struct tsm_str rp)
+{
+    struct tsm_buf s = {0};
+    json_t *rows = NULL;
+    tsm_buf_puts(&s, "SHOW RETENTION POLICIES ON ");
+    tsm_quote_ident(&s, database);
+    bool found = run(w, tsm_buf_view(&s), &(struct tsm_err){0}) == TSM_OK && !rp.n;
+    json_t *root = json_loadb((const char *)w->text.data, w->text.len, 0, NULL);
+    if (json_unpack(root, "{s:[{s:[{s:o}]}]}", "results", "series", "values", &rows) == 0)
+        for (size_t i = 0; i < json_array_size(rows) && !found; i++)
+            found = tsm_str_eq(
+                rp, tsm_str_of(json_string_value(json_array_get(json_array_get(rows, i), 0))));
+    json_decref(root);
+    tsm_buf_release(&s);
+    return found;
+}
+
+/* Points can go into a policy that exists, whatever its settings are. */
+int tsm_remote_writer_statement(struct tsm_remote_writer *w, struct tsm_str statement,
+                                struct tsm_err *err)
+{
+    struct tsm_ast ast = {0};
+    int rc = run(w, statement, err);
+    if (rc == TSM_EQUERY && tsm_parse_query(statement, &ast, NULL) == TSM_OK &&
+        ast.nstatements == 1 && ast.statements->kind == TSM_STATEMENT_CREATE_RETENTION_POLICY &&
+        exists(w, ast.statements->u.ddl.database, ast.statements->u.ddl.name))
+        rc = TSM_OK;
+    tsm_ast_release(&ast);
+    return rc;
 }
 
 /* Says which names the server has refused. */
@@ -130,7 +160,6 @@ static int name_place(const struct tsm_remote_writer *w, int rc, struct tsm_err 
 
 static int make_database(struct tsm_remote_writer *w, struct tsm_err *err)
 {
-    static const char conflict[] = "retention policy conflicts with an existing policy";
     struct tsm_buf s = {0};
     tsm_buf_puts(&s, "CREATE DATABASE ");
     tsm_quote_ident(&s, w->database);
@@ -142,8 +171,7 @@ static int make_database(struct tsm_remote_writer *w, struct tsm_err *err)
     tsm_buf_release(&s);
     w->made_database = true;
     /* Another writer has made it meanwhile, with another policy. */
-    if (rc == TSM_EQUERY && w->text.len &&
-        memmem(w->text.data, w->text.len, conflict, sizeof conflict - 1))
+    if (rc == TSM_EQUERY && exists(w, w->database, TSM_STR("")))
         return TSM_OK;
     return name_place(w, rc, err);
 }

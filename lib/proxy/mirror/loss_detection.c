@@ -137,6 +137,16 @@ static int ask_started(const struct server *s, struct survey *out, struct tsm_er
     return rc;
 }
 
+static bool is_dropped(const struct tsm_asking *a, struct tsm_str name)
+{
+    struct tsm_listing l = {0};
+    bool is = tsm_asking_list(a, TSM_STR("SHOW DATABASES"), &l, &(struct tsm_err){0}) == TSM_OK;
+    for (size_t i = 0; i < l.n && is; i++)
+        is = !tsm_str_eq(tsm_listed_cell(&l.rows[i], "name"), name);
+    tsm_listing_release(&l);
+    return is;
+}
+
 /* One question for each database, as another may be dropped meanwhile. */
 static int ask_database(const struct tsm_asking *a, struct tsm_str name, json_t *databases,
                         struct tsm_err *err)
@@ -151,7 +161,7 @@ static int ask_database(const struct tsm_asking *a, struct tsm_str name, json_t 
                          json_integer(l.n ? HAS_MEASUREMENTS : HAS_DATABASE));
     tsm_listing_release(&l);
     tsm_buf_release(&q);
-    return rc == TSM_EQUERY && strstr(err->msg, "database not found") ? TSM_OK : rc;
+    return rc == TSM_EQUERY && is_dropped(a, name) ? TSM_OK : rc;
 }
 
 /* The caller releases out->databases in any case. The time of the start is asked last: if it is the
