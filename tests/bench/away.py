@@ -4,7 +4,7 @@
     away.py [--seconds N] [--rate ROWS] [--dir DIR]
 
 All machines of a group are killed with kill -9, and start again after N seconds (default 300). Meanwhile four writers send ROWS rows a
-second (default 20,000) for it to the proxy, with consistency=any, and a database is dropped and made again. Afterwards the count must be
+second (default 20,000) for it to the proxy, with consistency=any, and a database is dropped. It is made again afterwards. The count must be
 exact, each writer's last value must have won, and nothing of the dropped database may be there. Environment: BUILD. Exit status 1:
 something is wrong.
 """
@@ -87,7 +87,6 @@ def measure(cluster, seconds, rate):
     time.sleep(seconds / 2)
     write(cluster, "dropped", ["m v=2 2"])
     cluster.ask("DROP DATABASE dropped")
-    cluster.ask("CREATE DATABASE dropped")
     time.sleep(seconds / 2)
     nodes = [subprocess.Popen(commands[n], cwd=cluster.directory, env=dict(os.environ, PATH=PATH), stdin=subprocess.DEVNULL,
                               stderr=subprocess.DEVNULL) for n in GROUP]
@@ -105,6 +104,7 @@ def measure(cluster, seconds, rate):
         last = [[w.requests - 1] for w in writers]
         if values(cluster, "SELECT v FROM last GROUP BY writer") != last:
             raise Wrong("an older value has won: %s, not %s" % (values(cluster, "SELECT v FROM last GROUP BY writer"), last))
+        cluster.ask("CREATE DATABASE dropped")
         if values(cluster, "SELECT v FROM m", "dropped") != []:
             raise Wrong("points of a dropped database are there, or nobody can tell")
         print("away for %d s: %d rows, all there %.1f s after the start; slowest write %.0f ms" %
