@@ -419,3 +419,14 @@ has_logged() {
     tsm-query -d data 'DROP DATABASE db'
     renew 0 ''
 }
+
+@test "another valid file in the place of a listed one does not displace its backup" {
+    seq -f 'm x=1 %.0f' 100 | tsm-ingest -q -d mine -b db
+    echo 'other x=1 1' | tsm-ingest -q -d theirs -b db
+    tsm-cluster -d mine backup saved
+    mv theirs/data/db/autogen/1/*.tsm mine/data/db/autogen/1 # the backup is a hard link
+    ends 5 'has changed' tsm-inspect verify mine
+    run ! tsm-cluster -d mine backup saved
+    tsm-inspect repair mine --from saved
+    [ "$(count mine m)" = 100 ]
+}

@@ -240,13 +240,13 @@ static bool has_successor(struct tsm_inventory *v, const struct tsm_listed_file 
     return false;
 }
 
-/* No failing disk makes a valid file of another size, unless it cuts a tombstone file between two
- * deletes. */
+/* Tombstones that have grown come from a delete. Any other change needs the trace of a program that
+ * keeps no inventory: a data file may have been overwritten by mistake. */
 static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *f, bool visited,
                          int64_t edited)
 {
     uint64_t size = size_of(v, f->name);
-    bool other = size > f->size || (size < f->size && !tsm_inventory_is_tombstone(f->name));
+    bool other = tsm_inventory_is_tombstone(f->name) ? size > f->size : visited && size != f->size;
     return (other || (visited && time_of(v->fs, tsm_inventory_path(v, f->name)) > edited)) &&
            can_be_opened(v, f->name);
 }
