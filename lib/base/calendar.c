@@ -175,6 +175,16 @@ int64_t tsm_date_trunc(const struct tsm_zone *zone, enum tsm_date_part unit, int
     return first_at(zone, days * DAY, 0);
 }
 
+int64_t tsm_date_part_end(const struct tsm_zone *zone, enum tsm_date_part part, int64_t t)
+{
+    int64_t unit = part == TSM_PART_EPOCH ? TSM_SEC : length_of(part) ? length_of(part) : TSM_DAY;
+    int64_t from, to, seconds = floor_div(t, TSM_SEC), nanoseconds = floor_mod(t, TSM_SEC);
+    int64_t local = seconds + tsm_zone_lookup(zone, seconds, &from, &to);
+    int64_t over = (floor_mod(local, DAY) * TSM_SEC + nanoseconds) % unit;
+    int64_t end = instant(seconds, nanoseconds - over + unit), change = instant(to, 0);
+    return change > t && change < end ? change : end;
+}
+
 int64_t tsm_add_months(const struct tsm_zone *zone, int64_t t, int64_t months)
 {
     int day;

@@ -46,6 +46,15 @@ PAIRS = {
         for fill in ("carry", "previous")),
     "means by date_part('hour'); by time(1h)": (means("power", "GROUP BY date_part('hour', time)"),
                                                 means("power", "GROUP BY time(1h)")),
+    "increase() by month; mean() that decodes": (
+        f"SELECT increase(value) FROM meter WHERE {ALL} GROUP BY time(1mo)",
+        means("meter", "GROUP BY time(12h)")),
+    "the same, both with value > 0": (
+        f"SELECT increase(value) FROM meter WHERE {ALL} AND value > 0 GROUP BY time(1mo)",
+        means("meter", "AND value > 0 GROUP BY time(1mo)")),
+    "time_weighted_mean() by month; mean() that decodes": (
+        f"SELECT time_weighted_mean(value) FROM meter WHERE {ALL} GROUP BY time(1mo)",
+        means("meter", "GROUP BY time(12h)")),
 }
 
 

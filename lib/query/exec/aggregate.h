@@ -155,6 +155,12 @@ struct tsm_agg_result {
     bool before_steps;
     bool carried; /* fill(carry) begins with this point: */
     union tsm_num before;
+    /* … and goes on with the last point of each interval. These belong to another result. */
+    struct tsm_agg_lasts {
+        const int64_t *t;
+        const union tsm_num *v;
+        size_t n;
+    } lasts;
     bool tied; /* top, bottom: an equal value that was not kept may belong here instead */
 
     /* influxd takes an interval for which percentile() has no point for the end of the points: see

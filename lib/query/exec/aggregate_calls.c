@@ -58,7 +58,9 @@ static void find_range(struct tsm_agg_call *k, const struct tsm_compiled *c)
 {
     bool all = k->call->before == TSM_ALL_BEFORE;
     __int128 reach = tsm_compiled_reach(c, all ? (uint64_t)k->call->n : k->call->before);
-    k->from = c->descending ? c->tmin : (int64_t)(uint64_t)reach;
+    k->from = k->call->has_from ? k->call->from
+              : c->descending   ? c->tmin
+                                : (int64_t)(uint64_t)reach;
     k->to = c->descending ? (int64_t)(uint64_t)reach : c->tmax;
     if (all) {
         k->to = k->from > TSM_TIME_MIN && k->from <= c->tmin ? k->from - 1 : INT64_MIN;
@@ -99,7 +101,8 @@ static bool comes_by_time(const struct tsm_run *r, const struct tsm_call *c)
     case TSM_FN_MAX:
     case TSM_FN_FIRST:
     case TSM_FN_LAST:
-        return asked && !r->subqueries; /* over a subquery these functions do not need an order */
+        /* over a subquery influxd needs no order for these functions */
+        return asked && (!r->subqueries || r->c->strict);
     case TSM_FN_MODE:
     case TSM_FN_TOP:
     case TSM_FN_BOTTOM:
@@ -118,7 +121,7 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
     struct tsm_run *r = a->r;
     const struct tsm_call *c = &r->shape->calls[i];
     struct tsm_agg_call *k = &a->calls[i];
-    bool interval = r->c->interval != 0, selector = r->shape->selector;
+    bool interval = r->c->interval != 0, selector = r->shape->selector && i == 0;
     *k = (struct tsm_agg_call){
         .call = c, .fn = c->fn, .field = c->index, .type = tsm_type_of(c->arg)};
     if (c->ntags)

@@ -100,11 +100,20 @@ static void put(struct tsm_agg_rows *k, size_t i)
 static void set_default(struct tsm_agg_rows *k, size_t i)
 {
     enum tsm_fill fill = k->r->c->fill;
-    if (fill == TSM_FILL_PREVIOUS && !(k->r->c->carry && k->r->c->descending))
+    if (fill == TSM_FILL_PREVIOUS && !k->r->c->carry)
         return;
     k->cells[i].number = fill == TSM_FILL_NUMBER;
     k->cells[i].set = k->cells[i].number &&
                       tsm_fill_number(k->r->c->stmt->fill_value, input_type(k, i), &k->cells[i].v);
+}
+
+/* The same if that is not for lack of points. Then a strict statement fills nothing in. */
+static void set_missing(struct tsm_agg_rows *k, size_t i)
+{
+    if (k->r->c->strict)
+        k->cells[i] = (struct tsm_agg_cell){0};
+    else
+        set_default(k, i);
 }
 
 const struct tsm_str *tsm_agg_rows_text(struct tsm_agg_rows *k, struct tsm_str s)
@@ -123,7 +132,7 @@ static int fetch(struct tsm_agg_rows *k, size_t i, const struct tsm_agg_origin *
     if (!code && found)
         k->cells[i] = (struct tsm_agg_cell){v, true, false};
     else if (!code)
-        set_default(k, i);
+        set_missing(k, i);
     return code;
 }
 
@@ -220,7 +229,7 @@ static int join_row(struct tsm_agg_rows *k, struct tsm_agg_feed *feeds,
         if (!s->calls[c].known)
             continue;
         if (!feeds[c].more || feeds[c].row.t != t || feeds[c].group != group) {
-            set_default(k, s->naux + c);
+            (s->calls[c].nsteps ? set_missing : set_default)(k, s->naux + c);
             continue;
         }
         const struct tsm_fill_row *row = &feeds[c].row;
@@ -726,7 +735,8 @@ static bool same_series(const struct tsm_agg_rows *k, const struct tsm_plan_grou
 static int give_several(struct tsm_agg_rows *k, const struct tsm_plan_group *const *groups,
                         const struct tsm_agg_group *results, size_t n, struct tsm_err *err)
 {
-    return (k->r->c->whole_rows && k->r->c->interval) || fills_in(k, results, n)
+    const struct tsm_compiled *c = k->r->c;
+    return (c->whole_rows && c->interval) || (c->strict && c->ncalls > 1) || fills_in(k, results, n)
                ? give_filled(k, groups, results, n, err)
                : give_interleaved(k, groups, results, n, err);
 }

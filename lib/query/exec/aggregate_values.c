@@ -145,6 +145,8 @@ static bool percentile_at(size_t n, double percentile, size_t *at)
 static void note_gap(struct tsm_agg_reducer *k)
 {
     struct tsm_agg_result *r = k->out;
+    if (k->r->c->strict)
+        return;
     r->gaps++;
     if (r->first_gap == SIZE_MAX)
         r->first_gap = r->n;

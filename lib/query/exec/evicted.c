@@ -259,7 +259,7 @@ static bool is_simple(const struct tsm_run *r)
     const struct tsm_plan *p = r->plan;
     const struct tsm_select *s = r->c->stmt;
     if (r->nsources != 1 || r->slimit || r->soffset || p->nunits == 0 || (s->offset && !s->limit) ||
-        (r->nested && s->limit))
+        (r->nested && s->limit) || r->c->meter)
         return false;
     for (size_t i = 1; i < p->nunits; i++)
         if (!tsm_str_eq(p->units[i].name, p->units[0].name))

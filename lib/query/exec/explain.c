@@ -143,7 +143,9 @@ static void print_expression(struct tsm_buf *out, const struct node *n)
     case TSM_FN_MAX:
     case TSM_FN_FIRST:
     case TSM_FN_LAST:
-        name = n->call->count_distinct ? NULL : tsm_function_name(n->call->fn);
+        name = n->call->count_distinct
+                   ? NULL
+                   : tsm_function_name(n->call->meter ? n->call->meter->fn : n->call->fn);
         break;
     case TSM_FN_TOP:
     case TSM_FN_BOTTOM:

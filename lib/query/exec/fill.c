@@ -33,11 +33,35 @@ static bool carry_value(const struct tsm_call *c, union tsm_num v, union tsm_num
     *out = v;
     if (c->fn == TSM_FN_COUNT)
         out->i = 1;
-    else if (c->fn == TSM_FN_SPREAD)
+    else if (c->fn == TSM_FN_SPREAD || c->meter)
         out->u = 0;
     else if (c->points == TSM_FLOAT && c->arg != TSM_DATA_FLOAT)
         out->f = c->arg == TSM_DATA_INTEGER ? (double)v.i : (double)v.u;
-    return c->fn != TSM_FN_STDDEV;
+    return c->fn != TSM_FN_STDDEV && tsm_call_is_carried(c);
+}
+
+/* What fill(carry) gives the expected interval. False: nothing. */
+static bool carry(const struct tsm_fill_stream *s, union tsm_num *out)
+{
+    const struct tsm_agg_lasts *l = &s->lasts;
+    bool down = s->r->c->descending;
+    size_t lo = 0, hi = l->n; /* lo becomes the number of intervals with points up to this one */
+    while (lo < hi) {
+        size_t mid = (lo + hi) / 2;
+        if (l->t[down ? l->n - 1 - mid : mid] <= s->window)
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    if (lo == 0)
+        return s->in->carried && carry_value(s->call, s->in->before, out);
+    size_t at = down ? l->n - lo : lo - 1;
+    return l->t[at] != s->window && carry_value(s->call, l->v[at], out);
+}
+
+static struct tsm_agg_lasts lasts_of(const struct tsm_agg_result *r)
+{
+    return (struct tsm_agg_lasts){r->t, r->v, r->n};
 }
 
 void tsm_fill_carry(const struct tsm_shape *s, struct tsm_agg_result *results)
@@ -46,13 +70,16 @@ void tsm_fill_carry(const struct tsm_shape *s, struct tsm_agg_result *results)
         const struct tsm_call *c = &s->calls[i];
         const struct tsm_agg_result *earlier = &results[c->carried];
         size_t last = 0;
-        if (c->before == TSM_ALL_BEFORE) /* these come last, and make no rows */
+        if (!c->known) /* the hidden calls come last, and make no rows */
             results[i].n = 0;
+        if (c->lasts)
+            results[i].lasts = lasts_of(&results[c->lasts]);
         if (!c->carried || !earlier->n)
             continue;
         for (size_t k = 1; k < earlier->n; k++) /* each slice of time has given one */
             last = earlier->t[k] > earlier->t[last] ? k : last;
-        results[i].carried = carry_value(c, earlier->v[last], &results[i].before);
+        results[i].carried = true;
+        results[i].before = earlier->v[last];
         results[i].before_steps = c->nsteps != 0;
     }
 }
@@ -63,6 +90,8 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
     const struct tsm_compiled *c = r->c;
     enum tsm_function fn = call->call->fn;
     *s = (struct tsm_fill_stream){.r = r,
+                                  .call = call->call,
+                                  .lasts = call->call->lasts ? in->lasts : lasts_of(in),
                                   .type = call->call->points,
                                   .in = in,
                                   .fill = c->fill,
@@ -71,19 +100,18 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
         s->fill = TSM_FILL_NUMBER;
         s->value = NULL;
     }
-    s->filling = c->interval && s->fill != TSM_FILL_NONE && tsm_function_is_filled(fn) &&
-                 (in->n || in->carried);
+    s->filling = c->interval && s->fill != TSM_FILL_NONE && tsm_call_is_filled(call->call) &&
+                 (in->n || in->carried || s->lasts.n);
     if (!s->filling)
         return;
-    s->has_previous = in->carried;
-    s->previous = in->before;
     s->gaps = in->skipped ? in->skipped[0] : 0;
     int64_t low = tsm_window_at(c, call->from).start, high = tsm_window_at(c, call->to).start;
     s->window = c->descending ? high : low;
     s->last = c->descending ? low : high;
     if (call->from == TSM_TIME_MIN) {
         if (!c->descending)
-            s->window = in->t[0]; /* intervals before the first point are not filled in */
+            /* intervals before the first point are not filled in */
+            s->window = s->lasts.n ? s->lasts.t[0] : in->n ? in->t[0] : high;
         else
             s->last = INT64_MAX; /* nor are those after the last one */
     }
@@ -145,12 +173,8 @@ static void fill_in(struct tsm_fill_stream *s, struct tsm_fill_row *row)
         }
         break;
     case TSM_FILL_PREVIOUS:
-        row->null = !s->has_previous;
         row->v = s->previous;
-        if (s->r->c->carry && s->r->c->descending) { /* the value before it in time comes later */
-            row->null = s->at == s->in->n && !s->in->carried;
-            row->v = s->at < s->in->n ? s->in->v[s->at] : s->in->before;
-        }
+        row->null = s->r->c->carry ? !carry(s, &row->v) : !s->has_previous;
         break;
     case TSM_FILL_LINEAR:
         if (s->has_previous && gap && s->gaps) { /* influxd looks ahead, and finds no point */

@@ -11,7 +11,9 @@
 
 struct tsm_fill_stream {
     const struct tsm_run *r;
-    enum tsm_type type; /* of the points */
+    const struct tsm_call *call;
+    struct tsm_agg_lasts lasts; /* for fill(carry) */
+    enum tsm_type type;         /* of the points */
     const struct tsm_agg_result *in;
     size_t at;    /* the next point of in */
     bool filling; /* intervals are filled */
@@ -46,8 +48,8 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
  * tsm_control_check(). */
 bool tsm_fill_next(struct tsm_fill_stream *s, struct tsm_fill_row *row);
 
-/* For fill(carry), before the streams of a group begin: tells each result what to begin with. That
- * is its function of the last earlier value alone. */
+/* For fill(carry), before the streams of a group begin: tells each result which points it
+ * continues. An empty interval gets the function of the last earlier point alone. */
 void tsm_fill_carry(const struct tsm_shape *s, struct tsm_agg_result *results);
 
 /* Converts the number in fill() to the type of a column. False: this is not possible. */

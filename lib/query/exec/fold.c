@@ -337,14 +337,13 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
         const struct tsm_agg_call *call = &k->rows.agg.calls[c];
         if (call->method == TSM_AGG_NONE)
             continue;
-        if (k->r->subqueries && k->r->c->interval &&
-            k->r->inner[b->source]->before != call->call->before) {
-            if (!k->r->repeated)
-                code = take_in_range(k, g, c, b, from, to, err);
+        const struct tsm_run *source = k->r->inner[b->source];
+        if (!tsm_call_reads(k->r, call->call, source))
             continue;
-        }
+        bool longer = !call->call->meter && (k->r->c->interval || k->r->c->strict) &&
+                      source->before != call->call->before;
         const struct tsm_cells *v = &b->columns[call->field];
-        if (call->call->before == TSM_ALL_BEFORE)
+        if (longer || call->call->before == TSM_ALL_BEFORE)
             code = take_in_range(k, g, c, b, from, to, err);
         else if (call->method == TSM_AGG_VALUES)
             code = keep_values(k, g, c, b, from, to, err);

@@ -2,6 +2,7 @@
 #include "query/exec/join.h"
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "query/exec/join_side.h"
 #include "base/banned.h"
 
@@ -19,7 +20,9 @@ struct join {
     uint32_t *rows; /* nsides x most: the row of each side, or NO_ROW */
     size_t n, most;
     struct tsm_join_key last;
-    bool any; /* `last` is set */
+    bool any;    /* `last` is set */
+    bool *timed; /* per series: it has had a joined row with a time */
+    size_t ntimed, captimed;
 };
 
 /* ---- giving ---------------------------------------------------------------------------------- */
@@ -96,6 +99,46 @@ static int find_first(struct join *k, const struct tsm_join_key **first, struct 
     return TSM_OK;
 }
 
+/* Where a side of totals has the row of a series, if it has one. */
+static size_t find_total(const struct tsm_join_side *s, struct tsm_join_key key)
+{
+    size_t lo = s->at, hi = has_key(s, lo, key) ? lo : s->ready;
+    while (lo < hi) {
+        size_t mid = (lo + hi) / 2;
+        if (tsm_join_compare(s->join, &s->keys[mid], &key) < 0)
+            lo = mid + 1;
+        else
+            hi = mid;
+    }
+    return lo;
+}
+
+/* Totals have the start of the first one's range, or 1970. */
+static int64_t shown_time(const struct join *k, int64_t t)
+{
+    for (size_t i = 0; t == tsm_join_timeless(k->r) && i < k->nsides; i++) {
+        const struct tsm_run *r = k->sides[i].run;
+        if (!k->sides[i].total)
+            continue;
+        while (!r->shape->ncalls)
+            r = r->inner[0];
+        return r->c->tmin > TSM_TIME_MIN ? r->c->tmin : 0;
+    }
+    return t;
+}
+
+/* Totals make a row of their own only if they have stood beside no other. */
+static bool is_new(struct join *k, struct tsm_join_key key)
+{
+    TSM_GROW(k->timed, (size_t)key.series + 1, k->captimed);
+    while (k->ntimed <= key.series)
+        k->timed[k->ntimed++] = false;
+    if (key.t == tsm_join_timeless(k->r))
+        return !k->timed[key.series];
+    k->timed[key.series] = true;
+    return true;
+}
+
 static int join_row(struct join *k, struct tsm_join_key key, struct tsm_err *err)
 {
     size_t partners = 0, twice = SIZE_MAX;
@@ -103,22 +146,27 @@ static int join_row(struct join *k, struct tsm_join_key key, struct tsm_err *err
     for (size_t i = 0; i < k->nsides; i++) {
         struct tsm_join_side *s = &k->sides[i];
         enum tsm_join_kind kind = i ? k->r->c->stmt->sources[i].join : TSM_JOIN_FULL;
-        bool has = has_key(s, s->at, key);
+        struct tsm_join_key own = {.t = s->total ? tsm_join_timeless(k->r) : key.t,
+                                   .series = key.series};
+        bool stays = own.t != key.t; /* a total is also needed for the later rows */
+        size_t at = stays ? find_total(s, own) : s->at;
+        bool has = has_key(s, at, own), again = has && has_key(s, at + 1, own);
         /* What an inner join has dropped does not come back with a later full one. */
         for (size_t j = 0; kind == TSM_JOIN_FULL && !kept && j < i; j++)
             k->rows[j * k->most + k->n] = NO_ROW;
         kept = kind == TSM_JOIN_INNER ? kept && has : kept || (has && kind == TSM_JOIN_FULL);
-        k->rows[i * k->most + k->n] = has ? s->keys[s->at++].row : NO_ROW;
-        partners += has;
-        twice = has && twice == SIZE_MAX && has_key(s, s->at, key) ? i : twice;
+        k->rows[i * k->most + k->n] = has ? s->keys[at].row : NO_ROW;
+        s->at += has && !stays;
+        partners += stays ? again : has;
+        twice = again && twice == SIZE_MAX ? i : twice;
     }
     if (twice != SIZE_MAX && partners > 1)
-        return tsm_join_ambiguous(k->r, twice, key.t, err);
+        return tsm_join_ambiguous(k->r, twice, shown_time(k, key.t), err);
     k->last = key;
     k->any = true;
-    k->t[k->n] = key.t;
+    k->t[k->n] = shown_time(k, key.t);
     k->series[k->n] = key.series;
-    k->n += kept;
+    k->n += kept && is_new(k, key);
     return k->n == k->most ? flush(k, err) : TSM_OK;
 }
 
@@ -146,5 +194,6 @@ int tsm_join_run(struct tsm_run *r, tsm_run_fn *run, size_t share, struct tsm_op
     tsm_free(k.t);
     tsm_free(k.series);
     tsm_free(k.rows);
+    tsm_free(k.timed);
     return code;
 }

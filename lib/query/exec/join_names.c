@@ -1,5 +1,6 @@
 /* query/exec/join_names.c: the names in a join, and the errors that are about them. */
 #include "query/exec/join.h"
+#include "query/plan/terms.h"
 
 #include "base/banned.h"
 
@@ -28,7 +29,7 @@ struct tsm_str tsm_join_name(struct tsm_run *r)
 
 struct check {
     const struct tsm_run *reader, *join;
-    bool groups; /* GROUP BY is checked */
+    bool where, groups; /* which clause is checked */
     struct tsm_err *err;
     int code;
 };
@@ -37,6 +38,16 @@ static bool has_column(const struct tsm_run *side, struct tsm_str name)
 {
     for (size_t i = 1; i < side->shape->nshown; i++)
         if (tsm_str_eq(side->shape->heads[i].name, name))
+            return true;
+    return false;
+}
+
+/* Whether the columns of a side depend on the fields that the range has. */
+static bool has_wildcard(const struct tsm_compiled *c)
+{
+    for (size_t i = 0; i < c->nfields; i++)
+        if (tsm_expr_has(c->fields[i].expr, TSM_EXPR_WILDCARD) ||
+            tsm_expr_has(c->fields[i].expr, TSM_EXPR_REGEX))
             return true;
     return false;
 }
@@ -57,6 +68,11 @@ static bool check_name(void *ctx, const struct tsm_expr *e)
             k->code = tsm_err_set(k->err, TSM_EQUERY,
                                   "the sides of a join share their tags: write %.*s, not %.*s",
                                   (int)rest.n, rest.p, (int)name.n, name.p);
+        else if (named && k->where && !has_column(side, rest) && !has_wildcard(side->c))
+            k->code = tsm_err_set(k->err, TSM_EQUERY,
+                                  "WHERE names %.*s, which that side does not select: select it, "
+                                  "or move the condition into the side",
+                                  (int)name.n, name.p);
         else if (!k->groups && has_column(side, name) &&
                  tsm_plan_type(k->reader->plan, name) == TSM_DATA_UNKNOWN)
             k->code = tsm_err_set(k->err, TSM_EQUERY,
@@ -76,6 +92,7 @@ int tsm_join_check_names(const struct tsm_run *r, struct tsm_err *err)
     struct check k = {.reader = r, .join = r->inner[0], .err = err};
     for (size_t i = 0; i < r->c->nfields; i++)
         tsm_expr_walk(r->c->fields[i].expr, check_name, &k);
+    k.where = true;
     tsm_expr_walk(r->c->condition, check_name, &k);
     k.groups = true;
     for (size_t i = 0; i < r->c->ndimensions; i++)

@@ -14,11 +14,7 @@ enum { MOST_AT_ONCE = 8 << 20 };
 int tsm_join_compare_series(const struct tsm_run *join, const struct tsm_join_key *x,
                             const struct tsm_join_key *y)
 {
-    const struct tsm_series_table *t = &join->series;
-    const struct tsm_table_series *a = &t->all[x->series], *b = &t->all[y->series];
-    int c = 0;
-    for (size_t i = 0; a->outer != b->outer && i < t->ndims && !c; i++)
-        c = t->outer[i] ? tsm_str_cmp(a->values[i], b->values[i]) : 0;
+    int c = tsm_series_compare_answers(&join->series, x->series, y->series);
     c = c ? (c > 0) - (c < 0) : (x->t > y->t) - (x->t < y->t);
     if (c)
         return join->c->descending ? -c : c;
@@ -99,7 +95,8 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
             if (s->columns[c].type != TSM_NONE)
                 put_cells(&s->columns[c], s->n, &b->columns[c], b->n, &s->text);
         for (size_t i = 0; i < b->n; i++, s->n++)
-            s->keys[s->n] = (struct tsm_join_key){b->t[i], b->series[i], (uint32_t)s->n};
+            s->keys[s->n] = (struct tsm_join_key){s->total ? tsm_join_timeless(s->join) : b->t[i],
+                                                  b->series[i], (uint32_t)s->n};
         if (bytes_of(s) >= s->enough)
             hand_over(s, false);
     }
@@ -191,6 +188,18 @@ static bool has_ordered_rows(const struct tsm_run *r)
     return ordered;
 }
 
+static bool is_total(const struct tsm_run *r)
+{
+    bool total = !r->c->interval;
+    for (size_t i = 0; i < r->shape->ncalls && total; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        total = tsm_function_is_filled(c->fn) || c->n == 1; /* top(x, 1) */
+    }
+    for (size_t i = 0; i < r->nsources && total && !r->shape->ncalls; i++)
+        total = r->inner[i] && is_total(r->inner[i]);
+    return total;
+}
+
 /* A name without an alias is a tag, which all sides have. */
 static bool has_column(const struct tsm_run *join, size_t side, struct tsm_str name)
 {
@@ -212,6 +221,7 @@ void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t nu
                                 .share = share,
                                 .row_bytes = sizeof *s->keys,
                                 .ascends = has_ordered_rows(join->inner[number]),
+                                .total = is_total(join->inner[number]),
                                 .account = tsm_account_enter(NULL)};
     tsm_account_enter(s->account);
     pthread_mutex_init(&s->mutex, NULL);

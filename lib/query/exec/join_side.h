@@ -30,6 +30,8 @@ struct tsm_join_side {
     size_t at, ready;
     struct tsm_join_column *columns; /* the fields of the join's plan, then its tags */
     bool ended;                      /* no more rows come */
+    /* It has one row for each group, which pairs by its tags alone. Its key has the time tsm_join_timeless(). */
+    bool total;
 
     struct tsm_run *join, *run;
     tsm_run_fn *runner;
@@ -52,6 +54,12 @@ void tsm_join_side_init(struct tsm_join_side *s, struct tsm_run *join, size_t nu
 void tsm_join_side_release(struct tsm_join_side *s);
 /* When at == ready: drops those rows, and reads until some are ready or the side has ended. */
 int tsm_join_side_fill(struct tsm_join_side *s, struct tsm_err *err);
+
+/* A time that comes after all others. */
+static inline int64_t tsm_join_timeless(const struct tsm_run *join)
+{
+    return join->c->descending ? INT64_MIN : INT64_MAX;
+}
 
 /* The order of the answer: by its series, then by time; then by the series of the join. */
 int tsm_join_compare_series(const struct tsm_run *join, const struct tsm_join_key *x,

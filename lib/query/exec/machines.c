@@ -261,12 +261,13 @@ static bool has_one_answer(const struct tsm_run *r)
 /* Each slice has a part of every answer. Only functions can take that. */
 static bool can_slice(const struct tsm_run *r)
 {
-    if (r->slimit || r->soffset)
+    if (r->slimit || r->soffset || r->c->meter)
         return false;
     if (r->shape->ncalls)
         return r->c->interval != 0;
     return r->outer && !r->c->stmt->limit && !r->c->stmt->offset &&
-           (has_one_answer(r) || (tsm_folds_rows(r->outer) && r->outer->nsources == 1));
+           (has_one_answer(r) || r->outer->unsorted ||
+            (tsm_folds_rows(r->outer) && r->outer->nsources == 1));
 }
 
 static int ask_several(const struct tsm_machines *m, const struct span *s, struct tsm_run *r,

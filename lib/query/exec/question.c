@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/pack.h"
+#include "base/time.h"
 #include "influxql/parser.h"
 #include "sys/zone_file.h"
 #include "base/banned.h"
@@ -380,12 +381,55 @@ static void shape(struct packer *p, struct tsm_shape *s, const struct tsm_plan *
     p->bad = p->bad || (s->condition && !is_complete(s->condition));
 }
 
+static void meter(struct packer *p, struct tsm_run *r)
+{
+    const struct tsm_shape *s = r->shape;
+    struct tsm_meter *m = p->out ? r->c->meter : tsm_arena_calloc(p->a, sizeof *m);
+    r->c->meter = m;
+    m->fn = function(p, m->fn, TSM_FN_TIME_WEIGHTED_MEAN);
+    m->field = text(p, m->field);
+    m->type = data_type(p, m->type);
+    m->now = signed_number(p, m->now);
+    m->when = expression(p, m->when);
+    m->parts = (uint32_t)number(p, m->parts, (1U << TSM_DATE_PARTS) - 1);
+    m->carry = flag(p, m->carry);
+    p->bad = p->bad || m->fn < TSM_FN_INCREASE || !r->nested || s->ncalls || s->naux != 1 ||
+             s->aux->type != TSM_DATA_FLOAT || s->aux->index == SIZE_MAX ||
+             r->c->tmax > TSM_TIME_MAX ||
+             !tsm_function_row_takes(tsm_function_row(m->fn), m->type) ||
+             tsm_plan_find_field(r->plan, m->field, m->type) == SIZE_MAX ||
+             (m->when && !is_complete(m->when));
+}
+
+bool tsm_question_is_strict(const struct tsm_run *r)
+{
+    for (size_t i = 0; r->c->strict && i < r->shape->ncalls; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        if (c->has_from || (c->lasts && r->shape->naux) ||
+            (!r->c->interval && (c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST)))
+            return true;
+    }
+    return r->c->meter != NULL;
+}
+
+static void strict(struct packer *p, struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        struct tsm_call *c = &r->shape->calls[i];
+        c->has_from = flag(p, c->has_from);
+        c->from = signed_number(p, c->from);
+    }
+    if (flag(p, r->c->meter != NULL))
+        meter(p, r);
+}
+
 /* Only a question that needs this has it. So an older release answers all others, and refuses
  * it. */
-static void extensions(struct packer *p, struct tsm_compiled *c)
+static void extensions(struct packer *p, struct tsm_run *r)
 {
+    struct tsm_compiled *c = r->c;
     struct tsm_months *m = &c->months;
-    if (p->out ? !m->length && !c->carry : p->in.p == p->in.end)
+    if (p->out ? !m->length && !c->carry && !tsm_question_is_strict(r) : p->in.p == p->in.end)
         return;
     c->carry = flag(p, c->carry);
     m->length = (int64_t)number(p, (uint64_t)m->length, TSM_MONTHS_MAX);
@@ -394,6 +438,9 @@ static void extensions(struct packer *p, struct tsm_compiled *c)
     m->zone = calendar(p, m->zone);
     p->bad = p->bad || m->shift < -m->length || m->shift > m->length ||
              (m->length && c->interval != m->length * TSM_MONTH);
+    c->strict = true;
+    if (p->out ? tsm_question_is_strict(r) : p->in.p != p->in.end)
+        strict(p, r);
 }
 
 static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
@@ -418,7 +465,7 @@ static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
     marks(p, &r->series.outer, r->series.ndims);
     plan(p, r->plan);
     shape(p, r->shape, r->plan);
-    extensions(p, r->c);
+    extensions(p, r);
 }
 
 void tsm_question_write(struct tsm_buf *out, enum tsm_question kind, struct tsm_run *r)

@@ -214,9 +214,14 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     struct tsm_buf question = {0};
     tsm_question_write(&question, kind, r);
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
-    if (code == TSM_ECORRUPT &&
-        tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_QUESTION &&
-        (r->c->months.length || r->c->carry || tsm_expr_extension(r->shape->condition)))
+    bool unread = code == TSM_ECORRUPT &&
+                  tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_QUESTION;
+    if (unread && tsm_question_is_strict(r))
+        code = tsm_err_set(err, TSM_EQUERY,
+                           "this query needs a release after 0.4.0 on all nodes that have the "
+                           "measurement: upgrade them");
+    else if (unread &&
+             (r->c->months.length || r->c->carry || tsm_expr_extension(r->shape->condition)))
         code = tsm_err_set(err, TSM_EQUERY,
                            "months, date_part() and fill(carry) need a release after 0.3.0 on all "
                            "nodes that have the measurement: upgrade them");

@@ -4,7 +4,10 @@
 #include "base/time.h"
 #include "query/exec/evicted.h"
 #include "query/exec/join.h"
+#include "query/exec/meter_rows.h"
 #include "query/exec/part_groups.h"
+#include "query/exec/pushdown.h"
+#include "query/exec/ranges.h"
 #include "query/exec/run.h"
 #include "query/exec/source.h"
 #include "query/exec/window.h"
@@ -134,6 +137,7 @@ static void compile_measurement(struct tsm_run *r, size_t source, struct tsm_com
                                .tmax = r->c->tmax,
                                .own_tmin = TSM_TIME_MIN,
                                .own_tmax = TSM_TIME_MAX,
+                               .strict = r->c->strict,
                                .descending = r->c->descending};
     c->fields = tsm_arena_calloc(&r->arena, (p->nfields + p->ntags + 1) * sizeof *c->fields);
     c->subqueries = tsm_arena_calloc(&r->arena, sizeof *c->subqueries);
@@ -182,17 +186,23 @@ static bool reads_plain_rows(const struct tsm_run *r)
     return true;
 }
 
-static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *err)
+/* Makes room for n more subqueries. */
+static int add_sources(struct tsm_run *r, size_t n, struct tsm_err *err)
 {
     enum { MOST_SELECTS = 10000 }; /* the copies multiply with each level */
-    size_t first = r->nsources, n = r->c->stmt->nsources;
     if (count_selects(r) > MOST_SELECTS)
         return tsm_err_set(err, TSM_EQUERY, "too many subqueries below functions that look back");
-    r->repeated = true;
+    r->inner = tsm_realloc_array(r->inner, r->nsources + n + 1, sizeof *r->inner);
+    memset(r->inner + r->nsources, 0, (n + 1) * sizeof *r->inner);
     r->nsources += n;
-    r->inner = tsm_realloc_array(r->inner, r->nsources + 1, sizeof *r->inner);
-    memset(r->inner + first, 0, (n + 1) * sizeof *r->inner);
-    int code = TSM_OK;
+    return TSM_OK;
+}
+
+static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *err)
+{
+    size_t first = r->nsources, n = r->c->stmt->nsources;
+    r->repeated = true;
+    int code = add_sources(r, n, err);
     for (size_t i = 0; i < n && !code; i++)
         if (r->c->subqueries[i])
             code = prepare(r->q, r->c->subqueries[i], r, &r->inner[first + i], err);
@@ -203,53 +213,71 @@ static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *er
     return code;
 }
 
-/* intervals: leaves out what fill(carry) reads. */
-static uint64_t most_before(const struct tsm_run *r, bool intervals)
-{
-    uint64_t most = 0;
-    for (size_t i = 0; i < r->shape->ncalls; i++) {
-        unsigned before = r->shape->calls[i].before;
-        most = before > most && !(intervals && before == TSM_ALL_BEFORE) ? before : most;
-    }
-    return most;
-}
-
 /* Each function must see the subqueries over its own time range. Plain rows are read once, for the
  * longest range, and the fold skips some. Other subqueries run once for each range. */
 static int prepare_ranges(struct tsm_run *r, struct tsm_err *err)
 {
     const struct tsm_shape *s = r->shape;
-    uint64_t most = most_before(r, false);
+    uint64_t most = tsm_most_before(r, false);
     for (size_t i = 0; i < r->nsources; i++)
         r->inner[i]->before = most;
-    if (!r->c->interval || !most || reads_plain_rows(r))
+    for (size_t c = 0; c < s->ncalls; c++) /* the last point of an interval is never cut short */
+        s->calls[c].copy = r->c->carry && !s->calls[c].known && !tsm_depends_on_start(r)
+                               ? (unsigned)most
+                               : s->calls[c].before;
+    if ((!r->c->interval && !r->c->strict) || !most || reads_plain_rows(r))
         return TSM_OK;
     int code = TSM_OK;
     for (size_t c = 0; c < s->ncalls && !code; c++) {
         size_t i = 0;
-        while (i < r->nsources && r->inner[i]->before != s->calls[c].before)
+        while (i < r->nsources && r->inner[i]->before != s->calls[c].copy)
             i++;
-        if (i == r->nsources)
-            code = repeat_sources(r, s->calls[c].before, err);
+        if (i == r->nsources && !s->calls[c].meter)
+            code = repeat_sources(r, s->calls[c].copy, err);
     }
     return code;
 }
 
-/* For max-select-buckets when the time range has no lower bound: only the newest intervals are
- * read. */
-static void cut_to_buckets(struct tsm_compiled *c, const struct tsm_query_control *control)
+static size_t count_meters(const struct tsm_shape *s)
 {
-    if (!control || !control->max_buckets || !c->interval || c->ncalls == 0 ||
-        c->tmin > TSM_TIME_MIN)
-        return;
-    static const struct tsm_select plain; /* influxd does not use the time zone here */
-    struct tsm_compiled last = {
-        .stmt = &plain, .interval = c->interval, .offset = c->offset, .months = c->months};
-    last.tmin = tsm_window_at(&last, c->tmax - 1).start;
-    __int128 first = tsm_compiled_reach(&last, control->max_buckets - 1) -
-                     (c->descending ? 0 : c->look_back);
-    if (first > c->shard_tmin)
-        c->shard_tmin = (int64_t)first;
+    size_t n = 0;
+    for (size_t i = 0; i < s->ncalls; i++)
+        n += s->calls[i].meter != NULL;
+    return n;
+}
+
+/* Gives a meter function its hidden subquery, after all others. */
+static int prepare_meter(struct tsm_run *r, struct tsm_call *call, struct tsm_err *err)
+{
+    struct tsm_compiled c;
+    call->meter->now = r->q->opt->now;
+    call->arg = TSM_DATA_FLOAT;
+    call->index = tsm_plan_field(r->plan, TSM_METER_COLUMN, TSM_DATA_FLOAT);
+    int code = tsm_meter_compile(r->c, call->meter, &c, err);
+    code = code ? code : add_sources(r, 1, err);
+    code = code ? code : prepare(r->q, &c, r, &r->inner[r->nsources - 1], err);
+    if (!code)
+        r->inner[r->nsources - 1]->filtered = true;
+    return code;
+}
+
+static int prepare_sources(struct tsm_run *r, struct tsm_err *err)
+{
+    const struct tsm_meter *own = r->c->meter;
+    size_t meters = count_meters(r->shape);
+    int code = TSM_OK;
+    if (own)
+        tsm_plan_field(r->plan, own->field, own->type);
+    /* integral() takes all series of a group as one, so it needs their merged rows */
+    r->subqueries = r->subqueries || r->c->nparts || meters || (own && own->fn == TSM_FN_INTEGRAL);
+    if (r->subqueries && (!meters || meters < r->shape->ncalls)) {
+        code = read_measurements(r, err);
+        code = code ? code : prepare_ranges(r, err);
+    }
+    for (size_t i = 0; i < r->shape->ncalls && !code; i++)
+        if (r->shape->calls[i].meter && r->shape->calls[i].index != SIZE_MAX)
+            code = prepare_meter(r, &r->shape->calls[i], err);
+    return code;
 }
 
 static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_run *outer,
@@ -263,14 +291,11 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
     r->shape = tsm_arena_calloc(&r->arena, sizeof *r->shape);
     r->outer = outer;
     r->nested = outer != NULL;
-    if (outer) { /* the outermost SELECT decides which shards are read */
-        r->c->shard_tmin = outer->c->shard_tmin;
-        r->c->shard_tmax = outer->c->shard_tmax;
-        if (r->c->ncalls && r->c->fill == TSM_FILL_NULL)
-            r->c->fill = TSM_FILL_NONE;
-    } else {
-        cut_to_buckets(r->c, q->opt->control);
-    }
+    r->rows_min = INT64_MIN;
+    r->rows_max = INT64_MAX;
+    tsm_ranges_of_shards(r);
+    if (outer && r->c->ncalls && r->c->fill == TSM_FILL_NULL)
+        r->c->fill = TSM_FILL_NONE;
     r->jobs = q->opt->jobs ? q->opt->jobs : 1;
     r->nsources = c->stmt->nsources;
     r->inner = tsm_calloc(r->nsources + 1, sizeof *r->inner);
@@ -285,17 +310,13 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
             add_unit(r, i);
         r->subqueries = r->subqueries || r->inner[i];
     }
-    r->subqueries = r->subqueries || c->nparts;
     if (!code && r->inner[0] && r->inner[0]->c->stmt->joins)
         code = tsm_join_check_names(r, err);
     if (!code)
         code = tsm_shape_make(r->shape, r->plan, r->c, outer != NULL, err);
     if (!code)
         note_own_dimensions(r);
-    if (code || !r->subqueries)
-        return code;
-    code = read_measurements(r, err);
-    return code ? code : prepare_ranges(r, err);
+    return code ? code : prepare_sources(r, err);
 }
 
 /* ---- dimensions ------------------------------------------------------------------------------ */
@@ -349,7 +370,7 @@ static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct ts
     struct tsm_plan *p = r->plan;
     struct tsm_str *tops = p->dimensions; /* with the tags that top() or bottom() names */
     size_t ntops = p->ndimensions;
-    r->in_order = !r->outer || asks_for_order(r->outer);
+    r->in_order = !r->outer || r->c->strict || asks_for_order(r->outer);
     r->slimit = add_limits(r->c->stmt->slimit, r->outer ? r->outer->slimit : 0);
     r->soffset = add_limits(r->c->stmt->soffset, r->outer ? r->outer->soffset : 0);
     if (!r->outer) {
@@ -389,28 +410,6 @@ static int inherit(struct tsm_run *r, const struct tsm_run *outermost, struct ts
     if (r->c->nparts)
         tsm_parts_add_dimensions(r);
     return code;
-}
-
-/* ---- times ----------------------------------------------------------------------------------- */
-
-/* Functions that look back need earlier intervals of a subquery. They are read if the subquery's
- * own range has them. */
-static void extend(struct tsm_run *r)
-{
-    for (size_t i = 0; i < r->nsources; i++) {
-        struct tsm_run *b = r->inner[i];
-        if (!b)
-            continue;
-        bool all = b->before == TSM_ALL_BEFORE;
-        __int128 reach = tsm_compiled_reach(r->c, all ? most_before(r, true) : b->before);
-        if (!r->c->descending)
-            b->c->tmin = reach < b->c->own_tmin ? b->c->own_tmin : (int64_t)reach;
-        else
-            b->c->tmax = reach > b->c->own_tmax ? b->c->own_tmax : (int64_t)reach;
-        if (all || (r->c->tmin < b->c->tmin && r->c->tmin == TSM_TIME_MIN))
-            b->c->tmin = b->c->own_tmin;
-        extend(b);
-    }
 }
 
 /* ---- running --------------------------------------------------------------------------------- */
@@ -465,7 +464,9 @@ static tsm_run_fn run_one;
  * field there. */
 static bool drives(const struct tsm_run *r, unsigned source)
 {
-    return r->shape->ncalls == 0 || r->driving[source % r->c->stmt->nsources];
+    const struct tsm_run *b = r->inner[source];
+    return tsm_run_reads(r, b) &&
+           (r->shape->ncalls == 0 || b->c->meter || r->driving[source % r->c->stmt->nsources]);
 }
 
 static bool has_field(const struct tsm_run *r, const struct tsm_unit *u)
@@ -476,12 +477,12 @@ static bool has_field(const struct tsm_run *r, const struct tsm_unit *u)
     return false;
 }
 
-static bool any_call(const struct tsm_run *r)
+static size_t count_driving(const struct tsm_run *r)
 {
+    size_t n = 0;
     for (unsigned i = 0; i < r->nsources; i++)
-        if (drives(r, i))
-            return true;
-    return false;
+        n += drives(r, i);
+    return n;
 }
 
 /* Gives the rows of all sources to next. */
@@ -490,8 +491,12 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
 {
     if (r->c->stmt->joins)
         return tsm_join_run(r, run_one, share, next, err);
-    struct tsm_source_merge *m = r->nsources > 1 ? tsm_source_merge_new(r, r->nsources, names, next)
-                                                 : NULL;
+    bool several = (r->c->strict ? count_driving(r) : r->nsources) > 1;
+    /* If each call reads only one of them, its states take less memory than the rows would. */
+    r->unsorted = several && r->c->strict && r->c->stmt->nsources == 1;
+    struct tsm_source_merge *m = several && !r->unsorted
+                                     ? tsm_source_merge_new(r, r->nsources, names, next)
+                                     : NULL;
     int code = TSM_OK;
     for (unsigned i = 0; i < r->nsources && !code; i++) {
         struct tsm_run *b = r->inner[i];
@@ -508,7 +513,8 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
 
 static bool has_name(const struct tsm_unit *u, struct tsm_str name)
 {
-    return tsm_unit_field_find(u, name) || among(u->tags, u->ntags, name);
+    return tsm_unit_field_find(u, name) || tsm_str_eq(name, TSM_METER_COLUMN) ||
+           among(u->tags, u->ntags, name);
 }
 
 /* Finds out which sources have what is read. If none has the field of a function, this function
@@ -551,10 +557,11 @@ static int innermost_error(struct tsm_run *r, size_t share, struct tsm_err *err)
 static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *err)
 {
     note_readable(r);
-    if (!any_call(r))
+    if (!count_driving(r))
         return TSM_OK;
     bool raw = r->shape->ncalls == 0;
-    tsm_operator_new *make = raw                      ? tsm_project_new
+    tsm_operator_new *make = r->c->meter              ? tsm_meter_operator_new
+                             : raw                    ? tsm_project_new
                              : tsm_transforms_rows(r) ? tsm_transform_rows_new
                                                       : tsm_fold_new;
     struct tsm_operator *o;
@@ -581,21 +588,27 @@ static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
     return code || !r->c->result ? code : tsm_result_end(r->out, err);
 }
 
-int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
-                   struct tsm_err *err)
+static int run_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,
+                         struct tsm_sink *sink, struct tsm_err *err)
 {
     struct tsm_run *r = NULL;
-    const struct tsm_select_source *source = source_of(q);
-    int code = source->begin ? source->begin(source, c->stmt, err) : TSM_OK;
-    if (!code)
-        code = prepare(q, c, NULL, &r, err);
+    int code = prepare(q, c, NULL, &r, err);
     if (!code) {
         r->out = tsm_answer_new(sink);
         code = inherit(r, r, err);
-        extend(r);
     }
+    code = code ? code : tsm_push_conditions(r, err);
+    code = code ? code : tsm_ranges_set(r, run_outermost, err);
     if (!code)
         code = run_one(r, (q->opt->memory - q->write_memory) / count_selects(r), err);
     run_free(r);
     return code;
+}
+
+int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
+                   struct tsm_err *err)
+{
+    const struct tsm_select_source *source = source_of(q);
+    int code = source->begin ? source->begin(source, c->stmt, err) : TSM_OK;
+    return code ? code : run_outermost(q, c, sink, err);
 }

@@ -47,6 +47,8 @@ struct tsm_run {
      * much memory. Each group still gets that of a source in order. See tsm_folds_rows(). */
     bool unsorted;
     bool filtered; /* the condition of the outer SELECT has already been applied to the rows */
+    const struct tsm_expr *filter; /* what the outer SELECT still applies to them; or NULL */
+    int64_t rows_min, rows_max;    /* it drops rows with other times */
 
     /* The outer SELECT needs the rows in order. A function that folds (count, min, max, sum, first,
      * last, mean) does not. Then LIMIT counts all rows of a series together, as in influxd. */
@@ -67,6 +69,22 @@ struct tsm_run {
     size_t memory; /* memory in bytes, without that of the plan */
     struct tsm_arena arena;
 };
+
+/* Whether a call of r takes the rows of the subquery b. */
+static inline bool tsm_call_reads(const struct tsm_run *r, const struct tsm_call *call,
+                                  const struct tsm_run *b)
+{
+    return call->meter == b->c->meter && (call->meter || !r->repeated || call->copy == b->before);
+}
+
+/* Whether r takes them at all. NULL is allowed for b. */
+static inline bool tsm_run_reads(const struct tsm_run *r, const struct tsm_run *b)
+{
+    for (size_t i = 0; b && i < r->shape->ncalls; i++)
+        if (tsm_call_reads(r, &r->shape->calls[i], b))
+            return true;
+    return b && r->shape->ncalls == 0;
+}
 
 /* Runs a compiled statement and its subqueries. */
 int tsm_run_select(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct tsm_sink *sink,
@@ -132,10 +150,10 @@ tsm_operator_new tsm_fold_new; /* functions */
 /* transforms of a field's values; they give points while rows come in */
 tsm_operator_new tsm_transform_rows_new;
 bool tsm_transforms_rows(const struct tsm_run *r);
-/* Whether the rows of subqueries go to tsm_fold_new(), which accepts `unsorted`. */
+/* Whether the rows of subqueries go to an operator that accepts `unsorted`. */
 static inline bool tsm_folds_rows(const struct tsm_run *r)
 {
-    return r->subqueries && r->shape->ncalls && !tsm_transforms_rows(r);
+    return r->subqueries && (r->shape->ncalls || r->c->meter) && !tsm_transforms_rows(r);
 }
 /* For a subquery over shards: whether LIMIT and OFFSET count each series alone, although the outer
  * query does not distinguish these series. */

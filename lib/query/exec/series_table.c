@@ -74,3 +74,14 @@ uint32_t tsm_series_number_of(struct tsm_series_table *t, const struct tsm_serie
         tsm_free(values);
     return number;
 }
+
+int tsm_series_compare_answers(const struct tsm_series_table *t, uint32_t x, uint32_t y)
+{
+    const struct tsm_table_series *a = &t->all[x], *b = &t->all[y];
+    if (a->outer == b->outer)
+        return 0;
+    int c = tsm_str_cmp(a->name, b->name);
+    for (size_t i = 0; i < t->ndims && !c; i++)
+        c = t->outer[i] ? tsm_str_cmp(a->values[i], b->values[i]) : 0;
+    return c;
+}

@@ -35,4 +35,7 @@ uint32_t tsm_series_number(struct tsm_series_table *t, struct tsm_str name,
 /* The same for a head whose tags are the dimensions. */
 uint32_t tsm_series_number_of(struct tsm_series_table *t, const struct tsm_series_head *head);
 
+/* The ascending order of the answers that two series belong to. */
+int tsm_series_compare_answers(const struct tsm_series_table *t, uint32_t x, uint32_t y);
+
 #endif

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "query/exec/meter_rows.h"
 #include "query/exec/shards_summaries.h"
 #include "query/exec/source.h"
 #include "base/banned.h"
@@ -90,7 +91,7 @@ int tsm_shards_read(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
 {
     if (r->nested)
         number_series(r);
-    return tsm_shards_rows(r, next, err);
+    return r->c->meter ? tsm_meter_shards(r, next, err) : tsm_shards_rows(r, next, err);
 }
 
 static int shards_rows(const struct tsm_select_source *s, struct tsm_run *r,

@@ -313,7 +313,8 @@ static bool may_stop_early(const struct tsm_agg *a)
     /* Where groups share an answer, LIMIT counts anew at each change of the group. The values read
      * here would count toward max-select-point. */
     if (!r->c->interval || !r->c->stmt->limit || r->plan->outer || r->plan->grouped ||
-        r->c->months.length || r->c->carry || (r->plan->control && r->plan->control->max_points))
+        r->c->months.length || r->c->carry || r->c->strict ||
+        (r->plan->control && r->plan->control->max_points))
         return false;
     for (size_t c = 0; c < a->ncalls; c++)
         if (a->calls[c].method != TSM_AGG_NONE && points_needed(r->c, &a->calls[c]))

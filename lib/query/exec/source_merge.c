@@ -72,6 +72,8 @@ struct tsm_source_merge *tsm_source_merge_new(struct tsm_run *r, size_t nsources
         m->sources[i].columns = tsm_calloc(m->ncolumns + 1, sizeof *m->sources[i].columns);
     }
     m->sorted = r->shape->ncalls == 0;
+    for (size_t i = 0; r->c->strict && i < r->shape->ncalls; i++)
+        m->sorted = m->sorted || r->shape->calls[i].fn == TSM_FN_RAW;
     return m;
 }
 
@@ -188,17 +190,13 @@ static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_er
 
 struct placed {
     const struct tsm_series_table *table;
-    const struct tsm_table_series *series;
+    uint32_t series;
 };
 
 static int compare_placed(const void *x, const void *y)
 {
     const struct placed *a = x, *b = y;
-    int c = tsm_str_cmp(a->series->name, b->series->name);
-    for (size_t i = 0; i < a->table->ndims && !c; i++)
-        if (a->table->outer[i])
-            c = tsm_str_cmp(a->series->values[i], b->series->values[i]);
-    return c;
+    return tsm_series_compare_answers(a->table, a->series, b->series);
 }
 
 static void find_places(struct tsm_source_merge *m)
@@ -209,10 +207,11 @@ static void find_places(struct tsm_source_merge *m)
     m->places = tsm_calloc(n + 1, sizeof *m->places);
     for (size_t i = 0; i < table->n; i++) /* numbers are given in order */
         if (table->all[i].outer == at)
-            all[at++] = (struct placed){table, &table->all[i]};
+            all[at++] = (struct placed){table, (uint32_t)i};
     tsm_sort(all, n, sizeof *all, compare_placed);
     for (size_t i = 0; i < n; i++)
-        m->places[all[i].series->outer] = (uint32_t)(m->r->c->descending ? n - 1 - i : i);
+        m->places[table->all[all[i].series].outer] = (uint32_t)(m->r->c->descending ? n - 1 - i
+                                                                                    : i);
     tsm_free(all);
 }
 

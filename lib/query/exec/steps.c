@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "query/exec/look_back.h"
 #include "query/exec/steps.h"
 #include "base/banned.h"
 
@@ -24,6 +25,13 @@ struct tsm_agg_chain {
     void *ctx;
     struct tsm_err *err;
     int code; /* error of a later step, when an earlier one gave it a point */
+    /* A strict statement reads outside of its range. Such points end before this step, and at the result. */
+    size_t cut_step;
+    int64_t step_min, min, max;
+    /* It also takes the largest of a field's values with one time, not the first to come. */
+    bool holds, held;
+    int64_t held_t;
+    union tsm_num held_v;
 };
 
 static struct tsm_window window_of(struct tsm_agg_chain *c, int64_t t)
@@ -41,6 +49,8 @@ static void emit(void *ctx, int64_t t, union tsm_num v, uint64_t origin);
 
 static int add(struct tsm_agg_chain *c, size_t number, int64_t t, union tsm_num v)
 {
+    if (number == c->cut_step && t < c->step_min)
+        return TSM_OK;
     c->links[number].any_in = true;
     struct tsm_window w = number == 0 ? window_of(c, t) : (struct tsm_window){0};
     return tsm_transform_add(c->links[number].transform, t, v, w.start, w.end, emit,
@@ -58,12 +68,31 @@ static void emit(void *ctx, int64_t t, union tsm_num v, uint64_t origin)
         c->code = add(c, l->number + 1, t, v);
         return;
     }
+    if (t < c->min || t > c->max)
+        return;
     struct tsm_agg_origin o;
     if (tsm_account_alarmed() && (c->code = tsm_account_check(c->err)) != TSM_OK)
         return;
     if (c->origin)
         o = c->origin(c->ctx, origin);
     tsm_agg_add_result(c->k, t, v, c->origin ? &o : NULL);
+}
+
+static void set_bounds(struct tsm_agg_chain *k, const struct tsm_compiled *c,
+                       const struct tsm_call *call)
+{
+    k->step_min = k->min = INT64_MIN;
+    k->max = INT64_MAX;
+    if (!c->strict || !call->before)
+        return;
+    k->cut_step = tsm_call_pair_steps(call);
+    k->holds = call->fn == TSM_FN_RAW && k->cut_step && call->steps->fn != TSM_FN_ELAPSED;
+    if (c->descending) {
+        k->max = c->tmax;
+        return;
+    }
+    k->step_min = tsm_call_start(c, call, call->before - k->cut_step);
+    k->min = tsm_call_start(c, call, 0);
 }
 
 struct tsm_agg_chain *tsm_agg_chain_new(struct tsm_agg_reducer *k, tsm_agg_origin_of *origin,
@@ -73,6 +102,7 @@ struct tsm_agg_chain *tsm_agg_chain_new(struct tsm_agg_reducer *k, tsm_agg_origi
     struct tsm_agg_chain *c = tsm_calloc(1, sizeof *c);
     *c = (struct tsm_agg_chain){.k = k, .n = call->nsteps, .origin = origin, .ctx = ctx};
     c->links = tsm_calloc(c->n, sizeof *c->links);
+    set_bounds(c, k->r->c, call);
     for (size_t i = 0; i < c->n; i++) {
         struct tsm_transform_spec spec = call->steps[i];
         spec.seed = (uint64_t)k->r->q->opt->now ^ (uint64_t)k->from << 32;
@@ -83,8 +113,28 @@ struct tsm_agg_chain *tsm_agg_chain_new(struct tsm_agg_reducer *k, tsm_agg_origi
     return c;
 }
 
+int tsm_agg_chain_settle(struct tsm_agg_chain *c, struct tsm_err *err)
+{
+    c->err = err;
+    int code = c->held ? add(c, 0, c->held_t, c->held_v) : TSM_OK;
+    c->held = false;
+    return code ? code : c->code;
+}
+
+static int hold(struct tsm_agg_chain *c, int64_t t, union tsm_num v, struct tsm_err *err)
+{
+    int code = t == c->held_t ? TSM_OK : tsm_agg_chain_settle(c, err);
+    if (!c->held || tsm_num_less(c->k->c->type, c->held_v, v))
+        c->held_v = v;
+    c->held_t = t;
+    c->held = true;
+    return code;
+}
+
 int tsm_agg_chain_add(struct tsm_agg_chain *c, int64_t t, union tsm_num v, struct tsm_err *err)
 {
+    if (c->holds)
+        return hold(c, t, v, err);
     c->err = err;
     int code = add(c, 0, t, v);
     return code ? code : c->code;
@@ -104,7 +154,7 @@ static void heed_nothing(struct tsm_agg_chain *c, size_t number)
     const struct link *l = &c->links[number];
     enum tsm_function fn = c->k->c->call->steps[number].fn;
     if ((fn != TSM_FN_HOLT_WINTERS && fn != TSM_FN_HOLT_WINTERS_WITH_FIT) || !l->any_in ||
-        l->any_out)
+        l->any_out || c->k->r->c->strict)
         return;
     if (number + 1 < c->n)
         c->k->out->ends = true;
@@ -114,8 +164,7 @@ static void heed_nothing(struct tsm_agg_chain *c, size_t number)
 
 int tsm_agg_chain_end(struct tsm_agg_chain *c, struct tsm_err *err)
 {
-    int code = c->code;
-    c->err = err;
+    int code = tsm_agg_chain_settle(c, err);
     for (size_t i = 0; i < c->n && !code; i++) {
         code = tsm_transform_end(c->links[i].transform, emit, &c->links[i], err);
         code = code ? code : c->code;

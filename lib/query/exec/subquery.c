@@ -42,6 +42,7 @@ struct reader {
     size_t *dims;
     struct tsm_name_set known; /* names of the subquery's columns, and the column for each name */
     size_t *columns;
+    unsigned source;              /* its number in the SELECT that reads */
     struct tsm_str alias, joined; /* of a join's side: its name, and that of all series */
 };
 
@@ -257,6 +258,24 @@ static size_t compact(struct reader *r, size_t n, size_t count, const int64_t **
     return count;
 }
 
+/* Sets the mask, unless all n rows pass. *count: how many do. */
+static int choose_rows(struct reader *r, const int64_t *t, size_t n, size_t *count,
+                       struct tsm_err *err)
+{
+    int64_t min = r->from->rows_min, max = r->from->rows_max;
+    *count = n;
+    int code = r->filter
+                   ? tsm_program_filter(r->filter, r->space, t, r->vecs, n, r->mask, count, err)
+                   : TSM_OK;
+    if (code || *count == 0 || (min == INT64_MIN && max == INT64_MAX))
+        return code;
+    bool all = *count == n;
+    *count = 0;
+    for (size_t i = 0; i < n; i++)
+        *count += r->mask[i] = (all || r->mask[i]) && t[i] >= min && t[i] <= max;
+    return TSM_OK;
+}
+
 static int take(struct tsm_select_output *o, const struct tsm_batch *rows, struct tsm_err *err)
 {
     struct reader *r = (struct reader *)o;
@@ -289,17 +308,16 @@ static int take(struct tsm_select_output *o, const struct tsm_batch *rows, struc
         else
             r->vecs[x] = nothing(in, n);
     }
-    if (r->filter) {
-        size_t count;
-        int code = tsm_program_filter(r->filter, r->space, t, r->vecs, n, r->mask, &count, err);
-        if (code || count == 0)
-            return code;
-        if (count < n)
-            n = compact(r, n, count, &t);
-    }
+    size_t count;
+    int code = choose_rows(r, t, n, &count, err);
+    if (code || count == 0)
+        return code;
+    if (count < n)
+        n = compact(r, n, count, &t);
     if (r->reads->c->nparts)
         tsm_parts_number(r->reads, t, n, r->series);
-    struct tsm_batch b = {.n = n, .t = t, .columns = r->vecs, .series = r->series};
+    struct tsm_batch b = {
+        .n = n, .t = t, .columns = r->vecs, .series = r->series, .source = r->source};
     return r->next->take(r->next, &b, err);
 }
 
@@ -351,9 +369,10 @@ struct tsm_select_output *tsm_subquery_new(struct tsm_run *reads, struct tsm_run
                                            .end_series = end_series,
                                            .free = reader_free,
                                            .mixed = true};
-    for (size_t i = 0; reads->c->stmt->joins && i < reads->nsources; i++)
-        if (reads->inner[i] == from)
-            r->alias = reads->c->stmt->sources[i].alias;
+    while (reads->inner[r->source] != from)
+        r->source++;
+    if (reads->c->stmt->joins)
+        r->alias = reads->c->stmt->sources[r->source].alias;
     if (r->alias.n)
         r->joined = tsm_join_name(reads);
     note_columns(r);
@@ -365,8 +384,8 @@ struct tsm_select_output *tsm_subquery_new(struct tsm_run *reads, struct tsm_run
     for (size_t i = 0; i < p->ntags; i++)
         add_read(r, p->tags[i], TSM_STRING);
     r->nread = r->ninputs;
-    if (reads->shape->condition && !from->filtered)
-        r->filter = tsm_program_new(&reads->arena, reads->shape->condition, TSM_RULES_SUBQUERY,
+    if (from->filter)
+        r->filter = tsm_program_new(&reads->arena, from->filter, TSM_RULES_SUBQUERY,
                                     condition_input, r);
     r->vecs = tsm_calloc(r->ninputs + 1, sizeof *r->vecs);
     r->space = tsm_program_space_new();

@@ -25,6 +25,10 @@ static const struct tsm_function_row table[TSM_FUNCTIONS] = {
     [TSM_FN_TOP] = {"top", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS},
     [TSM_FN_BOTTOM] = {"bottom", TSM_KIND_SELECTOR, TSM_ARGS_TOP, TSM_RESULT_SAME, NUMBERS},
     [TSM_FN_SUM_HLL] = {"sum_hll", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_STRING, ALL},
+    [TSM_FN_INCREASE] = {"increase", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_FLOAT, NUMBERS,
+                         .before = true},
+    [TSM_FN_TIME_WEIGHTED_MEAN] = {"time_weighted_mean", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD,
+                                   TSM_RESULT_FLOAT, NUMBERS_BOOLEANS, .before = true},
     [TSM_FN_RAW] = {"", TSM_KIND_AGGREGATE, TSM_ARGS_FIELD, TSM_RESULT_SAME, ALL},
 
 #define STREAM(fn, text, shape, type, extends, ...) \

@@ -70,6 +70,8 @@ enum tsm_function {
     /* The numbers go to other machines (query/exec/question.c), so newer functions come last. */
     TSM_FN_SUM_HLL,   /* an aggregate */
     TSM_FN_COUNT_HLL, /* a transform */
+    TSM_FN_INCREASE,  /* this and the next: query/plan/meter.h */
+    TSM_FN_TIME_WEIGHTED_MEAN,
     TSM_FUNCTIONS
 };
 

@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "query/expr/calendar_call.h"
 #include "query/expr/reduce.h"
+#include "query/plan/terms.h"
 #include "base/banned.h"
 
 #define FAIL(k, ...) TSM_COMPILE_FAIL(k, __VA_ARGS__)
@@ -140,10 +141,12 @@ static int preprocess(struct tsm_compiler *k)
     tsm_compile_limits(c);
     c->carry = c->stmt->fill == TSM_FILL_CARRY;
     c->fill = c->carry ? TSM_FILL_PREVIOUS : c->stmt->fill;
-    c->whole_rows = c->whole_rows || c->carry;
+    c->whole_rows = c->whole_rows || c->strict;
+    c->looks_back = c->carry;
     c->tmin = range.has_min ? range.min : TSM_TIME_MIN;
     /* With GROUP BY time() the range ends at now(), unless the statement says otherwise. */
-    c->tmax = range.has_max ? range.max : c->interval ? k->now : TSM_TIME_MAX;
+    bool bounded = c->strict && c->around && c->around->tmax < TSM_TIME_MAX;
+    c->tmax = range.has_max ? range.max : c->interval && !bounded ? k->now : TSM_TIME_MAX;
     if (c->interval < 0)
         c->interval = 0;
     return TSM_OK;
@@ -241,21 +244,6 @@ static void extend_range(struct tsm_compiler *k)
         c->shard_tmax = reach > TSM_TIME_MAX ? TSM_TIME_MAX : (int64_t)reach;
 }
 
-/* In influxd the outermost SELECT alone decides which shards are read. So a transform in a subquery
- * may miss the interval before the range. It does not with months, or in a join. */
-static void widen_shards(struct tsm_compiled *outermost, const struct tsm_compiled *c, bool joined)
-{
-    if (c->carry)
-        outermost->shard_tmin = TSM_TIME_MIN;
-    if ((joined || c->months.length) && c->shard_tmin < outermost->shard_tmin)
-        outermost->shard_tmin = c->shard_tmin;
-    if ((joined || c->months.length) && c->shard_tmax > outermost->shard_tmax)
-        outermost->shard_tmax = c->shard_tmax;
-    for (size_t i = 0; i < c->stmt->nsources; i++)
-        if (c->subqueries[i])
-            widen_shards(outermost, c->subqueries[i], joined || c->stmt->joins);
-}
-
 static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select *s,
                             struct tsm_compiled *c);
 
@@ -300,14 +288,16 @@ static int compile_rest(struct tsm_compiler *k)
     if (!code && k->c->nparts && reads_timeless_rows(k->c))
         return FAIL(k, "a subquery does not inherit GROUP BY date_part(): give it intervals, as in "
                        "GROUP BY time(1h)");
+    if (!code && tsm_expr_has(k->c->condition, TSM_EXPR_DATE_PART) && reads_timeless_rows(k->c))
+        return FAIL(k, "the rows of the subquery have no time for date_part(): move the condition "
+                       "into it, or give it intervals, as in GROUP BY time(1h)");
     return code;
 }
 
-/* A join and its sides are read in the zone of the SELECT around them, unless they have their
- * own. */
+/* A strict statement has one zone, unless a subquery names its own. */
 static const struct tsm_select *in_zone_of(const struct tsm_compiled *o, const struct tsm_select *s)
 {
-    if ((!s->joins && !o->stmt->joins) || s->zone.n)
+    if (!o->strict || s->zone.n)
         return s;
     struct tsm_select *copy = tsm_arena_alloc(o->arena, sizeof *copy);
     *copy = *s;
@@ -325,7 +315,7 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
                                .stmt = in_zone_of(o, s),
                                .around = o,
                                .calendar = s->zone.n ? s->location : o->calendar,
-                               .whole_rows = o->stmt->joins};
+                               .strict = o->strict};
     struct tsm_compiler k = {.c = c, .err = outer->err, .now = outer->now, .only_selectors = true};
     int code = preprocess(&k);
     if (code)
@@ -354,19 +344,85 @@ static int compile_subquery(struct tsm_compiler *outer, const struct tsm_select 
     return compile_rest(&k);
 }
 
+static bool find_meter(void *found, const struct tsm_expr *e)
+{
+    *(bool *)found |= tsm_expr_is_call(e, "increase") || tsm_expr_is_call(e, "time_weighted_mean");
+    return true;
+}
+
+static bool makes_strict(const struct tsm_expr *e)
+{
+    bool found = tsm_expr_extension(e) != NULL;
+    tsm_expr_walk(e, find_meter, &found);
+    return found;
+}
+
+static bool is_strict(const struct tsm_select *s)
+{
+    bool is = s->joins || s->fill == TSM_FILL_CARRY || makes_strict(s->condition) ||
+              makes_strict(s->having);
+    for (size_t i = 0; i < s->nfields && !is; i++)
+        is = makes_strict(s->fields[i].expr);
+    for (size_t i = 0; i < s->ndimensions && !is; i++)
+        is = makes_strict(s->dimensions[i]);
+    for (size_t i = 0; i < s->nkeys && !is; i++)
+        is = makes_strict(s->keys[i].expr);
+    for (size_t i = 0; i < s->nsources && !is; i++)
+        is = s->sources[i].subquery && is_strict(s->sources[i].subquery);
+    return is;
+}
+
 int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
                 struct tsm_compiled *c, struct tsm_err *err)
 {
-    *c = (struct tsm_compiled){
-        .arena = a, .stmt = s, .calendar = s->location, .descending = s->descending};
+    *c = (struct tsm_compiled){.arena = a,
+                               .stmt = s,
+                               .strict = is_strict(s),
+                               .calendar = s->location,
+                               .descending = s->descending};
     struct tsm_compiler k = {.c = c, .err = err, .now = now, .only_selectors = true};
     int code = preprocess(&k);
     if (!code)
         code = compile_rest(&k);
     if (code)
         return code;
-    widen_shards(c, c, false);
     if (s->target && c->fill == TSM_FILL_NULL)
         c->fill = TSM_FILL_NONE; /* nothing is written for intervals without a value */
     return TSM_OK;
+}
+
+bool tsm_compiled_nests(const struct tsm_compiled *c)
+{
+    for (size_t i = 0; i < c->stmt->nsources; i++)
+        if (c->subqueries[i])
+            return true;
+    return false;
+}
+
+struct tsm_compiled tsm_compiled_hidden(const struct tsm_compiled *c, struct tsm_str field,
+                                        enum tsm_data_type type)
+{
+    struct tsm_select *s = tsm_arena_alloc(c->arena, sizeof *s);
+    struct tsm_select_field *f = tsm_arena_calloc(c->arena, sizeof *f);
+    *s = (struct tsm_select){.sources = c->stmt->sources,
+                             .nsources = c->stmt->nsources,
+                             .condition = c->stmt->condition,
+                             .location = c->stmt->location};
+    f->expr = tsm_expr_new(c->arena, TSM_EXPR_VAR);
+    f->expr->u.var.name = field;
+    f->expr->u.var.type = type;
+    return (struct tsm_compiled){.arena = c->arena,
+                                 .stmt = s,
+                                 .strict = c->strict,
+                                 .fields = f,
+                                 .nfields = 1,
+                                 .time_name = TSM_STR("time"),
+                                 .condition = c->condition,
+                                 .tmin = c->tmin,
+                                 .tmax = c->tmax,
+                                 .own_tmin = TSM_TIME_MIN,
+                                 .own_tmax = TSM_TIME_MAX,
+                                 .calendar = c->calendar,
+                                 .descending = c->descending,
+                                 .subqueries = c->subqueries};
 }

@@ -20,6 +20,11 @@ struct tsm_compiled {
     struct tsm_arena *arena;
     const struct tsm_compiled *around; /* of a subquery: the SELECT that reads it */
     const struct tsm_select *stmt;
+    /* The statement follows the rules of docs/extensions.md at all depths, not influxd's quirks. */
+    bool strict;
+    bool looks_back;                 /* a function or the fill reads before the range */
+    bool searches;                   /* this SELECT finds out how far: query/exec/look_back.h */
+    struct tsm_meter *meter;         /* it is the hidden subquery of this function; or NULL */
     struct tsm_select_field *fields; /* without the time; DISTINCT x has become distinct(x) */
     size_t nfields;
     struct tsm_str time_name;   /* of the time column */
@@ -61,5 +66,11 @@ int tsm_compile(struct tsm_arena *a, const struct tsm_select *s, int64_t now,
 __int128 tsm_compiled_reach(const struct tsm_compiled *c, uint64_t intervals);
 /* The number of a TSM_EXPR_DATE_PART in GROUP BY; SIZE_MAX: it is not there. */
 size_t tsm_compiled_part(const struct tsm_compiled *c, const struct tsm_expr *part);
+
+bool tsm_compiled_has_limits(const struct tsm_compiled *c); /* any of the four */
+bool tsm_compiled_nests(const struct tsm_compiled *c);      /* a source is a subquery */
+/* A SELECT of one field with the sources, condition, range, zone and order of c. */
+struct tsm_compiled tsm_compiled_hidden(const struct tsm_compiled *c, struct tsm_str field,
+                                        enum tsm_data_type type);
 
 #endif

@@ -406,6 +406,7 @@ static int compile_call(struct tsm_compiler *k, struct tsm_expr *e)
     if (row->kind == TSM_KIND_MATH)
         return compile_math(k, &c);
     k->c->ncalls++;
+    k->c->looks_back = k->c->looks_back || row->before;
     switch (row->args) {
     case TSM_ARGS_FIELD:
     case TSM_ARGS_COUNT:

@@ -11,6 +11,7 @@
 #include "query/plan/plan.h"
 #include "query/context/sink.h"
 #include "query/expr/transform.h"
+#include "query/plan/meter.h"
 
 struct tsm_aux {
     struct tsm_str name;
@@ -51,8 +52,25 @@ struct tsm_call {
      * That is a last(), whose `before` is TSM_ALL_BEFORE and whose n is the `before` of this
      * one. */
     size_t carried;
+    /* fill(carry): the number of the last() that has the last point of each interval; 0: the call's own points do. */
+    size_t lasts;
+    bool has_from; /* in a strict statement, in place of `before`: */
+    int64_t from;  /* the first time that is read */
+    unsigned copy; /* the `before` of the subqueries that it reads, if they are repeated */
+    struct tsm_meter *meter; /* or NULL; fn then joins the rows of its hidden subquery */
 };
 #define TSM_ALL_BEFORE UINT32_MAX
+
+static inline bool tsm_call_is_filled(const struct tsm_call *c)
+{
+    return c->meter ? c->meter->fn != TSM_FN_INTEGRAL : tsm_function_is_filled(c->fn);
+}
+
+static inline bool tsm_call_is_carried(const struct tsm_call *c)
+{
+    return c->meter ? c->meter->fn == TSM_FN_INCREASE
+                    : tsm_function_is_filled(c->fn) && c->fn != TSM_FN_SUM_HLL;
+}
 
 struct tsm_out_column {
     struct tsm_column_head head;

@@ -22,9 +22,16 @@ size_t tsm_shape_find_call(struct tsm_shaper *k, const struct tsm_expr *e)
     return tsm_name_set_find(&k->call_texts, printed(k, e), 0);
 }
 
-static bool is_transform(enum tsm_function fn)
+static bool is_meter(const struct tsm_shaper *k, enum tsm_function fn)
 {
-    return fn != TSM_FUNCTIONS && tsm_function_row(fn)->kind == TSM_KIND_TRANSFORM;
+    return fn == TSM_FN_INCREASE || fn == TSM_FN_TIME_WEIGHTED_MEAN ||
+           (fn == TSM_FN_INTEGRAL && k->c->strict);
+}
+
+static bool is_transform(const struct tsm_shaper *k, enum tsm_function fn)
+{
+    return !is_meter(k, fn) && fn != TSM_FUNCTIONS &&
+           tsm_function_row(fn)->kind == TSM_KIND_TRANSFORM;
 }
 
 static int64_t integer_arg(const struct tsm_expr *e, size_t i, int64_t otherwise)
@@ -135,7 +142,7 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
     c.out = tsm_type_of(type);
 
     const struct tsm_expr *inner = e;
-    while (inner->kind == TSM_EXPR_CALL && is_transform(tsm_function_find(inner->u.call.name))) {
+    while (inner->kind == TSM_EXPR_CALL && is_transform(k, tsm_function_find(inner->u.call.name))) {
         c.nsteps++;
         inner = inner->u.call.args[0];
     }
@@ -145,6 +152,12 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
     if (tsm_expr_is_math(inner))
         return TSM_OK; /* nobody will read its values */
     make_points(k, &c, inner);
+    if (is_meter(k, c.fn)) {
+        c.meter = tsm_arena_alloc(k->a, sizeof *c.meter);
+        *c.meter = (struct tsm_meter){
+            .fn = c.fn, .field = c.field, .type = c.arg, .unit = integer_arg(inner, 1, TSM_SEC)};
+        c.fn = c.fn == TSM_FN_TIME_WEIGHTED_MEAN ? TSM_FN_MEAN : TSM_FN_SUM;
+    }
     c.steps = tsm_arena_alloc(k->a, c.nsteps * sizeof *c.steps);
     enum tsm_type in = c.points;
     for (size_t i = 0; i < c.nsteps; i++) {
@@ -165,30 +178,37 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
     return TSM_OK;
 }
 
-void tsm_shape_add_carried(struct tsm_shaper *k)
+/* Finds or adds a hidden last() for c. A call that looks back has its own: the range may differ. */
+static size_t add_last(struct tsm_shaper *k, struct tsm_call c, size_t first, unsigned before)
 {
     struct tsm_shape *s = k->s;
-    for (size_t i = 0, n = s->ncalls; i < n; i++) {
-        const struct tsm_call c = s->calls[i];
-        size_t at = n;
-        if (c.index == SIZE_MAX || !tsm_function_is_filled(c.fn) || c.fn == TSM_FN_SUM_HLL)
+    for (size_t i = first; i < s->ncalls && !c.before; i++)
+        if (s->calls[i].index == c.index && !s->calls[i].n && s->calls[i].before == before)
+            return i;
+    TSM_GROW(s->calls, s->ncalls + 1, k->capcalls);
+    s->calls[s->ncalls] = (struct tsm_call){
+        .text = tsm_str_of(tsm_arena_printf(k->a, "last(%.*s)", (int)c.field.n, c.field.p)),
+        .fn = TSM_FN_LAST,
+        .outer = TSM_FN_LAST,
+        .field = c.field,
+        .arg = c.arg,
+        .points = tsm_type_of(c.arg),
+        .out = tsm_type_of(c.arg),
+        .index = c.index,
+        .n = c.before,
+        .before = before};
+    return s->ncalls++;
+}
+
+void tsm_shape_add_carried(struct tsm_shaper *k)
+{
+    for (size_t i = 0, n = k->s->ncalls; i < n; i++) {
+        struct tsm_call c = k->s->calls[i];
+        if (c.index == SIZE_MAX || !tsm_call_is_carried(&c) || (c.meter && !k->c->nparts))
             continue;
-        while (at < s->ncalls && (s->calls[at].index != c.index || s->calls[at].n != c.before))
-            at++;
-        s->calls[i].carried = at;
-        if (at < s->ncalls)
-            continue;
-        TSM_GROW(s->calls, s->ncalls + 1, k->capcalls);
-        s->calls[s->ncalls++] = (struct tsm_call){
-            .text = tsm_str_of(tsm_arena_printf(k->a, "last(%.*s)", (int)c.field.n, c.field.p)),
-            .fn = TSM_FN_LAST,
-            .outer = TSM_FN_LAST,
-            .field = c.field,
-            .arg = c.arg,
-            .points = tsm_type_of(c.arg),
-            .out = tsm_type_of(c.arg),
-            .index = c.index,
-            .n = c.before,
-            .before = TSM_ALL_BEFORE};
+        c.carried = add_last(k, c, n, TSM_ALL_BEFORE);
+        if (!c.meter && (c.fn != TSM_FN_LAST || tsm_compiled_nests(k->c)))
+            c.lasts = add_last(k, c, n, c.before);
+        k->s->calls[i] = c;
     }
 }

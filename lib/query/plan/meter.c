@@ -1,0 +1,159 @@
+/*
+ * query/plan/meter.c: makes the hidden subquery of a meter function. Conditions on tags and fields
+ * stay where they are, and choose its points. Those on date parts, also in subqueries, are
+ * collected in `when`.
+ */
+#include "query/plan/meter.h"
+
+#include "base/time.h"
+#include "query/plan/terms.h"
+#include "base/banned.h"
+
+struct maker {
+    struct tsm_arena *a;
+    const struct tsm_meter *m;
+    struct tsm_terms when;
+    int64_t end;       /* of the subqueries' own ranges */
+    const char *fault; /* or NULL */
+};
+
+static bool is_about_time(const struct tsm_expr *e)
+{
+    return tsm_expr_has(e, TSM_EXPR_DATE_PART) && !tsm_expr_has(e, TSM_EXPR_VAR);
+}
+
+/* Replaces the name of a subquery's column by the date part that it shows. */
+static bool name_part(void *subquery, const struct tsm_expr *e)
+{
+    const struct tsm_compiled *c = subquery;
+    for (size_t i = 0; i < c->nfields && e->kind == TSM_EXPR_VAR; i++)
+        if (tsm_str_eq(c->fields[i].alias, e->u.var.name) && is_about_time(c->fields[i].expr))
+            *(struct tsm_expr *)e = *c->fields[i].expr;
+    return true;
+}
+
+/* Collects the terms about time, and returns the others. below: the SELECT whose columns the
+ * condition may name, or NULL. shared: the terms hold for all rows that the function gets. */
+static struct tsm_expr *split(struct maker *k, const struct tsm_expr *condition,
+                              struct tsm_compiled *below, bool shared)
+{
+    struct tsm_terms all = {0}, others = {0};
+    tsm_terms_add(&all, condition);
+    for (size_t i = 0; i < all.n; i++) {
+        struct tsm_expr *e = tsm_expr_copy(k->a, all.items[i]);
+        if (below)
+            tsm_expr_walk(e, name_part, below);
+        if (!tsm_expr_has(e, TSM_EXPR_DATE_PART))
+            tsm_terms_add(&others, e);
+        else if (!is_about_time(e))
+            k->fault = "needs conditions on date_part() apart from those on fields and tags: "
+                       "join them by AND";
+        else if (!shared)
+            k->fault = "needs one condition on date_part() for all its sources: move it to the "
+                       "function's own WHERE";
+        else
+            tsm_terms_add(&k->when, e);
+    }
+    tsm_terms_release(&all);
+    return tsm_terms_join(&others, k->a);
+}
+
+/* Whether each row needs a row of this source. */
+static bool needs_source(const struct tsm_select *s, size_t source)
+{
+    for (size_t i = 1; s->joins && i < s->nsources; i++)
+        if (s->sources[i].join == TSM_JOIN_FULL ||
+            (s->sources[i].join == TSM_JOIN_LEFT && i == source))
+            return false;
+    return s->joins || s->nsources == 1;
+}
+
+static void group_by_all_tags(struct maker *k, struct tsm_compiled *c)
+{
+    struct tsm_terms all = {0};
+    for (size_t i = 0; i < c->ndimensions; i++)
+        tsm_terms_add(&all, c->dimensions[i]);
+    tsm_terms_add(&all, tsm_expr_new(k->a, TSM_EXPR_WILDCARD));
+    c->ndimensions = all.n;
+    c->dimensions = tsm_arena_take(k->a, all.items, all.n * sizeof(struct tsm_expr *));
+}
+
+struct place {
+    bool plain;  /* the rows reach the function one by one */
+    bool series; /* the function tells their series apart */
+    bool shared; /* see split() */
+};
+
+/* Changes c, and replaces its subqueries by changed copies. */
+static void rewrite(struct maker *k, struct tsm_compiled *c, struct place at)
+{
+    size_t n = c->stmt->nsources;
+    at.plain = at.plain && !c->ncalls && !tsm_compiled_has_limits(c);
+    at.series = at.series && at.plain && !c->stmt->joins;
+    if (!at.plain && k->m->fn == TSM_FN_INCREASE)
+        return;
+    if (at.series)
+        group_by_all_tags(k, c);
+    if (at.shared && c->own_tmax < k->end)
+        k->end = c->own_tmax;
+    struct tsm_expr *rest = split(k, c->condition, n == 1 ? c->subqueries[0] : NULL, at.shared);
+    c->condition = at.plain ? rest : c->condition;
+    if (c->result) {
+        struct tsm_result_clauses *result = tsm_arena_alloc(k->a, sizeof *result);
+        *result = *c->result;
+        result->having = split(k, result->having, c, at.shared);
+        c->result = at.plain ? result : c->result;
+    }
+    struct tsm_compiled **copies = tsm_arena_calloc(k->a, n * sizeof(struct tsm_compiled *));
+    for (size_t i = 0; i < n; i++) {
+        if (!c->subqueries[i])
+            continue;
+        copies[i] = tsm_arena_alloc(k->a, sizeof *copies[i]);
+        *copies[i] = *c->subqueries[i];
+        rewrite(k, copies[i],
+                (struct place){at.plain, at.series, at.shared && needs_source(c->stmt, i)});
+    }
+    c->subqueries = copies;
+}
+
+static bool note_part(void *parts, const struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_DATE_PART)
+        *(uint32_t *)parts |= 1U << e->u.part.which;
+    return true;
+}
+
+static bool splits_seconds(const struct tsm_meter *m)
+{
+    uint32_t parts = m->parts;
+    tsm_expr_walk(m->when, note_part, &parts);
+    return parts &
+           (1U << TSM_PART_MILLISECOND | 1U << TSM_PART_MICROSECOND | 1U << TSM_PART_NANOSECOND);
+}
+
+int tsm_meter_compile(const struct tsm_compiled *c, struct tsm_meter *m, struct tsm_compiled *out,
+                      struct tsm_err *err)
+{
+    struct maker k = {.a = c->arena, .m = m, .end = TSM_TIME_MAX};
+    const struct tsm_function_row *row = tsm_function_row(m->fn);
+    if (!tsm_function_row_takes(row, m->type))
+        return tsm_err_set(err, TSM_EQUERY, "%s() takes numbers, but %.*s is a %s", row->name,
+                           (int)m->field.n, m->field.p, tsm_data_type_name(m->type));
+    if (m->fn != TSM_FN_INCREASE && m->type != TSM_DATA_BOOLEAN)
+        m->type = TSM_DATA_FLOAT;
+    *out = tsm_compiled_hidden(c, TSM_METER_COLUMN, TSM_DATA_FLOAT);
+    out->meter = m;
+    out->interval = c->interval;
+    out->offset = c->offset;
+    out->months = c->months;
+    out->looks_back = m->fn != TSM_FN_INTEGRAL;
+    rewrite(&k, out, (struct place){true, out->looks_back && tsm_compiled_nests(c), true});
+    out->own_tmax = k.end;
+    m->when = tsm_terms_join(&k.when, k.a);
+    m->carry = c->carry && !c->nparts;
+    for (size_t i = 0; i < c->nparts; i++)
+        note_part(&m->parts, &c->parts[i]);
+    if (m->fn != TSM_FN_INCREASE && splits_seconds(m))
+        k.fault = "takes no date_part() that is shorter than a second";
+    return k.fault ? tsm_err_set(err, TSM_EQUERY, "%s() %s", row->name, k.fault) : TSM_OK;
+}
