@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "base/local_time.h"
 #include "base/banned.h"
 
 enum { MINUTE = 60, HOUR = 3600, DAY = 86400, THURSDAY = 4 };
@@ -144,19 +145,6 @@ static int64_t instant(int64_t seconds, int64_t nanoseconds)
     return t < TSM_TIME_MIN ? TSM_TIME_MIN : t > INT64_MAX ? INT64_MAX : (int64_t)t;
 }
 
-/* When the clocks first show this time, or a later one. */
-static int64_t first_at(const struct tsm_zone *zone, int64_t local, int64_t nanoseconds)
-{
-    int64_t from, to = local - DAY, seconds;
-    do {
-        int64_t at = to;
-        seconds = local - tsm_zone_lookup(zone, at, &from, &to);
-        if (seconds < at) /* it is skipped */
-            return instant(at, 0);
-    } while (seconds >= to);
-    return instant(seconds, nanoseconds);
-}
-
 int64_t tsm_date_trunc(const struct tsm_zone *zone, enum tsm_date_part unit, int64_t t)
 {
     int day;
@@ -172,7 +160,7 @@ int64_t tsm_date_trunc(const struct tsm_zone *zone, enum tsm_date_part unit, int
         days = first_day(month - floor_mod(month, unit == TSM_PART_YEAR      ? 12
                                                   : unit == TSM_PART_QUARTER ? 3
                                                                              : 1));
-    return first_at(zone, days * DAY, 0);
+    return tsm_local_first(zone, (__int128)days * TSM_DAY);
 }
 
 int64_t tsm_date_part_end(const struct tsm_zone *zone, enum tsm_date_part part, int64_t t)
@@ -203,8 +191,8 @@ int64_t tsm_add_months(const struct tsm_zone *zone, int64_t t, int64_t months)
 
 int64_t tsm_months_start(const struct tsm_months *m, int64_t number)
 {
-    int64_t local = first_day(number * m->length + m->shift) * DAY + floor_div(m->offset, TSM_SEC);
-    return first_at(m->zone, local, floor_mod(m->offset, TSM_SEC));
+    __int128 days = first_day(number * m->length + m->shift);
+    return tsm_local_first(m->zone, days * TSM_DAY + m->offset);
 }
 
 int64_t tsm_months_number(const struct tsm_months *m, int64_t t)

@@ -1,6 +1,7 @@
 /* query/schedule.c: when continuous queries run. */
 #include "query/schedule.h"
 
+#include "base/local_time.h"
 #include "influxql/extension.h"
 #include "base/banned.h"
 
@@ -63,20 +64,25 @@ static int64_t magnitude(int64_t v)
     return v < 0 ? -v : v;
 }
 
-/* Rounds t down to a multiple of d, in local time counted from 1970. If the clock is put forward or
- * back in between, local time counts. */
+/* Rounds t down to a multiple of d plus the offset, in local time counted from 1970. If the clock
+ * is put forward or back in between, local time counts. */
 static int64_t floor_to(const struct tsm_schedule *s, int64_t t, int64_t d)
 {
+    if (tsm_is_local_days(s->zone, d))
+        return tsm_local_days(s->zone, d, s->offset, t).start;
+    t = sub(t, s->offset);
     int64_t offset = offset_at(s, t), over = add(t, offset) % d;
     if (over < 0)
         over += d;
     t = sub(t, over);
     int64_t change = offset - offset_at(s, t);
-    return change && magnitude(change) < d ? t + change : t;
+    return add(change && magnitude(change) < d ? t + change : t, s->offset);
 }
 
 static int64_t next_run(const struct tsm_schedule *s, int64_t last, int64_t every)
 {
+    if (tsm_is_local_days(s->zone, every))
+        return tsm_local_days(s->zone, every, s->offset, last).end;
     int64_t next = add(last, every),
             change = offset_at(s, sub(last, 1)) - offset_at(s, sub(next, 1));
     return change && magnitude(change) < every ? next + change : next;
@@ -91,8 +97,7 @@ static int64_t months_start(const struct tsm_schedule *s, int64_t t, int64_t lat
 /* When the last run that is not after t was due. */
 static int64_t run_until(const struct tsm_schedule *s, int64_t t)
 {
-    return s->every ? add(floor_to(s, sub(t, s->offset), s->every), s->offset)
-                    : tsm_schedule_floor(s, t);
+    return s->every ? floor_to(s, t, s->every) : tsm_schedule_floor(s, t);
 }
 
 /* Months need not begin when a run is due. So the interval of the run before is computed again. */
@@ -124,10 +129,11 @@ struct tsm_schedule_run tsm_schedule_at(const struct tsm_schedule *s, const int6
     int64_t range = s->range ? s->range : s->interval < every ? every : s->interval;
     if (s->interval < every)
         every = s->interval;
-    int64_t first = sub(sub(add(next, s->interval), range), add(s->offset, 1));
-    int64_t after = sub(sub(add(now, s->interval), every), s->offset);
-    run.start = add(floor_to(s, first, s->interval), s->offset);
-    run.end = add(floor_to(s, after, s->interval), s->offset);
+    int64_t first = sub(sub(add(next, s->interval), range), 1);
+    if (tsm_is_local_days(s->zone, s->interval) && range > s->interval) /* a day may have 25h */
+        first = tsm_local_first(s->zone, (__int128)first + offset_at(s, sub(next, 1)));
+    run.start = floor_to(s, first, s->interval);
+    run.end = floor_to(s, sub(add(now, s->interval), every), s->interval);
     return run;
 }
 
@@ -147,7 +153,7 @@ int64_t tsm_schedule_floor(const struct tsm_schedule *s, int64_t t)
 {
     if (s->months.length)
         return months_start(s, t, 0);
-    return add(floor_to(s, sub(t, s->offset), s->interval), s->offset);
+    return floor_to(s, t, s->interval);
 }
 
 int64_t tsm_schedule_ceiling(const struct tsm_schedule *s, int64_t t)

@@ -250,6 +250,26 @@ static void huge(void **state)
     (void)tsm_schedule_before(&s, INT64_MIN);
 }
 
+static void each_day_is_computed_once(void **state)
+{
+    static const char *const names[] = {"America/Havana",   "Atlantic/Azores", "America/Santiago",
+                                        "America/Asuncion", "Pacific/Apia",    "Europe/Berlin"};
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof names / sizeof *names; i++) {
+        char select[200];
+        snprintf(select, sizeof select, "SELECT sum(v) INTO d FROM m GROUP BY time(1d) tz('%s')",
+                 names[i / 2]);
+        struct tsm_schedule s = schedule(i % 2 ? "RESAMPLE EVERY 2d" : "", select);
+        int64_t last = tsm_schedule_before(&s, at("2012-01-09"));
+        while (last < at("2024-01-01")) {
+            int64_t days = i % 2 ? 2 : 1;
+            int64_t end = tsm_date_trunc(s.zone, TSM_PART_DAY, last + days * TSM_DAY + TSM_DAY / 2);
+            assert_false(tsm_schedule_at(&s, &last, end - 1).due);
+            expect(&s, &last, end, last, end);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +278,7 @@ int main(void)
         cmocka_unit_test(group_offset),
         cmocka_unit_test(durations),
         cmocka_unit_test(zones),
+        cmocka_unit_test(each_day_is_computed_once),
         cmocka_unit_test(months),
         cmocka_unit_test(months_resampled),
         cmocka_unit_test(at_once),

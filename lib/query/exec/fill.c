@@ -2,6 +2,7 @@
  * carry. */
 #include "query/exec/fill.h"
 
+#include "base/local_time.h"
 #include "base/time.h"
 #include "base/banned.h"
 
@@ -200,6 +201,7 @@ static void step(struct tsm_fill_stream *s)
         return;
     }
     if (c->months.length || (c->stmt->location && c->offset) ||
+        tsm_is_local_days(c->stmt->location, c->interval) ||
         (c->descending && s->window < TSM_TIME_MIN + c->interval)) {
         s->window = c->descending ? tsm_window_at(c, s->window - 1).start
                                   : tsm_window_at(c, s->window).end;

@@ -1,7 +1,7 @@
 /* query/exec/window.c: the intervals of GROUP BY time(), also in a time zone. */
 #include "query/exec/window.h"
 
-#include "base/time.h"
+#include "base/local_time.h"
 #include "base/banned.h"
 
 /* Whether a change of the clock moves the borders of intervals. It does not if it is as long as an
@@ -73,7 +73,11 @@ static struct tsm_window window_near(const struct tsm_compiled *c, int64_t t, in
 
 static struct tsm_window window_in_zone(const struct tsm_compiled *c, int64_t t)
 {
-    if (c->interval < TSM_DAY) { /* longer intervals begin at midnight by the zone's clocks */
+    if (tsm_is_local_days(c->stmt->location, c->interval)) {
+        struct tsm_local_days days = tsm_local_days(c->stmt->location, c->interval, c->offset, t);
+        return (struct tsm_window){days.start, days.end};
+    }
+    if (c->interval < TSM_DAY) {
         int64_t from, to, around = 2 * c->interval;
         tsm_zone_lookup(c->stmt->location, t / TSM_SEC, &from, &to);
         if (from > INT64_MIN / TSM_SEC && (__int128)t - from * TSM_SEC < around)

@@ -1,0 +1,53 @@
+/* base/local_time.c: local time has 128 bits, so that nothing overflows. */
+#include "base/local_time.h"
+
+#include "base/banned.h"
+
+static int64_t clamped(__int128 t)
+{
+    return t < TSM_TIME_MIN ? TSM_TIME_MIN : t > INT64_MAX ? INT64_MAX : (int64_t)t;
+}
+
+static int64_t floor_mod(__int128 x, int64_t d)
+{
+    int64_t rest = (int64_t)(x % d);
+    return rest < 0 ? rest + d : rest;
+}
+
+int64_t tsm_local_first(const struct tsm_zone *zone, __int128 local)
+{
+    int64_t nanoseconds = floor_mod(local, TSM_SEC),
+            shown = (int64_t)((local - nanoseconds) / TSM_SEC);
+    int64_t from, to = shown - TSM_DAY / TSM_SEC, seconds;
+    do {
+        int64_t at = to;
+        seconds = shown - tsm_zone_lookup(zone, at, &from, &to);
+        if (seconds < at) /* it is skipped */
+            return clamped((__int128)at * TSM_SEC);
+    } while (seconds >= to);
+    return clamped((__int128)seconds * TSM_SEC + nanoseconds);
+}
+
+bool tsm_local_parse(const struct tsm_zone *zone, struct tsm_str text, int64_t *t)
+{
+    int64_t local;
+    if (!tsm_parse_time_in(zone, text, t))
+        return false;
+    bool has_offset = memchr(text.p, 'T', text.n);
+    if (!has_offset && tsm_parse_time(text, &local) && local % TSM_DAY == 0)
+        *t = tsm_local_first(zone, local);
+    return true;
+}
+
+struct tsm_local_days tsm_local_days(const struct tsm_zone *zone, int64_t length, int64_t offset,
+                                     int64_t t)
+{
+    __int128 local = (__int128)t + tsm_zone_offset(zone, t);
+    local -= floor_mod(local - offset, length);
+    struct tsm_local_days days = {.end = tsm_local_first(zone, local)};
+    do { /* a clock that is put back may show the interval before again */
+        local += length;
+        days = (struct tsm_local_days){days.end, tsm_local_first(zone, local)};
+    } while (days.end <= t && days.end < INT64_MAX);
+    return days;
+}
