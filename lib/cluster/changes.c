@@ -40,7 +40,7 @@ static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, 
     const struct tsm_meta *m;
     struct tsm_raft_status st;
     bool altered = !c->map.n && atomic_load(&n->level) < TSM_LEVEL_LIMITS && would_be_altered(c);
-    if (!altered && tsm_change_check_level(c, 1, NULL) == TSM_OK)
+    if (!altered && tsm_change_check_proposal(c, 1, NULL) == TSM_OK)
         return TSM_OK;
     int rc = n->grouped ? tsm_node_enter(n, TSM_STR(""), true, err) : TSM_OK;
     if (rc != TSM_OK)
@@ -51,7 +51,7 @@ static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, 
                            "this continuous query needs level %d to keep its meaning: "
                            "upgrade all nodes to a release after 0.3.0 first",
                            TSM_LEVEL_LIMITS);
-    rc = tsm_change_check_level(c, atomic_load(&n->level), err);
+    rc = tsm_change_check_proposal(c, atomic_load(&n->level), err);
     if (rc != TSM_OK || !n->sharding.follower || tsm_node_change_is_own(c))
         return rc;
     tsm_raft_status(n->raft, &st);

@@ -27,7 +27,79 @@ const char *tsm_expr_extension(const struct tsm_expr *e)
     return name;
 }
 
-const char *tsm_select_extension(const struct tsm_select *s)
+bool tsm_expr_rounds_to_digits(const struct tsm_expr *e)
+{
+    return tsm_expr_is_call(e, "round") && e->u.call.nargs == 2;
+}
+
+static bool find_date_part(void *found, const struct tsm_expr *e)
+{
+    *(bool *)found |= e->kind == TSM_EXPR_DATE_PART || tsm_expr_is_call(e, "date_part");
+    return !*(bool *)found;
+}
+
+bool tsm_expr_has_date_part(const struct tsm_expr *e)
+{
+    bool found = false;
+    tsm_expr_walk(e, find_date_part, &found);
+    return found;
+}
+
+const struct tsm_expr *tsm_date_part_text(const struct tsm_expr *e)
+{
+    if (e->kind != TSM_EXPR_BINARY || e->u.binary.op < TSM_TOK_EQ)
+        return NULL;
+    const struct tsm_expr *l = tsm_expr_bare(e->u.binary.lhs), *r = tsm_expr_bare(e->u.binary.rhs);
+    const struct tsm_expr *text = l->kind == TSM_EXPR_STRING ? l : r;
+    bool is_text = text->kind == TSM_EXPR_STRING || text->kind == TSM_EXPR_REGEX;
+    return is_text && tsm_expr_has_date_part(e) ? text : NULL;
+}
+
+void tsm_select_walk(const struct tsm_select *s, bool (*visit)(void *ctx, const struct tsm_expr *e),
+                     void *ctx)
+{
+    for (size_t i = 0; i < s->nfields; i++)
+        tsm_expr_walk(s->fields[i].expr, visit, ctx);
+    for (size_t i = 0; i < s->nsources; i++)
+        if (s->sources[i].subquery)
+            tsm_select_walk(s->sources[i].subquery, visit, ctx);
+    tsm_expr_walk(s->condition, visit, ctx);
+    for (size_t i = 0; i < s->ndimensions; i++)
+        tsm_expr_walk(s->dimensions[i], visit, ctx);
+    tsm_expr_walk(s->having, visit, ctx);
+    for (size_t i = 0; i < s->nkeys; i++)
+        tsm_expr_walk(s->keys[i].expr, visit, ctx);
+}
+
+static bool find_newer(void *ctx, const struct tsm_expr *e)
+{
+    const char **name = ctx;
+    if (tsm_expr_is_call(e, "increase"))
+        *name = "increase()";
+    else if (tsm_expr_is_call(e, "time_weighted_mean"))
+        *name = "time_weighted_mean()";
+    else if (tsm_expr_rounds_to_digits(e))
+        *name = "round() with digits";
+    else if (tsm_date_part_text(e))
+        *name = "date_part() compared with text";
+    return !*name;
+}
+
+const char *tsm_expr_newer_extension(const struct tsm_expr *e)
+{
+    const char *name = NULL;
+    tsm_expr_walk(e, find_newer, &name);
+    return name;
+}
+
+const char *tsm_select_newer_extension(const struct tsm_select *s)
+{
+    const char *name = NULL;
+    tsm_select_walk(s, find_newer, &name);
+    return name;
+}
+
+const char *tsm_select_older_extension(const struct tsm_select *s)
 {
     const char *name = s->joins                    ? "JOIN"
                        : s->having                 ? "HAVING"
@@ -39,8 +111,14 @@ const char *tsm_select_extension(const struct tsm_select *s)
     for (size_t i = 0; i < s->ndimensions && !name; i++)
         name = tsm_expr_extension(s->dimensions[i]);
     for (size_t i = 0; i < s->nsources && !name; i++)
-        name = s->sources[i].subquery ? tsm_select_extension(s->sources[i].subquery) : NULL;
+        name = s->sources[i].subquery ? tsm_select_older_extension(s->sources[i].subquery) : NULL;
     return name;
+}
+
+const char *tsm_select_extension(const struct tsm_select *s)
+{
+    const char *name = tsm_select_newer_extension(s);
+    return name ? name : tsm_select_older_extension(s);
 }
 
 static bool add_offset(const struct tsm_expr *e, int64_t sign, struct tsm_months *m)

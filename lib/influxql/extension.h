@@ -5,10 +5,22 @@
 #include "influxql/ast.h"
 
 /* The name of one such form, for a message; NULL: there is none. NULL is allowed for e. */
-const char *tsm_expr_extension(const struct tsm_expr *e);
+const char *tsm_expr_extension(const struct tsm_expr *e);     /* only those of the calendar */
 const char *tsm_select_extension(const struct tsm_select *s); /* also of its subqueries */
+/* Only the forms that release 0.4.0 has, and only those that it lacks. */
+const char *tsm_select_older_extension(const struct tsm_select *s);
+const char *tsm_expr_newer_extension(const struct tsm_expr *e);
+const char *tsm_select_newer_extension(const struct tsm_select *s);
+
+/* tsm_expr_walk() over all clauses, also of subqueries. */
+void tsm_select_walk(const struct tsm_select *s, bool (*visit)(void *ctx, const struct tsm_expr *e),
+                     void *ctx);
 
 bool tsm_expr_is_call(const struct tsm_expr *e, const char *name);
+bool tsm_expr_rounds_to_digits(const struct tsm_expr *e); /* round(x, n) */
+bool tsm_expr_has_date_part(const struct tsm_expr *e);    /* NULL is allowed */
+/* The string or regular expression that e compares date_part() with; NULL: it does not. */
+const struct tsm_expr *tsm_date_part_text(const struct tsm_expr *e);
 
 /* Reads time(3mo, 1mo + 5d), whose first argument is in months. m->zone stays as it is. Returns
  * what is wrong, or NULL. */

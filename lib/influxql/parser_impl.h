@@ -11,6 +11,9 @@ struct tsm_parser {
     struct tsm_err *err;
     unsigned depth;
     const struct tsm_bindings *bindings; /* values of $name, or NULL */
+    bool in_condition;                   /* of WHERE or HAVING */
+    size_t time_ranges;                  /* how often time BETWEEN has been read */
+    size_t repeated;                     /* bytes of text that short forms have added */
 };
 
 /* Tokens. next() passes over white space and comments; scan() does not. */
@@ -20,6 +23,9 @@ void tsm_parser_back(struct tsm_parser *p);
 void tsm_parser_skip_space(struct tsm_parser *p); /* one run of it */
 bool tsm_parser_accept(struct tsm_parser *p,
                        enum tsm_token tok); /* takes the next token when it is tok */
+/* For words that are not reserved: whether the next token is this identifier, in any case. */
+bool tsm_parser_at_word(struct tsm_parser *p, const char *word);
+bool tsm_parser_accept_word(struct tsm_parser *p, const char *word);
 
 /* Errors: "found X, expected <expected> at line 1, char 1"; a message with and without a
  * position. */
@@ -40,6 +46,8 @@ int tsm_parser_duration_text(struct tsm_str text, int64_t *d,
 int tsm_parser_integer(struct tsm_parser *p, int64_t min, int64_t max, int64_t *n);
 int tsm_parser_unsigned(struct tsm_parser *p, uint64_t *n);
 int tsm_parser_optional_number(struct tsm_parser *p, enum tsm_token clause, int64_t *n);
+
+/* parser_expr.c */
 int tsm_parser_expr(struct tsm_parser *p, struct tsm_expr **e);
 int tsm_parser_regex(struct tsm_parser *p, struct tsm_expr **e); /* NULL when there is none */
 

@@ -88,10 +88,18 @@ static int parse_target(struct tsm_parser *p, enum tsm_target_rule rule, struct 
 
 /* ---- clauses --------------------------------------------------------------------------------- */
 
+static int parse_condition(struct tsm_parser *p, struct tsm_expr **e)
+{
+    p->in_condition = true;
+    int rc = tsm_parser_expr(p, e);
+    p->in_condition = false;
+    return rc;
+}
+
 int tsm_parser_condition(struct tsm_parser *p, struct tsm_expr **e)
 {
     *e = NULL;
-    return tsm_parser_accept(p, TSM_TOK_WHERE) ? tsm_parser_expr(p, e) : TSM_OK;
+    return tsm_parser_accept(p, TSM_TOK_WHERE) ? parse_condition(p, e) : TSM_OK;
 }
 
 int tsm_parser_dimensions(struct tsm_parser *p, struct tsm_expr ***dimensions, size_t *n)
@@ -125,21 +133,6 @@ int tsm_parser_dimensions(struct tsm_parser *p, struct tsm_expr ***dimensions, s
     return rc;
 }
 
-/* True, with the name in *l, when the next token is an identifier that reads word in any case;
- * nothing is taken. */
-static bool next_is_word(struct tsm_parser *p, const char *word)
-{
-    struct tsm_lexeme l = tsm_parser_next(p);
-    tsm_parser_back(p);
-    return l.tok == TSM_TOK_IDENT && l.lit.n == strlen(word) &&
-           strncasecmp(l.lit.p, word, l.lit.n) == 0;
-}
-
-static bool accept_word(struct tsm_parser *p, const char *word)
-{
-    return next_is_word(p, word) && tsm_parser_accept(p, TSM_TOK_IDENT);
-}
-
 static bool is_var(const struct tsm_expr *e, const char *name)
 {
     return e->kind == TSM_EXPR_VAR && e->u.var.type == TSM_DATA_UNKNOWN &&
@@ -149,7 +142,7 @@ static bool is_var(const struct tsm_expr *e, const char *name)
 static int parse_fill(struct tsm_parser *p, struct tsm_select *s)
 {
     struct tsm_expr *e;
-    if (!next_is_word(p, "fill"))
+    if (!tsm_parser_at_word(p, "fill"))
         return TSM_OK;
     TSM_TRY(tsm_parser_expr(p, &e));
     if (e->kind != TSM_EXPR_CALL)
@@ -181,7 +174,7 @@ static int parse_fill(struct tsm_parser *p, struct tsm_select *s)
 static int parse_zone(struct tsm_parser *p, struct tsm_select *s)
 {
     struct tsm_expr *e;
-    if (!next_is_word(p, "tz"))
+    if (!tsm_parser_at_word(p, "tz"))
         return TSM_OK;
     TSM_TRY(tsm_parser_expr(p, &e));
     if (e->kind != TSM_EXPR_CALL)
@@ -278,7 +271,8 @@ static int parse_sort_keys(struct tsm_parser *p, struct tsm_select *s)
 
 static int parse_having(struct tsm_parser *p, struct tsm_select *s)
 {
-    return !s->having && accept_word(p, "having") ? tsm_parser_expr(p, &s->having) : TSM_OK;
+    return !s->having && tsm_parser_accept_word(p, "having") ? parse_condition(p, &s->having)
+                                                             : TSM_OK;
 }
 
 /* ---- JOIN ------------------------------------------------------------------------------------ */
@@ -293,17 +287,18 @@ static int wrong_join(struct tsm_parser *p, const char *why)
 
 static bool join_follows(struct tsm_parser *p)
 {
-    return next_is_word(p, "join") || next_is_word(p, "inner") || next_is_word(p, "left") ||
-           next_is_word(p, "full") || next_is_word(p, "right");
+    return tsm_parser_at_word(p, "join") || tsm_parser_at_word(p, "inner") ||
+           tsm_parser_at_word(p, "left") || tsm_parser_at_word(p, "full") ||
+           tsm_parser_at_word(p, "right");
 }
 
 static int parse_join_kind(struct tsm_parser *p, enum tsm_join_kind *kind)
 {
-    *kind = accept_word(p, "left")   ? TSM_JOIN_LEFT
-            : accept_word(p, "full") ? TSM_JOIN_FULL
-                                     : TSM_JOIN_INNER;
-    accept_word(p, *kind == TSM_JOIN_INNER ? "inner" : "outer");
-    return accept_word(p, "join") ? TSM_OK : wrong_join(p, "this is no kind of join");
+    *kind = tsm_parser_accept_word(p, "left")   ? TSM_JOIN_LEFT
+            : tsm_parser_accept_word(p, "full") ? TSM_JOIN_FULL
+                                                : TSM_JOIN_INNER;
+    tsm_parser_accept_word(p, *kind == TSM_JOIN_INNER ? "inner" : "outer");
+    return tsm_parser_accept_word(p, "join") ? TSM_OK : wrong_join(p, "this is no kind of join");
 }
 
 /* After the last of the n sides. */

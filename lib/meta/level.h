@@ -15,6 +15,7 @@ enum {
     TSM_LEVEL_USED_FIELDS = 5, /* the fields that deletes have used are recorded */
     TSM_LEVEL_DROPS = 5,       /* a dropped name is free when its groups have confirmed the drop */
     TSM_LEVEL_REPLAY = 5,      /* logs follow cluster/replay.h */
+    TSM_LEVEL_METERS = 5,      /* increase(), round(x, n) and others in continuous queries */
 };
 
 #endif

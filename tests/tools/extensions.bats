@@ -5,38 +5,10 @@
 bats_require_minimum_version 1.5.0
 
 load group
+load rows
 
 A='(SELECT v FROM m) AS a'
 B='(SELECT w FROM n) AS b'
-
-# put: lines of SERIES FIELDS DATE from standard input.
-put() {
-    local series fields day
-    while read -r series fields day; do
-        echo "$series $fields $(date -ud "$day" +%s)"
-    done | tsm-ingest -q -d data -b x --precision s
-}
-
-# ask QUERY [OPTION]…: the rows as CSV, on one line and without the midnight of their times.
-ask() {
-    tsm-query -d data -b x -f csv --no-header --precision rfc3339 "${@:2}" "$1" >rows || return
-    sed 's/T00:00:00Z//' rows | paste -sd ' '
-}
-
-# gives QUERY ROWS
-gives() {
-    diff <(ask "$1" 2>&1) - <<<"$2"
-}
-
-# refuses: lines of QUERY # PART OF THE ERROR from standard input.
-refuses() {
-    local line
-    while read -r line; do
-        run ! ask "${line% # *}"
-        echo "$line: $output"
-        [[ $output == *"${line#* # }"* ]]
-    done
-}
 
 # at DATE COMMAND…: its clock begins at that date.
 at() {

@@ -649,6 +649,31 @@ static void extensions_need_level_4(void **state)
     assert_int_equal(tsm_change_check_level(&older, 2, NULL), TSM_EQUERY);
 }
 
+static void newer_extensions_are_proposed_at_level_5(void **state)
+{
+    static const char *const cases[][2] = {
+        {"increase(v) INTO x FROM m", "increase()"},
+        {"max(w) INTO x FROM (SELECT time_weighted_mean(v) AS w FROM m)", "time_weighted_mean()"},
+        {"max(v) INTO x FROM (SELECT v FROM m HAVING round(v, 1) > 1)", "round() with digits"},
+        {"max(v) INTO x FROM m WHERE date_part('dow', time) IN ('6')", "compared with text"},
+        {"max(v) INTO x FROM m WHERE date_part('dow', time) !~ /6/", "compared with text"},
+        {"round(max(increase)) INTO x FROM m WHERE date_part('dow', time) IN (6, 0)", NULL},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char text[200];
+        struct tsm_err err = {0};
+        snprintf(text, sizeof text,
+                 "CREATE CONTINUOUS QUERY c ON d BEGIN SELECT %s GROUP BY time(1d) END",
+                 cases[i][0]);
+        struct tsm_change c = {.text = tsm_str_of(text)};
+        assert_int_equal(tsm_change_check_level(&c, 4, &err), TSM_OK); /* as 0.4.0 applies it */
+        assert_int_equal(tsm_change_check_proposal(&c, 5, &err), TSM_OK);
+        assert_int_equal(tsm_change_check_proposal(&c, 4, &err), cases[i][1] ? TSM_EQUERY : TSM_OK);
+        assert_true(!cases[i][1] || strstr(err.msg, cases[i][1]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -659,6 +684,7 @@ int main(void)
         cmocka_unit_test(redo_continuous),
         cmocka_unit_test(not_made),
         cmocka_unit_test(extensions_need_level_4),
+        cmocka_unit_test(newer_extensions_are_proposed_at_level_5),
         cmocka_unit_test_setup_teardown(refused, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(bytes, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(texts, make_temp, remove_temp),

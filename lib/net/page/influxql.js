@@ -4,13 +4,13 @@ export const KEYWORDS = (
     "SELECT FROM WHERE GROUP BY ORDER LIMIT OFFSET SLIMIT SOFFSET AND OR AS DESC ASC fill( time( now() " +
     "tz( INTO SHOW DATABASES MEASUREMENTS SERIES TAG KEYS VALUES FIELD KEY WITH CARDINALITY EXACT ON " +
     "RETENTION POLICIES SHARDS STATS DIAGNOSTICS QUERIES USERS EXPLAIN ANALYZE " +
-    "HAVING JOIN LEFT FULL carry"
+    "HAVING JOIN LEFT FULL carry IN NOT BETWEEN"
 ).split(" ");
 export const FUNCTIONS = (
     "count( mean( median( mode( spread( stddev( sum( integral( distinct( min( max( first( last( " +
     "percentile( sample( top( bottom( derivative( non_negative_derivative( difference( elapsed( " +
     "moving_average( cumulative_sum( exponential_moving_average( holt_winters( abs( round( floor( " +
-    "ceil( sqrt( log10( pow( date_part( date_trunc("
+    "ceil( sqrt( log10( pow( date_part( date_trunc( increase( time_weighted_mean("
 ).split(" ");
 const RESERVED = (
     "ALL ALTER ANALYZE AND ANY AS ASC BEGIN BY CARDINALITY CONTINUOUS CREATE DATABASE DATABASES " +

@@ -1,7 +1,9 @@
 /* proxy/mirror/service.c: the service of --backend: each server gets every write and change. */
 #include "base/alloc.h"
 #include "base/time.h"
+#include "influxql/short_form.h"
 #include "proxy/mirror/fill.h"
+#include "proxy/mirror/settle.h"
 #include "proxy/relay.h"
 #include "proxy/writing.h"
 #include "base/banned.h"
@@ -73,12 +75,27 @@ static void service_write_any(void *proxy, const struct tsm_write_to *to, struct
     write_points(proxy, to, points, text, true, done, done_ctx);
 }
 
+/* The server may be an influxd, which has no IN and BETWEEN. */
+static int relay_read(struct tsm_proxy *p, struct tsm_request *r, const struct tsm_relayed *what,
+                      struct tsm_output *out, struct tsm_err *err)
+{
+    struct tsm_relayed plain = *what;
+    struct tsm_buf text = {0};
+    if (tsm_ast_has_short_form(what->ast)) {
+        tsm_settle_print_all(&text, what->ast);
+        plain.text = tsm_buf_view(&text);
+    }
+    int rc = tsm_relay_query(&p->servers, r, &plain, out, err);
+    tsm_buf_release(&text);
+    return rc;
+}
+
 static int service_relay(void *proxy, struct tsm_request *r, const struct tsm_relayed *what,
                          struct tsm_output *out, struct tsm_err *err)
 {
     struct tsm_proxy *p = proxy;
     return tsm_relay_changes(what->ast) ? tsm_mirrors_change(proxy, r, what, out, err)
-                                        : tsm_relay_query(&p->servers, r, what, out, err);
+                                        : relay_read(p, r, what, out, err);
 }
 
 static int service_health(void *proxy, struct tsm_err *err)

@@ -2,6 +2,7 @@
 #include "proxy/mirror/settle.h"
 
 #include "base/time.h"
+#include "influxql/short_form.h"
 #include "query/expr/reduce.h"
 #include "base/banned.h"
 
@@ -135,6 +136,14 @@ void tsm_settle_print(struct tsm_buf *out, const struct tsm_statement *st)
         tsm_buf_puts(out, " WITH ALL PRIVILEGES");
 }
 
+void tsm_settle_print_all(struct tsm_buf *out, const struct tsm_ast *ast)
+{
+    for (size_t i = 0; i < ast->nstatements; i++) {
+        tsm_buf_puts(out, i ? "; " : "");
+        tsm_settle_print(out, &ast->statements[i]);
+    }
+}
+
 int tsm_settle_query(struct tsm_str text, const struct tsm_settling *s, struct tsm_buf *out,
                      struct tsm_err *err)
 {
@@ -143,11 +152,9 @@ int tsm_settle_query(struct tsm_str text, const struct tsm_settling *s, struct t
     int rc = tsm_parse_query_bound(text, s->bindings, s->dialect, &ast, err);
     for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++)
         settle_statement(&t, &ast.statements[i]);
-    for (size_t i = 0; i < ast.nstatements && rc == TSM_OK && t.changed; i++) {
-        tsm_buf_puts(out, i ? "; " : "");
-        tsm_settle_print(out, &ast.statements[i]);
-    }
-    if (rc == TSM_OK && !t.changed)
+    if (rc == TSM_OK && (t.changed || tsm_ast_has_short_form(&ast)))
+        tsm_settle_print_all(out, &ast);
+    else if (rc == TSM_OK)
         tsm_buf_str(out, text);
     tsm_ast_release(&ast);
     return rc;

@@ -15,8 +15,8 @@ struct tsm_settling {
 };
 
 /*
- * Appends the query with values in the place of its parameters, and in DELETE, DROP SERIES and
- * SELECT with
+ * Appends the query with values in the place of its parameters, with IN and BETWEEN spelled out,
+ * and in DELETE, DROP SERIES and SELECT with
  * - the time in the place of now(),
  * - that time as the end of a GROUP BY time() which has none,
  * - the names of the default policies, up to a statement that may change them.
@@ -27,5 +27,6 @@ int tsm_settle_query(struct tsm_str text, const struct tsm_settling *s, struct t
                      struct tsm_err *err);
 /* Appends a statement for a server: with its password. */
 void tsm_settle_print(struct tsm_buf *out, const struct tsm_statement *st);
+void tsm_settle_print_all(struct tsm_buf *out, const struct tsm_ast *ast);
 
 #endif

@@ -68,7 +68,7 @@ static const char *newer_feature(const struct tsm_statement *st, int *level)
     switch (st->kind) {
     case TSM_STATEMENT_CREATE_CONTINUOUS_QUERY:
         *level = TSM_LEVEL_EXTENSIONS;
-        return tsm_select_extension(st->u.continuous.select);
+        return tsm_select_older_extension(st->u.continuous.select);
     case TSM_STATEMENT_DROP_FIELD:
         *level = TSM_LEVEL_EXTENSIONS;
         return st->title;
@@ -108,12 +108,27 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
                        feature, needed);
 }
 
+int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err)
+{
+    struct tsm_ast ast = {0};
+    const char *feature = NULL;
+    if (level < TSM_LEVEL_METERS && !c->map.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK &&
+        ast.nstatements == 1 && ast.statements->kind == TSM_STATEMENT_CREATE_CONTINUOUS_QUERY)
+        feature = tsm_select_newer_extension(ast.statements->u.continuous.select);
+    tsm_ast_release(&ast);
+    if (!feature)
+        return tsm_change_check_level(c, level, err);
+    return tsm_err_set(err, TSM_EQUERY,
+                       "%s needs level %d: upgrade all nodes to a release after 0.4.0 first",
+                       feature, TSM_LEVEL_METERS);
+}
+
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,
                             uint64_t own, struct tsm_err *err)
 {
     for (size_t i = 0; i < map->ngroups; i++) {
         const struct tsm_group_entry *g = &map->groups[i];
-        if (g->id != own && g->nmembers && tsm_change_check_level(c, g->level, err) != TSM_OK)
+        if (g->id != own && g->nmembers && tsm_change_check_proposal(c, g->level, err) != TSM_OK)
             return tsm_err_wrap(err, TSM_EQUERY, "group %llu", (unsigned long long)g->number);
     }
     return TSM_OK;

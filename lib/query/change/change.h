@@ -65,7 +65,10 @@ bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 
 /* TSM_EQUERY: the statement needs such a level, and the group is below it. */
 int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
-/* The same for all groups of a map but the one with the id `own`. */
+/* The same before it is proposed. This refuses more: 0.4.0 stores continuous queries that it cannot
+ * run, so all members have to apply such an entry. */
+int tsm_change_check_proposal(const struct tsm_change *c, uint64_t level, struct tsm_err *err);
+/* That for all groups of a map but the one with the id `own`. */
 int tsm_change_check_groups(const struct tsm_change *c, const struct tsm_group_map *map,
                             uint64_t own, struct tsm_err *err);
 

@@ -85,7 +85,7 @@ static void check_order(struct check *c, const struct tsm_expr *comparison,
 {
     if (tsm_expr_is_time(more))
         check_start(c, comparison, less);
-    else if (!tsm_expr_is_time(less) &&
+    else if (!tsm_expr_is_time(less) && !tsm_date_part_text(comparison) &&
              (less->kind == TSM_EXPR_STRING || more->kind == TSM_EXPR_STRING))
         refuse(c, comparison,
                less->kind == TSM_EXPR_VAR || more->kind == TSM_EXPR_VAR

@@ -61,12 +61,6 @@ bool tsm_delete_plan_asks(const struct tsm_statement *st)
     return asks || tsm_delete_may_slip(st->u.show.condition);
 }
 
-static bool find_date_part(void *ctx, const struct tsm_expr *e)
-{
-    *(bool *)ctx |= tsm_expr_is_call(e, "date_part");
-    return true;
-}
-
 /* Whether test() is true for some operand of AND and OR. */
 static bool has_term(struct planner *k, const struct tsm_expr *e,
                      bool (*test)(struct planner *k, const struct tsm_expr *term))
@@ -344,7 +338,7 @@ static int plan(struct planner *k, const struct tsm_statement *st, struct tsm_er
     bool deletes = st->kind == TSM_STATEMENT_DELETE;
     tsm_reduce_calendar(&p->arena, computed, 0);
     tsm_expr_walk(computed, note_name, k);
-    tsm_expr_walk(computed, find_date_part, &k->marked);
+    k->marked |= tsm_expr_has_date_part(computed);
     const struct tsm_expr *reduced = tsm_reduce(&p->arena, computed, NULL);
     bool wide = has_term(k, reduced, is_wide), no_tag = has_term(k, reduced, note_no_tag);
     bool suspect = wide || tsm_delete_may_slip(computed);

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/pack.h"
 #include "base/time.h"
+#include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "sys/zone_file.h"
 #include "base/banned.h"
@@ -215,7 +216,11 @@ static void parts(struct packer *p, struct tsm_expr *e)
 /* Returns e, or a new tree. NULL stays NULL. */
 static struct tsm_expr *expression(struct packer *p, struct tsm_expr *e)
 {
-    uint64_t kind = number(p, e ? e->kind + 1u : 0, TSM_EXPR_DATE_PART + 1);
+    /* 0.4.0 would take round(x, n) for null. It refuses this kind. */
+    const unsigned newer_call = TSM_EXPR_DATE_PART + 2;
+    uint64_t kind = !e ? 0 : tsm_expr_rounds_to_digits(e) ? newer_call : e->kind + 1u;
+    kind = number(p, kind, newer_call);
+    kind = kind == newer_call ? TSM_EXPR_CALL + 1 : kind;
     if (kind == 0 || p->bad || p->depth > TSM_PARSE_HEIGHT) {
         p->bad = p->bad || kind != 0;
         return NULL;

@@ -216,7 +216,7 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
     bool unread = code == TSM_ECORRUPT &&
                   tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_QUESTION;
-    if (unread && tsm_question_is_strict(r))
+    if (unread && (tsm_question_is_strict(r) || tsm_expr_newer_extension(r->shape->condition)))
         code = tsm_err_set(err, TSM_EQUERY,
                            "this query needs a release after 0.4.0 on all nodes that have the "
                            "measurement: upgrade them");

@@ -1,6 +1,9 @@
 /* query/expr/calendar_call.c: constants by the calendar, and the errors for wrong uses. */
 #include "query/expr/calendar_call.h"
 
+#include "base/account.h"
+#include "base/local_time.h"
+#include "base/num.h"
 #include "influxql/extension.h"
 #include "base/banned.h"
 
@@ -17,7 +20,7 @@ static bool as_time(const struct tsm_zone *zone, const struct tsm_expr *e, int64
 {
     const int64_t least = TSM_DAY * 366 * 10;
     if (e->kind == TSM_EXPR_STRING)
-        return tsm_parse_time_in(zone, e->u.string, t);
+        return tsm_local_parse(zone, e->u.string, t);
     if (e->kind != TSM_EXPR_TIME && e->kind != TSM_EXPR_INTEGER && e->kind != TSM_EXPR_DURATION)
         return false;
     *t = e->u.integer;
@@ -73,6 +76,75 @@ struct tsm_expr *tsm_fold_calendar_call(struct tsm_arena *a, const struct tsm_zo
     return e;
 }
 
+/* ---- date_part() and text -------------------------------------------------------------------- */
+
+struct tsm_expr *tsm_part_number(struct tsm_arena *a, struct tsm_str text)
+{
+    int64_t n;
+    return tsm_parse_int(text, &n) ? make(a, TSM_EXPR_INTEGER, n) : NULL;
+}
+
+static struct tsm_expr *compare_part(struct tsm_arena *a, const struct tsm_expr *part,
+                                     enum tsm_token op, int64_t n)
+{
+    return tsm_expr_binary(a, op, tsm_expr_copy(a, part), make(a, TSM_EXPR_INTEGER, n));
+}
+
+/* `before` OR the part is from first to last. */
+static struct tsm_expr *add_run(struct tsm_arena *a, struct tsm_expr *before,
+                                const struct tsm_expr *part, int64_t first, int64_t last)
+{
+    struct tsm_expr *run = compare_part(a, part, first == last ? TSM_TOK_EQ : TSM_TOK_GTE, first);
+    if (first != last)
+        run = tsm_expr_binary(a, TSM_TOK_AND, run, compare_part(a, part, TSM_TOK_LTE, last));
+    return before ? tsm_expr_binary(a, TSM_TOK_OR, before, run) : run;
+}
+
+/* False: there are too many values to try each. */
+static bool values_of(const struct tsm_expr *part, int64_t *least, int64_t *most)
+{
+    static const int16_t ranges[TSM_DATE_PARTS][2] = {
+        [TSM_PART_YEAR] = {1677, 2262}, [TSM_PART_QUARTER] = {1, 4}, [TSM_PART_MONTH] = {1, 12},
+        [TSM_PART_WEEK] = {1, 53},      [TSM_PART_DAY] = {1, 31},    [TSM_PART_HOUR] = {0, 23},
+        [TSM_PART_MINUTE] = {0, 59},    [TSM_PART_SECOND] = {0, 59}, [TSM_PART_DOW] = {0, 6},
+        [TSM_PART_ISODOW] = {1, 7},     [TSM_PART_DOY] = {1, 366}};
+    if (part->kind == TSM_EXPR_INTEGER) {
+        *least = *most = part->u.integer;
+        return *most < INT64_MAX;
+    }
+    if (part->kind != TSM_EXPR_DATE_PART)
+        return false;
+    *least = ranges[part->u.part.which][0];
+    *most = ranges[part->u.part.which][1];
+    return *most > 0;
+}
+
+struct tsm_expr *tsm_part_matches(struct tsm_arena *a, const struct tsm_expr *part,
+                                  enum tsm_token op, const struct tsm_regex *re)
+{
+    int64_t least, most;
+    if ((op != TSM_TOK_EQREGEX && op != TSM_TOK_NEQREGEX) || !values_of(part, &least, &most))
+        return NULL;
+    struct tsm_expr *runs = NULL;
+    int64_t first = least;
+    for (int64_t n = least; n <= most; n++) {
+        char text[TSM_NUM_MAX];
+        int found = tsm_regex_match(re, tsm_str(text, tsm_format_int(text, n)), NULL);
+        if (found < 0 || tsm_account_step(NULL) != TSM_OK)
+            return NULL;
+        if (found == (op == TSM_TOK_EQREGEX))
+            continue;
+        if (first < n)
+            runs = add_run(a, runs, part, first, n - 1);
+        first = n + 1;
+    }
+    if (first <= most)
+        runs = add_run(a, runs, part, first, most);
+    struct tsm_expr *e = tsm_expr_new(a, TSM_EXPR_PAREN);
+    e->u.paren = runs ? runs : compare_part(a, part, TSM_TOK_LT, least);
+    return e;
+}
+
 /* ---- errors ---------------------------------------------------------------------------------- */
 
 #define UNITS                                                                           \
@@ -84,7 +156,11 @@ struct tsm_expr *tsm_fold_calendar_call(struct tsm_arena *a, const struct tsm_zo
 static bool find_fault(void *ctx, const struct tsm_expr *e)
 {
     const char **fault = ctx;
-    if (e->kind == TSM_EXPR_MONTHS)
+    if (tsm_date_part_text(e))
+        *fault =
+            "date_part() gives a number: compare it with 6 or '6'; a part from year to second, "
+            "dow, isodow or doy also with /^(6|7)$/";
+    else if (e->kind == TSM_EXPR_MONTHS)
         *fault = "months and years have no fixed length: use them as in GROUP BY time(1mo) or "
                  "WHERE time > now() - 1mo - 5d" TIMES;
     else if (tsm_expr_is_call(e, "date_part"))
@@ -100,7 +176,10 @@ int tsm_calendar_check(const struct tsm_expr *e, struct tsm_err *err)
 {
     const char *fault = NULL;
     tsm_expr_walk(e, find_fault, &fault);
-    return fault ? tsm_err_set(err, TSM_EQUERY, "%s", fault) : TSM_OK;
+    if (!fault)
+        return TSM_OK;
+    int stopped = tsm_account_check(err); /* then tsm_part_matches() has given up */
+    return stopped ? stopped : tsm_err_set(err, TSM_EQUERY, "%s", fault);
 }
 
 int tsm_calendar_misuse(const struct tsm_expr *e, struct tsm_err *err)

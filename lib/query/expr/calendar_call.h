@@ -11,6 +11,12 @@ struct tsm_expr *tsm_fold_months(struct tsm_arena *a, const struct tsm_zone *zon
 struct tsm_expr *tsm_fold_calendar_call(struct tsm_arena *a, const struct tsm_zone *zone,
                                         const struct tsm_expr *call);
 
+/* For comparisons of date_part(). The number in a string; NULL: it has none. */
+struct tsm_expr *tsm_part_number(struct tsm_arena *a, struct tsm_str text);
+/* Comparisons with numbers that mean `part op re`, for a reduced part. NULL: there are none. */
+struct tsm_expr *tsm_part_matches(struct tsm_arena *a, const struct tsm_expr *part,
+                                  enum tsm_token op, const struct tsm_regex *re);
+
 /* Months and these calls are wrong if they are left in a reduced expression: TSM_EQUERY with the
  * right form. NULL is allowed. */
 int tsm_calendar_check(const struct tsm_expr *e, struct tsm_err *err);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "codec/vector.h"
 #include "query/expr/math_call.h"
+#include "query/expr/round.h"
 #include "base/banned.h"
 
 enum step {
@@ -23,7 +24,8 @@ enum step {
     /* a boolean with something else on its right; a missing one counts as false */
     STEP_ALONE,
     STEP_MATH,
-    STEP_ABS, /* of integers */
+    STEP_ABS,   /* of integers */
+    STEP_ROUND, /* to digits */
     STEP_DATE_PART,
     STEP_FIXED
 };
@@ -37,6 +39,7 @@ struct tsm_program {
     size_t nodes;  /* in the root: how many nodes there are */
     int stopped;   /* in the root: why it is incomplete, and cannot run */
     enum tsm_function math;
+    int digits;
     const struct tsm_regex *re;
     enum tsm_date_part part;
     const struct tsm_zone *zone;
@@ -240,12 +243,25 @@ static struct tsm_program *build_binary(struct builder *b, const struct tsm_expr
     return mismatch(b, op);
 }
 
+static struct tsm_program *build_round(struct builder *b, struct tsm_program *x, int digits)
+{
+    if (!tsm_type_is_number(x->type))
+        return fixed(b, TSM_NONE, false);
+    struct tsm_program *p = node(b, STEP_ROUND, x->type);
+    p->lhs = x;
+    p->digits = digits;
+    return p;
+}
+
 /* An argument that is not a number gives no value. */
 static struct tsm_program *build_math(struct builder *b, enum tsm_function fn,
                                       const struct tsm_expr *e)
 {
     struct tsm_program *args[2] = {NULL, NULL};
     size_t n = tsm_math_args(fn);
+    int digits;
+    if (tsm_round_digits(e, &digits))
+        return build_round(b, build(b, e->u.call.args[0]), digits);
     if (e->u.call.nargs != n)
         return fixed(b, TSM_NONE, false);
     for (size_t i = 0; i < n; i++) {
@@ -617,6 +633,18 @@ static void absolute(const int64_t *x, size_t n, int64_t *out)
         out[i] = x[i] < 0 ? F_ISUB(0, x[i]) : x[i];
 }
 
+static void round_to_digits(const struct tsm_program *p, struct tsm_cells x, size_t n, void *data)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (p->type == TSM_FLOAT)
+            ((double *)data)[i] = tsm_round_float(x.v.f[i], p->digits);
+        else if (p->type == TSM_INTEGER)
+            ((int64_t *)data)[i] = tsm_round_integer(x.v.i[i], p->digits);
+        else
+            ((uint64_t *)data)[i] = tsm_round_unsigned(x.v.u[i], p->digits);
+    }
+}
+
 static const int64_t *date_parts(struct run *r, const struct tsm_program *p)
 {
     int64_t *out = room(r, p, r->n);
@@ -676,11 +704,13 @@ static int run(struct run *r, const struct tsm_program *p, struct tsm_cells *out
         return TSM_OK;
     }
     const uint8_t *nulls = join_nulls(r, p, &x, &y, n);
-    if (p->step == STEP_ARITHMETIC || p->step == STEP_MATH || p->step == STEP_ABS) {
+    if (single) {
         if (p->step == STEP_ARITHMETIC)
             arithmetic(p, x, y, n, data);
         else if (p->step == STEP_MATH)
             tsm_math_apply(p->math, x.v.f, x.constant, y.v.f, y.constant, n, data);
+        else if (p->step == STEP_ROUND)
+            round_to_digits(p, x, n, data);
         else
             absolute(x.v.i, n, data);
         out->nulls = nulls;

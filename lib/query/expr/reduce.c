@@ -7,10 +7,11 @@
 #include <ctype.h>
 #include <math.h>
 
-#include "base/time.h"
+#include "base/local_time.h"
 #include "influxql/extension.h"
 #include "query/expr/calendar_call.h"
 #include "query/expr/math_call.h"
+#include "query/expr/round.h"
 #include "base/banned.h"
 
 static struct tsm_expr *make_bool(struct tsm_arena *a, bool v)
@@ -437,12 +438,26 @@ static bool as_number(const struct tsm_expr *e, double *v)
     return true;
 }
 
+static struct tsm_expr *fold_round(const struct folder *k, const struct tsm_expr *x, int digits)
+{
+    if (x->kind == TSM_EXPR_NUMBER)
+        return make_number(k->a, tsm_round_float(x->u.number, digits));
+    if (x->kind == TSM_EXPR_INTEGER)
+        return make_int(k->a, TSM_EXPR_INTEGER, tsm_round_integer(x->u.integer, digits));
+    if (x->kind == TSM_EXPR_UNSIGNED)
+        return make_unsigned(k->a, tsm_round_unsigned(x->u.uinteger, digits));
+    return NULL;
+}
+
 /* A mathematical function of constants; NULL: e is something else. An argument that is not a number
  * gives no value. */
 static struct tsm_expr *fold_call(const struct folder *k, const struct tsm_expr *e)
 {
     enum tsm_function fn = tsm_function_find(e->u.call.name);
     double args[2] = {0, 0}, result;
+    int digits;
+    if (tsm_round_digits(e, &digits))
+        return fold_round(k, e->u.call.args[0], digits);
     if (e->u.call.nargs != tsm_math_args(fn))
         return NULL;
     bool numbers = true;
@@ -464,10 +479,31 @@ static struct tsm_expr *fold_call(const struct folder *k, const struct tsm_expr 
     return make_number(k->a, result);
 }
 
+static struct tsm_expr *reduce(const struct folder *k, const struct tsm_expr *e);
+
+/* A comparison of date_part() with text becomes one with numbers. If it cannot, it stays for
+ * tsm_calendar_check(). */
+static struct tsm_expr *reduce_part_text(const struct folder *k, const struct tsm_expr *e,
+                                         const struct tsm_expr *text)
+{
+    enum tsm_token op = e->u.binary.op;
+    bool left = text == tsm_expr_bare(e->u.binary.lhs);
+    struct tsm_expr *part = reduce(k, left ? e->u.binary.rhs : e->u.binary.lhs);
+    if (text->kind == TSM_EXPR_REGEX) {
+        const struct tsm_expr *runs = tsm_part_matches(k->a, part, op, text->u.regex.re);
+        return runs ? reduce(k, runs) : tsm_expr_copy(k->a, e);
+    }
+    struct tsm_expr *n = tsm_part_number(k->a, text->u.string);
+    return n ? reduce_binary(k, op, left ? n : part, left ? part : n) : tsm_expr_copy(k->a, e);
+}
+
 /* As tsm_reduce(), but the result keeps the parentheses around an operation. */
 static struct tsm_expr *reduce(const struct folder *k, const struct tsm_expr *e)
 {
     struct tsm_expr *out, *below;
+    const struct tsm_expr *text = tsm_date_part_text(e);
+    if (text)
+        return reduce_part_text(k, e, text);
     switch (e->kind) {
     case TSM_EXPR_BINARY:
         out = reduce_binary(k, e->u.binary.op, reduce(k, e->u.binary.lhs),
@@ -717,6 +753,7 @@ static int split(struct split *s, const struct tsm_expr *e, struct tsm_expr **re
         if (below->kind == TSM_EXPR_BINARY) {
             *rest = tsm_expr_new(s->k.a, TSM_EXPR_PAREN);
             (*rest)->u.paren = below;
+            (*rest)->pos = e->pos;
         } else {
             *rest = below;
         }

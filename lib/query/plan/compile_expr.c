@@ -9,7 +9,9 @@
 
 #include "base/num.h"
 #include "base/time.h"
+#include "influxql/short_form.h"
 #include "query/expr/reduce.h"
+#include "query/expr/round.h"
 #include "base/banned.h"
 
 #define FAIL(k, ...) TSM_COMPILE_FAIL(k, __VA_ARGS__)
@@ -359,11 +361,20 @@ static int compile_season(struct tsm_compiler *k, const struct call *c)
 
 static int compile_math(struct tsm_compiler *k, const struct call *c)
 {
-    int code = count_is(k, c, c->row->args == TSM_ARGS_MATH_TWO ? 2 : 1);
+    int code = tsm_expr_rounds_to_digits(c->e)
+                   ? tsm_round_check(c->e, k->err)
+                   : count_is(k, c, c->row->args == TSM_ARGS_MATH_TWO ? 2 : 1);
     for (size_t i = 0; i < c->nargs && !code; i++)
         if (!tsm_expr_is_literal(c->args[i]))
             code = tsm_compile_expr(k, c->args[i]);
     return code;
+}
+
+static int refuse_coalesce(struct tsm_compiler *k)
+{
+    return FAIL(k,
+                "there is no coalesce(): fill(0) or fill(carry) gives a value to empty intervals "
+                "of GROUP BY time(); nothing replaces other nulls");
 }
 
 int tsm_compile_condition(struct tsm_compiler *k, const struct tsm_expr *e)
@@ -374,16 +385,20 @@ int tsm_compile_condition(struct tsm_compiler *k, const struct tsm_expr *e)
         int code = tsm_compile_condition(k, e->u.binary.lhs);
         return code ? code : tsm_compile_condition(k, e->u.binary.rhs);
     }
+    if (tsm_expr_is_short_form(e)) /* influxd checks nothing in other parentheses */
+        return tsm_compile_condition(k, e->u.paren);
     if (e->kind != TSM_EXPR_CALL)
         return TSM_OK;
+    if (tsm_expr_is_call(e, "coalesce"))
+        return refuse_coalesce(k);
     if (!tsm_expr_is_math(e))
         return FAIL(k, "invalid function call in condition: %s", tsm_compile_text(k, e));
     enum tsm_function fn = tsm_function_find(e->u.call.name);
     size_t expected = fn == TSM_FN_ATAN2 || fn == TSM_FN_POW ? 2 : 1; /* of log(), too */
-    if (e->u.call.nargs != expected)
+    if (e->u.call.nargs != expected && !tsm_expr_rounds_to_digits(e))
         return FAIL(k, "invalid number of arguments for %s, expected %zu, got %zu",
                     tsm_function_name(fn), expected, e->u.call.nargs);
-    int code = TSM_OK;
+    int code = tsm_round_check(e, k->err);
     for (size_t i = 0; i < e->u.call.nargs && !code; i++)
         code = tsm_compile_condition(k, e->u.call.args[i]);
     return code;
@@ -397,6 +412,9 @@ static int compile_call(struct tsm_compiler *k, struct tsm_expr *e)
     distinct_to_call(k->c->arena, e);
     struct tsm_str name = e->u.call.name;
     enum tsm_function fn = tsm_function_find(name);
+    if (tsm_expr_is_call(e, "coalesce") ||
+        (e->u.call.nargs && tsm_expr_is_call(e->u.call.args[0], "coalesce")))
+        return refuse_coalesce(k);
     if (fn == TSM_FUNCTIONS) {
         k->c->ncalls++;
         return FAIL(k, "undefined function %.*s()", (int)name.n, name.p);

@@ -8,6 +8,7 @@
 #include "base/names.h"
 #include "query/expr/calendar_call.h"
 #include "query/expr/reduce.h"
+#include "query/expr/round.h"
 #include "base/banned.h"
 
 struct calls {
@@ -30,6 +31,8 @@ static bool visit(void *ctx, const struct tsm_expr *e)
                                       "can compute with date_part('hour', time)");
     else if (!c->selected && e->kind == TSM_EXPR_WILDCARD)
         c->code = TSM_COMPILE_FAIL(k, "HAVING and ORDER BY take no wildcard: name the column");
+    else
+        c->code = tsm_round_check(e, k->err);
     if ((e->kind != TSM_EXPR_CALL && e->kind != TSM_EXPR_DISTINCT) || tsm_expr_is_math(e))
         return true;
     size_t n = c->known.n;

@@ -435,7 +435,8 @@ int tsm_shape_make(struct tsm_shape *s, struct tsm_plan *p, const struct tsm_com
         tsm_shape_set_types(&k, s->condition);
     }
     collect_names(&k);
-    int code = expand_fields(&k);
+    int code = tsm_shape_check_between(&k);
+    code = code ? code : expand_fields(&k);
     for (size_t i = 0; i < k.n && !code; i++) {
         enum tsm_data_type type;
         k.fields[i].expr = tsm_expr_copy(k.a, k.fields[i].expr);

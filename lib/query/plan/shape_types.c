@@ -2,6 +2,8 @@
  * query/plan/shape_types.c: finds the types in the select list, as influxql's TypeValuerEval does.
  */
 #include "query/plan/shape_impl.h"
+
+#include "influxql/short_form.h"
 #include "base/banned.h"
 
 void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
@@ -28,6 +30,30 @@ void tsm_shape_set_types(struct tsm_shaper *k, struct tsm_expr *e)
     default:
         break;
     }
+}
+
+struct betweens {
+    struct tsm_shaper *k;
+    bool unordered;
+};
+
+static bool find_unordered(void *ctx, const struct tsm_expr *e)
+{
+    struct betweens *b = ctx;
+    const struct tsm_expr *subject = tsm_expr_bare(tsm_between_subject(e));
+    if (!subject || subject->kind != TSM_EXPR_VAR || tsm_expr_is_time(subject))
+        return true;
+    struct tsm_expr var = *subject;
+    tsm_shape_set_types(b->k, &var);
+    b->unordered |= tsm_expr_has_no_order(&var);
+    return false;
+}
+
+int tsm_shape_check_between(struct tsm_shaper *k)
+{
+    struct betweens b = {k, false};
+    tsm_expr_walk(k->c->stmt->condition, find_unordered, &b);
+    return b.unordered ? tsm_err_set(k->err, TSM_EQUERY, TSM_BETWEEN_NEEDS_ORDER) : TSM_OK;
 }
 
 static bool is_number(enum tsm_data_type t)

@@ -111,18 +111,11 @@ static int show_stats(struct tsm_query_ctx *q, const struct tsm_statement *st,
                        : tsm_process_stats(st->u.module, sink, err);
 }
 
-static bool find_date_part(void *found, const struct tsm_expr *e)
-{
-    *(bool *)found |= tsm_expr_is_call(e, "date_part");
-    return true;
-}
-
 static bool has_date_part(const struct tsm_show *s)
 {
-    bool found = false;
-    tsm_expr_walk(s->condition, find_date_part, &found);
+    bool found = tsm_expr_has_date_part(s->condition);
     for (size_t i = 0; i < s->ndimensions; i++)
-        tsm_expr_walk(s->dimensions[i], find_date_part, &found);
+        found |= tsm_expr_has_date_part(s->dimensions[i]);
     return found;
 }
 

@@ -1,0 +1,31 @@
+# tests/tools/rows.bash: writes and queries the database x of the directory `data`.
+# shellcheck shell=bash disable=SC2154
+
+# put: lines of SERIES FIELDS DATE from standard input.
+put() {
+    local series fields day
+    while read -r series fields day; do
+        echo "$series $fields $(date -ud "$day" +%s)"
+    done | tsm-ingest -q -d data -b x --precision s
+}
+
+# ask QUERY [OPTION]…: the rows as CSV, on one line and without the midnight of their times.
+ask() {
+    tsm-query -d data -b x -f csv --no-header --precision rfc3339 "${@:2}" "$1" >rows || return
+    sed 's/T00:00:00Z//' rows | paste -sd ' '
+}
+
+# gives QUERY ROWS
+gives() {
+    diff <(ask "$1" 2>&1) - <<<"$2"
+}
+
+# refuses: lines of QUERY # PART OF THE ERROR from standard input.
+refuses() {
+    local line
+    while read -r line; do
+        run ! ask "${line% # *}"
+        echo "$line: $output"
+        [[ $output == *"${line#* # }"* ]]
+    done
+}
