@@ -207,3 +207,23 @@ split() {
     }
     wait_until shown
 }
+
+@test "a group of 0.4.0 gets short forms spelled out, and refuses round() with digits" {
+    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip 'needs make releases'
+    two_groups "$BUILD/torture/last"
+    put 204 2 '' 'm,h=a v=1.26 1' 'm,h=b v=2 2' 'm,h=c v=3 3'
+    holds 2 "m WHERE h IN ('a', 'b') AND date_part('second', time) =~ /2|3/" 2
+    holds 2 '(SELECT round(v, 1) AS v FROM m)' '1.3 2 3'
+    fails 2 'SELECT v FROM m WHERE round(v, 1) = 1.3' 'after 0.4.0'
+    fails 2 'CREATE CONTINUOUS QUERY c ON x BEGIN
+        SELECT round(max(v), 1) INTO t FROM m GROUP BY time(1d) END' 'needs level 5'
+    must 2 "DELETE FROM m WHERE h NOT IN ('a', 'b')"
+    holds 2 m '1.26 2'
+}
+
+@test "round() with digits chooses rows in both groups" {
+    split
+    put 204 2 '' "$(hosts v=1.26 2)" "$(hosts v=1.24 3)"
+    must 2 'SELECT count(v) FROM s WHERE round(v, 1) IN (1.3, 7)'
+    grep -F ',12]' body
+}

@@ -75,6 +75,7 @@ SELECT v FROM m WHERE v > 0 AND mean(v) IN (1, 2) # invalid function call
 SELECT v FROM m WHERE v$(printf %03000d 0) IN ($(seq -s, 2000)) # more than 4 MiB
 SHOW SERIES WHERE host BETWEEN 'a' AND 'b' # takes numbers or time
 SELECT v FROM m WHERE host BETWEEN 1 AND 2 # takes numbers or time
+SELECT v FROM m HAVING host BETWEEN 1 AND 2 # takes numbers or time
 SELECT v FROM m WHERE s NOT BETWEEN 1 AND 2 # takes numbers or time
 DELETE FROM m WHERE hots NOT IN ('a', 'b') # ::tag
 DELETE FROM m WHERE host NOT IN ("a", "b") # ::tag
@@ -170,5 +171,21 @@ America/Havana 2023-03-11 23
 Atlantic/Azores 2023-10-28 25
 America/Santiago 2023-03-31 25
 Africa/Cairo 2023-04-27 23
+END
+}
+
+@test "in a strict statement a date is the first instant of its day" {
+    put <<END
+m v=1 2023-10-01 03:30
+m v=2 2023-10-01 04:00
+m v=4 2023-10-26 21:30
+m v=8 2023-10-29 00:30
+END
+    gives "SELECT sum(v) FROM m WHERE time >= '2023-10-01' AND time < '2023-11-01'
+        GROUP BY time(1mo) tz('America/Asuncion')" 2023-10-01T01:00:00-03:00,14
+    selects <<END
+WHERE time >= '2023-10-01' tz('America/Asuncion') # 1 2 4 8
+WHERE time >= date_trunc('day', '2023-10-01') tz('America/Asuncion') # 2 4 8
+WHERE time >= '2023-10-29' AND $MONTH = 10 tz('Atlantic/Azores') # 8
 END
 }

@@ -79,12 +79,18 @@ struct folder {
     const int64_t *now;          /* NULL: now() stays a call */
     const struct tsm_zone *zone; /* of times in quotes */
     const struct tsm_zone *calendar;
+    bool strict;
 };
+
+static bool parse_time(const struct folder *k, struct tsm_str text, int64_t *t)
+{
+    return k->strict ? tsm_local_parse(k->zone, text, t) : tsm_parse_time_in(k->zone, text, t);
+}
 
 static bool as_time(const struct folder *k, const struct tsm_expr *e, int64_t *t)
 {
     return e->kind == TSM_EXPR_STRING && tsm_looks_like_time(e->u.string) &&
-           tsm_parse_time_in(k->zone, e->u.string, t);
+           parse_time(k, e->u.string, t);
 }
 
 /* Sums wrap around, as in Go. */
@@ -545,14 +551,14 @@ static struct tsm_expr *reduce_whole(const struct folder *k, const struct tsm_ex
 
 struct tsm_expr *tsm_reduce(struct tsm_arena *a, const struct tsm_expr *e, const int64_t *now)
 {
-    const struct folder k = {a, now, NULL, NULL};
+    const struct folder k = {.a = a, .now = now};
     return reduce_whole(&k, e);
 }
 
 struct tsm_expr *tsm_reduce_in(struct tsm_arena *a, const struct tsm_expr *e,
                                const struct tsm_zone *calendar)
 {
-    const struct folder k = {a, NULL, NULL, calendar};
+    const struct folder k = {.a = a, .calendar = calendar};
     return reduce_whole(&k, e);
 }
 
@@ -644,7 +650,7 @@ static int time_in_quotes(struct split *s, struct tsm_str text, int64_t *t)
     int64_t seconds, nanos;
     if (!tsm_parse_instant(s->k.zone, text, &seconds, &nanos))
         return tsm_err_set(s->err, TSM_EQUERY, "invalid timestamp string");
-    bool fits = tsm_parse_time_in(s->k.zone, text, t);
+    bool fits = parse_time(&s->k, text, t);
     if (fits && *t > TSM_TIME_MIN && *t <= TSM_TIME_MAX)
         return TSM_OK;
     char shown[TSM_TIME_TEXT_MAX];
@@ -775,19 +781,18 @@ int tsm_condition_split(struct tsm_arena *a, const struct tsm_expr *condition, i
                         const struct tsm_zone *zone, struct tsm_expr **rest,
                         struct tsm_time_range *range, struct tsm_err *err)
 {
-    return tsm_condition_split_in(a, condition, now, zone, zone, rest, range, err);
+    return tsm_condition_split_in(a, condition, now, zone, false, rest, range, err);
 }
 
 int tsm_condition_split_in(struct tsm_arena *a, const struct tsm_expr *condition, int64_t now,
-                           const struct tsm_zone *zone, const struct tsm_zone *calendar,
-                           struct tsm_expr **rest, struct tsm_time_range *range,
-                           struct tsm_err *err)
+                           const struct tsm_zone *zone, bool strict, struct tsm_expr **rest,
+                           struct tsm_time_range *range, struct tsm_err *err)
 {
     *rest = NULL;
     *range = (struct tsm_time_range){0};
     if (!condition)
         return TSM_OK;
-    struct split s = {{a, &now, zone, calendar}, err};
+    struct split s = {{a, &now, zone, zone, strict}, err};
     int code = split(&s, condition, rest, range);
     if (code)
         return code;

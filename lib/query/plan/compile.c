@@ -131,7 +131,7 @@ static int preprocess(struct tsm_compiler *k)
     struct tsm_compiled *c = k->c;
     struct tsm_time_range range;
     int code = tsm_condition_split_in(c->arena, c->stmt->condition, k->now, c->stmt->location,
-                                      c->calendar, &c->condition, &range, k->err);
+                                      c->strict, &c->condition, &range, k->err);
     if (!code)
         code = tsm_compile_condition(k, c->condition);
     if (!code)

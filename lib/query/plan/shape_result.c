@@ -1,6 +1,7 @@
 /* query/plan/shape_result.c: what HAVING and ORDER BY read, and their programs. */
 #include "query/plan/shape_impl.h"
 
+#include "influxql/short_form.h"
 #include "base/banned.h"
 
 static void each_clause(struct tsm_shaper *k, bool (*visit)(void *ctx, const struct tsm_expr *e))
@@ -67,6 +68,7 @@ struct reading {
     struct tsm_name_set columns; /* by name and kind */
     size_t *numbers;             /* of those */
     const struct tsm_expr *unknown;
+    bool unordered; /* a BETWEEN has a tag, a string or a boolean */
 };
 
 static size_t find_column(const struct reading *r, struct tsm_str name)
@@ -156,6 +158,17 @@ static int unknown_name(struct tsm_shaper *k, struct tsm_str name)
     return code;
 }
 
+static bool find_unordered(void *ctx, const struct tsm_expr *e)
+{
+    struct reading *r = ctx;
+    const struct tsm_expr *subject = tsm_expr_bare(tsm_between_subject(e));
+    enum tsm_type type = TSM_NONE;
+    if (subject && (subject->kind == TSM_EXPR_VAR || subject->kind == TSM_EXPR_CALL))
+        input_of(r, subject, &type);
+    r->unordered |= type == TSM_STRING || type == TSM_BOOLEAN;
+    return true;
+}
+
 static int make_program(struct reading *r, const struct tsm_expr *e, const struct tsm_program **p)
 {
     struct tsm_shaper *k = r->k;
@@ -190,6 +203,9 @@ int tsm_shape_make_result(struct tsm_shaper *k)
         tsm_program_type(out->having) != TSM_NONE)
         code = tsm_err_set(k->err, TSM_EQUERY,
                            "HAVING takes a condition, as in HAVING mean(x) > 90");
+    tsm_expr_walk(c->having ? c->written->having : NULL, find_unordered, &r);
+    if (!code && r.unordered)
+        code = tsm_err_set(k->err, TSM_EQUERY, TSM_BETWEEN_NEEDS_ORDER);
     for (size_t i = 0; i < c->nkeys && !code; i++)
         code = make_program(&r, c->keys[i].expr, &out->keys[i]);
     tsm_name_set_release(&r.columns);
