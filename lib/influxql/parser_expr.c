@@ -17,6 +17,7 @@ static int compile_regex(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_e
         return tsm_parser_error_at(p, l.pos, "%s", cause.msg);
     if (rc != TSM_OK)
         return tsm_err_set(p->err, rc, "%s", cause.msg);
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression) */
     TSM_GROW(p->ast->regexes, p->ast->nregexes + 1, p->ast->capregexes);
     p->ast->regexes[p->ast->nregexes++] = re;
     *e = tsm_expr_new(p->arena, TSM_EXPR_REGEX);
@@ -131,13 +132,13 @@ static int parse_call(struct tsm_parser *p, struct tsm_str name, struct tsm_expr
         }
         if (rc != TSM_OK)
             break;
-        TSM_GROW(args, n + 1, cap);
+        TSM_GROW(args, n + 1, cap); /* NOLINT(bugprone-sizeof-expression) */
         args[n++] = arg;
     } while (tsm_parser_accept(p, TSM_TOK_COMMA));
     if (rc == TSM_OK) {
         for (size_t i = 0; i < n; i++)
             e->height = args[i]->height >= e->height ? args[i]->height + 1 : e->height;
-        e->u.call.args = tsm_arena_take(p->arena, args, n * sizeof *args);
+        e->u.call.args = tsm_arena_take(p->arena, args, n * sizeof(struct tsm_expr *));
         e->u.call.nargs = n;
         args = NULL;
         struct tsm_lexeme l = tsm_parser_scan(p);
@@ -289,12 +290,6 @@ static int parse_literal(struct tsm_parser *p, struct tsm_lexeme l, struct tsm_e
         return TSM_OK;
     case TSM_TOK_DURATIONVAL:
         return parse_duration(p, l.lit, e);
-    case TSM_TOK_REGEX: { /* the value of a parameter */
-        struct tsm_expr *re;
-        TSM_TRY(compile_regex(p, l, &re));
-        *e = *re;
-        return TSM_OK;
-    }
     case TSM_TOK_BOUNDPARAM: { /* without a value, or its value is an error: influxql says the same of both */
         struct tsm_str name = l.lit.n && l.lit.p[0] == '$' ? tsm_str(l.lit.p + 1, l.lit.n - 1)
                                                            : l.lit;
@@ -325,6 +320,8 @@ static int parse_unary(struct tsm_parser *p, struct tsm_expr **out)
         tsm_parser_back(p);
         tsm_parser_back(p);
         return parse_var(p, e);
+    case TSM_TOK_REGEX: /* the value of a parameter */
+        return compile_regex(p, l, out);
     case TSM_TOK_DISTINCT:
         return parse_distinct(p, e);
     case TSM_TOK_MUL:
@@ -366,7 +363,7 @@ static struct tsm_expr *flatten(struct tsm_parser *p, struct tsm_expr *e)
     struct tsm_expr **items = NULL, *at = e;
     size_t n = 0, cap = 0;
     do {
-        TSM_GROW(items, n + 2, cap);
+        TSM_GROW(items, n + 2, cap); /* NOLINT(bugprone-sizeof-expression) */
         items[n++] = flatten(p, at->u.binary.rhs);
         at = at->u.binary.lhs;
     } while (joins(at) && at->u.binary.op == op);
@@ -415,14 +412,14 @@ static int parse_values(struct tsm_parser *p, struct tsm_short_form *f)
 {
     size_t cap = 0;
     if (f->between) {
-        TSM_GROW(f->values, 2, cap);
+        TSM_GROW(f->values, 2, cap); /* NOLINT(bugprone-sizeof-expression) */
         TSM_TRY(parse_above(p, TSM_TOK_EQ, &f->values[f->n++]));
         TSM_TRY(tsm_parser_require(p, TSM_TOK_AND));
         return parse_above(p, TSM_TOK_EQ, &f->values[f->n++]);
     }
     TSM_TRY(tsm_parser_require(p, TSM_TOK_LPAREN));
     do {
-        TSM_GROW(f->values, f->n + 1, cap);
+        TSM_GROW(f->values, f->n + 1, cap); /* NOLINT(bugprone-sizeof-expression) */
         TSM_TRY(parse_above(p, TSM_TOK_EQ, &f->values[f->n++]));
     } while (tsm_parser_accept(p, TSM_TOK_COMMA));
     return tsm_parser_require(p, TSM_TOK_RPAREN);
