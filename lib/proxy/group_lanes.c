@@ -52,6 +52,7 @@ static int open_lane(struct tsm_group_lanes *l, const struct tsm_group_map *map,
         tsm_free(new);
         return rc;
     }
+    pthread_mutex_init(&new->types.mutex, NULL);
     l->all[n] = new;
     atomic_store(&l->n, n + 1);
     return TSM_OK;
@@ -119,7 +120,12 @@ const struct tsm_lane *tsm_group_lane(struct tsm_group_lanes *l, uint64_t number
 void tsm_group_lanes_release(struct tsm_group_lanes *l)
 {
     for (size_t i = 0; i < atomic_load(&l->n); i++) {
+        struct tsm_lane_types *types = &l->all[i]->types;
         tsm_lane_close(&l->all[i]->lane);
+        tsm_name_set_release(&types->fields);
+        tsm_arena_release(&types->arena);
+        tsm_free(types->last);
+        pthread_mutex_destroy(&types->mutex);
         tsm_free(l->all[i]);
     }
     pthread_mutex_destroy(&l->mutex);

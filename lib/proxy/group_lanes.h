@@ -4,15 +4,26 @@
 
 #include <pthread.h>
 
+#include "base/names.h"
 #include "proxy/catalog.h"
 #include "proxy/lane.h"
 
 enum { TSM_PROXY_GROUPS_MOST = 64 };
 
+/* For proxy/spooled_types.c. */
+struct tsm_lane_types {
+    pthread_mutex_t mutex;
+    struct tsm_name_set fields;
+    struct tsm_arena arena;
+    uint64_t *last, newest; /* sequences in the spool: of each field, and of all */
+    size_t cap;
+};
+
 struct tsm_group_lane {
     uint64_t number;
     atomic_ullong epoch, version; /* of the map by which the lane knows its members */
     struct tsm_lane lane;
+    struct tsm_lane_types types;
 };
 
 /* The owner sets all above the mutex, and initializes that. */

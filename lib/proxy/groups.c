@@ -8,18 +8,22 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "format/reason.h"
 #include "influxql/parser.h"
 #include "proxy/placer.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"
 #include "proxy/shards.h"
 #include "proxy/sorter.h"
+#include "proxy/spooled_types.h"
 #include "proxy/writing.h"
 #include "query/change/change.h"
 #include "base/banned.h"
 
 enum { MOMENT_MS = 50 };
-#define PATIENCE (30 * TSM_SEC) /* of a delete, while something moves or is spooled */
+#define PATIENCE (30 * TSM_SEC)      /* of a delete, while something moves or is spooled */
+#define TYPE_PATIENCE (10 * TSM_SEC) /* of a write, while another type is spooled */
+#define ELECTION (3 * TSM_SEC)       /* the same, if that group does not answer */
 
 struct tsm_proxy_groups {
     struct tsm_group_lanes lanes;
@@ -84,6 +88,9 @@ struct waiting {
     int64_t accepted; /* proxy/parcel.h */
     struct tsm_parcel_terms terms;
     struct tsm_routing routing;
+    uint64_t after[TSM_PROXY_GROUPS_MOST]; /* proxy/spooled_types.h */
+    uint64_t fence;                        /* of the map by which that was found */
+    int64_t since;                         /* monotonic: when; 0: not yet */
     tsm_written_fn *done;
     void *ctx;
 };
@@ -130,7 +137,8 @@ static int admit(struct waiting *w, enum tsm_queue_way way, struct tsm_err *err)
 
 /* A write that has entered the sorter's gate, to be spooled. */
 struct spooling {
-    struct tsm_sorter *sorter;
+    struct tsm_proxy_groups *g;
+    struct tsm_spooled_types types;
     tsm_written_fn *done;
     void *ctx;
 };
@@ -138,10 +146,11 @@ struct spooling {
 static void end_spooling(void *spooling, const struct tsm_write_result *r)
 {
     struct tsm_account *account = tsm_account_enter(NULL);
-    const struct spooling s = *(struct spooling *)spooling;
+    struct spooling s = *(struct spooling *)spooling;
     tsm_free(spooling);
+    tsm_spooled_types_note(&s.types, &s.g->lanes);
     tsm_account_enter(account);
-    tsm_sorter_leave(s.sorter);
+    tsm_sorter_leave(s.g->sorter);
     s.done(s.ctx, r);
 }
 
@@ -151,15 +160,17 @@ static bool is_undivided(const struct waiting *w, const struct tsm_meta *m)
     return !m->map.ngroups && !w->g->lanes.opt->node;
 }
 
-static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct tsm_database *db)
+static void send_parts(struct waiting *w, const struct tsm_meta *m,
+                       const struct tsm_split_fields *fields)
 {
+    const struct tsm_database *db = fields->db;
     struct tsm_proxy_groups *g = w->g;
     struct tsm_err err = {0};
     enum tsm_queue_way way = w->any ? TSM_WAY_SPOOL : TSM_WAY_DIRECT;
     bool undivided = is_undivided(w, m);
-    if (w->any) {
-        struct spooling *s = tsm_alloc(sizeof *s);
-        *s = (struct spooling){g->sorter, w->done, w->ctx};
+    struct spooling *s = w->any ? tsm_alloc(sizeof *s) : NULL;
+    if (s) {
+        *s = (struct spooling){.g = g, .done = w->done, .ctx = w->ctx};
         w->done = end_spooling;
         w->ctx = s;
     }
@@ -172,11 +183,13 @@ static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct
         finish(w, rc, err.msg);
         return;
     }
+    if (s && !undivided)
+        tsm_spooled_types_add(&s->types, &g->lanes, fields, &w->points, w->routing.groups);
     struct tsm_writing *writing = tsm_writing_new(true, w->any, w->done, w->ctx);
     struct tsm_str policy = rp ? rp->name : w->rp;
     struct tsm_buf name = {0};
     tsm_writing_set_terms(writing, &w->terms, &m->map);
-    tsm_writing_find_rounds(writing, db, policy, &w->points);
+    tsm_writing_find_rounds(writing, fields, &w->points);
     tsm_parcel_database(&name, &m->map, db->name, db->created, rp ? rp->created : 0);
     tsm_parcel_date(&name, !w->rp.n, w->accepted);
     if (undivided)
@@ -188,6 +201,59 @@ static void send_parts(struct waiting *w, const struct tsm_meta *m, const struct
     tsm_buf_release(&name);
     free_waiting(w);
     tsm_writing_send(writing, way);
+}
+
+/* Whether a spool has an earlier write with another type. Sets err once that takes too long. */
+static bool overtakes_type(struct waiting *w, const struct tsm_meta *m,
+                           const struct tsm_split_fields *fields, struct tsm_err *err)
+{
+    struct tsm_group_lanes *l = &w->g->lanes;
+    if (!w->since || w->fence != m->map.fence) {
+        tsm_spooled_types_find(l, fields, w->after);
+        w->since = tsm_monotonic();
+        w->fence = m->map.fence;
+    }
+    for (size_t i = 0; i < atomic_load(&l->n); i++) {
+        struct tsm_queue_state s;
+        if (!w->after[i])
+            continue;
+        tsm_queue_state(l->all[i]->lane.queue, &s);
+        if (s.spool_last - s.spool_parcels >= w->after[i])
+            continue;
+        if (tsm_monotonic() - w->since > (s.away ? ELECTION : TYPE_PATIENCE))
+            tsm_err_set(err, TSM_EBUSY,
+                        TSM_TYPE_UNSETTLED ": another type is in the spool for group %" PRIu64,
+                        l->all[i]->number);
+        return true;
+    }
+    return false;
+}
+
+/* A changed type is not spooled: it would hold up the known one until its group is back. */
+static void send_in_order(struct waiting *w, const struct tsm_meta *m,
+                          const struct tsm_database *db)
+{
+    struct tsm_sorter *sorter = w->g->sorter;
+    struct tsm_split_fields fields;
+    struct tsm_err err = {0};
+    tsm_split_fields_find(db, w->rp, &w->points, tsm_now(), &fields);
+    bool split = sorter && fields.n && m->map.ngroups > 1;
+    w->any = w->any && !(split && tsm_spooled_types_change(&fields));
+    if (w->accepted && !w->any)
+        tsm_err_set(&err, TSM_EBUSY, TSM_TYPE_UNSETTLED ": the first group does not answer");
+    bool goes = !err.code && tsm_sorter_enter(sorter, m, w->any);
+    if (goes && split && overtakes_type(w, m, &fields, &err)) {
+        goes = false;
+        if (w->any)
+            tsm_sorter_leave(sorter);
+    }
+    if (goes)
+        send_parts(w, m, &fields);
+    else if (err.code)
+        finish(w, err.code, err.msg);
+    else
+        tsm_sorter_add(sorter, &w->placing);
+    tsm_split_fields_release(&fields);
 }
 
 static void try(struct tsm_placing *placing, int code, const char *message)
@@ -214,10 +280,8 @@ static void try(struct tsm_placing *placing, int code, const char *message)
         w->placing.missing = w->routing.missing;
         w->placing.database = w->db;
         tsm_placer_add(w->g->placer, &w->placing);
-    } else if (tsm_sorter_enter(w->g->sorter, m, w->any)) {
-        send_parts(w, m, db);
     } else {
-        tsm_sorter_add(w->g->sorter, &w->placing);
+        send_in_order(w, m, db);
     }
     tsm_meta_unref(m);
 }

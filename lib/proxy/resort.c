@@ -6,6 +6,7 @@
 #include "base/time.h"
 #include "meta/succession.h"
 #include "proxy/router.h"
+#include "proxy/spooled_types.h"
 #include "proxy/writing.h"
 #include "base/banned.h"
 
@@ -19,6 +20,7 @@ struct pass {
     bool readdressed; /* the parcel in hand */
     uint64_t points;  /* that have left this spool */
     struct tsm_routing routing;
+    struct tsm_spooled_types types;
     size_t unsaved;
     pthread_mutex_t mutex; /* for all below */
     pthread_cond_t changed;
@@ -107,6 +109,10 @@ static int divide(struct pass *p, struct tsm_parcel *parcel, const struct tsm_da
         groups[i] = groups[i] ? groups[i] : p->group;
         staying += groups[i] == p->group;
     }
+    struct tsm_split_fields fields;
+    tsm_split_fields_find(db, rp->name, points, 0, &fields);
+    tsm_spooled_types_add(&p->types, p->opt->lanes, &fields, points, groups);
+    tsm_split_fields_release(&fields);
     p->readdressed = successor && !p->routing.missing.n;
     if (rc != TSM_OK || (staying == points->n && !p->readdressed))
         return rc;
@@ -145,7 +151,7 @@ static int hand_on_dropped(struct pass *p, struct tsm_parcel *parcel, struct tsm
 }
 
 /* Release 0.3.0 spooled lines for the wrong group if their tags were not sorted, or their
- * measurement had an escape too many. The first pass of a proxy finds them. */
+ * measurement had an escape too many. The first pass of a proxy finds them, and notes the types. */
 static bool may_be_astray(const struct pass *p, const struct tsm_parcel *parcel)
 {
     const struct tsm_database *db = tsm_meta_database(p->opt->meta,
@@ -243,6 +249,7 @@ int tsm_resort(const struct tsm_resort *opt, bool *unplaced, struct tsm_err *err
     pthread_cond_init(&p.changed, NULL);
     int rc = opt->meta->map.ngroups ? tsm_group_lanes_each_spool(opt->lanes, sort_spool, &p, err)
                                     : TSM_OK;
+    tsm_spooled_types_note(&p.types, opt->lanes);
     *unplaced = p.unplaced;
     tsm_routing_release(&p.routing);
     pthread_cond_destroy(&p.changed);

@@ -298,6 +298,11 @@ static void *run(void *sorter)
         s->failure = rc == TSM_OK ? (struct tsm_err){0} : err;
         pthread_mutex_unlock(&s->mutex);
         release_waiting(s, s->failure.code, s->failure.msg);
+        pthread_mutex_lock(&s->mutex);
+        bool came_back = s->waiting;
+        pthread_mutex_unlock(&s->mutex);
+        if (came_back)
+            tsm_sleep(MOMENT, NULL);
         goes_on = rc != TSM_OK ? tsm_sleep(RETRY, &s->thread.stop)
                                : tsm_job_wait(&s->thread, again ? MOMENT : TSM_SEC);
     }

@@ -30,7 +30,7 @@ void tsm_sorter_free(struct tsm_sorter *s);
  * again before tsm_sorter_leave(). */
 bool tsm_sorter_enter(struct tsm_sorter *s, const struct tsm_meta *m, bool spools);
 void tsm_sorter_leave(struct tsm_sorter *s);
-/* After false: w is tried again when the spools are sorted, or that has failed. */
+/* w is tried again in a moment, once the spools are sorted, or that has failed. */
 void tsm_sorter_add(struct tsm_sorter *s, struct tsm_placing *w);
 /* The same for a caller that can wait. Gives the map; tsm_meta_unref(). s is not NULL. */
 int tsm_sorter_await(struct tsm_sorter *s, int64_t until, const struct tsm_meta **m,

@@ -10,9 +10,7 @@
 #include "base/alloc.h"
 #include "base/names.h"
 #include "base/num.h"
-#include "base/time.h"
 #include "format/line.h"
-#include "meta/split_fields.h"
 #include "base/banned.h"
 
 enum { ROUNDS_MOST = 32 };
@@ -309,13 +307,10 @@ static void note_places(struct tsm_parcel *p, const uint64_t *groups, uint64_t g
             p->places[n++] = (uint32_t)i + 1;
 }
 
-void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_database *db,
-                             struct tsm_str rp, const struct tsm_points *points)
+void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_split_fields *fields,
+                             const struct tsm_points *points)
 {
-    struct tsm_split_fields fields;
-    tsm_split_fields_find(db, rp, points, tsm_now(), &fields);
-    w->pauses = tsm_split_fields_rounds(&fields, points, w->ends, ROUNDS_MOST) - 1;
-    tsm_split_fields_release(&fields);
+    w->pauses = tsm_split_fields_rounds(fields, points, w->ends, ROUNDS_MOST) - 1;
 }
 
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,

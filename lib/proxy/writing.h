@@ -3,6 +3,7 @@
 #ifndef TSM_PROXY_WRITING_H
 #define TSM_PROXY_WRITING_H
 
+#include "meta/split_fields.h"
 #include "net/api/service.h"
 #include "proxy/queue.h"
 
@@ -24,8 +25,8 @@ void tsm_writing_compare(struct tsm_writing *w,
 void tsm_writing_add(struct tsm_writing *w, struct tsm_queue *q, struct tsm_parcel *p);
 /* Before the points are cut: if they give two types to a field of a split measurement, they are
  * sent in rounds, so that the first type wins. */
-void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_database *db,
-                             struct tsm_str rp, const struct tsm_points *points);
+void tsm_writing_find_rounds(struct tsm_writing *w, const struct tsm_split_fields *fields,
+                             const struct tsm_points *points);
 /* The points, with groups (per point) only those of one group, as parcels of at most
  * TSM_PARCEL_MOST bytes, or one point. */
 void tsm_writing_cut(struct tsm_writing *w, struct tsm_queue *q, struct tsm_str db,

@@ -97,12 +97,52 @@ restart() {
     done
 }
 
-@test "a new field waits in the spool for a group that is down" {
+@test "a new field waits in the spool for a group that is down, and no other type overtakes it" {
     split
     crash 1
-    put 204 2 consistency=any "${of[0]} v=1 1"
+    put 204 2 consistency=any "${of[1]} v=1 1"
+    crash 2
+    serve 2 tsm-proxy --cluster "$(url 0)"
+    put 503 2 consistency=any "${of[0]} v=true 2"
+    grep -F 'in the spool for group 2' body
+    put 204 2 consistency=any "${of[0]} v=2 2"
     restart 1
-    wait_until holds 2 s 1
+    wait_until holds 2 s '1 2'
+}
+
+@test "a changed type waits for the spools, and does not enter them" {
+    split
+    stop 2
+    serve 2 tsm-proxy --cluster "$(url 0)" --drain-limit 1K
+    ready 2
+    # After this point the spool pauses for a second.
+    put 204 2 consistency=any "m v=1,s=\"$(printf %01100d 0)\" 1"
+    wait_until holds 2 m 1
+    put 204 2 consistency=any "${of[1]} other=2 700000"
+    put 400 2 '' "${of[0]} other=true 700000"
+    crash 1
+    put 503 2 consistency=any "${of[0]} other=true 7000000"
+    put 503 2 consistency=any "${of[0]} new=1 1" "${of[0]} new=true 2"
+    put 204 2 '' "${of[0]} other=3 7000000"
+}
+
+@test "groups whose shards have other bounds take no two types for one time" {
+    split
+    must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 1h'
+    put 204 2 '' "${of[1]} v=1,w=1 20000000" "${of[1]} w=true 20005000"
+    must 2 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 7d'
+    put 400 2 '' "${of[0]} v=true 20010000"
+    put 204 2 '' "${of[0]} v=2 20000001" "${of[0]} w=true 20010000"
+    for _ in 1 2; do
+        put 400 2 '' "${of[0]} w=true 20000001" "${of[0]} w=true 20010001"
+        grep -F 'type float dropped=1' body
+    done
+    put 204 2 '' "${of[1]} w=2 20000002"
+    crash 1
+    put 503 0 '' "${of[0]} w=true 20000001"
+    restart 1
+    tsm-cluster -H "$(url 0)" move x.s 2
+    holds 2 s '1 2'
 }
 
 @test "a type changes after DROP FIELD and in a new shard, and then holds without the other group" {
@@ -116,6 +156,22 @@ restart() {
     node 0 --map "$(url 0)"
     put 503 0 '' "${of[0]} v=1i 1"
     put 204 0 '' "${of[0]} v=2.5 2" "${of[0]} v=false 7000000"
+}
+
+@test "a new type is taken back if an owner does not confirm it" {
+    python3 "$BATS_TEST_DIRNAME/s3/relay.py" "${ports[3]}" "${ports[1]}" /cluster/shard-types >relay 3>&- &
+    pids[3]=$!
+    wait_until test -s relay
+    node() {
+        serve "$1" tsm-raftd --backup-bind none --memory 64M --url "$(url $((3 * $1)))" "${@:2}"
+    }
+    split
+    touch refuse
+    put 503 0 '' "${of[0]} v=1 1"
+    put 503 0 '' "${of[0]} v=1 1"
+    put 204 0 '' "${of[0]} other=2 1"
+    rm refuse
+    put 204 0 '' "${of[0]} v=true 1"
 }
 
 @test "the copies of a move reject no new type for good" {

@@ -111,29 +111,51 @@ static int wait_for_move(struct tsm_err *err)
     return tsm_err_set(err, TSM_EBUSY, "a move of the measurement has to finish first");
 }
 
-/* Sets c->fresh. */
+static struct tsm_str find_rivals(struct tsm_type_check *c, const struct tsm_type_spans *shards,
+                                  const struct tsm_type_span *own)
+{
+    struct tsm_type_spans out = {0};
+    for (size_t i = 0; i < shards->n; i++) {
+        const struct tsm_type_span *s = &shards->items[i];
+        if (s->type != own->type && s->tmin <= own->tmax && s->tmax >= own->tmin &&
+            (uint64_t)s->tmax - (uint64_t)s->tmin < (uint64_t)own->tmax - (uint64_t)own->tmin &&
+            tsm_str_eq(s->field, own->field))
+            tsm_type_spans_add(&out, *s, &c->fields.arena);
+    }
+    return tsm_type_spans_encode(&out, &c->fields.arena);
+}
+
+/* Sets c->fresh, and the rivals. */
 static int survey(struct change *c, struct tsm_err *err)
 {
     struct tsm_type_check *check = c->check;
     struct tsm_type_spans shards = {0};
     int rc = ask_owners(c, &shards, err);
     struct tsm_str stored = tsm_type_spans_encode(&shards, &c->arena);
+    struct tsm_str carried = tsm_type_spans_agree(&shards, &c->arena);
     for (size_t i = 0; i < check->fields.n && rc == TSM_OK; i++) {
         const struct tsm_split_field *f = &check->fields.items[i];
-        if (!is_due(c, i) || check->types[i] != TSM_TYPE_FREE)
+        if (!is_due(c, i))
             continue;
         struct tsm_type_span points = f->span, shard = f->span;
         points.type = shard.type = check->wanted[i];
         shard.tmin = f->start;
         shard.tmax = f->end - 1;
-        uint8_t other = tsm_types_other(stored, &points);
+        /* After a change of the shard duration, groups may cut their shards differently. */
+        bool whole = tsm_types_other(stored, &shard) == TSM_TYPE_FREE;
+        struct tsm_str rivals = whole ? TSM_STR("") : find_rivals(check, &shards, &shard);
+        if (c->placement->move && tsm_types_other(rivals, &points) != TSM_TYPE_FREE)
+            return wait_for_move(err);
+        check->rivals[i] = rivals;
+        if (check->types[i] != TSM_TYPE_FREE)
+            continue;
+        bool goes_on = tsm_types_agreed(carried, &points) == points.type;
+        uint8_t other = goes_on ? TSM_TYPE_FREE : tsm_types_other(stored, &shard);
         if (other != TSM_TYPE_FREE && c->placement->move) /* it may be that of copies */
             return wait_for_move(err);
         check->types[i] = other;
         if (other != TSM_TYPE_FREE)
             return TSM_ECONFLICT;
-        /* After a change of the shard duration, groups may cut their shards differently. */
-        bool whole = tsm_types_other(stored, &shard) == TSM_TYPE_FREE;
         tsm_type_spans_add(&shards, whole ? shard : points, &c->arena);
     }
     c->fresh = tsm_type_spans_agree(&shards, &c->arena);
@@ -235,7 +257,6 @@ static int withdraw(struct change *c, struct tsm_str fields, struct tsm_err *err
 static int add_fresh(struct change *c, struct tsm_err *err)
 {
     struct tsm_type_spans all = {0};
-    struct tsm_err ignored;
     add_table(c, &all, c->fresh, c->placement->types);
     if (!all.n)
         return TSM_OK;
@@ -244,10 +265,12 @@ static int add_fresh(struct change *c, struct tsm_err *err)
     int rc = edit(c, tsm_type_spans_encode(&all, &c->arena), false, err);
     /* An older write may have arrived since the survey. Once an owner has this map, it refuses
      * such writes (cluster/apply.c), and can do without the first group. */
-    if (rc != TSM_OK || survey(c, &ignored) != TSM_ECONFLICT)
+    if (rc != TSM_OK || (rc = survey(c, err)) == TSM_OK)
         return rc;
-    rc = edit(c, before, true, err);
-    return rc == TSM_OK ? TSM_ECONFLICT : rc;
+    struct tsm_err cause;
+    int undone = edit(c, before, true, &cause);
+    /* Not TSM_EMOVED: another try would pass by the type that is still in the map. */
+    return undone == TSM_OK ? rc : tsm_err_set(err, TSM_EBUSY, "%s", cause.msg);
 }
 
 int tsm_types_record(struct tsm_type_check *check, const struct tsm_placement *p,

@@ -13,6 +13,9 @@ struct tsm_type_check {
     struct tsm_split_fields fields;
     uint8_t *types;  /* for each field: the one that it has, or TSM_TYPE_FREE */
     uint8_t *wanted; /* the same, with what this write gives to the free ones */
+    /* For each field a table of the other types in shorter shards that overlap this group's, as
+     * after a change of the shard duration. p NULL: the owners have not told. */
+    struct tsm_str *rivals;
     bool has_waited; /* so long that it may take back a type that was just agreed */
 };
 

@@ -123,13 +123,13 @@ static int ask_here(const struct tsm_type_check *c, bool copies, struct tsm_buf 
 }
 
 /* This member may be behind, so its data can confirm a type but not refuse one. What fails here is
- * left to the question to its group. */
-static void confirm(struct tsm_type_guard *g, struct tsm_type_check *c)
+ * left to the question to its group. here: for each field, whether its data has done so. */
+static void confirm(struct tsm_type_guard *g, struct tsm_type_check *c, bool *here)
 {
     struct tsm_sharding *n = g->sharding;
     struct tsm_buf types = {0};
     struct tsm_err ignored;
-    uint64_t changes = count_changes(c), index = atomic_load(n->index);
+    uint64_t index = atomic_load(n->index);
     bool read = tsm_raft_wait(n->raft, index, TIMEOUT / TSM_MSEC, NULL) == TSM_OK &&
                 tsm_node_wait_removed(n->node, index, 0, NULL) == TSM_OK &&
                 ask_here(c, false, &types, &ignored) == TSM_OK;
@@ -139,7 +139,7 @@ static void confirm(struct tsm_type_guard *g, struct tsm_type_check *c)
             c->types[i] = agreed(f);
         } else if (read && has_only(f, types.data[i])) {
             c->types[i] = types.data[i];
-            cache(g, c->fields.keys.items[i].s, f->types, changes);
+            here[i] = true;
         }
     }
     tsm_buf_release(&types);
@@ -154,10 +154,18 @@ static bool is_new(const struct tsm_type_check *c, size_t i)
            c->wanted[i] != agreed(&c->fields.items[i]);
 }
 
+/* A stored type that the map does not confirm may hold for only a part of the shard. */
+static bool lacks_survey(const struct tsm_type_check *c, size_t i)
+{
+    const struct tsm_split_field *f = &c->fields.items[i];
+    return !c->rivals[i].p && tsm_type_is_due(c, i) &&
+           tsm_types_have_field(f->placement->types, &f->span);
+}
+
 static const struct tsm_split_field *first_new(const struct tsm_type_check *c)
 {
     for (size_t i = 0; i < c->fields.n; i++)
-        if (is_new(c, i))
+        if (is_new(c, i) || lacks_survey(c, i))
             return &c->fields.items[i];
     return NULL;
 }
@@ -221,6 +229,12 @@ static const struct tsm_field *find_conflict(const struct held *h, const struct 
     const uint32_t *of = h->check.fields.of;
     for (uint32_t k = p->first_field; k < p->first_field + p->nfields && of[k]; k++) {
         uint8_t type = h->check.wanted[of[k] - 1];
+        if (type == fields[k].type && h->check.rivals[of[k] - 1].n) {
+            struct tsm_type_span at = h->check.fields.items[of[k] - 1].span;
+            at.tmin = at.tmax = p->time == TSM_TIME_OPEN ? tsm_now() : p->time;
+            at.type = type;
+            type = tsm_types_other(h->check.rivals[of[k] - 1], &at);
+        }
         if (type != TSM_TYPE_FREE && type != fields[k].type) {
             *known = (enum tsm_type)type;
             return &fields[k];
@@ -274,7 +288,7 @@ static int record(struct held *h, const struct tsm_placement *p, struct tsm_err 
         find_wanted(h);
     for (size_t i = 0; i < c->fields.n; i++) {
         const struct tsm_split_field *f = &c->fields.items[i];
-        if (f->placement != p || !is_new(c, i))
+        if (f->placement != p || !(is_new(c, i) || lacks_survey(c, i)))
             continue;
         if (rc == TSM_OK)
             c->types[i] = c->wanted[i];
@@ -308,7 +322,10 @@ static int settle(struct tsm_type_guard *g, struct held *h, struct tsm_err *err)
     c->types = tsm_arena_bytes(&c->fields.arena, 2 * c->fields.n);
     c->wanted = c->types + c->fields.n;
     memset(c->types, TSM_TYPE_FREE, 2 * c->fields.n);
-    confirm(g, c);
+    c->rivals = tsm_arena_calloc(&c->fields.arena, c->fields.n * sizeof *c->rivals);
+    uint64_t changes = count_changes(c);
+    bool *here = tsm_arena_calloc(&c->fields.arena, c->fields.n * sizeof *here);
+    confirm(g, c, here);
     for (size_t i = 0; i < map->ngroups; i++) {
         struct tsm_err cause;
         if (ask(c, &map->groups[i], false, &cause) != TSM_OK)
@@ -322,7 +339,12 @@ static int settle(struct tsm_type_guard *g, struct held *h, struct tsm_err *err)
     for (size_t i = 0; i < map->ngroups && rc == TSM_OK; i++)
         rc = ask(c, &map->groups[i], true, err);
     find_wanted(h);
-    return rc == TSM_OK ? check_copies(c, err) : rc;
+    if (rc == TSM_OK)
+        rc = check_copies(c, err);
+    for (size_t i = 0; i < c->fields.n && rc == TSM_OK; i++)
+        if (here[i] && !lacks_survey(c, i) && !c->rivals[i].n)
+            cache(g, c->fields.keys.items[i].s, c->fields.items[i].types, changes);
+    return rc;
 }
 
 static void refuse(const struct held *h, struct tsm_err *err)

@@ -8,9 +8,12 @@ order:
   deny   the server says 403
   gone   the connection ends before the answer
 
+A FAULT that is a path lets one POST to it pass, and answers later ones with 503 while the file `refuse` exists.
+
 With `old` among them, the server never tells the CRC-32 of what it got, as old ones do. `new` is any other server.
 """
 
+import os
 import socket
 import sys
 import threading
@@ -20,6 +23,7 @@ LARGE = 4096  # bytes; what is smaller is no file
 
 old = "old" in sys.argv
 faults = [fault for fault in sys.argv[3:] if fault not in ("old", "new")]
+paths = tuple(b"POST " + fault.encode() for fault in faults if fault.startswith("/"))
 lock = threading.Lock()
 
 
@@ -32,8 +36,9 @@ def take(*names):
 def upstream(client, server):
     """What the client sends. A body comes after the head, in pieces of its own."""
     while data := client.recv(1 << 16):
-        if data.startswith((b"GET ", b"PUT ")):
-            fault = take("busy", "gone", "deny")
+        refused = data.startswith(paths) and os.path.exists("refuse") and not take(*faults)
+        if refused or data.startswith((b"GET ", b"PUT ")):
+            fault = "busy" if refused else take("busy", "gone", "deny")
             if fault in STATUSES:
                 client.sendall(b"HTTP/1.1 %s\r\nContent-Length: 0\r\nConnection: close\r\n\r\n" % STATUSES[fault])
             if fault:
@@ -72,6 +77,10 @@ with socket.create_server(("127.0.0.1", int(sys.argv[1]))) as listener:
     print("ready", flush=True)
     while True:
         near = listener.accept()[0]
-        far = socket.create_connection(("127.0.0.1", int(sys.argv[2])))
+        try:
+            far = socket.create_connection(("127.0.0.1", int(sys.argv[2])))
+        except ConnectionError:
+            near.close()
+            continue
         threading.Thread(target=guard, args=(upstream, near, far), daemon=True).start()
         threading.Thread(target=guard, args=(downstream, far, near), daemon=True).start()
