@@ -51,6 +51,12 @@ wait_until() {
 }
 export -f give_up wait_until
 
+# acknowledged STATUS: of a write. wait_until repeats it only after 5xx or without a connection.
+acknowledged() {
+    [[ $1 == 204 || $1 == [05]?? ]] || return 98
+    [ "$1" = 204 ]
+}
+
 # url N: with $login, which is USER:PASSWORD.
 url() {
     echo "http://${login:+$login@}127.0.0.1:${ports[$1]}"

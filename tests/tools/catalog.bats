@@ -70,7 +70,8 @@ is_not_free() {
     must 0 'DROP DATABASE y; CREATE DATABASE y; DROP RETENTION POLICY r ON x'
     is_not_free 0 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
     node 3 --map "$(at 0)"
-    wait_until must 3 'SHOW RETENTION POLICIES'
+    ready 3
+    must 3 'SHOW RETENTION POLICIES'
     is_not_free 3 'CREATE RETENTION POLICY r ON x DURATION INF REPLICATION 1'
     run ! grep 'does not answer' body
     must 2 'CREATE DATABASE x; DROP DATABASE x'

@@ -70,7 +70,8 @@ place() {
         --query-memory 4M 2>proxy.log 3>&- &
     pids[2]=$!
     place x.split --by host
-    wait_until eval '[ "$(write "a v=1 1")" = 204 ]'
+    ready 2
+    [ "$(write "a v=1 1")" = 204 ]
     local range="WHERE time < 100d GROUP BY time(1d)"
     for m in whole split; do
         awk -v m=$m 'BEGIN {for (i = 0; i < 288000; i++)
@@ -152,7 +153,7 @@ place() {
     wait "${pids[1]}" || true
     ports[1]=${ports[4]}
     start 1
-    wait_until eval '[ "$(write "b v=2 2")" = 204 ]'
+    wait_until written 'b v=2 2'
     [[ $(ask 2 "SELECT count(v) FROM b") == *',2]'* ]]
 }
 
@@ -359,7 +360,7 @@ repair_log() {
 }
 
 written() {
-    [ "$(write "$1")" = 204 ]
+    acknowledged "$(write "$1")"
 }
 
 answers() {

@@ -140,8 +140,9 @@ is_refused() {
     stop 0
     cp -a dir0 older
     node 0 --map "$(at 0)"
+    ready 0 1
     for n in {0..29}; do
-        wait_until order 0 place "x.new$n" 2
+        order 0 place "x.new$n" 2
     done
     wait_until put 204 2 '' 'new29 v=6 1'
     wait_until holds 2 new29 6

@@ -44,7 +44,8 @@ tls=(--tls-certificate own.pem --tls-key own.key)
     AWS_CA_BUNDLE=own.pem run ! reads -d data
     daemon data "$http" --ca-file own.pem --cluster-key key --raft-address "127.0.0.1:$relay"
     wait_until reads -d data
-    wait_until tsm-cluster -d data store add "https://127.0.0.1:$port"
+    ready -d data
+    tsm-cluster -d data store add "https://127.0.0.1:$port"
 }
 
 @test "the map, a move and a subscription with a private authority" {
@@ -66,7 +67,8 @@ tls=(--tls-certificate own.pem --tls-key own.key)
     rules 'match: "^POST|ping", status: 403, body: "the web proxy answers"'
     export http_proxy=$AWS_ENDPOINT_URL all_proxy=$AWS_ENDPOINT_URL
     daemon data "$http" --map "127.0.0.1:$http"
-    wait_until tsm-query -d data 'CREATE DATABASE y'
+    ready -d data
+    tsm-query -d data 'CREATE DATABASE y'
     for host in 127.0.0.1 u:p@127.0.0.1 localhost LocalHost db.localhost 0.0.0.0; do
         reads -H "http://$host:$http"
     done

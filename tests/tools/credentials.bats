@@ -201,7 +201,8 @@ says_fail() {
     node 0
     wrong=https://127.0.0.1:${ports[0]}
     serve 2 tsm-proxy --cluster "$wrong/1,$wrong/2,$wrong/3,$wrong/4,$(at 0)"
-    wait_until must 2 'SHOW DATABASES'
+    ready 2
+    must 2 'SHOW DATABASES'
     run -1 grep -i ssl log2
 }
 
@@ -220,7 +221,8 @@ says_fail() {
     for n in 1 2; do voter $n key --join "127.0.0.1:${ports[4]}"; done
     wait_until id_of 2
     wait_until cluster status
-    as ann:a wait_until must 2 'SHOW DATABASES'
+    ready 2
+    as ann:a must 2 'SHOW DATABASES'
     stop 2
     voter 2 other
     as ann:a wait_until gives 200 2 cluster/status
@@ -239,7 +241,8 @@ says_fail() {
     cluster place x.m 2
     TSM_PASSWORD=word proxy -u boss
     wait_until id_of 2
-    wait_until put 204 2 '' 'm v=1 1'
+    ready 2
+    put 204 2 '' 'm v=1 1'
     wait_until holds 0 m 1
     stop 1
     node 1 --auth --map "$(at 0)"

@@ -66,7 +66,7 @@ has_rows() {
 
 dense_three() {
     three
-    wait_until choose 204 0 all
+    choose 204 0 all
     put 0 0 7000
     wait_until each only_dense 0 1 2
     wait_until compgen -G 'node2/data/x/autogen/2/*.tsm'
@@ -77,7 +77,7 @@ dense_three() {
     put 0 0 7000
     wait_until each only_tsm 0 1 2
     each unguarded 0 1 2
-    wait_until tsm-compact -q -d node1 --cold 0 --dense all
+    tsm-compact -q -d node1 --cold 0 --dense all
     wait_until each guarded 0 1 2
     put 2 7000 6000
     settled() { tsm-compact -q -d node2 --cold 0 && only_dense node0 && same_files 0 1 2; }
@@ -205,7 +205,7 @@ dense_three() {
     }
     proxy
     put 1 0 100
-    wait_until choose 204 0 all
+    choose 204 0 all
     put 1 100 6900
     wait_until has_rows 1 7000
     stop 1
@@ -224,7 +224,7 @@ dense_three() {
     tsm-query -H "$(url 0)" 'CREATE DATABASE x'
     tsm-cluster -H "$(url 0)" place x.other 2
     tsm-cluster -H "$(url 0)" place x.m 1
-    wait_until choose 204 0 all
+    choose 204 0 all
     put 0 0 7000
     wait_until only_dense node0
     tsm-cluster -H "$(url 0)" move x.m 2
@@ -247,7 +247,8 @@ dense_three() {
     choose 400 0 some -u root:secret
     TSM_PASSWORD=secret run -1 put 0 0 1 -u ann --dense all
     unguarded node0
-    wait_until choose 204 0 all -u root:secret
+    login=root:secret ready 0
+    choose 204 0 all -u root:secret
     guarded node0
     TSM_PASSWORD=secret put 0 0 100 -u ann
     wait_until only_dense node0

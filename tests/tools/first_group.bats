@@ -57,7 +57,8 @@ refuses_everything() {
     tsm-query -d node1 "CREATE USER former WITH PASSWORD 'f' WITH ALL PRIVILEGES"
     node 0 --map "$first" --auth
     wait_until answers 0 'CREATE DATABASE x' '{"statement_id":0}' -u boss:word
-    wait_until tsm-cluster -H "$first" place x.pump 1
+    ready -H "$first"
+    tsm-cluster -H "$first" place x.pump 1
     kill -STOP "${pids[0]}"
     node 1 --map "$first" --auth
     answers 1 "$visitor" 'status 503' -u former:f
@@ -100,9 +101,10 @@ refuses_everything() {
     node 0 --map "$first"
     node 1 --map "$first"
     proxy
-    wait_until answers 2 "CREATE DATABASE x; $boss" '{"statement_id":1}'
-    wait_until tsm-cluster -H "$first" place x.pump 2
-    wait_until curl -sf "127.0.0.1:${ports[2]}/write?db=x" -d 'pump,hall=east v=7 1'
+    ready 0 1 2 --groups 2
+    answers 2 "CREATE DATABASE x; $boss" '{"statement_id":1}'
+    tsm-cluster -H "$first" place x.pump 2
+    curl -sf "127.0.0.1:${ports[2]}/write?db=x" -d 'pump,hall=east v=7 1'
     answers 2 'SHOW MEASUREMENTS' '[["pump"]]' # gives the group the proxy's map
     stop 0
     answers 2 'SELECT v FROM pump' ',7]]'

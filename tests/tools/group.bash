@@ -39,8 +39,7 @@ status_is() {
 
 write_point() {
     curl -s -o body -w '%{http_code}' --data-binary "m value=$2i $2" "$(url "$1")/write?db=x" >code
-    [[ $(<code) != 40[0-4] ]] || return 98
-    [ "$(cat code)" = 204 ]
+    acknowledged "$(<code)"
 }
 
 count() {

@@ -203,7 +203,7 @@ shards() {
     ask_all 0 'CREATE RETENTION POLICY p ON x DURATION 0s REPLICATION 1 SHARD DURATION 1h'
     now=$(date +%s)
     for age in 60 36000; do
-        wait_until write_to_policy 1 "m age=$age $((now - age))"
+        write_to_policy 1 "m age=$age $((now - age))"
     done
     ask_all 0 'ALTER RETENTION POLICY p ON x DURATION 3h'
     sleep 2
@@ -461,7 +461,7 @@ noticed() {
     status_is 0 3
     put short key0
     wait_until grep -q 'key0:1: a key has at least 32 bytes; members know each other as before' log0
-    wait_until write_point 0 7
+    write_point 0 7
 }
 
 # certificate NAME: NAME.pem and NAME.key, signed by ca.pem.

@@ -6,7 +6,7 @@ bats_require_minimum_version 1.5.0
 load group
 
 write_is_taken() {
-    [ "$(curl -s -m 5 -o body -w '%{http_code}' --data-binary "m value=$2i $2" "$(url "$1")/write?db=x")" = 204 ]
+    acknowledged "$(curl -s -m 5 -o body -w '%{http_code}' --data-binary "m value=$2i $2" "$(url "$1")/write?db=x")"
 }
 
 @test "a leader whose disk hangs is replaced within seconds, and says what it has" {
@@ -132,7 +132,8 @@ write_is_taken() {
 @test "points of a client whose clock is years ahead are rejected, if that is wanted" {
     start 0 --future-limit 1d
     first_database() { [[ $(ask_all 0 'CREATE DATABASE x') == '{"results":[{"statement_id":0}]}' ]]; }
-    wait_until first_database
+    ready 0
+    first_database
     now=$(date +%s)
     write_is_taken 0 "$((now + 3600))000000000"
     run curl -s --data-binary "m value=1i $((now + 100000))"$'\n'"m value=2i $now" "$(url 0)/write?db=x&precision=s"

@@ -161,7 +161,8 @@ in_map() {
     logs 3 'it has been removed'
     crash 2 3 0
     start 2 --backup-bind none
-    wait_until created 2
+    ready 2
+    created 2
     start 3 --backup-bind none --join "$(raft 2)"
     logs 3 'only an empty directory can join another group'
 }

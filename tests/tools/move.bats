@@ -326,7 +326,8 @@ drop_first_shard() {
     [[ $output == *'4000 points were there already'* ]]
     stop 0 KILL
     node 0 --map "$(at 0)"
-    wait_until must 2 'SELECT count(v) FROM m'
+    ready 0 1 2
+    must 2 'SELECT count(v) FROM m'
     arrived
 }
 
@@ -358,7 +359,8 @@ drop_first_shard() {
     node 1 --map "$(at 0)"
     ends 0
     says 'comparing again'
-    wait_until must 2 'SELECT count(v) FROM r'
+    ready 0 1 2
+    must 2 'SELECT count(v) FROM r'
     arrived
 }
 
@@ -475,7 +477,8 @@ drop_first_shard() {
     fill
     stop 1
     node 1 --map "$(at 0)"
-    wait_until must 2 "DELETE FROM m, r WHERE host = 'h0'"
+    ready 0 1 2
+    must 2 "DELETE FROM m, r WHERE host = 'h0'"
     stop 1
     node 1 --map "$(at 0)"
     mv dir1/data/x/autogen/1 aside
@@ -574,7 +577,8 @@ drop_first_shard() {
     stop 1
     tsm-cluster restore saved dir3
     node 3 --map "$(at 0)"
-    wait_until cluster forget 2 3
+    ready 0 --groups 3
+    cluster forget 2 3
     cluster move x.a 2
     wait_until cluster strays merge
     wait_until holds 0 a 1

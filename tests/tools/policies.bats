@@ -174,7 +174,8 @@ corrections_replace() {
         SELECT sum(v) * 0.00001 INTO s FROM m GROUP BY time(1h) END'
     PATH=$old:$PATH node 0 "${first[@]}"
     node 1 --cluster-key key --raft-address "127.0.0.1:${ports[4]}" --join "127.0.0.1:${ports[3]}"
-    wait_until must 1 'CREATE DATABASE joined'
+    ready 1
+    must 1 'CREATE DATABASE joined'
     grow_shards
     shard_days 1 '6-7 4-11'
     for statement in "$ALTER $LIMITS" 'DELETE FROM autogen.m' "$small"; do
@@ -184,7 +185,8 @@ corrections_replace() {
     fails 1 'DROP FIELD v FROM m' 'DROP FIELD needs level 4'
     stop 0
     node 0 "${first[@]}"
-    wait_until must 1 "$ALTER $LIMITS; $small"
+    ready 1 0 1
+    must 1 "$ALTER $LIMITS; $small"
     for n in 0 1; do
         holds $n m '0 1 2'
         has_limits $n
@@ -217,7 +219,7 @@ corrections_replace() {
     tsm-ingest -q -d probe -b x <<<'m v=1'
     "$old/tsm-query" -d probe -b x "DELETE WHERE vv = ''" || skip 'the last release has level 5'
     two_groups "$old"
-    wait_until must 2 'DROP FIELD none FROM m'
+    wait_until must 2 'DROP FIELD none FROM m' # an old node does not tell that its level is due
     put 204 2 '' 'm v=1 1' 'm v=2,s="ok" 2' 'm v=3,s="bad" 3'
     must 2 "DELETE FROM m WHERE s != 'ok'"
     grep 'warning.*needs level 5' body

@@ -37,7 +37,7 @@ end_of_daemon() {
 }
 
 is_taken() {
-    [ "$(write "$1")" = 204 ]
+    acknowledged "$(write "$1")"
 }
 
 stop_daemon() {

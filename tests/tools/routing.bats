@@ -269,7 +269,8 @@ make_strays() {
     stop 0
     { echo 'b v="text" 2' && seq 20000 | awk '{print "s,h=" $1, "v=0,w=0 1"}'; } | tsm-ingest -q -d dir0 -b x
     node 0 --map "$(at 0)"
-    wait_until cluster strays
+    ready 0 1
+    cluster strays
     run ! cluster strays merge
     echo "$output"
     [[ $output == *'x.b: merge into group 2: '*'exists as type float'* ]]

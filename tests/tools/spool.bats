@@ -52,7 +52,8 @@ move_unseen() {
     stop 2 KILL
     second
     for name; do
-        wait_until cluster move "x.$name" 1
+        ready 1 0
+        cluster move "x.$name" 1
     done
     stop 1
 }
@@ -157,7 +158,7 @@ move_unseen() {
 @test "a delete waits for the spools that it concerns, or removes nothing" {
     spooled
     cluster place x.other 1
-    wait_until put 204 2 '' 'other v=1 1'
+    put 204 2 '' 'other v=1 1'
     gives 503 2 'query?db=x' -d 'q=DELETE WHERE time = 1s'
     grep -q 'has not begun, as earlier writes are still in the spool' body
     holds 0 other 1

@@ -147,8 +147,9 @@ figure() {
     done
     tsm-proxy -d spool --bind "127.0.0.1:${ports[5]}" --cluster "$(url 3)" 2>log5 3>&- &
     pids[5]=$!
-    wait_until curl -sf "$(url 5)/query" -d 'q=CREATE DATABASE db'
-    wait_until tsm-cluster -H "$(url 3)" place db.m 2
+    ready 3 4 5 --groups 2
+    curl -sf "$(url 5)/query" -d 'q=CREATE DATABASE db'
+    tsm-cluster -H "$(url 3)" place db.m 2
     tsm-cluster -H "$(url 3)" place db.s --by host
     awk 'BEGIN {srand(1); for (i = 0; i < 200000; i++) for (k = 0; k < 2; k++)
         printf "%s,host=h%d x=%.16f,y=%di %d000000000\n", k ? "s" : "m", i % 20, rand(), rand() * 1000, 1600000000 + i * 10}' |

@@ -62,7 +62,8 @@ one_file() {
     one_file none
     bad "$file" 9000 start 0 --backup-bind none --scrub-interval 1s --compact-interval 0s
     wait_until grep -q "damage.*${file##*/}" log0
-    wait_until write_point 0 1
+    ready 0
+    write_point 0 1
 }
 
 @test "a daemon names a file that is cut under it, and reads it again when it is restored" {
