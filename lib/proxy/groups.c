@@ -265,8 +265,11 @@ static void try(struct tsm_placing *placing, int code, const char *message)
         finish(w, code, message);
         return;
     }
-    code = atomic_load(w->g->lanes.stop) ? tsm_err_set(&err, TSM_ECLOSING, "shutting down")
-                                         : get_map(w->g, &m, &err);
+    if (atomic_load(w->g->lanes.stop)) {
+        finish(w, TSM_ECLOSING, "shutting down");
+        return;
+    }
+    code = get_map(w->g, &m, &err);
     if (code != TSM_OK) {
         finish(w, code, err.msg);
         return;
