@@ -56,6 +56,11 @@ node() {
     run -2 tsm-cluster -H "$(url 2)" wait --voters 3
 }
 
+@test "a node with logins waits for its first administrator" {
+    node 0 --auth
+    misses 'the first administrator has not been created' 0
+}
+
 @test "a node and a proxy of the last release" {
     [ -x "$BUILD/torture/last/tsm-proxy" ] || skip 'needs make releases'
     PATH=$BUILD/torture/last:$PATH

@@ -388,6 +388,9 @@ bool tsm_call_need_admin(struct tsm_request *r)
         return false;
     if (tsm_access_is_admin(tsm_call(r)->meta, r->user))
         return true;
-    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "only an admin may do this");
+    tsm_request_error(r, MHD_HTTP_FORBIDDEN, "only an admin may do this%s",
+                      tsm_access_has_admin(tsm_call(r)->meta)
+                          ? ""
+                          : ", and the first administrator has not been created yet");
     return false;
 }
