@@ -28,11 +28,13 @@ struct survey {
 struct server {
     struct tsm_target *target;
     char *path;
-    pthread_mutex_t checking; /* one check at a time; for these four */
+    pthread_mutex_t checking; /* one check at a time; for these five */
     int64_t checked;          /* monotonic: when the last one ended */
     int code;
     struct tsm_err cause;
-    bool missed; /* it has not answered since it was judged */
+    bool missed;         /* it has not answered since it was judged */
+    bool no_inventory;   /* this process does not count damaged files */
+    atomic_bool answers; /* at the last check */
 
     enum tsm_holding state;
     struct survey has;
@@ -135,6 +137,29 @@ static int ask_started(const struct server *s, struct survey *out, struct tsm_er
         out->started = rc == TSM_EACCESS ? NO_ADMIN : 0;
     tsm_listing_release(&l);
     return rc;
+}
+
+enum files { FILES_UNKNOWN, FILES_NOT_COUNTED, FILES_INTACT, FILES_DAMAGED };
+
+static enum files ask_files(const struct server *s)
+{
+    const struct tsm_asking a = {.target = s->target, .timeout = TSM_TARGET_PING_SECONDS * TSM_SEC};
+    struct tsm_listing l = {0};
+    int rc = tsm_asking_list(&a, TSM_STR("SHOW STATS FOR 'tsmkit_files'"), &l,
+                             &(struct tsm_err){0});
+    enum files files = rc != TSM_OK ? FILES_UNKNOWN : l.n ? FILES_INTACT : FILES_NOT_COUNTED;
+    for (size_t i = 0; i < l.n; i++) {
+        uint64_t n;
+        if (tsm_parse_uint(tsm_listed_cell(&l.rows[i], "unavailable"), &n) && n)
+            files = FILES_DAMAGED;
+    }
+    tsm_listing_release(&l);
+    return files;
+}
+
+bool tsm_holdings_is_damaged(struct tsm_holdings *h, size_t server)
+{
+    return ask_files(h->servers[server]) == FILES_DAMAGED;
 }
 
 static bool is_dropped(const struct tsm_asking *a, struct tsm_str name)
@@ -293,10 +318,32 @@ static int judge(struct tsm_holdings *h, struct server *s, struct tsm_err *err)
             lose(s, "it has started without what it had");
         take_survey(s, &now);
         save_and_unlock(h);
-        s->missed = false;
+        s->missed = s->no_inventory = false;
     }
     json_decref(now.databases);
     return rc;
+}
+
+/* Without an intact server the damaged one is still read, and its answers say what is missing. The
+ * others are asked afterwards, so two proxies never give up one server each. */
+static void judge_files(struct tsm_holdings *h, struct server *s)
+{
+    enum files files = ask_files(s);
+    s->no_inventory = files == FILES_NOT_COUNTED; /* SHOW STATS costs influxd much */
+    for (size_t i = 0; i < h->n && files == FILES_DAMAGED; i++) {
+        struct server *other = h->servers[i];
+        struct survey now = {0};
+        enum files theirs = other != s && atomic_load(&other->answers) ? ask_files(other)
+                                                                       : FILES_UNKNOWN;
+        if (theirs == FILES_UNKNOWN || theirs == FILES_DAMAGED ||
+            ask_started(other, &now, &(struct tsm_err){0}) != TSM_OK)
+            continue;
+        pthread_mutex_lock(&h->mutex);
+        if (other->state == TSM_HOLDING_WHOLE && other->has.databases &&
+            same_start(&now, &other->has))
+            lose(s, "it has damaged files, which need tsm-inspect repair first");
+        save_and_unlock(h);
+    }
 }
 
 /* A server that answers with an error, as when it runs too many queries, is judged later. */
@@ -338,6 +385,10 @@ int tsm_holdings_check(struct tsm_holdings *h, size_t server, struct tsm_err *er
     if (checks) {
         s->code = check(h, s, &s->cause);
         s->checked = tsm_monotonic();
+        atomic_store(&s->answers, s->code == TSM_OK);
+        if (s->code == TSM_OK && h->n > 1 && !s->no_inventory &&
+            tsm_holdings_get(h, server) == TSM_HOLDING_WHOLE)
+            judge_files(h, s);
     }
     int rc = s->code == TSM_OK ? TSM_OK : tsm_err_set(err, s->code, "%s", s->cause.msg);
     pthread_mutex_unlock(&s->checking);
@@ -453,6 +504,7 @@ int tsm_holdings_add(struct tsm_holdings *h, struct tsm_target *t, const char *d
     s->path = tsm_buf_detach(&path, NULL);
     s->target = t;
     s->missed = true;
+    atomic_init(&s->answers, true);
     s->checked = INT64_MIN;
     pthread_mutex_init(&s->checking, NULL);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
@@ -476,6 +528,8 @@ int tsm_holdings_begin(struct tsm_holdings *h, struct tsm_err *err)
         if (!h->servers[i]->has.databases)
             (void)tsm_holdings_check(h, i, &later);
     }
+    for (size_t i = 0; i < h->n; i++) /* the first ones had no other to be compared with */
+        h->servers[i]->checked = INT64_MIN;
     return rc;
 }
 

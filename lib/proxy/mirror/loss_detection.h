@@ -5,7 +5,8 @@
  * databases it has, and which of these have measurements. A server lacks data
  * - when it has less after a start than before, and another one still has that;
  * - when it is first seen without any measurement, and another one had some before this proxy
- *   gave it any.
+ *   gave it any;
+ * - when it reports damaged files that it cannot fetch again, and another one has none.
  * That stays so until it is declared whole. The notes are in a file for each server:
  * docs/format/spool.md. Any thread may call. Servers are numbered in the order of their adding.
  */
@@ -53,6 +54,9 @@ int tsm_holdings_check_now(struct tsm_holdings *h, size_t server, struct tsm_err
 int tsm_holdings_note(struct tsm_holdings *h, size_t server, struct tsm_err *err);
 /* The server is about to get a database that it does not have: it lacks the points of others. */
 void tsm_holdings_miss(struct tsm_holdings *h, size_t server, struct tsm_str database);
+
+/* Asks the server whether it has such damaged files. False also if it does not tell. */
+bool tsm_holdings_is_damaged(struct tsm_holdings *h, size_t server);
 
 enum tsm_holding tsm_holdings_get(struct tsm_holdings *h, size_t server);
 /* Durable. With TSM_HOLDING_WHOLE what the server had before is forgotten. */
