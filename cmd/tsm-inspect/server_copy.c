@@ -13,6 +13,7 @@
 #include "cli/asker.h"
 #include "influxql/ast.h"
 #include "net/client/copier.h"
+#include "net/client/remote_query.h"
 #include "store/engine/engine.h"
 #include "base/banned.h"
 
@@ -20,12 +21,31 @@ struct loader {
     struct tsm_asker asker;
     struct tsm_copier copier;
     struct tsm_engine *engine;
-    struct tsm_str database, rp, shard_duration;
+    struct tsm_str database, rp;
+    int64_t shard_duration;
 };
 
 static int ask(void *loader, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err)
 {
-    return tsm_ask(&((struct loader *)loader)->asker, text, false, sink, NULL, err);
+    const struct loader *l = loader;
+    const struct tsm_remote_query q = {.text = text, .rows = l->copier.ours};
+    return tsm_remote_query_run(l->asker.client, &q, sink, NULL, err);
+}
+
+static void skip_row(void *ctx, const struct tsm_series_head *h, const struct tsm_cells *c,
+                     size_t row)
+{
+    (void)ctx, (void)h, (void)c, (void)row;
+}
+
+/* Only a query tells what is behind a proxy. */
+static int find_kind(struct loader *l, struct tsm_err *err)
+{
+    struct tsm_row_reader reader = tsm_row_reader(skip_row, NULL);
+    l->copier.ours = true;
+    int rc = ask(l, TSM_STR("SHOW DATABASES"), &reader.sink, err);
+    l->copier.ours = rc == TSM_OK;
+    return rc == TSM_ECORRUPT ? TSM_OK : rc;
 }
 
 static void refuse(void *first, uint32_t line, struct tsm_str text, const char *cause)
@@ -45,15 +65,19 @@ static int store(void *loader, struct tsm_str lines, struct tsm_err *err)
     return rc == TSM_OK && first.code ? tsm_err_set(err, first.code, "%s", first.msg) : rc;
 }
 
-/* With the server's shards, a field can change its type at the same times. */
-static int set_shard_duration(void *loader, struct tsm_meta *m, struct tsm_err *err)
+static int alter_policy(void *loader, struct tsm_meta *m, struct tsm_err *err)
 {
     const struct loader *l = loader;
-    int64_t duration;
     (void)err;
-    if (tsm_parse_duration(l->shard_duration, &duration) && duration > 0)
-        tsm_meta_rp(tsm_meta_database(m, l->database), l->rp)->shard_group_duration = duration;
+    tsm_meta_rp(tsm_meta_database(m, l->database), l->rp)->shard_group_duration = l->shard_duration;
     return TSM_OK;
+}
+
+static int set_shard_duration(void *loader, int64_t duration, struct tsm_err *err)
+{
+    struct loader *l = loader;
+    l->shard_duration = duration;
+    return tsm_engine_change_meta(l->engine, alter_policy, l, err);
 }
 
 static int copy_database(struct loader *l, struct tsm_str only, struct tsm_err *err)
@@ -65,12 +89,14 @@ static int copy_database(struct loader *l, struct tsm_str only, struct tsm_err *
     int rc = tsm_ask_columns(&l->asker, tsm_buf_cstr(&text), 0, 3, &rps, err);
     for (size_t i = 0; i + 3 <= rps.n && rc == TSM_OK; i += 3) {
         l->rp = tsm_str_of(rps.names[i]);
-        l->shard_duration = tsm_str_of(rps.names[i + 2]);
+        int64_t *duration = &l->copier.shard_duration;
+        if (!tsm_parse_duration(tsm_str_of(rps.names[i + 2]), duration) || *duration <= 0)
+            *duration = TSM_WEEK;
         if (only.n && !tsm_str_eq(only, l->rp))
             continue;
         rc = tsm_engine_use(l->engine, l->database, l->rp, err);
         if (rc == TSM_OK)
-            rc = tsm_engine_change_meta(l->engine, set_shard_duration, l, err);
+            rc = set_shard_duration(l, *duration, err);
         if (rc == TSM_OK)
             rc = tsm_copier_run(&l->copier, l->database, l->rp, err);
     }
@@ -134,7 +160,11 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
                     struct tsm_server_copy *copy, struct tsm_err *err)
 {
     struct loader l = {.asker = {.client = c},
-                       .copier = {.ctx = &l, .ask = ask, .write = store, .damage = damage}};
+                       .copier = {.ctx = &l,
+                                  .ask = ask,
+                                  .write = store,
+                                  .set_shard_duration = set_shard_duration,
+                                  .damage = damage}};
     struct tsm_engine_options options = {.only_writes = true,
                                          .holder = "tsm-inspect",
                                          .memory = tsm_tool_memory() / 2,
@@ -145,7 +175,7 @@ int tsm_server_copy(const struct tsm_fs *fs, struct tsm_client *c, struct tsm_st
     options.dir = copy->dir;
     if (rc != TSM_OK || (rc = tsm_engine_open(fs, &options, &l.engine, err)) != TSM_OK)
         return rc;
-    rc = tsm_client_is_tsmkit(c, &l.copier.ours, err);
+    rc = find_kind(&l, err);
     if (rc == TSM_OK)
         rc = tsm_ask_names(&l.asker, "SHOW DATABASES", 0, &dbs, err);
     for (size_t i = 0; i < dbs.n && rc == TSM_OK; i++) {

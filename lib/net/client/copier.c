@@ -2,6 +2,8 @@
  * net/client/copier.c: SELECT casts a field to one type for all that it reads. So each measurement
  * has its own statement, and one with a field of several types is read shard by shard. Only an
  * administrator may list the shards; for others the time is halved until EXPLAIN counts one.
+ * InfluxQL reads each byte that is not UTF-8 as U+FFFD. Measurements that differ only in such bytes
+ * share a statement.
  */
 #include "net/client/copier.h"
 
@@ -13,6 +15,7 @@
 #include "base/num.h"
 #include "base/sort.h"
 #include "base/time.h"
+#include "base/utf8.h"
 #include "format/line_fit.h"
 #include "influxql/ast.h"
 #include "query/context/row_reader.h"
@@ -22,6 +25,11 @@ enum { REQUEST_BYTES = 16 << 10, BATCH_BYTES = 512 << 10 };
 
 struct key { /* a row of SHOW FIELD KEYS */
     struct tsm_str measurement, field, type;
+    struct tsm_str name; /* the measurement as UTF-8 */
+};
+
+struct group { /* a row of SHOW SHARD GROUPS */
+    int64_t start, end;
 };
 
 struct run {
@@ -31,9 +39,11 @@ struct run {
     struct tsm_buf policy; /* "database"."policy". */
     struct tsm_str name;   /* of the measurement that gets the next statement */
     struct key *keys;
-    int64_t *ends; /* of shard groups */
-    size_t nkeys, capkeys, nends, capends;
+    struct group *groups;
+    int64_t shard_duration; /* that the copy has now */
+    size_t nkeys, capkeys, ngroups, capgroups;
     struct tsm_buf text, selects; /* that have not been sent */
+    struct tsm_buf tags;          /* what follows GROUP BY * */
     /* Of the measurement that is being read: MessagePack has one type for all small integers. */
     struct tsm_name_set unsigned_fields;
     struct tsm_name_set told;
@@ -53,6 +63,13 @@ static int leave_out(struct run *r, const char *cause, struct tsm_err *err)
         r->c->damage->report(r->c->damage->ctx, cause);
     }
     return TSM_OK;
+}
+
+static int leave_measurement(struct run *r, const char *why, struct tsm_err *err)
+{
+    struct tsm_err cause;
+    tsm_err_set(&cause, TSM_EQUERY, "measurement %s: %s", r->name.p, why);
+    return leave_out(r, cause.msg, err);
 }
 
 /* ---- rows to lines --------------------------------------------------------------------------- */
@@ -161,6 +178,28 @@ static bool needs_types(const struct run *r)
             tsm_str_eq(r->name, TSM_STR("_tagKeys")));
 }
 
+static bool can_quote(struct tsm_str name)
+{
+    return tsm_utf8_valid(name) && !memchr(name.p, '\r', name.n) && !memchr(name.p, 0, name.n);
+}
+
+/* U+FFFD is in a class, because older releases of Go search for the bytes of a literal. */
+static void put_pattern(struct tsm_buf *out, struct tsm_str name)
+{
+    const struct tsm_str wrong = TSM_STR(TSM_UTF8_REPLACEMENT);
+    tsm_buf_puts(out, "/^");
+    for (size_t i = 0; i < name.n; i++) {
+        uint8_t c = (uint8_t)name.p[i];
+        if (tsm_str_starts(tsm_str(name.p + i, name.n - i), wrong)) {
+            tsm_buf_puts(out, "[\\x{FFFD}\\n]");
+            i += wrong.n - 1;
+        } else {
+            tsm_buf_printf(out, c >= 0x80 || c == '_' || isalnum(c) ? "%c" : "\\x%02x", c);
+        }
+    }
+    tsm_buf_puts(out, "$/");
+}
+
 /* k NULL: all fields. Names such as _tags are only read by a regular expression. */
 static void put_select(const struct run *r, struct tsm_buf *out, const struct key *k, int64_t from,
                        int64_t to)
@@ -174,8 +213,8 @@ static void put_select(const struct run *r, struct tsm_buf *out, const struct ke
     size_t letters = tsm_str_starts(name, TSM_STR("_"));
     while (letters && letters < name.n && isalpha((unsigned char)name.p[letters]))
         letters++;
-    if (letters == name.n)
-        tsm_buf_printf(out, "/^%.*s$/", (int)name.n, name.p);
+    if (letters == name.n || !can_quote(name) || strstr(name.p, TSM_UTF8_REPLACEMENT))
+        put_pattern(out, name);
     else
         tsm_quote_ident(out, name);
     tsm_buf_printf(out, " WHERE time >= %" PRId64 " AND time <= %" PRId64 " GROUP BY *", from, to);
@@ -210,11 +249,12 @@ static int explain(struct run *r, const struct key *k, int64_t from, int64_t to,
 
 /* ---- a measurement, given by its n rows of SHOW FIELD KEYS ----------------------------------- */
 
-static void take_tag(void *out, const struct tsm_series_head *h, const struct tsm_cells *c,
+static void take_tag(void *run, const struct tsm_series_head *h, const struct tsm_cells *c,
                      size_t row)
 {
-    tsm_buf_byte(out, ',');
-    tsm_quote_ident(out, cell(h, c, 0, row));
+    struct run *r = run;
+    tsm_buf_byte(&r->tags, ',');
+    tsm_quote_ident(&r->tags, cell(h, c, 0, row));
 }
 
 /* Each field has one type in [from, to]. */
@@ -233,19 +273,15 @@ static int copy_range(struct run *r, const struct key *keys, size_t n, int64_t f
             rc = leave_out(r, cause.msg, err);
         } else if (tsm_str_eq(keys[i].type, TSM_STR("unsigned")) &&
                    (rc = send_selects(r, err)) == TSM_OK) {
-            rc = explain(r, &keys[i], from, to, &p, err);
+            p.is_unsigned = !can_quote(field); /* then it has no other type */
+            rc = p.is_unsigned ? TSM_OK : explain(r, &keys[i], from, to, &p, err);
         }
-        if (p.is_unsigned)
+        if (p.is_unsigned && tsm_name_set_find(&r->unsigned_fields, field, 0) == SIZE_MAX)
             tsm_name_set_add(&r->unsigned_fields, field, 0);
     }
     for (size_t i = 0; i < (needs_types(r) ? n : 1) && rc == TSM_OK; i++) {
         put_select(r, &r->selects, needs_types(r) ? &keys[i] : NULL, from, to);
-        if (needs_types(r)) {
-            tsm_buf_puts(&r->text, "SHOW TAG KEYS ON ");
-            tsm_quote_ident(&r->text, r->database);
-            tsm_buf_printf(&r->text, " FROM /^%s$/", r->name.p);
-            rc = list(r, take_tag, &r->selects, err);
-        }
+        tsm_buf_str(&r->selects, tsm_buf_view(&r->tags));
         tsm_buf_byte(&r->selects, ';');
     }
     if (rc == TSM_OK && (r->unsigned_fields.n || r->selects.len >= REQUEST_BYTES))
@@ -269,10 +305,8 @@ static int copy_shards(struct run *r, const struct key *keys, size_t n, int64_t 
 {
     struct plan all = {0}, first = {0}, last = {0};
     struct tsm_err cause;
-    if (needs_types(r)) {
-        tsm_err_set(&cause, TSM_EQUERY, "measurement %s: a field has several types", r->name.p);
-        return leave_out(r, cause.msg, err);
-    }
+    if (needs_types(r))
+        return leave_measurement(r, "a field has several types", err);
     int rc = explain(r, NULL, from, to, &all, err);
     if (rc == TSM_OK && all.shards > 1)
         rc = explain(r, NULL, from, from, &first, err);
@@ -293,31 +327,103 @@ static int copy_shards(struct run *r, const struct key *keys, size_t n, int64_t 
     return leave_out(r, cause.msg, err);
 }
 
+static int copy_measurement(struct run *r, const struct key *k, size_t n, int64_t from, int64_t to,
+                            struct tsm_err *err)
+{
+    static const char unnamed[] = "InfluxQL cannot name one of its tags or fields";
+    bool mixed = false, shared = false;
+    for (size_t i = 0, end; i < n; i = end) {
+        bool types = false, is_unsigned = false;
+        for (end = i; end < n && tsm_str_eq(k[end].field, k[i].field); end++) {
+            types |= !tsm_str_eq(k[end].type, k[i].type);
+            shared |= !tsm_str_eq(k[end].measurement, k->measurement);
+            is_unsigned |= tsm_str_eq(k[end].type, TSM_STR("unsigned"));
+        }
+        if (!can_quote(k[i].field) && (needs_types(r) || (types && is_unsigned && !r->c->ours)))
+            return leave_measurement(r, unnamed, err);
+        mixed |= types;
+    }
+    if (mixed && shared)
+        return leave_measurement(
+            r, "names differ only in bytes that are not UTF-8, and a field has several types", err);
+    tsm_buf_reset(&r->tags);
+    if (needs_types(r)) {
+        tsm_buf_puts(&r->text, "SHOW TAG KEYS ON ");
+        tsm_quote_ident(&r->text, r->database);
+        tsm_buf_printf(&r->text, " FROM /^%s$/", r->name.p);
+        int rc = list(r, take_tag, r, err);
+        if (rc != TSM_OK)
+            return rc;
+    }
+    if (r->tags.len && !can_quote(tsm_buf_view(&r->tags)))
+        return leave_measurement(r, unnamed, err);
+    return (mixed ? copy_shards : copy_range)(r, k, n, from, to, err);
+}
+
 /* ---- a retention policy ---------------------------------------------------------------------- */
 
 static void take_key(void *run, const struct tsm_series_head *h, const struct tsm_cells *c,
                      size_t row)
 {
     struct run *r = run;
+    tsm_buf_reset(&r->key);
+    tsm_utf8_clean(&r->key, h->name);
     TSM_GROW(r->keys, r->nkeys + 1, r->capkeys);
     r->keys[r->nkeys++] = (struct key){tsm_arena_str(&r->texts, h->name),
                                        tsm_arena_str(&r->texts, cell(h, c, 0, row)),
-                                       tsm_arena_str(&r->texts, cell(h, c, 1, row))};
+                                       tsm_arena_str(&r->texts, cell(h, c, 1, row)),
+                                       tsm_arena_str(&r->texts, tsm_buf_view(&r->key))};
 }
 
 static void take_group(void *run, const struct tsm_series_head *h, const struct tsm_cells *c,
                        size_t row)
 {
     struct run *r = run;
-    TSM_GROW(r->ends, r->nends + 1, r->capends);
+    TSM_GROW(r->groups, r->ngroups + 1, r->capgroups);
+    struct group *g = &r->groups[r->ngroups];
+    if (!tsm_parse_time(cell(h, c, 3, row), &g->start))
+        g->start = TSM_TIME_MIN;
     if (tsm_str_eq(cell(h, c, 1, row), r->database) && tsm_str_eq(cell(h, c, 2, row), r->rp))
-        r->nends += tsm_parse_time(cell(h, c, 4, row), &r->ends[r->nends]);
+        r->ngroups += tsm_parse_time(cell(h, c, 4, row), &g->end);
+}
+
+static int compare_groups(const void *x, const void *y)
+{
+    const struct group *a = x, *b = y;
+    return (a->end > b->end) - (a->end < b->end);
+}
+
+/* Shards end at multiples of their duration since the year 1. For a group that was cut at its
+ * neighbours, this is the next longer duration with the same end. */
+static int64_t duration_of(const struct tsm_copier *c, const struct group *g)
+{
+    const int64_t ms_before_1970 = 62135596800000, hour = TSM_HOUR / TSM_MSEC;
+    int64_t longest = (c->duration ? c->duration : INT64_MAX) / TSM_MSEC;
+    int64_t end = g->end / TSM_MSEC + ms_before_1970;
+    int64_t length = g->end / TSM_MSEC - g->start / TSM_MSEC;
+    if (g->start <= TSM_TIME_MIN || g->end > TSM_TIME_MAX - TSM_SEC) /* cut at the end of time */
+        return c->shard_duration;
+    for (length = length < hour ? hour : length; length >= hour; length /= 2) {
+        int64_t count = end / length;
+        while (end % count)
+            count--;
+        if (end / count <= longest)
+            return end / count * TSM_MSEC;
+    }
+    return c->shard_duration;
+}
+
+static int set_shard_duration(struct run *r, int64_t duration, struct tsm_err *err)
+{
+    bool same = duration == r->shard_duration;
+    r->shard_duration = duration;
+    return same ? TSM_OK : r->c->set_shard_duration(r->c->ctx, duration, err);
 }
 
 static int compare_keys(const void *x, const void *y)
 {
     const struct key *a = x, *b = y;
-    int c = tsm_str_cmp(a->measurement, b->measurement);
+    int c = tsm_str_cmp(a->name, b->name);
     return c ? c : tsm_str_cmp(a->field, b->field);
 }
 
@@ -326,11 +432,10 @@ static int copy_measurements(struct run *r, int64_t from, int64_t to, struct tsm
     int rc = TSM_OK;
     for (size_t i = 0, n; i < r->nkeys && rc == TSM_OK; i += n) {
         const struct key *k = &r->keys[i];
-        bool mixed = false;
-        r->name = k->measurement;
-        for (n = 1; i + n < r->nkeys && tsm_str_eq(k[n].measurement, r->name); n++)
-            mixed |= tsm_str_eq(k[n - 1].field, k[n].field);
-        rc = (mixed ? copy_shards : copy_range)(r, k, n, from, to, err);
+        r->name = k->name;
+        for (n = 1; i + n < r->nkeys && tsm_str_eq(k[n].name, r->name);)
+            n++;
+        rc = copy_measurement(r, k, n, from, to, err);
     }
     return rc == TSM_OK ? send_selects(r, err) : rc;
 }
@@ -338,9 +443,9 @@ static int copy_measurements(struct run *r, int64_t from, int64_t to, struct tsm
 int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str rp,
                    struct tsm_err *err)
 {
-    struct run r = {.c = c, .database = database, .rp = rp};
+    struct run r = {.c = c, .database = database, .rp = rp, .shard_duration = c->shard_duration};
     int64_t from = TSM_TIME_MIN;
-    tsm_buf_puts(&r.text, "SHOW SHARD GROUPS"); /* only keeps the queries small, so it may fail */
+    tsm_buf_puts(&r.text, "SHOW SHARD GROUPS"); /* fails for a user with only READ */
     (void)list(&r, take_group, &r, &(struct tsm_err){0});
     tsm_quote_ident(&r.policy, database);
     tsm_buf_printf(&r.text, "SHOW FIELD KEYS ON %s FROM ", tsm_buf_cstr(&r.policy));
@@ -350,23 +455,31 @@ int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str
     tsm_buf_printf(&r.text, "%s/.*/", tsm_buf_cstr(&r.policy));
     int rc = list(&r, take_key, &r, err);
     tsm_sort(r.keys, r.nkeys, sizeof *r.keys, compare_keys);
-    for (size_t i = 0; i < r.nends && rc == TSM_OK; i++)
-        if (from < r.ends[i] && r.ends[i] <= TSM_TIME_MAX) {
-            rc = copy_measurements(&r, from, r.ends[i] - 1, err);
-            from = r.ends[i];
-        }
+    tsm_sort(r.groups, r.ngroups, sizeof *r.groups, compare_groups);
+    for (size_t i = 0; i < r.ngroups && rc == TSM_OK; i++) {
+        const struct group *g = &r.groups[i];
+        if (g->end <= from || g->end > TSM_TIME_MAX)
+            continue;
+        rc = set_shard_duration(&r, duration_of(c, g), err);
+        if (rc == TSM_OK)
+            rc = copy_measurements(&r, from, g->end - 1, err);
+        from = g->end;
+    }
+    int restored = set_shard_duration(&r, c->shard_duration, rc ? &(struct tsm_err){0} : err);
+    rc = rc ? rc : restored;
     if (rc == TSM_OK)
         rc = copy_measurements(&r, from, TSM_TIME_MAX, err);
     if (rc != TSM_OK)
         tsm_err_wrap(err, rc, "database %.*s, policy %.*s", (int)database.n, database.p, (int)rp.n,
                      rp.p);
     tsm_free(r.keys);
-    tsm_free(r.ends);
+    tsm_free(r.groups);
     tsm_buf_release(&r.text);
     tsm_name_set_release(&r.told);
     tsm_arena_release(&r.texts);
     tsm_buf_release(&r.policy);
     tsm_buf_release(&r.selects);
+    tsm_buf_release(&r.tags);
     tsm_buf_release(&r.measurement);
     tsm_buf_release(&r.key);
     tsm_buf_release(&r.lines);

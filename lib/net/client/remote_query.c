@@ -200,7 +200,7 @@ int tsm_remote_query_run(struct tsm_client *c, const struct tsm_remote_query *wh
     int rc = tsm_client_is_tsmkit(c, &ours, err);
     if (rc != TSM_OK)
         return rc;
-    if (!ours)
+    if (!ours && !what->rows)
         return ask_foreign(c, what, sink, rows ? rows : &none, err);
     struct tsm_client_parameter space[PARAMETERS];
     struct tsm_client_request r = query_request(what, space);

@@ -17,6 +17,7 @@ struct tsm_remote_query {
     /* What a daemon of ours leaves out, and who is told of it; damaged data only on its socket. */
     struct tsm_damage damage;
     const char *settings; /* for a daemon of ours: parameters of the URL, as "jobs=2"; or NULL */
+    bool rows;   /* ask any server as a daemon of ours; TSM_ECORRUPT if it has no stream of rows */
     bool strong; /* a member of a group waits for all that was acknowledged before, also deletes */
 };
 

@@ -20,12 +20,14 @@ struct copier {
     struct tsm_str database, rp;
     struct tsm_buf text; /* a query */
     struct tsm_delivery delivery;
+    struct tsm_response response; /* to the last change */
 };
 
 /* Runs the statements in k->text on the server that is filled. */
 static int change(struct copier *k, struct tsm_err *err)
 {
     struct tsm_listing none = {0};
+    k->to.response = &k->response;
     int rc = k->text.len ? tsm_asking_list(&k->to, tsm_buf_view(&k->text), &none, err) : TSM_OK;
     tsm_listing_release(&none);
     tsm_buf_reset(&k->text);
@@ -113,44 +115,134 @@ static void put_settings(struct tsm_buf *out, const struct tsm_rp *rp)
     put_duration(out, "DURATION", rp->duration);
     tsm_buf_printf(out, " REPLICATION %u", rp->replica_n ? rp->replica_n : 1);
     put_duration(out, "SHARD DURATION", rp->shard_group_duration);
-    tsm_write_limits_print(out, &rp->limits);
 }
 
-static void put_policy(struct tsm_buf *out, const char *verb, const struct tsm_database *db,
-                       const struct tsm_rp *rp)
+static void put_policy(struct tsm_buf *out, const char *verb, struct tsm_str db, struct tsm_str rp)
 {
-    tsm_buf_printf(out, "%s RETENTION POLICY ", verb);
-    tsm_quote_ident(out, rp->name);
+    tsm_buf_printf(out, "%s%s RETENTION POLICY ", out->len ? ";" : "", verb);
+    tsm_quote_ident(out, rp);
     tsm_buf_puts(out, " ON ");
-    tsm_quote_ident(out, db->name);
-    put_settings(out, rp);
-    tsm_buf_puts(out, tsm_str_eq(rp->name, db->default_rp) ? " DEFAULT;" : ";");
+    tsm_quote_ident(out, db);
 }
 
-void tsm_copy_describe(struct tsm_buf *out, const struct tsm_database *db)
+int tsm_copy_catalog(struct tsm_target *t, struct tsm_meta *m, struct tsm_buf *remarks,
+                     struct tsm_err *err)
 {
-    tsm_buf_puts(out, "CREATE DATABASE ");
-    tsm_quote_ident(out, db->name);
-    if (db->nrps) {
-        tsm_buf_puts(out, " WITH");
-        put_settings(out, &db->rps[0]);
-        tsm_buf_puts(out, " NAME ");
-        tsm_quote_ident(out, db->rps[0].name);
+    struct tsm_asking a = {.target = t, .timeout = -1};
+    struct tsm_meta stored = {0};
+    int rc = tsm_shown_catalog(t, m, err);
+    if (rc == TSM_OK)
+        rc = tsm_asking_begin(&a, err);
+    if (rc == TSM_OK && a.rows && (rc = tsm_catalog_ask(t, &stored, err)) == TSM_EACCESS) {
+        /* as a proxy of 0.4.0, which has no such route */
+        tsm_buf_printf(remarks, "; write limits could not be read: %s", err->msg);
+        rc = TSM_OK;
     }
-    tsm_buf_byte(out, ';');
-    for (size_t i = 1; i < db->nrps; i++)
-        put_policy(out, "CREATE", db, &db->rps[i]);
+    for (size_t i = 0; i < stored.ndatabases; i++) {
+        const struct tsm_database *from = &stored.databases[i];
+        struct tsm_database *db = tsm_meta_database(m, from->name);
+        if (db && !db->default_rp.n)
+            db->default_rp = tsm_arena_str(&m->arena, from->default_rp);
+        for (size_t j = 0; db && j < db->nrps; j++) {
+            const struct tsm_rp *rp = tsm_meta_rp(from, db->rps[j].name);
+            if (rp)
+                db->rps[j].limits = rp->limits;
+        }
+    }
+    tsm_meta_release(&stored);
+    return rc;
 }
 
-static int make_database(struct copier *k, const struct tsm_database *db, struct tsm_err *err)
+static const struct tsm_rp *present_policy(const struct copier *k, struct tsm_str database,
+                                           struct tsm_str rp)
 {
-    const struct tsm_database *present = tsm_meta_database(&k->present, db->name);
-    if (!present)
-        tsm_copy_describe(&k->text, db);
-    for (size_t i = 0; present && i < db->nrps; i++)
-        put_policy(&k->text, tsm_meta_rp(present, db->rps[i].name) ? "ALTER" : "CREATE", db,
-                   &db->rps[i]);
+    const struct tsm_database *db = tsm_meta_database(&k->present, database);
+    return db ? tsm_meta_rp(db, rp) : NULL;
+}
+
+/* A database loses its default policy only by a drop. It keeps the name, and a later policy of that
+ * name is the default again. Returns the policy to create and drop; empty: none. */
+static struct tsm_str dropped_default(struct copier *k, const struct tsm_database *db)
+{
+    struct tsm_str name = db->default_rp.n ? db->default_rp : TSM_STR("dropped default");
+    if (tsm_meta_rp(db, db->default_rp))
+        return TSM_STR("");
+    bool taken = present_policy(k, db->name, name) || tsm_meta_rp(db, name);
+    if (taken || !db->default_rp.n)
+        tsm_buf_printf(&k->c->remarks,
+                       "; database %s has no default policy: set one at the proxy, or the servers "
+                       "may differ in it",
+                       db->name.p);
+    bool alike = !db->default_rp.n && tsm_meta_database(&k->present, db->name) &&
+                 !present_policy(k, db->name, TSM_STR(""));
+    return taken || alike ? TSM_STR("") : name;
+}
+
+/* Without write limits. alters: also the policies that the server has already. */
+static int make_database(struct copier *k, const struct tsm_database *db, bool alters,
+                         struct tsm_err *err)
+{
+    struct tsm_buf *out = &k->text;
+    const struct tsm_rp dropped = {.name = dropped_default(k, db),
+                                   .shard_group_duration = TSM_WEEK};
+    bool exists = tsm_meta_database(&k->present, db->name);
+    for (size_t i = 0; i < db->nrps + (dropped.name.n > 0); i++) {
+        const struct tsm_rp *rp = i < db->nrps ? &db->rps[i] : &dropped;
+        const struct tsm_rp *present = present_policy(k, db->name, rp->name);
+        if (!exists && i == 0) {
+            tsm_buf_puts(out, "CREATE DATABASE ");
+            tsm_quote_ident(out, db->name);
+            tsm_buf_puts(out, " WITH");
+            put_settings(out, rp);
+            tsm_buf_puts(out, " NAME ");
+            tsm_quote_ident(out, rp->name);
+        } else if (!present || alters) {
+            put_policy(out, present ? "ALTER" : "CREATE", db->name, rp->name);
+            put_settings(out, rp);
+            if (present && (present->limits.future || present->limits.past))
+                tsm_buf_puts(out, " FUTURE LIMIT 0s PAST LIMIT 0s");
+            if (rp == &dropped || tsm_str_eq(rp->name, db->default_rp))
+                tsm_buf_puts(out, " DEFAULT");
+        }
+    }
+    if (dropped.name.n)
+        put_policy(out, "DROP", db->name, dropped.name);
     return change(k, err);
+}
+
+/* Comes after the points, which the limits might keep out. An older server cannot parse them. */
+static int copy_limits(struct copier *k, const struct tsm_database *db, bool alters,
+                       struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < db->nrps && rc == TSM_OK; i++) {
+        const struct tsm_rp *rp = &db->rps[i];
+        if ((!rp->limits.future && !rp->limits.past) ||
+            (!alters && present_policy(k, db->name, rp->name)))
+            continue;
+        put_policy(&k->text, "ALTER", db->name, rp->name);
+        tsm_write_limits_print(&k->text, &rp->limits);
+        rc = change(k, err);
+        if (rc == TSM_EQUERY && k->response.code == TSM_EQUERY) {
+            tsm_buf_printf(&k->c->remarks, "; left out the write limits of %s.%s: %s", db->name.p,
+                           rp->name.p, err->msg);
+            rc = TSM_OK;
+        }
+    }
+    return rc;
+}
+
+int tsm_copy_policies(struct tsm_copy *c, const struct tsm_database *db, struct tsm_err *err)
+{
+    struct copier k = {.c = c, .to = {.target = c->to, .control = c->control}};
+    int rc = tsm_shown_catalog(c->to, &k.present, err);
+    if (rc == TSM_OK)
+        rc = make_database(&k, db, false, err);
+    if (rc == TSM_OK)
+        rc = copy_limits(&k, db, false, err);
+    tsm_meta_release(&k.present);
+    tsm_buf_release(&k.text);
+    return rc;
 }
 
 /* ---- points ---------------------------------------------------------------------------------- */
@@ -176,6 +268,14 @@ static int ask(void *copier, struct tsm_str text, struct tsm_sink *sink, struct 
     return tsm_asking_run(&((struct copier *)copier)->from, text, sink, &(uint64_t){0}, err);
 }
 
+static int set_shard_duration(void *copier, int64_t duration, struct tsm_err *err)
+{
+    struct copier *k = copier;
+    put_policy(&k->text, "ALTER", k->database, k->rp);
+    put_duration(&k->text, "SHARD DURATION", duration);
+    return change(k, err);
+}
+
 static int copy_database(struct copier *k, const struct tsm_database *db, struct tsm_err *err)
 {
     int rc = TSM_OK;
@@ -187,12 +287,18 @@ static int copy_database(struct copier *k, const struct tsm_database *db, struct
                        k->rp.p, k->c->points);
         k->c->log(k->c->log_ctx, tsm_buf_cstr(&k->text));
         tsm_buf_reset(&k->text);
-        struct tsm_copier c = {.ctx = k, .ask = ask, .ours = k->from.rows, .write = send_lines};
+        struct tsm_copier c = {.ctx = k,
+                               .ask = ask,
+                               .ours = k->from.rows,
+                               .write = send_lines,
+                               .set_shard_duration = set_shard_duration,
+                               .duration = db->rps[i].duration,
+                               .shard_duration = db->rps[i].shard_group_duration};
         rc = tsm_copier_run(&c, db->name, k->rp, err);
         k->c->points += c.points;
     }
     k->c->databases++;
-    return rc;
+    return rc == TSM_OK ? copy_limits(k, db, true, err) : rc;
 }
 
 /* ---- all of it ------------------------------------------------------------------------------- */
@@ -206,7 +312,8 @@ static struct tsm_str owner_of(const struct tsm_meta *m, const struct tsm_listed
     return TSM_STR("");
 }
 
-/* Making one that is there already, with the same text, is no error. */
+/* Making one that is there already, with the same text, is no error. One that names a dropped
+ * database or policy cannot be made, and does nothing on the source. */
 static int copy_continuous(struct copier *k, struct tsm_err *err)
 {
     struct tsm_listing l = {0};
@@ -221,6 +328,12 @@ static int copy_continuous(struct copier *k, struct tsm_err *err)
         tsm_buf_str(&k->text, tsm_listed_cell(&l.rows[i], "query"));
         k->to.owner = owner_of(&owners, &l.rows[i]);
         rc = change(k, err);
+        if (rc == TSM_EQUERY && (strstr(err->msg, "retention policy not found") ||
+                                 strstr(err->msg, "database not found"))) {
+            tsm_buf_printf(&k->c->remarks, "; left out the continuous query %s on %s: %s",
+                           tsm_listed_cell(&l.rows[i], "name").p, l.rows[i].series.p, err->msg);
+            rc = TSM_OK;
+        }
     }
     k->to.owner = TSM_STR("");
     tsm_meta_release(&owners);
@@ -240,12 +353,12 @@ int tsm_copy_run(struct tsm_copy *c, struct tsm_err *err)
                        .to = {.target = c->to, .control = c->control}};
     int rc = tsm_asking_begin(&k.from, err);
     if (rc == TSM_OK)
-        rc = tsm_shown_catalog(c->from, &k.source, err);
+        rc = tsm_copy_catalog(c->from, &k.source, &c->remarks, err);
     if (rc == TSM_OK)
-        rc = tsm_shown_catalog(c->to, &k.present, err);
+        rc = tsm_copy_catalog(c->to, &k.present, &c->remarks, err);
     for (size_t i = 0; i < k.source.ndatabases && rc == TSM_OK; i++)
         if (!is_own(&k.source.databases[i]))
-            rc = make_database(&k, &k.source.databases[i], err);
+            rc = make_database(&k, &k.source.databases[i], true, err);
     for (size_t i = 0; i < k.source.ndatabases && rc == TSM_OK; i++)
         if (!is_own(&k.source.databases[i]))
             rc = copy_database(&k, &k.source.databases[i], err);

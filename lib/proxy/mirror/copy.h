@@ -6,21 +6,25 @@
 #include "meta/meta_db.h"
 #include "net/client/target.h"
 
-/* Appends statements that make a database with its policies, each with a semicolon. They succeed
- * also where a part of it is there already, if that part is the same. */
-void tsm_copy_describe(struct tsm_buf *out, const struct tsm_database *db);
+/* tsm_shown_catalog() with what only a daemon of ours tells: write limits in any dialect, and the
+ * name of a default policy that was dropped. remarks: as below. Release *m in any case. */
+int tsm_copy_catalog(struct tsm_target *t, struct tsm_meta *m, struct tsm_buf *remarks,
+                     struct tsm_err *err);
 
 struct tsm_copy {
     struct tsm_target *from, *to;
     struct tsm_query_control *control;           /* ends it early; may be NULL */
     void (*log)(void *ctx, const char *message); /* progress */
     void *log_ctx;
-    /* Results; the caller releases the buffer. */
+    /* Results; the caller releases the buffers. */
     uint64_t databases, points;
-    uint64_t expired;     /* points that were beyond their retention policy, and are left out */
-    struct tsm_buf users; /* those that were made with a random password: names, with ", " */
+    uint64_t expired;       /* points that were beyond their retention policy, and are left out */
+    struct tsm_buf users;   /* those that were made with a random password: names, with ", " */
+    struct tsm_buf remarks; /* what else is not as on the source; each begins with "; " */
 };
 
+/* Gives c->to the database and those of its policies that it lacks. */
+int tsm_copy_policies(struct tsm_copy *c, const struct tsm_database *db, struct tsm_err *err);
 /* A server that waits for its first administrator gets the user of its target, c->to. */
 int tsm_copy_log_in(struct tsm_copy *c, struct tsm_err *err);
 /* Copies users and their rights, databases but _internal, retention policies, points and continuous

@@ -146,6 +146,7 @@ static void describe(struct tsm_buf *out, const struct tsm_copy *c, int rc, cons
     if (c->expired)
         tsm_buf_printf(out, "; left out %" PRIu64 " points beyond their retention policy",
                        c->expired);
+    tsm_buf_str(out, tsm_buf_view(&c->remarks));
     if (c->users.len)
         tsm_buf_printf(out, "; passwords cannot be copied, use SET PASSWORD at the proxy for: %.*s",
                        (int)c->users.len, (const char *)c->users.data);
@@ -161,7 +162,13 @@ static void answer_fill(struct tsm_request *r, size_t server, bool copies)
                          .log_ctx = p->core.opt.log_ctx};
     struct tsm_err err = {0};
     struct tsm_buf text = {0};
-    int rc = copies ? fill(p, server, &c, &err)
+    int rc;
+    if (tsm_holdings_is_damaged(p->holdings, server))
+        rc = tsm_err_set(
+            &err, TSM_EIO,
+            "it reports damaged files: run tsm-inspect repair there, and wait for its /health");
+    else
+        rc = copies ? fill(p, server, &c, &err)
                     : mark_everywhere(p, server, TSM_HOLDING_WHOLE, c.control, &err);
     describe(&text, &c, rc, err.msg);
     p->core.opt.log(p->core.opt.log_ctx, tsm_buf_cstr(&text));
@@ -175,6 +182,7 @@ static void answer_fill(struct tsm_request *r, size_t server, bool copies)
         tsm_request_failed(r, rc, tsm_buf_cstr(&text));
     }
     tsm_buf_release(&c.users);
+    tsm_buf_release(&c.remarks);
     tsm_buf_release(&text);
 }
 

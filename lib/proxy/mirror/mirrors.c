@@ -51,15 +51,16 @@ static void say(const struct tsm_mirrors *p, const char *fmt, ...)
 
 /* What the servers have that miss nothing, other than t. TSM_ENOTFOUND: there is no other one. */
 static int ask_others(struct tsm_mirrors *p, const struct tsm_target *t, struct tsm_meta *m,
-                      struct tsm_err *err)
+                      struct tsm_buf *remarks, struct tsm_err *err)
 {
     int rc = TSM_ENOTFOUND;
     for (size_t i = 0; i < p->core.servers.n && rc != TSM_OK; i++) {
         if (p->core.servers.lanes[i].target == t)
             continue;
+        tsm_meta_release(m);
         rc = tsm_holdings_check(p->holdings, i, err) == TSM_OK &&
                      tsm_server_has_all(&p->core.servers, &p->core.servers.lanes[i])
-                 ? tsm_shown_catalog(p->core.servers.lanes[i].target, m, err)
+                 ? tsm_copy_catalog(p->core.servers.lanes[i].target, m, remarks, err)
                  : tsm_err_set(err, TSM_EBUSY, "no other server can tell about the database");
     }
     return rc;
@@ -71,29 +72,22 @@ int tsm_mirrors_make_database(void *mirrors, struct tsm_target *t, struct tsm_st
     struct tsm_mirrors *p = mirrors;
     struct tsm_meta asked = {0};
     const struct tsm_meta *known = NULL;
-    int rc = ask_others(p, t, &asked, err);
+    struct tsm_copy c = {.to = t};
+    int rc = ask_others(p, t, &asked, &c.remarks, err);
     if (rc == TSM_ENOTFOUND)
         rc = tsm_catalog_get(p->core.catalog, &known, err);
-    if (rc != TSM_OK)
-        return rc;
     const struct tsm_database *db = tsm_meta_database(known ? known : &asked, database);
-    if (db && tsm_meta_rp(db, rp)) {
-        struct tsm_buf text = {0};
-        const struct tsm_write_id none = {0};
-        struct tsm_delivery d = {0};
-        tsm_copy_describe(&text, db);
+    if (rc == TSM_OK && db && tsm_meta_rp(db, rp)) {
         size_t server = tsm_server_number(&p->core.servers, t);
         if (!tsm_peers_have(p->peers, false, tsm_server_name(t)))
             tsm_holdings_miss(p->holdings, server, database);
-        p->core.opt.log(p->core.opt.log_ctx, "a server has no such database: it is made there");
-        if (tsm_deliver(t, TSM_PARCEL_STATEMENT, TSM_STR(""), TSM_STR(""), tsm_buf_view(&text),
-                        &none, &d) != TSM_DELIVERY_DONE)
-            rc = tsm_err_set(err, TSM_EBUSY, "%s", tsm_buf_cstr(&d.answer.text));
-        tsm_delivery_release(&d);
-        tsm_buf_release(&text);
-    } else {
+        if (tsm_copy_policies(&c, db, err) != TSM_OK)
+            rc = err->code = TSM_EBUSY;
+        say(p, "a server has no such database: it is made there%s", tsm_buf_cstr(&c.remarks));
+    } else if (rc == TSM_OK) {
         rc = tsm_err_set(err, TSM_ENOTFOUND, "the database was dropped");
     }
+    tsm_buf_release(&c.remarks);
     tsm_meta_unref(known);
     tsm_meta_release(&asked);
     return rc;

@@ -30,7 +30,11 @@ static bool is_true(const struct tsm_listed *row, const char *column)
 static int add_database(struct tsm_meta *m, struct tsm_str name, const struct tsm_listed *policies,
                         size_t n, struct tsm_err *err)
 {
-    int rc = n ? TSM_OK : tsm_meta_create_database(m, name, NULL, err);
+    int rc = tsm_meta_create_database(m, name, NULL, err);
+    if (rc == TSM_OK) { /* without autogen */
+        struct tsm_database *db = tsm_meta_database(m, name);
+        *db = (struct tsm_database){.name = db->name, .default_rp = TSM_STR("")};
+    }
     for (size_t i = 0; i < n && rc == TSM_OK; i++) {
         const struct tsm_listed *row = &policies[i];
         int64_t duration = 0, shard = 0, future = 0, past = 0;
@@ -47,8 +51,7 @@ static int add_database(struct tsm_meta *m, struct tsm_str name, const struct ts
                                  .past_limit = &past,
                                  .replica_n = &(uint32_t){(uint32_t)replicas},
                                  .make_default = is_true(row, "default")};
-        rc = i ? tsm_meta_create_rp(m, name, &rp, err)
-               : tsm_meta_create_database(m, name, &rp, err);
+        rc = tsm_meta_create_rp(m, name, &rp, err);
     }
     return rc;
 }
