@@ -56,6 +56,7 @@ acknowledged() {
     [[ $1 == 204 || $1 == [05]?? ]] || return 98
     [ "$1" = 204 ]
 }
+export -f acknowledged
 
 # url N: with $login, which is USER:PASSWORD.
 url() {

@@ -8,7 +8,8 @@ order:
   deny   the server says 403
   gone   the connection ends before the answer
 
-A FAULT that is a path lets one POST to it pass, and answers later ones with 503 while the file `refuse` exists.
+A FAULT that is a path lets one POST to it pass, and answers later ones with 503 while the file
+`refuse` exists.
 
 With `old` among them, the server never tells the CRC-32 of what it got, as old ones do. `new` is any other server.
 """
