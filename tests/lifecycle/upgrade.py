@@ -99,7 +99,8 @@ class Client:
         self.task = threads.submit(self.work, end)
 
     def work(self, end):
-        while not end.wait(0.08):
+        # Each step exports all rows. At a steady rate, a busy machine would never catch up.
+        while not end.wait(max(0.08, self.requests / 2000)):
             lines = "".join(
                 f"{name},client={self.name},host=h{host} n=1i {WEEKS[0] + self.requests}\n"
                 for name in PLACES
