@@ -371,6 +371,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->census = tsm_series_limit_census(n->series_limit);
     atomic_store(&n->complete_from, tsm_install_index(n->fs, n->dir));
     n->newer_catalog = tsm_legacy_log_exists(n->fs, dir);
+    tsm_engine_set_starting(n->engine, true);
     int rc = tsm_raft_open(&raft, &n->raft, err);
     share_with_sharding(n, opt);
     if (rc == TSM_OK)
@@ -485,6 +486,7 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
         tsm_raft_settle(n->raft);
         tsm_node_settle_removals(n); /* nobody is to see again what was deleted */
         atomic_store(&n->open, true);
+        tsm_engine_set_starting(n->engine, false);
         rc = tsm_node_failure(n, err);
     }
     if (rc == TSM_OK && !n->grouped) /* before the first request */

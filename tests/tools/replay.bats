@@ -200,6 +200,33 @@ lock=node0/data/x/autogen/1/delete.lock
     [ "$(values x)" = 2.5 ]
 }
 
+@test "a type that waits for a delete stops only its shard at a start, and stays in the log" {
+    for grouped in '' 1; do
+        rm -rf node0 log0
+        serve
+        execute 'CREATE DATABASE x; DROP FIELD none FROM m' # waits for the feature version
+        ingest x 1
+        execute 'DELETE FROM m'
+        send 204 $'m value=2.5 2\nm value=4.5 1000000000000000'
+        send 204 'm value=3.5 3'
+        crash 0
+        rm -f $lock && mkdir $lock
+        serve
+        curl -s "$(url 0)/health" | grep 'shard 1 .* is stopped.*delete.lock.*restart'
+        send 503 'm value=9i 9'
+        send 204 'm value=5.5 1000000000000001'
+        rmdir $lock
+        wait_until grep -q 'a delete that had to wait is done' log0
+        [[ $(execute 'SELECT sum(value) FROM m WHERE time > 10d') == *,10 ]]
+        run ! execute 'SELECT value FROM m'
+        run ! tsm-cluster -d node0 backup saved # it asks for a snapshot
+        crash 0
+        serve
+        [[ $(execute 'SELECT sum(value) FROM m') == *,16 ]]
+        stop 0
+    done
+}
+
 # sums MEASUREMENT VALUES
 sums() {
     [ "$(execute "SELECT sum FROM $1" | sed 's/.*,//' | paste -sd,)" = "$2" ]

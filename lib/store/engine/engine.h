@@ -115,6 +115,9 @@ void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow);
 /* Whether types outlive their values as in release 0.4.0: while a delete fails, and after several
  * deletes have emptied a block. For logs and groups of then. */
 void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep);
+/* While this is set, a point whose type depends on a failing delete stops its shard, and the write
+ * goes on. No later mark counts as flushed, so the caller's log keeps the points. Any thread. */
+void tsm_engine_set_starting(struct tsm_engine *e, bool starting);
 /* From now on these write limits hold instead of those of the policies. NULL: those hold again. */
 void tsm_engine_override_limits(struct tsm_engine *e, const struct tsm_write_limits *limits);
 
@@ -237,7 +240,7 @@ int tsm_engine_trouble(struct tsm_engine *e, struct tsm_err *err);
 int tsm_engine_admit_types(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
                            const struct tsm_points *batch, struct tsm_err *err);
 /* TSM_EBUSY, with the cause, if this shard (0: any) is neither read nor flushed, because its log in
- * DIR/wal could not be taken over. Any thread. */
+ * DIR/wal could not be taken over, or by tsm_engine_set_starting(). Any thread. */
 int tsm_engine_stopped(struct tsm_engine *e, uint64_t shard, struct tsm_err *err);
 /* Whether to accept a batch. Ask this before writing the batch to the caller's own log. TSM_EBUSY:
  * it has points for a stopped shard, or for one that cannot be written while too many wait.
@@ -264,6 +267,8 @@ int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_s
 /* For who holds a shard: it has had other points than it will have, so the next flush must not rely
  * on the newest times that earlier ones have seen. */
 void tsm_engine_forget_frontier(struct tsm_engine *e, const struct tsm_engine_fence *f);
+/* The next reader of the shard checks its inventory again. Any thread. */
+void tsm_engine_forget_readers(struct tsm_engine *e, const char *folder);
 /* How the owner of the engine hears of damage that readers meet. Any thread calls these. */
 struct tsm_inventory_verdict;
 struct tsm_engine_guard {

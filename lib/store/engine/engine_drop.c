@@ -32,10 +32,17 @@ static void drop_from_memory(struct tsm_engine *e, struct tsm_str db, struct tsm
             continue;
         s->flush.dropped = true;
         s->dropped_in = e->number;
+        if (s->stop)
+            atomic_store(&s->stop->over, true);
         if (s->policy->current == s)
             s->policy->current = NULL;
     }
     tsm_turn_give(&e->turn);
+}
+
+void tsm_engine_forget_readers(struct tsm_engine *e, const char *folder)
+{
+    tsm_shard_cache_drop(e->cache, folder);
 }
 
 static void forget_readers(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,

@@ -112,24 +112,49 @@ static bool has_fence(const struct tsm_engine *e)
     return w;
 }
 
+/* The fence is never lifted. So no snapshot and no later delete passes the points that are left
+ * out, also when the failing delete ends. */
+static void stop_until_restart(struct tsm_engine *e, struct tsm_engine_shard *s, const char *cause)
+{
+    struct tsm_engine_fence *f = tsm_engine_new_fence(s->policy->db, s->policy->rp, s->id);
+    tsm_engine_stop_by_type(e, s, cause);
+    f->newest = s->id;
+    f->mark = ++e->mark;
+    f->cause = tsm_strdup(s->stop->cause.msg);
+    tsm_engine_place_fence(e, f);
+}
+
 int tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *batch,
                               const struct tsm_point *points,
-                              const struct tsm_memtable_shard *const *shards, size_t n,
+                              const struct tsm_memtable_shard **shards, size_t n,
                               struct tsm_err *err)
 {
     int rc = TSM_OK;
     pthread_mutex_lock(&e->mutex);
     for (size_t i = 0; i < n && rc == TSM_OK && has_fence(e); i++) {
-        const struct tsm_engine_shard *s = shards[i] ? e->shards[shards[i]->index] : NULL;
+        struct tsm_engine_shard *s = shards[i] ? e->shards[shards[i]->index] : NULL;
         bool other;
-        while ((other = s && has_other_type(batch, &points[i], s->table.types)) &&
+        while ((other = s && !s->stop && has_other_type(batch, &points[i], s->table.types)) &&
                is_deleting(e, s))
             tsm_cond_wait_for(&e->work_done, &e->mutex, TSM_ENGINE_ROOM_CHECK);
         if (other)
             rc = check_certain(e, s, batch, &points[i], err);
+        if (rc != TSM_OK && atomic_load(&e->starting)) {
+            pthread_mutex_unlock(&e->mutex);
+            stop_until_restart(e, s, err->msg);
+            pthread_mutex_lock(&e->mutex);
+            rc = TSM_OK;
+        }
+        if (s && s->stop)
+            shards[i] = NULL;
     }
     pthread_mutex_unlock(&e->mutex);
     return rc;
+}
+
+void tsm_engine_set_starting(struct tsm_engine *e, bool starting)
+{
+    atomic_store(&e->starting, starting);
 }
 
 void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep)

@@ -60,7 +60,8 @@ struct tsm_engine_shard {
      * delete since. */
     uint64_t typed_at;
     bool lost_values;
-    uint64_t reviewed; /* the mark of the last batch that has checked these two */
+    uint64_t reviewed;            /* the mark of the last batch that has checked these two */
+    struct tsm_engine_stop *stop; /* by a type: its points stay in the caller's log; or NULL */
 };
 
 /* A stopped shard (engine_stop.c). Only `over` changes. */
@@ -70,6 +71,7 @@ struct tsm_engine_stop {
     uint64_t shard;
     int64_t start, end;
     struct tsm_err cause;
+    bool by_type; /* and not by a log in DIR/wal */
     atomic_bool over;
 };
 
@@ -124,12 +126,13 @@ struct tsm_engine {
     size_t memory;
     unsigned jobs;
     bool dry_run;
-    bool plain;     /* the next files; only the writer uses it */
-    bool read;      /* others read from this engine (tsm_engine_read_shard()) */
-    bool daemon;    /* and its caller keeps the log, so it cannot refuse what it is given */
-    bool old_types; /* tsm_engine_keep_old_types() */
-    bool overlap;   /* tsm_engine_allow_overlap() */
-    bool overrides; /* the limits of the policies, by these: */
+    bool plain;           /* the next files; only the writer uses it */
+    bool read;            /* others read from this engine (tsm_engine_read_shard()) */
+    bool daemon;          /* and its caller keeps the log, so it cannot refuse what it is given */
+    atomic_bool starting; /* tsm_engine_set_starting() */
+    bool old_types;       /* tsm_engine_keep_old_types() */
+    bool overlap;         /* tsm_engine_allow_overlap() */
+    bool overrides;       /* the limits of the policies, by these: */
     struct tsm_write_limits limits;
     void (*warn)(void *ctx, const char *message);
     void *warn_ctx;
@@ -332,6 +335,7 @@ int tsm_engine_left(struct tsm_engine *e, struct tsm_err *err);
 bool tsm_engine_may_have_log(struct tsm_engine *e, const struct tsm_engine_policy *p, uint64_t id);
 void tsm_engine_add_stop(struct tsm_engine *e, const struct tsm_engine_policy *p,
                          const struct tsm_shard_group *g, const struct tsm_err *cause);
+void tsm_engine_stop_by_type(struct tsm_engine *e, struct tsm_engine_shard *s, const char *cause);
 /* TSM_EBUSY until the log is gone, or turns out to be empty. Any thread. */
 int tsm_engine_check_stop(struct tsm_engine *e, struct tsm_engine_stop *s, struct tsm_err *err);
 void tsm_engine_free_stops(struct tsm_engine *e);
@@ -346,10 +350,11 @@ void tsm_engine_free_fence(struct tsm_engine_fence *f); /* NULL is allowed */
 /* Call this before writing n points. A point may have a field of another type than its shard knows,
  * while a delete is under way that may remove the old type: then waits for the end of the delete.
  * Without this the log, applied again after a crash, would refuse what was accepted before.
- * TSM_EBUSY: that delete fails, or the disk is full. The points have to come again. */
+ * TSM_EBUSY: that delete fails, or the disk is full. The points have to come again.
+ * shards[i] becomes NULL if that has stopped the shard instead (tsm_engine_set_starting()). */
 int tsm_engine_wait_for_types(struct tsm_engine *e, const struct tsm_points *batch,
                               const struct tsm_point *points,
-                              const struct tsm_memtable_shard *const *shards, size_t n,
+                              const struct tsm_memtable_shard **shards, size_t n,
                               struct tsm_err *err);
 
 /* ---- engine_read.c --------------------------------------------------------------------------- */

@@ -1,5 +1,5 @@
 /*
- * store/engine/engine_stop.c: shards of a daemon whose log in DIR/wal could not be taken over.
+ * store/engine/engine_stop.c: shards of a daemon whose logged points its start could not take.
  *
  * Such a shard is stopped. It is not read, as its files lack points. Nor is it flushed: at the next
  * start the old log would win over the newer files. All other shards go on.
@@ -28,6 +28,14 @@ bool tsm_engine_may_have_log(struct tsm_engine *e, const struct tsm_engine_polic
     return may;
 }
 
+static void publish(struct tsm_engine *e, struct tsm_engine_stop *s)
+{
+    s->next = atomic_load(&e->stops);
+    atomic_store(&e->stops, s);
+    if (e->warn)
+        e->warn(e->warn_ctx, s->cause.msg);
+}
+
 void tsm_engine_add_stop(struct tsm_engine *e, const struct tsm_engine_policy *p,
                          const struct tsm_shard_group *g, const struct tsm_err *cause)
 {
@@ -40,15 +48,23 @@ void tsm_engine_add_stop(struct tsm_engine *e, const struct tsm_engine_policy *p
                 "shard %llu of database %.*s is stopped, as its write-ahead log cannot be taken "
                 "over: %.700s; correct that and restart",
                 (unsigned long long)s->shard, (int)p->db.n, p->db.p, cause->msg);
-    s->next = atomic_load(&e->stops);
-    atomic_store(&e->stops, s);
-    if (e->warn)
-        e->warn(e->warn_ctx, s->cause.msg);
+    publish(e, s);
+}
+
+void tsm_engine_stop_by_type(struct tsm_engine *e, struct tsm_engine_shard *s, const char *cause)
+{
+    s->stop = tsm_calloc(1, sizeof *s->stop);
+    *s->stop = (struct tsm_engine_stop){
+        .policy = s->policy, .shard = s->id, .start = s->start, .end = s->end, .by_type = true};
+    tsm_err_set(&s->stop->cause, TSM_EBUSY,
+                "shard %llu of database %.*s is stopped, as %.700s; correct that and restart",
+                (unsigned long long)s->id, (int)s->policy->db.n, s->policy->db.p, cause);
+    publish(e, s->stop);
 }
 
 int tsm_engine_check_stop(struct tsm_engine *e, struct tsm_engine_stop *s, struct tsm_err *err)
 {
-    if (!atomic_load(&s->over) && tsm_engine_may_have_log(e, s->policy, s->shard))
+    if (!atomic_load(&s->over) && (s->by_type || tsm_engine_may_have_log(e, s->policy, s->shard)))
         return tsm_err_set(err, TSM_EBUSY, "%s", s->cause.msg);
     atomic_store(&s->over, true);
     return TSM_OK;

@@ -139,9 +139,11 @@ static bool is_crowded(const struct tsm_engine *e)
 
 static bool falls_into(const struct tsm_points *batch, int64_t start, int64_t end)
 {
-    for (size_t i = 0; i < batch->n; i++)
-        if (batch->points[i].time >= start && batch->points[i].time < end)
+    for (size_t i = 0; i < batch->n; i++) {
+        int64_t time = batch->points[i].time == TSM_TIME_OPEN ? tsm_now() : batch->points[i].time;
+        if (time >= start && time < end)
             return true;
+    }
     return false;
 }
 

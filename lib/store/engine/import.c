@@ -71,7 +71,7 @@ static int add_values(struct import *im, struct tsm_str series, struct tsm_str n
     struct tsm_err cause;
     int rc = tsm_engine_wait_for_types(e, &(struct tsm_points){.fields = &field}, &point, &shard, 1,
                                        err);
-    if (rc != TSM_OK)
+    if (rc != TSM_OK || !shard)
         return rc;
     tsm_turn_take(&e->turn);
     rc = tsm_memtable_add_block(e->active, shard, series, name, &part,
