@@ -6,6 +6,7 @@
 #include "cluster/files_impl.h"
 #include "cluster/folders.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/overwritten.h"
 #include "store/inspect/verify.h"
 #include "base/banned.h"
 
@@ -78,6 +79,8 @@ static void read_contents(struct tsm_files *f, struct tsm_files_item *item, stru
         }
         TSM_GROW(l->names, l->n + 1, l->cap);
         l->names[l->n++] = tsm_strdup(file.name);
+        if (file.state == TSM_LISTED_CHANGED)
+            tsm_files_note_result(f, item, tsm_overwritten_note(v, &v->files[i], &found), &found);
     }
     item->read_at = began + TSM_SEC + READ_RESTS * (tsm_monotonic() - began);
 }
@@ -136,8 +139,13 @@ static int compare(struct tsm_files *f, struct tsm_files_item *item, struct tsm_
     if (atomic_load(&f->replicated))
         rc = tsm_files_track(f, item->shard, item->folder, v, err);
     tsm_inventory_release(v);
+    int64_t began = tsm_now() - TSM_SEC; /* the times of files lag behind */
     if (rc == TSM_OK)
-        rc = tsm_inventory_check(fs, item->folder, v, err);
+        rc = tsm_overwritten_check(fs, item->folder, atomic_load(&item->compared_at), v, err);
+    if (rc == TSM_OK)
+        atomic_store(&item->compared_at, began);
+    if (v->damaged) /* only its record can have failed, which the next check tries again */
+        rc = TSM_OK;
     if (rc == TSM_OK && tsm_inventory_is_unsettled(v)) {
         struct tsm_folders folders = {.fs = fs, .dir = f->node->dir, .warn = say, .ctx = f->node};
         if (!v->id && !atomic_load(&f->node->reclaimed))
@@ -195,6 +203,8 @@ static void note_damage(struct tsm_files *f, struct tsm_files_item *item, const 
     f->urgent |= is_new;
     pthread_mutex_unlock(&f->mutex);
     if (is_new) {
+        if (!atomic_load(&f->replicated)) /* a member refuses its readers */
+            tsm_engine_forget_readers(f->node->engine, item->folder);
         tsm_files_report(f);
         tsm_node_say(f->node, "damage: %s; %s", cause, cure(f, false));
     }
@@ -294,8 +304,16 @@ int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_
                              uint64_t shard, struct tsm_err *err)
 {
     char *folder = tsm_path_shard(f->node->dir, db, rp, shard);
-    struct tsm_inventory_verdict verdict = tsm_inventory_judge(f->node->fs, folder);
+    struct tsm_inventory v = {0};
+    pthread_mutex_lock(&f->mutex);
+    const struct tsm_files_item *item = tsm_files_find(f, shard);
+    int64_t since = item ? atomic_load(&item->compared_at) : 0;
+    pthread_mutex_unlock(&f->mutex);
     int rc = tsm_pin_check_links(f->node->fs, folder, err);
+    if (rc == TSM_OK && tsm_overwritten_check(f->node->fs, folder, since, &v, err) != TSM_OK)
+        rc = err->code = TSM_EBUSY;
+    tsm_inventory_release(&v);
+    struct tsm_inventory_verdict verdict = tsm_inventory_judge(f->node->fs, folder);
     if (rc == TSM_OK)
         rc = tsm_files_admit(f, shard, folder, &verdict, err);
     if (rc == TSM_OK && verdict.lack)

@@ -71,6 +71,8 @@ struct tsm_files_item {
     unsigned failures;        /* in a row, to read the own inventory */
     uint64_t counted;         /* hash of the files that have these points: */
     struct tsm_files_points points;
+
+    atomic_llong compared_at; /* a file with a later time may have been overwritten; 0: never */
 };
 
 struct tsm_files {

@@ -296,6 +296,57 @@ unhealthy() {
     run -5 tsm-inspect verify data
 }
 
+@test "an overwritten file is warned of, and its original gets the deletes" {
+    two_files
+    cp -a data saved
+    echo 'm v=1 1' | tsm-ingest -q -d more -b db
+    touch -d '1 minute ago' "$shard" # so that the daemon keeps it open
+    start_raftd --backup-bind none --compact-interval 0s
+    whole 2000
+    cp more/data/db/autogen/1/*.tsm "$first"
+    ask "$http" 'SELECT count(v) FROM m' | grep 'incomplete shard.*1.tsm: the file has changed'
+    query 'DELETE FROM m WHERE time < 100s'
+    tsm-inspect repair --from saved data
+    whole 1900
+}
+
+warns() {
+    ask "$http" 'SELECT count(v) FROM m' | grep 'incomplete shard'
+}
+
+# The first file gets other points, and keeps its size.
+overwrite_alike() {
+    echo 'm v=1 1' | tsm-ingest -q -d data -b db
+    echo 'm v=1 2' | tsm-ingest -q -d data -b db
+    cp -a data saved
+    [ "$(stat -c %s "$first")" = "$(stat -c %s "$second")" ]
+    cp "$second" "$first"
+}
+
+@test "a delete does not remove a file that is overwritten with one of its size" {
+    overwrite_alike
+    touch -d '1 minute ago' "$journal"
+    query 'DELETE FROM m WHERE time = 2'
+    run -0 query 'SELECT count(v) FROM m'
+    [[ $output == *'incomplete shard'* ]]
+    tsm-inspect repair --from saved data
+    whole 1
+}
+
+@test "queries warn of an overwritten file that the scrub has found" {
+    overwrite_alike
+    touch -d '1 minute ago' "$first" "$shard"
+    start_raftd --backup-bind none --compact-interval 0s --scrub-interval 1s
+    wait_until warns
+}
+
+@test "a daemon finds an overwritten file by its time" {
+    overwrite_alike
+    touch -d '1 minute ago' "$journal" "$shard"
+    start_raftd --backup-bind none --compact-interval 0s --scrub-interval 0s
+    wait_until warns
+}
+
 @test "a delete goes on beside lost tombstones, and is applied when they are back" {
     two_files
     query 'DELETE FROM m WHERE time < 100s'

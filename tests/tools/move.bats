@@ -491,6 +491,24 @@ drop_first_shard() {
     [[ $output == *'autogen/1: files are missing'* ]]
 }
 
+@test "an overwritten file stops a move" {
+    local files
+    twins
+    fill
+    stop 1
+    node 1 --map "$(at 0)"
+    wait_until must 2 'SELECT count(v) FROM m'
+    files=(dir1/data/x/autogen/1/*.tsm)
+    echo 'm v=1 1' | tsm-ingest -q -d other -b x
+    cp "${files[0]}" intact
+    cp other/data/x/autogen/1/*.tsm "${files[0]}"
+    run -75 cluster --timeout 1s move x.m 1
+    [[ $output == *'the file has changed'* ]]
+    mv intact "${files[0]}"
+    cluster move x.m 1
+    arrived
+}
+
 @test "a file that a compaction has dropped does not stop a move" {
     local rows
     twins

@@ -117,7 +117,7 @@ const char *tsm_inventory_cause(enum tsm_listed_state state);
 int tsm_inventory_fault(const struct tsm_inventory *v, const struct tsm_listed_file *f,
                         struct tsm_err *err);
 /* TSM_ECORRUPT for the first difference that would change an answer without any error: a missing,
- * stale or unlisted file, or changed tombstones. Readers notice most other damage by themselves; on
+ * stale, overwritten or unlisted file, or changed tombstones. Readers notice most other damage; on
  * a member with peers any change counts. */
 int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err);
 /* What a reader keeps of a check. */

@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "format/influx_wal.h"
 #include "format/tsm_reader.h"
+#include "store/disk/data_dir.h"
 #include "base/banned.h"
 
 enum { TRIES = 100, LOCK_MOST = 4096 };
@@ -176,15 +177,16 @@ static void count_damaged(struct tsm_inventory *v)
 
 /* ---- adopting -------------------------------------------------------------------------------- */
 
-static bool can_be_opened(struct tsm_inventory *v, const char *name)
+static bool can_be_opened(const struct tsm_inventory *v, const char *name)
 {
     struct tsm_tombstones t = {0};
     struct tsm_reader *r = NULL;
-    const char *path = tsm_inventory_path(v, name);
+    char *path = tsm_path_join(v->folder, name);
     int rc = tsm_inventory_is_tombstone(name) ? tsm_tombstones_read(v->fs, path, &t, NULL)
                                               : tsm_reader_open_bare(v->fs, path, &r, NULL);
     tsm_tombstones_release(&t);
     tsm_reader_close(r);
+    tsm_free(path);
     return rc == TSM_OK;
 }
 
@@ -246,7 +248,8 @@ static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *
                          int64_t edited)
 {
     uint64_t size = size_of(v, f->name);
-    bool other = tsm_inventory_is_tombstone(f->name) ? size > f->size : visited && size != f->size;
+    bool other = tsm_inventory_is_tombstone(f->name) ? size > f->size
+                                                     : visited && !f->noted && size != f->size;
     return (other || (visited && time_of(v->fs, tsm_inventory_path(v, f->name)) > edited)) &&
            can_be_opened(v, f->name);
 }
@@ -469,7 +472,7 @@ int tsm_inventory_complete(const struct tsm_inventory *v, struct tsm_err *err)
         const struct tsm_listed_file *f = &v->files[i];
         if (f->state == TSM_LISTED_MISSING || f->state == TSM_LISTED_STALE ||
             (f->state == TSM_LISTED_CHANGED &&
-             (v->replicated || tsm_inventory_is_tombstone(f->name))))
+             (v->replicated || tsm_inventory_is_tombstone(f->name) || can_be_opened(v, f->name))))
             return tsm_inventory_fault(v, f, err);
     }
     if (v->lost && !tsm_inventory_is_replicated(v->fs, v->dir))

@@ -17,6 +17,7 @@
 #include "store/disk/influx_index.h"
 #include "store/disk/inventory.h"
 #include "store/disk/log.h"
+#include "store/disk/overwritten.h"
 #include "store/disk/shard_lock.h"
 #include "store/disk/shard_wal.h"
 #include "base/banned.h"
@@ -116,6 +117,8 @@ static int check_step(struct tsm_inventory *v, const struct tsm_delete_step *ste
     struct tsm_listed_file *data = tsm_inventory_data_file(v, name),
                            *old = tsm_inventory_tombstone(v, name);
     int rc = old ? tsm_inventory_fault(v, old, err) : TSM_OK;
+    if (rc == TSM_OK && data && data->state == TSM_LISTED_CHANGED)
+        return tsm_inventory_fault(v, data, err);
     if (rc != TSM_OK || !data || !data->digest || data->state == TSM_LISTED_STALE ||
         !tsm_inventory_is_replicated(v->fs, v->dir))
         return rc;
@@ -409,7 +412,7 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         if (rc == TSM_OK)
             rc = tsm_evict_settle_locked(d->fs, d->dir, err);
         if (rc == TSM_OK)
-            rc = tsm_inventory_check(d->fs, d->dir, &steps.inventory, err);
+            rc = tsm_overwritten_check(d->fs, d->dir, 0, &steps.inventory, err);
         /* In a damaged shard no file goes: it may be the last copy that another member can get. */
         alone = alone && !steps.inventory.unlisted.n &&
                 !(steps.inventory.damaged &&

@@ -251,6 +251,19 @@ static bool same_files(const struct tsm_open_files *a, const struct tsm_open_fil
     return same;
 }
 
+/* Writing over a file does not change the time of its folder. */
+static bool are_untouched(const struct tsm_fs *fs, const struct tsm_open_files *o)
+{
+    for (size_t i = 0; i < o->nopened; i++) {
+        const struct tsm_open_file *f = o->opened[i];
+        struct tsm_fs_stat st;
+        if (tsm_tail_stat(fs, f->reader->path, &st) < 0 || st.size != f->state.size ||
+            st.mtime != f->state.mtime)
+            return false;
+    }
+    return true;
+}
+
 bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
                             const struct tsm_open_files *o)
 {
@@ -260,7 +273,8 @@ bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
         return false;
     if (o->missing)
         return e == -ENOENT;
-    return e == 0 && st.mtime == o->mtime && o->mtime < o->listed - CLOCK_TICK && are_intact(o);
+    return e == 0 && st.mtime == o->mtime && o->mtime < o->listed - CLOCK_TICK && are_intact(o) &&
+           are_untouched(fs, o);
 }
 
 /* ---- the union of their keys ---- */

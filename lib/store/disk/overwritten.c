@@ -1,0 +1,59 @@
+/* store/disk/overwritten.c: for single nodes, as on a member with peers any change counts. */
+#include "store/disk/overwritten.h"
+
+#include "base/time.h"
+#include "format/tsm_reader.h"
+#include "store/disk/inventory_impl.h"
+#include "base/banned.h"
+
+static bool is_valid(const struct tsm_fs *fs, const char *path)
+{
+    struct tsm_reader *r = NULL;
+    struct tsm_values values = {0};
+    bool is = tsm_reader_open_bare(fs, path, &r, NULL) == TSM_OK && !r->away;
+    for (size_t key = 0; is && key < r->nkeys; key++)
+        for (size_t i = 0; is && i < tsm_reader_entries(r, key); i++) {
+            struct tsm_entry e = tsm_reader_entry(r, key, i);
+            is = tsm_reader_decode(r, key, &e, &values, NULL) == TSM_OK;
+        }
+    tsm_values_release(&values);
+    tsm_reader_close(r);
+    return is;
+}
+
+int tsm_overwritten_note(struct tsm_inventory *v, struct tsm_listed_file *f, struct tsm_err *err)
+{
+    if (tsm_inventory_is_replicated(v->fs, v->dir) ||
+        !is_valid(v->fs, tsm_inventory_path(v, f->name)))
+        return TSM_OK;
+    v->damaged += f->state == TSM_LISTED_INTACT;
+    f->state = TSM_LISTED_CHANGED;
+    const char *item = tsm_arena_printf(&v->arena, " damaged:%s", f->name);
+    return tsm_inventory_append(v, "damage", tsm_str_of(item), true, err);
+}
+
+int tsm_overwritten_check(const struct tsm_fs *fs, const char *folder, int64_t since,
+                          struct tsm_inventory *v, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    bool newer = false;
+    int rc = tsm_inventory_check(fs, folder, v, err);
+    if (rc != TSM_OK || !v->id || tsm_inventory_is_replicated(fs, v->dir))
+        return rc;
+    int64_t edited = fs->stat(fs->ctx, v->path, &st) == 0 ? st.mtime : INT64_MIN;
+    since = since && since < edited ? since : edited;
+    for (size_t i = 0; i < v->n && rc == TSM_OK; i++) {
+        struct tsm_listed_file copy = v->files[i];
+        if (copy.state != TSM_LISTED_INTACT || !copy.digest ||
+            fs->stat(fs->ctx, tsm_inventory_path(v, copy.name), &st) != 0 || st.mtime <= since ||
+            st.mtime > tsm_now())
+            continue;
+        newer |= st.mtime > edited;
+        if (tsm_inventory_read_file(v, &copy, NULL) != TSM_OK && copy.state == TSM_LISTED_CHANGED)
+            rc = tsm_overwritten_note(v, &v->files[i], err);
+    }
+    /* The files of a copied directory are read only once, unless this fails. */
+    if (rc == TSM_OK && newer && !tsm_inventory_is_unsettled(v))
+        (void)tsm_inventory_append(v, "recovery", TSM_STR(""), false, NULL);
+    return rc;
+}
