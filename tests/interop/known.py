@@ -1,5 +1,5 @@
 """tests/interop/known.py: the deliberate differences from influxd 1.6.7, by their names in
-docs/influxql.md.
+docs/compatibility.md.
 
 A rule derives the right result from influxd's answers to other queries. It never sees our answer,
 which must equal the derived one in all values, times, tags and in their order. Where no rule

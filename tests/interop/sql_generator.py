@@ -1,5 +1,5 @@
 """tests/interop/sql_generator.py: points and random queries for sql.py. It keeps off influxd's
-quirks (docs/influxql.md), and off ties whose order is not defined."""
+quirks (docs/compatibility.md), and off ties whose order is not defined."""
 
 import datetime
 import random

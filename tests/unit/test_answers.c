@@ -1,6 +1,6 @@
 /*
  * test_answers.c: queries and what InfluxDB 1.8.10 answers, above all where 1.6.7 answered
- * otherwise (docs/influxql.md).
+ * otherwise (docs/compatibility.md).
  *
  * The files of tests/unit/cases/1.8 are blocks of lines with an empty line between them:
  *
