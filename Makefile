@@ -61,9 +61,10 @@ DYGRAPHS ?= /usr/share/javascript/dygraphs/dygraph.min.js
 # $(call archive,NAME): the path of a static library that the compiler finds, or nothing.
 archive = $(filter /%,$(shell $(CC) -print-file-name=$(1) 2>/dev/null))
 
-# libraft 0.22.1: Debian 13 has it, for Debian 12 it comes from the backports; see "libraft" below.
+# libraft 0.22.1: with apt it is fetched into .libraft, unless that version is installed.
 # A given folder has the two files, or is a prefix of an installation, or libraft's built source.
-LIBRAFT ?= $(if $(and $(APT),$(filter bookworm,$(shell . /etc/os-release && echo $$VERSION_CODENAME))),.libraft)
+LIBRAFT ?= $(if $(APT),$(if $(filter installed=0.22.1-%,$(shell \
+	dpkg-query -W -f='$${db:Status-Status}=$${Version} ' libraft-dev 2>/dev/null)),,.libraft))
 LIBRAFT := $(LIBRAFT)
 FETCHED = $(filter .libraft,$(LIBRAFT))
 ifneq ($(LIBRAFT),)
@@ -107,7 +108,7 @@ LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-lint deps-bench deps-deb fetch-libraft
+	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-lint deps-bench deps-deb deps-check
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -117,7 +118,7 @@ all: $(PROGRAMS:%=$(BUILD)/%)
 READY = $(BUILD)/prerequisites
 PREREQUISITES = COMPILE='$(CC) $(CFLAGS) $(LIBRAFT_FLAGS) $(filter -I%,$(CPPFLAGS))' PKG_CONFIG='$(PKG_CONFIG)' \
 	LIBRAFT_A='$(LIBRAFT_A)' DYGRAPHS='$(DYGRAPHS)' sh scripts/prerequisites.sh $(MODULES)
-$(READY): Makefile | $(FETCHED)
+$(READY): Makefile scripts/prerequisites.sh $(wildcard $(LIBRAFT_A)) | $(FETCHED)
 	@$(PREREQUISITES)
 	@mkdir -p $(@D) && touch $@
 
@@ -182,7 +183,7 @@ $(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(READY)
 	@if git cat-file -e $(COMMIT)^{commit} 2>/dev/null; then \
 	    $(MAKE) --no-print-directory $(@D)/release-$(COMMIT) && ln -sfn release-$(COMMIT) $@ && touch $@; \
 	else \
-	    echo "$@ is not built: this clone does not have the commit $(COMMIT)"; \
+	    echo "$@ is not built: there is no git history with the commit $(COMMIT)"; \
 	fi
 
 # Without sanitizers: what they find in a release cannot be changed any more.
@@ -235,10 +236,17 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 
 # ---- Debian packages ----------------------------------------------------------------------------
 DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
-	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev $(if $(LIBRAFT),,libraft-dev)
+	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev
+# Another flavour of libcurl, or InfluxData's own client, would conflict with these packages.
+DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libcurl4-openssl-dev) \
+	$(if $(wildcard /usr/bin/influx),influxdb-client)
 DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
-DEBIAN_TEST = $(DEBIAN_BUILD) clang libclang-rt-dev libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
-	python3 procps openssl python3-influxdb python3-msgpack python3-pandas postgresql prometheus nginx-light chromium fonts-dejavu-core $(DEBIAN_NPM)
+DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
+	python3 procps openssl python3-msgpack
+DEBIAN_TEST = $(DEBIAN_CHECK) clang libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
+	strace chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS)
+# Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
+DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
 DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper dpkg-dev lintian
@@ -246,52 +254,32 @@ DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
 DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,gcc-aarch64-linux-gnu) qemu-user
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
 
-# $(call need,packages): installs those that dpkg does not know, after saying so.
-define need
-	@[ -n "$(APT)" ] || { echo "no apt-get here: nothing is installed"; exit; }; \
-	missing=$$(for p in $(1); do \
-	    dpkg-query -W -f='$${db:Status-Abbrev}' "$$p" 2>/dev/null | grep -q '^ii' || printf '%s ' "$$p"; done); \
-	if [ -n "$$missing" ]; then \
-	    echo "installing Debian packages: $$missing"; \
-	    root=; [ "$$(id -u)" = 0 ] || root=sudo; \
-	    $$root apt-get update -qq && \
-	    $$root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null; \
-	fi
-endef
+# $(call need,packages): installs the missing ones, without starting or enabling a service.
+need = @$(if $(APT),sh scripts/install-packages.sh $(filter-out $(DEBIAN_PRESENT),$(1)),echo "no apt-get here: nothing is installed")
+NEED_LIBRAFT = @$(if $(FETCHED),$(MAKE) -s --no-print-directory MAY_INSTALL=yes $(FETCHED))
 
 deps-build:
 	$(call need,$(DEBIAN_BUILD))
-	@$(if $(FETCHED),$(MAKE) -s --no-print-directory $(FETCHED))
+	$(NEED_LIBRAFT)
+deps-check:
+	$(call need,$(DEBIAN_CHECK))
+	$(NEED_LIBRAFT)
+	@$(if $(APT),,$(PREREQUISITES) cmocka)
 deps-test:
 	$(call need,$(DEBIAN_TEST))
+	$(NEED_LIBRAFT)
 	@$(if $(APT),,$(PREREQUISITES) cmocka)
 deps-lint:
 	$(call need,$(DEBIAN_LINT))
+	$(NEED_LIBRAFT)
 deps-bench:
 	$(call need,$(DEBIAN_BENCH))
+	$(NEED_LIBRAFT)
 deps-deb: deps-build
 	$(call need,$(DEBIAN_DEB))
 
-# ---- libraft: fetched once, with lists of its own: the machine's settings of apt are only read. The
-# package stays where apt keeps its own, so that the next clone needs no network.
-APT_ARCHIVES = /var/cache/apt/archives
-LIBRAFT_APT = apt-get -qq -oDir::Etc::sourcelist=$$PWD/sources.list -oDir::Etc::sourceparts=/dev/null \
-	-oDir::State::Lists=$$PWD/lists -oDir::Cache=$$PWD -oAPT::Sandbox::User=$$(id -un)
-
 .libraft:
-	@rm -rf $@.tmp && mkdir -p $@.tmp/lists/partial
-	@cp $(APT_ARCHIVES)/libraft-dev_0.22.1-*.deb $@.tmp 2>/dev/null || $(MAKE) --no-print-directory fetch-libraft
-	@dpkg -x $@.tmp/libraft-dev_*.deb $@.tmp/files
-	@mkdir $@.tmp/done && mv $@.tmp/files/usr/include/raft.h $@.tmp/files/usr/lib/*/libraft.a $@.tmp/done
-	@mv $@.tmp/done $@ && rm -rf $@.tmp
-
-fetch-libraft:
-	@echo "fetching libraft-dev from bookworm-backports"
-	@site=$$(apt-get indextargets --format '$$(SITE) $$(RELEASE)' 'Created-By: Packages' | \
-	    sed -n 's/ bookworm$$//p' | head -n 1); \
-	echo "deb $${site:-http://deb.debian.org/debian} bookworm-backports main" >$(LIBRAFT).tmp/sources.list
-	@cd $(LIBRAFT).tmp && $(LIBRAFT_APT) update && $(LIBRAFT_APT) download libraft-dev
-	@cp $(LIBRAFT).tmp/*.deb $(APT_ARCHIVES) 2>/dev/null || true
+	@sh scripts/fetch-libraft.sh $@
 
 # ---- the main targets ---------------------------------------------------------------------------
 demo: deps-build
@@ -302,7 +290,7 @@ test: deps-test $(if $(LINT),deps-lint)
 	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs releases $(if $(SANITIZER),,fuzz-programs)
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) LINT=$(LINT) bash tests/run.sh $(TESTS)
 
-check: deps-test
+check: deps-check
 	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) bash tests/run.sh check
 
@@ -371,7 +359,7 @@ pictures: deps-test
 	PICTURES=$(CURDIR)/docs BUILD=$(abspath $(BUILD)) bats -f picture tests/tools/shell.bats
 
 format:
-	clang-format -i $$(git ls-files '*.c' '*.h')
+	clang-format -i $$(find lib cmd tests -name '*.[ch]')
 
 MAN1 := $(notdir $(wildcard docs/man/*.1))
 MAN5 := $(notdir $(wildcard docs/man/*.5))
@@ -395,7 +383,7 @@ install: all
 	    sed 's|/usr/local|$(PREFIX)|; s|/etc/|$(SYSCONFDIR)/|' share/systemd/$$u >$(DESTDIR)$(PREFIX)/lib/systemd/system/$$u || exit 1; \
 	done
 	install -m 644 share/sysusers.d/tsmkit.conf $(DESTDIR)$(PREFIX)/lib/sysusers.d
-	install -m 644 README.md CHANGELOG.md LICENSE $(DOC)
+	install -m 644 README.md CHANGELOG.md CONTRIBUTING.md LICENSE $(DOC)
 	install -m 644 $(wildcard docs/*.md docs/*.svg docs/*.png) $(DOC)/docs
 	for d in design format; do install -D -m 644 -t $(DOC)/docs/$$d docs/$$d/*.md || exit 1; done
 	install -m 755 $(filter-out examples/demo.sh,$(wildcard examples/*.sh)) $(DOC)/examples

@@ -31,6 +31,11 @@ if command -v "$PKG_CONFIG" >/dev/null; then
         "$PKG_CONFIG" --cflags "$module" >/dev/null 2>&1 || missing="$missing $module"
     done
     [ -z "$missing" ] || complain "missing libraries, by their names in pkg-config:$missing"
+    # Version 3 has another API.
+    if version=$("$PKG_CONFIG" --modversion libjwt 2>/dev/null) &&
+        ! "$PKG_CONFIG" --exists 'libjwt >= 1.10' 'libjwt < 3'; then
+        complain "libjwt $version is not supported: tsmkit needs 1.10 or later, but not 3"
+    fi
 else
     complain "missing: $PKG_CONFIG, which finds these libraries: $*"
 fi
@@ -38,10 +43,20 @@ fi
 [ -f "$DYGRAPHS" ] || complain "missing: $DYGRAPHS; make DYGRAPHS=FILE takes another copy"
 
 # lib/raft/workarounds.c writes into the state of this very version.
-advice='make LIBRAFT=FOLDER takes raft.h and libraft.a of 0.22.1 from there'
+advice='make LIBRAFT=FOLDER takes raft.h and libraft.a of the tag v0.22.1 from there'
 version=$(expand RAFT_VERSION_MAJOR.RAFT_VERSION_MINOR.RAFT_VERSION_RELEASE -imacros raft.h | tr -d ' ')
 case $version in
-0.22.1) [ -f "$LIBRAFT_A" ] || complain "missing: libraft.a; $advice" ;;
+0.22.1)
+    # Later commits have the same number, but other rules for who frees the memory of an event.
+    # Their header got this typedef before the first of those changes.
+    header=$(eval "$COMPILE -imacros raft.h -E -x c /dev/null" |
+        sed -n 's|^# 1 "\(.*/raft\.h\)".*|\1|p' | head -n 1)
+    if grep -q 'typedef OLD_FIELDS' "$header"; then
+        complain "this libraft is newer than the tag v0.22.1, and would crash the daemon; $advice"
+    elif [ ! -f "$LIBRAFT_A" ]; then
+        complain "missing: libraft.a; $advice"
+    fi
+    ;;
 '') complain "missing: libraft; $advice" ;;
 RAFT* | 0.?.* | 0.1?.* | 0.2[01].* | 0.22.0)
     version=${version##RAFT*} # the oldest ones do not tell theirs

@@ -152,3 +152,24 @@ libraft() {
     run -0 build LIBRAFT="$PWD/prefix" -n "$PWD/build/tsm-raftd"
     [[ $output == *"-isystem $PWD/prefix/include "*" $PWD/prefix/lib64/libraft.a "* ]]
 }
+
+@test "a libraft from after the tag is refused, although it has the same number" {
+    libraft head 22 1
+    touch head/libraft.a
+    printf '%s\n' '#if 0' 'typedef OLD_FIELDS old;' '#endif' >>head/raft.h
+    run -2 build LIBRAFT="$PWD/head" "$PWD/build/prerequisites"
+    [[ $output == "this libraft is newer than the tag v0.22.1"* ]]
+}
+
+@test "libjwt must have the API of its versions 1 and 2" {
+    export PKG_CONFIG_PATH=$PWD:${PKG_CONFIG_PATH-}
+    libraft raft 22 1
+    touch raft/libraft.a
+    for version in 1.9.0 3.0.0; do
+        printf '%s\n' 'Name: libjwt' 'Description: tokens' "Version: $version" >libjwt.pc
+        run -2 build LIBRAFT="$PWD/raft" "$PWD/build/prerequisites"
+        [[ $output == "libjwt $version is not supported"* ]]
+    done
+    sed -i s/3.0.0/2.1.0/ libjwt.pc
+    run -0 build LIBRAFT="$PWD/raft" "$PWD/build/prerequisites"
+}

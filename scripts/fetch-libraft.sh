@@ -1,0 +1,71 @@
+#!/bin/sh
+# scripts/fetch-libraft.sh FOLDER: creates it with raft.h and libraft.a from a package of libraft
+# 0.22.1. The package is only unpacked, and the machine's settings of apt are only read.
+# Environment: MAY_INSTALL (not empty: mmdebstrap is installed if it is needed).
+set -eu
+scripts=$(cd "$(dirname "$0")" && pwd)
+keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+package="libraft-dev_0.22.1-*_$(dpkg --print-architecture).deb"
+archives=
+eval "$(apt-config shell archives Dir::Cache::archives/d)"
+
+# unpack FOLDER: fails if the package is not there.
+unpack() {
+    for file in "$1"/$package; do
+        [ -f "$file" ] && dpkg -x "$file" files && return
+    done
+    return 1
+}
+
+# download [APT-OPTION...]: root also leaves the package in apt's cache, for the next source tree.
+download() {
+    version=$(apt-cache "$@" madison libraft-dev | awk '$3 ~ /^0\.22\.1-/ {print $3; exit}')
+    [ -n "$version" ] || return 1
+    echo "fetching libraft-dev $version"
+    apt-get -qq -oAPT::Sandbox::User="$(id -un)" "$@" download "libraft-dev=$version" || return
+    [ ! -w "$archives" ] || cp ./*.deb "$archives"
+    unpack .
+}
+
+# Debian 12 has the package in the backports of the mirror that the machine already uses.
+from_backports() {
+    # shellcheck disable=SC2016 # apt-get expands them
+    site=$(apt-get indextargets --format '$(SITE)' 'Origin: Debian' 'Codename: bookworm' | sed 1q)
+    [ -n "$site" ] || return 1
+    echo "deb $site bookworm-backports main" >sources.list
+    mkdir -p lists/partial
+    set -- -oDir::Etc::sourcelist="$PWD/sources.list" -oDir::Etc::sourceparts=/dev/null \
+        -oDir::State::Lists="$PWD/lists" -oDir::Cache="$PWD"
+    apt-get -qq -oAPT::Sandbox::User="$(id -un)" "$@" update && download "$@"
+}
+
+# mmdebstrap knows where Debian's archive is. Its variant "extract" runs no script of a package.
+from_debian() {
+    if [ -n "${MAY_INSTALL-}" ]; then
+        sh "$scripts/install-packages.sh" mmdebstrap debian-archive-keyring || return
+    fi
+    if ! command -v mmdebstrap >/dev/null || [ ! -f $keyring ]; then
+        echo "missing: mmdebstrap and debian-archive-keyring; make deps-build installs them" >&2
+        return 1
+    fi
+    echo "fetching libraft-dev from Debian 13 with mmdebstrap"
+    mode=chrootless
+    [ "$(id -u)" != 0 ] || mode=root
+    rm -rf files && mkdir keys && cp $keyring keys || return
+    apt-config dump Acquire::http >http.conf # a proxy, if there is one
+    # shellcheck disable=SC2016 # the hook keeps only the main archive
+    mmdebstrap --mode=$mode --variant=extract --include=libraft-dev --keyring="$PWD/keys" \
+        --aptopt="$PWD/http.conf" --setup-hook='sed -i 1q "$1/etc/apt/sources.list"' \
+        trixie files </dev/null >log 2>&1 || { tail -n 20 log >&2 && return 1; }
+}
+
+work=$(mktemp -d "$1.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT TERM
+if ! (cd "$work" && { unpack "$archives" || download || from_backports || from_debian; }); then
+    echo "cannot fetch libraft 0.22.1; make LIBRAFT=FOLDER takes your own: see docs/install.md" >&2
+    exit 1
+fi
+mkdir "$work/done"
+mv "$work/files/usr/include/raft.h" "$work"/files/usr/lib/*/libraft.a "$work/done"
+mv -T "$work/done" "$1"

@@ -1,0 +1,117 @@
+#!/usr/bin/env bats
+# tests/tools/dependencies.bats: how the build gets its packages. apt, sudo and mmdebstrap are
+# stand-ins; Debian's tools for services are the real ones, and work below DPKG_ROOT.
+# shellcheck disable=SC2016 # for the stand-ins
+# shellcheck disable=SC2154 # testbed.bash sets root
+bats_require_minimum_version 1.5.0
+load ../lib/testbed
+
+# stand_in NAME LINE...: a program that also notes its arguments in the file calls.
+stand_in() {
+    printf '%s\n' '#!/bin/sh' "echo \"$1 \$*\" >>'$PWD/calls'" "${@:2}" >"bin/$1"
+    chmod +x "bin/$1"
+}
+
+setup() {
+    command -v apt-get >/dev/null || skip "there is no apt"
+    enter_test
+    mkdir bin cache
+    cp -r "$root/scripts" .
+    PATH=$PWD/bin:$PATH
+    stand_in id 'echo 1000'
+    stand_in sudo 'exec "$@"'
+    stand_in apt-get
+    stand_in apt-config "echo archives=$PWD/cache"
+    stand_in apt-cache 'printf "%s:\n  Candidate: %s\n" tsm-sample 1.0 tsm-virtual "(none)"'
+    stand_in mmdebstrap 'echo no network; exit 1'
+}
+
+@test "only missing packages that apt offers are installed, through sudo" {
+    sh scripts/install-packages.sh dpkg
+    [ ! -e calls ]
+    run -0 sh scripts/install-packages.sh dpkg tsm-virtual tsm-sample
+    [[ $output == *"not installing tsm-virtual"* ]]
+    grep '^sudo .*apt-get install .*--no-remove .*:/bin tsm-sample$' calls
+    stand_in apt-get '[ "$1" = update ] || { echo a conflict; exit 100; }'
+    run -1 sh scripts/install-packages.sh tsm-sample
+    [ "${lines[-1]}" = 'a conflict' ]
+}
+
+# system FOLDER: a root with the files of a service.
+system() {
+    mkdir -p "$1"/{lib/systemd/system,etc/{init.d,rc{0..6}.d}}
+    printf '%s\n' '[Service]' ExecStart=/bin/true '[Install]' WantedBy=multi-user.target \
+        >"$1/lib/systemd/system/tsm-sample.service"
+    printf '%s\n' '#!/bin/sh' '### BEGIN INIT INFO' '# Provides: tsm-sample' \
+        '# Default-Start: 2 3 4 5' '# Default-Stop: 0 1 6' '### END INIT INFO' \
+        >"$1/etc/init.d/tsm-sample"
+    chmod +x "$1/etc/init.d/tsm-sample"
+    export DPKG_ROOT=$PWD/$1 DPKG_MAINTSCRIPT_PACKAGE=tsm-sample
+}
+
+enabled() {
+    find "$DPKG_ROOT/etc" -type l ! -name 'K*' | wc -l
+}
+
+@test "a new service stays disabled, also after an upgrade; an enabled one stays enabled" {
+    PATH+=:/usr/sbin
+    cat >postinst <<'END'
+update-rc.d tsm-sample defaults
+if deb-systemd-helper --quiet was-enabled tsm-sample.service; then
+    deb-systemd-helper enable tsm-sample.service
+fi
+for starter in invoke-rc.d deb-systemd-invoke; do command -v $starter; done >starters
+END
+    stand_in apt-get 'for a; do case $a in DPkg::Path=*) PATH=${a#*=} exec sh -e postinst; esac; done'
+    system new
+    sh scripts/install-packages.sh tsm-sample
+    [ "$(grep -c /no-services/ starters)" -eq 2 ]
+    [ "$(enabled)" -eq 0 ]
+    sh -e postinst
+    [ "$(enabled)" -eq 0 ]
+
+    system old
+    sh -e postinst
+    [ "$(enabled)" -eq 5 ]
+    sh scripts/install-packages.sh tsm-sample
+    [ "$(enabled)" -eq 5 ]
+}
+
+@test "nothing is installed if services could start" {
+    chmod -x scripts/no-services/invoke-rc.d
+    run -1 sh scripts/install-packages.sh tsm-sample
+    [[ $output == *"services would start" ]]
+    run -1 grep 'apt-get install' calls
+}
+
+@test "make check needs no server but influxd" {
+    MAKEFLAGS='' run -0 make -n -C "$root" LIBRAFT=none MAKE=: check
+    [[ $output == *" influxdb "* && ! $output =~ postgresql|prometheus|nginx|chromium ]]
+}
+
+@test "libraft comes through mmdebstrap if apt's sources have another version" {
+    [ -f /usr/share/keyrings/debian-archive-keyring.gpg ] || skip "there are no keys of Debian"
+    stand_in apt-cache 'echo "libraft-dev | 0.18.1-1 | mirror"'
+    run -1 sh scripts/fetch-libraft.sh raft
+    [[ $output == *"no network"*LIBRAFT=FOLDER* ]]
+    run -1 compgen -G 'raft*'
+    stand_in mmdebstrap 'mkdir -p files/usr/include files/usr/lib/cpu' \
+        'touch files/usr/include/raft.h files/usr/lib/cpu/libraft.a'
+    sh scripts/fetch-libraft.sh raft
+    [ "$(echo raft*/*)" = 'raft/libraft.a raft/raft.h' ]
+    run -1 grep -E '^sudo|download|://' calls
+}
+
+@test "libraft comes from apt's sources if they have the version, and then from apt's cache" {
+    mkdir -m 755 package package/DEBIAN
+    mkdir -p package/usr/{include,lib/cpu}
+    touch package/usr/{include/raft.h,lib/cpu/libraft.a}
+    printf '%s\n' 'Package: libraft-dev' 'Version: 0.22.1-1' 'Architecture: all' >package/DEBIAN/control
+    dpkg-deb -Znone -b package "libraft-dev_0.22.1-1_$(dpkg --print-architecture).deb"
+    stand_in apt-cache 'printf "libraft-dev | %s | mirror\n" 0.23.0-1 0.22.1-1'
+    stand_in apt-get "cp '$PWD'/*.deb ."
+    sh scripts/fetch-libraft.sh first
+    sh scripts/fetch-libraft.sh second
+    ls {first,second}/libraft.a
+    [ "$(grep -c 'download libraft-dev=0.22.1-1' calls)" -eq 1 ]
+}
