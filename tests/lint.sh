@@ -7,20 +7,32 @@ cd "$(dirname "$0")/.." || exit 1
 number=0 failed=0 wanted=" $* "
 : "${BUILD:=build}"
 BASELINE=f4489fb7 # release 0.3.0
-mapfile -t c_files < <(git ls-files '*.c' '*.h')
-mapfile -t shell_files < <(git ls-files '*.sh' '*.bats' .ci/run completions)
-mapfile -t man_pages < <(git ls-files 'docs/man/*')
+# A source archive may also be unpacked inside another project's repository.
+if in_git=$(git ls-files --error-unmatch tests/lint.sh 2>/dev/null); then
+    mapfile -t c_files < <(git ls-files '*.c' '*.h')
+    mapfile -t shell_files < <(git ls-files '*.sh' '*.bats' .ci/run completions scripts)
+    mapfile -t man_pages < <(git ls-files 'docs/man/*')
+fi
+WITHOUT_GIT=' analysis no_globals tour '
 
 # check NAME COMMAND…: the command passes when it exits 0; what it prints is shown when it does not.
-# With status 77 it is skipped, and its last line says why.
+# With status 77 it is skipped, and its last line says why. Status 78: it applies to no file.
 check() {
-    local name=$1 out
+    local name=$1 out status
     shift
     [[ $wanted == '  ' || $wanted == *" $1 "* ]] || return 0
     number=$((number + 1))
-    if out=$("$@" 2>&1); then
+    if [[ -n $in_git || $WITHOUT_GIT == *" $1 "* ]]; then
+        out=$("$@" 2>&1)
+        status=$?
+    else
+        out='git lists the files to check, and this is not a git checkout' status=77
+    fi
+    if [ $status -eq 0 ]; then
         echo "ok $number - $name"
-    elif [ $? -eq 77 ]; then
+    elif [[ $status -eq 78 && -z $out ]]; then
+        echo "ok $number - $name (there are no such files)"
+    elif [ $status -eq 77 ]; then
         echo "ok $number - $name # SKIP ${out##*$'\n'}"
     else
         failed=$((failed + 1))
@@ -69,7 +81,7 @@ new_files() {
         *) head -n 1 "$file" | grep -qE "^#!.*\b${language}3?\b" && files+=("$file") ;;
         esac
     done < <(git ls-files -z -- "$@" | tr '\0' '\n' | grep -Fx -- "$added")
-    [ ${#files[@]} -gt 0 ] || exit 0
+    [ ${#files[@]} -gt 0 ] || exit 78
 }
 
 # make_words TEXT: the words that TEXT stands for in a recipe of the Makefile, one a line.

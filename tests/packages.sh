@@ -81,6 +81,7 @@ purges() {
 }
 
 [ $# -gt 0 ] || set -- bookworm trixie
+git ls-files --error-unmatch Makefile >/dev/null || { echo "$0: needs a git checkout" >&2 && exit 2; }
 git ls-files -z | tar -c --null -T - -f "$work/source.tar" # the same for all of them
 for release; do
     bare=$work/$release builder=$work/$release-builder

@@ -8,7 +8,8 @@
 # comes from a process whose exit status the test ignores. So tests add to ASAN_OPTIONS, and never
 # replace it.
 # Environment: BUILD (absolute), SANITIZER, LINT (not empty: lint is among all), TEST_JOBS,
-# EMULATOR (a program that runs the unit tests).
+# EMULATOR (a program that runs the unit tests), TEST_SKIPS (a file like tests/skips.txt: a skip
+# that it does not list fails).
 set -u
 cd "$(dirname "$0")/.." || exit 1
 # Two programs for each CPU, as many tests wait more than they work.
@@ -62,7 +63,7 @@ start() {
     growth) set -- build-fuzz/growth ;;
     fuzz) set -- bash tests/fuzz/short.sh ;;
     esac
-    timeout 1200 "$@"
+    TEST_SKIPS='' timeout 1200 "$@"
 }
 
 # Prints each "not ok" of a report with the last comments before it, where a seed may be, and with
@@ -96,12 +97,17 @@ run() {
         { echo "not ok - a sanitizer's report" && sed 's/^/# /' "$report"; } >>"$log.out"
     done
     # cmocka has no place for a reason, so its tests print "# skip REASON" before they skip.
-    awk -v name="$1" -v status=$status -v seconds=$SECONDS -v counts="$TEST_RESULTS/counts" '
+    awk -v name="$1" -v status=$status -v seconds=$SECONDS -v counts="$TEST_RESULTS/counts" \
+        -v list="${TEST_SKIPS-}" '
+        BEGIN { while (list != "" && (getline line <list) > 0) listed[line] }
         /^1\.\.[0-9]+/ { planned += substr($1, 4) }
         /^# skip / { reason = ":" substr($0, 7) }
         tolower($0) ~ /^(ok .* |not ok [0-9]+ )# skip/ {
-            if (name ~ /^unit/ && $0 ~ /ok [0-9]+ #/ ? reason : tolower($0) ~ /# skip +[^ ]/) skipped++
-            else { bad++; reason = ": a skip needs a reason" }
+            if (name ~ /^unit/ && $0 ~ /ok [0-9]+ #/) why = substr(reason, 3)
+            else why = match(tolower($0), /# skip +/) ? substr($0, RSTART + RLENGTH) : ""
+            if (why == "") { bad++; reason = ": a skip needs a reason" }
+            else if (list == "" || (name ": " why) in listed) skipped++
+            else { bad++; reason = reason ": this skip is not listed in " list }
             sub(/^(not )?ok /, "")
             notes = notes "    " $0 reason "\n"; reason = ""
             next

@@ -24,6 +24,30 @@ program() {
     [[ $output == *"no moon"* && $output == *"no sun"* ]]
 }
 
+@test "with a list of skips, each other skip fails" {
+    program tests/interop/a.test 0 '1..2\nok 1 a # skip no moon\nok 2 b # SKIP no sun'
+    program unit/test_a 0 '1..2\n# skip no sun\nnot ok 1 # SKIP c\n# skip no moon\nok 2 # SKIP d'
+    printf '%s\n' 'interop/a.test: no moon' 'unit/test_a: no sun' >skips
+    TEST_SKIPS=skips run bash tests/run.sh interop unit/test_a
+    [ "$status" -eq 1 ]
+    [ "${lines[-1]}" = "0 passed, 2 failed, 2 skipped" ]
+    [[ $output == *"b # SKIP no sun: this skip is not listed in skips"* ]]
+    [[ $output == *"d: no moon: this skip is not listed in skips"* ]]
+}
+
+@test "the list of skips has exactly the reasons given to no_daemon" {
+    cd "$BATS_TEST_DIRNAME"
+    grep '^ *no_daemon ' -- *.bats | sed -E 's|(.*): *no_daemon .(.*).$|daemon/\1: \2|' | sort -u |
+        diff - <(grep ^daemon/ ../skips.txt | sort)
+}
+
+@test "outside a git checkout, lint says what it cannot check" {
+    cp "$BATS_TEST_DIRNAME/../lint.sh" tests
+    run bash tests/lint.sh form layers links </dev/null
+    [ "$status" -eq 0 ]
+    [ "$(grep -c '# SKIP .*not a git checkout' <<<"$output")" -eq 3 ]
+}
+
 @test "each way to fail is counted" {
     program tests/interop/wrong.test 0 '1..1\nnot ok 1 a'
     program tests/interop/short.test 0 '1..2\nok 1 a'
