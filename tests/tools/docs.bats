@@ -86,19 +86,21 @@ as_written() {
         -e "$hosts" -e 's/^# (on .)$/\1/; s/--bind :/--bind $address:/' \
         -e "s/:8086\b/:$http/g; s/:8090\b/:$port/g; s/:7076\b/:$relay/g; s,/mnt/,," \
         -e 's/ (data|spool)( |$)/ $host-\1\2/; s/DNS:\$name/IP:$(on $name; echo $address)/' >steps
-    cat steps
+    cat steps >&2
     # shellcheck disable=SC1091 # written above
     source ./steps </dev/null
 }
 
 # open_page PAGE [PATTERN]: follow starts at its first block, and takes those whose title matches.
-# Prints the titles, as PAGE: KIND: SECTION: FIRST LINE. Fences of text, json or yaml are no blocks.
+# Prints the titles, as PAGE: KIND: SECTION: FIRST LINE. Fences of text, json, yaml or toml are no
+# blocks. Text that follows the file block.N goes to output.N.
 open_page() {
-    rm -f block.*
+    rm -f block.* output.*
     awk -v page="$1" -v want="${2-}" '
         function begin(name) { kind = name; title = "" }
         function take() {
-            if (kind ~ /^(text|json|yaml)$/) return
+            if (kind == "text" && out) print >sprintf("output.%02d", n)
+            if (kind ~ /^(text|json|yaml|toml)$/) return
             if (!title) {
                 title = page ": " kind ": " section ": " substr($0, match($0, /[^ ]/))
                 out = title ~ want ? sprintf("block.%02d", ++n) : ""
@@ -131,6 +133,16 @@ follow() {
         rm "$block"
     done
     [ $# -eq 0 ]
+}
+
+# compare COMMAND…: gives it each block, and compares its output with the page's, if that shows one.
+compare() {
+    local block shown
+    for block in block.*; do
+        shown=output.${block#*.}
+        "$@" <"$block" >printed
+        [ ! -e "$shown" ] || diff -Z "$shown" printed
+    done
 }
 
 # shows TEXT COMMAND: the output of the command, written as in a page, has the text.
@@ -307,8 +319,79 @@ tsm_files() {
     open_page extensions.md ': sh:'
     follow
     open_page extensions.md ': sql:'
-    for block in block.*; do tsm-query -b plant -f table - <"$block" && echo '```'; done >answers
-    sed -n '/^```text$/,/^```$/p' "$root/docs/extensions.md" | grep -vx '```text' | diff - answers
+    compare tsm-query -b plant -f table -
+    [ "$(grep -c '^```sql' "$root/docs/extensions.md")" -eq "$(find output.* | wc -l)" ]
+}
+
+@test "docs/getting-started.md: each step works, and gives the output below it" {
+    alone
+    export TSM_QUERY_FORMAT=table LC_ALL=C.UTF-8 # as on a terminal
+    unset COLUMNS LINES
+    open_page getting-started.md ': (sh|crontab):'
+    compare as_written
+    has 7 backup-??? home air
+    shows 'web1 *41.5' "tsm-query -b telegraf 'SELECT * FROM hourly.mem'"
+    open_page getting-started.md ': sql:'
+    sed 's/$timeFilter/time > now() - 1h/; s/$__interval/1m/' block.01 >panel
+    shows ',41.5]' 'curl -sG a:8086/query -d db=telegraf --data-urlencode q@panel'
+}
+
+# The rows of the reference's tables of functions, as CALL|RESULT.
+calls() {
+    sed -nE '/^\| call \| result /,/^$/ s/^\| `([^`]*)` \| ([^|]*) \|.*/\1|\2/p' \
+        "$root/docs/influxql.md"
+}
+
+# For compare: a statement may fail only if the page shows its message.
+statements() {
+    tsm-query -b plant -f table - 2>&1 || grep -q '^tsm-query: ' "$shown"
+}
+
+@test "docs/influxql.md: each example gives the result that is shown" {
+    alone
+    open_page influxql.md ': sh:'
+    follow
+    calls | while IFS='|' read -r call _; do
+        tsm-query -b plant --no-header "SELECT $call FROM tank, probe" |
+            awk -F , -v call="$call" '{printf "%s%.4g", NR == 1 ? call "|" : ", ", $NF}'
+        echo
+    done | diff <(calls) -
+    open_page influxql.md ': sql:'
+    compare statements
+}
+
+# Prints the functions and kinds of statements that the source has, but standard input does not use.
+without_example() {
+    local text name
+    text=$'\n'$(sed -E 's/--.*//; s/^SHOW .* CARDINALITY/SHOW CARDINALITY/')
+    {
+        grep -ohP '(\] = \{|\([A-Z_0-9]+,\s)"\K\w+' "$root/lib/query/expr/function_table.c"
+        grep -ohP 'tsm_expr_is_call\([^,]*, "\K\w+' "$root/lib/influxql/extension.c"
+        echo now
+    } | sort -u | grep -vxFf <(grep -oP '\w+(?=\()' <<<"$text") | sed 's/$/()/'
+    grep -oP '^ +TSM_STATEMENT_\K\w+' "$root/lib/influxql/ast.h" | tr _ ' ' |
+        while read -r name; do [[ $text\; == *$'\n'"$name"[!A-Z]* ]] || echo "$name"; done
+}
+
+@test "docs/influxql.md has an example of each function and statement" {
+    open_page influxql.md ': sql:'
+    calls | cat - block.* >examples
+    without_example <examples | diff /dev/null -
+    [ "$(grep -vE '^(sin|DROP USER)' examples | without_example | xargs)" = 'sin() DROP USER' ]
+    [ "$(without_example </dev/null | wc -l)" -ge 98 ]
+}
+
+@test "docs/compatibility.md: top() with LIMIT, and the end of a delete's range" {
+    alone
+    seq 9 | sed 's/.*/m v=& &/' | tsm-ingest -b plant --precision s
+    export TSM_DB=plant
+    shows ',2$' "tsm-query 'SELECT top(v, 1) FROM m LIMIT 1'"
+    shows ',9$' "tsm-query 'SELECT v FROM m ORDER BY v DESC LIMIT 1'"
+    shows ',9$' "tsm-query 'SELECT top(v, 1) FROM m WHERE time < 10s GROUP BY time(1mo) LIMIT 1'"
+    tsm-raftd
+    curl -f "http://$address:$http/api/v2/delete?bucket=plant" \
+        -d '{"start": "1970-01-01T00:00:01Z", "stop": "1970-01-01T00:00:09Z"}'
+    shows ',9$' "tsm-query 'SELECT sum(v) FROM m'"
 }
 
 @test "tsm-cluster(1) and tsm-proxy(1): the examples" {
@@ -496,6 +579,30 @@ missing_paths() {
 @test "each source file and folder that a page names exists" {
     [ "$(missing_paths <<<'base/job.h, cli/job.h lib/x. /var/lib/y' | xargs)" = 'cli/job.h lib/x' ]
     all_text | missing_paths | diff /dev/null -
+}
+
+# broken_anchors FILE…: prints the links to headings that do not exist, by GitHub's rules.
+broken_anchors() {
+    python3 - "$@" <<'END'
+import pathlib, re, sys
+def prose(path):
+    return re.sub(r"(?ms)^ *```.*?^ *```", "", path.read_text(encoding="utf-8"))
+def anchors(path):
+    titles = re.findall(r"(?m)^#+ (.*)", prose(path).lower())
+    names = [re.sub(r"\]\(.*?\)|[^\w -]", "", title).replace(" ", "-") for title in titles]
+    return names + [f"{name}-{n}" for name in names for n in range(1, names.count(name))]
+for page in map(pathlib.Path, sys.argv[1:]):
+    for file, anchor in re.findall(r"\]\(([^():#]*)#([^)]*)\)", prose(page)):
+        target = page.parent / (file or page.name)
+        if not target.is_file() or anchor not in anchors(target):
+            print(f"{page}: {file}#{anchor}")
+END
+}
+
+@test "each link to a heading finds it" {
+    printf '%s\n' '# 1. `A` b' '```' '# c' '```' '[x](p#1-a-b) [x](#c) [x](q#d)' >p
+    [ "$(broken_anchors p | xargs)" = 'p: #c p: q#d' ]
+    broken_anchors "$root"/*.md "${pages[@]}" | sort -u | diff /dev/null -
 }
 
 @test "docs/monitoring.md has each alert" {
