@@ -1,10 +1,10 @@
 # The configuration of tsm-proxy: a key for every option, with its default. See tsm-proxy(1).
-# Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty text means: not given.
-# Keys after a # have a lower default in a small cgroup, as long as they are not given.
+# Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty string leaves an option unset.
+# Commented-out keys get a lower default in a small cgroup, unless you set them.
 
-# ---- what is behind it: one of the two ----
-cluster: ""             # members of the first group: [a:8086, b:8086, c:8086]
-backend: ""             # influxds that each have everything: [http://influx1:8086, http://influx2:8086]
+# ---- the servers behind the proxy: set either cluster or backend ----
+cluster: ""             # members of the metadata group: [a:8086, b:8086, c:8086]
+backend: ""             # replicated influxds: [http://influx1:8086, http://influx2:8086]
 peer: ""                # other proxies in front of the same influxds
 
 # ---- HTTP ----
@@ -16,7 +16,7 @@ threads: 0
 max-connections: 2500
 max-body-size: 25000000
 
-# ---- the spool: what servers that are away have to get ----
+# ---- the spool: a disk queue of writes for servers that are down ----
 data: ./tsm-spool
 spool-size: 4G
 drain-limit: 32M
@@ -28,7 +28,7 @@ ping-auth: false
 metrics-auth: true
 allow-origins: ""
 
-# ---- how the proxy logs in; the password is in the file, or in TSM_PASSWORD ----
+# ---- how the proxy logs in; the password is in password-file, or in TSM_PASSWORD ----
 user: ""
 password-file: ""
 jwt-secret: ""
@@ -41,7 +41,7 @@ influxdb-version: 1.8
 query-timeout: 0s
 max-concurrent-queries: 0
 
-# ---- what is logged, and memory ----
+# ---- logging, and memory ----
 log-queries-after: 0s
 log-requests: false
 quiet: false

@@ -1,6 +1,6 @@
 # The configuration of tsm-raftd: a key for every option, with its default. See tsm-raftd(1).
-# Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty text means: not given.
-# Keys after a # have a lower default in a small cgroup, as long as they are not given.
+# Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty string leaves an option unset.
+# Commented-out keys get a lower default in a small cgroup, unless you set them.
 
 data: ./tsm-data
 role: data
@@ -9,7 +9,7 @@ role: data
 bind: 127.0.0.1:8086
 socket: "yes"
 backup-bind: 127.0.0.1:8088
-# Several listeners: lists of the same length, as [":8089", ":8090"] and [plant, office].
+# Several listeners: lists of the same length, e.g. [":8089", ":8090"] and [plant, office].
 udp-bind: none
 udp-database: udp
 udp-retention-policy: ""
@@ -44,7 +44,7 @@ max-select-series: 0
 max-select-buckets: 0
 jobs: 0
 
-# ---- what is logged ----
+# ---- logging ----
 log-queries-after: 0s
 log-requests: false
 quiet: false
@@ -78,12 +78,12 @@ store-timeout: 10m
 replicas: 2
 store-io-limit: 100M
 
-# ---- sharding: members of the first group; see docs/sharding.md ----
+# ---- sharding: members of the metadata group; see docs/sharding.md ----
 map: ""
 url: ""
 # With auth: the administrator who enrols this node; see docs/security.md.
 user: ""
 password-file: ""
 
-# Takes what is in the log alone into files, and exits; for the command line.
+# Writes the points of the raft log to TSM files, and exits. Meant for the command line.
 flush: false

@@ -23,29 +23,28 @@ static const struct tsm_option options[] = {
     TSM_OPT_INSECURE(&cluster.common),
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "only say what would be done", NULL, NULL,
      &cluster.dry_run},
-    {0, "timeout", TSM_OPT_DURATION, "TIME", "give up after so long (default 20s; replace: 1h)",
+    {0, "timeout", TSM_OPT_DURATION, "TIME", "give up after this time (default 20s; replace: 1h)",
      "1s..", NULL, &cluster.timeout},
     {'f', "format", TSM_OPT_CHOICE, "FORMAT", "status, measurements: table or json (default table)",
      "table json", NULL, &cluster.format},
-    {0, "voters", TSM_OPT_COUNT, "N", "wait: until so many voters answer", "1..", NULL,
-     &cluster.voters},
-    {0, "groups", TSM_OPT_COUNT, "N", "wait: until the map has so many groups", "1..", NULL,
+    {0, "voters", TSM_OPT_COUNT, "N", "wait: until N voters respond", "1..", NULL, &cluster.voters},
+    {0, "groups", TSM_OPT_COUNT, "N", "wait: until the map has N groups", "1..", NULL,
      &cluster.groups},
     {0, "by", TSM_OPT_STRING, "TAG", "place: split the measurement by the values of this tag", NULL,
      NULL, &cluster.by},
-    {0, "parts", TSM_OPT_COUNT, "N",
-     "move: only so many of the 64 parts of a measurement that is split", "1..64", NULL,
-     &cluster.parts},
-    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "move, drain: copy at most so much per second", "0, 1K..",
+    {0, "parts", TSM_OPT_COUNT, "N", "move: only N of the 64 parts of a split measurement", "1..64",
+     NULL, &cluster.parts},
+    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "move, drain: copy at most SIZE per second", "0, 1K..",
      NULL, &cluster.io_limit},
     {0, "cancel", TSM_OPT_FLAG, NULL, "drain: let the group take measurements again", NULL, NULL,
      &cluster.cancel},
     {0, "references", TSM_OPT_FLAG, NULL, "backup, restore: leave evicted files in their pool",
      NULL, NULL, &cluster.references},
-    {0, "take-over", TSM_OPT_FLAG, NULL, "backup: give up the files of a replaced data directory",
-     NULL, NULL, &cluster.take_over},
-    {0, "pool", TSM_OPT_STRING, "URL", "restore: where the pool of such a backup is now", NULL,
-     NULL, &cluster.pool},
+    {0, "take-over", TSM_OPT_FLAG, NULL,
+     "backup: discard the backed-up files of a replaced data directory", NULL, NULL,
+     &cluster.take_over},
+    {0, "pool", TSM_OPT_STRING, "URL", "restore: current location of the backup's pool", NULL, NULL,
+     &cluster.pool},
     {0, "group", TSM_OPT_STRING, "N", "restore: only this group of a cluster's backup", NULL, NULL,
      &cluster.group},
     TSM_OPT_CONFIG(&cluster.common),
@@ -55,43 +54,44 @@ static const struct tsm_option options[] = {
 static const struct tsm_program program = {
     .name = "tsm-cluster",
     .synopsis = "[OPTION]... COMMAND [OPERAND]...",
-    .summary = "Show a group of tsm-raftd, or change it. Ask any of its members.",
-    .details = "status           the members: who leads, who is behind, and by how much\n"
-               "wait             until this node or proxy is ready for clients\n"
-               "lead MEMBER      let this member lead\n"
+    .summary = "Show, change, back up and restore groups of tsm-raftd. Connect to any member.",
+    .details = "status           list the members with their roles and replication lag\n"
+               "wait             wait until this node or proxy is ready for clients\n"
+               "lead MEMBER      transfer leadership to this member\n"
                "remove MEMBER    take this member out of the group\n"
                "replace OLD NEW  wait until NEW has joined and has all data, give it a\n"
                "                 vote, and remove OLD\n"
-               "recover          the majority is lost for good: make a group of one out of\n"
+               "recover          after permanent loss of the majority: make a group of one from\n"
                "                 the directory of a stopped member (-d)\n"
-               "backup DIR       of the whole cluster (-H), or of one data directory (-d);\n"
-               "                 only what is new when DIR has an older backup\n"
+               "backup DIR       back up the whole cluster (-H) or one data directory (-d);\n"
+               "                 incremental if DIR has an older backup\n"
                "restore BACKUP DIR\n"
                "                 check a backup, and make a new data directory out of it;\n"
-               "                 of a cluster: DIR/group-N for each group\n"
+               "                 a cluster backup gives DIR/group-N for each group\n"
                "restore BACKUP DATABASE NEW\n"
-               "                 bring one database of a backup back under the name NEW, while\n"
-               "                 the daemon or group goes on working\n"
-               "groups           of a cluster with several: who they are, and what they have\n"
-               "measurements     of each group, with sizes and unfinished moves\n"
+               "                 restore one database of a backup under the name NEW, while\n"
+               "                 the daemon or group keeps running\n"
+               "groups           list the groups of a cluster, with members and free space\n"
+               "measurements     list each group's measurements, sizes and unfinished moves\n"
                "place DB.MEASUREMENT GROUP\n"
-               "                 this group gets the measurement; 'DB.': all new ones of DB\n"
+               "                 assign the measurement to GROUP; 'DB.': all new ones of DB\n"
                "place DB.MEASUREMENT --by TAG\n"
-               "                 several groups get parts of the measurement\n"
+               "                 split the measurement over several groups by TAG\n"
                "move DB.MEASUREMENT GROUP\n"
-               "                 while it is written and read\n"
+               "                 move the measurement while writes and queries continue\n"
                "move DB.MEASUREMENT GROUP --parts N\n"
-               "                 N of its 64 parts, when it is split\n"
-               "drain GROUP      move everything to other groups, so that it can be removed\n"
+               "                 move N of the 64 parts of a split measurement\n"
+               "drain GROUP      move everything to other groups, so that GROUP can be removed\n"
                "strays [list|export|merge|discard [DB.MEASUREMENT]]\n"
-               "                 points that a group holds, but does not own\n"
-               "forget GROUP [HEIR]\n"
-               "                 the group is gone for good; HEIR has its data, out of a backup\n"
-               "credentials      the nodes and proxies that are enrolled\n"
-               "revoke ID        shut the holder of this credential out\n"
+               "                 handle points that a group holds but does not own\n"
+               "forget GROUP [REPLACEMENT]\n"
+               "                 remove a drained or lost group from the map; REPLACEMENT,\n"
+               "                 restored from its backup, takes over its measurements\n"
+               "credentials      list the enrolled nodes and proxies\n"
+               "revoke ID        revoke the credential of a node or proxy\n"
                "store add URL    use the store at http://HOST:PORT for finished files\n"
                "store remove URL\n"
-               "                 no longer; other stores get its files first\n"
+               "                 copy the store's files to other stores, and stop using it\n"
                "\n"
                "MEMBER is the address or the id that the status shows.\n"
                "\n"
@@ -99,8 +99,8 @@ static const struct tsm_program program = {
                "  tsm-cluster -H http://a:8086 status\n"
                "  tsm-cluster -H http://a:8086 replace c:8090 d:8090\n"
                "\n"
-               "exit status: 0 healthy or done, 1 failed, 2 wrong usage, 3 degraded (a member,\n"
-               "a disk or another group is not well), 5 a file is missing or damaged,\n"
+               "exit status: 0 healthy or done, 1 failed, 2 usage error, 3 degraded (a member,\n"
+               "a disk or another group is unhealthy), 5 a file is missing or damaged,\n"
                "75 no majority, or try again later\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,

@@ -50,17 +50,18 @@ static const struct tsm_option options[] = {
     {0, "level", TSM_OPT_COUNT, "N", "make no file above this level", "0, 2..999999998", NULL,
      &compact.level},
     {0, "cold", TSM_OPT_DURATION, "DURATION",
-     "compact a shard completely after so long without new files (default 4h; 0: at once)", NULL,
+     "compact a shard completely after this time without new files (default 4h; 0: at once)", NULL,
      NULL, &compact.cold},
     {0, "max-file", TSM_OPT_SIZE, "SIZE", "make no file larger than this (default 2G)", "4K..2G",
      NULL, &compact.max_file},
-    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "write at most so much per second", "0, 1K..", NULL,
+    {0, "io-limit", TSM_OPT_SIZE, "SIZE", "write at most SIZE per second", "0, 1K..", NULL,
      &compact.io_limit},
     {0, "max-time", TSM_OPT_DURATION, "DURATION",
-     "stop after so long; an unfinished compaction changes nothing", NULL, NULL, &compact.max_time},
+     "stop after this time; an unfinished compaction changes nothing", NULL, NULL,
+     &compact.max_time},
     {0, "reserve", TSM_OPT_RESERVE, "SIZE",
-     "free space to leave on the disk, as 1G or 10% (default 256M or 5%, whichever is less)", NULL,
-     NULL, &compact.reserve},
+     "free space to leave on the disk, e.g. 1G or 10% (default 256M or 5%, whichever is less)",
+     NULL, NULL, &compact.reserve},
     {'n', "dry-run", TSM_OPT_FLAG, NULL, "only print what would be done", NULL, NULL,
      &compact.dry_run},
     TSM_OPT_CONFIG(&compact.common),
@@ -83,7 +84,7 @@ static const struct tsm_program program = {
                "  tsm-compact -d data --cold 0 --dense all -n    # what would dense files save?\n"
                "  tsm-compact -q -d data --max-time 50m --io-limit 50M    # every hour\n"
                "\n"
-               "exit status: 0 done, 1 failed, 2 wrong usage, 5 damage found (the rest is done),\n"
+               "exit status: 0 done, 1 failed, 2 usage error, 5 damage found (the rest is done),\n"
                "75 something was skipped: another process works on a shard, a line of the plan\n"
                "is outdated, or the disk is full\n",
     .options = options,

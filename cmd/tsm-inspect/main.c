@@ -28,9 +28,9 @@ static const struct tsm_option options[] = {
     {0, "origins", TSM_OPT_FLAG, NULL, "dump: print the files that this one was compacted from",
      NULL, NULL, &in.origins},
     {0, "series", TSM_OPT_FLAG, NULL,
-     "dump: print the measurements and tags that a file has an index of", NULL, NULL, &in.series},
-    {0, "summaries", TSM_OPT_FLAG, NULL,
-     "dump: print what is known of each block without reading it", NULL, NULL, &in.summaries},
+     "dump: print the measurements and tags in a file's series index", NULL, NULL, &in.series},
+    {0, "summaries", TSM_OPT_FLAG, NULL, "dump: print the count, sum and extremes of each block",
+     NULL, NULL, &in.summaries},
     {0, "start", TSM_OPT_STRING, "TIME",
      "export: points at or after TIME (RFC 3339, a date, or nanoseconds)", NULL, NULL, &in.start},
     {0, "end", TSM_OPT_STRING, "TIME", "export: points before TIME", NULL, NULL, &in.end},
@@ -41,8 +41,8 @@ static const struct tsm_option options[] = {
      "0..1000000", NULL, &in.top},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
      "skip damaged data and report it; the exit status is still 5", NULL, NULL, &in.skip_corrupt},
-    {0, "pool", TSM_OPT_STRING, "URL",
-     "verify and repair: where the pool that a backup refers to is now", NULL, NULL, &in.pool},
+    {0, "pool", TSM_OPT_STRING, "URL", "verify and repair: current location of the backup's pool",
+     NULL, NULL, &in.pool},
     TSM_OPT_POOL_CACHE(&in.common),
     {'e', "exit-status", TSM_OPT_FLAG, NULL, "diff: exit with status 4 when there is no difference",
      NULL, NULL, &in.exit_status},
@@ -51,7 +51,7 @@ static const struct tsm_option options[] = {
     {0, "from", TSM_OPT_STRING, "BACKUP",
      "repair: take missing and damaged files from this backup folder or pool", NULL, NULL,
      &in.from},
-    {0, "accept-loss", TSM_OPT_FLAG, NULL, "repair: give up the files that are missing", NULL, NULL,
+    {0, "accept-loss", TSM_OPT_FLAG, NULL, "repair: accept the loss of missing files", NULL, NULL,
      &in.accept_loss},
     {0, "incremental", TSM_OPT_FLAG, NULL,
      "restore and verify: later portable backups were made with -since", NULL, NULL,
@@ -69,7 +69,7 @@ static const struct tsm_option options[] = {
 static const struct tsm_program program = {
     .name = "tsm-inspect",
     .synopsis = "[OPTION]... COMMAND [DIR|FILE]...",
-    .summary = "Check, print, export, compare and repair what is in TSM files.",
+    .summary = "Check, print, export, compare and repair TSM files.",
     .details = "commands:\n"
                "  verify    check every checksum, block, index, tombstone and log\n"
                "  dump      keys of TSM files (with --blocks: their blocks); entries of\n"
@@ -78,10 +78,10 @@ static const struct tsm_program program = {
                "  report    series, values by measurement and tag, bytes by value and encoding\n"
                "  diff A B  what A lacks, as line protocol: points that only B has, and points\n"
                "            with another value in B. Both may also be servers: http://...\n"
-               "  repair    write damaged files again with their sound parts; keep the old ones\n"
+               "  repair    rewrite damaged files from their intact parts; keep the old ones\n"
                "            as *.bad. Missing files need --from or --accept-loss\n"
                "  restore BACKUP DIR\n"
-               "            make a data directory DIR of a folder of 'influxd backup', or of\n"
+               "            make a data directory DIR from an 'influxd backup' folder, or from\n"
                "            a backup or a directory of InfluxDB 2\n"
                "\n"
                "An operand is a data directory, any directory with TSM files, or a file; without\n"
@@ -95,7 +95,7 @@ static const struct tsm_program program = {
                "  tsm-inspect diff -b db data backup | tsm-ingest -d data -b db\n"
                "  tsm-inspect diff -b db http://127.0.0.1:8086 http://old:8086\n"
                "\n"
-               "exit status: 0 done, 1 failed, 2 wrong usage, 3 export has left out values,\n"
+               "exit status: 0 done, 1 failed, 2 usage error, 3 export has left out values,\n"
                "4 no difference (diff -e), 5 damage found, or data lost in a repair,\n"
                "75 another program works on files that need repair\n",
     .options = options,

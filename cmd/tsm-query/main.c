@@ -49,16 +49,16 @@ static const struct tsm_option options[] = {
      NULL, &given.no_header},
     {0, "file", TSM_OPT_STRING, "FILE", "read the query from FILE ('-': standard input)", NULL,
      NULL, &given.file},
-    {'e', "exit-status", TSM_OPT_FLAG, NULL, "exit with status 4 when the answer has no rows", NULL,
+    {'e', "exit-status", TSM_OPT_FLAG, NULL, "exit with status 4 when the result has no rows", NULL,
      NULL, &given.exit_status},
     {'n', "dry-run", TSM_OPT_FLAG, NULL,
-     "DELETE, DROP SERIES, DROP FIELD, DROP MEASUREMENT: count the values that would go", NULL,
-     NULL, &given.dry_run},
+     "DELETE, DROP SERIES, DROP FIELD, DROP MEASUREMENT: count the values that would be deleted",
+     NULL, NULL, &given.dry_run},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
      "skip damaged data and report it; the exit status is still 5", NULL, NULL,
      &given.skip_corrupt},
     {0, "skip-missing", TSM_OPT_FLAG, NULL,
-     "answer without evicted files whose pool does not answer, and report them", NULL, NULL,
+     "skip evicted files that cannot be read from their pool, and report them", NULL, NULL,
      &given.skip_missing},
     TSM_OPT_POOL_CACHE(&common),
     {0, "run-continuous-queries", TSM_OPT_FLAG, NULL,
@@ -77,7 +77,7 @@ static const struct tsm_program program = {
     .synopsis = "[OPTION]... ['QUERY'] [FILE.tsm]...",
     .summary = "Run InfluxQL queries on a data directory, on TSM files, or on a server.",
     .details = "QUERY holds one or more statements separated by ';'; '-' reads it from stdin.\n"
-               "Without a query on a terminal, queries are typed: 'help' there tells more.\n"
+               "Without a query, an interactive shell starts on a terminal; type 'help' there.\n"
                "\n"
                "examples:\n"
                "  tsm-query -b db 'SELECT max(use) FROM cpu WHERE time > now() - 1h GROUP BY dc'\n"
@@ -87,7 +87,7 @@ static const struct tsm_program program = {
                "  tsm-query -d DIR --run-continuous-queries\n"
                "  tsm-query -H http://127.0.0.1:8086 -b db 'SHOW MEASUREMENTS'\n"
                "\n"
-               "exit status: 0 done, 1 failed, 2 wrong usage or syntax, 4 no rows (with -e),\n"
+               "exit status: 0 done, 1 failed, 2 usage error or syntax, 4 no rows (with -e),\n"
                "5 damage found, 75 the directory is locked, or the server does not answer\n",
     .options = options,
     .noptions = sizeof options / sizeof *options,

@@ -9,11 +9,11 @@
 #include "pool/remote.h"
 
 /* A row for the table of options. The value is in struct tsm_common. */
-#define TSM_OPT_POOL_CACHE(c)                                                         \
-    {                                                                                 \
-        0, "pool-cache", TSM_OPT_SIZE, "SIZE",                                        \
-            "disk space for what is read from evicted files (default 1G)", "0, 1M..", \
-            "TSM_POOL_CACHE", &(c)->pool_cache                                        \
+#define TSM_OPT_POOL_CACHE(c)                                                                     \
+    {                                                                                             \
+        0, "pool-cache", TSM_OPT_SIZE, "SIZE",                                                    \
+            "size of the disk cache for evicted files (default 1G)", "0, 1M..", "TSM_POOL_CACHE", \
+            &(c)->pool_cache                                                                      \
     }
 #define TSM_POOL_CACHE_DEFAULT ((uint64_t)1 << 30)
 

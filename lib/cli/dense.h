@@ -5,12 +5,12 @@
 #include "cli/server.h"
 #include "store/engine/engine.h"
 
-#define TSM_OPT_DENSE(value)                                                                      \
-    {                                                                                             \
-        0, "dense", TSM_OPT_CHOICE, "FILES",                                                      \
-            "which files get the small format that influxd cannot read; the directory remembers " \
-            "it",                                                                                 \
-            "none cold all", NULL, (value)                                                        \
+#define TSM_OPT_DENSE(value)                                                               \
+    {                                                                                      \
+        0, "dense", TSM_OPT_CHOICE, "FILES",                                               \
+            "which files use the dense format, which influxd cannot read; the setting is " \
+            "stored in the directory",                                                     \
+            "none cold all", NULL, (value)                                                 \
     }
 
 /* The value of the option; TSM_DENSE_OFF if it was not given. */
