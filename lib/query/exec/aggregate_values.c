@@ -291,6 +291,31 @@ static void reduce_best(struct values *g, size_t from, size_t to)
     tsm_agg_best_release(&best);
 }
 
+static int compare_values(const void *x, const void *y, void *ctx)
+{
+    const struct values *g = ctx;
+    union tsm_num a = value_at(g, *(const struct tsm_row_ref *)x),
+                  b = value_at(g, *(const struct tsm_row_ref *)y);
+    return tsm_num_less(g->k->c->type, a, b) ? -1 : tsm_num_less(g->k->c->type, b, a);
+}
+
+/* Orders an interval by ascending time, then value. The order of the merge depends on the shards,
+ * and would show in ties and in the last bit of stddev(). */
+static void order_strictly(struct values *g, struct tsm_row_ref *refs, size_t n)
+{
+    for (size_t i = 0; g->k->descending && i < n / 2; i++) {
+        struct tsm_row_ref other = refs[n - 1 - i];
+        refs[n - 1 - i] = refs[i];
+        refs[i] = other;
+    }
+    for (size_t i = 0, end; i < n; i = end) {
+        for (end = i + 1; end < n && time_at(g, refs[end]) == time_at(g, refs[i]);)
+            end++;
+        if (end - i > 1)
+            qsort_r(refs + i, end - i, sizeof *refs, compare_values, g);
+    }
+}
+
 /* Computes one interval. It has the values [from, to) in order. */
 static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
 {
@@ -310,7 +335,10 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
         note_gap(k);
         return;
     }
-    if (fn == TSM_FN_MODE || (fn == TSM_FN_PERCENTILE && (k->c->visible || k->c->placed))) {
+    bool sorts = fn == TSM_FN_MODE || (fn == TSM_FN_PERCENTILE && (k->c->visible || k->c->placed));
+    if (k->r->c->strict && (sorts || fn == TSM_FN_STDDEV))
+        order_strictly(g, g->order + from, n);
+    if (sorts) {
         reduce_sorted(g, t, from, to, at);
         return;
     }

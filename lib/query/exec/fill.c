@@ -103,6 +103,9 @@ void tsm_fill_begin_points(struct tsm_fill_stream *s, const struct tsm_run *r,
     }
     s->filling = c->interval && s->fill != TSM_FILL_NONE && tsm_call_is_filled(call->call) &&
                  (in->n || in->carried || s->lasts.n);
+    /* How far a transform looks back depends on the other groups, so that must not add a series. */
+    if (s->filling && call->call->has_from && c->stmt->fill == TSM_FILL_PREVIOUS)
+        s->filling = in->t[in->n - 1] >= tsm_window_at(c, c->tmin).start;
     if (!s->filling)
         return;
     s->gaps = in->skipped ? in->skipped[0] : 0;

@@ -14,6 +14,11 @@
 enum { GROWTH = 16 };
 #define WIDEST (1000 * TSM_DAY) /* the slice after this has all earlier time */
 
+static bool is_meter(const struct tsm_call *call, enum tsm_function fn)
+{
+    return call->meter && call->meter->fn == fn;
+}
+
 static bool drops_points(enum tsm_function fn)
 {
     return fn == TSM_FN_NON_NEGATIVE_DERIVATIVE || fn == TSM_FN_NON_NEGATIVE_DIFFERENCE;
@@ -67,6 +72,17 @@ static bool counts_from_start(const struct tsm_run *r)
 bool tsm_depends_on_start(const struct tsm_run *r)
 {
     return any_below(r, counts_from_start);
+}
+
+/* Whether the first rows of r depend on where its range begins, so that a search may miss some. */
+static bool warms_up(const struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        if (tsm_call_pair_steps(c) < c->nsteps || is_meter(c, TSM_FN_INTEGRAL))
+            return true;
+    }
+    return !r->c->carry && r->c->fill != TSM_FILL_NONE && r->c->fill != TSM_FILL_NULL;
 }
 
 static bool may_search(const struct tsm_run *r)
@@ -157,11 +173,6 @@ static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field
 
 /* ---- calls ----------------------------------------------------------------------------------- */
 
-static bool is_meter(const struct tsm_call *call, enum tsm_function fn)
-{
-    return call->meter && call->meter->fn == fn;
-}
-
 /* Whether each interval after a group's first point has a value for the steps. */
 static bool has_no_gaps(const struct tsm_compiled *c, const struct tsm_call *call, size_t pairs)
 {
@@ -224,7 +235,7 @@ int tsm_look_back_meter(struct tsm_run *r, tsm_select_fn *select, int64_t *from,
     *from = r->c->tmin;
     if (m->fn == TSM_FN_INTEGRAL || r->c->tmin > r->c->tmax || tsm_depends_on_start(r))
         return TSM_OK;
-    if (m->fn == TSM_FN_INCREASE && !m->carry)
+    if (m->fn == TSM_FN_INCREASE && !m->carry && !any_below(r, warms_up))
         return search(r, select, m->field, m->type, from, err);
     *from = TSM_TIME_MIN; /* series without a point in the range count, too */
     return TSM_OK;

@@ -583,7 +583,7 @@ static int machines_fold(const struct tsm_select_source *source, struct tsm_run 
         const struct span *s = span_at(&spans, r, i);
         r->first = s->first;
         r->last = s->last;
-        r->whole = m->whole || s->nmachines == 1;
+        r->whole = (m->whole || s->nmachines == 1) && !tsm_question_breaks_ties(r);
         code = s->nmachines > 1 ? ask_several(m, s, r, join_states, &f.op, err)
                                 : ask_one(m, s, r, &f.op, err);
     }

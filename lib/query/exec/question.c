@@ -406,6 +406,16 @@ static void meter(struct packer *p, struct tsm_run *r)
              (m->when && !is_complete(m->when));
 }
 
+bool tsm_question_breaks_ties(const struct tsm_run *r)
+{
+    const struct tsm_shape *s = r->shape;
+    bool shows_point = s->selector && (!r->c->interval || s->naux);
+    for (size_t i = 0; r->c->strict && i < s->ncalls; i++)
+        if (s->calls[i].fn == TSM_FN_MODE || (s->calls[i].fn == TSM_FN_PERCENTILE && shows_point))
+            return true;
+    return false;
+}
+
 bool tsm_question_is_strict(const struct tsm_run *r)
 {
     for (size_t i = 0; r->c->strict && i < r->shape->ncalls; i++) {

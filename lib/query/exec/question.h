@@ -29,5 +29,7 @@ void tsm_question_free(struct tsm_run *r); /* NULL is allowed */
 
 /* Whether the question has parts that release 0.4.0 refuses. */
 bool tsm_question_is_strict(const struct tsm_run *r);
+/* Whether the asking machine needs all values, to break ties as a strict statement does. */
+bool tsm_question_breaks_ties(const struct tsm_run *r);
 
 #endif

@@ -273,7 +273,7 @@ int tsm_state_fold_end(struct tsm_state_fold *f, int code, struct tsm_err *err)
 static int remote_fold(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err)
 {
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
-    r->whole = true;
+    r->whole = !tsm_question_breaks_ties(r);
     for (size_t i = 0; i < r->plan->nunits; i++)
         tsm_unit_find_readable(&r->plan->units[i], r->plan);
     return tsm_state_fold_end(&f, ask(s, r, TSM_ASK_STATES, &f.op, err), err);

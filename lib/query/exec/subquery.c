@@ -154,8 +154,9 @@ static const uint8_t *real_nulls(struct input *in, const struct tsm_cells *c, si
     return missing ? in->nulls : NULL;
 }
 
-/* The nulls and NaN. For floats that become integers, unless a function reads them. */
-static const uint8_t *integer_nulls(struct input *in, const struct tsm_cells *c, size_t n)
+/* The nulls and NaN, which an answer shows alike. For strict statements, and for floats that become
+ * integers, unless a function reads them. */
+static const uint8_t *shown_nulls(struct input *in, const struct tsm_cells *c, size_t n)
 {
     size_t missing = 0;
     make_room(in, n);
@@ -166,14 +167,14 @@ static const uint8_t *integer_nulls(struct input *in, const struct tsm_cells *c,
     return missing ? in->nulls : NULL;
 }
 
-static struct tsm_cells cast(struct input *in, const struct tsm_cells *c, size_t n)
+static struct tsm_cells cast(struct input *in, const struct tsm_cells *c, size_t n, bool strict)
 {
     enum tsm_type have = c->type;
     struct tsm_cells v = {.type = in->type};
     if (have != in->type && (!tsm_type_is_number(have) || !tsm_type_is_number(in->type)))
         return nothing(in, n);
-    bool shown = have == TSM_FLOAT && in->type != TSM_FLOAT && !in->counts;
-    v.nulls = shown ? integer_nulls(in, c, n) : real_nulls(in, c, n);
+    bool shown = have == TSM_FLOAT && (strict || (in->type != TSM_FLOAT && !in->counts));
+    v.nulls = shown ? shown_nulls(in, c, n) : real_nulls(in, c, n);
     v.v.p = c->v.s;
     if (have == in->type || (have != TSM_FLOAT && in->type != TSM_FLOAT))
         return v;
@@ -302,7 +303,7 @@ static int take(struct tsm_select_output *o, const struct tsm_batch *rows, struc
     for (size_t x = 0; x < r->ninputs; x++) {
         struct input *in = &r->inputs[x];
         if (in->column != SIZE_MAX)
-            r->vecs[x] = cast(in, &rows->columns[in->column], n);
+            r->vecs[x] = cast(in, &rows->columns[in->column], n, r->reads->c->strict);
         else if (in->tag != SIZE_MAX || x >= r->nread)
             r->vecs[x] = tag_values(r, in, series, n);
         else

@@ -418,6 +418,9 @@ static int make_columns(struct tsm_shaper *k)
         } else {
             col->program = tsm_program_new(k->a, e, TSM_RULES_SELECT, input_of, k);
             col->type = tsm_program_type(col->program);
+            /* influxd takes n / 2 for an integer, and cuts off the fraction for an outer query */
+            if (k->c->strict && col->type == TSM_FLOAT)
+                col->data = TSM_DATA_FLOAT;
         }
     }
     for (size_t i = 0; i < s->ncolumns; i++)
