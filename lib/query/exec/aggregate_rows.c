@@ -229,7 +229,8 @@ static int join_row(struct tsm_agg_rows *k, struct tsm_agg_feed *feeds,
         if (!s->calls[c].known)
             continue;
         if (!feeds[c].more || feeds[c].row.t != t || feeds[c].group != group) {
-            (s->calls[c].nsteps ? set_missing : set_default)(k, s->naux + c);
+            bool filled = !s->calls[c].nsteps && tsm_call_is_filled(&s->calls[c]);
+            (filled ? set_default : set_missing)(k, s->naux + c);
             continue;
         }
         const struct tsm_fill_row *row = &feeds[c].row;

@@ -249,12 +249,13 @@ static bool next_filled(struct tsm_fill_stream *s, struct tsm_fill_row *row)
 
 bool tsm_fill_next(struct tsm_fill_stream *s, struct tsm_fill_row *row)
 {
-    while (!s->done) {
+    for (uint64_t rounds = 1; !s->done; rounds++) {
         if (tsm_limit_full(&s->limit) || !next_filled(s, row))
             break;
-        if (tsm_limit_pass(&s->limit))
+        /* Else a join would pair the nulls before a group's first point, if the range has that. */
+        if (!(row->null && s->r->nested && s->r->c->carry) && tsm_limit_pass(&s->limit))
             return true;
-        if (s->limit.seen % TSM_CONTROL_EVERY == 0 && tsm_control_ended(s->r->plan->control))
+        if (rounds % TSM_CONTROL_EVERY == 0 && tsm_control_ended(s->r->plan->control))
             break;
     }
     s->done = true;

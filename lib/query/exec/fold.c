@@ -324,6 +324,16 @@ static int take_in_range(struct aggregate *k, struct group *g, size_t c, const s
     return code;
 }
 
+/* Whether a subquery is read further back for another call than for this one. */
+static bool has_other_rows(const struct tsm_run *r, const struct tsm_run *source,
+                           const struct tsm_call *call)
+{
+    if (call->meter || (!r->c->interval && !r->c->strict))
+        return false;
+    return source->before != call->before ||
+           (call->has_from && call->from < r->c->tmin && source->c->tmin < call->from);
+}
+
 /* Takes the rows [from, to), which are of one group. */
 static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from, size_t to,
                     struct tsm_err *err)
@@ -340,10 +350,8 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
         const struct tsm_run *source = k->r->inner[b->source];
         if (!tsm_call_reads(k->r, call->call, source))
             continue;
-        bool longer = !call->call->meter && (k->r->c->interval || k->r->c->strict) &&
-                      source->before != call->call->before;
         const struct tsm_cells *v = &b->columns[call->field];
-        if (longer || call->call->before == TSM_ALL_BEFORE)
+        if (has_other_rows(k->r, source, call->call) || call->call->before == TSM_ALL_BEFORE)
             code = take_in_range(k, g, c, b, from, to, err);
         else if (call->method == TSM_AGG_VALUES)
             code = keep_values(k, g, c, b, from, to, err);
