@@ -4,6 +4,7 @@ quirks (docs/compatibility.md), and off ties whose order is not defined."""
 import datetime
 import random
 
+from laws_generator import STRICT
 from sql_model import (DAY, FUNCTIONS, TRANSFORMS, Call, Days, Join, Measurement,
                        Months, Select, Subquery, Term, date_part, kind_of)
 
@@ -71,6 +72,7 @@ class Query:
         s.into = into
         times, bounds = self.range(s)
         self.text = s.text(times) + (f" tz('{self.zone}')" if self.zone != "UTC" else "")
+        s.strict = bool(STRICT.search(self.text))
         columns = [f"c{i}" for i in range(len(s.columns))] + [f"p{i}" for i in range(len(s.parts))]
         self.script = (f"{bounds}SELECT coalesce(json_agg(json_build_array(h, r, t, "
                        f"{', '.join(columns)}) ORDER BY series, place), '[]') "

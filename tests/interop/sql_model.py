@@ -9,6 +9,7 @@ import collections
 import zlib
 
 DAY = 86400 * 10**9
+BEFORE_ALL = 19340 * DAY  # no point is older
 TAGS = ["h", "r"]
 SELECTORS = ["min", "max", "first", "last"]
 
@@ -107,7 +108,7 @@ class Measurement:
         self.name = self.text = name
         self.fields = [Term("v", "v", "float"), Term("n", "n")]
 
-    def sql(self, start, end):
+    def sql(self, start, end, whole):
         return f"SELECT * FROM {self.name} WHERE t >= {start} AND t < {end}"
 
 
@@ -117,7 +118,11 @@ class Subquery:
         self.select, self.name, self.text = select, select.source.name, f"({select.text(times)})"
         self.fields = [c._replace(text=f"c{i}", sql=f"c{i}") for i, c in enumerate(select.columns)]
 
-    def sql(self, start, end):
+    def sql(self, start, end, whole):
+        """An interval that begins before `whole` is read to its end."""
+        if whole and (grid := self.select.interval):
+            until = grid.start(grid.number(f"{whole} - 1") + " + 1")
+            end = f"greatest({end}, CASE WHEN {whole} > {start} THEN {until} END)"
         return self.select.sql(start, end)
 
 
@@ -130,11 +135,11 @@ class Join:
         self.fields = [f._replace(text=f"{alias}.{f.text}", sql=f"{alias}_{f.sql}")
                        for alias, _, side in self.sides for f in side.fields]
 
-    def sql(self, start, end):
+    def sql(self, start, end, whole):
         columns = ", ".join(f"{f.text} AS {f.sql}" for f in self.fields)
         return f"SELECT t, h, r, {columns} FROM " + "".join(
-            f"({side.sql(start, end)}) {alias}" if kind is None
-            else f" {kind}JOIN ({side.sql(start, end)}) {alias} USING (t, h, r)"
+            f"({side.sql(start, end, whole)}) {alias}" if kind is None
+            else f" {kind}JOIN ({side.sql(start, end, whole)}) {alias} USING (t, h, r)"
             for alias, kind, side in self.sides)
 
 
@@ -146,7 +151,7 @@ class Select:
         self.inherited = []  # tags, and "time", that the text leaves to the outer query
         self.interval = self.fill = self.transform = self.where = self.having = None
         self.calls, self.fields, self.columns, self.parts, self.keys = [], [], [], [], []
-        self.descending, self.into = False, ""
+        self.descending, self.strict, self.into = False, False, ""
         self.limit = self.offset = self.slimit = self.soffset = 0
 
     def text(self, times):
@@ -170,14 +175,21 @@ class Select:
         # As in influxd, a row of a subquery stays a row when it has none of the selected values.
         exists = (f"coalesce({', '.join(f.sql for f in fields)}) IS NOT NULL"
                   if self.calls or isinstance(self.source, Measurement) else "true")
+        whole = self.strict and self.interval and self.interval.start(self.interval.number(end))
         return (f"SELECT t, {tags}, {', '.join(f.sql for f in self.source.fields)} "
-                f"FROM ({self.source.sql(start, end)}) x WHERE {exists}"
+                f"FROM ({self.source.sql(start, end, whole)}) x WHERE {exists}"
                 + (" AND " + self.where.sql if self.where else ""))
 
     def _values(self):
-        return ", ".join(f"({FUNCTIONS[c.name].format(c.field.sql)})::"
-                         f"{'bigint' if kind_of(c) == 'int' else 'float8'} AS a{i}"
-                         for i, c in enumerate(self.calls))
+        """With fill(carry), li is the function of the last point alone."""
+        values = []
+        for i, c in enumerate(self.calls):
+            kind = "bigint" if kind_of(c) == "int" else "float8"
+            values.append(f"({FUNCTIONS[c.name].format(c.field.sql)})::{kind} AS a{i}")
+            if self.fill == "carry":
+                alone = {"count": " * 0 + 1", "spread": " * 0"}.get(c.name, "")
+                values.append(f"({FUNCTIONS['last'].format(c.field.sql)}{alone})::{kind} AS l{i}")
+        return ", ".join(values)
 
     def _groups(self, start, end):
         points = self._points(start, end, [c.field for c in self.calls])
@@ -200,7 +212,9 @@ class Select:
                 f"FROM ({self._points('0', start, fields)}) x GROUP BY h, r) x GROUP BY h, r")
 
     def _filler(self, a, call):
-        if self.fill in ("previous", "carry"):
+        if self.fill == "carry":
+            return f"latest(l{a[1:]}) OVER w"
+        if self.fill == "previous":
             return f"latest({a}) OVER w"
         if self.fill == "linear":
             (y0, x0), (y1, x1) = ((f"latest({a}) OVER {w}",
@@ -213,37 +227,52 @@ class Select:
             return zero if call.name == "count" else "NULL"
         return self.fill
 
-    def _filled(self, start, end, shown, empty):
-        """In a subquery and with INTO the rows are not shown, and fill(null) is fill(none)."""
+    def _filled(self, start, end, shown, since):
+        """In a subquery and with INTO the rows are not shown, and fill(null) is fill(none).
+        The range begins at `since`; a transform reads from an earlier start."""
         groups = self._groups(start, end)
         if self.fill == "none" or (self.fill in (None, "null") and not shown):
             return groups
         first, last = self.interval.number(start), self.interval.number(f"{end} - 1")
         if self.fill == "carry":
-            groups += " UNION ALL " + self._carried(start, f"{first} - 1") + f" HAVING NOT {empty}"
+            groups += f" UNION ALL {self._carried(start, f'{first} - 1')} HAVING {since} < {end}"
+        alive = (f" WHERE k >= {self.interval.number(since)}"
+                 if self.strict and self.fill == "previous" else "")
         values = ", ".join(f"coalesce(a{i}, {self._filler(f'a{i}', call)}) AS a{i}"
                            for i, call in enumerate(self.calls))
         return (f"WITH g AS ({groups}) SELECT * FROM (SELECT h, r, k, {values} "
-                f"FROM (SELECT DISTINCT h, r FROM g) s "
+                f"FROM (SELECT DISTINCT h, r FROM g{alive}) s "
                 f"CROSS JOIN generate_series({first} - 1, {last}) k LEFT JOIN g USING (h, r, k) "
                 f"WINDOW w AS (PARTITION BY h, r ORDER BY k), "
                 f"back AS (PARTITION BY h, r ORDER BY k DESC)) x WHERE k >= {first}")
+
+    def _look_back(self, start, end, shown):
+        """From when a transform reads."""
+        if not self.strict:
+            return self.interval.earlier(start)
+        first = self.interval.start(self.interval.number(start) + " - 1")
+        zeros = self.fill in (None, "null") and shown and self.calls[0].name == "count"
+        if self.fill not in ("0", "7", "carry") and not zeros and "moving" not in self.transform:
+            first = f"least({first}, {BEFORE_ALL})"
+        return f"(CASE WHEN {start} < {end} THEN {first} ELSE {start} END)"
 
     def _rows(self, start, end, outermost):
         if not self.calls:
             return self._points(start, end, self.fields)
         if not self.interval:
             return self._groups(start, end)
-        empty = f"{start} >= {end}"
+        since, shown = start, outermost and not self.into
         if self.transform and "cumulative" not in self.transform:
-            start = self.interval.earlier(start)
+            start = self._look_back(start, end, shown)
         rows = (f"SELECT *, {self.interval.start('k')} AS t "
-                f"FROM ({self._filled(start, end, outermost and not self.into, empty)}) x")
+                f"FROM ({self._filled(start, end, shown, since)}) x")
+        if self.fill == "carry" and not outermost:
+            rows += f" WHERE num_nonnulls({', '.join(f'a{i}' for i in range(len(self.calls)))}) > 0"
         if not self.transform:
             return rows
         return (f"SELECT * FROM (SELECT h, r, t, {TRANSFORMS[self.transform]} AS a0 FROM ({rows}) "
                 f"x WHERE a0 IS NOT NULL WINDOW w AS (PARTITION BY h, r ORDER BY k)) x "
-                f"WHERE a0 IS NOT NULL")
+                f"WHERE a0 IS NOT NULL AND t >= {self.interval.start(self.interval.number(since))}")
 
     def sql(self, start, end, outermost=False):
         """The rows, with the numbers of their series and their places in it."""

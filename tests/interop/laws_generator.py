@@ -1,0 +1,261 @@
+"""tests/interop/laws_generator.py: points and random strict statements for laws.py.
+
+Times are in seconds. The columns of each SELECT are called c0, c1 and so on.
+"""
+
+import collections
+import dataclasses
+import datetime
+import random
+import re
+import zoneinfo
+
+HOUR, DAY = 3600, 86400
+FIRST, END = 1693526400, 1714521600  # September 2023 to April 2024: all clocks change twice
+EPOCH = datetime.datetime(1970, 1, 1)
+ZONES = ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Asia/Kathmandu",
+         "America/Asuncion", "America/Havana"]
+# Tags, and the part of the time in which the series has points.
+SERIES = [("a", "x", 0, 1), ("a", "y", 0, 0.4), ("b", "x", 0.3, 1), ("c", "y", 0, 1),
+          ("d", "x", 0.1, 0.2), ("e", "y", 0.5, 0.9)]
+
+Point = collections.namedtuple("Point", "name t h r v n big up s")
+Condition = collections.namedtuple("Condition", "text holds")
+
+ON_TAGS = [Condition("h = 'a'", lambda p: p.h == "a"), Condition("r != 'x'", lambda p: p.r != "x"),
+           Condition("h =~ /a|b|d/", lambda p: p.h in "abd"),
+           Condition("(h = 'c' OR r = 'x')", lambda p: p.h == "c" or p.r == "x")]
+ON_FIELDS = [Condition("n > 0", lambda p: (p.n or 0) > 0),
+             Condition("v < 20", lambda p: p.v is not None and p.v < 20),
+             Condition("up = true", lambda p: p.up)]
+ON_CLOCKS = [Condition("date_part('hour', time) >= 6 AND date_part('hour', time) < 22",
+                       lambda c: 6 <= c.hour < 22),
+             Condition("(date_part('hour', time) < 3 OR date_part('dow', time) = 6)",
+                       lambda c: c.hour < 3 or c.isoweekday() == 6),
+             Condition("date_part('isodow', time) <= 5", lambda c: c.isoweekday() <= 5),
+             Condition("date_part('month', time) != 12", lambda c: c.month != 12)]
+PARTS = {"hour": lambda c: c.hour, "isodow": lambda c: c.isoweekday(), "month": lambda c: c.month}
+
+METERS = ["increase(%s)", "time_weighted_mean(%s)"]
+AGGREGATES = [name + "(%s)" for name in "count sum mean min max first last median mode spread "
+              "stddev".split()] + ["percentile(%s, 30)", "count(distinct(%s))"] + METERS * 2
+ALONE = ["top(%s, 2)", "bottom(%s, 1)", "distinct(%s)"]
+STEPS = ["difference(%s)", "non_negative_difference(%s)", "derivative(%s, 1d)", "derivative(%s)",
+         "non_negative_derivative(%s, 1h)", "elapsed(%s, 1h)"]
+RUNNING = ["cumulative_sum(%s)", "moving_average(%s, 3)", "exponential_moving_average(%s, 2)",
+           "relative_strength_index(%s, 2)", "chande_momentum_oscillator(%s, 2)"]
+JOINS = ["INNER", "LEFT", "FULL"]
+OLD_FILLS = ["previous", "linear", "7"]
+STRICT = re.compile(r"\dmo|date_|carry|JOIN|increase|time_weighted")
+
+
+def clock(t, zone):
+    return datetime.datetime.fromtimestamp(t, zoneinfo.ZoneInfo(zone)).replace(tzinfo=None)
+
+
+def stamp(t):
+    return clock(t, "UTC").isoformat() + "Z"
+
+
+class Interval(collections.namedtuple("Interval", "text months hours offset")):
+    """None begins in an hour that the clocks skip or repeat, except at midnight."""
+
+    def number(self, local):
+        local -= datetime.timedelta(hours=self.offset)
+        if self.months:
+            return (local.year * 12 + local.month - 1) // self.months
+        return (local - EPOCH) // datetime.timedelta(hours=self.hours)
+
+    def start(self, k, zone):
+        year, month = divmod(k * self.months, 12)
+        local = datetime.datetime(year, month + 1, 1) if self.months else EPOCH
+        local += datetime.timedelta(hours=k * self.hours + self.offset)
+        return int(local.replace(tzinfo=zoneinfo.ZoneInfo(zone)).timestamp())
+
+    def around(self, t, zone):
+        k = self.number(clock(t, zone))
+        return self.start(k, zone), self.start(k + 1, zone)
+
+
+INTERVALS = [Interval(*row) for row in [
+    ("1mo", 1, 0, 0), ("1mo", 1, 0, 0), ("2mo", 2, 0, 0), ("1mo, 5d + 6h", 1, 0, 126),
+    ("1d", 0, 24, 0), ("1d", 0, 24, 0), ("1d, 6h", 0, 24, 6), ("1w", 0, 168, 0),
+    ("1w, 4d", 0, 168, 96), ("3d", 0, 72, 0), ("30h", 0, 30, 0), ("12h", 0, 12, 0)]]
+
+
+def points(seed):
+    """Series share times and values, and pause for weeks. n and big are counters with resets."""
+    rng = random.Random(seed)
+    times = {rng.randrange(FIRST, END, rng.choice([1, HOUR, HOUR])) for _ in range(200)}
+    times |= {rng.choice(INTERVALS).around(t, rng.choice(ZONES))[0] - rng.choice([0, 0, 1])
+              for t in sorted(times)[::2]}
+    for name in "mk":
+        for h, r, born, dies in SERIES:
+            pauses, n = rng.sample(range(16), 4), 100
+            for t in sorted(times):
+                age = (t - FIRST) / (END - FIRST)
+                if not born <= age <= dies or int(age * 16) in pauses or rng.random() < 0.5:
+                    continue
+                n = rng.choice([n + rng.randrange(0, 50, 10)] * 12 + [0, 10, n * 9 // 10, n - 1])
+                values = [rng.randint(-20, 20) * 2.25, n, n + 2**62 * (n > 0), rng.random() < 0.6]
+                yield Point(name, t, h, r, *(x if rng.random() < 0.85 else None for x in values),
+                            rng.choice("pqr"))
+
+
+def lines(rows):
+    forms = {"v": "%r", "n": "%di", "big": "%di", "up": "%s", "s": '"%s"'}
+    return "".join("%s,h=%s,r=%s %s %d000000000\n" % (p.name, p.h, p.r, ",".join(
+        f"{field}={form % getattr(p, field)}" for field, form in forms.items()
+        if getattr(p, field) is not None), p.t) for p in rows)
+
+
+@dataclasses.dataclass(frozen=True)
+class Select:
+    columns: tuple
+    sources: tuple  # names of measurements, or subqueries
+    join: str = ""
+    where: tuple = ()
+    tags: tuple = ()
+    interval: Interval = None
+    part: str = ""
+    fill: str = ""
+    tail: str = ""  # HAVING, ORDER BY and limits
+    zone: str = ""
+    into: str = ""
+
+    def but(self, **changes):
+        return dataclasses.replace(self, **changes)
+
+    def subqueries(self):
+        return [s for s in self.sources if isinstance(s, Select)]
+
+    def everywhere(self, change):
+        return change(self.but(sources=tuple(
+            s.everywhere(change) if isinstance(s, Select) else s for s in self.sources)))
+
+    def fields(self):
+        """The numeric ones of its sources."""
+        if self.join:
+            return [f"{side}.c{i}" for side, s in zip("ab", self.sources, strict=True)
+                    for i in range(len(s.columns))]
+        return [f"c{i}" for s in self.subqueries() for i in range(len(s.columns))] or ["v", "n"]
+
+    def grains(self):
+        """The intervals that its rows stand for."""
+        return [self.interval] if self.interval else [g for s in self.subqueries()
+                                                      for g in s.grains()]
+
+    def __str__(self):
+        sources = [f"({s})" if isinstance(s, Select) else s for s in self.sources]
+        groups = [*self.tags, self.interval and f"time({self.interval.text})",
+                  self.part and f"date_part('{self.part}', time)"]
+        clauses = {
+            "SELECT %s": ", ".join(f"{c} AS c{i}" for i, c in enumerate(self.columns)),
+            "INTO %s": self.into,
+            "FROM %s": (f"{sources[0]} AS a {self.join} JOIN {sources[1]} AS b" if self.join
+                        else ", ".join(sources)),
+            "WHERE %s": " AND ".join(self.where), "GROUP BY %s": ", ".join(filter(None, groups)),
+            "fill(%s)": self.fill, "%s": self.tail, "tz('%s')": self.zone}
+        return " ".join(form % text for form, text in clauses.items() if text)
+
+    def between(self, start, end):
+        """The statement. If nothing else makes it strict, its upper bound does."""
+        high = "'%s'" if STRICT.search(str(self)) else "date_trunc('second', '%s')"
+        low = [f"time >= '{stamp(start)}'"] if start else []
+        return str(self.but(where=(*low, f"time < {high % stamp(end)}", *self.where)))
+
+
+class Draw(random.Random):
+    """steady: leave out all that may depend on the range. forward: allow what runs backwards in
+    descending order. ties: allow what shows the order of rows with the same time."""
+    steady, forward, ties = False, True, True
+
+    def chance(self, p):
+        return self.random() < p
+
+    def some(self, items, p):
+        return [self.choice(items)] if self.chance(p) else []
+
+    def tags(self):
+        return self.choice([(), (), ("h",), ("r",), ("h", "r")])
+
+    def range(self, s, days=(20, 130)):
+        start = self.randrange(FIRST - 10 * DAY, END - 20 * DAY, HOUR)
+        end = start + self.randrange(days[0] * DAY, days[1] * DAY, HOUR)
+        grain = self.choice(s.grains() or INTERVALS)
+        return tuple(grain.around(t, s.zone)[i] if self.chance(0.5) else t
+                     for i, t in enumerate((start, end)))
+
+    def transform(self, text):
+        return self.choice(STEPS + RUNNING * (not self.steady)) % text
+
+    def call(self, s):
+        if not self.steady and self.chance(0.07):
+            return "integral(%s, 1h)" % self.choice(s.fields())
+        text = self.choice(AGGREGATES) % self.choice(s.fields())
+        if s.interval and self.forward and self.chance(0.25):
+            text = self.transform(text)
+            text = self.transform(text) if self.chance(0.15) else text
+        return self.choice(["%s"] * 12 + ["abs(%s)", "sqrt(%s)", "%s / 4"]) % text
+
+    def source(self, depth, tags, timed):
+        """A SELECT without columns. tags: those of the SELECTs around it, and its own."""
+        if depth == 1:
+            return Select((), self.choice([("m",)] * 3 + [("k",)]))
+        if tags == ("h", "r") and self.chance(0.2):
+            sides = tuple(self.select(1, tags, "rows") for _ in "ab")
+            return Select((), sides, self.choice(JOINS))
+        if self.chance(0.3):
+            interval = self.choice(INTERVALS)
+            sides = tuple(self.select(self.randint(1, depth - 1), tags, "intervals",
+                                      interval if self.chance(0.85) else None) for _ in "ab")
+            return Select((), sides, self.choice(JOINS))
+        inner = self.select(depth - 1, self.tags(), timed=timed)
+        if not self.steady and self.chance(0.1):
+            inner = inner.but(tail=self.choice(["HAVING c0 > 1", "LIMIT 30" * self.ties]))
+        if self.chance(0.1):
+            since = stamp(self.randrange(FIRST, (FIRST + END) // 2))
+            inner = inner.but(where=(*inner.where, f"time >= '{since}'"))
+        if inner.sources == ("m",) and self.chance(0.15):
+            other = self.select(1, self.tags(), timed=timed).but(sources=("m",))
+            return Select((), (inner, other))
+        return Select((), (inner,))
+
+    def select(self, depth, tags, kind=None, interval=None, timed=False):
+        """timed: a date_part() further out needs rows with times."""
+        kind = kind or self.choice(["intervals"] * 6 + ["rows"] * 2 + ["alone"]
+                                   + ["steps"] * self.forward
+                                   + ["total"] * (not self.steady and not timed))
+        where = [c.text for c in self.some(ON_CLOCKS, 0.15)]
+        s = self.source(depth, tags, timed or bool(where)).but(tags=tags)
+        field, count = self.choice(s.fields()), self.choice([1, 1, 1, 2, 3])
+        where += [c.text for c in self.some(ON_TAGS, 0.15)] + self.some([field + " > 0.3"], 0.15)
+        s = s.but(where=tuple(where))
+        if kind == "rows":
+            return s.but(columns=(field, *self.some(s.fields(), 0.3),
+                                  *self.some([f"{field} * 2 - {self.choice(s.fields())}"], 0.2)))
+        if kind == "steps":
+            return s.but(columns=tuple(self.transform(x) if self.ties else self.choice(STEPS) % x
+                                       for x in [field, *self.some(s.fields(), 0.2)]))
+        if kind != "total":
+            s = s.but(interval=interval or self.choice(INTERVALS))
+        if kind == "alone" and self.chance(0.4):
+            selector = self.choice(["min", "max", "first", "last"])
+            return s.but(columns=(f"{selector}({field})", field))
+        if kind == "alone":
+            return s.but(columns=(self.choice(ALONE) % field,))
+        s = s.but(columns=tuple(self.call(s) for _ in range(count)))
+        if s.interval and not s.join and self.chance(0.2):
+            s = s.but(sources=tuple(  # a subquery inherits the intervals
+                x.but(interval=None, fill="") if x in s.subqueries() else x
+                for x in s.sources))
+        # By default count() is filled with 0, which knows only the series of the range.
+        fills = ["none", "carry"] + [""] * (not self.steady or "count" not in str(s.columns))
+        fills += [self.choice(OLD_FILLS) if self.forward else "7"] * (not self.steady)
+        return s.but(fill=self.choice(fills) if s.interval else "")
+
+    def statement(self, kind=None, least=1):
+        by_part = self.chance(0.1) and not kind
+        s = self.select(self.choice([least, 2, 2, 3]), self.tags(),
+                        "intervals" if by_part else kind, timed=by_part)
+        return s.but(zone=self.choice(ZONES), part=self.choice(["isodow", "month"]) * by_part)

@@ -1,0 +1,108 @@
+"""tests/interop/laws_model.py: increase(), time_weighted_mean(), integral() and fill(carry) in
+exact arithmetic, as docs/extensions.md defines them.
+
+A series is a list of (time, value). A span (start, end, key) is time that counts for the row with
+that key. Each function gives the values of one group's rows by their keys.
+"""
+
+import bisect
+import collections
+import functools
+import itertools
+import statistics
+from fractions import Fraction
+
+from laws_generator import DAY, END, FIRST, HOUR, PARTS, clock
+
+PLAIN = {"mean": statistics.mean, "sum": sum, "count": len, "min": min, "max": max,
+         "median": statistics.median, "spread": lambda v: max(v) - min(v), "last": lambda v: v[-1]}
+
+
+@functools.cache
+def hours(zone):
+    """(start, clock) of each hour that the zone's clocks show."""
+    quarters = ((t, clock(t, zone)) for t in range(FIRST - 80 * DAY, END + 200 * DAY, HOUR // 4))
+    return [next(run) for _, run in itertools.groupby(quarters, lambda q: q[1].hour)]
+
+
+def spans_of(s, conditions, start, end):
+    """A key is the time of a row, and its date part."""
+    spans, each, window = [], hours(s.zone), (start, 0)
+    for i in range(bisect.bisect(each, (start + 1,)) - 1, bisect.bisect(each, (end,))):
+        (t, local), until = each[i], min(each[i + 1][0], end)
+        if not all(c.holds(local) for c in conditions):
+            continue
+        if s.interval and t >= window[1]:
+            window = s.interval.around(t, s.zone)
+        key = window[0], PARTS[s.part](local) if s.part else None
+        goes_on = spans and spans[-1][1:] == (t, key)
+        spans.append((spans.pop()[0] if goes_on else max(t, start), until, key))
+    return spans
+
+
+def within(series, start, end):
+    return series[bisect.bisect(series, (start,)):bisect.bisect(series, (end,))]
+
+
+def pieces(series, spans):
+    """The time between consecutive points p and q, cut to the spans: (key, start, end, p, q)."""
+    for start, end, key in spans:
+        low = max(bisect.bisect(series, (start + 1,)) - 1, 0)
+        for p, q in itertools.pairwise(series[low:bisect.bisect(series, (end,)) + 1]):
+            yield key, max(p[0], start), min(q[0], end), p, q
+
+
+def increase(group, spans):
+    rows = collections.defaultdict(int)
+    for series in group:
+        steps = [(t, new if (old - new) * 10 > abs(old) else new - old)
+                 for (_, old), (t, new) in itertools.pairwise(series[:1] + series)]
+        for start, end, key in spans:
+            for _, step in within(steps, start, end):
+                rows[key] += step
+    return rows
+
+
+def time_weighted_mean(group, spans):
+    means = collections.defaultdict(list)
+    for series in group:
+        area, held = collections.Counter(), collections.Counter()
+        for key, start, end, (_, value), _ in pieces(series + [(2 * END, 0)], spans):
+            area[key] += value * (end - start)
+            held[key] += end - start
+        for key in held:
+            means[key].append(Fraction(area[key], held[key]))
+    return {key: sum(values) / len(values) for key, values in means.items()}
+
+
+def merged(group):
+    return sorted(itertools.chain(*group))
+
+
+def integral(group, spans):
+    """Of the points in the range, in seconds. Rows without an area are left out."""
+    line = [(t, statistics.mean(Fraction(v) for _, v in same))
+            for t, same in itertools.groupby(merged(group), lambda p: p[0])]
+    rows = collections.Counter()
+    for key, start, end, (t0, v0), (t1, v1) in pieces(line, spans):
+        middle = v0 + (v1 - v0) * (Fraction(start + end, 2) - t0) / (t1 - t0)
+        rows[key] += middle * (end - start)
+    return rows
+
+
+def carried(name, group, spans):
+    """Of points with the same time, the largest is the last."""
+    series, rows = merged(group), {}
+    for start, end, key in spans:
+        if found := within(series, start, end) or within(series, 0, start)[-1:]:
+            rows[key] = PLAIN[name]([value for _, value in found])
+    return rows
+
+
+def differences(rows):
+    result, last = {}, {}
+    for (t, part), value in sorted(rows.items()):
+        if part in last:
+            result[t, part] = value - last[part]
+        last[part] = value
+    return result
