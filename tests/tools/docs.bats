@@ -531,6 +531,8 @@ not_run_here() {
 ^(backup|tiering).md: sh:
 # tests/interop/from-influxdb.test runs them, with a stand-in for systemctl.
 ^from-influxdb.md: sh: [2-5]\.
+# tests/tools/recipes.bats runs them.
+^meters.md: sql:
 # tests/tools/influx2.bats runs them.
 ^from-influxdb2.md: sh:
 # tests/interop/backends.test runs it.

@@ -4,30 +4,10 @@
 # shellcheck disable=SC2030,SC2031,SC2034,SC2154 # each test has its own pids, for group.bash
 bats_require_minimum_version 1.5.0
 
-load group
-load rows
+load statements
 
 A='(SELECT v FROM m) AS a'
 B='(SELECT w FROM n) AS b'
-
-# at DATE COMMAND…: its clock begins at that date.
-at() {
-    echo $(($(date -ud "$1" +%s) - EPOCHSECONDS)) >offset
-    CLOCK_OFFSET=$PWD/offset LD_PRELOAD=$PWD/clock.so "${@:2}"
-}
-
-need_clock() {
-    [ -z "${SANITIZER-}" ] || skip "the clock is preloaded"
-    cc -shared -fPIC -o clock.so "$root/tests/tools/clock.c" || skip "no compiler"
-}
-
-cron() {
-    at "$1" tsm-query -d data --run-continuous-queries
-}
-
-daemon() {
-    launch 0 tsm-raftd -d data --backup-bind none "$@"
-}
 
 @test "the error for a wrong use names the right form" {
     put <<END

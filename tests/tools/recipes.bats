@@ -1,0 +1,74 @@
+#!/usr/bin/env bats
+# tests/tools/recipes.bats: the statements of docs/meters.md give the true figures of house.py.
+# shellcheck disable=SC2016,SC2030,SC2031,SC2154 # Markdown; each test has its own environment
+bats_require_minimum_version 1.5.0
+
+load statements
+
+setup_file() {
+    cd "$BATS_FILE_TMPDIR" && python3 "$root/tests/tools/house.py" >points
+}
+
+# recipe HEADING: the statements below it.
+recipe() {
+    sed -n "/^## $1\$/,/^## /p" "$root/docs/meters.md" | sed -n '/^```sql/,/^```$/p' |
+        sed '/^```sql/d; s/^```/;/'
+}
+
+home() {
+    tsm-query -b home -f csv --no-header --precision s "$@"
+}
+
+# is_true HEADING QUERY: up to the meters' noise, which is less than the use between two readings.
+is_true() {
+    home "$2" >answer || return
+    paste -d '|' answer "$BATS_FILE_TMPDIR/$1" | awk -F '|' -v heading="$1" '{
+        n = split($1, got, ","); wrong = n != split($2, truth, ",")
+        for (i = 1; i <= n; i++)
+            wrong += (got[i] ~ /^[a-zA-Z]/) ? got[i] != truth[i] : (got[i] - truth[i])^2 > 0.05^2
+        if (wrong) { print heading ": " $1 " instead of " $2; exit 1 }
+    } END { if (NR < 12) exit 1 }'
+}
+
+answers_are_true() {
+    local heading headings
+    mapfile -t headings < <(sed -n '/Storing months/d; s/^## //p' "$root/docs/meters.md")
+    [ ${#headings[@]} -eq 7 ]
+    for heading in "${headings[@]}"; do is_true "$heading" "$(recipe "$heading")"; done
+    run -1 is_true 'Use by month' "$(recipe 'Use by month' | sed 's/kwh > 0 AND//')"
+    [[ $output == *'instead of'* ]]
+}
+
+months_are_true() {
+    is_true 'Storing months' 'SELECT kwh FROM monthly GROUP BY meter'
+}
+
+@test "the recipes on a directory" {
+    export TSM_DATA=data
+    tsm-ingest -q -b home --precision s "$BATS_FILE_TMPDIR/points"
+    answers_are_true
+    need_clock
+    at 2024-03-15 home "$(recipe 'Storing months')"
+    run ! months_are_true
+    for month in 2024-{04..12} 2025-01; do cron "$month-01"; done
+    months_are_true
+}
+
+@test "the recipes through a proxy, with the meters split over two groups" {
+    if [ -n "${SANITIZER-}" ]; then cluster; else need_clock && at '2024-12-31 22:00' cluster; fi
+    export TSM_HOST
+    TSM_HOST=$(url 2)
+    home 'CREATE DATABASE home WITH SHARD DURATION 10w'
+    tsm-cluster -H "$(url 0)" place home.energy --by meter
+    tsm-cluster -H "$(url 0)" place home.price 2
+    curl -fsS "$TSM_HOST/write?db=home&precision=s" --data-binary "@$BATS_FILE_TMPDIR/points"
+    for n in 0 1; do
+        curl -fsS "$(url $n)/query?db=home&local=true&q=SHOW+SERIES" | grep -q energy,meter
+    done
+    home "$(recipe 'Storing months')"
+    # The year ends. The running servers must never find the file empty.
+    echo $(($(date -ud '2024-12-31 23:01' +%s) - EPOCHSECONDS)) >later
+    mv later offset
+    wait_until months_are_true
+    answers_are_true
+}
