@@ -15,7 +15,7 @@
 #include "net/http/gzip.h"
 
 enum {
-    CHOICES_MAX = 28,
+    CHOICES_MAX = 32,
     DEPTH_MAX = 24,    /* from there on the first choice is taken */
     TEXT_MAX = 200000, /* bytes of a text; from there on lists have one member */
 };
@@ -92,6 +92,8 @@ static const struct rule {
       "stddev",
       "distinct",
       "integral",
+      "increase",
+      "time_weighted_mean",
       "percentile",
       "derivative",
       "non_negative_derivative",

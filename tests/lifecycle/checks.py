@@ -7,7 +7,7 @@ from collections import Counter
 
 from machine import wait_for
 from model import compare, expect, parse, split_series
-from points import LIVE
+from points import LIVE, SECOND, SECONDS, WEEKS
 from sites import dense_files, is_guarded
 
 
@@ -30,8 +30,23 @@ def cells(answer):
     }
 
 
-def check_queries(query, model, db, rp):
-    """Rows need the blocks of evicted files. Aggregates come from their tails."""
+def increases(rows, since):
+    """Of the field f, whose sums are exact in any order."""
+    totals, last = Counter(), {}
+    for (series, field, time), value in sorted(rows.items()):
+        if field == "f":
+            before, last[series] = last.get(series, value), value
+            if time >= since:
+                reset = before - value > abs(before) / 10
+                totals[series, "increase", since] += value if reset else value - before
+    return totals
+
+
+def check_queries(query, model, db, rp, extended):
+    """Rows need the blocks of evicted files. Aggregates come from their tails.
+
+    extended: only today's programs answer, no older release and no influxd.
+    """
     rows, counts, sums = {}, Counter(), Counter()
     for key, text in model.points.items():
         if key[:2] == (db, rp) and key.field in ("f", "i", "b"):
@@ -51,6 +66,10 @@ def check_queries(query, model, db, rp):
         expect(times == sorted(set(times)), "rows are out of order", times)
     names = {row[0] for row in databases[0].get("values", ())}
     expect(names == {db for db, _ in model.policies}, "SHOW DATABASES differs", names)
+    if extended:
+        since = WEEKS[1] + SECONDS // 2 * SECOND  # inside a shard, and after another
+        text = f'SELECT increase(f::float) FROM "{db}"."{rp}"./.*/ WHERE time >= {since} GROUP BY *'
+        compare("increase()", cells(query(text, db)[0]), increases(rows, since))
 
 
 def check_guard(directory):
@@ -62,7 +81,8 @@ def check_guard(directory):
 def check_site(world, rng, directories):
     world.site.settle()
     if world.model.policies:
-        check_queries(world.site.query, world.model, *rng.choice(sorted(world.model.policies)))
+        policy = rng.choice(sorted(world.model.policies))
+        check_queries(world.site.query, world.model, *policy, world.up_to_date)
     for directory in directories:
         check_guard(directory)
         compare("the export", export(world.machine, directory), world.model.points)
@@ -96,7 +116,7 @@ def check_groups(world):
 def check_answers(world, server=None, strong=True):
     query = functools.partial(world.site.query, at=server, strong=strong)
     for policy in sorted(world.model.policies):
-        check_queries(query, world.model, *policy)
+        check_queries(query, world.model, *policy, world.up_to_date)
 
 
 def check_cluster(world, rng):

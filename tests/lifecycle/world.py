@@ -47,6 +47,11 @@ class World:
     def modern(self):
         return knows_grace(self.machine.programs)
 
+    @property
+    def up_to_date(self):
+        """No program of the last release answers."""
+        return self.machine.programs != self.setup.last and getattr(self.site, "upgraded", True)
+
     def open_site(self, directory):
         self.site = (SITES | CLUSTERS)[self.scene.site](self.machine, directory)
         self.site.start()

@@ -60,8 +60,11 @@ static const char *const queries[] = {
     "SELECT max(v), s, host FROM m GROUP BY rack",
     "SELECT top(v, host, 3) FROM m",
     "SELECT median(x) FROM (SELECT v * 2 AS x FROM m LIMIT 200) GROUP BY host",
+    "SELECT increase(i) FROM m WHERE v > 9 AND time > 1100 GROUP BY time(50ns), rack fill(carry)",
+    "SELECT time_weighted_mean(v) FROM m WHERE time > 1100 AND date_part('hour', time) = 0",
 };
 #define QUERIES (sizeof queries / sizeof *queries)
+#define FIRST_METER 5 /* from here on, a hidden subquery asks for names, too */
 
 /* It is the other machine that reads the points. */
 static void test_asks(void **state)
@@ -76,7 +79,7 @@ static void test_asks(void **state)
              *got = query_answer(&far, tsm_str_of(queries[i]));
         assert_non_null(strstr(want, "values"));
         assert_string_equal(got, want);
-        assert_int_equal(source.asked, 2); /* for names, then for points */
+        assert_int_equal(source.asked, i < FIRST_METER ? 2 : 3); /* for names, then for points */
         far_source_close(&source);
         tsm_free(want);
         tsm_free(got);
@@ -202,7 +205,7 @@ static void test_damage(void **state)
     struct far_source source;
     (void)state;
     srand(7);
-    for (int i = 0; i < 2000; i++) {
+    for (int i = 0; i < 400 * (int)QUERIES; i++) {
         far_source_open(&source, &near);
         far.source = &source.remote.source;
         if (i % 2)

@@ -109,7 +109,7 @@ class Incident:
             self.w.machine.note(f"(queries at {node.dir})")
             for policy in sorted({key[:2] for key in self.w.model.points}):
                 try:
-                    check_queries(query, self.w.model, *policy)
+                    check_queries(query, self.w.model, *policy, self.w.up_to_date)
                 except Difference as difference:
                     if difference.kind != "a statement fails":
                         raise

@@ -62,7 +62,7 @@ def visit_influxd(w, rng):
     key = data.some_key(w, rng)
     with influxd(w, "1h") as port:
         late_point(w, rng, port, key)
-        check_queries(functools.partial(http_query, port), w.model, key.db, key.rp)
+        check_queries(functools.partial(http_query, port), w.model, key.db, key.rp, extended=False)
     return True
 
 
