@@ -266,3 +266,17 @@ END
     ask "DELETE FROM m WHERE time = '2024-03-01'"
     gives "$query" 2024-06-01,second
 }
+
+@test "a carried row depends neither on later points nor on the function beside it" {
+    local at=(-d "$BATS_TEST_TMPDIR/carried" -b d --precision s)
+    printf 'm v=1 %d\n' 0 10 20 30 | tsm-ingest -q "${at[@]}"
+    echo 'k v=1 30' | tsm-ingest -q "${at[@]}"
+    run -0 tsm-query "${at[@]}" --no-header "SELECT b.v
+        FROM (SELECT last(v) FROM k GROUP BY time(10s) fill(carry)) AS a JOIN (SELECT v FROM m) AS b
+        WHERE time >= 0s AND time < 40s"
+    [ "$output" = 30,1 ]
+    run -0 tsm-query "${at[@]}" --no-header "SELECT elapsed(count(v), 1s),
+        difference(percentile(v, 90)) FROM (SELECT v FROM m)
+        WHERE time >= 30s AND time < 60s GROUP BY time(10s) fill(carry)"
+    [ "$output" = $'30,10,0\n40,10,0\n50,10,0' ]
+}
