@@ -280,3 +280,11 @@ END
         WHERE time >= 30s AND time < 60s GROUP BY time(10s) fill(carry)"
     [ "$output" = $'30,10,0\n40,10,0\n50,10,0' ]
 }
+
+@test "a strict statement fills in no extra row where the clocks are put back" {
+    local at=(-d "$BATS_TEST_TMPDIR/clocks" -b d --precision s)
+    echo 'm v=1 0' | tsm-ingest -q "${at[@]}"
+    run -0 tsm-query "${at[@]}" --no-header "SELECT time_weighted_mean(v) FROM m
+        WHERE time >= '2023-10-29' AND time < '2023-10-30' GROUP BY time(3h) tz('Europe/Berlin')"
+    [ "${#lines[@]}" = 8 ]
+}

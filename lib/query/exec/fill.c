@@ -203,7 +203,7 @@ static void step(struct tsm_fill_stream *s)
         s->window = c->descending ? INT64_MIN : tsm_window_at(c, TSM_TIME_MIN).end;
         return;
     }
-    if (c->months.length || (c->stmt->location && c->offset) ||
+    if (c->months.length || (c->stmt->location && (c->offset || c->strict)) ||
         tsm_is_local_days(c->stmt->location, c->interval) ||
         (c->descending && s->window < TSM_TIME_MIN + c->interval)) {
         s->window = c->descending ? tsm_window_at(c, s->window - 1).start
