@@ -247,3 +247,13 @@ SELECT increase(v) FROM s # needs a release after 0.4.0
 END
     gives "SELECT sum(v) FROM s WHERE $FEB GROUP BY time(1mo)" 1706745600,12
 }
+
+@test "intervals of hours are the same in both orders where the clocks go back" {
+    seq -f 'm v=1 %.0f' 1698530400 3600 1698552000 | tsm-ingest -q -d data -b x --precision s
+    local order query="SELECT sum(v) FROM m WHERE time >= '2023-10-29'
+        AND time < '2023-10-29 06:00:00' GROUP BY time(2h) fill(carry)"
+    for order in ASC DESC; do
+        ask "$query ORDER BY time $order tz('Europe/Berlin')"
+        [ "$(cut -d, -f2 rows | xargs)" = '2 3 2' ]
+    done
+}

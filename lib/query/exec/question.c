@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "query/exec/window.h"
 #include "sys/zone_file.h"
 #include "base/banned.h"
 
@@ -424,7 +425,7 @@ bool tsm_question_is_strict(const struct tsm_run *r)
             (!r->c->interval && (c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST)))
             return true;
     }
-    return r->c->meter != NULL;
+    return r->c->meter || (r->shape->ncalls && tsm_windows_are_strict(r->c));
 }
 
 static void strict(struct packer *p, struct tsm_run *r)

@@ -73,7 +73,7 @@ static struct tsm_window window_near(const struct tsm_compiled *c, int64_t t, in
 
 static struct tsm_window window_in_zone(const struct tsm_compiled *c, int64_t t)
 {
-    if (tsm_is_local_days(c->stmt->location, c->interval)) {
+    if (tsm_is_local_days(c->stmt->location, c->interval) || tsm_windows_are_strict(c)) {
         struct tsm_local_days days = tsm_local_days(c->stmt->location, c->interval, c->offset, t);
         return (struct tsm_window){days.start, days.end};
     }

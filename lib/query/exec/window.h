@@ -2,6 +2,7 @@
 #ifndef TSM_QUERY_WINDOW_H
 #define TSM_QUERY_WINDOW_H
 
+#include "base/time.h"
 #include "query/plan/compile.h"
 
 /* The interval [start, end) that t is in. Without GROUP BY time() there is only one interval; it
@@ -16,6 +17,14 @@ struct tsm_window tsm_window_at(const struct tsm_compiled *c, int64_t t);
 static inline bool tsm_windows_vary(const struct tsm_compiled *c)
 {
     return c->stmt->location || c->months.length;
+}
+
+/* Whether the statement's intervals may differ from influxd's. Those overlap where the clocks change
+ * inside of them, and then depend on the range and on the order. */
+static inline bool tsm_windows_are_strict(const struct tsm_compiled *c)
+{
+    return c->strict && c->stmt->location && !c->months.length && c->interval > TSM_HOUR &&
+           c->interval % TSM_DAY;
 }
 
 /* How many intervals there are from the start of one to that of a later one. */
