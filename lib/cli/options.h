@@ -109,11 +109,11 @@ struct tsm_common {
         'c', "config", TSM_OPT_STRING, "FILE", "YAML file with a key for every long option", NULL, \
             NULL, &(c)->config                                                                     \
     }
-#define TSM_OPT_INFLUXDB_VERSION(c)                                                           \
-    {                                                                                         \
-        0, "influxdb-version", TSM_OPT_CHOICE, "VERSION",                                     \
-            "whose columns, limits and reserved words apply (default 1.8)", "1.8 1.12", NULL, \
-            &(c)->influxdb_version                                                            \
+#define TSM_OPT_INFLUXDB_VERSION(c)                                                          \
+    {                                                                                        \
+        0, "influxdb-version", TSM_OPT_CHOICE, "VERSION",                                    \
+            "InfluxDB version whose columns, limits and reserved words apply (default 1.8)", \
+            "1.8 1.12", NULL, &(c)->influxdb_version                                         \
     }
 #define TSM_OPT_JOBS(c)                                                                            \
     {                                                                                              \
@@ -126,10 +126,10 @@ struct tsm_common {
         0, "memory", TSM_OPT_SIZE, "SIZE", "memory limit (default 512M; less in a small cgroup)", \
             range, NULL, &(c)->memory                                                             \
     }
-#define TSM_OPT_SUMMARY(c)                                                                     \
-    {                                                                                          \
-        0, "summary", TSM_OPT_CHOICE, "FORMAT",                                                \
-            "print the figures of the run on stderr, in one line", "json", NULL, &(c)->summary \
+#define TSM_OPT_SUMMARY(c)                                                                        \
+    {                                                                                             \
+        0, "summary", TSM_OPT_CHOICE, "FORMAT",                                                   \
+            "print the statistics of the run on stderr, in one line", "json", NULL, &(c)->summary \
     }
 #define TSM_OPT_QUIET(c)                                                                         \
     {                                                                                            \

@@ -1,7 +1,7 @@
 /*
  * query/context/access.h: what users may do. These are InfluxDB's users, privileges and error texts
  * (influxql's RequiredPrivileges, influxdb v1.8 services/meta/query_authorizer.go).
- * docs/influxql.md lists where we ask for more than influxd does.
+ * docs/compatibility.md lists where we ask for more than influxd does.
  */
 #ifndef TSM_QUERY_ACCESS_H
 #define TSM_QUERY_ACCESS_H
