@@ -193,8 +193,21 @@ END
     wait_until shows ',330$' "tsm-query -H http://p:7076 -b home_may 'SELECT sum(watts) FROM power'"
 }
 
+@test "docs/security.md: a single server with TLS and users" {
+    alone
+    ln -s server.pem ca.pem # for start
+    open_page security.md 'a single server:'
+    sed -i "s/IP:127.0.0.1/IP:$address/" block.01
+    follow >printed
+    grep -x home printed
+    local curl="curl -s --cacert server.pem -w '%{http_code}' 'https://a:8086/write?db=home'"
+    shows 401 "$curl -d 'm v=1' -u root:"
+    shows 204 "$curl -d 'm v=1' -u root:$(cat root.password)"
+    as_written <<<'tsm-cluster -d data backup saved'
+}
+
 @test "docs/security.md: two groups and a proxy with TLS and users; keys" {
-    open_page security.md
+    open_page security.md '(secure cluster|proxies|key):'
     follow revoke
     local curl="curl -s --cacert ca.pem -w '%{http_code}'"
     local reader='-u grafana:$(cat grafana.password)'
