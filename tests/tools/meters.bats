@@ -257,3 +257,30 @@ END
         [ "$(cut -d, -f2 rows | xargs)" = '2 3 2' ]
     done
 }
+
+@test "a join refuses groups that one side cannot have, and steps between several series" {
+    put <<END
+m,h=a v=10 2024-01-01
+m,h=b v=500 2024-01-02
+m,h=a v=20 2024-01-03
+price w=2 2024-01-01
+END
+    local join='(SELECT v FROM m) AS a JOIN (SELECT last(w) FROM price) AS b'
+    refuses <<END
+SELECT a.v * b.last FROM $join GROUP BY h # the side b of the join has no tag h
+SELECT increase(a.v) FROM $join # the side a of the join mixes several series
+END
+    gives "SELECT increase(a.v) FROM ${join/FROM m/FROM m WHERE h = \'a\'}" 1970-01-01,10
+}
+
+@test "a value holds until a later one of another type, or in the future" {
+    put <<END
+state v=1 2023-12-20
+state v=false 2024-01-02
+price v=3 2024-01-01
+price v=5 2200-06-01
+END
+    local mean='SELECT time_weighted_mean(v) FROM'
+    gives "$mean state WHERE time >= '2024-01-01' AND time < '2024-01-05'" 2024-01-01,0.25
+    gives "$mean price WHERE time >= '2200-01-01' AND time < '2200-01-02'" 2200-01-01,3
+}

@@ -2,6 +2,7 @@
 #ifndef TSM_QUERY_METER_ROWS_H
 #define TSM_QUERY_METER_ROWS_H
 
+#include "base/time.h"
 #include "query/exec/meter_track.h"
 
 struct tsm_meter_rows { /* set r and next, and zero the rest */
@@ -20,6 +21,11 @@ void tsm_meter_rows_release(struct tsm_meter_rows *k);
 
 /* Computes them from the rows of subqueries, for the output of r. */
 tsm_operator_new tsm_meter_operator_new;
+/* Up to when shards are read for a range. A value holds beyond now if any later point follows. */
+static inline int64_t tsm_meter_reach(const struct tsm_meter *m, int64_t tmax)
+{
+    return m->fn == TSM_FN_TIME_WEIGHTED_MEAN && tmax > m->now ? TSM_TIME_MAX : tmax;
+}
 /* meter_shards.c: computes them from the series of the plan. */
 int tsm_meter_shards(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 

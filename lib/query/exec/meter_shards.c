@@ -24,6 +24,7 @@ struct piece { /* a series in one shard */
     const struct tsm_unit *unit;
     uint32_t series; /* in the unit */
     uint32_t number; /* of its key in the group */
+    size_t field;    /* of the plan, by the type in this shard */
 };
 
 struct stretch {
@@ -44,8 +45,8 @@ struct thread {
 
 struct scan {
     struct tsm_run *r;
-    size_t field;
-    enum tsm_type type; /* of the points */
+    size_t field, booleans; /* the latter may be SIZE_MAX */
+    enum tsm_type type;     /* of the points */
     bool *none_wanted;
     struct thread *threads; /* per job, then one for joining */
     struct piece *pieces;
@@ -58,7 +59,7 @@ struct scan {
 
 static uint32_t key_of(const struct scan *k, const struct piece *p)
 {
-    return p->unit->keys[(size_t)p->series * k->r->plan->nfields + k->field];
+    return p->unit->keys[(size_t)p->series * k->r->plan->nfields + p->field];
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -90,31 +91,31 @@ static void keep_latest(struct scan *k, struct stretch *s, struct tsm_meter_poin
     s->any = true;
 }
 
-static struct tsm_meter_point point_at(const struct scan *k, const struct tsm_batch *b, size_t i)
+static struct tsm_meter_point point_at(const struct tsm_batch *b, size_t i)
 {
-    return (struct tsm_meter_point){b->t[i], tsm_meter_number(&b->columns[k->field], i)};
+    return (struct tsm_meter_point){b->t[i], tsm_meter_number(b->columns, i)};
 }
 
 static int take(struct scan *k, struct thread *t, struct stretch *s, const struct tsm_batch *b,
                 struct tsm_err *err)
 {
-    const struct tsm_cells *v = &b->columns[k->field];
+    const struct tsm_cells *v = b->columns;
     int code = TSM_OK;
     if (s->earlier) {
-        keep_latest(k, s, point_at(k, b, b->n - 1));
+        keep_latest(k, s, point_at(b, b->n - 1));
     } else if (s->to - s->from > 1) {
         if ((t->n + b->n) * sizeof *t->points > k->r->memory / k->r->jobs)
             return tsm_memory_error(k->r, err);
         TSM_GROW(t->points, t->n + b->n, t->cap);
         for (size_t i = 0; i < b->n; i++)
-            t->points[t->n++] = point_at(k, b, i);
+            t->points[t->n++] = point_at(b, i);
     } else if (v->type == TSM_BOOLEAN) {
         for (size_t i = 0; i < b->n && !code; i++)
-            code = step(t, s, point_at(k, b, i), err);
+            code = step(t, s, point_at(b, i), err);
     } else {
-        code = step(t, s, point_at(k, b, 0), err);
+        code = step(t, s, point_at(b, 0), err);
         code = code ? code : tsm_meter_add(&t->worker, &s->track, b->t, v->v.p, b->n, err);
-        s->last = point_at(k, b, b->n - 1);
+        s->last = point_at(b, b->n - 1);
     }
     return code;
 }
@@ -122,13 +123,14 @@ static int take(struct scan *k, struct thread *t, struct stretch *s, const struc
 static int read_piece(struct scan *k, struct thread *t, struct stretch *s, const struct piece *p,
                       int64_t tmin, int64_t tmax, struct tsm_err *err)
 {
-    int code = tsm_row_reader_start(t->reader, p->unit, p->series, k->none_wanted, k->field, tmin,
+    int code = tsm_row_reader_start(t->reader, p->unit, p->series, k->none_wanted, p->field, tmin,
                                     tmax, err);
     while (!code) {
         struct tsm_batch b;
         code = tsm_row_reader_next(t->reader, &b, err);
         if (code || b.n == 0)
             break;
+        b.columns += p->field;
         code = take(k, t, s, &b, err);
     }
     return code;
@@ -159,7 +161,8 @@ static int read_stretch(struct scan *k, struct thread *t, struct stretch *s, str
     t->n = 0;
     for (size_t i = s->to; i-- > s->from && !code;)
         code = s->earlier ? read_earlier(k, t, s, &k->pieces[i], err)
-                          : read_piece(k, t, s, &k->pieces[i], k->r->c->tmin, k->r->c->tmax, err);
+                          : read_piece(k, t, s, &k->pieces[i], k->r->c->tmin,
+                                       tsm_meter_reach(k->r->c->meter, k->r->c->tmax), err);
     if (t->n)
         qsort_r(t->points, t->n, sizeof *t->points, compare_points, k);
     for (size_t i = 0; i < t->n && !code; i++)
@@ -259,6 +262,9 @@ static void add_group(struct scan *k, const struct tsm_plan_group *g)
         const struct tsm_unit *u = &plan->units[plan->members[m].unit];
         const struct tsm_plan_set *set = &u->sets[plan->members[m].set];
         for (struct piece p = {.unit = u, .series = set->from}; p.series < set->to; p.series++) {
+            p.field = k->field;
+            if (key_of(k, &p) == TSM_NO_KEY && k->booleans != SIZE_MAX)
+                p.field = k->booleans;
             if (key_of(k, &p) == TSM_NO_KEY)
                 continue;
             struct tsm_str key = tsm_plan_series_key(u, &u->series[p.series]);
@@ -282,7 +288,7 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
                           const struct tsm_ahead *a, struct tsm_err *err)
 {
     const struct scan *k = ctx;
-    bool read = field == k->field ||
+    bool read = field == k->field || field == k->booleans ||
                 tsm_filter_reads(k->r->plan, span->unit->series[span->from].filter, field);
     return read ? tsm_ahead_fetch(a, err) : TSM_OK;
 }
@@ -318,6 +324,9 @@ int tsm_meter_shards(struct tsm_run *r, struct tsm_operator *next, struct tsm_er
     const struct tsm_meter *m = r->c->meter;
     struct scan k = {.r = r,
                      .field = tsm_plan_find_field(p, m->field, m->type),
+                     .booleans = m->fn == TSM_FN_INCREASE
+                                     ? SIZE_MAX
+                                     : tsm_plan_find_field(p, m->field, TSM_DATA_BOOLEAN),
                      .type = m->type == TSM_DATA_BOOLEAN ? TSM_FLOAT : tsm_type_of(m->type),
                      .none_wanted = tsm_arena_calloc(&r->arena, p->nfields),
                      .threads = tsm_arena_calloc(&r->arena, (r->jobs + 1) * sizeof *k.threads),

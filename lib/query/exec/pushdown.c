@@ -31,16 +31,22 @@ static bool names_side(const struct tsm_select *s, struct tsm_str name)
     return false;
 }
 
-/* Whether r reads points, and none of them has this tag. */
-static bool lacks_tag(const struct tsm_run *r, struct tsm_str name)
+/* Whether a measurement below r has this tag; for name.p NULL, whether there is any. */
+static bool has_tag(const struct tsm_run *r, struct tsm_str name)
 {
     for (size_t i = 0; i < r->plan->nunits; i++) {
         const struct tsm_unit *u = &r->plan->units[i];
-        if (r->c->subqueries[u->source] ? !lacks_tag(r->inner[u->source], name)
-                                        : tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX)
-            return false;
+        if (r->c->subqueries[u->source]
+                ? has_tag(r->inner[u->source], name)
+                : !name.p || tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX)
+            return true;
     }
-    return r->plan->nunits != 0;
+    return false;
+}
+
+static bool lacks_tag(const struct tsm_run *r, struct tsm_str name)
+{
+    return has_tag(r, (struct tsm_str){0}) && !has_tag(r, name);
 }
 
 static bool note_name(void *ctx, const struct tsm_expr *e)
@@ -144,9 +150,34 @@ static int place_terms(const struct tsm_run *r, struct tsm_run *b, struct tsm_er
     return code;
 }
 
+/* An inner join would have no rows for a tag of GROUP BY that only some of its sides have. */
+static int check_groups(const struct tsm_run *r, struct tsm_err *err)
+{
+    const struct tsm_source *sides = r->c->stmt->sources;
+    for (size_t i = 1; i < r->nsources; i++)
+        if (sides[i].join != TSM_JOIN_INNER)
+            return TSM_OK;
+    for (const struct tsm_str *tag = r->series.dims; tag < r->series.dims + r->series.ndims;
+         tag++) {
+        const struct tsm_source *without = NULL;
+        bool with = false;
+        for (size_t i = 0; i < r->nsources; i++) {
+            without = lacks_tag(r->inner[i], *tag) ? &sides[i] : without;
+            with = with || has_tag(r->inner[i], *tag);
+        }
+        if (with && without)
+            return tsm_err_set(
+                err, TSM_EQUERY,
+                "the side %.*s of the join has no tag %.*s, so no rows would pair: choose one "
+                "value in the other side's WHERE instead of grouping by it",
+                (int)without->alias.n, without->alias.p, (int)tag->n, tag->p);
+    }
+    return TSM_OK;
+}
+
 int tsm_push_conditions(struct tsm_run *r, struct tsm_err *err)
 {
-    int code = TSM_OK;
+    int code = r->c->stmt->joins && !is_search(r) ? check_groups(r, err) : TSM_OK;
     for (size_t i = 0; i < r->nsources && !code; i++) {
         struct tsm_run *b = r->inner[i];
         if (!b)

@@ -2,6 +2,7 @@
 #include "query/exec/ranges.h"
 
 #include "base/time.h"
+#include "query/exec/meter_rows.h"
 #include "query/exec/window.h"
 #include "base/banned.h"
 
@@ -115,6 +116,7 @@ void tsm_ranges_of_shards(struct tsm_run *r)
         all = r->outer ? range_below(r, all, true) : (struct range){c->tmin, c->tmax};
         all.min = c->looks_back ? TSM_TIME_MIN : all.min;
         all.max = c->look_back && c->descending ? TSM_TIME_MAX : all.max;
+        all.max = c->meter ? tsm_meter_reach(c->meter, all.max) : all.max;
     }
     c->shard_tmin = all.min;
     c->shard_tmax = all.max;

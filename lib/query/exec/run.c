@@ -268,6 +268,9 @@ static int prepare_sources(struct tsm_run *r, struct tsm_err *err)
     int code = TSM_OK;
     if (own)
         tsm_plan_field(r->plan, own->field, own->type);
+    /* a state may be a number in some shards, and a boolean in others */
+    if (own && own->fn == TSM_FN_TIME_WEIGHTED_MEAN && !r->subqueries)
+        tsm_plan_field(r->plan, own->field, TSM_DATA_BOOLEAN);
     /* integral() takes all series of a group as one, so it needs their merged rows */
     r->subqueries = r->subqueries || r->c->nparts || meters || (own && own->fn == TSM_FN_INTEGRAL);
     if (r->subqueries && (!meters || meters < r->shape->ncalls)) {

@@ -42,6 +42,10 @@ struct reader {
     size_t *dims;
     struct tsm_name_set known; /* names of the subquery's columns, and the column for each name */
     size_t *columns;
+    /* Of a join's side below a function that needs its series apart: for each series of `table`, the number of the side's own series plus 1; 0: it has had no row. */
+    const struct tsm_meter *meter;
+    uint32_t *origins;
+    size_t norigins, caporigins;
     unsigned source;              /* its number in the SELECT that reads */
     struct tsm_str alias, joined; /* of a join's side: its name, and that of all series */
 };
@@ -259,6 +263,34 @@ static size_t compact(struct reader *r, size_t n, size_t count, const int64_t **
     return count;
 }
 
+/* The function that takes the joined rows one by one, and tells their series apart; or NULL. */
+static const struct tsm_meter *meter_above(const struct tsm_run *r)
+{
+    while (r->outer && !r->c->meter && !r->shape->ncalls)
+        r = r->outer;
+    return r->c->meter && r->c->meter->fn != TSM_FN_INTEGRAL ? r->c->meter : NULL;
+}
+
+static int check_apart(struct reader *r, const uint32_t *series, const uint8_t *mask, size_t n,
+                       struct tsm_err *err)
+{
+    TSM_GROW(r->origins, r->table->n, r->caporigins);
+    while (r->norigins < r->table->n)
+        r->origins[r->norigins++] = 0;
+    for (size_t i = 0; i < n; i++) {
+        uint32_t *origin = &r->origins[r->numbers[series[i]]];
+        if (mask && !mask[i])
+            continue;
+        if (*origin && *origin != series[i] + 1)
+            return tsm_err_set(err, TSM_EQUERY,
+                               "the side %.*s of the join mixes several series: call %s() in that "
+                               "side, or group by their tags",
+                               (int)r->alias.n, r->alias.p, tsm_function_name(r->meter->fn));
+        *origin = series[i] + 1;
+    }
+    return TSM_OK;
+}
+
 /* Sets the mask, unless all n rows pass. *count: how many do. */
 static int choose_rows(struct reader *r, const int64_t *t, size_t n, size_t *count,
                        struct tsm_err *err)
@@ -311,6 +343,8 @@ static int take(struct tsm_select_output *o, const struct tsm_batch *rows, struc
     }
     size_t count;
     int code = choose_rows(r, t, n, &count, err);
+    if (!code && count && r->meter)
+        code = check_apart(r, series, count < n ? r->mask : NULL, n, err);
     if (code || count == 0)
         return code;
     if (count < n)
@@ -348,6 +382,7 @@ static void reader_free(struct tsm_select_output *o)
     tsm_free(r->t);
     tsm_free(r->series);
     tsm_free(r->numbers);
+    tsm_free(r->origins);
     tsm_free(r->dims);
     tsm_name_set_release(&r->known);
     tsm_free(r->columns);
@@ -376,6 +411,7 @@ struct tsm_select_output *tsm_subquery_new(struct tsm_run *reads, struct tsm_run
         r->alias = reads->c->stmt->sources[r->source].alias;
     if (r->alias.n)
         r->joined = tsm_join_name(reads);
+    r->meter = r->alias.n ? meter_above(reads) : NULL;
     note_columns(r);
     for (size_t i = 0; i < p->nfields; i++)
         add_read(r, p->fields[i].name, tsm_type_of(p->fields[i].type));

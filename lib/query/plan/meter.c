@@ -89,10 +89,10 @@ static void rewrite(struct maker *k, struct tsm_compiled *c, struct place at)
 {
     size_t n = c->stmt->nsources;
     at.plain = at.plain && !c->ncalls && !tsm_compiled_has_limits(c);
-    at.series = at.series && at.plain && !c->stmt->joins;
+    at.series = at.series && at.plain;
     if (!at.plain && k->m->fn == TSM_FN_INCREASE)
         return;
-    if (at.series)
+    if (at.series && !c->stmt->joins)
         group_by_all_tags(k, c);
     if (at.shared && c->own_tmax < k->end)
         k->end = c->own_tmax;
