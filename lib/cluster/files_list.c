@@ -45,6 +45,7 @@ struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, st
     TSM_GROW(f->items, f->n + 1, f->cap);
     memmove(f->items + at + 1, f->items + at, (f->n++ - at) * sizeof(struct tsm_files_item *));
     f->items[at] = i;
+    atomic_store(&f->added, true);
     return i;
 }
 
@@ -103,6 +104,7 @@ static void take_shards(struct tsm_files *f, const struct tsm_meta *m)
         else
             free_item(f->items[i]);
     f->n = kept;
+    atomic_store(&f->added, false);
     pthread_mutex_unlock(&f->mutex);
     tsm_free(live);
     tsm_free(shards);
@@ -113,7 +115,7 @@ void tsm_files_follow_meta(struct tsm_files *f)
     const struct tsm_meta *m;
     if (tsm_engine_meta(f->node->engine, &m, NULL) != TSM_OK)
         return;
-    if (m != f->meta)
+    if (m != f->meta || atomic_load(&f->added))
         take_shards(f, m);
     tsm_meta_unref(f->meta);
     f->meta = m;

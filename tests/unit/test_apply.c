@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/files_impl.h"
 #include "temp_dir.h"
 #include "base/banned.h"
 
@@ -41,11 +42,30 @@ static void only_an_unknown_level_stops_the_node(void **state)
     tsm_node_free(n);
 }
 
+/* Else its missing inventory counts as damage, and the member gives no snapshot and no backup. */
+static void a_shard_that_comes_back_after_its_end_is_forgotten(void **state)
+{
+    (void)state;
+    struct tsm_data_node_options opt = {.fs = &tsm_fs_posix, .dir = temp_dir};
+    struct tsm_data_node *n = tsm_node_new(&opt);
+    const uint64_t gone = 0; /* the only id that is not in the future of an empty catalog */
+    assert_int_equal(tsm_node_open_engine(n, &opt, NULL), TSM_OK);
+    struct tsm_files *f = tsm_files_new(n);
+    tsm_files_follow_meta(f);
+    tsm_files_take(f, TSM_STR("db"), TSM_STR("rp"), gone);
+    tsm_files_follow_meta(f);
+    assert_null(tsm_files_find(f, gone));
+    tsm_files_free(f);
+    tsm_node_free(n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_an_unknown_level_stops_the_node, make_temp,
                                         remove_temp),
+        cmocka_unit_test_setup_teardown(a_shard_that_comes_back_after_its_end_is_forgotten,
+                                        make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
