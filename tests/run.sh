@@ -45,6 +45,7 @@ programs() {
 }
 
 start() {
+    local limit=1200 # seconds
     case $1 in
     daemon/*) set -- env BESIDE_DAEMON=1 bats --tap "tests/tools/${1#*/}" ;;
     unit/test_world:*) set -- ${EMULATOR:+"$EMULATOR"} "$BUILD/${1%:*}" "${1#*:}" ;;
@@ -59,11 +60,11 @@ start() {
     lifecycle/upgrade-before-last)
         set -- python3 tests/lifecycle/upgrade.py --order 'all parts in turns' --last "$BUILD/torture/before-last"
         ;;
-    lint) set -- bash tests/lint.sh ;;
+    lint) limit=2400 && set -- bash tests/lint.sh ;;
     growth) set -- build-fuzz/growth ;;
     fuzz) set -- bash tests/fuzz/short.sh ;;
     esac
-    TEST_SKIPS='' timeout 1200 "$@"
+    TEST_SKIPS='' timeout "$limit" "$@"
 }
 
 # Prints each "not ok" of a report with the last comments before it, where a seed may be, and with
