@@ -160,7 +160,7 @@ int64_t tsm_date_trunc(const struct tsm_zone *zone, enum tsm_date_part unit, int
         days = first_day(month - floor_mod(month, unit == TSM_PART_YEAR      ? 12
                                                   : unit == TSM_PART_QUARTER ? 3
                                                                              : 1));
-    return tsm_local_first(zone, (__int128)days * TSM_DAY);
+    return tsm_local_first(zone, (__int128)days * DAY * TSM_SEC);
 }
 
 int64_t tsm_date_part_end(const struct tsm_zone *zone, enum tsm_date_part part, int64_t t)
@@ -192,7 +192,7 @@ int64_t tsm_add_months(const struct tsm_zone *zone, int64_t t, int64_t months)
 int64_t tsm_months_start(const struct tsm_months *m, int64_t number)
 {
     __int128 days = first_day(number * m->length + m->shift);
-    return tsm_local_first(m->zone, days * TSM_DAY + m->offset);
+    return tsm_local_first(m->zone, days * DAY * TSM_SEC + m->offset);
 }
 
 int64_t tsm_months_number(const struct tsm_months *m, int64_t t)

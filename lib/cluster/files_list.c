@@ -42,7 +42,7 @@ struct tsm_files_item *tsm_files_take(struct tsm_files *f, struct tsm_str db, st
                                  .rp = tsm_strndup(rp.p, rp.n),
                                  .folder = tsm_path_shard(f->node->dir, db, rp, shard),
                                  .due = true};
-    TSM_GROW(f->items, f->n + 1, f->cap);
+    TSM_GROW(f->items, f->n + 1, f->cap); /* NOLINT(bugprone-sizeof-expression) */
     memmove(f->items + at + 1, f->items + at, (f->n++ - at) * sizeof(struct tsm_files_item *));
     f->items[at] = i;
     atomic_store(&f->added, true);

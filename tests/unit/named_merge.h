@@ -1,10 +1,15 @@
-/* tests/unit/named_merge.h: compacts files by their names. Include it after cmocka. */
+/* tests/unit/named_merge.h: compacts files by their names. */
 #ifndef TEST_NAMED_MERGE_H
 #define TEST_NAMED_MERGE_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
 #include <stdio.h>
+#include <cmocka.h>
 
-#include "store/compact/compaction.h"
+#include "store/compact/compaction_run.h"
 #include "temp_dir.h"
 
 static struct tsm_compaction_run new_run(unsigned jobs)
@@ -20,6 +25,7 @@ static size_t parse_names(const char *names, struct tsm_file_name out[16])
     for (const char *p = names; *p; n++) {
         unsigned generation, level;
         int used;
+        /* NOLINTNEXTLINE(cert-err34-c): the names are the test's own */
         assert_int_equal(sscanf(p, "%u-%u%n", &generation, &level, &used), 2);
         out[n] = (struct tsm_file_name){generation, level};
         p += used + (p[used] == ',');

@@ -83,10 +83,10 @@ static int send_one(struct sending *s, const struct tsm_statement *st, struct ts
 
 int tsm_send_before_copy(void *before, const struct tsm_backlog_batch *b,
                          void (*reject)(void *ctx, struct tsm_str line, struct tsm_str cause),
-                         void *ctx, struct tsm_err *err)
+                         void *reject_ctx, struct tsm_err *err)
 {
     const struct tsm_before_copy *c = before;
-    struct sending s = {c->target, b, reject, ctx};
+    struct sending s = {c->target, b, reject, reject_ctx};
     struct tsm_ast ast = {0};
     int rc = tsm_parse_query(tsm_buf_view(&b->content), &ast, err);
     for (size_t i = 0; i < ast.nstatements && rc == TSM_OK; i++) {

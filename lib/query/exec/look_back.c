@@ -161,8 +161,9 @@ static int search(struct tsm_run *r, tsm_select_fn *select, struct tsm_str field
     __int128 width = r->c->interval > TSM_HOUR ? r->c->interval : TSM_HOUR;
     for (; !code && k.missing && c.tmin > TSM_TIME_MIN; width *= GROWTH) {
         c.tmax = c.tmin - 1;
-        c.tmin = width > WIDEST || c.tmin - width < TSM_TIME_MIN ? TSM_TIME_MIN
-                                                                 : (int64_t)(c.tmin - width);
+        c.tmin = width > (__int128)WIDEST || c.tmin - width < TSM_TIME_MIN
+                     ? TSM_TIME_MIN
+                     : (int64_t)(c.tmin - width);
         code = select(r->q, &c, &k.sink, err);
     }
     *from = k.first;
