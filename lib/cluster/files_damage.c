@@ -325,15 +325,22 @@ int tsm_files_check_complete(struct tsm_files *f, struct tsm_str db, struct tsm_
 }
 
 /* Once files are unavailable, a backup saves all else. But it goes by the inventory, so it waits for
- * a lost one. */
+ * a lost one. That of a shard that was just dropped looks lost, too, and does not count. */
 bool tsm_files_has_damage(struct tsm_files *f)
 {
     bool has = false;
     pthread_mutex_lock(&f->mutex);
-    for (size_t i = 0; i < f->n && !has; i++)
-        has = f->items[i]->lost ||
-              (f->items[i]->cause && tsm_monotonic() - f->items[i]->damaged_since < UNAVAILABLE);
+    uint64_t *lost = tsm_realloc_array(NULL, f->n + 1, sizeof *lost);
+    size_t n = 0;
+    for (size_t i = 0; i < f->n && !has; i++) {
+        if (f->items[i]->lost)
+            lost[n++] = f->items[i]->shard;
+        has = f->items[i]->cause && tsm_monotonic() - f->items[i]->damaged_since < UNAVAILABLE;
+    }
     pthread_mutex_unlock(&f->mutex);
+    for (size_t i = 0; i < n && !has; i++)
+        has = tsm_files_is_live(f, lost[i]);
+    tsm_free(lost);
     return has && tsm_files_has_peers(f);
 }
 
