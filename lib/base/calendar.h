@@ -36,7 +36,8 @@ const char *tsm_date_part_name(enum tsm_date_part part);
 
 void tsm_date_parts(const struct tsm_zone *zone, enum tsm_date_part part, const int64_t *t,
                     size_t n, int64_t *out);
-/* A time after t until which the part keeps its value. For parts of the date, the next midnight at the latest. */
+/* A time after t until which the part keeps its value. For parts of the date, the next midnight at
+ * the latest. */
 int64_t tsm_date_part_end(const struct tsm_zone *zone, enum tsm_date_part part, int64_t t);
 /* The first instant of the unit that t is in. unit < TSM_PART_DOW. */
 int64_t tsm_date_trunc(const struct tsm_zone *zone, enum tsm_date_part unit, int64_t t);

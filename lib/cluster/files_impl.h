@@ -90,7 +90,8 @@ struct tsm_files {
     uint64_t epoch;                /* rises when `id` and `version` of any item are forgotten */
     struct tsm_files_item **items; /* by shard, ascending */
     size_t n, cap;
-    /* Items were added since they were compared with the catalog. A snapshot or a late list may bring back a shard that has gone. */
+    /* Items were added since they were compared with the catalog. A snapshot or a late list may
+     * bring back a shard that has gone. */
     atomic_bool added;
     /* The last flushes; the newest is at (ncuts - 1) % TSM_FILES_CUTS. */
     struct tsm_files_cut cuts[TSM_FILES_CUTS];

@@ -1,4 +1,5 @@
-/* influxql/short_form.c: the parentheses of a short form are the only ones on no line of the text. */
+/* influxql/short_form.c: the parentheses of a short form are the only ones on no line of the
+ * text. */
 #include "influxql/short_form.h"
 
 #include "influxql/extension.h"

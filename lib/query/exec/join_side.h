@@ -30,7 +30,8 @@ struct tsm_join_side {
     size_t at, ready;
     struct tsm_join_column *columns; /* the fields of the join's plan, then its tags */
     bool ended;                      /* no more rows come */
-    /* It has one row for each group, which pairs by its tags alone. Its key has the time tsm_join_timeless(). */
+    /* It has one row for each group, which pairs by its tags alone. Its key has the time
+     * tsm_join_timeless(). */
     bool total;
 
     struct tsm_run *join, *run;

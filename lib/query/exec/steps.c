@@ -25,7 +25,8 @@ struct tsm_agg_chain {
     void *ctx;
     struct tsm_err *err;
     int code; /* error of a later step, when an earlier one gave it a point */
-    /* A strict statement reads outside of its range. Such points end before this step, and at the result. */
+    /* A strict statement reads outside of its range. Such points end before this step, and at the
+     * result. */
     size_t cut_step;
     int64_t step_min, min, max;
     /* It also takes the largest of a field's values with one time, not the first to come. */

@@ -42,7 +42,8 @@ struct reader {
     size_t *dims;
     struct tsm_name_set known; /* names of the subquery's columns, and the column for each name */
     size_t *columns;
-    /* Of a join's side below a function that needs its series apart: for each series of `table`, the number of the side's own series plus 1; 0: it has had no row. */
+    /* Of a join's side below a function that needs its series apart: for each series of `table`,
+     * the number of the side's own series plus 1; 0: it has had no row. */
     const struct tsm_meter *meter;
     uint32_t *origins;
     size_t norigins, caporigins;

@@ -19,8 +19,8 @@ static inline bool tsm_windows_vary(const struct tsm_compiled *c)
     return c->stmt->location || c->months.length;
 }
 
-/* Whether the statement's intervals may differ from influxd's. Those overlap where the clocks change
- * inside of them, and then depend on the range and on the order. */
+/* Whether the statement's intervals may differ from influxd's. Those overlap where the clocks
+ * change inside of them, and then depend on the range and on the order. */
 static inline bool tsm_windows_are_strict(const struct tsm_compiled *c)
 {
     return c->strict && c->stmt->location && !c->months.length && c->interval > TSM_HOUR &&

@@ -52,7 +52,8 @@ struct tsm_call {
      * That is a last(), whose `before` is TSM_ALL_BEFORE and whose n is the `before` of this
      * one. */
     size_t carried;
-    /* fill(carry): the number of the last() that has the last point of each interval; 0: the call's own points do. */
+    /* fill(carry): the number of the last() that has the last point of each interval; 0: the call's
+     * own points do. */
     size_t lasts;
     bool has_from; /* in a strict statement, in place of `before`: */
     int64_t from;  /* the first time that is read */
