@@ -179,7 +179,7 @@ int tsm_pool_put_bytes(struct tsm_pool *p, const char *name, struct tsm_str byte
                        struct tsm_err *err)
 {
     static const struct tsm_fs memory = {0}; /* has no pages that could be given back */
-    struct tsm_map_file m = {&memory, (const uint8_t *)bytes.p, bytes.n, NULL};
+    struct tsm_map_file m = {.fs = &memory, .data = (const uint8_t *)bytes.p, .size = bytes.n};
     return p->put(p, name, &m, err);
 }
 

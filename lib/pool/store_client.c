@@ -222,7 +222,7 @@ int tsm_store_put(struct tsm_store_client *c, const char *name, const struct tsm
 static struct tsm_map_file bytes_as_file(struct tsm_str bytes)
 {
     static const struct tsm_fs memory = {0}; /* has no pages that could be given back */
-    return (struct tsm_map_file){&memory, (const uint8_t *)bytes.p, bytes.n, NULL};
+    return (struct tsm_map_file){.fs = &memory, .data = (const uint8_t *)bytes.p, .size = bytes.n};
 }
 
 int tsm_store_put_bytes(struct tsm_store_client *c, const char *name, struct tsm_str bytes,

@@ -60,6 +60,7 @@ struct tsm_fs {
     /* The pages of a mapping that will hardly be read again. They no longer count as memory of this
      * process, and are loaded again when they are read. NULL where this has no meaning. */
     void (*forget)(void *ctx, const uint8_t *p, size_t size);
+    struct tsm_map_budget *map_budget; /* sys/map_budget.h; NULL: mappings have no limit */
     /* An exclusive lock of the open file description. -EAGAIN when another process has it; with
      * wait, only after TSM_LOCK_WAIT_MS. Closing the file unlocks it. */
     int (*lock)(void *ctx, int fd, bool wait);
@@ -142,6 +143,7 @@ struct tsm_map_file {
     const uint8_t *data;
     size_t size;
     struct tsm_watched *watched; /* NULL: no page can fail */
+    bool copied;                 /* data is a copy, to save a mapping (sys/map_budget.h) */
 };
 
 #define TSM_UNREADABLE "input/output error" /* ends the message about a bad sector */

@@ -158,7 +158,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     tsm_reader_close(r);
 
     struct tsm_buf index = {0};
-    r = tsm_mend_dense_file(&(struct tsm_map_file){&fs, f[0].p, f[0].n, NULL}, "f.tsm", &index);
+    struct tsm_map_file map = {.fs = &fs, .data = f[0].p, .size = f[0].n};
+    r = tsm_mend_dense_file(&map, "f.tsm", &index);
     check(r || !whole);
     if (r && !whole)
         read_keys(r, false);
