@@ -4,6 +4,7 @@
 #include "cli/dense.h"
 #include "store/compact/size_as.h"
 #include "store/disk/data_dir.h"
+#include "sys/space.h"
 #include "base/banned.h"
 
 /* ---- room for the way back ------------------------------------------------------------------- */
@@ -25,7 +26,7 @@ static int find_disk(const struct tsm_fs *fs, const char *shard, struct disks *a
                      struct disk **disk, struct tsm_err *err)
 {
     struct disk d = {.shard = shard};
-    int e = fs->space(fs->ctx, shard, &d.room, &d.total);
+    int e = tsm_fs_room(fs, shard, &d.room, &d.total);
     size_t at = 0;
     while (at < all->n && all->items[at].total != d.total)
         at++;

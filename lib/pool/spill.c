@@ -15,6 +15,8 @@
 #include "base/account.h"
 #include "base/alloc.h"
 #include "base/time.h"
+#include "sys/litter.h"
+#include "sys/space.h"
 #include "base/banned.h"
 
 #define ON_DISK ((uint64_t)4 << 30) /* bytes of the ring */
@@ -65,13 +67,13 @@ static bool open_file(struct tsm_spill *s)
     uint64_t room, total;
     if (!s->folder ||
         (!tsm_fs_exists(fs, s->folder) && tsm_fs_make_dirs(fs, s->folder, NULL) != TSM_OK) ||
-        fs->space(fs->ctx, s->folder, &room, &total) != 0 || room / 4 < IN_MEMORY)
+        tsm_fs_room(fs, s->folder, &room, &total) != 0 || room / 4 < IN_MEMORY)
         return false;
     struct tsm_buf path = {0};
     tsm_buf_printf(&path, "%s/spill-%" PRId64, s->folder, tsm_monotonic());
     s->fd = tsm_fs_open_secret(fs, tsm_buf_cstr(&path), O_RDWR | O_CREAT | O_EXCL);
     if (s->fd >= 0) {
-        fs->unlink(fs->ctx, tsm_buf_cstr(&path));
+        tsm_fs_unlink(fs, tsm_buf_cstr(&path));
         s->size = least(room / 4, ON_DISK);
     }
     tsm_buf_release(&path);

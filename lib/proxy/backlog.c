@@ -20,6 +20,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "format/wal.h"
+#include "sys/litter.h"
 #include "base/banned.h"
 
 enum {
@@ -378,7 +379,7 @@ static void drop_first(struct tsm_backlog *b)
     if (s.damaged)
         b->opt.fs->rename(b->opt.fs->ctx, path, aside);
     else
-        b->opt.fs->unlink(b->opt.fs->ctx, path);
+        tsm_fs_unlink(b->opt.fs, path);
     tsm_free(path);
     tsm_free(aside);
     b->at = 0;

@@ -16,6 +16,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "raft/log_impl.h"
+#include "sys/litter.h"
 #include "base/banned.h"
 
 enum { ALIGNMENT = 4096, SEGMENT_LEAST = 256 << 10 };
@@ -54,7 +55,7 @@ static void remove_segment(struct tsm_raft_log *l, size_t i)
 static void unlink_removed(struct tsm_raft_log *l)
 {
     for (size_t i = 0; i < l->nremoved; i++) {
-        l->fs->unlink(l->fs->ctx, l->removed[i]);
+        tsm_fs_unlink(l->fs, l->removed[i]);
         tsm_free(l->removed[i]);
     }
     l->nremoved = 0;
@@ -276,7 +277,7 @@ int tsm_raft_log_append(struct tsm_raft_log *l, const struct tsm_raft_log_entry 
     s = begun ? begun : s;
     rc = tsm_raft_segment_write(s, entries, n, &l->scratch, err);
     if (rc != TSM_OK && begun)
-        l->fs->unlink(l->fs->ctx, begun->path); /* else the mark may name it */
+        tsm_fs_unlink(l->fs, begun->path); /* else the mark may name it */
     struct tsm_raft_mark mark = {s->number, entries[n - 1].index};
     if (rc == TSM_OK)
         rc = tsm_raft_mark_write(l->fs, l->mark_fd, &mark, begun != NULL, err);

@@ -9,6 +9,8 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "raft/state.h"
+#include "sys/litter.h"
+#include "sys/space.h"
 #include "base/banned.h"
 
 enum {
@@ -116,7 +118,7 @@ int tsm_raft_segment_create(const struct tsm_fs *fs, const char *path, size_t si
     s->fd = tsm_fs_open_data(fs, path, O_RDWR | O_CREAT | O_TRUNC);
     int rc = s->fd < 0 ? tsm_err_sys(err, -s->fd, "create %s", path) : TSM_OK;
     if (rc == TSM_OK) {
-        int e = fs->allocate(fs->ctx, s->fd, (off_t)s->size);
+        int e = tsm_fs_allocate(fs, s->fd, s->size);
         if (e == 0)
             e = fs->fsync(fs->ctx, s->fd);
         rc = e ? tsm_err_sys(err, -e, "allocate %s", path) : tsm_fs_sync_parent(fs, path, err);
@@ -124,7 +126,7 @@ int tsm_raft_segment_create(const struct tsm_fs *fs, const char *path, size_t si
     if (rc == TSM_OK)
         return TSM_OK;
     if (s->fd >= 0)
-        fs->unlink(fs->ctx, path);
+        tsm_fs_unlink(fs, path);
     tsm_raft_segment_close(s);
     return rc;
 }

@@ -9,18 +9,27 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/num.h"
 #include "base/sort.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "sys/litter.h"
 #include "base/banned.h"
+
+/* Some shares have no fsync for a folder. Nothing else would make its entries more durable. */
+static int sync_and_close(const struct tsm_fs *fs, int folder)
+{
+    int r = fs->fsync(fs->ctx, folder);
+    fs->close(fs->ctx, folder);
+    return r == -EINVAL || r == -EOPNOTSUPP || r == -ENOSYS ? 0 : r;
+}
 
 int tsm_fs_sync_dir(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     int fd = fs->open(fs->ctx, dir, O_RDONLY | O_DIRECTORY, 0);
     if (fd < 0)
         return tsm_err_sys(err, -fd, "open directory %s", dir);
-    int r = fs->fsync(fs->ctx, fd);
-    fs->close(fs->ctx, fd);
+    int r = sync_and_close(fs, fd);
     return r < 0 ? tsm_err_sys(err, -r, "fsync directory %s", dir) : TSM_OK;
 }
 
@@ -37,7 +46,7 @@ int tsm_fs_sync_parent(const struct tsm_fs *fs, const char *path, struct tsm_err
 
 int tsm_fs_remove(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
 {
-    int r = fs->unlink(fs->ctx, path);
+    int r = tsm_fs_unlink(fs, path);
     return r < 0 && r != -ENOENT ? tsm_err_sys(err, -r, "remove %s", path) : TSM_OK;
 }
 
@@ -48,8 +57,10 @@ static char *join(const char *dir, const char *name)
     return tsm_buf_detach(&b, NULL);
 }
 
-int tsm_fs_remove_tree(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
+/* Sets *stays if folders have to stay for their remnants (sys/litter.h). */
+static int remove_tree(const struct tsm_fs *fs, const char *path, bool *stays, struct tsm_err *err)
 {
+    bool below = false;
     struct tsm_names names = {0};
     int r = tsm_fs_list(fs, path, &names, err);
     if (r == TSM_ENOTFOUND)
@@ -59,7 +70,7 @@ int tsm_fs_remove_tree(const struct tsm_fs *fs, const char *path, struct tsm_err
         struct tsm_fs_stat st;
         if (fs->stat(fs->ctx, child, &st) == 0 && st.is_dir) {
             /* a link first */
-            r = fs->unlink(fs->ctx, child) == 0 ? TSM_OK : tsm_fs_remove_tree(fs, child, err);
+            r = fs->unlink(fs->ctx, child) == 0 ? TSM_OK : remove_tree(fs, child, &below, err);
         } else {
             r = tsm_fs_remove(fs, child, err);
         }
@@ -68,8 +79,17 @@ int tsm_fs_remove_tree(const struct tsm_fs *fs, const char *path, struct tsm_err
     tsm_names_release(&names);
     if (r != TSM_OK)
         return r;
-    int d = fs->rmdir(fs->ctx, path);
-    return d < 0 && d != -ENOENT ? tsm_err_sys(err, -d, "remove directory %s", path) : TSM_OK;
+    int d = tsm_fs_rmdir(fs, path);
+    if (d == -EINPROGRESS || (d == -ENOTEMPTY && below))
+        *stays = true;
+    else if (d < 0 && d != -ENOENT)
+        return tsm_err_sys(err, -d, "remove directory %s", path);
+    return TSM_OK;
+}
+
+int tsm_fs_remove_tree(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
+{
+    return remove_tree(fs, path, &(bool){false}, err);
 }
 
 /* Makes one directory whose parent exists. */
@@ -113,10 +133,8 @@ static int sync_if_ours(const struct tsm_fs *fs, const char *dir, struct tsm_err
         return TSM_OK;
     if (fd < 0)
         return tsm_err_sys(err, -fd, "open directory %s", dir);
-    int r = fs->fsync(fs->ctx, fd);
-    fs->close(fs->ctx, fd);
-    return r < 0 && r != -EROFS && r != -EINVAL ? tsm_err_sys(err, -r, "fsync directory %s", dir)
-                                                : TSM_OK;
+    int r = sync_and_close(fs, fd);
+    return r < 0 && r != -EROFS ? tsm_err_sys(err, -r, "fsync directory %s", dir) : TSM_OK;
 }
 
 int tsm_fs_sync_way(const struct tsm_fs *fs, const char *path, struct tsm_err *err)
@@ -185,6 +203,14 @@ static int list_once(const struct tsm_fs *fs, const char *dir, struct tsm_names 
         tsm_names_release(out);
         return tsm_err_sys(err, -r, "list %s", dir);
     }
+    size_t kept = 0;
+    for (size_t i = 0; i < out->n; i++) {
+        if (tsm_fs_is_litter(fs, dir, out->names[i]))
+            tsm_free(out->names[i]);
+        else
+            out->names[kept++] = out->names[i];
+    }
+    out->n = kept;
     tsm_sort(out->names, out->n, sizeof *out->names, compare_names);
     return TSM_OK;
 }
@@ -235,12 +261,25 @@ bool tsm_fs_is_foreign(const char *name)
         "aquota.group",
         "System Volume Information",
         "$RECYCLE.BIN",
+        "@eaDir", /* Synology */
+        "#recycle",
+        "#snapshot",
+        "@Recycle", /* QNAP */
+        "@Recently-Snapshot",
+        ".@__thumb",
+        ".recycle",     /* Samba */
+        ".AppleDouble", /* macOS */
+        ".fseventsd",
+        ".Spotlight-V100",
+        ".TemporaryItems",
+        ".Trashes",
         TSM_GUARD_NAME,
     };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (strcmp(name, names[i]) == 0)
             return true;
-    return false;
+    uint64_t user;
+    return strncmp(name, ".Trash-", 7) == 0 && tsm_parse_uint(tsm_str_of(name + 7), &user);
 }
 
 static void read_holder(const struct tsm_fs *fs, int fd, char holder[TSM_HOLDER_MAX])
@@ -279,7 +318,11 @@ int tsm_lock_take(const struct tsm_fs *fs, const char *path, const char *holder,
     }
     if (r < 0) {
         fs->close(fs->ctx, fd);
-        return tsm_err_sys(err, -r, "lock %s", path);
+        bool none = r == -ENOLCK || r == -EOPNOTSUPP || r == -ENOSYS;
+        return tsm_err_sys(err, -r, "lock %s%s", path,
+                           none ? ": the file system has no locks (if only this machine uses it, "
+                                  "mount NFS with nolock, or SMB with nobrl)"
+                                : "");
     }
     /* The lock itself is the kernel's and ends with its holder. The name is only for people, so
      * that a full disk, which may keep it from being written, does not keep anyone from

@@ -11,6 +11,7 @@
 #include "format/tsm_reader.h"
 #include "format/tsm_writer.h"
 #include "store/disk/data_dir.h"
+#include "sys/space.h"
 #include "base/banned.h"
 
 enum { PIECE = 256 << 10 };
@@ -45,7 +46,7 @@ static int copy_to_scratch(struct writer *w, const struct tsm_backup_file *f, co
         rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
     if (rc != TSM_OK || tsm_pin_link(w->fs, f, path))
         return rc;
-    if (w->fs->space(w->fs->ctx, w->scratch, &room, &total) == 0 && room < 2 * f->size)
+    if (tsm_fs_room(w->fs, w->scratch, &room, &total) == 0 && room < 2 * f->size)
         return tsm_err_set(err, TSM_ENOSPC, "%s: no room for a copy of %s", w->scratch, f->name);
     return tsm_content_save(&w->content, f, path, err);
 }

@@ -174,7 +174,7 @@ static int drop_shard(const struct tsm_directory *d, struct tsm_str db, struct t
         rc = tsm_shard_lock_take(d->opt.fs, dir, d->holder, 0, &lock, err);
     if (rc == TSM_OK)
         rc = tsm_data_remove_shard(d->opt.fs, d->opt.dir, db, rp, shard, err);
-    tsm_shard_lock_release(&lock);
+    tsm_shard_lock_release_removed(dir, &lock);
     tsm_free(dir);
     return rc;
 }

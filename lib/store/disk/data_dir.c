@@ -11,6 +11,7 @@
 #include "meta/meta_db.h"
 #include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
+#include "sys/litter.h"
 #include "base/banned.h"
 
 /* One more component; an empty one adds nothing. */
@@ -314,7 +315,7 @@ int tsm_data_remove_empty(const struct tsm_fs *fs, const char *dir, struct tsm_s
         if (is_empty(fs, path)) {
             rc = tsm_fs_remove_tree(fs, index, err);
             /* Somebody may have made a folder in it since: then it stays. */
-            if (rc == TSM_OK && fs->rmdir(fs->ctx, path) == 0)
+            if (rc == TSM_OK && tsm_fs_rmdir(fs, path) == 0)
                 rc = tsm_fs_sync_parent(fs, path, err);
         }
         tsm_free(index);
@@ -380,11 +381,11 @@ static int remove_folder(const struct removal *r, const char *path, enum level l
     tsm_names_release(&names);
     if (rc != TSM_OK || level == TOP)
         return rc;
-    e = fs->rmdir(fs->ctx, path);
+    e = tsm_fs_rmdir(fs, path);
     if (e == 0 || e == -ENOENT)
         return TSM_OK;
-    bool is_link = e == -ENOTDIR, is_mounted = e == -EBUSY;
-    if (!is_link && !is_mounted && !(e == -ENOTEMPTY && (foreign || level < SHARD)))
+    bool is_link = e == -ENOTDIR, is_mounted = e == -EBUSY, is_in_use = e == -EINPROGRESS;
+    if (!is_link && !is_mounted && !is_in_use && !(e == -ENOTEMPTY && (foreign || level < SHARD)))
         return tsm_err_sys(err, -e, "remove directory %s", path);
     rc = tsm_fs_sync_dir(fs, path, err);
     return rc == TSM_OK && is_link && level == SHARD && !r->keep_links

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "sys/space.h"
 #include "base/banned.h"
 
 enum {
@@ -40,7 +41,7 @@ uint64_t tsm_reserve_bytes(struct tsm_reserve r, uint64_t total)
 /* False when the disk does not say: then its errors have to. */
 static bool ask(const struct tsm_room *r, uint64_t *free_bytes, uint64_t *total)
 {
-    return r->fs->space(r->fs->ctx, r->dir, free_bytes, total) == 0;
+    return tsm_fs_room(r->fs, r->dir, free_bytes, total) == 0;
 }
 
 void tsm_room_init(struct tsm_room *r, const struct tsm_fs *fs, const char *dir,

@@ -4,6 +4,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
+#include "sys/litter.h"
 #include "base/banned.h"
 
 char *tsm_path_shard_lock(const char *shard_dir)
@@ -40,4 +41,12 @@ void tsm_shard_lock_release(struct tsm_shard_lock *l)
 {
     tsm_lock_release(&l->deletes);
     tsm_lock_release(&l->files);
+}
+
+void tsm_shard_lock_release_removed(const char *shard_dir, struct tsm_shard_lock *l)
+{
+    const struct tsm_fs *fs = l->files.fs;
+    tsm_shard_lock_release(l);
+    if (fs)
+        (void)tsm_fs_rmdir(fs, shard_dir);
 }

@@ -68,7 +68,7 @@ static int remove_shard(struct tsm_engine *e, const struct tsm_engine_fence *f, 
         if (rc == TSM_OK)
             break;
     }
-    tsm_shard_lock_release(&lock);
+    tsm_shard_lock_release_removed(dir, &lock);
     tsm_free(dir);
     return rc;
 }

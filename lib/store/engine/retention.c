@@ -179,6 +179,7 @@ static int remove_shard(struct tsm_retention *r, const struct tsm_expired_shard 
         rc = tsm_shard_lock_take(r->fs, path, r->holder, 0, &lock, err);
     if (rc == TSM_OK && !r->writer) {
         rc = tsm_data_remove_shard(r->fs, r->dir, s->db, s->rp, s->shard, err);
+        tsm_shard_lock_release_removed(path, &lock);
         if (rc == TSM_OK)
             rc = sync_parents(r, s, err);
     } else if (rc == TSM_OK && there) {
