@@ -208,6 +208,7 @@ static void apply_to_file(struct tsm_inventory *v, struct tsm_str verb, struct t
     struct tsm_listed_file f = {.name = tsm_arena_str(&v->arena, cut_at(&rest, ':')).p};
     if (!tsm_inventory_is_name(f.name))
         return;
+    f.version = v->version;
     f.size = cut_number(&rest);
     f.digest = cut_number(&rest);
     const struct tsm_pending_file *p = tsm_inventory_pending(v, f.name);

@@ -35,7 +35,8 @@ struct tsm_listed_file {
     uint64_t size;
     uint64_t digest; /* XXH3-64; 0: the file was adopted, and has not been read yet */
     enum tsm_listed_state state;
-    bool noted; /* the journal says that it was found damaged */
+    bool noted;       /* the journal says that it was found damaged */
+    uint64_t version; /* of the inventory, before the line that has listed it */
 };
 
 enum tsm_edit_verb { TSM_EDIT_FLUSH, TSM_EDIT_WRITE, TSM_EDIT_REMOVE };

@@ -1,8 +1,8 @@
 /*
  * store/read/open_files.c: the TSM files of a shard, open, with the union of their keys.
  *
- * The mtime of a folder is only as fine as the kernel's clock, so that one which is hardly older
- * than the listing proves nothing: something may have changed after it in the same tick.
+ * They are current while the shard's stamp is the same. Programs without an inventory may also
+ * replace tombstones and unlisted files, so only these are looked at one by one.
  */
 #include "store/read/open_files.h"
 
@@ -12,24 +12,21 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/sort.h"
-#include "base/time.h"
 #include "format/tombstone.h"
 
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
+#include "store/disk/stamp.h"
 #include "store/read/open_files_impl.h"
 #include "store/read/shard_keys.h"
 #include "base/banned.h"
 
 enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
-#define CLOCK_TICK 50000000 /* longer than any kernel's */
 
 /* What a file was when it was opened. */
 struct state {
-    uint64_t size, tombstones; /* bytes; of tombstones 0: none */
-    int64_t mtime, tombstones_mtime;
-    /* An exchange gives files of the same size another name within a tick of the clock. */
-    uint64_t node, tombstones_node;
+    struct tsm_file_stamp data, tombstones;
+    uint64_t edit; /* tells the edits that list this name apart; 0: it is not listed */
 };
 
 struct tsm_open_file {
@@ -77,6 +74,7 @@ void tsm_open_files_close(struct tsm_open_files *o)
 struct listed {
     struct tsm_file_name name;
     const char *text;
+    uint64_t edit;
 };
 
 static int by_name(const void *a, const void *b)
@@ -85,22 +83,24 @@ static int by_name(const void *a, const void *b)
                                  ((const struct listed *)b)->name);
 }
 
-/* TSM_ENOTFOUND: the file is gone. */
+static int stamp_data(const struct tsm_fs *fs, const char *path, struct tsm_file_stamp *stamp)
+{
+    int e = tsm_file_stamp(fs, path, stamp);
+    char *tail = e == -ENOENT ? tsm_tail_path(path) : NULL;
+    if (tail)
+        e = tsm_file_stamp(fs, tail, stamp);
+    tsm_free(tail);
+    return e == -ENOENT ? 0 : e; /* opening it tells whether it is gone */
+}
+
 static int look_at(const struct tsm_fs *fs, const char *path, struct state *state,
                    struct tsm_err *err)
 {
-    struct tsm_fs_stat st;
-    int e = tsm_tail_stat(fs, path, &st);
+    int e = stamp_data(fs, path, &state->data);
     if (e < 0)
         return tsm_err_sys(err, -e, "open %s", path);
-    *state = (struct state){.size = st.size, .mtime = st.mtime, .node = st.node};
     char *beside = tsm_tombstone_path(path);
-    e = fs->stat(fs->ctx, beside, &st);
-    if (e == 0) {
-        state->tombstones = st.size;
-        state->tombstones_mtime = st.mtime;
-        state->tombstones_node = st.node;
-    }
+    e = tsm_file_stamp(fs, beside, &state->tombstones);
     int rc = e < 0 && e != -ENOENT ? tsm_err_sys(err, -e, "open %s", beside) : TSM_OK;
     tsm_free(beside);
     return rc;
@@ -108,9 +108,8 @@ static int look_at(const struct tsm_fs *fs, const char *path, struct state *stat
 
 static bool is_same(const struct state *a, const struct state *b)
 {
-    return a->node == b->node && a->size == b->size && a->mtime == b->mtime &&
-           a->tombstones_node == b->tombstones_node && a->tombstones == b->tombstones &&
-           a->tombstones_mtime == b->tombstones_mtime;
+    return a->edit == b->edit && a->data.attributes && tsm_file_stamp_eq(a->data, b->data) &&
+           tsm_file_stamp_eq(a->tombstones, b->tombstones);
 }
 
 /* Such a file is opened again for the next reader: it may be restored in place, and a query that
@@ -141,7 +140,7 @@ static int open_file(const struct tsm_fs *fs, const char *path, const struct lis
                      const struct tsm_open_files *old, struct tsm_open_file **out,
                      struct tsm_err *err)
 {
-    struct state state;
+    struct state state = {.edit = l->edit};
     int rc = look_at(fs, path, &state, err);
     if (rc != TSM_OK)
         return rc;
@@ -165,11 +164,16 @@ static int open_file(const struct tsm_fs *fs, const char *path, const struct lis
     return TSM_OK;
 }
 
-/* INT64_MAX when that cannot be told. */
-static int64_t folder_mtime(const struct tsm_fs *fs, const char *dir)
+/* A journal that cannot be read lists nothing here. The verdict reports it. */
+static void find_edits(const struct tsm_fs *fs, const char *dir, struct listed *files, size_t n)
 {
-    struct tsm_fs_stat st;
-    return fs->stat(fs->ctx, dir, &st) == 0 ? st.mtime : INT64_MAX;
+    struct tsm_inventory v;
+    (void)tsm_inventory_load(fs, dir, &v, NULL);
+    for (size_t i = 0; i < n; i++) {
+        const struct tsm_listed_file *f = tsm_inventory_data_file(&v, files[i].text);
+        files[i].edit = f ? v.id + f->version + f->digest : 0;
+    }
+    tsm_inventory_release(&v);
 }
 
 /* Lists the folder and opens its files, the newest first, as a delete works the other way: who sees
@@ -181,11 +185,10 @@ static int open_listed(const struct tsm_fs *fs, const char *dir, const struct ts
     struct tsm_names names;
     struct tsm_fs_stat st;
     *vanished = false;
-    o->listed = tsm_now();
+    o->stamp = tsm_shard_stamp(fs, dir);
     int e = fs->stat(fs->ctx, dir, &st);
     if (e == 0 && !st.is_dir)
         return tsm_err_set(err, TSM_ECORRUPT, "%s: not a directory", dir);
-    o->mtime = e == 0 ? st.mtime : INT64_MAX;
     int rc = tsm_evict_list(fs, dir, &names, err);
     if (rc != TSM_OK) {
         tsm_names_release(&names);
@@ -196,6 +199,7 @@ static int open_listed(const struct tsm_fs *fs, const char *dir, const struct ts
         if (tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &files[o->nopened].name))
             files[o->nopened++].text = names.names[i];
     tsm_sort(files, o->nopened, sizeof *files, by_name);
+    find_edits(fs, dir, files, o->nopened);
     o->opened = tsm_calloc(o->nopened, sizeof(struct tsm_open_file *));
     for (size_t i = o->nopened; i-- > 0 && rc == TSM_OK;) {
         char *path = tsm_path_join(dir, files[i].text);
@@ -251,14 +255,18 @@ static bool same_files(const struct tsm_open_files *a, const struct tsm_open_fil
     return same;
 }
 
-/* Writing over a file does not change the time of its folder. */
+/* A file that is overwritten in place shows in its mapping. Damaged keys may be restored so, too. */
 static bool are_untouched(const struct tsm_fs *fs, const struct tsm_open_files *o)
 {
+    bool damaged = !atomic_load(&o->unread) && o->faults.len;
     for (size_t i = 0; i < o->nopened; i++) {
         const struct tsm_open_file *f = o->opened[i];
-        struct tsm_fs_stat st;
-        if (tsm_tail_stat(fs, f->reader->path, &st) < 0 || st.size != f->state.size ||
-            st.mtime != f->state.mtime)
+        struct state now = f->state;
+        if (!damaged && now.edit && !now.tombstones.attributes)
+            now.data.ends = tsm_map_ends(&f->reader->map);
+        else if (look_at(fs, f->reader->path, &now, NULL) != TSM_OK)
+            return false;
+        if (!is_same(&f->state, &now))
             return false;
     }
     return true;
@@ -268,12 +276,11 @@ bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
                             const struct tsm_open_files *o)
 {
     struct tsm_fs_stat st;
-    int e = fs->stat(fs->ctx, dir, &st);
     if (o->inventory.lack) /* a repair may change the inventory alone */
         return false;
     if (o->missing)
-        return e == -ENOENT;
-    return e == 0 && st.mtime == o->mtime && o->mtime < o->listed - CLOCK_TICK && are_intact(o) &&
+        return fs->stat(fs->ctx, dir, &st) == -ENOENT;
+    return o->stamp && o->stamp == tsm_shard_stamp(fs, dir) && are_intact(o) &&
            are_untouched(fs, o);
 }
 
@@ -381,11 +388,10 @@ int tsm_open_files_look(const struct tsm_fs *fs, const char *dir, struct tsm_ope
         *now = tsm_open_files_share(old);
         return TSM_OK;
     }
-    int64_t listed = tsm_now(), mtime = folder_mtime(fs, dir);
+    uint64_t stamp = old ? tsm_shard_stamp(fs, dir) : 0;
     int rc = tsm_open_files_open(fs, dir, old, now, err);
     if (rc == TSM_OK && !*now) {
-        old->listed = listed;
-        old->mtime = mtime;
+        old->stamp = stamp;
         *now = tsm_open_files_share(old);
     }
     return rc;

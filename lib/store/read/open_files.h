@@ -35,14 +35,14 @@ struct tsm_open_files {
     atomic_size_t bytes; /* memory, roughly */
 
     /* for the owner alone: */
-    int64_t mtime, listed; /* mtime of the folder, and when it was listed (wall clock) */
-    uint32_t *slots;       /* the numbers of the keys + 1, by hash; NULL: not made yet */
+    uint64_t stamp;  /* of the shard, before it was listed */
+    uint32_t *slots; /* the numbers of the keys + 1, by hash; NULL: not made yet */
     size_t mask;
 };
 
 /* Opens the files that are in folder dir now. When they are the same as in `old`, *now is `old`
- * again; else the two share what they have in common. A folder whose mtime has not changed is not
- * listed. The caller must be the owner of old, which may be NULL, and keeps it. */
+ * again; else the two share what they have in common. The caller must be the owner of old, which
+ * may be NULL, and keeps it. */
 int tsm_open_files_look(const struct tsm_fs *fs, const char *dir, struct tsm_open_files *old,
                         struct tsm_open_files **now, struct tsm_err *err);
 /* The same for callers that share old (not NULL) and are not its owner. *now is NULL when nothing
