@@ -637,8 +637,8 @@ static struct tsm_backup *start_backup(struct tsm_service *service)
         .fs = &tsm_fs_posix, .dir = opt.common.data, .service = service, .log = log_line};
     if (!*opt.backup_bind || strcmp(opt.backup_bind, "none") == 0)
         return NULL;
-    if (tsm_listen_tcp(opt.backup_bind, &o.fd, &err) == TSM_OK) {
-        if (opt.auth && !tsm_listening_on_loopback(o.fd))
+    if (tsm_listen_tcp(opt.backup_bind, &o.sockets, &err) == TSM_OK) {
+        if (opt.auth && !tsm_listening_on_loopback(&o.sockets))
             say("warning: --auth does not protect the backup port %s: whoever reaches it can read "
                 "all data; use --backup-bind 127.0.0.1:8088 or none",
                 opt.backup_bind);
@@ -697,7 +697,8 @@ static int run(int argc, char **argv)
     struct tsm_tasks *tasks = tsm_tasks_new(opt.max_queries);
     struct tsm_data_node_options o = node_options(tasks);
     int64_t began = tsm_monotonic();
-    int status = TSM_EXIT_OK, tcp = 0;
+    int status = TSM_EXIT_OK;
+    struct tsm_sockets tcp = {0};
     limit_requests();
     int rc = TSM_OK;
     /* The port comes first: without it the directory is not touched. Clients that come now wait. */

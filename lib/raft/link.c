@@ -1,7 +1,6 @@
 /* raft/link.c: connections between two machines. */
 #include "raft/link.h"
 
-#include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -9,15 +8,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "base/alloc.h"
+#include "sys/sockets.h"
 #include "base/banned.h"
 
 enum {
     CONNECT_MS = 900,
     SILENCE_MS = 5000, /* heartbeats come far oftener */
     LOST_MS = 2000,    /* nothing was confirmed: no power there, or the network is cut */
-    BACKLOG = 64,
-    PIECE = 1 << 20, /* for one call of OpenSSL */
+    PIECE = 1 << 20,   /* for one call of OpenSSL */
 };
 
 /* ---- bytes ---- */
@@ -64,31 +62,12 @@ void tsm_link_set_options(int fd)
     tsm_link_set_patience(fd, SILENCE_MS);
 }
 
-/* "HOST:PORT", "[HOST]:PORT" or ":PORT". */
-static struct addrinfo *resolve(const char *address, bool passive, struct tsm_err *err)
-{
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = passive ? AI_PASSIVE : 0};
-    struct addrinfo *found = NULL;
-    const char *colon = strrchr(address, ':');
-    if (!colon) {
-        tsm_err_set(err, TSM_EUSAGE, "%s: not HOST:PORT", address);
-        return NULL;
-    }
-    size_t n = (size_t)(colon - address);
-    bool bracket = n > 1 && address[0] == '[' && address[n - 1] == ']';
-    char *host = tsm_strndup(address + bracket, n - 2 * bracket);
-    int code = getaddrinfo(n ? host : NULL, colon + 1, &hints, &found);
-    if (code)
-        tsm_err_set(err, TSM_EUSAGE, "%s: %s", address, gai_strerror(code));
-    tsm_free(host);
-    return code ? NULL : found;
-}
-
 /* The time limit for sending is one for connecting, too. */
 int tsm_link_connect(const char *address)
 {
     const struct timeval limit = {.tv_usec = CONNECT_MS * 1000};
-    struct addrinfo *all = resolve(address, false, NULL);
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo *all = tsm_sockets_resolve(address, &hints, NULL);
     int fd = -1;
     for (struct addrinfo *a = all; a && fd < 0; a = a->ai_next) {
         fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -104,24 +83,5 @@ int tsm_link_connect(const char *address)
         freeaddrinfo(all);
     if (fd >= 0)
         tsm_link_set_options(fd);
-    return fd;
-}
-
-int tsm_link_listen(const char *address, struct tsm_err *err)
-{
-    const int on = 1;
-    struct addrinfo *a = resolve(address, true, err);
-    if (!a)
-        return -1;
-    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0)
-        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (fd < 0 || bind(fd, a->ai_addr, a->ai_addrlen) != 0 || listen(fd, BACKLOG) != 0) {
-        tsm_err_sys(err, errno, "listen on %s", address);
-        if (fd >= 0)
-            close(fd);
-        fd = -1;
-    }
-    freeaddrinfo(a);
     return fd;
 }

@@ -8,8 +8,7 @@
 
 #include "base/err.h"
 
-/* "HOST:PORT", "[HOST]:PORT" or ":PORT". Both give a descriptor, or -1. */
-int tsm_link_listen(const char *address, struct tsm_err *err);
+/* "HOST:PORT", "[HOST]:PORT" or ":PORT". Gives a descriptor, or -1. */
 int tsm_link_connect(const char *address);
 void tsm_link_set_options(int fd); /* of a connection that was accepted */
 /* A send or a receive that takes longer fails; at first that is 5 seconds. */

@@ -24,6 +24,7 @@
 #include "base/wait.h"
 #include "raft/link.h"
 #include "raft/message.h"
+#include "sys/sockets.h"
 #include "base/banned.h"
 
 enum {
@@ -71,7 +72,7 @@ struct tsm_raft_peers {
     void (*log)(void *ctx, const char *message);
     void *ctx;
     struct tsm_identity *identity;
-    int listener;
+    struct tsm_sockets listener;
     struct tsm_job acceptor;
     pthread_cond_t leave;
     pthread_mutex_t mutex; /* for all that follows, and for targets */
@@ -363,8 +364,7 @@ static void *accept_main(void *arg)
 {
     struct tsm_raft_peers *p = arg;
     for (;;) {
-        /* cppcheck-suppress nullPointer; nobody asks who it is */
-        int fd = accept4(p->listener, NULL, NULL, SOCK_CLOEXEC);
+        int fd = tsm_sockets_accept(&p->listener);
         pthread_mutex_lock(&p->mutex);
         bool closing = p->closing;
         if (fd < 0 && !closing) /* no descriptors left, perhaps */
@@ -453,8 +453,7 @@ int tsm_raft_peers_ask(struct tsm_raft_peers *p, const char *address, struct tsm
 static void free_peers(struct tsm_raft_peers *p)
 {
     hang_up(p);
-    if (p->listener >= 0)
-        close(p->listener);
+    tsm_sockets_close(&p->listener);
     pthread_mutex_destroy(&p->mutex);
     pthread_mutex_destroy(&p->line_mutex);
     pthread_cond_destroy(&p->leave);
@@ -478,11 +477,8 @@ int tsm_raft_peers_open(const struct tsm_raft_peers_options *opt, struct tsm_raf
     pthread_mutex_init(&p->mutex, NULL);
     pthread_mutex_init(&p->line_mutex, NULL);
     pthread_cond_init(&p->leave, NULL);
-    p->listener = tsm_link_listen(opt->address, err);
-    int rc = TSM_OK;
-    if (p->listener < 0)
-        rc = err && err->code ? err->code : TSM_EIO;
-    else if (tsm_job_start(&p->acceptor, accept_main, p, NULL) != TSM_OK)
+    int rc = tsm_sockets_listen(opt->address, SOCK_STREAM, AF_INET, &p->listener, err);
+    if (rc == TSM_OK && tsm_job_start(&p->acceptor, accept_main, p, NULL) != TSM_OK)
         rc = tsm_err_set(err, TSM_EIO, "cannot accept connections of members");
     if (rc != TSM_OK) {
         free_peers(p);
@@ -498,7 +494,7 @@ void tsm_raft_peers_close(struct tsm_raft_peers *p)
         return;
     pthread_mutex_lock(&p->mutex);
     p->closing = true;
-    shutdown(p->listener, SHUT_RDWR);
+    tsm_sockets_shut(&p->listener);
     pthread_cond_broadcast(&p->leave);
     for (struct target *t = p->targets; t; t = t->next) {
         pthread_cond_signal(&t->work);

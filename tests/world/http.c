@@ -112,11 +112,11 @@ struct tsm_watch {
     void (*gone)(struct tsm_request *r);
 };
 
-int __wrap_tsm_listen_tcp(const char *address, int *fd, struct tsm_err *err);
-int __wrap_tsm_listen_tcp(const char *address, int *fd, struct tsm_err *err)
+int __wrap_tsm_listen_tcp(const char *address, struct tsm_sockets *s, struct tsm_err *err);
+int __wrap_tsm_listen_tcp(const char *address, struct tsm_sockets *s, struct tsm_err *err)
 {
     (void)err;
-    *fd = NO_DESCRIPTOR + atoi(address + 1);
+    *s = (struct tsm_sockets){.fd = {NO_DESCRIPTOR + atoi(address + 1)}, .n = 1};
     return TSM_OK;
 }
 
@@ -167,7 +167,7 @@ int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *
     d->loop.daemon = d;
     l->loops = &d->loop;
     d->process = sim_process_here();
-    d->place = (unsigned)(l->fd - NO_DESCRIPTOR);
+    d->place = (unsigned)(l->sockets.fd[0] - NO_DESCRIPTOR);
     http.places[d->place] = (struct place){d, ++http.serial};
     return TSM_OK;
 }

@@ -326,8 +326,7 @@ static void *run(void *arg)
     struct tsm_backup *b = arg;
     bool goes_on = true;
     while (goes_on) {
-        /* cppcheck-suppress nullPointer; nobody asks who it is */
-        int fd = accept4(b->opt.fd, NULL, NULL, SOCK_CLOEXEC);
+        int fd = tsm_sockets_accept(&b->opt.sockets);
         goes_on = set_connection(b, fd);
         if (fd < 0) {
             if (goes_on && errno != EINTR && errno != ECONNABORTED)
@@ -351,7 +350,7 @@ struct tsm_backup *tsm_backup_start(const struct tsm_backup_options *opt)
     if (tsm_job_start(&b->thread, run, b, NULL) == TSM_OK)
         return b;
     opt->log(opt->log_ctx, "no thread for influxd backup");
-    close(opt->fd);
+    tsm_sockets_close(&opt->sockets);
     tsm_free(b);
     return NULL;
 }
@@ -362,13 +361,13 @@ void tsm_backup_stop(struct tsm_backup *b)
         return;
     pthread_mutex_lock(&b->mutex);
     b->stopping = true;
-    shutdown(b->opt.fd, SHUT_RDWR); /* ends accept4() */
+    tsm_sockets_shut(&b->opt.sockets);
     if (b->connection >= 0)
         shutdown(b->connection, SHUT_RDWR);
     pthread_mutex_unlock(&b->mutex);
     tsm_job_stop(&b->thread);
     pthread_mutex_destroy(&b->mutex);
-    close(b->opt.fd);
+    tsm_sockets_close(&b->opt.sockets);
     tsm_meta_release(&b->restored);
     tsm_free(b);
 }

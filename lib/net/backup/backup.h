@@ -24,11 +24,12 @@
 
 #include "net/api/service.h"
 #include "sys/fs.h"
+#include "sys/sockets.h"
 
 struct tsm_backup_options {
     const struct tsm_fs *fs;
-    const char *dir; /* the data directory */
-    int fd;          /* listens; taken over */
+    const char *dir;            /* the data directory */
+    struct tsm_sockets sockets; /* taken over */
     const struct tsm_service *service;
     void (*log)(void *ctx, const char *message);
     void *log_ctx;

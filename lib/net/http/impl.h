@@ -11,9 +11,9 @@
 
 struct tsm_listener {
     struct tsm_http *server;
-    bool local;            /* the Unix socket */
-    int fd;                /* listens */
-    atomic_uint accepting; /* loops that still use fd */
+    bool local; /* the Unix socket */
+    struct tsm_sockets sockets;
+    atomic_uint accepting; /* loops that still use the sockets */
     atomic_bool retired;   /* only its open connections are still served */
     struct tsm_loop *loops;
     unsigned nloops;

@@ -4,8 +4,6 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <netdb.h>
-#include <stdio.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -19,54 +17,15 @@ enum { BACKLOG = 1024 };
 
 /* ---- TCP ------------------------------------------------------------------------------------- */
 
-static int listen_on(const struct addrinfo *a)
-{
-    int one = 1, zero = 0, fd = socket(a->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return -1;
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
-    if (a->ai_family == AF_INET6)
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
-    if (bind(fd, a->ai_addr, a->ai_addrlen) == 0 && listen(fd, BACKLOG) == 0)
-        return fd;
-    int cause = errno;
-    close(fd);
-    errno = cause;
-    return -1;
-}
-
-int tsm_listen_tcp(const char *address, int *fd, struct tsm_err *err)
+int tsm_listen_tcp(const char *address, struct tsm_sockets *s, struct tsm_err *err)
 {
     struct tsm_address to;
-    char service[16];
-    struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM}, *list;
     if (!tsm_address_parse(address, &to))
         return tsm_err_set(err, TSM_EUSAGE, "'%s' is not an address and a port", address);
-    snprintf(service, sizeof service, "%u", to.port);
-    int rc = getaddrinfo(to.host[0] ? to.host : NULL, service, &hints, &list);
-    if (rc != 0)
-        return tsm_err_set(err, TSM_EUSAGE, "%s: %s", address, gai_strerror(rc));
-    *fd = -1;
-    for (int want6 = 1; want6 >= 0 && *fd < 0; want6--) /* a socket of IPv6 takes IPv4, too */
-        for (const struct addrinfo *a = list; a && *fd < 0; a = a->ai_next)
-            if ((a->ai_family == AF_INET6) == want6)
-                *fd = listen_on(a);
-    int cause = errno;
-    freeaddrinfo(list);
-    return *fd < 0 ? tsm_err_sys(err, cause, "listen on %s", address) : TSM_OK;
+    return tsm_sockets_listen(address, SOCK_STREAM, AF_INET6, s, err);
 }
 
-unsigned tsm_listening_port(int fd)
-{
-    struct sockaddr_storage at = {0};
-    socklen_t len = sizeof at;
-    if (getsockname(fd, (struct sockaddr *)&at, &len) != 0)
-        return 0;
-    return ntohs(at.ss_family == AF_INET6 ? ((struct sockaddr_in6 *)&at)->sin6_port
-                                          : ((struct sockaddr_in *)&at)->sin_port);
-}
-
-bool tsm_listening_on_loopback(int fd)
+static bool is_loopback(int fd)
 {
     struct sockaddr_storage at = {0};
     socklen_t len = sizeof at;
@@ -76,6 +35,14 @@ bool tsm_listening_on_loopback(int fd)
         return IN6_IS_ADDR_LOOPBACK(&((struct sockaddr_in6 *)&at)->sin6_addr);
     return ntohl(((struct sockaddr_in *)&at)->sin_addr.s_addr) >> IN_CLASSA_NSHIFT ==
            IN_LOOPBACKNET;
+}
+
+bool tsm_listening_on_loopback(const struct tsm_sockets *s)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (!is_loopback(s->fd[i]))
+            return false;
+    return true;
 }
 
 /* ---- files ----------------------------------------------------------------------------------- */

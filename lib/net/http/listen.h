@@ -4,15 +4,13 @@
 
 #include <stdbool.h>
 
-#include "base/err.h"
+#include "sys/sockets.h"
 
-/* Listens on "HOST:PORT", "[::1]:PORT" or ":PORT"; port 0: any (see tsm_listening_port()).
+/* Listens on "HOST:PORT", "[::1]:PORT" or ":PORT"; port 0: any (see tsm_sockets_port()).
  * Connections wait until somebody accepts them. TSM_EUSAGE: not such an address, or no such
  * host. */
-int tsm_listen_tcp(const char *address, int *fd, struct tsm_err *err);
-/* Of a TCP socket. */
-unsigned tsm_listening_port(int fd);
-bool tsm_listening_on_loopback(int fd);
+int tsm_listen_tcp(const char *address, struct tsm_sockets *s, struct tsm_err *err);
+bool tsm_listening_on_loopback(const struct tsm_sockets *s); /* and nowhere else */
 
 /* Listens on a socket file, which user and group may open. One that nobody listens on is replaced,
  * any other file is left alone. TSM_ELOCKED: somebody listens there. */

@@ -34,14 +34,14 @@ static unsigned connections_of(const struct tsm_loop *loop)
 }
 
 /* False: accept() has failed, and would fail again at once. */
-static bool accept_some(struct tsm_loop *loop)
+static bool accept_some(struct tsm_loop *loop, int listening)
 {
     struct tsm_listener *l = loop->listener;
     for (int i = 0; i < ACCEPTS && connections_of(loop) < loop->limit && !atomic_load(&l->retired);
          i++) {
         struct sockaddr_storage from;
         socklen_t size = sizeof from;
-        int fd = accept4(l->fd, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int fd = accept4(listening, (struct sockaddr *)&from, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd < 0)
             return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
         /* Without memory it closes the connection, which tells the client. */
@@ -50,32 +50,38 @@ static bool accept_some(struct tsm_loop *loop)
     return true;
 }
 
-/* Waits until there is work, at most that many milliseconds. True: a client waits at the listening
- * socket, which may be -1. */
-static bool wait_for_work(struct tsm_loop *loop, int listening, int most)
+/* Waits until there is work, at most that many milliseconds, and does it. False: as for
+ * accept_some(). */
+static bool take_turn(struct tsm_loop *loop, bool accepts, int most)
 {
+    enum { WAKE, DAEMON, LISTENING };
+    const struct tsm_sockets *sockets = &loop->listener->sockets;
+    unsigned n = LISTENING + (accepts ? sockets->n : 0);
+    bool accepted = true;
     MHD_UNSIGNED_LONG_LONG due;
     eventfd_t wakes;
-    struct pollfd ready[] = {
-        {.fd = listening, .events = POLLIN},
-        {.fd = loop->wake, .events = POLLIN},
-        {.fd = MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
-         .events = POLLIN},
+    struct pollfd ready[LISTENING + TSM_SOCKETS_MAX] = {
+        [WAKE] = {.fd = loop->wake, .events = POLLIN},
+        [DAEMON] = {.fd = MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
+                    .events = POLLIN},
     };
+    tsm_sockets_watch(sockets, ready + LISTENING);
     if (MHD_get_timeout(loop->daemon, &due) == MHD_YES && due < (unsigned)most)
         most = (int)due;
-    if (poll(ready, sizeof ready / sizeof *ready, most) <= 0)
-        return false;
-    if (ready[1].revents)
+    (void)poll(ready, n, most); /* after a failure nothing is ready */
+    if (ready[WAKE].revents)
         (void)eventfd_read(loop->wake, &wakes);
-    return ready[0].revents;
+    for (unsigned i = LISTENING; i < n && accepted; i++)
+        accepted = !ready[i].revents || accept_some(loop, ready[i].fd);
+    (void)MHD_run(loop->daemon);
+    return accepted;
 }
 
-/* The last loop that leaves the listening socket closes it. */
+/* The last loop that leaves the listening sockets closes them. */
 static void leave_socket(struct tsm_listener *l)
 {
     if (atomic_fetch_sub(&l->accepting, 1) == 1)
-        close(l->fd);
+        tsm_sockets_close(&l->sockets);
 }
 
 static void *run_thread(void *arg)
@@ -88,15 +94,12 @@ static void *run_thread(void *arg)
     while (!atomic_load(stop) && !atomic_load(&l->retired)) {
         bool paused = retry && tsm_monotonic() < retry;
         bool takes = !paused && connections_of(loop) < loop->limit;
-        if (wait_for_work(loop, takes ? l->fd : -1, paused ? RETRY_MS : INT_MAX))
-            retry = accept_some(loop) ? 0 : tsm_monotonic() + RETRY_MS * TSM_MSEC;
-        (void)MHD_run(loop->daemon);
+        if (!take_turn(loop, takes, paused ? RETRY_MS : INT_MAX))
+            retry = tsm_monotonic() + RETRY_MS * TSM_MSEC;
     }
     leave_socket(l);
-    while (!atomic_load(stop) && connections_of(loop)) {
-        (void)wait_for_work(loop, -1, INT_MAX);
-        (void)MHD_run(loop->daemon);
-    }
+    while (!atomic_load(stop) && connections_of(loop))
+        (void)take_turn(loop, false, INT_MAX);
     atomic_store(&loop->ended, true);
     return NULL;
 }

@@ -21,10 +21,10 @@ struct tsm_loop {
 /* Sets loop->daemon to one that uses epoll, and has neither threads nor a listening socket. */
 typedef int tsm_loop_daemon(struct tsm_loop *loop, void *ctx, struct tsm_err *err);
 
-/* Starts n loops. They take l->fd over, also on failure. */
+/* Starts n loops. They take l->sockets over, also on failure. */
 int tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *start, void *ctx,
                     struct tsm_err *err);
-/* The loops close l->fd, and end with their last connection. Does not wait. */
+/* The loops close l->sockets, and end with their last connection. Does not wait. */
 void tsm_loops_retire(struct tsm_listener *l);
 bool tsm_loops_have_ended(struct tsm_listener *l);
 /* Closes all connections, of which none may be suspended. Also after a start that failed. */

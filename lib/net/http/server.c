@@ -1,7 +1,5 @@
 /* net/http/server.c: the server as a whole: its settings, threads and listeners; start, reload and
  * stop. */
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -109,9 +107,9 @@ static int start_daemon(struct tsm_loop *loop, void *ctx, struct tsm_err *err)
                        pem->opt->tls_key ? pem->opt->tls_key : pem->opt->tls_certificate);
 }
 
-/* Starts to serve the connections of a listening socket. Takes fd over, also on failure. */
-static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt, int fd,
-                          bool local, struct tsm_err *err)
+/* Starts to serve the connections of listening sockets. Takes them over, also on failure. */
+static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt,
+                          const struct tsm_sockets *sockets, bool local, struct tsm_err *err)
 {
     struct pem pem = {.opt = opt};
     bool tls = !local && opt->tls_certificate;
@@ -125,13 +123,13 @@ static int start_listener(struct tsm_http *s, const struct tsm_http_options *opt
     struct tsm_listener *l = tsm_calloc(1, sizeof *l);
     l->server = s;
     l->local = local;
-    l->fd = fd;
+    l->sockets = *sockets;
     tsm_visits_init(&l->visits, connections_most(s, opt, local));
     if (rc == TSM_OK)
         rc = tsm_loops_start(l, local ? 1 : thread_count(opt), start_daemon, tls ? &pem : NULL,
                              err);
     else
-        close(fd);
+        tsm_sockets_close(sockets);
     if (rc == TSM_OK && tls)
         s->figures.certificate_expiry = tsm_certificate_expiry(tsm_buf_view(&pem.certificate));
     tsm_buf_release(&pem.certificate);
@@ -203,24 +201,25 @@ static void on_gone(struct tsm_request *r)
 static int start_listeners(struct tsm_http *s, const struct tsm_http_options *opt,
                            struct tsm_err *err)
 {
-    int fd = opt->tcp, local = -1, rc = TSM_OK;
-    if (opt->bind && !fd)
-        rc = tsm_listen_tcp(opt->bind, &fd, err);
+    struct tsm_sockets tcp = opt->tcp, local = {.n = 1};
+    int rc = TSM_OK;
+    if (opt->bind && !tcp.n)
+        rc = tsm_listen_tcp(opt->bind, &tcp, err);
     if (rc != TSM_OK)
         return rc;
     /* Who has got an answer over TCP finds the socket, too. */
-    if (opt->socket_path && (rc = tsm_listen_unix(opt->socket_path, &local, err)) == TSM_OK)
+    if (opt->socket_path && (rc = tsm_listen_unix(opt->socket_path, local.fd, err)) == TSM_OK)
         s->socket_path = tsm_strdup(opt->socket_path);
     if (opt->bind && rc == TSM_OK) {
-        s->port = tsm_listening_port(fd);
-        rc = start_listener(s, opt, fd, false, err);
+        s->port = tsm_sockets_port(&tcp);
+        rc = start_listener(s, opt, &tcp, false, err);
     } else if (opt->bind) {
-        close(fd);
+        tsm_sockets_close(&tcp);
     }
     if (s->socket_path && rc == TSM_OK)
-        rc = start_listener(s, opt, local, true, err);
+        rc = start_listener(s, opt, &local, true, err);
     else if (s->socket_path)
-        close(local);
+        tsm_sockets_close(&local);
     return rc;
 }
 
@@ -234,8 +233,8 @@ int tsm_http_start(const struct tsm_http_options *opt, const struct tsm_applicat
     s->settings = tsm_settings_new(opt, app->free_settings);
     s->watch = tsm_watch_new(on_gone);
     bool ready = s->watch && start_pools(s, opt);
-    if (!ready && opt->tcp)
-        close(opt->tcp);
+    if (!ready)
+        tsm_sockets_close(&opt->tcp);
     *out = s;
     int rc = ready ? start_listeners(s, &s->settings->opt, err)
                    : tsm_err_set(err, TSM_EIO,
@@ -285,7 +284,7 @@ void tsm_http_stop(struct tsm_http *s, int64_t grace)
 
 /* ---- reload ---------------------------------------------------------------------------------- */
 
-/* MHD reads certificates when a daemon starts. So a second listener takes the socket over, and
+/* MHD reads certificates when a daemon starts. So a second listener takes the sockets over, and
  * the first one serves its open connections to their end. */
 static int renew_tls(struct tsm_http *s, const struct tsm_http_options *opt, struct tsm_err *err)
 {
@@ -294,10 +293,11 @@ static int renew_tls(struct tsm_http *s, const struct tsm_http_options *opt, str
         old = old->next;
     if (!old)
         return TSM_OK;
-    int fd = fcntl(old->fd, F_DUPFD_CLOEXEC, 0);
-    if (fd < 0)
-        return tsm_err_sys(err, errno, "renew the certificate");
-    int rc = start_listener(s, opt, fd, false, err);
+    struct tsm_sockets tcp;
+    int rc = tsm_sockets_copy(&old->sockets, &tcp, err);
+    if (rc != TSM_OK)
+        return tsm_err_wrap(err, rc, "renew the certificate");
+    rc = start_listener(s, opt, &tcp, false, err);
     if (rc == TSM_OK)
         tsm_loops_retire(old);
     return rc;

@@ -13,11 +13,12 @@
 #include <stdatomic.h>
 
 #include "net/http/application.h"
+#include "sys/sockets.h"
 
 struct tsm_http_options {
     /* "127.0.0.1:8086", ":8086"; port 0: any free one, see tsm_http_port(). NULL: no TCP. */
     const char *bind;
-    int tcp;                 /* a socket that listens there already; is taken over; 0: none */
+    struct tsm_sockets tcp;  /* those that listen there already, if any; are taken over */
     const char *socket_path; /* of the Unix socket; NULL: none */
     const char *tls_certificate, *tls_key; /* PEM files; both or none */
     /* Web pages that may change something: "http://grafana:3000 …", "*": all; NULL: none. */

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <linux/sock_diag.h>
-#include <netdb.h>
 #include <poll.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -20,6 +19,7 @@
 #include "base/time.h"
 #include "influxql/ast.h"
 #include "net/inlet/inlet.h"
+#include "sys/sockets.h"
 #include "base/banned.h"
 
 enum {
@@ -54,7 +54,7 @@ struct listener {
     const char *bind;
     struct tsm_inlet inlet;
     struct tsm_buf create; /* its statement */
-    int fd;
+    struct tsm_sockets sockets;
     struct tsm_job receiver, writer;
     int64_t last;   /* arrival of a datagram */
     uint32_t drops; /* the kernel's count, which wraps */
@@ -90,14 +90,18 @@ static void lose(void *ctx, uint64_t n, bool rejected, const char *why)
 
 static void count_drops(struct listener *l)
 {
-    uint32_t figures[SK_MEMINFO_VARS] = {0};
-    socklen_t size = sizeof figures;
-    if (getsockopt(l->fd, SOL_SOCKET, SO_MEMINFO, figures, &size) != 0 ||
-        figures[SK_MEMINFO_DROPS] == l->drops)
-        return;
-    add_losses(l, &l->dropped, figures[SK_MEMINFO_DROPS] - l->drops,
-               "the kernel has no room for more (net.core.rmem_max)");
-    l->drops = figures[SK_MEMINFO_DROPS];
+    uint32_t drops = 0;
+    for (unsigned i = 0; i < l->sockets.n; i++) {
+        uint32_t figures[SK_MEMINFO_VARS] = {0};
+        socklen_t size = sizeof figures;
+        if (getsockopt(l->sockets.fd[i], SOL_SOCKET, SO_MEMINFO, figures, &size) != 0)
+            return;
+        drops += figures[SK_MEMINFO_DROPS];
+    }
+    if (drops != l->drops)
+        add_losses(l, &l->dropped, drops - l->drops,
+                   "the kernel has no room for more (net.core.rmem_max)");
+    l->drops = drops;
 }
 
 static void tell_losses(struct listener *l, bool at_end)
@@ -147,7 +151,7 @@ static size_t weight(const struct datagrams *d)
 }
 
 /* Takes up to `limit` datagrams that are there. False: `most` bytes wait for the writer. */
-static bool receive(struct listener *l, size_t most, unsigned limit)
+static bool receive(struct listener *l, int fd, size_t most, unsigned limit)
 {
     struct datagrams *d = &l->waiting;
     for (unsigned i = 0; i < limit; i++) {
@@ -163,7 +167,7 @@ static bool receive(struct listener *l, size_t most, unsigned limit)
         pthread_mutex_lock(&l->mutex);
         size_t before = weight(d);
         pthread_mutex_unlock(&l->mutex);
-        ssize_t n = before < most ? recvmsg(l->fd, &m, MSG_DONTWAIT) : -1;
+        ssize_t n = before < most ? recvmsg(fd, &m, MSG_DONTWAIT) : -1;
         if (n < 0)
             return before < most;
         pthread_mutex_lock(&l->mutex);
@@ -182,18 +186,23 @@ static bool receive(struct listener *l, size_t most, unsigned limit)
 static void *run_receiver(void *arg)
 {
     struct listener *l = arg;
-    struct pollfd p = {.fd = l->fd, .events = POLLIN};
+    struct pollfd ready[TSM_SOCKETS_MAX];
+    unsigned n = l->sockets.n;
     int64_t due = 0;
+    tsm_sockets_watch(&l->sockets, ready);
     while (!atomic_load(&l->receiver.stop)) {
-        if (poll(&p, 1, POLL_MS) > 0 && !receive(l, WAITING_MOST, IN_A_ROW))
-            tsm_job_wait(&l->receiver, PAUSE_MS * TSM_MSEC);
+        bool some = poll(ready, n, POLL_MS) > 0;
+        for (unsigned i = 0; some && i < n; i++)
+            if (ready[i].revents && !receive(l, ready[i].fd, WAITING_MOST, IN_A_ROW))
+                tsm_job_wait(&l->receiver, PAUSE_MS * TSM_MSEC);
         if (tsm_monotonic() < due)
             continue;
         due = tsm_monotonic() + POLL_MS * TSM_MSEC;
         count_drops(l);
         tell_losses(l, false);
     }
-    receive(l, WAITING_MOST + (size_t)2 * BUFFER, UINT_MAX); /* what the kernel has */
+    for (unsigned i = 0; i < n; i++) /* what the kernel has */
+        receive(l, ready[i].fd, WAITING_MOST + (size_t)2 * BUFFER * (i + 1), UINT_MAX);
     count_drops(l);
     return NULL;
 }
@@ -244,29 +253,14 @@ static void *run_writer(void *arg)
 
 /* ---- all listeners --------------------------------------------------------------------------- */
 
-static int listen_udp(const char *address, int *fd, struct tsm_err *err)
+static int listen_udp(const char *address, struct tsm_sockets *s, struct tsm_err *err)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_DGRAM, .ai_flags = AI_PASSIVE}, *found;
-    const char *colon = strrchr(address, ':');
-    struct tsm_buf host = {0};
     int size = BUFFER, on = 1;
-    if (!colon)
-        return tsm_err_set(err, TSM_EUSAGE, "'%s' is not HOST:PORT", address);
-    bool brackets = address[0] == '[' && colon[-1] == ']';
-    tsm_buf_add(&host, address + brackets, (size_t)(colon - address) - 2 * brackets);
-    int rc = getaddrinfo(host.len ? tsm_buf_cstr(&host) : NULL, colon + 1, &hints, &found);
-    tsm_buf_release(&host);
-    if (rc != 0)
-        return tsm_err_set(err, TSM_EUSAGE, "%s: %s", address, gai_strerror(rc));
-    *fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    rc = TSM_OK;
-    if (*fd < 0 || bind(*fd, found->ai_addr, found->ai_addrlen) != 0)
-        rc = tsm_err_sys(err, errno, "udp %s", address);
-    if (rc == TSM_OK) { /* it works without these, too */
-        setsockopt(*fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
-        setsockopt(*fd, SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof on);
+    int rc = tsm_sockets_listen(address, SOCK_DGRAM, AF_INET, s, err);
+    for (unsigned i = 0; i < s->n; i++) { /* it works without these, too */
+        setsockopt(s->fd[i], SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
+        setsockopt(s->fd[i], SOL_SOCKET, SO_TIMESTAMPNS, &on, sizeof on);
     }
-    freeaddrinfo(found);
     return rc;
 }
 
@@ -290,7 +284,7 @@ static int start_listener(struct listener *l, const struct tsm_udp_listener *o,
                                   .sender = tsm_write_id_sender(),
                                   .lost = lose,
                                   .ctx = l};
-    int rc = listen_udp(o->bind, &l->fd, err);
+    int rc = listen_udp(o->bind, &l->sockets, err);
     if (rc == TSM_OK)
         rc = tsm_job_start(&l->writer, run_writer, l, err);
     return rc == TSM_OK ? tsm_job_start(&l->receiver, run_receiver, l, err) : rc;
@@ -302,7 +296,7 @@ int tsm_udp_start(const struct tsm_udp_options *opt, struct tsm_udp **out, struc
     *u = (struct tsm_udp){opt->log, opt->log_ctx, tsm_calloc(opt->n + 1, sizeof *u->all), 0};
     int rc = TSM_OK;
     for (; u->n < opt->n && rc == TSM_OK; u->n++) {
-        u->all[u->n] = (struct listener){.udp = u, .fd = -1};
+        u->all[u->n] = (struct listener){.udp = u};
         rc = start_listener(&u->all[u->n], &opt->listeners[u->n], opt->service, err);
     }
     if (rc != TSM_OK)
@@ -359,8 +353,7 @@ void tsm_udp_free(struct tsm_udp *u)
         return;
     tsm_udp_stop(u);
     for (struct listener *l = u->all; l < u->all + u->n; l++) {
-        if (l->fd >= 0)
-            close(l->fd);
+        tsm_sockets_close(&l->sockets);
         tsm_buf_release(&l->create);
         tsm_buf_release(&l->rejected.why);
         tsm_buf_release(&l->failed.why);
