@@ -55,7 +55,7 @@ PKG_CONFIG ?= pkg-config
 MSGPACK_MODULE := $(if $(shell $(PKG_CONFIG) --exists msgpack-c 2>/dev/null || $(PKG_CONFIG) --modversion msgpack 2>/dev/null),msgpack,msgpack-c)
 MSGPACK = $(if $(filter msgpack,$(MSGPACK_MODULE)),-lmsgpackc,-lmsgpack-c)
 MODULES = zlib libdeflate snappy liblz4 libzstd libxxhash libpcre2-8 yaml-0.1 libmicrohttpd libcurl jansson $(MSGPACK_MODULE) libjwt \
-	libarchive libedit openssl libcrypt
+	libarchive libedit openssl gnutls libcrypt
 MODULE_FLAGS := $(filter -I/% -L/%,$(shell $(PKG_CONFIG) --cflags --libs $(MODULES) 2>/dev/null))
 DYGRAPHS ?= /usr/share/javascript/dygraphs/dygraph.min.js
 # $(call archive,NAME): the path of a static library that the compiler finds, or nothing.
@@ -82,7 +82,7 @@ SNAPPY := $(if $(and $(if $(SANITIZER),,static),$(call archive,libstdc++.a),$(ca
 endif
 override CPPFLAGS += $(LIBRAFT_FLAGS) $(filter -I%,$(MODULE_FLAGS))
 override LDFLAGS += $(filter -L%,$(MODULE_FLAGS))
-override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lzstd -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -ljansson $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
+override LDLIBS += -lz -ldeflate $(SNAPPY) -llz4 -lzstd -lpcre2-8 -lyaml $(LIBRAFT_A) -lmicrohttpd -lgnutls -ljansson $(MSGPACK) -ljwt -lssl -lcrypto -lcrypt -lm
 
 ifneq ($(SANITIZER),)
 override CFLAGS += -fsanitize=$(SANITIZER) -fno-sanitize-recover=all -fno-omit-frame-pointer
@@ -236,7 +236,7 @@ $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 
 # ---- Debian packages ----------------------------------------------------------------------------
 DEBIAN_LIBRARIES = libc6-dev zlib1g-dev libdeflate-dev libsnappy-dev liblz4-dev libzstd-dev libxxhash-dev libpcre2-dev libyaml-dev libmicrohttpd-dev \
-	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libcrypt-dev
+	libcurl4-openssl-dev libjansson-dev libmsgpack-dev libjwt-dev libarchive-dev libedit-dev libssl-dev libgnutls28-dev libcrypt-dev
 # Another flavour of libcurl, or InfluxData's own client, would conflict with these packages.
 DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libcurl4-openssl-dev) \
 	$(if $(wildcard /usr/bin/influx),influxdb-client)
@@ -244,7 +244,7 @@ DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
 DEBIAN_TEST = $(DEBIAN_CHECK) clang libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
-	strace chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS)
+	strace iproute2 chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \

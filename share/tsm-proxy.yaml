@@ -12,6 +12,8 @@ bind: 127.0.0.1:7076
 page: "yes"
 tls-certificate: ""
 tls-key: ""
+# The default is 1.0, which old devices may need.
+tls-min-version: "1.2"
 threads: 0
 max-connections: 2500
 max-body-size: 25000000

@@ -17,6 +17,8 @@ udp-precision: ns
 page: "yes"
 tls-certificate: ""
 tls-key: ""
+# The default is 1.0, which old devices may need.
+tls-min-version: "1.2"
 ca-file: ""
 threads: 0
 max-connections: 2500

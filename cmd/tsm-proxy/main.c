@@ -29,8 +29,8 @@ enum {
 
 struct values {
     struct tsm_common common;
-    const char *cluster, *backends, *peers, *bind, *tls_certificate, *tls_key, *jwt_secret,
-        *allow_origins, *password_file, *page;
+    const char *cluster, *backends, *peers, *bind, *tls_certificate, *tls_key, *tls_min_version,
+        *jwt_secret, *allow_origins, *password_file, *page;
     bool auth, ping_auth, metrics_auth, log_requests;
     int64_t query_timeout, log_queries_after;
     uint64_t threads, max_connections, max_body, max_queries, query_memory, spool_size, drain_limit;
@@ -41,6 +41,7 @@ static struct values defaults = {
     .common = {.influxdb_version = "1.8", .data = "./tsm-spool", .memory = (uint64_t)1 << 30},
     .bind = "127.0.0.1:7076",
     .page = "yes",
+    .tls_min_version = "1.0",
     .max_connections = 2500,
     .max_body = 25000000,
     .query_memory = (uint64_t)64 << 20,
@@ -84,6 +85,9 @@ static const struct tsm_option options[] = {
      NULL, &opt.tls_certificate},
     {0, "tls-key", TSM_OPT_STRING, "FILE", "the certificate's private key (PEM)", NULL, NULL,
      &opt.tls_key},
+    {0, "tls-min-version", TSM_OPT_CHOICE, "VERSION",
+     "oldest version of TLS for HTTPS clients (default 1.0)", "1.0 1.1 1.2 1.3", NULL,
+     &opt.tls_min_version},
     {0, "auth", TSM_OPT_FLAG, NULL, "requests need a user name and a password", NULL, NULL,
      &opt.auth},
     {0, "ping-auth", TSM_OPT_FLAG, NULL, "with --auth: /ping and /health need credentials, too",
@@ -122,6 +126,7 @@ static const char *const reloaded[] = {
     "tls-certificate", "tls-key",           "auth",          "ping-auth",
     "metrics-auth",    "allow-origins",     "max-body-size", "query-memory",
     "query-timeout",   "log-queries-after", "log-requests",  "quiet",
+    "tls-min-version",
 };
 
 static const struct tsm_program program = {
@@ -174,6 +179,7 @@ static struct tsm_http_options http_options(void)
         .bind = opt.bind,
         .tls_certificate = tsm_given(opt.tls_certificate),
         .tls_key = tsm_given(opt.tls_key),
+        .tls_min_version = opt.tls_min_version,
         .allow_origins = tsm_given(opt.allow_origins),
         .threads = (unsigned)opt.threads,
         .max_connections = opt.max_connections,

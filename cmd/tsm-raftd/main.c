@@ -50,7 +50,7 @@ struct values {
     struct tsm_common common;
     const char *role, *bind, *socket, *page, *backup_bind, *address, *raft_bind, *cluster_key,
         *join, *map, *url, *raft_certificate, *raft_key, *raft_authority, *tls_certificate,
-        *tls_key, *jwt_secret, *allow_origins, *pool_keys, *password_file, *dense;
+        *tls_key, *tls_min_version, *jwt_secret, *allow_origins, *pool_keys, *password_file, *dense;
     bool auth, ping_auth, metrics_auth, log_requests, flush;
     int64_t continuous_catch_up;
     int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
@@ -75,6 +75,7 @@ static struct values defaults = {
     .backup_bind = "127.0.0.1:8088",
     .udp = {.bind = "none", .database = "udp", .rp = "", .precision = "ns"},
     .page = "yes",
+    .tls_min_version = "1.0",
     .reserve = TSM_RESERVE_DEFAULT,
     .flush_interval = 10 * TSM_MINUTE,
     .retention_interval = 30 * TSM_MINUTE,
@@ -125,6 +126,9 @@ static const struct tsm_option options[] = {
      NULL, &opt.tls_certificate},
     {0, "tls-key", TSM_OPT_STRING, "FILE", "the certificate's private key (PEM)", NULL, NULL,
      &opt.tls_key},
+    {0, "tls-min-version", TSM_OPT_CHOICE, "VERSION",
+     "oldest version of TLS for HTTPS clients (default 1.0)", "1.0 1.1 1.2 1.3", NULL,
+     &opt.tls_min_version},
     TSM_OPT_CA_FILE(&opt.common),
     {0, "auth", TSM_OPT_FLAG, NULL, "requests over TCP need a user name and a password", NULL, NULL,
      &opt.auth},
@@ -269,6 +273,7 @@ static const char *const reloaded[] = {
     "max-row-limit",     "query-memory",      "request-memory", "query-timeout",
     "max-select-points", "max-select-series", "jobs",           "max-select-buckets",
     "log-queries-after", "log-requests",      "quiet",          "max-series-per-database",
+    "tls-min-version",
 };
 
 static const struct tsm_program program = {
@@ -343,6 +348,7 @@ static struct tsm_http_options http_options(const char *socket_path)
         .socket_path = socket_path,
         .tls_certificate = tsm_given(opt.tls_certificate),
         .tls_key = tsm_given(opt.tls_key),
+        .tls_min_version = opt.tls_min_version,
         .allow_origins = tsm_given(opt.allow_origins),
         .threads = (unsigned)opt.threads,
         .max_connections = opt.max_connections,

@@ -30,6 +30,7 @@ static const struct row rows[] = {
     {"HTTP_HTTPS_ENABLED", "tls-certificate", NULL},
     {"HTTP_HTTPS_CERTIFICATE", "tls-certificate", NULL},
     {"HTTP_HTTPS_PRIVATE_KEY", "tls-key", NULL},
+    {"TLS_MIN_VERSION", "tls-min-version", NULL},
     {"HTTP_BIND_ADDRESS", "bind", NULL},
     {"HTTP_UNIX_SOCKET_ENABLED", "socket", NULL},
     {"HTTP_LOG_ENABLED", "log-requests", NULL},

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|large|placement|dialects|extensions|release]...: measures tsmkit and prints tables, which are
-# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first eleven.
+# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|idle|large|placement|dialects|extensions|release]...: measures tsmkit and prints tables, which are
+# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first twelve.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
 #   daemon   tsm-raftd over HTTP
@@ -12,6 +12,7 @@
 #   far      queries on a bucket that takes 40 ms for each request
 #   years    daily values over five years: memory and time beside influxd
 #   ship     backups in a bucket and in stores, and stores that die
+#   idle     memory for 2,000 idle connections beside influxd and VictoriaMetrics; only printed
 #   large    compaction of a shard of 20 GB; needs 42 GB of disk
 #   placement  CPU time for new measurements in a cluster, up to 200,000; only printed
 #   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
@@ -24,7 +25,7 @@ cd "$(dirname "$0")/../.."
 : "${BUILD:=$PWD/build}"
 export BUILD
 status=0
-[ $# -gt 0 ] || set -- compare storage daemon tsbs group proxy move evict far years ship
+[ $# -gt 0 ] || set -- compare storage daemon tsbs group proxy move evict far years ship idle
 for part; do
     python3 "tests/bench/$part.py" || status=1
 done

@@ -4,7 +4,7 @@
  *
  * Prints its port, and serves until its standard input ends; a byte of it is a reload. Options:
  * auth=1, secret=…, max_body=N, max_row_limit=N, socket=PATH, cert=FILE, key=FILE, log=1,
- * slow=NANOSECONDS, timeout=NANOSECONDS, threads=N.
+ * slow=NANOSECONDS, timeout=NANOSECONDS, threads=N, handshake=NANOSECONDS.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,9 +33,9 @@ static uint64_t number(const char *s)
 
 static void take(struct tsm_http_options *http, struct tsm_api_options *api, const char *arg)
 {
-    static const char *const names[] = {"auth",   "secret",  "max_body", "max_row_limit",
-                                        "socket", "cert",    "key",      "log",
-                                        "slow",   "timeout", "threads",  "bind"};
+    static const char *const names[] = {"auth",    "secret", "max_body", "max_row_limit", "socket",
+                                        "cert",    "key",    "log",      "slow",          "timeout",
+                                        "threads", "bind",   "handshake"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         size_t n = strlen(names[i]);
         if (strncmp(arg, names[i], n) != 0 || arg[n] != '=')
@@ -74,6 +74,9 @@ static void take(struct tsm_http_options *http, struct tsm_api_options *api, con
             return;
         case 10:
             http->threads = (unsigned)number(v);
+            return;
+        case 12:
+            http->handshake_timeout = (int64_t)number(v);
             return;
         default:
             http->bind = v;

@@ -325,6 +325,7 @@ last_segment() {
         echo "$name: $default: $value"
         case $name in
         --reserve) [ -z "$value" ] ;;
+        --tls-min-version) [ "$default $value" = "1.0 1.2" ] ;;
         *) [ "${value%s}" = "${default%s}" ] ;;
         esac
     done

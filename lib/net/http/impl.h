@@ -75,7 +75,7 @@ void tsm_request_ref(struct tsm_request *r);
 void tsm_request_unref(struct tsm_request *r);
 
 /* Bytes that libmicrohttpd has for the head of a request, whose URL may be 200 KB long, and for
- * reading its body. It clears them after each request, so an open connection holds them all. */
+ * reading its body. A busy connection holds them all; see idle.c for the others. */
 enum { TSM_CONNECTION_MEMORY = 256 << 10 };
 
 /* ---- what libmicrohttpd calls (connection.c); cls is the loop -------------------------------- */

@@ -50,27 +50,40 @@ static bool accept_some(struct tsm_loop *loop, int listening)
     return true;
 }
 
+/* Looks after the connections that wait. Returns for how many milliseconds the loop may sleep. */
+static int settle(struct tsm_loop *loop, int most)
+{
+    MHD_UNSIGNED_LONG_LONG due;
+    int64_t now = tsm_monotonic();
+    int64_t handshake = tsm_handshakes_rest(&loop->handshakes, now);
+    int64_t trim = tsm_idle_trim(&loop->idle, now);
+    int64_t left = (handshake < trim ? handshake : trim) - now;
+    if (left / TSM_MSEC < most)
+        most = left > 0 ? (int)(left / TSM_MSEC) + 1 : 0;
+    return MHD_get_timeout(loop->daemon, &due) == MHD_YES && due < (unsigned)most ? (int)due : most;
+}
+
 /* Waits until there is work, at most that many milliseconds, and does it. False: as for
  * accept_some(). */
 static bool take_turn(struct tsm_loop *loop, bool accepts, int most)
 {
-    enum { WAKE, DAEMON, LISTENING };
+    enum { WAKE, HANDSHAKES, DAEMON, LISTENING };
     const struct tsm_sockets *sockets = &loop->listener->sockets;
     unsigned n = LISTENING + (accepts ? sockets->n : 0);
     bool accepted = true;
-    MHD_UNSIGNED_LONG_LONG due;
     eventfd_t wakes;
     struct pollfd ready[LISTENING + TSM_SOCKETS_MAX] = {
         [WAKE] = {.fd = loop->wake, .events = POLLIN},
+        [HANDSHAKES] = {.fd = loop->handshakes.epoll, .events = POLLIN},
         [DAEMON] = {.fd = MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
                     .events = POLLIN},
     };
     tsm_sockets_watch(sockets, ready + LISTENING);
-    if (MHD_get_timeout(loop->daemon, &due) == MHD_YES && due < (unsigned)most)
-        most = (int)due;
-    (void)poll(ready, n, most); /* after a failure nothing is ready */
+    (void)poll(ready, n, settle(loop, most)); /* after a failure nothing is ready */
     if (ready[WAKE].revents)
         (void)eventfd_read(loop->wake, &wakes);
+    if (ready[HANDSHAKES].revents)
+        tsm_handshakes_wake(&loop->handshakes);
     for (unsigned i = LISTENING; i < n && accepted; i++)
         accepted = !ready[i].revents || accept_some(loop, ready[i].fd);
     (void)MHD_run(loop->daemon);
@@ -100,6 +113,7 @@ static void *run_thread(void *arg)
     leave_socket(l);
     while (!atomic_load(stop) && connections_of(loop))
         (void)take_turn(loop, false, INT_MAX);
+    tsm_handshakes_release(&loop->handshakes);
     atomic_store(&loop->ended, true);
     return NULL;
 }
@@ -121,6 +135,8 @@ void tsm_loop_resume(struct tsm_loop *loop, struct MHD_Connection *c)
 
 static int start_loop(struct tsm_loop *loop, tsm_loop_daemon *start, void *ctx, struct tsm_err *err)
 {
+    loop->handshakes.epoll = -1;
+    TAILQ_INIT(&loop->idle);
     loop->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (loop->wake < 0)
         return tsm_err_sys(err, errno, "start the HTTP server");
@@ -174,6 +190,7 @@ void tsm_loops_stop(struct tsm_listener *l)
             continue;
         wake(loop);
         tsm_job_stop(&loop->thread);
+        tsm_handshakes_release(&loop->handshakes); /* if the thread has not started */
         if (loop->daemon)
             MHD_stop_daemon(loop->daemon);
         close(loop->wake);

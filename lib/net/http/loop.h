@@ -4,6 +4,8 @@
 #define TSM_NET_HTTP_LOOP_H
 
 #include "base/job.h"
+#include "net/http/handshake.h"
+#include "net/http/idle.h"
 
 struct MHD_Connection;
 struct tsm_listener;
@@ -15,6 +17,8 @@ struct tsm_loop {
     int wake;       /* an eventfd */
     atomic_uint resuming;
     atomic_bool ended;
+    struct tsm_handshakes handshakes;
+    struct tsm_idle_queue idle;
     struct tsm_job thread;
 };
 

@@ -22,6 +22,50 @@ enum {
     PEM_MAX = 1 << 20,
 };
 
+/* ---- libmicrohttpd's calls: the loop learns which connections wait --------------------------- */
+
+static struct tsm_visit *visit_of(struct MHD_Connection *c)
+{
+    return MHD_get_connection_info(c, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+static void on_connection(void *cls, struct MHD_Connection *c, void **context,
+                          enum MHD_ConnectionNotificationCode code)
+{
+    struct tsm_loop *loop = cls;
+    struct tsm_visit *v = *context;
+    if (code == MHD_CONNECTION_NOTIFY_CLOSED && v) {
+        tsm_handshake_end(&loop->handshakes, &v->handshake);
+        tsm_idle_end(&loop->idle, &v->idle);
+    }
+    tsm_on_connection(loop, c, context, code);
+    if (code == MHD_CONNECTION_NOTIFY_STARTED)
+        tsm_handshake_begin(&loop->handshakes, &((struct tsm_visit *)*context)->handshake, c);
+}
+
+static enum MHD_Result on_request(void *cls, struct MHD_Connection *c, const char *url,
+                                  const char *method, const char *version, const char *data,
+                                  size_t *size, void **request)
+{
+    struct tsm_loop *loop = cls;
+    struct tsm_visit *v = visit_of(c);
+    size_t offered = *size;
+    tsm_handshake_end(&loop->handshakes, &v->handshake); /* only the request may suspend c now */
+    tsm_idle_end(&loop->idle, &v->idle);
+    enum MHD_Result rc = tsm_on_request(loop, c, url, method, version, data, size, request);
+    tsm_idle_note(&v->idle, method, offered - *size);
+    return rc;
+}
+
+static void on_completed(void *cls, struct MHD_Connection *c, void **request,
+                         enum MHD_RequestTerminationCode why)
+{
+    struct tsm_loop *loop = cls;
+    tsm_on_completed(loop, c, request, why);
+    if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK && !loop->listener->local)
+        tsm_idle_begin(&loop->idle, &visit_of(c)->idle, c);
+}
+
 /* ---- listeners ------------------------------------------------------------------------------- */
 
 static void on_mhd_log(void *cls, const char *fmt, va_list ap)
@@ -78,26 +122,62 @@ struct pem {
     struct tsm_buf certificate, key;
 };
 
+/* Newer libraries begin with the system's policy, older ones with NORMAL. */
+#if MHD_VERSION >= 0x00097701
+#define PRIORITIES(text)                                      \
+    {                                                         \
+        MHD_OPTION_HTTPS_PRIORITIES_APPEND, 0, (char *)(text) \
+    }
+#else
+#define PRIORITIES(text)                                         \
+    {                                                            \
+        MHD_OPTION_HTTPS_PRIORITIES, 0, (char *)("NORMAL:" text) \
+    }
+#endif
+
+/* The option that refuses older versions of TLS, or else the end of the options. */
+static struct MHD_OptionItem versions_from(const char *oldest)
+{
+    static const struct {
+        const char *oldest;
+        struct MHD_OptionItem option;
+    } rows[] = {
+        {"1.1", PRIORITIES("-VERS-SSL3.0:-VERS-TLS1.0")},
+        {"1.2", PRIORITIES("-VERS-SSL3.0:-VERS-TLS1.0:-VERS-TLS1.1")},
+        {"1.3", PRIORITIES("-VERS-SSL3.0:-VERS-TLS1.0:-VERS-TLS1.1:-VERS-TLS1.2")},
+    };
+    for (size_t i = 0; oldest && i < sizeof rows / sizeof *rows; i++)
+        if (strcmp(oldest, rows[i].oldest) == 0)
+            return rows[i].option;
+    return (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
+}
+
 /* ctx is a struct pem, or NULL without TLS. */
 static int start_daemon(struct tsm_loop *loop, void *ctx, struct tsm_err *err)
 {
     struct pem *pem = ctx;
-    struct MHD_OptionItem tls[3] = {{MHD_OPTION_END, 0, NULL}};
+    struct MHD_OptionItem tls[4] = {{MHD_OPTION_END, 0, NULL}};
     if (pem) {
         tls[0] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_CERT, 0,
                                          tsm_buf_cstr(&pem->certificate)};
         tls[1] = (struct MHD_OptionItem){MHD_OPTION_HTTPS_MEM_KEY, 0, tsm_buf_cstr(&pem->key)};
+        tls[2] = versions_from(pem->opt->tls_min_version);
+        int64_t timeout = pem->opt->handshake_timeout;
+        int rc = tsm_handshakes_init(&loop->handshakes,
+                                     timeout ? timeout : TSM_IDLE_TIMEOUT * TSM_SEC, err);
+        if (rc != TSM_OK)
+            return rc;
     }
     loop->daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
             MHD_USE_PEDANTIC_CHECKS | (pem ? MHD_USE_TLS : 0),
-        0, NULL, NULL, tsm_on_request, loop, MHD_OPTION_EXTERNAL_LOGGER, on_mhd_log, NULL,
-        MHD_OPTION_URI_LOG_CALLBACK, tsm_on_uri, loop, MHD_OPTION_NOTIFY_CONNECTION,
-        tsm_on_connection, loop, MHD_OPTION_NOTIFY_COMPLETED, tsm_on_completed, loop,
-        MHD_OPTION_CONNECTION_LIMIT, loop->limit, MHD_OPTION_CONNECTION_TIMEOUT,
-        (unsigned)TSM_IDLE_TIMEOUT, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t)TSM_CONNECTION_MEMORY, MHD_OPTION_CONNECTION_MEMORY_INCREMENT,
-        (size_t)CONNECTION_STEP, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
+        0, NULL, NULL, on_request, loop, MHD_OPTION_EXTERNAL_LOGGER, on_mhd_log, NULL,
+        MHD_OPTION_URI_LOG_CALLBACK, tsm_on_uri, loop, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
+        loop, MHD_OPTION_NOTIFY_COMPLETED, on_completed, loop, MHD_OPTION_CONNECTION_LIMIT,
+        loop->limit, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)TSM_IDLE_TIMEOUT,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)TSM_CONNECTION_MEMORY,
+        MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)CONNECTION_STEP, MHD_OPTION_ARRAY, tls,
+        MHD_OPTION_END);
     if (loop->daemon)
         return TSM_OK;
     if (!pem)

@@ -3,6 +3,7 @@
  * of what it serves: that is an application (application.h) with its routes (route.h).
  *
  *   server.c      the server as a whole: start, reload, stop; listen.c, visit.c: its sockets
+ *   loop.c        its threads; handshake.c, idle.c: connections that wait for their clients
  *   connection.c  the way of a request through its connection; pool.c: threads that work on it
  *   request.c     one request: head (head.c), parameters (form.c), body (gzip.c), answers
  *   answer.c      sends an answer; stream.c: one that is longer than memory
@@ -21,6 +22,8 @@ struct tsm_http_options {
     struct tsm_sockets tcp;  /* those that listen there already, if any; are taken over */
     const char *socket_path; /* of the Unix socket; NULL: none */
     const char *tls_certificate, *tls_key; /* PEM files; both or none */
+    const char *tls_min_version;           /* "1.0" to "1.3"; NULL: 1.0 */
+    int64_t handshake_timeout;             /* nanoseconds; 0: that of an idle connection */
     /* Web pages that may change something: "http://grafana:3000 …", "*": all; NULL: none. */
     const char *allow_origins;
     unsigned threads; /* of the network; 0: one per CPU */

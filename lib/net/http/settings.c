@@ -20,6 +20,7 @@ struct tsm_settings *tsm_settings_new(const struct tsm_http_options *opt,
     s->opt.socket_path = copy(opt->socket_path);
     s->opt.tls_certificate = copy(opt->tls_certificate);
     s->opt.tls_key = copy(opt->tls_key);
+    s->opt.tls_min_version = copy(opt->tls_min_version);
     s->opt.allow_origins = copy(opt->allow_origins);
     s->free_own = free_own;
     return s;
@@ -33,6 +34,7 @@ void tsm_settings_release(struct tsm_settings *s)
     tsm_free((char *)s->opt.socket_path);
     tsm_free((char *)s->opt.tls_certificate);
     tsm_free((char *)s->opt.tls_key);
+    tsm_free((char *)s->opt.tls_min_version);
     tsm_free((char *)s->opt.allow_origins);
     s->free_own(s->opt.settings);
     tsm_free(s);

@@ -9,6 +9,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "net/http/handshake.h"
+#include "net/http/idle.h"
+
 struct tsm_request;
 struct tsm_visit;
 
@@ -30,6 +33,8 @@ struct tsm_visit {
     struct tsm_visit *older, *newer;
     int fd;
     enum tsm_visit_state state;
+    struct tsm_handshake handshake;
+    struct tsm_idle idle;
     struct tsm_request *early; /* its first line has come, the rest of its head has not */
 };
 

@@ -1,0 +1,81 @@
+"""tests/bench/idle.py: the memory of servers with 2,000 idle connections, with and without TLS.
+
+Memory is that of all resident anonymous pages of the process, two seconds after the last request.
+BESIDE: a second folder of programs."""
+
+import os
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "interop"))
+
+from devices import (  # noqa: E402
+    answer, ask, certificate, client_of, connect, listening, memory_of, post)
+from influxd import Influxd  # noqa: E402
+from peers import Victoria  # noqa: E402
+from raftd import Raftd  # noqa: E402
+from tsmproxy import Proxy  # noqa: E402
+
+CONNECTIONS = 2000
+TOGETHER = 50  # devices that write at the same moment
+WRITE = post("/write?db=fleet", "m v=1")
+
+
+def at_rest(server):
+    time.sleep(2)
+    return f"{memory_of(server) / 1e6:.0f}"
+
+
+def measure(server, tls):
+    with listening(server):
+        with connect(server.port, tls) as s:
+            ask(s, post("/query?q=CREATE+DATABASE+fleet"))
+            ask(s, WRITE)
+        cells = [at_rest(server)]
+        held = [connect(server.port, tls) for _ in range(CONNECTIONS)]
+        cells.append(at_rest(server))
+        for at in range(0, CONNECTIONS, TOGETHER):
+            for s in held[at:at + TOGETHER]:
+                s.sendall(WRITE)
+            if any(answer(s)[0] != 204 for s in held[at:at + TOGETHER]):
+                sys.exit("idle: a write has failed")
+        cells.append(at_rest(server))
+        if len(os.listdir(f"/proc/{server.process.pid}/fd")) < CONNECTIONS:
+            sys.exit("idle: the server has closed connections")
+        for s in held:
+            s.close()
+    return cells
+
+
+def servers(work, tls):
+    pem, key = certificate(work)
+    ours = ["--tls-certificate", pem, "--tls-key", key] * tls
+    yield "tsm-raftd", Raftd(f"{work}/node", *ours)
+    if beside := os.environ.get("BESIDE"):
+        other = Raftd(f"{work}/beside", *ours)
+        other.program = f"{beside}/tsm-raftd"
+        yield Path(beside).name, other
+    with Raftd(f"{work}/backend") as backend:
+        url = f"http://127.0.0.1:{backend.port}"
+        yield "tsm-proxy", Proxy(f"{work}/spool", "--backend", url, *ours)
+    https = f'https-enabled = true\nhttps-certificate = "{pem}"\nhttps-private-key = "{key}"'
+    yield "influxd", Influxd(f"{work}/influxd", http=https * tls)
+    flags = ["-tls", f"-tlsCertFile={pem}", f"-tlsKeyFile={key}"] * tls
+    yield "VictoriaMetrics", Victoria(f"{work}/victoria", *flags)
+
+
+def main():
+    print("\n| memory, MB | no connection | connected | after a write on each |")
+    print("|---|---:|---:|---:|")
+    for tls in False, True:
+        with tempfile.TemporaryDirectory() as work:
+            for name, server in servers(work, tls):
+                cells = measure(server, client_of() if tls else None)
+                print(f"| {name}{', TLS' * tls} | {' | '.join(cells)} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()
