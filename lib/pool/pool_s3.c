@@ -6,11 +6,13 @@
  * - query parameters are sorted by name, and their values %-encoded, also a slash,
  * - the header Expect is left to libcurl.
  *
- * The store verifies an upload by a checksum, and refuses other bytes. Newer stores know
- * x-amz-checksum-crc32, and repeat it in their answer. It costs next to nothing; an MD5 takes
- * nearly as long as the upload. The others get Content-MD5. Most of them answer with the MD5 of
- * what they have stored, in the header ETag. It is compared, because some stores ignore
- * Content-MD5. The first object tells which of both it is: so it has both.
+ * An upload is one PUT, the only request with a body. The store verifies it by a checksum, and
+ * refuses other bytes. Every store takes Content-MD5 alone. Most answer with the MD5 of what they
+ * have stored, in the header ETag. It is compared, because some stores ignore Content-MD5.
+ *
+ * An MD5 takes nearly as long as the upload, and a CRC next to nothing. But stores refuse or ignore
+ * x-amz-checksum-crc32 in many ways, so it is only offered to AWS and MinIO. Their first object has
+ * both checksums; if the answer repeats the CRC, later ones have that alone.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -55,7 +57,8 @@ struct s3 {
     char *prefix; /* "a/b/" or "" */
     char *place;  /* what was given as URL, cut into pieces; the options may point there */
     int64_t due;  /* for tsm_pool_keep_pace() */
-    enum { CRC_UNKNOWN, CRC_CHECKED, CRC_IGNORED } crc;
+    enum { CRC_UNKNOWN, CRC_OFFERED, CRC_CHECKED, CRC_IGNORED } crc;
+    bool opaque_etags; /* an intact object had an ETag that was not its MD5 */
     bool needs_bundle;
 };
 
@@ -95,6 +98,9 @@ static void on_header(void *ctx, const char *line, size_t n)
         snprintf(r->etag, sizeof r->etag, "%.*s", (int)value.n - 2 * quoted, value.p + quoted);
     } else if (tsm_curl_header(line, n, "x-amz-bucket-region", &value)) {
         snprintf(r->region, sizeof r->region, "%.*s", (int)value.n, value.p);
+    } else if (r->s3->crc == CRC_UNKNOWN && tsm_curl_header(line, n, "Server", &value)) {
+        if (tsm_str_eq(value, TSM_STR("AmazonS3")) || tsm_str_starts(value, TSM_STR("MinIO")))
+            r->s3->crc = CRC_OFFERED;
     } else if (tsm_curl_header(line, n, "Date", &value)) {
         snprintf(text, sizeof text, "%.*s", (int)value.n, value.p);
         r->date = r->s3->curl.getdate(text, NULL);
@@ -123,6 +129,8 @@ static struct curl_slist *headers_of(const struct request *r)
         headers = s->curl.slist_append(headers, tsm_buf_cstr(&line));
     }
     if (r->crc) {
+        /* With object lock, AWS asks for this header or Content-MD5. */
+        headers = s->curl.slist_append(headers, "x-amz-sdk-checksum-algorithm: CRC32");
         tsm_buf_reset(&line);
         tsm_buf_printf(&line, "x-amz-checksum-crc32: %s", r->crc);
         headers = s->curl.slist_append(headers, tsm_buf_cstr(&line));
@@ -178,6 +186,21 @@ static bool is_passing(const struct tsm_transfer *t)
            tsm_s3_error_is_passing(tsm_buf_view(&t->text));
 }
 
+static bool is_mismatch(const struct tsm_transfer *t)
+{
+    struct tsm_buf code = {0};
+    tsm_s3_element(tsm_buf_view(&t->text), "Code", &code);
+    const char *name = tsm_buf_cstr(&code);
+    bool found = strcmp(name, "BadDigest") == 0 || strcmp(name, "XAmzContentChecksumMismatch") == 0;
+    tsm_buf_release(&code);
+    return found;
+}
+
+static int mismatch(struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_EIO, "the store has got other bytes than were sent");
+}
+
 /* The code and the message for an answer that is no success. */
 static int refused(const struct request *r, struct tsm_err *err)
 {
@@ -199,8 +222,8 @@ static int refused(const struct request *r, struct tsm_err *err)
             text, ahead < 0 ? "behind" : "ahead of");
     else if (strcmp(name, "RequestTimeTooSkewed") == 0)
         tsm_err_set(err, rc, "refused: this machine's clock differs from the store's");
-    else if (strcmp(name, "BadDigest") == 0 || strcmp(name, "XAmzContentChecksumMismatch") == 0)
-        tsm_err_set(err, rc, "the store has got other bytes than were sent");
+    else if (is_mismatch(&r->transfer))
+        rc = mismatch(err);
     else if (strcmp(name, "NoSuchBucket") == 0)
         rc = tsm_err_set(err, TSM_EIO,
                          "there is no such bucket"); /* is more than a missing object */
@@ -349,6 +372,36 @@ static int sums_of(const struct s3 *s, const struct tsm_map_file *m, struct sums
     return tsm_map_check(m, TSM_OK, err);
 }
 
+struct comparison {
+    const struct tsm_map_file *sent;
+    size_t at;
+};
+
+static int compare(void *ctx, const uint8_t *p, size_t n, struct tsm_err *err)
+{
+    struct comparison *c = ctx;
+    if (n > c->sent->size - c->at || (n && memcmp(c->sent->data + c->at, p, n) != 0))
+        return mismatch(err);
+    tsm_map_forget(c->sent, c->at, c->at + n);
+    c->at += n;
+    return TSM_OK;
+}
+
+/* An ETag that is not the MD5 means damage, or a bucket with other ETags, such as one of Google's
+ * with a customer-managed key. The bytes decide. An object that stays in doubt is removed. */
+static int read_back(struct s3 *s, const char *name, const struct tsm_map_file *m,
+                     struct tsm_err *err)
+{
+    struct comparison c = {.sent = m};
+    int rc = s->pool.get(&s->pool, name, 0, TSM_POOL_TO_END, compare, &c, err);
+    if (rc == TSM_OK && c.at != m->size)
+        rc = tsm_err_wrap(err, mismatch(err), "%s", name);
+    s->opaque_etags = rc == TSM_OK;
+    if (rc != TSM_OK)
+        s->pool.remove(&s->pool, name, NULL);
+    return rc;
+}
+
 /* *again: the store knows less than was assumed. */
 static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m, bool *again,
                     struct tsm_err *err)
@@ -363,23 +416,19 @@ static int put_once(struct s3 *s, const char *name, const struct tsm_map_file *m
                         .target = target,
                         .transfer = {.method = "PUT", .body = m},
                         .md5 = s->crc == CRC_CHECKED ? NULL : sums.md5,
-                        .crc = s->crc == CRC_IGNORED ? NULL : sums.crc};
+                        .crc = s->crc == CRC_OFFERED || s->crc == CRC_CHECKED ? sums.crc : NULL};
     rc = run(&r, err);
-    /* Some stores refuse headers that they do not know. */
-    bool unknown = s->crc == CRC_UNKNOWN &&
-                   (r.transfer.status == 501 ||
-                    (r.transfer.status == 400 &&
-                     strstr(tsm_buf_cstr(&r.transfer.text), "checksum-crc32")));
-    *again = unknown || (rc == TSM_OK && s->crc == CRC_CHECKED && !r.crc_fits);
-    if (rc == TSM_OK || unknown)
-        s->crc = r.crc_fits ? CRC_CHECKED : CRC_IGNORED;
-    if (rc == TSM_OK && r.md5 && !r.encrypted && strlen(r.etag) == strlen(sums.hex) &&
-        strcasecmp(r.etag, sums.hex) != 0) {
-        s->pool.remove(&s->pool, name, NULL);
-        rc = tsm_err_set(err, TSM_EIO, "the store has got other bytes than were sent");
-    }
+    /* Stores have no common words for a checksum that they do not want, or miss. */
+    bool declined = r.crc && rc == TSM_EIO && !is_mismatch(&r.transfer) &&
+                    (r.transfer.status == 400 || r.transfer.status == 501);
+    *again = declined || (rc == TSM_OK && !r.md5 && !r.crc_fits);
+    if (declined || (rc == TSM_OK && r.crc))
+        s->crc = !declined && r.crc_fits ? CRC_CHECKED : CRC_IGNORED;
+    bool doubtful = r.md5 && !r.encrypted && !s->opaque_etags &&
+                    strlen(r.etag) == strlen(sums.hex) && strcasecmp(r.etag, sums.hex) != 0;
     tsm_free(target);
-    return finish(&r, name, rc, err);
+    rc = finish(&r, name, rc, err);
+    return rc == TSM_OK && doubtful ? read_back(s, name, m, err) : rc;
 }
 
 static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *m,

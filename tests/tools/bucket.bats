@@ -76,6 +76,43 @@ keys() {
     done
 }
 
+# at PROVIDER FLIP OPTION…: tsm-ship with a directory and a pool for this provider.
+at() {
+    [ -d "$1" ] || cp -a data "$1"
+    rules "match: \"^PUT .*tsm \", provider: \"$1\", flip: \"$2\"" "match: \"\", provider: \"$1\""
+    tsm-ship --path-style --to "s3://pool/$1" -d "$1" "${@:3}"
+}
+
+@test "checksums: no provider has to refuse a request, and AWS is spared the MD5" {
+    start_mock
+    for provider in r2 b2 google google-kms aws-lock; do
+        at $provider never --backup a
+    done
+    run ! grep -E '^refused|^checksums:$|^GET .*tsm ' mock.log
+    grep '^checksums: x-amz-checksum-crc32' mock.log
+}
+
+@test "checksums: a store that declines the CRC is asked once" {
+    start_mock
+    at needs-md5 never --backup a
+    at lookalike never --backup a
+    [ "$(grep -c ^refused mock.log)" -eq 2 ]
+}
+
+@test "checksums: at each provider a file is evicted only when its object is intact" {
+    start_mock
+    find data -type f -exec touch -d '1 week ago' {} +
+    for provider in r2 b2 google google-kms aws-lock unchecked; do
+        run -1 at $provider before --evict
+        [[ $output == *"the store has got other bytes than were sent"* ]]
+        run -5 at $provider after --evict
+        [ -n "$(find $provider -name '*.tsm')" ]
+        at $provider never --evict
+        [ -z "$(find $provider -name '*.tsm')" ]
+        reads -d $provider
+    done
+}
+
 @test "an archived object is called so" {
     start_mock
     evict s3

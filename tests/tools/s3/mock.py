@@ -9,6 +9,8 @@ a JSON object on each line, and is read for each request. The first rule that fi
   edit                   [pattern, replacement] for the regular response
   cut                    the connection ends in the middle of the regular response
   rename                 [from, to]: a file is renamed before the response
+  provider               its checksum rules hold (providers.py); a refusal is logged
+  flip                   a bit of an upload changes "before" or "after" the provider's check
 """
 
 import collections
@@ -19,6 +21,8 @@ import re
 import ssl
 import sys
 import urllib.parse
+
+from providers import judge
 
 PAGE = 2  # objects in a response
 objects = {}
@@ -45,6 +49,10 @@ def listing(query):
         text += (f"<Contents><Key>{name}</Key><Size>{len(objects[name])}</Size>"
                  "<LastModified>2024-01-01T00:00:00Z</LastModified></Contents>")
     return f"<ListBucketResult>{text}</ListBucketResult>".encode()
+
+
+def flipped(content, rule, when):
+    return content[:-1] + bytes([content[-1] ^ 1]) if rule.get("flip") == when else content
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -76,14 +84,22 @@ class Handler(http.server.BaseHTTPRequestHandler):
         rule = rule_for(line)
         if "rename" in rule:
             pathlib.Path(rule["rename"][0]).rename(rule["rename"][1])
-        if "status" in rule:
+        headers, refusal = rule.get("headers", {}), None
+        if "provider" in rule:
+            content = flipped(content, rule, "before")
+            headers, refusal = judge(rule["provider"], self.command, self.headers, content)
+            content = flipped(content, rule, "after")
+        if refusal:
+            print("refused:", *refusal, flush=True)
+            status, body = refusal[0], f"<Error><Code>{refusal[1]}</Code></Error>".encode()
+        elif "status" in rule:
             status, body = rule["status"], rule.get("body", "").encode()
         else:
             status, body = self.regular(content)
         if "edit" in rule:
             body = re.sub(*rule["edit"], body.decode()).encode()
         self.send_response_only(status)
-        for name, value in rule.get("headers", {}).items():
+        for name, value in headers.items():
             self.send_header(name, value.format(self.path))
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
