@@ -89,7 +89,8 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
     if (a->decimal && strcmp(a->decimal, ".") != 0 && strcmp(a->decimal, ",") != 0)
         tsm_usage(p, "option --decimal: '%s' is neither '.' nor ','", a->decimal);
     if (a->time_zone && tsm_zone_load(&tsm_fs_posix, tsm_str_of(a->time_zone), &zone) != TSM_OK)
-        tsm_usage(p, "option --time-zone: there is no time zone '%s'", a->time_zone);
+        tsm_usage(p, "option --time-zone: there is no time zone '%s'%s", a->time_zone,
+                  tsm_zone_advice(&tsm_fs_posix));
     if (a->skip && !tsm_parse_uint(tsm_str_of(a->skip), &o->skip))
         tsm_usage(p, "option --skip: '%s' is not a number of lines", a->skip);
     check_encoding(p, a->encoding);

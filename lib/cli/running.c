@@ -16,6 +16,7 @@
 #include "base/url.h"
 #include "base/utf8.h"
 #include "sys/machine.h"
+#include "sys/zone_file.h"
 #include "base/banned.h"
 
 enum { LOOK_SECONDS = 2 };
@@ -181,6 +182,15 @@ void tsm_running_start(void)
     /* Clients that go away, and a limit on the size of files, must not end it. */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);
+    tsm_zone_resolve_environment(&tsm_fs_posix); /* the access log has local times */
+}
+
+bool tsm_running_pause(int64_t duration)
+{
+    struct timespec limit = {.tv_sec = duration / TSM_SEC, .tv_nsec = duration % TSM_SEC};
+    sigset_t signals = awaited();
+    sigdelset(&signals, SIGHUP);
+    return sigtimedwait(&signals, NULL, &limit) < 0;
 }
 
 void tsm_running_wait(const struct tsm_running *r)

@@ -19,6 +19,9 @@ void tsm_running_notify(const char *state);
 /* Before any thread is started: signals wait for tsm_running_wait(), and there are enough
  * descriptors for many connections. */
 void tsm_running_start(void);
+/* Sleeps for so many nanoseconds during the start. False: SIGTERM or SIGINT has come. A SIGHUP is
+ * left for tsm_running_wait(). */
+bool tsm_running_pause(int64_t duration);
 
 /* The certificate of a server for HTTPS. When its files change, the program reads them again. */
 struct tsm_watched_certificate {

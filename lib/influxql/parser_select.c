@@ -189,6 +189,7 @@ static int parse_zone(struct tsm_parser *p, struct tsm_select *s)
         struct tsm_buf text = {0};
         tsm_buf_puts(&text, "unable to find time zone ");
         tsm_buf_str(&text, e->u.string);
+        tsm_buf_puts(&text, tsm_zone_advice(&tsm_fs_posix));
         int code = tsm_parser_error(p, "%s", tsm_buf_cstr(&text));
         tsm_buf_release(&text);
         return code;
