@@ -8,7 +8,6 @@
 
 #include "addresses.h"
 #include "base/alloc.h"
-#include "base/job.h"
 #include "base/time.h"
 #include "cli/dense.h"
 #include "cli/foreign.h"
@@ -30,6 +29,7 @@
 #include "net/objects/objects.h"
 #include "net/page/page.h"
 #include "raft/identity.h"
+#include "start.h"
 #include "store/disk/data_dir.h"
 #include "sys/changed.h"
 #include "sys/machine.h"
@@ -42,8 +42,6 @@ enum {
     SUBSCRIBER_SHARE = 16, /* for each queue */
     REST_MB = 16,
     GRACE_SECONDS = 10,
-    FIRST_WORD_SECONDS = 5,
-    NEXT_WORD_SECONDS = 20,
 };
 
 struct values {
@@ -561,7 +559,9 @@ static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **nod
     int rc = o->map ? find_login(o, err) : TSM_OK;
     if (rc == TSM_OK)
         rc = become_owner(o->dir, err);
-    return rc == TSM_OK ? tsm_data_node_open(o, node, err) : rc;
+    if (rc != TSM_OK)
+        return rc;
+    return opt.flush ? tsm_data_node_open(o, node, err) : start_node(&program, o, node, err);
 }
 
 static void warn_of_extension(struct tsm_str database, const struct tsm_continuous *c)
@@ -655,19 +655,6 @@ static struct tsm_backup *start_backup(struct tsm_service *service)
     return NULL;
 }
 
-/* Tells that a start takes its time: a person, and systemd, which would give up otherwise. */
-static void *tell_of_start(void *job)
-{
-    int64_t began = tsm_monotonic();
-    for (int s = FIRST_WORD_SECONDS; tsm_job_wait(job, s * TSM_SEC); s = NEXT_WORD_SECONDS) {
-        if (!opt.common.quiet)
-            say("%s: still reading the log after %lld s; requests wait", opt.common.data,
-                (long long)((tsm_monotonic() - began) / TSM_SEC));
-        tsm_running_notify("STATUS=reading the log\nEXTEND_TIMEOUT_USEC=60000000");
-    }
-    return NULL;
-}
-
 static int start_udp(const struct tsm_service *service, struct tsm_arena *texts,
                      struct tsm_err *err)
 {
@@ -710,15 +697,11 @@ static int run(int argc, char **argv)
     /* The port comes first: without it the directory is not touched. Clients that come now wait. */
     if (serves_tcp())
         rc = tsm_listen_tcp(opt.bind, &tcp, &err);
-    if (rc == TSM_OK) {
-        struct tsm_job herald;
-        (void)tsm_job_start(&herald, tell_of_start, &herald, NULL); /* the start goes on without */
+    if (rc == TSM_OK)
         rc = open_node(&o, &node, &err);
-        tsm_job_stop(&herald);
-    }
-    if (rc != TSM_OK) {
+    if (rc != TSM_OK || !node) {
         tsm_tasks_free(tasks);
-        return failure(&err, rc);
+        return rc == TSM_OK ? TSM_EXIT_OK : failure(&err, rc);
     }
     char *path = strcmp(opt.socket, "yes") == 0 ? tsm_path_socket(opt.common.data) : NULL;
     struct tsm_service *service = tsm_data_node_service(node);

@@ -9,6 +9,7 @@
 #include "raft/recover.h"
 #include "raft/salvage.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/data_lock.h"
 #include "sys/machine.h"
 #include "base/banned.h"
 
@@ -43,7 +44,7 @@ static bool look(const struct tsm_fs *fs, const char *dir, const char *holder,
     char *log = tsm_path_raft(dir), *path = tsm_path_lock(dir);
     /* Of a copy that may only be read there is no lock to be had. */
     bool there = tsm_fs_exists(fs, log) &&
-                 tsm_lock_take(fs, path, holder, &lock, NULL) != TSM_ELOCKED;
+                 tsm_data_lock_take(fs, path, holder, &lock, NULL) != TSM_ELOCKED;
     if (there)
         *rc = tsm_raft_salvage_open(
             &(struct tsm_raft_log_options){

@@ -193,6 +193,64 @@ END
     stop_daemon
 }
 
+# A load has the directory until end_load, and a daemon waits for it.
+start_beside_load() {
+    mkfifo input
+    tsm-ingest -q -d data -b db <input 3>&- &
+    loader=$!
+    exec 8>input
+    echo 'm f=1 1000' >&8
+    wait_until grep -qs tsm-ingest data/lock
+    tsm-raftd -d data --bind 127.0.0.1:0 2>log 3>&- 8>&- &
+    pid=$!
+    wait_until grep -q "held by tsm-ingest, process $loader; waiting" log
+}
+
+end_load() {
+    exec 8>&-
+    wait "$loader"
+}
+
+@test "a daemon waits for a tool, and gets the lock before later tools and daemons" {
+    start_beside_load
+    kill -HUP "$pid"
+    run -75 tsm-raftd -d data --bind none
+    [[ $output == *"tsm-raftd, process $pid"* && $output != *waiting* ]]
+    kill -STOP "$pid"
+    end_load
+    run -75 tsm-ingest -d data -b db <<<'m f=2 2000'
+    [[ $output == *"reserved for tsm-raftd, process $pid"* ]]
+    run -75 tsm-query -d data 'CREATE DATABASE other'
+    kill -CONT "$pid"
+    wait_until grep -q 'ready on' log
+    [[ $(tsm-query -d data -b db -f csv "$select_all") == *"000001Z,1" ]]
+    [ ! -e data/lock.next ]
+    run -75 tsm-raftd -d data --bind none
+    [[ $output != *waiting* ]]
+    stop_daemon
+}
+
+@test "a daemon that waits for a tool can be stopped or killed, and leaves nothing in the way" {
+    for end in stop_daemon kill_daemon; do
+        start_beside_load
+        $end
+        end_load
+        [ ! -e data/raft ]
+        tsm-query -d data 'CREATE DATABASE other'
+        rm -r data input
+    done
+}
+
+@test "a daemon that waits for a tool gives up" {
+    start_beside_load
+    status=0
+    end_of_daemon || status=$?
+    [ "$status" -eq 75 ]
+    [[ $(tail -n 1 log) == *"held by tsm-ingest, process $loader" ]]
+    run ! grep 'reading the log' log
+    end_load
+}
+
 @test "a directory with a path that is longer than the address of a socket" {
     long=$(printf 'a-folder-with-a-long-name/%.0s' {1..8})
     mkdir -p "$long"

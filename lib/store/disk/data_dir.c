@@ -9,6 +9,7 @@
 #include "base/num.h"
 #include "base/sort.h"
 #include "meta/meta_db.h"
+#include "store/disk/data_lock.h"
 #include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "sys/litter.h"
@@ -99,7 +100,7 @@ int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
     if (rc != TSM_OK)
         return rc;
     char *path = tsm_path_lock(dir);
-    rc = tsm_lock_take(fs, path, holder, lock, err);
+    rc = tsm_data_lock_take(fs, path, holder, lock, err);
     tsm_free(path);
     if (rc == TSM_OK && (rc = retire_inventory(fs, dir, err)) != TSM_OK)
         tsm_lock_release(lock);
@@ -127,7 +128,7 @@ static char *path_flushed(const char *dir)
 static bool is_served(const struct tsm_fs *fs, const char *dir, char holder[TSM_HOLDER_MAX])
 {
     char *path = tsm_path_lock(dir);
-    bool held = tsm_lock_is_held(fs, path, holder) && strncmp(holder, "tsm-raftd", 9) == 0;
+    bool held = tsm_lock_is_held(fs, path, holder) && tsm_holder_is_daemon(holder);
     tsm_free(path);
     return held;
 }

@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
 #include "store/compact/file_set.h"
+#include "store/disk/data_lock.h"
 #include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
@@ -280,7 +281,7 @@ int tsm_retention_run(struct tsm_retention *r, struct tsm_expired_shard *shards,
         tsm_free(path);
         return rc;
     }
-    rc = tsm_lock_take(r->fs, path, r->holder, &lock, err);
+    rc = tsm_data_lock_take(r->fs, path, r->holder, &lock, err);
     tsm_free(path);
     r->writer = rc == TSM_ELOCKED; /* a writer of tsmkit: files may be removed while it works */
     if (r->writer)

@@ -10,6 +10,7 @@
 #include "meta/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/data_lock.h"
 #include "store/disk/evict.h"
 #include "store/disk/neighbour.h"
 #include "store/inspect/repair_impl.h"
@@ -156,7 +157,7 @@ static int repair_under(struct tsm_repair *r, repair_fn *repair, const char *pat
     if (!damaged)
         return TSM_OK;
     if (!r->dry_run && lock_path)
-        rc = tsm_lock_take(r->fs, lock_path, r->holder, &lock, err);
+        rc = tsm_data_lock_take(r->fs, lock_path, r->holder, &lock, err);
     if (!r->dry_run && shard)
         rc = tsm_shard_lock_take(r->fs, shard, r->holder, 0, &locks, err);
     if (rc == TSM_OK && !r->dry_run && shard)
@@ -191,7 +192,7 @@ static int repair_log(struct tsm_repair *r, const char *dir, struct tsm_err *err
         return rc;
     char *lock_path = r->dry_run ? NULL : log_lock(r, dir);
     if (lock_path)
-        rc = tsm_lock_take(r->fs, lock_path, r->holder, &lock, err);
+        rc = tsm_data_lock_take(r->fs, lock_path, r->holder, &lock, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_wal_guard_take(r->fs, dir, &guard, err);
     if (rc == TSM_OK)
