@@ -717,7 +717,8 @@ static int run(int argc, char **argv)
         rc = tsm_api_start(&http, &api, service, &cluster, &server, &err);
     if (rc == TSM_OK) {
         if (!opt.common.quiet)
-            say_ready(http.bind, path, tsm_api_port(server), began);
+            say_ready(http.bind, path && tsm_fs_exists(&tsm_fs_posix, path) ? path : NULL,
+                      tsm_api_port(server), began);
         struct tsm_backup *backup = start_backup(service);
         struct tsm_monitor *monitor = opt.monitor_interval
                                           ? tsm_monitor_start(opt.monitor_interval, server, service,

@@ -9,6 +9,7 @@
 #include "store/compact/compaction_all.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
+#include "store/disk/sweep.h"
 #include "base/banned.h"
 
 static int plan_shard(struct tsm_compact *c, const struct tsm_source *source,
@@ -183,6 +184,15 @@ static void find_expired(struct tsm_compact *c, struct tsm_expired_shards *l)
     l->n = n;
 }
 
+/* What has to wait is left to the next run. find_expired() reports an unreadable meta.db. */
+static void sweep(const struct tsm_compact *c)
+{
+    struct tsm_meta m;
+    if (tsm_meta_load(c->fs, c->common.data, &m, NULL) == TSM_OK)
+        (void)tsm_data_sweep(c->fs, c->common.data, &m, true, NULL);
+    tsm_meta_release(&m);
+}
+
 /* A compaction would make the loss permanent. */
 static bool is_incomplete(struct tsm_compact *c, const struct tsm_source *source)
 {
@@ -211,6 +221,8 @@ static int look_at_all(struct tsm_compact *c, bool print, struct tsm_err *err)
         int e = tsm_compact_expire(c, expired.items, expired.n, &cause);
         tsm_compact_note(c, "retention", e, &cause);
     }
+    if (!print && !c->dry_run && !c->beside_daemon)
+        sweep(c);
     for (size_t i = 0; i < sources.n && rc == TSM_OK && !tsm_compact_is_over(c); i++) {
         const struct tsm_source *source = &sources.items[i];
         if (is_expired(&expired, source) || is_incomplete(c, source) ||

@@ -6,6 +6,7 @@
 #include "influxql/parser.h"
 #include "meta/placements.h"
 #include "base/time.h"
+#include "store/disk/folder_names.h"
 #include "base/banned.h"
 
 /* At level 1 an entry has neither an id nor a map (cluster/state/entry.h). So a request with an id
@@ -62,6 +63,24 @@ static int check_statement(struct tsm_data_node *n, const struct tsm_change *c, 
     return rc;
 }
 
+/* Before the log, as applying an entry must not depend on a member's disk. */
+static int check_names(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err)
+{
+    const struct tsm_meta *m = NULL;
+    struct tsm_ast ast = {0};
+    bool parsed = c->text.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements;
+    const struct tsm_statement *st = ast.statements;
+    int rc = TSM_OK;
+    if (parsed && (st->kind == TSM_STATEMENT_CREATE_DATABASE ||
+                   st->kind == TSM_STATEMENT_CREATE_RETENTION_POLICY))
+        rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK && m)
+        rc = tsm_folder_admit(n->fs, n->dir, m, st->u.ddl.database, st->u.ddl.name, err);
+    tsm_meta_unref(m);
+    tsm_ast_release(&ast);
+    return rc;
+}
+
 /* Other threads free what is proposed, and the log counts it. So the memory account of the request
  * is left here. */
 /* DROP SHARD neither begins nor is acknowledged while slots are closed, as the move may have taken
@@ -93,6 +112,8 @@ int tsm_node_propose_change(struct tsm_data_node *n, const struct tsm_change *c,
         rc = tsm_node_check_current(&n->sharding, err);
     if (rc == TSM_OK)
         rc = check_statement(n, c, err);
+    if (rc == TSM_OK)
+        rc = check_names(n, c, err);
     if (rc == TSM_OK)
         rc = tsm_replay_admit(n, c, err);
     if (rc == TSM_OK)

@@ -162,6 +162,8 @@ struct tsm_data_node {
     atomic_llong failing_since; /* monotonic; 0: nothing fails */
 
     struct tsm_err snapshot_failure; /* of the last snapshot, if its code is set; under mutex */
+    struct tsm_err unswept;          /* what drops have left for over a minute, likewise */
+    atomic_bool swept;               /* since the last removal (store/disk/sweep.h) */
 
     struct tsm_job removals_thread; /* without it, who applies removes, too */
     pthread_cond_t removing;        /* under mutex: something came, or was tried */

@@ -12,6 +12,7 @@
 #include "cluster/group.h"
 #include "cluster/health.h"
 #include "cluster/reclaim.h"
+#include "cluster/stall.h"
 #include "net/api/freshness.h"
 #include "store/disk/expiry_clock.h"
 #include "store/disk/neighbour.h"
@@ -145,6 +146,7 @@ void *tsm_node_keeper_main(void *arg)
     bool told = false;
     struct tsm_dense_keeping dense = {0};
     struct tsm_reclaiming reclaiming = {0};
+    struct tsm_sweeping sweeping = {0};
     int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at, stopped_at = 0;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
         int64_t now = tsm_monotonic(), dirty = atomic_load(&n->dirty_since);
@@ -153,6 +155,7 @@ void *tsm_node_keeper_main(void *arg)
         catch_up(n);
         tsm_node_raise_level(n);
         tsm_node_keep_dense(n, &dense);
+        tsm_node_sweep(n, &sweeping, now);
         tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), find_failing(n, &stopped_at));
         if (n->grouped) {
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);

@@ -102,6 +102,7 @@ static bool try_removal(struct tsm_data_node *n, struct tsm_removal *r)
     int rc = remove_values(n, r, &err);
     if (is_end(rc)) {
         tsm_change_end(r->run, true);
+        atomic_store(&n->swept, false);
         tsm_taps_changed(n->taps, r->index, rc);
         if (!r->own && r->tries)
             tsm_node_say(n, "a delete that had to wait is done");

@@ -171,6 +171,7 @@ static uint64_t trim_cache(const struct tsm_remote *r)
         struct tsm_buf path = {0};
         tsm_buf_printf(&path, "%s/%s", r->opt.cache, names.names[i]);
         fs->stat(fs->ctx, tsm_buf_cstr(&path), &st);
+        st.used = st.used ? st.used : st.size; /* not every disk tells */
         files[i] = (struct cached){names.names[i], st.used, st.mtime};
         total += st.used;
         tsm_buf_release(&path);

@@ -42,7 +42,8 @@ static int give_to_owner(int fd, const char *path)
         (!S_ISDIR(s.st_mode) && s.st_nlink != 1) || stat_parent(path, &folder) != 0 ||
         (folder.st_uid == s.st_uid && folder.st_gid == s.st_gid))
         return 0;
-    if (fchown(fd, folder.st_uid, folder.st_gid) == 0 || errno == EPERM || errno == EINVAL)
+    if (fchown(fd, folder.st_uid, folder.st_gid) == 0 || errno == EPERM || errno == EINVAL ||
+        errno == EACCES || errno == ENOSYS || errno == EOPNOTSUPP)
         return 0; /* some disks know no owners */
     return -errno;
 }
@@ -94,7 +95,7 @@ static int posix_fdatasync(void *ctx, int fd)
 static int posix_allocate(void *ctx, int fd, off_t size)
 {
     (void)ctx;
-    return -posix_fallocate(fd, 0, size);
+    return result(fallocate(fd, 0, 0, size)); /* posix_fallocate() falls back to tiny writes */
 }
 
 static int posix_fsync(void *ctx, int fd)
@@ -207,6 +208,8 @@ static int posix_mmap(void *ctx, int fd, size_t size, const uint8_t **p)
 {
     (void)ctx;
     void *m = mmap(NULL, size, PROT_READ, MAP_SHARED, fd, 0);
+    if (m == MAP_FAILED && errno == ENODEV) /* FUSE with direct_io */
+        m = mmap(NULL, size, PROT_READ, MAP_PRIVATE, fd, 0);
     if (m == MAP_FAILED)
         return -errno;
     *p = m;
@@ -225,9 +228,16 @@ static void posix_forget(void *ctx, const uint8_t *p, size_t size)
     madvise((void *)(uintptr_t)p, size, MADV_DONTNEED);
 }
 
+/* SMB keeps others from reading locked bytes, so the lock lies far behind the holder's name. It
+ * still conflicts with a lock of the whole file. */
+static struct flock lock_range(short type)
+{
+    return (struct flock){.l_type = type, .l_whence = SEEK_SET, .l_start = 1 << 30, .l_len = 1};
+}
+
 static int try_lock(int fd)
 {
-    struct flock l = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct flock l = lock_range(F_WRLCK);
     int r = result(fcntl(fd, F_OFD_SETLK, &l));
     return r == -EACCES ? -EAGAIN : r;
 }
@@ -248,14 +258,14 @@ static int posix_lock(void *ctx, int fd, bool wait)
 static int posix_unlock(void *ctx, int fd)
 {
     (void)ctx;
-    struct flock l = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
+    struct flock l = lock_range(F_UNLCK);
     return result(fcntl(fd, F_OFD_SETLK, &l));
 }
 
 static int posix_is_locked(void *ctx, int fd)
 {
     (void)ctx;
-    struct flock l = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct flock l = lock_range(F_WRLCK);
     int r = result(fcntl(fd, F_OFD_GETLK, &l));
     return r < 0 ? r : l.l_type != F_UNLCK;
 }

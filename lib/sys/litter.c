@@ -14,7 +14,8 @@
 
 static bool has_remnant_name(const char *name)
 {
-    static const char *const prefixes[] = {".fuse_hidden", ".nfs", ".__smb", OWN_PREFIX};
+    static const char *const prefixes[] = {".fuse_hidden", ".nfs", ".__smbfile_silly", ".__smb",
+                                           OWN_PREFIX};
     for (size_t i = 0; *name == '.' && i < sizeof prefixes / sizeof *prefixes; i++) {
         size_t n = strlen(prefixes[i]);
         if (strncmp(name, prefixes[i], n) == 0)

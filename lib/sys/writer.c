@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/fsuid.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/banned.h"
@@ -37,6 +38,15 @@ static int take_lease_as_owner(int fd)
     return r;
 }
 
+/* NFS 4 and SMB also refuse a lease when the server does not let this machine cache the file. */
+static bool is_on_server(int fd)
+{
+    static const unsigned nfs = 0x6969, cifs = 0xFF534D42, smb2 = 0xFE534D42; /* statfs(2) */
+    struct statfs s;
+    unsigned type = fstatfs(fd, &s) == 0 ? (unsigned)s.f_type : 0;
+    return type == nfs || type == cifs || type == smb2;
+}
+
 /* 1: somebody writes to it; 0: nobody does; else a negative errno value: it cannot be told. */
 static int ask_by_lease(int fd)
 {
@@ -48,7 +58,7 @@ static int ask_by_lease(int fd)
         r = take_lease_as_owner(fd);
     if (r == 0)
         (void)fcntl(fd, F_SETLEASE, F_UNLCK);
-    return r == -EAGAIN ? 1 : r;
+    return r == -EAGAIN && !is_on_server(fd) ? 1 : r;
 }
 
 /* ---- by /proc ---- */

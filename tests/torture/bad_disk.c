@@ -77,9 +77,12 @@ ssize_t pwrite(int fd, const void *p, size_t n, off_t offset)
                                              : syscall(SYS_pwrite64, fd, p, n, offset);
 }
 
-int posix_fallocate(int fd, off_t offset, off_t n)
+int fallocate(int fd, int mode, off_t offset, off_t n)
 {
-    return lacks_room(fd, offset + n) ? ENOSPC : REAL(posix_fallocate)(fd, offset, n);
+    if (!lacks_room(fd, offset + n))
+        return REAL(fallocate)(fd, mode, offset, n);
+    errno = ENOSPC;
+    return -1;
 }
 
 int statvfs(const char *path, struct statvfs *space)

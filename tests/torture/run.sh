@@ -59,6 +59,7 @@ for release in last before-last; do
     step "upgrades of a cluster from the $release release" \
         python3 tests/lifecycle/upgrade.py --last "$BUILD/torture/$release"
 done
+step "tools, a group and a spool on FUSE and exFAT" unshare -m bats tests/torture/mounts.bats
 step "random requests" python3 tests/torture/requests.py "$TORTURE_REQUESTS"
 step "formats and queries on arm64" make --no-print-directory test-arm64
 # A sanitizer has an allocator of its own.

@@ -8,6 +8,7 @@
 #include "cluster/data_node.h"
 #include "temp_dir.h"
 
+static const struct tsm_fs *node_fs = &tsm_fs_posix;
 static struct tsm_data_node *node;
 static struct tsm_service *service;
 static size_t entry_max, pending, log_bytes;
@@ -27,7 +28,7 @@ static void on_log(void *ctx, const char *message)
 static int open_node(struct tsm_err *err)
 {
     struct tsm_data_node_options opt = {
-        .fs = &tsm_fs_posix,
+        .fs = node_fs,
         .dir = temp_dir,
         .memory = 32 << 20,
         .log_bytes = log_bytes,

@@ -47,10 +47,11 @@ bool tsm_listening_on_loopback(const struct tsm_sockets *s)
 
 /* ---- files ----------------------------------------------------------------------------------- */
 
+/* exfat-fuse makes an empty file when it is asked for a socket. */
 void tsm_remove_socket(const char *path)
 {
     struct stat s;
-    if (lstat(path, &s) == 0 && S_ISSOCK(s.st_mode))
+    if (lstat(path, &s) == 0 && (S_ISSOCK(s.st_mode) || (S_ISREG(s.st_mode) && s.st_size == 0)))
         (void)unlink(path);
 }
 
@@ -79,7 +80,11 @@ static int listen_at(const char *path, const struct sockaddr_un *a, int *fd, str
     int cause = errno;
     close(*fd);
     *fd = -1;
-    return tsm_err_sys(err, cause, "listen on %s", path);
+    int rc = tsm_err_sys(err, cause, "listen on %s", path);
+    if (cause != EPERM && cause != EOPNOTSUPP && cause != ENOSYS && cause != EIO && cause != EINVAL)
+        return rc;
+    tsm_remove_socket(path);
+    return tsm_err_wrap(err, TSM_ELIMIT, "the file system takes no socket");
 }
 
 int tsm_listen_unix(const char *path, int *fd, struct tsm_err *err)

@@ -13,9 +13,10 @@ int tsm_listen_tcp(const char *address, struct tsm_sockets *s, struct tsm_err *e
 bool tsm_listening_on_loopback(const struct tsm_sockets *s); /* and nowhere else */
 
 /* Listens on a socket file, which user and group may open. One that nobody listens on is replaced,
- * any other file is left alone. TSM_ELOCKED: somebody listens there. */
+ * as is an empty file. TSM_ELOCKED: somebody listens there. TSM_ELIMIT: the file system has no
+ * sockets. */
 int tsm_listen_unix(const char *path, int *fd, struct tsm_err *err);
-/* Removes the file of a socket, and nothing else that may have its name. */
+/* Removes the file of a socket, or an empty one, and nothing else that may have its name. */
 void tsm_remove_socket(const char *path);
 
 #endif

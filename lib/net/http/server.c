@@ -290,6 +290,11 @@ static int start_listeners(struct tsm_http *s, const struct tsm_http_options *op
     /* Who has got an answer over TCP finds the socket, too. */
     if (opt->socket_path && (rc = tsm_listen_unix(opt->socket_path, local.fd, err)) == TSM_OK)
         s->socket_path = tsm_strdup(opt->socket_path);
+    if (rc == TSM_ELIMIT && opt->bind) {
+        rc = tsm_err_wrap(err, TSM_OK, "warning: tools need --host to reach this daemon");
+        if (opt->log && err)
+            opt->log(opt->log_ctx, err->msg);
+    }
     if (opt->bind && rc == TSM_OK) {
         s->port = tsm_sockets_port(&tcp);
         rc = start_listener(s, opt, &tcp, false, err);

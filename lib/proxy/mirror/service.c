@@ -6,6 +6,7 @@
 #include "proxy/mirror/settle.h"
 #include "proxy/relay.h"
 #include "proxy/writing.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 /* A server that gets it later may have another default policy by then. */
@@ -178,7 +179,12 @@ static int open_lane(struct tsm_proxy *p, struct tsm_str urls, struct tsm_err *e
                                   .falls_behind = tell_peers,
                                   .differs = differs,
                                   .ctx = p};
-    rc = tsm_lane_open(l, &p->opt, &o, err);
+    if (tsm_fs_is_alias(p->opt.fs, o.dir))
+        rc = tsm_err_set(err, TSM_EEXISTS,
+                         "%s: the file system cannot tell it from the spool of a similar URL",
+                         o.dir);
+    else
+        rc = tsm_lane_open(l, &p->opt, &o, err);
     if (rc == TSM_OK)
         rc = tsm_mirrors_add((struct tsm_mirrors *)p, l->target, o.dir, err);
     tsm_buf_release(&dir);

@@ -15,6 +15,7 @@
 #include "base/time.h"
 #include "query/change/change_place.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/folder_names.h"
 #include "store/engine/engine.h"
 #include "store/disk/neighbour.h"
 #include "store/disk/shard_lock.h"
@@ -123,6 +124,20 @@ static int directory_write(void *ctx, struct tsm_str db, struct tsm_str rp,
 
 /* ---- changes --------------------------------------------------------------------------------- */
 
+/* Checks the names that m has, and that the encoded catalog had not. */
+static int admit_names(const struct tsm_directory *d, const struct tsm_buf *before,
+                       const struct tsm_meta *m, struct tsm_err *err)
+{
+    struct tsm_meta old = {0};
+    int rc = tsm_meta_decode(before->data, before->len, &old, err);
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t j = 0; j < m->databases[i].nrps && rc == TSM_OK; j++)
+            rc = tsm_folder_admit(d->opt.fs, d->opt.dir, &old, m->databases[i].name,
+                                  m->databases[i].rps[j].name, err);
+    tsm_meta_release(&old);
+    return rc;
+}
+
 static int place_change_meta(void *ctx, bool found, tsm_meta_change_fn *change, void *change_ctx,
                              struct tsm_err *err)
 {
@@ -147,6 +162,8 @@ static int place_change_meta(void *ctx, bool found, tsm_meta_change_fn *change, 
         rc = change(change_ctx, &m, err);
         tsm_meta_encode(&m, &after);
     }
+    if (rc == TSM_OK)
+        rc = admit_names(d, &before, &m, err);
     if (rc == TSM_OK && !tsm_str_eq(tsm_buf_view(&before), tsm_buf_view(&after)))
         rc = tsm_meta_save(d->opt.fs, d->opt.dir, &m, err);
     tsm_buf_release(&before);
@@ -184,7 +201,7 @@ static int place_drop(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t 
 {
     const struct tsm_directory *d = ctx;
     return shard ? drop_shard(d, db, rp, shard, err)
-                 : tsm_data_remove(d->opt.fs, d->opt.dir, db, rp, err);
+                 : tsm_folder_remove_own(d->opt.fs, d->opt.dir, db, rp, err);
 }
 
 static int place_open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t id,

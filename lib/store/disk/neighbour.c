@@ -98,8 +98,12 @@ static int ask_database(struct search *s, const char *database)
     struct tsm_names names = {0};
     char *part = tsm_path_join(database, "_series/00");
     int rc = tsm_fs_list(s->fs, part, &names, NULL);
-    if (rc == TSM_OK && names.n) {
-        rc = ask(s, part, names.names[names.n - 1]);
+    const char *last = NULL;
+    for (size_t i = 0; i < names.n; i++) /* beside them may be "index" or "@eaDir" */
+        if (!names.names[i][strspn(names.names[i], "0123456789abcdef")])
+            last = names.names[i];
+    if (rc == TSM_OK && last) {
+        rc = ask(s, part, last);
     } else { /* of a version before 1.5, or none of influxd's */
         char *logs = tsm_path_join(s->dir, "wal"),
              *log = tsm_path_join(logs, strrchr(database, '/') + 1);

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/folder_names.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/engine_fence.h"
 #include "base/banned.h"
@@ -73,6 +74,15 @@ static int remove_shard(struct tsm_engine *e, const struct tsm_engine_fence *f, 
     return rc;
 }
 
+static bool has_other_owner(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
+                            uint64_t shard)
+{
+    pthread_mutex_lock(&e->meta_mutex);
+    bool has = tsm_folder_find_owner(e->fs, e->dir, &e->meta, &db, &rp, shard);
+    pthread_mutex_unlock(&e->meta_mutex);
+    return has;
+}
+
 /* Removes the shards of a policy that are older than the fence. */
 static int remove_policy(struct tsm_engine *e, const struct tsm_engine_fence *f, struct tsm_str rp,
                          struct tsm_err *err)
@@ -82,7 +92,7 @@ static int remove_policy(struct tsm_engine *e, const struct tsm_engine_fence *f,
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
         uint64_t id;
         if (tsm_parse_uint(tsm_str_of(names.names[i]), &id) && names.names[i][0] != '0' &&
-            id <= f->newest)
+            id <= f->newest && !has_other_owner(e, f->db, rp, id))
             rc = remove_shard(e, f, rp, id, err);
     }
     tsm_names_release(&names);

@@ -10,6 +10,7 @@
 #include "base/alloc.h"
 #include "meta/meta_agreed.h"
 #include "meta/meta_growth.h"
+#include "store/disk/folder_names.h"
 #include "base/banned.h"
 
 /* ---- policies -------------------------------------------------------------------------------- */
@@ -76,7 +77,9 @@ struct tsm_write_limits tsm_engine_limits(const struct tsm_engine *e,
 static int create_missing(struct tsm_engine *e, struct tsm_str name, struct tsm_str rp,
                           struct tsm_err *err)
 {
-    int rc = TSM_OK;
+    int rc = e->dry_run ? TSM_OK : tsm_folder_admit(e->fs, e->dir, &e->meta, name, rp, err);
+    if (rc != TSM_OK)
+        return rc;
     const struct tsm_database *db = tsm_meta_database(&e->meta, name);
     struct tsm_rp_spec spec = {.name = rp};
     if (!db) {

@@ -12,6 +12,7 @@
 #include "meta/meta_db.h"
 #include "format/wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/folder_names.h"
 #include "store/disk/influx2.h"
 #include "store/disk/evict.h"
 #include "store/read/sources.h"
@@ -344,11 +345,11 @@ static int verify_dir(struct tsm_verify *v, const char *dir, const struct owner 
 
 /* ---- a data directory ------------------------------------------------------------------------ */
 
-static const struct tsm_shard_group *find_shard(const struct tsm_meta *m, const char *db,
-                                                const char *rp, uint64_t id)
+static const struct tsm_shard_group *find_shard(const struct tsm_meta *m, struct tsm_str db,
+                                                struct tsm_str rp, uint64_t id)
 {
-    const struct tsm_database *d = tsm_meta_database(m, tsm_str_of(db));
-    const struct tsm_rp *p = d ? tsm_meta_rp(d, tsm_str_of(rp)) : NULL;
+    const struct tsm_database *d = tsm_meta_database(m, db);
+    const struct tsm_rp *p = d ? tsm_meta_rp(d, rp) : NULL;
     for (size_t i = 0; p && i < p->ngroups; i++)
         for (size_t j = 0; j < p->groups[i].nshards; j++)
             if (p->groups[i].shards[j] == id)
@@ -408,7 +409,10 @@ static int verify_shard(const struct data_dir *d, const char *db, const char *rp
     int r = TSM_OK;
     if (d->meta && tsm_parse_uint(tsm_str_of(base_name(path)), &id)) {
         o.wal = wal = tsm_path_wal(d->path, tsm_str_of(db), tsm_str_of(rp), id);
-        o.group = find_shard(d->meta, db, rp, id);
+        struct tsm_str owner = tsm_str_of(db), policy = tsm_str_of(rp);
+        o.group = find_shard(d->meta, owner, policy, id);
+        if (!o.group && tsm_folder_find_owner(d->v->fs, d->path, d->meta, &owner, &policy, id))
+            o.group = find_shard(d->meta, owner, policy, id);
         if (!o.group)
             r = report_unknown(d, db, rp, id, path, err);
         else if (o.group->deleted_at)

@@ -12,6 +12,7 @@
 #include "format/wal.h"
 #include "meta/meta_db.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/folder_names.h"
 #include "store/disk/inventory.h"
 #include "base/banned.h"
 
@@ -201,17 +202,13 @@ static void add_if_lost(const struct tsm_fs *fs, const char *dir, struct tsm_sou
     tsm_free(path);
 }
 
-/* Points can be saved without meta.db, so its damage is left to those who need it. */
-static void add_lost(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
-                     size_t first, struct tsm_sources *s)
+static void add_lost(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
+                     struct tsm_str db, struct tsm_str rp, size_t first, struct tsm_sources *s)
 {
-    struct tsm_meta m;
-    if (tsm_meta_load(fs, dir, &m, NULL) != TSM_OK)
-        return;
-    for (size_t i = 0; i < m.ndatabases; i++)
-        for (size_t j = 0; j < m.databases[i].nrps; j++) {
-            const struct tsm_rp *p = &m.databases[i].rps[j];
-            struct tsm_source shard = {.db = m.databases[i].name, .rp = p->name};
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t j = 0; j < m->databases[i].nrps; j++) {
+            const struct tsm_rp *p = &m->databases[i].rps[j];
+            struct tsm_source shard = {.db = m->databases[i].name, .rp = p->name};
             if ((db.n && !tsm_str_eq(db, shard.db)) || (rp.n && !tsm_str_eq(rp, shard.rp)))
                 continue;
             for (size_t k = 0; k < p->ngroups; k++)
@@ -220,7 +217,39 @@ static void add_lost(const struct tsm_fs *fs, const char *dir, struct tsm_str db
                     add_if_lost(fs, dir, shard, first, s);
                 }
         }
-    tsm_meta_release(&m);
+}
+
+/* Whether the name of a folder may not be that of its shards' policy. */
+static bool has_aliases(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m)
+{
+    for (size_t i = 0; i < m->ndatabases; i++)
+        for (size_t j = 0; j < m->databases[i].nrps; j++)
+            if (tsm_folder_is_alias(fs, dir, m->databases[i].name, m->databases[i].rps[j].name))
+                return true;
+    return false;
+}
+
+/* Gives the shards from `first` on the names of their owners, and keeps the wanted ones. */
+static void name_owners(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
+                        struct tsm_str db, struct tsm_str rp, size_t first, struct tsm_sources *s)
+{
+    size_t kept = first;
+    for (size_t i = first; i < s->n; i++) {
+        struct tsm_source shard = s->items[i];
+        if (tsm_folder_find_owner(fs, dir, m, &shard.db, &shard.rp, shard.id)) {
+            char *path = tsm_path_shard(dir, shard.db, shard.rp, shard.id);
+            shard.db = tsm_arena_str(&s->arena, shard.db);
+            shard.rp = tsm_arena_str(&s->arena, shard.rp);
+            shard.path = keep(s, path);
+            tsm_free(path);
+        }
+        size_t twin = first; /* data and wal may spell the folder differently */
+        while (twin < kept && compare_sources(&s->items[twin], &shard) != 0)
+            twin++;
+        if (twin == kept && is_wanted(shard.db.p, db) && is_wanted(shard.rp.p, rp))
+            s->items[kept++] = shard;
+    }
+    s->n = kept;
 }
 
 static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
@@ -231,12 +260,19 @@ static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str
     int r = list_both(fs, dir, "", &l, err);
     if (r != TSM_OK)
         return r;
+    /* Points can be saved without meta.db, so its damage is left to those who need it. */
+    struct tsm_meta m;
+    bool known = tsm_meta_load(fs, dir, &m, NULL) == TSM_OK;
+    bool aliases = known && has_aliases(fs, dir, &m);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++)
-        if (is_wanted(l.names[i], db))
-            r = add_database(fs, dir, l.names[i], rp, s, err);
+        if (aliases || is_wanted(l.names[i], db))
+            r = add_database(fs, dir, l.names[i], aliases ? TSM_STR("") : rp, s, err);
     tsm_names_release(&l);
-    if (r == TSM_OK)
-        add_lost(fs, dir, db, rp, before, s);
+    if (r == TSM_OK && aliases)
+        name_owners(fs, dir, &m, db, rp, before, s);
+    if (r == TSM_OK && known)
+        add_lost(fs, dir, &m, db, rp, before, s);
+    tsm_meta_release(&m);
     if (s->n > before)
         tsm_sort(s->items + before, s->n - before, sizeof *s->items, compare_sources);
     if (r == TSM_OK && s->n == before && db.n + rp.n > 0)

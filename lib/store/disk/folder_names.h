@@ -1,0 +1,28 @@
+/*
+ * store/disk/folder_names.h: databases and policies whose names the file system refuses, or cannot
+ * tell apart (sys/naming.h).
+ *
+ * Such names are not created. But influxd, or a leader on another file system, may create "a" and
+ * "A". They share a folder then, and only the catalog says whose a shard is.
+ */
+#ifndef TSM_STORE_FOLDER_NAMES_H
+#define TSM_STORE_FOLDER_NAMES_H
+
+#include "meta/meta_db.h"
+
+/* TSM_EQUERY: the database, or the policy if one is given, is not in m yet and could not have a
+ * folder of its own. */
+int tsm_folder_admit(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
+                     struct tsm_str db, struct tsm_str rp, struct tsm_err *err);
+/* Whether the folder of this policy is listed under other names. */
+bool tsm_folder_is_alias(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
+                         struct tsm_str rp);
+/* For a shard that was found in the folder of *db and *rp. True: it is a live shard of another
+ * policy that shares the folder. The names are then those of that policy, and belong to m. */
+bool tsm_folder_find_owner(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *m,
+                           struct tsm_str *db, struct tsm_str *rp, uint64_t shard);
+/* As tsm_data_remove(), but the shards that meta.db gives to other owners stay. */
+int tsm_folder_remove_own(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
+                          struct tsm_str rp, struct tsm_err *err);
+
+#endif
