@@ -108,7 +108,7 @@ LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-lint deps-bench deps-deb deps-check
+	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-torture deps-lint deps-bench deps-deb deps-check
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -250,6 +250,7 @@ DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
 	mypy groff-base binutils git $(DEBIAN_NPM)
 DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper dpkg-dev lintian
+DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
 DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,gcc-aarch64-linux-gnu) qemu-user
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
@@ -269,6 +270,8 @@ deps-test:
 	$(call need,$(DEBIAN_TEST))
 	$(NEED_LIBRAFT)
 	@$(if $(APT),,$(PREREQUISITES) cmocka)
+deps-torture: deps-test
+	$(call need,$(DEBIAN_TORTURE))
 deps-lint:
 	$(call need,$(DEBIAN_LINT))
 	$(NEED_LIBRAFT)
@@ -302,7 +305,7 @@ unit tools interop page lifecycle: all test-programs
 test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTEROP_TOOLS:%=$(BUILD)/interop/%) $(BUILD)/bench/generate \
 	$(BUILD)/bench/load $(BUILD)/bench/tsbs torture-programs
 
-torture: deps-test
+torture: deps-torture
 	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world releases
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) TORTURE_CUTS=$(TORTURE_CUTS) TORTURE_SECONDS=$(TORTURE_SECONDS) \
 	    TORTURE_REQUESTS=$(TORTURE_REQUESTS) TORTURE_RUNS=$(TORTURE_RUNS) bash tests/torture/run.sh

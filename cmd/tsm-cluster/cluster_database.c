@@ -13,6 +13,7 @@
 
 #include "backup/borders.h"
 #include "backup/cluster.h"
+#include "backup/nested.h"
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cli/asker.h"
@@ -186,9 +187,14 @@ static int copy_shard(struct restoring *r, const struct tsm_backup_file *f, stru
                            .ctx = r};
     struct tsm_buf before = {0}, after = {0};
     struct tsm_shard *shard;
-    char *folder = tsm_path_shard(r->part->folder, f->db, f->rp, f->shard),
-         *wal = tsm_path_wal(r->part->folder, f->db, f->rp, f->shard);
+    struct tsm_arena names = {0};
+    const struct tsm_backup_file stored = tsm_stored_file(&names, r->part->m.nested, *f);
+    char *dir = tsm_stored_dir(r->part->folder, r->part->m.nested),
+         *folder = tsm_path_shard(dir, stored.db, stored.rp, f->shard),
+         *wal = tsm_path_wal(dir, stored.db, stored.rp, f->shard);
     int rc = tsm_shard_open(&r->away.fs, folder, wal, NULL, &shard, err);
+    tsm_arena_release(&names);
+    tsm_free(dir);
     tsm_free(folder);
     tsm_free(wal);
     if (rc != TSM_OK)

@@ -4,6 +4,8 @@
 
 #include "backup/cluster.h"
 #include "backup/layout.h"
+#include "backup/nested.h"
+#include "base/alloc.h"
 #include "tsm-inspect/inspect.h"
 #include "ship/ship.h"
 #include "store/inspect/verify.h"
@@ -87,15 +89,19 @@ static int verify_folder(struct tsm_inspect *in, struct tsm_verify *v, const cha
                          struct tsm_err *err)
 {
     uint64_t before = v->stats.faults;
+    bool nested = tsm_nested_is(in->fs, operand);
     /* A daemon that was started on a backup has made an ordinary directory of it. */
-    if (!tsm_backup_is_folder(in->fs, operand) || tsm_layout_has(in->fs, operand, "raft"))
+    if (!tsm_backup_is_folder(in->fs, operand) ||
+        (!nested && tsm_layout_has(in->fs, operand, "raft")))
         return tsm_verify_path(v, operand, err);
     uint64_t gaps;
     int rc = verify_manifest(in, v, operand, &gaps, err);
     bool whole = v->stats.faults == before + gaps;
     /* Files may have been damaged before they were backed up. */
-    if (rc == TSM_OK && tsm_is_data_dir(in->fs, operand) && !tsm_backup_is_pending(in->fs, operand))
-        rc = tsm_verify_path(v, operand, err);
+    char *inner = tsm_stored_dir(operand, nested);
+    if (rc == TSM_OK && tsm_is_data_dir(in->fs, inner) && !tsm_backup_is_pending(in->fs, operand))
+        rc = tsm_verify_path(v, inner, err);
+    tsm_free(inner);
     v->stats.backups++;
     if (rc == TSM_OK)
         tsm_inspect_say(in, "%s: the backup %s", operand,

@@ -8,6 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "backup/nested.h"
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
@@ -91,7 +92,7 @@ static int add_folder(struct tsm_manifest *m, const char *dir, struct tsm_backup
                       struct tsm_err *err)
 {
     struct tsm_names names = {0};
-    char *folder = tsm_backup_file_folder(dir, &f);
+    char *folder = tsm_stored_folder(dir, tsm_nested_is(m->fs, dir), &f);
     int rc = tsm_fs_list(m->fs, folder, &names, err);
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
         f.name = names.names[i];

@@ -105,15 +105,18 @@ static int read_local(const struct tsm_fs *fs, struct reading *r, struct tsm_err
 {
     const struct tsm_backup_file *f = r->file;
     uint8_t *piece = tsm_alloc(f->size < PIECE ? (size_t)f->size : PIECE);
-    int rc = begin(r, err);
+    int fd, rc = tsm_backup_file_borrow(fs, f, &fd, err);
+    if (rc == TSM_OK)
+        rc = begin(r, err);
     for (ssize_t n = 1; rc == TSM_OK && n && r->size < f->size;) {
         size_t want = f->size - r->size < PIECE ? (size_t)(f->size - r->size) : PIECE;
-        n = fs->pread(fs->ctx, f->fd, piece, want, (off_t)r->size);
+        n = fs->pread(fs->ctx, fd, piece, want, (off_t)r->size);
         if (n > 0)
             rc = take_piece(r, piece, (size_t)n, err);
         else if (n < 0 && n != -EINTR)
             rc = tsm_err_sys(err, (int)-n, "read %s", f->path);
     }
+    tsm_backup_file_return(fs, f, fd);
     tsm_free(piece);
     if (rc == TSM_OK && !is_right(r))
         rc = tsm_err_set(err, TSM_ECORRUPT, "%s: is not what was backed up", f->path);

@@ -5,10 +5,12 @@
 
 #include "backup/intact.h"
 #include "backup/layout.h"
+#include "backup/nested.h"
 #include "backup/pin.h"
 #include "backup/renewal.h"
 #include "base/alloc.h"
 #include "base/map.h"
+#include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -148,13 +150,13 @@ static int conclude(const struct tsm_backup_run *r, int rc, struct tsm_err *err)
 
 /* ---- making a backup ------------------------------------------------------------------------- */
 
-/* Puts the files of the next manifest into their places. May be done again and again. */
-static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
-                    struct tsm_err *err)
+/* stored: m with the names that it has in the data directory `inner`. */
+static int place(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                 const char *inner, const struct tsm_manifest *stored, struct tsm_err *err)
 {
-    int rc = tsm_layout_prepare(fs, dir, m, err);
+    int rc = tsm_layout_prepare(fs, inner, stored, err);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
-        char *from = coming_path(dir, i), *to = tsm_backup_file_path(dir, &m->files[i]);
+        char *from = coming_path(dir, i), *to = tsm_backup_file_path(inner, &stored->files[i]);
         int e = tsm_fs_exists(fs, from) ? fs->rename(fs->ctx, from, to) : 0;
         if (e)
             rc = tsm_err_sys(err, -e, "rename %s to %s", from, to);
@@ -162,14 +164,34 @@ static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_m
         tsm_free(to);
     }
     if (rc == TSM_OK)
-        rc = tsm_layout_finish(fs, dir, m, err);
+        rc = tsm_layout_finish(fs, inner, stored, err);
     if (rc == TSM_OK)
         rc = save_manifest(fs, dir, LIST, m, err);
     if (rc == TSM_OK) /* last, as a newer manifest is the trace of an older release */
-        rc = tsm_layout_list(fs, dir, m, err);
+        rc = tsm_layout_list(fs, inner, stored, err);
     if (rc == TSM_OK)
         rc = at(tsm_fs_remove_tree, fs, dir, COMING, err);
     return rc == TSM_OK ? tsm_fs_sync_dir(fs, dir, err) : rc;
+}
+
+/* Puts the files of the next manifest into their places. May be done again and again. */
+static int complete(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
+                    struct tsm_err *err)
+{
+    if (!m->nested)
+        return place(fs, dir, m, dir, m, err);
+    struct tsm_manifest stored = {0};
+    struct tsm_fs unguarded = *fs;
+    char *inner = tsm_stored_dir(dir, true);
+    unguarded.symlink = NULL;
+    int rc = tsm_nested_rename(m, &stored, err);
+    if (rc == TSM_OK)
+        rc = tsm_nested_make(fs, dir, err);
+    if (rc == TSM_OK)
+        rc = place(&unguarded, dir, m, inner, &stored, err);
+    tsm_manifest_release(&stored);
+    tsm_free(inner);
+    return rc;
 }
 
 static int take_lock(const struct tsm_fs *fs, const char *dir, struct tsm_lock *lock,
@@ -200,9 +222,11 @@ int tsm_backup_hold(const struct tsm_fs *fs, const char *dir, struct tsm_lock *l
 static bool is_related(const struct tsm_manifest *m, const char *dir)
 {
     struct tsm_meta meta;
-    bool related = tsm_meta_load(m->fs, dir, &meta, NULL) == TSM_OK &&
+    char *inner = tsm_stored_dir(dir, tsm_nested_is(m->fs, dir));
+    bool related = tsm_meta_load(m->fs, inner, &meta, NULL) == TSM_OK &&
                    meta.cluster_id == m->meta.cluster_id;
     tsm_meta_release(&meta);
+    tsm_free(inner);
     return related;
 }
 
@@ -221,7 +245,7 @@ static int check_target(const struct tsm_backup_run *r, const struct tsm_manifes
     tsm_manifest_release(&old);
     if (!ours)
         return tsm_err_set(err, TSM_EEXISTS, "%s: is not empty, and no backup", r->to);
-    if (tsm_layout_has(m->fs, r->to, "raft"))
+    if (tsm_layout_has(m->fs, r->to, tsm_nested_is(m->fs, r->to) ? TSM_NESTED "/raft" : "raft"))
         return tsm_err_set(err, TSM_EEXISTS,
                            "%s: a daemon has worked on this backup: it is none any more", r->to);
     return TSM_OK;
@@ -244,21 +268,68 @@ static int open_target(const struct tsm_backup_run *r, struct tsm_lock *lock,
     return pending ? complete(fs, r->to, old, err) : rc;
 }
 
-/* A TSM file that nobody has written to since the earlier manifest is not read again. It is if the
- * source has been restored since: as a hard link, it may have shared the damage. */
+/* A nested backup stays so. The earlier names count, too: the file system may have merged them. */
+static int choose_layout(const struct tsm_backup_run *r, struct tsm_manifest *m,
+                         struct tsm_manifest *old, struct tsm_err *err)
+{
+    m->nested = old->nested = old->nested || tsm_nested_is(m->fs, r->to);
+    if (m->nested || r->dry_run)
+        return TSM_OK;
+    char *coming = tsm_path_join(r->to, COMING);
+    int rc = tsm_nested_check_fit(m->fs, coming, &m->meta, err);
+    if (rc == TSM_OK)
+        rc = tsm_nested_check_fit(m->fs, coming, &old->meta, err);
+    m->nested = rc == TSM_ELIMIT;
+    tsm_free(coming);
+    return m->nested ? TSM_OK : rc;
+}
+
+/* Whether the backup's file `own` may have been a hard link to an earlier file of the source, which
+ * a repair has replaced by f. Then it has shared the damage. */
+static bool has_lost_link(const struct tsm_backup_run *r, const struct tsm_backup_file *f,
+                          const struct tsm_fs_stat *own)
+{
+    const struct tsm_fs *fs = r->content.opt.fs;
+    struct tsm_fs_stat st;
+    if (r->dry_run || f->fd < 0 || (fs->stat(fs->ctx, f->path, &st) == 0 && st.node == own->node))
+        return false;
+    char *trial = tsm_path_join(r->to, COMING "/link");
+    bool linked = tsm_pin_link(fs, f, trial);
+    if (linked)
+        fs->unlink(fs->ctx, trial);
+    tsm_free(trial);
+    return linked;
+}
+
+/* A TSM file with its digest in the earlier manifest is read again only on suspicion of damage. */
 static bool has_file(const struct tsm_backup_run *r, const struct tsm_manifest *old,
                      const struct tsm_backup_file *f)
 {
     const struct tsm_fs *fs = r->content.opt.fs;
     struct tsm_fs_stat st, list;
-    char *path = tsm_backup_file_path(r->to, f);
-    bool there = fs->stat(fs->ctx, path, &st) == 0 && st.size == f->size;
     const struct tsm_backup_file *same = tsm_manifest_find_same(old, f);
+    if (!same && old->n && !tsm_backup_file_is_live(&old->meta, f))
+        return false; /* its path may lead into a folder that differs by case, and is to go */
+    char *path = tsm_stored_path(r->to, old->nested, f);
+    bool there = fs->stat(fs->ctx, path, &st) == 0 && st.size == f->size;
     bool known = there && tsm_file_kind(f->name) == TSM_KIND_TSM && same &&
-                 same->mtime == f->mtime && look(fs, r->to, LIST, &list) && st.mtime < list.mtime;
+                 same->mtime == f->mtime && look(fs, r->to, LIST, &list) &&
+                 st.mtime <= list.mtime && !has_lost_link(r, f, &st);
     there = there && (known || tsm_content_is_at(fs, f, path));
     tsm_free(path);
     return there;
+}
+
+/* When the layout changes, an evicted file comes from the earlier backup: its pool may be lost. */
+static int move_file(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm_backup_file *f,
+                     const char *to, struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    char *own = tsm_backup_file_path(r->to, f);
+    int rc = f->fd < 0 && tsm_content_is_at(m->fs, f, own) ? tsm_pin_open(m, f, own, &st, err)
+                                                           : TSM_OK;
+    tsm_free(own);
+    return rc == TSM_OK ? get_file(r, f, to, err) : rc;
 }
 
 static int gather(struct tsm_backup_run *r, struct tsm_manifest *m, const struct tsm_manifest *old,
@@ -272,7 +343,9 @@ static int gather(struct tsm_backup_run *r, struct tsm_manifest *m, const struct
         struct tsm_err cause;
         char *to = coming_path(r->to, i);
         r->evicted += f->pool || tsm_file_kind(f->name) == TSM_KIND_TAIL;
-        if (!has_file(r, old, f))
+        if (m->nested != old->nested)
+            rc = note(r, move_file(r, m, f, to, &cause), &cause, err);
+        else if (!has_file(r, old, f))
             rc = note(r, get_file(r, f, to, &cause), &cause, err);
         tsm_manifest_close(m, f);
         tsm_free(to);
@@ -384,6 +457,8 @@ int tsm_backup_take(struct tsm_backup_run *r, struct tsm_manifest *m, struct tsm
     if (rc == TSM_OK)
         rc = open_target(r, &lock, &old, err);
     if (rc == TSM_OK)
+        rc = choose_layout(r, m, &old, err);
+    if (rc == TSM_OK)
         rc = choose_files(r, m, &old, err);
     if (rc == TSM_OK)
         rc = gather(r, m, &old, err);
@@ -402,7 +477,7 @@ static int open_file(const char *dir, struct tsm_manifest *m, size_t i, bool pen
 {
     struct tsm_backup_file *f = &m->files[i];
     struct tsm_fs_stat st;
-    char *coming = coming_path(dir, i), *path = tsm_backup_file_path(dir, f);
+    char *coming = coming_path(dir, i), *path = tsm_stored_path(dir, m->nested, f);
     int rc = pending ? tsm_pin_open(m, f, coming, &st, err) : TSM_ENOTFOUND;
     if (rc == TSM_ENOTFOUND)
         rc = tsm_pin_open(m, f, path, &st, err);
@@ -513,6 +588,9 @@ int tsm_backup_restore_as(struct tsm_backup_run *r,
         rc = tsm_pin_resolve(&m, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_begin_restore(fs, r->to, &lock, err);
+    if (rc == TSM_OK && !r->dry_run)
+        rc = tsm_nested_check_fit(fs, tsm_arena_printf(&m.arena, "%s/" TSM_RESTORING, r->to),
+                                  &m.meta, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_prepare(fs, r->to, &m, err);
     if (rc == TSM_OK)

@@ -10,6 +10,8 @@
  * Until the next manifest is written, the earlier backup is untouched. From then on the new one
  * counts, and each of its files is in one of two places. So a renewal may be killed at any time.
  *
+ * A file system that cannot hold the data directory gets another layout (backup/nested.h).
+ *
  * On one disk a TSM file is a hard link. Other files are copied: influxd writes to them in place.
  */
 #ifndef TSM_BACKUP_FOLDER_H

@@ -140,6 +140,20 @@ static bool lacks_bytes(const struct tsm_backup_file *gap)
     return gap && gap->fault != TSM_FAULT_STALE;
 }
 
+/* The first file whose shard is not below this one. */
+static size_t first_of(const struct tsm_manifest *m, uint64_t shard)
+{
+    size_t low = 0, high = m->n;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (m->files[middle].shard < shard)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 static int list_shard(const struct tsm_fs *fs, const char *folder, const struct tsm_manifest *m,
                       uint64_t shard, struct tsm_err *err)
 {
@@ -150,10 +164,10 @@ static int list_shard(const struct tsm_fs *fs, const char *folder, const struct 
         if (m->gaps[i].shard == shard && tsm_inventory_is_name(m->gaps[i].name) &&
             lacks_bytes(&m->gaps[i]))
             list_file(&l, &m->gaps[i]);
-    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
+    for (size_t i = first_of(m, shard); i < m->n && m->files[i].shard == shard && rc == TSM_OK;
+         i++) {
         const struct tsm_backup_file *f = &m->files[i];
-        if (f->shard != shard || !tsm_inventory_is_name(f->name) ||
-            lacks_bytes(tsm_manifest_gap(m, f)))
+        if (!tsm_inventory_is_name(f->name) || lacks_bytes(tsm_manifest_gap(m, f)))
             continue;
         struct tsm_listed_file *listed = list_file(&l, f);
         const char *tail = tsm_arena_printf(&l.arena, "%s/%s" TSM_TAIL_SUFFIX, folder, f->name);

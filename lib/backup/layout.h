@@ -9,7 +9,7 @@
 int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
                        struct tsm_err *err);
 /* Writes the inventories, once the files or their tails are in place. Gaps are listed, so they show
- * as damage. */
+ * as damage. m is sorted. */
 int tsm_layout_list(const struct tsm_fs *fs, const char *dir, const struct tsm_manifest *m,
                     struct tsm_err *err);
 /* The same for a restore without a manifest: reads the files of all shards of DIR's meta.db. */

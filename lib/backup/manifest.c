@@ -18,6 +18,7 @@
 enum {
     VERSION = 2,
     VERSION_WITH_GAPS = 3,
+    VERSION_NESTED = 4,
     CHECKSUM = 8,
     GAP = 16, /* plus its fault: the state of a gap */
 };
@@ -161,9 +162,24 @@ const struct tsm_backup_file *tsm_manifest_gap(const struct tsm_manifest *m,
     return NULL;
 }
 
+int tsm_backup_file_borrow(const struct tsm_fs *fs, const struct tsm_backup_file *f, int *fd,
+                           struct tsm_err *err)
+{
+    *fd = f->fd;
+    return tsm_parked_open(fs, &f->parked, fd, err);
+}
+
+void tsm_backup_file_return(const struct tsm_fs *fs, const struct tsm_backup_file *f, int fd)
+{
+    if (fd != f->fd)
+        fs->close(fs->ctx, fd);
+}
+
 void tsm_manifest_close(const struct tsm_manifest *m, struct tsm_backup_file *f)
 {
-    if (f->fd >= 0)
+    if (f->fd == TSM_FD_PARKED && f->parked.linked)
+        m->fs->unlink(m->fs->ctx, f->parked.path);
+    else if (f->fd >= 0 && f->fd != TSM_FD_PARKED)
         m->fs->close(m->fs->ctx, f->fd);
     f->fd = -1;
 }
@@ -184,6 +200,7 @@ void tsm_manifest_release(struct tsm_manifest *m)
 {
     for (size_t i = 0; i < m->n; i++)
         tsm_manifest_close(m, &m->files[i]);
+    tsm_parking_release(&m->parking);
     tsm_free(m->files);
     tsm_free(m->gaps);
     tsm_meta_release(&m->meta);
@@ -402,7 +419,7 @@ void tsm_manifest_encode(const struct tsm_manifest *m, struct tsm_buf *out)
         tsm_pack_text(&notes, m->gaps[i].missed);
     tsm_manifest_to_snapshot(m, &s);
     s.index = m->replacement;
-    s.level = m->ngaps ? VERSION_WITH_GAPS : VERSION;
+    s.level = m->nested ? VERSION_NESTED : m->ngaps ? VERSION_WITH_GAPS : VERSION;
     s.senders = tsm_buf_view(&notes);
     tsm_snapshot_encode(&s, out);
     uint64_t sum = tsm_hash(tsm_str((const char *)out->data + start, out->len - start));
@@ -461,7 +478,7 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
     int rc = tsm_snapshot_decode(p, bytes.n - (sealed ? CHECKSUM : 0), &s, err);
     if (!sealed && (rc != TSM_OK || !unsealed || s.level != 1))
         rc = tsm_err_set(err, TSM_ECORRUPT, "its bytes are not those that were written");
-    if (rc == TSM_OK && s.level > VERSION_WITH_GAPS)
+    if (rc == TSM_OK && s.level > VERSION_NESTED)
         rc = tsm_err_set(err, TSM_ECORRUPT, "was written by a newer version of tsmkit");
     if (rc == TSM_OK)
         rc = tsm_manifest_from_snapshot(&s, m, err);
@@ -470,6 +487,7 @@ int tsm_manifest_decode(struct tsm_str bytes, bool unsealed, struct tsm_manifest
     if (rc == TSM_OK && s.level < VERSION)
         guess_states(m);
     m->replacement = s.level >= VERSION ? s.index : 0;
+    m->nested = s.level == VERSION_NESTED;
     m->version = sealed ? (unsigned)s.level : 0;
     tsm_manifest_sort(m);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++)

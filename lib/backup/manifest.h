@@ -10,11 +10,12 @@
  *             a byte for each file, its state
  *
  * Version 1 lacks these fields. In a backup folder it lacks the checksum, too.
- * Version 3 is written only for a backup with gaps (docs/format/manifest.md).
+ * Version 3 is written only for a backup with gaps, 4 for a nested one (docs/format/manifest.md).
  */
 #ifndef TSM_BACKUP_MANIFEST_H
 #define TSM_BACKUP_MANIFEST_H
 
+#include "backup/parking.h"
 #include "backup/snapshot.h"
 
 enum { TSM_MANIFEST_MAX = 1 << 30 }; /* bytes */
@@ -75,7 +76,8 @@ struct tsm_backup_file {
     struct tsm_str missed; /* the statements of deletes that it has missed, as packed texts */
 
     /* Where the bytes are (backup/pin.h). Not stored. */
-    int fd;                    /* negative: not open */
+    int fd; /* negative: not open; may be TSM_FD_PARKED */
+    struct tsm_parked parked;
     const char *path;          /* by which it was opened; NULL: it never was */
     const char *pool, *object; /* URL and name, of an evicted file; else NULL */
     bool leaving;              /* this run evicts it */
@@ -95,6 +97,9 @@ struct tsm_manifest {
     struct tsm_str pin, pool;  /* of a backup with references: the list that pins them, and where */
     unsigned version;          /* that it was read from; 0: version 1 without a checksum */
     const struct tsm_fs *fs;   /* of the descriptors */
+    bool nested;               /* the layout of its backup folder (backup/nested.h) */
+    bool mounted; /* the source has confirmed that it lacks no shard's folder. Not stored. */
+    struct tsm_parking parking;
     struct tsm_arena arena;
 };
 
@@ -106,7 +111,12 @@ const struct tsm_backup_file *tsm_manifest_gap(const struct tsm_manifest *m,
                                                const struct tsm_backup_file *f);
 /* Takes out the files whose name has been set to NULL, and sorts the others. */
 void tsm_manifest_sort(struct tsm_manifest *m);
-/* Closes the descriptor of a file, if it has one. */
+/* Gives a descriptor of an open file, also of a parked one. Errors as tsm_parked_open(). */
+int tsm_backup_file_borrow(const struct tsm_fs *fs, const struct tsm_backup_file *f, int *fd,
+                           struct tsm_err *err);
+/* Ends its use. Also accepts *fd of a failed call. */
+void tsm_backup_file_return(const struct tsm_fs *fs, const struct tsm_backup_file *f, int fd);
+/* Gives up the descriptor or the link of a file, if it has one. */
 void tsm_manifest_close(const struct tsm_manifest *m, struct tsm_backup_file *f);
 void tsm_manifest_release(struct tsm_manifest *m);
 int tsm_manifest_set_meta(struct tsm_manifest *m, const struct tsm_meta *meta, struct tsm_err *err);

@@ -11,6 +11,7 @@
 #include "base/map.h"
 #include "base/num.h"
 #include "base/pack.h"
+#include "base/time.h"
 #include "format/tail.h"
 #include "raft/state.h"
 #include "store/disk/data_dir.h"
@@ -26,31 +27,63 @@ enum {
     LINK_LEVELS = 4 /* data, database, policy, shard */
 };
 
+static void set_source(struct tsm_manifest *m, const struct tsm_fs *fs, const char *dir)
+{
+    m->fs = fs;
+    if (m->parking.dir)
+        return;
+    m->parking.dir = tsm_arena_str(&m->arena, tsm_str_of(dir)).p;
+    tsm_parking_tidy(fs, dir);
+}
+
+/* Whether a flush or a compaction is likely to replace the file soon. */
+static bool is_hot(const struct tsm_manifest *m, const struct tsm_backup_file *f)
+{
+    struct tsm_database *db;
+    struct tsm_rp *rp;
+    struct tsm_shard_group *g;
+    return m->parking.dir && (tsm_file_kind(f->name) == TSM_KIND_LOG ||
+                              (tsm_meta_find_shard(&m->meta, f->shard, &db, &rp, &g) &&
+                               g->end > tsm_now() - TSM_DAY));
+}
+
 int tsm_pin_open(struct tsm_manifest *m, struct tsm_backup_file *f, const char *path,
                  struct tsm_fs_stat *st, struct tsm_err *err)
 {
     f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p;
     f->fd = m->fs->open(m->fs->ctx, path, O_RDONLY | O_NONBLOCK, 0);
     int e = f->fd < 0 ? f->fd : m->fs->fstat(m->fs->ctx, f->fd, st);
-    return e ? tsm_err_sys(err, -e, "%s", path) : TSM_OK;
+    if (e)
+        return tsm_err_sys(err, -e, "%s", path);
+    f->parked = (struct tsm_parked){.size = st->size};
+    if (!st->is_dir && !st->is_special && tsm_parking_is_due(f->fd))
+        tsm_parking_add(m->fs, &m->parking, &m->arena, f->path, is_hot(m, f), &f->fd, &f->parked);
+    return TSM_OK;
 }
 
 int tsm_pin_map(const struct tsm_fs *fs, const struct tsm_backup_file *f, struct tsm_map_file *map,
                 struct tsm_err *err)
 {
     uint64_t size = f->fault ? f->found : f->size;
-    return tsm_map_fd(fs, f->fd, size, f->path ? f->path : f->name, map, err);
+    int fd, rc = tsm_backup_file_borrow(fs, f, &fd, err);
+    *map = (struct tsm_map_file){0};
+    if (rc == TSM_OK)
+        rc = tsm_map_fd(fs, fd, size, f->path ? f->path : f->name, map, err);
+    tsm_backup_file_return(fs, f, fd);
+    return rc;
 }
 
 bool tsm_pin_link(const struct tsm_fs *fs, const struct tsm_backup_file *f, const char *to)
 {
-    struct tsm_fs_stat pinned, linked;
-    if (f->fd < 0 || !fs->link || fs->link(fs->ctx, f->path, to) != 0)
+    struct tsm_fs_stat st;
+    int fd;
+    if (f->fd < 0 || tsm_backup_file_borrow(fs, f, &fd, NULL) != TSM_OK)
         return false;
-    if (fs->fstat(fs->ctx, f->fd, &pinned) == 0 && fs->stat(fs->ctx, to, &linked) == 0 &&
-        pinned.node == linked.node && linked.size == f->size)
-        return true;
-    fs->unlink(fs->ctx, to); /* the path has led to another file, or it has just been cut */
+    bool linked = tsm_link_open_file(fs, fd, fd == f->fd ? f->path : f->parked.path, to);
+    tsm_backup_file_return(fs, f, fd);
+    if (!linked || (fs->stat(fs->ctx, to, &st) == 0 && st.size == f->size))
+        return linked;
+    fs->unlink(fs->ctx, to); /* it has just been cut */
     return false;
 }
 
@@ -95,7 +128,7 @@ static int add_file(struct tsm_manifest *m, const char *dir, const struct tsm_ba
     char *path = tsm_backup_file_path(dir, f);
     int rc = tsm_pin_open(m, f, path, &st, err);
     f->size = f->found = st.size;
-    f->mtime = st.mtime;
+    f->mtime = st.mtime ? st.mtime : 1; /* 0 marks a substitute */
     if (f->fd == -EIO) {
         f->fault = TSM_FAULT_UNREADABLE;
         rc = TSM_OK;
@@ -245,7 +278,7 @@ int tsm_pin_shard(const struct tsm_fs *fs, const char *dir, const struct tsm_bac
     struct tsm_lock lock = {0};
     size_t first = m->n;
     char *folder = tsm_path_shard(dir, shard->db, shard->rp, shard->shard);
-    m->fs = fs;
+    set_source(m, fs, dir);
     /* The lock keeps out a delete or a replacement of files that is half done. A disk that is full
      * or read-only gives none, and needs its backup most: there the second listing has to do. */
     int rc = tsm_fs_exists(fs, folder) ? tsm_delete_lock_take(fs, folder, "a backup", &lock, err)
@@ -324,8 +357,9 @@ static int read_lineages(const struct tsm_fs *fs, const char *dir, struct tsm_ma
     size_t live, n = 0;
     struct tsm_backup_file *shards = tsm_backup_shards(&m->meta, &live);
     int rc = TSM_OK;
+    bool intact = tsm_pin_check_faults(m, NULL) == TSM_OK;
     for (size_t i = 0; i < live; i++)
-        if (!is_unchecked(m, shards[i].shard))
+        if (intact || !is_unchecked(m, shards[i].shard))
             shards[n++] = shards[i];
     tsm_pack_number(&all, n);
     for (size_t i = 0; i < n && rc == TSM_OK; i++) {
@@ -429,15 +463,17 @@ char *tsm_pin_copy_path(const char *raft, uint64_t number, uint64_t file)
     return tsm_buf_detach(&b, NULL);
 }
 
+/* *linked becomes false if the daemon has made no link. */
 static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const char *dir,
-                    const char *link, struct tsm_err *err)
+                    const char *link, bool *linked, struct tsm_err *err)
 {
     struct tsm_fs_stat st = {0};
     char *path = tsm_backup_file_path(dir, f);
     int rc = tsm_pin_open(m, f, link, &st, err);
+    *linked &= rc != TSM_ENOTFOUND;
     if (rc == TSM_ENOTFOUND)
         rc = tsm_pin_open(m, f, path, &st, err);
-    if (rc == TSM_OK && (st.size != (f->fault ? f->found : f->size) || st.mtime != f->mtime))
+    if (rc == TSM_OK && st.size != (f->fault ? f->found : f->size))
         rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has changed", path);
     if (f->fd == -EIO && !f->fault)
         f->fault = TSM_FAULT_UNREADABLE;
@@ -446,7 +482,29 @@ static int pin_file(struct tsm_manifest *m, struct tsm_backup_file *f, const cha
         rc = TSM_OK;
     }
     f->path = tsm_arena_str(&m->arena, tsm_str_of(path)).p; /* the link will be gone soon */
+    if (!f->parked.linked)
+        f->parked.path = f->path;
     tsm_free(path);
+    return rc;
+}
+
+/* For the files of a shard that were opened by their names. TSM_ENOTFOUND: one names other bytes by
+ * now. Without an inventory, that shows when the file is read. */
+static int check_names(const struct tsm_fs *fs, const char *dir, const struct tsm_backup_file *f,
+                       size_t n, struct tsm_err *err)
+{
+    struct tsm_inventory v = {0};
+    char *folder = tsm_path_shard(dir, f->db, f->rp, f->shard);
+    bool loaded = tsm_inventory_load(fs, folder, &v, NULL) == TSM_OK;
+    int rc = TSM_OK;
+    for (size_t i = 0; i < n && loaded && rc == TSM_OK; i++) {
+        const struct tsm_listed_file *now = tsm_inventory_find(&v, f[i].name);
+        if (now && now->digest && f[i].digest && !f[i].fault && now->digest != f[i].digest &&
+            !is_pending(&v, f[i].name))
+            rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: has changed", f[i].path);
+    }
+    tsm_inventory_release(&v);
+    tsm_free(folder);
     return rc;
 }
 
@@ -456,14 +514,19 @@ int tsm_pin_copy(const struct tsm_fs *fs, const char *dir, struct tsm_str answer
     struct tsm_snapshot s;
     const uint8_t *p = (const uint8_t *)answer.p;
     char *raft = tsm_path_raft(dir);
-    m->fs = fs;
+    set_source(m, fs, dir);
     int rc = tsm_snapshot_decode(p + 8, answer.n - 8, &s, err);
     if (rc == TSM_OK)
         rc = tsm_manifest_from_copy(&s, m, err);
-    for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
-        char *link = tsm_pin_copy_path(raft, tsm_get_be64(p), i);
-        rc = pin_file(m, &m->files[i], dir, link, err);
-        tsm_free(link);
+    for (size_t first = 0, i = 0; i < m->n && rc == TSM_OK; first = i) {
+        bool linked = true;
+        for (; i < m->n && m->files[i].shard == m->files[first].shard && rc == TSM_OK; i++) {
+            char *link = tsm_pin_copy_path(raft, tsm_get_be64(p), i);
+            rc = pin_file(m, &m->files[i], dir, link, &linked, err);
+            tsm_free(link);
+        }
+        if (rc == TSM_OK && !linked)
+            rc = check_names(fs, dir, &m->files[first], i - first, err);
     }
     tsm_manifest_sort(m);
     tsm_snapshot_release(&s);
@@ -574,7 +637,7 @@ bool tsm_pin_is_foreign(const struct tsm_manifest *m, const struct tsm_manifest 
 bool tsm_pin_lacks(const struct tsm_manifest *m, const char *dir, const struct tsm_manifest *before,
                    const struct tsm_backup_file *f)
 {
-    if (tsm_pin_is_foreign(m, before) || tsm_file_kind(f->name) == TSM_KIND_LOG ||
+    if (m->mounted || tsm_pin_is_foreign(m, before) || tsm_file_kind(f->name) == TSM_KIND_LOG ||
         tsm_manifest_find(m, f) || !tsm_backup_file_is_live(&m->meta, f))
         return false;
     char *folder = tsm_backup_file_folder(dir, f);

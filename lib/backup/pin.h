@@ -3,7 +3,8 @@
  * copy for a new member of a group, begins here.
  *
  * A file is pinned by an open descriptor. So it stays readable when a compaction, a DROP or an
- * eviction removes it, on any file system, and a killed process leaves nothing behind.
+ * eviction removes it, on any file system, and a killed process leaves nothing behind. Files for
+ * which there are too few descriptors are parked (backup/parking.h).
  */
 #ifndef TSM_BACKUP_PIN_H
 #define TSM_BACKUP_PIN_H

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "backup/intact.h"
+#include "backup/nested.h"
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "format/tail.h"
@@ -61,13 +62,27 @@ static bool was_damaged(const struct plan *p, const struct tsm_backup_file *own)
     return gap && gap->digest != own->digest;
 }
 
+/* A file that no inventory knows is read. If it equals `own`, it need not be decoded again. */
+static int recognize(const struct tsm_fs *fs, struct tsm_backup_file *f,
+                     const struct tsm_backup_file *own, struct tsm_err *err)
+{
+    struct tsm_map_file map;
+    int rc = tsm_pin_map(fs, f, &map, err);
+    if (rc == TSM_OK && tsm_map_digest(&map) == own->digest)
+        f->digest = own->digest;
+    tsm_map_close(&map);
+    return rc;
+}
+
+/* Only the digest proves that a file is the same. Another time is a reason to look for damage. */
 static int check_file(const struct plan *p, struct tsm_backup_file *f, struct tsm_err *err)
 {
     const struct tsm_backup_file *own = tsm_manifest_find(p->before, f);
     bool untouched = own && own->size == f->size && own->mtime == f->mtime &&
                      tsm_file_kind(f->name) == TSM_KIND_TSM && !was_damaged(p, own);
-    if (untouched && !f->digest)
-        f->digest = own->digest;
+    int rc = untouched && !f->digest && !f->fault ? recognize(p->m->fs, f, own, err) : TSM_OK;
+    if (rc != TSM_OK)
+        return rc;
     if (f->fault || (untouched && f->digest == own->digest && p->r->has(p->r->ctx, own)))
         return TSM_OK;
     return tsm_intact_check(p->m->fs, f, err);
@@ -96,7 +111,7 @@ static int open_own(const struct plan *p, struct tsm_backup_file *f, struct tsm_
         f->digest = p->r->has(p->r->ctx, f) ? f->digest : 0;
         return TSM_OK;
     }
-    char *path = tsm_backup_file_path(p->r->folder, f);
+    char *path = tsm_stored_path(p->r->folder, p->before->nested, f);
     int rc = tsm_pin_open(p->m, f, path, &st, err);
     tsm_free(path);
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && f->fd != -EIO)

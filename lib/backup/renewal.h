@@ -24,7 +24,7 @@ struct tsm_renewal {
 };
 
 /* Makes the next manifest out of the sorted, pinned files, and counts m->damaged. A data file that
- * the backup has with the same size and time is not read. */
+ * the backup has with the digest of the inventory need not be read. */
 int tsm_renewal_plan(const struct tsm_renewal *r, struct tsm_manifest *m, struct tsm_err *err);
 /* The result of a backup that has been written: TSM_ECORRUPT if files were damaged, but TSM_EBUSY
  * if only whole folders were missing. */

@@ -79,7 +79,9 @@ int tsm_meta_load(const struct tsm_fs *fs, const char *dir, struct tsm_meta *m, 
         rc = has_databases(fs, dir, &has, err);
     if (has) /* a first writer may have made both meanwhile */
         rc = found = tsm_fs_read_file(fs, name, MAX_FILE, &bytes, err);
-    if (found == TSM_OK) {
+    if (found == TSM_OK && tsm_str_starts(tsm_buf_view(&bytes), TSM_STR(TSM_META_NESTED))) {
+        rc = tsm_err_set(err, TSM_EEXISTS, "%s: is " TSM_META_NESTED, dir);
+    } else if (found == TSM_OK) {
         rc = tsm_meta_decode(bytes.data, bytes.len, m, err);
         if (rc)
             tsm_err_wrap(err, rc, "%s", name);

@@ -1,11 +1,16 @@
 /* pool/pool_folder.c: a pool in a folder: each object is a file. */
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/arena.h"
+#include "base/map.h"
 #include "base/time.h"
 #include "pool/pool_impl.h"
+#include "sys/file_names.h"
 #include "base/banned.h"
 
 enum { PIECE = 1 << 20, DEPTH_MAX = 16 };
@@ -18,12 +23,88 @@ struct folder {
     int64_t due; /* for tsm_pool_keep_pace() */
 };
 
-static char *path_of(const struct folder *f, const char *name, const char *suffix)
+/* ---- names ----
+ * The first two parts of a name are the user's: database and policy, or ~list and a backup. A part
+ * that the file system refuses, or takes for another one that it has, is stored as ^PART^HASH. */
+
+enum { USER_PARTS = 2, HASH_DIGITS = 16 };
+
+static struct tsm_str part_of(const char *entry)
 {
-    struct tsm_buf b = {0};
-    tsm_buf_printf(&b, "%s/%s%s", f->path, name, suffix);
-    return tsm_buf_detach(&b, NULL);
+    size_t n = strlen(entry);
+    bool alias = n > HASH_DIGITS + 2 && entry[0] == '^' && entry[n - HASH_DIGITS - 1] == '^';
+    return alias ? tsm_str(entry + 1, n - HASH_DIGITS - 2) : tsm_str(entry, n);
 }
+
+/* The result of stat(). */
+static int look(const struct tsm_fs *fs, const char *folder, const char *entry, struct tsm_arena *a)
+{
+    struct tsm_fs_stat st;
+    return fs->stat(fs->ctx, tsm_arena_printf(a, "%s/%s", folder, entry), &st);
+}
+
+/* *fits: the part is, or can be, stored under its own name. */
+static int check_part(const struct tsm_fs *fs, const char *folder, const char *part, bool writing,
+                      struct tsm_arena *a, bool *fits, struct tsm_err *err)
+{
+    char *other = tsm_arena_printf(a, "%s", part);
+    for (char *p = other; *p; p++)
+        *p = (char)(isalpha((unsigned char)*p) ? *p ^ ('a' ^ 'A') : *p);
+    bool odd = *part && (part[strlen(part) - 1] == '.' || tsm_name_is_device(tsm_str_of(part)));
+    int rc = TSM_OK;
+    *fits = true;
+    if (odd || look(fs, folder, other, a) == 0)
+        rc = tsm_name_is_listed(fs, folder, part, fits, err);
+    if (rc != TSM_OK || *fits || !writing)
+        return rc;
+    rc = tsm_fs_make_dirs(fs, folder, err);
+    if (rc == TSM_OK)
+        rc = tsm_name_try(fs, folder, part, fits, err);
+    int e = *fits ? fs->rmdir(fs->ctx, tsm_arena_printf(a, "%s/%s", folder, part)) : 0;
+    return e ? tsm_err_sys(err, -e, "remove %s/%s", folder, part) : rc;
+}
+
+/* *path: where the object is, or is to be written; tsm_free, also after an error. */
+static int locate(const struct folder *f, const char *name, bool writing, char **path,
+                  struct tsm_err *err)
+{
+    const struct tsm_fs *fs = f->opt.fs;
+    struct tsm_arena a = {0};
+    const char *folder = f->path;
+    int rc = TSM_OK;
+    for (int i = 0; i < USER_PARTS && *name && rc == TSM_OK; i++) {
+        name += i > 0;
+        struct tsm_str part = tsm_arena_str(&a, tsm_str(name, strcspn(name, "/")));
+        const char *alias = tsm_arena_printf(&a, "^%s^%016" PRIx64, part.p, tsm_hash(part));
+        bool fits = i == 0 && *name == '~' && islower((unsigned char)name[1]); /* as ~list */
+        int e = fits ? 0 : look(fs, folder, alias, &a);
+        if (e == -ENOTDIR || tsm_name_is_refused(e))
+            rc = check_part(fs, folder, part.p, writing, &a, &fits, err);
+        else if (e)
+            rc = tsm_err_sys(err, -e, "%s", folder);
+        folder = tsm_arena_printf(&a, "%s/%s", folder, fits ? part.p : alias);
+        name += part.n;
+    }
+    *path = tsm_strdup(tsm_arena_printf(&a, "%s%s", folder, name));
+    tsm_arena_release(&a);
+    return rc;
+}
+
+/* The name of a data file has its digest, so whatever that leads to is the file. */
+static int locate_to_read(const struct folder *f, const char *name, char **path,
+                          struct tsm_err *err)
+{
+    struct tsm_fs_stat st;
+    struct tsm_buf plain = {0};
+    tsm_buf_printf(&plain, "%s/%s", f->path, name);
+    *path = tsm_buf_detach(&plain, NULL);
+    if (strchr(name, '/') != strrchr(name, '/') && f->opt.fs->stat(f->opt.fs->ctx, *path, &st) == 0)
+        return TSM_OK;
+    tsm_free(*path);
+    return locate(f, name, false, path, err);
+}
+
+/* ---- objects ---- */
 
 /* The folder itself is never made: a disk that is not mounted must not look like an empty pool. */
 static int check_folder(const struct folder *f, struct tsm_err *err)
@@ -40,16 +121,21 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
 {
     struct folder *f = (struct folder *)p;
     const struct tsm_fs *fs = f->opt.fs;
-    char *path = path_of(f, name, ""), *temporary = path_of(f, name, TEMPORARY),
-         *slash = strrchr(path, '/');
+    struct tsm_buf temporary = {0};
     struct tsm_file file = {0};
+    char *path;
     int rc = check_folder(f, err);
+    if (rc != TSM_OK)
+        return rc;
+    rc = locate(f, name, true, &path, err);
+    tsm_buf_printf(&temporary, "%s" TEMPORARY, path);
+    char *slash = strrchr(path, '/');
     *slash = '\0';
     if (rc == TSM_OK)
         rc = tsm_fs_make_dirs(fs, path, err);
     *slash = '/';
     if (rc == TSM_OK)
-        rc = tsm_file_create(fs, temporary, &file, err);
+        rc = tsm_file_create(fs, tsm_buf_cstr(&temporary), &file, err);
     for (size_t at = 0; at < m->size && rc == TSM_OK;) {
         size_t n = m->size - at < PIECE ? m->size - at : PIECE;
         rc = tsm_file_write(&file, m->data + at, n, err);
@@ -63,7 +149,7 @@ static int put(struct tsm_pool *p, const char *name, const struct tsm_map_file *
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);
     tsm_free(path);
-    tsm_free(temporary);
+    tsm_buf_release(&temporary);
     return rc;
 }
 
@@ -72,10 +158,11 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
 {
     struct folder *f = (struct folder *)p;
     const struct tsm_fs *fs = f->opt.fs;
-    char *path = path_of(f, name, "");
-    int rc = TSM_OK, fd = fs->open(fs->ctx, path, O_RDONLY, 0);
+    char *path;
+    int rc = locate_to_read(f, name, &path, err);
+    int fd = rc == TSM_OK ? fs->open(fs->ctx, path, O_RDONLY, 0) : -1;
     uint8_t *piece = tsm_alloc(PIECE);
-    if (fd < 0)
+    if (rc == TSM_OK && fd < 0)
         rc = tsm_err_sys(err, -fd, "%s", path);
     for (uint64_t done = 0; rc == TSM_OK && done < size;) {
         size_t want = size - done < PIECE ? (size_t)(size - done) : PIECE;
@@ -103,10 +190,12 @@ static int get(struct tsm_pool *p, const char *name, uint64_t offset, uint64_t s
 static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm_err *err)
 {
     struct folder *f = (struct folder *)p;
-    struct tsm_fs_stat st;
-    char *path = path_of(f, name, "");
-    int e = f->opt.fs->stat(f->opt.fs->ctx, path, &st);
-    int rc = e ? tsm_err_sys(err, -e, "%s", path) : TSM_OK;
+    struct tsm_fs_stat st = {0};
+    char *path;
+    int rc = locate_to_read(f, name, &path, err);
+    int e = rc == TSM_OK ? f->opt.fs->stat(f->opt.fs->ctx, path, &st) : 0;
+    if (e)
+        rc = tsm_err_sys(err, -e, "%s", path);
     *size = e ? 0 : st.size;
     tsm_free(path);
     return rc;
@@ -115,9 +204,11 @@ static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm
 static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *err)
 {
     struct folder *f = (struct folder *)p;
-    char *path = path_of(f, name, "");
-    int e = f->opt.fs->unlink(f->opt.fs->ctx, path);
-    int rc = e && e != -ENOENT ? tsm_err_sys(err, -e, "remove %s", path) : TSM_OK;
+    char *path;
+    int rc = locate(f, name, false, &path, err);
+    int e = rc == TSM_OK ? f->opt.fs->unlink(f->opt.fs->ctx, path) : -ENOENT;
+    if (e && e != -ENOENT)
+        rc = tsm_err_sys(err, -e, "remove %s", path);
     if (e == -EACCES || e == -EPERM)
         rc = TSM_EACCESS;
     else if (!e) /* a list must not come back when its files have gone */
@@ -151,37 +242,38 @@ static bool may_fit(const char *name, const char *prefix)
 
 /* inner: the folder's name in the pool with a slash behind it, or "".
  * temporary: lists these files instead of the objects. */
-static int walk(const struct folder *f, const char *inner, const char *prefix, int depth,
-                bool temporary, struct tsm_pool_entries *out, struct tsm_err *err)
+static int walk(const struct folder *f, const char *path, const char *inner, const char *prefix,
+                int depth, bool temporary, struct tsm_pool_entries *out, struct tsm_err *err)
 {
     const struct tsm_fs *fs = f->opt.fs;
-    char *path = path_of(f, inner, "");
     struct tsm_names names = {0};
     int rc = tsm_fs_list(fs, path, &names, err);
     if (rc == TSM_ENOTFOUND && *inner)
         rc = TSM_OK; /* another program has just removed it */
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        struct tsm_buf name = {0};
+        struct tsm_buf name = {0}, below = {0};
         struct tsm_fs_stat st = {0};
-        tsm_buf_printf(&name, "%s%s", inner, names.names[i]);
-        char *file = path_of(f, tsm_buf_cstr(&name), "");
+        tsm_buf_puts(&name, inner);
+        tsm_buf_str(&name,
+                    depth < USER_PARTS ? part_of(names.names[i]) : tsm_str_of(names.names[i]));
+        tsm_buf_printf(&below, "%s/%s", path, names.names[i]);
+        const char *file = tsm_buf_cstr(&below);
         bool there = false;
         if (may_fit(tsm_buf_cstr(&name), prefix) && !tsm_fs_is_foreign(names.names[i]))
             rc = tsm_fs_look(fs, file, &st, &there, err);
         if (rc == TSM_OK && there) {
             if (st.is_dir && depth < DEPTH_MAX) {
                 tsm_buf_byte(&name, '/');
-                rc = walk(f, tsm_buf_cstr(&name), prefix, depth + 1, temporary, out, err);
+                rc = walk(f, file, tsm_buf_cstr(&name), prefix, depth + 1, temporary, out, err);
             } else if (!st.is_dir && !st.is_special && name.len >= strlen(prefix) &&
                        is_temporary(tsm_buf_cstr(&name)) == temporary) {
                 tsm_pool_add_entry(out, tsm_buf_view(&name), st.size, st.mtime);
             }
         }
-        tsm_free(file);
+        tsm_buf_release(&below);
         tsm_buf_release(&name);
     }
     tsm_names_release(&names);
-    tsm_free(path);
     return rc;
 }
 
@@ -191,7 +283,7 @@ static int list(struct tsm_pool *p, const char *prefix, struct tsm_pool_entries 
     struct folder *f = (struct folder *)p;
     int rc = check_folder(f, err);
     if (rc == TSM_OK)
-        rc = walk(f, "", prefix, 0, false, out, err);
+        rc = walk(f, f->path, "", prefix, 0, false, out, err);
     tsm_pool_sort(out);
     return rc;
 }
@@ -214,7 +306,8 @@ static bool is_left(const struct tsm_pool_entry *e)
 static int tidy(struct tsm_pool *p, struct tsm_err *err)
 {
     struct tsm_pool_entries left = {0};
-    int rc = walk((struct folder *)p, "", "", 0, true, &left, err);
+    const struct folder *f = (struct folder *)p;
+    int rc = walk(f, f->path, "", "", 0, true, &left, err);
     for (size_t i = 0; i < left.n && rc == TSM_OK; i++)
         if (is_left(&left.items[i]))
             rc = remove_object(p, left.items[i].name, err);

@@ -17,12 +17,12 @@ enum { HOLD_TRIES = 5 }; /* when two runs have begun at the same moment */
 #define SILENT (6 * TSM_HOUR) /* longer than a file takes: the run has died */
 
 /* Whether the run that this object stands for has ended without removing it. host: of this machine,
- * with '-' behind it. */
-static bool is_dead(const struct tsm_pool_entry *e, struct tsm_str host)
+ * with '-' behind it. now: by the clock of the pool. */
+static bool is_dead(const struct tsm_pool_entry *e, struct tsm_str host, int64_t now)
 {
     uint64_t process;
     struct tsm_str name = tsm_str_of(e->name + strlen(USERS));
-    if (e->size == strlen(ENDED) || tsm_now() - e->time > SILENT)
+    if (e->size == strlen(ENDED) || now - e->time > SILENT)
         return true;
     return tsm_str_starts(name, host) &&
            tsm_parse_uint(tsm_str(name.p + host.n, name.n - host.n), &process) &&
@@ -35,11 +35,12 @@ static int look_for_others(struct tsm_ship *s, struct tsm_str host, struct tsm_e
     struct tsm_pool_entries users = {0};
     bool may_remove = true;
     int rc = s->pool->list(s->pool, USERS, &users, err);
+    const struct tsm_pool_entry *own = tsm_pool_find(&users, s->user); /* just written */
     for (size_t i = 0; i < users.n && rc == TSM_OK; i++) {
         const char *name = users.items[i].name;
         if (strcmp(name, s->user) == 0)
             continue;
-        if (!is_dead(&users.items[i], host))
+        if (!is_dead(&users.items[i], host, own ? own->time : tsm_now()))
             rc = tsm_err_set(err, TSM_ELOCKED,
                              "%s: another tsm-ship (host and process: %s) works on it", s->to.url,
                              name + strlen(USERS));

@@ -7,6 +7,7 @@
  * after a kill.
  */
 #include "backup/layout.h"
+#include "backup/nested.h"
 #include "backup/renewal.h"
 #include "base/alloc.h"
 #include "ship/impl.h"
@@ -41,7 +42,9 @@ static int restore_file(struct tsm_ship *s, const struct tsm_backup_file *f, con
 /* Everything that the directory needs to answer. */
 static int restore_tails(struct tsm_ship *s, const struct tsm_manifest *m, struct tsm_err *err)
 {
-    int rc = tsm_layout_prepare(s->fs, s->data, m, err);
+    int rc = tsm_nested_check_fit(s->fs, tsm_ship_path(s, "."), &m->meta, err);
+    if (rc == TSM_OK)
+        rc = tsm_layout_prepare(s->fs, s->data, m, err);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         char *path = tsm_backup_file_path(s->data, &m->files[i]);
         s->totals.files++;

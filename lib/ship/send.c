@@ -7,10 +7,9 @@ static int map_local(struct tsm_ship *s, const struct tsm_backup_file *f, struct
                      struct tsm_err *err)
 {
     int rc = tsm_pin_map(s->fs, f, m, err);
-    if (rc != TSM_OK || tsm_map_digest(m) == f->digest) /* which may come from an earlier backup */
+    if (rc != TSM_OK || tsm_map_digest(m) == f->digest)
         return rc;
-    return tsm_err_set(err, TSM_ECORRUPT,
-                       "%s: its bytes have changed since an earlier backup, but its time has not",
+    return tsm_err_set(err, TSM_ECORRUPT, "%s: its bytes have changed since it was written",
                        tsm_ship_object(s, f));
 }
 

@@ -9,7 +9,7 @@ class Backup:
 
     def __init__(self, world, name, pool=None):
         self.world, self.name, self.pool = world, name, pool
-        self.path = world.machine.root / name
+        self.path = world.machine.backup_disk / name
         self.model = None
 
     def make(self):

@@ -18,6 +18,8 @@ from model import Difference, expect
 
 PATIENCE = testbed.PATIENCE * testbed.SLOWDOWN
 MEMORY = "/dev/shm"
+# Folders on other file systems: for data directories, and for backups and pools.
+DISK, BACKUPS = os.environ.get("LIFECYCLE_DISK"), os.environ.get("LIFECYCLE_BACKUPS")
 
 
 def wait_for(what, condition):
@@ -96,15 +98,16 @@ class Machine(contextlib.ExitStack):
     def __init__(self, programs=None):
         super().__init__()
         self.programs = programs
-        self.root, self.other_disk = (
-            Path(self.enter_context(tempfile.TemporaryDirectory(prefix="lifecycle-", dir=disk)))
-            for disk in (fast_disk(), None)
-        )
+        self.root, self.other_disk = self.folder_on(DISK or fast_disk()), self.folder_on(None)
+        self.backup_disk = self.folder_on(BACKUPS) if BACKUPS else self.root
         self.env = {k: v for k, v in os.environ.items() if k == "PATH" or "SAN_OPTIONS" in k}
         self.env["HOME"] = str(self.root)
         self.numbers = itertools.count(1)
         self.log = []
         self.crowded = False  # a command has been paused, and may hold locks
+
+    def folder_on(self, disk):
+        return Path(self.enter_context(tempfile.TemporaryDirectory(prefix="lifecycle-", dir=disk)))
 
     def path(self, stem):
         """Returns a path that has not been used."""

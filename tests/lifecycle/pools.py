@@ -68,7 +68,7 @@ class Pool:
 
 class Folder(Pool):
     def new_place(self):
-        path = self.machine.path("pool")
+        path = self.machine.backup_disk / self.machine.path("pool").name
         path.mkdir()
         return path
 

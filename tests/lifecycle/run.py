@@ -33,6 +33,7 @@ def arguments():
     add = parser.add_argument
     add("programs", type=Path, nargs="?", default=BUILD, help="folder of the programs to test")
     add("--last", type=Path, default=BUILD / "torture/last", help="those of the last release")
+    add("--no-upgrades", action="store_true", help="no run begins with the last release")
     add("--runs", type=int, default=60)
     add("--steps", type=int, help="of each run (default 24; with --clusters or --disks 8)")
     add("--seed", type=int, default=1)
@@ -69,7 +70,7 @@ class Tap:
 
 def prepare(args, machine, tap):
     last, port = args.last.resolve(), None
-    if args.clusters:
+    if args.clusters or args.no_upgrades:
         last = None
     elif not last.is_dir():
         last = None

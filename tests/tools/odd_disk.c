@@ -6,6 +6,7 @@
  *   KEEP=TEXT       files whose path has this text may not be removed
  *   NO_LINKS=1      there are no hard links
  *   NO_SYMLINKS=1   there are no symbolic links
+ *   NO_COLONS=1     no new folder may have a colon in its name
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static void step(void)
@@ -58,6 +60,11 @@ int link(const char *from, const char *to)
 int symlink(const char *from, const char *to)
 {
     return getenv("NO_SYMLINKS") ? fail(EPERM) : symlinkat(from, AT_FDCWD, to);
+}
+
+int mkdir(const char *path, mode_t mode)
+{
+    return getenv("NO_COLONS") && strchr(path, ':') ? fail(EINVAL) : mkdirat(AT_FDCWD, path, mode);
 }
 
 struct dirent *readdir(DIR *dir)

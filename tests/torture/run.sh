@@ -53,6 +53,10 @@ disks=(python3 tests/lifecycle/run.py --disks)
 step "a group with damaged disks" "${disks[@]}" --sites group --pools folder --runs "${TORTURE_RUNS:-100}"
 step "damaged disks at all sites" "${disks[@]}" --seed 2 --runs "${TORTURE_RUNS:-54}"
 step "damaged disks in clusters" "${disks[@]}" --clusters --runs "${TORTURE_RUNS:-20}"
+for disk in bindfs seconds; do
+    step "operations on other file systems: $disk, exFAT" \
+        bash tests/torture/file_systems.sh $disk --runs "${TORTURE_RUNS:-60}"
+done
 step "operations after the before-last release" \
     python3 tests/lifecycle/run.py --last "$BUILD/torture/before-last"
 for release in last before-last; do

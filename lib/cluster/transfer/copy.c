@@ -63,6 +63,7 @@ struct tsm_copies *tsm_copies_new(const struct tsm_fs *fs, const char *dir)
     c->fs = fs;
     c->dir = tsm_strdup(dir);
     c->raft = tsm_path_raft(dir);
+    c->last = (uint64_t)tsm_now() / TSM_USEC; /* no number of an earlier process is used again */
     pthread_mutex_init(&c->mutex, NULL);
     if (tsm_fs_list(fs, c->raft, &names, NULL) == TSM_OK)
         for (size_t i = 0; i < names.n; i++)
@@ -72,6 +73,7 @@ struct tsm_copies *tsm_copies_new(const struct tsm_fs *fs, const char *dir)
                 tsm_free(path);
             }
     tsm_names_release(&names);
+    tsm_parking_tidy(fs, dir);
     return c;
 }
 
@@ -281,10 +283,15 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
     if (!copy)
         return false;
     char *path = tsm_pin_copy_path(c->raft, n[0], n[1]);
-    int fd = n[1] < copy->list.n ? copy->list.files[n[1]].fd : -1;
-    bool sent = fd >= 0 ? answer_from(c->fs, fd, n[2], answer)
-                        : tsm_answer_file(c->fs, path, n[2], answer);
-    sent = sent && n[1] < copy->list.n && may_keep(ctx, &copy->list.files[n[1]]);
+    const struct tsm_backup_file *f = n[1] < copy->list.n ? &copy->list.files[n[1]] : NULL;
+    int fd;
+    bool sent = f && tsm_backup_file_borrow(c->fs, f, &fd, NULL) == TSM_OK;
+    if (sent) {
+        sent = fd >= 0 ? answer_from(c->fs, fd, n[2], answer)
+                       : tsm_answer_file(c->fs, path, n[2], answer);
+        tsm_backup_file_return(c->fs, f, fd);
+    }
+    sent = sent && may_keep(ctx, f);
     use(c, n[0], -1, false);
     tsm_free(path);
     return sent;

@@ -49,8 +49,7 @@ int tsm_copies_take(struct tsm_copies *c, const struct tsm_meta *meta, const ato
                     struct tsm_engine *engine, struct tsm_buf *out, struct tsm_err *err);
 /* Somebody still uses this copy, or is done with it. False: there is none. Any thread. */
 bool tsm_copies_use(struct tsm_copies *c, uint64_t number, bool done);
-/* For a backup on another machine. A restart uses the numbers of copies again, so the file's time
- * is named, too. */
+/* For a backup on another machine. mtime is that of the copy's list. */
 struct tsm_copy_piece {
     uint64_t copy, file, mtime, offset;
     bool digest; /* 8 bytes, in place of the content */

@@ -2,6 +2,7 @@
  * too. */
 #include "net/backup/shard_archive.h"
 
+#include <fcntl.h>
 #include <string.h>
 
 #include "backup/intact.h"
@@ -20,6 +21,7 @@ struct writer {
     const struct tsm_fs *fs;
     const struct tsm_archive_wish *wish;
     char *scratch; /* a folder for files that are made for the archive */
+    int64_t since; /* that of the wish, by the clock of the file system */
     struct tsm_archive api;
     struct archive *archive;
     struct tsm_manifest list;
@@ -41,14 +43,60 @@ static int copy_to_scratch(struct writer *w, const struct tsm_backup_file *f, co
                            struct tsm_err *err)
 {
     uint64_t room, total;
-    int rc = tsm_fs_remove_tree(w->fs, w->scratch, err); /* what is open stays readable */
-    if (rc == TSM_OK)
-        rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
+    int rc = tsm_fs_make_dirs(w->fs, w->scratch, err);
     if (rc != TSM_OK || tsm_pin_link(w->fs, f, path))
         return rc;
     if (tsm_fs_room(w->fs, w->scratch, &room, &total) == 0 && room < 2 * f->size)
         return tsm_err_set(err, TSM_ENOSPC, "%s: no room for a copy of %s", w->scratch, f->name);
     return tsm_content_save(&w->content, f, path, err);
+}
+
+/* ---- -since: in doubt a file is included ----------------------------------------------------- */
+
+#define FIRST_TSM (1420070400 * TSM_SEC) /* 2015: an earlier time of a file was reset */
+#define TICK (10 * TSM_MSEC)             /* of the kernel's clock for files */
+#define COARSE_TICK (2 * TSM_SEC)        /* of FAT */
+
+/* A new file in the shard shows how far the clock of its file system is behind. One that stands
+ * still is behind by so much that every file counts. */
+static int64_t find_since(const struct writer *w, const char *dir, const struct tsm_backup_file *s)
+{
+    const struct tsm_fs *fs = w->fs;
+    struct tsm_fs_stat st;
+    if (w->wish->since < FIRST_TSM)
+        return INT64_MIN;
+    char *folder = tsm_path_shard(dir, s->db, s->rp, s->shard),
+         *path = tsm_path_join(folder, "clock.tmp");
+    int fd = tsm_fs_open_data(fs, path, O_WRONLY | O_CREAT | O_TRUNC);
+    bool known = fd >= 0 && fs->fstat(fs->ctx, fd, &st) == 0 && st.mtime >= FIRST_TSM;
+    int64_t now = tsm_now(), since = w->wish->since;
+    if (fd >= 0) {
+        fs->close(fs->ctx, fd);
+        fs->unlink(fs->ctx, path);
+    }
+    tsm_free(folder);
+    tsm_free(path);
+    if (!known)
+        return INT64_MIN;
+    return since - (now > st.mtime ? now - st.mtime : 0) - (st.mtime % TICK ? TICK : COARSE_TICK);
+}
+
+static bool is_new(const struct writer *w, const struct tsm_backup_file *f)
+{
+    return f->mtime >= w->since || f->mtime < FIRST_TSM;
+}
+
+/* A file does not come without its tombstones. */
+static bool is_wanted(const struct writer *w, const struct tsm_backup_file *f)
+{
+    return is_new(w, f) || is_new(w, tsm_manifest_main_file(&w->list, f));
+}
+
+/* In seconds. A restore takes an archive with an old file for a full backup. */
+static int64_t time_in_archive(const struct writer *w, const struct tsm_backup_file *f)
+{
+    int64_t own = f->mtime / TSM_SEC, least = w->wish->since / TSM_SEC + 1;
+    return own > least ? own : least;
 }
 
 /* ---- a range of time, and dense files -------------------------------------------------------- */
@@ -91,17 +139,22 @@ static int copy_blocks(struct writer *w, const struct tsm_reader *r, const char 
     return rc;
 }
 
-/* The times of a file, if its path still leads to it; else all times. */
+/* The times of a file. All times if it is evicted, and its path no longer leads to its tail. */
 static void find_times(const struct writer *w, const struct tsm_backup_file *f, int64_t *tmin,
                        int64_t *tmax)
 {
     struct tsm_reader *r = NULL;
-    struct tsm_fs_stat st;
-    bool known = tsm_reader_open_bare(w->fs, f->path, &r, NULL) == TSM_OK && r->size == f->size &&
-                 w->fs->stat(w->fs->ctx, f->path, &st) == 0 && st.mtime == f->mtime;
+    struct tsm_map_file map = {0};
+    struct tsm_tail tail;
+    bool known = f->fd >= 0 ? tsm_pin_map(w->fs, f, &map, NULL) == TSM_OK
+                            : tsm_map_open(w->fs, f->path, &map, NULL) == TSM_OK &&
+                                  tsm_tail_get_head(map.data, map.size, &tail) &&
+                                  tail.object.digest == f->digest;
+    known = known && tsm_reader_open_map(f->path, &map, &r, NULL) == TSM_OK;
     *tmin = known ? r->tmin : INT64_MIN;
     *tmax = known ? r->tmax : INT64_MAX;
     tsm_reader_close(r);
+    tsm_map_close(&map);
 }
 
 /* Makes f a TSM file with the blocks that have points in the range; its size is 0 when none has. */
@@ -113,14 +166,18 @@ static int rewrite(struct writer *w, struct tsm_backup_file *f, struct tsm_err *
     int rc = copy_to_scratch(w, f, whole, err);
     if (rc == TSM_OK)
         rc = tsm_reader_open_bare(w->fs, whole, &r, err);
+    tsm_manifest_close(&w->list, f);
+    if (rc == TSM_OK) /* an evicted file was fetched to there */
+        rc = tsm_fs_remove(w->fs, part, err);
     if (rc == TSM_OK)
         rc = tsm_reader_check(r, copy_blocks(w, r, part, err), err);
-    tsm_manifest_close(&w->list, f);
     if (rc == TSM_OK && tsm_fs_exists(w->fs, part))
         rc = tsm_pin_open(&w->list, f, part, &st, err);
     f->size = st.size;
     f->digest = 0;
     tsm_reader_close(r);
+    if (rc == TSM_OK)
+        rc = tsm_fs_remove(w->fs, whole, err);
     tsm_free(whole);
     tsm_free(part);
     return rc;
@@ -142,7 +199,11 @@ static int cut(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
 static int make_tsm(struct writer *w, struct tsm_backup_file *f, struct tsm_err *err)
 {
     uint8_t magic[4] = {0};
-    ssize_t n = w->fs->pread(w->fs->ctx, f->fd, magic, sizeof magic, 0);
+    int fd, rc = tsm_backup_file_borrow(w->fs, f, &fd, err);
+    if (rc != TSM_OK)
+        return rc;
+    ssize_t n = w->fs->pread(w->fs->ctx, fd, magic, sizeof magic, 0);
+    tsm_backup_file_return(w->fs, f, fd);
     if (n < 0)
         return tsm_err_sys(err, (int)-n, "read %s", f->name);
     return tsm_get_be32(magic) == TSM_DENSE_MAGIC ? rewrite(w, f, err) : TSM_OK;
@@ -155,7 +216,7 @@ static int check_files(struct writer *w, struct tsm_err *err)
     for (size_t i = 0; i < w->list.n && rc == TSM_OK; i++) {
         struct tsm_backup_file *f = &w->list.files[i];
         int64_t tmin = INT64_MIN, tmax = INT64_MAX;
-        if (f->mtime <= w->wish->since)
+        if (!is_wanted(w, f))
             continue;
         if (w->wish->tmin != INT64_MIN || w->wish->tmax != INT64_MAX)
             find_times(w, f, &tmin, &tmax);
@@ -170,15 +231,15 @@ static int check_files(struct writer *w, struct tsm_err *err)
 static int gather(struct writer *w, struct tsm_err *err)
 {
     bool all = w->wish->tmin == INT64_MIN && w->wish->tmax == INT64_MAX;
-    char *path = tsm_path_join(w->scratch, "evicted");
-    int rc = TSM_OK;
+    int rc = tsm_fs_exists(w->fs, w->scratch) ? tsm_fs_remove_tree(w->fs, w->scratch, err) : TSM_OK;
     for (size_t i = 0; i < w->list.n && rc == TSM_OK; i++) {
         struct tsm_backup_file *f = &w->list.files[i];
         struct tsm_fs_stat st;
-        if (f->mtime <= w->wish->since || tsm_file_kind(f->name) != TSM_KIND_TSM)
+        if (!is_wanted(w, f) || tsm_file_kind(f->name) != TSM_KIND_TSM)
             continue;
         rc = all ? TSM_OK : cut(w, f, err);
         if (rc == TSM_OK && f->fd < 0 && f->size) {
+            const char *path = tsm_arena_printf(&w->list.arena, "%s/%s", w->scratch, f->name);
             rc = copy_to_scratch(w, f, path, err);
             if (rc == TSM_OK)
                 rc = tsm_pin_open(&w->list, f, path, &st, err);
@@ -186,7 +247,6 @@ static int gather(struct writer *w, struct tsm_err *err)
         if (rc == TSM_OK && f->size)
             rc = make_tsm(w, f, err);
     }
-    tsm_free(path);
     return rc;
 }
 
@@ -224,7 +284,7 @@ static int write_member(struct writer *w, const struct tsm_backup_file *f)
     w->api.entry_set_filetype(e, AE_IFREG);
     w->api.entry_set_perm(e, 0644);
     w->api.entry_set_size(e, (la_int64_t)f->size);
-    w->api.entry_set_mtime(e, f->mtime / TSM_SEC, 0);
+    w->api.entry_set_mtime(e, time_in_archive(w, f), 0);
     int rc = w->api.write_header(w->archive, e) == ARCHIVE_OK ? TSM_OK : failure(w);
     w->api.entry_free(e);
     return rc == TSM_OK ? tsm_content_read(&w->content, f, write_piece, w, w->err) : rc;
@@ -239,7 +299,7 @@ static int write_archive(struct writer *w)
         failure(w);
     for (size_t i = w->list.n; i-- > 0 && w->rc == TSM_OK;) {
         struct tsm_backup_file *f = &w->list.files[i];
-        if (f->mtime > w->wish->since && tsm_manifest_main_file(&w->list, f)->size)
+        if (is_wanted(w, f) && tsm_manifest_main_file(&w->list, f)->size)
             w->rc = write_member(w, f);
         tsm_manifest_close(&w->list, f);
     }
@@ -261,6 +321,7 @@ int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm
                        .ctx = ctx,
                        .err = err};
     w.scratch = tsm_path_join(dir, "backup.tmp");
+    w.since = find_since(&w, dir, &wanted);
     int rc = tsm_archive_load(&w.api, err);
     if (rc == TSM_OK)
         rc = tsm_pin_shard(fs, dir, &wanted, false, &w.list, err);

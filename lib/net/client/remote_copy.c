@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "backup/folder.h"
+#include "backup/nested.h"
 #include "backup/pin.h"
 #include "base/alloc.h"
 #include "base/bytes.h"
@@ -150,70 +151,64 @@ static int download(const struct tsm_remote_copy *c, const struct tsm_backup_fil
     return rc;
 }
 
-static int make_folder(const struct tsm_fs *fs, const char *scratch,
-                       const struct tsm_backup_file *f, struct tsm_err *err)
-{
-    char *folder = tsm_backup_file_folder(scratch, f);
-    int rc = tsm_fs_make_dirs(fs, folder, err);
-    tsm_free(folder);
-    return rc;
-}
-
 static int pin_file(struct tsm_remote_copy *c, struct tsm_backup_file *f,
-                    const struct tsm_backup_file *known, const char *folder, const char *scratch,
+                    const struct tsm_manifest *earlier, const char *folder, const char *scratch,
                     struct tsm_err *err)
 {
     struct tsm_fs_stat st;
-    char *old = tsm_backup_file_path(folder, f);
-    char *new = scratch ? tsm_backup_file_path(scratch, f) : NULL;
+    const struct tsm_backup_file *known = tsm_manifest_find_same(earlier, f);
+    char *old = tsm_stored_path(folder, earlier->nested, f);
+    const char *new = scratch ? tsm_arena_printf(&c->m.arena, "%s/%td", scratch, f - c->m.files)
+                              : NULL;
     struct tsm_backup_file bytes = *f;
-    bool untouched = known && !f->fault && known->size == f->size && known->mtime == f->mtime &&
+    /* After another time, the node looks for damage. */
+    bool untouched = known && !f->fault && known->mtime == f->mtime &&
                      tsm_file_kind(f->name) == TSM_KIND_TSM;
     bytes.size = f->fault ? f->found : f->size;
-    bytes.digest = untouched && !f->digest ? known->digest : f->digest;
     bool there = untouched && tsm_content_is_at(c->m.fs, &bytes, old);
     int rc = there ? TSM_OK : find_digest(c, f, &bytes.digest, err);
     there = there || !bytes.digest || tsm_content_is_at(c->m.fs, &bytes, old);
     c->fetched += !there;
     c->fetched_bytes += there ? 0 : bytes.size;
-    if (rc == TSM_OK && new)
-        rc = make_folder(c->m.fs, scratch, f, err);
     if (rc == TSM_OK && new && !there)
         rc = download(c, f, &bytes, new, err);
     if (rc == TSM_OK && new &&bytes.digest)
         rc = tsm_pin_open(&c->m, f, there ? old : new, &st, err);
     tsm_free(old);
-    tsm_free(new);
     return rc;
 }
 
 /* A shard that has lost all its files may be on a disk that is not mounted. Only the node knows. */
 static int check_shard(const struct tsm_remote_copy *c, const struct tsm_backup_file *f,
-                       const char *scratch, struct tsm_err *err)
+                       struct tsm_err *err)
 {
     char path[PATH_SIZE];
     struct tsm_buf out = {0};
     snprintf(path, sizeof path, "/cluster/backup?copy=%s&shard=%" PRIu64, c->number, f->shard);
     int rc = ask(c, path, &out, err);
     tsm_buf_release(&out);
-    return rc == TSM_OK ? make_folder(c->m.fs, scratch, f, err) : rc;
+    return rc;
 }
 
 int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, const char *folder,
                           const char *scratch, struct tsm_err *err)
 {
     struct tsm_manifest earlier;
-    int rc = TSM_OK;
+    uint64_t asked = 0; /* shard */
+    int rc = scratch ? tsm_fs_make_dirs(fs, scratch, err) : TSM_OK;
     c->m.fs = fs;
     (void)tsm_backup_load(fs, folder, &earlier, NULL); /* without one, the node reads each file */
-    for (size_t i = 0; i < c->m.n && rc == TSM_OK; i++) {
-        struct tsm_backup_file *f = &c->m.files[i];
-        rc = pin_file(c, f, tsm_manifest_find(&earlier, f), folder, scratch, err);
-    }
+    for (size_t i = 0; i < c->m.n && rc == TSM_OK; i++)
+        rc = pin_file(c, &c->m.files[i], &earlier, folder, scratch, err);
     tsm_manifest_sort(&c->m);
-    for (size_t i = 0; i < earlier.n && scratch && rc == TSM_OK; i++)
-        if (tsm_pin_lacks(&c->m, scratch, &earlier, &earlier.files[i]))
-            rc = check_shard(c, &earlier.files[i], scratch, err);
+    for (size_t i = 0; i < earlier.n && scratch && rc == TSM_OK; i++) {
+        const struct tsm_backup_file *f = &earlier.files[i];
+        if (f->shard != asked && tsm_pin_lacks(&c->m, scratch, &earlier, f)) {
+            asked = f->shard;
+            rc = check_shard(c, f, err);
+        }
+    }
+    c->m.mounted = rc == TSM_OK;
     tsm_manifest_release(&earlier);
     return rc;
 }

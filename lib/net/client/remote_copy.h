@@ -23,7 +23,7 @@ int tsm_remote_copy_open(struct tsm_remote_copy *c, const struct tsm_group_map *
                          const struct tsm_group_entry *g, const struct tsm_client_options *opt,
                          struct tsm_err *err);
 /* Pins all files of c->m on this machine: in the earlier backup `folder` if that has the same
- * bytes, else in the data directory `scratch`, to which they are fetched. scratch NULL: only
+ * bytes, else in the folder `scratch`, to which they are fetched. scratch NULL: only
  * counts. */
 int tsm_remote_copy_fetch(struct tsm_remote_copy *c, const struct tsm_fs *fs, const char *folder,
                           const char *scratch, struct tsm_err *err);

@@ -1,0 +1,294 @@
+/* tests/unit/test_backup_quirks.c: backups and folder pools on poor file systems, and with few
+ * descriptors. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "backup/folder.h"
+#include "backup/layout.h"
+#include "backup/nested.h"
+#include "backup/pin.h"
+#include "base/time.h"
+#include "net/backup/shard_archive.h"
+#include "quirk_fs.h"
+#include "shard_maker.h"
+#include "temp_dir.h"
+
+#define FIRST "000000001-000000001.tsm"
+#define OK(call) assert_string_equal((call) == TSM_OK ? "" : err.msg, "")
+#define TEXT(...) tsm_arena_printf(&texts, __VA_ARGS__)
+
+enum { MANY = 100, DESCRIPTORS = 64 };
+
+static struct tsm_err err;
+static struct tsm_arena texts;
+static struct quirk_fs q;
+static struct rlimit limit;
+static const char *source, *saved, *restored;
+
+static int begin(void **state)
+{
+    int rc = make_temp(state);
+    source = TEXT("%s/source", temp_dir);
+    saved = TEXT("%s/saved", temp_dir);
+    restored = TEXT("%s/restored", temp_dir);
+    quirk_fs_init(&q, 0);
+    return rc | getrlimit(RLIMIT_NOFILE, &limit);
+}
+
+static int end(void **state)
+{
+    quirk_fs_release(&q);
+    tsm_arena_release(&texts);
+    return setrlimit(RLIMIT_NOFILE, &limit) | remove_temp(state);
+}
+
+static void put_file(const char *folder, const char *name, double value)
+{
+    unlink(TEXT("%s/%s", folder, name));
+    make_file(folder, name, &(struct made_value){"m#!~#v", TSM_FLOAT, 1, value}, 1);
+}
+
+/* Returns the folder of its shard, which has one file. */
+static const char *add_database(const char *name)
+{
+    struct tsm_meta m;
+    OK(tsm_meta_load(&tsm_fs_posix, source, &m, &err));
+    OK(tsm_meta_create_database(&m, tsm_str_of(name), NULL, &err));
+    tsm_meta_add_whole_group(&m, m.databases[m.ndatabases - 1].rps, 1);
+    OK(tsm_meta_save(&tsm_fs_posix, source, &m, &err));
+    const char *folder = TEXT("%s/data/%s/autogen/%d", source, name, (int)m.max_shard_id);
+    OK(tsm_fs_make_dirs(&tsm_fs_posix, folder, &err));
+    put_file(folder, FIRST, 2);
+    tsm_meta_release(&m);
+    return folder;
+}
+
+/* Returns the number of new files. */
+static uint64_t back_up(unsigned of_source, unsigned of_target)
+{
+    struct tsm_manifest m = {0};
+    struct tsm_backup_run r = {.content.opt.fs = &q.fs, .from = source, .to = saved};
+    q.quirks = of_source;
+    OK(tsm_pin_directory(&q.fs, source, true, &m, &err));
+    q.quirks = of_target;
+    OK(tsm_backup_take(&r, &m, &err));
+    tsm_manifest_release(&m);
+    return r.copied + r.linked;
+}
+
+static void check_restore(uint64_t files)
+{
+    struct tsm_backup_run r = {.content.opt.fs = &q.fs, .from = saved, .to = restored};
+    OK(tsm_backup_verify(&r, TSM_STR(""), &err));
+    assert_int_equal(r.files, files);
+    r.content.opt.fs = &tsm_fs_posix;
+    OK(tsm_backup_restore(&r, &err));
+}
+
+/* ---- names ---- */
+
+static void names_survive(void **state)
+{
+    char colons[100] = "";
+    memset(colons, ':', sizeof colons - 1);
+    const char *const names[] = {"A", "a", "a.", "a:b", "~41", "con", colons, colons + 1};
+    const size_t n = sizeof names / sizeof *names;
+    (void)state;
+    for (size_t i = 0; i < n; i++) {
+        add_database(names[i]);
+        assert_int_equal(back_up(0, QUIRKS_EXFAT | QUIRKS_CIFS), i == 1 ? 2 : 1);
+        assert_int_equal(tsm_nested_is(&q.fs, saved), i > 0);
+    }
+    check_restore(n);
+    for (size_t i = 0; i < n; i++)
+        assert_true(tsm_layout_has(&tsm_fs_posix, restored,
+                                   TEXT("data/%s/autogen/%zu/" FIRST, names[i], i + 1)));
+}
+
+static void an_ordinary_disk_gets_a_data_directory(void **state)
+{
+    (void)state;
+    add_database("A:.");
+    back_up(0, 0);
+    assert_true(tsm_layout_has(&q.fs, saved, "data/A:./autogen/1/" FIRST));
+}
+
+static void check_pool(unsigned quirks)
+{
+    static const char *const names[] = {"A/r/1/f",   "a./r/1/f",  "a/R/1/f",   "a/r/1/f",
+                                        "b./r./1/f", "~list/Mon", "~list/mon", "~list/mon."};
+    const size_t n = sizeof names / sizeof *names;
+    struct tsm_pool_options opt = {.fs = &q.fs, .url = TEXT("file://%s", temp_dir)};
+    struct tsm_pool *p;
+    struct tsm_buf bytes = {0};
+    q.quirks = quirks;
+    OK(tsm_pool_open(&opt, &p, &err));
+    for (size_t i = 0; i < n; i++) /* the name of a data file tells its content */
+        OK(tsm_pool_put_bytes(p, names[i], tsm_str_of(strrchr(names[i], '/')), &err));
+    assert_int_equal(tsm_pool_get_bytes(p, "~list/MON", 99, &bytes, &err), TSM_ENOTFOUND);
+    OK(p->remove(p, "~list/MON", &err));
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_pool_entries all = {0};
+        OK(p->list(p, "", &all, &err));
+        assert_int_equal(all.n, n - i);
+        assert_string_equal(all.items[0].name, names[i]);
+        assert_true(quirks || tsm_layout_has(&q.fs, temp_dir, names[i]));
+        OK(tsm_pool_get_bytes(p, names[i], 99, &bytes, &err));
+        assert_string_equal(tsm_buf_cstr(&bytes), strrchr(names[i], '/'));
+        OK(p->remove(p, names[i], &err));
+        tsm_pool_entries_release(&all);
+    }
+    tsm_buf_release(&bytes);
+    tsm_pool_free(p);
+}
+
+static void a_pool_keeps_names_apart(void **state)
+{
+    (void)state;
+    check_pool(0);
+    check_pool(QUIRKS_EXFAT);
+}
+
+/* ---- times ---- */
+
+static void other_bytes_of_the_same_size_and_time_are_saved(void **state)
+{
+    const char *folder = add_database("db");
+    (void)state;
+    back_up(QUIRK_FROZEN_TIMES, QUIRK_NO_LINKS);
+    put_file(folder, FIRST, 4);
+    assert_int_equal(back_up(QUIRK_FROZEN_TIMES, QUIRK_NO_LINKS), 1);
+    assert_int_equal(back_up(QUIRK_FROZEN_TIMES, QUIRK_NO_LINKS), 0);
+}
+
+static void a_link_that_shared_repaired_damage_is_replaced(void **state)
+{
+    const char *folder = add_database("db");
+    (void)state;
+    back_up(QUIRK_FROZEN_TIMES, QUIRK_FROZEN_TIMES);
+    FILE *f = fopen(TEXT("%s/" FIRST, folder), "r+");
+    assert_true(f && fputs("damage", f) >= 0 && fclose(f) == 0);
+    put_file(folder, FIRST, 2);
+    assert_int_equal(back_up(QUIRK_FROZEN_TIMES, QUIRK_FROZEN_TIMES), 1);
+    check_restore(1);
+}
+
+static unsigned mappings;
+
+static int count_mapping(void *ctx, int fd, size_t size, const uint8_t **p)
+{
+    mappings++;
+    return tsm_fs_posix.mmap(ctx, fd, size, p);
+}
+
+static void a_renewal_reads_no_listed_file_when_times_stand_still(void **state)
+{
+    const unsigned quirks = QUIRK_FROZEN_TIMES | QUIRK_NO_LINKS;
+    (void)state;
+    add_database("db");
+    OK(tsm_layout_adopt(&q.fs, source, &err));
+    q.fs.mmap = count_mapping;
+    q.fs.munmap = tsm_fs_posix.munmap;
+    back_up(quirks, quirks);
+    assert_int_not_equal(mappings, 0);
+    mappings = 0;
+    back_up(quirks, quirks);
+    assert_int_equal(mappings, 0);
+}
+
+static int collect(void *ctx, const void *p, size_t n, struct tsm_err *e)
+{
+    return tsm_pool_collect(ctx, p, n, e);
+}
+
+static bool is_archived(int64_t since, unsigned quirks, int64_t skew)
+{
+    struct tsm_archive_wish wish = {since, INT64_MIN, INT64_MAX};
+    struct tsm_buf tar = {0};
+    q.quirks = quirks;
+    q.skew = skew;
+    OK(tsm_shard_archive_write(&q.fs, source, TSM_STR("db"), TSM_STR("autogen"), 1, &wish, collect,
+                               &tar, &err));
+    bool is = strstr(tsm_buf_cstr(&tar), FIRST) != NULL;
+    tsm_buf_release(&tar);
+    return is;
+}
+
+static void since_includes_in_doubt(void **state)
+{
+    int64_t before = tsm_now();
+    (void)state;
+    add_database("db");
+    assert_true(is_archived(before, 0, 0));
+    assert_true(is_archived(before, QUIRK_TWO_SECONDS, 0));
+    assert_true(is_archived(before, QUIRK_FROZEN_TIMES, 0));
+    assert_true(is_archived(before, 0, -TSM_DAY));
+    assert_false(is_archived(before + TSM_HOUR, QUIRK_TWO_SECONDS, -TSM_DAY));
+}
+
+/* ---- descriptors ---- */
+
+/* All files are replaced between the moment of the backup and its writing. */
+static int back_up_replaced_files(unsigned quirks)
+{
+    const char *folder = add_database("db");
+    struct tsm_manifest m = {0};
+    struct tsm_backup_run r = {.content.opt.fs = &q.fs, .from = source, .to = saved};
+    for (int i = 1; i <= MANY; i++)
+        put_file(folder, TEXT("%09d-000000001.tsm", i), 2);
+    OK(tsm_layout_adopt(&q.fs, source, &err));
+    q.quirks = quirks;
+    assert_int_equal(setrlimit(RLIMIT_NOFILE, &(struct rlimit){DESCRIPTORS, limit.rlim_max}), 0);
+    OK(tsm_pin_directory(&q.fs, source, true, &m, &err));
+    tsm_parking_tidy(&q.fs, source);
+    for (size_t i = 0; i < m.n; i++)
+        put_file(folder, m.files[i].name, 4);
+    int rc = tsm_backup_take(&r, &m, &err);
+    tsm_manifest_release(&m);
+    assert_false(tsm_layout_has(&q.fs, source, "pinned/0"));
+    return rc;
+}
+
+static void links_keep_the_files_of_the_moment(void **state)
+{
+    (void)state;
+    OK(back_up_replaced_files(0));
+    check_restore(MANY);
+    OK(tsm_fs_make_dirs(&q.fs, TEXT("%s/pinned/0", source), &err)); /* as after a kill */
+    tsm_parking_tidy(&q.fs, source);
+    assert_false(tsm_layout_has(&q.fs, source, "pinned/0"));
+}
+
+static void without_links_no_other_file_is_taken(void **state)
+{
+    (void)state;
+    assert_int_equal(
+        back_up_replaced_files(QUIRK_NO_LINKS | QUIRK_FROZEN_TIMES | QUIRK_REUSED_NODES),
+        TSM_EBUSY);
+    assert_false(tsm_layout_has(&q.fs, saved, "backup"));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(names_survive),
+        TEST(an_ordinary_disk_gets_a_data_directory),
+        TEST(a_pool_keeps_names_apart),
+        TEST(other_bytes_of_the_same_size_and_time_are_saved),
+        TEST(a_link_that_shared_repaired_damage_is_replaced),
+        TEST(a_renewal_reads_no_listed_file_when_times_stand_still),
+        TEST(since_includes_in_doubt),
+        TEST(links_keep_the_files_of_the_moment),
+        TEST(without_links_no_other_file_is_taken),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
