@@ -46,7 +46,7 @@ struct addrinfo *tsm_sockets_resolve(const char *address, const struct addrinfo 
     }
     size_t n = (size_t)(colon - address);
     bool bracket = n > 1 && address[0] == '[' && address[n - 1] == ']';
-    char *host = tsm_strndup(address + bracket, n - 2 * bracket);
+    char *host = tsm_strndup(address + bracket, bracket ? n - 2 : n);
     int code = getaddrinfo(*host ? host : NULL, colon + 1, hints, &found);
     if (code)
         tsm_err_set(err, TSM_EUSAGE, "%s: %s", address, gai_strerror(code));

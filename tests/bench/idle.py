@@ -3,6 +3,7 @@
 Memory is that of all resident anonymous pages of the process, two seconds after the last request.
 BESIDE: a second folder of programs."""
 
+import contextlib
 import os
 import sys
 import tempfile
@@ -20,34 +21,26 @@ from raftd import Raftd  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
 CONNECTIONS = 2000
+COLUMNS = (0, False), (CONNECTIONS, False), (CONNECTIONS, True)
 TOGETHER = 50  # devices that write at the same moment
 WRITE = post("/write?db=fleet", "m v=1")
 
 
-def at_rest(server):
-    time.sleep(2)
-    return f"{memory_of(server) / 1e6:.0f}"
-
-
-def measure(server, tls):
-    with listening(server):
+def measure(server, tls, connections, write):
+    """One cell. It is empty if the server does not keep the connections."""
+    with listening(server), contextlib.ExitStack() as held:
         with connect(server.port, tls) as s:
             ask(s, post("/query?q=CREATE+DATABASE+fleet"))
             ask(s, WRITE)
-        cells = [at_rest(server)]
-        held = [connect(server.port, tls) for _ in range(CONNECTIONS)]
-        cells.append(at_rest(server))
-        for at in range(0, CONNECTIONS, TOGETHER):
-            for s in held[at:at + TOGETHER]:
+        for _ in range(connections // TOGETHER):
+            batch = [held.enter_context(connect(server.port, tls)) for _ in range(TOGETHER)]
+            for s in batch * write:
                 s.sendall(WRITE)
-            if any(answer(s)[0] != 204 for s in held[at:at + TOGETHER]):
+            if write and any(answer(s)[0] != 204 for s in batch):
                 sys.exit("idle: a write has failed")
-        cells.append(at_rest(server))
-        if len(os.listdir(f"/proc/{server.process.pid}/fd")) < CONNECTIONS:
-            sys.exit("idle: the server has closed connections")
-        for s in held:
-            s.close()
-    return cells
+        time.sleep(2)
+        kept = len(os.listdir(f"/proc/{server.process.pid}/fd")) > connections
+        return f"{memory_of(server) / 1e6:.0f}" if kept else ""
 
 
 def servers(work, tls):
@@ -64,7 +57,7 @@ def servers(work, tls):
     https = f'https-enabled = true\nhttps-certificate = "{pem}"\nhttps-private-key = "{key}"'
     yield "influxd", Influxd(f"{work}/influxd", http=https * tls)
     flags = ["-tls", f"-tlsCertFile={pem}", f"-tlsKeyFile={key}"] * tls
-    yield "VictoriaMetrics", Victoria(f"{work}/victoria", *flags)
+    yield "VictoriaMetrics", Victoria(f"{work}/victoria", "-http.idleConnTimeout=10m", *flags)
 
 
 def main():
@@ -73,7 +66,7 @@ def main():
     for tls in False, True:
         with tempfile.TemporaryDirectory() as work:
             for name, server in servers(work, tls):
-                cells = measure(server, client_of() if tls else None)
+                cells = [measure(server, client_of() if tls else None, *how) for how in COLUMNS]
                 print(f"| {name}{', TLS' * tls} | {' | '.join(cells)} |", flush=True)
 
 

@@ -19,11 +19,13 @@ struct tsm_handshake {
     TAILQ_ENTRY(tsm_handshake) of_all, of_awake;
 };
 
+TAILQ_HEAD(tsm_handshake_queue, tsm_handshake);
+
 /* Of one loop. Without TLS it is zeroed but for epoll, which is -1, and the calls do nothing. */
 struct tsm_handshakes {
     int epoll; /* readable when tsm_handshakes_wake() has work */
     int64_t timeout;
-    TAILQ_HEAD(, tsm_handshake) all, awake; /* all are ordered by deadline */
+    struct tsm_handshake_queue all, awake; /* all are ordered by deadline */
 };
 
 int tsm_handshakes_init(struct tsm_handshakes *s, int64_t timeout, struct tsm_err *err);
