@@ -3,6 +3,7 @@
 
 #include <jansson.h>
 #include <jwt.h>
+#include <math.h>
 #include <openssl/sha.h>
 #include <strings.h>
 
@@ -55,8 +56,6 @@ static bool split_password(struct tsm_str s, struct credentials *c)
 static bool read_credentials(struct tsm_request *r, struct credentials *c)
 {
     struct tsm_str h = r->authorization, decoded;
-    while (h.n && (h.p[h.n - 1] == ' ' || h.p[h.n - 1] == '\t'))
-        h.n--;
     *c = (struct credentials){.user = tsm_parameter(&r->url, TSM_STR("u")),
                               .password = tsm_parameter(&r->url, TSM_STR("p"))};
     if (c->user.n && c->password.n)
@@ -111,12 +110,12 @@ static bool split_token(struct tsm_str token, struct tsm_str parts[3])
     return true;
 }
 
-/* Reads a time from the claims. False: there is none, or it is 0, which influxd's library takes
- * for none. */
+/* Reads a time from the claims, in whole seconds like the clock that it is compared with. False:
+ * there is none, or it is 0, which influxd's library takes for none. */
 static bool claim_time(const json_t *claims, const char *name, double *t)
 {
     const json_t *v = json_object_get(claims, name);
-    *t = json_is_number(v) ? json_number_value(v) : 0;
+    *t = json_is_number(v) ? trunc(json_number_value(v)) : 0;
     return *t != 0;
 }
 
