@@ -149,7 +149,7 @@ WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthre
 	tsm_watch_new tsm_watch_free tsm_watch_add tsm_watch_remove tsm_loops_start tsm_loops_retire tsm_loops_have_ended tsm_loops_stop \
 	tsm_loop_resume MHD_get_connection_info MHD_set_connection_option MHD_suspend_connection MHD_get_connection_values MHD_get_connection_values_n \
 	MHD_lookup_connection_value MHD_create_response_from_buffer MHD_create_response_from_callback MHD_add_response_header \
-	MHD_queue_response MHD_destroy_response
+	MHD_queue_response MHD_destroy_response MHD_set_connection_value
 $(BUILD)/tests/world/%.o: override CPPFLAGS += -Itests/unit -Itests/torture
 $(BUILD)/unit/test_world: $(patsubst %.c,$(BUILD)/%.o,$(wildcard tests/world/*.c) tests/unit/power_fs.c tests/unit/power_cut.c \
 	tests/torture/odd_snappy.c) $(filter-out %/main.o,$(call objects_of,tsm-cluster)) $(LIB)

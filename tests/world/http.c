@@ -165,6 +165,7 @@ int __wrap_tsm_loops_start(struct tsm_listener *l, unsigned n, tsm_loop_daemon *
     (void)n, (void)start, (void)ctx, (void)err;
     d->loop.listener = l;
     d->loop.daemon = d;
+    d->loop.hangups.epoll = -1;
     l->loops = &d->loop;
     d->process = sim_process_here();
     d->place = (unsigned)(l->sockets.fd[0] - NO_DESCRIPTOR);
@@ -268,6 +269,16 @@ int __wrap_MHD_get_connection_values(struct MHD_Connection *c, enum MHD_ValueKin
 {
     (void)take, (void)ctx; /* they are only counted */
     return __wrap_MHD_get_connection_values_n(c, kind, NULL, NULL);
+}
+
+/* Without it the server does not look at the head before it is parsed. */
+enum MHD_Result __wrap_MHD_set_connection_value(struct MHD_Connection *c, enum MHD_ValueKind kind,
+                                                const char *key, const char *value);
+enum MHD_Result __wrap_MHD_set_connection_value(struct MHD_Connection *c, enum MHD_ValueKind kind,
+                                                const char *key, const char *value)
+{
+    (void)c, (void)kind, (void)key, (void)value;
+    return MHD_NO;
 }
 
 struct lookup {

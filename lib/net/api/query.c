@@ -43,6 +43,7 @@ struct tsm_query_request {
     struct tsm_output out;
     uint64_t task;
     bool async, answered, chunked;
+    bool persists; /* it goes on without its client */
     bool gave_way; /* to another member */
     bool rfc3339;  /* time_format asks for it */
     uint64_t rows;
@@ -100,7 +101,11 @@ static int put(void *ctx, const void *p, size_t n, struct tsm_err *err)
         q->answered = true;
         tsm_call_stream(q->r);
     }
-    return tsm_stream_put(q->r->stream, p, n, err);
+    struct tsm_err why = {0};
+    int rc = tsm_stream_put(q->r->stream, p, n, &why);
+    if (rc == TSM_OK || (rc == TSM_EPIPE && q->persists))
+        return TSM_OK;
+    return tsm_err_set(err, rc, "%s", why.msg);
 }
 
 static int64_t epoch_unit(struct tsm_str epoch)
@@ -489,6 +494,17 @@ static void look_at_catalog(const struct tsm_query_request *q)
         tsm_freshness_await(s->freshness, q->r->started);
 }
 
+/* A change is carried out also if its sender has gone. But our own programs close the connection
+ * to cancel. Those of older releases are known by what they ask for. */
+static bool outlasts_client(const struct tsm_query_request *q)
+{
+    bool changing = false;
+    for (size_t i = 0; i < q->ast.nstatements; i++)
+        changing |= changes(&q->ast.statements[i]);
+    return changing && !tsm_request_ends_with_client(q->r) && !tsm_call(q->r)->rows_stream &&
+           !tsm_call_was_routed(q->r);
+}
+
 /* Reads and parses the query. False: an answer has been set. When the query cannot run, q->code
  * says why. */
 static bool prepare(struct tsm_query_request *q)
@@ -510,8 +526,6 @@ static bool prepare(struct tsm_query_request *q)
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "%s", q->err.msg);
         return false;
     }
-    if (!q->async)
-        tsm_request_watch(r);
     add_task(q);
     int rc = tsm_parse_query_bound(q->text, &q->bindings, tsm_call(r)->opt->dialect, &q->ast, &err);
     if (rc == TSM_EPARSE) {
@@ -523,6 +537,9 @@ static bool prepare(struct tsm_query_request *q)
         q->code = q->code == TSM_OK ? rc : q->code;
         return true;
     }
+    q->persists = outlasts_client(q);
+    if (!q->async && !q->persists)
+        tsm_request_watch(r);
     name_task(q);
     look_at_catalog(q);
     return tsm_call_enter(r) && is_allowed(q);

@@ -486,6 +486,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     headers = add_header(c, headers, "X-Tsm-For", r->addressee);
     headers = add_header(c, headers, "Authorization", r->authorization);
     headers = add_header(c, headers, "X-Tsm-Credential", r->credential);
+    headers = c->curl.slist_append(headers, "X-Tsm-On-Close: cancel");
     headers = c->curl.slist_append(headers, "Expect:"); /* no round trip before the body */
     if (!r->form)
         headers = c->curl.slist_append(headers, "Content-Type: text/plain; charset=utf-8");

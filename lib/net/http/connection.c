@@ -27,6 +27,13 @@ enum {
     INLINE_BODY = 256 << 10, /* bodies up to here are parsed by the thread that received them */
 };
 
+static struct tsm_visit *visit_of(struct MHD_Connection *c)
+{
+    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
+        c, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
+    return info->socket_context;
+}
+
 /* ---- requests that others work on ------------------------------------------------------------ */
 
 /* Adds the request to the list of running ones, for one more worker. It may still be in the
@@ -177,6 +184,13 @@ void tsm_request_watch(struct tsm_request *r)
         r->connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     if (info)
         tsm_watch_add(r->server->watch, info->connect_fd, r);
+    if (tsm_hangup_happened(&visit_of(r->connection)->hangup))
+        r->app->end(r, TSM_REQUEST_GONE);
+}
+
+bool tsm_request_ends_with_client(const struct tsm_request *r)
+{
+    return tsm_str_eq(tsm_request_field(r, "X-Tsm-On-Close"), TSM_STR("cancel"));
 }
 
 void tsm_request_unwatch(struct tsm_request *r)
@@ -192,22 +206,20 @@ static void go_on_with_head(struct tsm_request *r)
     tsm_request_leave(r);
 }
 
-/* Whether the client has closed the connection, or only its own half: MHD treats both as the
- * end. */
-static bool has_gone(struct MHD_Connection *c)
+/* Whether the connection was closed to make room, or by a client that cancels in that way. */
+static bool is_given_up(const struct tsm_request *r)
 {
+    struct tsm_visit *v = visit_of(r->connection);
     char byte;
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        c, MHD_CONNECTION_INFO_CONNECTION_FD);
-    return info && recv(info->connect_fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+    return tsm_visit_was_closed(v) ||
+           (tsm_request_ends_with_client(r) && recv(v->fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0);
 }
 
-/* Runs on a thread for passwords. Hashing takes long, so nothing is hashed for a client that has
- * gone. */
+/* Runs on a thread for passwords, as hashing takes long. */
 static void log_in(struct tsm_request *r)
 {
     tsm_account_enter(&r->account);
-    if (has_gone(r->connection) || r->app->check(r, NULL) != TSM_OK)
+    if (is_given_up(r) || r->app->check(r, NULL) != TSM_OK)
         tsm_request_busy(r, "the login was not looked at");
     else
         (void)r->app->log_in(r, NULL);
@@ -290,13 +302,6 @@ static enum MHD_Result dispatch(struct tsm_request *r)
 
 /* ---- MHD's calls ----------------------------------------------------------------------------- */
 
-static struct tsm_visit *visit_of(struct MHD_Connection *c)
-{
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        c, MHD_CONNECTION_INFO_SOCKET_CONTEXT);
-    return info->socket_context;
-}
-
 /* A connection begins or ends. If a head is too large for its memory, MHD gives the request up
  * before tsm_on_request() and never calls tsm_on_completed(): such a request is v->early, and
  * freed here. */
@@ -305,10 +310,12 @@ void tsm_on_connection(void *cls, struct MHD_Connection *c, void **context,
 {
     struct tsm_visit *v = *context;
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        *context = tsm_visit_begin(
+        *context = v = tsm_visit_begin(
             &((struct tsm_loop *)cls)->listener->visits,
             MHD_get_connection_info(c, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd);
+        tsm_hangup_begin(&v->hangup, &((struct tsm_loop *)cls)->hangups, c, v->fd);
     } else if (v) {
+        tsm_hangup_end(&v->hangup);
         if (v->early)
             tsm_request_unref(v->early);
         tsm_visit_end(v);
@@ -332,6 +339,7 @@ void *tsm_on_uri(void *cls, const char *uri, struct MHD_Connection *c)
     (void)MHD_set_connection_option(c, MHD_CONNECTION_OPTION_TIMEOUT, (unsigned)BODY_TIMEOUT);
     tsm_visit_is(v, TSM_VISIT_SENDS);
     v->early = tsm_request_new(cls, c, uri);
+    v->early->head_form = tsm_head_prepare(c, (char *)uri);
     hide_parameters((char *)uri);
     return v->early;
 }
@@ -371,19 +379,10 @@ enum MHD_Result tsm_on_request(void *cls, struct MHD_Connection *c, const char *
     (void)cls, (void)url;
     tsm_account_enter(&r->account);
     enum MHD_Result rc = go_on(r, c, method, version, data, size);
+    if (atomic_load(&r->phase) == TSM_PHASE_SENDING)
+        tsm_hangup_answering(&visit_of(c)->hangup, true);
     tsm_account_enter(NULL);
     return rc;
-}
-
-/* When a client closes its half while it waits for the answer, MHD may miss that event, as its
- * events are edge-triggered. It would keep the connection until TSM_IDLE_TIMEOUT. shutdown()
- * makes another event. */
-static void look_for_end(struct MHD_Connection *c)
-{
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(
-        c, MHD_CONNECTION_INFO_CONNECTION_FD);
-    if (has_gone(c))
-        (void)shutdown(info->connect_fd, SHUT_RD);
 }
 
 void tsm_on_completed(void *cls, struct MHD_Connection *c, void **request,
@@ -408,7 +407,7 @@ void tsm_on_completed(void *cls, struct MHD_Connection *c, void **request,
         tsm_visit_is(visit_of(c), TSM_VISIT_IDLE);
         (void)MHD_set_connection_option(c, MHD_CONNECTION_OPTION_TIMEOUT,
                                         (unsigned)TSM_IDLE_TIMEOUT);
-        look_for_end(c);
+        tsm_hangup_answering(&visit_of(c)->hangup, false);
     }
     atomic_store(&r->phase, TSM_PHASE_ENDED);
     tsm_request_unref(r);

@@ -67,7 +67,7 @@ static int settle(struct tsm_loop *loop, int most)
  * accept_some(). */
 static bool take_turn(struct tsm_loop *loop, bool accepts, int most)
 {
-    enum { WAKE, HANDSHAKES, DAEMON, LISTENING };
+    enum { WAKE, HANDSHAKES, HANGUPS, DAEMON, LISTENING };
     const struct tsm_sockets *sockets = &loop->listener->sockets;
     unsigned n = LISTENING + (accepts ? sockets->n : 0);
     bool accepted = true;
@@ -75,6 +75,7 @@ static bool take_turn(struct tsm_loop *loop, bool accepts, int most)
     struct pollfd ready[LISTENING + TSM_SOCKETS_MAX] = {
         [WAKE] = {.fd = loop->wake, .events = POLLIN},
         [HANDSHAKES] = {.fd = loop->handshakes.epoll, .events = POLLIN},
+        [HANGUPS] = {.fd = loop->hangups.epoll, .events = POLLIN},
         [DAEMON] = {.fd = MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
                     .events = POLLIN},
     };
@@ -86,6 +87,7 @@ static bool take_turn(struct tsm_loop *loop, bool accepts, int most)
         tsm_handshakes_wake(&loop->handshakes);
     for (unsigned i = LISTENING; i < n && accepted; i++)
         accepted = !ready[i].revents || accept_some(loop, ready[i].fd);
+    tsm_hangups_run(&loop->hangups);
     (void)MHD_run(loop->daemon);
     return accepted;
 }
@@ -138,7 +140,7 @@ static int start_loop(struct tsm_loop *loop, tsm_loop_daemon *start, void *ctx, 
     loop->handshakes.epoll = -1;
     TAILQ_INIT(&loop->idle);
     loop->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (loop->wake < 0)
+    if (loop->wake < 0 || !tsm_hangups_init(&loop->hangups, loop->limit))
         return tsm_err_sys(err, errno, "start the HTTP server");
     int rc = start(loop, ctx, err);
     return rc == TSM_OK ? tsm_job_start(&loop->thread, run_thread, loop, err) : rc;
@@ -193,6 +195,7 @@ void tsm_loops_stop(struct tsm_listener *l)
         tsm_handshakes_release(&loop->handshakes); /* if the thread has not started */
         if (loop->daemon)
             MHD_stop_daemon(loop->daemon);
+        tsm_hangups_release(&loop->hangups);
         close(loop->wake);
     }
     tsm_free(l->loops);

@@ -5,6 +5,7 @@
 
 #include "base/job.h"
 #include "net/http/handshake.h"
+#include "net/http/hangup.h"
 #include "net/http/idle.h"
 
 struct MHD_Connection;
@@ -20,6 +21,7 @@ struct tsm_loop {
     struct tsm_handshakes handshakes;
     struct tsm_idle_queue idle;
     struct tsm_job thread;
+    struct tsm_hangups hangups;
 };
 
 /* Sets loop->daemon to one that uses epoll, and has neither threads nor a listening socket. */

@@ -96,8 +96,8 @@ void tsm_request_unref(struct tsm_request *r)
 
 struct tsm_str tsm_request_field(const struct tsm_request *r, const char *name)
 {
-    return tsm_str_of(
-        r->connection ? MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name) : NULL);
+    return tsm_head_value(tsm_str_of(
+        r->connection ? MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, name) : NULL));
 }
 
 void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r)
@@ -198,7 +198,7 @@ void tsm_request_begin(struct tsm_request *r, const char *method, const char *ve
     r->ctx = table ? table->ctx : NULL;
     r->app->begin(r->app->ctx, r);
     (void)tsm_parse_uint(tsm_request_field(r, "Content-Length"), &r->content_length);
-    const char *fault = tsm_head_fault(r->connection, method, version, &r->last);
+    const char *fault = tsm_head_fault(r, method, version);
     if (fault) {
         tsm_request_plain(r, MHD_HTTP_BAD_REQUEST,
                           tsm_arena_printf(a, "400 Bad Request: %s", fault));

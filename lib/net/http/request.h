@@ -13,6 +13,7 @@
 
 #include "base/account.h"
 #include "net/http/form.h"
+#include "net/http/head.h"
 #include "net/http/workers.h"
 #include "net/http/route.h"
 #include "net/http/server.h"
@@ -78,6 +79,7 @@ struct tsm_request {
     void (*then)(struct tsm_request *r); /* and what it does with the request */
     struct tsm_request *newer, *older;   /* in the list of running requests */
     unsigned workers;                    /* for whom the request stays in that list */
+    enum tsm_head_form head_form;        /* when its first line came */
     bool begun;                          /* the head has been read */
     uint64_t content_length;             /* 0: not known */
     struct tsm_gunzip *gunzip;           /* Content-Encoding: gzip */
@@ -148,6 +150,9 @@ void tsm_request_outlive(struct tsm_request *r);
 /* The caller has nothing to do with the request any more. Gives its reference up. */
 void tsm_request_leave(struct tsm_request *r);
 
+/* Whether the client cancels even a change by closing its connection, as our own programs do.
+ * Others close because they do not care for the answer. */
+bool tsm_request_ends_with_client(const struct tsm_request *r);
 /* From now on the application's end(r) is called when the client closes its connection. */
 void tsm_request_watch(struct tsm_request *r);
 void tsm_request_unwatch(struct tsm_request *r); /* may be called without a watch before */

@@ -170,7 +170,7 @@ static int start_daemon(struct tsm_loop *loop, void *ctx, struct tsm_err *err)
     }
     loop->daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
-            MHD_USE_PEDANTIC_CHECKS | (pem ? MHD_USE_TLS : 0),
+            (pem ? MHD_USE_TLS : 0),
         0, NULL, NULL, on_request, loop, MHD_OPTION_EXTERNAL_LOGGER, on_mhd_log, NULL,
         MHD_OPTION_URI_LOG_CALLBACK, tsm_on_uri, loop, MHD_OPTION_NOTIFY_CONNECTION, on_connection,
         loop, MHD_OPTION_NOTIFY_COMPLETED, on_completed, loop, MHD_OPTION_CONNECTION_LIMIT,

@@ -4,6 +4,7 @@
  *
  *   server.c      the server as a whole: start, reload, stop; listen.c, visit.c: its sockets
  *   loop.c        its threads; handshake.c, idle.c: connections that wait for their clients
+ *   hangup.c      what a client sent before its connection broke
  *   connection.c  the way of a request through its connection; pool.c: threads that work on it
  *   request.c     one request: head (head.c), parameters (form.c), body (gzip.c), answers
  *   answer.c      sends an answer; stream.c: one that is longer than memory

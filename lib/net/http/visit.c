@@ -105,6 +105,14 @@ void tsm_visit_is(struct tsm_visit *v, enum tsm_visit_state state)
     pthread_mutex_unlock(&all->mutex);
 }
 
+bool tsm_visit_was_closed(struct tsm_visit *v)
+{
+    pthread_mutex_lock(&v->all->mutex);
+    bool closed = v->state == TSM_VISIT_CLOSED;
+    pthread_mutex_unlock(&v->all->mutex);
+    return closed;
+}
+
 void tsm_visit_end(struct tsm_visit *v)
 {
     struct tsm_visits *all = v->all;

@@ -10,6 +10,7 @@
 #include <stdint.h>
 
 #include "net/http/handshake.h"
+#include "net/http/hangup.h"
 #include "net/http/idle.h"
 
 struct tsm_request;
@@ -32,6 +33,7 @@ struct tsm_visit {
     struct tsm_visits *all;
     struct tsm_visit *older, *newer;
     int fd;
+    struct tsm_hangup hangup;
     enum tsm_visit_state state;
     struct tsm_handshake handshake;
     struct tsm_idle idle;
@@ -49,6 +51,7 @@ void tsm_visits_release(struct tsm_visits *all); /* all visits have ended */
  * longest. */
 struct tsm_visit *tsm_visit_begin(struct tsm_visits *all, int fd);
 void tsm_visit_is(struct tsm_visit *v, enum tsm_visit_state state);
+bool tsm_visit_was_closed(struct tsm_visit *v); /* to make room */
 void tsm_visit_end(struct tsm_visit *v);
 
 #endif
