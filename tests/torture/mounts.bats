@@ -68,7 +68,7 @@ servers() {
     proxy
     ready 1 3
     crash 0 1
-    curl -sSf "$(url 3)/write?db=a" -d 'm v=2 2'
+    curl -sSf "$(url 3)/write?db=a&consistency=any" -d 'm v=2 2'
     crash 3
     member 0
     member 1
