@@ -43,7 +43,7 @@ static void enter(void)
     else
         directory = tsm_directory_new(&(struct tsm_directory_options){
             .fs = &disk.fs, .dir = temp_dir, .program = "test", .memory = 32 << 20, .jobs = 1});
-    backend = site.daemon ? service->backend : tsm_directory_backend(directory);
+    backend = site.daemon ? tsm_data_node_service(node)->backend : tsm_directory_backend(directory);
 }
 
 static void leave(void)
