@@ -157,6 +157,9 @@ struct tsm_edit {
  * far the edit has come. */
 int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err);
 int tsm_edit_record(struct tsm_edit *e, int rc, struct tsm_err *err);
+/* A whole edit of one file: renames temporary to path, or removes path if that is NULL. e needs fs
+ * and reason. It keeps the inventory for the next file of the shard, and the caller releases it. */
+int tsm_edit_file(struct tsm_edit *e, const char *temporary, const char *path, struct tsm_err *err);
 
 /* Whole edits, which also change the folder durably. */
 int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const char *path,

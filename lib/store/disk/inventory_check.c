@@ -263,7 +263,7 @@ static bool was_removed(struct tsm_inventory *v, const struct tsm_listed_file *f
 /* An old copy of the folder has the inputs of a file that is missing now. They lack its deletes. */
 static bool may_be_outdated(struct tsm_inventory *v, const char *name, bool visited)
 {
-    for (size_t i = 0; i < v->n && !visited; i++)
+    for (size_t i = 0; i < v->n && v->damaged && !visited; i++)
         if (v->files[i].state == TSM_LISTED_MISSING && !was_removed(v, &v->files[i], false) &&
             tsm_inventory_may_descend(&v->files[i], name))
             return true;
@@ -276,6 +276,10 @@ static void adopt(struct tsm_inventory *v, bool visited, int64_t edited)
     for (size_t i = 0; i < v->unlisted.n; i++)
         if (may_be_outdated(v, v->unlisted.names[i], visited))
             tsm_name_list_add(&left, v->unlisted.names[i]);
+    /* Ascending, so that no listed file has to make room. */
+    for (size_t i = v->unlisted.n, k = left.n; i-- > 0;)
+        if (k && left.names[k - 1] == v->unlisted.names[i])
+            k--;
         else
             adopt_file(v, v->unlisted.names[i]);
     for (size_t i = 0; i < v->n; i++) {

@@ -24,6 +24,13 @@ static const char *name_of(const char *path)
     return slash ? slash + 1 : path;
 }
 
+/* Whether nobody else has written to the journal since v was loaded. */
+static bool is_up_to_date(const struct tsm_inventory *v)
+{
+    struct tsm_fs_stat st;
+    return v->id && v->fs->stat(v->fs->ctx, v->path, &st) == 0 && st.size == v->bytes;
+}
+
 /* The inventory of the shard that has this file. */
 static int open_around(const struct tsm_fs *fs, const char *path, struct tsm_inventory *v,
                        struct tsm_err *err)
@@ -86,7 +93,9 @@ int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
     struct tsm_buf items = {0};
-    int rc = e->n ? open_around(e->fs, e->paths[0], v, err) : TSM_OK;
+    if (!is_up_to_date(v))
+        tsm_inventory_release(v);
+    int rc = e->n && !v->id ? open_around(e->fs, e->paths[0], v, err) : TSM_OK;
     if (rc != TSM_OK || !v->id)
         return rc;
     if (e->source)
@@ -109,7 +118,7 @@ int tsm_edit_announce(struct tsm_edit *e, struct tsm_err *err)
     return rc;
 }
 
-int tsm_edit_record(struct tsm_edit *e, int rc, struct tsm_err *err)
+static int record(struct tsm_edit *e, int rc, struct tsm_err *err)
 {
     struct tsm_inventory *v = &e->inventory;
     struct tsm_buf items = {0};
@@ -130,21 +139,14 @@ int tsm_edit_record(struct tsm_edit *e, int rc, struct tsm_err *err)
     if (rc == TSM_OK)
         rc = tsm_inventory_append(v, e->reason, tsm_buf_view(&items), false, err);
     tsm_buf_release(&items);
-    tsm_inventory_release(v);
     return rc;
 }
 
-int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const char *path,
-                              struct tsm_err *err)
+int tsm_edit_record(struct tsm_edit *e, int rc, struct tsm_err *err)
 {
-    struct tsm_edit e = {
-        .fs = fs, .reason = reason, .verb = TSM_EDIT_REMOVE, .paths = &path, .n = 1};
-    int rc = tsm_edit_announce(&e, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_remove(fs, path, err);
-    if (rc == TSM_OK)
-        rc = tsm_fs_sync_parent(fs, path, err);
-    return tsm_edit_record(&e, rc, err);
+    rc = record(e, rc, err);
+    tsm_inventory_release(&e->inventory);
+    return rc;
 }
 
 static int rename_durably(const struct tsm_fs *fs, const char *from, const char *to,
@@ -155,17 +157,39 @@ static int rename_durably(const struct tsm_fs *fs, const char *from, const char 
                  : tsm_fs_sync_parent(fs, to, err);
 }
 
+int tsm_edit_file(struct tsm_edit *e, const char *temporary, const char *path, struct tsm_err *err)
+{
+    e->verb = temporary ? TSM_EDIT_WRITE : TSM_EDIT_REMOVE;
+    e->source = temporary;
+    e->paths = &path;
+    e->n = 1;
+    int rc = tsm_edit_announce(e, err);
+    if (rc == TSM_OK && temporary)
+        rc = rename_durably(e->fs, temporary, path, err);
+    else if (rc == TSM_OK && (rc = tsm_fs_remove(e->fs, path, err)) == TSM_OK)
+        rc = tsm_fs_sync_parent(e->fs, path, err);
+    rc = record(e, rc, err);
+    e->paths = NULL;
+    e->n = 0;
+    return rc;
+}
+
+int tsm_inventory_remove_file(const struct tsm_fs *fs, const char *reason, const char *path,
+                              struct tsm_err *err)
+{
+    struct tsm_edit e = {.fs = fs, .reason = reason};
+    int rc = tsm_edit_file(&e, NULL, path, err);
+    tsm_inventory_release(&e.inventory);
+    return rc;
+}
+
 int tsm_inventory_install_file(const struct tsm_fs *fs, const char *reason, const char *temporary,
                                const char *path, struct tsm_err *err)
 {
-    struct tsm_edit e = {.fs = fs,
-                         .reason = reason,
-                         .verb = TSM_EDIT_WRITE,
-                         .paths = &path,
-                         .n = 1,
-                         .source = temporary};
-    int rc = tsm_edit_announce(&e, err);
-    return tsm_edit_record(&e, rc == TSM_OK ? rename_durably(fs, temporary, path, err) : rc, err);
+    struct tsm_edit e = {.fs = fs, .reason = reason};
+    int rc = tsm_edit_file(&e, temporary, path, err);
+    tsm_inventory_release(&e.inventory);
+    return rc;
 }
 
 int tsm_inventory_rename_file(const struct tsm_fs *fs, const char *reason, const char *from,

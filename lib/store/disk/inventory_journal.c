@@ -170,6 +170,7 @@ static int write_line(struct tsm_inventory *v, const char *reason, struct tsm_st
             e = n ? (int)n : -EIO;
     }
     v->torn = e != 0;
+    v->bytes += e ? 0 : line.len;
     tsm_buf_release(&line);
     if (!e && durable)
         e = fs->fdatasync(fs->ctx, fd);
@@ -190,6 +191,7 @@ int tsm_inventory_append(struct tsm_inventory *v, const char *reason, struct tsm
         rc = write_line(v, reason, items, 0, durable, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* the shard has been dropped */
+    v->anchored |= anchors;
     tsm_inventory_apply(v, items);
     v->version++;
     return TSM_OK;
@@ -208,18 +210,23 @@ static uint64_t new_id(void)
     return XXH3_64bits(times, sizeof times) >> 2 | 1;
 }
 
-/* Backwards, so that a data file comes before its tombstones. */
+static void unlist_orphans(struct tsm_inventory *v)
+{
+    for (size_t i = v->n; i-- > 0;)
+        if (!tsm_inventory_data_file(v, v->files[i].name))
+            memmove(v->files + i, v->files + i + 1, (--v->n - i) * sizeof *v->files);
+}
+
 static int list_folder(struct tsm_inventory *v, struct tsm_err *err)
 {
     struct tsm_names names = {0};
     struct tsm_buf item = {0};
     int rc = tsm_fs_list(v->fs, v->folder, &names, err);
-    for (size_t i = names.n; rc == TSM_OK && i-- > 0;) {
+    for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
         struct tsm_listed_file f = {.name = names.names[i]};
         struct tsm_fs_stat st = {0};
         bool there = false;
-        if (tsm_inventory_is_name(f.name) &&
-            (!tsm_inventory_is_tombstone(f.name) || tsm_inventory_data_file(v, f.name)))
+        if (tsm_inventory_is_name(f.name))
             rc = tsm_fs_look(v->fs, tsm_inventory_path(v, f.name), &st, &there, err);
         if (!there || st.is_dir || st.is_special)
             continue;
@@ -228,6 +235,7 @@ static int list_folder(struct tsm_inventory *v, struct tsm_err *err)
         tsm_inventory_put_file(&item, "add", &f);
         tsm_inventory_apply(v, tsm_buf_view(&item));
     }
+    unlist_orphans(v);
     tsm_buf_release(&item);
     tsm_names_release(&names);
     /* A killed program may have left files that are visible, but not durable. */
