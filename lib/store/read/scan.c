@@ -12,7 +12,7 @@
  *   - others have the same head: the newest file keeps it, the others pass over it;
  *   - else its values up to the next head of any other are a run of the answer.
  *
- * Invariant: active cursors are ascending by file, so of equal heads the last one wins.
+ * Invariant: the active cursors are a heap, except for the first one. Only that one is moved.
  */
 #include "store/read/scan.h"
 
@@ -258,20 +258,16 @@ static bool open_late(struct tsm_scan *sc, struct cursor *c, const struct tsm_co
                     upper_bound(c->column, sc->tmax));
 }
 
-static void close_cursor(struct tsm_scan *sc, struct cursor *c)
+static void close_first_cursor(struct tsm_scan *sc)
 {
-    size_t i = 0;
-    while (sc->active[i] != c)
-        i++;
-    sc->nactive--;
-    memmove(sc->active + i, sc->active + i + 1, (sc->nactive - i) * sizeof *sc->active);
+    sc->active[0] = sc->active[--sc->nactive];
 }
 
 /* Leaves the block behind. Its column stays as it is until the cursor decodes again. */
 static void next_block(struct tsm_scan *sc, struct cursor *c)
 {
     if (!go_to(sc, c, c->entry + 1))
-        close_cursor(sc, c);
+        close_first_cursor(sc);
 }
 
 /* Reads the entry in memory that the cursor stands before. */
@@ -447,43 +443,41 @@ static void move_to(struct tsm_scan *sc, struct cursor *c, size_t i)
     if (c->entries)
         next_block(sc, c);
     else
-        close_cursor(sc, c);
+        close_first_cursor(sc);
 }
 
 /* ---- the merge ------------------------------------------------------------------------------- */
 
-/* The active cursor with the smallest head; of equal ones one that is not decoded, or the newest.
- * *next is the smallest head of the others. */
-static struct cursor *first_cursor(const struct tsm_scan *sc, int64_t *next)
+/* Of equal heads, those that are not decoded come first, and then the older ones. */
+static bool is_before(const struct cursor *a, const struct cursor *b)
 {
-    struct cursor *c = sc->active[0];
-    *next = INT64_MAX;
-    for (size_t i = 1; i < sc->nactive; i++) {
-        struct cursor *d = sc->active[i];
-        if (d->head < c->head || (d->head == c->head && c->decoded)) {
-            *next = c->head;
-            c = d;
-        } else if (d->head < *next) {
-            *next = d->head;
-        }
-    }
-    return c;
+    return a->head != b->head ? a->head < b->head : a->decoded != b->decoded ? b->decoded : a < b;
 }
 
-/* All cursors but the newest pass over the time t, at which several decoded ones stand. */
-static void settle(struct tsm_scan *sc, int64_t t)
+static inline void sink(struct cursor **heap, size_t n, size_t at)
 {
-    bool newest = true;
-    for (size_t i = sc->nactive; i-- > 0;) {
-        struct cursor *c = sc->active[i];
-        if (c->head != t)
-            continue;
-        if (!newest) {
-            sc->figures.overwritten++;
-            move_to(sc, c, c->i + 1);
-        }
-        newest = false;
+    struct cursor *c = heap[at];
+    for (size_t child; (child = 2 * at + 1) < n; at = child) {
+        if (child + 1 < n && is_before(heap[child + 1], heap[child]))
+            child++;
+        if (!is_before(heap[child], c))
+            break;
+        heap[at] = heap[child];
     }
+    heap[at] = c;
+}
+
+/* *next is the smallest head of the others. */
+static struct cursor *first_cursor(struct tsm_scan *sc, int64_t *next)
+{
+    struct cursor **heap = sc->active;
+    size_t n = sc->nactive;
+    *next = INT64_MAX;
+    if (n > 1) {
+        sink(heap, n, 0);
+        *next = n > 2 && heap[2]->head < heap[1]->head ? heap[2]->head : heap[1]->head;
+    }
+    return heap[0];
 }
 
 /* Where the values of c before time t end; searched from c->i by doubling steps, as t is mostly
@@ -528,7 +522,8 @@ static int next_run(struct tsm_scan *sc, struct run *run, struct tsm_err *err)
             if (empty)
                 next_block(sc, c);
         } else if (!alone && next == c->head) {
-            settle(sc, c->head);
+            sc->figures.overwritten++;
+            move_to(sc, c, c->i + 1);
         } else {
             *run = (struct run){.c = c, .from = c->i, .to = alone ? c->n : find_end(c, next)};
             move_to(sc, c, run->to);
@@ -572,6 +567,8 @@ static void start(struct tsm_scan *sc, const struct tsm_shard *s, size_t key, in
         if (v->columns[i]->side && open_late(sc, &sc->cursors[used++], v->columns[i]))
             sc->active[sc->nactive++] = &sc->cursors[used - 1];
     }
+    for (size_t i = sc->nactive / 2; i-- > 1;)
+        sink(sc->active, sc->nactive, i);
 }
 
 int tsm_scan_start(struct tsm_scan *sc, const struct tsm_shard *s, size_t key, int64_t tmin,

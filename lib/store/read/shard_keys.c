@@ -211,7 +211,7 @@ int tsm_shard_unite_keys(struct tsm_shard *s, const struct tsm_key_ranges *range
         .order = tsm_calloc(nsources + 1, sizeof *m.order),
         .taken = tsm_calloc(nsources + 1, sizeof *m.taken),
     };
-    for (size_t i = 0; i < nsources; i++) {
+    for (size_t i = 0, hint = 0; i < nsources; i++) {
         struct source *src = &sources[i];
         src->file = (uint32_t)i;
         if (ranges && (i < s->nfiles || s->live)) {
@@ -221,7 +221,7 @@ int tsm_shard_unite_keys(struct tsm_shard *s, const struct tsm_key_ranges *range
             src->n = (uint32_t)(i == s->nfiles ? s->log->n : s->files[i]->nkeys);
         }
         if (load(s, src))
-            put(&m, src, 0);
+            hint = put(&m, src, hint);
     }
     int rc = merge_keys(&m, sources, err);
     tsm_free(m.order);
