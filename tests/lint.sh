@@ -218,8 +218,9 @@ short_files() {
 no_globals() {
     local object
     [ -d "$BUILD/lib" ] || { echo "nothing is built in $BUILD" && return 1; }
-    # A signal handler has no argument for its state.
-    find "$BUILD/lib" -name '*.o' ! -name bus_error.o | while read -r object; do
+    # A signal handler has no argument for its state, and mappings are limited per process.
+    find "$BUILD/lib" -name '*.o' ! -name bus_error.o \
+        ! -name map_budget.o | while read -r object; do
         objdump -t "$object" | awk -v o="$object" '/ O \.(data|bss)/ && !/ \.data\.rel\.ro/ {print o ": " $NF}'
     done | none
 }

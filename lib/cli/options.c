@@ -388,6 +388,7 @@ void tsm_program_start(void)
     }
     signal(SIGPIPE, SIG_DFL);
     tsm_catch_bus_errors();
+    tsm_limit_mappings();
     /* Connections, and the files of a backup, need more descriptors than a shell gives. */
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {

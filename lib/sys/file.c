@@ -15,6 +15,7 @@
 
 #include "base/alloc.h"
 #include "sys/bus_error.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum {
@@ -193,7 +194,8 @@ int tsm_map_open(const struct tsm_fs *fs, const char *path, struct tsm_map_file 
     int r = open_regular(fs, path, &fd, &size, err);
     if (r != TSM_OK)
         return r;
-    r = tsm_map_fd(fs, fd, size, path, m, err);
+    if (!tsm_map_copy(fs, fd, size, m))
+        r = tsm_map_fd(fs, fd, size, path, m, err);
     fs->close(fs->ctx, fd);
     return r;
 }
@@ -204,8 +206,12 @@ int tsm_map_fd(const struct tsm_fs *fs, int fd, size_t size, const char *path,
     const uint8_t *data = NULL;
     *m = (struct tsm_map_file){.fs = fs};
     int e = size > 0 ? fs->mmap(fs->ctx, fd, size, &data) : 0;
+    if (e == -ENOMEM && tsm_mappings_are_scarce(fs))
+        return tsm_map_refuse(fs, path, err);
     if (e < 0)
         return tsm_err_sys(err, -e, "map %s", path);
+    if (data && fs->map_budget)
+        fs->map_budget->mappings++;
     m->data = data;
     m->size = size;
     if (data && fs->mmap == tsm_fs_posix.mmap)
@@ -234,8 +240,13 @@ int tsm_map_probe(const struct tsm_map_file *m, struct tsm_err *err)
 void tsm_map_close(struct tsm_map_file *m)
 {
     tsm_unwatch_mapping(m->watched);
-    if (m->data)
+    if (m->copied) {
+        tsm_map_free_copy(m);
+    } else if (m->data) {
         m->fs->munmap(m->fs->ctx, m->data, m->size);
+        if (m->fs->map_budget)
+            m->fs->map_budget->mappings--;
+    }
     *m = (struct tsm_map_file){0};
 }
 
@@ -244,7 +255,7 @@ void tsm_map_forget(const struct tsm_map_file *m, uint64_t from, uint64_t to)
     enum { PAGE = 64 << 10 }; /* at least as large as any */
     from = from / PAGE * PAGE;
     to = to >= m->size ? m->size : to / PAGE * PAGE;
-    if (from < to && m->fs->forget)
+    if (from < to && m->fs->forget && !m->copied)
         m->fs->forget(m->fs->ctx, m->data + from, (size_t)(to - from));
 }
 

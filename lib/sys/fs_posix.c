@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "base/wait.h"
 #include "sys/writer.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 static int result(int r)
@@ -303,6 +304,7 @@ const struct tsm_fs tsm_fs_posix = {
     .mmap = posix_mmap,
     .munmap = posix_munmap,
     .forget = posix_forget,
+    .map_budget = &tsm_process_map_budget,
     .lock = posix_lock,
     .unlock = posix_unlock,
     .is_locked = posix_is_locked,

@@ -14,6 +14,7 @@
 #include "base/buf.h"
 #include "base/num.h"
 #include "sys/fs.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum { FILE_MAX = 64 << 20, MOST_CPUS = 8192 /* in Linux */ };
@@ -204,4 +205,13 @@ bool tsm_memory_fit(uint64_t *bytes, unsigned parts, unsigned least_mb)
     if (lower)
         *bytes = share;
     return lower;
+}
+
+void tsm_limit_mappings(void)
+{
+    enum { KERNEL_DEFAULT = 65530 }; /* /proc/sys may be hidden */
+    uint64_t mappings = read_number(TSM_STR("/proc/sys/vm"), "max_map_count", 0);
+    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    tsm_process_map_budget.max_mappings = mappings == NO_LIMIT ? KERNEL_DEFAULT : mappings;
+    tsm_process_map_budget.max_copied = least(memory, tsm_cgroup_memory("")) / 4;
 }

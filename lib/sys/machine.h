@@ -21,4 +21,7 @@ unsigned tsm_cpu_count(void);
  * not below least_mb. Returns whether it is lower than it was. */
 bool tsm_memory_fit(uint64_t *bytes, unsigned parts, unsigned least_mb);
 
+/* Sets the limits of tsm_process_map_budget: the kernel's, and a quarter of the memory. */
+void tsm_limit_mappings(void);
+
 #endif

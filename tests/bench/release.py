@@ -103,4 +103,5 @@ def main():
     return results.finish("release", [], time.monotonic() - began)
 
 
-sys.exit(main())
+if __name__ == "__main__":
+    sys.exit(main())

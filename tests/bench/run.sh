@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|idle|large|placement|dialects|extensions|release]...: measures tsmkit and prints tables, which are
+# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|idle|large|placement|dialects|extensions|release|files]...: measures tsmkit and prints tables, which are
 # also in $BUILD/bench/*.md and *.json. Without an argument it runs the first twelve.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
@@ -18,6 +18,7 @@
 #   dialects   CSV files that load without options, beside DuckDB; needs `make releases`
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL; only printed
 #   release    loading and starting beside the programs in BESIDE=FOLDER
+#   files      100,000 files in queries, tools and a daemon; only printed
 # The whole data (10,000 devices x 1,000 rows) takes about 20 minutes each and 8 GB of disk; DEVICES
 # and ROWS shrink it. GIB shrinks the large shard.
 set -eu

@@ -220,7 +220,7 @@ static int remove_unfinished(const struct cleaning *c, struct tsm_err *err)
     int rc = TSM_OK;
     for (size_t i = 0; i < c->names.n && rc == TSM_OK; i++) {
         const char *text = c->names.names[i];
-        if ((!is_unfinished(text) && !tsm_is_orphan_tombstone(&c->names, text)) ||
+        if ((!is_unfinished(text) && !tsm_is_orphan_tombstone(&c->names, i)) ||
             tsm_inventory_find(&c->inventory, text))
             continue;
         char *path = tsm_path_join(c->run->dir, text);

@@ -7,6 +7,7 @@
 #include "base/sort.h"
 #include "store/compact/compaction.h"
 #include "store/disk/data_dir.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum {
@@ -87,12 +88,14 @@ static int list_once(struct tsm_file_set *s, struct tsm_err *err)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++)
         rc = add_entry(s, names.names[i], err);
+    tsm_sort(s->files, s->n, sizeof *s->files, compare_files);
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
         struct tsm_file_name name;
         if (!tsm_file_name_parse(tsm_str_of(names.names[i]), ".tombstone", &name))
             continue;
-        for (size_t j = 0; j < s->n; j++)
-            s->files[j].tombstones |= tsm_file_name_compare(s->files[j].name, name) == 0;
+        for (size_t j = tsm_file_set_find(s, name);
+             j < s->n && tsm_file_name_compare(s->files[j].name, name) == 0; j++)
+            s->files[j].tombstones = true;
     }
     tsm_names_release(&names);
     return rc;
@@ -113,7 +116,6 @@ int tsm_file_set_list(const struct tsm_fs *fs, const char *dir, struct tsm_file_
             err->code = TSM_EIO; /* a link to nothing */
         return rc == TSM_ENOTFOUND ? TSM_EIO : rc;
     }
-    tsm_sort(s->files, s->n, sizeof *s->files, compare_files);
     tsm_sort(s->taken, s->ntaken, sizeof *s->taken, compare_names);
     while (s->nordered < s->n && !tsm_file_name_late(s->files[s->nordered].name))
         s->nordered++;
@@ -135,6 +137,8 @@ int tsm_file_set_open(struct tsm_file_set *s, size_t i, const struct tsm_damage 
     int rc = tsm_reader_open(s->fs, path, &f->reader, err);
     if (rc == TSM_OK && f->reader->index_size > TSM_INDEXES_KEPT / 64) /* checked from end to end */
         tsm_reader_forget(f->reader, 0, f->reader->nkeys, false);
+    if (rc == TSM_OK)
+        rc = tsm_map_may_keep(&f->reader->map, path, err);
     tsm_free(path);
     if (rc == TSM_ECORRUPT) {
         f->unreadable = true;
@@ -184,15 +188,16 @@ void tsm_file_set_release(struct tsm_file_set *s)
     *s = (struct tsm_file_set){0};
 }
 
-bool tsm_is_orphan_tombstone(const struct tsm_names *names, const char *text)
+bool tsm_is_orphan_tombstone(const struct tsm_names *names, size_t at)
 {
+    const char *text = names->names[at];
     struct tsm_file_name name;
     if (!tsm_file_name_parse(tsm_str_of(text), ".tombstone", &name))
         return false;
     size_t n = (size_t)(strchr(text, '.') - text);
-    for (size_t i = 0; i < names->n; i++)
-        if (strncmp(names->names[i], text, n) == 0 &&
-            strncmp(names->names[i] + n, ".tsm", 4) == 0 &&
+    /* ".tombstone" sorts before ".tsm". */
+    for (size_t i = at + 1; i < names->n && strncmp(names->names[i], text, n) == 0; i++)
+        if (strncmp(names->names[i] + n, ".tsm", 4) == 0 &&
             strcmp(names->names[i] + n, ".tsm.tmp") != 0)
             return false;
     return true;

@@ -50,8 +50,7 @@ static int remove_orphans(const struct tsm_delete *d, const struct tsm_names *na
     for (size_t i = 0; i < names->n; i++) {
         struct tsm_str text = tsm_str_of(names->names[i]);
         if (!tsm_file_name_parse(text, ".tombstone.tmp", &name) &&
-            (!tsm_is_orphan_tombstone(names, names->names[i]) ||
-             tsm_inventory_find(v, names->names[i])))
+            (!tsm_is_orphan_tombstone(names, i) || tsm_inventory_find(v, names->names[i])))
             continue;
         char *path = tsm_path_join(d->dir, names->names[i]);
         int rc = tsm_fs_remove(d->fs, path, err);
@@ -68,6 +67,7 @@ struct steps {
     struct tsm_delete_step *items;
     size_t n, cap;
     struct tsm_inventory inventory; /* from before the delete */
+    struct tsm_edit edit;
 };
 
 static void release_steps(const struct tsm_delete *d, struct steps *s)
@@ -76,6 +76,7 @@ static void release_steps(const struct tsm_delete *d, struct steps *s)
         tsm_delete_step_release(d, &s->items[i]);
     tsm_free(s->items);
     tsm_inventory_release(&s->inventory);
+    tsm_inventory_release(&s->edit.inventory);
 }
 
 /* Calls visit for the path of each TSM file, the oldest first. */
@@ -184,7 +185,7 @@ static int commit_steps(struct preparing *p, size_t end, struct tsm_err *err)
 {
     int rc = TSM_OK;
     while (p->next < end && rc == TSM_OK)
-        rc = tsm_delete_commit(p->d, &p->steps->items[p->next++], err);
+        rc = tsm_delete_commit(p->d, &p->steps->edit, &p->steps->items[p->next++], err);
     return rc;
 }
 
@@ -200,7 +201,7 @@ static int commit_file(void *ctx, const char *path, struct tsm_err *err)
     struct tsm_delete_step step;
     int rc = tsm_delete_prepare(p->d, path, p->alone, &p->all, &step, err);
     if (rc == TSM_OK)
-        rc = tsm_delete_commit(p->d, &step, err);
+        rc = tsm_delete_commit(p->d, &p->steps->edit, &step, err);
     tsm_delete_step_release(p->d, &step);
     return rc;
 }
@@ -400,7 +401,7 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
 {
     struct tsm_shard_lock lock = {0};
     struct tsm_wal_guard guard = {0};
-    struct steps steps = {0};
+    struct steps steps = {.edit = {.fs = d->fs, .reason = "delete"}};
     int rc = TSM_OK;
     bool exists = tsm_fs_exists(d->fs, d->dir), alone = false;
     if (exists) {

@@ -17,6 +17,7 @@
 #include "store/disk/influx_index.h"
 #include "store/disk/inventory.h"
 #include "store/disk/remains.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 struct work {
@@ -213,7 +214,12 @@ static bool close_gaps(struct work *w, size_t i, struct tsm_str key,
         if (!f->r && tsm_reader_open(w->d->fs, f->path, &f->r, NULL) != TSM_OK)
             return false; /* its own step reports that */
         size_t at = tsm_reader_seek(f->r, key, &found);
-        if (found && find_remains(&o, f->r, at) == TSM_REMAINS_VALUES)
+        bool has_values = found && find_remains(&o, f->r, at) == TSM_REMAINS_VALUES;
+        if (tsm_map_may_keep(&f->r->map, f->path, NULL) != TSM_OK) {
+            tsm_reader_close(f->r);
+            f->r = NULL;
+        }
+        if (has_values)
             return false;
     }
     tsm_tombstone_entry(&w->plain, key, o.within.tmin, o.within.tmax);
@@ -388,20 +394,21 @@ int tsm_delete_prepare(struct tsm_delete *d, const char *path, bool may_remove,
 
 /* The TSM file goes first. Tombstones without their file do no harm, but a file without its
  * tombstones would bring deleted values back. */
-static int remove_both(const struct tsm_fs *fs, const char *path, const char *beside,
+static int remove_both(struct tsm_edit *edit, const char *path, const char *beside,
                        struct tsm_err *err)
 {
-    int rc = tsm_inventory_remove_file(fs, "delete", path, err);
+    const struct tsm_fs *fs = edit->fs;
+    int rc = tsm_edit_file(edit, NULL, path, err);
     if (rc != TSM_OK || !tsm_fs_exists(fs, beside))
         return rc;
     rc = tsm_fs_remove(fs, beside, err);
     return rc == TSM_OK ? tsm_fs_sync_parent(fs, beside, err) : rc;
 }
 
-static int install(const struct tsm_fs *fs, struct tsm_delete_step *step, const char *beside,
+static int install(struct tsm_edit *edit, struct tsm_delete_step *step, const char *beside,
                    struct tsm_err *err)
 {
-    int rc = tsm_inventory_install_file(fs, "delete", step->tmp, beside, err);
+    int rc = tsm_edit_file(edit, step->tmp, beside, err);
     if (rc == TSM_OK) {
         tsm_free(step->tmp);
         step->tmp = NULL;
@@ -409,15 +416,16 @@ static int install(const struct tsm_fs *fs, struct tsm_delete_step *step, const 
     return rc;
 }
 
-int tsm_delete_commit(struct tsm_delete *d, struct tsm_delete_step *step, struct tsm_err *err)
+int tsm_delete_commit(struct tsm_delete *d, struct tsm_edit *edit, struct tsm_delete_step *step,
+                      struct tsm_err *err)
 {
     if (!step->remove && !step->tmp)
         return TSM_OK;
     char *beside = tsm_tombstone_path(step->path);
     int rc = tsm_influx_index_reset(d->fs, d->dir, err);
     if (rc == TSM_OK)
-        rc = step->remove ? remove_both(d->fs, step->path, beside, err)
-                          : install(d->fs, step, beside, err);
+        rc = step->remove ? remove_both(edit, step->path, beside, err)
+                          : install(edit, step, beside, err);
     tsm_free(beside);
     if (rc == TSM_OK) {
         d->keys += step->keys;

@@ -32,6 +32,7 @@ struct given {
     struct tsm_shard shard; /* the first member */
     struct tsm_live live;
     struct tsm_key_table *table;
+    struct tsm_cached_shard *cached; /* taken, or NULL */
 };
 
 struct table {
@@ -110,6 +111,10 @@ static int look_at_files(struct tsm_engine *e, struct tsm_cached_shard *c,
         return TSM_OK;
     }
     int rc = tsm_open_files_look(e->fs, c->dir, old, files, err);
+    if (rc == TSM_EBUSY) { /* out of mappings */
+        tsm_shard_cache_empty(e->cache);
+        rc = tsm_open_files_look(e->fs, c->dir, old, files, err);
+    }
     if (rc == TSM_OK) {
         tsm_open_files_close(c->next);
         c->next = NULL;
@@ -394,6 +399,8 @@ void tsm_engine_release_shard(struct tsm_engine *e, struct tsm_shard *s)
     tsm_live_views_free(s->views);
     struct tsm_account *account = tsm_account_enter(NULL);
     tsm_key_table_free(g->table);
+    if (g->cached)
+        tsm_shard_cache_give(e->cache, g->cached);
     tsm_account_enter(account);
     tsm_reported_free(s->reported);
     tsm_free(g);
@@ -538,7 +545,11 @@ int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_s
     tsm_free(r.made);
     tsm_free(r.fresh);
     tsm_buf_release(&r.key);
-    tsm_shard_cache_give(e->cache, r.cached);
+    tsm_shard_cache_count(e->cache, r.cached);
+    if (*s)
+        ((struct given *)*s)->cached = r.cached;
+    else
+        tsm_shard_cache_give(e->cache, r.cached);
     tsm_free(dir);
     tsm_account_enter(account);
     return rc;

@@ -19,6 +19,7 @@
 #include "store/inspect/verify_inventory.h"
 #include "store/inspect/verify_log.h"
 #include "store/inspect/verify_tsm.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum {
@@ -179,10 +180,13 @@ static void open_file(struct tsm_verify *v, const char *path, struct file_set *s
 {
     struct tsm_err failure;
     int r = tsm_reader_open_bare(v->fs, path, &s->files[s->nfiles], &failure);
+    if (r == TSM_OK)
+        r = tsm_map_may_keep(&s->files[s->nfiles]->map, path, &failure);
     if (r == TSM_OK) {
         s->nfiles++;
         return;
     }
+    tsm_reader_close(s->files[s->nfiles]);
     s->vanished |= r == TSM_ENOTFOUND;
     TSM_GROW(s->failures, s->nfailures + 1, s->capfailures);
     s->failures[s->nfailures++] = failure;
@@ -247,7 +251,8 @@ static bool is_file_name(const char *name)
            strcmp(name, "meta.db") == 0;
 }
 
-/* Everything in one directory but the TSM files and the directories below it. */
+/* Everything in one directory but the TSM files and the directories below it. l: the listing from
+ * this name on, as tombstones sort before their TSM file. */
 static int verify_other(struct tsm_verify *v, const struct tsm_names *l, const char *path,
                         struct tsm_err *err)
 {
@@ -326,7 +331,7 @@ static int verify_content(struct tsm_verify *v, const char *dir, const struct ow
         else if (is && !is_file_name(l.names[i]))
             r = verify_dir(v, path, &(struct owner){0}, depth + 1, err);
         else
-            r = verify_other(v, &l, path, err);
+            r = verify_other(v, &(struct tsm_names){.names = l.names + i, .n = l.n - i}, path, err);
         tsm_free(path);
     }
     tsm_names_release(&l);

@@ -62,7 +62,7 @@ static int note_adopted(struct tsm_verify_listed *l, struct tsm_err *err)
     struct tsm_inventory *v = &l->inventory;
     struct tsm_name_list files = {0};
     for (size_t i = 0; i < v->n && v->adoption.len; i++)
-        if (!l->named[i] && strstr(tsm_buf_cstr(&v->adoption), v->files[i].name))
+        if (!l->named[i] && v->files[i].version == v->version) /* no line lists it yet */
             tsm_name_list_add(&files, v->files[i].name);
     int rc = report_each(l, &files, TSM_FINDING_NOTE, "another program has written it", err);
     tsm_free(files.names);

@@ -433,9 +433,14 @@ int tsm_verify_overlap(struct tsm_verify *v, struct tsm_reader *const *files, si
 {
     struct merge m = {.heap = tsm_calloc(n + 1, sizeof *m.heap)};
     struct tsm_key_room *rooms = tsm_calloc(n + 1, sizeof *rooms);
+    struct tsm_reader **outputs = tsm_calloc(n, sizeof(struct tsm_reader *));
+    size_t noutputs = 0;
+    for (size_t i = 0; i < n; i++)
+        if (files[i]->norigins)
+            outputs[noutputs++] = files[i];
     int r = TSM_OK;
     for (size_t i = 0; i < n && r == TSM_OK; i++) {
-        const struct tsm_reader *output = made_from(files[i], files, n);
+        const struct tsm_reader *output = made_from(files[i], outputs, noutputs);
         if (output)
             r = tsm_verify_report(v, TSM_FINDING_NOTE, err,
                                   "%s: left over by a compaction that made %s from it",
@@ -463,6 +468,7 @@ int tsm_verify_overlap(struct tsm_verify *v, struct tsm_reader *const *files, si
             r = check_places(v, key, places, nplaces, err);
     }
     tsm_free(places);
+    tsm_free(outputs);
     tsm_free(m.heap);
     for (size_t i = 0; i <= n; i++)
         tsm_key_room_release(&rooms[i]);

@@ -19,6 +19,7 @@
 #include "store/disk/stamp.h"
 #include "store/read/open_files_impl.h"
 #include "store/read/shard_keys.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
@@ -130,9 +131,17 @@ static bool are_intact(const struct tsm_open_files *o)
 
 static struct tsm_open_file *find_file(const struct tsm_open_files *old, struct tsm_file_name name)
 {
-    for (size_t i = 0; old && i < old->nopened; i++)
-        if (tsm_file_name_compare(old->opened[i]->name, name) == 0)
-            return old->opened[i];
+    size_t from = 0, to = old ? old->nopened : 0;
+    while (from < to) {
+        size_t middle = from + (to - from) / 2;
+        int c = tsm_file_name_compare(old->opened[middle]->name, name);
+        if (c == 0)
+            return old->opened[middle];
+        if (c < 0)
+            from = middle + 1;
+        else
+            to = middle;
+    }
     return NULL;
 }
 
@@ -161,7 +170,7 @@ static int open_file(const struct tsm_fs *fs, const char *path, const struct lis
     f->reader = r;
     f->fault = r ? NULL : tsm_strdup(err->msg);
     *out = f;
-    return TSM_OK;
+    return r ? tsm_map_may_keep(&r->map, path, err) : TSM_OK;
 }
 
 /* A journal that cannot be read lists nothing here. The verdict reports it. */
@@ -262,7 +271,7 @@ static bool are_untouched(const struct tsm_fs *fs, const struct tsm_open_files *
     for (size_t i = 0; i < o->nopened; i++) {
         const struct tsm_open_file *f = o->opened[i];
         struct state now = f->state;
-        if (!damaged && now.edit && !now.tombstones.attributes)
+        if (!damaged && now.edit && !now.tombstones.attributes && !f->reader->map.copied)
             now.data.ends = tsm_map_ends(&f->reader->map);
         else if (look_at(fs, f->reader->path, &now, NULL) != TSM_OK)
             return false;
@@ -304,6 +313,7 @@ static void take_readers(struct tsm_open_files *o)
         indexes += r->index_size;
         o->all += r->nkeys;
         o->bytes += sizeof *r + r->own_places.cap + r->tombstones.n * sizeof *r->tombstones.items;
+        o->bytes += r->map.copied ? r->map.size : 0;
         o->bytes += r->dense ? r->dense->text : 0;  /* it keeps the series that queries read */
         if (indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
             tsm_reader_forget(r, 0, r->nkeys, false);

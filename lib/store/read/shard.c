@@ -10,6 +10,7 @@
 #include "store/read/shard_keys.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum { MAX_LISTINGS = 10 }; /* when compactions keep taking files away */
@@ -58,9 +59,10 @@ int tsm_shard_check(const struct tsm_shard *s, int rc, struct tsm_err *err)
     return rc;
 }
 
-/* Opens one more file behind the others; a damaged one may be left out. */
+/* Opens one more file behind the others; a damaged one may be left out. *indexes: the bytes of
+ * their indexes. */
 static int add_file(struct tsm_shard *s, const struct tsm_fs *fs, const char *path,
-                    struct tsm_err *err)
+                    uint64_t *indexes, struct tsm_err *err)
 {
     struct tsm_reader *r;
     int rc = s->unread ? tsm_reader_open_unread(fs, path, &r, err)
@@ -70,12 +72,10 @@ static int add_file(struct tsm_shard *s, const struct tsm_fs *fs, const char *pa
     if (rc != TSM_OK)
         return rc;
     s->files[s->nfiles++] = r;
-    uint64_t indexes = 0;
-    for (size_t i = 0; i < s->nfiles; i++)
-        indexes += s->files[i]->index_size;
-    if (indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
+    *indexes += r->index_size;
+    if (*indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
         tsm_reader_forget(r, 0, r->nkeys, false);
-    return rc;
+    return tsm_map_may_keep(&r->map, path, err);
 }
 
 struct listed {
@@ -113,10 +113,11 @@ static int open_listed(struct tsm_shard *s, const struct tsm_fs *fs, const char 
             files[n++].text = names.names[i];
     tsm_sort(files, n, sizeof *files, by_name);
     s->files = tsm_calloc(n, sizeof(struct tsm_reader *));
+    uint64_t indexes = 0;
     for (size_t i = n; i-- > 0 && rc == TSM_OK;) {
         struct tsm_buf path = {0};
         tsm_buf_printf(&path, "%s/%s", dir, files[i].text);
-        rc = add_file(s, fs, tsm_buf_cstr(&path), err);
+        rc = add_file(s, fs, tsm_buf_cstr(&path), &indexes, err);
         *vanished = rc == TSM_ENOTFOUND;
         tsm_buf_release(&path);
     }
@@ -233,8 +234,9 @@ static int open_files(const struct tsm_fs *fs, char *const *paths, size_t n,
     struct tsm_shard *s = new_shard(damage, unread);
     int rc = TSM_OK;
     s->files = tsm_calloc(n, sizeof(struct tsm_reader *));
+    uint64_t indexes = 0;
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        rc = add_file(s, fs, paths[i], err);
+        rc = add_file(s, fs, paths[i], &indexes, err);
     return finish(s, rc, out, err);
 }
 

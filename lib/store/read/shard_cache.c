@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "store/read/measurement.h"
+#include "sys/map_budget.h"
 #include "base/banned.h"
 
 enum { CHAINS = 1 << 12 };
@@ -14,7 +15,7 @@ struct tsm_shard_cache {
     size_t limit;
     pthread_mutex_t mutex; /* of what follows */
     struct tsm_cached_shard *chains[CHAINS];
-    struct tsm_cached_shard *newest, *oldest;
+    struct tsm_cached_shard *newest, *oldest; /* of those that nobody uses */
     size_t bytes;
 };
 
@@ -61,19 +62,19 @@ static void take_out(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
     while (*at != s)
         at = &(*at)->chain;
     *at = s->chain;
-    unlink_shard(c, s);
     c->bytes -= s->bytes;
     s->dropped = true;
-    if (s->users == 0)
+    if (s->users == 0) {
+        unlink_shard(c, s);
         free_shard(s);
+    }
 }
 
 void tsm_shard_cache_free(struct tsm_shard_cache *c)
 {
     if (!c)
         return;
-    while (c->newest)
-        take_out(c, c->newest);
+    tsm_shard_cache_empty(c);
     pthread_mutex_destroy(&c->mutex);
     tsm_free(c);
 }
@@ -100,12 +101,8 @@ static struct tsm_cached_shard *take(struct tsm_shard_cache *c, const char *dir,
         s = s->chain;
     if (!s && add)
         s = new_shard(c, dir, hash);
-    if (s && add) { /* by a reader */
+    if (s && s->users++ == 0)
         unlink_shard(c, s);
-        link_newest(c, s);
-    }
-    if (s)
-        s->users++;
     pthread_mutex_unlock(&c->mutex);
     return s;
 }
@@ -137,24 +134,35 @@ static size_t count_bytes(struct tsm_cached_shard *s)
     return bytes;
 }
 
-void tsm_shard_cache_give(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
+static void trim(struct tsm_shard_cache *c)
+{
+    for (struct tsm_cached_shard *s = c->oldest, *newer;
+         s && (c->bytes > c->limit || tsm_mappings_are_scarce(c->fs)); s = newer) {
+        newer = s->newer;
+        take_out(c, s);
+    }
+}
+
+void tsm_shard_cache_count(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
 {
     size_t bytes = count_bytes(s);
     pthread_mutex_lock(&c->mutex);
-    s->users--;
-    if (s->dropped) {
-        if (s->users == 0)
-            free_shard(s);
-    } else {
+    if (!s->dropped)
         c->bytes += bytes - s->bytes;
-        s->bytes = bytes;
-    }
-    for (struct tsm_cached_shard *old = c->oldest, *newer; old && c->bytes > c->limit;
-         old = newer) {
-        newer = old->newer;
-        if (old->users == 0)
-            take_out(c, old);
-    }
+    s->bytes = bytes;
+    trim(c);
+    pthread_mutex_unlock(&c->mutex);
+}
+
+void tsm_shard_cache_give(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
+{
+    pthread_mutex_lock(&c->mutex);
+    s->users--;
+    if (s->users == 0 && s->dropped)
+        free_shard(s);
+    else if (s->users == 0)
+        link_newest(c, s);
+    trim(c);
     pthread_mutex_unlock(&c->mutex);
 }
 
@@ -167,11 +175,20 @@ static bool is_below(const char *path, const char *dir)
 void tsm_shard_cache_drop(struct tsm_shard_cache *c, const char *dir)
 {
     pthread_mutex_lock(&c->mutex);
-    for (struct tsm_cached_shard *s = c->newest, *older; s; s = older) {
-        older = s->older;
-        if (is_below(s->dir, dir))
-            take_out(c, s);
-    }
+    for (size_t i = 0; i < CHAINS; i++)
+        for (struct tsm_cached_shard *s = c->chains[i], *next; s; s = next) {
+            next = s->chain;
+            if (is_below(s->dir, dir))
+                take_out(c, s);
+        }
+    pthread_mutex_unlock(&c->mutex);
+}
+
+void tsm_shard_cache_empty(struct tsm_shard_cache *c)
+{
+    pthread_mutex_lock(&c->mutex);
+    while (c->newest)
+        take_out(c, c->newest);
     pthread_mutex_unlock(&c->mutex);
 }
 
@@ -180,7 +197,7 @@ void tsm_shard_cache_sweep(struct tsm_shard_cache *c)
     pthread_mutex_lock(&c->mutex);
     for (struct tsm_cached_shard *s = c->oldest, *newer; s; s = newer) {
         newer = s->newer; /* nobody uses it: nobody changes it, either */
-        if (s->users == 0 && (!s->table || !tsm_open_files_current(c->fs, s->dir, s->table->files)))
+        if (!s->table || !tsm_open_files_current(c->fs, s->dir, s->table->files))
             take_out(c, s);
     }
     pthread_mutex_unlock(&c->mutex);

@@ -1,6 +1,7 @@
 /*
  * store/read/shard_cache.h: shards that stay open between queries. The least recently used ones are
- * closed first.
+ * closed first, when memory or mappings run short. A shard stays while it is read, so that all its
+ * readers share its files.
  */
 #ifndef TSM_STORE_SHARD_CACHE_H
 #define TSM_STORE_SHARD_CACHE_H
@@ -76,6 +77,10 @@ struct tsm_cached_shard *tsm_shard_cache_take(struct tsm_shard_cache *c, const c
 /* The same, but NULL when the shard is not in the cache. */
 struct tsm_cached_shard *tsm_shard_cache_find(struct tsm_shard_cache *c, const char *dir);
 void tsm_shard_cache_give(struct tsm_shard_cache *c, struct tsm_cached_shard *s);
+/* Counts the memory of a taken shard anew. The caller does not hold its mutex. */
+void tsm_shard_cache_count(struct tsm_shard_cache *c, struct tsm_cached_shard *s);
+/* Removes all shards that nobody uses. */
+void tsm_shard_cache_empty(struct tsm_shard_cache *c);
 /* Removes the shards in dir and below it from the cache. */
 void tsm_shard_cache_drop(struct tsm_shard_cache *c, const char *dir);
 /* Removes shards whose folder has changed: open files that others have removed would keep their
