@@ -8,7 +8,7 @@
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
-#include "sys/file_names.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 #define MARK TSM_NESTED "/backup.lock" /* by which programs know a backup */

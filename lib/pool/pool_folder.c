@@ -10,7 +10,7 @@
 #include "base/map.h"
 #include "base/time.h"
 #include "pool/pool_impl.h"
-#include "sys/file_names.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 enum { PIECE = 1 << 20, DEPTH_MAX = 16 };

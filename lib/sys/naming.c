@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
@@ -70,6 +71,51 @@ int tsm_fs_try_name(const struct tsm_fs *fs, const char *folder, struct tsm_str 
         fs->close(fs->ctx, fd);
         (void)fs->unlink(fs->ctx, probe(&path, folder, id, name));
     }
+    tsm_buf_release(&path);
+    return rc;
+}
+
+bool tsm_name_is_device(struct tsm_str name)
+{
+    static const char *const devices[] = {"con", "prn", "aux", "nul", "com", "lpt"};
+    enum { LETTERS = 3, UNNUMBERED = 4 };
+    const char *dot = name.n ? memchr(name.p, '.', name.n) : NULL;
+    size_t n = dot ? (size_t)(dot - name.p) : name.n;
+    bool numbered = n == LETTERS + 1 && name.p[LETTERS] >= '0' && name.p[LETTERS] <= '9';
+    for (size_t i = 0; i < sizeof devices / sizeof *devices; i++)
+        if ((i < UNNUMBERED ? n == LETTERS : numbered) && !strncasecmp(name.p, devices[i], LETTERS))
+            return true;
+    return false;
+}
+
+bool tsm_name_is_refused(int e)
+{
+    return e == -EINVAL || e == -ENOENT || e == -EEXIST || e == -EILSEQ || e == -ENAMETOOLONG ||
+           e == -EPERM || e == -EACCES || e == -ENOTSUP || e == -ENOSYS;
+}
+
+int tsm_name_is_listed(const struct tsm_fs *fs, const char *folder, const char *name, bool *listed,
+                       struct tsm_err *err)
+{
+    int found = 0;
+    for (int i = 0; i < 2 && !found; i++) /* one listing may miss a file that is being replaced */
+        found = fs->list(fs->ctx, folder, is_named, (void *)name);
+    *listed = found == 1;
+    return found < 0 && found != -ENOENT ? tsm_err_sys(err, -found, "list %s", folder) : TSM_OK;
+}
+
+int tsm_name_try(const struct tsm_fs *fs, const char *folder, const char *name, bool *made,
+                 struct tsm_err *err)
+{
+    struct tsm_buf path = {0};
+    tsm_buf_printf(&path, "%s/%s", folder, name);
+    *made = false;
+    int e = fs->mkdir(fs->ctx, tsm_buf_cstr(&path), 0750);
+    int rc = e ? TSM_OK : tsm_name_is_listed(fs, folder, name, made, err);
+    if (e && !tsm_name_is_refused(e))
+        rc = tsm_err_sys(err, -e, "create directory %s", tsm_buf_cstr(&path));
+    if (!e && !*made)
+        fs->rmdir(fs->ctx, tsm_buf_cstr(&path));
     tsm_buf_release(&path);
     return rc;
 }

@@ -17,4 +17,16 @@ bool tsm_fs_is_alias(const struct tsm_fs *fs, const char *path);
 int tsm_fs_try_name(const struct tsm_fs *fs, const char *folder, struct tsm_str name,
                     const struct tsm_str *others, size_t n, struct tsm_err *err);
 
+/* Whether Windows has a device of this name, such as "con" or "LPT1.x". */
+bool tsm_name_is_device(struct tsm_str name);
+/* Whether this negative errno value of a new name or link says that there can never be one. */
+bool tsm_name_is_refused(int e);
+/* *listed: the folder has an entry with exactly these bytes. */
+int tsm_name_is_listed(const struct tsm_fs *fs, const char *folder, const char *name, bool *listed,
+                       struct tsm_err *err);
+/* *made: there is a new subfolder with exactly this name. Else nothing has changed. No fsync.
+ * Unlike tsm_fs_try_name(), it fails with the disk, and notices a name that is changed. */
+int tsm_name_try(const struct tsm_fs *fs, const char *folder, const char *name, bool *made,
+                 struct tsm_err *err);
+
 #endif

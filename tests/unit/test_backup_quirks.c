@@ -116,6 +116,7 @@ static void an_ordinary_disk_gets_a_data_directory(void **state)
 {
     (void)state;
     add_database("A:.");
+    add_database("._b");
     back_up(0, 0);
     assert_true(tsm_layout_has(&q.fs, saved, "data/A:./autogen/1/" FIRST));
 }
