@@ -39,7 +39,6 @@ struct comparison {
 struct position {
     uint64_t start;    /* version of the catalog in raft/started */
     uint64_t snapshot; /* index of the last one that was taken of these folders, or 0 */
-    int64_t time;      /* at which that was written */
 };
 
 /* Zeros: it is not known. */
@@ -49,15 +48,13 @@ static struct position load_position(const struct tsm_fs *fs, const char *dir)
     struct tsm_buf bytes = {0};
     int rc = tsm_raft_checkpoint_load(fs, dir, POSITION, &bytes, &c, NULL);
     tsm_buf_release(&bytes);
-    return rc == TSM_OK ? (struct position){c.term, c.index, (int64_t)c.members_index}
-                        : (struct position){0};
+    return rc == TSM_OK ? (struct position){c.term, c.index} : (struct position){0};
 }
 
 /* A full disk must not stop the node, and an older position raises no alarm. */
 static void store_position(const struct tsm_fs *fs, const char *dir, struct position p)
 {
-    struct tsm_raft_checkpoint c = {
-        .term = p.start, .index = p.snapshot, .members_index = (uint64_t)p.time};
+    struct tsm_raft_checkpoint c = {.term = p.start, .index = p.snapshot};
     char *folder = tsm_path_join(dir, "meta");
     if (tsm_fs_make_dirs(fs, folder, NULL) == TSM_OK)
         (void)tsm_raft_checkpoint_store(fs, dir, POSITION, &c, NULL);
@@ -66,11 +63,9 @@ static void store_position(const struct tsm_fs *fs, const char *dir, struct posi
 
 void tsm_folders_note_snapshot(const struct tsm_fs *fs, const char *dir, uint64_t index)
 {
-    char *raft = tsm_path_raft(dir), *path = tsm_raft_path(raft, TSM_RAFT_CHECKPOINT);
-    struct tsm_fs_stat st;
-    if (!tsm_raft_has_peers(fs, raft) && fs->stat(fs->ctx, path, &st) == 0)
-        store_position(fs, dir, (struct position){load_position(fs, dir).start, index, st.mtime});
-    tsm_free(path);
+    char *raft = tsm_path_raft(dir);
+    if (!tsm_raft_has_peers(fs, raft))
+        store_position(fs, dir, (struct position){load_position(fs, dir).start, index});
     tsm_free(raft);
 }
 
@@ -540,7 +535,7 @@ static bool is_live(const struct tsm_folders *f, uint64_t shard)
 }
 
 static size_t recall_shard(const struct tsm_folders *f, const char *folder,
-                           const struct tsm_snapshot_shard *s, int64_t when, bool dry_run)
+                           const struct tsm_snapshot_shard *s, bool dry_run)
 {
     struct tsm_arena a = {0};
     struct tsm_err err;
@@ -551,7 +546,7 @@ static size_t recall_shard(const struct tsm_folders *f, const char *folder,
                                             .size = s->files[i].size,
                                             .digest = s->files[i].digest};
     /* A journal that cannot be read is reported by its readers. */
-    if (tsm_inventory_recall(f->fs, folder, files, s->n, when, true, &err) == TSM_OK)
+    if (tsm_inventory_recall(f->fs, folder, files, s->n, true, &err) == TSM_OK)
         for (size_t i = 0; i < s->n; i++)
             lost += files[i].state == TSM_LISTED_MISSING;
     lost = lost && is_live(f, s->shard) ? lost : 0;
@@ -561,8 +556,7 @@ static size_t recall_shard(const struct tsm_folders *f, const char *folder,
                                              "%s/%s: the file is missing, and the inventory has "
                                              "lost its entry",
                                              folder, files[i].name));
-    if (lost && !dry_run &&
-        tsm_inventory_recall(f->fs, folder, files, s->n, when, false, &err) != TSM_OK)
+    if (lost && !dry_run && tsm_inventory_recall(f->fs, folder, files, s->n, false, &err) != TSM_OK)
         f->warn(f->ctx, err.msg);
     tsm_free(files);
     tsm_arena_release(&a);
@@ -590,7 +584,7 @@ size_t tsm_folders_recall(const struct tsm_folders *f, uint64_t shard, bool dry_
             continue;
         char *folder = tsm_path_shard(f->dir, t->db, t->rp, t->shard);
         if (lacks_file(fs, folder, t, &s.arena))
-            lost += recall_shard(f, folder, t, p.time, dry_run);
+            lost += recall_shard(f, folder, t, dry_run);
         tsm_free(folder);
     }
     tsm_snapshot_release(&s);

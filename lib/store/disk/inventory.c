@@ -249,6 +249,10 @@ void tsm_inventory_apply(struct tsm_inventory *v, struct tsm_str items)
             v->lossy = cut_number(&rest);
         } else if (is(verb, "lost")) {
             v->lost = cut_number(&rest);
+        } else if (is(verb, "trace")) {
+            uint64_t trace = cut_number(&rest);
+            if (trace < TSM_TRACES)
+                v->traces[trace] = cut_number(&rest);
         } else if (is(verb, "logged")) {
             v->vanished.n = 0;
         } else if (is(verb, "statement")) {

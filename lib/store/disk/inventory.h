@@ -59,6 +59,17 @@ struct tsm_name_list {
 };
 void tsm_name_list_add(struct tsm_name_list *l, const char *name); /* which is not copied */
 
+/* Files that programs without an inventory leave. The journal has these numbers. */
+enum tsm_trace {
+    TSM_TRACE_LOCK,
+    TSM_TRACE_FIELDS,
+    TSM_TRACE_FIELD_LOG,
+    TSM_TRACE_LOG,
+    TSM_TRACE_BACKUP,
+    TSM_TRACE_SERIES,
+    TSM_TRACES,
+};
+
 /* A zeroed struct is empty. Texts are in the arena. */
 struct tsm_inventory {
     const struct tsm_fs *fs;
@@ -74,6 +85,7 @@ struct tsm_inventory {
     struct tsm_missed_delete *missed;
     size_t nmissed, capmissed;
     struct tsm_name_list vanished; /* removed by another program; nobody has logged them yet */
+    uint64_t traces[TSM_TRACES];   /* their digests; 0: there was none */
     size_t bytes;                  /* of the journal */
     bool torn;                     /* its last line has no end */
     bool lost;     /* it is damaged, or has begun anew after that, and no repair has run since */
@@ -214,10 +226,10 @@ int tsm_inventory_learn(struct tsm_inventory *v, const struct tsm_listed_file *f
 /* Rewrites a journal that has grown long, if the lock is free. No flush may run in the shard. */
 int tsm_inventory_shorten(const struct tsm_fs *fs, const char *folder, struct tsm_err *err);
 
-/* The shard had these files at the time `when`. Sets TSM_LISTED_MISSING for those that have gone
+/* The shard had these files at some time. Sets TSM_LISTED_MISSING for those that have gone
  * together with their lines in the journal, and lists them again unless this is a dry run. */
 int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
-                         size_t n, int64_t when, bool dry_run, struct tsm_err *err);
+                         size_t n, bool dry_run, struct tsm_err *err);
 
 /* The files of a member with peers belong to its group, so nothing is adopted there. The mark for
  * that is DIR/raft/replicated. */

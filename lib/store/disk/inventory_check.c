@@ -6,12 +6,11 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "format/influx_wal.h"
 #include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
-enum { TRIES = 100, LOCK_MOST = 4096 };
+enum { TRIES = 100 };
 
 int tsm_inventory_measure(const struct tsm_fs *fs, const char *path, struct tsm_listed_file *f,
                           struct tsm_err *err)
@@ -26,80 +25,11 @@ int tsm_inventory_measure(const struct tsm_fs *fs, const char *path, struct tsm_
     return f->digest ? TSM_OK : tsm_err_set(err, TSM_ECORRUPT, "%s: the file cannot be read", path);
 }
 
-/* ---- traces of other programs ---------------------------------------------------------------- */
-
 /* INT64_MIN: there is no such file. */
 static int64_t time_of(const struct tsm_fs *fs, const char *path)
 {
     struct tsm_fs_stat st;
     return fs->stat(fs->ctx, path, &st) == 0 ? st.mtime : INT64_MIN;
-}
-
-static bool has_old_lock(struct tsm_inventory *v, int64_t since)
-{
-    struct tsm_buf text = {0};
-    const char *path = tsm_inventory_path(v, "delete.lock");
-    bool has = time_of(v->fs, path) >= since &&
-               tsm_fs_read_file(v->fs, path, LOCK_MOST, &text, NULL) == TSM_OK && text.len &&
-               !strstr(tsm_buf_cstr(&text), TSM_LOCK_MARK);
-    tsm_buf_release(&text);
-    return has;
-}
-
-static bool has_influx_log(struct tsm_inventory *v, int64_t since)
-{
-    struct tsm_names log = {0};
-    const char *shard = v->path + strlen(v->dir) + strlen("/" TSM_INVENTORY_FOLDER);
-    const char *wal = tsm_arena_printf(&v->arena, "%s/wal%s", v->dir, shard);
-    bool has = false;
-    if (tsm_fs_list(v->fs, wal, &log, NULL) != TSM_OK)
-        return false;
-    for (size_t i = 0; i < log.n && !has; i++)
-        has = tsm_influx_wal_name(tsm_str_of(log.names[i]), NULL) &&
-              time_of(v->fs, tsm_arena_printf(&v->arena, "%s/%s", wal, log.names[i])) >= since;
-    tsm_names_release(&log);
-    return has;
-}
-
-/* With a shard's last point influxd removes its traces there. Its series file still shows it. */
-static bool was_emptied(struct tsm_inventory *v, int64_t since)
-{
-    enum { PARTITIONS = 8 };
-    const char *db = v->path + strlen(v->dir) + strlen("/" TSM_INVENTORY_FOLDER "/");
-    bool was = false;
-    if (!v->n || v->damaged < v->n || !tsm_fs_exists(v->fs, v->folder))
-        return false;
-    for (int i = 0; i < PARTITIONS && !was; i++) {
-        struct tsm_names names = {0};
-        const char *folder = tsm_arena_printf(&v->arena, "%s/data/%.*s/_series/%02d", v->dir,
-                                              (int)strcspn(db, "/"), db, i);
-        (void)tsm_fs_list(v->fs, folder, &names, NULL);
-        for (size_t k = 0; k < names.n; k++)
-            was |= time_of(v->fs, tsm_arena_printf(&v->arena, "%s/%s", folder, names.names[k])) >
-                   since;
-        tsm_names_release(&names);
-    }
-    return was;
-}
-
-/* Older releases renew a backup folder, but not its inventory. */
-static bool was_renewed(struct tsm_inventory *v, int64_t since)
-{
-    return tsm_fs_exists(v->fs, tsm_arena_printf(&v->arena, "%s/backup.lock", v->dir)) &&
-           time_of(v->fs, tsm_arena_printf(&v->arena, "%s/backup", v->dir)) > since;
-}
-
-static bool was_visited_since(struct tsm_inventory *v, int64_t since)
-{
-    return since != INT64_MIN && tsm_fs_exists(v->fs, v->folder) &&
-           (has_old_lock(v, since) || has_influx_log(v, since) || was_renewed(v, since) ||
-            time_of(v->fs, tsm_inventory_path(v, "fields.idx")) >= since ||
-            time_of(v->fs, tsm_inventory_path(v, "fields.idxl")) >= since);
-}
-
-bool tsm_inventory_was_visited(struct tsm_inventory *v)
-{
-    return v->id && was_visited_since(v, time_of(v->fs, v->path));
 }
 
 /* ---- comparing ------------------------------------------------------------------------------- */
@@ -190,6 +120,21 @@ static bool can_be_opened(const struct tsm_inventory *v, const char *name)
     return rc == TSM_OK;
 }
 
+bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path)
+{
+    struct tsm_reader *r = NULL;
+    struct tsm_values values = {0};
+    bool is = tsm_reader_open_bare(fs, path, &r, NULL) == TSM_OK && !r->away;
+    for (size_t key = 0; is && key < r->nkeys; key++)
+        for (size_t i = 0; is && i < tsm_reader_entries(r, key); i++) {
+            struct tsm_entry e = tsm_reader_entry(r, key, i);
+            is = tsm_reader_decode(r, key, &e, &values, NULL) == TSM_OK;
+        }
+    tsm_values_release(&values);
+    tsm_reader_close(r);
+    return is;
+}
+
 static uint64_t size_of(struct tsm_inventory *v, const char *name)
 {
     struct tsm_fs_stat st;
@@ -245,13 +190,18 @@ static bool has_successor(struct tsm_inventory *v, const struct tsm_listed_file 
 /* Tombstones that have grown come from a delete. Any other change needs the trace of a program that
  * keeps no inventory: a data file may have been overwritten by mistake. */
 static bool was_replaced(struct tsm_inventory *v, const struct tsm_listed_file *f, bool visited,
-                         int64_t edited)
+                         bool thorough)
 {
-    uint64_t size = size_of(v, f->name);
-    bool other = tsm_inventory_is_tombstone(f->name) ? size > f->size
-                                                     : visited && !f->noted && size != f->size;
-    return (other || (visited && time_of(v->fs, tsm_inventory_path(v, f->name)) > edited)) &&
-           can_be_opened(v, f->name);
+    bool excused = visited && !f->noted;
+    if (tsm_inventory_is_tombstone(f->name))
+        excused |= size_of(v, f->name) > f->size;
+    if (!excused || f->state == TSM_LISTED_CHANGED)
+        return excused && can_be_opened(v, f->name);
+    if (!thorough || !f->digest || compare_content(v, f) != TSM_LISTED_CHANGED)
+        return false;
+    return strstr(f->name, TSM_TAIL_SUFFIX)
+               ? can_be_opened(v, f->name)
+               : tsm_inventory_is_valid_file(v->fs, tsm_inventory_path(v, f->name));
 }
 
 /* A loss that was known before another program came is not its work. */
@@ -270,7 +220,7 @@ static bool may_be_outdated(struct tsm_inventory *v, const char *name, bool visi
     return false;
 }
 
-static void adopt(struct tsm_inventory *v, bool visited, int64_t edited)
+static void adopt(struct tsm_inventory *v, bool visited, bool thorough)
 {
     struct tsm_name_list left = {0};
     for (size_t i = 0; i < v->unlisted.n; i++)
@@ -288,7 +238,7 @@ static void adopt(struct tsm_inventory *v, bool visited, int64_t edited)
             continue;
         if (was_removed(v, f, visited))
             tsm_buf_printf(&v->adoption, " drop:%s vanished:%s", f->name, f->name);
-        if (f->state == TSM_LISTED_MISSING || !was_replaced(v, f, visited, edited))
+        if (f->state == TSM_LISTED_MISSING || !was_replaced(v, f, visited, thorough))
             continue;
         if (f->state == TSM_LISTED_CHANGED && !tsm_inventory_is_tombstone(f->name))
             tsm_buf_printf(&v->adoption, " vanished:%s", f->name);
@@ -326,12 +276,12 @@ static bool compare(struct tsm_inventory *v, bool visited)
     }
     count_damaged(v);
     find_unlisted(v);
-    bool differs = v->damaged || v->unlisted.n || newest > edited;
+    bool differs = visited || v->damaged || v->unlisted.n || newest > edited;
     v->replicated = differs && tsm_inventory_is_replicated(v->fs, v->dir);
     if (v->replicated && newest > edited)
         read_touched(v, edited);
     if (differs && !v->replicated)
-        adopt(v, visited || tsm_inventory_was_visited(v) || was_emptied(v, edited), edited);
+        adopt(v, visited || tsm_inventory_was_visited(v) || tsm_inventory_was_emptied(v), visited);
     return differs;
 }
 
@@ -371,7 +321,7 @@ int tsm_inventory_read_file(struct tsm_inventory *v, struct tsm_listed_file *f, 
     enum tsm_listed_state state = compare_content(v, f);
     if (state == TSM_LISTED_INTACT)
         return TSM_OK;
-    int rc = tsm_inventory_check(v->fs, v->folder, &now, NULL);
+    int rc = tsm_inventory_check_as(v->fs, v->folder, tsm_inventory_was_visited(v), &now, NULL);
     const struct tsm_listed_file *same = tsm_inventory_find(&now, f->name);
     /* The second reading: edits may have removed the file and brought it back. */
     if (rc != TSM_OK || (same && same->digest == f->digest &&
@@ -398,11 +348,11 @@ static bool was_known(struct tsm_inventory *v, struct tsm_str journal, const cha
 
 /* Leaves those files of `then` missing that neither v nor another program accounts for. */
 static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
-                          struct tsm_str journal, int64_t when, struct tsm_buf *items)
+                          struct tsm_str journal, struct tsm_buf *items)
 {
     count_damaged(then);
     find_unlisted(then);
-    bool visited = was_visited_since(then, when) || was_emptied(then, when);
+    bool visited = tsm_inventory_was_visited(v);
     for (size_t i = then->n; i-- > 0;) { /* a data file before its tombstones */
         struct tsm_listed_file *f = &then->files[i];
         const struct tsm_listed_file *data = tsm_inventory_data_file(then, f->name);
@@ -419,7 +369,7 @@ static void put_forgotten(struct tsm_inventory *then, struct tsm_inventory *v,
 }
 
 int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm_listed_file *files,
-                         size_t n, int64_t when, bool dry_run, struct tsm_err *err)
+                         size_t n, bool dry_run, struct tsm_err *err)
 {
     struct tsm_inventory then, v;
     struct tsm_buf journal = {0}, items = {0};
@@ -434,7 +384,7 @@ int tsm_inventory_recall(const struct tsm_fs *fs, const char *folder, struct tsm
     if (rc == TSM_OK && v.id)
         rc = tsm_inventory_read_lines(&v, &journal, err);
     if (rc == TSM_OK && v.path)
-        put_forgotten(&then, &v, tsm_buf_view(&journal), when, &items);
+        put_forgotten(&then, &v, tsm_buf_view(&journal), &items);
     if (items.len && !dry_run && !v.id)
         rc = tsm_fs_exists(fs, folder) ? tsm_inventory_begin(&v, err)
                                        : tsm_inventory_rewrite(&v, "adoption", err);

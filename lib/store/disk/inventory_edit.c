@@ -338,8 +338,8 @@ static int settle_locked(const struct tsm_fs *fs, const char *folder, bool visit
     tsm_buf_str(&items, tsm_buf_view(&v.adoption));
     if (rc == TSM_OK && items.len) /* the journal must not be ahead of the disk */
         rc = tsm_fs_sync_dir(fs, folder, err);
-    /* Also without items: the traces of a visit count only while they are newer than the journal. */
-    if (rc == TSM_OK && (items.len || visited || v.touched))
+    /* Also without items, as each line records the traces. */
+    if (rc == TSM_OK && (items.len || visited || v.touched || tsm_inventory_traces_differ(&v)))
         rc = tsm_inventory_append(&v, visited || v.adoption.len ? "adoption" : "recovery",
                                   tsm_buf_view(&items), items.len, err);
     tsm_buf_release(&items);
@@ -412,8 +412,9 @@ bool tsm_inventory_is_unsettled(struct tsm_inventory *v)
     for (size_t i = 0; i < v->n; i++)
         if (lacks_note(&v->files[i]))
             return true;
+    /* An old lock file gets the mark, as the next visit may leave the same text in it. */
     return has_open_edit(v) || v->adoption.len || v->vanished.n || v->touched ||
-           tsm_inventory_was_visited(v);
+           v->traces[TSM_TRACE_LOCK] || tsm_inventory_traces_differ(v);
 }
 
 int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char *holder,
@@ -434,6 +435,8 @@ int tsm_inventory_settle(const struct tsm_fs *fs, const char *folder, const char
                                  "%s: the inventory is unreadable, and starts anew from the folder",
                                  v.path));
         rc = tsm_inventory_begin(&v, err);
+        if (rc == TSM_OK && v.traces[TSM_TRACE_LOCK])
+            rc = take_lock(fs, folder, holder, 0, &lock, err);
     } else if (rc == TSM_OK && tsm_inventory_is_unsettled(&v)) {
         tsm_inventory_release(&v);
         rc = take_lock(fs, folder, holder, 0, &lock, err);

@@ -23,6 +23,18 @@ void tsm_inventory_put_pending(struct tsm_buf *items, enum tsm_edit_verb verb, c
 /* Appends the items that make v out of nothing. */
 void tsm_inventory_put_all(struct tsm_buf *items, const struct tsm_inventory *v);
 
+/* ---- inventory_traces.c ---- */
+
+/* Whether influxd or an older release has worked on the shard since the last edit. */
+bool tsm_inventory_was_visited(struct tsm_inventory *v);
+/* After a check. With a shard's last point influxd removes all traces but its series file. */
+bool tsm_inventory_was_emptied(struct tsm_inventory *v);
+/* Also true if one is gone. That has to be recorded, as it may come again with the same content. */
+bool tsm_inventory_traces_differ(struct tsm_inventory *v);
+/* Appends an item for each trace that differs from v. The series file, which costs the most, is
+ * read only with `all`, or if another trace differs. */
+void tsm_inventory_put_traces(struct tsm_buf *items, struct tsm_inventory *v, bool all);
+
 /* ---- inventory_journal.c: its file ---- */
 
 /* Zeroes v, and sets its paths. */
@@ -40,9 +52,9 @@ int tsm_inventory_rewrite(struct tsm_inventory *v, const char *reason, struct ts
 
 /* ---- inventory_check.c ---- */
 
-/* Whether influxd or an older release has worked on the shard since the last edit. */
-bool tsm_inventory_was_visited(struct tsm_inventory *v);
-/* As tsm_inventory_check(). visited: that is known already. */
+/* Whether it is a whole data file, and all its blocks can be read. */
+bool tsm_inventory_is_valid_file(const struct tsm_fs *fs, const char *path);
+/* As tsm_inventory_check(). visited: a visit is known, so all digests are compared. */
 int tsm_inventory_check_as(const struct tsm_fs *fs, const char *folder, bool visited,
                            struct tsm_inventory *v, struct tsm_err *err);
 

@@ -187,14 +187,18 @@ int tsm_inventory_append(struct tsm_inventory *v, const char *reason, struct tsm
     /* If a power cut took the whole journal, the removal would look like a loss. */
     bool anchors = durable && !v->anchored && removes(items);
     int rc = anchors ? tsm_inventory_sync(v, true, err) : TSM_OK;
+    struct tsm_buf all = {0};
+    tsm_buf_str(&all, items);
+    tsm_inventory_put_traces(&all, v, durable);
     if (rc == TSM_OK)
-        rc = write_line(v, reason, items, 0, durable, err);
-    if (rc != TSM_OK)
-        return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* the shard has been dropped */
-    v->anchored |= anchors;
-    tsm_inventory_apply(v, items);
-    v->version++;
-    return TSM_OK;
+        rc = write_line(v, reason, tsm_buf_view(&all), 0, durable, err);
+    if (rc == TSM_OK) {
+        v->anchored |= anchors;
+        tsm_inventory_apply(v, tsm_buf_view(&all));
+        v->version++;
+    }
+    tsm_buf_release(&all);
+    return rc == TSM_ENOTFOUND ? TSM_OK : rc; /* the shard has been dropped */
 }
 
 static int make_folders(struct tsm_inventory *v, struct tsm_err *err)
@@ -250,6 +254,7 @@ int tsm_inventory_begin(struct tsm_inventory *v, struct tsm_err *err)
     int rc = list_folder(v, err);
     v->id = new_id();
     tsm_inventory_put_all(&items, v);
+    tsm_inventory_put_traces(&items, v, true);
     v->id = v->n = 0;
     if (rc == TSM_OK)
         rc = make_folders(v, err);
@@ -266,6 +271,8 @@ int tsm_inventory_rewrite(struct tsm_inventory *v, const char *reason, struct ts
         return TSM_OK;
     v->id = v->id ? v->id : new_id();
     tsm_inventory_put_all(&items, v);
+    memset(v->traces, 0, sizeof v->traces);
+    tsm_inventory_put_traces(&items, v, true);
     put_line(&line, reason, tsm_buf_view(&items));
     int rc = make_folders(v, err);
     if (rc == TSM_OK)

@@ -2,29 +2,13 @@
 #include "store/disk/overwritten.h"
 
 #include "base/time.h"
-#include "format/tsm_reader.h"
 #include "store/disk/inventory_impl.h"
 #include "base/banned.h"
-
-static bool is_valid(const struct tsm_fs *fs, const char *path)
-{
-    struct tsm_reader *r = NULL;
-    struct tsm_values values = {0};
-    bool is = tsm_reader_open_bare(fs, path, &r, NULL) == TSM_OK && !r->away;
-    for (size_t key = 0; is && key < r->nkeys; key++)
-        for (size_t i = 0; is && i < tsm_reader_entries(r, key); i++) {
-            struct tsm_entry e = tsm_reader_entry(r, key, i);
-            is = tsm_reader_decode(r, key, &e, &values, NULL) == TSM_OK;
-        }
-    tsm_values_release(&values);
-    tsm_reader_close(r);
-    return is;
-}
 
 int tsm_overwritten_note(struct tsm_inventory *v, struct tsm_listed_file *f, struct tsm_err *err)
 {
     if (tsm_inventory_is_replicated(v->fs, v->dir) ||
-        !is_valid(v->fs, tsm_inventory_path(v, f->name)))
+        !tsm_inventory_is_valid_file(v->fs, tsm_inventory_path(v, f->name)))
         return TSM_OK;
     v->damaged += f->state == TSM_LISTED_INTACT;
     f->state = TSM_LISTED_CHANGED;
