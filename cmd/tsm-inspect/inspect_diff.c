@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "cli/server.h"
 #include "tsm-inspect/server_copy.h"
-#include "store/inspect/difference.h"
+#include "store/read/difference.h"
 #include "base/banned.h"
 
 static int write_lines(void *ctx, struct tsm_str text, struct tsm_err *err)

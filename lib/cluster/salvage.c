@@ -89,46 +89,30 @@ struct saving {
     uint64_t entries, left_out;
     uint64_t done;    /* entries up to this one are in the files */
     uint64_t doubted; /* files may have newer points than entries up to here, which the log lacks */
-    /* For the search for gaps: */
-    int64_t written; /* when the newest file was */
-    uint64_t last;   /* the last intact entry */
-    int64_t time;    /* of the last one that has a time */
+    uint64_t last;    /* the last intact entry, in the search for gaps */
 };
 
-/* What cannot be listed may be of any time. */
-static int64_t find_newest_file(struct tsm_data_node *n)
+/* Also true if they cannot be listed. */
+static bool has_files(struct tsm_data_node *n)
 {
     const struct tsm_meta *m;
     struct tsm_snapshot list = {0};
-    int64_t newest = INT64_MAX;
-    if (tsm_engine_meta(n->engine, &m, NULL) == TSM_OK &&
-        tsm_snapshot_list(n->fs, n->dir, m, &list, NULL) == TSM_OK)
-        newest = INT64_MIN;
+    bool has = tsm_engine_meta(n->engine, &m, NULL) != TSM_OK ||
+               tsm_snapshot_list(n->fs, n->dir, m, &list, NULL) != TSM_OK;
     for (size_t i = 0; i < list.n; i++)
-        for (size_t k = 0; k < list.shards[i].n; k++)
-            if (list.shards[i].files[k].mtime > newest)
-                newest = list.shards[i].files[k].mtime;
+        has |= list.shards[i].n > 0;
     tsm_snapshot_release(&list);
     tsm_meta_unref(m);
-    return newest;
+    return has;
 }
 
-/* The points of lost entries may have reached a file. File systems round its time down. */
-static void note_gap(struct saving *s)
-{
-    if (s->written >= s->time - 2 * TSM_SEC)
-        s->doubted = s->last;
-}
-
+/* The points of lost entries may have reached any file. */
 static void look_for_gap(void *ctx, const struct tsm_raft_log_entry *e)
 {
     struct saving *s = ctx;
-    struct tsm_raft_log_entry command = *e;
     if (e->index != s->last + 1)
-        note_gap(s);
-    int64_t time = tsm_raft_to_command(&command) ? tsm_entry_time(command.p, command.len) : 0;
+        s->doubted = s->last;
     s->last = e->index;
-    s->time = time ? time : s->time;
 }
 
 /* A replay is right only if it goes on to all that the files have. That fails for entries from
@@ -154,13 +138,14 @@ static int plan(struct saving *s, struct tsm_raft_salvage *found, struct tsm_err
         s->doubted = s->conflict || found->lossy ? UINT64_MAX : 0;
         return TSM_OK;
     }
+    if (!has_files(s->node))
+        return TSM_OK;
     char *log = tsm_path_raft(s->node->dir);
-    s->written = find_newest_file(s->node);
     rc = tsm_raft_log_salvage(found->log, look_for_gap, s, err);
     if (rc == TSM_OK)
         rc = tsm_raft_mark_load(fs, log, &mark, err);
     if (mark.index != s->last)
-        note_gap(s);
+        s->doubted = s->last;
     tsm_free(log);
     return rc;
 }

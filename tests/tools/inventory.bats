@@ -325,7 +325,7 @@ overwrite_alike() {
 
 @test "a delete does not remove a file that is overwritten with one of its size" {
     overwrite_alike
-    touch -d '1 minute ago' "$journal"
+    touch -d '1 minute ago' "$first"
     query 'DELETE FROM m WHERE time = 2'
     run -0 query 'SELECT count(v) FROM m'
     [[ $output == *'incomplete shard'* ]]

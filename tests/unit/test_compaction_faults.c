@@ -194,11 +194,7 @@ static void cleaning_fails_everywhere(void **state)
     bool failed = true;
     for (long at = 1; failed; at++) {
         assert_true(at < 1000);
-        /* The inputs are not newer than the output: they are written first. */
         restore_files(temp_dir, &left);
-        char path[200];
-        snprintf(path, sizeof path, "%s/" OUT ".tsm", temp_dir);
-        assert_int_equal(utimensat(AT_FDCWD, path, NULL, 0), 0);
         faulty_fs_init(&f);
         f.fail_at = at;
         int rc = clean(&f.fs, &err);
@@ -268,7 +264,7 @@ static void a_name_that_came_again_is_not_removed(void **state)
     assert_int_equal(stat(path, &output), 0);
     snprintf(path, sizeof path, "%s/" L ".tsm", temp_dir);
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, output.st_mtim};
-    times[1].tv_sec += 1;
+    times[1].tv_sec -= 1; /* as a copy may leave it */
     assert_int_equal(utimensat(AT_FDCWD, path, times, 0), 0);
     assert_int_equal(stat(path, &again), 0);
     read_content(temp_dir, &want);

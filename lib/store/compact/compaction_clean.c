@@ -7,8 +7,9 @@
  *   outputs. The inputs have all points, so the outputs are removed.
  * - Some outputs are missing, and some inputs, too. Another program has changed the shard since.
  *   Nothing is removed: points that are there twice do no harm.
+ *
+ * A later file may have the name, size and index of an input. So the points are compared first.
  */
-#include <errno.h>
 #include <string.h>
 
 #include "base/alloc.h"
@@ -17,6 +18,7 @@
 #include "store/disk/evict.h"
 #include "store/compact/file_set.h"
 #include "store/disk/inventory.h"
+#include "store/read/difference.h"
 #include "base/banned.h"
 
 struct cleaning {
@@ -29,7 +31,6 @@ struct cleaning {
 struct output {
     const struct tsm_reader *r;
     struct tsm_file_name name;
-    int64_t mtime;
 };
 
 /* Opens a file to read its index and origins. *r is NULL when the file is gone or damaged: then it
@@ -51,29 +52,74 @@ static int remove_file(const struct cleaning *c, char *path, struct tsm_err *err
     return rc;
 }
 
+/* ---- the proof ---- */
+
+static int stop_comparing(void *ctx, struct tsm_str text, struct tsm_err *err)
+{
+    (void)ctx, (void)text;
+    return tsm_err_set(err, TSM_ESTOP, "the points differ");
+}
+
+/* Opens the shard's whole files, except for these paths. */
+static int open_without(const struct cleaning *c, char *const *paths, size_t n,
+                        struct tsm_shard **s, struct tsm_err *err)
+{
+    static const struct tsm_damage skip = {.skip = true};
+    struct tsm_names kept = {.names = tsm_calloc(c->names.n, sizeof(char *))};
+    for (size_t i = 0; i < c->names.n; i++) {
+        struct tsm_file_name name;
+        char *path = tsm_path_join(c->run->dir, c->names.names[i]);
+        bool keep = tsm_file_name_parse(tsm_str_of(c->names.names[i]), ".tsm", &name) &&
+                    tsm_fs_exists(c->run->fs, path);
+        for (size_t k = 0; k < n && keep; k++)
+            keep = strcmp(paths[k], path) != 0;
+        if (keep)
+            kept.names[kept.n++] = path;
+        else
+            tsm_free(path);
+    }
+    int rc = tsm_shard_open_files(c->run->fs, kept.names, kept.n, &skip, s, err);
+    tsm_names_release(&kept);
+    return rc;
+}
+
+/* Removes the files, in this order, if the shard has the same points without them. */
+static int remove_redundant(const struct cleaning *c, char *const *paths, size_t n,
+                            struct tsm_err *err)
+{
+    struct tsm_shard *with = NULL, *without = NULL;
+    struct tsm_difference d = {.write = stop_comparing};
+    struct tsm_lock lock = {0};
+    int rc = tsm_compaction_lock_deletes(c->run, &lock, err); /* both get the same tombstones */
+    if (rc == TSM_OK)
+        rc = open_without(c, NULL, 0, &with, err);
+    if (rc == TSM_OK)
+        rc = open_without(c, paths, n, &without, err);
+    tsm_lock_release(&lock);
+    if (rc == TSM_OK)
+        rc = tsm_difference_run(&d, &without, 1, &with, 1, err);
+    tsm_shard_close(with);
+    tsm_shard_close(without);
+    if (rc == TSM_ECORRUPT || d.missing || d.different || d.extra)
+        return TSM_OK;
+    for (size_t i = 0; i < n && rc == TSM_OK; i++)
+        rc = remove_file(c, paths[i], err);
+    return rc;
+}
+
 /* ---- origins ---- */
 
 enum origin { GONE, THERE, DOUBTFUL };
 
 /* Sets *what to THERE when the file at path is the input that `origin` describes: it has the same
- * size and the same index, and it is not newer than the output. Any other file of that name is
- * DOUBTFUL. It may be damaged or repaired, and its values may be older than those of later
- * inputs. An evicted file is DOUBTFUL, too: no compaction removes a tail. */
+ * size and the same index. Any other file of that name is DOUBTFUL. It may be damaged or repaired,
+ * and its values may be older than those of later inputs. An evicted file is DOUBTFUL, too: no
+ * compaction removes a tail. */
 static int look_at_origin(const struct tsm_fs *fs, const char *path,
-                          const struct tsm_origin *origin, int64_t output_mtime, enum origin *what,
-                          struct tsm_err *err)
+                          const struct tsm_origin *origin, enum origin *what, struct tsm_err *err)
 {
-    struct tsm_fs_stat st;
     struct tsm_reader *r;
-    *what = GONE;
-    int s = tsm_tail_stat(fs, path, &st);
-    if (s == -ENOENT)
-        return TSM_OK;
-    if (s < 0)
-        return tsm_err_sys(err, -s, "stat %s", path);
     *what = DOUBTFUL;
-    if (st.mtime > output_mtime)
-        return TSM_OK;
     int rc = tsm_reader_open_bare(fs, path, &r, err);
     if (rc == TSM_ENOTFOUND)
         *what = GONE;
@@ -91,8 +137,7 @@ static int find_origin(const struct cleaning *c, const struct output *o, size_t 
 {
     *what = GONE;
     *path = tsm_compaction_find_file(c->run->dir, &c->names, o->r->origins[i].name);
-    return *path ? look_at_origin(c->run->fs, *path, &o->r->origins[i], o->mtime, what, err)
-                 : TSM_OK;
+    return *path ? look_at_origin(c->run->fs, *path, &o->r->origins[i], what, err) : TSM_OK;
 }
 
 /* Removes the origins that are still there, in their order. Stops at the first doubtful one: it
@@ -101,13 +146,18 @@ static int remove_origins(const struct cleaning *c, const struct output *o, stru
 {
     int rc = TSM_OK;
     enum origin what = GONE;
+    struct tsm_names left = {.names = tsm_calloc(o->r->norigins, sizeof(char *))};
     for (size_t i = 0; i < o->r->norigins && rc == TSM_OK && what != DOUBTFUL; i++) {
         char *path;
         rc = find_origin(c, o, i, &path, &what, err);
         if (rc == TSM_OK && what == THERE)
-            rc = remove_file(c, path, err);
-        tsm_free(path);
+            left.names[left.n++] = path;
+        else
+            tsm_free(path);
     }
+    if (rc == TSM_OK && left.n)
+        rc = remove_redundant(c, left.names, left.n, err);
+    tsm_names_release(&left);
     return rc;
 }
 
@@ -175,26 +225,20 @@ static int clean_behind(const struct cleaning *c, const char *text, struct tsm_e
 {
     struct output o;
     struct tsm_reader *r;
-    struct tsm_fs_stat st;
     if (!tsm_file_name_parse(tsm_str_of(text), ".tsm", &o.name) || o.name.level < 2)
         return TSM_OK;
     char *path = tsm_path_join(c->run->dir, text);
     int rc = open_proof(c->run->fs, path, &r, err);
     if (rc == TSM_OK && r && any_origin_is_listed(c, r)) {
-        int s = tsm_tail_stat(c->run->fs, path, &st);
-        if (s < 0)
-            rc = tsm_err_sys(err, -s, "stat %s", path);
         o.r = r;
-        o.mtime = st.mtime;
         bool complete = false, redundant = false;
-        if (rc == TSM_OK)
-            rc = is_complete(c, &o, &complete, err);
+        rc = is_complete(c, &o, &complete, err);
         if (rc == TSM_OK && complete)
             rc = remove_origins(c, &o, err);
         else if (rc == TSM_OK)
             rc = all_origins_are_there(c, &o, &redundant, err);
         if (rc == TSM_OK && redundant && !r->away)
-            rc = remove_file(c, path, err);
+            rc = remove_redundant(c, &path, 1, err);
     }
     tsm_reader_close(r);
     tsm_free(path);

@@ -222,26 +222,21 @@ static bool begins_with(const struct tsm_buf *b, const struct tsm_buf *start)
 }
 
 /* Takes the tail's deletes out of the tombstone file that a stranger has shared with it. influxd
- * appends its own. Without a note, the whole tombstone file is the tail's if it is the older. */
+ * appends its own. Without a note, all count as the tail's: they must not hit newer points. */
 static int drop_deletes_of_tail(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
                                 struct tsm_buf *bytes, struct tsm_err *err)
 {
     struct tsm_buf noted = {0};
-    struct tsm_fs_stat file = {0}, tombstones = {0};
     bool sealed = false;
     int rc = is_sealed(s->fs, tsm_evict_path(s, f, ".tsm"), &sealed, err);
     if (rc != TSM_OK || sealed) /* not influxd's: it may be a repaired copy of the evicted file */
         return rc;
     rc = tsm_evict_read_deletes(s, f, &noted, err);
-    if (rc == TSM_OK)
-        rc = stat_of(s, tsm_evict_path(s, f, ".tsm"), &file, err);
-    if (rc == TSM_OK)
-        rc = stat_of(s, tsm_evict_path(s, f, ".tombstone"), &tombstones, err);
     if (noted.len >= TSM_TOMBSTONE_HEADER && begins_with(bytes, &noted)) {
         size_t added = bytes->len - noted.len;
         memmove(bytes->data + TSM_TOMBSTONE_HEADER, bytes->data + noted.len, added);
         bytes->len = added ? TSM_TOMBSTONE_HEADER + added : 0;
-    } else if (!s->has_note && tombstones.mtime < file.mtime) {
+    } else if (!s->has_note) {
         bytes->len = 0;
     }
     tsm_buf_release(&noted);

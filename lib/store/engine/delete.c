@@ -109,6 +109,17 @@ struct preparing {
     struct tsm_delete_files all;
 };
 
+/* A file with damaged blocks may go, as its index tells what it had. */
+static int check_not_overwritten(struct tsm_inventory *v, struct tsm_listed_file *f,
+                                 struct tsm_err *err)
+{
+    struct tsm_listed_file copy = *f;
+    if (tsm_inventory_read_file(v, &copy, NULL) == TSM_OK || copy.state != TSM_LISTED_CHANGED)
+        return TSM_OK;
+    int rc = tsm_overwritten_note(v, f, err);
+    return rc == TSM_OK ? tsm_inventory_fault(v, f, err) : rc;
+}
+
 /* A step that was derived from a changed file would hide the damage, and a group would copy it. New
  * tombstones would hide that the old ones are lost. */
 static int check_step(struct tsm_inventory *v, const struct tsm_delete_step *step,
@@ -120,9 +131,10 @@ static int check_step(struct tsm_inventory *v, const struct tsm_delete_step *ste
     int rc = old ? tsm_inventory_fault(v, old, err) : TSM_OK;
     if (rc == TSM_OK && data && data->state == TSM_LISTED_CHANGED)
         return tsm_inventory_fault(v, data, err);
-    if (rc != TSM_OK || !data || !data->digest || data->state == TSM_LISTED_STALE ||
-        !tsm_inventory_is_replicated(v->fs, v->dir))
+    if (rc != TSM_OK || !data || !data->digest || data->state == TSM_LISTED_STALE)
         return rc;
+    if (!tsm_inventory_is_replicated(v->fs, v->dir))
+        return step->remove ? check_not_overwritten(v, data, err) : TSM_OK;
     return step->remove || step->unsealed ? tsm_inventory_read_file(v, data, err)
                                           : tsm_inventory_fault(v, data, err);
 }

@@ -1,5 +1,5 @@
 /*
- * store/inspect/difference.h: compares two sets of points. Prints what the first set lacks, as line
+ * store/read/difference.h: compares two sets of points. Prints what the first set lacks, as line
  * protocol.
  *
  * Each set consists of shards of one policy. Both are read side by side, key by key, in order of

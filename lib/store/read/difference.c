@@ -1,5 +1,5 @@
-/* store/inspect/difference.c: two sides, walked key by key and time by time. */
-#include "store/inspect/difference.h"
+/* store/read/difference.c: two sides, walked key by key and time by time. */
+#include "store/read/difference.h"
 
 #include <stdlib.h>
 #include <string.h>
