@@ -12,6 +12,7 @@
 #include "base/time.h"
 #include "format/influx_wal.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "store/inspect/verify_tsm.h"
 #include "store/read/sources.h"
@@ -47,11 +48,20 @@ static bool is_within(const char *path, const char *folder)
     return strncmp(inner, outer, n) == 0 && (inner[n] == '/' || inner[n] == '\0');
 }
 
+static int digest_bolt(const struct tsm_influx_engine *e, uint64_t *digest, struct tsm_err *err)
+{
+    struct tsm_listed_file f = {0};
+    int rc = tsm_inventory_measure(e->v->fs, e->from.bolt, &f, err);
+    *digest = f.digest;
+    return rc;
+}
+
 int tsm_influx_engine_open(struct tsm_influx_engine *e, struct tsm_buckets *l, struct tsm_err *err)
 {
     const struct tsm_fs *fs = e->v->fs;
+    struct tsm_fs_stat st;
     bool there;
-    int rc = tsm_fs_look(fs, e->from.bolt, &e->bolt, &there, err);
+    int rc = tsm_fs_look(fs, e->from.bolt, &st, &there, err);
     if (rc == TSM_OK && (!there || !tsm_fs_exists(fs, e->from.engine)))
         rc = tsm_err_set(err, TSM_ENOTFOUND,
                          "%s: is missing; if bolt-path and engine-path are apart, give a folder "
@@ -62,6 +72,8 @@ int tsm_influx_engine_open(struct tsm_influx_engine *e, struct tsm_buckets *l, s
                          e->from.engine);
     if (rc == TSM_OK)
         rc = refuse_server(e, err);
+    if (rc == TSM_OK)
+        rc = digest_bolt(e, &e->bolt, err);
     return rc == TSM_OK ? tsm_buckets_read(fs, e->from.bolt, l, err) : rc;
 }
 
@@ -199,12 +211,11 @@ static int check_absent(const struct tsm_influx_engine *e, const struct tsm_sour
 
 static int check_unchanged(const struct tsm_influx_engine *e, struct tsm_err *err)
 {
-    struct tsm_fs_stat now;
-    bool there;
+    uint64_t now = 0;
     int rc = refuse_server(e, err);
     if (rc == TSM_OK)
-        rc = tsm_fs_look(e->v->fs, e->from.bolt, &now, &there, err);
-    if (rc == TSM_OK && (!there || now.mtime != e->bolt.mtime || now.node != e->bolt.node))
+        rc = digest_bolt(e, &now, err);
+    if (rc == TSM_ENOTFOUND || (rc == TSM_OK && now != e->bolt))
         rc = tsm_err_set(err, TSM_ELOCKED, "%s: has changed meanwhile: keep influxd stopped",
                          e->from.bolt);
     return rc;

@@ -13,8 +13,8 @@ struct tsm_influx_engine {
     struct tsm_influx2 from;
     const char *to; /* NULL: only verify */
     /* Results. */
-    struct tsm_fs_stat bolt; /* as it was at the start */
-    uint64_t files, bytes;   /* that were copied */
+    uint64_t bolt;         /* its digest at the start */
+    uint64_t files, bytes; /* that were copied */
 };
 
 /* Reads the buckets. TSM_ELOCKED: an influxd runs on the directory. TSM_EUSAGE: `to` is in it. */

@@ -16,6 +16,7 @@
 #include "store/compact/compaction_run.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"
+#include "store/disk/stamp.h"
 #include "base/banned.h"
 
 enum {
@@ -30,7 +31,6 @@ enum {
 };
 #define COLD (4 * TSM_HOUR)    /* as tsm-compact */
 #define REST (10 * TSM_MINUTE) /* then a shard may have become cold */
-#define CLOCK_TICK TSM_SEC     /* two changes of a folder may have the same time */
 
 static const char HOLDER[] = "tsm-raftd, compacting";
 
@@ -49,7 +49,7 @@ struct job {
  * folder has changed. */
 struct rest {
     uint64_t shard;
-    int64_t mtime; /* of the folder */
+    uint64_t stamp;
     int64_t until; /* monotonic */
     enum tsm_dense dense;
 };
@@ -312,10 +312,9 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
         return TSM_OK;
     char *dir = tsm_path_shard(c->node->dir, db, rp, shard);
     struct rest *rest = &c->rests[shard % RESTING];
-    struct tsm_fs_stat st = {0};
-    bool there = c->node->fs->stat(c->node->fs->ctx, dir, &st) == 0;
+    uint64_t stamp = tsm_shard_stamp(c->node->fs, dir);
     enum tsm_dense dense = tsm_node_dense(c->node);
-    if (there && rest->shard == shard && rest->dense == dense && rest->mtime == st.mtime &&
+    if (stamp && rest->shard == shard && rest->dense == dense && rest->stamp == stamp &&
         tsm_monotonic() < rest->until) {
         tsm_free(dir);
         return TSM_OK;
@@ -335,8 +334,8 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
     };
     c->found_work = false;
     int rc = tsm_compaction_run_all(&all, NULL);
-    if (rc == TSM_OK && there && !c->found_work && st.mtime < all.plan.now - CLOCK_TICK)
-        *rest = (struct rest){shard, st.mtime, tsm_monotonic() + REST, dense};
+    if (rc == TSM_OK && !c->found_work)
+        *rest = (struct rest){shard, stamp, tsm_monotonic() + REST, dense};
     tsm_free(dir);
     return rc;
 }

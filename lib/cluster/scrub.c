@@ -81,16 +81,22 @@ void *tsm_node_scrub_main(void *arg)
     struct tsm_data_node *n = arg;
     struct tsm_fs_stat st;
     char *raft = tsm_path_raft(n->dir), *note = tsm_path_join(raft, "scrubbed");
+    int64_t seen = INT64_MIN, last = 0; /* the last round, by the disk's clock and by ours */
     stand_back();
     while (tsm_job_wait(&n->scrub_thread, LOOK_MS * TSM_MSEC)) {
         bool noted = n->fs->stat(n->fs->ctx, note, &st) == 0;
-        int64_t age = noted ? tsm_now() - st.mtime : 0;
+        if (noted && st.mtime != seen)
+            last = seen = st.mtime;
+        int64_t age = tsm_now() - last;
         /* A time in the future is as good as none. */
         if (noted && age >= 0 && (age < n->scrub_interval || !check_all(n)))
             continue;
+        last = tsm_now();
         if (tsm_fs_write_file(n->fs, note, TSM_STR(""), NULL) != TSM_OK &&
             !tsm_job_wait(&n->scrub_thread, n->scrub_interval))
             break;
+        if (n->fs->stat(n->fs->ctx, note, &st) == 0)
+            seen = st.mtime;
     }
     tsm_free(note);
     tsm_free(raft);

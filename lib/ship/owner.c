@@ -53,16 +53,37 @@ static bool is_known(const struct tsm_buf *numbers, const struct tsm_buf *owner)
     return false;
 }
 
-/* text: "HOST:PATH" of ~owner, perhaps with a group. home: empty after versions up to 0.3.0. */
-static bool is_at_home(const struct whereabouts *w, const char *text, const char *home)
+/* Whether `path` is another directory with the owner's number. A copy on another disk may have the
+ * same inode, and a second mount is no copy. So a new file has to show in both places. */
+static bool has_rival(struct tsm_ship *s, struct tsm_str path, const struct tsm_buf *owner)
 {
+    struct tsm_buf numbers = {0};
+    const char *name, *ship = tsm_arena_printf(&s->texts, "%.*s/ship", (int)path.n, path.p);
+    bool has = tsm_fs_read_file(s->fs, tsm_arena_printf(&s->texts, "%s/owner", ship), TEXT_MAX,
+                                &numbers, NULL) == TSM_OK &&
+               is_known(&numbers, owner);
+    tsm_buf_release(&numbers);
+    if (!has || tsm_ship_random(s, &name, NULL) != TSM_OK)
+        return has;
+    const char *probe = tsm_ship_path(s, name);
+    has = tsm_fs_write_file(s->fs, probe, TSM_STR(""), NULL) != TSM_OK ||
+          !tsm_fs_exists(s->fs, tsm_arena_printf(&s->texts, "%s/%s", ship, name));
+    (void)tsm_fs_remove(s->fs, probe, NULL);
+    return has;
+}
+
+/* ~owner has "HOST:PATH", perhaps with a group. home: empty after versions up to 0.3.0. */
+static bool is_at_home(struct tsm_ship *s, const struct whereabouts *w, struct tsm_buf *owner,
+                       const char *home)
+{
+    const char *text = tsm_buf_cstr(owner) + DIGITS + 1;
     const char *colon = strchr(text, ':'), *group = colon ? strstr(colon, OF_GROUP) : NULL;
-    if (strcmp(home, w->home) == 0)
-        return true;
     if (!colon || (*home && strncmp(home, w->machine, strlen(w->machine)) != 0))
         return false;
     struct tsm_str path = tsm_str(colon + 1,
                                   group ? (size_t)(group - colon - 1) : strlen(colon + 1));
+    if (strcmp(home, w->home) == 0)
+        return tsm_str_eq(path, tsm_str_of(w->path)) || !has_rival(s, path, owner);
     bool same_host = tsm_str_eq(tsm_str(text, (size_t)(colon - text)), tsm_str_of(w->host));
     return tsm_str_eq(path, tsm_str_of(w->path)) && (same_host || (!*home && *w->machine == '\n'));
 }
@@ -84,8 +105,8 @@ static int check_owner(struct tsm_ship *s, const struct whereabouts *w, struct t
     int rc = tsm_ship_read_note(s, "owner", &numbers, err);
     if (rc == TSM_OK)
         rc = tsm_ship_read_note(s, "home", &home, err);
-    bool ours = text && (is_of_group(s, text) ||
-                         (is_known(&numbers, owner) && is_at_home(w, text, tsm_buf_cstr(&home))));
+    bool ours = text && (is_of_group(s, text) || (is_known(&numbers, owner) &&
+                                                  is_at_home(s, w, owner, tsm_buf_cstr(&home))));
     if (rc == TSM_OK && !ours)
         rc = tsm_err_set(err, TSM_ELOCKED,
                          "%s: belongs to %s; if that directory is gone, or %s shall have the pool "

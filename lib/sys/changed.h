@@ -8,7 +8,7 @@
 #include "sys/fs.h"
 
 struct tsm_changed {
-    uint64_t known, seen; /* sizes and times of all files, as a digest */
+    uint64_t known, seen; /* contents and times of all files, as a digest */
 };
 
 /* Call this before the files are read. Paths that are NULL do not count. */

@@ -298,6 +298,8 @@ goes_in_two_steps() {
     cp -a data copy
     run -75 folder -d copy
     run -75 folder -d copy --backup finished
+    sed -i "2c $(stat -c %i copy/ship)" copy/ship/home # as in the clone of a disk
+    run -75 folder -d copy
     mv data renamed
     folder -d renamed
     folder -d copy --take-over

@@ -61,6 +61,7 @@ struct tsm_copies *tsm_copies_new(const struct tsm_fs *fs, const char *dir)
     struct tsm_copies *c = tsm_calloc(1, sizeof *c);
     struct tsm_names names = {0};
     c->fs = fs;
+    c->last = (uint64_t)(tsm_now() / TSM_MSEC); /* a client may have a number of the last run */
     c->dir = tsm_strdup(dir);
     c->raft = tsm_path_raft(dir);
     c->last = (uint64_t)tsm_now() / TSM_USEC; /* no number of an earlier process is used again */

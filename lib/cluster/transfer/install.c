@@ -12,12 +12,13 @@
 #include "base/sort.h"
 #include "backup/snapshot.h"
 #include "cluster/transfer/exchange.h"
+#include "format/tsm_file.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
 #include "base/banned.h"
 
-/* A file is another one when anything of this differs: files of shards never change. */
+/* Two files may get the same path: is_fetched() tells them apart. */
 static char *path_of(const char *dir, const struct tsm_snapshot_shard *s,
                      const struct tsm_snapshot_file *f)
 {
@@ -46,6 +47,18 @@ static int take_content(void *ctx, const uint8_t *p, size_t n, struct tsm_err *e
     return tsm_file_write(ctx, p, n, err);
 }
 
+/* Older senders give no digest. A large data file then goes by its name and exact size, or a
+ * transfer that is interrupted now and then would never end. */
+static bool is_fetched(const struct tsm_fs *fs, const char *path, const struct tsm_snapshot_file *f)
+{
+    enum { LARGE = 16 << 20 };
+    struct tsm_listed_file got = {0};
+    struct tsm_file_name name;
+    bool large = f->size >= LARGE && tsm_file_name_parse(f->name, ".tsm", &name);
+    return tsm_inventory_measure(fs, path, &got, NULL) == TSM_OK && got.size == f->size &&
+           (f->digest ? got.digest == f->digest : large);
+}
+
 static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint64_t copy,
                       uint64_t number, const char *path, const struct tsm_snapshot_file *f,
                       struct tsm_err *err)
@@ -53,9 +66,8 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     uint64_t size = f->size;
     struct tsm_listed_file got = {0};
     struct tsm_file file = {0};
-    struct tsm_fs_stat st;
     char question[80];
-    if (fs->stat(fs->ctx, path, &st) == 0 && st.size == size)
+    if (is_fetched(fs, path, f))
         return TSM_OK;
     struct tsm_buf part = {0};
     tsm_buf_printf(&part, "%s.tmp", path);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "base/num.h"
 #include "base/sort.h"
 #include "meta/meta_db.h"
@@ -81,7 +82,7 @@ static int retire_inventory(const struct tsm_fs *fs, const char *dir, struct tsm
     if (!tsm_fs_exists(fs, meta) && fs->stat(fs->ctx, path, &st) == 0 &&
         !tsm_inventory_is_replicated(fs, dir) && tsm_data_unflushed(fs, dir, NULL) == TSM_OK &&
         tsm_meta_load(fs, dir, &m, NULL) == TSM_OK) {
-        tsm_buf_printf(&aside, "%s.replaced-%" PRId64, path, st.mtime);
+        tsm_buf_printf(&aside, "%s.replaced-%" PRId64, path, tsm_now());
         int e = fs->rename(fs->ctx, path, tsm_buf_cstr(&aside));
         rc = e < 0 ? tsm_err_sys(err, -e, "rename %s", path) : tsm_fs_sync_parent(fs, path, err);
     }

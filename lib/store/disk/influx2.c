@@ -1,6 +1,8 @@
 /* store/disk/influx2.c: by influxd.bolt, or by databases that are all named like ids. */
 #include "store/disk/influx2.h"
 
+#include <stdlib.h>
+
 #include "base/alloc.h"
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
@@ -14,19 +16,18 @@ bool tsm_influx2_is_id(struct tsm_str name)
     return n == 16 && name.n == 16;
 }
 
-/* 0: there is no such file. */
-static uint64_t node_of(const struct tsm_fs *fs, const char *dir, const char *name)
+static bool has(const struct tsm_fs *fs, const char *dir, const char *name)
 {
     struct tsm_fs_stat st;
     char *path = tsm_path_join(dir, name);
     int e = fs->stat(fs->ctx, path, &st);
     tsm_free(path);
-    return e == 0 ? st.node + 1 : 0;
+    return e == 0;
 }
 
 static bool is_ours(const struct tsm_fs *fs, const char *dir)
 {
-    return node_of(fs, dir, "meta") || node_of(fs, dir, "raft") || node_of(fs, dir, TSM_RESTORING);
+    return has(fs, dir, "meta") || has(fs, dir, "raft") || has(fs, dir, TSM_RESTORING);
 }
 
 static bool has_only_buckets(const struct tsm_fs *fs, const char *dir)
@@ -45,22 +46,25 @@ static bool has_only_buckets(const struct tsm_fs *fs, const char *dir)
     return ids && !others;
 }
 
-static bool is_same(const struct tsm_fs *fs, const char *dir, const char *other)
+static bool is_same(const char *dir, const char *other)
 {
-    uint64_t node = node_of(fs, dir, other);
-    return node && node == node_of(fs, dir, ".");
+    char *path = tsm_path_join(dir, other), *a = realpath(dir, NULL), *b = realpath(path, NULL);
+    bool is = a && b && strcmp(a, b) == 0;
+    free(a);
+    free(b);
+    tsm_free(path);
+    return is;
 }
 
 static bool is_engine(const struct tsm_fs *fs, const char *dir)
 {
-    return !is_ours(fs, dir) &&
-           ((node_of(fs, dir, "../influxd.bolt") && is_same(fs, dir, "../engine")) ||
-            has_only_buckets(fs, dir));
+    return !is_ours(fs, dir) && ((has(fs, dir, "../influxd.bolt") && is_same(dir, "../engine")) ||
+                                 has_only_buckets(fs, dir));
 }
 
 struct tsm_influx2 tsm_influx2_find(const struct tsm_fs *fs, const char *dir)
 {
-    if (node_of(fs, dir, "influxd.bolt"))
+    if (has(fs, dir, "influxd.bolt"))
         return (struct tsm_influx2){TSM_INFLUX2_HOME, is_ours(fs, dir),
                                     tsm_path_join(dir, "influxd.bolt"),
                                     tsm_path_join(dir, "engine")};
@@ -68,7 +72,7 @@ struct tsm_influx2 tsm_influx2_find(const struct tsm_fs *fs, const char *dir)
         return (struct tsm_influx2){TSM_INFLUX2_ENGINE, false,
                                     tsm_path_join(dir, "../influxd.bolt"), tsm_strdup(dir)};
     char *up = tsm_path_join(dir, "..");
-    if (!is_ours(fs, dir) && (is_same(fs, dir, "../data") || is_same(fs, dir, "../wal")) &&
+    if (!is_ours(fs, dir) && (is_same(dir, "../data") || is_same(dir, "../wal")) &&
         is_engine(fs, up))
         return (struct tsm_influx2){TSM_INFLUX2_SHARDS, false, tsm_path_join(up, "../influxd.bolt"),
                                     up};

@@ -3,12 +3,10 @@
 
 #include "base/map.h"
 #include "base/pack.h"
-#include "base/time.h"
 #include "store/disk/inventory_impl.h"
 #include "base/banned.h"
 
-enum { HASH = 4 };                     /* bytes */
-#define WRITTEN_BACK (10 * TSM_MINUTE) /* the kernel has put older lines on the disk by itself */
+enum { HASH = 4 }; /* bytes */
 
 struct lineage {
     uint64_t id, version;
@@ -39,15 +37,6 @@ static void put_lines(struct tsm_buf *out, struct tsm_str journal)
     }
 }
 
-/* Else a power cut would look like a step back. A read-only disk still needs its backup, and the
- * worst result of a failure is a refused renewal. */
-static void make_durable(const struct tsm_inventory *v)
-{
-    struct tsm_fs_stat st;
-    if (v->fs->stat(v->fs->ctx, v->path, &st) != 0 || st.mtime > tsm_now() - WRITTEN_BACK)
-        (void)tsm_inventory_sync(v, true, NULL);
-}
-
 int tsm_lineage_read(const struct tsm_fs *fs, const char *folder, struct tsm_buf *out,
                      struct tsm_err *err)
 {
@@ -57,7 +46,9 @@ int tsm_lineage_read(const struct tsm_fs *fs, const char *folder, struct tsm_buf
     if (rc == TSM_OK && v.id)
         rc = tsm_fs_read_file(fs, v.path, INT32_MAX, &journal, err);
     if (rc == TSM_OK && v.id) {
-        make_durable(&v);
+        /* Else a power cut would look like a step back. A read-only disk still needs its backup,
+         * and the worst result of a failure is a refused renewal. */
+        (void)tsm_inventory_sync(&v, true, NULL);
         tsm_pack_number(out, v.id);
         tsm_pack_number(out, v.version);
         put_lines(out, tsm_buf_view(&journal));
