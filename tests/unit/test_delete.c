@@ -18,6 +18,7 @@
 #include "faulty_fs.h"
 #include "format/tombstone_writer.h"
 #include "shard_maker.h"
+#include "store/disk/inventory.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/delete.h"
@@ -489,6 +490,7 @@ static void make_history(bool lone)
     assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, shard, NULL), TSM_OK);
     assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, wal, NULL), TSM_OK);
     assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, shard, NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_drop(&tsm_fs_posix, shard, NULL), TSM_OK);
     make(F1, first, lone ? 1 : 2);
     make(F2, second, lone ? 1 : 2);
     make_tombstone(shard, F1, "a#!~#v", 50, 60); /* so that there is one to be removed */
@@ -524,6 +526,21 @@ static void an_overwritten_value_never_comes_back(void **state)
         }
         assert_true(failed > 20);
     }
+}
+
+static void its_segment_in_the_log_of_influxd_excuses_no_loss(void **state)
+{
+    struct tsm_inventory v;
+    (void)state;
+    make_history(false);
+    assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, in_temp("meta"), NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_settle(&tsm_fs_posix, shard, "test", NULL, NULL, NULL), TSM_OK);
+    run_delete("a", ALL);
+    assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, shard, NULL), TSM_OK);
+    assert_int_equal(tsm_fs_make_dirs(&tsm_fs_posix, shard, NULL), TSM_OK);
+    assert_int_equal(tsm_inventory_check(&tsm_fs_posix, shard, &v, NULL), TSM_OK);
+    assert_true(v.damaged);
+    tsm_inventory_release(&v);
 }
 
 /* ---- a writer beside ---- */
@@ -632,6 +649,7 @@ int main(void)
         test(a_damaged_file_ends_it_or_is_passed_over),
         test(orphans),
         test(an_overwritten_value_never_comes_back),
+        test(its_segment_in_the_log_of_influxd_excuses_no_loss),
         test(deletes_beside_a_writer_against_the_model),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

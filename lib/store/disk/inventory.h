@@ -194,6 +194,8 @@ int tsm_inventory_caught_up(struct tsm_inventory *v, const char *name, struct ts
 int tsm_inventory_accept_loss(struct tsm_inventory *v, struct tsm_err *err);
 /* A member knows that the journal lacks lines: a repair may begin it anew. */
 int tsm_inventory_mark_lost(struct tsm_inventory *v, struct tsm_err *err);
+/* A delete has written to influxd's log, which is no visit of influxd. */
+int tsm_inventory_own_traces(struct tsm_inventory *v, struct tsm_err *err);
 /* The group has agreed on these files: v is no longer lossy. */
 int tsm_inventory_confirm(struct tsm_inventory *v, struct tsm_err *err);
 

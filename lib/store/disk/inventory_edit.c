@@ -238,6 +238,12 @@ int tsm_inventory_caught_up(struct tsm_inventory *v, const char *name, struct ts
     return tsm_inventory_append(v, "delete", tsm_str_of(item), true, err);
 }
 
+int tsm_inventory_own_traces(struct tsm_inventory *v, struct tsm_err *err)
+{
+    return tsm_inventory_was_visited(v) ? tsm_inventory_append(v, "delete", TSM_STR(""), true, err)
+                                        : TSM_OK;
+}
+
 int tsm_inventory_confirm(struct tsm_inventory *v, struct tsm_err *err)
 {
     return v->lossy ? tsm_inventory_append(v, "agreement", TSM_STR(" lossy:0"), true, err) : TSM_OK;

@@ -14,6 +14,13 @@
 #include "base/banned.h"
 
 enum { LOCK_MOST = 4096, PAGE = 4096, PARTITIONS = 8 };
+#define UNKNOWN UINT64_MAX
+
+/* The digest of what could not be read. */
+static uint64_t failed(int rc)
+{
+    return rc == TSM_ENOTFOUND ? 0 : UNKNOWN;
+}
 
 /* Segments of a series file are made in their full size, and filled from the start. */
 static size_t used_bytes(const struct tsm_map_file *m)
@@ -30,17 +37,18 @@ static size_t used_bytes(const struct tsm_map_file *m)
     return from == m->size / PAGE ? m->size : from * PAGE;
 }
 
-/* Of the name, the length and the last bytes. 0: there is no such file, or it cannot be read. */
+/* Of the name, the length and the last bytes. 0: there is no such file. */
 static uint64_t digest_of(struct tsm_inventory *v, const char *folder, const char *name,
                           bool padded)
 {
     struct tsm_map_file m;
-    if (tsm_map_open(v->fs, tsm_arena_printf(&v->arena, "%s/%s", folder, name), &m, NULL) != TSM_OK)
-        return 0;
+    int rc = tsm_map_open(v->fs, tsm_arena_printf(&v->arena, "%s/%s", folder, name), &m, NULL);
+    if (rc != TSM_OK)
+        return failed(rc);
     size_t end = padded ? used_bytes(&m) : m.size, n = end < PAGE ? end : PAGE;
     uint64_t digest = XXH3_64bits(name, strlen(name)) + end;
     digest += n ? XXH3_64bits(m.data + end - n, n) : 0;
-    digest = tsm_map_check(&m, TSM_OK, NULL) == TSM_OK ? digest : 0;
+    digest = tsm_map_check(&m, TSM_OK, NULL) == TSM_OK ? digest : UNKNOWN;
     tsm_map_close(&m);
     return digest;
 }
@@ -59,18 +67,18 @@ static uint64_t last_segment(struct tsm_inventory *v, const char *folder, bool s
     }
     uint64_t digest = last ? digest_of(v, folder, last, series) : 0;
     tsm_names_release(&names);
-    return digest;
+    return rc == TSM_OK ? digest : failed(rc);
 }
 
 static uint64_t old_lock(struct tsm_inventory *v)
 {
     struct tsm_buf text = {0};
     const char *path = tsm_inventory_path(v, "delete.lock");
-    bool old = tsm_fs_read_file(v->fs, path, LOCK_MOST, &text, NULL) == TSM_OK && text.len &&
-               !strstr(tsm_buf_cstr(&text), TSM_LOCK_MARK);
+    int rc = tsm_fs_read_file(v->fs, path, LOCK_MOST, &text, NULL);
+    bool old = text.len && !strstr(tsm_buf_cstr(&text), TSM_LOCK_MARK);
     uint64_t digest = old ? XXH3_64bits(text.data, text.len) : 0;
     tsm_buf_release(&text);
-    return digest;
+    return rc == TSM_OK ? digest : failed(rc);
 }
 
 static uint64_t series_file(struct tsm_inventory *v, const char *shard)
@@ -80,12 +88,16 @@ static uint64_t series_file(struct tsm_inventory *v, const char *shard)
     uint64_t sum = 0;
     if (!tsm_fs_exists(v->fs, folder))
         return 0;
-    for (int i = 0; i < PARTITIONS; i++)
-        sum += last_segment(v, tsm_arena_printf(&v->arena, "%s/%02d", folder, i), true);
+    for (int i = 0; i < PARTITIONS; i++) {
+        uint64_t one = last_segment(v, tsm_arena_printf(&v->arena, "%s/%02d", folder, i), true);
+        if (one == UNKNOWN)
+            return one;
+        sum += one;
+    }
     return sum;
 }
 
-static uint64_t read_trace(struct tsm_inventory *v, enum tsm_trace trace)
+static uint64_t digest_trace(struct tsm_inventory *v, enum tsm_trace trace)
 {
     const char *shard = v->path + strlen(v->dir) + strlen("/" TSM_INVENTORY_FOLDER "/");
     switch (trace) {
@@ -104,6 +116,16 @@ static uint64_t read_trace(struct tsm_inventory *v, enum tsm_trace trace)
     default:
         return series_file(v, shard);
     }
+}
+
+/* A failure is no evidence, now or when the file can be read again. */
+static uint64_t read_trace(struct tsm_inventory *v, enum tsm_trace trace)
+{
+    /* With an arena of its own, as v may serve very many edits. */
+    struct tsm_inventory paths = {.fs = v->fs, .folder = v->folder, .dir = v->dir, .path = v->path};
+    uint64_t now = digest_trace(&paths, trace);
+    tsm_inventory_release(&paths);
+    return now == UNKNOWN ? v->traces[trace] : now;
 }
 
 static bool is_new(struct tsm_inventory *v, enum tsm_trace trace)

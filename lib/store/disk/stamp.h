@@ -9,7 +9,7 @@
 
 #include "sys/fs.h"
 
-/* Of the inventory's journal and the names in the folder. It looks at no file of the shard. While an
+/* Of the inventory's journal and the names in the folder. It reads no file of the shard. While an
  * edit is announced, its files may change under the same stamp. 0: it cannot be told. */
 uint64_t tsm_shard_stamp(const struct tsm_fs *fs, const char *folder);
 

@@ -450,6 +450,8 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         rc = commit_files(d, &steps, alone, err);
     if (rc == TSM_OK)
         rc = delete_from_log(d, &guard, err);
+    if (rc == TSM_OK)
+        rc = tsm_inventory_own_traces(&steps.inventory, err);
     release_steps(d, &steps);
     tsm_wal_guard_release(&guard);
     if (rc == TSM_OK && exists)

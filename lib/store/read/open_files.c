@@ -264,7 +264,7 @@ static bool same_files(const struct tsm_open_files *a, const struct tsm_open_fil
     return same;
 }
 
-/* A file that is overwritten in place shows in its mapping. Damaged keys may be restored so, too. */
+/* A file overwritten in place shows in its mapping. Damaged keys may be restored so, too. */
 static bool are_untouched(const struct tsm_fs *fs, const struct tsm_open_files *o)
 {
     bool damaged = !atomic_load(&o->unread) && o->faults.len;
