@@ -108,7 +108,8 @@ LIB_OBJECTS := $(LIB_SOURCES:%.c=$(BUILD)/%.o)
 LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
-	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-torture deps-lint deps-bench deps-deb deps-check
+	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-torture deps-lint \
+	deps-bench deps-deb deps-check
 .DELETE_ON_ERROR:
 .SECONDARY:
 

@@ -20,6 +20,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/job.h"
+#include "base/map.h"
 #include "base/time.h"
 #include "base/wait.h"
 #include "raft/link.h"
@@ -34,7 +35,8 @@ enum {
     READERS = 64,    /* connections from others at once */
     QUESTION_MOST = 1 << 16,
     PIECE_MOST = 1 << 20,
-    ANSWER_MS = 60000, /* who answers reads its disk, and who asks writes to its own */
+    ANSWER_MS = 60000,  /* who answers reads its disk, and who asks writes to its own */
+    DOUBLINGS_MOST = 4, /* of that time */
 };
 
 static const char QUESTION[] = "tsmkitq1"; /* as a message it would be too long */
@@ -82,6 +84,8 @@ struct tsm_raft_peers {
     bool closing;
     /* Of the thread that asks, which holds line_mutex; that one is taken before the other: */
     pthread_mutex_t line_mutex;
+    uint64_t slow;      /* the hash of the last question that took too long, and of its address */
+    unsigned doublings; /* of the time that it gets next */
     SSL *line;
     char *asked_address;
 };
@@ -424,16 +428,33 @@ static bool read_piece(SSL *ssl, struct tsm_buf *out, size_t *n)
     return *n <= PIECE_MOST && tsm_link_read(ssl, tsm_buf_room(out, *n + 1), *n ? *n : 1);
 }
 
+/* A copy of very many files may need more than the usual time whenever it is asked for. */
+static bool read_first_piece(struct tsm_raft_peers *p, struct tsm_str question, struct tsm_buf *out,
+                             size_t *n)
+{
+    uint64_t hash = tsm_hash(question) ^ tsm_hash(tsm_str_of(p->asked_address));
+    unsigned doublings = hash == p->slow ? p->doublings : 0, ms = (unsigned)ANSWER_MS << doublings;
+    int64_t began = tsm_monotonic();
+    tsm_link_set_patience(SSL_get_fd(p->line), ms);
+    bool there = read_piece(p->line, out, n);
+    if (!there && tsm_monotonic() - began > ms * TSM_MSEC / 2) {
+        p->slow = hash;
+        p->doublings = doublings + (doublings < DOUBLINGS_MOST);
+    }
+    return there;
+}
+
 int tsm_raft_peers_ask(struct tsm_raft_peers *p, const char *address, struct tsm_str question,
                        tsm_raft_take_fn *take, void *ctx, struct tsm_err *err)
 {
     struct tsm_buf piece = {0};
-    size_t n;
+    size_t n = 0;
     int rc = TSM_OK;
     pthread_mutex_lock(&p->line_mutex);
-    bool there = call(p, address) && send_question(p, question);
-    while (there && (there = read_piece(p->line, &piece, &n)) && n && rc == TSM_OK)
-        rc = take(ctx, piece.data, n, err);
+    bool there = call(p, address) && send_question(p, question) &&
+                 read_first_piece(p, question, &piece, &n);
+    while (there && n && (rc = take(ctx, piece.data, n, err)) == TSM_OK)
+        there = read_piece(p->line, &piece, &n);
     bool complete = there && n == 0 && piece.data[0];
     if (!there && rc == TSM_OK)
         rc = tsm_err_set(err, TSM_EIO, "%s does not answer", address);
