@@ -15,6 +15,7 @@
 #include "backup/nested.h"
 #include "backup/pin.h"
 #include "base/time.h"
+#include "format/tsm_reader.h"
 #include "net/backup/shard_archive.h"
 #include "quirk_fs.h"
 #include "shard_maker.h"
@@ -181,12 +182,13 @@ static void a_link_that_shared_repaired_damage_is_replaced(void **state)
     check_restore(1);
 }
 
-static unsigned mappings;
+static unsigned mappings; /* of data files */
 
 static int count_mapping(void *ctx, int fd, size_t size, const uint8_t **p)
 {
-    mappings++;
-    return tsm_fs_posix.mmap(ctx, fd, size, p);
+    int e = tsm_fs_posix.mmap(ctx, fd, size, p);
+    mappings += e == 0 && size >= 4 && tsm_get_be32(*p) == TSM_MAGIC;
+    return e;
 }
 
 static void a_renewal_reads_no_listed_file_when_times_stand_still(void **state)
