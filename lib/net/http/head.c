@@ -27,6 +27,11 @@ static bool has_old_parser(void)
     return MHD_get_version()[0] == '0';
 }
 
+bool tsm_head_layout_is_known(void)
+{
+    return has_old_parser() || tsm_str_starts(tsm_str_of(MHD_get_version()), TSM_STR("1.0."));
+}
+
 static bool is_blank(char c)
 {
     return c == ' ' || c == '\t';
@@ -75,6 +80,8 @@ static enum tsm_head_form prepare_lines(char *line, size_t line_end, bool old)
 
 enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri)
 {
+    if (!tsm_head_layout_is_known())
+        return TSM_HEAD_PARTIAL;
     /* The unused memory of a connection is zero. The record of this value lies behind the bytes
      * received and has null pointers, so a zero follows them even if they fill their buffer. */
     if (!uri || MHD_set_connection_value(c, MHD_GET_ARGUMENT_KIND, "", NULL) != MHD_YES)

@@ -15,6 +15,10 @@ enum tsm_head_form {
     TSM_HEAD_DOUBTFUL, /* a proxy may see other lines */
 };
 
+/* Whether this version of libmicrohttpd is known to keep a connection's buffer as head.c and idle.c
+ * expect. With any other version, they leave the rest of the buffer alone. */
+bool tsm_head_layout_is_known(void);
+
 /* Examines the lines that have arrived with the request line, and rewrites in place those that
  * libmicrohttpd would misread. uri is the argument of its callback for the request line. */
 enum tsm_head_form tsm_head_prepare(struct MHD_Connection *c, char *uri);

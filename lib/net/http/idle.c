@@ -19,6 +19,7 @@
 
 #include "base/map.h"
 #include "base/time.h"
+#include "net/http/head.h"
 #include "net/http/impl.h"
 
 #include "base/banned.h"
@@ -96,7 +97,7 @@ static void drop_zero_pages(const struct tsm_idle *i)
 
 void tsm_idle_note(struct tsm_idle *i, const char *method, size_t taken)
 {
-    if (!i->start)
+    if (!i->start && tsm_head_layout_is_known())
         i->start = method;
     i->parsed += taken;
 }
