@@ -87,8 +87,16 @@ is_refused() {
         send_to_file 'm v=12 5' 'm v=12 6'
         send_to_file 'm v=102 6'
         stop_server
+        touch -d 2020-01-01 "$shard"/* data/wal/db/autogen/1/*
         is_refused
+        if [ $notes = forget_notes ]; then
+            run -5 tsm-compact -d data
+            run -5 tsm-inspect repair data
+            [[ $output == *"create NAME.added"*"then run tsm-inspect repair"* ]]
+            touch "$first".added
+        fi
         tsm-compact -d data
+        [ ! -e "$first".added ]
         total_is 4000,6110
         tsm-ship -d data --fetch
         tsm-compact -d data --cold 0
@@ -147,7 +155,10 @@ is_refused() {
         rm -rf data
         cp -a visited data
         $notes
-        tsm-inspect repair data
+        touch -d 2020-01-01 "$first".tsm
+        [ $notes = true ] || run -5 tsm-compact -d data
+        run -0 tsm-inspect repair data
+        [[ $notes == true || $output == *"repeat the deletes"* ]]
         total_is 1501,1507
     done
 }

@@ -142,6 +142,41 @@ static void a_settled_shard_is_neither_locked_nor_changed(void **state)
     assert_int_equal(faulty.calls, 0);
 }
 
+static void touch(const char *path)
+{
+    assert_int_equal(tsm_fs_write_file(fs, in_temp(path), TSM_STR(""), NULL), TSM_OK);
+}
+
+/* Two files of influxd below a tail of time 3, without a note. */
+static int settle_unnoted(int64_t time)
+{
+    assert_int_equal(tsm_fs_remove_tree(fs, in_temp("data"), NULL), TSM_OK);
+    assert_int_equal(tsm_fs_remove_tree(fs, in_temp("meta"), NULL), TSM_OK);
+    assert_int_equal(tsm_fs_make_dirs(fs, in_temp(SHARD), NULL), TSM_OK);
+    make_unsealed(SHARD "/000000001-000000001.tsm", time);
+    make_unsealed(SHARD "/000000002-000000001.tsm", time);
+    make_evicted(SHARD "/000000003-000000001.tsm", 3);
+    touch(SHARD "/fields.idx");
+    return tsm_evict_settle(fs, in_temp(SHARD), "test", NULL);
+}
+
+static void without_a_note_the_operator_orders_files_that_overlap(void **state)
+{
+    (void)state;
+    assert_int_equal(settle_unnoted(2), TSM_OK);
+    assert_int_equal(settle_unnoted(4), TSM_OK);
+    for (int added = 0; added < 2; added++) {
+        assert_int_equal(settle_unnoted(3), TSM_ECORRUPT);
+        if (added)
+            touch(SHARD "/000000002-000000001.added");
+        else
+            assert_int_equal(tsm_fs_remove(fs, in_temp(SHARD "/fields.idx"), NULL), TSM_OK);
+        assert_int_equal(tsm_evict_settle(fs, in_temp(SHARD), "test", NULL), TSM_OK);
+        assert_true(tsm_fs_exists(fs, in_temp(SHARD "/000000001-000000001.tsm")));
+        assert_int_equal(tsm_fs_exists(fs, in_temp(SHARD "/000000002-000000001.tsm")), !added);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -149,6 +184,8 @@ int main(void)
                                         remove_temp),
         cmocka_unit_test_setup_teardown(a_settled_shard_is_neither_locked_nor_changed, make_temp,
                                         remove_temp),
+        cmocka_unit_test_setup_teardown(without_a_note_the_operator_orders_files_that_overlap,
+                                        make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -43,12 +43,17 @@ int tsm_evict_compare(const struct tsm_reader *r, struct tsm_err *err);
 
 /* Puts a shard in order after a killed eviction or fetch, and after influxd has run on it.
  * Afterwards no name has both a tail and a whole file. Takes the locks of the shard, but only if
- * there is something to do. A missing folder is success. TSM_ELOCKED: influxd still runs. */
+ * there is something to do. A missing folder is success. TSM_ELOCKED: influxd still runs.
+ * TSM_ECORRUPT: there is no note, and the message says what the operator has to do. */
 int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                      struct tsm_err *err);
 /* The same for a caller that has the locks; delete.lock is enough if the shard was settled before.
  * Also call it after a change of files or tombstones: it renews the notes (evict_impl.h). */
 int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
+/* As tsm_evict_settle(), but also where that may undo deletes that influxd ran. Then it sets
+ * *undone, and the caller tells the user. */
+int tsm_evict_repair(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
+                     bool *undone, struct tsm_err *err);
 /* Only renews the notes, for a caller that has replaced all files of a shard. */
 int tsm_evict_note(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err);
 /* As tsm_tail_list(). TSM_ECORRUPT: answers would be wrong until the shard is settled; `out` has

@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "format/influx_wal.h"
 #include "format/tombstone_impl.h"
+#include "format/tsm_damage.h"
 #include "format/tsm_reader.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
@@ -20,11 +20,13 @@
 #include "base/banned.h"
 
 #define TAIL ".tsm" TSM_TAIL_SUFFIX
+#define ADDED ".added" /* the operator's mark on the first file that influxd has added */
 
 struct findings {
-    size_t first;                      /* whole files from this name on are renamed; n: none */
-    const struct tsm_evict_name *bare; /* a tail whose tombstones are gone, or NULL */
-    bool twins;                        /* some name has a tail and a whole file */
+    size_t first;                       /* whole files from this name on are renamed; n: none */
+    const struct tsm_evict_name *bare;  /* a tail whose tombstones are gone, or NULL */
+    const struct tsm_evict_name *mixed; /* its tombstones may be of either twin, or NULL */
+    bool twins;                         /* some name has a tail and a whole file */
 };
 
 static int stat_of(const struct tsm_evict_shard *s, const char *path, struct tsm_fs_stat *st,
@@ -56,23 +58,6 @@ static const char *data_dir_of(struct tsm_evict_shard *s)
 
 /* ---- a whole file with the name of a tail ---------------------------------------------------- */
 
-static bool has_damage(const struct tsm_fs *fs, const char *path)
-{
-    struct tsm_reader *r;
-    int rc = tsm_reader_open_bare(fs, path, &r, NULL);
-    if (rc == TSM_OK)
-        rc = tsm_reader_check_sections(r, NULL);
-    for (size_t i = 0; rc == TSM_OK && i < r->nkeys; i++)
-        for (size_t j = 0; rc == TSM_OK && j < tsm_reader_entries(r, i); j++) {
-            struct tsm_entry e = tsm_reader_entry(r, i, j);
-            const uint8_t *p;
-            size_t len;
-            rc = tsm_reader_block(r, &e, &p, &len, NULL);
-        }
-    tsm_reader_close(r);
-    return rc == TSM_ECORRUPT;
-}
-
 static int compare_twins(struct tsm_evict_shard *s, struct tsm_evict_name *f, struct tsm_err *err)
 {
     struct tsm_map_file whole = {0}, tail = {0};
@@ -87,7 +72,7 @@ static int compare_twins(struct tsm_evict_shard *s, struct tsm_evict_name *f, st
         bool as_large = whole.size > 0 && t.object.size == whole.size;
         if (as_large && t.object.digest == tsm_map_digest(&whole))
             f->twin = TSM_TWIN_SAME;
-        else if (sound && as_large && has_damage(s->fs, path))
+        else if (sound && as_large && tsm_file_has_damage(s->fs, path))
             f->twin = TSM_TWIN_DAMAGED;
         else
             f->twin = TSM_TWIN_STRANGER;
@@ -115,41 +100,65 @@ static int is_sealed(const struct tsm_fs *fs, const char *path, bool *sealed, st
     return rc == TSM_ECORRUPT ? TSM_OK : rc;
 }
 
-static bool is_younger(struct tsm_evict_shard *s, const char *dir, const char *name, int64_t than)
+static bool blocks_overlap(const struct tsm_reader *whole, const struct tsm_reader *tail)
 {
-    struct tsm_fs_stat st;
-    const char *path = tsm_arena_printf(&s->arena, "%s/%s", dir, name);
-    return stat_of(s, path, &st, NULL) == TSM_OK && st.mtime > than;
+    for (size_t i = 0; i < whole->nkeys; i++) {
+        bool both;
+        size_t k = tsm_reader_seek(tail, tsm_reader_key(whole, i), &both);
+        for (size_t j = 0; both && j < tsm_reader_entries(whole, i); j++) {
+            struct tsm_entry e = tsm_reader_entry(whole, i, j);
+            size_t at = tsm_reader_entry_at(tail, k, 0, e.tmin);
+            if (at < tsm_reader_entries(tail, k) && tsm_reader_entry(tail, k, at).tmin <= e.tmax)
+                return true;
+        }
+    }
+    return false;
 }
 
-/* With tsi1, influxd leaves an old fields.idx as it is. Then its log shows that it has run. */
-static bool has_run_since(struct tsm_evict_shard *s, int64_t time)
+/* TSM_ECORRUPT: an answer may depend on whether f is older than the tails above it. */
+static int check_order_is_moot(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
+                               struct tsm_err *err)
 {
-    struct tsm_names log;
-    const char *wal = tsm_arena_printf(&s->arena, "%s/wal/%s", data_dir_of(s),
-                                       s->dir + length_above(s, 3));
-    bool has = is_younger(s, s->dir, "fields.idx", time);
-    if (has || tsm_fs_list(s->fs, wal, &log, NULL) != TSM_OK)
-        return has;
-    for (size_t i = 0; i < log.n && !has; i++)
-        has = tsm_influx_wal_name(tsm_str_of(log.names[i]), NULL) &&
-              is_younger(s, wal, log.names[i], time);
-    tsm_names_release(&log);
-    return has;
+    struct tsm_reader *whole;
+    int rc = tsm_reader_open_bare(s->fs, tsm_evict_path(s, f, ".tsm"), &whole, err);
+    for (const struct tsm_evict_name *t = f + 1; rc == TSM_OK && t <= s->last_tail; t++) {
+        struct tsm_reader *tail = NULL;
+        if (t->tail)
+            rc = tsm_reader_open_bare(s->fs, tsm_evict_path(s, t, TAIL), &tail, err);
+        if (tail && blocks_overlap(whole, tail))
+            rc = TSM_ECORRUPT;
+        else if (tail)
+            rc = tsm_reader_check(whole, tsm_reader_check(tail, rc, err), err);
+        tsm_reader_close(tail);
+    }
+    tsm_reader_close(whole);
+    if (rc != TSM_ECORRUPT)
+        return rc;
+    return tsm_err_set(err, rc,
+                       "%s.tsm: may be older or newer than the evicted files; if influxd added "
+                       "files after the eviction, create NAME" ADDED " beside the first NAME.tsm "
+                       "of them, else remove the shard's fields.idx*; then run tsm-inspect repair",
+                       f->stem);
+}
+
+static size_t find_mark(struct tsm_evict_shard *s)
+{
+    size_t i = 0;
+    while (i < s->n && !tsm_fs_exists(s->fs, tsm_evict_path(s, &s->names[i], ADDED)))
+        i++;
+    return i;
 }
 
 /* influxd's new files are the last ones among the whole files. Without a note (release 0.3.0 wrote
- * none) they are those that are younger than the last tail. */
+ * none) only the operator knows where they begin. */
 static int find_added(struct tsm_evict_shard *s, struct findings *found, struct tsm_err *err)
 {
     struct tsm_buf note = {0};
-    struct tsm_fs_stat tail = {0}, st = {0};
+    struct tsm_fs_stat st = {0};
     bool noted;
     int rc = tsm_evict_read_note(s, &note, &noted, err);
-    if (rc == TSM_OK)
-        rc = stat_of(s, tsm_evict_path(s, s->last_tail, TAIL), &tail, err);
-    bool added = rc == TSM_OK && (noted || found->first < s->n || has_run_since(s, tail.mtime));
-    for (size_t i = found->first; added && i-- > 0;) {
+    size_t mark = noted ? s->n : find_mark(s), least = mark < s->n ? mark : 0;
+    for (size_t i = found->first; rc == TSM_OK && i-- > least;) {
         const struct tsm_evict_name *f = &s->names[i];
         if (!has_own_file(f))
             continue;
@@ -158,13 +167,23 @@ static int find_added(struct tsm_evict_shard *s, struct findings *found, struct 
         rc = stat_of(s, path, &st, err);
         if (rc == TSM_OK)
             rc = is_sealed(s->fs, path, &sealed, err);
-        added = rc == TSM_OK && !sealed &&
-                (noted ? !tsm_evict_is_noted(&note, f->name, st.size) : st.mtime > tail.mtime);
-        if (added && f < s->last_tail)
+        if (rc != TSM_OK || sealed || tsm_evict_is_noted(&note, f->name, st.size))
+            break;
+        if (f < s->last_tail && (noted || mark < s->n))
             found->first = i;
+        else if (f < s->last_tail)
+            rc = check_order_is_moot(s, f, err);
     }
     tsm_buf_release(&note);
     return rc;
+}
+
+static int refuse_mixed(const struct tsm_evict_name *f, struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_ECORRUPT,
+                       "%s.tombstone: belongs to an evicted file and to one of influxd; run "
+                       "tsm-inspect repair, and repeat the deletes that influxd ran",
+                       f->stem);
 }
 
 /* TSM_ENOTFOUND: the folder has changed since it was listed. */
@@ -180,6 +199,11 @@ static int examine(struct tsm_evict_shard *s, struct findings *found, struct tsm
         found->twins |= f->twin != TSM_TWIN_NONE;
         if (f->twin == TSM_TWIN_STRANGER)
             found->first = i;
+        bool sealed = true;
+        if (f->twin == TSM_TWIN_STRANGER && f->tombstones && !f->deletes && !s->has_note)
+            rc = is_sealed(s->fs, tsm_evict_path(s, f, ".tsm"), &sealed, err);
+        if (!sealed)
+            found->mixed = f;
         if (rc == TSM_OK && !f->tombstones)
             rc = tsm_evict_read_deletes(s, f, &deletes, err);
         if (deletes.len)
@@ -199,7 +223,9 @@ int tsm_evict_list(const struct tsm_fs *fs, const char *shard_dir, struct tsm_na
         return rc;
     tsm_evict_shard_init(&s, fs, shard_dir, out);
     rc = examine(&s, &found, err);
-    if (rc == TSM_OK && found.first < s.n)
+    if (rc == TSM_OK && found.mixed)
+        rc = refuse_mixed(found.mixed, err);
+    else if (rc == TSM_OK && found.first < s.n)
         rc = tsm_err_set(err, TSM_ECORRUPT,
                          "%s.tsm: influxd wrote it without seeing the evicted files of the shard; "
                          "tsm-inspect repair keeps the points of both",
@@ -354,13 +380,18 @@ static int part_twins(struct tsm_evict_shard *s, const struct tsm_evict_name *f,
                         : rc;
 }
 
-static int settle(struct tsm_evict_shard *s, struct tsm_err *err)
+/* undone: as of tsm_evict_repair(). NULL: nobody would be told, so that case is refused. */
+static int settle(struct tsm_evict_shard *s, bool *undone, struct tsm_err *err)
 {
     struct findings found;
     bool visited = s->last_tail && s->has_fields;
     int rc = examine(s, &found, err);
     if (rc == TSM_OK && (visited || found.first < s->n))
         rc = tsm_neighbour_check(s->fs, data_dir_of(s), err);
+    if (undone)
+        *undone = found.mixed != NULL;
+    else if (rc == TSM_OK && found.mixed)
+        rc = refuse_mixed(found.mixed, err);
     if (rc == TSM_OK && found.first < s->n)
         rc = raise_files(s, found.first, err);
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++)
@@ -368,6 +399,8 @@ static int settle(struct tsm_evict_shard *s, struct tsm_err *err)
     /* Before the last tail goes: influxd's list lacks the fields of evicted files. */
     if (rc == TSM_OK && visited)
         rc = tsm_data_remove_fields(s->fs, s->dir, err);
+    for (size_t i = visited ? find_mark(s) : s->n; i < s->n && rc == TSM_OK; i++)
+        rc = tsm_fs_remove(s->fs, tsm_evict_path(s, &s->names[i], ADDED), err);
     for (size_t i = 0; i < s->n && rc == TSM_OK; i++)
         rc = part_twins(s, &s->names[i], err);
     return rc == TSM_OK ? tsm_evict_note(s->fs, s->dir, err) : rc;
@@ -383,7 +416,8 @@ static int is_up_to_group(const struct tsm_evict_shard *s, bool *is, struct tsm_
     return rc;
 }
 
-int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err)
+static int settle_locked(const struct tsm_fs *fs, const char *shard_dir, bool *undone,
+                         struct tsm_err *err)
 {
     struct tsm_evict_shard s;
     int rc = tsm_evict_shard_list(&s, fs, shard_dir, err);
@@ -391,13 +425,24 @@ int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, stru
     if (rc == TSM_OK && s.n)
         rc = is_up_to_group(&s, &left, err);
     if (rc == TSM_OK && (s.n || s.has_note) && !left)
-        rc = settle(&s, err);
+        rc = settle(&s, undone, err);
     tsm_evict_shard_release(&s);
     return rc;
 }
 
+int tsm_evict_settle_locked(const struct tsm_fs *fs, const char *shard_dir, struct tsm_err *err)
+{
+    return settle_locked(fs, shard_dir, NULL, err);
+}
+
 int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
                      struct tsm_err *err)
+{
+    return tsm_evict_repair(fs, shard_dir, holder, NULL, err);
+}
+
+int tsm_evict_repair(const struct tsm_fs *fs, const char *shard_dir, const char *holder,
+                     bool *undone, struct tsm_err *err)
 {
     struct tsm_evict_shard s;
     struct tsm_shard_lock lock = {0};
@@ -419,7 +464,7 @@ int tsm_evict_settle(const struct tsm_fs *fs, const char *shard_dir, const char 
     rc = renames ? tsm_shard_lock_take(fs, shard_dir, holder, TSM_DELETE_LOCK_MS, &lock, err)
                  : tsm_delete_lock_take(fs, shard_dir, holder, &lock.deletes, err);
     if (rc == TSM_OK)
-        rc = tsm_evict_settle_locked(fs, shard_dir, err);
+        rc = settle_locked(fs, shard_dir, undone, err);
     tsm_shard_lock_release(&lock);
     return rc == TSM_ENOTFOUND && !tsm_fs_exists(fs, shard_dir) ? TSM_OK : rc;
 }

@@ -271,8 +271,14 @@ static int settle_folder(struct tsm_repair *r, const char *dir, struct tsm_err *
     tsm_names_release(&l);
     if (rc != TSM_ECORRUPT)
         return rc;
-    rc = r->dry_run ? TSM_OK : tsm_evict_settle(r->fs, dir, r->holder, err);
-    return rc == TSM_OK ? tsm_repair_tell(r, &what, err) : rc;
+    struct tsm_err failure;
+    bool undone = false;
+    rc = r->dry_run ? TSM_OK : tsm_evict_repair(r->fs, dir, r->holder, &undone, &failure);
+    if (rc == TSM_ECORRUPT)
+        return impossible(r, dir, &failure, err);
+    if (undone)
+        what.cause = "influxd has run beside evicted files; repeat the deletes that it ran";
+    return rc == TSM_OK ? tsm_repair_tell(r, &what, err) : tsm_err_set(err, rc, "%s", failure.msg);
 }
 
 /* influxd may give a field of an evicted file another type. Which one is right is for the user. */
