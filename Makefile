@@ -140,6 +140,10 @@ $(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(UNIT_SUPPORT:%.c=$(BUILD)/%.o) $(LIB)
 	@mkdir -p $(@D)
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
+$(BUILD)/unit/test_raft_peers: override LDFLAGS += -Wl,--wrap=tsm_monotonic,--wrap=tsm_link_read
+$(BUILD)/unit/test_install_again: override LDFLAGS += \
+	-Wl,--wrap=tsm_raft_ask,--wrap=tsm_raft_answer_write,--wrap=tsm_raft_check_room
+
 # A group with simulated threads, clocks, memory and network.
 WORLD_WRAPS = malloc calloc realloc free malloc_usable_size pthread_create pthread_join pthread_mutex_init pthread_mutex_destroy \
 	pthread_mutex_lock pthread_mutex_trylock pthread_mutex_unlock pthread_cond_init pthread_cond_destroy pthread_cond_signal \

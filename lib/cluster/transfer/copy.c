@@ -272,6 +272,19 @@ bool tsm_copies_make(struct tsm_copies *c, const struct tsm_meta *meta, const at
     return sent;
 }
 
+static bool answer_digest(const struct tsm_fs *fs, const struct tsm_backup_file *f,
+                          const char *path, struct tsm_raft_answer *answer)
+{
+    struct tsm_map_file map;
+    uint8_t digest[8];
+    if ((f->fd >= 0 ? tsm_pin_map(fs, f, &map, NULL) : tsm_map_open(fs, path, &map, NULL)) !=
+        TSM_OK)
+        return false;
+    tsm_put_be64(digest, tsm_map_digest(&map));
+    tsm_map_close(&map);
+    return tsm_raft_answer_write(answer, digest, sizeof digest);
+}
+
 bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
                        bool (*may_keep)(void *ctx, const struct tsm_backup_file *f), void *ctx,
                        struct tsm_raft_answer *answer)
@@ -279,15 +292,19 @@ bool tsm_copies_answer(struct tsm_copies *c, struct tsm_str question,
     uint64_t n[NUMBERS];
     if (tsm_question_parse(question, "done", n, 1))
         return tsm_copies_use(c, n[0], true);
-    const struct copy *copy = tsm_question_parse(question, "file", n, 3) ? use(c, n[0], 1, false)
-                                                                         : NULL;
+    bool digest = tsm_question_parse(question, "copy-digest", n, 2);
+    const struct copy *copy = digest || tsm_question_parse(question, "file", n, 3)
+                                  ? use(c, n[0], 1, false)
+                                  : NULL;
     if (!copy)
         return false;
     char *path = tsm_pin_copy_path(c->raft, n[0], n[1]);
     const struct tsm_backup_file *f = n[1] < copy->list.n ? &copy->list.files[n[1]] : NULL;
     int fd;
-    bool sent = f && tsm_backup_file_borrow(c->fs, f, &fd, NULL) == TSM_OK;
-    if (sent) {
+    bool sent = false;
+    if (f && digest) {
+        sent = answer_digest(c->fs, f, path, answer);
+    } else if (f && tsm_backup_file_borrow(c->fs, f, &fd, NULL) == TSM_OK) {
         sent = fd >= 0 ? answer_from(c->fs, fd, n[2], answer)
                        : tsm_answer_file(c->fs, path, n[2], answer);
         tsm_backup_file_return(c->fs, f, fd);

@@ -12,7 +12,7 @@
 #include "base/sort.h"
 #include "backup/snapshot.h"
 #include "cluster/transfer/exchange.h"
-#include "format/tsm_file.h"
+#include "format/tsm_damage.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
@@ -47,16 +47,34 @@ static int take_content(void *ctx, const uint8_t *p, size_t n, struct tsm_err *e
     return tsm_file_write(ctx, p, n, err);
 }
 
-/* Older senders give no digest. A large data file then goes by its name and exact size, or a
- * transfer that is interrupted now and then would never end. */
-static bool is_fetched(const struct tsm_fs *fs, const char *path, const struct tsm_snapshot_file *f)
+/* 0: the sender cannot tell. */
+static uint64_t ask_digest(struct tsm_raft_node *raft, uint64_t copy, uint64_t number)
 {
-    enum { LARGE = 16 << 20 };
+    struct tsm_buf b = {0};
+    char question[80];
+    snprintf(question, sizeof question, "copy-digest %" PRIu64 " %" PRIu64, copy, number);
+    int rc = tsm_raft_ask(raft, tsm_str_of(question), take_bytes, &b, NULL);
+    uint64_t digest = rc == TSM_OK && b.len == 8 ? tsm_get_be64(b.data) : 0;
+    tsm_buf_release(&b);
+    return digest;
+}
+
+static bool is_fetched(const struct tsm_fs *fs, const char *path, uint64_t size, uint64_t digest)
+{
     struct tsm_listed_file got = {0};
-    struct tsm_file_name name;
-    bool large = f->size >= LARGE && tsm_file_name_parse(f->name, ".tsm", &name);
-    return tsm_inventory_measure(fs, path, &got, NULL) == TSM_OK && got.size == f->size &&
-           (f->digest ? got.digest == f->digest : large);
+    return digest && tsm_inventory_measure(fs, path, &got, NULL) == TSM_OK && got.size == size &&
+           got.digest == digest;
+}
+
+/* For a file without a digest: the one at `path` may be the last intact copy. */
+static int check_no_worse(const struct tsm_fs *fs, struct tsm_file *fetched, const char *path,
+                          struct tsm_str name, struct tsm_err *err)
+{
+    int rc = tsm_file_sync(fetched, err);
+    if (rc == TSM_OK && tsm_file_has_damage(fs, fetched->path) && !tsm_file_has_damage(fs, path))
+        rc = tsm_err_set(err, TSM_ENOTFOUND, "the other member's %.*s is damaged", (int)name.n,
+                         name.p);
+    return rc;
 }
 
 static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint64_t copy,
@@ -67,7 +85,8 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     struct tsm_listed_file got = {0};
     struct tsm_file file = {0};
     char question[80];
-    if (is_fetched(fs, path, f))
+    bool in_doubt = !f->digest && tsm_fs_exists(fs, path);
+    if (is_fetched(fs, path, size, in_doubt ? ask_digest(raft, copy, number) : f->digest))
         return TSM_OK;
     struct tsm_buf part = {0};
     tsm_buf_printf(&part, "%s.tmp", path);
@@ -82,6 +101,8 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
         rc = tsm_inventory_measure(fs, file.path, &got, err);
     if (rc == TSM_OK && got.digest != f->digest)
         rc = tsm_err_set(err, TSM_ENOTFOUND, "a file came with another content");
+    if (rc == TSM_OK && in_doubt)
+        rc = check_no_worse(fs, &file, path, f->name, err);
     if (rc == TSM_OK)
         rc = tsm_file_install(&file, path, err);
     tsm_file_abandon(&file);
@@ -89,7 +110,8 @@ static int fetch_file(const struct tsm_fs *fs, struct tsm_raft_node *raft, uint6
     return rc;
 }
 
-/* 0: it is not known. A sender of 0.4.0 has it only in its checkpoint. */
+/* 0: it is not known. A sender of 0.4.0 has it only in its checkpoint. That may be of an
+ * earlier file, so fetch_file() does not rely on it. */
 static uint64_t find_digest(const struct tsm_snapshot_shard *known,
                             const struct tsm_snapshot_file *f)
 {
