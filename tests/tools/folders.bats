@@ -185,6 +185,7 @@ spoil_entry() {
     ask_all 0 'DELETE FROM other' # flushes without a snapshot
     crash 0
     spoil_entry needle
+    find node0/data -type f -exec touch -d 2020-01-01 {} + # times prove nothing
     run -5 tsm-inspect repair node0
     [[ $output == *'not repeated'*'DELETE FROM m'* && $output != *other* ]]
     [ "$(values x)" = 2 ]

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "raft/message.h"
 #include "raft/peers.h"
 #include "raft_machine.h"
@@ -206,6 +207,59 @@ static void questions_are_answered(void **state)
     close_end(&a);
 }
 
+/* The asking thread's reads fail at once, after `silence` on its clock. */
+static _Thread_local int64_t silence, skipped;
+static _Thread_local unsigned patience;
+
+int64_t __real_tsm_monotonic(void), __wrap_tsm_monotonic(void);
+bool __real_tsm_link_read(SSL *ssl, uint8_t *p, size_t n),
+    __wrap_tsm_link_read(SSL *ssl, uint8_t *p, size_t n);
+
+int64_t __wrap_tsm_monotonic(void)
+{
+    return __real_tsm_monotonic() + skipped;
+}
+
+bool __wrap_tsm_link_read(SSL *ssl, uint8_t *p, size_t n)
+{
+    struct timeval limit;
+    if (!silence)
+        return __real_tsm_link_read(ssl, p, n);
+    assert_int_equal(
+        getsockopt(SSL_get_fd(ssl), SOL_SOCKET, SO_RCVTIMEO, &limit, &(socklen_t){sizeof limit}),
+        0);
+    patience = (unsigned)limit.tv_sec / 60;
+    skipped += silence;
+    return false;
+}
+
+static void a_question_that_timed_out_gets_twice_the_time(void **state)
+{
+    static const struct {
+        const char *question;
+        unsigned minutes;
+        bool times_out; /* else the connection breaks */
+    } steps[] = {
+        {"1 x", 1, false}, {"1 x", 1, true}, {"1 x", 2, true},  {"2 x", 1, false},
+        {"1 x", 4, true},  {"1 x", 8, true}, {"1 x", 16, true}, {"1 x", 16, true},
+    };
+    struct end a, b;
+    size_t n = 0;
+    (void)state;
+    open_end(&a, "secret");
+    open_end(&b, "secret");
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        silence = steps[i].times_out ? steps[i].minutes * TSM_MINUTE : 1;
+        int rc = tsm_raft_peers_ask(a.peers, b.address, tsm_str_of(steps[i].question), count, &n,
+                                    NULL);
+        silence = skipped = 0;
+        assert_int_equal(rc, TSM_EIO);
+        assert_int_equal(patience, steps[i].minutes);
+    }
+    close_end(&a);
+    close_end(&b);
+}
+
 /* One that takes connections and nothing else, as a process does that was stopped. */
 static void who_does_not_read_takes_no_memory(void **state)
 {
@@ -355,6 +409,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(who_does_not_read_takes_no_memory, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(keys_have_a_line_each, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(a_key_changes_under_a_connection, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(a_question_that_timed_out_gets_twice_the_time, make_temp,
+                                        remove_temp),
     };
     signal(SIGPIPE, SIG_IGN);
     return cmocka_run_group_tests_name("raft_peers", tests, NULL, NULL);

@@ -24,6 +24,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "net/api/call.h"
 #include "net/http/request.h"
 #include "served.h"
 #include "temp_dir.h"
@@ -85,6 +86,46 @@ static void test_writes_that_wait(void **state)
     assert_int_equal(release_pending(), 1);
     set_mode(TAKE);
     stop_server();
+    tsm_buf_release(&b);
+}
+
+static atomic_bool has_room;
+
+static int await_room(void *ctx, size_t bytes, bool routed, int64_t until, struct tsm_err *err)
+{
+    (void)ctx, (void)bytes, (void)routed;
+    while (until && !atomic_load(&has_room))
+        tsm_sleep(TSM_MSEC, NULL);
+    return until ? TSM_OK : tsm_err_set(err, TSM_EBUSY, "no room");
+}
+
+/* One write for each processor waits for memory, and the others for one of these workers. */
+static void test_senders_that_leave_while_they_wait(void **state)
+{
+    enum { SENDERS = 60 };
+    struct tsm_buf b = {0};
+    int fd[SENDERS];
+    (void)state;
+    served.service.await_room = await_room;
+    start_server(NULL);
+    set_mode(LATER);
+    for (int i = 0; i < SENDERS; i++)
+        say(fd[i] = dial(), WRITE);
+    for (int i = 0; i < 30000 && atomic_load(served.server->writes_waiting) < SENDERS; i++)
+        tsm_sleep(TSM_MSEC, NULL);
+    assert_int_equal(atomic_load(served.server->writes_waiting), SENDERS);
+    for (int i = 0; i < SENDERS; i++) {
+        struct linger reset = {.l_onoff = i % 2};
+        assert_int_equal(setsockopt(fd[i], SOL_SOCKET, SO_LINGER, &reset, sizeof reset), 0);
+        close(fd[i]);
+        assert_int_equal(ask(GET("/ping"), &b), 204);
+    }
+    atomic_store(&has_room, true);
+    assert_int_equal(wait_pending(SENDERS), SENDERS);
+    release_pending();
+    set_mode(TAKE);
+    stop_server();
+    served.service.await_room = NULL;
     tsm_buf_release(&b);
 }
 
@@ -643,6 +684,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_writes),
         cmocka_unit_test(test_writes_that_wait),
+        cmocka_unit_test(test_senders_that_leave_while_they_wait),
         cmocka_unit_test(test_keep_alive),
         cmocka_unit_test(test_long_heads),
         cmocka_unit_test(test_wrong_requests),
