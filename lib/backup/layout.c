@@ -9,6 +9,7 @@
 #include "store/disk/evict.h"
 #include "store/disk/inventory.h"
 #include "store/disk/lineage.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 enum { AS_FILE, AS_FOLDER };
@@ -29,8 +30,9 @@ static void want(struct wanted *w, char *path, unsigned kind)
     tsm_free(path);
 }
 
+/* levels: from this entry down to the shards. */
 static int prune(const struct tsm_fs *fs, const struct wanted *w, const char *parent,
-                 const char *name, struct tsm_err *err)
+                 const char *name, int levels, struct tsm_err *err)
 {
     struct tsm_names names = {0};
     char *path = tsm_path_join(parent, name);
@@ -38,13 +40,13 @@ static int prune(const struct tsm_fs *fs, const struct wanted *w, const char *pa
     if (tsm_name_set_find(&w->paths, tsm_str_of(path), AS_FOLDER) != SIZE_MAX) {
         rc = tsm_fs_list(fs, path, &names, err);
     } else if (tsm_name_set_find(&w->paths, tsm_str_of(path), AS_FILE) == SIZE_MAX &&
-               !tsm_fs_is_foreign(name)) {
+               !tsm_name_is_foreign(fs, parent, name, levels)) {
         rc = fs->unlink(fs->ctx, path) == 0 ? TSM_OK : tsm_fs_remove_tree(fs, path, err);
         if (rc == TSM_OK)
             rc = tsm_fs_sync_dir(fs, parent, err);
     }
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++)
-        rc = prune(fs, w, path, names.names[i], err);
+        rc = prune(fs, w, path, names.names[i], levels - 1, err);
     tsm_names_release(&names);
     tsm_free(path);
     return rc == TSM_ENOTFOUND ? TSM_OK : rc;
@@ -83,12 +85,13 @@ int tsm_layout_prepare(const struct tsm_fs *fs, const char *dir, const struct ts
     for (size_t i = 0; i < m->n; i++)
         want(&w, tsm_backup_file_path(dir, &m->files[i]), AS_FILE);
     const char *meta = tsm_arena_printf(&w.arena, "%s/meta", dir);
-    int rc = tsm_layout_has(fs, dir, TSM_INVENTORY_FOLDER) ? prune(fs, &w, meta, "inventory", err)
-                                                           : TSM_OK;
+    int rc = tsm_layout_has(fs, dir, TSM_INVENTORY_FOLDER)
+                 ? prune(fs, &w, meta, "inventory", 3, err)
+                 : TSM_OK;
     if (rc == TSM_OK)
-        rc = prune(fs, &w, dir, "data", err);
+        rc = prune(fs, &w, dir, "data", 3, err);
     if (rc == TSM_OK)
-        rc = prune(fs, &w, dir, "wal", err);
+        rc = prune(fs, &w, dir, "wal", 3, err);
     if (rc == TSM_OK && m->meta.dense)
         rc = tsm_guard_set(fs, dir, err);
     if (rc == TSM_OK)

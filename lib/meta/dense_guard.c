@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "format/tsm_reader.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 static const char *const names[TSM_DENSE_CHOICES] = {"off", "none", "cold", "all"};
@@ -107,7 +108,7 @@ static int search(const struct tsm_fs *fs, const char *folder, int levels, struc
             char *path = join(folder, l.names[i]);
             if (levels == 0)
                 rc = look_at_file(fs, path, tsm_str_of(l.names[i]), true, err);
-            else if (!tsm_fs_is_foreign(l.names[i]))
+            else if (!tsm_name_is_foreign(fs, folder, l.names[i], levels - 1))
                 rc = look_at_folder(fs, path, levels - 1, found, err);
             if (levels == 0 && rc == TSM_EEXISTS && found)
                 tsm_buf_puts(found, path);

@@ -3,6 +3,7 @@
 
 #include "meta/meta_agreed.h"
 #include "meta/meta_new.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 enum { MAX_FILE = 64 << 20 };
@@ -27,9 +28,10 @@ static int find_file(const struct tsm_fs *fs, struct tsm_buf *path, int levels, 
     if (there && !*has)
         rc = tsm_fs_list(fs, tsm_buf_cstr(path), &names, err);
     for (size_t i = 0; rc == TSM_OK && i < names.n && !*has; i++) {
+        if (tsm_name_is_foreign(fs, tsm_buf_cstr(path), names.names[i], levels - 2))
+            continue;
         tsm_buf_printf(path, "/%s", names.names[i]);
-        if (!tsm_fs_is_foreign(names.names[i]))
-            rc = find_file(fs, path, levels - 1, has, err);
+        rc = find_file(fs, path, levels - 1, has, err);
         path->len = base;
     }
     tsm_names_release(&names);
@@ -50,10 +52,11 @@ static int has_databases(const struct tsm_fs *fs, const char *dir, bool *has, st
     for (size_t i = 0; rc == TSM_OK && i < names.n && !*has; i++) {
         struct tsm_fs_stat st = {0};
         path.len = base;
+        if (tsm_name_is_foreign(fs, tsm_buf_cstr(&path), names.names[i], LEVELS - 1))
+            continue;
         tsm_buf_printf(&path, "/%s", names.names[i]);
         bool there = false;
-        if (!tsm_fs_is_foreign(names.names[i]))
-            rc = tsm_fs_look(fs, tsm_buf_cstr(&path), &st, &there, err);
+        rc = tsm_fs_look(fs, tsm_buf_cstr(&path), &st, &there, err);
         if (!there || !st.is_dir)
             continue;
         struct tsm_buf wal = {0};

@@ -259,7 +259,8 @@ static int walk(const struct folder *f, const char *path, const char *inner, con
         tsm_buf_printf(&below, "%s/%s", path, names.names[i]);
         const char *file = tsm_buf_cstr(&below);
         bool there = false;
-        if (may_fit(tsm_buf_cstr(&name), prefix) && !tsm_fs_is_foreign(names.names[i]))
+        if (may_fit(tsm_buf_cstr(&name), prefix) &&
+            !tsm_name_is_foreign(fs, path, names.names[i], USER_PARTS - depth))
             rc = tsm_fs_look(fs, file, &st, &there, err);
         if (rc == TSM_OK && there) {
             if (st.is_dir && depth < DEPTH_MAX) {

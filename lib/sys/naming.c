@@ -16,6 +16,15 @@ static int is_named(void *wanted, const char *name)
     return strcmp(name, wanted) == 0;
 }
 
+/* 1, 0 or a negative errno value. One listing may miss a file that is being replaced. */
+static int find_entry(const struct tsm_fs *fs, const char *folder, const char *name)
+{
+    int found = 0;
+    for (int i = 0; i < 2 && !found; i++)
+        found = fs->list(fs->ctx, folder, is_named, (void *)name);
+    return found;
+}
+
 bool tsm_fs_is_alias(const struct tsm_fs *fs, const char *path)
 {
     struct tsm_fs_stat st;
@@ -23,7 +32,7 @@ bool tsm_fs_is_alias(const struct tsm_fs *fs, const char *path)
     if (!name || fs->stat(fs->ctx, path, &st) != 0)
         return false;
     char *folder = tsm_strndup(path, (size_t)(++name - path));
-    int found = fs->list(fs->ctx, folder, is_named, name);
+    int found = find_entry(fs, folder, name);
     tsm_free(folder);
     return found != 1 && found != -EACCES;
 }
@@ -75,6 +84,35 @@ int tsm_fs_try_name(const struct tsm_fs *fs, const char *folder, struct tsm_str 
     return rc;
 }
 
+struct descent {
+    const struct tsm_fs *fs;
+    const char *folder;
+    int levels; /* 0: its entries are shards; -1: their files */
+};
+
+/* Also true if the disk fails: the caller then meets that error. */
+static int leads_to_data(void *arg, const char *name)
+{
+    const struct descent *d = arg;
+    if (d->levels < 0)
+        return strstr(name, ".tsm") || strstr(name, ".tombstone") || strstr(name, ".wal") ||
+               strstr(name, ".log");
+    if (d->levels == 0 && name[strspn(name, "0123456789")])
+        return false;
+    struct tsm_buf path = {0};
+    tsm_buf_printf(&path, "%s/%s", d->folder, name);
+    struct descent below = {d->fs, tsm_buf_cstr(&path), d->levels - 1};
+    int e = d->fs->list(d->fs->ctx, below.folder, leads_to_data, &below);
+    tsm_buf_release(&path);
+    return e && e != -ENOENT && e != -ENOTDIR && e != -EACCES && e != -EPERM && e != -ELOOP;
+}
+
+bool tsm_name_is_foreign(const struct tsm_fs *fs, const char *folder, const char *name, int levels)
+{
+    return tsm_fs_is_foreign(name) && (levels < 1 || strcmp(name, TSM_GUARD_NAME) == 0 ||
+                                       !leads_to_data(&(struct descent){fs, folder, levels}, name));
+}
+
 bool tsm_name_is_device(struct tsm_str name)
 {
     static const char *const devices[] = {"con", "prn", "aux", "nul", "com", "lpt"};
@@ -97,9 +135,7 @@ bool tsm_name_is_refused(int e)
 int tsm_name_is_listed(const struct tsm_fs *fs, const char *folder, const char *name, bool *listed,
                        struct tsm_err *err)
 {
-    int found = 0;
-    for (int i = 0; i < 2 && !found; i++) /* one listing may miss a file that is being replaced */
-        found = fs->list(fs->ctx, folder, is_named, (void *)name);
+    int found = find_entry(fs, folder, name);
     *listed = found == 1;
     return found < 0 && found != -ENOENT ? tsm_err_sys(err, -found, "list %s", folder) : TSM_OK;
 }

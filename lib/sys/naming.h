@@ -17,6 +17,11 @@ bool tsm_fs_is_alias(const struct tsm_fs *fs, const char *path);
 int tsm_fs_try_name(const struct tsm_fs *fs, const char *folder, struct tsm_str name,
                     const struct tsm_str *others, size_t n, struct tsm_err *err);
 
+/* As tsm_fs_is_foreign(), but false for a database or policy of such a name. It is known by the
+ * files of its shards, which lie deeper in a recycle bin or snapshot. levels: 2 if the folder has
+ * databases, 1 if it has policies. */
+bool tsm_name_is_foreign(const struct tsm_fs *fs, const char *folder, const char *name, int levels);
+
 /* Whether Windows has a device of this name, such as "con" or "LPT1.x". */
 bool tsm_name_is_device(struct tsm_str name);
 /* Whether this negative errno value of a new name or link says that there can never be one. */

@@ -762,3 +762,24 @@ on_a_mount_point() {
     only_tsm data
     ask 'SELECT * FROM m' | cmp - before
 }
+
+@test "a database or policy with the name of a NAS's folder is not skipped" {
+    for names in '#recycle autogen' 'db .recycle'; do
+        read -r db rp <<<"$names"
+        rm -rf data
+        mkdir data
+        tsm-query -d data "CREATE DATABASE \"$db\" WITH NAME \"$rp\""
+        rows 0 7000 | tsm-ingest -q -d data -b "$db"
+        convert all
+        [ "$(tsm-inspect export data/data | grep -c ' f=\|,f=')" -eq 7000 ]
+        evict
+        run ! convert none
+        guarded data
+        mv data/meta/meta.db .
+        run ! put <<<'m v=1 1'
+        mv meta.db data/meta
+        tsm-query -d data "DROP DATABASE \"$db\""
+        [ ! -e "data/data/$db" ]
+        rm -rf pool/* pool/.[a-z]*
+    done
+}

@@ -14,6 +14,7 @@
 #include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "sys/litter.h"
+#include "sys/naming.h"
 #include "base/banned.h"
 
 /* One more component; an empty one adds nothing. */
@@ -257,6 +258,18 @@ bool tsm_data_is_foreign(const struct tsm_fs *fs, const char *dir, const char *n
     return foreign;
 }
 
+bool tsm_data_is_foreign_in(const struct tsm_fs *fs, const char *folder, const char *name)
+{
+    static const char *const ways_up[] = {"..", "../.."};
+    bool foreign = tsm_fs_is_foreign(name);
+    for (int i = 0; i < 2 && foreign; i++) {
+        char *dir = tsm_path_join(folder, ways_up[i]);
+        foreign = tsm_data_is_foreign(fs, dir, name);
+        tsm_free(dir);
+    }
+    return foreign;
+}
+
 int tsm_data_list(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,
                   struct tsm_names *names, struct tsm_err *err)
 {
@@ -295,14 +308,15 @@ int tsm_data_list(const struct tsm_fs *fs, const char *dir, struct tsm_str db, s
 }
 
 /* Whether the folder has nothing but influxd's index, which is not worth anything without data. */
-static bool is_empty(const struct tsm_fs *fs, const char *path)
+static bool is_empty(const struct tsm_fs *fs, const char *path, int levels)
 {
     struct tsm_names names;
     if (tsm_fs_list(fs, path, &names, NULL) != TSM_OK)
         return false;
     bool empty = true;
     for (size_t i = 0; i < names.n; i++)
-        empty &= strcmp(names.names[i], "_series") == 0 || tsm_fs_is_foreign(names.names[i]);
+        empty &= strcmp(names.names[i], "_series") == 0 ||
+                 tsm_name_is_foreign(fs, path, names.names[i], levels);
     tsm_names_release(&names);
     return empty;
 }
@@ -314,7 +328,7 @@ int tsm_data_remove_empty(const struct tsm_fs *fs, const char *dir, struct tsm_s
     for (size_t i = 0; i < sizeof tops / sizeof *tops && rc == TSM_OK; i++) {
         char *path = path_below(dir, tops[i], db, rp, NULL),
              *index = tsm_path_join(path, "_series");
-        if (is_empty(fs, path)) {
+        if (is_empty(fs, path, rp.n ? 0 : 1)) {
             rc = tsm_fs_remove_tree(fs, index, err);
             /* Somebody may have made a folder in it since: then it stays. */
             if (rc == TSM_OK && tsm_fs_rmdir(fs, path) == 0)
@@ -375,7 +389,7 @@ static int remove_folder(const struct removal *r, const char *path, enum level l
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++) {
-        if (tsm_fs_is_foreign(names.names[i]))
+        if (tsm_name_is_foreign(fs, path, names.names[i], POLICY - (int)level))
             foreign = true;
         else
             rc = remove_entry(&below, path, names.names[i], level, err);

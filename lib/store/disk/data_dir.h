@@ -54,6 +54,8 @@ int tsm_data_remove(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
 /* As tsm_fs_is_foreign() for a name below DIR/data or DIR/wal: false if meta.db has a database or
  * a policy of that name. */
 bool tsm_data_is_foreign(const struct tsm_fs *fs, const char *dir, const char *name);
+/* The same for an entry of any folder, which may be DIR/data or that of a database. */
+bool tsm_data_is_foreign_in(const struct tsm_fs *fs, const char *folder, const char *name);
 /* The names in the folders of a database (rp empty) or a policy, from its data and its logs. Each
  * name is there once. */
 int tsm_data_list(const struct tsm_fs *fs, const char *dir, struct tsm_str db, struct tsm_str rp,

@@ -318,7 +318,7 @@ static int verify_content(struct tsm_verify *v, const char *dir, const struct ow
     bool has_log = false;
     release_set(&set);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
-        if (ends_with(l.names[i], ".tsm") || tsm_fs_is_foreign(l.names[i]))
+        if (ends_with(l.names[i], ".tsm") || tsm_data_is_foreign_in(v->fs, dir, l.names[i]))
             continue;
         if (is_own_segment(l.names[i])) {
             has_log = true;

@@ -329,7 +329,7 @@ static int add_tree(const struct tsm_fs *fs, const char *dir, unsigned depth, st
     for (size_t i = 0; i < l.n && r == TSM_OK; i++) {
         bool is = false;
         char *path = tsm_path_join(dir, l.names[i]);
-        if (!tsm_fs_is_foreign(l.names[i]))
+        if (!tsm_data_is_foreign_in(fs, dir, l.names[i]))
             r = tsm_is_dir(fs, path, &is, err);
         if (r == TSM_OK && is)
             r = add_tree(fs, path, depth + 1, s, err);
