@@ -25,9 +25,11 @@ static struct tsm_buf answer;
 static bool old_sender;
 static int files_sent;
 
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
 __typeof__(tsm_raft_ask) __wrap_tsm_raft_ask;
 __typeof__(tsm_raft_answer_write) __wrap_tsm_raft_answer_write;
 __typeof__(tsm_raft_check_room) __wrap_tsm_raft_check_room;
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 int __wrap_tsm_raft_check_room(struct tsm_raft_node *n, uint64_t bytes, struct tsm_err *err)
 {
