@@ -158,6 +158,9 @@ void *tsm_node_keeper_main(void *arg)
         tsm_node_sweep(n, &sweeping, now);
         tsm_raft_set_undone(n->raft, tsm_node_undone_since(n), find_failing(n, &stopped_at));
         if (n->grouped) {
+            struct tsm_err stall = {0};
+            tsm_node_find_stall(n, &stall);
+            tsm_raft_set_stalled(n->raft, stall.msg[0] != 0);
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);
             tsm_node_reclaim(n, &reclaiming);
         }

@@ -193,6 +193,8 @@ struct tsm_raft_group_member {
 void tsm_raft_set_undone(struct tsm_raft_node *n, int64_t undone, int64_t failing);
 /* For the report, too: the disk has reached its reserve. */
 void tsm_raft_set_full(struct tsm_raft_node *n, bool full);
+/* And: some work of the machine keeps failing. */
+void tsm_raft_set_stalled(struct tsm_raft_node *n, bool stalled);
 /* A client may use what it reads next for so many nanoseconds. Reports tell what is left of that. */
 void tsm_raft_note_lease(struct tsm_raft_node *n, int64_t duration);
 int64_t tsm_raft_lease_left(struct tsm_raft_node *n);

@@ -113,6 +113,7 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .clock = tsm_now(),
                                 .free_bytes = atomic_load(&n->free_bytes),
                                 .damaged = atomic_load(&n->damaged),
+                                .stalled = atomic_load(&n->work_stalled),
                                 .full = tsm_raft_is_full(n),
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);
@@ -147,6 +148,11 @@ void tsm_raft_report_applied(struct tsm_raft_node *n)
 void tsm_raft_set_damaged(struct tsm_raft_node *n, uint64_t files)
 {
     atomic_store(&n->damaged, files);
+}
+
+void tsm_raft_set_stalled(struct tsm_raft_node *n, bool stalled)
+{
+    atomic_store(&n->work_stalled, stalled);
 }
 
 void tsm_raft_set_full(struct tsm_raft_node *n, bool full)

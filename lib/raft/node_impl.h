@@ -137,6 +137,7 @@ struct tsm_raft_node {
     _Atomic uint64_t free_bytes;
     atomic_bool disk_full;
     atomic_ullong damaged;
+    atomic_bool work_stalled;
     atomic_llong leased_until;        /* monotonic */
     bool reports_applied, report_due; /* of the applier; under the mutex */
     struct {

@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/banned.h"
 
-enum { INTEGERS = 17, FIRST_INTEGERS = 11 /* of version 0.1 */ };
+enum { INTEGERS = 18, FIRST_INTEGERS = 11 /* of version 0.1 */ };
 
 static void list_integers(struct tsm_raft_report *r, uint64_t *list[INTEGERS])
 {
@@ -14,7 +14,7 @@ static void list_integers(struct tsm_raft_report *r, uint64_t *list[INTEGERS])
         &r->term,         &r->leader,    &r->last,       &r->committed,         &r->applied,
         &r->behind_bytes, &r->behind_ms, &r->durable_ms, (uint64_t *)&r->clock, &r->free_bytes,
         &r->lacks,        &r->level,     &r->undone_ms,  &r->failing_ms,        &r->full,
-        &r->damaged,      &r->lease_ms};
+        &r->damaged,      &r->lease_ms,  &r->stalled};
     memcpy(list, all, sizeof all);
 }
 

@@ -227,3 +227,14 @@ write_is_taken() {
     wait_until status_is 0 3 # 30 heartbeats later
     [ $(($(bytes_read) - before)) -lt 6000000 ]
 }
+
+@test "status shows that another member cannot take a snapshot" {
+    start_group --flush-interval 1s
+    ask_all 0 'CREATE DATABASE x'
+    wait_until mkdir -p node2/raft/checkpoint.tmp/in-the-way
+    write_point 0 1
+    is_marked() { status_is 0 3 && grep "$(raft 2) .*has a storage problem" table; }
+    wait_until is_marked
+    rm -r node2/raft/checkpoint.tmp
+    wait_until status_is 0 0
+}

@@ -30,7 +30,9 @@ static const char *trouble_of(const struct tsm_raft_group_member *m, size_t coun
     if (voters >= FULL_GROUP && voters % 2 && count == voters + 1 && m->report.applied &&
         m->report.behind_ms < CURRENT_MS)
         seen.role = TSM_RAFT_VOTER;
-    return tsm_member_trouble(&seen);
+    const char *trouble = tsm_member_trouble(&seen);
+    /* Unlike those troubles, this one does not keep a member from taking the lead. */
+    return !trouble && m->report.stalled ? "has a storage problem" : trouble;
 }
 
 static void put_copies(struct tsm_data_node *n, struct tsm_buf *out)

@@ -68,7 +68,8 @@ struct tsm_api {
     atomic_uint writes_waiting[2]; /* for room: without a map, and with one */
     struct tsm_request_tracker *tracker;
     struct tsm_api_figures figures;
-    int64_t started; /* nanoseconds since 1970 */
+    atomic_ullong health_logged; /* hash of the last cause that /health has withheld; 0: none */
+    int64_t started;             /* nanoseconds since 1970 */
 };
 
 /* Adds to a figure. */

@@ -1,4 +1,5 @@
 /* net/api/ping.c: whether the server is alive and well, and endpoints with fixed answers. */
+#include "base/map.h"
 #include "net/api/call.h"
 #include "net/api/routes.h"
 #include "result/cell_text.h"
@@ -32,6 +33,16 @@ void tsm_api_status(struct tsm_request *r)
     tsm_request_status(r, MHD_HTTP_NO_CONTENT);
 }
 
+/* Once for as long as the cause stays the same: health checks come often. */
+static void log_withheld(struct tsm_request *r, struct tsm_err cause)
+{
+    uint64_t hash = tsm_hash(tsm_str_of(cause.msg)) | 1;
+    if (atomic_exchange(&tsm_call(r)->api->health_logged, hash) == hash || !r->opt->log)
+        return;
+    tsm_err_wrap(&cause, cause.code, "health");
+    r->opt->log(r->opt->log_ctx, cause.msg);
+}
+
 /* influxd always answers "pass". Ours answers "fail" when the service cannot take in writes, with
  * the reason. A shard whose files cannot be written is told as well, but the others work: "pass".
  * The reason may name databases and files, so callers without a login do not get it. */
@@ -44,6 +55,10 @@ void tsm_api_health(struct tsm_request *r)
     if (well && err.code != TSM_ECONFLICT && tsm_call(r)->opt->auth_enabled && s->freshness &&
         atomic_load(&s->freshness->unusable) && !tsm_freshness_holds(s->freshness))
         tsm_err_set(&err, TSM_ECONFLICT, "the first group does not give its users: logins fail");
+    if (!err.msg[0])
+        atomic_store(&tsm_call(r)->api->health_logged, 0);
+    else if (stranger)
+        log_withheld(r, err);
     bool passes = well && err.code != TSM_ECONFLICT;
     tsm_request_status(r, well ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE);
     tsm_buf_puts(&r->text, "{\"checks\":[],\"message\":");
