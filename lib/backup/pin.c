@@ -20,6 +20,7 @@
 #include "store/disk/lineage.h"
 #include "store/disk/shard_lock.h"
 #include "store/inspect/survey.h"
+#include "store/disk/misplaced.h"
 #include "base/banned.h"
 
 enum {
@@ -445,6 +446,8 @@ int tsm_pin_directory(const struct tsm_fs *fs, const char *dir, bool logs, struc
     for (int i = 0; i < TRIES; i++) {
         bool dropped = false;
         int rc = tsm_meta_load(fs, dir, &m->meta, err);
+        if (rc == TSM_OK)
+            rc = tsm_misplaced_refuse(fs, dir, &m->meta, err);
         if (rc == TSM_OK)
             rc = pin_all(fs, dir, logs, m, err);
         if (rc == TSM_OK)

@@ -165,3 +165,45 @@ has_logged() {
     ask_all 0 'DROP MEASUREMENT wide'
     write_point 0 3
 }
+
+@test "a cause that /health withholds is logged, once" {
+    ingest x 1
+    tsm-compact -q -d node0 --dense all
+    serve --auth
+    rm node0/data/dense-files-need-a-newer-tsmkit
+    health_has 0 'the log says more'
+    health_lacks 0 'symbolic link'
+    [ "$(grep -c 'health: .*symbolic link' log0)" = 1 ]
+}
+
+@test "shards that shared a folder on another disk are refused, until the daemon moves them" {
+    ingest x 1
+    ingest X 2
+    for top in data meta/inventory; do
+        mv node0/$top/X/autogen/2 node0/$top/x/autogen
+        rm -r "node0/$top/X"
+    done
+    refused() {
+        run ! "$@"
+        [[ $output == *"x/autogen/2: meta.db gives this shard to database X"*data/X/autogen/2* ]]
+    }
+    refused tsm-query -d node0 -b X 'SELECT * FROM m'
+    [[ $output != *skip-corrupt* ]]
+    refused tsm-query -d node0 'DROP DATABASE x'
+    refused ingest X 3
+    refused tsm-inspect export -b x node0
+    refused tsm-cluster -d node0 backup saved
+    mkdir pool
+    refused tsm-ship -d node0 --to "file://$PWD/pool"
+    refused tsm-inspect verify node0
+    [[ $output != *tsm-ingest* ]]
+    serve
+    [ "$(values x) $(values X)" = '1 2' ]
+    tsm-inspect verify node0
+    crash 0
+    cp -r node0/data/X/autogen/2 node0/data/x/autogen
+    serve
+    grep 'x/autogen/2: .*move it out' log0
+    [ "$(tsm-inspect export -b x node0)" = 'm value=1i 1' ]
+    refused tsm-inspect verify node0
+}

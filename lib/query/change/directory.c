@@ -21,6 +21,7 @@
 #include "store/disk/shard_lock.h"
 
 #include "store/disk/influx_index.h"
+#include "store/disk/misplaced.h"
 #include "base/banned.h"
 
 enum { WRITE_SHARE = 4 }; /* the engine of SELECT INTO gets this part (1/4) of a query's memory */
@@ -34,18 +35,31 @@ struct tsm_directory {
     struct tsm_engine *engine; /* for SELECT INTO; NULL: not open */
     struct tsm_lock lock;      /* of a change */
     bool locked;
+    atomic_bool in_place; /* no shard is misplaced */
 };
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+static int load_meta(struct tsm_directory *d, struct tsm_meta *m, struct tsm_err *err)
+{
+    int rc = tsm_meta_load(d->opt.fs, d->opt.dir, m, err);
+    if (rc != TSM_OK || atomic_load(&d->in_place))
+        return rc;
+    rc = tsm_misplaced_refuse(d->opt.fs, d->opt.dir, m, err);
+    atomic_store(&d->in_place, rc == TSM_OK);
+    if (rc != TSM_OK)
+        tsm_meta_release(m);
+    return rc;
+}
+
 static int directory_meta(void *ctx, const struct tsm_meta **m, struct tsm_err *err)
 {
-    const struct tsm_directory *d = ctx;
+    struct tsm_directory *d = ctx;
     struct tsm_meta loaded;
     *m = NULL;
     if (!tsm_fs_exists(d->opt.fs, d->opt.dir))
         return tsm_err_set(err, TSM_ENOTFOUND, "data directory '%s' does not exist", d->opt.dir);
-    int rc = tsm_meta_load(d->opt.fs, d->opt.dir, &loaded, err);
+    int rc = load_meta(d, &loaded, err);
     if (rc == TSM_OK)
         *m = tsm_meta_share(&loaded);
     return rc;
@@ -154,7 +168,7 @@ static int place_change_meta(void *ctx, bool found, tsm_meta_change_fn *change, 
     rc = tsm_data_lock(d->opt.fs, d->opt.dir, d->holder, &d->lock, err);
     d->locked = rc == TSM_OK;
     if (rc == TSM_OK)
-        rc = tsm_meta_load(d->opt.fs, d->opt.dir, &m, err);
+        rc = load_meta(d, &m, err);
     if (rc == TSM_OK) /* before a DROP takes influxd's last shard; a full disk must not stop that */
         (void)tsm_influx_index_complete(d->opt.fs, d->opt.dir, &m, NULL);
     if (rc == TSM_OK) {

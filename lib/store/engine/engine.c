@@ -15,6 +15,8 @@
 #include "base/time.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/influx_index.h"
+#include "store/disk/inventory.h"
+#include "store/disk/misplaced.h"
 #include "base/banned.h"
 
 enum {
@@ -97,6 +99,30 @@ static int renew_guard(struct tsm_engine *e, struct tsm_err *err)
     return TSM_OK;
 }
 
+static int move_home(void *engine, const struct tsm_misplaced *found, struct tsm_err *err)
+{
+    struct tsm_engine *e = engine;
+    struct tsm_err said;
+    int rc = tsm_misplaced_move(e->fs, found, &said);
+    if (rc == TSM_OK)
+        tsm_err_set(&said, rc, "%s: moved to %s, where meta.db has it", found->path, found->home);
+    else if (!found->taken && !tsm_inventory_is_replicated(e->fs, e->dir)) /* no other copy */
+        return tsm_err_set(err, rc, "%s", said.msg);
+    tsm_engine_warn(e, said.msg);
+    return TSM_OK;
+}
+
+/* Before a daemon compares the folders with its log. That step also deals with a bad meta.db. */
+static int move_misplaced(struct tsm_engine *e, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    int rc = TSM_OK;
+    if (tsm_meta_load(e->fs, e->dir, &m, NULL) == TSM_OK)
+        rc = tsm_misplaced_find(e->fs, e->dir, &m, move_home, e, NULL, err);
+    tsm_meta_release(&m);
+    return rc;
+}
+
 int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *opt,
                     struct tsm_engine **out, struct tsm_err *err)
 {
@@ -131,6 +157,8 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
     tsm_turn_init(&e->turn);
 
     int rc = e->dry_run ? TSM_OK : take_lock(e, err);
+    if (rc == TSM_OK && e->daemon && !e->dry_run)
+        rc = move_misplaced(e, err);
     if (rc == TSM_OK && opt->prepare)
         rc = opt->prepare(opt->prepare_ctx, err);
     if (rc == TSM_OK && !e->read) /* else this is the daemon itself */
@@ -139,6 +167,8 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
         rc = settle_meta(e, err);
     if (rc == TSM_OK)
         rc = tsm_meta_load(fs, e->dir, &e->meta, err);
+    if (rc == TSM_OK && !e->daemon)
+        rc = tsm_misplaced_refuse(fs, e->dir, &e->meta, err);
     if (rc == TSM_OK && e->meta.dense && !e->dry_run)
         rc = renew_guard(e, err);
     if (rc == TSM_OK && opt->database.n)

@@ -20,6 +20,7 @@
 #include "store/inspect/verify_log.h"
 #include "store/inspect/verify_tsm.h"
 #include "sys/map_budget.h"
+#include "store/disk/misplaced.h"
 #include "base/banned.h"
 
 enum {
@@ -395,7 +396,8 @@ static int report_unknown(const struct data_dir *d, const char *db, const char *
     char *data = tsm_path_shard(d->path, tsm_str_of(db), tsm_str_of(rp), id);
     bool told = strcmp(data, path) != 0 && has_points(d->v, data);
     tsm_free(data);
-    if (told || !has_points(d->v, path))
+    if (told || !has_points(d->v, path) ||
+        tsm_misplaced_is(d->meta, tsm_str_of(db), tsm_str_of(rp), id))
         return TSM_OK;
     return tsm_verify_report(
         d->v, TSM_FINDING_FAULT, err,
@@ -515,6 +517,22 @@ static int verify_lost_folders(const struct data_dir *d, struct tsm_str db, cons
     return r;
 }
 
+static int report_misplaced(void *v, const struct tsm_misplaced *found, struct tsm_err *err)
+{
+    return tsm_verify_report(v, TSM_FINDING_FAULT, err, "%s", found->message);
+}
+
+static int verify_places(const struct data_dir *d, struct tsm_err *err)
+{
+    struct tsm_verify *v = d->v;
+    struct tsm_err unlisted = {0};
+    int r = tsm_misplaced_find(v->fs, d->path, d->meta, report_misplaced, v, &unlisted, err);
+    /* The walk has usually met the same, or the folder was not asked for. */
+    if (r != TSM_OK || unlisted.code == TSM_OK || v->stats.unreadable || v->db.n)
+        return r;
+    return tsm_verify_failure(v, &unlisted, err);
+}
+
 static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err *err)
 {
     struct tsm_meta meta = {0};
@@ -552,6 +570,8 @@ static int verify_data_dir(struct tsm_verify *v, const char *dir, struct tsm_err
     for (size_t i = 0; d.meta && i < meta.ndatabases; i++)
         for (size_t j = 0; j < meta.databases[i].nrps && r == TSM_OK; j++)
             r = verify_lost_folders(&d, meta.databases[i].name, &meta.databases[i].rps[j], err);
+    if (r == TSM_OK && d.meta)
+        r = verify_places(&d, err);
     tsm_meta_release(&meta);
     return r;
 }

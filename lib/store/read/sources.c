@@ -14,6 +14,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/folder_names.h"
 #include "store/disk/inventory.h"
+#include "store/disk/misplaced.h"
 #include "base/banned.h"
 
 enum { MAX_DEPTH = 16 }; /* of directories; also ends a loop of links */
@@ -252,6 +253,16 @@ static void name_owners(const struct tsm_fs *fs, const char *dir, const struct t
     s->n = kept;
 }
 
+/* Second copies of shards must not count for the database in whose folder they lie. */
+static void drop_misplaced(const struct tsm_meta *m, size_t first, struct tsm_sources *s)
+{
+    size_t kept = first;
+    for (size_t i = first; i < s->n; i++)
+        if (!tsm_misplaced_is(m, s->items[i].db, s->items[i].rp, s->items[i].id))
+            s->items[kept++] = s->items[i];
+    s->n = kept;
+}
+
 static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                         struct tsm_str rp, struct tsm_sources *s, struct tsm_err *err)
 {
@@ -264,14 +275,18 @@ static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str
     struct tsm_meta m;
     bool known = tsm_meta_load(fs, dir, &m, NULL) == TSM_OK;
     bool aliases = known && has_aliases(fs, dir, &m);
+    if (known)
+        r = tsm_misplaced_refuse(fs, dir, &m, err);
     for (size_t i = 0; i < l.n && r == TSM_OK; i++)
         if (aliases || is_wanted(l.names[i], db))
             r = add_database(fs, dir, l.names[i], aliases ? TSM_STR("") : rp, s, err);
     tsm_names_release(&l);
     if (r == TSM_OK && aliases)
         name_owners(fs, dir, &m, db, rp, before, s);
-    if (r == TSM_OK && known)
+    if (r == TSM_OK && known) {
+        drop_misplaced(&m, before, s);
         add_lost(fs, dir, &m, db, rp, before, s);
+    }
     tsm_meta_release(&m);
     if (s->n > before)
         tsm_sort(s->items + before, s->n - before, sizeof *s->items, compare_sources);
