@@ -25,13 +25,31 @@ struct folder {
 
 /* ---- names ----
  * The first two parts of a name are the user's: database and policy, or ~list and a backup. A part
- * that the file system refuses, or takes for another one that it has, is stored as ^PART^HASH. */
+ * that the file system refuses, or takes for another one that it has, is stored as ^PART^HASH. If
+ * that is too long for a name, the part is cut: ^PIECE^HASH+/^REST^HASH. */
 
-enum { USER_PARTS = 2, HASH_DIGITS = 16 };
+enum { USER_PARTS = 2, HASH_DIGITS = 16, LONGEST = 255 };
+enum { LONGEST_FILE = LONGEST - (sizeof TEMPORARY - 1), CUT = LONGEST_FILE - HASH_DIGITS - 2 };
+
+static const char *alias_of(struct tsm_str part, struct tsm_arena *a)
+{
+    const char *way = "";
+    uint64_t hash = tsm_hash(part);
+    for (; part.n > CUT; part = tsm_str(part.p + CUT, part.n - CUT))
+        way = tsm_arena_printf(a, "%s^%.*s^%016" PRIx64 "+/", way, CUT, part.p, hash);
+    return tsm_arena_printf(a, "%s^%.*s^%016" PRIx64, way, (int)part.n, part.p, hash);
+}
+
+/* Whether the part goes on inside of this folder. */
+static bool is_cut(const char *entry)
+{
+    size_t n = strlen(entry);
+    return n == CUT + HASH_DIGITS + 3 && entry[0] == '^' && entry[n - 1] == '+';
+}
 
 static struct tsm_str part_of(const char *entry)
 {
-    size_t n = strlen(entry);
+    size_t n = strlen(entry) - is_cut(entry);
     bool alias = n > HASH_DIGITS + 2 && entry[0] == '^' && entry[n - HASH_DIGITS - 1] == '^';
     return alias ? tsm_str(entry + 1, n - HASH_DIGITS - 2) : tsm_str(entry, n);
 }
@@ -75,10 +93,13 @@ static int locate(const struct folder *f, const char *name, bool writing, char *
     for (int i = 0; i < USER_PARTS && *name && rc == TSM_OK; i++) {
         name += i > 0;
         struct tsm_str part = tsm_arena_str(&a, tsm_str(name, strcspn(name, "/")));
-        const char *alias = tsm_arena_printf(&a, "^%s^%016" PRIx64, part.p, tsm_hash(part));
+        const char *alias = alias_of(part, &a);
         bool fits = i == 0 && *name == '~' && islower((unsigned char)name[1]); /* as ~list */
         int e = fits ? 0 : look(fs, folder, alias, &a);
-        if (e == -ENOTDIR || tsm_name_is_refused(e))
+        bool absent = e == -ENOTDIR || tsm_name_is_refused(e);
+        if (absent && part.n > (name[part.n] ? LONGEST : LONGEST_FILE))
+            rc = tsm_name_is_listed(fs, folder, part.p, &fits, err);
+        else if (absent)
             rc = check_part(fs, folder, part.p, writing, &a, &fits, err);
         else if (e)
             rc = tsm_err_sys(err, -e, "%s", folder);
@@ -201,12 +222,10 @@ static int head(struct tsm_pool *p, const char *name, uint64_t *size, struct tsm
     return rc;
 }
 
-static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *err)
+/* Overwrites path. */
+static int remove_file(const struct folder *f, char *path, struct tsm_err *err)
 {
-    struct folder *f = (struct folder *)p;
-    char *path;
-    int rc = locate(f, name, false, &path, err);
-    int e = rc == TSM_OK ? f->opt.fs->unlink(f->opt.fs->ctx, path) : -ENOENT;
+    int rc = TSM_OK, e = f->opt.fs->unlink(f->opt.fs->ctx, path);
     if (e && e != -ENOENT)
         rc = tsm_err_sys(err, -e, "remove %s", path);
     if (e == -EACCES || e == -EPERM)
@@ -219,6 +238,16 @@ static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *e
         if (f->opt.fs->rmdir(f->opt.fs->ctx, path) != 0)
             break;
     }
+    return rc;
+}
+
+static int remove_object(struct tsm_pool *p, const char *name, struct tsm_err *err)
+{
+    const struct folder *f = (struct folder *)p;
+    char *path;
+    int rc = locate(f, name, false, &path, err);
+    if (rc == TSM_OK)
+        rc = remove_file(f, path, err);
     tsm_free(path);
     return rc;
 }
@@ -240,8 +269,22 @@ static bool may_fit(const char *name, const char *prefix)
     return memcmp(name, prefix, n < m ? n : m) == 0;
 }
 
-/* inner: the folder's name in the pool with a slash behind it, or "".
- * temporary: lists these files instead of the objects. */
+/* The folder may also have files of other programs, and another pool in a folder of its own. Runs
+ * that wait for the pool write to ~user. */
+static bool is_left(const char *name, int64_t time)
+{
+    enum { FILE_DEPTH = 3 }; /* DB/RP/SHARD/FILE */
+    size_t depth = 0;
+    for (const char *p = name; *p; p++)
+        depth += *p == '/';
+    if (depth <= 1)
+        return *name == '~' && (strncmp(name, "~user/", 6) != 0 || time < tsm_now() - TSM_HOUR);
+    return depth == FILE_DEPTH && !strstr(name, "/~l") && !strstr(name, "/~u") &&
+           (strstr(name, TEMPORARY) || strstr(name, ".tsm.tmp") || strstr(name, ".tombstone.tmp"));
+}
+
+/* inner: the folder's name in the pool with a slash behind it (none if it is cut), or "".
+ * temporary: lists the paths of what killed runs have left, instead of the objects. */
 static int walk(const struct folder *f, const char *path, const char *inner, const char *prefix,
                 int depth, bool temporary, struct tsm_pool_entries *out, struct tsm_err *err)
 {
@@ -263,12 +306,16 @@ static int walk(const struct folder *f, const char *path, const char *inner, con
             !tsm_name_is_foreign(fs, path, names.names[i], USER_PARTS - depth))
             rc = tsm_fs_look(fs, file, &st, &there, err);
         if (rc == TSM_OK && there) {
-            if (st.is_dir && depth < DEPTH_MAX) {
+            if (st.is_dir && depth < USER_PARTS && is_cut(names.names[i])) {
+                rc = walk(f, file, tsm_buf_cstr(&name), prefix, depth, temporary, out, err);
+            } else if (st.is_dir && depth < DEPTH_MAX) {
                 tsm_buf_byte(&name, '/');
                 rc = walk(f, file, tsm_buf_cstr(&name), prefix, depth + 1, temporary, out, err);
             } else if (!st.is_dir && !st.is_special && name.len >= strlen(prefix) &&
                        is_temporary(tsm_buf_cstr(&name)) == temporary) {
-                tsm_pool_add_entry(out, tsm_buf_view(&name), st.size, st.mtime);
+                if (!temporary || is_left(tsm_buf_cstr(&name), st.mtime))
+                    tsm_pool_add_entry(out, tsm_buf_view(temporary ? &below : &name), st.size,
+                                       st.mtime);
             }
         }
         tsm_buf_release(&below);
@@ -289,29 +336,13 @@ static int list(struct tsm_pool *p, const char *prefix, struct tsm_pool_entries 
     return rc;
 }
 
-/* The folder may also have files of other programs, and another pool in a folder of its own. Runs
- * that wait for the pool write to ~user. */
-static bool is_left(const struct tsm_pool_entry *e)
-{
-    const char *name = e->name;
-    enum { FILE_DEPTH = 3 }; /* DB/RP/SHARD/FILE */
-    size_t depth = 0;
-    for (const char *p = name; *p; p++)
-        depth += *p == '/';
-    if (depth <= 1)
-        return *name == '~' && (strncmp(name, "~user/", 6) != 0 || e->time < tsm_now() - TSM_HOUR);
-    return depth == FILE_DEPTH && !strstr(name, "/~l") && !strstr(name, "/~u") &&
-           (strstr(name, TEMPORARY) || strstr(name, ".tsm.tmp") || strstr(name, ".tombstone.tmp"));
-}
-
 static int tidy(struct tsm_pool *p, struct tsm_err *err)
 {
     struct tsm_pool_entries left = {0};
     const struct folder *f = (struct folder *)p;
     int rc = walk(f, f->path, "", "", 0, true, &left, err);
     for (size_t i = 0; i < left.n && rc == TSM_OK; i++)
-        if (is_left(&left.items[i]))
-            rc = remove_object(p, left.items[i].name, err);
+        rc = remove_file(f, left.items[i].name, err);
     tsm_pool_entries_release(&left);
     return rc;
 }
