@@ -251,8 +251,11 @@ static int restore_all(struct tsm_cluster *c, struct tsm_cluster_backup *b, stru
 {
     struct tsm_lock lock = {0};
     const char *to = c->operands[1];
-    int rc = c->dry_run ? tsm_layout_check_new(b->fs, to, err)
-                        : tsm_layout_begin_restore(b->fs, to, &lock, err);
+    int rc = tsm_layout_check_new(b->fs, to, err);
+    if (rc == TSM_OK && !c->dry_run)
+        rc = tsm_cluster_backup_check_restore(b, to, err);
+    if (rc == TSM_OK && !c->dry_run)
+        rc = tsm_layout_begin_restore(b->fs, to, &lock, err);
     for (size_t i = 0; i < b->n && rc == TSM_OK; i++) {
         const char *dir = tsm_arena_printf(&b->arena, "%s/group-%" PRIu64, to, b->parts[i].number);
         rc = c->dry_run ? TSM_OK : clear_group(b->fs, dir, err);

@@ -4,9 +4,11 @@
 #include <inttypes.h>
 
 #include "backup/layout.h"
+#include "backup/nested.h"
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/pack.h"
+#include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
 
@@ -247,6 +249,24 @@ static void take_map(const void *ctx, struct tsm_manifest *m)
             m->files[i].name = NULL;
         }
     tsm_manifest_sort(m);
+}
+
+int tsm_cluster_backup_check_restore(const struct tsm_cluster_backup *b, const char *to,
+                                     struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < b->n && rc == TSM_OK; i++) {
+        struct tsm_manifest m = {0};
+        rc = tsm_backup_settle(b->fs, b->parts[i].folder, b->parts[i].seal, err);
+        if (rc == TSM_OK)
+            rc = tsm_backup_load(b->fs, b->parts[i].folder, &m, err);
+        if (rc == TSM_OK) {
+            drop_others(&m.meta, &b->meta);
+            rc = tsm_nested_check_restore(b->fs, to, TSM_RESTORING, &m.meta, err);
+        }
+        tsm_manifest_release(&m);
+    }
+    return rc;
 }
 
 int tsm_cluster_backup_restore(const struct tsm_cluster_backup *b, const struct tsm_cluster_part *p,

@@ -47,6 +47,10 @@ int tsm_cluster_backup_restore(const struct tsm_cluster_backup *b, const struct 
                                struct tsm_backup_run *r, struct tsm_err *err);
 void tsm_cluster_backup_release(struct tsm_cluster_backup *b);
 
+/* TSM_ELIMIT: the file system of `to` cannot hold one of the groups. Leaves nothing there. */
+int tsm_cluster_backup_check_restore(const struct tsm_cluster_backup *b, const char *to,
+                                     struct tsm_err *err);
+
 /* How the files of a group, as of its meta.db `then`, fit a map of another moment. */
 enum tsm_cluster_fit {
     TSM_FIT_LACKS,   /* the map gives it something that it did not own */

@@ -19,6 +19,7 @@
 #define COMING "backup.new"
 #define NEXT_LIST COMING "/" LIST
 #define STAGED COMING "/staged"
+#define ONLY_CONTENT "is only a part of a backup: name the folder above it"
 
 /* ---- paths ----------------------------------------------------------------------------------- */
 
@@ -88,7 +89,9 @@ int tsm_backup_load(const struct tsm_fs *fs, const char *dir, struct tsm_manifes
     char *path = tsm_path_join(dir, tsm_backup_is_pending(fs, dir) ? NEXT_LIST : LIST);
     *m = (struct tsm_manifest){0};
     int rc = tsm_fs_read_file(fs, path, TSM_MANIFEST_MAX, &bytes, err);
-    if (rc == TSM_ENOTFOUND)
+    if (rc == TSM_ENOTFOUND && tsm_nested_is_content(fs, dir))
+        tsm_err_set(err, rc, "%s: " ONLY_CONTENT, dir);
+    else if (rc == TSM_ENOTFOUND)
         tsm_err_set(err, rc, "%s: is no backup%s", dir,
                     tsm_backup_is_folder(fs, dir) ? " yet, or has lost its manifest" : "");
     if (rc == TSM_OK && (rc = tsm_manifest_decode(tsm_buf_view(&bytes), true, m, err)) != TSM_OK)
@@ -239,6 +242,8 @@ static int check_target(const struct tsm_backup_run *r, const struct tsm_manifes
     int rc = tsm_layout_is_empty(m->fs, r->to, &empty, err);
     if (rc != TSM_OK || empty)
         return rc;
+    if (tsm_nested_is_content(m->fs, r->to))
+        return tsm_err_set(err, TSM_EEXISTS, "%s: " ONLY_CONTENT, r->to);
     bool ours = tsm_backup_is_folder(m->fs, r->to) &&
                 (tsm_layout_has(m->fs, r->to, COMING) || is_related(m, r->to) ||
                  tsm_backup_load(m->fs, r->to, &old, NULL) == TSM_OK);
@@ -587,10 +592,9 @@ int tsm_backup_restore_as(struct tsm_backup_run *r,
     if (rc == TSM_OK && !r->references)
         rc = tsm_pin_resolve(&m, err);
     if (rc == TSM_OK && !r->dry_run)
-        rc = tsm_layout_begin_restore(fs, r->to, &lock, err);
+        rc = tsm_nested_check_restore(fs, r->to, TSM_RESTORING, &m.meta, err);
     if (rc == TSM_OK && !r->dry_run)
-        rc = tsm_nested_check_fit(fs, tsm_arena_printf(&m.arena, "%s/" TSM_RESTORING, r->to),
-                                  &m.meta, err);
+        rc = tsm_layout_begin_restore(fs, r->to, &lock, err);
     if (rc == TSM_OK && !r->dry_run)
         rc = tsm_layout_prepare(fs, r->to, &m, err);
     if (rc == TSM_OK)

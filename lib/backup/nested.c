@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/map.h"
+#include "base/time.h"
 #include "meta/meta_new.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
@@ -157,6 +158,36 @@ int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const stru
     return rc == TSM_OK ? removed : rc;
 }
 
+/* Cuts the last part off a path. False: it has only one. */
+static bool go_up(char *path)
+{
+    char *slash = strrchr(path, '/');
+    if (slash)
+        *slash = '\0';
+    return slash && *path;
+}
+
+int tsm_nested_check_restore(const struct tsm_fs *fs, const char *dir, const char *work,
+                             const struct tsm_meta *meta, struct tsm_err *err)
+{
+    struct tsm_arena a = {0};
+    struct tsm_err cause;
+    /* No lock is held yet, so each run has its own folder. */
+    char *folder = tsm_arena_printf(&a, "%s/%s/fit-%" PRId64, dir, work, tsm_monotonic());
+    char *old = tsm_arena_printf(&a, "%s", folder);
+    size_t missing = 1;
+    while (go_up(old) && !tsm_fs_exists(fs, old))
+        missing++;
+    int rc = tsm_nested_check_fit(fs, folder, meta, &cause);
+    for (size_t n = tsm_fs_exists(fs, folder) ? missing : 0; n > 0; n--, go_up(folder))
+        (void)fs->rmdir(fs->ctx, folder); /* another run may have filled it */
+    tsm_arena_release(&a);
+    if (rc == TSM_ELIMIT)
+        return tsm_err_set(err, rc, "%s: %s: restore to another file system, such as ext4", dir,
+                           cause.msg);
+    return rc == TSM_OK ? rc : tsm_err_set(err, rc, "%s", cause.msg);
+}
+
 /* ---- the layout ------------------------------------------------------------------------------ */
 
 bool tsm_nested_is(const struct tsm_fs *fs, const char *dir)
@@ -165,6 +196,16 @@ bool tsm_nested_is(const struct tsm_fs *fs, const char *dir)
     char *path = tsm_path_join(dir, MARK);
     bool is = fs->stat(fs->ctx, path, &st) == 0;
     tsm_free(path);
+    return is;
+}
+
+bool tsm_nested_is_content(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_fs_stat st;
+    char *above = tsm_path_join(dir, ".."), *sign = tsm_path_join(above, "data");
+    bool is = tsm_nested_is(fs, above) && fs->stat(fs->ctx, sign, &st) == 0 && !st.is_dir;
+    tsm_free(above);
+    tsm_free(sign);
     return is;
 }
 

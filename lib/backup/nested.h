@@ -16,8 +16,14 @@
 /* Tries in a subfolder of `folder`. TSM_ELIMIT names what does not fit. */
 int tsm_nested_check_fit(const struct tsm_fs *fs, const char *folder, const struct tsm_meta *meta,
                          struct tsm_err *err);
+/* The same before a restore to DIR, which may be missing. Tries in DIR/WORK, which the restore must
+ * accept as its own after a kill. Else nothing is left behind. */
+int tsm_nested_check_restore(const struct tsm_fs *fs, const char *dir, const char *work,
+                             const struct tsm_meta *meta, struct tsm_err *err);
 /* Whether DIR has that layout. While a renewal is pending, only the manifest tells. */
 bool tsm_nested_is(const struct tsm_fs *fs, const char *dir);
+/* Whether DIR is the folder `content` of such a backup. */
+bool tsm_nested_is_content(const struct tsm_fs *fs, const char *dir);
 /* f with the names that the backup's data directory has for it. */
 struct tsm_backup_file tsm_stored_file(struct tsm_arena *a, bool nested, struct tsm_backup_file f);
 /* The data directory of the backup DIR, and the folder and the path of a file in it; tsm_free. */

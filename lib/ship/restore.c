@@ -42,9 +42,7 @@ static int restore_file(struct tsm_ship *s, const struct tsm_backup_file *f, con
 /* Everything that the directory needs to answer. */
 static int restore_tails(struct tsm_ship *s, const struct tsm_manifest *m, struct tsm_err *err)
 {
-    int rc = tsm_nested_check_fit(s->fs, tsm_ship_path(s, "."), &m->meta, err);
-    if (rc == TSM_OK)
-        rc = tsm_layout_prepare(s->fs, s->data, m, err);
+    int rc = tsm_layout_prepare(s->fs, s->data, m, err);
     for (size_t i = 0; i < m->n && rc == TSM_OK; i++) {
         char *path = tsm_backup_file_path(s->data, &m->files[i]);
         s->totals.files++;
@@ -81,6 +79,8 @@ static int begin(struct tsm_ship *s, const char *name, struct tsm_err *err)
     int rc = tsm_ship_read_manifest(s, tsm_ship_list_object(s, name), &m, err);
     if (rc == TSM_ENOTFOUND)
         tsm_err_set(err, rc, "%s: has no backup '%s'", s->to.url, name);
+    if (rc == TSM_OK)
+        rc = tsm_nested_check_restore(s->fs, s->data, "ship", &m.meta, err);
     if (rc == TSM_OK)
         rc = tsm_fs_make_dirs(s->fs, below(s, "data"), err);
     if (rc == TSM_OK)

@@ -57,6 +57,12 @@ many_files() {
     usb tsm-cluster -d data backup saved
     run -1 usb tsm-cluster restore saved one
     [[ $output == *"refuses the name 'a:b'"* ]]
+    run -1 tsm-inspect export saved
+    [[ $output == *"read its folder 'content'"* ]]
+    run -1 tsm-cluster restore saved/content one
+    [[ $output == *"name the folder above it"* ]]
+    run -1 tsm-cluster -d data backup saved/content
+    [[ $output == *"name the folder above it"* ]]
     rm data/data/a:b/autogen/1/*.tsm
     tsm-inspect repair --from saved data
     has_all data
@@ -66,6 +72,45 @@ many_files() {
     tsm-cluster -d data restore far a:b again
     run -0 tsm-query -d data -b again -f line 'SELECT count(x) FROM m'
     [ "$output" = "m count=6000i 0" ]
+}
+
+@test "a restore that the disk cannot hold leaves nothing behind" {
+    need_odd_disk
+    tsm-ingest -q -d data -b db --dense all <<<'m v=1 1'
+    mkdir disk second
+    tsm-cluster -d data backup saved
+    tsm-ship -d data --to "file://$PWD/second" --backup a
+    serve_cluster
+    tsm-cluster -H "http://127.0.0.1:$http" backup far
+    refused() {
+        run -1 usb "$@" "$to"
+        [[ $output == *"$to: dense files need symbolic links: restore to another"* ]]
+        [ "$(find disk)" = disk ]
+    }
+    for to in disk disk/new/er/; do
+        refused tsm-cluster restore saved
+        refused tsm-cluster restore far
+        refused tsm-ship --to "file://$PWD/second" --restore a -d
+    done
+}
+
+@test "a folder pool takes long names, and keeps those that fit as they are" {
+    fits=$(printf 'Ж%.0s' {1..42})abc
+    for name in "$fits" "${fits}d" "$fits$fits${fits:3}"; do
+        tsm-ingest -q -d data -b "$name" -p "$name" <<<'m v=1 1'
+    done
+    points data >all
+    mkdir second
+    ship_long() { tsm-ship --to "file://$PWD/second" "$@"; }
+    ship_long -d data --backup "$fits"
+    [ -d "second/${fits//Ж/\~D0\~96}" ]
+    tsm-inspect verify second
+    ship_long --restore "$fits" -d one
+    has_all one
+    find second -path '*^*' -type f -exec sh -c 'touch "$1~tmp"' sh {} \;
+    ship_long -d data --backup "$fits"
+    ship_long --forget "$fits"
+    [ -z "$(find second -name '^*')" ]
 }
 
 @test "a renewal that changes the layout may be killed at any step" {

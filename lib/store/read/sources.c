@@ -263,6 +263,16 @@ static void drop_misplaced(const struct tsm_meta *m, size_t first, struct tsm_so
     s->n = kept;
 }
 
+/* A nested backup has no folder `data`, and its meta.db says why. */
+static int explain_unlisted(const struct tsm_fs *fs, const char *dir, int rc, struct tsm_err *err)
+{
+    struct tsm_meta m;
+    struct tsm_err cause;
+    bool nested = tsm_meta_load(fs, dir, &m, &cause) == TSM_EEXISTS;
+    tsm_meta_release(&m);
+    return nested ? tsm_err_set(err, TSM_EEXISTS, "%s", cause.msg) : rc;
+}
+
 static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str db,
                         struct tsm_str rp, struct tsm_sources *s, struct tsm_err *err)
 {
@@ -270,7 +280,7 @@ static int add_data_dir(const struct tsm_fs *fs, const char *dir, struct tsm_str
     size_t before = s->n;
     int r = list_both(fs, dir, "", &l, err);
     if (r != TSM_OK)
-        return r;
+        return explain_unlisted(fs, dir, r, err);
     /* Points can be saved without meta.db, so its damage is left to those who need it. */
     struct tsm_meta m;
     bool known = tsm_meta_load(fs, dir, &m, NULL) == TSM_OK;
