@@ -1,4 +1,5 @@
 /* tsm-cluster/cluster.c: what the commands of tsm-cluster have in common. */
+#include "net/client/daemon.h"
 #include "tsm-cluster/cluster.h"
 
 #include <stdarg.h>
@@ -35,9 +36,7 @@ static int send_request(const struct tsm_cluster *c, const struct tsm_client_req
     struct tsm_client_options o = {.timeout = timeout};
     int rc = tsm_server_client(&c->common, &o, &client, err);
     if (rc == TSM_OK && !client)
-        rc = tsm_err_set(err, TSM_EBUSY,
-                         "no daemon works on %s: start it, or name another member with --host",
-                         c->common.data);
+        rc = tsm_daemon_missing(c->common.data, err);
     struct tsm_response head = {0};
     struct tsm_client_request own = *r;
     own.expected[0] = TSM_EBUSY;

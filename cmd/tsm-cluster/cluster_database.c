@@ -18,6 +18,7 @@
 #include "base/time.h"
 #include "cli/asker.h"
 #include "cli/away.h"
+#include "net/client/daemon.h"
 #include "tsm-cluster/cluster.h"
 #include "cli/server.h"
 #include "influxql/ast.h"
@@ -273,9 +274,7 @@ static int restore(struct restoring *r, const struct tsm_database *db, struct ts
     bool there = false;
     int rc = tsm_server_client(&r->cluster->common, &o, &r->client, err);
     if (rc == TSM_OK && !r->client)
-        rc = tsm_err_set(err, TSM_EBUSY,
-                         "no daemon works on %s: start it, or name a server with --host",
-                         r->cluster->common.data);
+        rc = tsm_daemon_missing(r->cluster->common.data, err);
     if (rc != TSM_OK)
         return rc;
     r->writer = tsm_remote_writer_new(r->client, r->name, tsm_str("", 0));

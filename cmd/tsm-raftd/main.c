@@ -34,6 +34,7 @@
 #include "sys/changed.h"
 #include "sys/machine.h"
 #include "sys/owner.h"
+#include "sys/socket_note.h"
 #include "udp_options.h"
 #include "base/banned.h"
 
@@ -716,9 +717,11 @@ static int run(int argc, char **argv)
     if (rc == TSM_OK)
         rc = tsm_api_start(&http, &api, service, &cluster, &server, &err);
     if (rc == TSM_OK) {
+        char *actual = path ? tsm_socket_note_follow(path) : NULL;
         if (!opt.common.quiet)
-            say_ready(http.bind, path && tsm_fs_exists(&tsm_fs_posix, path) ? path : NULL,
+            say_ready(http.bind, actual && tsm_fs_exists(&tsm_fs_posix, actual) ? actual : NULL,
                       tsm_api_port(server), began);
+        tsm_free(actual);
         struct tsm_backup *backup = start_backup(service);
         struct tsm_monitor *monitor = opt.monitor_interval
                                           ? tsm_monitor_start(opt.monitor_interval, server, service,

@@ -26,9 +26,27 @@ setup() {
     [[ $output == *"in use by"* ]]
 }
 
+@test "tools find a socket that is elsewhere, but not from a copy of the directory" {
+    RUNTIME_DIRECTORY='' LD_PRELOAD=$share spawn 0 tsm-raftd -d data --backup-bind none
+    ready 0
+    folder=$(dirname "$(cat data/raftd.sock.path)")
+    [ "$(stat -c %a "$folder")" = 700 ]
+    tsm-ingest -q -d data -b db <<<'m v=2 2'
+    tsm-cluster -d data status
+    tsm-cluster -d data backup saved
+    run -0 tsm-query -d saved -b db -f line 'SELECT sum(v) FROM m'
+    [ "$output" = 'm sum=3 0' ]
+    cp data/raftd.sock.path saved
+    run -1 tsm-cluster -d saved status
+    [[ $output == *"no daemon works"* ]]
+    stop 0
+    [[ ! -e $folder && ! -e data/raftd.sock.path ]]
+}
+
 @test "a daemon does without its socket, unless it has no port" {
+    export RUNTIME_DIRECTORY=$PWD/missing
     LD_PRELOAD=$share run -1 tsm-raftd -d data --bind none --backup-bind none
-    [[ $output == *"the file system takes no socket"* ]]
+    [[ $output == *"no socket at data/raftd.sock"*"/missing"* ]]
     LD_PRELOAD=$share spawn 0 tsm-raftd -d data --backup-bind none
     ready 0
     tsm-ingest -q -H "$(url 0)" -b db <<<'m v=2 2'
@@ -36,6 +54,10 @@ setup() {
     [ ! -e data/raftd.sock ]
     run ! tsm-query -d data -b db 'SELECT v FROM m'
     [[ $output == *"ask that one over HTTP"* ]]
+    run -1 tsm-cluster -d data status
+    [[ $output == *"no socket leads to tsm-raftd"* ]]
+    run -75 tsm-cluster -d data backup saved
+    [[ $output == *"a backup needs its socket"* ]]
     stop 0
     run -0 tsm-query -d data -b db -f line 'SELECT sum(v) FROM m'
     [ "$output" = 'm sum=3 0' ]

@@ -1,7 +1,7 @@
 /*
  * tests/tools/share.c: preloaded, gives the disk quirks that are below the table of sys/fs.h:
  *
- * - Binding a Unix socket fails and leaves an empty file, as on exfat-fuse.
+ * - Binding a socket named raftd.sock fails and leaves an empty file, as on exfat-fuse.
  * - Files have no shared mappings, as on FUSE with direct_io.
  * - Leases are refused, as on NFS 4 without delegations.
  */
@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -18,7 +19,7 @@
 
 int bind(int fd, const struct sockaddr *a, socklen_t size)
 {
-    if (a->sa_family != AF_UNIX)
+    if (a->sa_family != AF_UNIX || !strstr(((const struct sockaddr_un *)a)->sun_path, "raftd.sock"))
         return (int)syscall(SYS_bind, fd, a, size);
     close(creat(((const struct sockaddr_un *)a)->sun_path, 0600));
     errno = EIO;

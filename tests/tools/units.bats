@@ -34,6 +34,7 @@ calls() {
         [ "$(setting $unit ProtectHome)" = read-only ]
     done
     [ "$(setting tsm-raftd ProtectSystem)" = full ]
+    [ -n "$(setting tsm-raftd RuntimeDirectory)" ] # a socket in its private /tmp would be hidden
     file=$(setting tsm-raftd EnvironmentFile)
     [[ $file == -/* ]] # it need not exist
     sed 's/\\-/-/g' "$root/docs/man/tsm-raftd.1" | grep -F "${file#-}"

@@ -48,8 +48,8 @@ tools() {
 }
 
 member() {
-    spawn "$1" tsm-raftd -d "disk/n$1" --backup-bind none --cluster-key key \
-        --raft-address "127.0.0.1:${ports[$1 + 4]}" "${@:2}"
+    RUNTIME_DIRECTORY=$PWD spawn "$1" tsm-raftd -d "disk/n$1" --backup-bind none \
+        --cluster-key key --raft-address "127.0.0.1:${ports[$1 + 4]}" "${@:2}"
 }
 
 proxy() {
@@ -61,6 +61,8 @@ servers() {
     member 0
     ready 0
     tsm-ingest -q -H "$(url 0)" -b a <<<'m v=1 1'
+    tsm-cluster -d disk/n0 backup saved
+    has_sum -dsaved 1
     stop 0
     member 0
     ready 0

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "store/disk/data_dir.h"
+#include "sys/socket_note.h"
 #include "sys/unix_address.h"
 #include "base/banned.h"
 
@@ -20,7 +21,10 @@ static int connect_to(const char *dir, int *fd, char **path, struct tsm_err *err
 {
     struct sockaddr_un a;
     int folder = -1;
-    *path = tsm_path_socket(dir);
+    char *usual = tsm_path_socket(dir);
+    *path = tsm_socket_note_follow(usual);
+    bool elsewhere = strcmp(*path, usual) != 0;
+    tsm_free(usual);
     *fd = tsm_unix_address(*path, &a, &folder, NULL) == TSM_OK
               ? socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)
               : -1;
@@ -32,6 +36,9 @@ static int connect_to(const char *dir, int *fd, char **path, struct tsm_err *err
         return TSM_OK;
     close(*fd);
     *fd = -1;
+    if (cause == EACCES && elsewhere)
+        return tsm_err_set(err, TSM_EACCESS,
+                           "%s: permission denied: only the user of tsm-raftd may use it", *path);
     struct stat s;
     if (cause != EACCES || lstat(*path, &s) != 0) /* a closed directory fails later, at its files */
         return TSM_OK;
@@ -52,6 +59,16 @@ int tsm_daemon_find(const char *dir, bool *lives, struct tsm_buf *url, struct ts
     }
     tsm_free(path);
     return rc;
+}
+
+int tsm_daemon_missing(const char *dir, struct tsm_err *err)
+{
+    char holder[TSM_HOLDER_MAX];
+    if (tsm_data_is_served(&tsm_fs_posix, dir, holder))
+        return tsm_err_set(err, TSM_EBUSY, "%s: no socket leads to %s: name it with --host", dir,
+                           holder);
+    return tsm_err_set(err, TSM_EBUSY,
+                       "no daemon works on %s: start it, or name a server with --host", dir);
 }
 
 /* Sends the request and reads the beginning of the answer: "HTTP/1.1 204 …". */

@@ -10,6 +10,8 @@
 /* *lives: a daemon listens on the directory's socket, of which url (may be NULL) gets the address
  * for tsm_client_new(). TSM_EACCESS: this user may not use the socket. */
 int tsm_daemon_find(const char *dir, bool *lives, struct tsm_buf *url, struct tsm_err *err);
+/* TSM_EBUSY, with the reason why none was found. */
+int tsm_daemon_missing(const char *dir, struct tsm_err *err);
 
 /* Makes sure that all points of a data directory are in TSM files: if some are only in a daemon's
  * log, the daemon is asked to flush. TSM_EUNFLUSHED: it does not run; the message says what to

@@ -2,6 +2,7 @@
 #ifndef TSM_NET_HTTP_IMPL_H
 #define TSM_NET_HTTP_IMPL_H
 
+#include "net/http/listen.h"
 #include "net/http/loop.h"
 #include "net/http/request.h"
 #include "net/http/settings.h"
@@ -25,7 +26,7 @@ struct tsm_http {
     const struct tsm_application *app;
     struct tsm_listener *listeners;
     unsigned port;
-    char *socket_path;
+    struct tsm_socket_file socket;
 
     pthread_mutex_t mutex; /* of what follows, up to stopping */
     pthread_cond_t idle;   /* signalled when no request runs any more */

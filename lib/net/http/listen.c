@@ -4,12 +4,16 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "base/address.h"
+#include "base/alloc.h"
+#include "sys/socket_note.h"
 #include "sys/unix_address.h"
 #include "base/banned.h"
 
@@ -48,7 +52,7 @@ bool tsm_listening_on_loopback(const struct tsm_sockets *s)
 /* ---- files ----------------------------------------------------------------------------------- */
 
 /* exfat-fuse makes an empty file when it is asked for a socket. */
-void tsm_remove_socket(const char *path)
+static void remove_socket(const char *path)
 {
     struct stat s;
     if (lstat(path, &s) == 0 && (S_ISSOCK(s.st_mode) || (S_ISREG(s.st_mode) && s.st_size == 0)))
@@ -73,7 +77,7 @@ static int listen_at(const char *path, const struct sockaddr_un *a, int *fd, str
     *fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (*fd < 0)
         return tsm_err_sys(err, errno, "%s", path);
-    tsm_remove_socket(path);
+    remove_socket(path);
     if (bind(*fd, (const struct sockaddr *)a, sizeof *a) == 0 &&
         fchmodat(AT_FDCWD, path, 0660, AT_SYMLINK_NOFOLLOW) == 0 && listen(*fd, BACKLOG) == 0)
         return TSM_OK;
@@ -83,11 +87,11 @@ static int listen_at(const char *path, const struct sockaddr_un *a, int *fd, str
     int rc = tsm_err_sys(err, cause, "listen on %s", path);
     if (cause != EPERM && cause != EOPNOTSUPP && cause != ENOSYS && cause != EIO && cause != EINVAL)
         return rc;
-    tsm_remove_socket(path);
+    remove_socket(path);
     return tsm_err_wrap(err, TSM_ELIMIT, "the file system takes no socket");
 }
 
-int tsm_listen_unix(const char *path, int *fd, struct tsm_err *err)
+static int listen_unix(const char *path, int *fd, struct tsm_err *err)
 {
     struct sockaddr_un a;
     int folder;
@@ -99,4 +103,50 @@ int tsm_listen_unix(const char *path, int *fd, struct tsm_err *err)
     if (folder >= 0)
         close(folder);
     return rc;
+}
+
+/* Not in $XDG_RUNTIME_DIR, which goes when the user logs out. systemd may name several folders. */
+static int listen_elsewhere(struct tsm_socket_file *f, int *fd, struct tsm_err *err)
+{
+    struct tsm_buf name = {0};
+    const char *given = getenv("RUNTIME_DIRECTORY"), *base = given && *given ? given : "/tmp";
+    tsm_buf_printf(&name, "%.*s/tsm-raftd.XXXXXX", (int)strcspn(base, ":"), base);
+    char *folder = tsm_buf_detach(&name, NULL);
+    int rc = mkdtemp(folder) ? TSM_OK : tsm_err_sys(err, errno, "create a directory in %s", base);
+    if (rc == TSM_OK) {
+        tsm_buf_printf(&name, "%s/socket", folder);
+        f->elsewhere = tsm_buf_detach(&name, NULL);
+        rc = listen_unix(f->elsewhere, fd, err);
+    }
+    if (rc == TSM_OK && (rc = tsm_socket_note_post(f->path, f->elsewhere, &f->note, err)) != TSM_OK)
+        close(*fd);
+    tsm_free(folder);
+    return rc;
+}
+
+int tsm_listen_unix(const char *path, struct tsm_socket_file *f, int *fd, struct tsm_err *err)
+{
+    *f = (struct tsm_socket_file){0};
+    int rc = listen_unix(path, fd, err);
+    if (rc != TSM_OK && rc != TSM_ELIMIT)
+        return rc;
+    f->path = tsm_strdup(path);
+    if (rc == TSM_OK || listen_elsewhere(f, fd, err) == TSM_OK)
+        return TSM_OK;
+    tsm_socket_file_remove(f);
+    return tsm_err_wrap(err, TSM_ELIMIT, "no socket at %s, nor elsewhere", path);
+}
+
+void tsm_socket_file_remove(struct tsm_socket_file *f)
+{
+    if (f->elsewhere) {
+        tsm_socket_note_remove(f->path, &f->note);
+        remove_socket(f->elsewhere);
+        (void)rmdir(dirname(f->elsewhere));
+    } else if (f->path) {
+        remove_socket(f->path);
+    }
+    tsm_free(f->elsewhere);
+    tsm_free(f->path);
+    *f = (struct tsm_socket_file){0};
 }

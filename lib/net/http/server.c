@@ -264,9 +264,7 @@ static void release(struct tsm_http *s)
     free_pools(s);
     tsm_watch_free(s->watch);
     tsm_settings_release(s->settings);
-    if (s->socket_path)
-        tsm_remove_socket(s->socket_path);
-    tsm_free(s->socket_path);
+    tsm_socket_file_remove(&s->socket);
     pthread_cond_destroy(&s->idle);
     pthread_mutex_destroy(&s->mutex);
     tsm_free(s);
@@ -288,8 +286,8 @@ static int start_listeners(struct tsm_http *s, const struct tsm_http_options *op
     if (rc != TSM_OK)
         return rc;
     /* Who has got an answer over TCP finds the socket, too. */
-    if (opt->socket_path && (rc = tsm_listen_unix(opt->socket_path, local.fd, err)) == TSM_OK)
-        s->socket_path = tsm_strdup(opt->socket_path);
+    if (opt->socket_path)
+        rc = tsm_listen_unix(opt->socket_path, &s->socket, local.fd, err);
     if (rc == TSM_ELIMIT && opt->bind) {
         rc = tsm_err_wrap(err, TSM_OK, "warning: tools need --host to reach this daemon");
         if (opt->log && err)
@@ -301,9 +299,9 @@ static int start_listeners(struct tsm_http *s, const struct tsm_http_options *op
     } else if (opt->bind) {
         tsm_sockets_close(&tcp);
     }
-    if (s->socket_path && rc == TSM_OK)
+    if (s->socket.path && rc == TSM_OK)
         rc = start_listener(s, opt, &local, true, err);
-    else if (s->socket_path)
+    else if (s->socket.path)
         tsm_sockets_close(&local);
     return rc;
 }

@@ -126,8 +126,7 @@ static char *path_flushed(const char *dir)
     return tsm_path_join(dir, "raft/flushed");
 }
 
-/* Whether a daemon has the directory: the lock, which others take for a moment, has its name. */
-static bool is_served(const struct tsm_fs *fs, const char *dir, char holder[TSM_HOLDER_MAX])
+bool tsm_data_is_served(const struct tsm_fs *fs, const char *dir, char holder[TSM_HOLDER_MAX])
 {
     char *path = tsm_path_lock(dir);
     bool held = tsm_lock_is_held(fs, path, holder) && tsm_holder_is_daemon(holder);
@@ -161,9 +160,10 @@ int tsm_data_unflushed(const struct tsm_fs *fs, const char *dir, struct tsm_err 
         found = fs->stat(fs->ctx, path, &st);
     if (found < 0 && found != -ENOENT && found != -ENOTDIR)
         rc = tsm_err_sys(err, -found, "open %s", has_log ? path : log);
-    else if (has_log && found < 0 && is_served(fs, dir, holder))
+    else if (has_log && found < 0 && tsm_data_is_served(fs, dir, holder))
         rc = tsm_err_set(err, TSM_EUNFLUSHED,
-                         "%s: the newest points are in the memory of %s: ask that one over HTTP",
+                         "%s: the newest points are in the memory of %s: ask that one over HTTP, "
+                         "or stop it; while it runs, a backup needs its socket (--socket)",
                          dir, holder);
     else if (has_log && found < 0 && !is_flushed_by_old_rule(fs, log))
         rc = tsm_err_set(err, TSM_EUNFLUSHED,
@@ -179,7 +179,7 @@ int tsm_data_abandoned(const struct tsm_fs *fs, const char *dir, struct tsm_err 
 {
     char holder[TSM_HOLDER_MAX];
     int rc = tsm_data_unflushed(fs, dir, err);
-    return rc == TSM_EUNFLUSHED && is_served(fs, dir, holder) ? TSM_OK : rc;
+    return rc == TSM_EUNFLUSHED && tsm_data_is_served(fs, dir, holder) ? TSM_OK : rc;
 }
 
 int tsm_data_set_flushed(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)

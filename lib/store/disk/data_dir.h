@@ -29,6 +29,8 @@ char *tsm_path_wal(const char *dir, struct tsm_str db, struct tsm_str rp, uint64
 int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
                   struct tsm_lock *lock, struct tsm_err *err);
 
+/* Whether a daemon has the directory: the lock, which others take for a moment, has its name. */
+bool tsm_data_is_served(const struct tsm_fs *fs, const char *dir, char holder[TSM_HOLDER_MAX]);
 /* TSM_EUNFLUSHED when some points are only in a daemon's log; the message says what to do. This is
  * so while a daemon runs, and after it was killed. Only a clean stop makes the file
  * DIR/raft/flushed, which proves that all points are in files. If that file gets lost, the user has
