@@ -598,7 +598,7 @@ static void warn_of_extensions(void)
 static int flush_log(void)
 {
     struct tsm_err err = {0};
-    struct tsm_data_node *node;
+    struct tsm_data_node *node = NULL;
     int rc = tsm_fs_exists(&tsm_fs_posix, opt.common.data)
                  ? tsm_data_unflushed(&tsm_fs_posix, opt.common.data, &err)
                  : tsm_err_set(&err, TSM_ENOTFOUND, "data directory '%s' does not exist",
@@ -686,7 +686,7 @@ static void wait_for_end(struct serving *serving, int argc, char **argv)
 static int run(int argc, char **argv)
 {
     struct tsm_err err = {0};
-    struct tsm_data_node *node;
+    struct tsm_data_node *node = NULL;
     struct tsm_api *server;
     struct tsm_tasks *tasks = tsm_tasks_new(opt.max_queries);
     struct tsm_data_node_options o = node_options(tasks);
