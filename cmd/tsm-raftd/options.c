@@ -1,0 +1,327 @@
+/* The table of tsm-raftd's options, their defaults, and the checks of their combinations. */
+#include "options.h"
+
+#include <string.h>
+
+#include "addresses.h"
+#include "base/time.h"
+#include "cli/away.h"
+#include "cli/dense.h"
+#include "cli/login.h"
+#include "sys/machine.h"
+#include "base/banned.h"
+
+/* options_read() fits those for memory to the machine. */
+static struct values defaults = {
+    .common = {.influxdb_version = "1.8",
+               .data = "./tsm-data",
+               .memory = (uint64_t)512 << 20,
+               .pool_cache = TSM_POOL_CACHE_DEFAULT},
+    .role = "data",
+    .bind = "127.0.0.1:8086",
+    .socket = "yes",
+    .backup_bind = "127.0.0.1:8088",
+    .udp = {.bind = "none", .database = "udp", .rp = "", .precision = "ns"},
+    .page = "yes",
+    .tls_min_version = "1.0",
+    .reserve = TSM_RESERVE_DEFAULT,
+    .flush_interval = 10 * TSM_MINUTE,
+    .retention_interval = 30 * TSM_MINUTE,
+    .continuous_interval = TSM_SEC,
+    .continuous_catch_up = TSM_DAY,
+    .compact_interval = TSM_HOUR,
+    .scrub_interval = 7 * TSM_DAY,
+    .subscriber_timeout = 10 * TSM_SEC,
+    .store_timeout = 10 * TSM_MINUTE,
+    .replicas = 2,
+    .store_io_limit = (uint64_t)100 << 20,
+    .max_connections = 2500,
+    .max_body = 25000000,
+    .query_memory = (uint64_t)512 << 20,
+};
+
+struct values opt;
+
+static const struct tsm_option options[] = {
+    TSM_OPT_DATA(&opt.common),
+    TSM_OPT_CONFIG(&opt.common),
+    {0, "role", TSM_OPT_CHOICE, "ROLE",
+     "data: a database; meta: only the map of a cluster; store: keeps finished files for others "
+     "(default data)",
+     "data meta store", NULL, &opt.role},
+    {0, "bind", TSM_OPT_ADDRESS, "ADDRESS",
+     "address for HTTP, as HOST:PORT or :PORT; none: no TCP (default 127.0.0.1:8086)", "none", NULL,
+     &opt.bind},
+    {0, "socket", TSM_OPT_CHOICE, "WHETHER",
+     "also serve the Unix socket DIR/raftd.sock (default yes)", "yes no", NULL, &opt.socket},
+    {0, "backup-bind", TSM_OPT_ADDRESS, "ADDRESS",
+     "address for 'influxd backup -host' (default 127.0.0.1:8088)", "none", NULL, &opt.backup_bind},
+    {0, "udp-bind", TSM_OPT_SEVERAL, "ADDRESS",
+     "address for line protocol by UDP, e.g. :8089; may be repeated; none: no UDP (default none)",
+     "none", NULL, &opt.udp.bind},
+    {0, "udp-database", TSM_OPT_SEVERAL, "NAME",
+     "database for UDP points; one, or one per address (default udp)", NULL, NULL,
+     &opt.udp.database},
+    {0, "udp-retention-policy", TSM_OPT_SEVERAL, "NAME",
+     "retention policy for UDP points; one, or one per address (default: the database's default)",
+     NULL, NULL, &opt.udp.rp},
+    {0, "udp-precision", TSM_OPT_SEVERAL, "UNIT",
+     "unit of UDP timestamps: ns, u, ms, s, m or h; one, or one per address (default ns)", NULL,
+     NULL, &opt.udp.precision},
+    {0, "page", TSM_OPT_CHOICE, "WHETHER", "serve a page for browsers at / (default yes)", "yes no",
+     NULL, &opt.page},
+    {0, "tls-certificate", TSM_OPT_STRING, "FILE", "serve HTTPS with this certificate (PEM)", NULL,
+     NULL, &opt.tls_certificate},
+    {0, "tls-key", TSM_OPT_STRING, "FILE", "the certificate's private key (PEM)", NULL, NULL,
+     &opt.tls_key},
+    {0, "tls-min-version", TSM_OPT_CHOICE, "VERSION",
+     "oldest version of TLS for HTTPS clients (default 1.0)", "1.0 1.1 1.2 1.3", NULL,
+     &opt.tls_min_version},
+    TSM_OPT_CA_FILE(&opt.common),
+    {0, "auth", TSM_OPT_FLAG, NULL, "requests over TCP need a user name and a password", NULL, NULL,
+     &opt.auth},
+    {0, "ping-auth", TSM_OPT_FLAG, NULL, "with --auth: /ping and /health need credentials, too",
+     NULL, NULL, &opt.ping_auth},
+    {0, "metrics-auth", TSM_OPT_FLAG, NULL,
+     "with --auth: /metrics and /debug/vars need credentials, too", NULL, NULL, &opt.metrics_auth},
+    {0, "jwt-secret", TSM_OPT_STRING, "TEXT",
+     "accept JSON web tokens that are signed with this secret", NULL, "TSM_JWT_SECRET",
+     &opt.jwt_secret},
+    {0, "allow-origins", TSM_OPT_NAMES, "LIST",
+     "origins of web pages that may change data, e.g. 'http://grafana:3000'; *: all "
+     "(default: none)",
+     NULL, NULL, &opt.allow_origins},
+    {0, "threads", TSM_OPT_COUNT, "N", "threads that serve HTTP (default: usable CPUs)", "0..1024",
+     NULL, &opt.threads},
+    {0, "max-connections", TSM_OPT_COUNT, "N", "maximum connections at a time (default 2500)",
+     "16..1000000", NULL, &opt.max_connections},
+    {0, "max-body-size", TSM_OPT_SIZE, "SIZE",
+     "largest body of a request; 0: no limit (default 25000000)", NULL, NULL, &opt.max_body},
+    {0, "max-row-limit", TSM_OPT_COUNT, "N",
+     "maximum rows in a response that is not chunked; 0: no limit (default 0)", NULL, NULL,
+     &opt.max_rows},
+    TSM_OPT_INFLUXDB_VERSION(&opt.common),
+    {0, "query-memory", TSM_OPT_SIZE, "SIZE",
+     "memory limit of one query (default 512M; less in a small cgroup)", "1M..", NULL,
+     &opt.query_memory},
+    {0, "request-memory", TSM_OPT_SIZE, "SIZE",
+     "memory limit of all requests together: bodies, queries, responses; 0: twice --query-memory "
+     "(default 0)",
+     NULL, NULL, &opt.request_memory},
+    {0, "query-timeout", TSM_OPT_DURATION, "INTERVAL",
+     "longest time for a query; 0: no limit (default 0)", "0, 1ms..", NULL, &opt.query_timeout},
+    TSM_OPT_POOL_CACHE(&opt.common),
+    {0, "pool-keys", TSM_OPT_STRING, "FILE",
+     "access keys for evicted files (default: ~/.aws/credentials, or AWS_* in the environment)",
+     NULL, "AWS_SHARED_CREDENTIALS_FILE", &opt.pool_keys},
+    {0, "max-concurrent-queries", TSM_OPT_COUNT, "N",
+     "maximum queries at a time, others are refused; 0: others wait (default 0)", "0..1000000",
+     NULL, &opt.max_queries},
+    {0, "max-select-points", TSM_OPT_COUNT, "N",
+     "maximum values that a SELECT may read; 0: no limit (default 0)", NULL, NULL, &opt.max_points},
+    {0, "max-select-series", TSM_OPT_COUNT, "N",
+     "maximum series that a SELECT may read; 0: no limit (default 0)", NULL, NULL, &opt.max_series},
+    {0, "max-select-buckets", TSM_OPT_COUNT, "N",
+     "maximum intervals of GROUP BY time(); 0: no limit (default 0)", NULL, NULL, &opt.max_buckets},
+    {0, "log-queries-after", TSM_OPT_DURATION, "INTERVAL",
+     "log queries that take longer; 0: none (default 0)", NULL, NULL, &opt.log_queries_after},
+    {0, "log-requests", TSM_OPT_FLAG, NULL, "log every request", NULL, NULL, &opt.log_requests},
+    {0, "flush-interval", TSM_OPT_DURATION, "INTERVAL",
+     "how long points may wait until they are in TSM files (default 10m; 0s: no limit)",
+     "0, 100ms..", NULL, &opt.flush_interval},
+    {0, "retention-interval", TSM_OPT_DURATION, "INTERVAL",
+     "how often to remove expired shards (default 30m; 0s: never)", "0, 100ms..", NULL,
+     &opt.retention_interval},
+    {0, "continuous-interval", TSM_OPT_DURATION, "INTERVAL",
+     "how often to look for continuous queries that are due (default 1s; 0s: never)", "0, 100ms..",
+     NULL, &opt.continuous_interval},
+    {0, "continuous-catch-up", TSM_OPT_DURATION, "TIME",
+     "how far back to catch up on missed runs of continuous queries (default 1d)", "0, 1s..", NULL,
+     &opt.continuous_catch_up},
+    {0, "compact-interval", TSM_OPT_DURATION, "INTERVAL",
+     "longest time between compactions, as by tsm-compact (default 1h; 0s: never)", "0, 100ms..",
+     NULL, &opt.compact_interval},
+    TSM_OPT_DENSE(&opt.dense),
+    {0, "compact-io-limit", TSM_OPT_SIZE, "SIZE",
+     "write at most SIZE per second while compacting; 0: no limit (default 0)", "0, 1K..", NULL,
+     &opt.compact_io_limit},
+    {0, "scrub-interval", TSM_OPT_DURATION, "INTERVAL",
+     "how often to read all files again, to find damage (default 7d; 0s: never)", "0, 1s..", NULL,
+     &opt.scrub_interval},
+    {0, "future-limit", TSM_OPT_DURATION, "TIME",
+     "reject points that are further ahead of the clock (default 0s: no limit)", "0, 1s..", NULL,
+     &opt.future_limit},
+    {0, "max-series-per-database", TSM_OPT_COUNT, "N",
+     "reject points of new series beyond N series; 0: no limit (default 0)", NULL, NULL,
+     &opt.database_series},
+    {0, "subscriber-timeout", TSM_OPT_DURATION, "TIME",
+     "time limit of a request to a destination of a subscription (default 10s)", "1s..", NULL,
+     &opt.subscriber_timeout},
+    {0, "monitor-interval", TSM_OPT_DURATION, "INTERVAL",
+     "how often to store the daemon's own metrics in the database _internal (default 0s: never)",
+     "0, 1s..", NULL, &opt.monitor_interval},
+    {0, "reserve", TSM_OPT_RESERVE, "SIZE",
+     "free space to leave on the disk, e.g. 1G or 10% (default 256M or 5%, whichever is less)",
+     NULL, NULL, &opt.reserve},
+    {0, "raft-address", TSM_OPT_ADDRESS, "ADDRESS",
+     "address of this node for the other members of its group, as HOST:PORT", NULL, NULL,
+     &opt.address},
+    {0, "raft-bind", TSM_OPT_ADDRESS, "ADDRESS",
+     "listen for members here, e.g. :8090 (default: --raft-address)", NULL, NULL, &opt.raft_bind},
+    {0, "cluster-key", TSM_OPT_STRING, "FILE",
+     "file with the key that all members share, at least 32 bytes; a second line may hold another "
+     "accepted key",
+     NULL, NULL, &opt.cluster_key},
+    {0, "raft-tls-certificate", TSM_OPT_STRING, "FILE",
+     "certificate of this node for the other members, instead of the key (PEM)", NULL, NULL,
+     &opt.raft_certificate},
+    {0, "raft-tls-key", TSM_OPT_STRING, "FILE", "that certificate's private key (PEM)", NULL, NULL,
+     &opt.raft_key},
+    {0, "raft-tls-ca", TSM_OPT_STRING, "FILE",
+     "certificate of the authority that signs for this group alone (PEM)", NULL, NULL,
+     &opt.raft_authority},
+    {0, "join", TSM_OPT_LIST, "ADDRESS",
+     "raft addresses at which to look for the group, e.g. a:8090,b:8090; may include this node",
+     NULL, NULL, &opt.join},
+    {0, "bootstrap-expect", TSM_OPT_COUNT, "N",
+     "the N nodes of --join create a group if none of them has one; 0: never (default 0)", "0..16",
+     NULL, &opt.expect},
+    {0, "map", TSM_OPT_LIST, "ADDRESS",
+     "in a cluster of several groups: members of the metadata group, e.g. a:8086,b:8086; the same "
+     "for all nodes",
+     NULL, NULL, &opt.map},
+    {0, "url", TSM_OPT_STRING, "URL",
+     "with --map: where proxies and other groups reach this node (default: the host of "
+     "--raft-address, the port of --bind)",
+     NULL, NULL, &opt.url},
+    {'u', "user", TSM_OPT_STRING, "NAME",
+     "with --map: the administrator who enrols this node; the password is in $TSM_PASSWORD", NULL,
+     "TSM_USER", &opt.common.user},
+    TSM_OPT_PASSWORD_FILE(&opt.password_file),
+    {0, "store-timeout", TSM_OPT_DURATION, "INTERVAL",
+     "replicate a store's files to other stores after it is unreachable for this time "
+     "(default 10m)",
+     "1s..", NULL, &opt.store_timeout},
+    {0, "replicas", TSM_OPT_COUNT, "N", "copies of each file in the stores (default 2)", "1..100",
+     NULL, &opt.replicas},
+    {0, "store-io-limit", TSM_OPT_SIZE, "SIZE",
+     "copy at most SIZE per second between stores; 0: no limit (default 100M)", "0, 1K..", NULL,
+     &opt.store_io_limit},
+    {0, "flush", TSM_OPT_FLAG, NULL, "write all points of the log to TSM files, and exit", NULL,
+     NULL, &opt.flush},
+    TSM_OPT_JOBS(&opt.common),
+    TSM_OPT_MEMORY(&opt.common, "64M.."),
+    TSM_OPT_QUIET(&opt.common),
+};
+
+/* What a running daemon takes from its configuration when it gets SIGHUP. */
+static const char *const reloaded[] = {
+    "tls-certificate",   "tls-key",           "auth",           "ping-auth",
+    "metrics-auth",      "jwt-secret",        "allow-origins",  "max-body-size",
+    "max-row-limit",     "query-memory",      "request-memory", "query-timeout",
+    "max-select-points", "max-select-series", "jobs",           "max-select-buckets",
+    "log-queries-after", "log-requests",      "quiet",          "max-series-per-database",
+    "tls-min-version",
+};
+
+const struct tsm_program program = {
+    .name = "tsm-raftd",
+    .synopsis = "[OPTION]...",
+    .summary = "Serve a data directory over InfluxDB 1.8's HTTP API. An acknowledged point is in\n"
+               "the raft log, and fsynced.",
+    .details = "signals: TERM and INT stop it cleanly, HUP reloads the configuration\n"
+               "\n"
+               "examples:\n"
+               "  tsm-raftd -d /srv/tsm\n"
+               "  tsm-raftd -c /etc/tsmkit/tsm-raftd.yaml\n"
+               "  tsm-raftd --flush -d /srv/tsm\n"
+               "\n"
+               "exit status: 0 stopped cleanly, 1 failed, 2 usage error, 5 damage was found,\n"
+               "75 another process holds the data directory\n",
+    .options = options,
+    .noptions = sizeof options / sizeof *options,
+    .common = &opt.common,
+};
+
+bool serves_tcp(void)
+{
+    return *opt.bind && strcmp(opt.bind, "none") != 0;
+}
+
+bool is_store(void)
+{
+    return strcmp(opt.role, "store") == 0;
+}
+
+bool has_group(void)
+{
+    return !is_store() && (tsm_given(opt.cluster_key) || tsm_given(opt.raft_certificate));
+}
+
+/* What is wrong with the options as a whole; NULL: nothing. */
+static const char *fault_of_options(void)
+{
+    if (!tsm_given(opt.tls_certificate) != !tsm_given(opt.tls_key))
+        return "the options --tls-certificate and --tls-key belong together";
+    if (!tsm_given(opt.raft_certificate) != !tsm_given(opt.raft_key) ||
+        !tsm_given(opt.raft_certificate) != !tsm_given(opt.raft_authority))
+        return "the options --raft-tls-certificate, --raft-tls-key and --raft-tls-ca belong "
+               "together";
+    if (has_group() && !tsm_given(opt.address) && !tsm_given(opt.raft_bind))
+        return "the options --cluster-key and --raft-tls-certificate need --raft-address";
+    if (tsm_given(opt.join) && !has_group())
+        return "the option --join needs --cluster-key or --raft-tls-certificate";
+    if (!serves_tcp() && (is_store() || strcmp(opt.socket, "no") == 0))
+        return "with --bind none and --socket no, or --role store, there is nothing to serve";
+    const char *fault = udp_options_read(&opt.udp, &opt.common.texts, &(struct tsm_udp_options){0});
+    return fault ? fault : addresses_fault_of_join(tsm_given(opt.join), opt.expect);
+}
+
+bool options_read(int argc, char **argv)
+{
+    /* Requests may hold three times the memory of a query: a quarter of the cgroup stays free. */
+    bool tight = tsm_memory_fit(&defaults.common.memory, 4, 64);
+    tight |= tsm_memory_fit(&defaults.query_memory, 6, 16);
+    opt = defaults;
+    int first = tsm_options_parse(&program, argc, argv);
+    if (first < argc)
+        tsm_usage(&program, "unexpected operand '%s'", argv[first]);
+    const char *fault = fault_of_options();
+    if (fault)
+        tsm_usage(&program, "%s", fault);
+    return tight;
+}
+
+/* ---- reading the configuration again ---- */
+
+/* A file that somebody is just writing may lack any line, so nobody is let in by that. NULL: nobody
+ * is. */
+static const char *weakened(const struct values *before)
+{
+    if (before->auth && !opt.auth)
+        return "option --auth: it takes a restart to switch it off";
+    if (before->ping_auth && !opt.ping_auth)
+        return "option --ping-auth: it takes a restart to switch it off";
+    if (before->metrics_auth && !opt.metrics_auth)
+        return "option --metrics-auth: it takes a restart to switch it off";
+    return NULL;
+}
+
+static const char *fault_of_change(const void *before)
+{
+    const char *fault = fault_of_options();
+    return fault ? fault : weakened(before);
+}
+
+struct tsm_running options_for_reload(int argc, char **argv)
+{
+    return (struct tsm_running){.program = &program,
+                                .argc = argc,
+                                .argv = argv,
+                                .values = &opt,
+                                .defaults = &defaults,
+                                .size = sizeof opt,
+                                .reloaded = reloaded,
+                                .nreloaded = sizeof reloaded / sizeof *reloaded,
+                                .fault = fault_of_change};
+}

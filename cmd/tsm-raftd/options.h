@@ -1,0 +1,39 @@
+/* The options of tsm-raftd. */
+#ifndef RAFTD_OPTIONS_H
+#define RAFTD_OPTIONS_H
+
+#include "cli/options.h"
+#include "cli/running.h"
+#include "udp_options.h"
+
+struct values {
+    struct tsm_common common;
+    const char *role, *bind, *socket, *page, *backup_bind, *address, *raft_bind, *cluster_key,
+        *join, *map, *url, *raft_certificate, *raft_key, *raft_authority, *tls_certificate,
+        *tls_key, *tls_min_version, *jwt_secret, *allow_origins, *pool_keys, *password_file, *dense;
+    bool auth, ping_auth, metrics_auth, log_requests, flush;
+    int64_t continuous_catch_up;
+    int64_t flush_interval, retention_interval, continuous_interval, compact_interval,
+        monitor_interval, scrub_interval, future_limit, store_timeout, query_timeout,
+        log_queries_after, subscriber_timeout;
+    uint64_t threads, max_connections, max_body, max_rows, query_memory, request_memory,
+        max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
+        store_io_limit, database_series;
+    struct tsm_reserve reserve;
+    struct udp_options udp;
+};
+
+extern struct values opt; /* only the main thread may use it: a reload changes it */
+extern const struct tsm_program program;
+
+/* Fills opt, or exits with a usage error. True: a small cgroup has lowered the memory defaults. */
+bool options_read(int argc, char **argv);
+
+/* The caller adds take, certificate and ctx. */
+struct tsm_running options_for_reload(int argc, char **argv);
+
+bool serves_tcp(void);
+bool is_store(void);
+bool has_group(void);
+
+#endif
