@@ -97,6 +97,22 @@ both() {
     [ "$(state)" = "$before" ]
 }
 
+@test "the layout of the Helm chart: data and wal beside influxd.bolt" {
+    two logged --bucket db/autogen=acme:plant
+    mv old/engine/* old
+    rmdir old/engine
+    before=$(state)
+    for from in old old/data; do
+        tsm-inspect restore $from new
+        sum_is plant 43
+        rm -r new
+    done
+    tsm-inspect verify old
+    run -1 tsm-ingest -d old -b db <<<'m v=1'
+    [[ $output == *"InfluxDB 2"* ]]
+    [ "$(state)" = "$before" ]
+}
+
 @test "tsm-raftd and influxd 1.x serve the new directory" {
     two logged --bucket db/autogen=acme:db
     tsm-inspect restore old data

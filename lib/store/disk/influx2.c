@@ -56,26 +56,36 @@ static bool is_same(const char *dir, const char *other)
     return is;
 }
 
+/* HOME is the engine folder, too. */
+static bool is_flat(const struct tsm_fs *fs, const char *dir)
+{
+    return has(fs, dir, "influxd.bolt") && has(fs, dir, "data") && !has(fs, dir, "engine") &&
+           !is_ours(fs, dir);
+}
+
 static bool is_engine(const struct tsm_fs *fs, const char *dir)
 {
     return !is_ours(fs, dir) && ((has(fs, dir, "../influxd.bolt") && is_same(dir, "../engine")) ||
-                                 has_only_buckets(fs, dir));
+                                 is_flat(fs, dir) || has_only_buckets(fs, dir));
+}
+
+static char *bolt_of(const struct tsm_fs *fs, const char *engine)
+{
+    return tsm_path_join(engine, is_flat(fs, engine) ? "influxd.bolt" : "../influxd.bolt");
 }
 
 struct tsm_influx2 tsm_influx2_find(const struct tsm_fs *fs, const char *dir)
 {
-    if (has(fs, dir, "influxd.bolt"))
+    if (has(fs, dir, "influxd.bolt") && !is_flat(fs, dir))
         return (struct tsm_influx2){TSM_INFLUX2_HOME, is_ours(fs, dir),
                                     tsm_path_join(dir, "influxd.bolt"),
                                     tsm_path_join(dir, "engine")};
     if (is_engine(fs, dir))
-        return (struct tsm_influx2){TSM_INFLUX2_ENGINE, false,
-                                    tsm_path_join(dir, "../influxd.bolt"), tsm_strdup(dir)};
+        return (struct tsm_influx2){TSM_INFLUX2_ENGINE, false, bolt_of(fs, dir), tsm_strdup(dir)};
     char *up = tsm_path_join(dir, "..");
     if (!is_ours(fs, dir) && (is_same(dir, "../data") || is_same(dir, "../wal")) &&
         is_engine(fs, up))
-        return (struct tsm_influx2){TSM_INFLUX2_SHARDS, false, tsm_path_join(up, "../influxd.bolt"),
-                                    up};
+        return (struct tsm_influx2){TSM_INFLUX2_SHARDS, false, bolt_of(fs, up), up};
     tsm_free(up);
     return (struct tsm_influx2){0};
 }

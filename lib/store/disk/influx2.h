@@ -5,7 +5,7 @@
  *   HOME/engine/{data,wal}/BUCKET_ID/autogen/N/    shards, in the formats of 1.x
  *
  * The two may also be configured apart. After `influxd upgrade` HOME often has a data directory of
- * 1.x as well.
+ * 1.x as well. In the volume of the Helm chart, influxd.bolt is in the engine folder.
  */
 #ifndef TSM_STORE_INFLUX2_H
 #define TSM_STORE_INFLUX2_H
