@@ -28,6 +28,7 @@ enum {
     MANY_FLUSHES = 64, /* make a round due; and so do so many files with so many bytes: */
     PILE_FILES = 4,
     PILE_MB = 64,
+    EARLY_SHARE = 60, /* of the interval: the wait for the early round */
 };
 #define COLD (4 * TSM_HOUR)    /* as tsm-compact */
 #define REST (10 * TSM_MINUTE) /* then a shard may have become cold */
@@ -69,6 +70,8 @@ struct tsm_compactor {
      * costs that one a plan. */
     struct rest rests[RESTING];
     bool found_work;
+    bool early;     /* this round is only for shards with inherited files */
+    bool had_round; /* a whole one, since the node began to lead */
 };
 
 /* ---- running --------------------------------------------------------------------------------- */
@@ -314,8 +317,9 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
     struct rest *rest = &c->rests[shard % RESTING];
     uint64_t stamp = tsm_shard_stamp(c->node->fs, dir);
     enum tsm_dense dense = tsm_node_dense(c->node);
-    if (stamp && rest->shard == shard && rest->dense == dense && rest->stamp == stamp &&
-        tsm_monotonic() < rest->until) {
+    bool rests = stamp && rest->shard == shard && rest->dense == dense && rest->stamp == stamp &&
+                 tsm_monotonic() < rest->until;
+    if (rests || (c->early && !tsm_compaction_finds_inherited(c->node->fs, dir))) {
         tsm_free(dir);
         return TSM_OK;
     }
@@ -325,7 +329,7 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
         .db = db,
         .rp = rp,
         .shard = shard,
-        .plan = {.now = tsm_now(), .cold = COLD, .dense = dense},
+        .plan = {.now = tsm_now(), .cold = COLD, .dense = dense, .inherited = true},
         .damage = &damage,
         .execute = execute,
         .failed = note_failure,
@@ -355,6 +359,7 @@ static void compact_all(struct tsm_compactor *c)
             }
     }
     tsm_meta_unref(m);
+    c->had_round = rc != TSM_ESTOP;
 }
 
 void tsm_compactor_flushed(struct tsm_compactor *c)
@@ -377,19 +382,26 @@ static void *planner_main(void *arg)
 {
     struct tsm_compactor *c = arg;
     (void)setpriority(PRIO_PROCESS, 0, NICE);
-    int64_t at = tsm_monotonic() + c->opt.interval;
+    int64_t step = c->opt.interval > EARLY_SHARE * TSM_SEC ? c->opt.interval / EARLY_SHARE
+                                                           : TSM_SEC;
+    int64_t at = tsm_monotonic() + c->opt.interval, look = tsm_monotonic() + step;
     pthread_mutex_lock(&c->mutex);
     while (!is_closing(c)) {
         int64_t now = tsm_monotonic();
-        if (now < at && !c->due) {
-            tsm_cond_wait_for(&c->changed, &c->mutex, at - now);
+        c->early = now < at && !c->due;
+        if (c->early && now < look) {
+            tsm_cond_wait_for(&c->changed, &c->mutex, (look < at ? look : at) - now);
             continue;
         }
         c->due = false;
         pthread_mutex_unlock(&c->mutex);
-        if (tsm_node_leads(c->node))
+        if (!tsm_node_leads(c->node))
+            c->had_round = false;
+        else if (!c->early || !c->had_round)
             compact_all(c);
-        at = tsm_monotonic() + c->opt.interval;
+        look = tsm_monotonic() + step;
+        if (!c->early)
+            at = tsm_monotonic() + c->opt.interval;
         pthread_mutex_lock(&c->mutex);
     }
     pthread_mutex_unlock(&c->mutex);

@@ -6,6 +6,9 @@
  * proposes each compaction as an entry `compact`, and all members run it, on the same files.
  * cluster/files.h finds what came out differently.
  *
+ * Queries are slow on files inherited from influxd, which have no summaries. So a node that has
+ * begun to lead compacts their shards early, and leaves the others to the regular round.
+ *
  * Entry `compact`: 8 bytes the largest size of a file and 8 bytes how much is written a second at
  * most (0: no limit), both big-endian; one line of a plan.
  */

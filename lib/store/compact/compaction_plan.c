@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "store/compact/compaction_check.h"
 #include "store/compact/size_as.h"
+#include "store/disk/data_dir.h"
 #include "base/banned.h"
 
 enum {
@@ -539,7 +540,7 @@ static void plan_tombstones(struct planning *p)
     }
 }
 
-/* ---- 8: formats, and sections ---------------------------------------------------------------- */
+/* ---- 8 and 9: formats, and sections ---------------------------------------------------------- */
 
 static bool has_wrong_format(const struct planning *p, const struct tsm_reader *r)
 {
@@ -552,6 +553,35 @@ static bool lacks_sections(const struct planning *p, const struct tsm_reader *r)
 {
     (void)p;
     return !tsm_reader_is_complete(r);
+}
+
+/* Less than lacks_sections(): a group at an old feature version writes no list of keys, and would
+ * rewrite its files for ever. */
+static bool is_inherited(const struct planning *p, const struct tsm_reader *r)
+{
+    (void)p;
+    return !r->summaries && !r->away;
+}
+
+bool tsm_compaction_finds_inherited(const struct tsm_fs *fs, const char *dir)
+{
+    struct tsm_names names = {0};
+    bool found = false;
+    int rc = tsm_fs_list(fs, dir, &names, NULL);
+    for (size_t i = 0; rc == TSM_OK && i < names.n && !found; i++) {
+        struct tsm_file_name name;
+        struct tsm_reader *r;
+        if (!tsm_file_name_parse(tsm_str_of(names.names[i]), ".tsm", &name))
+            continue;
+        char *path = tsm_path_join(dir, names.names[i]);
+        if (tsm_reader_open_unread(fs, path, &r, NULL) == TSM_OK) {
+            found = is_inherited(NULL, r);
+            tsm_reader_close(r);
+        }
+        tsm_free(path);
+    }
+    tsm_names_release(&names);
+    return found;
 }
 
 static void plan_rewrites(struct planning *p,
@@ -642,6 +672,8 @@ static void plan(struct planning *p)
                p->out->cold ? SMALL_FILES_COLD : SMALL_FILES);
     plan_tombstones(p);
     plan_rewrites(p, has_wrong_format);
+    if (p->opt->inherited)
+        plan_rewrites(p, is_inherited);
 out:
     tsm_free(p->used);
     tsm_free(p->gone);

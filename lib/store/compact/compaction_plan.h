@@ -26,6 +26,7 @@
  *    when they delete anything.
  * 8. A file in the wrong format is rewritten: a TSM file of a cold shard, when those are to be
  *    dense; a dense file, when none are.
+ * 9. With tsm_plan_options.inherited, a file without summaries is rewritten. Every output has them.
  *
  * The outputs of a merge are dense when all files are to be. When those of cold shards are, so are
  * the outputs there, and those that have a dense input.
@@ -71,6 +72,7 @@ struct tsm_plan_options {
     size_t navoid;
     enum tsm_dense dense;
     bool keep_format; /* instead: the choice is not known. Outputs are dense if an input is */
+    bool inherited;   /* apply rule 9 */
     bool estimate;    /* fill tsm_compaction.converted, which reads some blocks */
 };
 
@@ -91,5 +93,9 @@ int tsm_compaction_plan(const struct tsm_fs *fs, const char *dir, struct tsm_str
                         const struct tsm_damage *damage, struct tsm_compactions *out,
                         struct tsm_err *err);
 void tsm_compactions_release(struct tsm_compactions *l);
+
+/* Whether rule 9 would find a file in this shard. Much cheaper than a plan, which is left to report
+ * what cannot be read. */
+bool tsm_compaction_finds_inherited(const struct tsm_fs *fs, const char *dir);
 
 #endif
