@@ -3,6 +3,10 @@
 # Commented-out keys get a lower default in a small cgroup, unless you set them.
 
 data: ./tsm-data
+# InfluxDB's three folders, wherever they are.
+meta-dir: ""
+data-dir: ""
+wal-dir: ""
 role: data
 
 # ---- HTTP ----

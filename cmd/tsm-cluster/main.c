@@ -198,6 +198,8 @@ int main(int argc, char **argv)
     if (cluster.noperands < command->operands ||
         cluster.noperands > (command->most ? command->most : command->operands))
         tsm_usage(&program, "'%s' takes %d operands", command->name, command->operands);
+    if (!cluster.common.host)
+        cluster.common.data = tsm_foreign_follow(&program, cluster.common.data);
     tsm_foreign_refuse(&program, cluster.common.host ? NULL : cluster.common.data);
     if (strcmp(command->name, "backup") == 0 || strcmp(command->name, "restore") == 0)
         tsm_foreign_refuse(&program, argv[first]);

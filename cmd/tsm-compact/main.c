@@ -113,6 +113,7 @@ int main(int argc, char **argv)
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
     check_options();
+    compact.common.data = tsm_foreign_follow(&program, compact.common.data);
     if (!compact.common.quiet)
         tsm_tell_narrowed(&program, &compact.common.data, 1);
     tsm_foreign_refuse(&program, compact.common.data);

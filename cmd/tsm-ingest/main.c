@@ -655,6 +655,8 @@ int main(int argc, char **argv)
     struct tsm_load_options load;
     struct tsm_load_result result = {0};
     struct tsm_err err;
+    if (!opt.common.host)
+        opt.common.data = tsm_foreign_follow(&program, opt.common.data);
     check_options(&load, argv + first, argc - first);
     tsm_foreign_refuse(&program, opt.common.host ? NULL : opt.common.data);
     check_rejects_file(argv + first, argc - first);

@@ -16,6 +16,7 @@
 #include "net/client/daemon.h"
 #include "result/writer.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/home.h"
 #include "base/banned.h"
 
 static void report_damage(void *ctx, const char *message)
@@ -77,7 +78,11 @@ static char *directory_of(const char *operand)
             return dir;
         tsm_free(dir);
     }
-    return tsm_strdup(operand);
+    struct tsm_arena a = {0};
+    const char *home = tsm_home_above(operand, NULL, &a);
+    char *dir = tsm_strdup(home ? home : operand);
+    tsm_arena_release(&a);
+    return dir;
 }
 
 void tsm_inspect_try_settle(const struct tsm_inspect *in, bool reads_log)

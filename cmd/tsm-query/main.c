@@ -351,6 +351,9 @@ int main(int argc, char **argv)
     tsm_output_init(&r.out, STDOUT_FILENO);
     choose_format(&r);
 
+    if (!common.host && !*files)
+        common.data = tsm_foreign_follow(&program, common.data);
+    tsm_foreign_follow_all(&program, files);
     tsm_foreign_refuse(&program, *files ? *files : common.host ? NULL : common.data);
     tsm_away_start(&away, common.data, common.pool_cache);
     int rc = run_query(&r, files, shell ? NULL : &text, &err);

@@ -109,6 +109,7 @@ static struct tsm_api_options api_options(void)
 
 static struct tsm_account requests; /* of all of them */
 static struct tsm_away away;
+static struct folders folders;
 static struct tsm_credential *credential; /* NULL: there is no map */
 
 static void limit_requests(void)
@@ -158,6 +159,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .dir = opt.common.data,
         .memory = opt.common.memory - pending - ((size_t)REST_MB << 20),
         .pending = pending,
+        .yields = folders.home && !has_group() && !tsm_given(opt.map),
         .flush_interval = opt.flush_interval,
         .retention_interval = opt.retention_interval,
         .continuous_interval = opt.continuous_interval,
@@ -254,8 +256,9 @@ static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **nod
                      struct tsm_err *err)
 {
     int rc = o->map ? find_login(o, err) : TSM_OK;
+    /* An influxd that ran as root has left files that the owner of the folders cannot read. */
     if (rc == TSM_OK)
-        rc = become_owner(o->dir, err);
+        rc = folders.home ? folders_claim(&folders, &program, err) : become_owner(o->dir, err);
     if (rc != TSM_OK)
         return rc;
     return opt.flush ? tsm_data_node_open(o, node, err) : start_node(&program, o, node, err);
@@ -294,8 +297,9 @@ static void warn_of_extensions(void)
 static int flush_log(void)
 {
     struct tsm_err err = {0};
-    struct tsm_data_node *node = NULL;
-    int rc = tsm_fs_exists(&tsm_fs_posix, opt.common.data)
+    struct tsm_data_node *node;
+    bool has_meta = folders.home && tsm_fs_exists(&tsm_fs_posix, folders.paths[TSM_HOME_META]);
+    int rc = has_meta || tsm_fs_exists(&tsm_fs_posix, opt.common.data)
                  ? tsm_data_unflushed(&tsm_fs_posix, opt.common.data, &err)
                  : tsm_err_set(&err, TSM_ENOTFOUND, "data directory '%s' does not exist",
                                opt.common.data);
@@ -462,11 +466,22 @@ static int run_store(int argc, char **argv)
     return TSM_EXIT_OK;
 }
 
+static void find_directory(void)
+{
+    struct tsm_err err;
+    folders = options_folders();
+    if (folders_are_given(&folders) && folders_choose(&folders, &err) != TSM_OK)
+        tsm_usage(&program, "%s", err.msg);
+    if (!is_store())
+        options_use_dir(folders.home ? folders.home : tsm_foreign_follow(&program, folders.dir));
+    tsm_foreign_refuse(&program, folders.home ? folders.parent : opt.common.data);
+}
+
 int main(int argc, char **argv)
 {
     tsm_program_start();
     bool tight = options_read(argc, argv);
-    tsm_foreign_refuse(&program, opt.common.data);
+    find_directory();
     tsm_influx_env_warn(&program);
     tsm_running_start();
     if (tight)
@@ -486,6 +501,7 @@ int main(int argc, char **argv)
     tsm_away_start(&away, opt.common.data, opt.common.pool_cache);
     int status = is_store() ? run_store(argc, argv) : opt.flush ? flush() : run(argc, argv);
     tsm_away_end(&away);
+    folders_release(&folders);
     tsm_credential_close(credential);
     tsm_identity_free(identity);
     return status;

@@ -44,6 +44,12 @@ struct values opt;
 
 static const struct tsm_option options[] = {
     TSM_OPT_DATA(&opt.common),
+    {0, "meta-dir", TSM_OPT_STRING, "FOLDER", "InfluxDB's meta folder (default DIR/meta)", NULL,
+     NULL, &opt.meta_dir},
+    {0, "data-dir", TSM_OPT_STRING, "FOLDER", "InfluxDB's data folder (default DIR/data)", NULL,
+     NULL, &opt.data_dir},
+    {0, "wal-dir", TSM_OPT_STRING, "FOLDER", "InfluxDB's wal folder (default DIR/wal)", NULL, NULL,
+     &opt.wal_dir},
     TSM_OPT_CONFIG(&opt.common),
     {0, "role", TSM_OPT_CHOICE, "ROLE",
      "data: a database; meta: only the map of a cluster; store: keeps finished files for others "
@@ -258,6 +264,34 @@ bool has_group(void)
     return !is_store() && (tsm_given(opt.cluster_key) || tsm_given(opt.raft_certificate));
 }
 
+struct folders options_folders(void)
+{
+    return (struct folders){.given = {opt.meta_dir, opt.data_dir, opt.wal_dir},
+                            .dir = opt.common.data,
+                            .dir_is_default = strcmp(opt.common.data, defaults.common.data) == 0};
+}
+
+static const char *dir_given, *dir_used;
+
+void options_use_dir(const char *dir)
+{
+    dir_given = opt.common.data;
+    opt.common.data = dir_used = dir;
+}
+
+static const char *fault_of_folders(void)
+{
+    static struct tsm_err err;
+    struct folders f = options_folders();
+    if (dir_used || !folders_are_given(&f))
+        return NULL;
+    if (is_store())
+        return "a store has no --meta-dir, --data-dir and --wal-dir";
+    int rc = folders_choose(&f, &err);
+    folders_release(&f);
+    return rc == TSM_OK ? NULL : err.msg;
+}
+
 /* What is wrong with the options as a whole; NULL: nothing. */
 static const char *fault_of_options(void)
 {
@@ -274,6 +308,8 @@ static const char *fault_of_options(void)
     if (!serves_tcp() && (is_store() || strcmp(opt.socket, "no") == 0))
         return "with --bind none and --socket no, or --role store, there is nothing to serve";
     const char *fault = udp_options_read(&opt.udp, &opt.common.texts, &(struct tsm_udp_options){0});
+    if (!fault)
+        fault = fault_of_folders();
     return fault ? fault : addresses_fault_of_join(tsm_given(opt.join), opt.expect);
 }
 
@@ -309,6 +345,8 @@ static const char *weakened(const struct values *before)
 
 static const char *fault_of_change(const void *before)
 {
+    if (dir_used && strcmp(opt.common.data, dir_given) == 0)
+        opt.common.data = dir_used;
     const char *fault = fault_of_options();
     return fault ? fault : weakened(before);
 }

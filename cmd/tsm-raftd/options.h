@@ -4,6 +4,7 @@
 
 #include "cli/options.h"
 #include "cli/running.h"
+#include "folders.h"
 #include "udp_options.h"
 
 struct values {
@@ -19,6 +20,7 @@ struct values {
     uint64_t threads, max_connections, max_body, max_rows, query_memory, request_memory,
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit, database_series;
+    const char *meta_dir, *data_dir, *wal_dir;
     struct tsm_reserve reserve;
     struct udp_options udp;
 };
@@ -31,6 +33,10 @@ bool options_read(int argc, char **argv);
 
 /* The caller adds take, certificate and ctx. */
 struct tsm_running options_for_reload(int argc, char **argv);
+
+struct folders options_folders(void);
+/* Puts dir in the place of -d, also at each reload. */
+void options_use_dir(const char *dir);
 
 bool serves_tcp(void);
 bool is_store(void);

@@ -258,6 +258,7 @@ int main(int argc, char **argv)
     int first = tsm_options_parse(&program, argc, argv);
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
+    opt.common.data = tsm_foreign_follow(&program, opt.common.data);
     check_options();
     tsm_foreign_refuse(&program, opt.common.data);
     tsm_stop_on_signals(on_signal);

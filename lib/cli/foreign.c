@@ -1,9 +1,11 @@
-/* cli/foreign.c: the one message for the folders of InfluxDB 2. */
+/* cli/foreign.c: folders of InfluxDB 2, and those of another data directory. */
 #include "cli/foreign.h"
 
 #include <stdlib.h>
 
+#include "store/disk/home.h"
 #include "store/disk/influx2.h"
+#include "sys/place.h"
 #include "base/banned.h"
 
 static void check(const struct tsm_program *p, const char *dir, bool refuse)
@@ -35,4 +37,30 @@ void tsm_foreign_refuse(const struct tsm_program *p, const char *dir)
 void tsm_foreign_tell(const struct tsm_program *p, const char *dir)
 {
     check(p, dir, false);
+}
+
+const char *tsm_foreign_follow(const struct tsm_program *p, const char *dir)
+{
+    struct tsm_err err;
+    if (!tsm_given(dir))
+        return dir;
+    dir = tsm_home_follow(dir, &p->common->texts);
+    int rc = tsm_home_check(dir, &err);
+    if (rc == TSM_OK)
+        return dir;
+    tsm_complain(p, "%s", err.msg);
+    exit(tsm_exit_status(rc));
+}
+
+void tsm_foreign_follow_all(const struct tsm_program *p, char **operands)
+{
+    for (; *operands; operands++) {
+        struct tsm_arena a = {0};
+        const char *way = *operands;
+        if (!tsm_home_above(*operands, &way, &a))
+            way = tsm_foreign_follow(p, *operands);
+        if (way != *operands && strcmp(way, tsm_place_resolve(*operands, &a)) != 0)
+            *operands = tsm_arena_printf(&p->common->texts, "%s", way);
+        tsm_arena_release(&a);
+    }
 }

@@ -11,4 +11,10 @@ void tsm_foreign_refuse(const struct tsm_program *p, const char *dir);
 /* Only tells, unless there is -q: for commands that read shards wherever they are. */
 void tsm_foreign_tell(const struct tsm_program *p, const char *dir);
 
+/* The data directory that is meant by dir, which may be NULL (store/disk/home.h). Exits if it has
+ * folders of another one. */
+const char *tsm_foreign_follow(const struct tsm_program *p, const char *dir);
+/* The same for operands, up to a NULL. They may also be shards or files. */
+void tsm_foreign_follow_all(const struct tsm_program *p, char **operands);
+
 #endif

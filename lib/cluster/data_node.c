@@ -28,6 +28,7 @@
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "cluster/sharding/type_answers.h"
+#include "cluster/visits.h"
 #include "proxy/watch.h"
 #include "raft/legacy.h"
 #include "store/disk/data_dir.h"
@@ -489,6 +490,8 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
         tsm_engine_set_starting(n->engine, false);
         rc = tsm_node_failure(n, err);
     }
+    if (rc == TSM_OK && opt->yields)
+        rc = tsm_visits_begin(n->fs, n->dir, err);
     if (rc == TSM_OK && !n->grouped) /* before the first request */
         tsm_node_raise_level(n);
     if (rc == TSM_OK)

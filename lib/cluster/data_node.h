@@ -70,6 +70,9 @@ struct tsm_stores_options {        /* see cluster/stores.h */
 struct tsm_data_node_options {
     const struct tsm_fs *fs;
     const char *dir;
+    /* The log gives way to what scripts and influxd have done to meta, data and wal. Only for a
+     * single node. */
+    bool yields;
     const char *holder;     /* for its lock; NULL: tsm-raftd */
     size_t memory;          /* of the memtables */
     size_t log_bytes;       /* of entries on disk that no snapshot has; 0: 128 MiB or more */

@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "cluster/state/entry.h"
+#include "cluster/visits.h"
 #include "influxql/parser.h"
 #include "meta/meta_agreed.h"
 #include "raft/recover.h"
@@ -25,6 +26,7 @@ struct comparison {
     const char *raft, *meta; /* paths */
     bool clean;              /* no point and no statement is in the log alone */
     bool alone;
+    bool has_work;  /* there are entries with points or statements */
     bool undoes;    /* an entry may remove or alter what another program has stored */
     uint64_t level; /* the highest in the log */
     struct tsm_buf bytes, started;
@@ -113,8 +115,10 @@ static void look_at_entry(void *ctx, const struct tsm_raft_log_entry *e)
     if (tsm_entry_decode(e->p, e->len, &entry, NULL) != TSM_OK)
         return;
     /* A member that has since been recovered may have stopped cleanly with such entries. */
-    if (entry.kind == TSM_ENTRY_BATCH || entry.change.text.n)
+    if (entry.kind == TSM_ENTRY_BATCH || entry.change.text.n) {
         c->clean = false;
+        c->has_work = true;
+    }
     if (entry.kind == TSM_ENTRY_CHANGE && !only_adds(&entry.change))
         c->undoes = true;
     if (entry.kind == TSM_ENTRY_LEVEL && entry.level > c->level)
@@ -245,25 +249,59 @@ static int spare_shards(struct comparison *c, struct tsm_err *err)
                : tsm_meta_save_agreed(c->f->fs, c->f->dir, &c->found, err);
 }
 
-static int set_aside(struct comparison *c, struct tsm_err *err)
+/* Writes the catalog of the log to STEM-N/FOLDER/meta.db. *aside is STEM-N, which is new. */
+static int keep_catalog(struct comparison *c, const char *stem, const char *folder,
+                        const char **aside, struct tsm_err *err)
 {
     const struct tsm_fs *fs = c->f->fs;
-    const char *aside = NULL;
     struct tsm_buf bytes = {0};
     struct tsm_fs_stat st;
     bool taken = true;
     int rc = TSM_OK;
     for (unsigned i = 1; taken; i++) {
-        aside = tsm_arena_printf(&c->texts, "%s/replaced-%u", c->raft, i);
-        rc = tsm_fs_look(fs, aside, &st, &taken, err);
+        *aside = tsm_arena_printf(&c->texts, "%s-%u", stem, i);
+        rc = tsm_fs_look(fs, *aside, &st, &taken, err);
     }
+    char *path = tsm_path_join(*aside, folder);
     tsm_meta_encode_sealed(&c->logged, &bytes);
     if (rc == TSM_OK)
-        rc = tsm_fs_make_dirs(fs, aside, err);
+        rc = tsm_fs_make_dirs(fs, path, err);
     if (rc == TSM_OK)
-        rc = tsm_fs_write_file(fs, tsm_arena_printf(&c->texts, "%s/meta.db", aside),
+        rc = tsm_fs_write_file(fs, tsm_arena_printf(&c->texts, "%s/meta.db", path),
                                tsm_buf_view(&bytes), err);
     tsm_buf_release(&bytes);
+    tsm_free(path);
+    return rc;
+}
+
+/* The log and its catalog become a data directory of their own. */
+static int set_log_aside(struct comparison *c, bool replaced, struct tsm_err *err)
+{
+    const struct tsm_folders *f = c->f;
+    const char *aside, *stem = tsm_arena_printf(&c->texts, "%s/set-aside", f->dir);
+    int rc = keep_catalog(c, stem, "meta", &aside, err);
+    if (rc == TSM_OK)
+        rc = spare_shards(c, err);
+    if (rc != TSM_OK)
+        return rc;
+    /* It is said first, so that no crash makes it silent. */
+    f->warn(f->ctx,
+            tsm_arena_printf(&c->texts,
+                             "the daemon had not stopped cleanly, and the folders were %s since: "
+                             "they are served as they are, without the last writes; \"tsm-raftd "
+                             "--flush -d %s\" makes those readable there",
+                             replaced ? "replaced or removed" : "used by another server", aside));
+    int e = f->fs->rename(f->fs->ctx, c->raft, tsm_arena_printf(&c->texts, "%s/raft", aside));
+    if (e < 0)
+        return tsm_err_sys(err, -e, "move %s into %s", c->raft, aside);
+    rc = tsm_fs_sync_dir(f->fs, aside, err);
+    return rc == TSM_OK ? tsm_fs_sync_parent(f->fs, c->raft, err) : rc;
+}
+
+static int set_aside(struct comparison *c, struct tsm_err *err)
+{
+    const char *aside;
+    int rc = keep_catalog(c, tsm_arena_printf(&c->texts, "%s/replaced", c->raft), "", &aside, err);
     if (rc != TSM_OK)
         return rc;
     c->f->warn(c->f->ctx,
@@ -327,10 +365,14 @@ static int decide(struct comparison *c, struct tsm_err *err)
     const struct tsm_folders *f = c->f;
     struct tsm_err cause = {0};
     int loaded = tsm_meta_load(f->fs, f->dir, &c->found, &cause);
-    bool replaced = loaded != TSM_OK || is_replaced(c);
+    struct tsm_visits visits = {0};
+    if (f->yields && !c->clean)
+        visits = tsm_visits_find(f->fs, f->dir, &c->found);
+    bool replaced = loaded != TSM_OK || is_replaced(c) || visits.replaced;
     bool outdated = !replaced && !c->clean && is_outdated(c);
     bool stopped = c->clean, foreign = !replaced && is_foreign(c);
-    if (!replaced && !outdated && !foreign && !((stopped || is_old(c)) && is_changed(c)))
+    if (!replaced && !outdated && !foreign && !visits.influxd &&
+        !((stopped || is_old(c)) && is_changed(c)))
         return TSM_OK;
     if (loaded == TSM_OK && /* the catalog of the leader is being installed */
         tsm_fs_exists(f->fs, tsm_arena_printf(&c->texts, "%s/" TSM_RAFT_OFFER, c->raft)))
@@ -344,6 +386,9 @@ static int decide(struct comparison *c, struct tsm_err *err)
         return replaced ? take_logged(c, cause.msg, err) : TSM_OK;
     if (loaded != TSM_OK)
         return tsm_err_set(err, loaded, "%s", cause.msg);
+    if (f->yields && !c->clean && (visits.one_disk || tsm_fs_exists(f->fs, c->meta)) &&
+        (replaced || outdated || ((foreign || visits.influxd) && c->has_work)))
+        return set_log_aside(c, replaced || outdated, err);
     if (outdated)
         return tsm_err_set(
             err, TSM_ECORRUPT,
@@ -397,7 +442,8 @@ static int compare(const struct tsm_folders *f, int (*judge)(struct comparison *
 
 int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err)
 {
-    return compare(f, decide, err);
+    int rc = compare(f, decide, err);
+    return rc == TSM_OK && !f->yields ? tsm_visits_forget(f->fs, f->dir, err) : rc;
 }
 
 static int find_conflict(struct comparison *c, struct tsm_err *err)

@@ -181,6 +181,7 @@ int tsm_node_open_engine(struct tsm_data_node *n, const struct tsm_data_node_opt
                                   .dir = n->dir,
                                   .grouped = opt->identity,
                                   .repairs = n->newer_catalog,
+                                  .yields = opt->yields,
                                   .warn = warn,
                                   .ctx = n};
     struct tsm_engine_options engine = {

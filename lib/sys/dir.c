@@ -253,6 +253,7 @@ void tsm_names_release(struct tsm_names *l)
 bool tsm_fs_is_foreign(const char *name)
 {
     static const char *const names[] = {
+        ".tsmkit-home", /* store/disk/home.h */
         "lost+found",
         ".zfs",
         ".snapshot",

@@ -11,6 +11,7 @@
 #include "base/sort.h"
 #include "meta/meta_db.h"
 #include "store/disk/data_lock.h"
+#include "store/disk/home.h"
 #include "store/disk/inventory.h"
 #include "store/disk/neighbour.h"
 #include "sys/litter.h"
@@ -104,7 +105,11 @@ int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
     char *path = tsm_path_lock(dir);
     rc = tsm_data_lock_take(fs, path, holder, lock, err);
     tsm_free(path);
-    if (rc == TSM_OK && (rc = retire_inventory(fs, dir, err)) != TSM_OK)
+    if (rc == TSM_OK && fs->writer) /* a daemon may have taken the folders since our start */
+        rc = tsm_home_check(dir, err);
+    if (rc == TSM_OK)
+        rc = retire_inventory(fs, dir, err);
+    if (rc != TSM_OK)
         tsm_lock_release(lock);
     return rc;
 }
@@ -267,6 +272,13 @@ bool tsm_data_is_foreign_in(const struct tsm_fs *fs, const char *folder, const c
         foreign = tsm_data_is_foreign(fs, dir, name);
         tsm_free(dir);
     }
+    struct tsm_arena a = {0};
+    const char *home = foreign ? tsm_home_above(folder, NULL, &a) : NULL;
+    if (home)
+        foreign = tsm_data_is_foreign(fs, home, name);
+    else if (strcmp(name, TSM_HOME_INNER) == 0) /* its links lead a walk in a circle */
+        foreign = tsm_home_of(folder, TSM_HOME_META, &a) != NULL;
+    tsm_arena_release(&a);
     return foreign;
 }
 

@@ -12,6 +12,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/data_lock.h"
 #include "store/disk/evict.h"
+#include "store/disk/home.h"
 #include "store/disk/neighbour.h"
 #include "store/inspect/repair_impl.h"
 #include "store/inspect/survey.h"
@@ -174,8 +175,11 @@ static int repair_under(struct tsm_repair *r, repair_fn *repair, const char *pat
 static char *log_lock(const struct tsm_repair *r, const char *dir)
 {
     char *up = tsm_path_join(dir, "../../../.."), *lock = NULL;
-    if (tsm_is_data_dir(r->fs, up))
-        lock = tsm_path_lock(up);
+    struct tsm_arena a = {0};
+    const char *home = tsm_home_above(dir, NULL, &a);
+    if (home || tsm_is_data_dir(r->fs, up))
+        lock = tsm_path_lock(home ? home : up);
+    tsm_arena_release(&a);
     tsm_free(up);
     return lock;
 }
