@@ -8,6 +8,9 @@ meta-dir: ""
 data-dir: ""
 wal-dir: ""
 role: data
+# InfluxDB's file gives only the options that this file leaves out; see docs/influxdb-conf.md.
+influxdb-config: ""
+print-config: false
 
 # ---- HTTP ----
 bind: 127.0.0.1:8086

@@ -11,7 +11,6 @@
 #include "base/time.h"
 #include "cli/dense.h"
 #include "cli/foreign.h"
-#include "cli/influx_env.h"
 #include "cli/away.h"
 #include "cli/login.h"
 #include "cli/running.h"
@@ -482,7 +481,8 @@ int main(int argc, char **argv)
     tsm_program_start();
     bool tight = options_read(argc, argv);
     find_directory();
-    tsm_influx_env_warn(&program);
+    if (opt.print_config)
+        return options_print();
     tsm_running_start();
     if (tight)
         tsm_running_say_memory(&program, opt.query_memory);

@@ -6,8 +6,13 @@
 #include "addresses.h"
 #include "base/time.h"
 #include "cli/away.h"
+#include "cli/config_print.h"
 #include "cli/dense.h"
+#include "cli/influx_env.h"
+#include "cli/influx_options.h"
 #include "cli/login.h"
+#include "cli/option_value.h"
+#include "sys/curl_library.h"
 #include "sys/machine.h"
 #include "base/banned.h"
 
@@ -51,6 +56,11 @@ static const struct tsm_option options[] = {
     {0, "wal-dir", TSM_OPT_STRING, "FOLDER", "InfluxDB's wal folder (default DIR/wal)", NULL, NULL,
      &opt.wal_dir},
     TSM_OPT_CONFIG(&opt.common),
+    {0, "influxdb-config", TSM_OPT_STRING, "FILE",
+     "take options that are not given from this influxdb.conf and from INFLUXDB_*", NULL, NULL,
+     &opt.influxdb_config},
+    {0, "print-config", TSM_OPT_FLAG, NULL, "check the options, print them as YAML, and exit", NULL,
+     NULL, &opt.print_config},
     {0, "role", TSM_OPT_CHOICE, "ROLE",
      "data: a database; meta: only the map of a cluster; store: keeps finished files for others "
      "(default data)",
@@ -220,6 +230,8 @@ static const struct tsm_option options[] = {
     TSM_OPT_QUIET(&opt.common),
 };
 
+_Static_assert(sizeof options / sizeof *options <= TSM_OPTIONS_MAX, "too many options");
+
 /* What a running daemon takes from its configuration when it gets SIGHUP. */
 static const char *const reloaded[] = {
     "tls-certificate",   "tls-key",           "auth",           "ping-auth",
@@ -313,6 +325,37 @@ static const char *fault_of_options(void)
     return fault ? fault : addresses_fault_of_join(tsm_given(opt.join), opt.expect);
 }
 
+/* Adds the lowest layer of options. Returns what is wrong with it; NULL: nothing. */
+static const char *add_influxdb_config(void)
+{
+    static struct tsm_err err;
+    static bool had_keys;
+    struct tsm_influx_conf c;
+    if (!tsm_given(opt.influxdb_config))
+        return NULL;
+    int rc = tsm_influx_conf_read(opt.influxdb_config, &c, &err);
+    if (rc == TSM_OK && c.empty && had_keys) /* an editor may be about to write it */
+        rc = tsm_err_set(&err, TSM_EUSAGE, "%s: has no settings", c.path);
+    if (rc == TSM_OK) {
+        had_keys = !c.empty;
+        tsm_influx_env_warn_unused(&program, &c);
+        if (!tsm_influx_options_set(&program, &c, !opt.flush))
+            rc = tsm_err_set(&err, TSM_EUSAGE, "%s: cannot serve with these settings", c.path);
+    }
+    tsm_arena_release(&c.arena);
+    return rc == TSM_OK ? NULL : err.msg;
+}
+
+int options_print(void)
+{
+    struct tsm_err err;
+    tsm_option_note_given(&program, tsm_option_find(&program, "data"));
+    int rc = tsm_config_print(&program, "config influxdb-config print-config flush", &err);
+    if (rc != TSM_OK)
+        tsm_complain(&program, "%s", err.msg);
+    return tsm_exit_status(rc);
+}
+
 bool options_read(int argc, char **argv)
 {
     /* Requests may hold three times the memory of a query: a quarter of the cgroup stays free. */
@@ -322,9 +365,16 @@ bool options_read(int argc, char **argv)
     int first = tsm_options_parse(&program, argc, argv);
     if (first < argc)
         tsm_usage(&program, "unexpected operand '%s'", argv[first]);
-    const char *fault = fault_of_options();
+    const char *fault = add_influxdb_config();
+    if (!fault)
+        fault = fault_of_options();
     if (fault)
         tsm_usage(&program, "%s", fault);
+    struct tsm_err err;
+    if (!tsm_given(opt.influxdb_config))
+        tsm_influx_env_warn(&program);
+    else if (tsm_given(opt.common.ca_file) && tsm_curl_trust(opt.common.ca_file, &err) != TSM_OK)
+        tsm_usage(&program, "%s", err.msg);
     return tight;
 }
 
@@ -345,9 +395,11 @@ static const char *weakened(const struct values *before)
 
 static const char *fault_of_change(const void *before)
 {
+    const char *fault = add_influxdb_config();
     if (dir_used && strcmp(opt.common.data, dir_given) == 0)
         opt.common.data = dir_used;
-    const char *fault = fault_of_options();
+    if (!fault)
+        fault = fault_of_options();
     return fault ? fault : weakened(before);
 }
 

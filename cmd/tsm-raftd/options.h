@@ -21,6 +21,8 @@ struct values {
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit, database_series;
     const char *meta_dir, *data_dir, *wal_dir;
+    const char *influxdb_config;
+    bool print_config;
     struct tsm_reserve reserve;
     struct udp_options udp;
 };
@@ -30,6 +32,9 @@ extern const struct tsm_program program;
 
 /* Fills opt, or exits with a usage error. True: a small cgroup has lowered the memory defaults. */
 bool options_read(int argc, char **argv);
+
+/* --print-config. Returns the exit status. */
+int options_print(void);
 
 /* The caller adds take, certificate and ctx. */
 struct tsm_running options_for_reload(int argc, char **argv);

@@ -52,14 +52,6 @@ static bool is_program(const char *key)
     return is_among(names, sizeof names / sizeof *names, key);
 }
 
-static const struct tsm_option *find(const struct tsm_program *p, const char *key)
-{
-    for (size_t i = 0; i < p->noptions; i++)
-        if (strcmp(p->options[i].name, key) == 0 && strcmp(key, "config") != 0)
-            return &p->options[i];
-    return NULL;
-}
-
 static int fault(const struct reader *r, const yaml_node_t *at, struct tsm_err *err,
                  const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 static int fault(const struct reader *r, const yaml_node_t *at, struct tsm_err *err,
@@ -172,7 +164,7 @@ static int set_pair(struct reader *r, const yaml_node_t *key, const yaml_node_t 
                     struct tsm_err *err)
 {
     const char *name = text_of(key);
-    const struct tsm_option *o = find(r->p, name);
+    const struct tsm_option *o = strcmp(name, "config") ? tsm_option_find(r->p, name) : NULL;
     if (!o && top && is_shared(name))
         return TSM_OK;
     if (!o) {
@@ -185,6 +177,7 @@ static int set_pair(struct reader *r, const yaml_node_t *key, const yaml_node_t 
     r->any = true;
     if (is_null(value) && *text_of(value))
         return TSM_OK;
+    tsm_option_note_given(r->p, o);
     bool takes_list = o->kind == TSM_OPT_LIST || o->kind == TSM_OPT_SEVERAL ||
                       o->kind == TSM_OPT_NAMES;
     return takes_list && value->type == YAML_SEQUENCE_NODE
@@ -237,7 +230,8 @@ static int refuse_root(struct reader *r, const yaml_node_t *root, struct tsm_err
 {
     bool toml = root->type == YAML_SEQUENCE_NODE || strstr(text_of(root), " = ");
     return fault(r, root, err, "not a mapping of options%s",
-                 toml ? "; is it InfluxDB's configuration? from-influxdb.md translates it" : "");
+                 toml ? "; is it InfluxDB's configuration? tsm-raftd --influxdb-config reads it"
+                      : "");
 }
 
 /* Reads one document of the file. *there: there was one. */

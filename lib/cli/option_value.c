@@ -1,6 +1,7 @@
 /* cli/option_value.c: the value of an option from text, and its range. */
 #include "cli/option_value.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/address.h"
@@ -8,8 +9,21 @@
 #include "base/time.h"
 #include "base/banned.h"
 
-/* Whether text is one of the words. */
-static bool is_word(const char *words, const char *text)
+const struct tsm_option *tsm_option_find(const struct tsm_program *p, const char *name)
+{
+    for (size_t i = 0; name && i < p->noptions; i++)
+        if (strcmp(p->options[i].name, name) == 0)
+            return &p->options[i];
+    return NULL;
+}
+
+void tsm_option_note_given(const struct tsm_program *p, const struct tsm_option *o)
+{
+    if (o - p->options < TSM_OPTIONS_MAX)
+        p->common->given[o - p->options] = true;
+}
+
+bool tsm_is_word(const char *words, const char *text)
 {
     size_t n = strlen(text);
     for (const char *w = words ? words : ""; *w; w += strspn(w, " ,")) {
@@ -26,8 +40,8 @@ static bool is_word(const char *words, const char *text)
 /* As YAML 1.1 and 1.2 spell them. */
 static bool parse_boolean(const char *text, bool *v)
 {
-    *v = is_word("true True TRUE yes Yes YES on On ON", text);
-    return *v || is_word("false False FALSE no No NO off Off OFF", text);
+    *v = tsm_is_word("true True TRUE yes Yes YES on On ON", text);
+    return *v || tsm_is_word("false False FALSE no No NO off Off OFF", text);
 }
 
 /* The option's own word for a boolean. Any other text stays. */
@@ -36,9 +50,9 @@ static const char *own_word(const struct tsm_option *o, const char *text)
     bool v;
     if (o->kind != TSM_OPT_CHOICE || !parse_boolean(text, &v))
         return text;
-    return is_word(o->choices, "yes")  ? (v ? "yes" : "no")
-           : is_word(o->choices, "on") ? (v ? "on" : "off")
-                                       : text;
+    return tsm_is_word(o->choices, "yes")  ? (v ? "yes" : "no")
+           : tsm_is_word(o->choices, "on") ? (v ? "on" : "off")
+                                           : text;
 }
 
 /* ---- numbers ---- */
@@ -78,17 +92,44 @@ static bool is_in_range(enum tsm_option_kind kind, const char *range, uint64_t v
     return found;
 }
 
+/* Whatever the table says: adding two such values, or one to the present time, cannot overflow. */
+static const char *const bounds[] = {
+    [TSM_OPT_SIZE] = "0..1000000T",
+    [TSM_OPT_COUNT] = "0..1000000000000000000",
+    [TSM_OPT_DURATION] = "0..36500d",
+};
+
+static uint64_t nearest_in(enum tsm_option_kind kind, const char *range, uint64_t v)
+{
+    if (!range || is_in_range(kind, range, v))
+        return v;
+    const char *blank = strrchr(range, ' '), *last = blank ? blank + 1 : range;
+    size_t n = strcspn(last, ".");
+    uint64_t end;
+    if (parse_number(kind, tsm_str(last, n), &end) && v < end)
+        return end;
+    return last[n] && parse_number(kind, tsm_str_of(last + n + 2), &end) ? end : v;
+}
+
+uint64_t tsm_option_nearest(const struct tsm_option *o, uint64_t v)
+{
+    return nearest_in(o->kind, o->choices, nearest_in(o->kind, bounds[o->kind], v));
+}
+
+const char *tsm_option_number_text(enum tsm_option_kind kind, uint64_t v, struct tsm_arena *a)
+{
+    char text[TSM_TIME_TEXT_MAX];
+    if (kind == TSM_OPT_DURATION && v % TSM_MSEC == 0)
+        return tsm_arena_str(a, tsm_str(text, tsm_format_duration_influxql(text, (int64_t)v))).p;
+    if (kind == TSM_OPT_SIZE && v && v % (1 << 20) == 0)
+        return tsm_arena_printf(a, "%" PRIu64 "M", v >> 20);
+    return tsm_arena_printf(a, "%" PRIu64 "%s", v, kind == TSM_OPT_DURATION ? "ns" : "");
+}
+
 static int set_number(const struct tsm_option *o, const char *text, struct tsm_err *err)
 {
-    /* Whatever the table says: adding two such values, or one to the present time, cannot
-     * overflow. */
-    static const char *const bounds[] = {
-        [TSM_OPT_SIZE] = "0..1000000T",
-        [TSM_OPT_COUNT] = "0..1000000000000000000",
-        [TSM_OPT_DURATION] = "0..36500d",
-    };
     uint64_t v = 0;
-    bool word = !strstr(text, "..") && is_word(o->choices, text); /* a range is not a value */
+    bool word = !strstr(text, "..") && tsm_is_word(o->choices, text); /* a range is not a value */
     if (!word && !parse_number(o->kind, tsm_str_of(text), &v))
         return TSM_EPARSE;
     const char *missed = word                                                 ? NULL
@@ -149,7 +190,7 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
     case TSM_OPT_CHOICE:
     case TSM_OPT_ADDRESS:
         text = own_word(o, text);
-        ok = is_word(o->choices, text) ||
+        ok = tsm_is_word(o->choices, text) ||
              (o->kind == TSM_OPT_ADDRESS && (!*text || tsm_address_parse(text, &address)));
         if (ok)
             *(const char **)o->value = text;

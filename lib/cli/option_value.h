@@ -13,4 +13,16 @@ int tsm_option_set(const struct tsm_option *o, const char *text, struct tsm_err 
 int tsm_option_add(const struct tsm_option *o, const char *text, struct tsm_arena *texts,
                    struct tsm_err *err);
 
+/* NULL: the program has no such option, or name is NULL. */
+const struct tsm_option *tsm_option_find(const struct tsm_program *p, const char *name);
+void tsm_option_note_given(const struct tsm_program *p, const struct tsm_option *o);
+
+/* For a SIZE, COUNT or DURATION: v, or else the nearer end of the option's last range. */
+uint64_t tsm_option_nearest(const struct tsm_option *o, uint64_t v);
+/* A text that gives such an option the value v. */
+const char *tsm_option_number_text(enum tsm_option_kind kind, uint64_t v, struct tsm_arena *a);
+
+/* Whether text is one of the words, which are separated by blanks or commas. */
+bool tsm_is_word(const char *words, const char *text);
+
 #endif

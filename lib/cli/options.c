@@ -71,6 +71,7 @@ static void note_named(const struct tsm_program *p, const struct tsm_option *o)
 {
     if (o - p->options < TSM_OPTIONS_MAX)
         p->common->named[o - p->options] = true;
+    tsm_option_note_given(p, o);
 }
 
 int tsm_exit_status(int code)
@@ -302,14 +303,6 @@ static int parse_arguments(const struct tsm_program *p, int argc, char **argv,
     return rc;
 }
 
-static const struct tsm_option *config_option(const struct tsm_program *p)
-{
-    for (size_t i = 0; i < p->noptions; i++)
-        if (strcmp(p->options[i].name, "config") == 0)
-            return &p->options[i];
-    return NULL;
-}
-
 static int read_variable(const struct tsm_option *o, const char *name, struct tsm_err *err)
 {
     const char *text = name ? tsm_given(getenv(name)) : NULL;
@@ -326,6 +319,8 @@ static int read_environment(const struct tsm_program *p, const struct tsm_option
     int rc = read_variable(o, tsm_given(getenv(own)) ? own : o->env, err);
     if (tsm_given(getenv(own)))
         note_named(p, o);
+    if (o->env && tsm_given(getenv(o->env)))
+        tsm_option_note_given(p, o);
     tsm_free(own);
     return rc;
 }
@@ -335,7 +330,7 @@ static int read_all(const struct tsm_program *p, int argc, char **argv, bool *an
                     struct tsm_err *err)
 {
     struct getopt_tables t = make_tables(p);
-    const struct tsm_option *config = config_option(p);
+    const struct tsm_option *config = tsm_option_find(p, "config");
     int rc = tsm_option_check_dashes(p, argv, err);
     if (rc == TSM_OK && config)
         rc = read_environment(p, config, err);

@@ -65,6 +65,7 @@ struct tsm_common {
     /* For each row of the table: an argument or a variable gives it. The configuration file does
      * not count, as its keys may be meant for other programs. */
     bool named[TSM_OPTIONS_MAX];
+    bool given[TSM_OPTIONS_MAX]; /* in any way: it does not just have its default */
 };
 
 /* Rows for the standard options, so that they are the same in every program. */

@@ -377,7 +377,7 @@ EOF
 @test "variables of influxd get a warning with our option, and no value is printed" {
     export INFLUXDB_HTTP_AUTH_ENABLED=true INFLUXDB_ADMIN_USER=secret1 INFLUXDB_ADMIN_PASSWORD=secret2 \
         INFLUXDB_HTTP_SHARED_SECRET=secret3 INFLUXDB_HTTP_HTTPS_ENABLED=1 INFLUXDB_DATA_DIR=secret4 \
-        INFLUXDB_UDP_0_DATABASE=secret5 INFLUXDB_GRAPHITE_ENABLED=true INFLUXDB_HTTP_LOG_ENABLED=false \
+        INFLUXDB_UDP_0_DATABASE=secret5 INFLUXDB_COLLECTD_ENABLED=true INFLUXDB_HTTP_LOG_ENABLED=false \
         INFLUXDB_META_DIR='' INFLUXDB_URL=x INFLUXDB_VERSION=1.8 INFLUXDB_SERVICE_HOST=x
     mkdir data
     run -0 tsm-raftd -q --flush -d data
@@ -386,7 +386,7 @@ EOF
     for words in 'HTTP_AUTH_ENABLED is ignored, and nobody needs a password: use option --auth' \
         'ADMIN_USER is ignored: run CREATE USER' 'SHARED_SECRET is ignored: use option --jwt-secret' \
         'HTTPS_ENABLED is ignored: use option --tls-certificate' 'use option --udp-database' \
-        'tsm-raftd --data' 'GRAPHITE_ENABLED is ignored: there is no such setting'; do
+        'use option --data-dir' 'COLLECTD_ENABLED is ignored: there is no such setting'; do
         [[ $output == *"$words"* ]]
     done
     run -0 tsm-raftd -q --flush -d data --auth --log-requests
@@ -398,7 +398,10 @@ EOF
 }
 
 @test "each option that such a warning names is one of tsm-raftd" {
-    mapfile -t variables < <(sed -n 's/^ *{"\([A-Z_*]*\)", ".*/INFLUXDB_\1=true/p' "$root/lib/cli/influx_env.c" | tr -d '*')
+    mapfile -t variables < <(awk -F'"' '
+        /^static const/ {split($0, words, /[ []/); section = words[5] == "top" ? "" : words[5] "_"}
+        /^ *(MAPS|RULE|TUNES_LIKE)\(/ && !/NULL/ {print toupper("INFLUXDB_" section $2) "=true"}
+        ' "$root/lib/cli/influx_keys.c" | tr - _)
     [ "${#variables[@]}" -gt 30 ]
     mkdir data
     run -0 env "${variables[@]}" tsm-raftd -q --flush -d data
