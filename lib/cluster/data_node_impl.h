@@ -92,6 +92,10 @@ struct tsm_node_counts {
     atomic_ullong scrubbed, damaged; /* files */
     atomic_ullong exchanged;         /* shards whose files were made those of another member */
     atomic_ullong continuous_runs, continuous_failures, intervals_skipped;
+    /* As influxd counts writes: also refused ones and those of queries; a partial one has failed. */
+    struct {
+        atomic_ullong requests, points, expired_points, succeeded, failed;
+    } offered;
 };
 
 struct tsm_data_node {
@@ -294,7 +298,6 @@ int tsm_node_check_level(struct tsm_data_node *n, const struct tsm_write_id *id,
 /* ---- figures.c: as struct tsm_service wants them ---- */
 
 void tsm_node_metrics(void *node, struct tsm_buf *out);
-void tsm_node_vars(void *node, struct tsm_buf *out);
 int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct tsm_sink *sink,
                    struct tsm_err *err);
 

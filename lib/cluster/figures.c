@@ -1,6 +1,5 @@
 /* cluster/figures.c: the figures of a data node, as Prometheus, /debug/vars and SHOW STATS want
  * them. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -113,38 +112,36 @@ void tsm_node_metrics(void *node, struct tsm_buf *out)
         tsm_node_group_metrics(node, out);
 }
 
-void tsm_node_vars(void *node, struct tsm_buf *out)
-{
-    struct figure f[FIGURES];
-    size_t n = collect(node, f);
-    for (size_t i = 0; i < n; i++) {
-        bool first = i == 0 || strcmp(f[i].group, f[i - 1].group) != 0;
-        if (first)
-            tsm_buf_printf(out,
-                           "%s\"tsmkit_%s\":{\"name\":\"tsmkit_%s\",\"tags\":null,\"values\":{",
-                           i ? "}}," : "", f[i].group, f[i].group);
-        tsm_buf_printf(out, "%s\"%s\":%" PRIu64, first ? "" : ",", f[i].name, f[i].value);
-    }
-    tsm_buf_puts(out, "}},");
-    tsm_subscribers_vars(((struct tsm_data_node *)node)->subscribers, out);
-}
-
 /* A group is a series of one row; its name is tsmkit_ and its own. */
-static int stats_of_group(const struct figure *f, size_t n, struct tsm_sink *sink,
-                          struct tsm_err *err)
+static int stats_of_group(const struct figure *f, size_t n, struct tsm_str module,
+                          struct tsm_sink *sink, struct tsm_err *err)
 {
     char name[32];
-    struct tsm_column_head heads[FIGURES];
-    struct tsm_cells cells[FIGURES];
-    int64_t values[FIGURES];
+    struct tsm_statistic values[FIGURES];
     snprintf(name, sizeof name, "tsmkit_%s", f->group);
-    for (size_t i = 0; i < n; i++) {
-        values[i] = (int64_t)f[i].value;
-        heads[i] = (struct tsm_column_head){tsm_str_of(f[i].name), TSM_ROLE_OTHER};
-        cells[i] = (struct tsm_cells){.type = TSM_INTEGER, .v.i = &values[i]};
-    }
-    struct tsm_series_head head = {.name = tsm_str_of(name), .columns = heads, .ncolumns = n};
-    return tsm_stats_row(sink, &head, cells, err);
+    for (size_t i = 0; i < n; i++)
+        values[i] = (struct tsm_statistic){f[i].name, f[i].value};
+    return tsm_stats_give(&(struct tsm_statistics){name, values, n, NULL, 0}, module, sink, err);
+}
+
+static int stats_of_influxd(struct tsm_data_node *n, struct tsm_str module, struct tsm_sink *sink,
+                            struct tsm_err *err)
+{
+    const struct tsm_statistic writes[] = {
+        {"pointReq", atomic_load(&n->counts.offered.points)},
+        {"req", atomic_load(&n->counts.offered.requests)},
+        {"writeDrop", atomic_load(&n->counts.offered.expired_points)},
+        {"writeError", atomic_load(&n->counts.offered.failed)},
+        {"writeOk", atomic_load(&n->counts.offered.succeeded)},
+    };
+    const struct tsm_statistic runs[] = {
+        {"queryFail", atomic_load(&n->counts.continuous_failures)},
+        {"queryOk", atomic_load(&n->counts.continuous_runs)},
+    };
+    const struct tsm_statistics write = {"write", TSM_STATISTICS(writes), NULL, 0};
+    const struct tsm_statistics cq = {"cq", TSM_STATISTICS(runs), NULL, 0};
+    int rc = tsm_stats_give(&write, module, sink, err);
+    return rc == TSM_OK ? tsm_stats_give(&cq, module, sink, err) : rc;
 }
 
 int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct tsm_sink *sink,
@@ -161,12 +158,9 @@ int tsm_node_stats(void *node, struct tsm_str module, bool diagnostics, struct t
         rc = tsm_subscribers_stats(((struct tsm_data_node *)node)->subscribers, sink, err);
     size_t n = collect(node, f), to;
     for (size_t from = 0; from < n && rc == TSM_OK; from = to) {
-        char name[32];
         for (to = from + 1; to < n && strcmp(f[to].group, f[from].group) == 0;)
             to++;
-        snprintf(name, sizeof name, "tsmkit_%s", f[from].group);
-        if (module.n == 0 || tsm_str_eq(module, tsm_str_of(name)))
-            rc = stats_of_group(&f[from], to - from, sink, err);
+        rc = stats_of_group(&f[from], to - from, module, sink, err);
     }
-    return rc;
+    return rc == TSM_OK ? stats_of_influxd(node, module, sink, err) : rc;
 }

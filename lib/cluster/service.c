@@ -43,6 +43,19 @@ static void give_encoder(struct tsm_data_node *n, struct tsm_entry_encoder *e)
     tsm_entry_encoder_free(e);
 }
 
+/* A write that is routed again counts where it ends. */
+static void count_offer(struct tsm_data_node *n, size_t points, int code, bool partial)
+{
+    if (code == TSM_EMOVED)
+        return;
+    atomic_fetch_add(&n->counts.offered.requests, 1);
+    atomic_fetch_add(&n->counts.offered.points, points);
+    if (code == TSM_OK && !partial)
+        atomic_fetch_add(&n->counts.offered.succeeded, 1);
+    else
+        atomic_fetch_add(&n->counts.offered.failed, 1);
+}
+
 static void finish_write(struct tsm_write *w)
 {
     struct tsm_data_node *n = w->node;
@@ -66,6 +79,8 @@ static void finish_write(struct tsm_write *w)
     atomic_fetch_add(&n->counts.rejected, w->rejected + w->expired);
     if (w->code != TSM_OK)
         atomic_fetch_add(&n->counts.failed, 1);
+    count_offer(n, w->offered, w->code, w->rejected > 0);
+    atomic_fetch_add(&n->counts.offered.expired_points, w->expired);
     w->done(w->done_ctx, &r);
     tsm_points_release(&w->owned);
     tsm_buf_release(&w->text);
@@ -348,6 +363,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
                    &err);
     if (rc != TSM_OK) {
         struct tsm_write_result r = {.code = rc, .message = err.msg};
+        count_offer(n, points->n, rc, false);
         done(done_ctx, &r);
         tsm_points_release(points);
         tsm_buf_release(text);
@@ -357,6 +373,7 @@ static void service_write(void *node, const struct tsm_write_to *to, struct tsm_
     atomic_fetch_add(&n->counts.rows, points->n);
     atomic_fetch_add(&n->counts.values, points->nfields);
     struct tsm_write *w = new_write(n, to, bytes);
+    w->offered = points->n;
     w->owned = *points;
     if (w->level < TSM_LEVEL_MAP)
         tsm_points_settle(&w->owned, tsm_now());
@@ -381,10 +398,13 @@ static int write_and_wait(struct tsm_data_node *n, const struct tsm_write_to *to
     struct tsm_waiter waiter;
     size_t bytes = memory_of(points, 0);
     int rc = admit(n, to->database, to->rp, points, bytes, WAITS, err);
-    if (rc != TSM_OK)
+    if (rc != TSM_OK) {
+        count_offer(n, points->n, rc, false);
         return rc;
+    }
     tsm_waiter_init(&waiter);
     struct tsm_write *w = new_write(n, to, bytes);
+    w->offered = points->n;
     w->points = points;
     w->reject = reject;
     w->reject_ctx = reject_ctx;
@@ -478,7 +498,6 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .flush = service_flush,
         .health = tsm_node_health,
         .metrics = tsm_node_metrics,
-        .vars = tsm_node_vars,
         .stats = tsm_node_stats,
     };
 }

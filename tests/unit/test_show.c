@@ -178,7 +178,7 @@ static void test_process(void **state)
          *build = ask("SHOW DIAGNOSTICS FOR 'build'");
     assert_has(stats, "{\"name\":\"runtime\",\"columns\":[\"Alloc\",\"HeapAlloc\",\"HeapIdle\","
                       "\"HeapInUse\",\"HeapSys\","
-                      "\"NumGoroutine\",\"Sys\"],\"values\":[[");
+                      "\"NumGoroutine\",\"Sys\",\"HeapReleased\"],\"values\":[[");
     assert_has(
         all, "{\"name\":\"build\",\"columns\":[\"Branch\",\"Build Time\",\"Commit\",\"Version\"]");
     assert_has(all, "{\"name\":\"network\",\"columns\":[\"hostname\"]");

@@ -48,6 +48,7 @@ struct tsm_write {
     struct tsm_rejected *list; /* all of them, when the write has an id; causes in the arena */
     size_t nlist, caplist;
     struct tsm_arena causes;
+    size_t offered; /* points, before any was left out */
 };
 
 struct tsm_sharding *tsm_node_sharding(struct tsm_data_node *n);

@@ -12,6 +12,7 @@
 #include "net/api/password_cache.h"
 #include "net/api/request_tracker.h"
 #include "net/api/routes.h"
+#include "net/api/sizes.h"
 #include "net/api/spares.h"
 #include "sys/machine.h"
 
@@ -88,6 +89,7 @@ static void release(struct tsm_api *api)
     tsm_free(api->keys);
     tsm_spares_free(api->spares);
     tsm_request_tracker_free(api->tracker);
+    tsm_sizes_free(api->sizes);
     tsm_free(api);
 }
 
@@ -104,6 +106,7 @@ int tsm_api_start(const struct tsm_http_options *http, const struct tsm_api_opti
     api->keys = tsm_calloc(1, sizeof *api->keys);
     api->spares = tsm_spares_new(service->pending);
     api->tracker = tsm_request_tracker_new();
+    api->sizes = service->flush ? tsm_sizes_new(service->backend, http->log, http->log_ctx) : NULL;
     api->started = tsm_now();
     set_pools(api->pools, opt);
     api->app = (struct tsm_application){

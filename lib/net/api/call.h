@@ -43,7 +43,7 @@ enum tsm_api_pool {
     TSM_POOL_QUERIES,    /* that came over TCP */
     TSM_POOL_LOCAL,      /* those of the Unix socket */
     TSM_POOL_BACKGROUND, /* those that nobody waits for */
-    TSM_POOL_OPERATOR,   /* SHOW QUERIES and KILL QUERY */
+    TSM_POOL_OPERATOR,   /* SHOW QUERIES, KILL QUERY and /debug/vars */
     TSM_POOL_PROFILES,   /* /debug/requests */
     TSM_POOL_WRITES,     /* those that wait for room */
     /* The same with a map. Behind the others, two nodes that route could wait for each other. */
@@ -67,6 +67,7 @@ struct tsm_api {
     struct tsm_spares *spares;
     atomic_uint writes_waiting[2]; /* for room: without a map, and with one */
     struct tsm_request_tracker *tracker;
+    struct tsm_sizes *sizes; /* NULL: the service has no files */
     struct tsm_api_figures figures;
     atomic_ullong health_logged; /* hash of the last cause that /health has withheld; 0: none */
     int64_t started;             /* nanoseconds since 1970 */

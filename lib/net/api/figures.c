@@ -1,6 +1,5 @@
-/* net/api/figures.c: the figures of the server: /metrics (for Prometheus) and /debug/vars. */
-#include <inttypes.h>
-#include <malloc.h>
+/* net/api/figures.c: the figures of the server for Prometheus: /metrics. */
+#include <stdio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -9,7 +8,6 @@
 #include "base/time.h"
 #include "net/api/call.h"
 #include "net/api/routes.h"
-#include "result/cell_text.h"
 
 #include "base/banned.h"
 
@@ -105,53 +103,4 @@ void tsm_api_metrics(struct tsm_request *r)
         api->service->metrics(api->service->ctx, out);
     if (tsm_call(r)->opt->metrics)
         tsm_call(r)->opt->metrics(tsm_call(r)->opt->metrics_ctx, out);
-}
-
-void tsm_api_vars(struct tsm_request *r)
-{
-    tsm_request_status(r, MHD_HTTP_OK);
-    r->type = "application/json; charset=utf-8";
-    tsm_api_vars_text(tsm_call(r)->api, &r->text);
-}
-
-void tsm_api_vars_text(const struct tsm_api *api, struct tsm_buf *out)
-{
-    const struct tsm_api_figures *c = &api->figures;
-    const struct tsm_http_figures *http = tsm_http_figures(api->http);
-    unsigned port = tsm_http_port(api->http);
-    char now[TSM_TIME_TEXT_MAX], started[TSM_TIME_TEXT_MAX];
-    int64_t t = tsm_now();
-    struct mallinfo2 m = mallinfo2();
-    size_t nnow = tsm_format_rfc3339(now, t), nstarted = tsm_format_rfc3339(started, api->started);
-    tsm_buf_printf(
-        out,
-        "{\n\"system\": {\"currentTime\":\"%.*s\",\"started\":\"%.*s\",\"uptime\":%" PRId64 "},\n",
-        (int)nnow, now, (int)nstarted, started, (int64_t)((t - api->started) / TSM_SEC));
-    tsm_buf_printf(out, "\"cmdline\": [\"tsm-raftd\"],\n");
-    tsm_buf_printf(
-        out,
-        "\"memstats\": {\"Alloc\":%zu,\"Sys\":%" PRIu64 ",\"HeapAlloc\":%zu,\"HeapSys\":%zu},\n",
-        m.uordblks + m.hblkhd, resident_bytes(), m.uordblks + m.hblkhd, m.arena + m.hblkhd);
-    tsm_buf_printf(out,
-                   "\"httpd::%u\": {\"name\":\"httpd\",\"tags\":{\"bind\":\":%u\"},\"values\":{",
-                   port, port);
-    const char *separator = "";
-#define X(name, text)                                                             \
-    tsm_buf_printf(out, "%s\"%s\":%" PRIu64, separator, text, load(&http->name)); \
-    separator = ",";
-    TSM_HTTP_FIGURES(X)
-#undef X
-#define X(name, text) tsm_buf_printf(out, ",\"%s\":%" PRIu64, text, load(&c->name));
-    TSM_API_FIGURES(X)
-#undef X
-    tsm_buf_puts(out, "}}");
-    if (api->service->vars) {
-        size_t at = out->len;
-        tsm_buf_puts(out, ",\n");
-        size_t from = out->len;
-        api->service->vars(api->service->ctx, out);
-        if (out->len == from)
-            out->len = at;
-    }
-    tsm_buf_puts(out, "\n}\n");
 }

@@ -44,7 +44,7 @@ static const struct tsm_route routes[] = {
     {"GET", "/health", PING, tsm_api_health},
     {"OPTIONS", "/health", 0, tsm_api_preflight},
     {"GET", "/metrics", METRICS | GZIP, tsm_api_metrics},
-    {"GET", "/debug/vars", METRICS | GZIP | QUIET, tsm_api_vars},
+    {"GET", "/debug/vars", METRICS | WAITS | GZIP | QUIET, tsm_api_vars},
     {"GET", "/debug/requests", LOGIN | WAITS | GZIP | QUIET, tsm_api_requests},
 };
 

@@ -144,11 +144,10 @@ struct tsm_service {
      * wrong; it stays as it was when nothing is. With the code TSM_ECONFLICT in *err the cluster
      * refuses this server. NULL: nothing ever is wrong. */
     int (*health)(void *ctx, struct tsm_err *err);
-    /* Appends the figures of the engine and of raft: for /metrics in Prometheus' text format, for
-     * /debug/vars as members "name":{…}, separated by commas. NULL: there are none. */
+    /* Appends the figures of the engine and of raft to /metrics. NULL: there are none. */
     void (*metrics)(void *ctx, struct tsm_buf *out);
-    void (*vars)(void *ctx, struct tsm_buf *out);
-    /* SHOW STATS and SHOW DIAGNOSTICS, as in struct tsm_query_options; may be NULL. */
+    /* SHOW STATS and SHOW DIAGNOSTICS, as in struct tsm_query_options; may be NULL. Statistics are
+     * integers, and also go to /debug/vars. */
     int (*stats)(void *ctx, struct tsm_str module, bool diagnostics, struct tsm_sink *sink,
                  struct tsm_err *err);
 };

@@ -6,7 +6,6 @@
 
 #include "base/metric.h"
 #include "query/context/process_stats.h"
-#include "result/cell_text.h"
 #include "base/banned.h"
 
 enum { TAGS = 5, COLUMNS = 3 };
@@ -84,94 +83,35 @@ void tsm_subscribers_metrics(struct tsm_subscribers *s, struct tsm_buf *out)
 
 /* ---- influxd's series ------------------------------------------------------------------------ */
 
-/* Only the series without tags has the first column. */
-struct series {
-    struct tsm_tag tags[TAGS];
-    size_t ntags;
-    uint64_t values[COLUMNS];
-};
-static const char *const COLUMN_NAMES[COLUMNS] = {"createFailures", "pointsWritten",
-                                                  "writeFailures"};
-
-static int each_series(struct tsm_subscribers *s,
-                       int (*give)(void *ctx, const struct series *series, struct tsm_err *err),
-                       void *ctx, struct tsm_err *err)
+static int give_destination(const struct tsm_subscription_state *sub,
+                            const struct tsm_destination_state *d, struct tsm_sink *sink,
+                            struct tsm_err *err)
 {
-    struct tsm_arena a = {0};
-    struct tsm_subscribers_state st = tsm_subscribers_state(s, &a);
-    const struct series totals = {.values = {st.start_failures, st.points, st.lost_writes}};
-    int rc = give(ctx, &totals, err);
-    for (size_t i = 0; i < st.n; i++) {
-        const struct tsm_subscription_state *sub = &st.subscriptions[i];
-        for (size_t k = 0; k < sub->n && rc == TSM_OK; k++) {
-            const struct tsm_destination_state *d = &sub->destinations[k];
-            const struct series one = {.tags = {{TSM_STR("database"), sub->database},
-                                                {TSM_STR("destination"), d->url},
-                                                {TSM_STR("mode"), sub->mode},
-                                                {TSM_STR("name"), sub->name},
-                                                {TSM_STR("retention_policy"), sub->rp}},
-                                       .ntags = TAGS,
-                                       .values = {0, d->points, d->failures}};
-            rc = give(ctx, &one, err);
-        }
-    }
-    tsm_arena_release(&a);
-    return rc;
-}
-
-static int give_row(void *sink, const struct series *series, struct tsm_err *err)
-{
-    struct tsm_column_head columns[COLUMNS];
-    struct tsm_cells cells[COLUMNS];
-    int64_t values[COLUMNS];
-    size_t n = 0;
-    for (size_t i = series->ntags != 0; i < COLUMNS; i++, n++) {
-        values[n] = (int64_t)series->values[i];
-        columns[n] = (struct tsm_column_head){tsm_str_of(COLUMN_NAMES[i]), TSM_ROLE_OTHER};
-        cells[n] = (struct tsm_cells){.type = TSM_INTEGER, .v.i = &values[n]};
-    }
-    struct tsm_series_head head = {.name = TSM_STR("subscriber"),
-                                   .tags = series->tags,
-                                   .ntags = series->ntags,
-                                   .columns = columns,
-                                   .ncolumns = n};
-    return tsm_stats_row(sink, &head, cells, err);
+    const struct tsm_tag tags[TAGS] = {{TSM_STR("database"), sub->database},
+                                       {TSM_STR("destination"), d->url},
+                                       {TSM_STR("mode"), sub->mode},
+                                       {TSM_STR("name"), sub->name},
+                                       {TSM_STR("retention_policy"), sub->rp}};
+    const struct tsm_statistic values[] = {{"pointsWritten", d->points},
+                                           {"writeFailures", d->failures}};
+    const struct tsm_statistics series = {"subscriber", TSM_STATISTICS(values), tags, TAGS};
+    return tsm_stats_give(&series, TSM_STR(""), sink, err);
 }
 
 int tsm_subscribers_stats(struct tsm_subscribers *s, struct tsm_sink *sink, struct tsm_err *err)
 {
-    return each_series(s, give_row, sink, err);
-}
-
-static int give_member(void *out, const struct series *series, struct tsm_err *err)
-{
-    static const size_t KEY_TAGS[] = {0, 4, 3, 1}; /* database, policy, name, destination */
-    struct tsm_buf key = {0};
-    (void)err;
-    tsm_buf_puts(&key, "subscriber");
-    for (size_t i = 0; series->ntags && i < sizeof KEY_TAGS / sizeof *KEY_TAGS; i++) {
-        tsm_buf_byte(&key, ':');
-        tsm_buf_str(&key, series->tags[KEY_TAGS[i]].value);
+    struct tsm_arena a = {0};
+    struct tsm_subscribers_state st = tsm_subscribers_state(s, &a);
+    const struct tsm_statistic values[] = {{"createFailures", st.start_failures},
+                                           {"pointsWritten", st.points},
+                                           {"writeFailures", st.lost_writes}};
+    const struct tsm_statistics totals = {"subscriber", TSM_STATISTICS(values), NULL, 0};
+    int rc = tsm_stats_give(&totals, TSM_STR(""), sink, err);
+    for (size_t i = 0; i < st.n; i++) {
+        const struct tsm_subscription_state *sub = &st.subscriptions[i];
+        for (size_t k = 0; k < sub->n && rc == TSM_OK; k++)
+            rc = give_destination(sub, &sub->destinations[k], sink, err);
     }
-    tsm_buf_puts(out, series->ntags ? "," : "");
-    tsm_json_string(out, tsm_buf_view(&key));
-    tsm_buf_puts(out, ":{\"name\":\"subscriber\",\"tags\":");
-    for (size_t i = 0; i < series->ntags; i++) {
-        tsm_buf_byte(out, i ? ',' : '{');
-        tsm_json_string(out, series->tags[i].key);
-        tsm_buf_byte(out, ':');
-        tsm_json_string(out, series->tags[i].value);
-    }
-    tsm_buf_puts(out, series->ntags ? "},\"values\":" : "null,\"values\":");
-    for (size_t first = series->ntags != 0, i = first; i < COLUMNS; i++)
-        tsm_buf_printf(out, "%c\"%s\":%" PRIu64, i == first ? '{' : ',', COLUMN_NAMES[i],
-                       series->values[i]);
-    tsm_buf_puts(out, "}}");
-    tsm_buf_release(&key);
-    return TSM_OK;
-}
-
-void tsm_subscribers_vars(struct tsm_subscribers *s, struct tsm_buf *out)
-{
-    (void)each_series(s, give_member, out, NULL);
+    tsm_arena_release(&a);
+    return rc;
 }

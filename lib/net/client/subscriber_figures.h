@@ -8,9 +8,7 @@
 
 /* tsmkit_subscriber_*, for Prometheus. */
 void tsm_subscribers_metrics(struct tsm_subscribers *s, struct tsm_buf *out);
-/* influxd's series "subscriber": one with the totals, and one for each destination. For SHOW STATS,
- * and as members of /debug/vars, separated by commas. */
+/* influxd's series "subscriber": one with the totals, and one for each destination. */
 int tsm_subscribers_stats(struct tsm_subscribers *s, struct tsm_sink *sink, struct tsm_err *err);
-void tsm_subscribers_vars(struct tsm_subscribers *s, struct tsm_buf *out);
 
 #endif

@@ -1,7 +1,4 @@
-/*
- * net/inlet/monitor.c: the figures of /debug/vars, the shards and the size of each database, to
- * line protocol, by the clock.
- */
+/* net/inlet/monitor.c: the statistics of /debug/vars to line protocol, by the clock. */
 #include "net/inlet/monitor.h"
 
 #include <jansson.h>
@@ -11,23 +8,15 @@
 #include "base/job.h"
 #include "base/time.h"
 #include "format/line_fit.h"
-#include "influxql/ast.h"
 #include "net/inlet/inlet.h"
-#include "result/writer.h"
 #include "base/banned.h"
 
 #define CREATE                                                                             \
     "CREATE DATABASE \"_internal\" WITH DURATION 7d REPLICATION 1 SHARD DURATION 1d NAME " \
     "\"monitor\""
 
-enum {
-    MEMORY = 256 << 20, /* of a query */
-    COUNT_SHARE = 100,  /* counting series may take a hundredth of the time */
-};
-
 struct tsm_monitor {
     int64_t interval;
-    int64_t next_count; /* of the series: monotonic */
     const struct tsm_api *api;
     struct tsm_inlet inlet;
     void (*log)(void *ctx, const char *message);
@@ -85,116 +74,24 @@ static void add_line(const struct tsm_monitor *m, struct tsm_buf *out, const cha
     {
         tsm_buf_puts(out, separator);
         tsm_escape_field(out, tsm_str_of(key));
-        if (json_is_integer(value))
-            tsm_buf_printf(out, "=%lldi", (long long)json_integer_value(value));
-        else
-            tsm_buf_printf(out, "=%.17g", json_number_value(value));
+        tsm_buf_printf(out, "=%lldi", (long long)json_integer_value(value));
         separator = ",";
     }
     tsm_buf_printf(out, " %lld\n", (long long)now);
 }
 
-/* ---- questions ------------------------------------------------------------------------------- */
-
-static int put(void *text, const void *p, size_t n, struct tsm_err *err)
-{
-    (void)err;
-    tsm_buf_add(text, p, n);
-    return TSM_OK;
-}
-
-/* The first statement's series, or NULL. The caller gives *all back. */
-static json_t *ask(const struct tsm_monitor *m, struct tsm_buf *question, json_t **all)
-{
-    struct tsm_buf text = {0};
-    struct tsm_output out = {0};
-    struct tsm_result_options ro = {.format = TSM_FORMAT_JSON};
-    struct tsm_query_options qo = {
-        .fs = &tsm_fs_posix,
-        .backend = m->inlet.service->backend,
-        .now = tsm_now(),
-        .jobs = 1,
-        .memory = MEMORY,
-        .stats = m->inlet.service->stats,
-        .stats_ctx = m->inlet.service->ctx,
-    };
-    tsm_output_init_put(&out, put, &text);
-    struct tsm_sink *sink = tsm_result_writer_new(&ro, &out);
-    tsm_query_run(&qo, tsm_buf_view(question), sink, NULL, NULL);
-    tsm_result_writer_finish(sink, NULL);
-    tsm_output_flush(&out, NULL);
-    tsm_output_release(&out);
-    *all = json_loadb((const char *)text.data, text.len, 0, NULL);
-    tsm_buf_release(&text);
-    tsm_buf_reset(question);
-    return json_object_get(json_array_get(json_object_get(*all, "results"), 0), "series");
-}
-
-static void add_shards(const struct tsm_monitor *m, struct tsm_buf *out, int64_t now)
-{
-    struct tsm_buf question = {0};
-    json_t *all, *series, *column;
-    size_t i, k;
-    tsm_buf_puts(&question, "SHOW STATS FOR 'shard'");
-    json_t *list = ask(m, &question, &all);
-    json_array_foreach(list, i, series)
-    {
-        json_t *row = json_array_get(json_object_get(series, "values"), 0), *values = json_object();
-        json_t *columns = json_object_get(series, "columns");
-        json_array_foreach(columns, k, column)
-        {
-            json_object_set(values, json_string_value(column), json_array_get(row, k));
-        }
-        json_object_del(values, "valueBytes"); /* sometimes an integer, sometimes not */
-        add_line(m, out, "shard", json_object_get(series, "tags"), values, now);
-        json_decref(values);
-    }
-    json_decref(all);
-    tsm_buf_release(&question);
-}
-
-static json_t *count(const struct tsm_monitor *m, const char *what, struct tsm_str database)
-{
-    struct tsm_buf question = {0};
-    json_t *all;
-    tsm_buf_printf(&question, "SHOW %s CARDINALITY ON ", what);
-    tsm_quote_ident(&question, database);
-    json_t *series = json_array_get(ask(m, &question, &all), 0);
-    json_t *row = json_array_get(json_object_get(series, "values"), 0);
-    json_t *n = json_integer(json_integer_value(json_array_get(row, 0)));
-    json_decref(all);
-    tsm_buf_release(&question);
-    return n;
-}
-
-static void add_databases(const struct tsm_monitor *m, struct tsm_buf *out, int64_t now)
-{
-    const struct tsm_backend *b = m->inlet.service->backend;
-    const struct tsm_meta *meta;
-    if (b->meta(b->ctx, &meta, NULL) != TSM_OK)
-        return;
-    for (size_t i = 0; i < meta->ndatabases; i++) {
-        struct tsm_str name = meta->databases[i].name;
-        json_t *tags = json_pack("{s:s%}", "database", name.p, name.n);
-        json_t *values = json_pack("{s:o,s:o}", "numMeasurements", count(m, "MEASUREMENT", name),
-                                   "numSeries", count(m, "SERIES", name));
-        add_line(m, out, "database", tags, values, now);
-        json_decref(tags);
-        json_decref(values);
-    }
-    tsm_meta_unref(meta);
-}
-
-/* ---- the thread ------------------------------------------------------------------------------ */
-
 static void store(struct tsm_monitor *m)
 {
     struct tsm_buf vars = {0}, lines = {0};
+    struct tsm_err err = {0};
     int64_t now = tsm_now();
     const char *key;
     json_t *group;
     now -= now % m->interval;
-    tsm_api_vars_text(m->api, &vars);
+    if (tsm_api_vars_text(m->api, &vars, &err) != TSM_OK) {
+        tsm_err_wrap(&err, err.code, "_internal lacks some statistics");
+        m->log(m->log_ctx, err.msg);
+    }
     json_t *all = json_loadb((const char *)vars.data, vars.len, 0, NULL);
     json_object_foreach(all, key, group)
     {
@@ -203,16 +100,7 @@ static void store(struct tsm_monitor *m)
             add_line(m, &lines, json_string_value(json_object_get(group, "name")),
                      json_object_get(group, "tags"), values, now);
     }
-    json_t *memory = json_object_get(all, "memstats");
-    if (memory)
-        add_line(m, &lines, "runtime", NULL, memory, now);
     json_decref(all);
-    add_shards(m, &lines, now);
-    int64_t began = tsm_monotonic();
-    if (began >= m->next_count) {
-        add_databases(m, &lines, now);
-        m->next_count = began + COUNT_SHARE * (tsm_monotonic() - began);
-    }
     tsm_inlet_add(&m->inlet, tsm_buf_view(&lines), &(struct tsm_inlet_piece){lines.len, now}, 1);
     tsm_buf_release(&lines);
     tsm_buf_release(&vars);

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/time.h"
 #include "sys/machine.h"
 
@@ -20,6 +21,29 @@ int tsm_stats_row(struct tsm_sink *sink, const struct tsm_series_head *head,
     if (rc == TSM_OK)
         rc = sink->rows(sink, &(struct tsm_rows){1, cells}, err);
     return rc == TSM_OK ? tsm_sink_series_end(sink, err) : rc;
+}
+
+int tsm_stats_give(const struct tsm_statistics *s, struct tsm_str module, struct tsm_sink *sink,
+                   struct tsm_err *err)
+{
+    if (module.n && !tsm_str_eq(module, tsm_str_of(s->name)))
+        return TSM_OK;
+    struct tsm_column_head *columns = tsm_calloc(s->n, sizeof *columns);
+    struct tsm_cells *cells = tsm_calloc(s->n, sizeof *cells);
+    for (size_t i = 0; i < s->n; i++) {
+        columns[i] = (struct tsm_column_head){tsm_str_of(s->values[i].name), TSM_ROLE_OTHER};
+        cells[i] = (struct tsm_cells){.type = TSM_INTEGER,
+                                      .v.i = (const int64_t *)&s->values[i].value};
+    }
+    struct tsm_series_head head = {.name = tsm_str_of(s->name),
+                                   .tags = s->tags,
+                                   .ntags = s->ntags,
+                                   .columns = columns,
+                                   .ncolumns = s->n};
+    int rc = tsm_stats_row(sink, &head, cells, err);
+    tsm_free(columns);
+    tsm_free(cells);
+    return rc;
 }
 
 /* The number after a name in /proc/self/status; 0: there is none. */
@@ -39,28 +63,20 @@ static int64_t status_field(const char *name)
 
 int tsm_process_stats(struct tsm_str module, struct tsm_sink *sink, struct tsm_err *err)
 {
-    static const char *const names[] = {"Alloc",   "HeapAlloc",    "HeapIdle", "HeapInUse",
-                                        "HeapSys", "NumGoroutine", "Sys"};
-    enum { N = sizeof names / sizeof *names };
-    if (module.n && !tsm_str_eq(module, TSM_STR("runtime")))
-        return TSM_OK;
     struct mallinfo2 m = mallinfo2();
-    int64_t used = (int64_t)(m.uordblks + m.hblkhd);
-    int64_t values[N] = {used,
-                         used,
-                         (int64_t)m.fordblks,
-                         used,
-                         (int64_t)(m.arena + m.hblkhd),
-                         status_field("Threads:"),
-                         status_field("VmRSS:") * 1024};
-    struct tsm_column_head heads[N];
-    struct tsm_cells cells[N];
-    for (size_t i = 0; i < N; i++) {
-        heads[i] = (struct tsm_column_head){tsm_str_of(names[i]), TSM_ROLE_OTHER};
-        cells[i] = (struct tsm_cells){.type = TSM_INTEGER, .v.i = &values[i]};
-    }
-    struct tsm_series_head head = {.name = TSM_STR("runtime"), .columns = heads, .ncolumns = N};
-    return tsm_stats_row(sink, &head, cells, err);
+    uint64_t used = m.uordblks + m.hblkhd;
+    const struct tsm_statistic values[] = {
+        {"Alloc", used},
+        {"HeapAlloc", used},
+        {"HeapIdle", m.fordblks},
+        {"HeapInUse", used},
+        {"HeapSys", m.arena + m.hblkhd},
+        {"NumGoroutine", (uint64_t)status_field("Threads:")},
+        {"Sys", (uint64_t)status_field("VmRSS:") * 1024},
+        {"HeapReleased", 0}, /* the part of Sys that was given back; resident memory has none */
+    };
+    const struct tsm_statistics series = {"runtime", TSM_STATISTICS(values), NULL, 0};
+    return tsm_stats_give(&series, module, sink, err);
 }
 
 /* ---- diagnostics ----------------------------------------------------------------------------- */

@@ -26,7 +26,7 @@ struct tsm_tasks {
     pthread_mutex_t mutex;
     struct task *tasks;
     size_t n, cap;
-    uint64_t max, last;
+    uint64_t max, last, nanoseconds;
     bool shutdown;
 };
 
@@ -137,6 +137,7 @@ void tsm_tasks_remove(struct tsm_tasks *t, uint64_t id)
     size_t i = find(t, id);
     if (i < t->n) {
         removed = t->tasks[i];
+        t->nanoseconds += (uint64_t)(tsm_monotonic() - removed.started);
         memmove(t->tasks + i, t->tasks + i + 1, (--t->n - i) * sizeof *t->tasks);
     }
     pthread_mutex_unlock(&t->mutex);
@@ -195,6 +196,14 @@ uint64_t tsm_tasks_count(struct tsm_tasks *t)
     uint64_t n = t->n;
     pthread_mutex_unlock(&t->mutex);
     return n;
+}
+
+struct tsm_task_totals tsm_tasks_totals(struct tsm_tasks *t)
+{
+    pthread_mutex_lock(&t->mutex);
+    struct tsm_task_totals totals = {t->last, t->last - t->n, t->nanoseconds};
+    pthread_mutex_unlock(&t->mutex);
+    return totals;
 }
 
 void tsm_tasks_kill_all(struct tsm_tasks *t)

@@ -39,6 +39,13 @@ int tsm_tasks_kill(struct tsm_tasks *t, uint64_t id, struct tsm_err *err);
 void tsm_tasks_each(struct tsm_tasks *t, void (*each)(void *ctx, const struct tsm_task_view *v),
                     void *ctx);
 uint64_t tsm_tasks_count(struct tsm_tasks *t);
+
+struct tsm_task_totals {
+    uint64_t begun, ended;
+    uint64_t nanoseconds; /* of those that have ended */
+};
+
+struct tsm_task_totals tsm_tasks_totals(struct tsm_tasks *t);
 /* For SIGTERM: ends all queries, and lets no new one begin. */
 void tsm_tasks_kill_all(struct tsm_tasks *t);
 

@@ -14,4 +14,7 @@
 int tsm_show_run(struct tsm_query_ctx *q, const struct tsm_statement *st, struct tsm_sink *sink,
                  struct tsm_err *err);
 
+/* diskBytes of SHOW STATS FOR 'shard'. */
+uint64_t tsm_show_disk_bytes(const struct tsm_shard *s);
+
 #endif

@@ -2,6 +2,7 @@
 #include "base/alloc.h"
 #include "base/num.h"
 #include "query/context/process_stats.h"
+#include "query/show/show.h"
 #include "query/show/show_impl.h"
 
 #include "base/banned.h"
@@ -29,6 +30,14 @@ static double value_bytes(const struct tsm_shard *s)
     return values ? (double)bytes / (double)values : 0;
 }
 
+uint64_t tsm_show_disk_bytes(const struct tsm_shard *s)
+{
+    uint64_t bytes = 0;
+    for (size_t f = 0; f < s->nfiles; f++)
+        bytes += s->files[f]->map.size;
+    return bytes;
+}
+
 static int give_shard(struct tsm_str database, struct tsm_str rp, const struct tsm_shard *s,
                       struct tsm_sink *sink, struct tsm_err *err)
 {
@@ -38,10 +47,8 @@ static int give_shard(struct tsm_str database, struct tsm_str rp, const struct t
         {{"valueBytes", 10}, TSM_ROLE_OTHER},
     };
     char id[TSM_NUM_MAX];
-    int64_t bytes = 0, files = (int64_t)s->nfiles;
+    int64_t bytes = (int64_t)tsm_show_disk_bytes(s), files = (int64_t)s->nfiles;
     double each = value_bytes(s);
-    for (size_t f = 0; f < s->nfiles; f++)
-        bytes += (int64_t)s->files[f]->map.size;
     struct tsm_tag tags[] = {
         {TSM_STR("database"), database},
         {TSM_STR("id"), tsm_str(id, tsm_format_uint(id, s->id))},
