@@ -55,7 +55,7 @@ static void test_more_routes(void **state)
     assert_int_equal(ask(GET("/cluster/closed"), &b), 401);
     assert_int_equal(ask(GET("/cluster/closed?u=reader&p=x"), &b), 200);
     assert_int_equal(ask("PUT /cluster/open HTTP/1.1\r\nHost: x\r\n\r\n", &b), 405);
-    assert_has(&b, "Allow: GET\r\n");
+    assert_has(&b, "Allow: GET, HEAD\r\n");
     assert_int_equal(ask(GET("/ping"), &b), 204);
     stop_server();
     served.more = NULL;

@@ -75,12 +75,13 @@ void tsm_api_health(struct tsm_request *r)
     tsm_buf_byte(&r->text, '}');
 }
 
+/* Not JSON, which Chronograf takes for a sign that Flux works. The first sentence is influxd's, by
+ * which clients know the refusal. */
 void tsm_api_flux(struct tsm_request *r)
 {
-    tsm_request_plain(
-        r, MHD_HTTP_FORBIDDEN,
-        "Flux query service disabled. Verify flux-enabled=true in the [http] section of the "
-        "InfluxDB config.\n");
+    tsm_request_plain(r, MHD_HTTP_FORBIDDEN,
+                      "Flux query service disabled. This server is tsmkit, which has no Flux, and "
+                      "no setting turns it on. Use InfluxQL.\n");
 }
 
 /* Runs on a thread of TSM_POOL_LOCAL. */

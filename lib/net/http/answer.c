@@ -49,6 +49,10 @@ enum MHD_Result tsm_request_queue(struct tsm_request *r)
     struct MHD_Response *response = make_response(r);
     if (!response)
         return MHD_NO;
+    /* libmicrohttpd 0.9.75 sends the last chunk also after HEAD, where the client would take it for
+     * the next answer. With this flag there are no chunks, and the connection closes. */
+    if (r->stream && tsm_str_eq(r->method, TSM_STR("HEAD")))
+        (void)MHD_set_response_options(response, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
     if (r->type)
         add(response, "Content-Type", r->type);
     if (r->route) {

@@ -68,11 +68,15 @@ static bool is_unforgeable(struct tsm_str host)
     return inet_pton(AF_INET, text, &number) == 1;
 }
 
+static struct tsm_str page_of(const struct tsm_request *r)
+{
+    return r->origin.n ? r->origin : origin_of(tsm_request_field(r, "Referer"));
+}
+
 static bool may_change(const struct tsm_request *r)
 {
     struct tsm_str site = tsm_request_field(r, "Sec-Fetch-Site"),
-                   referer = tsm_request_field(r, "Referer"), host = tsm_request_field(r, "Host");
-    struct tsm_str origin = r->origin.n ? r->origin : origin_of(referer);
+                   host = tsm_request_field(r, "Host"), origin = page_of(r);
     if (r->local || is_listed(r->opt->allow_origins, origin))
         return true;
     if (tsm_str_eq(site, TSM_STR("none"))) /* the user has typed the address */
@@ -84,12 +88,33 @@ static bool may_change(const struct tsm_request *r)
     return own && (r->user.n || is_unforgeable(host));
 }
 
+/* A server that relays its page's requests, as Chronograf does, looks like a reverse proxy that
+ * relays those of any page. Only the operator can tell them apart. The origin "null" is never
+ * suggested, as every page can have it. */
+static const char *advice(struct tsm_request *r)
+{
+    enum { ORIGIN_MAX = 300 };
+    struct tsm_str origin = page_of(r);
+    if (!origin.n)
+        return "; a script with a browser's User-Agent must use POST";
+    if (origin.n > ORIGIN_MAX || !tsm_str_starts(origin, TSM_STR("http")))
+        return "";
+    return tsm_arena_printf(&r->arena, "; if you trust this page, add %.*s to that option",
+                            (int)origin.n, origin.p);
+}
+
 bool tsm_request_may_change(struct tsm_request *r)
 {
+    if (tsm_str_eq(r->method, TSM_STR("HEAD"))) { /* link checkers send it unasked */
+        tsm_request_header(r, "Allow", TSM_STR("OPTIONS, GET, POST"));
+        tsm_request_error(r, MHD_HTTP_METHOD_NOT_ALLOWED, "HEAD may not change anything: use POST");
+        return false;
+    }
     if (may_change(r))
         return true;
     tsm_request_error(
         r, MHD_HTTP_FORBIDDEN,
-        "web pages of other origins may not change anything, but for those of --allow-origins");
+        "web pages of other origins may not change anything, but for those of --allow-origins%s",
+        advice(r));
     return false;
 }

@@ -99,8 +99,8 @@ struct tsm_str tsm_request_value(const struct tsm_request *r, struct tsm_str nam
 void tsm_request_host(struct tsm_buf *out, const struct tsm_request *r);
 bool tsm_request_takes_gzip(const struct tsm_request *r);
 
-/* False: the request comes from a web page that may not change anything; an answer has been set
- * (origin.c). */
+/* False: the request is a HEAD, or comes from a web page that may not change anything; an answer
+ * has been set (origin.c). */
 bool tsm_request_may_change(struct tsm_request *r);
 
 /* ---- answers (request.c) --------------------------------------------------------------------- */

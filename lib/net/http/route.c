@@ -30,11 +30,13 @@ const struct tsm_route *tsm_route_find(const struct tsm_routes *tables, struct t
                                                    : tsm_str_eq(path, own)) ||
                 ((route->needs & TSM_ROUTE_HTML) && !html))
                 continue;
-            if (tsm_str_eq(method, tsm_str_of(route->method))) {
+            bool get = strcmp(route->method, "GET") == 0;
+            if (tsm_str_eq(method, tsm_str_of(route->method)) ||
+                (get && tsm_str_eq(method, TSM_STR("HEAD")))) {
                 *table = t;
                 return route;
             }
-            allow(allowed, route->method);
+            allow(allowed, get ? "GET, HEAD" : route->method);
         }
     return NULL;
 }

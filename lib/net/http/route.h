@@ -21,8 +21,8 @@ enum {
 };
 
 struct tsm_route {
-    const char *method, *path;
-    unsigned needs; /* TSM_ROUTE_… */
+    const char *method, *path; /* a route for GET also answers HEAD */
+    unsigned needs;            /* TSM_ROUTE_… */
     void (*run)(struct tsm_request *r);
 };
 

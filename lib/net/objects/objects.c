@@ -529,7 +529,6 @@ int tsm_objects_start(const struct tsm_http_options *http, const struct tsm_obje
     static const struct tsm_route routes[] = {
         {"PUT", "/objects/", TSM_ROUTE_BELOW | TSM_ROUTE_BODY | TSM_ROUTE_WAITS, put},
         {"GET", "/objects/", TSM_ROUTE_BELOW, get},
-        {"HEAD", "/objects/", TSM_ROUTE_BELOW, get},
         {"POST", "/objects/", TSM_ROUTE_BELOW | TSM_ROUTE_WAITS, post},
         {"DELETE", "/objects/", TSM_ROUTE_BELOW | TSM_ROUTE_WAITS, delete},
         {"GET", "/objects", TSM_ROUTE_WAITS | TSM_ROUTE_GZIP, list},
