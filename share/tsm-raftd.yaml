@@ -42,6 +42,7 @@ allow-origins: ""
 
 # ---- queries ----
 influxdb-version: 1.8
+index-version: inmem
 #query-memory: 512M
 request-memory: 0
 query-timeout: 0s

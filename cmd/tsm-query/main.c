@@ -27,7 +27,7 @@
 static struct tsm_common common = {.data = "tsm-data", .pool_cache = TSM_POOL_CACHE_DEFAULT};
 static struct tsm_away away;
 static struct {
-    const char *format, *precision, *file;
+    const char *format, *precision, *file, *index_version;
     bool pretty, no_header, exit_status, skip_corrupt, skip_missing, continuous, dry_run;
 } given;
 
@@ -66,6 +66,9 @@ static const struct tsm_option options[] = {
     TSM_OPT_JOBS(&common),
     TSM_OPT_MEMORY(&common, "1.."),
     TSM_OPT_INFLUXDB_VERSION(&common),
+    {0, "index-version", TSM_OPT_CHOICE, "NAME",
+     "which index of InfluxDB SHOW follows; tsi1 heeds a time range (default inmem)", "inmem tsi1",
+     NULL, &given.index_version},
     TSM_OPT_CONFIG(&common),
     TSM_OPT_SUMMARY(&common),
     TSM_OPT_QUIET(&common),
@@ -260,14 +263,17 @@ static int run_shell(struct run *r, struct tsm_asker *a, atomic_bool *stop, stru
 static const char *server_settings(void)
 {
     static const char *const by_socket[] = {"skip-corrupt", "jobs", "memory", "influxdb-version"};
+    const char *index = tsm_arena_printf(&common.texts, "index_version=%s",
+                                         given.index_version ? given.index_version : "");
     tsm_option_idle(&program, "pool-cache", "the server has its own cache");
     if (!common.host || tsm_str_starts(tsm_str_of(common.host), TSM_STR("unix:")))
-        return tsm_arena_printf(&common.texts, "jobs=%llu&memory=%llu&influxdb_version=%s",
-                                (unsigned long long)common.jobs, (unsigned long long)common.memory,
+        return tsm_arena_printf(&common.texts, "%s&jobs=%llu&memory=%llu&influxdb_version=%s",
+                                index, (unsigned long long)common.jobs,
+                                (unsigned long long)common.memory,
                                 common.influxdb_version ? common.influxdb_version : "");
     for (size_t i = 0; i < sizeof by_socket / sizeof *by_socket; i++)
         tsm_option_idle(&program, by_socket[i], "a server takes it only on its Unix socket");
-    return NULL;
+    return given.index_version ? index : NULL;
 }
 
 /* text NULL: the shell. */
@@ -276,22 +282,24 @@ static int run_query(struct run *r, char **files, const struct tsm_buf *text, st
     size_t nfiles = 0;
     while (files[nfiles])
         nfiles++;
-    struct tsm_asker a = {.options = {
-                              .fs = &away.fs,
-                              .dir = nfiles ? NULL : common.data,
-                              .files = files,
-                              .nfiles = nfiles,
-                              .database = nfiles ? tsm_str("", 0) : tsm_str_of(common.database),
-                              .rp = nfiles ? tsm_str("", 0) : tsm_str_of(common.rp),
-                              .now = tsm_now(),
-                              .jobs = tsm_jobs(&program),
-                              .memory = common.memory ? common.memory : tsm_tool_memory(),
-                              .dialect = tsm_dialect_of(common.influxdb_version),
-                              .damage = {.skip = given.skip_corrupt,
-                                         .skip_missing = given.skip_missing,
-                                         .report = on_damage,
-                                         .ctx = r},
-                          }};
+    struct tsm_asker a = {
+        .options = {
+            .fs = &away.fs,
+            .dir = nfiles ? NULL : common.data,
+            .files = files,
+            .nfiles = nfiles,
+            .database = nfiles ? tsm_str("", 0) : tsm_str_of(common.database),
+            .rp = nfiles ? tsm_str("", 0) : tsm_str_of(common.rp),
+            .now = tsm_now(),
+            .jobs = tsm_jobs(&program),
+            .memory = common.memory ? common.memory : tsm_tool_memory(),
+            .dialect = tsm_dialect_of(common.influxdb_version),
+            .tsi1 = given.index_version && strcmp(given.index_version, "tsi1") == 0,
+            .damage = {.skip = given.skip_corrupt,
+                       .skip_missing = given.skip_missing,
+                       .report = on_damage,
+                       .ctx = r},
+        }};
     atomic_bool stop = false;
     struct tsm_client_options client_options = {.stop = &stop};
     int rc = nfiles ? TSM_OK : tsm_server_client(&common, &client_options, &a.client, err);

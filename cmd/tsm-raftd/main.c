@@ -31,6 +31,7 @@
 #include "raft/identity.h"
 #include "start.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/influx_index.h"
 #include "sys/changed.h"
 #include "sys/owner.h"
 #include "sys/socket_note.h"
@@ -103,6 +104,7 @@ static struct tsm_api_options api_options(void)
         .log_queries_after = opt.log_queries_after,
         .log_requests = opt.log_requests,
         .dialect = tsm_dialect_of(opt.common.influxdb_version),
+        .tsi1 = strcmp(opt.index_version, "tsi1") == 0,
     };
 }
 
@@ -251,6 +253,15 @@ static int become_owner(const char *dir, struct tsm_err *err)
     return rc;
 }
 
+/* For the way back to influxd. No point depends on it. */
+static void note_index_version(void)
+{
+    struct tsm_err err = {0};
+    if (strcmp(opt.index_version, "tsi1") == 0 &&
+        tsm_influx_index_choose_tsi1(&tsm_fs_posix, opt.common.data, &err) != TSM_OK)
+        say("warning: shards may lack the folder for influxd's index: %s", err.msg);
+}
+
 static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **node,
                      struct tsm_err *err)
 {
@@ -260,7 +271,10 @@ static int open_node(struct tsm_data_node_options *o, struct tsm_data_node **nod
         rc = folders.home ? folders_claim(&folders, &program, err) : become_owner(o->dir, err);
     if (rc != TSM_OK)
         return rc;
-    return opt.flush ? tsm_data_node_open(o, node, err) : start_node(&program, o, node, err);
+    rc = opt.flush ? tsm_data_node_open(o, node, err) : start_node(&program, o, node, err);
+    if (rc == TSM_OK && *node)
+        note_index_version();
+    return rc;
 }
 
 static void warn_of_extension(struct tsm_str database, const struct tsm_continuous *c)

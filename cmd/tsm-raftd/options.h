@@ -23,6 +23,7 @@ struct values {
     const char *meta_dir, *data_dir, *wal_dir;
     const char *influxdb_config;
     bool print_config;
+    const char *index_version;
     struct tsm_reserve reserve;
     struct udp_options udp;
 };

@@ -342,9 +342,10 @@ static int show_group(struct machine *m, struct tsm_str statement, struct tsm_si
         {"db", m->scope->database},
         {"rp", m->scope->base.rp},
         {"items", TSM_STR("true")},
+        {"index_version", m->scope->base.index_version},
     };
     struct tsm_client_request r = {
-        .path = "/query", .parameters = parameters, .nparameters = 4, .form = true};
+        .path = "/query", .parameters = parameters, .nparameters = 5, .form = true};
     return ask_rows(m, &r, sink, err);
 }
 

@@ -30,6 +30,7 @@ struct tsm_api_options {
     int64_t log_queries_after;                                         /* nanoseconds; 0: never */
     bool log_requests; /* a line for each request, as influxd's */
     enum tsm_dialect dialect;
+    bool tsi1; /* as in struct tsm_query_options, unless a request has index_version */
     /* Appends more figures to /metrics; may be NULL. */
     void (*metrics)(void *ctx, struct tsm_buf *out);
     void *metrics_ctx;

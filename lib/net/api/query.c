@@ -38,6 +38,7 @@ enum {
 struct tsm_query_request {
     struct tsm_request *r;
     struct tsm_str text, database;
+    struct tsm_str index_version; /* empty: that of the server that has the shards */
     struct tsm_ast ast;
     struct tsm_bindings bindings;
     struct tsm_output out;
@@ -290,6 +291,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         .read_only = tsm_str_eq(r->method, TSM_STR("GET")),
         .bindings = &q->bindings,
         .dialect = opt->dialect,
+        .tsi1 = q->index_version.n ? tsm_str_eq(q->index_version, TSM_STR("tsi1")) : opt->tsi1,
         .gives_way = gives_way,
         .gives_way_ctx = q,
         .stats = tsm_api_stats,
@@ -316,6 +318,7 @@ static void execute(struct tsm_query_request *q, struct tsm_query_scope *scope,
         scope->incomplete = scope->warnings = complete || deletes ? NULL : &skipped.texts;
         scope->skipped = qo.damage.skip_missing && !deletes ? &skipped.texts : NULL;
         scope->rp = qo.rp;
+        scope->index_version = q->index_version;
     }
     if (q->code != TSM_OK) { /* the query was ended while it was parsed, or there are too many */
         q->code = q->code == TSM_EBUSY ? q->code : tsm_query_refuse(sink, q->err.msg);
@@ -476,6 +479,16 @@ static bool read_time_format(struct tsm_query_request *q)
     return false;
 }
 
+/* False: an answer has been set. */
+static bool read_index_version(struct tsm_query_request *q)
+{
+    struct tsm_str v = q->index_version = tsm_request_value(q->r, TSM_STR("index_version"));
+    if (!v.n || tsm_str_eq(v, TSM_STR("inmem")) || tsm_str_eq(v, TSM_STR("tsi1")))
+        return true;
+    tsm_request_error(q->r, MHD_HTTP_BAD_REQUEST, "index_version must be inmem or tsi1");
+    return false;
+}
+
 /* The lease does not cover new placements, which a strong read wants to see. */
 static void look_at_catalog(const struct tsm_query_request *q)
 {
@@ -519,7 +532,7 @@ static bool prepare(struct tsm_query_request *q)
         tsm_request_error(r, MHD_HTTP_BAD_REQUEST, "missing required parameter \"q\"");
         return false;
     }
-    if (!read_time_format(q))
+    if (!read_time_format(q) || !read_index_version(q))
         return false;
     struct tsm_str params = tsm_request_value(r, TSM_STR("params"));
     if (params.n && tsm_bind_json(params, &q->bindings, &r->arena, &q->err) != TSM_OK) {

@@ -74,6 +74,7 @@ struct tsm_query_scope {
     struct tsm_str rp;          /* likewise: the query's default policy */
     /* Set by a proxy: X-Tsm-Limits of the first group, which hold as if a node were asked. */
     char limits[64];
+    struct tsm_str index_version; /* the parameter of the request; may be empty */
 };
 
 struct tsm_service {

@@ -42,6 +42,7 @@ struct tsm_query_options {
     struct tsm_str rp;                   /* empty: the default */
     const struct tsm_bindings *bindings; /* values for $name in the text; may be NULL */
     enum tsm_dialect dialect;
+    bool tsi1; /* SHOW answers as with influxd's index of each shard: query/show/show_impl.h */
     int64_t now;
     unsigned jobs;
     /* Limit in bytes; a query that needs more fails. If the caller has entered an account

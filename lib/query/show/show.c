@@ -2,6 +2,7 @@
 #include "query/show/show.h"
 
 #include "base/alloc.h"
+#include "base/time.h"
 #include "meta/used_fields.h"
 #include "query/context/process_stats.h"
 #include "query/show/show_impl.h"
@@ -32,8 +33,12 @@ static int show_from_shards(struct tsm_shower *s, enum tsm_statement_kind kind)
 static int show_of_database(struct tsm_query_ctx *q, const struct tsm_statement *st,
                             struct tsm_sink *sink, struct tsm_err *err)
 {
-    struct tsm_shower s = {
-        .q = q, .show = &st->u.show, .rp = st->u.show.rp, .sink = sink, .err = err};
+    struct tsm_shower s = {.q = q,
+                           .show = &st->u.show,
+                           .rp = st->u.show.rp,
+                           .range = {.min = TSM_TIME_MIN, .max = TSM_TIME_MAX},
+                           .sink = sink,
+                           .err = err};
     bool sources_decide = st->kind == TSM_STATEMENT_SHOW_SERIES ||
                           st->kind == TSM_STATEMENT_SHOW_FIELD_KEYS ||
                           st->kind == TSM_STATEMENT_SHOW_CARDINALITY;

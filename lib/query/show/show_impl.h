@@ -4,6 +4,9 @@
  * For most of them influxd uses its in-memory index, which covers all shards and policies of a
  * database. So a time range or a policy only decides whether there is an answer, not which series
  * are in it. SHOW TAG VALUES and SHOW MEASUREMENTS heed a policy, as in InfluxDB 1.12.
+ *
+ * With tsi1 each shard has its own index. Then SHOW TAG KEYS and SHOW TAG VALUES see only the
+ * shards of their time range, and SHOW SERIES only those of its policies.
  */
 #ifndef TSM_QUERY_SHOW_IMPL_H
 #define TSM_QUERY_SHOW_IMPL_H
@@ -79,7 +82,8 @@ int tsm_shower_is_source(const struct tsm_shower *s, struct tsm_str name);
 struct tsm_expr *tsm_shower_keys(struct tsm_shower *s);
 /* Finds the shards of each source's policy; without sources, of the default policy. */
 int tsm_shower_source_shards(struct tsm_shower *s);
-/* Finds all shards of the database, and its measurements. The caller frees *all and the names. */
+/* Finds the shards that the index covers, and their measurements: all of the database, or with tsi1
+ * those that were chosen above. The caller frees *all and the names. */
 int tsm_shower_names(struct tsm_shower *s, struct tsm_shard ***all, size_t *n,
                      struct tsm_str_list *names);
 /* Whether the database has a shard in the time range. */

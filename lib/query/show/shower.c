@@ -151,11 +151,23 @@ static int find_shards(struct tsm_shower *s, int64_t tmin, int64_t tmax, struct 
     return tsm_query_ctx_all_shards(s->q, s->database, tmin, tmax, shards, n, s->err);
 }
 
+static int find_indexed(struct tsm_shower *s, struct tsm_shard ***shards, size_t *n)
+{
+    if (!s->q->opt->tsi1)
+        return find_shards(s, TSM_TIME_MIN, TSM_TIME_MAX, shards, n);
+    if (!s->nshards)
+        return find_shards(s, s->range.min, s->range.max, shards, n);
+    *shards = tsm_realloc_array(NULL, s->nshards, sizeof(struct tsm_shard *));
+    for (*n = 0; *n < s->nshards; ++*n)
+        (*shards)[*n] = s->shards[*n];
+    return TSM_OK;
+}
+
 int tsm_shower_names(struct tsm_shower *s, struct tsm_shard ***all, size_t *n,
                      struct tsm_str_list *names)
 {
     *names = (struct tsm_str_list){0};
-    int rc = find_shards(s, TSM_TIME_MIN, TSM_TIME_MAX, all, n);
+    int rc = find_indexed(s, all, n);
     if (rc != TSM_OK) {
         *all = NULL;
         return rc;

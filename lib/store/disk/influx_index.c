@@ -88,6 +88,14 @@ static bool has_series_file(struct survey *s, const char *dir, const struct tsm_
     return false;
 }
 
+int tsm_influx_index_choose_tsi1(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    char *mark = tsm_path_join(dir, "meta/tsi1");
+    int rc = tsm_fs_exists(fs, mark) ? TSM_OK : tsm_fs_write_file(fs, mark, TSM_STR(""), err);
+    tsm_free(mark);
+    return rc;
+}
+
 int tsm_influx_index_complete(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *meta,
                               struct tsm_err *err)
 {

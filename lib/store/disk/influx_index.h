@@ -21,5 +21,7 @@ int tsm_influx_index_reset(const struct tsm_fs *fs, const char *shard_dir, struc
  * DIR/lock. */
 int tsm_influx_index_complete(const struct tsm_fs *fs, const char *dir, const struct tsm_meta *meta,
                               struct tsm_err *err);
+/* Makes DIR/meta/tsi1 for an operator who says so. Shards that influxd has left still decide. */
+int tsm_influx_index_choose_tsi1(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 #endif
