@@ -32,7 +32,7 @@ static const struct tsm_influx_key meta[] = {
 static const struct tsm_influx_key data[] = {
     RULE("dir", TEXT, "", "data-dir"),
     RULE("wal-dir", TEXT, "", "wal-dir"),
-    RULE("index-version", TEXT, "inmem", NULL),
+    MAPS("index-version", TEXT, "inmem", "index-version"),
     RULE("max-series-per-database", INT, "1000000", "max-series-per-database"),
     RULE("max-values-per-tag", INT, "100000", NULL),
     WARNS("validate-keys", BOOL, "false", "names with unprintable characters are accepted"),
