@@ -21,6 +21,15 @@ udp-bind: none
 udp-database: udp
 udp-retention-policy: ""
 udp-precision: ns
+graphite-bind: none
+graphite-protocol: tcp
+graphite-database: graphite
+graphite-retention-policy: ""
+graphite-separator: "."
+# Lists, e.g. ["servers.* .host.measurement*"] and [site=north].
+graphite-template: []
+graphite-tag: []
+graphite-max-connections: 1024
 page: "yes"
 tls-certificate: ""
 tls-key: ""

@@ -23,8 +23,8 @@
 #include "net/backup/backup.h"
 #include "net/client/credential.h"
 #include "net/http/listen.h"
+#include "net/inlet/listeners.h"
 #include "net/inlet/monitor.h"
-#include "net/inlet/udp.h"
 #include "net/objects/objects.h"
 #include "net/page/page.h"
 #include "options.h"
@@ -35,7 +35,6 @@
 #include "sys/changed.h"
 #include "sys/owner.h"
 #include "sys/socket_note.h"
-#include "udp_options.h"
 #include "base/banned.h"
 
 enum {
@@ -73,22 +72,22 @@ static struct tsm_http_options http_options(const char *socket_path)
     };
 }
 
-static struct tsm_udp *udp;
+static struct tsm_listeners *listeners;
 
 static struct tsm_identity *identity; /* NULL: it has no group */
 
-static void more_metrics(void *listeners, struct tsm_buf *out)
+static void more_metrics(void *ctx, struct tsm_buf *out)
 {
     tsm_identity_metrics(identity, out);
-    if (listeners)
-        tsm_udp_metrics(listeners, out);
+    if (ctx)
+        tsm_listeners_metrics(ctx, out);
 }
 
 static struct tsm_api_options api_options(void)
 {
     return (struct tsm_api_options){
         .metrics = more_metrics,
-        .metrics_ctx = udp,
+        .metrics_ctx = listeners,
         .auth_enabled = opt.auth,
         .jwt_secret = tsm_given(opt.jwt_secret),
         .ping_auth = opt.ping_auth,
@@ -214,6 +213,8 @@ static int take_options(void *ctx, struct tsm_err *err)
                       : tsm_api_reload(s->server, &http, &api, err);
     if (rc == TSM_OK && s->node)
         rc = tsm_data_node_limit_series(s->node, opt.database_series, err);
+    if (rc == TSM_OK && listeners && opt.auth)
+        tsm_listeners_warn(listeners);
     if (rc == TSM_OK)
         limit_requests();
     return rc;
@@ -369,12 +370,15 @@ static struct tsm_backup *start_backup(struct tsm_service *service)
     return NULL;
 }
 
-static int start_udp(const struct tsm_service *service, struct tsm_arena *texts,
-                     struct tsm_err *err)
+static int start_listeners(const struct tsm_service *service, struct tsm_arena *texts,
+                           struct tsm_err *err)
 {
-    struct tsm_udp_options o = {.service = service, .log = log_line};
-    (void)udp_options_read(&opt.udp, texts, &o); /* they have been checked */
-    return tsm_udp_start(&o, &udp, err);
+    struct tsm_listeners_options o = {.service = service, .log = log_line};
+    (void)listener_options_read(&opt.udp, &opt.graphite, texts, &o); /* they have been checked */
+    int rc = tsm_listeners_start(&o, &listeners, err);
+    if (rc == TSM_OK && opt.auth)
+        tsm_listeners_warn(listeners);
+    return rc;
 }
 
 /* The daemon is ready. */
@@ -411,13 +415,13 @@ static int run(int argc, char **argv)
     }
     char *path = strcmp(opt.socket, "yes") == 0 ? tsm_path_socket(opt.common.data) : NULL;
     struct tsm_service *service = tsm_data_node_service(node);
-    struct tsm_arena udp_texts = {0};
+    struct tsm_arena listener_texts = {0};
     struct tsm_http_options http = http_options(path);
     struct tsm_routes page = tsm_page_routes(), cluster = tsm_cluster_routes(node);
     cluster.next = strcmp(opt.page, "yes") == 0 ? &page : NULL;
     http.tcp = tcp;
     tsm_watch_certificate(&certificate);
-    rc = start_udp(service, &udp_texts, &err);
+    rc = start_listeners(service, &listener_texts, &err);
     struct tsm_api_options api = api_options();
     if (rc == TSM_OK)
         rc = tsm_api_start(&http, &api, service, &cluster, &server, &err);
@@ -436,13 +440,13 @@ static int run(int argc, char **argv)
                      argv);
         tsm_monitor_stop(monitor);
         tsm_backup_stop(backup);
-        tsm_udp_stop(udp); /* its last points may be routed through the server */
+        tsm_listeners_stop(listeners); /* their last points may be routed through the server */
         tsm_api_stop(server, GRACE_SECONDS * TSM_SEC);
     } else {
         status = failure(&err, rc);
     }
-    tsm_udp_free(udp);
-    tsm_arena_release(&udp_texts);
+    tsm_listeners_free(listeners);
+    tsm_arena_release(&listener_texts);
     status = close_node(node, status);
     tsm_tasks_free(tasks);
     tsm_free(path);

@@ -28,6 +28,14 @@ static struct values defaults = {
     .socket = "yes",
     .backup_bind = "127.0.0.1:8088",
     .udp = {.bind = "none", .database = "udp", .rp = "", .precision = "ns"},
+    .graphite = {.bind = "none",
+                 .database = "graphite",
+                 .rp = "",
+                 .protocol = "tcp",
+                 .separator = ".",
+                 .tags = "",
+                 .templates = "",
+                 .max_connections = 1024},
     .page = "yes",
     .tls_min_version = "1.0",
     .reserve = TSM_RESERVE_DEFAULT,
@@ -85,6 +93,28 @@ static const struct tsm_option options[] = {
     {0, "udp-precision", TSM_OPT_SEVERAL, "UNIT",
      "unit of UDP timestamps: ns, u, ms, s, m or h; one, or one per address (default ns)", NULL,
      NULL, &opt.udp.precision},
+    {0, "graphite-bind", TSM_OPT_SEVERAL, "ADDRESS",
+     "address for Graphite's plaintext protocol, e.g. :2003; may be repeated (default none)",
+     "none", NULL, &opt.graphite.bind},
+    {0, "graphite-protocol", TSM_OPT_SEVERAL, "PROTOCOL",
+     "tcp or udp; one, or one per address (default tcp)", NULL, NULL, &opt.graphite.protocol},
+    {0, "graphite-database", TSM_OPT_SEVERAL, "NAME",
+     "database for Graphite points; one, or one per address (default graphite)", NULL, NULL,
+     &opt.graphite.database},
+    {0, "graphite-retention-policy", TSM_OPT_SEVERAL, "NAME",
+     "policy for Graphite points; one, or one per address (default: the database's default)", NULL,
+     NULL, &opt.graphite.rp},
+    {0, "graphite-separator", TSM_OPT_SEVERAL, "TEXT",
+     "joins the parts that a template gives one name; one, or one per address (default .)", NULL,
+     NULL, &opt.graphite.separator},
+    {0, "graphite-template", TSM_OPT_SEVERAL, "TEMPLATE",
+     "names the parts of a path, e.g. 'servers.* .host.measurement*'; may be repeated", NULL, NULL,
+     &opt.graphite.templates},
+    {0, "graphite-tag", TSM_OPT_SEVERAL, "TAG",
+     "NAME=VALUE for all Graphite points; may be repeated", NULL, NULL, &opt.graphite.tags},
+    {0, "graphite-max-connections", TSM_OPT_COUNT, "N",
+     "maximum connections of a Graphite listener; others wait (default 1024)", "1..1000000", NULL,
+     &opt.graphite.max_connections},
     {0, "page", TSM_OPT_CHOICE, "WHETHER", "serve a page for browsers at / (default yes)", "yes no",
      NULL, &opt.page},
     {0, "tls-certificate", TSM_OPT_STRING, "FILE", "serve HTTPS with this certificate (PEM)", NULL,
@@ -323,7 +353,8 @@ static const char *fault_of_options(void)
         return "the option --join needs --cluster-key or --raft-tls-certificate";
     if (!serves_tcp() && (is_store() || strcmp(opt.socket, "no") == 0))
         return "with --bind none and --socket no, or --role store, there is nothing to serve";
-    const char *fault = udp_options_read(&opt.udp, &opt.common.texts, &(struct tsm_udp_options){0});
+    const char *fault = listener_options_read(&opt.udp, &opt.graphite, &opt.common.texts,
+                                              &(struct tsm_listeners_options){0});
     if (!fault)
         fault = fault_of_folders();
     return fault ? fault : addresses_fault_of_join(tsm_given(opt.join), opt.expect);

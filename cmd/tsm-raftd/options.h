@@ -5,7 +5,7 @@
 #include "cli/options.h"
 #include "cli/running.h"
 #include "folders.h"
-#include "udp_options.h"
+#include "listener_options.h"
 
 struct values {
     struct tsm_common common;
@@ -25,7 +25,7 @@ struct values {
     bool print_config;
     const char *index_version;
     struct tsm_reserve reserve;
-    struct udp_options udp;
+    struct listener_options udp, graphite;
 };
 
 extern struct values opt; /* only the main thread may use it: a reload changes it */

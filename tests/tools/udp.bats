@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/udp.bats: the UDP listeners of tsm-raftd.
+# tests/tools/udp.bats: the UDP and Graphite listeners of tsm-raftd.
 # shellcheck disable=SC2030,SC2031 # each test has its own variables
 
 bats_require_minimum_version 1.5.0
@@ -245,4 +245,96 @@ for sent in range(23, 203):
     goes_on() { (($(own "SELECT * FROM _internal..runtime WHERE time > $since") > 1)); }
     wait_until goes_on
     wait_until grep '_internal: .* points lost' log
+}
+
+# ---- Graphite; interop/graphite.test has the templates ----
+
+# counts NAME VALUE [PROTOCOL]: of the Graphite listener at $B.
+counts() {
+    curl -fsS "http://127.0.0.1:$http/metrics" |
+        grep -Fx "tsmkit_graphite_$1{bind=\"$B\",protocol=\"${3:-tcp}\"} $2"
+}
+
+# stream: the input goes to $B on one connection.
+stream() {
+    cat >"/dev/tcp/127.0.0.1/$two"
+}
+
+@test "Graphite: a bad line costs only itself, and each line without a time has its own" {
+    start --graphite-bind "$B,$B" --graphite-protocol tcp,udp --graphite-retention-policy p,q
+    before=$(date +%s%N)
+    send "$two" $'m 1\nm 2 -1\nwrong\nm 3'
+    {
+        printf 'm %0200000d\nm %065535d\nm %065534d\n' 8 9 1
+        printf '%s\n' 'm 2 -1' '' 'm nan' '#m 1' 'm\ 1' 'm '{3..50}
+        printf 'm 51 17'
+    } | stream
+    wait_until counts points_written_total 50
+    wait_until counts points_written_total 3 udp
+    wait_until counts points_rejected_total 5
+    counts points_rejected_total 1 udp
+    counts points_nan_total 1
+    range="time >= $before AND time <= now()"
+    diff <(lines "SELECT * FROM graphite.p.m WHERE $range" | cut -d ' ' -f 2) <(seq -f value=%g 50)
+    [ "$(lines "SELECT * FROM graphite.q.m WHERE $range" | wc -l)" = 3 ]
+    stop
+    grep -F 'graphite udp: "wrong": a line is PATH VALUE [SECONDS]' log
+    grep "graphite tcp: .*points rejected at $B so far: 5" log
+}
+
+@test "Graphite: connections beyond the limit wait, and a stop stores what they have sent" {
+    start --graphite-bind "$B" --graphite-max-connections 1
+    exec {first}>"/dev/tcp/127.0.0.1/$two" {next}>"/dev/tcp/127.0.0.1/$two"
+    printf 'm 1' >&"$first"
+    echo 'm 2 2' >&"$next"
+    wait_until counts connection_waits_total 1
+    counts connections 1
+    echo '0 1' >&"$first"
+    wait_until counts points_written_total 1
+    exec {first}>&-
+    wait_until counts points_written_total 2
+    stream <<<'m 3 3'
+    seq -f 'm 1 %g' 4 100003 >&"$next"
+    stop
+    exec {next}>&-
+    [ "$(tsm-query -d data -b graphite -f line 'SELECT sum(value) FROM m')" = 'm sum=100015 0' ]
+    grep -F 'the limit of 1 connections is reached' log
+}
+
+@test "Graphite: TCP loses nothing while a group is down" {
+    two_groups --graphite-bind "$B" --graphite-database udp --graphite-template measurement.t
+    stop
+    stream <<<'down 1 0'
+    for v in 1 2 3; do # a round of the writer each, after which the group counts as stuck
+        stream <<<"up 1 $v"
+        wait_until counts points_written_total "$v"
+    done
+    { seq -f "down.$(printf %01000d 0) 1 %g" 40000 | stream && : >sent; } 3>&- &
+    daemons+=($!)
+    send "$one" 'up v=1 1'
+    wait_until is points_written "$A" 23
+    [ ! -e sent ]
+    second
+    wait_until counts points_written_total 40004
+    counts points_failed_total 0
+    [ "$(lines 'SELECT count(value) FROM udp..down')" = 'down count=40001i 0' ]
+}
+
+@test "Graphite: wrong options end the start" {
+    while IFS='|' read -r option value cause; do
+        run -2 timeout 20 tsm-raftd -d data --bind none --backup-bind none --graphite-bind "$B" \
+            --graphite-template 'a measurement' "--graphite-$option" "$value"
+        [[ $output == *"--graphite-$option: "*"$cause"* ]]
+    done <<'END'
+protocol|http|is not one of
+tag|a=b=c|NAME=VALUE
+template|b measurement t=|NAME=VALUE
+template|host.field|no measurement
+template|b* measurement|a name or *
+template|b..c measurement|a name or *
+template|a .measurement|has this filter
+template|b measurement t=1 u=2|[FILTER] PATTERN [TAGS]
+template|[2] measurement|the listeners are 1 to 1
+END
+    [ ! -e data ]
 }

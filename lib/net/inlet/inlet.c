@@ -224,19 +224,34 @@ static const struct tsm_meta *follow_map(struct tsm_inlet *in)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-/* Gives the present meta.db, which the caller releases. */
+/* The statement that makes what is missing, or NULL. */
+static const char *creation(const struct tsm_inlet *in, const struct tsm_meta *m)
+{
+    const struct tsm_database *db = tsm_meta_database(m, tsm_str_of(in->database));
+    return !db ? in->create : tsm_meta_rp(db, tsm_str_of(in->rp)) ? NULL : in->create_policy;
+}
+
+/* Gives the present meta.db, which the caller releases. A statement may fail because somebody else
+ * was first, with another policy: what counts is whether it is still needed. */
 static int make_database(const struct tsm_inlet *in, const struct tsm_meta **m, struct tsm_err *err)
 {
     const struct tsm_backend *b = in->service->backend;
-    struct tsm_change change = {.text = tsm_str_of(in->create), .now = tsm_now()};
+    const char *tried = NULL;
+    int rc, outcome = TSM_OK;
     tsm_freshness_await(in->service->freshness, tsm_monotonic() - TSM_LEASE);
-    int rc = b->meta(b->ctx, m, err);
-    if (rc != TSM_OK || tsm_meta_database(*m, tsm_str_of(in->database)))
-        return rc;
-    tsm_meta_unref(*m);
-    *m = NULL;
-    rc = b->change(b->ctx, &change, err);
-    return rc == TSM_OK ? b->meta(b->ctx, m, err) : rc;
+    while ((rc = b->meta(b->ctx, m, err)) == TSM_OK) {
+        const char *text = creation(in, *m);
+        if (!text || text == tried)
+            return text ? outcome : TSM_OK;
+        tsm_meta_unref(*m);
+        *m = NULL;
+        struct tsm_change change = {.text = tsm_str_of(text), .now = tsm_now()};
+        outcome = b->change(b->ctx, &change, err);
+        tried = text;
+        if (outcome != TSM_OK && !tsm_is_passing(outcome))
+            tsm_freshness_await(in->service->freshness, tsm_monotonic());
+    }
+    return rc;
 }
 
 static int find_policy(const struct tsm_inlet *in, const struct tsm_meta *m, struct tsm_err *err)
@@ -353,11 +368,17 @@ int64_t tsm_inlet_work(struct tsm_inlet *in, int64_t most)
 
 /* ---- taking points --------------------------------------------------------------------------- */
 
+/* Whether a group that is stuck loses points, so that the others can go on. */
+static bool sheds(const struct tsm_inlet *in)
+{
+    return in->divided && in->patience != TSM_INLET_FOREVER;
+}
+
 static bool must_wait(const struct tsm_inlet *in)
 {
     bool stuck;
     for (size_t i = 0; i < in->nparts; i++)
-        if (is_full(in, in->parts[i]->group, &stuck) && !(stuck && in->divided))
+        if (is_full(in, in->parts[i]->group, &stuck) && !(stuck && sheds(in)))
             return true;
     return false;
 }
@@ -377,7 +398,7 @@ void tsm_inlet_add(struct tsm_inlet *in, struct tsm_str text, const struct tsm_i
     route(in, m, &points, &r);
     for (size_t i = 0; i < points.n; i++) {
         if (!i || r.groups[i] != r.groups[i - 1] || (p && weight(p) >= PART_BYTES)) {
-            bool stuck, full = in->divided && is_full(in, r.groups[i], &stuck) && stuck;
+            bool stuck, full = sheds(in) && is_full(in, r.groups[i], &stuck) && stuck;
             p = full ? NULL : open_part(in, r.groups[i], 0);
         }
         if (p)

@@ -1,8 +1,8 @@
 /*
  * net/inlet/inlet.h: points that come by another way than HTTP, written as line protocol.
  *
- *   udp.c       influxd's [[udp]]
- *   monitor.c   the daemon's own figures, for the database _internal
+ *   listeners.c   influxd's [[udp]] and [[graphite]]
+ *   monitor.c     the daemon's own figures, for the database _internal
  *
  * A write is refused as a whole when one of its groups is down. So the points are divided by group,
  * and each group's are written, and tried again, by themselves. Those of a series keep their order.
@@ -15,11 +15,15 @@
 /* Told of n points that are lost, and why. rejected: the fault is theirs. Any thread may call. */
 typedef void tsm_lost_fn(void *ctx, uint64_t n, bool rejected, const char *why);
 
+/* The patience for senders that can wait: a group that is stuck costs no points. */
+#define TSM_INLET_FOREVER INT64_MAX
+
 /* For one thread at a time. */
 struct tsm_inlet {
     const struct tsm_service *service;
     const char *database, *rp; /* rp empty: the default policy */
     const char *create;        /* the statement that makes the database when it is missing */
+    const char *create_policy; /* the same for the policy; NULL: it must exist */
     int64_t unit;              /* of the times, in nanoseconds */
     int64_t patience;          /* how long a passing failure is tried again; 0: not at all */
     const atomic_bool *stop;   /* ends these tries; may be NULL */
@@ -43,7 +47,8 @@ struct tsm_inlet_piece {
 };
 
 /* Takes the points of text, which consists of the pieces. Waits while too much is held for a group,
- * unless that group is stuck and there are others: then its new points are lost. */
+ * unless that group is stuck, there are others, and the patience has a limit: then its new points
+ * are lost. */
 void tsm_inlet_add(struct tsm_inlet *in, struct tsm_str text, const struct tsm_inlet_piece *pieces,
                    size_t n);
 /* Begins and ends writes. Returns the time until it is to be called again: `most` or less. */

@@ -1,0 +1,40 @@
+/*
+ * format/graphite.h: turns Graphite's plaintext protocol into line protocol.
+ *
+ *   line       path value [seconds]
+ *   template   [filter] pattern [tag=value,...]
+ *
+ * docs/graphite.md has the rules. Source: influxdb v1.8 services/graphite.
+ */
+#ifndef TSM_FORMAT_GRAPHITE_H
+#define TSM_FORMAT_GRAPHITE_H
+
+#include "base/arena.h"
+#include "base/buf.h"
+#include "base/err.h"
+
+enum { TSM_GRAPHITE_LINE_MAX = 65536 }; /* bytes, without the newline */
+
+/* The templates and tags of a listener. */
+struct tsm_graphite;
+
+/* All of it is in the arena, which must stay in place. Texts are copied. */
+struct tsm_graphite *tsm_graphite_new(struct tsm_str separator, struct tsm_arena *a);
+/* Both fail with TSM_EUSAGE, and then change nothing. A tag is "name=value". */
+int tsm_graphite_add_template(struct tsm_graphite *g, struct tsm_str text, struct tsm_err *err);
+int tsm_graphite_add_tag(struct tsm_graphite *g, struct tsm_str text, struct tsm_err *err);
+
+enum tsm_graphite_result {
+    TSM_GRAPHITE_POINT,
+    TSM_GRAPHITE_BLANK,
+    TSM_GRAPHITE_NAN,  /* how senders say that they have no value */
+    TSM_GRAPHITE_WRONG /* err quotes the line and has the cause */
+};
+
+/* For a point, appends one line with its newline, and its time in nanoseconds; else nothing. `now`
+ * is for a line without a time. */
+enum tsm_graphite_result tsm_graphite_convert(const struct tsm_graphite *g, struct tsm_str line,
+                                              int64_t now, struct tsm_buf *out,
+                                              struct tsm_err *err);
+
+#endif
