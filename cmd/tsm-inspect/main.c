@@ -164,7 +164,8 @@ int main(int argc, char **argv)
     check_options(command);
     in.program = &program;
     if (command->run != tsm_inspect_restore) {
-        in.common.data = tsm_foreign_follow(&program, in.common.data);
+        if (!argv[first + 1])
+            in.common.data = tsm_foreign_follow(&program, in.common.data);
         tsm_foreign_follow_all(&program, argv + first + 1);
     }
     tsm_away_start(&away, in.common.data, in.common.pool_cache);

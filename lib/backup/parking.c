@@ -32,7 +32,10 @@ bool tsm_parking_is_due(int fd)
 static int clear_slot(const struct tsm_fs *fs, const char *folder, struct tsm_arena *a,
                       struct tsm_lock *lock)
 {
-    int rc = tsm_lock_take(fs, tsm_arena_printf(a, "%s.lock", folder), HOLDER, lock, NULL);
+    const char *path = tsm_arena_printf(a, "%s.lock", folder);
+    if (tsm_fs_exists(fs, folder) && !tsm_fs_exists(fs, path)) /* it is not ours */
+        return TSM_ELOCKED;
+    int rc = tsm_lock_take(fs, path, HOLDER, lock, NULL);
     return rc == TSM_OK ? tsm_fs_remove_tree(fs, folder, NULL) : rc;
 }
 
@@ -65,11 +68,13 @@ void tsm_parking_tidy(const struct tsm_fs *fs, const char *dir)
 {
     struct tsm_arena a = {0};
     struct tsm_fs_stat st;
-    for (unsigned i = 0; !fs->stat(fs->ctx, tsm_arena_printf(&a, SLOT ".lock", dir, i), &st); i++) {
+    for (unsigned i = 0; i < SLOTS; i++) {
         struct tsm_lock lock = {0};
         const char *folder = tsm_arena_printf(&a, SLOT, dir, i);
         if (tsm_fs_exists(fs, folder))
             (void)clear_slot(fs, folder, &a, &lock);
+        else if (fs->stat(fs->ctx, tsm_arena_printf(&a, "%s.lock", folder), &st) != 0)
+            break;
         tsm_lock_release(&lock);
     }
     tsm_arena_release(&a);

@@ -42,12 +42,11 @@ void tsm_foreign_tell(const struct tsm_program *p, const char *dir)
 const char *tsm_foreign_follow(const struct tsm_program *p, const char *dir)
 {
     struct tsm_err err;
-    if (!tsm_given(dir))
-        return dir;
-    dir = tsm_home_follow(dir, &p->common->texts);
-    int rc = tsm_home_check(dir, &err);
+    const char *meant = tsm_given(dir) ? dir : "tsm-data";
+    const char *home = tsm_home_follow(meant, &p->common->texts);
+    int rc = tsm_home_check(home, &err);
     if (rc == TSM_OK)
-        return dir;
+        return home == meant ? dir : home;
     tsm_complain(p, "%s", err.msg);
     exit(tsm_exit_status(rc));
 }
@@ -57,7 +56,8 @@ void tsm_foreign_follow_all(const struct tsm_program *p, char **operands)
     for (; *operands; operands++) {
         struct tsm_arena a = {0};
         const char *way = *operands;
-        if (!tsm_home_above(*operands, &way, &a))
+        bool is_copy = tsm_home_has_note(way) && tsm_home_follow(way, &a) == way;
+        if (*way && !is_copy && !tsm_home_above(*operands, &way, &a))
             way = tsm_foreign_follow(p, *operands);
         if (way != *operands && strcmp(way, tsm_place_resolve(*operands, &a)) != 0)
             *operands = tsm_arena_printf(&p->common->texts, "%s", way);

@@ -295,7 +295,9 @@ static int set_log_aside(struct comparison *c, bool replaced, struct tsm_err *er
     if (e < 0)
         return tsm_err_sys(err, -e, "move %s into %s", c->raft, aside);
     rc = tsm_fs_sync_dir(f->fs, aside, err);
-    return rc == TSM_OK ? tsm_fs_sync_parent(f->fs, c->raft, err) : rc;
+    if (rc == TSM_OK)
+        rc = tsm_fs_sync_parent(f->fs, c->raft, err);
+    return rc == TSM_OK ? tsm_data_retire_inventory(f->fs, f->dir, err) : rc;
 }
 
 static int set_aside(struct comparison *c, struct tsm_err *err)

@@ -16,7 +16,7 @@ uint64_t tsm_node_room(void *node)
 {
     const struct tsm_data_node *n = node;
     uint64_t bytes, total;
-    if (n->map_only || n->fs->space(n->fs->ctx, n->dir, &bytes, &total) != 0 || !total)
+    if (n->map_only || !tsm_room_of(n->fs, n->dir, &bytes, &total) || !total)
         return UINT64_MAX;
     return bytes > n->room.reserve ? bytes - n->room.reserve : 0;
 }

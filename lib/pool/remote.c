@@ -157,6 +157,19 @@ static int by_time(const void *a, const void *b)
     return (x->written > y->written) - (x->written < y->written);
 }
 
+/* The folder may also have files of others. */
+static void keep_own_names(struct tsm_names *l)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < l->n; i++)
+        if ((strspn(l->names[i], "0123456789abcdef") == 16 && !l->names[i][16]) ||
+            tsm_str_starts(tsm_str_of(l->names[i]), TSM_STR("spill-")))
+            l->names[n++] = l->names[i];
+        else
+            tsm_free(l->names[i]);
+    l->n = n;
+}
+
 /* Counts the bytes of the cache, and removes files until it is small enough. */
 static uint64_t trim_cache(const struct tsm_remote *r)
 {
@@ -164,6 +177,7 @@ static uint64_t trim_cache(const struct tsm_remote *r)
     struct tsm_names names;
     if (tsm_fs_list(fs, r->opt.cache, &names, NULL) != TSM_OK)
         return 0;
+    keep_own_names(&names);
     struct cached *files = tsm_calloc(names.n, sizeof *files);
     uint64_t total = 0;
     for (size_t i = 0; i < names.n; i++) {

@@ -103,9 +103,12 @@ has_no_spill() {
 
 @test "nor does one that reads blocks again for lack of memory; the cache keeps its size" {
     evict 1 150 1100
+    mkdir -p far/cache
+    echo mine >far/cache/stranger
     same --pool-cache 1M --jobs 2 --memory 8M 'SELECT x, y FROM m ORDER BY time DESC'
     [ "$(du -sk far/cache | cut -f 1)" -le 1100 ]
     counted ".bytes > 2e6 and .bytes <= $size"
+    rm far/cache/stranger
     rmdir far/cache
     touch far/cache # nothing can be written to disk
     same --jobs 2 --memory 8M 'SELECT x, y FROM m ORDER BY time DESC'

@@ -267,6 +267,9 @@ static void links_keep_the_files_of_the_moment(void **state)
     OK(tsm_fs_make_dirs(&q.fs, TEXT("%s/pinned/0", source), &err)); /* as after a kill */
     tsm_parking_tidy(&q.fs, source);
     assert_false(tsm_layout_has(&q.fs, source, "pinned/0"));
+    OK(tsm_fs_make_dirs(&q.fs, TEXT("%s/pinned/1", source), &err)); /* a stranger has no lock */
+    tsm_parking_tidy(&q.fs, source);
+    assert_true(tsm_layout_has(&q.fs, source, "pinned/1"));
 }
 
 static void without_links_no_other_file_is_taken(void **state)

@@ -19,6 +19,7 @@
 #include "meta/meta_credentials.h"
 #include "meta/meta_growth.h"
 #include "net/api/freshness.h"
+#include "store/disk/home.h"
 #include "base/banned.h"
 
 enum {
@@ -116,8 +117,10 @@ static int ask(struct tsm_follower *f, struct tsm_str own, struct tsm_buf *answe
     tsm_meta_unref(m);
     uint64_t total;
     e.level = tsm_node_leads(n->node) ? atomic_load(n->level) : 0;
-    if (n->fs->space(n->fs->ctx, n->dir, &e.free, &total))
+    struct tsm_arena paths = {0};
+    if (n->fs->space(n->fs->ctx, tsm_home_disk(n->dir, TSM_HOME_DATA, &paths), &e.free, &total))
         e.free = 0;
+    tsm_arena_release(&paths);
     tsm_map_edit_encode(&e, &body);
     const struct tsm_client_parameter parameters[] = {{"known", tsm_str_of(known)},
                                                       {"growth", TSM_STR("true")}};

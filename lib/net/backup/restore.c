@@ -311,7 +311,7 @@ int tsm_restore_shard(const struct tsm_backup_options *opt, const struct tsm_met
 {
     struct shard_run run = {.opt = opt, .stopping = stopping, .backup = backup, .fd = fd};
     struct tsm_unpacked u = {.left_out = on_left_out};
-    char *dir = tsm_path_join(opt->dir, "restore.tmp");
+    char *dir = tsm_path_join(opt->dir, "tsmkit-restore.tmp");
     uint8_t number[8] = {0}; /* the names in the archive have it, too */
     int rc = recv(fd, number, sizeof number, MSG_WAITALL) == sizeof number
                  ? tsm_fs_remove_tree(opt->fs, dir, err)

@@ -320,7 +320,7 @@ int tsm_shard_archive_write(const struct tsm_fs *fs, const char *dir, struct tsm
                        .put = put,
                        .ctx = ctx,
                        .err = err};
-    w.scratch = tsm_path_join(dir, "backup.tmp");
+    w.scratch = tsm_path_join(dir, "tsmkit-backup.tmp");
     w.since = find_since(&w, dir, &wanted);
     int rc = tsm_archive_load(&w.api, err);
     if (rc == TSM_OK)

@@ -74,7 +74,7 @@ char *tsm_path_wal(const char *dir, struct tsm_str db, struct tsm_str rp, uint64
 
 /* Without meta.db and shards the numbers of shards begin anew, and old inventories would claim
  * them. Not so where a log brings the catalog back. */
-static int retire_inventory(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+int tsm_data_retire_inventory(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
 {
     struct tsm_meta m = {0};
     struct tsm_fs_stat st;
@@ -108,7 +108,7 @@ int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
     if (rc == TSM_OK && fs->writer) /* a daemon may have taken the folders since our start */
         rc = tsm_home_check(dir, err);
     if (rc == TSM_OK)
-        rc = retire_inventory(fs, dir, err);
+        rc = tsm_data_retire_inventory(fs, dir, err);
     if (rc != TSM_OK)
         tsm_lock_release(lock);
     return rc;

@@ -28,6 +28,8 @@ char *tsm_path_wal(const char *dir, struct tsm_str db, struct tsm_str rp, uint64
  * Retention and repair take the lock themselves, after the same search for an influxd. */
 int tsm_data_lock(const struct tsm_fs *fs, const char *dir, const char *holder,
                   struct tsm_lock *lock, struct tsm_err *err);
+/* Sets aside an inventory whose catalog, shards and log are gone. tsm_data_lock() calls it. */
+int tsm_data_retire_inventory(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 
 /* Whether a daemon has the directory: the lock, which others take for a moment, has its name. */
 bool tsm_data_is_served(const struct tsm_fs *fs, const char *dir, char holder[TSM_HOLDER_MAX]);

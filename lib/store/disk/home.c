@@ -90,8 +90,32 @@ const char *tsm_home_follow(const char *dir, struct tsm_arena *a)
     return home && !tsm_place_is_same(home, dir) ? home : dir;
 }
 
+bool tsm_home_has_note(const char *folder)
+{
+    struct tsm_arena a = {0};
+    bool has = access(join(folder, TSM_HOME_NOTE, &a), F_OK) == 0;
+    tsm_arena_release(&a);
+    return has;
+}
+
+const char *tsm_home_disk(const char *dir, enum tsm_home_part part, struct tsm_arena *a)
+{
+    const char *folder = join(dir, tsm_home_part_name(part), a);
+    return tsm_home_has_note(folder) ? folder : dir;
+}
+
+static bool leads_nowhere(const char *path)
+{
+    char first;
+    return readlink(path, &first, 1) > 0 && access(path, F_OK) != 0;
+}
+
 int tsm_home_check(const char *dir, struct tsm_err *err)
 {
+    if (tsm_home_has_note(dir))
+        return tsm_err_set(
+            err, TSM_EEXISTS,
+            "%s: is a meta, data or wal folder whose data directory is not visible here", dir);
     struct tsm_arena a = {0};
     char text[TSM_HOLDER_MAX];
     int rc = TSM_OK;
@@ -105,6 +129,11 @@ int tsm_home_check(const char *dir, struct tsm_err *err)
             rc = tsm_err_set(err, TSM_ELOCKED,
                              "%s: in use by a tsm-raftd whose data directory is not visible here",
                              folder);
+        else if (leads_nowhere(folder) && tsm_home_has_note(join(dir, "meta", &a)))
+            rc = tsm_err_set(
+                err, TSM_ENOTFOUND,
+                "%s: leads nowhere: mount the folder, or start tsm-raftd with --%s-dir", folder,
+                tsm_home_part_name(part));
     }
     tsm_arena_release(&a);
     return rc;

@@ -28,7 +28,10 @@ const char *tsm_home_of(const char *folder, enum tsm_home_part part, struct tsm_
 const char *tsm_home_above(const char *path, const char **way, struct tsm_arena *a);
 /* The home, if dir is one of its folders or their parent. Else dir. */
 const char *tsm_home_follow(const char *dir, struct tsm_arena *a);
-/* Fails if a folder of dir has another home. */
+bool tsm_home_has_note(const char *folder);
+/* The path on whose disk this part of dir lies: the folder if it has a note, else dir. */
+const char *tsm_home_disk(const char *dir, enum tsm_home_part part, struct tsm_arena *a);
+/* Fails if dir or a folder of it has another home, or if a link to a folder leads nowhere. */
 int tsm_home_check(const char *dir, struct tsm_err *err);
 
 #endif

@@ -7,6 +7,7 @@
 #include "base/buf.h"
 #include "base/num.h"
 #include "base/time.h"
+#include "store/disk/home.h"
 #include "sys/space.h"
 #include "base/banned.h"
 
@@ -38,10 +39,37 @@ uint64_t tsm_reserve_bytes(struct tsm_reserve r, uint64_t total)
     return r.bytes < part ? r.bytes : part;
 }
 
+/* The path on the fullest disk of the directory. *total is that of the smallest. NULL: no answer. */
+static const char *fullest(const struct tsm_fs *fs, const char *dir, uint64_t *room,
+                           uint64_t *total, struct tsm_arena *a)
+{
+    const char *found = tsm_fs_room(fs, dir, room, total) == 0 ? dir : NULL;
+    for (enum tsm_home_part part = 0; part < TSM_HOME_PARTS && found; part++) {
+        const char *disk = tsm_home_disk(dir, part, a);
+        uint64_t left, size;
+        if (disk == dir || tsm_fs_room(fs, disk, &left, &size) != 0 || !size)
+            continue;
+        *total = *total && *total < size ? *total : size;
+        if (left < *room) {
+            *room = left;
+            found = disk;
+        }
+    }
+    return found;
+}
+
+bool tsm_room_of(const struct tsm_fs *fs, const char *dir, uint64_t *room, uint64_t *total)
+{
+    struct tsm_arena a = {0};
+    bool known = fullest(fs, dir, room, total, &a);
+    tsm_arena_release(&a);
+    return known;
+}
+
 /* False when the disk does not say: then its errors have to. */
 static bool ask(const struct tsm_room *r, uint64_t *free_bytes, uint64_t *total)
 {
-    return tsm_fs_room(r->fs, r->dir, free_bytes, total) == 0;
+    return tsm_room_of(r->fs, r->dir, free_bytes, total);
 }
 
 void tsm_room_init(struct tsm_room *r, const struct tsm_fs *fs, const char *dir,
@@ -95,10 +123,14 @@ static void print_size(char *out, size_t n, uint64_t bytes)
 bool tsm_room_wait(struct tsm_room *r, struct tsm_err *err)
 {
     char message[sizeof err->msg], has[32], reserve[32];
+    struct tsm_arena a = {0};
+    uint64_t room, total;
+    const char *disk = fullest(r->fs, r->dir, &room, &total, &a);
     print_size(has, sizeof has, r->free);
     print_size(reserve, sizeof reserve, r->reserve);
-    snprintf(message, sizeof message, "%s: the disk has %s free, and %s are to stay free", r->dir,
-             has, reserve);
+    snprintf(message, sizeof message, "%s: the disk has %s free, and %s are to stay free",
+             disk ? disk : r->dir, has, reserve);
+    tsm_arena_release(&a);
     if (wait(r, message))
         return true;
     tsm_err_set(err, TSM_ENOSPC, "%s", message);

@@ -1,0 +1,61 @@
+"""meta, data and wal as options of the daemon."""
+
+import shutil
+import signal
+
+import disk
+from checks import check_site
+from registry import POINTS, operation
+
+from . import data
+
+PARTS = ("meta", "data", "wal")
+
+
+@operation(POINTS, sites=("daemon",), modern=True)
+def scatter_folders(w, rng):
+    """Some folders move, the daemon is killed, and they move back."""
+    node, plain = w.site.leader, w.site.leader.options
+    apart = {part: w.machine.path(part) for part in rng.sample(PARTS, rng.randint(1, 3))}
+    with w.site.stopped():
+        for part, folder in apart.items():
+            (w.site.dir / part).mkdir(exist_ok=True)
+            (w.site.dir / part).rename(folder)
+        node.options = [*plain, *(f"--{part}-dir={folder}" for part, folder in apart.items())]
+    data.delete(w, rng)
+    data.write(w, rng)
+    w.site.stop(signal.SIGKILL)
+    w.site.start()
+    check_site(w, rng, w.site.dirs)
+    with w.site.stopped():
+        for part, folder in apart.items():
+            (w.site.dir / part).unlink()
+            folder.rename(w.site.dir / part)
+        node.options = plain
+    return True
+
+
+@operation(POINTS, sites=("daemon",), modern=True, disks=True)
+def put_folders_back_after_kill(w, rng):
+    """A copy of the directory takes it, as the pool is not put back."""
+    node, plain = w.site.leader, w.site.leader.options
+    w.wait_for_inventory()
+    if any(w.machine.other_disk.iterdir()):  # a copy would share the linked folders
+        return False
+    with w.site.stopped():
+        earlier, then = disk.copy(w.machine, w.site.dir), w.model.copy()
+        node.options = [*plain, *(f"--{part}-dir={w.site.dir / part}" for part in PARTS)]
+    data.delete(w, rng)
+    data.write(w, rng)
+    w.site.stop(signal.SIGKILL)
+    original, now = w.site.dir.rename(w.machine.path("original")), w.model
+    disk.copy(w.machine, original).rename(w.site.dir)
+    disk.put_back(w.machine, earlier, w.site.dir, PARTS)
+    w.model, w.damaged = then, True
+    w.site.start()
+    check_site(w, rng, w.site.dirs)
+    with w.site.stopped():
+        shutil.rmtree(w.site.dir)
+        original.rename(w.site.dir)
+        w.model, node.options = now, plain
+    return True
