@@ -293,6 +293,8 @@ const struct tsm_program program = {
     .options = options,
     .noptions = sizeof options / sizeof *options,
     .common = &opt.common,
+    .newer = (const char *const[]){"meta-dir", "data-dir", "influxdb-config", "index-version",
+                                   NULL},
 };
 
 bool serves_tcp(void)

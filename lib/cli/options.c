@@ -214,7 +214,37 @@ _Noreturn static void finish_stdout(const struct tsm_program *p)
 struct getopt_tables {
     struct tsm_buf letters;
     struct option *longs;
+    struct tsm_arena names;
 };
+
+static bool is_newer(const struct tsm_program *p, const char *name)
+{
+    for (size_t i = 0; p->newer[i]; i++)
+        if (strcmp(p->newer[i], name) == 0)
+            return true;
+    return false;
+}
+
+/* Adds a row for each beginning of a newer name that stands for just one older option. */
+static void keep_abbreviations(const struct tsm_program *p, struct getopt_tables *t, size_t rows)
+{
+    size_t n = rows, cap = rows + 1;
+    for (const char *const *name = p->newer; name && *name; name++)
+        for (size_t len = 1; (*name)[len]; len++) {
+            size_t matches = 0, row = 0;
+            for (size_t i = 0; i < rows; i++)
+                if (strncmp(t->longs[i].name, *name, len) == 0 && !is_newer(p, t->longs[i].name)) {
+                    matches++;
+                    row = i;
+                }
+            if (matches != 1)
+                continue;
+            TSM_GROW(t->longs, n + 2, cap);
+            t->longs[n] = t->longs[row];
+            t->longs[n++].name = tsm_arena_str(&t->names, tsm_str(*name, len)).p;
+            t->longs[n] = (struct option){0};
+        }
+}
 
 static struct getopt_tables make_tables(const struct tsm_program *p)
 {
@@ -233,6 +263,7 @@ static struct getopt_tables make_tables(const struct tsm_program *p)
     t.longs[p->noptions] = (struct option){"help", no_argument, NULL, OPT_HELP};
     t.longs[p->noptions + 1] = (struct option){"version", no_argument, NULL, OPT_VERSION};
     t.longs[p->noptions + 2] = (struct option){"help-options", no_argument, NULL, OPT_TABLE};
+    keep_abbreviations(p, &t, p->noptions + 3);
     return t;
 }
 
@@ -346,6 +377,7 @@ static int read_all(const struct tsm_program *p, int argc, char **argv, bool *an
         rc = parse_arguments(p, argc, argv, &t, NULL, err);
     tsm_buf_release(&t.letters);
     tsm_free(t.longs);
+    tsm_arena_release(&t.names);
     return rc;
 }
 

@@ -149,6 +149,8 @@ struct tsm_program {
     const struct tsm_option *options;
     size_t noptions; /* --help and --version are added */
     struct tsm_common *common;
+    /* Options that leave their abbreviations to older ones, up to a NULL; may be NULL. */
+    const char *const *newer;
 };
 
 /*

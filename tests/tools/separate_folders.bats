@@ -198,7 +198,8 @@ contain() {
     contain 'mount -t tmpfs -o size=4m none vol/data; head -c 3m /dev/zero >vol/data/x' --reserve 2M
     ask 'CREATE DATABASE db'
     run -0 curl -s "$(url 0)/write?db=db" -d 'm v=1i 1'
-    [[ $output == *'vol/data: the disk has'* ]]
+    [[ $output == *'no room on the disk'* ]]
+    grep 'vol/data: the disk has' log0
 }
 
 @test "folders that were moved away after a kill leave a log that is set aside" {
@@ -297,5 +298,5 @@ contain() {
 
 @test "abbreviations of older options keep their meaning" {
     mkdir dir
-    tsm-raftd --da dir --dat=dir --met --flush
+    tsm-raftd --da dir --dat=dir --met --influxdb 1.8 --flush
 }
