@@ -40,8 +40,8 @@ static int give_queries(struct tsm_tasks *tasks, struct tsm_str module, struct t
     return tsm_stats_give(&series, module, sink, err);
 }
 
-static int give_all(const struct tsm_api *api, struct tsm_str module, struct tsm_sink *sink,
-                    struct tsm_err *err)
+static int give_all(const struct tsm_api *api, struct tsm_str module, bool sizes,
+                    struct tsm_sink *sink, struct tsm_err *err)
 {
     const struct tsm_service *s = api->service;
     int rc = s->stats ? s->stats(s->ctx, module, false, sink, err)
@@ -50,7 +50,8 @@ static int give_all(const struct tsm_api *api, struct tsm_str module, struct tsm
         rc = give_httpd(api, module, sink, err);
     if (rc == TSM_OK && s->tasks)
         rc = give_queries(s->tasks, module, sink, err);
-    if (rc == TSM_OK && api->sizes && (!module.n || tsm_str_eq(module, TSM_STR("database"))))
+    if (rc == TSM_OK && sizes && api->sizes &&
+        (!module.n || tsm_str_eq(module, TSM_STR("database"))))
         rc = tsm_sizes_give(api->sizes, TSM_SIZES_OF_DATABASES, sink, err);
     return rc;
 }
@@ -60,7 +61,7 @@ int tsm_api_stats(void *api, struct tsm_str module, bool diagnostics, struct tsm
 {
     const struct tsm_service *s = ((const struct tsm_api *)api)->service;
     if (!diagnostics)
-        return give_all(api, module, sink, err);
+        return give_all(api, module, true, sink, err);
     return s->stats ? s->stats(s->ctx, module, true, sink, err)
                     : tsm_process_diagnostics(module, sink, err);
 }
@@ -120,7 +121,8 @@ static void add_member(void *out, const struct tsm_series_head *head,
     tsm_buf_byte(out, '}');
 }
 
-int tsm_api_vars_text(const struct tsm_api *api, struct tsm_buf *out, struct tsm_err *err)
+int tsm_api_vars_text(const struct tsm_api *api, bool sizes, struct tsm_buf *out,
+                      struct tsm_err *err)
 {
     struct tsm_row_reader members = tsm_row_reader(add_member, out);
     char now[TSM_TIME_TEXT_MAX], started[TSM_TIME_TEXT_MAX];
@@ -131,8 +133,8 @@ int tsm_api_vars_text(const struct tsm_api *api, struct tsm_buf *out, struct tsm
         "{\n\"system\": {\"currentTime\":\"%.*s\",\"started\":\"%.*s\",\"uptime\":%" PRId64 "},\n",
         (int)nnow, now, (int)nstarted, started, (int64_t)((t - api->started) / TSM_SEC));
     tsm_buf_puts(out, "\"cmdline\": [\"tsm-raftd\"]");
-    int rc = give_all(api, TSM_STR(""), &members.sink, err);
-    if (rc == TSM_OK && api->sizes)
+    int rc = give_all(api, TSM_STR(""), sizes, &members.sink, err);
+    if (rc == TSM_OK && sizes && api->sizes)
         rc = tsm_sizes_give(api->sizes, TSM_SIZES_OF_SHARDS, &members.sink, err);
     tsm_buf_puts(out, "\n}\n");
     return rc;
@@ -143,7 +145,8 @@ static void answer_vars(struct tsm_request *r)
     struct tsm_err err = {0};
     tsm_request_status(r, MHD_HTTP_OK);
     r->type = "application/json; charset=utf-8";
-    int rc = tsm_api_vars_text(tsm_call(r)->api, &r->text, &err);
+    bool stranger = tsm_call_asks_rights(r) && !r->user.n;
+    int rc = tsm_api_vars_text(tsm_call(r)->api, !stranger, &r->text, &err);
     if (rc != TSM_OK)
         tsm_request_failed(r, rc, err.msg);
     tsm_request_done(r);
