@@ -80,6 +80,7 @@ compact-io-limit: 0
 scrub-interval: 7d
 future-limit: 0s
 max-series-per-database: 0
+subscriptions: "yes"
 subscriber-timeout: 10s
 monitor-interval: 0s
 reserve: ""

@@ -169,6 +169,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .scrub_interval = opt.scrub_interval,
         .future_limit = opt.future_limit,
         .max_series = opt.database_series,
+        .no_subscribers = strcmp(opt.subscriptions, "no") == 0,
         .subscriber_memory = opt.common.memory / SUBSCRIBER_SHARE,
         .subscriber_timeout = opt.subscriber_timeout,
         .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
@@ -500,7 +501,7 @@ int main(int argc, char **argv)
     bool tight = options_read(argc, argv);
     find_directory();
     if (opt.print_config)
-        return options_print();
+        return options_print(&folders);
     tsm_running_start();
     if (tight)
         tsm_running_say_memory(&program, opt.query_memory);

@@ -45,6 +45,7 @@ static struct values defaults = {
     .continuous_catch_up = TSM_DAY,
     .compact_interval = TSM_HOUR,
     .scrub_interval = 7 * TSM_DAY,
+    .subscriptions = "yes",
     .subscriber_timeout = 10 * TSM_SEC,
     .store_timeout = 10 * TSM_MINUTE,
     .replicas = 2,
@@ -204,6 +205,9 @@ static const struct tsm_option options[] = {
     {0, "max-series-per-database", TSM_OPT_COUNT, "N",
      "reject points of new series beyond N series; 0: no limit (default 0)", NULL, NULL,
      &opt.database_series},
+    {0, "subscriptions", TSM_OPT_CHOICE, "WHETHER",
+     "send points to the destinations of subscriptions (default yes)", "yes no", NULL,
+     &opt.subscriptions},
     {0, "subscriber-timeout", TSM_OPT_DURATION, "TIME",
      "time limit of a request to a destination of a subscription (default 10s)", "1s..", NULL,
      &opt.subscriber_timeout},
@@ -294,7 +298,7 @@ const struct tsm_program program = {
     .noptions = sizeof options / sizeof *options,
     .common = &opt.common,
     .newer = (const char *const[]){"meta-dir", "data-dir", "influxdb-config", "index-version",
-                                   NULL},
+                                   "subscriptions", NULL},
 };
 
 bool serves_tcp(void)
@@ -383,9 +387,17 @@ static const char *add_influxdb_config(void)
     return rc == TSM_OK ? NULL : err.msg;
 }
 
-int options_print(void)
+int options_print(const struct folders *chosen)
 {
+    static const char *const names[] = {"meta-dir", "data-dir", "wal-dir"};
     struct tsm_err err;
+    /* Their defaults follow -d, which may now be another directory. */
+    for (size_t i = 0; chosen->home && i < sizeof names / sizeof *names; i++) {
+        const struct tsm_option *o = tsm_option_find(&program, names[i]);
+        if (!tsm_given(chosen->given[i]))
+            *(const char **)o->value = chosen->paths[i];
+        tsm_option_note_given(&program, o);
+    }
     tsm_option_note_given(&program, tsm_option_find(&program, "data"));
     int rc = tsm_config_print(&program, "config influxdb-config print-config flush", &err);
     if (rc != TSM_OK)

@@ -21,7 +21,7 @@ struct values {
         max_queries, max_points, max_series, max_buckets, compact_io_limit, replicas, expect,
         store_io_limit, database_series;
     const char *meta_dir, *data_dir, *wal_dir;
-    const char *influxdb_config;
+    const char *influxdb_config, *subscriptions;
     bool print_config;
     const char *index_version;
     struct tsm_reserve reserve;
@@ -35,7 +35,7 @@ extern const struct tsm_program program;
 bool options_read(int argc, char **argv);
 
 /* --print-config. Returns the exit status. */
-int options_print(void);
+int options_print(const struct folders *chosen);
 
 /* The caller adds take, certificate and ctx. */
 struct tsm_running options_for_reload(int argc, char **argv);

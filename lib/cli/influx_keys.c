@@ -91,8 +91,7 @@ static const struct tsm_influx_key monitor[] = {
 };
 
 static const struct tsm_influx_key subscriber[] = {
-    STOPS("enabled", BOOL, "true",
-          "subscriptions always get their points; drop them, and remove this setting"),
+    MAPS("enabled", BOOL, "true", "subscriptions"),
     MAPS("http-timeout", DURATION, "30s", "subscriber-timeout"),
     RULE("ca-certs", TEXT, "", "ca-file"),
     RULE("insecure-skip-verify", BOOL, "false", NULL),

@@ -195,8 +195,10 @@ static void map_subscriber(struct mapper *m)
 {
     const struct tsm_influx_setting *authorities = get(m, "subscriber", "ca-certs");
     const struct tsm_influx_setting *insecure = get(m, "subscriber", "insecure-skip-verify");
-    if (!get(m, "subscriber", "enabled")->number)
+    if (strcmp(text_of(m, "subscriptions"), "no") == 0)
         return;
+    if (!get(m, "subscriber", "enabled")->number)
+        warn_overridden(m, get(m, "subscriber", "enabled"), "subscriptions");
     set(m, authorities, authorities->text);
     if (insecure->number && *text_of(m, "ca-file"))
         warn(m, insecure, "certificates of subscribers are checked against --ca-file");

@@ -91,6 +91,7 @@ struct tsm_data_node_options {
     uint64_t compact_io_limit;   /* bytes that a compaction writes a second; 0: no limit */
     uint64_t max_series;         /* of each database; 0: no limit */
     bool ingress;                /* counts points by measurement (cluster/ingress.h) */
+    bool no_subscribers;         /* subscriptions get no points */
     size_t subscriber_memory;    /* these two: net/client/subscribers.h */
     int64_t subscriber_timeout;
     /* Of a member of a group (raft/node.h); address NULL, or identity NULL: it has no peers. */

@@ -135,6 +135,7 @@ struct tsm_data_node {
 
     struct tsm_job apply_thread;
     struct tsm_senders *senders;
+    bool no_subscribers;                 /* as in the options */
     struct tsm_subscribers *subscribers; /* NULL: there is only a log */
     struct tsm_ingress *ingress;         /* or NULL */
     struct tsm_buf unpacked;             /* working memory of who applies */

@@ -53,6 +53,7 @@ void tsm_node_subscriptions_open(struct tsm_data_node *n, const struct tsm_data_
                                               .log = tsm_node_log,
                                               .render = render,
                                               .catch_up = catch_up};
+    n->no_subscribers = opt->no_subscribers;
     n->subscribers = tsm_subscribers_new(&o);
     tsm_node_subscriptions_renew(n);
 }
@@ -61,7 +62,7 @@ void tsm_node_subscriptions_renew(struct tsm_data_node *n)
 {
     const struct tsm_meta *m;
     struct tsm_err err;
-    if (!n->subscribers)
+    if (!n->subscribers || n->no_subscribers)
         return;
     if (tsm_engine_meta(n->engine, &m, &err) == TSM_OK)
         tsm_subscribers_update(n->subscribers, m);

@@ -546,6 +546,8 @@ not_run_here() {
 ^from-influxdb.md: sh: [2-5]\.
 # tests/tools/recipes.bats runs them.
 ^meters.md: sql:
+# tests/tools/influxdb_conf.bats runs them.
+^influxdb-conf.md: sh:
 # tests/tools/influx2.bats runs them.
 ^from-influxdb2.md: sh:
 # tests/interop/backends.test runs it.

@@ -324,3 +324,15 @@ for name in "12":
     grep -q "$host" log0
     run ! grep sesame log? shown
 }
+
+@test "with --subscriptions no a subscription stays, and gets no points" {
+    sink 3
+    alone --subscriptions no
+    subscribe ALL 3
+    send 0 1
+    [ -z "$(curl -s "$(at 0)/metrics" | sed -n '/^tsmkit_subscriber_.*{/p')" ]
+    stop 0
+    node 0
+    send 0 2
+    wait_until got 3 2
+}
