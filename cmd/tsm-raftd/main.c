@@ -312,7 +312,7 @@ static void warn_of_extensions(void)
 static int flush_log(void)
 {
     struct tsm_err err = {0};
-    struct tsm_data_node *node;
+    struct tsm_data_node *node = NULL;
     bool has_meta = folders.home && tsm_fs_exists(&tsm_fs_posix, folders.paths[TSM_HOME_META]);
     int rc = has_meta || tsm_fs_exists(&tsm_fs_posix, opt.common.data)
                  ? tsm_data_unflushed(&tsm_fs_posix, opt.common.data, &err)
@@ -440,7 +440,8 @@ static int run(int argc, char **argv)
         wait_for_end(&(struct serving){.server = server, .node = node, .socket_path = path}, argc,
                      argv);
         tsm_monitor_stop(monitor);
-        tsm_backup_stop(backup);
+        if (!tsm_backup_stop(backup))
+            status = TSM_EXIT_FAILED;
         tsm_listeners_stop(listeners); /* their last points may be routed through the server */
         tsm_api_stop(server, GRACE_SECONDS * TSM_SEC);
     } else {

@@ -144,3 +144,22 @@ sum_is() {
     take ranges
     both 5 'a folder of its own'
 }
+
+@test "a stop of tsm-raftd stores the shards that influxd restore has sent" {
+    seq 0 10 2999999 | sed 's/^/m v=1 /' | tsm-ingest -q -d data -b db --precision s
+    start_raftd --backup-bind "127.0.0.1:$port"
+    influxd backup -portable -host "127.0.0.1:$port" backup
+    influxd restore -portable -host "127.0.0.1:$port" -db db -newdb copy backup
+    stop_server
+    [ "$(tsm-query -d data -b copy -f line 'SELECT count(v) FROM m')" = 'm count=300000i 0' ]
+}
+
+@test "a stop of tsm-raftd fails if such a shard cannot be stored" {
+    start_raftd --backup-bind "127.0.0.1:$port"
+    exec 7<>"/dev/tcp/127.0.0.1/$port" # an idle client keeps the next one waiting
+    printf '\3\7%s' '12345678 no archive' >"/dev/tcp/127.0.0.1/$port"
+    kill "${pids[-1]}"
+    wait "${pids[-1]}" || echo $? >status
+    [ "$(cat status)" = 1 ]
+    grep 'restore: not complete' server.log
+}

@@ -29,6 +29,7 @@ enum {
     UPLOAD_MAX = 1 << 30,
     PIECE = 4096,
     PATIENCE_SECONDS = 60,
+    WAITING_MAX = 2048, /* more than the backlog of a socket */
 };
 
 enum request_type {
@@ -52,7 +53,8 @@ struct tsm_backup {
     struct tsm_job thread;
     pthread_mutex_t mutex;
     atomic_bool stopping;
-    int connection;           /* -1: none */
+    bool lost;                /* a shard of a restore failed during the stop */
+    int connection;           /* the one that a stop may cut; -1: none */
     struct tsm_meta restored; /* of the last restore, whose shards come one by one */
 };
 
@@ -298,6 +300,21 @@ static bool set_connection(struct tsm_backup *b, int fd)
     return goes_on;
 }
 
+/* Its client does not wait for an answer, and may have reported success already. */
+static bool brings_shard(int fd, int flags)
+{
+    uint8_t start[2];
+    return recv(fd, start, sizeof start, MSG_PEEK | flags) == sizeof start &&
+           start[0] == MUX_HEADER && start[1] == SHARD_RESTORE;
+}
+
+/* The client takes an end for a complete answer. So close() shall reset the connection instead. */
+static void fail_client(int fd)
+{
+    struct linger reset = {.l_onoff = 1};
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+}
+
 static void serve(struct tsm_backup *b, int fd)
 {
     struct request r = {0};
@@ -305,6 +322,8 @@ static void serve(struct tsm_backup *b, int fd)
     struct timeval patience = {.tv_sec = PATIENCE_SECONDS};
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
     setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    if (brings_shard(fd, MSG_WAITALL))
+        set_connection(b, -1);
     int rc = read_request(fd, &r, &err);
     if (rc == TSM_OK)
         rc = answer(b, &r, fd, &err);
@@ -312,13 +331,20 @@ static void serve(struct tsm_backup *b, int fd)
     tsm_buf_release(&r.upload);
     if (rc == TSM_OK)
         return;
-    /* The client takes an end for a complete answer. So the connection is reset instead. Only a
-     * refusal to restore has an answer of its own. */
-    struct linger reset = {.l_onoff = 1};
-    if (r.type != META_RESTORE)
-        setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
+    if (r.type != META_RESTORE) /* a refusal to restore has an answer of its own */
+        fail_client(fd);
+    b->lost |= r.type == SHARD_RESTORE && b->stopping;
     tsm_err_wrap(&err, rc, r.type >= META_RESTORE ? "restore" : "backup");
     b->opt.log(b->opt.log_ctx, err.msg);
+}
+
+/* After one failure the other shards are not tried, as each might wait for a lost majority. */
+static void serve_at_stop(struct tsm_backup *b, int fd)
+{
+    if (!b->lost && brings_shard(fd, MSG_DONTWAIT))
+        serve(b, fd);
+    else
+        fail_client(fd);
 }
 
 static void *run(void *arg)
@@ -335,6 +361,8 @@ static void *run(void *arg)
         }
         if (goes_on)
             serve(b, fd);
+        else
+            serve_at_stop(b, fd);
         goes_on = set_connection(b, -1);
         close(fd);
     }
@@ -355,19 +383,47 @@ struct tsm_backup *tsm_backup_start(const struct tsm_backup_options *opt)
     return NULL;
 }
 
-void tsm_backup_stop(struct tsm_backup *b)
+/* Accepts the clients in the backlog, which the end of listening would drop. Returns false if some
+ * may be left. */
+static bool accept_waiting(const struct tsm_sockets *s, int *fds, size_t *n)
 {
+    for (unsigned i = 0; i < s->n && *n < WAITING_MAX;) {
+        /* cppcheck-suppress nullPointer; nobody asks who it is */
+        int fd = accept4(s->fd[i], NULL, NULL, SOCK_CLOEXEC);
+        if (fd >= 0)
+            fds[(*n)++] = fd;
+        else if (errno == EAGAIN)
+            i++;
+        else if (errno != EINTR && errno != ECONNABORTED)
+            return false;
+    }
+    return *n < WAITING_MAX;
+}
+
+bool tsm_backup_stop(struct tsm_backup *b)
+{
+    int waiting[WAITING_MAX];
+    size_t n = 0;
     if (!b)
-        return;
+        return true;
     pthread_mutex_lock(&b->mutex);
     b->stopping = true;
+    bool took_all = accept_waiting(&b->opt.sockets, waiting, &n);
     tsm_sockets_shut(&b->opt.sockets);
-    if (b->connection >= 0)
+    if (b->connection >= 0 && !brings_shard(b->connection, MSG_DONTWAIT))
         shutdown(b->connection, SHUT_RDWR);
     pthread_mutex_unlock(&b->mutex);
     tsm_job_stop(&b->thread);
+    for (size_t i = 0; i < n; i++) {
+        serve_at_stop(b, waiting[i]);
+        close(waiting[i]);
+    }
+    bool complete = !b->lost && (took_all || !b->restored.ndatabases);
+    if (!complete)
+        b->opt.log(b->opt.log_ctx, "restore: not complete: drop its databases, and restore again");
     pthread_mutex_destroy(&b->mutex);
     tsm_sockets_close(&b->opt.sockets);
     tsm_meta_release(&b->restored);
     tsm_free(b);
+    return complete;
 }

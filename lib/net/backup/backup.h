@@ -39,7 +39,8 @@ struct tsm_backup;
 
 /* Serves one request at a time, on a thread of its own. */
 struct tsm_backup *tsm_backup_start(const struct tsm_backup_options *opt);
-/* Ends the request that is under way: its client sees an error. NULL is allowed. */
-void tsm_backup_stop(struct tsm_backup *b);
+/* Stores the shards that a restore has sent, and returns false if that fails. The clients of other
+ * requests see an error. NULL is allowed. */
+bool tsm_backup_stop(struct tsm_backup *b);
 
 #endif

@@ -19,7 +19,7 @@
 #include "store/inspect/export.h"
 #include "base/banned.h"
 
-enum { PIECE = 256 << 10, TRIES = 600, PAUSE_MS = 100 };
+enum { PIECE = 256 << 10, TRIES = 600, PAUSE_MS = 100, SECONDS_AT_STOP = 5 };
 
 /* ---- databases ------------------------------------------------------------------------------- */
 
@@ -221,10 +221,11 @@ static int write_points(void *ctx, struct tsm_str text, struct tsm_err *err)
     struct tsm_points points = {0};
     int rc = TSM_EBUSY;
     tsm_line_parse(text, &lines, &points, on_reject, run);
+    int64_t began = tsm_monotonic();
     for (int i = 0; tsm_is_passing(rc) && i < TRIES; i++) {
         if (i)
             tsm_sleep(PAUSE_MS * TSM_MSEC, NULL);
-        if (atomic_load(run->stopping)) {
+        if (atomic_load(run->stopping) && tsm_monotonic() - began > SECONDS_AT_STOP * TSM_SEC) {
             rc = tsm_err_set(err, TSM_ECLOSING, "shutting down");
             break;
         }
