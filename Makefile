@@ -12,6 +12,7 @@
 #   make lint         formatting, linters, and the rules for includes and calls
 #   make install      DESTDIR, PREFIX, SYSCONFDIR; make uninstall
 #   make deb          Debian packages, for the Debian that this runs on
+#   make image        a container image that stands in for InfluxDB, without Docker
 #   make test-deb     builds, installs and removes them in bare roots of Debian 12 and 13 (long, as root)
 #   make test-arm64   the tests of formats and queries, cross-compiled and under qemu; part of make torture
 #   make clean
@@ -109,7 +110,8 @@ LIB := $(BUILD)/libtsmkit.a
 
 .PHONY: all demo test check unit tools interop page pictures test-programs torture torture-programs bench fuzz fuzz-programs lint format install uninstall \
 	releases lifecycle deb test-deb test-arm64 clean deps-build deps-test deps-torture deps-lint \
-	deps-bench deps-deb deps-check
+	deps-bench deps-deb deps-check \
+	image deps-rootfs
 .DELETE_ON_ERROR:
 .SECONDARY:
 
@@ -248,8 +250,10 @@ DEBIAN_PRESENT = $(shell $(PKG_CONFIG) --exists libcurl 2>/dev/null && echo libc
 DEBIAN_BUILD = gcc pkgconf $(DEBIAN_LIBRARIES) libjs-dygraphs tzdata
 DEBIAN_CHECK = $(DEBIAN_BUILD) libcmocka-dev bats jq curl gzip lz4 zstd xz-utils bzip2 influxdb influxdb-client \
 	python3 procps openssl python3-msgpack
+DEBIAN_ROOTFS = binutils ca-certificates curl influxdb influxdb-client less mawk procps wget
 DEBIAN_TEST = $(DEBIAN_CHECK) clang libclang-rt-dev python3-influxdb python3-pandas postgresql prometheus nginx-light \
-	strace iproute2 chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS)
+	strace iproute2 chromium fonts-dejavu-core $(DEBIAN_NPM) $(DEBIAN_DBUS) \
+	$(DEBIAN_ROOTFS) buildah umoci bubblewrap iproute2 python3-yaml $(DEBIAN_COMPOSE)
 # Chromium depends on a session bus. apt's first choice brings the system bus, which cannot be disabled.
 DEBIAN_DBUS = $(if $(wildcard /usr/bin/dbus-daemon),,dbus-x11)
 DEBIAN_LINT = $(DEBIAN_BUILD) clang-format clang-tidy libcmocka-dev cppcheck shellcheck pyflakes3 \
@@ -258,6 +262,7 @@ DEBIAN_DEB = $(DEBIAN_BUILD) architecture-properties build-essential debhelper d
 DEBIAN_TORTURE = bindfs exfat-fuse exfatprogs e2fsprogs mount
 DEBIAN_BENCH = $(DEBIAN_TEST) victoria-metrics
 DEBIAN_ARM64 = $(DEBIAN_BUILD) $(if $(filter __aarch64__,$(MACROS)),,gcc-aarch64-linux-gnu) qemu-user
+DEBIAN_COMPOSE = $(if $(shell command -v docker-compose),,docker-compose)
 DEBIAN_NPM = $(if $(shell command -v npm),,nodejs npm)
 
 # $(call need,packages): installs the missing ones, without starting or enabling a service.
@@ -285,6 +290,8 @@ deps-bench:
 	$(NEED_LIBRAFT)
 deps-deb: deps-build
 	$(call need,$(DEBIAN_DEB))
+deps-rootfs: deps-build
+	$(call need,$(DEBIAN_ROOTFS))
 
 .libraft:
 	@sh scripts/fetch-libraft.sh $@
@@ -418,6 +425,15 @@ deb: deps-deb
 	rm -rf $(DEB_SOURCE)
 	lintian --fail-on error,warning build-deb/*.changes
 	@ls -l build-deb/*.deb
+
+# For `docker load` or `podman load`.
+IMAGE = $(BUILD)/tsmkit-image.tar
+image: deps-rootfs
+	$(call need,buildah)
+	@$(MAKE) --no-print-directory $(PARALLEL) all
+	@rm -f $(IMAGE)
+	bash container/image.sh $(BUILD) docker-archive:$(IMAGE):localhost/tsmkit:latest
+	@ls -l $(IMAGE)
 
 # Two more systems, made and thrown away.
 test-deb:

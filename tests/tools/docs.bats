@@ -555,6 +555,8 @@ not_run_here() {
 # Installation needs root; the build and the tests cannot run inside a test.
 ^(../README|from-influxdb).md: indented: .*: (sudo|apt|make)\b
 ^design/tests.md:
+# They need Docker. tests/tools/image.bats takes the same steps with bubblewrap.
+^container.md:
 # Benchmarks take long, and need an idle machine.
 ^benchmarks.md:
 # Syntax with placeholders, forms of output, and a drop-in for systemd.
