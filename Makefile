@@ -376,6 +376,7 @@ pictures: deps-test
 format:
 	clang-format -i $$(find lib cmd tests -name '*.[ch]')
 
+COMMANDS = $(PROGRAMS) tsm-switch
 MAN1 := $(notdir $(wildcard docs/man/*.1))
 MAN5 := $(notdir $(wildcard docs/man/*.5))
 UNITS := $(notdir $(wildcard share/systemd/*))
@@ -390,10 +391,10 @@ SERVICE_CONFIGURATION = sed "s|^data: .*|\# The directory is in the unit: system
 install: all
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/,bin share/man/man1 share/man/man5 $(COMPLETIONS) \
 	    lib/systemd/system lib/sysusers.d) $(DOC)/docs $(DOC)/examples $(CONFIGURATION)
-	install -m 755 $(PROGRAMS:%=$(BUILD)/%) $(DESTDIR)$(PREFIX)/bin
+	install -m 755 $(PROGRAMS:%=$(BUILD)/%) scripts/tsm-switch $(DESTDIR)$(PREFIX)/bin
 	install -m 644 $(MAN1:%=docs/man/%) $(DESTDIR)$(PREFIX)/share/man/man1
 	install -m 644 $(MAN5:%=docs/man/%) $(DESTDIR)$(PREFIX)/share/man/man5
-	for p in $(PROGRAMS); do install -m 644 completions/tsmkit $(DESTDIR)$(PREFIX)/$(COMPLETIONS)/$$p || exit 1; done
+	for p in $(COMMANDS); do install -m 644 completions/tsmkit $(DESTDIR)$(PREFIX)/$(COMPLETIONS)/$$p || exit 1; done
 	for u in $(UNITS); do \
 	    sed 's|/usr/local|$(PREFIX)|; s|/etc/|$(SYSCONFDIR)/|' share/systemd/$$u >$(DESTDIR)$(PREFIX)/lib/systemd/system/$$u || exit 1; \
 	done
@@ -407,8 +408,10 @@ install: all
 
 # Data stay, and so does a configuration that was changed.
 uninstall:
-	rm -f $(addprefix $(DESTDIR)$(PREFIX)/,$(PROGRAMS:%=bin/%) $(MAN1:%=share/man/man1/%) $(MAN5:%=share/man/man5/%) \
-	    $(PROGRAMS:%=$(COMPLETIONS)/%) $(UNITS:%=lib/systemd/system/%) lib/sysusers.d/tsmkit.conf)
+	@! grep -qs '=$(PREFIX)/bin/tsm-switch ' $(DESTDIR)/etc/systemd/system/influxdb.service.d/*.conf || \
+	    { echo 'influxdb.service runs tsm-raftd: run tsm-switch off first' >&2; exit 1; }
+	rm -f $(addprefix $(DESTDIR)$(PREFIX)/,$(COMMANDS:%=bin/%) $(MAN1:%=share/man/man1/%) $(MAN5:%=share/man/man5/%) \
+	    $(COMMANDS:%=$(COMPLETIONS)/%) $(UNITS:%=lib/systemd/system/%) lib/sysusers.d/tsmkit.conf)
 	rm -rf $(DOC)
 	for s in $(SERVICES); do ! $(SERVICE_CONFIGURATION) | cmp -s - $(CONFIGURATION)/$$s.yaml || rm $(CONFIGURATION)/$$s.yaml; done
 	[ ! -d $(CONFIGURATION) ] || rmdir --ignore-fail-on-non-empty $(CONFIGURATION)

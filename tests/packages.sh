@@ -69,6 +69,18 @@ upgrades() {
         tsm-query -H http://127.0.0.1:8086 -b plant "SELECT temperature FROM boiler" | grep -x ".*,81.5"'
 }
 
+switches() {
+    booted 'systemctl disable --now tsm-raftd && systemctl unmask influxdb && tsm-switch off &&
+        tsm-query -H http://127.0.0.1:8086 "CREATE DATABASE old" && tsm-switch on &&
+        [ "$(ps -o user= -C tsm-raftd)" = influxdb ] &&
+        echo "m v=7" | tsm-ingest -H http://127.0.0.1:8086 -b old &&
+        before=$(pgrep -x tsm-raftd) && dpkg -i later-*.deb &&
+        after=$(pgrep -x tsm-raftd) && [ "$after" != "$before" ] &&
+        dpkg -r tsm-raftd && pgrep -x influxd &&
+        tsm-query -H http://127.0.0.1:8086 -b old "SELECT v FROM m" | grep -x ".*,7" &&
+        systemctl stop influxdb && dpkg -i later-*.deb && systemctl enable --now tsm-raftd'
+}
+
 removes() {
     booted 'dpkg -r tsm-raftd tsmkit && ! systemctl is-active tsm-raftd && ! command -v tsm-query &&
         [ -e /etc/tsmkit/tsm-raftd.yaml ] && [ -e /var/lib/tsmkit/meta/meta.db ]'
@@ -95,12 +107,15 @@ for release; do
     [ -z "${PACKAGES:-}" ] || cp "$bare"/root/*.deb "$PACKAGES"
     rm -rf --one-file-system "$builder"
     check "$release: apt-get install" inside "$bare" 'apt-get update -qq && apt-get install -y -qq ./*.deb' || continue
+    check "$release: InfluxDB's package" inside "$bare" \
+        'apt-get install -y -qq influxdb dbus && systemctl mask influxdb' || continue
     raise_version
     boot "$bare" || { failed=$((failed + 1)) && continue; }
     check "$release: one more command, and it serves" serves
     check "$release: the timers and what they start" runs_jobs
     check "$release: the unit is hardened" is_hardened
     check "$release: an upgrade restarts the daemon and keeps the data" upgrades
+    check "$release: tsm-switch lasts through an upgrade, and a removal goes back" switches
     check "$release: remove keeps configuration and data" removes
     check "$release: purge leaves the data alone" purges
     halt_system

@@ -21,6 +21,15 @@ run_make() {
     [ -z "$(find "$there" -name '*tsm*')" ]
 }
 
+@test "make uninstall refuses while influxdb.service needs tsm-switch" {
+    run_make install PREFIX=/usr
+    local folder=$there/etc/systemd/system/influxdb.service.d
+    mkdir -p "$folder"
+    echo 'ExecStart=/usr/bin/tsm-switch service-run' >"$folder/zz-tsmkit.conf"
+    run run_make uninstall PREFIX=/usr
+    [[ $status != 0 && $output == *'tsm-switch off'* && -x $there/usr/bin/tsm-switch ]]
+}
+
 @test "a configuration that was changed is neither replaced nor removed" {
     run_make install
     echo 'bind: :8086' >"$there/etc/tsmkit/tsm-raftd.yaml"
