@@ -248,6 +248,7 @@ tsm-query -b plant "SELECT v FROM m tz('Asia/Tokyo')" | grep -F 09:00:00+09:00
 influxd backup -portable /tmp/backup
 tsm-inspect restore /tmp/backup /tmp/restored
 tsm-inspect verify /tmp/restored
+mkdir /tmp/pool
 tsm-ship --to file:///tmp/pool
 tsm-cluster status
 version=$(curl -sI localhost:8086/ping | tr -d '\r' | awk '/^X-Influxdb-Version/ {print $2}')
