@@ -142,7 +142,7 @@ static void set_default_folder(struct mapper *m, const struct tsm_influx_setting
 
 static void map_folder(struct mapper *m, const struct tsm_influx_setting *s, const char *name)
 {
-    if (is_given(m, s->key->option))
+    if (*text_of(m, s->key->option))
         return;
     if (is_given(m, "data")) {
         const char *ours = tsm_arena_printf(m->a, "%s/%s", text_of(m, "data"), name);
