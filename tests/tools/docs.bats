@@ -243,7 +243,7 @@ END
 
 @test "docs/monitoring.md has each metric with its type and label; no page names another" {
     export TSM_RAFTD_MAX_SERIES_PER_DATABASE=1000
-    export TSM_RAFTD_UDP_BIND=127.0.0.1:0 TSM_RAFTD_GRAPHITE_BIND=127.0.0.1:0
+    export TSM_RAFTD_UDP_BIND=127.0.0.1:0 TSM_RAFTD_GRAPHITE_BIND=127.0.0.1:0 TSM_RAFTD_GRAPHITE_BIND=127.0.0.1:0
     start_group
     follow lead
     tsm-query -H "http://127.0.0.97:$http" "CREATE DATABASE idle;
@@ -253,8 +253,8 @@ END
     # Lines of NAME TYPE [LABEL]. A section of the page names the label of its metrics.
     awk -F '[ {=]' '/^# TYPE/ {type[$3] = $4} $1 in type {print $1, type[$1], /[{]/ ? $2 : ""}' \
         scraped | sort -u >served
-    awk -F '[ |`]+' '/^#/ {label = ""} sub(/.*The label `/, "") {label = $1}
-        /^\| `[a-z]/ {print $2, $3, label}' "$root/docs/monitoring.md" | sort | diff served -
+    awk -F '[ |`]+' '/^## Metrics/ {on = 1} /^#/ {label = ""} sub(/.*The label `/, "") {label = $1}
+        on && /^\| `[a-z]/ {print $2, $3, label}' "$root/docs/monitoring.md" | sort | diff served -
     [ "$(wc -l <served)" -ge 75 ]
     # Functions begin with tsm_, too: there the ending tells a metric.
     all_text |

@@ -53,7 +53,7 @@ rows() {
 }
 
 has_rows() {
-    [ "$(rows "${@:2}")" = "$1" ]
+    diff <(echo "$1") <(rows "${@:2}")
 }
 
 # rights USER:PASSWORD: prints the statuses of a write and of a query.
@@ -113,7 +113,8 @@ use_service() {
     ends db 0
     create db "${INFLUXDB[@]}"
     wait_until has_rows 'm,1,1 m,2,2 m,3,3' 'SELECT v FROM m'
-    has_rows 'm,0,3 many,0,200000' 'SELECT sum(v) FROM copy.long./m/'
+    has_rows m,0,3 'SELECT sum(v) FROM copy.long.m'
+    has_rows many,0,200000 'SELECT sum(v) FROM copy.long.many'
 }
 
 @test "a volume of InfluxDB works and goes back, whoever owns it and its files" {
@@ -184,7 +185,7 @@ use_service() {
     [ ! -e db/meta/setup-unfinished ]
 }
 
-@test "folders that are moved aside give a new set-up, but not after a kill" {
+@test "folders that are moved aside give a new set-up, and a killed server's log is kept" {
     variables+=(INFLUXDB_DB=plant INFLUXDB_USER=u)
     start db
     grep 'nobody needs a password' db.log
@@ -198,12 +199,11 @@ use_service() {
     stop db KILL 137
     rm -r aside/*
     mv db/{meta,data,wal} aside
-    create db
-    ends db 1
-    mv aside/* db
-    echo false >init/never.sh
     start db
-    has_rows m,2,2 'SELECT v FROM m'
+    grep 'without the last writes' db.log
+    has_rows '' 'SELECT v FROM m'
+    inside db tsm-raftd --flush -d /var/lib/influxdb/set-aside-1
+    [ "$(inside db tsm-inspect export -b plant /var/lib/influxdb/set-aside-1)" = 'm v=2 2' ]
 }
 
 @test "settings that are refused leave the volume empty" {
