@@ -16,8 +16,10 @@
 #include "cli/running.h"
 #include "cluster/routes/cluster_routes.h"
 #include "cluster/data_node.h"
+#include "cluster/folders.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "meta/dense_guard.h"
 #include "meta/meta_db.h"
 #include "net/api/api.h"
 #include "net/backup/backup.h"
@@ -309,6 +311,18 @@ static void warn_of_extensions(void)
     tsm_meta_release(&m);
 }
 
+/* If the files lack writes, other tools must not take them for complete either. */
+static int check_complete(void)
+{
+    struct tsm_err err = {0};
+    int rc = tsm_folders_check_complete(&tsm_fs_posix, opt.common.data, &err);
+    int status = rc == TSM_OK ? TSM_EXIT_OK : failure(&err, rc);
+    if (rc == TSM_EUNFLUSHED &&
+        (rc = tsm_data_clear_flushed(&tsm_fs_posix, opt.common.data, &err)) != TSM_OK)
+        return failure(&err, rc);
+    return status;
+}
+
 static int flush_log(void)
 {
     struct tsm_err err = {0};
@@ -318,24 +332,32 @@ static int flush_log(void)
                  ? tsm_data_unflushed(&tsm_fs_posix, opt.common.data, &err)
                  : tsm_err_set(&err, TSM_ENOTFOUND, "data directory '%s' does not exist",
                                opt.common.data);
-    if (rc == TSM_OK && !opt.common.quiet)
-        say("%s: everything is in files", opt.common.data);
+    if (rc == TSM_OK) {
+        int status = check_complete();
+        if (status == TSM_EXIT_OK && !opt.common.quiet)
+            say("%s: everything is in files", opt.common.data);
+        return status;
+    }
     if (rc != TSM_EUNFLUSHED)
-        return rc == TSM_OK ? TSM_EXIT_OK : failure(&err, rc);
+        return failure(&err, rc);
     struct tsm_data_node_options o = node_options(NULL);
     o.retention_interval = o.continuous_interval = o.compact_interval = o.scrub_interval = 0;
     o.stores.timeout = 0;
     o.max_series = 0;
     rc = open_node(&o, &node, &err);
-    return rc == TSM_OK ? close_node(node, TSM_EXIT_OK) : failure(&err, rc);
+    int status = rc == TSM_OK ? close_node(node, TSM_EXIT_OK) : failure(&err, rc);
+    return status == TSM_EXIT_OK ? check_complete() : status;
 }
 
 /* --flush */
 static int flush(void)
 {
     int status = flush_log();
-    if (status == TSM_EXIT_OK && !opt.common.quiet)
-        warn_of_extensions(); /* now meta.db has those that were only in the log */
+    if (status != TSM_EXIT_OK || opt.common.quiet)
+        return status;
+    warn_of_extensions(); /* now meta.db has those that were only in the log */
+    if (tsm_guard_is_set(&tsm_fs_posix, opt.common.data))
+        say("warning: influxd cannot open this directory before tsm-compact --dense none");
     return status;
 }
 

@@ -144,6 +144,26 @@ static int read_entries(struct comparison *c, struct tsm_err *err)
     return rc;
 }
 
+int tsm_folders_check_complete(const struct tsm_fs *fs, const char *dir, struct tsm_err *err)
+{
+    char *raft = tsm_path_raft(dir);
+    struct tsm_raft_log_options opt = {.fs = fs, .dir = raft, .damaged = ignore_fault};
+    struct tsm_raft_salvage log = {0};
+    struct comparison c = {0};
+    int rc = TSM_OK;
+    if (tsm_raft_has_peers(fs, raft) && (rc = tsm_raft_salvage_open(&opt, &log, err)) == TSM_OK)
+        rc = tsm_raft_salvage_entries(&log, look_at_entry, &c, err);
+    tsm_raft_salvage_close(&log);
+    tsm_free(raft);
+    if (rc != TSM_OK || !c.has_work)
+        return rc;
+    return tsm_err_set(err, TSM_EUNFLUSHED,
+                       "%s: the log has writes that only the group can confirm: start the group "
+                       "and stop it cleanly; or, to leave it for good, run \"tsm-cluster -d %s "
+                       "recover\" and flush again",
+                       dir, dir);
+}
+
 /* ---- comparing ---- */
 
 /* A catalog that was never saved gets another id at each start. */

@@ -33,6 +33,9 @@ int tsm_folders_reconcile(const struct tsm_folders *f, struct tsm_err *err);
 /* Whether others have changed meta.db after a kill, and the log has statements that might undo
  * their work. Changes nothing. */
 bool tsm_folders_conflict(const struct tsm_folders *f, struct tsm_err *cause);
+/* After a flush. TSM_EUNFLUSHED: a member's log has points or statements that are not in its files,
+ * as only its group can tell whether they are committed. */
+int tsm_folders_check_complete(const struct tsm_fs *fs, const char *dir, struct tsm_err *err);
 /* Makes meta.db the catalog on which the log is replayed. */
 int tsm_folders_adopt(const struct tsm_folders *f, struct tsm_err *err);
 /* Appends that catalog of a log without a snapshot. False: it is meta.db as it is. */

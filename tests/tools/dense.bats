@@ -663,7 +663,8 @@ prepare_refusals() {
     run ! "$old/tsm-cluster" -d data backup backup
     "$old/tsm-cluster" -d data recover # it looks at the log alone
     sums data | diff before -
-    tsm-raftd -d data --flush
+    run -0 tsm-raftd -d data --flush
+    [[ $output == *'before tsm-compact --dense none'* ]]
     only_dense data
     unchanged
 }

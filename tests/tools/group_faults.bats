@@ -238,3 +238,22 @@ write_is_taken() {
     rm -r node2/raft/checkpoint.tmp
     wait_until status_is 0 0
 }
+
+@test "--flush after the kill of a group gives the acknowledged points, or says how to get them" {
+    start_group
+    ask_all 0 'CREATE DATABASE x'
+    write_point 0 7
+    for n in 0 1 2; do [ "$(count $n)" = 1 ]; done
+    for n in 0 1 2; do crash $n; done
+    for n in 0 1 2; do
+        flush=(tsm-raftd --flush -d "node$n" --raft-address "$(raft $n)" --cluster-key key)
+        if ! "${flush[@]}"; then
+            run -75 "${flush[@]}"
+            [[ $output == *'only the group can confirm'* ]]
+            run -75 tsm-inspect export -b x "node$n"
+            tsm-cluster -d "node$n" recover
+            "${flush[@]}"
+        fi
+        [ "$(tsm-inspect export -b x "node$n")" = 'm value=7i 7' ]
+    done
+}
