@@ -107,8 +107,8 @@ has_no_spill() {
     echo mine >far/cache/stranger
     same --pool-cache 1M --jobs 2 --memory 8M 'SELECT x, y FROM m ORDER BY time DESC'
     [ "$(du -sk far/cache | cut -f 1)" -le 1100 ]
+    [ "$(cat far/cache/stranger)" = mine ]
     counted ".bytes > 2e6 and .bytes <= $size"
-    rm far/cache/stranger
     rmdir far/cache
     touch far/cache # nothing can be written to disk
     same --jobs 2 --memory 8M 'SELECT x, y FROM m ORDER BY time DESC'
