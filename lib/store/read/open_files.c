@@ -59,6 +59,7 @@ void tsm_open_files_close(struct tsm_open_files *o)
         return;
     for (size_t i = 0; i < o->nopened; i++)
         close_file(o->opened[i]);
+    tsm_free(o->outline);
     tsm_free(o->opened);
     tsm_free(o->files);
     tsm_free(o->places);

@@ -33,6 +33,9 @@ struct tsm_open_files {
     bool missing;          /* there is no folder */
     struct tsm_inventory_verdict inventory;
     atomic_size_t bytes; /* memory, roughly */
+    /* for store/read/outline.c, on any thread: */
+    _Atomic(struct tsm_outline *) outline; /* set once, or NULL */
+    atomic_bool outline_wanted, outline_tried;
 
     /* for the owner alone: */
     uint64_t stamp;  /* of the shard, before it was listed */
