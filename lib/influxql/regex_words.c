@@ -24,6 +24,10 @@ struct tsm_regex_words {
     size_t nlist;
     size_t *lengths; /* the lengths of the words, each once */
     size_t nlengths, caplengths;
+    /* Without anchors, a shift-or filter finds the places at which a word may begin. The words are
+     * in 8 buckets. Bit 8 * i + b of lacks[c]: no word of bucket b has the byte c at position i. */
+    uint64_t *lacks;
+    size_t prefix; /* positions in the filter: at most 8, and no word is shorter */
 };
 
 struct list {
@@ -158,6 +162,18 @@ static void put(struct tsm_regex_words *w, struct tsm_str word)
     w->lengths[w->nlengths++] = word.n;
 }
 
+static void make_filter(struct tsm_regex_words *w)
+{
+    w->prefix = sizeof *w->lacks;
+    for (size_t i = 0; i < w->nlengths; i++)
+        w->prefix = w->lengths[i] < w->prefix ? w->lengths[i] : w->prefix;
+    w->lacks = tsm_arena_alloc(&w->texts, 256 * sizeof *w->lacks);
+    memset(w->lacks, 0xff, 256 * sizeof *w->lacks);
+    for (size_t k = 0; k < w->nlist; k++)
+        for (size_t i = 0; i < w->prefix; i++)
+            w->lacks[(uint8_t)w->list[k].p[i]] &= ~((uint64_t)1 << (8 * i + k % 8));
+}
+
 struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten)
 {
     struct tsm_regex_words *w = tsm_calloc(1, sizeof *w);
@@ -177,6 +193,8 @@ struct tsm_regex_words *tsm_regex_words_new(struct tsm_str rewritten)
     w->list = words.items;
     w->nlist = words.n;
     tsm_free(text);
+    if (ok && !w->begins && !w->ends)
+        make_filter(w);
     if (ok)
         return w;
     tsm_regex_words_free(w);
@@ -206,18 +224,38 @@ static bool is_word(const struct tsm_regex_words *w, const char *p, size_t n)
     return tsm_map_get(&w->map, s, tsm_hash(s)) != TSM_MAP_NONE;
 }
 
+static bool word_at_edge(const struct tsm_regex_words *w, struct tsm_str s, bool at_end)
+{
+    for (size_t i = 0; i < w->nlengths; i++) {
+        size_t n = w->lengths[i];
+        if (n <= s.n && is_word(w, at_end ? s.p + s.n - n : s.p, n))
+            return true;
+    }
+    return false;
+}
+
+static bool word_anywhere(const struct tsm_regex_words *w, struct tsm_str s)
+{
+    if (!w->prefix)
+        return true; /* the empty word */
+    if (w->nlist == 1)
+        return memmem(s.p, s.n, w->list[0].p, w->list[0].n) != NULL;
+    const uint64_t *lacks = w->lacks, last = (uint64_t)0xff << 8 * (w->prefix - 1);
+    uint64_t state = UINT64_MAX;
+    for (size_t i = 0; i < s.n; i++) {
+        state = state << 8 | lacks[(uint8_t)s.p[i]];
+        if (__builtin_expect((state & last) == last, 1))
+            continue;
+        size_t at = i + 1 - w->prefix;
+        if (word_at_edge(w, tsm_str(s.p + at, s.n - at), false))
+            return true;
+    }
+    return false;
+}
+
 bool tsm_regex_words_match(const struct tsm_regex_words *w, struct tsm_str s)
 {
     if (w->begins && w->ends)
         return is_word(w, s.p, s.n);
-    for (size_t i = 0; i < w->nlengths; i++) {
-        size_t n = w->lengths[i];
-        if (n > s.n)
-            continue;
-        size_t from = w->ends ? s.n - n : 0, to = w->begins ? 0 : s.n - n;
-        for (size_t at = from; at <= to; at++)
-            if (is_word(w, s.p + at, n))
-                return true;
-    }
-    return false;
+    return w->begins || w->ends ? word_at_edge(w, s, w->ends) : word_anywhere(w, s);
 }

@@ -200,6 +200,43 @@ static void test_both_ways_agree(void **state)
     assert_in_range(found, all / 10, all - all / 10);
 }
 
+static void add_letters(struct tsm_buf *b, uint64_t *seed, unsigned n)
+{
+    static const char *const letters[] = {"a", "b", "\xc3\xa4"};
+    while (n--)
+        tsm_buf_puts(b, letters[next_random(seed) % 3]);
+}
+
+/* More words than the filter has buckets, and longer ones than it has positions. */
+static void test_words_anywhere(void **state)
+{
+    uint64_t seed = 2;
+    size_t found = 0, all = 0;
+    (void)state;
+    for (unsigned i = 0; i < 600; i++) {
+        struct tsm_buf b = {0}, text = {0};
+        for (unsigned n = next_random(&seed) % 20 + 1; n; n--) {
+            add_letters(&b, &seed, i % 9 + next_random(&seed) % 4);
+            tsm_buf_puts(&b, n > 1 ? "|" : "");
+        }
+        struct tsm_regex *re = compile(tsm_buf_cstr(&b));
+        struct tsm_regex_states *m = states_of(tsm_buf_cstr(&b));
+        for (int k = 0; k < 30; k++, all++) {
+            tsm_buf_reset(&text);
+            add_letters(&text, &seed, next_random(&seed) % 60);
+            int got = tsm_regex_match(re, tsm_buf_view(&text), NULL);
+            if (got != tsm_regex_states_match(m, tsm_buf_view(&text)))
+                fail_msg("/%s/ on '%s': %d", tsm_buf_cstr(&b), tsm_buf_cstr(&text), got);
+            found += got == 1;
+        }
+        tsm_regex_states_free(m);
+        tsm_regex_free(re);
+        tsm_buf_release(&b);
+        tsm_buf_release(&text);
+    }
+    assert_in_range(found, all / 10, all - all / 10);
+}
+
 /* Patterns that backtracking takes for ever on, over long texts: there is an answer, and the right
  * one. */
 static void test_no_pattern_hangs(void **state)
@@ -357,6 +394,7 @@ int main(void)
         cmocka_unit_test(test_matches),
         cmocka_unit_test(test_states_match),
         cmocka_unit_test(test_both_ways_agree),
+        cmocka_unit_test(test_words_anywhere),
         cmocka_unit_test(test_no_pattern_hangs),
         cmocka_unit_test(test_work_is_limited),
         cmocka_unit_test(test_nesting_is_limited),
