@@ -149,6 +149,61 @@ bool tsm_line_make_key(struct tsm_buf *out, const struct tsm_series *s)
            !tsm_line_has_separator(tsm_str((const char *)out->data + from, out->len - from));
 }
 
+/* Commas, equals signs and blanks. */
+static size_t count_delimiters(const char *p, const char *end)
+{
+    size_t n = 0;
+    for (; end - p >= 16; p += 16) {
+        uint8_t some = 0;
+        for (int i = 0; i < 16; i++) /* the compiler makes this one vector */
+            some = (uint8_t)(some + (p[i] == ',') + (p[i] == '=') + (p[i] == ' '));
+        n += some;
+    }
+    for (; p < end; p++)
+        n += *p == ',' || *p == '=' || *p == ' ';
+    return n;
+}
+
+static bool tag_names_need_escapes(const struct tsm_series *s)
+{
+    for (size_t i = 0; i < s->ntags; i++)
+        if (count_delimiters(s->tags[i].key.p, s->tags[i].key.p + s->tags[i].key.n))
+            return true;
+    return false;
+}
+
+bool tsm_line_make_usual_key(struct tsm_buf *out, const struct tsm_series *s)
+{
+    size_t length = s->measurement.n;
+    if (!length || (uint8_t)*s->measurement.p <= '#' || (uint8_t)*s->measurement.p >= 0x80)
+        return false;
+    for (size_t i = 0; i < s->ntags; i++) {
+        const struct tsm_tag *t = &s->tags[i];
+        if (!t->key.n || !t->value.n ||
+            (i && (uint8_t)*t[-1].key.p >= (uint8_t)*t->key.p &&
+             tsm_str_cmp(t[-1].key, t->key) >= 0))
+            return false;
+        length += t->key.n + t->value.n + strlen(",=");
+    }
+    char *key = (char *)tsm_buf_room(out, length);
+    char *end = mempcpy(key, s->measurement.p, s->measurement.n);
+    for (size_t i = 0; i < s->ntags; i++) {
+        *end++ = ',';
+        end = mempcpy(end, s->tags[i].key.p, s->tags[i].key.n);
+        *end++ = '=';
+        end = mempcpy(end, s->tags[i].value.p, s->tags[i].value.n);
+    }
+    if (tsm_find_any(key, end, '\\', '\n', '~', '~', '~') < end)
+        return false;
+    if (count_delimiters(key, end) == 2 * s->ntags)
+        out->len += length;
+    else if (tag_names_need_escapes(s)) /* which count in the order of the tags */
+        return false;
+    else
+        tsm_series_make(out, s);
+    return true;
+}
+
 /* The whole tag becomes part of the field's name, so that no two series are merged. */
 static bool put_cut(struct tsm_buf *out, struct tsm_str series, size_t comma, struct tsm_field f,
                     int64_t time)

@@ -36,6 +36,11 @@ bool tsm_line_is_plain(struct tsm_str key, struct tsm_str field);
  * empty ones. False: no key has these names; the text is then only good for a message. */
 bool tsm_line_make_key(struct tsm_buf *out, const struct tsm_series *s);
 
+/* The same with little work, for the usual series: its tags ascend, and its names have no byte that
+ * needs more than an escape. Up to its length, such a key is valid, is stored as it is, and is
+ * plain for tsm_line_is_plain(). False: it is another series, and nothing was appended. */
+bool tsm_line_make_usual_key(struct tsm_buf *out, const struct tsm_series *s);
+
 /* Appends a key as the start of a line. */
 void tsm_line_begin(struct tsm_buf *out, struct tsm_str key);
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "format/scan_bytes.h"
 #include "base/banned.h"
 
 static bool is_special(char c, const char *specials)
@@ -118,17 +119,22 @@ int tsm_series_parse(struct tsm_str key, struct tsm_arena *a, struct tsm_series 
     return TSM_OK;
 }
 
-static void escape(struct tsm_buf *out, struct tsm_str s, const char *specials)
+/* specials is a literal of two to four bytes. */
+static inline __attribute__((always_inline)) void escape(struct tsm_buf *out, struct tsm_str s,
+                                                         const char *specials)
 {
-    size_t from = 0;
-    for (size_t i = 0; i < s.n; i++) {
-        if (is_special(s.p[i], specials)) {
-            tsm_buf_add(out, s.p + from, i - from);
-            tsm_buf_byte(out, '\\');
-            from = i;
-        }
+    if (!s.n)
+        return;
+    const size_t n = strlen(specials);
+    const char third = specials[n > 2 ? 2 : 1], last = specials[n - 1];
+    const char *from = s.p, *end = s.p + s.n;
+    for (const char *p = from;
+         (p = tsm_find_any(p, end, specials[0], specials[1], third, last, last)) < end; p++) {
+        tsm_buf_add(out, from, (size_t)(p - from));
+        tsm_buf_byte(out, '\\');
+        from = p;
     }
-    tsm_buf_add(out, s.p + from, s.n - from);
+    tsm_buf_add(out, from, (size_t)(end - from));
 }
 
 void tsm_escape_measurement(struct tsm_buf *out, struct tsm_str s)

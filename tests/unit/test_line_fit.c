@@ -147,6 +147,37 @@ static void names_come_back(void **state)
     tsm_buf_release(&line);
 }
 
+static void usual_keys_pass_every_check(void **state)
+{
+    (void)state;
+    struct maker m = {.seed = 7};
+    struct tsm_buf key = {0}, usual = {0};
+    size_t made = 0;
+    for (int round = 0; round < ROUNDS; round++) {
+        struct tsm_tag tags[MOST];
+        struct tsm_series s = {odd_name(&m, 0), tags, below(&m, MOST + 1)};
+        for (size_t i = 0; i < s.ntags; i++)
+            tags[i] = (struct tsm_tag){odd_name(&m, below(&m, 2) ? 'k' : 0),
+                                       below(&m, 2) ? odd_name(&m, 0) : TSM_STR("a-longer-value")};
+        tsm_buf_reset(&key);
+        tsm_buf_reset(&usual);
+        if (tsm_line_make_usual_key(&usual, &s)) {
+            struct tsm_str text = tsm_buf_view(&usual);
+            made += s.ntags > 1;
+            assert_true(tsm_line_make_key(&key, &s));
+            assert_true(tsm_str_eq(text, tsm_buf_view(&key)));
+            assert_true(tsm_str_eq(text, stored_key(text, &m.arena)));
+            assert_true(tsm_line_is_plain(text, TSM_STR("value")));
+        } else {
+            assert_int_equal(usual.len, 0);
+        }
+        tsm_arena_release(&m.arena);
+    }
+    assert_in_range(made, ROUNDS / 500, ROUNDS);
+    tsm_buf_release(&key);
+    tsm_buf_release(&usual);
+}
+
 /* Files may have any key. A line is refused when it is loaded, or gives the same series. */
 static void stored_keys_come_back(void **state)
 {
@@ -265,6 +296,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(examples),
         cmocka_unit_test(names_come_back),
+        cmocka_unit_test(usual_keys_pass_every_check),
         cmocka_unit_test(stored_keys_come_back),
         cmocka_unit_test(parsed_lines_come_back),
     };

@@ -65,9 +65,9 @@ static struct tsm_pb_reader reader(struct tsm_str s)
 
 /* As tsm_pb_next(), and -1 when this thread's account does not allow more memory. The caller finds
  * that out at the end, by tsm_account_check(). */
-static int next_field(struct tsm_pb_reader *r, struct tsm_pb_field *f)
+static inline int next_field(struct tsm_pb_reader *r, struct tsm_pb_field *f)
 {
-    return tsm_account_step(NULL) == TSM_OK ? tsm_pb_next(r, f) : -1;
+    return tsm_account_step(NULL) == TSM_OK ? tsm_pb_next_short(r, f) : -1;
 }
 
 static bool is_bytes(const struct tsm_pb_field *f, uint32_t number)
@@ -263,6 +263,11 @@ static const char *make_key(struct writing *w, struct tsm_err *err)
     bool expressed = false;
     tsm_buf_reset(&w->key);
     tsm_buf_reset(&w->sorted);
+    /* Escapes may double the length. */
+    if (2 * length <= TSM_KEY_MAX && tsm_line_make_usual_key(&w->key, &w->series)) {
+        w->key_bytes += w->key.len;
+        return NULL;
+    }
     if (length <= TSM_KEY_MAX) {
         expressed = tsm_line_make_key(&w->key, &w->series);
         length = w->key.len + rest;

@@ -10,6 +10,7 @@
 #include "net/api/prometheus.h"
 #include "net/api/routed.h"
 #include "net/api/routes.h"
+#include "net/api/spares.h"
 #include "net/api/write.h"
 #include "query/context/access.h"
 #include "sys/output.h"
@@ -18,6 +19,7 @@
 #include "base/banned.h"
 
 enum { UNPACKED_MAX = 256 << 20 }; /* bytes, when max_body is 0 */
+enum { USUAL_RATIO = 8 };          /* of snappy for labels */
 
 /* Answers a request that failed. TSM_EBUSY: the client may try again. */
 static void refuse(struct tsm_request *r, int rc, const struct tsm_err *err)
@@ -43,7 +45,10 @@ static bool unpack(struct tsm_request *r, bool foreign)
     uint64_t most = r->opt->max_body ? r->opt->max_body : UNPACKED_MAX;
     struct tsm_buf out = {0};
     struct tsm_err err;
+    if (r->body.len >= TSM_SPARES_BODY / USUAL_RATIO)
+        tsm_spares_take_body(tsm_call(r)->api->spares, &out);
     int rc = tsm_prometheus_unpack(r->body.data, r->body.len, (size_t)most, &out, &err);
+    tsm_spares_keep_body(tsm_call(r)->api->spares, &r->body);
     tsm_buf_release(&r->body);
     r->body = out;
     if (rc == TSM_ELIMIT)
@@ -122,6 +127,8 @@ static bool read_points(struct tsm_request *r, struct tsm_points *points)
     }
     if (!unpack(r, foreign))
         return false;
+    if (r->body.len >= TSM_SPARES_BODY)
+        tsm_spares_take_points(tsm_call(r)->api->spares, points);
     int rc = tsm_prometheus_write(version, tsm_buf_view(&r->body), points, &dropped, &err);
     tsm_call(r)->tell_stored = tell_written;
     if (rc == TSM_OK)
