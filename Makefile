@@ -235,7 +235,7 @@ $(BUILD)/torture/%.so: tests/torture/%.c | $(READY)
 
 # Without the library, which generate does not need and load must not: it stands for other people's clients.
 $(BUILD)/bench/load: LDLIBS = -lcurl
-$(BUILD)/bench/generate: LDLIBS = -lm
+$(BUILD)/bench/generate $(BUILD)/bench/aging: LDLIBS = -lm
 $(addprefix $(BUILD)/bench/,codec series_index decode_merge live beside shard): $(LIB)
 $(BUILD)/bench/%: $(BUILD)/tests/bench/%.o
 	@mkdir -p $(@D)

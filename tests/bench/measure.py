@@ -1,5 +1,6 @@
 """tests/bench/measure.py: processes and what they cost: wall time, CPU seconds, peak memory, bytes on disk."""
 
+import contextlib
 import os
 import re
 import signal
@@ -65,6 +66,26 @@ def cpu_of(pid):
     with open("/proc/%d/stat" % pid) as f:
         fields = f.read().rsplit(")", 1)[1].split()
     return (int(fields[11]) + int(fields[12])) / TICKS
+
+
+def exact_cpu_of(pid):
+    """The same to the nanosecond, by the clock that clock_getcpuclockid(3) names."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def wait_idle(pid, most=120):
+    """Waits until no thread of a server runs, or waits for a disk, five times in a row."""
+    deadline, calm = time.monotonic() + most, 0
+    while calm < 5:
+        if time.monotonic() > deadline:
+            raise Failed("the server stays busy")
+        time.sleep(0.02)
+        calm += 1
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError), \
+                    open(f"/proc/{pid}/task/{thread}/stat") as f:
+                if f.read().rsplit(")", 1)[1].split()[0] in "RD":
+                    calm = 0
 
 
 def peak_memory_of(pid):

@@ -1,10 +1,12 @@
 """tests/bench/peers.py: VictoriaMetrics and DuckDB, for the benchmarks that run beside them."""
 
+import contextlib
 import os
 import shutil
+import subprocess
 
 from influxd import Influxd
-from measure import run
+from measure import Failed, run
 from raftd import Raftd
 from results import BENCH, HERE, say
 
@@ -35,3 +37,17 @@ class Duck:
 
     def command(self, *sql):
         return ["node", os.path.join(self.folder, "duck.mjs"), self.path, *sql]
+
+    @contextlib.contextmanager
+    def session(self, threads):
+        """The id of a process, and a function that runs SQL there: it returns seconds and rows."""
+        def execute(sql):
+            print(sql, file=process.stdin, flush=True)
+            if not (words := process.stdout.readline().split()):
+                raise Failed("DuckDB has ended")
+            return float(words[0]), int(words[1])
+
+        environment = os.environ | {"DUCK_THREADS": str(threads)}
+        with subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              env=environment, text=True) as process:
+            yield process.pid, execute

@@ -74,6 +74,13 @@ class Results:
         return 1 if wrong else 0
 
 
+def rounded(*figures):
+    """One cell for all of them, or None if one is missing."""
+    if None in figures:
+        return None
+    return "; ".join(f"{n:,.{0 if n >= 100 or isinstance(n, int) else 2}f}" for n in figures)
+
+
 def megabytes(n):
     return None if n is None else "%.1f MB" % (n / 1e6)
 

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# tests/bench/run.sh [compare|storage|daemon|tsbs|group|proxy|move|evict|far|years|ship|idle|large|placement|dialects|extensions|release|files]...: measures tsmkit and prints tables, which are
-# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first twelve.
+# tests/bench/run.sh [PART]...: measures tsmkit and prints tables, which are
+# also in $BUILD/bench/*.md and *.json. Without an argument it runs the first fourteen.
 #   compare  ingest, disk and queries beside influxd, VictoriaMetrics and DuckDB
 #   storage  the storage engine
 #   daemon   tsm-raftd over HTTP
 #   tsbs     wide rows, 100,000 hosts and the queries of TSBS, also on dense files; tsbs.py names its settings
+#   aged     dashboards on servers that age: a fleet with churn, a house; see aged.py --help
+#   cliffs   single costs that can grow with a server's age; see cliffs.py --help
 #   group    three tsm-raftd as one group
 #   proxy    what tsm-proxy costs
 #   move     a measurement moves to another group; BESIDE=FOLDER compares with the programs there
@@ -26,7 +28,7 @@ cd "$(dirname "$0")/../.."
 : "${BUILD:=$PWD/build}"
 export BUILD
 status=0
-[ $# -gt 0 ] || set -- compare storage daemon tsbs group proxy move evict far years ship idle
+[ $# -gt 0 ] || set -- compare storage daemon tsbs aged cliffs group proxy move evict far years ship idle
 for part; do
     python3 "tests/bench/$part.py" || status=1
 done

@@ -11,8 +11,6 @@ INPUT         a folder for the generated text, up to 6 GB, as /dev/shm (default:
 A peer that is missing or fails is named. A failure of ours, or a wrong answer, fails the run.
 docs/benchmarks.md has the method."""
 
-import contextlib
-import http.client
 import json
 import os
 import shutil
@@ -21,27 +19,23 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.parse
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop"))
 
 import influxd  # noqa: E402
+from drivers import CORES, FAILURES, OURS, SERVERS, Tsmkit, why_missing  # noqa: E402
 from harness import same  # noqa: E402
-from measure import Failed, bytes_below, cpu_of, run, settle, watch, written_by  # noqa: E402
-from peers import Duck, Victoria  # noqa: E402
-from raftd import Raftd  # noqa: E402
-from results import BENCH, BUILD, MEMORY_LIMIT, WORK, Results, fresh, say  # noqa: E402
-from tsbs_queries import FIELDS, Data  # noqa: E402
+from measure import Failed, bytes_below, cpu_of, run, watch, written_by  # noqa: E402
+from peers import Duck  # noqa: E402
+from results import BENCH, MEMORY_LIMIT, WORK, Results, fresh, say  # noqa: E402
+from tsbs_queries import Data, cpu_table  # noqa: E402
 
-BESIDE = os.environ.get("BESIDE")
 SCALE = float(os.environ.get("SCALE", 1))
 LOAD_SECONDS = int(os.environ.get("LOAD_SECONDS", 600))
 OUR_LOAD_SECONDS = 3600
-CORES = len(os.sched_getaffinity(0))
 SAMPLE_SECONDS = 0.05
 FRESH, COMPACTED = "after the load", "compacted"
-FAILURES = Failed, OSError, RuntimeError, http.client.HTTPException, subprocess.SubprocessError
 
 
 def scaled(n):
@@ -61,7 +55,6 @@ PARTS = {
 }
 if "SAMPLE" in os.environ:
     PARTS["sample"] = (Data("sample", 1, 1), 1, True)
-OURS = "tsmkit", "dense"  # the same programs, the second with --dense all
 # The rows of the table of a load: key, title, divisor, decimals
 LOAD_ROWS = [
     ("rows", "rows taken", 1, 0),
@@ -95,113 +88,6 @@ GOALS = [
 # The most bytes per value of dense files; VictoriaMetrics in the same run is a bound, too
 DENSE_GOALS = {"sample": 1.6, "house": 3.5, "devices": 1.75, "cpu": 0.39, "devops": 1.23,
                "iot": 1.14, "hosts": 5}
-
-
-# ---- the servers ----
-
-class Server:
-    """How the benchmark drives one kind of server. self.server is like influxd.Influxd."""
-
-    buffer = bytearray(1 << 20)
-
-    def create(self, clause):
-        self.server.execute("CREATE DATABASE bench" + clause)
-
-    def loaded(self):
-        """Makes the acknowledged rows visible."""
-
-    def path_of(self, query):
-        return "/query?" + urllib.parse.urlencode({"db": "bench", "q": query.influxql})
-
-    def ask(self, query, keep):
-        """The seconds, and with keep the answer. Otherwise all of it passes through one buffer."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.server.port, timeout=600)
-        with contextlib.closing(connection):
-            connection.connect()
-            start = time.monotonic()
-            connection.request("GET", self.path_of(query))
-            response = connection.getresponse()
-            body = response.read(None if keep else 1000)
-            while response.readinto(self.buffer):
-                pass
-            took = time.monotonic() - start
-        if response.status != 200 or b'"error"' in body:
-            raise Failed(f"{response.status} {body[-300:].decode(errors='replace').strip()}")
-        return took, body
-
-
-
-class Tsmkit(Server):
-    def __init__(self, directory, programs, *options):
-        self.programs = os.path.abspath(programs)
-        self.server = Raftd(directory, "--backup-bind", "none", *options)
-        self.server.program = self.programs + "/tsm-raftd"
-
-    def compact(self):
-        self.server.stop()
-        run([self.programs + "/tsm-compact", "-q", "-d", self.server.directory, "--cold", "0"])
-        self.server.start()
-        return bytes_below(self.server.directory, ".tsm")
-
-    def count_values(self):
-        command = [self.programs + "/tsm-inspect", "report", "-f", "csv", self.server.directory]
-        names, cells = subprocess.check_output(command, text=True).splitlines()[:2]
-        return int(dict(zip(names.split(","), cells.split(","), strict=True))["values"])
-
-
-class Influx(Server):
-    def __init__(self, directory):
-        self.server = influxd.Influxd(directory, data='cache-max-memory-size = "8g"')
-
-    def compact(self):
-        self.server.stop()
-        self.server.settings.update(cold="1s", full="1s")
-        self.server.start()
-        if not settle(self.server.process.pid, self.server.directory + "/data", quiet=5):
-            raise Failed("its compaction does not end")
-        return bytes_below(self.server.directory, ".tsm")
-
-
-class Metrics(Server):
-    def __init__(self, directory):
-        self.server = Victoria(directory, "-search.disableCache", "-search.maxQueryDuration=300s",
-                               "-search.maxUniqueTimeseries=100000000")
-
-    def create(self, clause):
-        pass
-
-    def loaded(self):
-        self.server.request("GET", "/internal/force_flush")
-
-    def path_of(self, query):
-        return query.ranged and "/api/v1/query_range?" + urllib.parse.urlencode(query.ranged)
-
-    def ask(self, query, keep):
-        took, body = super().ask(query, keep)
-        if b'"values"' not in body:
-            raise Failed("an empty answer")
-        return took, None
-
-    def compact(self):
-        self.server.request("GET", "/internal/force_merge")
-        if not settle(self.server.process.pid, self.server.directory, quiet=5):
-            raise Failed("its compaction does not end")
-        return bytes_below(self.server.directory)
-
-
-SERVERS = {"tsmkit": lambda directory: Tsmkit(directory, BUILD),
-           "dense": lambda directory: Tsmkit(directory, BUILD, "--dense", "all"),
-           "beside": lambda directory: Tsmkit(directory, BESIDE),
-           "victoria": Metrics, "influxd": Influx}
-
-
-def why_missing(peer):
-    if peer == "dense":
-        return None
-    if peer == "beside":
-        return None if BESIDE else "BESIDE names no folder"
-    program = {"duckdb": "node", "victoria": Victoria.program, "influxd": "influxd"}[peer]
-    return None if shutil.which(program) else program + " is not installed"
 
 
 # ---- one part ----
@@ -313,20 +199,9 @@ class Part:
 
     def on_duck(self, who, directory, path):
         """It reads a file of CSV, in its own process."""
-        duck = Duck(directory)
-        with subprocess.Popen(duck.command(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                              env=os.environ | {"DUCK_THREADS": str(CORES)}, text=True) as process:
-            def execute(sql):
-                print(sql, file=process.stdin, flush=True)
-                if not (words := process.stdout.readline().split()):
-                    raise Failed("DuckDB has ended")
-                return float(words[0]), int(words[1])
-
-            types = {name: "BIGINT" for name in [*FIELDS, "time"]}
-            sql = ("CREATE TABLE cpu AS SELECT * REPLACE (make_timestamp(time // 1000) AS time) "
-                   f"FROM read_csv('{path}', all_varchar = true, types = {types}); CHECKPOINT")
-            pid, rows = process.pid, self.data.devices * self.data.steps
-            (took, _), _, peaks = watch(pid, lambda: execute(sql), SAMPLE_SECONDS)
+        with Duck(directory).session(CORES) as (pid, execute):
+            rows = self.data.devices * self.data.steps
+            (took, _), _, peaks = watch(pid, lambda: execute(cpu_table(path)), SAMPLE_SECONDS)
             self.record(who, {"rows": rows, "rate": rows / took, "cpu": cpu_of(pid),
                               "memory": peaks[0], "mapped": peaks[1], "written": written_by(pid),
                               "compacted files": bytes_below(directory)})

@@ -53,10 +53,19 @@ class Window(NamedTuple):
 
 
 class Query(NamedTuple):
-    """sql is for DuckDB. ranged holds the parameters of a range query of VictoriaMetrics."""
+    """sql is for DuckDB. ranged holds the parameters of a range query of VictoriaMetrics, and
+    labels the name and parameters of its request for a label's values."""
     influxql: str
     sql: str | None = None
     ranged: dict | None = None
+    labels: tuple[str, dict] | None = None
+
+
+def cpu_table(path):
+    """The SQL that loads a file of the shape cpu-csv."""
+    types = {name: "BIGINT" for name in [*FIELDS, "time"]}
+    return ("CREATE TABLE cpu AS SELECT * REPLACE (make_timestamp(time // 1000) AS time) "
+            f"FROM read_csv('{path}', all_varchar = true, types = {types}); CHECKPOINT")
 
 
 def any_of(tag, values):

@@ -1,0 +1,222 @@
+"""tests/bench/aged.py: dashboards on servers that age, and after their full compaction.
+
+BUILD is the folder of this build, BESIDE that of another one. A server that fails, or a wrong
+answer, gives status 1 after the others have run. docs/benchmarks.md has the method."""
+
+import argparse
+import collections
+import math
+import os
+import random
+import re
+import shutil
+import statistics
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop"))
+
+from aged_queries import LIFE, METRICS, ROUND, START, WEEK, History  # noqa: E402
+from drivers import BESIDE, FAILURES, OURS, SERVERS  # noqa: E402
+from harness import same  # noqa: E402
+from measure import (Failed, bytes_below, cpu_of, files_below, wait_idle, watch,  # noqa: E402
+                     written_by)
+from results import WORK, Results, fresh, rounded, say  # noqa: E402
+from tsbs_queries import Query  # noqa: E402
+
+AGED, COMPACTED = "aged", "compacted"
+DRAWS = 21
+
+
+def quantile(times, share):
+    return sorted(times)[math.ceil(share * len(times)) - 1]
+
+
+class Life:
+    """One server goes through a history. All servers share `answers` and `wrong`."""
+
+    def __init__(self, who, history, options, answers, wrong):
+        self.who, self.history, self.options = who, history, options
+        self.answers, self.wrong = answers, wrong
+        self.driver = SERVERS[who](fresh(f"{history.shape}-{who}"))
+        self.costs = {}
+        self.times = collections.defaultdict(dict)  # ms, by query and by state or quantile
+        self.live = collections.defaultdict(list)
+
+    def fail(self, text):
+        self.wrong.append(f"{self.history.shape}, {self.who}: {text}")
+        say("   FAILED: " + self.wrong[-1])
+
+    def dashboard(self, rounds, seed):
+        queries = self.history.queries(rounds, seed).items()
+        return {name: query for name, query in queries if self.driver.path_of(query)}
+
+    def ask(self, query, state, compare=True):
+        took, answer = self.driver.ask(query, True)
+        if answer and b'"values"' not in answer:
+            self.fail(f"{state}: no rows for {query.influxql}")
+        elif answer and compare:
+            source, first = self.answers.setdefault(query.influxql, (f"{self.who} {state}", answer))
+            if not same(first, answer):
+                self.fail(f"{state}: not as {source}: {query.influxql}")
+        return 1000 * took
+
+    def refresh(self, rounds):
+        """Later writes change the answer to a query that has no end in time."""
+        queries = list(self.dashboard(rounds, rounds).items())
+        random.Random(rounds).shuffle(queries)
+        for name, query in queries:
+            self.live[name].append(self.ask(query, "beside writes", "time <" in query.influxql))
+
+    def age(self):
+        """Returns the figures of each round's load. The last round stays in memory."""
+        rounds, loads = self.history.rounds, []
+        every = max(2, rounds // self.options.refreshes)
+        deadline = time.monotonic() + self.options.seconds
+        with ThreadPoolExecutor(1) as reader:
+            refresh = reader.submit(lambda: None)
+            for done in range(1, rounds):
+                if time.monotonic() > deadline:
+                    raise Failed(f"only {done - 1} rounds within --seconds")
+                loads.append(self.history.send(self.driver, done - 1))
+                if done > 1 and done % every == every // 2:
+                    refresh.result()
+                    self.driver.loaded()
+                    refresh = reader.submit(self.refresh, done)
+                self.driver.flush()
+            loads.append(self.history.send(self.driver, rounds - 1))
+            self.driver.loaded()
+            refresh.result()
+        return loads
+
+    def measure_aging(self):
+        pid, directory = self.driver.pid, self.driver.server.directory
+        loads, seconds, peaks = watch(pid, self.age, 0.05)
+        wait_idle(pid)
+        rounds = [1000 * load["seconds"] for load in loads]
+        self.costs |= {
+            "aging, s": seconds, "server CPU, s": cpu_of(pid),
+            "writes of a round, p50, ms": quantile(rounds, 0.5),
+            "… p99, ms": quantile(rounds, 0.99),
+            "batches that got a 503": sum(load["refused"] for load in loads),
+            "peak memory, MB": peaks[0] / 1e6, "… with mapped files, MB": peaks[1] / 1e6,
+            "written, MB": written_by(pid) / 1e6,
+            "… bytes a row": written_by(pid) / sum(load["rows"] for load in loads),
+            "TSM files": len(files_below(directory, ".tsm")),
+            "size, MB": bytes_below(directory) / 1e6}
+        for name, times in self.live.items():
+            self.times[name] |= {"p50": quantile(times, 0.5), "p99": quantile(times, 0.99)}
+
+    def check_count(self, state):
+        """This needs no second server."""
+        shape, series, rounds, period, step = self.history
+        name, share = ("container_metric_9", series // METRICS) if shape == "fleet" else (
+            "sensor_0", 1)
+        query = Query(f"SELECT count(value) FROM {name} WHERE time >= {START}s")
+        if self.driver.path_of(query):
+            answer, want = self.driver.ask(query, True)[1], share * rounds * period // step
+            if re.findall(rb",(\d+)]]", answer) != [b"%d" % want]:
+                self.fail(f"{state}: {name} got {want} values, and has {answer}")
+
+    def measure_at_rest(self, state):
+        wait_idle(self.driver.pid)
+        draws = [self.dashboard(self.history.rounds, seed) for seed in range(DRAWS)]
+        for name in draws[0]:
+            times = []
+            for draw in draws:
+                times.append(self.ask(draw[name], state))
+                if sum(times) > (300 if len(times) >= 3 else 3000):
+                    break
+            self.times[name][state] = statistics.median(times)
+        self.check_count(state)
+
+    def run(self):
+        began, server = time.monotonic(), self.driver.server
+        if self.who == "influxd":  # or shards that are years old would still be in its cache
+            server.settings.update(cold="2s")
+        try:
+            with self.driver.running():
+                self.measure_aging()
+                self.measure_at_rest(AGED)
+                if self.options.keep:
+                    shutil.copytree(server.directory,
+                                    f"{self.options.keep}/{self.history.shape}-{self.who}",
+                                    ignore=shutil.ignore_patterns("*.sock"))
+                self.costs["… compacted, MB"] = self.driver.compact() / 1e6
+                self.measure_at_rest(COMPACTED)
+        except FAILURES as error:
+            self.fail(str(error))
+        shutil.rmtree(server.directory)
+        say(f"   {self.history.shape}, {self.who} took {time.monotonic() - began:.0f} s: "
+            + "; ".join(f"{key} {rounded(n)}" for key, n in self.costs.items()))
+        return self
+
+
+def report(results, history, lives):
+    shape, head = history.shape, ["", *(life.who for life in lives)]
+    results.figures[shape] = {life.who: life.costs | life.times for life in lives}
+    results.table(f"{shape}: {history.series:,} live series, {history.rounds:,} rounds, "
+                  f"a row every {history.step:,} s", head)
+    for key in max((life.costs for life in lives), key=len):
+        results.row(key, [rounded(life.costs.get(key)) for life in lives])
+    refreshes = max((len(times) for life in lives for times in life.live.values()), default=0)
+    for title, keys in ((f"{refreshes} refreshes beside writes", ("p50", "p99")),
+                        ("at rest", (AGED, COMPACTED))):
+        results.table(f"{shape}: {title}, ms: {'; '.join(keys)}", head)
+        for name in history.queries(1, 0):
+            results.row(name, [rounded(*map(life.times[name].get, keys)) for life in lives])
+    for life in lives:
+        for name, times in sorted(life.times.items()):
+            if life.who in OURS and COMPACTED in times:
+                ratio = times[AGED] / times[COMPACTED]
+                results.goal(f"{shape}, {life.who}, {name}: aged / compacted ≤ 2",
+                             rounded(ratio), ratio <= 2)
+
+
+def parse():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--parts", nargs="+", choices=["fleet", "home"], default=["fleet", "home"])
+    parser.add_argument("--servers", nargs="+", choices=SERVERS,
+                        default=[who for who in SERVERS if who != "beside" or BESIDE])
+    for name, default, text in (
+            ("series", 100000, f"live series of the fleet, a multiple of {METRICS * LIFE}"),
+            ("flushes", 1000, "its rounds of ten minutes"),
+            ("scrape", ROUND, "seconds between its samples"),
+            ("measurements", 300, "of the house"), ("weeks", 520, "its rounds"),
+            ("reading", 3600, "seconds between its readings"),
+            ("refreshes", 100, "of the dashboard while a server ages"),
+            ("seconds", 7200, "a server fails if it takes longer to age")):
+        parser.add_argument("--" + name, type=int, default=default, metavar="N",
+                            help=f"{text} (default {default})")
+    parser.add_argument("--keep", metavar="FOLDER", help="copy the aged directories there")
+    options = parser.parse_args()
+    if any(isinstance(n, int) and n < 1 for n in vars(options).values()):
+        parser.error("numbers must be positive")
+    if options.series % (METRICS * LIFE) or min(options.flushes, options.weeks) < 4:
+        parser.error("--series must be whole thousands; --flushes and --weeks at least 4")
+    if ROUND % options.scrape or WEEK // 7 % options.reading:
+        parser.error("--scrape must divide ten minutes, and --reading a day")
+    if "beside" in options.servers and not BESIDE:
+        parser.error("BESIDE names no folder")
+    return options
+
+
+def main():
+    options, began, results, wrong = parse(), time.monotonic(), Results(), []
+    try:
+        for history in (
+                History("fleet", options.series, options.flushes, ROUND, options.scrape),
+                History("home", options.measurements, options.weeks, WEEK, options.reading)):
+            if history.shape in options.parts:
+                answers = {}
+                report(results, history, [Life(who, history, options, answers, wrong).run()
+                                          for who in options.servers])
+    finally:
+        shutil.rmtree(WORK, ignore_errors=True)
+    return results.finish("aged", wrong, time.monotonic() - began)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
