@@ -206,16 +206,39 @@ static void delivered(void *ctx, const struct tsm_delivered *d)
         finish_write(w);
 }
 
+/* The last blank of a line and the number behind it. */
+struct ending {
+    struct tsm_str text;
+    int64_t time;
+};
+
 /* A line that ends in its time in nanoseconds is taken as it is. Points of Prometheus have no line:
- * their text is the key. */
-static bool is_complete(const struct tsm_point *p)
+ * their text is the key. Lines often end like the one before. */
+static bool is_complete(const struct tsm_point *p, struct ending *last)
 {
     struct tsm_str s = p->text;
+    if (s.n <= p->raw_key.n)
+        return false;
+    if (last->text.n && last->time == p->time && s.n > last->text.n &&
+        memcmp(s.p + s.n - last->text.n, last->text.p, last->text.n) == 0)
+        return true;
     const char *space = memrchr(s.p, ' ', s.n);
     int64_t time;
-    return space && s.n > p->raw_key.n &&
-           tsm_parse_int(tsm_str(space + 1, s.n - (size_t)(space + 1 - s.p)), &time) &&
-           time == p->time;
+    if (!space || !tsm_parse_int(tsm_str(space + 1, s.n - (size_t)(space + 1 - s.p)), &time))
+        return false;
+    *last = (struct ending){tsm_str(space, s.n - (size_t)(space - s.p)), time};
+    return time == p->time;
+}
+
+/* Of the lines that pack() takes, if they are complete. */
+static size_t bytes_of_lines(const struct tsm_points *points, const uint64_t *groups,
+                             uint64_t group, size_t from, size_t most)
+{
+    size_t bytes = 0;
+    for (size_t i = from; i < points->n && bytes < most; i++)
+        if (!groups || groups[i] == group)
+            bytes += points->points[i].text.n + 1;
+    return bytes < most ? bytes : most;
 }
 
 /* From the point *from on, at most so many bytes, but one point at least. *from: the next one. */
@@ -224,7 +247,9 @@ static struct tsm_parcel *pack(struct tsm_str db, struct tsm_str rp,
                                uint64_t group, size_t *from, size_t most)
 {
     struct tsm_parcel *p = tsm_parcel_new(TSM_PARCEL_POINTS, db, rp);
+    struct ending last = {0};
     size_t i = *from;
+    tsm_buf_grow(&p->content, bytes_of_lines(points, groups, group, i, most));
     p->series = tsm_alloc((points->n - i) * sizeof *p->series);
     for (; i < points->n; i++) {
         const struct tsm_point *point = &points->points[i];
@@ -232,7 +257,7 @@ static struct tsm_parcel *pack(struct tsm_str db, struct tsm_str rp,
             continue;
         if (p->points && p->content.len + point->text.n > most)
             break;
-        if (is_complete(point))
+        if (is_complete(point, &last))
             tsm_buf_str(&p->content, point->text);
         else
             tsm_line_point(&p->content, point, points->fields);

@@ -32,8 +32,16 @@ bool tsm_link_read(SSL *ssl, uint8_t *p, size_t n)
     return true;
 }
 
+static void cork(SSL *ssl, int on)
+{
+    setsockopt(SSL_get_fd(ssl), IPPROTO_TCP, TCP_CORK, &on, sizeof on);
+}
+
 bool tsm_link_write(SSL *ssl, const uint8_t *p, size_t n)
 {
+    bool records = n > SSL3_RT_MAX_PLAIN_LENGTH; /* each would wake the receiver */
+    if (records)
+        cork(ssl, 1);
     while (n) {
         int sent = SSL_write(ssl, p, n > PIECE ? PIECE : (int)n);
         if (sent <= 0)
@@ -41,6 +49,8 @@ bool tsm_link_write(SSL *ssl, const uint8_t *p, size_t n)
         p += sent;
         n -= (size_t)sent;
     }
+    if (records)
+        cork(ssl, 0);
     return true;
 }
 

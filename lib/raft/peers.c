@@ -332,6 +332,8 @@ static void *read_main(void *arg)
     struct tsm_raft_peers *p = r->peers;
     SSL *ssl = tsm_identity_greet(p->identity, r->fd);
     struct tsm_buf message = {0};
+    if (ssl) /* one system call for a record's head and body */
+        SSL_set_read_ahead(ssl, 1);
     while (ssl && read_message(p, ssl, &message)) {
         p->received(p->ctx, &message);
         message = (struct tsm_buf){0};
