@@ -31,23 +31,6 @@ struct tsm_pb_field {
  * supported). */
 int tsm_pb_next(struct tsm_pb_reader *r, struct tsm_pb_field *f);
 
-/* The same, and faster where most fields are bytes with a one-byte tag and length. */
-static inline int tsm_pb_next_short(struct tsm_pb_reader *r, struct tsm_pb_field *f)
-{
-    const uint8_t *p = r->p;
-    if (p == r->end)
-        return 0;
-    if (r->end - p < 2 || (p[0] & 0x87) != TSM_PB_BYTES || p[0] < 8 || p[1] >= 0x80 ||
-        p[1] > r->end - p - 2)
-        return tsm_pb_next(r, f);
-    *f = (struct tsm_pb_field){.number = p[0] >> 3,
-                               .wire = TSM_PB_BYTES,
-                               .bytes = tsm_str((const char *)p + 2, p[1]),
-                               .raw = tsm_str((const char *)p, p[1] + 2u)};
-    r->p += f->raw.n;
-    return 1;
-}
-
 void tsm_pb_put_varint(struct tsm_buf *out, uint32_t number, uint64_t v);
 void tsm_pb_put_fixed64(struct tsm_buf *out, uint32_t number, uint64_t v);
 void tsm_pb_put_bytes(struct tsm_buf *out, uint32_t number, struct tsm_str s);

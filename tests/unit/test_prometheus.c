@@ -86,6 +86,47 @@ static void writes(void **state)
     tsm_buf_release(&series);
 }
 
+/* Appends what comes of a series. Behind an unknown field its labels take no shortcut. */
+static void outcome(struct tsm_str series, bool unknown_first, struct tsm_buf *out)
+{
+    struct tsm_buf request = {0};
+    struct tsm_points points = {0};
+    struct tsm_prometheus_dropped d;
+    if (unknown_first)
+        tsm_pb_put_varint(&request, 9, 0);
+    tsm_buf_str(&request, series);
+    tsm_pb_wrap(&request, 1, 0);
+    int rc = tsm_prometheus_write(TSM_PROMETHEUS_1, tsm_buf_view(&request), &points, &d, NULL);
+    tsm_buf_printf(out, "%d %d %s ", rc, (int)d.invalid, d.cause.msg);
+    for (size_t i = 0; i < points.n; i++)
+        tsm_line_point(out, &points.points[i], points.fields);
+    tsm_points_release(&points);
+    tsm_buf_release(&request);
+}
+
+static void short_labels_with_any_byte_changed(void **state)
+{
+    (void)state;
+    struct tsm_buf series = {0}, fast = {0}, plain = {0};
+    label(&series, "__name__", "up");
+    label(&series, "a", "");
+    label(&series, "job", "x y");
+    sample(&series, 1, 2);
+    label(&series, "z", "1");
+    for (size_t i = 0; i < 256 * series.len; i++) {
+        series.data[i / 256]++;
+        tsm_buf_reset(&fast);
+        tsm_buf_reset(&plain);
+        outcome(tsm_buf_view(&series), false, &fast);
+        outcome(tsm_buf_view(&series), true, &plain);
+        assert_true(tsm_str_eq(tsm_buf_view(&fast), tsm_buf_view(&plain)));
+    }
+    assert_string_equal(tsm_buf_cstr(&fast), "0 0  up,__name__=up,job=x\\ y,z=1 value=1 2000000");
+    tsm_buf_release(&series);
+    tsm_buf_release(&fast);
+    tsm_buf_release(&plain);
+}
+
 static void versions(void **state)
 {
     (void)state;
@@ -307,8 +348,13 @@ static void test_limits(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(writes),    cmocka_unit_test(versions), cmocka_unit_test(writes_2),
-        cmocka_unit_test(questions), cmocka_unit_test(answers),  cmocka_unit_test(test_limits),
+        cmocka_unit_test(writes),
+        cmocka_unit_test(versions),
+        cmocka_unit_test(writes_2),
+        cmocka_unit_test(questions),
+        cmocka_unit_test(answers),
+        cmocka_unit_test(test_limits),
+        cmocka_unit_test(short_labels_with_any_byte_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,9 +65,9 @@ static struct tsm_pb_reader reader(struct tsm_str s)
 
 /* As tsm_pb_next(), and -1 when this thread's account does not allow more memory. The caller finds
  * that out at the end, by tsm_account_check(). */
-static inline int next_field(struct tsm_pb_reader *r, struct tsm_pb_field *f)
+static int next_field(struct tsm_pb_reader *r, struct tsm_pb_field *f)
 {
-    return tsm_account_step(NULL) == TSM_OK ? tsm_pb_next_short(r, f) : -1;
+    return tsm_account_step(NULL) == TSM_OK ? tsm_pb_next(r, f) : -1;
 }
 
 static bool is_bytes(const struct tsm_pb_field *f, uint32_t number)
@@ -152,7 +152,7 @@ static void drop(struct writing *w, uint64_t samples, const char *cause)
     w->dropped->invalid += samples;
 }
 
-static void add_label(struct writing *w, struct tsm_str name, struct tsm_str value)
+static inline void add_label(struct writing *w, struct tsm_str name, struct tsm_str value)
 {
     if (!value.n) /* an empty one is the same as none */
         return;
@@ -179,6 +179,27 @@ static bool take_label(struct writing *w, const struct tsm_pb_field *label)
     }
     add_label(w, name, value);
     return more == 0;
+}
+
+/* Most of a request is labels at the start of a series, each with a name and a value that have
+ * less than 128 bytes together. Takes those, and leaves anything else to take_label(). */
+static void take_short_labels(struct writing *w, struct tsm_pb_reader *r)
+{
+    enum { HEAD = 2 }; /* bytes of a tag and a length */
+    const uint8_t *p = r->p;
+    while (r->end - p >= 3 * HEAD && p[0] == (SERIES_LABELS << 3 | TSM_PB_BYTES) && p[1] < 0x80 &&
+           p[1] <= r->end - p - HEAD) {
+        const uint8_t *name = p + HEAD;
+        if (name[0] != (LABEL_NAME << 3 | TSM_PB_BYTES) || name[1] + 2 * HEAD > p[1])
+            break;
+        const uint8_t *value = name + HEAD + name[1];
+        if (value[0] != (LABEL_VALUE << 3 | TSM_PB_BYTES) || name[1] + value[1] + 2 * HEAD != p[1])
+            break;
+        add_label(w, tsm_str((const char *)name + HEAD, name[1]),
+                  tsm_str((const char *)value + HEAD, value[1]));
+        p += HEAD + p[1];
+    }
+    r->p = p;
 }
 
 static bool take_symbol(struct writing *w, uint64_t number)
@@ -234,16 +255,19 @@ static bool read_sample(const struct tsm_pb_field *sample, struct sample *s)
     return more == 0;
 }
 
-/* Reads the labels, and counts the rest. False: the series is malformed. */
-static bool look_at_series(struct writing *w, struct tsm_str series, uint64_t *samples)
+/* Reads the labels, and counts the rest. *series may advance, but past no sample. False: the series
+ * is malformed. */
+static bool look_at_series(struct writing *w, struct tsm_pb_reader *series, uint64_t *samples)
 {
-    struct tsm_pb_reader r = reader(series);
     struct tsm_pb_field f;
     bool good = true;
     int more;
     w->series.measurement = NO_NAME;
     w->series.ntags = w->length = 0;
     w->pending = tsm_str(NULL, 0);
+    if (!w->second)
+        take_short_labels(w, series);
+    struct tsm_pb_reader r = *series;
     while ((more = next_field(&r, &f)) > 0) {
         if (f.number == SERIES_LABELS)
             good = good && take_labels(w, &f);
@@ -317,9 +341,9 @@ static void take_series(struct writing *w, struct tsm_str series)
     struct tsm_pb_field f;
     struct tsm_err why;
     uint64_t samples = 0;
-    const char *fault = !look_at_series(w, series, &samples) ? "malformed series"
-                        : samples                            ? make_key(w, &why)
-                                                             : NULL;
+    const char *fault = !look_at_series(w, &r, &samples) ? "malformed series"
+                        : samples                        ? make_key(w, &why)
+                                                         : NULL;
     if (fault)
         drop(w, samples ? samples : 1, fault);
     if (fault || !samples)
