@@ -22,7 +22,11 @@ struct tsm_change_run {
     struct tsm_engine_fence **fences;
     size_t n, cap;
     const struct tsm_damage *damage;
-    bool skipped; /* tsm_change_has_skipped() */
+    bool skipped;                  /* tsm_change_has_skipped() */
+    struct tsm_name_set databases; /* of the fences */
+    struct tsm_arena texts;
+    uint64_t *shards; /* in which a delete has run */
+    size_t nshards, capshards;
 };
 
 static void free_run(struct tsm_change_run *run)
@@ -30,6 +34,9 @@ static void free_run(struct tsm_change_run *run)
     tsm_meta_unref(run->meta);
     tsm_buf_release(&run->bytes);
     tsm_free(run->fences);
+    tsm_name_set_release(&run->databases);
+    tsm_arena_release(&run->texts);
+    tsm_free(run->shards);
     tsm_free(run);
 }
 
@@ -73,6 +80,7 @@ static int engine_drop(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t
     TSM_GROW(run->fences, run->n + 1, run->cap);
     int rc = tsm_engine_drop(run->engine, db, rp, shard, &run->fences[run->n], err);
     run->n += rc == TSM_OK;
+    tsm_name_set_add(&run->databases, tsm_arena_str(&run->texts, db), 0);
     return rc;
 }
 
@@ -112,6 +120,8 @@ static int engine_delete(void *ctx, struct tsm_str db, struct tsm_str rp, uint64
     struct tsm_change_run *run = ctx;
     (void)db; /* the fence's */
     int rc = tsm_engine_delete(run->engine, run->fences[0], rp, shard, d, err);
+    TSM_GROW(run->shards, run->nshards + 1, run->capshards);
+    run->shards[run->nshards++] = shard;
     return skips(run, shard, rc) ? TSM_OK : rc;
 }
 
@@ -143,6 +153,16 @@ static bool is_delete(struct tsm_str text)
     return is;
 }
 
+static int make_fence(void *ctx, const struct tsm_delete_reach *reach, struct tsm_err *err)
+{
+    struct tsm_change_run *run = ctx;
+    TSM_GROW(run->fences, 1, run->cap);
+    int rc = tsm_engine_fence_within(run->engine, run->change.database, reach, run->fences, err);
+    run->n = rc == TSM_OK;
+    tsm_name_set_add(&run->databases, run->change.database, 0);
+    return rc;
+}
+
 /* The delete is for what was written before this moment, in the shards that exist now. */
 static int begin_delete(struct tsm_change_run *run, const struct tsm_change *c, struct tsm_err *err)
 {
@@ -150,12 +170,13 @@ static int begin_delete(struct tsm_change_run *run, const struct tsm_change *c, 
     tsm_change_encode(c, &run->bytes);
     if (rc == TSM_OK)
         rc = tsm_change_decode(run->bytes.data, run->bytes.len, &run->change, err);
-    TSM_GROW(run->fences, 1, run->cap);
-    if (rc == TSM_OK)
-        rc = tsm_engine_fence(run->engine, run->change.database, TSM_STR(""), 0, &run->fences[0],
-                              err);
-    run->n = rc == TSM_OK;
-    return rc;
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_change_place place = place_of(run);
+    struct tsm_err refusal = {0}; /* tsm_change_remove() reports it */
+    place.reach = make_fence;
+    (void)tsm_change_carry_out(&place, &run->change, &refusal);
+    return run->n ? TSM_OK : make_fence(run, NULL, err);
 }
 
 int tsm_change_begin(struct tsm_engine *e, const struct tsm_change *c, struct tsm_change_run **out,
@@ -175,6 +196,7 @@ static int remove_values(struct tsm_change_run *run, struct tsm_err *err)
 {
     struct tsm_change_place place = place_of(run);
     struct tsm_err cause = {0};
+    run->nshards = 0;
     int rc = tsm_change_carry_out(&place, &run->change, &cause);
     if (rc != TSM_OK && rc != TSM_EQUERY) /* a shard may have been unreadable */
         tsm_engine_note_failure(run->engine, run->fences[0], &cause);
@@ -224,6 +246,17 @@ void tsm_change_set_damage(struct tsm_change_run *run, const struct tsm_damage *
 bool tsm_change_has_skipped(const struct tsm_change_run *run)
 {
     return run->skipped;
+}
+
+const struct tsm_name_set *tsm_change_databases(const struct tsm_change_run *run)
+{
+    return &run->databases;
+}
+
+const uint64_t *tsm_change_shards(const struct tsm_change_run *run, size_t *n)
+{
+    *n = run->nshards;
+    return run->shards;
 }
 
 bool tsm_change_is_seen(const struct tsm_change_run *run)

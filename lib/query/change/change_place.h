@@ -6,6 +6,7 @@
 #ifndef TSM_QUERY_CHANGE_PLACE_H
 #define TSM_QUERY_CHANGE_PLACE_H
 
+#include "base/names.h"
 #include "query/change/change.h"
 #include "store/engine/delete.h"
 #include "store/read/shard.h"
@@ -40,6 +41,8 @@ struct tsm_change_place {
     /* Fills in fs, dir and wal of d. */
     int (*delete)(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t shard,
                   struct tsm_delete *d, struct tsm_err *err);
+    /* If set, a delete only tells its reach to this, and touches no shard. */
+    int (*reach)(void *ctx, const struct tsm_delete_reach *reach, struct tsm_err *err);
 };
 
 /* As tsm_change_apply(). */
@@ -49,6 +52,10 @@ int tsm_change_carry_out(const struct tsm_change_place *place, const struct tsm_
 /* change_engine.c: in place of tsm_change_remove() of a delete, a try that fails with this cause.
  * False: all its shards have been dropped since, and their removal waits for it. */
 bool tsm_change_postpone(struct tsm_change_run *run, const struct tsm_err *cause);
+/* The databases from which it removes something. */
+const struct tsm_name_set *tsm_change_databases(const struct tsm_change_run *run);
+/* The shards in which the last tsm_change_remove() has run a delete. */
+const uint64_t *tsm_change_shards(const struct tsm_change_run *run, size_t *n);
 /* ddl.c: all but deletes. */
 int tsm_ddl_run(const struct tsm_change_place *place, const struct tsm_statement *st,
                 const struct tsm_change *c, struct tsm_err *err);

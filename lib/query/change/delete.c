@@ -321,6 +321,24 @@ static void find_targets(struct deletion *d, const struct tsm_database *db)
     tsm_sort(d->targets, d->ntargets, sizeof *d->targets, compare_targets);
 }
 
+static bool reaches_shard(void *ctx, uint64_t id)
+{
+    struct deletion *d = ctx;
+    const struct target sought = {.id = id}, *t = NULL;
+    if (d->ntargets)
+        t = bsearch(&sought, d->targets, d->ntargets, sizeof sought, compare_targets);
+    if (t)
+        start_target(d, t);
+    return t;
+}
+
+/* By the measurement alone: what the condition means depends on the fields in the files. */
+static bool reaches_series(void *ctx, struct tsm_str series)
+{
+    struct deletion *d = ctx;
+    return enter_series(d, series) != TSM_OK || d->selected;
+}
+
 static int delete_from(struct deletion *d, const struct target *t)
 {
     struct tsm_delete run = {
@@ -414,6 +432,9 @@ static int run(struct deletion *d, const struct tsm_statement *st)
     if (rc != TSM_OK)
         return rc;
     find_targets(d, db);
+    if (d->place->reach)
+        return d->place->reach(
+            d->place->ctx, &(struct tsm_delete_reach){reaches_shard, reaches_series, d}, d->err);
     for (size_t i = 0; i < d->ntargets && d->condition && rc == TSM_OK; i++)
         rc = check_target(d, &d->targets[i]);
     for (size_t i = 0; i < d->ntargets && d->tmin <= d->tmax && rc == TSM_OK; i++)

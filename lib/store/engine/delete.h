@@ -61,8 +61,15 @@ struct tsm_delete {
     const char *only; /* for that: the name of one data file; NULL: all */
     bool fenced;      /* no file is flushed meanwhile */
     bool leaves_gaps; /* as release 0.4.0 (store/disk/remains.h) */
-    /* each call adds: tombstones written; files that got some or were removed */
-    uint64_t keys, files;
+    /* each call adds: tombstones written; files that got some or were removed; the latter */
+    uint64_t keys, files, removed;
+};
+
+/* What a delete may remove, as far as that is known without reading files. */
+struct tsm_delete_reach {
+    bool (*shard)(void *ctx, uint64_t id);
+    bool (*series)(void *ctx, struct tsm_str series_key); /* of the shard just accepted */
+    void *ctx;
 };
 
 /* TSM_ELOCKED when another delete works on the shard for very long; the message names it. After an

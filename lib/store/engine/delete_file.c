@@ -430,6 +430,7 @@ int tsm_delete_commit(struct tsm_delete *d, struct tsm_edit *edit, struct tsm_de
     if (rc == TSM_OK) {
         d->keys += step->keys;
         d->files++;
+        d->removed += step->remove;
     }
     return rc;
 }

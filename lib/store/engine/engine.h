@@ -113,7 +113,7 @@ int tsm_engine_renew_meta(struct tsm_engine *e, struct tsm_err *err);
  * point goes to the shard of the point before if that has its time. For logs and groups of then. */
 void tsm_engine_allow_overlap(struct tsm_engine *e, bool allow);
 /* Whether types outlive their values as in release 0.4.0: while a delete fails, and after several
- * deletes have emptied a block. For logs and groups of then. */
+ * deletes have emptied a block. A delete then flushes all shards. For logs and groups of then. */
 void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep);
 /* While this is set, a point whose type depends on a failing delete stops its shard, and the write
  * goes on. No later mark counts as flushed, so the caller's log keeps the points. Any thread. */
@@ -195,6 +195,11 @@ struct tsm_engine_fence;
 /* Makes a fence for everything in a database, a policy (rp not empty) or one shard (not 0). */
 int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
                      struct tsm_engine_fence **f, struct tsm_err *err);
+/* The same for a delete in a database that stays within this reach (NULL: any). Shards that have
+ * no such points in memory are not flushed. reach is only used during the call. */
+int tsm_engine_fence_within(struct tsm_engine *e, struct tsm_str db,
+                            const struct tsm_delete_reach *reach, struct tsm_engine_fence **f,
+                            struct tsm_err *err);
 /* Deletes values in a shard of policy rp. Sets fs, dir and wal of d. TSM_EBUSY: the shard's files
  * cannot be written now. Fields that are left in no file or memtable may come back with another
  * type. */

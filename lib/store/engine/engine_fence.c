@@ -2,7 +2,7 @@
  * store/engine/engine_fence.c: deletes of what was written before a moment, while writing goes on.
  *
  * A fence marks that moment in the list of work (engine_work.c). Older points of the shards that it
- * concerns are written to files first; then the delete changes files alone. Newer points wait in
+ * reaches are written to files first; then the delete changes files alone. Other points wait in
  * memory until the fence is lifted, so no new file appears in a folder during the delete. Readers
  * see the old files of a shard until its delete is complete.
  */
@@ -164,20 +164,47 @@ void tsm_engine_keep_old_types(struct tsm_engine *e, bool keep)
 
 /* ---- making, by the thread that writes ------------------------------------------------------- */
 
-/* Whether the active memtable has anything that the fence concerns. */
-static bool has_points(const struct tsm_engine *e, const struct tsm_engine_fence *f)
+/* In a file, a series key with a field separator counts as that of a shorter series. */
+static bool may_reach(const struct tsm_delete_reach *reach, struct tsm_str series)
 {
-    for (uint32_t i = 0; i < e->nshards; i++) {
-        /* without readers the memtable does not know its shards: assume it has points */
-        size_t n = 1;
-        if (!e->shards[i] || e->shards[i]->flush.dropped || !is_meant(f, e->shards[i]))
-            continue;
-        if (e->read)
-            tsm_memtable_made(e->active, i, &n);
-        if (n)
+    return memmem(series.p, series.n, TSM_FIELD_SEPARATOR.p, TSM_FIELD_SEPARATOR.n - 1) ||
+           reach->series(reach->ctx, series);
+}
+
+/* Whether the active memtable has points of the shard that may be deleted. reach NULL: any. */
+static bool has_points(const struct tsm_engine *e, const struct tsm_engine_shard *s,
+                       const struct tsm_delete_reach *reach)
+{
+    size_t n;
+    const struct tsm_made_column *made = tsm_memtable_made(e->active, s->table.index, &n);
+    if (!reach)
+        return n || !e->read; /* without readers the memtable does not know its shards */
+    if (!n || !reach->shard(reach->ctx, s->id))
+        return false;
+    for (size_t i = 0; i < n; i++)
+        if ((i == 0 || made[i].series != made[i - 1].series) &&
+            may_reach(reach, tsm_mem_series_key(made[i].series)))
             return true;
-    }
     return false;
+}
+
+/* Puts the points that may be deleted into the list of work. Members of release 0.4.0 flush all
+ * shards for that, and so does an engine with a log, whose segments belong to whole memtables. */
+static int freeze_points(struct tsm_engine *e, const struct tsm_engine_fence *f,
+                         const struct tsm_delete_reach *reach, struct tsm_err *err)
+{
+    bool apart = e->daemon && !e->dry_run && !e->old_types, any = false;
+    uint8_t *due = tsm_calloc(e->nshards + 1, 1);
+    for (size_t i = 0; i < e->nshards; i++) {
+        const struct tsm_engine_shard *s = e->shards[i];
+        due[i] = s && !s->flush.dropped && is_meant(f, s) && has_points(e, s, apart ? reach : NULL);
+        any |= due[i];
+    }
+    int rc = TSM_OK;
+    if (any)
+        rc = apart ? tsm_engine_freeze_shards(e, due, err) : tsm_engine_freeze(e, err);
+    tsm_free(due);
+    return rc;
 }
 
 struct tsm_engine_fence *tsm_engine_new_fence(struct tsm_str db, struct tsm_str rp, uint64_t shard)
@@ -206,14 +233,14 @@ void tsm_engine_place_fence(struct tsm_engine *e, struct tsm_engine_fence *f)
     tsm_engine_start_work(e);
 }
 
-int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
-                     struct tsm_engine_fence **out, struct tsm_err *err)
+static int put_up(struct tsm_engine *e, struct tsm_engine_fence *f,
+                  const struct tsm_delete_reach *reach, struct tsm_engine_fence **out,
+                  struct tsm_err *err)
 {
-    struct tsm_engine_fence *f = tsm_engine_new_fence(db, rp, shard);
     *out = NULL;
     f->newest = e->meta.max_shard_id;
     f->old_types = e->old_types;
-    int rc = has_points(e, f) ? tsm_engine_freeze(e, err) : TSM_OK;
+    int rc = freeze_points(e, f, reach, err);
     if (rc != TSM_OK) {
         tsm_engine_free_fence(f);
         return rc;
@@ -222,6 +249,19 @@ int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
     tsm_engine_place_fence(e, f);
     *out = f;
     return TSM_OK;
+}
+
+int tsm_engine_fence(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
+                     struct tsm_engine_fence **out, struct tsm_err *err)
+{
+    return put_up(e, tsm_engine_new_fence(db, rp, shard), NULL, out, err);
+}
+
+int tsm_engine_fence_within(struct tsm_engine *e, struct tsm_str db,
+                            const struct tsm_delete_reach *reach, struct tsm_engine_fence **out,
+                            struct tsm_err *err)
+{
+    return put_up(e, tsm_engine_new_fence(db, TSM_STR(""), 0), reach, out, err);
 }
 
 /* ---- lifting --------------------------------------------------------------------------------- */
@@ -309,10 +349,11 @@ int tsm_engine_look_again(struct tsm_engine *e, uint64_t shard, struct tsm_err *
 }
 
 /* Also after an error: some files may have changed. */
-static void note_delete(struct tsm_engine *e, const struct tsm_engine_fence *f)
+static void note_delete(struct tsm_engine *e, const struct tsm_engine_fence *f, uint64_t shard)
 {
+    uint64_t *mark = &e->deleted[shard % TSM_ENGINE_DELETE_MARKS];
     pthread_mutex_lock(&e->mutex);
-    e->deleted = f->mark > e->deleted ? f->mark : e->deleted;
+    *mark = f->mark > *mark ? f->mark : *mark;
     pthread_mutex_unlock(&e->mutex);
 }
 
@@ -346,6 +387,8 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
         if (rc == TSM_OK)
             rc = tsm_delete_run(run, &cause);
         tsm_engine_renew_files(e, c);
+        if (run->removed)
+            tsm_shard_cache_sweep(e->cache, dir);
         if (e->guard.suspect && (rc == TSM_ECORRUPT || rc == TSM_EIO))
             e->guard.suspect(e->guard.ctx, shard);
         run->dir = run->wal = NULL;
@@ -354,7 +397,7 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
     }
     if (rc == TSM_OK)
         rc = tsm_engine_look_again(e, shard, &cause);
-    note_delete(e, f);
+    note_delete(e, f, shard);
     tsm_engine_note_removed(e, f, shard, rc, &cause);
     if (rc != TSM_OK && err)
         *err = cause;

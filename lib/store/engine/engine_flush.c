@@ -2,7 +2,11 @@
 #include "store/engine/engine_impl.h"
 
 #include "base/alloc.h"
+#include "store/memory/memtable_part.h"
 #include "base/banned.h"
+
+/* The most that a delete copies, in bytes. Not by options, or members would flush differently. */
+enum { PART_MOST = 16 << 20 };
 
 /* Marks the shards that the active memtable has points of. Only an engine that is read knows them;
  * any other marks all. */
@@ -19,22 +23,30 @@ static void find_due(const struct tsm_engine *e, struct tsm_engine_work *w)
     }
 }
 
-static void freeze(struct tsm_engine *e)
+static struct tsm_engine_work *new_work(const struct tsm_engine *e, struct tsm_memtable *m,
+                                        bool for_delete)
 {
     struct tsm_engine_work *w = tsm_calloc(1, sizeof *w);
-    w->bytes = tsm_memtable_bytes(e->active, e->jobs);
-    w->rows = e->counts.rows;
+    w->table = m;
+    w->bytes = tsm_memtable_bytes(m, e->jobs);
+    w->for_delete = for_delete;
     w->plain = e->plain;
     w->dense = e->meta.dense == TSM_DENSE_ALL;
-    tsm_engine_free_shards(e, false);
     w->nshards = e->nshards;
     w->shards = tsm_calloc(w->nshards, sizeof *w->shards);
     w->due = tsm_calloc(w->nshards, 1);
+    return w;
+}
+
+static void freeze(struct tsm_engine *e, bool for_delete)
+{
+    tsm_engine_free_shards(e, false);
+    struct tsm_engine_work *w = new_work(e, e->active, for_delete);
+    w->rows = e->counts.rows;
     find_due(e, w);
     struct tsm_memtable *fresh = tsm_engine_new_memtable(e);
     tsm_turn_take(&e->turn);
     pthread_mutex_lock(&e->mutex);
-    w->table = e->active;
     w->number = e->number;
     e->active = fresh;
     atomic_store(&e->number, atomic_fetch_add(&e->next_number, 1));
@@ -65,7 +77,7 @@ static void note_shape(struct tsm_engine *e)
         e->crowded = s.values < FEW_VALUES * s.columns ? e->crowded + 1 : 0;
 }
 
-int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
+static int freeze_all(struct tsm_engine *e, bool for_delete, struct tsm_err *err)
 {
     int rc = e->wal.on ? tsm_engine_wait(e, err) : tsm_engine_failure(e, err);
     if (rc == TSM_OK && !e->dry_run && !e->read) /* in a daemon the flush saves meta.db */
@@ -82,8 +94,55 @@ int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
     if (e->dry_run)
         discard(e);
     else
-        freeze(e);
+        freeze(e, for_delete);
     return tsm_engine_failure(e, err);
+}
+
+int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
+{
+    return freeze_all(e, false, err);
+}
+
+static bool has_other_shards(const struct tsm_engine *e, const uint8_t *due)
+{
+    size_t n = 0;
+    for (uint32_t i = 0; i < e->nshards && !n; i++)
+        if (e->shards[i] && !due[i])
+            tsm_memtable_made(e->active, i, &n);
+    return n;
+}
+
+/* The points leave the active memtable and enter the list in one step for readers. */
+static void hand_over(struct tsm_engine *e, const uint8_t *due, struct tsm_memtable *part)
+{
+    struct tsm_engine_work *w = new_work(e, part, true);
+    w->number = atomic_fetch_add(&e->next_number, 1);
+    w->partial = true;
+    tsm_turn_take(&e->turn);
+    for (uint32_t i = 0; i < w->nshards; i++) {
+        if (!due[i])
+            continue;
+        w->shards[i] = &e->shards[i]->flush;
+        w->due[i] = 1;
+        tsm_memtable_clear(e->active, i);
+    }
+    pthread_mutex_lock(&e->mutex);
+    tsm_engine_add_work(e, w);
+    pthread_mutex_unlock(&e->mutex);
+    tsm_turn_give(&e->turn);
+    tsm_engine_start_work(e);
+}
+
+int tsm_engine_freeze_shards(struct tsm_engine *e, const uint8_t *due, struct tsm_err *err)
+{
+    const struct tsm_memtable_choice choice = {due, e->nshards, PART_MOST, &e->turn};
+    /* Some shard must stay: a memtable without any would never leave the list. */
+    struct tsm_memtable *part = has_other_shards(e, due) ? tsm_memtable_part(e->active, &choice)
+                                                         : NULL;
+    if (!part)
+        return freeze_all(e, true, err);
+    hand_over(e, due, part);
+    return TSM_OK;
 }
 
 int tsm_engine_flush(struct tsm_engine *e, struct tsm_err *err)

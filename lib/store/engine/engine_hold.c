@@ -17,7 +17,7 @@ static bool has_newer(struct tsm_engine *e, uint64_t shard, uint64_t mark)
     tsm_turn_take(&e->turn);
     pthread_mutex_lock(&e->mutex);
     const struct tsm_engine_shard *s = tsm_engine_known_shard(e, shard);
-    bool newer = e->deleted > mark || (s && s->written > mark);
+    bool newer = e->deleted[shard % TSM_ENGINE_DELETE_MARKS] > mark || (s && s->written > mark);
     pthread_mutex_unlock(&e->mutex);
     tsm_turn_give(&e->turn);
     return newer;

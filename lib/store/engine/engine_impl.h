@@ -111,6 +111,8 @@ struct tsm_engine_work {
     bool plain;    /* as tsm_engine_write_plain() said when it was frozen */
     bool dense;    /* as meta.db said then */
     bool detached; /* a copy of one shard's points, from a memtable that had more */
+    bool partial;  /* the active memtable has kept older points of other shards */
+    bool for_delete;
     /* or: */
     struct tsm_engine_fence *fence;
 };
@@ -118,6 +120,8 @@ struct tsm_engine_work {
 /* Nanoseconds. Nobody is woken when the disk gets full, so those who must not wait then look again
  * after this time. */
 #define TSM_ENGINE_ROOM_CHECK (TSM_ROOM_WAIT_MS * 1000000LL)
+
+enum { TSM_ENGINE_DELETE_MARKS = 4096 };
 
 struct tsm_engine {
     const struct tsm_fs *fs;
@@ -196,7 +200,8 @@ struct tsm_engine {
     size_t frozen_bytes;               /* of all memtables in the list */
     uint64_t installed;                /* counts how often points have moved from memory to files */
     uint64_t cut;                      /* all batches up to this one are in the list or in files */
-    uint64_t deleted;                  /* the newest fence whose delete has changed files */
+    /* By the id of a shard, modulo their number: the newest fence that has deleted in one. */
+    uint64_t deleted[TSM_ENGINE_DELETE_MARKS];
     uint64_t durable_mark;
     /* Monotonic. Nothing can be written before this time; err says why. 0: writing works. */
     int64_t retry_at;
@@ -288,6 +293,9 @@ struct tsm_engine_policy *tsm_engine_take_policy(struct tsm_engine *e, struct ts
 /* Freezes the active memtable, unless it is empty, and begins to write it to files. With a log it
  * waits for the flush before. */
 int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err);
+/* For a daemon's delete: the same for the shards that `due` marks by their numbers, all of which
+ * have points there. The other shards stay in memory, unless these have too much to be copied. */
+int tsm_engine_freeze_shards(struct tsm_engine *e, const uint8_t *due, struct tsm_err *err);
 
 /* ---- engine_work.c --------------------------------------------------------------------------- */
 

@@ -38,8 +38,12 @@ struct given {
 struct table {
     struct tsm_memtable *memtable; /* shared */
     uint64_t number;
-    size_t read; /* so many of the new columns of its series are known */
-    size_t n;    /* so many there were at first */
+    size_t read;    /* so many of the new columns of its series are known */
+    size_t n;       /* so many there were when it was taken */
+    size_t cleared; /* tsm_memtable_cleared() then */
+    /* It is held from then on, as a delete may clear the shard in it: */
+    unsigned epoch;
+    uint32_t limit;
 };
 
 struct reading {
@@ -52,6 +56,7 @@ struct reading {
     uint64_t installed; /* how often files had taken the place of memory */
     bool flushing;
     uint64_t active; /* number of the memtable that took points when these were taken */
+    size_t cleared;  /* of the shard in that one */
     struct table *tables;
     size_t ntables, captables;
     struct tsm_made_column *made; /* copied while holding the fair lock once */
@@ -71,11 +76,18 @@ static void add_table(struct reading *r, struct tsm_memtable *m, uint64_t number
         return;
     TSM_GROW(r->tables, r->ntables + 1, r->captables);
     t.memtable = tsm_memtable_share(m);
+    t.cleared = tsm_memtable_cleared(m, r->shard);
+    t.epoch = tsm_memtable_hold(m);
+    t.limit = tsm_memtable_columns(m);
     r->tables[r->ntables++] = t;
 }
 
 static void drop_tables(struct reading *r)
 {
+    tsm_turn_take(&r->e->turn);
+    for (size_t i = 0; i < r->ntables; i++)
+        tsm_memtable_unhold(r->tables[i].memtable, r->tables[i].epoch);
+    tsm_turn_give(&r->e->turn);
     for (size_t i = 0; i < r->ntables; i++)
         tsm_memtable_free(r->tables[i].memtable);
     r->ntables = 0;
@@ -90,6 +102,7 @@ static void take_tables(struct reading *r, uint64_t id)
     r->installed = e->installed;
     r->flushing = e->first;
     r->known = s;
+    r->cleared = s ? tsm_memtable_cleared(e->active, s->table.index) : 0;
     if (s) {
         r->shard = s->table.index;
         for (const struct tsm_engine_work *w = e->first; w; w = w->next)
@@ -98,6 +111,18 @@ static void take_tables(struct reading *r, uint64_t id)
         add_table(r, e->active, e->number);
     }
     tsm_turn_give(&e->turn);
+}
+
+/* Whether points of the shard have left the active memtable since take_tables(). */
+static bool is_overtaken(const struct reading *r, uint64_t id)
+{
+    struct tsm_engine *e = r->e;
+    tsm_turn_take(&e->turn);
+    const struct tsm_engine_shard *s = tsm_engine_known_shard(e, id);
+    bool is = e->number != r->active ||
+              (s && tsm_memtable_cleared(e->active, s->table.index) != r->cleared);
+    tsm_turn_give(&e->turn);
+    return is;
 }
 
 /* The caller holds the shard's mutex. */
@@ -185,7 +210,7 @@ static int take_all(struct reading *r, uint64_t id, struct tsm_err *err)
             return TSM_OK;
         }
         int rc = look_at_files(r->e, c, &r->files, err);
-        if (rc != TSM_OK || i == MAX_TRIES || atomic_load(&r->e->number) == r->active)
+        if (rc != TSM_OK || i == MAX_TRIES || !is_overtaken(r, id))
             return rc;
         tsm_open_files_close(r->files);
         r->files = NULL;
@@ -205,7 +230,8 @@ static bool is_valid(const struct reading *r)
     for (size_t i = 0; i < c->nread; i++) {
         bool found = false;
         for (size_t k = 0; k < r->ntables && !found; k++)
-            found = r->tables[k].number == c->read[i].table;
+            found = r->tables[k].number == c->read[i].table &&
+                    r->tables[k].cleared == c->read[i].cleared;
         if (!found)
             return false;
     }
@@ -263,29 +289,27 @@ static bool take_some(struct reading *r)
     r->nmade = 0;
     for (size_t i = 0; i < r->ntables; i++) {
         struct table *t = &r->tables[i];
-        size_t n;
-        const struct tsm_made_column *made = tsm_memtable_made(t->memtable, r->shard, &n);
-        for (; t->read < n && r->nmade < TURN; t->read++)
+        const struct tsm_made_column *made = tsm_memtable_made_then(t->memtable, r->shard,
+                                                                    t->cleared);
+        for (; t->read < t->n && r->nmade < TURN; t->read++)
             r->made[r->nmade++] = made[t->read];
-        if (t->read < n)
+        if (t->read < t->n)
             return false;
     }
     return true;
 }
 
-static void hold_tables(struct reading *r, struct tsm_live *l)
+static void pass_tables(struct reading *r, struct tsm_live *l)
 {
     l->ntables = r->ntables;
     l->tables = tsm_calloc(r->ntables, sizeof *l->tables);
     for (size_t i = 0; i < r->ntables; i++) {
-        struct tsm_memtable *m = r->tables[i].memtable;
-        l->tables[i] = (struct tsm_live_table){m, r->tables[i].number, tsm_memtable_hold(m),
-                                               tsm_memtable_columns(m)};
+        const struct table *t = &r->tables[i];
+        l->tables[i] = (struct tsm_live_table){t->memtable, t->number, t->epoch, t->limit};
     }
 }
 
-/* Copies keys until none is left, and then holds the memtables before it gives the fair lock back.
- * So every column that the reader sees has its key. */
+/* Copies the keys of all columns that the reader sees. */
 static void find_keys(struct reading *r, struct tsm_live *l)
 {
     bool done;
@@ -293,12 +317,11 @@ static void find_keys(struct reading *r, struct tsm_live *l)
     do {
         tsm_turn_take(&r->e->turn);
         done = take_some(r);
-        if (done)
-            hold_tables(r, l);
         tsm_turn_give(&r->e->turn);
         for (size_t i = 0; i < r->nmade; i++)
             add_key(r, &r->made[i]);
     } while (!done);
+    pass_tables(r, l);
 }
 
 static void note_read(struct reading *r)
@@ -307,7 +330,8 @@ static void note_read(struct reading *r)
     c->read = tsm_realloc_array(c->read, r->ntables, sizeof *c->read);
     c->nread = r->ntables;
     for (size_t i = 0; i < r->ntables; i++)
-        c->read[i] = (struct tsm_table_read){r->tables[i].number, r->tables[i].read};
+        c->read[i] = (struct tsm_table_read){r->tables[i].number, r->tables[i].read,
+                                             r->tables[i].cleared};
     c->looked = c->kept ? UINT64_MAX : r->installed;
 }
 

@@ -227,7 +227,8 @@ static void take_types(struct tsm_engine *e, struct tsm_engine_shard *s,
         tsm_field_types_free(types);
         return;
     }
-    tsm_memtable_keep_types(e->active, types);
+    if (!e->read) /* a watched memtable keeps those that it uses */
+        tsm_memtable_keep_types(e->active, types);
     tsm_field_types_free(s->table.types);
     s->table.types = types;
 }

@@ -37,7 +37,9 @@ void tsm_engine_add_work(struct tsm_engine *e, struct tsm_engine_work *w)
 {
     w->from = e->cut;
     if (w->table)
-        w->to = e->cut = e->mark;
+        w->to = e->mark;
+    if (w->table && !w->partial)
+        e->cut = e->mark;
     *(e->last ? &e->last->next : &e->first) = w;
     e->last = w;
     e->frozen_bytes += w->bytes;
@@ -146,10 +148,13 @@ static struct tsm_engine_work *detach(struct tsm_engine *e, const struct tsm_eng
         .shards = tsm_calloc(w->nshards, sizeof *d->shards),
         .due = tsm_calloc(w->nshards, 1),
         .detached = true,
+        .for_delete = w->for_delete,
     };
     d->shards[shard] = w->shards[shard];
     d->due[shard] = 1;
-    if (tsm_memtable_part(w->table, shard, &d->table, NULL) != TSM_OK) {
+    d->table = tsm_memtable_part(w->table,
+                                 &(struct tsm_memtable_choice){d->due, d->nshards, SIZE_MAX, NULL});
+    if (!d->table) {
         free_work(d);
         return NULL;
     }
@@ -251,7 +256,8 @@ static void settle(struct tsm_engine *e, struct tsm_engine_work *w, const uint8_
     bool any = false;
     /* A later sweep would discard the files that are prepared here, or that a reader has opened
      * after the end of the flush. */
-    tsm_shard_cache_sweep(e->cache);
+    if (!w->for_delete)
+        tsm_shard_cache_sweep(e->cache, NULL);
     for (uint32_t i = 0; i < w->nshards; i++) {
         due[i] = w->due[i] && (!now[i] || left[i]);
         any |= due[i];

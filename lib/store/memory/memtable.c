@@ -285,8 +285,11 @@ static void note_made(struct tsm_memtable *m, const struct tsm_mem_series *s,
         m->made_bytes += (m->nmade - n) * sizeof *m->made;
     }
     struct tsm_memtable_made *made = &m->made[shard];
-    if (made->n == 0)
+    if (made->types != types) {
+        m->made_bytes += made->types ? tsm_field_types_bytes(made->types) : 0;
         tsm_memtable_keep_types(m, types);
+        made->types = types;
+    }
     size_t cap = made->cap;
     tsm_memtable_add_made(made, s, field);
     m->made_bytes += (made->cap - cap) * sizeof *made->columns;

@@ -164,6 +164,14 @@ struct tsm_made_column {
 /* The columns that series got in the shard, in the order of their creation. */
 const struct tsm_made_column *tsm_memtable_made(const struct tsm_memtable *m, uint32_t shard,
                                                 size_t *n);
+/* Removes all columns of a shard from a watched memtable, but frees no memory. Readers that hold
+ * the memtable keep them. The memtable does not become empty. */
+void tsm_memtable_clear(struct tsm_memtable *m, uint32_t shard);
+/* How many columns the shard has lost in this way. */
+size_t tsm_memtable_cleared(const struct tsm_memtable *m, uint32_t shard);
+/* The columns that tsm_memtable_made() gave when it had lost so many. There were some. */
+const struct tsm_made_column *tsm_memtable_made_then(const struct tsm_memtable *m, uint32_t shard,
+                                                     size_t cleared);
 /* The number that the next column gets. */
 uint32_t tsm_memtable_columns(const struct tsm_memtable *m);
 unsigned tsm_memtable_hold(struct tsm_memtable *m);
@@ -174,8 +182,8 @@ const struct tsm_mem_series *tsm_memtable_find(struct tsm_memtable *m, struct ts
 /* Its columns in a shard; ncolumns 0: none. */
 struct tsm_slice tsm_memtable_slice(const struct tsm_mem_series *s, uint32_t shard);
 /* The columns that the series had in the shard when the next column was to get this number. NULL:
- * nothing was kept. Then the series has the same columns now (tsm_memtable_slice()), or it had none
- * at that time, if its columns have this number or a larger one. */
+ * nothing was kept, and the series has the same columns now (tsm_memtable_slice()). Either way it
+ * had none at that time if the columns have this number or a larger one. */
 const struct tsm_slice_before *tsm_memtable_before(const struct tsm_mem_series *s, uint32_t shard,
                                                    uint32_t number);
 

@@ -1,4 +1,4 @@
-/* store/memory/memtable_delete.c: removing the values of a key from a memtable. */
+/* store/memory/memtable_delete.c: removing the values of a key or a shard from a memtable. */
 #include "store/memory/memtable_impl.h"
 
 #include "base/map.h"
@@ -48,4 +48,40 @@ int tsm_memtable_remove(struct tsm_memtable *m, const struct tsm_memtable_shard 
                                      : remove_range(m, &s->slice.columns[column], tmin, tmax, err);
     tsm_memtable_note_sizes(m);
     return rc;
+}
+
+static void clear_series(struct tsm_memtable *m, struct tsm_mem_series *s, uint32_t shard)
+{
+    struct tsm_stage *stage = tsm_memtable_stage(m, s);
+    struct tsm_slice *sl = &s->slice;
+    tsm_memtable_open_slice(m, s, shard);
+    if (sl->ncolumns == 0)
+        return;
+    if (tsm_slab_is_held(&m->memory.slab))
+        tsm_memtable_keep_before(m, s);
+    for (const struct tsm_column *c = sl->columns; c < sl->columns + sl->ncolumns; c++) {
+        m->memory.gaps -= (size_t)(c->slots - c->n);
+        m->key_bytes -= tsm_mem_series_key(s).n + c->field->name.n;
+    }
+    if (stage && stage->shard == shard) /* the next columns may have other fields */
+        stage->shard = UINT32_MAX;
+    if (sl->finder) {
+        m->finder_bytes -= tsm_finder_bytes(&m->finders[sl->finder - 1]);
+        tsm_finder_release(&m->finders[sl->finder - 1]);
+    }
+    m->unused += sl->ncolumns;
+    m->slices--;
+    sl->ncolumns = 0;
+}
+
+void tsm_memtable_clear(struct tsm_memtable *m, uint32_t shard)
+{
+    if (shard >= m->nmade)
+        return;
+    for (struct tsm_memtable_made *made = &m->made[shard]; made->cleared < made->n; made->cleared++)
+        clear_series(m, made->columns[made->cleared].series->same, shard);
+    /* Skipping a number hides from later readers what was kept for earlier ones. */
+    m->columns++;
+    m->unused++;
+    tsm_memtable_note_sizes(m);
 }

@@ -12,6 +12,8 @@
 struct tsm_memtable_made {
     struct tsm_made_column *columns;
     size_t n, cap;
+    size_t cleared;                      /* so many of the first ones are gone */
+    const struct tsm_field_types *types; /* of the last one */
 };
 
 struct tsm_memtable {
@@ -39,7 +41,8 @@ struct tsm_memtable {
     size_t ntypes, captypes;
     struct tsm_slice_before *before; /* all of them */
     _Atomic size_t before_bytes;
-    uint32_t seen; /* the number of columns when the newest reader came */
+    uint64_t unused; /* numbers below `columns` that no column has */
+    uint32_t seen;   /* the number of columns when the newest reader came */
 };
 
 #define TSM_NO_COLUMN (UINT32_MAX - 1)

@@ -1,12 +1,21 @@
-/* store/memory/memtable_part.h: copies one shard of a memtable into a memtable of its own. */
+/* store/memory/memtable_part.h: copies some shards of a memtable into a memtable of their own. */
 #ifndef TSM_STORE_MEMTABLE_PART_H
 #define TSM_STORE_MEMTABLE_PART_H
 
 #include "store/memory/memtable.h"
 
-/* Copies a shard of a frozen memtable. The copy has the same shard number and the same types, but
- * not the values that were overwritten. It is watched (tsm_memtable_watch()) and frozen. */
-int tsm_memtable_part(const struct tsm_memtable *m, uint32_t shard, struct tsm_memtable **part,
-                      struct tsm_err *err);
+struct tsm_memtable_choice {
+    const uint8_t *shards; /* by their numbers; 1: it is copied */
+    size_t nshards;
+    size_t limit; /* bytes of the copy */
+    /* The fair lock, if the caller is the memtable's writer. NULL: the memtable is frozen. */
+    struct tsm_turn *turn;
+};
+
+/* Copies shards of a watched memtable. The copy has the same shard numbers and the same types, but
+ * not the values that were overwritten. It is watched and frozen. NULL: it would be too large, or a
+ * field has two types. */
+struct tsm_memtable *tsm_memtable_part(struct tsm_memtable *m,
+                                       const struct tsm_memtable_choice *choice);
 
 #endif

@@ -22,8 +22,19 @@ const struct tsm_made_column *tsm_memtable_made(const struct tsm_memtable *m, ui
 {
     static const struct tsm_memtable_made none;
     const struct tsm_memtable_made *made = shard < m->nmade ? &m->made[shard] : &none;
-    *n = made->n;
-    return made->columns;
+    *n = made->n - made->cleared;
+    return made->n ? made->columns + made->cleared : NULL;
+}
+
+size_t tsm_memtable_cleared(const struct tsm_memtable *m, uint32_t shard)
+{
+    return shard < m->nmade ? m->made[shard].cleared : 0;
+}
+
+const struct tsm_made_column *tsm_memtable_made_then(const struct tsm_memtable *m, uint32_t shard,
+                                                     size_t cleared)
+{
+    return m->made[shard].columns + cleared;
 }
 
 void tsm_memtable_types(const struct tsm_memtable *m, uint32_t shard, struct tsm_field_types *types)
@@ -106,10 +117,10 @@ void tsm_memtable_note_sizes(struct tsm_memtable *m)
 struct tsm_memtable_shape tsm_memtable_shape(const struct tsm_memtable *m)
 {
     return (struct tsm_memtable_shape){
-        .columns = m->columns,
+        .columns = m->columns - m->unused,
         .values = m->points,
         .gaps = atomic_load_explicit(&m->gaps, memory_order_relaxed),
-        .overhead = m->key_bytes + m->columns * FILE_BYTES_PER_COLUMN,
+        .overhead = m->key_bytes + (m->columns - m->unused) * FILE_BYTES_PER_COLUMN,
     };
 }
 

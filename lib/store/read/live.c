@@ -137,7 +137,8 @@ static void copy_series(struct tsm_live *l, const struct tsm_shard *s, const str
             continue;
         const struct tsm_slice_before *before = tsm_memtable_before(series, l->shard, t->limit);
         for (uint32_t c = 0; before && c < before->ncolumns; c++)
-            copy_column(l, s, k, i, &before->columns[c].column, found);
+            if (before->columns[c].column.number < t->limit)
+                copy_column(l, s, k, i, &before->columns[c].column, found);
         if (before)
             continue;
         struct tsm_slice slice = tsm_memtable_slice(series, l->shard);
@@ -291,15 +292,5 @@ const struct tsm_key_view *tsm_live_view(const struct tsm_shard *s, size_t key)
 
 bool tsm_live_is_empty(const struct tsm_shard *s)
 {
-    const struct tsm_live *l = s->live;
-    size_t n = 0, columns;
-    if (!l)
-        return true;
-    tsm_turn_take(l->turn);
-    for (size_t i = 0; i < l->ntables; i++) {
-        (void)tsm_memtable_made(l->tables[i].memtable, l->shard, &columns);
-        n += columns;
-    }
-    tsm_turn_give(l->turn);
-    return n == 0;
+    return !s->live || !s->live->ntables;
 }

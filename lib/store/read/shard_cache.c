@@ -192,11 +192,13 @@ void tsm_shard_cache_empty(struct tsm_shard_cache *c)
     pthread_mutex_unlock(&c->mutex);
 }
 
-void tsm_shard_cache_sweep(struct tsm_shard_cache *c)
+void tsm_shard_cache_sweep(struct tsm_shard_cache *c, const char *dir)
 {
     pthread_mutex_lock(&c->mutex);
     for (struct tsm_cached_shard *s = c->oldest, *newer; s; s = newer) {
         newer = s->newer; /* nobody uses it: nobody changes it, either */
+        if (dir && strcmp(s->dir, dir) != 0)
+            continue;
         if (!s->table || !tsm_open_files_current(c->fs, s->dir, s->table->files))
             take_out(c, s);
     }

@@ -41,6 +41,7 @@ struct tsm_key_table {
 struct tsm_table_read {
     uint64_t table; /* number of the memtable */
     size_t n;
+    size_t cleared; /* tsm_memtable_cleared() */
 };
 
 /* A shard in the cache. */
@@ -84,8 +85,8 @@ void tsm_shard_cache_empty(struct tsm_shard_cache *c);
 /* Removes the shards in dir and below it from the cache. */
 void tsm_shard_cache_drop(struct tsm_shard_cache *c, const char *dir);
 /* Removes shards whose folder has changed: open files that others have removed would keep their
- * room on the disk. */
-void tsm_shard_cache_sweep(struct tsm_shard_cache *c);
+ * room on the disk. dir: only the shard in this folder; NULL: all. */
+void tsm_shard_cache_sweep(struct tsm_shard_cache *c, const char *dir);
 
 /* Makes a table of the keys in files and the extra keys: those of `old` and the fresh ones, which
  * may be in any order. Their texts are in `texts`, which is shared. */
