@@ -18,6 +18,7 @@
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "meta/split_fields.h"
+#include "query/change/change_place.h"
 #include "store/engine/import.h"
 #include "store/memory/memtable.h"
 #include "base/banned.h"
@@ -244,7 +245,7 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
         tsm_node_runs_after(n, c);
     *later = rc == TSM_OK && run;
     if (run)
-        tsm_census_removing(n->census);
+        tsm_census_removing(n->census, tsm_change_databases(run));
     if (!*later)
         tsm_taps_changed(n->taps, c->index, rc);
     if (*later)

@@ -24,11 +24,13 @@ enum {
     MEMORY_MB = 64,  /* the same on all members: it may decide where blocks are joined */
     HEAD = 16,       /* of an entry, before its line */
     LOCK_MS = 60000, /* for files of another member that are being taken over */
+    DELETES_MS = 2000,
     RESTING = 1024,
     MANY_FLUSHES = 64, /* make a round due; and so do so many files with so many bytes: */
     PILE_FILES = 4,
     PILE_MB = 64,
-    EARLY_SHARE = 60, /* of the interval: the wait for the early round */
+    MANY_DELETES = 16, /* make their shard due */
+    EARLY_SHARE = 60,  /* of the interval: the wait for the early round */
 };
 #define COLD (4 * TSM_HOUR)    /* as tsm-compact */
 #define REST (10 * TSM_MINUTE) /* then a shard may have become cold */
@@ -38,6 +40,7 @@ static const char HOLDER[] = "tsm-raftd, compacting";
 /* An entry that has to be run. */
 struct job {
     struct job *next;
+    uint64_t index; /* of the entry */
     uint64_t max_size, io_limit;
     bool plain; /* by the level of the group when it came */
     struct tsm_compaction item;
@@ -66,6 +69,8 @@ struct tsm_compactor {
     unsigned flushes;             /* since they last made a round due, */
     struct tsm_engine_stats then; /* and what they had written by then */
     bool due;
+    uint8_t deletes[RESTING]; /* since a shard was last due for them; placed as `rests` */
+    bool due_by_deletes;
     /* The planner's. A shard's place is its number modulo RESTING; who takes it from another one
      * costs that one a plan. */
     struct rest rests[RESTING];
@@ -155,6 +160,9 @@ static void *runner_main(void *arg)
             continue;
         }
         pthread_mutex_unlock(&c->mutex);
+        /* Earlier deletes may have made its inputs on the leader. Without them it only fails. */
+        if (!j->own && !tsm_node_undone_since(c->node))
+            (void)tsm_node_wait_removed(c->node, j->index, DELETES_MS, NULL);
         int rc = run(c, &j->item, j->plain, j->max_size, j->io_limit, &figures, &err);
         if (j->own)
             ((struct tsm_compactor_call *)j->own)->figures = figures;
@@ -176,6 +184,7 @@ void tsm_compactor_add(struct tsm_compactor *c, struct tsm_str body, struct tsm_
     int rc = c && body.n > HEAD ? TSM_OK
                                 : tsm_err_set(&err, TSM_ENOTFOUND, "nothing is compacted here");
     if (rc == TSM_OK) {
+        j->index = atomic_load(&c->node->index);
         j->plain = is_plain(c);
         j->max_size = tsm_get_be64((const uint8_t *)body.p);
         j->io_limit = tsm_get_be64((const uint8_t *)body.p + 8);
@@ -344,7 +353,8 @@ static int compact_shard(struct tsm_compactor *c, struct tsm_str db, struct tsm_
     return rc;
 }
 
-static void compact_all(struct tsm_compactor *c)
+/* only: marks the places of shards; NULL: all. */
+static int compact_all(struct tsm_compactor *c, const bool *only)
 {
     const struct tsm_meta *m;
     int rc = tsm_engine_meta(c->node->engine, &m, NULL);
@@ -355,11 +365,38 @@ static void compact_all(struct tsm_compactor *c)
                 const struct tsm_shard_group *g = &db->rps[j].groups[k];
                 for (size_t s = 0;
                      s < g->nshards && !g->deleted_at && rc != TSM_ESTOP && !is_closing(c); s++)
-                    rc = compact_shard(c, db->name, db->rps[j].name, g->shards[s]);
+                    if (!only || only[g->shards[s] % RESTING])
+                        rc = compact_shard(c, db->name, db->rps[j].name, g->shards[s]);
             }
     }
     tsm_meta_unref(m);
-    c->had_round = rc != TSM_ESTOP;
+    return rc;
+}
+
+/* Gives up the mutex meanwhile. */
+static void compact_after_deletes(struct tsm_compactor *c)
+{
+    bool due[RESTING];
+    for (size_t i = 0; i < RESTING; i++) {
+        due[i] = c->deletes[i] == MANY_DELETES;
+        c->deletes[i] %= MANY_DELETES;
+    }
+    c->due_by_deletes = c->early = false;
+    pthread_mutex_unlock(&c->mutex);
+    if (tsm_node_leads(c->node))
+        (void)compact_all(c, due); /* it reports its failures */
+    pthread_mutex_lock(&c->mutex);
+}
+
+void tsm_compactor_deleted(struct tsm_compactor *c, uint64_t shard)
+{
+    uint8_t *deletes = &c->deletes[shard % RESTING];
+    pthread_mutex_lock(&c->mutex);
+    if (*deletes < MANY_DELETES && ++*deletes == MANY_DELETES) {
+        c->due_by_deletes = true;
+        pthread_cond_broadcast(&c->changed);
+    }
+    pthread_mutex_unlock(&c->mutex);
 }
 
 void tsm_compactor_flushed(struct tsm_compactor *c)
@@ -390,7 +427,10 @@ static void *planner_main(void *arg)
         int64_t now = tsm_monotonic();
         c->early = now < at && !c->due;
         if (c->early && now < look) {
-            tsm_cond_wait_for(&c->changed, &c->mutex, (look < at ? look : at) - now);
+            if (c->due_by_deletes)
+                compact_after_deletes(c);
+            else
+                tsm_cond_wait_for(&c->changed, &c->mutex, (look < at ? look : at) - now);
             continue;
         }
         c->due = false;
@@ -398,7 +438,7 @@ static void *planner_main(void *arg)
         if (!tsm_node_leads(c->node))
             c->had_round = false;
         else if (!c->early || !c->had_round)
-            compact_all(c);
+            c->had_round = compact_all(c, NULL) != TSM_ESTOP;
         look = tsm_monotonic() + step;
         if (!c->early)
             at = tsm_monotonic() + c->opt.interval;

@@ -35,6 +35,8 @@ void tsm_compactor_free(struct tsm_compactor *c);
 
 /* A flush has ended. Any thread. */
 void tsm_compactor_flushed(struct tsm_compactor *c);
+/* A delete has ended in a shard. After several, that shard is planned out of turn. Any thread. */
+void tsm_compactor_deleted(struct tsm_compactor *c, uint64_t shard);
 
 /* By who applies entries: an entry `compact`. own (or NULL) is of a call below. */
 void tsm_compactor_add(struct tsm_compactor *c, struct tsm_str body, struct tsm_own *own);

@@ -366,6 +366,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->policy = (struct tsm_flush_policy){.least = log_bytes / 2, .fixed = opt->log_bytes};
     n->files = tsm_files_new(n);
     n->compactor = tsm_compactor_new(n, &compact);
+    n->deleted = tsm_compactor_deleted;
     n->copies = tsm_copies_new(n->fs, n->dir);
     n->taps = tsm_taps_new();
     n->series_limit = tsm_series_limit_new(n);

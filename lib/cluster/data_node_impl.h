@@ -148,6 +148,8 @@ struct tsm_data_node {
     /* tsm_files_begin() and tsm_files_doubt(); set with `files`, so that tools link no network. */
     int (*begin_files)(struct tsm_files *f, struct tsm_err *err);
     void (*doubt_files)(struct tsm_files *f);
+    /* tsm_compactor_deleted(); set with `compactor`. */
+    void (*deleted)(struct tsm_compactor *c, uint64_t shard);
     /* tsm_replay_guard(); may be NULL. */
     int (*guard)(struct tsm_data_node *n, const struct tsm_change *c, struct tsm_err *err);
     struct tsm_node_flush flush; /* at the last entry `flush` */
@@ -168,7 +170,7 @@ struct tsm_data_node {
 
     struct tsm_err snapshot_failure; /* of the last snapshot, if its code is set; under mutex */
     struct tsm_err unswept;          /* what drops have left for over a minute, likewise */
-    atomic_bool swept;               /* since the last removal (store/disk/sweep.h) */
+    atomic_bool swept;               /* since the last drop (store/disk/sweep.h) */
 
     struct tsm_job removals_thread; /* without it, who applies removes, too */
     pthread_cond_t removing;        /* under mutex: something came, or was tried */

@@ -95,14 +95,25 @@ static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct 
     return rc;
 }
 
+/* A delete leaves small files and tombstones. Only a drop may leave folders. */
+static void ask_for_upkeep(struct tsm_data_node *n, const struct tsm_removal *r)
+{
+    size_t count;
+    const uint64_t *shards = tsm_change_shards(r->run, &count);
+    for (size_t i = 0; i < count && n->deleted; i++)
+        n->deleted(n->compactor, shards[i]);
+    if (!r->seen)
+        atomic_store(&n->swept, false);
+}
+
 /* Without the mutex. True: it is done. */
 static bool try_removal(struct tsm_data_node *n, struct tsm_removal *r)
 {
     struct tsm_err err = {0};
     int rc = remove_values(n, r, &err);
     if (is_end(rc)) {
+        ask_for_upkeep(n, r);
         tsm_change_end(r->run, true);
-        atomic_store(&n->swept, false);
         tsm_taps_changed(n->taps, r->index, rc);
         if (!r->own && r->tries)
             tsm_node_say(n, "a delete that had to wait is done");

@@ -147,25 +147,25 @@ void tsm_census_imported(struct tsm_census *c, struct tsm_str db, struct tsm_str
     }
 }
 
-static void outdate(struct tsm_census *c, bool lose)
+void tsm_census_removing(struct tsm_census *c, const struct tsm_name_set *databases)
 {
     if (!c)
         return;
     pthread_mutex_lock(&c->mutex);
     c->version++;
-    if (lose)
-        c->lost = c->version;
+    for (size_t i = 0, at; i < databases->n; i++)
+        if (find(c, databases->items[i].s, &at))
+            c->databases[at]->removed = c->version;
     pthread_mutex_unlock(&c->mutex);
-}
-
-void tsm_census_removing(struct tsm_census *c)
-{
-    outdate(c, false);
 }
 
 void tsm_census_lose(struct tsm_census *c)
 {
-    outdate(c, true);
+    if (!c)
+        return;
+    pthread_mutex_lock(&c->mutex);
+    c->lost = ++c->version;
+    pthread_mutex_unlock(&c->mutex);
 }
 
 /* ---- counting -------------------------------------------------------------------------------- */
@@ -296,7 +296,7 @@ static struct tsm_census_database *choose(const struct tsm_census *c, bool reste
         struct tsm_census_database *d = c->databases[i];
         if (d->wanted_since && (!wanted || d->wanted_since < wanted->wanted_since))
             wanted = d;
-        bool old = d->tried < c->version || (d->again_at && d->again_at <= now);
+        bool old = d->tried < d->removed || (d->again_at && d->again_at <= now);
         if ((d->tried < c->lost || (old && rested)) && (!due || d->tried < due->tried))
             due = d;
     }

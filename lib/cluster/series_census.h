@@ -2,13 +2,14 @@
  * cluster/series_census.h: which series each database of a node has (cluster/series_limit.h).
  *
  * The applier adds the series that it stores. A thread reads the keys of all shards into a new set:
- * at first, and after anything was removed. Until it has finished, the old set has too many series,
- * but lacks none. None of this is part of the group's state, and nothing of it is on the disk.
+ * at first, and after a removal in that database. Until it has finished, the old set has too many
+ * series, but lacks none. None of this is part of the group's state, or on the disk.
  */
 #ifndef TSM_CLUSTER_SERIES_CENSUS_H
 #define TSM_CLUSTER_SERIES_CENSUS_H
 
 #include "base/job.h"
+#include "base/names.h"
 #include "cluster/data_node.h"
 #include "cluster/series_set.h"
 
@@ -18,6 +19,7 @@ struct tsm_census_database {
     bool counting;
     bool exists;             /* a mark, while the list is compared with meta.db */
     uint64_t tried, counted; /* the version at the start of the last count; of the last good one */
+    uint64_t removed;        /* the version at which it has last lost series, perhaps */
     int64_t again_at;        /* monotonic: that count failed, or came before a delete; else 0 */
     int64_t wanted_since;    /* monotonic: writes wait for a count; 0: none does */
 };
@@ -49,8 +51,8 @@ int tsm_census_switch(struct tsm_census *c, bool on, struct tsm_err *err);
 void tsm_census_written(struct tsm_census *c, struct tsm_str db, const struct tsm_points *points,
                         const bool *rejected);
 void tsm_census_imported(struct tsm_census *c, struct tsm_str db, struct tsm_str records);
-/* The entry that is being applied removes something. */
-void tsm_census_removing(struct tsm_census *c);
+/* The entry that is being applied removes something from these databases. */
+void tsm_census_removing(struct tsm_census *c, const struct tsm_name_set *databases);
 /* Other files have taken the place of all. */
 void tsm_census_lose(struct tsm_census *c);
 

@@ -25,7 +25,7 @@ struct check {
     int64_t now, earliest, latest; /* points of other times will be rejected anyway */
     struct tsm_write_limits limits;
     bool caught_up;   /* this member has all that was acknowledged before the write came */
-    uint64_t version; /* of the census by then; 0: not known yet */
+    uint64_t version; /* of its database in the census by then; 0: not known yet */
 };
 
 struct tsm_series_quota {
@@ -175,7 +175,7 @@ static bool decide(struct tsm_series_quota *l, struct check *c)
     if (!c->caught_up)
         return false;
     if (!c->version)
-        c->version = census->version;
+        c->version = d->removed > census->lost ? d->removed : census->lost;
     if (tsm_census_awaits(census, d, c->version))
         return false;
     if (is_fenced(c->write))
