@@ -90,7 +90,7 @@ void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread);
 void tsm_agg_keep_all(struct tsm_agg_call *c);
 /* Whether slices of time can save memory for the call. */
 bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c);
-/* How many bytes reducing a value will need, besides the state. */
+/* How many bytes reducing a value or point will need, besides the state. */
 size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c);
 
 /* An empty state for each call. The caller releases the states and frees the array. */

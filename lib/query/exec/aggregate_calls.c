@@ -82,8 +82,8 @@ static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
         k->best = (size_t)k->call->n;
         k->entered = a->r->shape->naux != 0;
     }
-    k->ordered = k->fn == TSM_FN_STDDEV || k->fn == TSM_FN_MODE || k->fn == TSM_FN_RAW ||
-                 (best && !k->best) || (k->fn == TSM_FN_PERCENTILE && (k->visible || k->placed));
+    k->ordered = k->fn == TSM_FN_MODE || k->fn == TSM_FN_RAW || (best && !k->best) ||
+                 (k->fn == TSM_FN_PERCENTILE && (k->visible || k->placed));
     k->timed = k->ordered || best || interval || k->fn == TSM_FN_DISTINCT ||
                k->call->count_distinct;
 }
@@ -144,7 +144,8 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
     k->visible = selector && (!interval || r->shape->naux);
     k->by_time = comes_by_time(r, c);
     k->placed = k->by_time && !k->own_time;
-    if (c->count_distinct || !tsm_function_folds(k->fn)) {
+    if (c->count_distinct || !tsm_function_folds(k->fn) ||
+        (k->fn == TSM_FN_STDDEV && r->no_moments)) {
         choose_values(a, k);
         return TSM_OK;
     }

@@ -49,8 +49,8 @@ static struct tsm_agg_origin origin_at(const struct values *g, struct tsm_row_re
 
 size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)
 {
-    if (c->method != TSM_AGG_VALUES)
-        return 0;
+    if (c->method != TSM_AGG_VALUES) /* the sums, and their copies when points are joined */
+        return c->fn == TSM_FN_STDDEV ? 3 * TSM_MOMENTS_BYTES : 0;
     if (!c->timed)
         return sizeof(union tsm_num);
     if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
@@ -89,16 +89,12 @@ static union tsm_num median(union tsm_num *v, size_t n, enum tsm_type type)
 
 static union tsm_num stddev(const union tsm_num *v, size_t n, enum tsm_type type)
 {
-    if (n < 2)
-        return (union tsm_num){.f = NAN};
-    double mean = 0, variance = 0;
-    for (size_t i = 0; i < n; i++)
-        mean += (as_float(type, v[i]) - mean) / (double)(i + 1);
-    for (size_t i = 0; i < n; i++) {
-        double d = as_float(type, v[i]) - mean;
-        variance += d * d;
-    }
-    return (union tsm_num){.f = sqrt(variance / (double)(n - 1))};
+    struct tsm_moments m = {0};
+    struct tsm_arena a = {0};
+    tsm_moments_add(&m, type, v, n, &a);
+    union tsm_num out = {.f = tsm_moments_deviation(&m)};
+    tsm_arena_release(&a);
+    return out;
 }
 
 /* The most frequent value. If there are several, influxd's comparison of times decides: it compares
@@ -300,7 +296,7 @@ static int compare_values(const void *x, const void *y, void *ctx)
 }
 
 /* Orders an interval by ascending time, then value. The order of the merge depends on the shards,
- * and would show in ties and in the last bit of stddev(). */
+ * and would show in ties. */
 static void order_strictly(struct values *g, struct tsm_row_ref *refs, size_t n)
 {
     for (size_t i = 0; g->k->descending && i < n / 2; i++) {
@@ -336,7 +332,7 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
         return;
     }
     bool sorts = fn == TSM_FN_MODE || (fn == TSM_FN_PERCENTILE && (k->c->visible || k->c->placed));
-    if (k->r->c->strict && (sorts || fn == TSM_FN_STDDEV))
+    if (k->r->c->strict && sorts)
         order_strictly(g, g->order + from, n);
     if (sorts) {
         reduce_sorted(g, t, from, to, at);

@@ -10,8 +10,8 @@
  * - one of its files is here, or in a bucket or a folder;
  * - a file has deletes, or memory or the log has points: stores know nothing of these;
  * - its answer would be long: rows without a condition on fields, or a function that needs all
- *   values, such as stddev(). percentile(), median() and mode() need only some when all values of
- *   an interval are in one part (struct tsm_run, whole);
+ *   values, such as integral(). percentile(), median() and mode() need only some when all values
+ *   of an interval are in one part (struct tsm_run, whole);
  * - the blocks are few, or no store answers.
  *
  * The statement must read one measurement, and must not have SLIMIT.

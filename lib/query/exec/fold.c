@@ -214,6 +214,17 @@ static bool is_selector(enum tsm_function fn)
     return fn == TSM_FN_MIN || fn == TSM_FN_MAX || fn == TSM_FN_FIRST || fn == TSM_FN_LAST;
 }
 
+/* How many rows from i on have a value and lie in one interval. Row i has a value. */
+static size_t same_interval(const struct aggregate *k, const struct tsm_batch *b,
+                            const struct tsm_cells *v, size_t i, size_t to)
+{
+    struct tsm_window w = tsm_window_at(k->r->c, b->t[i]);
+    size_t end = i + 1;
+    while (end < to && !(v->nulls && v->nulls[end]) && b->t[end] >= w.start && b->t[end] < w.end)
+        end++;
+    return end - i;
+}
+
 /* Takes the rows [from, to) one by one. For selectors, if times do not ascend or something stands
  * beside the point. */
 static void fold_rows(struct aggregate *k, struct group *g, size_t call, const struct tsm_batch *b,
@@ -232,7 +243,9 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
                                                            : tsm_window_at(k->r->c, b->t[i]).start;
         struct tsm_partial *p = point_of(k, &source->states[call], window, &fresh);
         if (!is_selector(c->fn)) {
-            add(p, &b->t[i], value_at(v, i), 1, fresh, &source->text);
+            size_t n = c->fn == TSM_FN_STDDEV ? same_interval(k, b, v, i, to) : 1;
+            add(p, &b->t[i], value_at(v, i), n, fresh, &source->text);
+            i += n - 1;
             continue;
         }
         struct tsm_partial one = {.v.u = 0};

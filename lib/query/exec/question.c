@@ -328,7 +328,7 @@ static enum tsm_function function(struct packer *p, enum tsm_function fn, enum t
 }
 
 /* A function. Of its steps, only the types are needed. */
-static void one_call(struct packer *p, struct tsm_call *c, const struct tsm_plan *plan)
+static void one_call(struct packer *p, struct tsm_call *c, struct tsm_run *r)
 {
     c->fn = function(p, c->fn, TSM_FN_SUM_HLL);
     c->outer = function(p, c->outer, TSM_FUNCTIONS - 1);
@@ -339,9 +339,12 @@ static void one_call(struct packer *p, struct tsm_call *c, const struct tsm_plan
     c->points = type(p, c->points);
     c->out = type(p, c->out);
     c->known = flag(p, c->known);
-    c->index = place(p, c->index, plan->nfields);
+    c->index = place(p, c->index, r->plan->nfields);
     c->percentile = real(p, c->percentile);
-    c->n = (int64_t)number(p, (uint64_t)c->n, INT64_MAX);
+    if (c->fn == TSM_FN_STDDEV) /* 0.4.0 sends 0 here, and ignores what it gets */
+        r->no_moments = !flag(p, !r->no_moments);
+    else
+        c->n = (int64_t)number(p, (uint64_t)c->n, INT64_MAX);
     c->before = (unsigned)number(p, c->before, UINT32_MAX);
     names(p, &c->tags, &c->ntags);
     COUNT(p, c->nsteps, c->steps);
@@ -366,8 +369,10 @@ static bool fits(const struct tsm_aux *a, const struct tsm_plan *plan, bool *tak
            (tag || a->vec == tsm_type_of(plan->fields[a->index].type));
 }
 
-static void shape(struct packer *p, struct tsm_shape *s, const struct tsm_plan *plan)
+static void shape(struct packer *p, struct tsm_run *r)
 {
+    struct tsm_shape *s = r->shape;
+    const struct tsm_plan *plan = r->plan;
     bool *taken = tsm_calloc(plan->nfields + plan->ntags + 1, sizeof *taken);
     COUNT(p, s->naux, s->aux);
     for (size_t i = 0; i < s->naux && !p->bad; i++) {
@@ -381,7 +386,7 @@ static void shape(struct packer *p, struct tsm_shape *s, const struct tsm_plan *
     tsm_free(taken);
     COUNT(p, s->ncalls, s->calls);
     for (size_t i = 0; i < s->ncalls && !p->bad; i++)
-        one_call(p, &s->calls[i], plan);
+        one_call(p, &s->calls[i], r);
     s->selector = flag(p, s->selector);
     s->condition = expression(p, s->condition);
     p->bad = p->bad || (s->condition && !is_complete(s->condition));
@@ -480,7 +485,7 @@ static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
     names(p, &r->series.dims, &r->series.ndims);
     marks(p, &r->series.outer, r->series.ndims);
     plan(p, r->plan);
-    shape(p, r->shape, r->plan);
+    shape(p, r);
     extensions(p, r);
 }
 

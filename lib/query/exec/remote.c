@@ -6,6 +6,8 @@
 #include "format/reason.h"
 #include "query/exec/question.h"
 #include "query/exec/source.h"
+#include "query/exec/state.h"
+#include "query/exec/window.h"
 
 #include "base/alloc.h"
 #include "influxql/extension.h"
@@ -178,6 +180,32 @@ static int begin_state(struct tsm_sink *s, const struct tsm_series_head *head, s
     return TSM_OK;
 }
 
+/* A machine may send the values of stddev(). Their sums are passed on. */
+static int fold_values(struct listener *k, struct tsm_batch b, struct tsm_err *err)
+{
+    const struct tsm_cells *t = &b.columns[0], *v = &b.columns[1];
+    struct tsm_agg_state s = {.fn = TSM_FN_STDDEV, .type = v->type};
+    struct tsm_arena a = {0};
+    if (t->type != TSM_TIME || t->nulls || !tsm_type_is_number(v->type) || v->nulls)
+        return bad(err);
+    for (size_t i = 0, end; i < b.n; i = end) {
+        struct tsm_window w = tsm_window_at(k->r->c, t->v.i[i]);
+        bool fresh;
+        for (end = i + 1; end < b.n && t->v.i[end] >= w.start && t->v.i[end] < w.end;)
+            end++;
+        tsm_agg_state_reserve(&s, 1);
+        struct tsm_partial *p = tsm_agg_state_point(&s, 0, w.start, &fresh);
+        tsm_fold_adder(s.fn, s.type)(p, NULL, v->v.u + i, end - i, fresh, &a);
+    }
+    b.n = s.n;
+    b.columns = tsm_agg_state_save(&s, &a).columns;
+    b.ncolumns = TSM_STATE_COLUMNS;
+    int code = k->next->take(k->next, &b, err);
+    tsm_agg_state_release(&s);
+    tsm_arena_release(&a);
+    return code;
+}
+
 static int take_state(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct listener *k = (struct listener *)s;
@@ -188,6 +216,8 @@ static int take_state(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
                           .source = k->id / ncalls,
                           .state = k->id % ncalls + 1,
                           .ncolumns = k->ncolumns};
+    if (k->r->shape->calls[b.state - 1].fn == TSM_FN_STDDEV && b.ncolumns == 2)
+        return fold_values(k, b, err);
     return k->next->take(k->next, &b, err);
 }
 

@@ -17,7 +17,8 @@
 
 static bool folds(const struct tsm_call *c)
 {
-    return !c->count_distinct && c->fn != TSM_FN_SPREAD && (tsm_function_folds(c->fn) || c->ntags);
+    return !c->count_distinct && c->fn != TSM_FN_SPREAD && c->fn != TSM_FN_STDDEV &&
+           (tsm_function_folds(c->fn) || c->ntags);
 }
 
 static bool asks_for_order(const struct tsm_run *r)

@@ -320,12 +320,16 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
             break;
         c->tight = true;
     }
-    *c = saved;
-    if (!overflow || !tsm_agg_can_slice(k->r, c))
-        return code;
+    if (c->fn == TSM_FN_STDDEV) { /* the sums of very many intervals are larger than a slice */
+        c->method = TSM_AGG_VALUES;
+        c->timed = true;
+    }
     struct tsm_agg_slices s = {
         .a = &k->rows.agg, .groups = &group, .ngroups = 1, .results = all, .states = k->states};
-    return tsm_agg_slices_run(&s, err);
+    if (overflow && tsm_agg_can_slice(k->r, c))
+        code = tsm_agg_slices_run(&s, err);
+    *c = saved;
+    return code;
 }
 
 /* For a group that does not fit into memory with all its calls: computes one call after the

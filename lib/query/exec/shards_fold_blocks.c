@@ -121,7 +121,7 @@ static int add_run(struct worker *k, size_t call, int64_t window, const int64_t 
     int code = point_of(k, call, window, &p, &fresh);
     if (code)
         return code;
-    if (fresh || !k->dense || !k->dense[call].p) {
+    if (fresh || c->fn == TSM_FN_STDDEV || !k->dense || !k->dense[call].p) {
         tsm_fold_adder(c->fn, c->type)(p, t, v, n, fresh, &k->task->text);
         return TSM_OK;
     }
@@ -605,7 +605,7 @@ static int make_dense(struct worker *k, size_t member)
         d->n = m->nwindows;
         d->p = tsm_calloc(d->n + 1, sizeof *d->p);
         d->present = tsm_calloc(d->n + 1, 1);
-        code = account(k, d->n * (sizeof *d->p + 1));
+        code = account(k, d->n * (sizeof *d->p + 1 + tsm_agg_reduction_bytes(&w->a->calls[c])));
     }
     return code;
 }

@@ -92,7 +92,7 @@ static bool is_simple(const struct tsm_run *r)
     for (size_t i = 0; i < r->shape->ncalls; i++) {
         const struct tsm_call *c = &r->shape->calls[i];
         if (c->index == SIZE_MAX || c->ntags || c->count_distinct || !tsm_function_folds(c->fn) ||
-            c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST ||
+            c->fn == TSM_FN_FIRST || c->fn == TSM_FN_LAST || c->fn == TSM_FN_STDDEV ||
             !tsm_function_takes(c->fn, tsm_type_of(c->arg)))
             return false;
     }

@@ -78,6 +78,8 @@ static size_t column_types(const struct tsm_agg_state *s, enum tsm_type types[TS
         return 2;
     if (s->fn == TSM_FN_COUNT)
         types[1] = TSM_INTEGER;
+    if (s->fn == TSM_FN_STDDEV)
+        types[1] = TSM_STRING;
     switch (s->fn) {
     case TSM_FN_SPREAD:
         types[2] = s->type;
@@ -95,12 +97,20 @@ static size_t column_types(const struct tsm_agg_state *s, enum tsm_type types[TS
     return 3;
 }
 
-static union tsm_num number(const struct tsm_agg_state *s, size_t column, size_t i)
+static union tsm_num number(const struct tsm_agg_state *s, size_t column, size_t i,
+                            struct tsm_arena *a)
 {
     if (column == 0)
         return (union tsm_num){.i = s->t ? s->t[i] : 0};
     if (s->values)
         return s->v[i];
+    if (s->fn == TSM_FN_STDDEV && column == 2)
+        return (union tsm_num){.u = s->p[i].moments.n};
+    if (s->fn == TSM_FN_STDDEV) {
+        struct tsm_str *packed = tsm_arena_alloc(a, sizeof *packed);
+        *packed = tsm_moments_pack(&s->p[i].moments, a);
+        return (union tsm_num){.s = packed};
+    }
     if (column == 1)
         return s->p[i].v;
     return s->fn == TSM_FN_COUNT || s->fn == TSM_FN_SUM ? (union tsm_num){.u = 0} : s->p[i].x.hi;
@@ -156,6 +166,20 @@ static void load_sums(struct tsm_agg_state *s, const struct tsm_cells *c, size_t
     }
 }
 
+static int load_moments(struct tsm_agg_state *s, const struct tsm_cells *c, size_t n,
+                        struct tsm_arena *a, struct tsm_err *err)
+{
+    for (size_t i = 0; i < n; i++) {
+        bool fresh;
+        struct tsm_partial *p = tsm_agg_state_point(s, 0, c[0].v.i[i], &fresh);
+        if (fresh)
+            p->moments = (struct tsm_moments){0};
+        if (!tsm_moments_join_packed(&p->moments, c[1].v.s[i], c[2].v.u[i], a))
+            return tsm_err_set(err, TSM_ECORRUPT, "the sums of stddev() cannot be read");
+    }
+    return TSM_OK;
+}
+
 struct tsm_rows tsm_agg_state_save(const struct tsm_agg_state *s, struct tsm_arena *a)
 {
     enum tsm_type types[TSM_STATE_COLUMNS];
@@ -166,7 +190,7 @@ struct tsm_rows tsm_agg_state_save(const struct tsm_agg_state *s, struct tsm_are
     for (size_t c = 0; c < ncolumns; c++) {
         void *to = tsm_arena_alloc(a, (s->n + 1) * tsm_value_size(types[c]));
         for (size_t i = 0; i < s->n; i++) {
-            union tsm_num v = number(s, c, i);
+            union tsm_num v = number(s, c, i, a);
             if (types[c] == TSM_STRING)
                 ((struct tsm_str *)to)[i] = *v.s;
             else if (types[c] == TSM_BOOLEAN)
@@ -195,6 +219,8 @@ int tsm_agg_state_load(struct tsm_agg_state *s, const struct tsm_rows *rows, siz
         tsm_agg_state_keep(s, c[0].v.i, c[1].v.p, rows->n, text);
         return TSM_OK;
     }
+    if (s->fn == TSM_FN_STDDEV)
+        return load_moments(s, c, rows->n, text, err);
     if (has_sums(s)) {
         load_sums(s, c, rows->n, text);
         return TSM_OK;

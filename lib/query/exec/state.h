@@ -2,8 +2,8 @@
  * query/exec/state.h: what a function keeps of the values that it has seen, which is called its
  * state.
  *
- * A function that folds (count, sum, mean, min, max, first, last, spread) keeps one point for each
- * interval. The others keep all values. One machine can begin an aggregate, and another one can
+ * A function that folds (count, sum, mean, min, max, first, last, spread, stddev) keeps one point
+ * per interval. The others keep values. One machine can begin an aggregate, and another one can
  * continue it: save() turns a state into rows, which go over the network like those of an answer
  * (query/context/rows_stream.h). load() reads them.
  *
@@ -14,6 +14,7 @@
  *
  * For mean(), and for sum() of floats, the exact sum is a list of doubles (base/exact.h). Such a
  * point has one row for each double. Column 2 of the first row is then the number of values.
+ * stddev() has its packed sums in column 1 (query/expr/moments.h), and that number in column 2.
  */
 #ifndef TSM_QUERY_STATE_H
 #define TSM_QUERY_STATE_H

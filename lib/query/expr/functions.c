@@ -17,7 +17,7 @@ bool tsm_function_takes(enum tsm_function fn, enum tsm_type type)
 
 bool tsm_function_folds(enum tsm_function fn)
 {
-    return fn <= TSM_FN_SPREAD;
+    return fn <= TSM_FN_STDDEV;
 }
 
 bool tsm_function_needs_order(enum tsm_function fn, bool visible)
@@ -27,6 +27,7 @@ bool tsm_function_needs_order(enum tsm_function fn, bool visible)
     case TSM_FN_SUM:
     case TSM_FN_MEAN:
     case TSM_FN_SPREAD:
+    case TSM_FN_STDDEV:
         return false;
     case TSM_FN_MIN:
     case TSM_FN_MAX:
@@ -184,6 +185,20 @@ ADD_SPREAD(add_spread_float, double, f, TSM_FLOAT)
 ADD_SPREAD(add_spread_integer, int64_t, i, TSM_INTEGER)
 ADD_SPREAD(add_spread_unsigned, uint64_t, u, TSM_UNSIGNED)
 
+#define ADD_MOMENTS(name, type)                                                                    \
+    static void name(struct tsm_partial *p, const int64_t *t, const void *v, size_t n, bool fresh, \
+                     struct tsm_arena *a)                                                          \
+    {                                                                                              \
+        UNUSED(t);                                                                                 \
+        if (fresh)                                                                                 \
+            p->moments = (struct tsm_moments){0};                                                  \
+        tsm_moments_add(&p->moments, type, v, n, a);                                               \
+    }
+
+ADD_MOMENTS(add_stddev_float, TSM_FLOAT)
+ADD_MOMENTS(add_stddev_integer, TSM_INTEGER)
+ADD_MOMENTS(add_stddev_unsigned, TSM_UNSIGNED)
+
 #define ADD_END(name, type, store)                                                                 \
     static void first_##name(struct tsm_partial *p, const int64_t *t, const void *values,          \
                              size_t n, bool fresh, struct tsm_arena *a)                            \
@@ -223,6 +238,7 @@ tsm_fold_add *tsm_fold_adder(enum tsm_function fn, enum tsm_type type)
         [TSM_FN_FIRST] = {first_word, first_word, first_boolean, first_string, first_word},
         [TSM_FN_LAST] = {last_word, last_word, last_boolean, last_string, last_word},
         [TSM_FN_SPREAD] = {add_spread_float, add_spread_integer, NULL, NULL, add_spread_unsigned},
+        [TSM_FN_STDDEV] = {add_stddev_float, add_stddev_integer, NULL, NULL, add_stddev_unsigned},
     };
     return table[fn][type];
 }
@@ -269,6 +285,11 @@ bool tsm_join(enum tsm_function fn, enum tsm_type type, struct tsm_partial *acc,
         tsm_exact_join(&acc->sum, &p->sum, a);
         acc->n += p->n;
         return false;
+    case TSM_FN_STDDEV:
+        if (fresh)
+            acc->moments = (struct tsm_moments){0};
+        tsm_moments_join(&acc->moments, &p->moments, a);
+        return false;
     case TSM_FN_SPREAD:
         if (fresh || tsm_num_less(type, p->v, acc->v))
             acc->v = p->v;
@@ -297,6 +318,8 @@ bool tsm_summary_answers(enum tsm_function fn, enum tsm_type type, const struct 
 {
     if (fn == TSM_FN_COUNT)
         return true;
+    if (fn == TSM_FN_STDDEV)
+        return false;
     return type != TSM_STRING && !(type == TSM_FLOAT && (fn == TSM_FN_SUM || fn == TSM_FN_MEAN) &&
                                    isnan(s->sum.parts[0]));
 }
@@ -345,6 +368,8 @@ union tsm_num tsm_fold_value(enum tsm_function fn, enum tsm_type type, const str
         return (union tsm_num){.f = tsm_exact_value(&p->sum) / (double)p->n};
     if (fn == TSM_FN_SUM && type == TSM_FLOAT)
         return (union tsm_num){.f = tsm_exact_value(&p->sum)};
+    if (fn == TSM_FN_STDDEV)
+        return (union tsm_num){.f = tsm_moments_deviation(&p->moments)};
     union tsm_num v = p->v;
     if (fn == TSM_FN_SPREAD) {
         if (type == TSM_FLOAT)

@@ -1,6 +1,6 @@
 /*
- * query/expr/functions.h: count, sum, mean, min, max, first, last and spread. They reduce the
- * values of a series to one point for each interval, and join the points of several series.
+ * query/expr/functions.h: count, sum, mean, min, max, first, last, spread and stddev. They reduce
+ * the values of a series to one point for each interval, and join the points of several series.
  *
  * Where several points are equal, the choice is influxd's (query/call_iterator.go, functions.go).
  * Sums are exact (base/exact.h), so the order in which points are joined does not matter. In
@@ -13,6 +13,7 @@
 #include "codec/summary.h"
 #include "query/expr/function_table.h"
 #include "query/expr/eval.h"
+#include "query/expr/moments.h"
 
 union tsm_num {
     double f;
@@ -34,6 +35,7 @@ struct tsm_partial {
             struct tsm_exact sum;
             uint64_t n; /* mean: the number of values */
         };
+        struct tsm_moments moments; /* stddev; each fresh point takes memory of the arena */
     };
 };
 

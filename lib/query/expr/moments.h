@@ -1,0 +1,40 @@
+/*
+ * query/expr/moments.h: the count, sum and sum of squares of numbers, for stddev().
+ *
+ * Both sums are fixed-point numbers that widen as the values require, and nothing is rounded before
+ * the variance is known. So large means do not cancel, squares do not overflow, and the result does
+ * not depend on how the values are ordered or split.
+ */
+#ifndef TSM_QUERY_MOMENTS_H
+#define TSM_QUERY_MOMENTS_H
+
+#include "base/arena.h"
+#include "codec/values.h"
+
+/* A zeroed struct has no values. The functions keep `words` in the arena that they are given. */
+struct tsm_moments {
+    uint64_t n;
+    /* The sum in `size` words, in two's complement; then the squares in 2 * size - 1. The lowest
+     * words come first. No value reaches into the last word of the sum, so 2^63 of them fit. */
+    uint64_t *words;
+    uint8_t low, size; /* low: words that are left out below the sum; twice as many for squares */
+    bool special;      /* a value was infinite or NaN */
+};
+
+enum { TSM_MOMENTS_BYTES = 64 }; /* in the arena, unless the magnitudes are far apart */
+
+/* Adds n numbers of the type. */
+void tsm_moments_add(struct tsm_moments *m, enum tsm_type type, const void *v, size_t n,
+                     struct tsm_arena *a);
+/* Adds the values of x. m does not refer to x afterwards. */
+void tsm_moments_join(struct tsm_moments *m, const struct tsm_moments *x, struct tsm_arena *a);
+/* The sample standard deviation. NaN: there are fewer than two values, or one is not finite. */
+double tsm_moments_deviation(const struct tsm_moments *m);
+
+/* The sums as bytes in the arena (docs/format/node-requests.md). */
+struct tsm_str tsm_moments_pack(const struct tsm_moments *m, struct tsm_arena *a);
+/* Adds the packed sums of n values. False: the bytes are invalid, and m is unchanged. */
+bool tsm_moments_join_packed(struct tsm_moments *m, struct tsm_str packed, uint64_t n,
+                             struct tsm_arena *a);
+
+#endif
