@@ -86,6 +86,15 @@ void tsm_agg_release(struct tsm_agg *a);
 /* Makes the cursor and the reader of a thread, unless it has them. */
 void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread);
 
+static inline bool tsm_agg_is_distinct(const struct tsm_agg_call *c)
+{
+    return c->fn == TSM_FN_DISTINCT || c->call->count_distinct;
+}
+/* Whether values can be dropped before their interval is complete (sieve.h). */
+static inline bool tsm_agg_sifts(const struct tsm_agg_call *c)
+{
+    return c->fn == TSM_FN_TOP || c->fn == TSM_FN_BOTTOM || tsm_agg_is_distinct(c);
+}
 /* Makes top() and bottom() keep all values, not only the best ones of each series. */
 void tsm_agg_keep_all(struct tsm_agg_call *c);
 /* Whether slices of time can save memory for the call. */

@@ -84,8 +84,7 @@ static void choose_values(struct tsm_agg *a, struct tsm_agg_call *k)
     }
     k->ordered = k->fn == TSM_FN_MODE || k->fn == TSM_FN_RAW || (best && !k->best) ||
                  (k->fn == TSM_FN_PERCENTILE && (k->visible || k->placed));
-    k->timed = k->ordered || best || interval || k->fn == TSM_FN_DISTINCT ||
-               k->call->count_distinct;
+    k->timed = k->ordered || interval || tsm_agg_sifts(k) || k->fn == TSM_FN_STDDEV;
 }
 
 /* influxd gives the groups of a subquery interval by interval. In each interval, their points are
@@ -182,7 +181,8 @@ void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread)
 
 bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
 {
-    return c->method == TSM_AGG_VALUES && (r->c->interval || c->fn == TSM_FN_RAW);
+    return c->method == TSM_AGG_VALUES &&
+           (r->c->interval || c->fn == TSM_FN_RAW || tsm_agg_sifts(c));
 }
 
 void tsm_agg_keep_all(struct tsm_agg_call *c)

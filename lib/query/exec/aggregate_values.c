@@ -4,7 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/time.h"
-#include "query/exec/top_bottom.h"
+#include "query/exec/sieve.h"
 #include "query/exec/steps.h"
 #include "query/exec/shards_fold.h"
 #include "query/expr/sketch.h"
@@ -319,7 +319,7 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
     enum tsm_function fn = k->c->fn;
     int64_t t = tsm_agg_shown_time(k, window);
     size_t n = to - from, at = 0;
-    if (fn == TSM_FN_DISTINCT || k->c->call->count_distinct) {
+    if (tsm_agg_is_distinct(k->c)) {
         reduce_distinct(g, t, from, to);
         return;
     }
@@ -609,6 +609,8 @@ static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, 
 bool tsm_agg_few_decide(const struct tsm_agg_reducer *k)
 {
     enum tsm_function fn = k->c->fn;
+    if (tsm_agg_sifts(k->c))
+        return true;
     return k->r->whole && (fn == TSM_FN_PERCENTILE || fn == TSM_FN_MEDIAN || fn == TSM_FN_MODE);
 }
 
@@ -618,6 +620,10 @@ void tsm_agg_keep_deciding(struct tsm_agg_reducer *k, struct tsm_agg_state *s,
     struct tsm_agg_part all = {.t = s->t, .v = s->v, .n = s->n};
     struct values g = {.k = k, .parts = &all};
     size_t kept = 0;
+    if (tsm_agg_sifts(k->c)) {
+        tsm_free(tsm_agg_sift(k, s, origins));
+        return;
+    }
     struct tsm_value_item *a = tsm_realloc_array(NULL, s->n + 1, sizeof *a);
     for (size_t i = 0, end; i < s->n; i = end) {
         struct tsm_window w = {0};

@@ -242,7 +242,7 @@ static bool is_short(const struct tsm_agg_call *c, bool whole)
         return true;
     case TSM_FN_TOP:
     case TSM_FN_BOTTOM:
-        return c->best != 0;
+        return c->best != 0 && (whole || !c->entered); /* ties depend on all earlier points */
     case TSM_FN_PERCENTILE:
     case TSM_FN_MEDIAN:
     case TSM_FN_MODE:

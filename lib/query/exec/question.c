@@ -352,6 +352,8 @@ static void one_call(struct packer *p, struct tsm_call *c, struct tsm_run *r)
         c->steps[i].fn = function(p, c->steps[i].fn, TSM_FUNCTIONS - 1);
         c->steps[i].in = type(p, c->steps[i].in);
     }
+    if ((c->fn == TSM_FN_TOP || c->fn == TSM_FN_BOTTOM) && (c->n == 0 || c->count_distinct))
+        p->bad = true;
     if (c->index != SIZE_MAX && tsm_type_of(c->arg) >= TSM_TYPES)
         p->bad = true;
 }

@@ -135,24 +135,11 @@ static int keep_pending(struct waves *k, const struct tsm_plan_group *g,
 static int untie(struct waves *k, uint32_t group, struct tsm_agg_group *results,
                  struct tsm_err *err)
 {
-    struct tsm_agg_call call = k->rows.agg.calls[0];
-    struct tsm_agg all = k->rows.agg;
-    struct tsm_agg_wave w = {.a = &all, .most = k->r->memory / 4 * 3};
-    tsm_agg_keep_all(&call);
-    all.calls = &call;
-    if (tsm_agg_can_slice(k->r, &call)) {
-        struct tsm_agg_slices s = {.a = &all, .groups = &group, .ngroups = 1, .results = results};
-        return tsm_agg_slices_run(&s, err);
-    }
-    tsm_agg_group_release(&all, results);
-    tsm_agg_add_group(&w, group, 0);
-    int code = tsm_agg_load(&w, err);
-    if (!code)
-        code = tsm_agg_join(&w, err);
-    if (!code)
-        code = tsm_agg_reduce(&w, 0, w.nmembers, results, err);
-    tsm_agg_wave_release(&w);
-    return code;
+    struct tsm_agg one = k->rows.agg;
+    struct tsm_agg_slices s = {
+        .a = &one, .groups = &group, .ngroups = 1, .results = results, .states = k->states};
+    one.ncalls = 1;
+    return tsm_agg_slices_run(&s, err);
 }
 
 /* Gives the group at a place in the order. Or keeps it until the last group of its answer comes. */
@@ -246,7 +233,8 @@ static size_t groups_per_task(const struct tsm_agg_wave *w, size_t ngroups)
 static size_t wave_room(const struct waves *k)
 {
     for (size_t c = 0; c < k->rows.agg.ncalls && k->states; c++)
-        if (tsm_agg_can_slice(k->r, &k->rows.agg.calls[c]))
+        if (tsm_agg_can_slice(k->r, &k->rows.agg.calls[c]) &&
+            (k->r->c->interval || !tsm_agg_is_distinct(&k->rows.agg.calls[c])))
             return k->r->memory / 4;
     return k->r->memory / 4 * 3;
 }
@@ -255,6 +243,21 @@ static int read_wave(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     int code = tsm_agg_load(w, err);
     return code ? code : tsm_agg_join(w, err);
+}
+
+/* Gives the states of the group with the members [from, to). */
+static int give_states(struct waves *k, const struct tsm_agg_wave *w, size_t from, size_t to,
+                       struct tsm_err *err)
+{
+    struct tsm_agg_group trial = {0};
+    const struct tsm_agg_call *c = w->a->calls;
+    int code = c->entered && !c->call->nsteps ? tsm_agg_reduce(w, from, to, &trial, err) : TSM_OK;
+    bool tied = trial.results && trial.results[0].tied;
+    tsm_agg_group_release(w->a, &trial);
+    if (code)
+        return code;
+    return tied ? untie(k, w->members[from].group, NULL, err)
+                : tsm_agg_give_states(w, from, to, k->states, err);
 }
 
 /* Gives the results of the groups of a wave that has been read. */
@@ -278,7 +281,7 @@ static int give_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_agg_gro
                              .emit = give_task};
     p.drop = drop_groups;
     for (size_t i = 0; i < n && k->states && !code; i++)
-        code = tsm_agg_give_states(w, g.starts[i], g.starts[i + 1], k->states, err);
+        code = give_states(k, w, g.starts[i], g.starts[i + 1], err);
     if (!k->states)
         code = tsm_parallel_run(&p, err);
     tsm_free(g.starts);
@@ -626,8 +629,8 @@ int tsm_shards_fold(struct tsm_run *r, struct tsm_operator *states, struct tsm_e
 {
     struct waves k = {.r = r, .states = states};
     int code = tsm_agg_rows_init(&k.rows, r, err);
-    /* The receiver compares the values of top() and bottom() with those of other groups. */
-    for (size_t i = 0; i < k.rows.agg.ncalls && states; i++)
+    /* Only a call that stands alone can be untied. */
+    for (size_t i = 0; i < k.rows.agg.ncalls && states && k.rows.agg.ncalls > 1; i++)
         tsm_agg_keep_all(&k.rows.agg.calls[i]);
     order_groups(&k);
     k.together = k.closes && r->plan->grouped;

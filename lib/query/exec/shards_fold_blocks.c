@@ -12,10 +12,9 @@
  * Whoever can answer for a block without decoding it does so in read_series(), as count_only()
  * does.
  */
-#include "query/exec/top_bottom.h"
 #include "query/exec/prefetch.h"
 #include "query/exec/shards_fold.h"
-#include "query/expr/value_sort.h"
+#include "query/exec/sieve.h"
 #include "store/read/key_facts.h"
 
 #include "base/alloc.h"
@@ -40,9 +39,8 @@ struct worker {
     size_t *starts; /* per call: where the series' part of the state begins */
     /* the call whose values are being read; others may read the same values */
     uint32_t first;
-    struct tsm_agg_best *best; /* per call */
-    int64_t *best_end;         /* per call: the end of the interval that best has points of */
-    unsigned rounds;           /* for tsm_control_round() */
+    struct tsm_agg_sieve *sieves; /* per call */
+    unsigned rounds;              /* for tsm_control_round() */
     struct tsm_err *err;
 };
 
@@ -146,52 +144,46 @@ static int add_values(struct worker *k, size_t call, const int64_t *t, const cha
     return code;
 }
 
-/* The best points of an interval are complete. Sorts them by time, as the state must ascend. */
-static int compare_times(const void *x, const void *y)
+/* Accounts for what a state has grown since it had room for `cap` values. */
+static int account_growth(struct worker *k, size_t call, size_t cap)
 {
-    const struct tsm_agg_best_point *a = x, *b = y;
-    return (a->t > b->t) - (a->t < b->t);
+    const struct tsm_agg_state *s = &k->task->states[call];
+    size_t each = tsm_agg_state_width(s) + tsm_agg_reduction_bytes(&k->w->a->calls[call]);
+    return s->cap > cap ? account(k, (s->cap - cap) * each) : TSM_OK;
 }
 
-static int flush_best(struct worker *k, size_t call)
+static int add_sifted(struct worker *k, size_t call, const int64_t *t, const char *v, size_t n)
 {
-    struct tsm_agg_best *b = &k->best[call];
-    struct tsm_agg_state *l = &k->task->states[call];
-    int code = make_room(k, &k->w->a->calls[call], l, b->n);
-    if (code)
-        return code;
-    tsm_sort(b->points, b->n, sizeof *b->points, compare_times);
-    for (size_t i = 0; i < b->n; i++) {
-        l->t[l->n] = b->points[i].t;
-        l->v[l->n++] = b->points[i].v;
-    }
-    b->n = 0;
-    return TSM_OK;
-}
-
-static int add_best(struct worker *k, size_t call, const int64_t *t, const char *v, size_t n)
-{
+    const struct tsm_compiled *q = k->w->a->r->c;
     const struct tsm_agg_call *c = &k->w->a->calls[call];
-    const union tsm_num *values = (const union tsm_num *)(const void *)v;
-    struct tsm_agg_best *b = &k->best[call];
+    struct tsm_agg_sieve *sieve = &k->sieves[call];
+    struct tsm_agg_state *s = &k->task->states[call];
+    size_t cap = s->cap, text = k->task->text.bytes;
+    for (size_t i = 0, end; i < n; i = end) {
+        if (sieve->open && t[i] >= sieve->end)
+            tsm_agg_sieve_close(sieve, c, s);
+        if (!sieve->open)
+            sieve->end = tsm_window_at(q, t[i]).end;
+        end = sieve->end == INT64_MAX ? n : run_end(t, i, n, sieve->end);
+        tsm_agg_sieve_add(sieve, c, q->descending, t + i, v + i * tsm_value_size(c->type), end - i,
+                          s, &k->task->text);
+    }
+    int code = account_growth(k, call, cap);
+    return code || k->task->text.bytes == text ? code : account(k, k->task->text.bytes - text);
+}
+
+/* After a series. Without intervals, the series of a member share a sieve, unless the answer shows
+ * which one a point is from. last: the task has no further series of the member. */
+static int close_sieves(struct worker *k, bool last)
+{
+    const struct tsm_agg *a = k->w->a;
     int code = TSM_OK;
-    for (size_t i = 0; i < n && !code;) {
-        if (b->n && t[i] >= k->best_end[call]) {
-            if (c->entered)
-                b->n = 0;
-            else
-                code = flush_best(k, call);
-        }
-        if (b->n == 0)
-            k->best_end[call] = tsm_window_at(k->w->a->r->c, t[i]).end;
-        if (!b->points)
-            tsm_agg_best_init(b, c, false);
-        size_t end = run_end(t, i, n, k->best_end[call]);
-        if (k->best_end[call] == INT64_MAX)
-            end = n;
-        for (; i < end && !code; i++)
-            if (tsm_agg_best_add(b, t[i], values[i], 0) && c->entered)
-                code = add_values(k, call, t + i, v + 8 * i, 1);
+    for (size_t c = 0; c < a->ncalls && !code; c++) {
+        if (!k->sieves[c].open || !(last || a->r->c->interval || a->calls[c].entered))
+            continue;
+        size_t cap = k->task->states[c].cap;
+        tsm_agg_sieve_close(&k->sieves[c], &a->calls[c], &k->task->states[c]);
+        code = account_growth(k, c, cap);
     }
     return code;
 }
@@ -205,8 +197,8 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
     size_t size = 8;
     for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c]) {
         size = tsm_value_size(a->calls[c].type);
-        if (a->calls[c].best)
-            code = add_best(k, c, t, v, n);
+        if (a->calls[c].best || tsm_agg_is_distinct(&a->calls[c]))
+            code = add_sifted(k, c, t, v, n);
         else if (a->calls[c].method == TSM_AGG_VALUES)
             code = add_values(k, c, t, v, n);
         else if (a->calls[c].method == TSM_AGG_FOLD)
@@ -283,7 +275,8 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     int code = TSM_OK;
     (void)err;                     /* it is k->err */
     if (a->calls[k->first].best) { /* top() and bottom() only need blocks with better points */
-        *taken = tmax < k->best_end[k->first] && tsm_agg_best_beats(&k->best[k->first], tmin, s);
+        const struct tsm_agg_sieve *sieve = &k->sieves[k->first];
+        *taken = tmax < sieve->end && tsm_agg_best_beats(&sieve->best, tmin, s);
         return TSM_OK;
     }
     *taken = is_summary_enough(ctx, tmin, tmax, s);
@@ -487,25 +480,6 @@ static int add_ends(struct worker *k, const struct tsm_agg_member *m, size_t s, 
     return TSM_OK;
 }
 
-/* ---- distinct() ------------------------------------------------------------------------------ */
-
-/* Removes repeated values in each interval from the series' part of the state. So the state only
- * needs memory for distinct values. */
-static void drop_repeats(struct worker *k, size_t call)
-{
-    struct tsm_agg_state *l = &k->task->states[call];
-    const struct tsm_agg_call *c = &k->w->a->calls[call];
-    size_t from = k->starts[call], to = from;
-    for (size_t i = from; i < l->n;) {
-        struct tsm_window w = tsm_window_at(k->w->a->r->c, l->t[i]);
-        size_t end = run_end(l->t, i, l->n, w.end);
-        to += tsm_distinct_values(c->type, k->w->a->r->c->descending, l->t + i, l->v + i, end - i,
-                                  l->t + to, l->v + to);
-        i = end;
-    }
-    l->n = to;
-}
-
 /* ---- tasks ----------------------------------------------------------------------------------- */
 
 /* Whether only count() reads a field, without a filter. Then the index and the headers of blocks
@@ -579,14 +553,6 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             code = add_all_beyond(k, u, s);
         tsm_scan_skim(k->cursor->scan, NULL);
     }
-    for (size_t c = 0; c < a->ncalls; c++) {
-        if (!code && k->best[c].n && !a->calls[c].entered)
-            code = flush_best(k, c);
-        k->best[c].n = 0;
-        if (a->calls[c].method == TSM_AGG_VALUES &&
-            (a->calls[c].fn == TSM_FN_DISTINCT || a->calls[c].call->count_distinct))
-            drop_repeats(k, c);
-    }
     return code;
 }
 
@@ -651,8 +617,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
                        .reader = a->readers[thread],
                        .err = err};
     k.starts = tsm_calloc(a->ncalls, sizeof *k.starts);
-    k.best = tsm_calloc(a->ncalls, sizeof *k.best);
-    k.best_end = tsm_calloc(a->ncalls, sizeof *k.best_end);
+    k.sieves = tsm_calloc(a->ncalls, sizeof *k.sieves);
     int code = make_dense(&k, 0);
     for (size_t i = from; i < to && !code; i++) {
         while (i >= w->members[m].base + w->members[m].n) {
@@ -662,15 +627,16 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
         const struct tsm_agg_member *mb = &w->members[m];
         if (!code)
             code = read_series(&k, mb, mb->from + (i - mb->base));
+        if (!code)
+            code = close_sieves(&k, i + 1 == to || i + 1 == mb->base + mb->n);
         for (size_t c = 0; c < a->ncalls; c++)
             task->ends[(i - from) * a->ncalls + c] = task->states[c].n;
     }
     for (size_t c = 0; c < a->ncalls; c++)
         shrink(w, &a->calls[c], &task->states[c]);
     for (size_t c = 0; c < a->ncalls; c++)
-        tsm_agg_best_release(&k.best[c]);
-    tsm_free(k.best);
-    tsm_free(k.best_end);
+        tsm_agg_sieve_release(&k.sieves[c]);
+    tsm_free(k.sieves);
     tsm_free(k.starts);
     return code;
 }

@@ -70,7 +70,8 @@ bool tsm_agg_is_long(struct tsm_agg *a, uint32_t group)
     if (a->r->plan->groups[group].nsets < 2)
         return false;
     for (size_t c = 0; c < a->ncalls; c++)
-        if (a->calls[c].method == TSM_AGG_VALUES && !tsm_agg_can_slice(a->r, &a->calls[c]))
+        if (a->calls[c].method == TSM_AGG_VALUES && !a->r->c->interval &&
+            a->calls[c].fn != TSM_FN_RAW)
             return false;
     tsm_agg_add_group(&w, group, 0);
     /* The merge of several sources does not begin anew with each stretch. */
@@ -183,6 +184,7 @@ static int pass_on(struct slicer *s, size_t call, bool last, struct tsm_err *err
     int code = tsm_agg_give_values(&k, s->job->groups[0], &finished, t->origins, s->job->states,
                                    err);
     tsm_agg_tally_drop(t, n);
+    tsm_agg_tally_sift(t);
     return code;
 }
 

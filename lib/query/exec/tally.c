@@ -2,6 +2,7 @@
 #include "query/exec/tally.h"
 
 #include "base/alloc.h"
+#include "query/exec/sieve.h"
 #include "query/exec/steps.h"
 #include "base/banned.h"
 
@@ -120,8 +121,30 @@ void tsm_agg_tally_drop(struct tsm_agg_tally *t, size_t n)
     tsm_arena_release(&t->text);
     t->text = text;
     t->dropped += n;
-    t->open = 0;
+    t->open = t->sifted = 0;
     t->scanned = s->n;
+}
+
+void tsm_agg_tally_sift(struct tsm_agg_tally *t)
+{
+    enum { LEAST = 256 };
+    struct tsm_agg_state *s = &t->values;
+    struct tsm_agg_beside beside = {0};
+    struct tsm_arena text = {0};
+    if (!tsm_agg_sifts(t->reducer.c) || s->n < 2 * t->sifted + LEAST)
+        return;
+    size_t had = s->n, *rows = tsm_agg_sift(&t->reducer, s, t->origins);
+    t->scanned = t->sifted = s->n;
+    if (!rows && s->n > had / 4 * 3) /* a copy of the strings would take more than it frees */
+        return;
+    for (size_t i = 0; i < s->n && rows && t->beside.cap; i++)
+        copy_beside(t, rows[i], &beside, i, &text);
+    copy_strings(s->type, s->v, 0, s->n, &text);
+    tsm_agg_beside_release(&t->beside, t->reducer.r->shape);
+    tsm_arena_release(&t->text);
+    t->beside = beside;
+    t->text = text;
+    tsm_free(rows);
 }
 
 /* ---- points ---------------------------------------------------------------------------------- */
@@ -177,7 +200,9 @@ static int finish(struct tsm_agg_tally *t, size_t n, struct tsm_err *err)
 
 int tsm_agg_tally_advance(struct tsm_agg_tally *t, struct tsm_err *err)
 {
-    return finish(t, tsm_agg_tally_finished(t), err);
+    int code = finish(t, tsm_agg_tally_finished(t), err);
+    tsm_agg_tally_sift(t);
+    return code;
 }
 
 int tsm_agg_tally_end(struct tsm_agg_tally *t, struct tsm_err *err)

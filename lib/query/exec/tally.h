@@ -27,6 +27,7 @@ struct tsm_agg_tally {
     uint64_t dropped;             /* values so far */
     size_t open, scanned;         /* the values [open, scanned) are known to lie in `window` */
     struct tsm_window window;
+    size_t sifted; /* values that the last sifting has left of this interval */
 };
 
 /* c must outlive the tally. group: any number that tells groups apart, for sample(). */
@@ -46,6 +47,8 @@ int tsm_agg_tally_end(struct tsm_agg_tally *t, struct tsm_err *err);
 size_t tsm_agg_tally_finished(struct tsm_agg_tally *t);
 /* Drops the first n values: the finished ones, or all. */
 void tsm_agg_tally_drop(struct tsm_agg_tally *t, size_t n);
+/* Now and then drops values that the unfinished interval does not need (sieve.h). */
+void tsm_agg_tally_sift(struct tsm_agg_tally *t);
 
 /* The memory that the tally holds, and needs to finish its values. */
 size_t tsm_agg_tally_bytes(const struct tsm_agg_tally *t);

@@ -318,7 +318,7 @@ void tsm_select_value(union tsm_num *v, size_t n, size_t k, enum tsm_type type)
 
 /* ---- distinct values ------------------------------------------------------------------------- */
 
-static uint64_t hash_num(enum tsm_type type, union tsm_num v)
+static inline uint64_t hash_num(enum tsm_type type, union tsm_num v)
 {
     if (type == TSM_STRING)
         return tsm_hash(*v.s);
@@ -326,15 +326,18 @@ static uint64_t hash_num(enum tsm_type type, union tsm_num v)
         v.f = 0; /* minus zero is equal */
     uint64_t x = v.u ^ v.u >> 32;
     x *= 0x9E3779B97F4A7C15u;
-    return x ^ x >> 29;
+    return x >> 32;
 }
 
-struct table { /* number of the value + 1; 0: free. Open addressing */
-    uint32_t *slots;
-    size_t mask;
-};
+static inline bool is_same(enum tsm_type type, union tsm_num x, union tsm_num y)
+{
+    return type == TSM_FLOAT    ? x.f == y.f
+           : type == TSM_STRING ? tsm_str_eq(*x.s, *y.s)
+                                : x.u == y.u;
+}
 
-static void table_grow(struct table *h, enum tsm_type type, const union tsm_num *v, size_t n)
+static void table_grow(struct tsm_value_set *h, enum tsm_type type, const union tsm_num *v,
+                       size_t n)
 {
     size_t size = h->slots ? 2 * (h->mask + 1) : 64;
     tsm_free(h->slots);
@@ -348,30 +351,45 @@ static void table_grow(struct table *h, enum tsm_type type, const union tsm_num 
     }
 }
 
+void tsm_value_set_add(struct tsm_value_set *d, const int64_t *t, const union tsm_num *v, size_t n,
+                       int64_t *tt, union tsm_num *tv)
+{
+    enum { SMALL = 1 << 14 }; /* slots; such a table is kept emptier, as collisions cost most */
+    enum tsm_type type = d->type;
+    if (!d->slots)
+        table_grow(d, type, NULL, 0);
+    for (size_t i = 0; i < n; i++) {
+        size_t at = hash_num(type, v[i]) & d->mask;
+        while (d->slots[at] && !is_same(type, tv[d->slots[at] - 1], v[i]))
+            at = (at + 1) & d->mask;
+        if (d->slots[at]) {
+            size_t known = d->slots[at] - 1;
+            if (d->latest ? t[i] <= tt[known] : t[i] >= tt[known])
+                continue;
+            tt[known] = t[i];
+            if (type == TSM_FLOAT) /* the sign of a zero */
+                tv[known] = v[i];
+            continue;
+        }
+        tt[d->n] = t[i];
+        tv[d->n++] = v[i];
+        d->slots[at] = (uint32_t)d->n;
+        if ((d->mask < SMALL ? 4 : 2) * d->n > d->mask)
+            table_grow(d, type, tv, d->n);
+    }
+}
+
+void tsm_value_set_release(struct tsm_value_set *d)
+{
+    tsm_free(d->slots);
+    *d = (struct tsm_value_set){0};
+}
+
 size_t tsm_distinct_values(enum tsm_type type, bool latest, const int64_t *t,
                            const union tsm_num *v, size_t n, int64_t *tt, union tsm_num *tv)
 {
-    struct table h = {0};
-    size_t kept = 0;
-    table_grow(&h, type, NULL, 0);
-    for (size_t i = 0; i < n; i++) {
-        size_t at = hash_num(type, v[i]) & h.mask;
-        while (h.slots[at] && !tsm_num_equal(type, tv[h.slots[at] - 1], v[i]))
-            at = (at + 1) & h.mask;
-        if (h.slots[at]) {
-            size_t known = h.slots[at] - 1;
-            if (latest ? t[i] > tt[known] : t[i] < tt[known]) {
-                tt[known] = t[i];
-                tv[known] = v[i];
-            }
-            continue;
-        }
-        tt[kept] = t[i];
-        tv[kept++] = v[i];
-        h.slots[at] = (uint32_t)kept;
-        if (2 * kept > h.mask)
-            table_grow(&h, type, tv, kept);
-    }
-    tsm_free(h.slots);
-    return kept;
+    struct tsm_value_set d = {.type = type, .latest = latest};
+    tsm_value_set_add(&d, t, v, n, tt, tv);
+    tsm_free(d.slots);
+    return d.n;
 }

@@ -37,4 +37,17 @@ void tsm_select_value(union tsm_num *v, size_t n, size_t k, enum tsm_type type);
 size_t tsm_distinct_values(enum tsm_type type, bool latest, const int64_t *t,
                            const union tsm_num *v, size_t n, int64_t *tt, union tsm_num *tv);
 
+/* The same for values that come in pieces. Zero it, and set the first two members. */
+struct tsm_value_set {
+    enum tsm_type type;
+    bool latest;
+    size_t n;        /* values that have stayed */
+    uint32_t *slots; /* number of a value + 1; 0: free. Open addressing */
+    size_t mask;
+};
+/* tt and tv have the d->n values so far, and room for n more. */
+void tsm_value_set_add(struct tsm_value_set *d, const int64_t *t, const union tsm_num *v, size_t n,
+                       int64_t *tt, union tsm_num *tv);
+void tsm_value_set_release(struct tsm_value_set *d); /* leaves it zeroed */
+
 #endif
