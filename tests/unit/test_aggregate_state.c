@@ -140,9 +140,9 @@ static int receive(struct tsm_agg_state *s, const struct tsm_output *in, struct 
 
 static void check_same(const struct tsm_agg_state *x, const struct tsm_agg_state *y)
 {
-    enum tsm_type out = x->fn == TSM_FN_COUNT  ? TSM_INTEGER
-                        : x->fn == TSM_FN_MEAN ? TSM_FLOAT
-                                               : x->type;
+    enum tsm_type out = x->fn == TSM_FN_COUNT                            ? TSM_INTEGER
+                        : x->fn == TSM_FN_MEAN || x->fn == TSM_FN_STDDEV ? TSM_FLOAT
+                                                                         : x->type;
     assert_int_equal(x->n, y->n);
     for (size_t i = 0; i < x->n; i++) {
         assert_true(!x->t || x->t[i] == y->t[i]);

@@ -59,12 +59,14 @@ static const char *const queries[] = {
     "SELECT mean(v), count(s), last(i) FROM /m|n/ WHERE i < 9 GROUP BY time(50ns), host fill(none)",
     "SELECT max(v), s, host FROM m GROUP BY rack",
     "SELECT top(v, host, 3) FROM m",
+    "SELECT stddev(v), count(distinct(s)) FROM m GROUP BY rack",
+    "SELECT top(i, 20), rack, v FROM m",
     "SELECT median(x) FROM (SELECT v * 2 AS x FROM m LIMIT 200) GROUP BY host",
     "SELECT increase(i) FROM m WHERE v > 9 AND time > 1100 GROUP BY time(50ns), rack fill(carry)",
     "SELECT time_weighted_mean(v) FROM m WHERE time > 1100 AND date_part('hour', time) = 0",
 };
 #define QUERIES (sizeof queries / sizeof *queries)
-#define FIRST_METER 5 /* from here on, a hidden subquery asks for names, too */
+#define FIRST_METER 7 /* from here on, a hidden subquery asks for names, too */
 
 /* It is the other machine that reads the points. */
 static void test_asks(void **state)
@@ -114,7 +116,7 @@ static void test_error(void **state)
     near.memory = 20000;
     far_source_open(&source, &near);
     far.source = &source.remote.source;
-    char *got = query_answer(&far, TSM_STR("SELECT median(v) FROM m"));
+    char *got = query_answer(&far, TSM_STR("SELECT mode(v) FROM m"));
     assert_non_null(strstr(got, "the query needs more than its memory limit of 20000 bytes"));
     far_source_close(&source);
     tsm_free(got);

@@ -43,8 +43,9 @@ static void write_series(size_t dir, int from, int to)
         for (int s = from; s < to; s++) {
             uint32_t x = (uint32_t)(i * SERIES + s) * 2654435761u >> 9;
             if (x % 17 && (s || i / 1000 % 5))
-                tsm_buf_printf(&b, "m,k=%d,half=%d v=%u.1,day=%di,s=\"%u\" %lld\n", s, s % 2,
-                               x % 23, i / PER_DAY, x % 7, (long long)(i * (TSM_DAY / PER_DAY)));
+                tsm_buf_printf(&b, "m,k=%d,half=%d v=%u.1,day=%di,s=\"%u\",once=%di %lld\n", s,
+                               s % 2, x % 23, i / PER_DAY, x % 7, (i * SERIES + s) * 7919 % 120011,
+                               (long long)(i * (TSM_DAY / PER_DAY)));
         }
     }
     query_cases_write(dirs[dir], "db", "", tsm_buf_view(&b));
@@ -171,8 +172,8 @@ static void subqueries(void **state)
 {
     (void)state;
     check(WEEKS, "max(x)", "(SELECT stddev(v) AS x FROM m GROUP BY time(1d), half)", "");
-    check(WEEKS, "stddev(x)", "(SELECT distinct(v) AS x FROM m GROUP BY time(1d), k)", "");
-    check(WEEKS, "stddev(x)", "(SELECT mode(v) AS x FROM m GROUP BY time(25m), half)", "");
+    check(WEEKS, "stddev(x), mode(x)", "(SELECT distinct(v) AS x FROM m GROUP BY time(1d), k)", "");
+    check(WEEKS, "stddev(x), mode(x)", "(SELECT mode(v) AS x FROM m GROUP BY time(25m), half)", "");
     check(WEEKS, "median(x)", "(SELECT difference(v) AS x FROM m GROUP BY k)", ", half");
     check(WEEKS, "top(v, 2), s, k", "(SELECT * FROM m)", "");
     check(WEEKS, "mode(s), median(v)", "(SELECT * FROM m)", ", half ORDER BY time DESC");
@@ -227,6 +228,57 @@ static void known_values(void **state)
                ",44850,44850,0]");
 }
 
+/* All values are in one interval. */
+static void whole_range(void **state)
+{
+    static const char *const queries[] = {
+        "SELECT stddev(v), stddev(day), count(distinct(s)) FROM m",
+        "SELECT top(v, 10) FROM m",
+        "SELECT top(day, 15), half, once FROM m",
+        "SELECT bottom(v, 15), k FROM m ORDER BY time DESC",
+        "SELECT top(v, 3) FROM m LIMIT 5",
+        "SELECT distinct(v) FROM m ORDER BY time DESC",
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        for (enum place place = WEEKS; place <= SPLIT; place++)
+            check_at(place, queries[i]);
+        char *here = answer(WEEKS, PLENTY, queries[i]);
+        expect(FAR, queries[i], here);
+        tsm_free(here);
+    }
+    check_at(WEEKS, "SELECT stddev(v), count(distinct(s)) FROM (SELECT v, s FROM m)");
+    check_at(WEEKS, "SELECT top(day, 15), s, k FROM (SELECT * FROM m)");
+}
+
+/* The sums of all series and intervals do not fit, so values are read in slices, and sent. */
+static void stddev_of_many_intervals(void **state)
+{
+    (void)state;
+    for (enum place place = WEEKS; place <= FAR; place++)
+        check_at(place, "SELECT stddev(v) FROM m WHERE time >= 0 GROUP BY time(2h)");
+}
+
+static void ranks_in_passes(void **state)
+{
+    static const char *const queries[] = {
+        "SELECT percentile(once, 99) FROM m",
+        "SELECT percentile(once, 0.1), k, s FROM m WHERE v > 1",
+        "SELECT median(once), median(v), percentile(v, 0), percentile(v, 101), mean(v) FROM m",
+    };
+    (void)state;
+    for (enum place place = WEEKS; place <= FAR; place++) {
+        for (size_t i = 0; i < sizeof queries / sizeof *queries; i++)
+            check_at(place, queries[i]);
+        expect(place, "SELECT percentile(day, 100) FROM m", "[[\"1970-10-27T00:00:00Z\",299]]");
+    }
+    check_at(WEEKS, "SELECT median(once) FROM m GROUP BY time(250d, 9d)");
+    check_at(WEEKS, "SELECT percentile(v, 5) FROM m GROUP BY time(250d, 9d) ORDER BY time DESC");
+    char *sorted = answer(WEEKS, PLENTY, "SELECT percentile(once, 99) FROM (SELECT once FROM m)");
+    expect(WEEKS, queries[0], sorted);
+    tsm_free(sorted);
+}
+
 static void refused(void **state)
 {
     (void)state;
@@ -239,10 +291,16 @@ static void refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_function), cmocka_unit_test(combinations),
-        cmocka_unit_test(subqueries),     cmocka_unit_test(split_measurement),
-        cmocka_unit_test(shows),          cmocka_unit_test(known_values),
+        cmocka_unit_test(every_function),
+        cmocka_unit_test(combinations),
+        cmocka_unit_test(subqueries),
+        cmocka_unit_test(split_measurement),
+        cmocka_unit_test(shows),
+        cmocka_unit_test(known_values),
         cmocka_unit_test(refused),
+        cmocka_unit_test(whole_range),
+        cmocka_unit_test(stddev_of_many_intervals),
+        cmocka_unit_test(ranks_in_passes),
     };
     return cmocka_run_group_tests(tests, set_up, remove_temp);
 }

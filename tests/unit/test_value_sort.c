@@ -1,5 +1,5 @@
 /* tests/unit/test_value_sort.c: one place of a sort is what the whole sort would put there, ties
- * included. */
+ * included. The faster ways to partition, merge and find a rank give what the plain ones do. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "base/alloc.h"
+#include "query/expr/rank.h"
 #include "query/expr/value_sort.h"
 
 enum { ROUNDS = 3000, MOST = 5000 };
@@ -54,8 +55,107 @@ static void one_place(void **state)
     tsm_free(some);
 }
 
+static union tsm_num as_type(enum tsm_type type, double v)
+{
+    if (type == TSM_FLOAT)
+        return (union tsm_num){.f = v / 7 + 0.0};
+    return (union tsm_num){.u = (uint64_t)(int64_t)v + (type == TSM_UNSIGNED ? INT64_MAX : 0)};
+}
+
+static const enum tsm_type numbers[] = {TSM_UNSIGNED, TSM_FLOAT, TSM_INTEGER};
+
+/* Unsigned values are not partitioned in blocks. */
+static void same_exchanges(void **state)
+{
+    static struct tsm_value_item items[MOST], sorted[3][MOST];
+    unsigned seed = 1;
+    (void)state;
+    for (int round = 0; round < 100; round++) {
+        size_t n = 1 + (size_t)rand_r(&seed) % MOST;
+        fill(items, n, &seed);
+        for (size_t k = 0; k < 3; k++) {
+            for (size_t i = 0; i < n; i++)
+                sorted[k][i] = (struct tsm_value_item){as_type(numbers[k], items[i].v.f),
+                                                       items[i].ref};
+            tsm_sort_values(sorted[k], n, numbers[k], NULL);
+            for (size_t i = 0; i < n; i++)
+                assert_int_equal(sorted[k][i].ref.row, sorted[0][i].ref.row);
+        }
+    }
+}
+
+static bool never_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
+{
+    (void)ctx, (void)x, (void)y;
+    return false;
+}
+
+/* A merge that compares ties takes each row from the heap. */
+static void merge_in_lockstep(void **state)
+{
+    enum { INPUTS = 40, TIMES = 150 };
+    static int64_t t[INPUTS][TIMES];
+    static struct tsm_row_ref got[INPUTS * TIMES], want[INPUTS * TIMES];
+    struct tsm_merge_input in[INPUTS];
+    unsigned seed = 2;
+    (void)state;
+    for (size_t round = 0; round < 400; round++) {
+        size_t n = 1 + round / 2 % INPUTS, total = 0;
+        for (size_t i = 0; i < n; total += in[i++].n) {
+            int first = rand_r(&seed) % 16 ? 0 : rand_r(&seed) % TIMES;
+            int end = rand_r(&seed) % 16 ? TIMES : rand_r(&seed) % TIMES;
+            in[i] = (struct tsm_merge_input){t[i], 0};
+            for (int time = first; time < end; time++)
+                if (rand_r(&seed) % 700)
+                    t[i][in[i].n++] = time;
+        }
+        tsm_merge_rows(in, n, round % 2, NULL, NULL, got, NULL);
+        tsm_merge_rows(in, n, round % 2, never_less, NULL, want, NULL);
+        assert_memory_equal(got, want, total * sizeof *got);
+    }
+}
+
+/* The time of an item is its row. */
+static void pass(struct tsm_rank *rank, const struct tsm_value_item *items, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        tsm_rank_add(rank, i % 3, 0, &(int64_t){items[i].ref.row}, &items[i].v, 1);
+}
+
+static void rank_in_passes(void **state)
+{
+    static struct tsm_value_item items[MOST];
+    unsigned seed = 3;
+    (void)state;
+    for (int round = 0; round < 600; round++) {
+        enum tsm_type type = numbers[round % 3];
+        size_t n = 1 + (size_t)rand_r(&seed) % 1000, at = (size_t)rand_r(&seed) % n;
+        struct tsm_rank *rank = tsm_rank_new(type, 3, (size_t)1 << round % 20);
+        struct tsm_rank_found f;
+        fill(items, n, &seed);
+        for (size_t i = 0; i < n; i++)
+            items[i].v = as_type(type, items[i].v.f - 40);
+        do {
+            pass(rank, items, n);
+            assert_true(tsm_rank_narrow(rank, at));
+        } while (!tsm_rank_result(rank, &f) || !f.located);
+        assert_false(tsm_rank_narrow(rank, at)); /* after a pass that lacked values */
+        tsm_rank_free(rank);
+        size_t equal = 0;
+        for (size_t i = 0; i < n; i++)
+            if (items[i].v.u == f.v.u && equal++ == 0)
+                assert_int_equal(f.t, i);
+        assert_true(f.ambiguous == (equal > 1 || (type == TSM_FLOAT && f.v.f == 0)));
+        tsm_sort_values(items, n, type, NULL);
+        assert_int_equal(f.v.u, items[at].v.u);
+        assert_true(at == 0 || f.before.u == items[at - 1].v.u);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_place)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_place), cmocka_unit_test(same_exchanges),
+        cmocka_unit_test(merge_in_lockstep), cmocka_unit_test(rank_in_passes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,13 @@
 /* query/exec/aggregate_values.c: the functions that need all values of an interval. */
-#include <math.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
+#include "query/exec/narrow.h"
 #include "query/exec/sieve.h"
 #include "query/exec/steps.h"
 #include "query/exec/shards_fold.h"
+#include "query/expr/rank.h"
 #include "query/expr/sketch.h"
 #include "query/expr/value_sort.h"
 #include "base/banned.h"
@@ -126,16 +127,6 @@ static union tsm_num mode(const struct values *g, struct tsm_value_item *a, size
         best = a[i];
     }
     return best.v;
-}
-
-/* The position of a percentile in n sorted values. False: there is none. */
-static bool percentile_at(size_t n, double percentile, size_t *at)
-{
-    double i = floor((double)n * percentile / 100.0 + 0.5) - 1;
-    if (!(i >= 0) || i >= (double)n)
-        return false;
-    *at = (size_t)i;
-    return true;
 }
 
 static void note_gap(struct tsm_agg_reducer *k)
@@ -327,7 +318,7 @@ static void reduce_run(struct values *g, int64_t window, size_t from, size_t to)
         reduce_best(g, from, to);
         return;
     }
-    if (fn == TSM_FN_PERCENTILE && !percentile_at(n, k->c->call->percentile, &at)) {
+    if (fn == TSM_FN_PERCENTILE && !tsm_percentile_at(n, k->c->call->percentile, &at)) {
         note_gap(k);
         return;
     }
@@ -367,7 +358,7 @@ static void reduce_untimed(struct values *g)
     int64_t t = tsm_agg_shown_time(k, TSM_TIME_MIN);
     if (k->c->fn == TSM_FN_MEDIAN) {
         tsm_agg_add_result(k, t, median(v, n, k->c->type), NULL);
-    } else if (percentile_at(n, k->c->call->percentile, &at)) {
+    } else if (tsm_percentile_at(n, k->c->call->percentile, &at)) {
         tsm_select_value(v, n, at, k->c->type);
         out = v[at];
         tsm_agg_add_result(k, t, out, NULL);
@@ -490,7 +481,7 @@ static void order_values(struct values *g)
         order_entered(g);
     } else if (c->ordered) {
         order_merged(g);
-    } else if (g->k->r->c->interval) {
+    } else if (g->k->r->c->interval || c->fn == TSM_FN_STDDEV) {
         tsm_merge_ranked(g->in, g->nparts, g->k->descending, g->order, g->k->r->plan->control);
     } else {
         size_t at = 0;
@@ -582,14 +573,14 @@ static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, 
 {
     const struct tsm_agg_call *c = g->k->c;
     double percentile = c->call->percentile;
-    size_t at = n / 2, copies = 1, first;
+    size_t at = n / 2;
     if (n < 2 || (c->fn == TSM_FN_PERCENTILE && percentile > 100))
         return n;
     if (c->fn == TSM_FN_MODE) {
         a[0].v = a[1].v = mode(g, a, n);
         return 2;
     }
-    if (c->fn == TSM_FN_PERCENTILE && !percentile_at(n, percentile, &at))
+    if (c->fn == TSM_FN_PERCENTILE && !tsm_percentile_at(n, percentile, &at))
         return 1; /* nor is there one of a single value */
     if (c->fn == TSM_FN_MEDIAN) {
         tsm_sort_values(a, n, c->type, g->k->r->plan->control);
@@ -599,8 +590,7 @@ static size_t choose_deciding(const struct values *g, struct tsm_value_item *a, 
     }
     tsm_sort_values_to(a, n, c->type, at);
     struct tsm_value_item chosen = a[at];
-    while (!percentile_at(copies, percentile, &first))
-        copies++;
+    size_t copies = tsm_percentile_copies(n, percentile);
     for (size_t i = 0; i < copies; i++)
         a[i] = chosen;
     return copies;
@@ -677,7 +667,7 @@ static void reduce_runs(struct values *g)
 {
     for (size_t i = 0, end; i < g->n; i = end) {
         struct tsm_window w = tsm_window_at(g->k->r->c, time_at(g, g->order[i]));
-        for (end = i + 1; end < g->n; end++) {
+        for (end = g->k->r->c->interval ? i + 1 : g->n; end < g->n; end++) {
             int64_t t = time_at(g, g->order[end]);
             if (t < w.start || t >= w.end)
                 break;
@@ -702,11 +692,25 @@ void tsm_agg_reduce_list(struct tsm_agg_reducer *k, const struct tsm_agg_state *
     tsm_free(g.order);
 }
 
+static bool reduce_narrowed(struct tsm_agg_reducer *k)
+{
+    struct tsm_agg_state few = {.type = k->c->type, .values = true, .timed = k->c->timed};
+    struct tsm_agg_origin *origins = NULL;
+    if (!tsm_agg_narrow_loaded(k, &few, &origins))
+        return false;
+    tsm_agg_reduce_list(k, &few, origins);
+    tsm_agg_state_release(&few);
+    tsm_free(origins);
+    return true;
+}
+
 int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err)
 {
     struct values g = {.k = k};
     int code = TSM_OK;
     bool raw = k->c->fn == TSM_FN_RAW;
+    if (reduce_narrowed(k))
+        return TSM_OK;
     list_parts(&g);
     if (g.n && !k->c->timed) {
         reduce_untimed(&g);

@@ -7,8 +7,10 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "query/exec/aggregate_rows.h"
+#include "query/exec/narrow.h"
 #include "query/exec/shards_fold.h"
 #include "query/exec/shards_fold_slices.h"
+#include "query/exec/tally.h"
 #include "query/exec/time_cutter.h"
 #include "base/banned.h"
 
@@ -288,8 +290,30 @@ static int give_wave(struct waves *k, struct tsm_agg_wave *w, struct tsm_agg_gro
     return code;
 }
 
+/* Another machine can only do with the result if it has no values to add. */
+static bool can_narrow(const struct waves *k, uint32_t group, size_t call)
+{
+    return (!k->states || k->r->whole) && tsm_agg_can_narrow(&k->rows.agg, call, group);
+}
+
+static int run_narrowed(struct waves *k, uint32_t group, size_t call, struct tsm_agg_result *out,
+                        struct tsm_err *err)
+{
+    struct tsm_agg_tally *t = tsm_agg_tally_new(k->r, &k->rows.agg.calls[call], group);
+    t->reducer.call = call;
+    int code = tsm_agg_narrow(&k->rows.agg, call, group, &t->values, &t->origins, err);
+    if (!code)
+        code = k->states
+                   ? tsm_agg_give_values(&t->reducer, group, &t->values, t->origins, k->states, err)
+                   : tsm_agg_tally_end(t, err);
+    tsm_agg_result_move(out, &t->points);
+    tsm_agg_tally_free(t);
+    return code;
+}
+
 /* Computes one call of one group, with nothing else in memory. If even this does not fit, points
- * are joined while they are read, unless their order matters; values are read in slices. */
+ * are joined while they are read, unless their order matters; values are read in slices, or in
+ * several passes. */
 static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg_group *all,
                     struct tsm_err *err)
 {
@@ -298,6 +322,8 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
     struct tsm_agg_result *out = &all->results[call];
     bool overflow;
     int code;
+    if (k->rows.agg.ncalls == 1 && can_narrow(k, group, call)) /* the rest has been tried */
+        return run_narrowed(k, group, call, out, err);
     for (;;) {
         struct tsm_agg_wave w = {.a = &k->rows.agg, .most = wave_room(k)};
         struct tsm_agg_group one = {0};
@@ -329,10 +355,12 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
     }
     struct tsm_agg_slices s = {
         .a = &k->rows.agg, .groups = &group, .ngroups = 1, .results = all, .states = k->states};
-    if (overflow && tsm_agg_can_slice(k->r, c))
+    if (overflow && tsm_agg_can_slice(k->r, c)) {
         code = tsm_agg_slices_run(&s, err);
+        overflow = s.overflow;
+    }
     *c = saved;
-    return code;
+    return overflow && can_narrow(k, group, call) ? run_narrowed(k, group, call, out, err) : code;
 }
 
 /* For a group that does not fit into memory with all its calls: computes one call after the
@@ -448,9 +476,11 @@ static int run_range(struct waves *k, size_t from, size_t to, struct tsm_err *er
             most = n / 2;
             continue;
         }
-        if (overflow && !sliced && a->ncalls == 1 && tsm_agg_can_slice(k->r, a->calls))
+        if (overflow && !sliced && a->ncalls == 1 && tsm_agg_can_slice(k->r, a->calls)) {
             code = run_sliced(k, i, 1, &overflow, err);
-        else if (overflow)
+            overflow = overflow && can_narrow(k, k->order[i], 0);
+        }
+        if (overflow)
             code = run_call_by_call(k, k->order[i], err);
         if (code)
             return code;

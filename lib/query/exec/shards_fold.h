@@ -82,6 +82,7 @@ struct tsm_agg_wave {
     /* The calls with their whole range, if the wave is cut out of shards; else NULL. Each series
      * then has one more value for an ordered call: its next one, which the merge needs. */
     const struct tsm_agg_call *uncut;
+    struct tsm_rank *rank; /* gets the values of the only call, which are not kept; or NULL */
 };
 
 /* What a call carries from one slice of the same members to the next. */

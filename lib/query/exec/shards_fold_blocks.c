@@ -15,6 +15,7 @@
 #include "query/exec/prefetch.h"
 #include "query/exec/shards_fold.h"
 #include "query/exec/sieve.h"
+#include "query/expr/rank.h"
 #include "store/read/key_facts.h"
 
 #include "base/alloc.h"
@@ -40,7 +41,9 @@ struct worker {
     /* the call whose values are being read; others may read the same values */
     uint32_t first;
     struct tsm_agg_sieve *sieves; /* per call */
-    unsigned rounds;              /* for tsm_control_round() */
+    size_t series;                /* its number in the wave */
+    unsigned thread;
+    unsigned rounds; /* for tsm_control_round() */
     struct tsm_err *err;
 };
 
@@ -197,7 +200,9 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
     size_t size = 8;
     for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c]) {
         size = tsm_value_size(a->calls[c].type);
-        if (a->calls[c].best || tsm_agg_is_distinct(&a->calls[c]))
+        if (k->w->rank)
+            tsm_rank_add(k->w->rank, k->thread, k->series, t, (const void *)v, n);
+        else if (a->calls[c].best || tsm_agg_is_distinct(&a->calls[c]))
             code = add_sifted(k, c, t, v, n);
         else if (a->calls[c].method == TSM_AGG_VALUES)
             code = add_values(k, c, t, v, n);
@@ -258,6 +263,8 @@ static bool is_summary_enough(void *ctx, int64_t tmin, int64_t tmax, const struc
 {
     const struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
+    if (k->w->rank)
+        return tsm_rank_skips(k->w->rank, s);
     if (a->calls[k->first].best) /* that depends on the blocks before it */
         return false;
     bool enough = tmax < tsm_window_at(a->r->c, tmin).end;
@@ -280,7 +287,7 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
         return TSM_OK;
     }
     *taken = is_summary_enough(ctx, tmin, tmax, s);
-    if (!*taken)
+    if (!*taken || k->w->rank)
         return TSM_OK;
     int64_t window = tsm_window_at(a->r->c, tmin).start;
     for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c]) {
@@ -305,7 +312,7 @@ static bool may_skim(const struct tsm_agg_wave *w, const struct tsm_unit *u, siz
     if (u->series[s].filter != TSM_NO_FILTER ||
         tsm_shard_key_type(u->shard, key) != calls[first].type || (control && control->max_points))
         return false;
-    if (calls[first].best)
+    if (calls[first].best || w->rank)
         return w->next[first] == UINT32_MAX && tsm_type_is_number(calls[first].type);
     for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
         if (calls[c].method != TSM_AGG_FOLD)
@@ -613,6 +620,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     task->dense = tsm_calloc(task->nmembers * a->ncalls, sizeof *task->dense);
     struct worker k = {.w = w,
                        .task = task,
+                       .thread = thread,
                        .cursor = &a->cursors[thread],
                        .reader = a->readers[thread],
                        .err = err};
@@ -625,6 +633,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
             code = code ? code : make_dense(&k, m - task->first_member);
         }
         const struct tsm_agg_member *mb = &w->members[m];
+        k.series = i;
         if (!code)
             code = read_series(&k, mb, mb->from + (i - mb->base));
         if (!code)

@@ -95,11 +95,102 @@ static void abandon(const struct heap *h, const struct tsm_merge_input *in, bool
     }
 }
 
+/* ---- inputs with the same times ---- */
+
+/* While all inputs go from one common time to the next, the heap makes the same exchanges for each
+ * time, unless ties are compared. So they are recorded once, as permutations of its positions. */
+struct lockstep {
+    size_t n;                 /* items in the heap for which they were recorded; 0: none */
+    uint32_t *popped;         /* the positions, in the order in which their items are taken */
+    uint32_t *moved;          /* per position: where its item was one time before */
+    struct tsm_row_ref *refs; /* room for twice n */
+};
+
+static void record_round(struct lockstep *s, size_t n)
+{
+    struct heap h = {.items = tsm_calloc(n, sizeof *h.items), .n = n};
+    s->n = n;
+    s->popped = tsm_realloc_array(s->popped, 2 * n, sizeof *s->popped);
+    s->moved = s->popped + n;
+    s->refs = tsm_realloc_array(s->refs, 2 * n, sizeof *s->refs);
+    for (uint32_t i = 0; i < n; i++)
+        h.items[i].ref.input = i;
+    for (size_t i = 0; i < n; i++) {
+        struct tsm_merge_item x = pop(&h);
+        s->popped[i] = x.ref.input;
+        x.key = 1;
+        push(&h, x);
+    }
+    for (size_t i = 0; i < n; i++)
+        s->moved[i] = h.items[i].ref.input;
+    tsm_free(h.items);
+}
+
+/* Whether all inputs in the heap have the same time, and the same `more` times after it. */
+static bool share_times(const struct heap *h, const struct tsm_merge_input *in, bool descending,
+                        size_t more)
+{
+    const int64_t *first = NULL;
+    for (size_t i = 0; i < h->n; i++) {
+        struct tsm_row_ref r = h->items[i].ref;
+        if (more > (descending ? r.row : in[r.input].n - 1 - r.row))
+            return false;
+        const int64_t *t = in[r.input].t + r.row - (descending ? more : 0);
+        if (!first)
+            first = t;
+        else if (memcmp(first, t, (more + 1) * sizeof *t) != 0)
+            return false;
+    }
+    return true;
+}
+
+/* Takes so many rows of each input. */
+static void replay(struct lockstep *s, struct heap *h, const struct tsm_merge_input *in,
+                   bool descending, size_t rows, struct tsm_row_ref *out)
+{
+    size_t n = h->n;
+    if (s->n != n)
+        record_round(s, n);
+    struct tsm_row_ref *now = s->refs, *next = now + n;
+    for (size_t i = 0; i < n; i++)
+        now[i] = h->items[i].ref;
+    for (; rows; rows--) {
+        struct tsm_row_ref *was = now;
+        for (size_t i = 0; i < n; i++) {
+            *out++ = was[s->popped[i]];
+            next[i] = was[s->moved[i]];
+            next[i].row += descending ? UINT32_MAX : 1;
+        }
+        now = next;
+        next = was;
+    }
+    for (size_t i = 0; i < n; i++)
+        h->items[i] = item_at(in, now[i].input, now[i].row, descending);
+}
+
+/* Takes rows while the inputs are in lockstep, but not so many that the query could not end in
+ * time. Returns their number. */
+static size_t take_in_lockstep(struct lockstep *s, struct heap *h, const struct tsm_merge_input *in,
+                               bool descending, struct tsm_row_ref *out)
+{
+    enum { LEAST = 4, ENOUGH = 1 << 20 };
+    size_t n = 0;
+    for (size_t rows = LEAST; n < ENOUGH && share_times(h, in, descending, rows); rows *= 2) {
+        replay(s, h, in, descending, rows, out + n);
+        n += rows * h->n;
+    }
+    return n;
+}
+
+/* ---- one heap ---- */
+
 void tsm_merge_rows(const struct tsm_merge_input *in, size_t n, bool descending, tsm_tie_less *less,
                     void *ctx, struct tsm_row_ref *out, struct tsm_query_control *control)
 {
     struct heap h = {.less = less, .ctx = ctx};
+    struct lockstep lockstep = {0};
     unsigned rounds = 0;
+    size_t tied = 0; /* rows that have been taken with the present time */
     fill_heap(&h, in, 0, n, descending);
     while (h.n) {
         if (tsm_control_round(control, &rounds, NULL) != TSM_OK) {
@@ -108,10 +199,20 @@ void tsm_merge_rows(const struct tsm_merge_input *in, size_t n, bool descending,
         }
         prefetch(&h, in);
         struct tsm_merge_item x = pop(&h);
+        int64_t key = x.key;
         *out++ = x.ref;
         if (step(in, &x, descending))
             push(&h, x);
+        tied++;
+        if (less || h.n == 0 || h.items[0].key == key)
+            continue;
+        size_t taken = tied >= h.n ? take_in_lockstep(&lockstep, &h, in, descending, out) : 0;
+        out += taken;
+        rounds += (unsigned)taken;
+        tied = 0;
     }
+    tsm_free(lockstep.popped);
+    tsm_free(lockstep.refs);
     tsm_free(h.items);
 }
 

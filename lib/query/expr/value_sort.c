@@ -8,6 +8,8 @@
 #include "base/map.h"
 #include "base/banned.h"
 
+#define INLINE static inline __attribute__((always_inline))
+
 struct sorter {
     struct tsm_value_item *d;
     enum tsm_type type;
@@ -148,11 +150,63 @@ static bool partial_insertion_sort(const struct sorter *s, size_t a, size_t b)
     return false;
 }
 
+enum { BLOCK = 128 };
+
+/* Lists those of BLOCK items, from d on in the direction `step`, that belong to the other side of
+ * the pivot. equal_first: those equal to it belong before it. Returns how many there are. */
+INLINE size_t list_misplaced(const struct tsm_value_item *d, int step, enum tsm_type type,
+                             union tsm_num pivot, bool equal_first, uint8_t *list)
+{
+    size_t n = 0;
+#pragma GCC unroll 4
+    for (ptrdiff_t i = 0; i < BLOCK; i++) {
+        union tsm_num x = equal_first ? pivot : d[i * step].v,
+                      y = equal_first ? d[i * step].v : pivot;
+        bool below = type == TSM_FLOAT ? x.f < y.f : x.i < y.i;
+        list[n] = (uint8_t)i;
+        n += (below != equal_first) != (step > 0);
+    }
+    return n;
+}
+
+/* Begins the partition of [*i, *j] with the same exchanges as the loops below, but without their
+ * unpredictable branches. Returns whether there were any. */
+INLINE bool exchange_blocks(const struct sorter *s, enum tsm_type type, bool equal_first, size_t *i,
+                            size_t *j)
+{
+    union tsm_num pivot = s->d[*i - 1].v;
+    uint8_t left[BLOCK], right[BLOCK];
+    size_t l = 0, nleft = 0, r = 0, nright = 0;
+    bool any = false;
+    while (s->type == type && !s->times && *i + BLOCK + BLOCK <= *j) {
+        if (l == nleft) {
+            nleft = list_misplaced(s->d + *i, 1, type, pivot, equal_first, left);
+            l = 0;
+        }
+        if (r == nright) {
+            nright = list_misplaced(s->d + *j, -1, type, pivot, equal_first, right);
+            r = 0;
+        }
+        for (; l < nleft && r < nright; any = true)
+            swap(s, *i + left[l++], *j - right[r++]);
+        *i += l == nleft ? BLOCK : 0;
+        *j -= r == nright ? BLOCK : 0;
+    }
+    return any;
+}
+
+INLINE bool begin_partition(const struct sorter *s, bool equal_first, size_t *i, size_t *j)
+{
+    return s->type == TSM_FLOAT ? exchange_blocks(s, TSM_FLOAT, equal_first, i, j)
+                                : exchange_blocks(s, TSM_INTEGER, equal_first, i, j);
+}
+
 /* Puts elements equal to the pivot first. Returns where the others begin. */
 static size_t partition_equal(const struct sorter *s, size_t a, size_t b, size_t pivot)
 {
     swap(s, a, pivot);
     size_t i = a + 1, j = b - 1;
+    begin_partition(s, true, &i, &j);
     for (;;) {
         while (i <= j && !less(s, a, i))
             i++;
@@ -168,7 +222,7 @@ static size_t partition(const struct sorter *s, size_t a, size_t b, size_t pivot
 {
     swap(s, a, pivot);
     size_t i = a + 1, j = b - 1;
-    for (bool first = true;; first = false) {
+    for (bool first = !begin_partition(s, false, &i, &j);; first = false) {
         while (i <= j && less(s, i, a))
             i++;
         while (i <= j && !less(s, j, a))
