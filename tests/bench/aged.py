@@ -19,15 +19,15 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../interop"))
 
 from aged_queries import LIFE, METRICS, ROUND, START, WEEK, History  # noqa: E402
-from drivers import BESIDE, FAILURES, OURS, SERVERS  # noqa: E402
+from drivers import BESIDE, FAILURES, OURS, SERVERS, Tsmkit  # noqa: E402
 from harness import same  # noqa: E402
-from measure import (Failed, bytes_below, cpu_of, files_below, wait_idle, watch,  # noqa: E402
-                     written_by)
+from measure import (Failed, bytes_below, exact_cpu_of, files_below, wait_idle,  # noqa: E402
+                     watch, written_by)
 from results import WORK, Results, fresh, rounded, say  # noqa: E402
-from tsbs_queries import Query  # noqa: E402
+from tsbs_queries import HOUR, Query  # noqa: E402
 
 AGED, COMPACTED = "aged", "compacted"
-DRAWS = 21
+DRAWS = 22
 
 
 def quantile(times, share):
@@ -41,7 +41,7 @@ class Life:
         self.who, self.history, self.options = who, history, options
         self.answers, self.wrong = answers, wrong
         self.driver = SERVERS[who](fresh(f"{history.shape}-{who}"))
-        self.costs = {}
+        self.costs, self.compactions = {}, []
         self.times = collections.defaultdict(dict)  # ms, by query and by state or quantile
         self.live = collections.defaultdict(list)
 
@@ -70,11 +70,20 @@ class Life:
         for name, query in queries:
             self.live[name].append(self.ask(query, "beside writes", "time <" in query.influxql))
 
+    def pass_an_hour(self):
+        """The daemon compacts hourly by the real clock. So the tool runs the same plan for it."""
+        command = [self.driver.programs + "/tsm-compact", "-q", "-d", self.driver.server.directory]
+        _, status, usage = os.wait4(os.posix_spawn(command[0], command, os.environ), 0)
+        if (code := os.waitstatus_to_exitcode(status)) not in (0, os.EX_TEMPFAIL):  # already at it
+            raise Failed(f"tsm-compact exits with {code}")
+        self.compactions.append(usage)
+
     def age(self):
         """Returns the figures of each round's load. The last round stays in memory."""
         rounds, loads = self.history.rounds, []
         every = max(2, rounds // self.options.refreshes)
         deadline = time.monotonic() + self.options.seconds
+        hourly = isinstance(self.driver, Tsmkit) and HOUR // self.history.period
         with ThreadPoolExecutor(1) as reader:
             refresh = reader.submit(lambda: None)
             for done in range(1, rounds):
@@ -86,6 +95,8 @@ class Life:
                     self.driver.loaded()
                     refresh = reader.submit(self.refresh, done)
                 self.driver.flush()
+                if hourly and done % hourly == 0:
+                    self.pass_an_hour()
             loads.append(self.history.send(self.driver, rounds - 1))
             self.driver.loaded()
             refresh.result()
@@ -96,14 +107,16 @@ class Life:
         loads, seconds, peaks = watch(pid, self.age, 0.05)
         wait_idle(pid)
         rounds = [1000 * load["seconds"] for load in loads]
+        cpu = exact_cpu_of(pid) + sum(use.ru_utime + use.ru_stime for use in self.compactions)
+        written = written_by(pid) + sum(512 * use.ru_oublock for use in self.compactions)
         self.costs |= {
-            "aging, s": seconds, "server CPU, s": cpu_of(pid),
+            "aging, s": seconds, "server CPU, s": cpu,
             "writes of a round, p50, ms": quantile(rounds, 0.5),
             "… p99, ms": quantile(rounds, 0.99),
             "batches that got a 503": sum(load["refused"] for load in loads),
             "peak memory, MB": peaks[0] / 1e6, "… with mapped files, MB": peaks[1] / 1e6,
-            "written, MB": written_by(pid) / 1e6,
-            "… bytes a row": written_by(pid) / sum(load["rows"] for load in loads),
+            "written, MB": written / 1e6,
+            "… bytes a row": written / sum(load["rows"] for load in loads),
             "TSM files": len(files_below(directory, ".tsm")),
             "size, MB": bytes_below(directory) / 1e6}
         for name, times in self.live.items():
@@ -124,12 +137,15 @@ class Life:
         wait_idle(self.driver.pid)
         draws = [self.dashboard(self.history.rounds, seed) for seed in range(DRAWS)]
         for name in draws[0]:
-            times = []
-            for draw in draws:
+            self.ask(draws[0][name], state)
+            times, before = [], exact_cpu_of(self.driver.pid)
+            for draw in draws[1:]:
                 times.append(self.ask(draw[name], state))
-                if sum(times) > (300 if len(times) >= 3 else 3000):
+                if sum(times) > (300 if len(times) >= 3 else 1000):
                     break
             self.times[name][state] = statistics.median(times)
+            spent = exact_cpu_of(self.driver.pid) - before
+            self.times[name]["CPU " + state] = 1000 * spent / len(times)
         self.check_count(state)
 
     def run(self):
@@ -163,7 +179,8 @@ def report(results, history, lives):
         results.row(key, [rounded(life.costs.get(key)) for life in lives])
     refreshes = max((len(times) for life in lives for times in life.live.values()), default=0)
     for title, keys in ((f"{refreshes} refreshes beside writes", ("p50", "p99")),
-                        ("at rest", (AGED, COMPACTED))):
+                        ("at rest", (AGED, COMPACTED)),
+                        ("at rest", ("CPU " + AGED, "CPU " + COMPACTED))):
         results.table(f"{shape}: {title}, ms: {'; '.join(keys)}", head)
         for name in history.queries(1, 0):
             results.row(name, [rounded(*map(life.times[name].get, keys)) for life in lives])

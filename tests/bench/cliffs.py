@@ -37,7 +37,7 @@ def agree(ours, theirs):
 
 def collect(name, who, scale, results, wrong):
     """The lines up to a failure, by their titles."""
-    lines, began = {}, time.monotonic()
+    lines, began, cpu = {}, time.monotonic(), sum(os.times()[:4])
     try:
         for line in ROWS[name][0](who, scale):
             lines[line.title] = line
@@ -47,7 +47,8 @@ def collect(name, who, scale, results, wrong):
         results.row(f"{name}: {who} FAILS: {' '.join(str(error).split())}", [None] * 4)
         if who != "beside" or not isinstance(error, FAILURES):
             wrong.append(f"{name}, {who}: {error}")
-    say(f"   ({name}, {who} took {time.monotonic() - began:.0f} s)")
+    say(f"   ({name}, {who} took {time.monotonic() - began:.0f} s, "
+        f"{sum(os.times()[:4]) - cpu:.1f} s of CPU)")
     return lines
 
 
