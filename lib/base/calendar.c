@@ -104,9 +104,11 @@ static int64_t length_of(enum tsm_date_part unit)
 void tsm_date_parts(const struct tsm_zone *zone, enum tsm_date_part part, const int64_t *t,
                     size_t n, int64_t *out)
 {
-    int64_t from = 0, to = 0, offset = 0, known = INT64_MIN, value = 0, unit = length_of(part);
-    for (size_t i = 0; i < n; i++) {
-        int64_t seconds = floor_div(t[i], TSM_SEC);
+    int64_t from = 0, to = 0, offset = 0, value = 0, unit = length_of(part);
+    int64_t lasts = part == TSM_PART_EPOCH ? 1 : unit ? unit / TSM_SEC : DAY, known = INT64_MIN;
+    for (size_t i = 0; i < n;) {
+        int64_t first = t[i], seconds = floor_div(first, TSM_SEC),
+                fraction = floor_mod(first, TSM_SEC);
         if (seconds < from || seconds >= to)
             offset = tsm_zone_lookup(zone, seconds, &from, &to);
         int64_t local = seconds + offset, days = floor_div(local, DAY);
@@ -117,11 +119,18 @@ void tsm_date_parts(const struct tsm_zone *zone, enum tsm_date_part part, const 
         else if (part == TSM_PART_MINUTE)
             value = floor_mod(local, HOUR) / MINUTE;
         else if (unit)
-            value = (floor_mod(local, MINUTE) * TSM_SEC + floor_mod(t[i], TSM_SEC)) / unit;
+            value = (floor_mod(local, MINUTE) * TSM_SEC + fraction) / unit;
         else if (days != known)
             value = part_of_day(part, days);
         known = days;
-        out[i] = value;
+        out[i++] = value;
+        if (lasts < MINUTE)
+            continue;
+        /* The following times mostly lie in the same minute, hour or day. */
+        int64_t end = seconds + lasts - (uint32_t)floor_mod(local, DAY) % (uint32_t)lasts;
+        uint64_t left = (uint64_t)(((end < to ? end : to) - seconds) * TSM_SEC - fraction);
+        while (i < n && t[i] >= first && (uint64_t)t[i] - (uint64_t)first < left)
+            out[i++] = value;
     }
 }
 

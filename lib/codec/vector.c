@@ -274,6 +274,19 @@ TSM_VECTOR size_t tsm_vector_extreme(enum tsm_type type, const void *v, size_t n
 
 /* ---- filtering ------------------------------------------------------------------------------- */
 
+TSM_VECTOR bool tsm_vector_has_nan(const double *v, size_t n)
+{
+    tsm_ints found = {0};
+    for (size_t i = 0; i < n; i += TSM_LANES) {
+        tsm_words x = load(v, step_at(i, TSM_LANES, n));
+        found |= ~is_equal(true, x, x);
+    }
+    for (size_t k = 0; k < TSM_LANES; k++)
+        if (found[k])
+            return true;
+    return false;
+}
+
 enum test { ABOVE, EQUAL, NOT_BELOW };
 
 /* Tests v[i] ^ flip against to ^ flip. */

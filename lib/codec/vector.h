@@ -27,6 +27,8 @@ __int128 tsm_vector_sum(const uint64_t *v, size_t n, bool is_signed);
 /* As tsm_find_max() or tsm_find_min(), for numbers. */
 size_t tsm_vector_extreme(enum tsm_type type, const void *v, size_t n, bool largest);
 
+bool tsm_vector_has_nan(const double *v, size_t n);
+
 /* A comparison is the set of outcomes for which it holds. NaN has none of them, except that it is
  * unequal, which is TSM_BELOW | TSM_ABOVE. */
 enum { TSM_BELOW = 1, TSM_EQUAL = 2, TSM_ABOVE = 4 };

@@ -246,6 +246,8 @@ SELECT time_weighted_mean(v) FROM m # needs a release after 0.4.0
 SELECT increase(v) FROM s # needs a release after 0.4.0
 END
     gives "SELECT sum(v) FROM s WHERE $FEB GROUP BY time(1mo)" 1706745600,12
+    gives 'SELECT sum(x) FROM (SELECT v * 3 AS x FROM s)' 0,36
+    gives "SELECT sum(v) FROM m GROUP BY date_part('month', time)" 0,1,2
 }
 
 @test "intervals of hours are the same in both orders where the clocks go back" {

@@ -1,7 +1,8 @@
 /*
  * test_intervals.c: functions over intervals leave out what LIMIT does not need, use summaries, and
- * do not expand regular times. Under max-select-point they do none of this, and read every value.
- * Both ways must give the same answer to random queries.
+ * do not expand regular times. They cut blocks by a table of borders, and need no rows of a plain
+ * subquery. Under max-select-point they do none of this, and read every value. Both ways must give
+ * the same answer to random queries.
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,6 +16,7 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "far_source.h"
+#include "query/exec/question.h"
 #include "query_cases.h"
 #include "shard_maker.h"
 #include "store/engine/engine.h"
@@ -69,6 +71,8 @@ static void add_lines(struct tsm_buf *b, size_t machine, int from, int to, unsig
             tsm_buf_printf(b, "m,k=%02d,part=%d v=%u.1,i=%di", s, s % 5, x % 23, (int)(x % 9) - 4);
             if (s % 2 && step > 900)
                 tsm_buf_printf(b, ",s=\"%u\",b=%c", x % 7, x % 3 ? 't' : 'f');
+            if (x % 5) /* its type changes with the second shard */
+                tsm_buf_printf(b, ",c=%u%s", x % 1000 + 1, step * STEP < TSM_DAY ? ".5" : "i");
             tsm_buf_printf(b, " %lld\n", (long long)(START + step * STEP + (s == 5 ? x : 0)));
         }
     }
@@ -250,6 +254,123 @@ static void make_query(struct tsm_buf *q)
         tsm_buf_printf(q, ")%s%s", below(2) ? " GROUP BY *" : "", order);
 }
 
+static void add_range(struct tsm_buf *q)
+{
+    int64_t from = START + ((int64_t)below(STEPS) - 400) * STEP + below(2) * TSM_SEC;
+    tsm_buf_printf(q, " AND time >= %lld", (long long)from);
+    if (below(4))
+        tsm_buf_printf(q, " AND time < %lld", (long long)(from + below(STEPS / 2) * STEP));
+}
+
+static const char *any_condition(void)
+{
+    static const char *const all[] = {
+        "k != '00'",
+        "v > 11",
+        "(k = '03' OR b = true)",
+        "date_part('hour', time) >= 9",
+        "date_part('dow', time) = 0",
+        "date_part('month', time) = 3",
+        "(k = '01' OR date_part('minute', time) < 20)",
+        "(k = '01' OR part = '0') AND date_part('hour', time) < 3 AND date_part('day', time) > 9",
+        "(k = '05' AND date_part('hour', time) = 2 OR date_part('hour', time) = 7)",
+        "date_part('hour', time) > v"};
+    return below(2) ? "true" : ONE_OF(all);
+}
+
+/* It has the columns v, i, s, b and c, and some tags. */
+static void add_subquery(struct tsm_buf *q)
+{
+    /* The root is NaN in few series, so rows take over after some groups. */
+    static const char *const formulas[] = {"v",
+                                           "v * c",
+                                           "v * i + 1",
+                                           "c / 7 - v",
+                                           "(i + 5) / 2",
+                                           "c::integer * i",
+                                           "round(v / 3, 2)",
+                                           "ln(c)",
+                                           "sqrt(c * v - 0.25)",
+                                           "v % i",
+                                           "v * none"};
+    static const char *const rests[] = {"",
+                                        "",
+                                        "",
+                                        " GROUP BY *",
+                                        " GROUP BY part",
+                                        " fill(3)",
+                                        " LIMIT 900",
+                                        " tz('Asia/Kolkata')"};
+    tsm_buf_printf(q, "(SELECT %s AS v, i, s, b, c FROM m", ONE_OF(formulas));
+    tsm_buf_puts(q, below(10) ? "" : ", /m/");
+    tsm_buf_printf(q, " WHERE %s", any_condition());
+    if (below(4) == 0)
+        add_range(q);
+    tsm_buf_printf(q, "%s)", ONE_OF(rests));
+}
+
+static void add_dimensions(struct tsm_buf *q, bool intervals)
+{
+    static const char *const lengths[] = {"50m", "1h", "2h", "6h", "1d", "1d, 150m", "36h", "1mo"};
+    static const char *const parts[] = {"hour", "minute", "dow", "week", "month", "second"};
+    static const char *const tags[] = {"none", "none", "k", "part"};
+    static const char *const fills[] = {"null", "none", "7", "previous", "linear", "carry"};
+    tsm_buf_printf(q, " GROUP BY %s", ONE_OF(tags));
+    if (below(3) == 0)
+        tsm_buf_printf(q, ", date_part('%s', time)", ONE_OF(parts));
+    if (below(10) == 0)
+        tsm_buf_puts(q, ", date_part('isodow', time)");
+    if (intervals) {
+        tsm_buf_printf(q, ", time(%s)", ONE_OF(lengths));
+        tsm_buf_printf(q, " fill(%s)", ONE_OF(fills));
+    }
+}
+
+/* Lord Howe's clocks go back by half an hour on April 4, and Santiago's at midnight. */
+static void make_calendar_query(struct tsm_buf *q)
+{
+    static const char *const calls[] = {
+        "mean(v)",   "sum(v)",    "count(v)", "min(v)",   "max(v)", "first(v)", "last(v)",
+        "spread(v)", "stddev(v)", "last(s)",  "first(b)", "sum(c)", "max(i)",   "sum(v::integer)"};
+    static const char *const zones[] = {"Europe/Berlin", "Australia/Lord_Howe", "America/Santiago"};
+    const char *order = below(3) ? "" : " ORDER BY time DESC";
+    bool intervals = below(2), nested = below(8) == 0;
+    tsm_buf_puts(q, nested ? "SELECT * FROM (SELECT " : "SELECT ");
+    tsm_buf_puts(q, intervals && below(4) == 0 ? any_call() : ONE_OF(calls));
+    while (below(3) == 0)
+        tsm_buf_printf(q, ", %s", ONE_OF(calls));
+    tsm_buf_puts(q, " FROM ");
+    if (below(3))
+        add_subquery(q);
+    else
+        tsm_buf_puts(q, "m");
+    tsm_buf_printf(q, " WHERE %s", any_condition());
+    if (below(4))
+        add_range(q);
+    add_dimensions(q, intervals);
+    tsm_buf_printf(q, "%s%s", order, below(8) ? "" : " LIMIT 5");
+    if (below(2))
+        tsm_buf_printf(q, " tz('%s')", ONE_OF(zones));
+    if (nested)
+        tsm_buf_printf(q, ")%s%s", below(2) ? " GROUP BY part" : "", order);
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+static size_t answer_bytes;
+static bool second_is_old;
+
+static void count_bytes(struct tsm_buf *answer)
+{
+    answer_bytes += answer->len;
+}
+
+static void refuse_formulas(struct tsm_buf *question)
+{
+    if (question->data[1] > TSM_ASK_STATES)
+        question->data[0] = 0; /* its version */
+}
+
 static char *answer(struct tsm_str query, bool split, bool plain)
 {
     struct tsm_query_control control = {.max_points = plain ? UINT64_MAX : 0};
@@ -264,6 +385,8 @@ static char *answer(struct tsm_str query, bool split, bool plain)
         there.control = &control;
         far_source_open(&far[i], &there);
         far[i].options.backend = &machines[i].backend;
+        far[i].spoil_answer = count_bytes;
+        far[i].spoil_question = i && second_is_old ? refuse_formulas : NULL;
         o.source = &source.source;
     }
     char *text = query_answer(&o, query);
@@ -272,12 +395,12 @@ static char *answer(struct tsm_str query, bool split, bool plain)
     return text;
 }
 
-static void compare(bool split, unsigned queries)
+static void compare(void (*make)(struct tsm_buf *q), bool split, unsigned queries)
 {
     unsigned with_rows = 0;
     for (unsigned i = 0; i < queries; i++) {
         struct tsm_buf q = {0};
-        make_query(&q);
+        make(&q);
         char *want = answer(tsm_buf_view(&q), split, true),
              *got = answer(tsm_buf_view(&q), split, false);
         size_t at = 0;
@@ -297,16 +420,44 @@ static void compare(bool split, unsigned queries)
 static void one_machine(void **state)
 {
     (void)state;
-    compare(false, 1000);
+    compare(make_query, false, 1000);
 }
 
 static void split_measurement(void **state)
 {
     (void)state;
-    compare(true, 300);
+    compare(make_query, true, 300);
+}
+
+static void calendar_and_formulas(void **state)
+{
+    (void)state;
+    compare(make_calendar_query, false, 400);
+    compare(make_calendar_query, true, 120);
+    second_is_old = true;
+    compare(make_calendar_query, true, 20);
+    second_is_old = false;
 }
 
 /* ---- what is read ---------------------------------------------------------------------------- */
+
+static void machines_send_points_not_rows(void **state)
+{
+    static const char *const queries[] = {
+        "SELECT mean(v) FROM m GROUP BY date_part('hour', time) tz('Europe/Berlin')",
+        "SELECT max(v) FROM m WHERE date_part('hour', time) < 9 GROUP BY date_part('dow', time), k",
+        "SELECT mean(x), last(x) FROM (SELECT v * c AS x FROM m) GROUP BY part",
+        "SELECT sum(x) FROM (SELECT i / 2 AS x, v FROM m GROUP BY k) WHERE v > 3 AND k != '01' "
+        "GROUP BY time(1d) tz('Europe/Berlin')"};
+    (void)state;
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        answer_bytes = 0;
+        char *text = answer(tsm_str_of(queries[i]), true, false);
+        if (!strstr(text, "\"values\"") || answer_bytes > 4000)
+            fail_msg("%s: %zu bytes for %.200s", queries[i], answer_bytes, text);
+        tsm_free(text);
+    }
+}
 
 static void note_damage(void *ctx, const char *message)
 {
@@ -352,8 +503,9 @@ static void limit_stops_the_scan(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(one_machine),
-                                       cmocka_unit_test(split_measurement),
-                                       cmocka_unit_test(limit_stops_the_scan)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(one_machine), cmocka_unit_test(split_measurement),
+        cmocka_unit_test(calendar_and_formulas), cmocka_unit_test(machines_send_points_not_rows),
+        cmocka_unit_test(limit_stops_the_scan)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -15,6 +15,7 @@
 #ifndef TSM_QUERY_AGGREGATE_H
 #define TSM_QUERY_AGGREGATE_H
 
+#include "query/exec/formulas.h"
 #include "query/exec/run.h"
 #include "query/exec/state.h"
 #include "query/exec/window.h"
@@ -36,6 +37,7 @@ struct tsm_agg_call {
     enum tsm_agg_method method;
     enum tsm_type type; /* of the field */
     size_t field;       /* number of the field in the plan */
+    size_t formula;     /* computes the values, which then have `type`; SIZE_MAX: none */
 
     /* Times. A transform may need intervals before the first one of the answer. */
     int64_t from, to;   /* of the call's points */
@@ -72,9 +74,10 @@ struct tsm_agg { /* the calls of a SELECT */
     struct tsm_run *r;
     struct tsm_agg_call *calls;
     size_t ncalls;
-    struct tsm_row_reader **readers; /* per thread */
-    struct tsm_cursor *cursors;      /* per thread */
-    bool *none_wanted;               /* per field of the plan: false */
+    struct tsm_row_reader **readers;     /* per thread */
+    struct tsm_cursor *cursors;          /* per thread */
+    struct tsm_calculator **calculators; /* per thread; only with formulas */
+    bool *none_wanted;                   /* per field of the plan: false */
     /* per group and field of the plan: the last time that LIMIT needs, in the order of the answer;
      * NULL: it needs all */
     int64_t *reach;

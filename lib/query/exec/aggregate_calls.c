@@ -123,6 +123,7 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
     bool interval = r->c->interval != 0, selector = r->shape->selector && i == 0;
     *k = (struct tsm_agg_call){
         .call = c, .fn = c->fn, .field = c->index, .type = tsm_type_of(c->arg)};
+    k->formula = tsm_formula_of(r, i);
     if (c->ntags)
         k->fn = c->fn == TSM_FN_TOP ? TSM_FN_MAX : TSM_FN_MIN;
     if (c->index == SIZE_MAX || !any_series(r->plan, c->index))
@@ -148,7 +149,8 @@ static int init_call(struct tsm_agg *a, size_t i, struct tsm_err *err)
         choose_values(a, k);
         return TSM_OK;
     }
-    if ((k->fn == TSM_FN_FIRST || k->fn == TSM_FN_LAST) && !interval) {
+    if ((k->fn == TSM_FN_FIRST || k->fn == TSM_FN_LAST) && !interval &&
+        !tsm_has_formulas_or_parts(r)) {
         k->method = TSM_AGG_ENDS;
         return TSM_OK;
     }
@@ -163,6 +165,7 @@ int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err)
     a->calls = tsm_calloc(a->ncalls, sizeof *a->calls);
     a->readers = tsm_calloc(r->jobs, sizeof *a->readers);
     a->cursors = tsm_calloc(r->jobs, sizeof *a->cursors);
+    a->calculators = tsm_calloc(r->jobs, sizeof *a->calculators);
     a->none_wanted = tsm_calloc(r->plan->nfields + 1, 1);
     int code = TSM_OK;
     for (size_t i = 0; i < a->ncalls && !code; i++)
@@ -177,11 +180,13 @@ void tsm_agg_begin_thread(struct tsm_agg *a, unsigned thread)
     tsm_cursor_init(&a->cursors[thread]);
     a->cursors[thread].control = a->r->plan->control;
     a->readers[thread] = tsm_row_reader_new(a->r->plan, a->r->filters);
+    if (a->r->formulas)
+        a->calculators[thread] = tsm_calculator_new(a->r);
 }
 
 bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
 {
-    return c->method == TSM_AGG_VALUES &&
+    return c->method == TSM_AGG_VALUES && !r->formulas &&
            (r->c->interval || c->fn == TSM_FN_RAW || tsm_agg_sifts(c));
 }
 
@@ -207,11 +212,13 @@ void tsm_agg_release(struct tsm_agg *a)
 {
     for (size_t i = 0; i < a->r->jobs; i++) {
         tsm_row_reader_free(a->readers[i]);
+        tsm_calculator_free(a->calculators[i]);
         if (a->cursors[i].scan)
             tsm_cursor_release(&a->cursors[i]);
     }
     tsm_free(a->readers);
     tsm_free(a->cursors);
+    tsm_free(a->calculators);
     tsm_free(a->calls);
     tsm_free(a->none_wanted);
     tsm_free(a->reach);

@@ -171,7 +171,7 @@ static bool ends_less(void *ctx, struct tsm_row_ref x, struct tsm_row_ref y)
 }
 
 /* For first() and last() over the whole range. influxd reads two rows of the sorted merge, and
- * takes the better one. In a strict statement the best of all counts, as in an interval. */
+ * takes the better one. In a strict statement and over a subquery the best of all counts. */
 static void join_ends(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t call,
                       struct tsm_agg_level *to)
 {
@@ -191,7 +191,7 @@ static void join_ends(const struct tsm_agg_wave *w, const struct tsm_agg_member 
     tsm_merge_rows(in, m->n, last, w->a->r->shape->naux ? ends_less : NULL, &tie, order,
                    w->a->r->plan->control);
     tsm_agg_ties_release(&tie.ties);
-    for (size_t i = 0; i < total && (i < 2 || w->a->r->c->strict); i++) {
+    for (size_t i = 0; i < total && (i < 2 || w->a->r->c->strict || w->a->r->formulas); i++) {
         uint32_t s = last ? m->n - 1 - order[i].input : order[i].input;
         struct tsm_agg_part part = tsm_agg_part(w, m, s, call);
         struct tsm_agg_origin o = origin_at(m, s, part.t[order[i].row]);
@@ -475,8 +475,9 @@ static struct tsm_agg_level join_dense(const struct tsm_agg_reducer *k, size_t f
         size_t i = k->descending ? n - 1 - x : x;
         if (!present[i])
             continue;
-        int64_t t = interval ? (int64_t)((uint64_t)w->base + (first + i) * (uint64_t)interval)
-                             : TSM_TIME_MIN;
+        int64_t t = w->borders.pieces ? w->borders.times[first + i]
+                    : interval ? (int64_t)((uint64_t)w->base + (first + i) * (uint64_t)interval)
+                               : TSM_TIME_MIN;
         level_add(&out, t, &acc[i], NULL);
     }
     tsm_free(present);

@@ -34,6 +34,23 @@ uint64_t tsm_float_to_unsigned(double v)
     return (uint64_t)tsm_float_to_int(v - 9223372036854775808.0) ^ ((uint64_t)1 << 63);
 }
 
+void tsm_convert_numbers(enum tsm_type have, const void *from, size_t n, enum tsm_type want,
+                         void *to)
+{
+    const struct tsm_cells in = {.v.p = from};
+    double *f = to;
+    int64_t *s = to;
+    uint64_t *u = to;
+    for (size_t i = 0; i < n; i++) {
+        if (want == TSM_INTEGER)
+            s[i] = tsm_float_to_int(in.v.f[i]);
+        else if (want == TSM_UNSIGNED)
+            u[i] = tsm_float_to_unsigned(in.v.f[i]);
+        else
+            f[i] = have == TSM_INTEGER ? (double)in.v.i[i] : (double)in.v.u[i];
+    }
+}
+
 /* False: the types cannot be converted. */
 static bool convert(struct tsm_cursor *c, const struct tsm_values *b)
 {
@@ -51,17 +68,7 @@ static bool convert(struct tsm_cursor *c, const struct tsm_values *b)
         c->converted = tsm_alloc(c->cap * 8);
     }
     c->v.p = c->converted;
-    double *f = c->converted;
-    int64_t *s = c->converted;
-    uint64_t *u = c->converted;
-    for (size_t i = 0; i < b->n; i++) {
-        if (c->want == TSM_INTEGER)
-            s[i] = tsm_float_to_int(b->v.f[i]);
-        else if (c->want == TSM_UNSIGNED)
-            u[i] = tsm_float_to_unsigned(b->v.f[i]);
-        else
-            f[i] = have == TSM_INTEGER ? (double)b->v.i[i] : (double)b->v.u[i];
-    }
+    tsm_convert_numbers(have, b->v.p, b->n, c->want, c->converted);
     return true;
 }
 

@@ -44,5 +44,14 @@ void tsm_cursor_none(struct tsm_cursor *c);
 /* Converts as Go does on amd64, also when the value is out of range. */
 int64_t tsm_float_to_int(double v);
 uint64_t tsm_float_to_unsigned(double v);
+/* The same for n numbers of which either `have` or `want` is TSM_FLOAT. */
+void tsm_convert_numbers(enum tsm_type have, const void *from, size_t n, enum tsm_type want,
+                         void *to);
+
+/* Whether values of one type can be read as another. */
+static inline bool tsm_type_converts(enum tsm_type have, enum tsm_type want)
+{
+    return have == want || (tsm_type_is_number(have) && tsm_type_is_number(want));
+}
 
 #endif

@@ -160,7 +160,7 @@ static void find_bytes(const struct tsm_agg *a, const struct tsm_unit *u, uint64
     const struct tsm_run *r = a->r;
     for (size_t s = 0; s < u->nseries; s++) {
         const uint32_t *keys = &u->keys[s * r->plan->nfields];
-        bool filtered = u->series[s].filter != TSM_NO_FILTER;
+        bool filtered = u->series[s].filter != TSM_NO_FILTER || tsm_has_formulas_or_parts(r);
         for (size_t f = 0; f < r->plan->nfields && filtered; f++)
             if (keys[f] != TSM_NO_KEY)
                 add_key(r, u->shard, keys[f], NULL, bytes);

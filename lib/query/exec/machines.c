@@ -234,7 +234,7 @@ static int note_values(struct round *k, const struct tsm_run *r, const int64_t *
 static int ask_machine(const struct tsm_remote_source *s, struct tsm_run *r,
                        struct tsm_operator *next, struct tsm_err *err)
 {
-    return r->shape->ncalls ? tsm_remote_states(s, r, next, err)
+    return r->shape->ncalls ? s->source.states(&s->source, r, next, err)
                             : s->source.rows(&s->source, r, next, err);
 }
 

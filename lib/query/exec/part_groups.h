@@ -1,7 +1,7 @@
 /*
  * query/exec/part_groups.h: GROUP BY date_part(). Each part is one more dimension of the SELECT's
- * groups, after its tags, which the answer does not tell apart. The SELECT reads rows, as from a
- * subquery, and each row goes to the group of its time.
+ * groups, after its tags, which the answer does not tell apart. The SELECT reads a subquery,
+ * and each of its rows or points (subquery_fold.h) goes to the group of its time.
  */
 #ifndef TSM_QUERY_PART_GROUPS_H
 #define TSM_QUERY_PART_GROUPS_H

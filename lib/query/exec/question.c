@@ -10,11 +10,14 @@
 #include "base/time.h"
 #include "influxql/extension.h"
 #include "influxql/parser.h"
+#include "query/exec/formulas.h"
 #include "query/exec/window.h"
+#include "query/expr/functions.h"
 #include "sys/zone_file.h"
 #include "base/banned.h"
 
 enum { VERSION = 3 };
+enum { ASK_FORMULAS = TSM_ASK_STATES + 1 }; /* states for an outer SELECT; 0.4.0 refuses them */
 _Static_assert(TSM_TOK_ADD == 16 && TSM_TOK_GTE == 33, "released programs use these numbers");
 
 struct owned_regex {
@@ -414,6 +417,44 @@ static void meter(struct packer *p, struct tsm_run *r)
              (m->when && !is_complete(m->when));
 }
 
+static void formulas(struct packer *p, struct tsm_run *r)
+{
+    const struct tsm_shape *s = r->shape;
+    if (!p->out) {
+        r->formulas = tsm_arena_calloc(p->a, sizeof *r->formulas);
+        r->formulas->of_call = tsm_arena_calloc(p->a, (s->ncalls + 1) * sizeof(size_t));
+    }
+    struct tsm_formulas *f = r->formulas;
+    COUNT(p, f->n, f->items);
+    for (size_t i = 0; i < f->n && !p->bad; i++) {
+        struct tsm_formula *x = &f->items[i];
+        x->name = text(p, x->name);
+        x->expr = expression(p, x->expr);
+        x->type = (enum tsm_type)number(p, x->type, TSM_TYPES - 1);
+        p->bad = p->bad || !is_complete(x->expr);
+    }
+    f->condition = expression(p, f->condition);
+    f->nnamed = (size_t)number(p, f->nnamed, f->n);
+    p->bad = p->bad || s->naux || r->no_moments || (f->condition && !is_complete(f->condition));
+    for (size_t i = 0; i < s->ncalls && !p->bad; i++) {
+        const struct tsm_call *c = &s->calls[i];
+        size_t at = f->of_call[i] = place(p, f->of_call[i], f->n);
+        p->bad = p->bad || !tsm_function_folds(c->fn) || c->count_distinct || c->ntags ||
+                 c->before || (at != SIZE_MAX && f->items[at].type != tsm_type_of(c->arg));
+    }
+}
+
+static void date_parts(struct packer *p, struct tsm_compiled *c)
+{
+    c->nparts = (size_t)number(p, c->nparts, TSM_DATE_PARTS);
+    if (!p->out)
+        c->parts = tsm_arena_calloc(p->a, (c->nparts + 1) * sizeof *c->parts);
+    for (size_t i = 0; i < c->nparts; i++) {
+        c->parts[i].kind = TSM_EXPR_DATE_PART;
+        parts(p, &c->parts[i]);
+    }
+}
+
 bool tsm_question_breaks_ties(const struct tsm_run *r)
 {
     const struct tsm_shape *s = r->shape;
@@ -471,7 +512,8 @@ static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
     struct tsm_select *s = (struct tsm_select *)(uintptr_t)r->c->stmt;
     if (number(p, VERSION, UINT64_MAX) != VERSION)
         p->bad = true;
-    *kind = (enum tsm_question)number(p, *kind, TSM_ASK_STATES);
+    uint64_t code = number(p, r->formulas ? ASK_FORMULAS : *kind, ASK_FORMULAS);
+    *kind = code == ASK_FORMULAS ? TSM_ASK_STATES : (enum tsm_question)code;
     sources(p, r, s);
     times(p, r->c, s);
     if (*kind == TSM_ASK_NAMES)
@@ -488,6 +530,10 @@ static void whole(struct packer *p, enum tsm_question *kind, struct tsm_run *r)
     marks(p, &r->series.outer, r->series.ndims);
     plan(p, r->plan);
     shape(p, r);
+    if (code == ASK_FORMULAS && !p->bad) {
+        formulas(p, r);
+        date_parts(p, r->c);
+    }
     extensions(p, r);
 }
 

@@ -4,6 +4,7 @@
  * answer.
  */
 #include "format/reason.h"
+#include "query/exec/formulas.h"
 #include "query/exec/question.h"
 #include "query/exec/source.h"
 #include "query/exec/state.h"
@@ -246,7 +247,9 @@ static int ask(const struct tsm_select_source *s, struct tsm_run *r, enum tsm_qu
     int code = remote->ask(remote->ctx, tsm_buf_view(&question), &k.sink, err);
     bool unread = code == TSM_ECORRUPT &&
                   tsm_reason_of(TSM_STR(""), 0, tsm_str_of(err->msg)) == TSM_REASON_BAD_QUESTION;
-    if (unread && (tsm_question_is_strict(r) || tsm_expr_newer_extension(r->shape->condition)))
+    if (unread && r->formulas)
+        code = tsm_needs_rows(err);
+    else if (unread && (tsm_question_is_strict(r) || tsm_expr_newer_extension(r->shape->condition)))
         code = tsm_err_set(err, TSM_EQUERY,
                            "this query needs a release after 0.4.0 on all nodes that have the "
                            "measurement: upgrade them");
@@ -278,10 +281,10 @@ static int remote_rows(const struct tsm_select_source *s, struct tsm_run *r,
     return ask(s, r, TSM_ASK_ROWS, next, err);
 }
 
-int tsm_remote_states(const struct tsm_remote_source *s, struct tsm_run *r,
-                      struct tsm_operator *next, struct tsm_err *err)
+static int remote_states(const struct tsm_select_source *s, struct tsm_run *r,
+                         struct tsm_operator *next, struct tsm_err *err)
 {
-    return ask(&s->source, r, TSM_ASK_STATES, next, err);
+    return ask(s, r, TSM_ASK_STATES, next, err);
 }
 
 int tsm_state_fold_take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
@@ -312,5 +315,5 @@ static int remote_fold(const struct tsm_select_source *s, struct tsm_run *r, str
 void tsm_remote_source_init(struct tsm_remote_source *s)
 {
     s->source = (struct tsm_select_source){
-        .open = remote_open, .rows = remote_rows, .fold = remote_fold};
+        .open = remote_open, .rows = remote_rows, .fold = remote_fold, .states = remote_states};
 }

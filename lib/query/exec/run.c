@@ -10,6 +10,7 @@
 #include "query/exec/ranges.h"
 #include "query/exec/run.h"
 #include "query/exec/source.h"
+#include "query/exec/subquery_fold.h"
 #include "query/exec/window.h"
 #include "base/banned.h"
 
@@ -558,6 +559,11 @@ static int innermost_error(struct tsm_run *r, size_t share, struct tsm_err *err)
     return code ? code : refuse(&k.op, NULL, err);
 }
 
+static int read_groups(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err)
+{
+    return read_subqueries(r, r->memory, &r->groups, next, err);
+}
+
 static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *err)
 {
     note_readable(r);
@@ -572,8 +578,10 @@ static int run_over_subqueries(struct tsm_run *r, size_t share, struct tsm_err *
     int code = make(r, &o, err);
     if (code == TSM_EQUERY)
         code = innermost_error(r, share, err);
+    else if (!code && raw)
+        code = read_subqueries(r, share, &r->series, o, err);
     else if (!code)
-        code = read_subqueries(r, share, raw ? &r->series : &r->groups, o, err);
+        code = tsm_subquery_fold(r, source_of(r->q), read_groups, o, err);
     if (!code)
         code = o->end(o, err);
     o->free(o);

@@ -64,6 +64,9 @@ struct tsm_run {
     /* the groups for the rows of subqueries; top() and bottom() add tags to those of `series` */
     struct tsm_series_table groups;
 
+    /* Not NULL: this stands for a subquery and the functions over it (subquery_plan.h). */
+    struct tsm_formulas *formulas;
+
     struct tsm_select_output *out;
     const struct tsm_program **filters; /* of the plan */
     unsigned jobs;
@@ -107,11 +110,6 @@ int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool 
                            struct tsm_err *err);
 int tsm_shards_read(struct tsm_run *r, struct tsm_operator *next, struct tsm_err *err);
 int tsm_shards_fold(struct tsm_run *r, struct tsm_operator *states, struct tsm_err *err);
-
-/* Asks another machine for the states of the functions. */
-struct tsm_remote_source;
-int tsm_remote_states(const struct tsm_remote_source *s, struct tsm_run *r,
-                      struct tsm_operator *next, struct tsm_err *err);
 
 /* Computes functions from states that come from other machines. When none comes there were no
  * series, and nothing is wrong with the types of the functions. Zero it, and set op.take and r. */

@@ -41,7 +41,7 @@ struct tsm_row_reader {
 
 /* ---- filters --------------------------------------------------------------------------------- */
 
-static size_t filter_input(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
+size_t tsm_row_input(void *ctx, const struct tsm_expr *e, enum tsm_type *type)
 {
     const struct tsm_plan *p = ctx;
     *type = TSM_NONE;
@@ -62,7 +62,7 @@ const struct tsm_program **tsm_filter_programs(struct tsm_plan *p)
 {
     const struct tsm_program **out = tsm_arena_calloc(&p->arena, p->nfilters * sizeof *out);
     for (size_t i = 1; i < p->nfilters; i++)
-        out[i] = tsm_program_new(&p->arena, p->filters[i], TSM_RULES_FIELDS, filter_input, p);
+        out[i] = tsm_program_new(&p->arena, p->filters[i], TSM_RULES_FIELDS, tsm_row_input, p);
     return out;
 }
 

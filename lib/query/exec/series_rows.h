@@ -32,6 +32,8 @@ int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, siz
  * columns are the fields of the plan, then the tags, which are constant. */
 int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struct tsm_err *err);
 
+/* For programs over such a batch; the context is the plan. */
+tsm_input_of tsm_row_input;
 /* Compiles all filters of the plan. The programs are in the plan's arena. */
 const struct tsm_program **tsm_filter_programs(struct tsm_plan *p);
 /* Whether a filter of the plan, or TSM_NO_FILTER, reads this field. */

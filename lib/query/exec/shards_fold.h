@@ -13,6 +13,7 @@
 #include <stdatomic.h>
 
 #include "query/exec/aggregate.h"
+#include "query/exec/borders.h"
 #include "query/expr/merge.h"
 
 struct tsm_agg_span { /* a range of time; empty if min > max */
@@ -69,6 +70,7 @@ struct tsm_agg_wave {
     size_t ntasks;
     int64_t base; /* start of the first interval, for dense arrays */
     size_t nwindows;
+    struct tsm_borders borders;   /* if there is this table, its slots stand for the intervals */
     struct tsm_agg_level *levels; /* per member and call: the points that tsm_agg_join() made */
     struct tsm_agg_family {
         size_t *members;
@@ -124,8 +126,10 @@ static inline bool tsm_agg_is_alone(const struct tsm_agg_wave *w, const struct t
     return m->n == 1 && p->groups[m->group].nsets == 1 && !p->grouped;
 }
 /* For tsm_agg_load(): finds the intervals of the wave, and those of each member among them. Then it
- * is known which calls get dense arrays. */
-void tsm_agg_find_windows(struct tsm_agg_wave *w);
+ * is known which calls get dense arrays. For formulas it may give tsm_needs_rows(). */
+int tsm_agg_find_windows(struct tsm_agg_wave *w, struct tsm_err *err);
+/* Sets w->next and w->leads. */
+void tsm_agg_chain_calls(struct tsm_agg_wave *w);
 bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k);
 /* Reads all series. If w->overflow is set after an error, the results did not fit into w->most. */
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err);

@@ -37,9 +37,11 @@ struct worker {
     struct tsm_agg_dense *dense; /* of the current member, per call */
     struct tsm_cursor *cursor;
     struct tsm_row_reader *reader;
-    size_t *starts; /* per call: where the series' part of the state begins */
+    struct tsm_calculator *calculator; /* or NULL */
+    size_t *starts;                    /* per call: where the series' part of the state begins */
     /* the call whose values are being read; others may read the same values */
     uint32_t first;
+    bool by_table;                /* the borders of the wave filter these values */
     struct tsm_agg_sieve *sieves; /* per call */
     size_t series;                /* its number in the wave */
     unsigned thread;
@@ -85,44 +87,88 @@ static size_t run_end(const int64_t *t, size_t i, size_t n, int64_t end)
     return hi;
 }
 
-/* Finds the point of a call to which the values of an interval are added. *fresh: it has no values
+/* A stretch of time whose values go to one point. */
+struct piece {
+    struct tsm_window window; /* the time of the point, and the end of the piece */
+    size_t slot;              /* among the intervals of the wave, for dense arrays */
+    size_t number;            /* in the table of borders */
+    bool left_out;            /* by the filter */
+};
+
+static inline struct piece piece_in_table(const struct worker *k, size_t number)
+{
+    const struct tsm_borders *b = &k->w->borders;
+    if (number == b->n)
+        return (struct piece){.window.end = INT64_MAX, .slot = SIZE_MAX, .number = number};
+    struct tsm_time_piece p = b->pieces[number];
+    return (struct piece){{b->times[p.slot], p.end}, p.slot, number, k->by_table && !p.passes};
+}
+
+static struct piece piece_at(const struct worker *k, int64_t t)
+{
+    const struct tsm_compiled *c = k->w->a->r->c;
+    if (k->w->borders.pieces)
+        return piece_in_table(k, tsm_borders_find(&k->w->borders, t));
+    struct piece p = {.window = tsm_window_at(c, t)};
+    if (c->interval && k->w->nwindows != SIZE_MAX) /* the difference may not fit int64_t */
+        p.slot = ((uint64_t)t - (uint64_t)k->w->base) / (uint64_t)c->interval;
+    return p;
+}
+
+/* The same for a time behind the piece p. Mostly it is in the next one. */
+static inline struct piece piece_after(const struct worker *k, const struct piece *p, int64_t t)
+{
+    const struct tsm_borders *b = &k->w->borders;
+    const struct tsm_compiled *c = k->w->a->r->c;
+    int64_t end;
+    if (p->number + 1 < b->n && t < b->pieces[p->number + 1].end)
+        return piece_in_table(k, p->number + 1);
+    if (b->pieces || tsm_windows_vary(c) ||
+        __builtin_add_overflow(p->window.end, c->interval, &end) || t >= end)
+        return piece_at(k, t);
+    return (struct piece){.window = {p->window.end, end}, .slot = p->slot + 1};
+}
+
+static int out_of_range(const struct worker *k)
+{
+    return tsm_err_set(k->err, TSM_ECORRUPT, "a value lies outside of the time range of its key");
+}
+
+/* Finds the point of a call to which the values of a piece are added. *fresh: it has no values
  * yet. */
-static int point_of(struct worker *k, size_t call, int64_t window, struct tsm_partial **p,
-                    bool *fresh)
+static inline int point_of(struct worker *k, size_t call, const struct piece *piece,
+                           struct tsm_partial **p, bool *fresh)
 {
     if (k->dense && k->dense[call].p) {
-        uint64_t interval =
-            (uint64_t)k->w->a->r->c->interval; /* the difference may not fit int64_t */
-        size_t i = interval ? ((uint64_t)window - (uint64_t)k->w->base) / interval : 0;
-        if (window == TSM_TIME_MIN)
-            i = 0;
-        i -= k->dense[call].first;
+        size_t i = piece->slot - k->dense[call].first;
         if (i >= k->dense[call].n)
-            return tsm_err_set(k->err, TSM_ECORRUPT,
-                               "a value lies outside of the time range of its key");
+            return out_of_range(k);
         *p = &k->dense[call].p[i];
         *fresh = !k->dense[call].present[i];
         k->dense[call].present[i] = 1;
         return TSM_OK;
     }
     struct tsm_agg_state *s = &k->task->states[call];
-    int code = make_room(k, &k->w->a->calls[call], s, 1);
+    int code = piece->slot == SIZE_MAX ? out_of_range(k)
+                                       : make_room(k, &k->w->a->calls[call], s, 1);
     if (!code)
-        *p = tsm_agg_state_point(s, k->starts[call], window, fresh);
+        *p = tsm_agg_state_point(s, k->starts[call], piece->window.start, fresh);
     return code;
 }
 
 /* Adds values of one interval to a call. */
-static int add_run(struct worker *k, size_t call, int64_t window, const int64_t *t, const char *v,
-                   size_t n)
+static int add_run(struct worker *k, size_t call, const struct piece *piece, const int64_t *t,
+                   const char *v, size_t n)
 {
     const struct tsm_agg_call *c = &k->w->a->calls[call];
     struct tsm_partial *p = NULL;
     bool fresh = false;
-    int code = point_of(k, call, window, &p, &fresh);
+    int code = point_of(k, call, piece, &p, &fresh);
     if (code)
         return code;
-    if (fresh || c->fn == TSM_FN_STDDEV || !k->dense || !k->dense[call].p) {
+    bool chooses = c->fn == TSM_FN_MIN || c->fn == TSM_FN_MAX || c->fn == TSM_FN_FIRST ||
+                   c->fn == TSM_FN_LAST;
+    if (fresh || !chooses || !k->dense || !k->dense[call].p) {
         tsm_fold_adder(c->fn, c->type)(p, t, v, n, fresh, &k->task->text);
         return TSM_OK;
     }
@@ -209,13 +255,13 @@ static int feed(struct worker *k, const int64_t *t, const char *v, size_t n)
         else if (a->calls[c].method == TSM_AGG_FOLD)
             folds = true;
     }
-    struct tsm_window w = {0};
+    struct piece p = {0};
     for (size_t i = 0; i < n && folds && !code;) {
-        w = i ? tsm_window_after(a->r->c, w, t[i]) : tsm_window_at(a->r->c, t[i]);
-        size_t end = run_end(t, i, n, w.end);
-        for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c])
+        p = i ? piece_after(k, &p, t[i]) : piece_at(k, t[i]);
+        size_t end = run_end(t, i, n, p.window.end);
+        for (uint32_t c = k->first; c != UINT32_MAX && !p.left_out && !code; c = k->w->next[c])
             if (a->calls[c].method == TSM_AGG_FOLD)
-                code = add_run(k, c, w.start, t + i, v + i * size, end - i);
+                code = add_run(k, c, &p, t + i, v + i * size, end - i);
         i = end;
     }
     return code;
@@ -238,20 +284,20 @@ static int feed_regular(void *ctx, const struct tsm_regular *r, bool *taken, str
     struct worker *k = ctx;
     const struct tsm_agg *a = k->w->a;
     size_t size = tsm_value_size(r->type);
-    struct tsm_window w = {0};
+    struct piece p = {0};
     *taken = r->type == a->calls[k->first].type;
     k->rounds += (unsigned)r->n / 4;
     int code = tsm_control_round(a->r->plan->control, &k->rounds, err);
     for (size_t i = 0, n = 0; *taken && i < r->n && !code; i += n) {
         int64_t t = (int64_t)((uint64_t)r->first + i * r->step);
         const char *v = (const char *)r->v + i * size;
-        w = i ? tsm_window_after(a->r->c, w, t) : tsm_window_at(a->r->c, t);
-        n = regular_run(t, r->step, r->n - i, w.end, n);
-        for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c]) {
+        p = i ? piece_after(k, &p, t) : piece_at(k, t);
+        n = regular_run(t, r->step, r->n - i, p.window.end, n);
+        for (uint32_t c = k->first; c != UINT32_MAX && !p.left_out && !code; c = k->w->next[c]) {
             size_t at;
             bool one = tsm_fold_chooses(a->calls[c].fn, r->type, v, n, &at);
             int64_t own = (int64_t)((uint64_t)t + at * r->step);
-            code = add_run(k, c, w.start, one ? &own : NULL, v + at * size, one ? 1 : n);
+            code = add_run(k, c, &p, one ? &own : NULL, v + at * size, one ? 1 : n);
         }
     }
     return code;
@@ -267,8 +313,9 @@ static bool is_summary_enough(void *ctx, int64_t tmin, int64_t tmax, const struc
         return tsm_rank_skips(k->w->rank, s);
     if (a->calls[k->first].best) /* that depends on the blocks before it */
         return false;
-    bool enough = tmax < tsm_window_at(a->r->c, tmin).end;
-    for (uint32_t c = k->first; c != UINT32_MAX && enough; c = k->w->next[c])
+    struct piece p = piece_at(k, tmin);
+    bool enough = tmax < p.window.end;
+    for (uint32_t c = k->first; c != UINT32_MAX && !p.left_out && enough; c = k->w->next[c])
         enough = tsm_summary_answers(a->calls[c].fn, a->calls[c].type, s);
     return enough;
 }
@@ -289,11 +336,11 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     *taken = is_summary_enough(ctx, tmin, tmax, s);
     if (!*taken || k->w->rank)
         return TSM_OK;
-    int64_t window = tsm_window_at(a->r->c, tmin).start;
-    for (uint32_t c = k->first; c != UINT32_MAX && !code; c = k->w->next[c]) {
+    struct piece piece = piece_at(k, tmin);
+    for (uint32_t c = k->first; c != UINT32_MAX && !piece.left_out && !code; c = k->w->next[c]) {
         struct tsm_partial *p = NULL;
         bool fresh = false;
-        code = point_of(k, c, window, &p, &fresh);
+        code = point_of(k, c, &piece, &p, &fresh);
         if (!code)
             tsm_fold_summary(a->calls[c].fn, a->calls[c].type, p, s, tmin, tmax, fresh,
                              &k->task->text);
@@ -301,23 +348,44 @@ static int feed_summary(void *ctx, int64_t tmin, int64_t tmax, const struct tsm_
     return code;
 }
 
+static bool all_fold(const struct tsm_agg_wave *w, uint32_t first)
+{
+    for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
+        if (w->a->calls[c].method != TSM_AGG_FOLD)
+            return false;
+    return true;
+}
+
+/* Prepares for the values of a series that the call `first` and those after it read. */
+static void begin_reading(struct worker *k, const struct tsm_unit *u, size_t s, uint32_t first)
+{
+    k->first = first;
+    k->by_table = k->w->borders.filters && u->series[s].filter != TSM_NO_FILTER &&
+                  all_fold(k->w, first);
+}
+
+/* Whether these values have to be aligned with other fields. */
+static bool reads_rows(const struct worker *k, const struct tsm_unit *u, size_t s)
+{
+    return k->w->a->calls[k->first].formula != SIZE_MAX ||
+           (u->series[s].filter != TSM_NO_FILTER && !k->by_table);
+}
+
 /* Whether summaries may be used for the calls that read the same values as `first`. If the points
  * of a query are limited, each value must be counted. */
-static bool may_skim(const struct tsm_agg_wave *w, const struct tsm_unit *u, size_t s,
-                     uint32_t first)
+static bool may_skim(const struct worker *k, const struct tsm_unit *u, size_t s)
 {
+    const struct tsm_agg_wave *w = k->w;
+    uint32_t first = k->first;
     const struct tsm_agg_call *calls = w->a->calls;
     uint32_t key = u->keys[s * w->a->r->plan->nfields + calls[first].field];
     const struct tsm_query_control *control = w->a->r->plan->control;
-    if (u->series[s].filter != TSM_NO_FILTER ||
-        tsm_shard_key_type(u->shard, key) != calls[first].type || (control && control->max_points))
+    if (reads_rows(k, u, s) || tsm_shard_key_type(u->shard, key) != calls[first].type ||
+        (control && control->max_points))
         return false;
     if (calls[first].best || w->rank)
         return w->next[first] == UINT32_MAX && tsm_type_is_number(calls[first].type);
-    for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
-        if (calls[c].method != TSM_AGG_FOLD)
-            return false;
-    return true;
+    return all_fold(w, first);
 }
 
 static int for_each_batch(struct worker *k, const struct tsm_unit *u, size_t s, size_t field,
@@ -326,7 +394,7 @@ static int for_each_batch(struct worker *k, const struct tsm_unit *u, size_t s, 
 {
     const struct tsm_plan *p = k->w->a->r->plan;
     uint32_t key = u->keys[s * p->nfields + field];
-    if (u->series[s].filter == TSM_NO_FILTER) {
+    if (!reads_rows(k, u, s)) {
         tsm_scan_expect(k->cursor->scan, tsm_unit_expected(u, p->nfields, s, field));
         int code = tsm_cursor_start(k->cursor, u->shard, key, tsm_type_of(p->fields[field].type),
                                     tmin, tmax, k->err);
@@ -338,13 +406,19 @@ static int for_each_batch(struct worker *k, const struct tsm_unit *u, size_t s, 
         return code;
     }
     struct tsm_batch b;
-    int code = tsm_row_reader_start(k->reader, u, s, k->w->a->none_wanted, field, tmin, tmax,
-                                    k->err);
+    size_t formula = k->w->a->calls[k->first].formula;
+    const bool *wanted = formula == SIZE_MAX ? k->w->a->none_wanted
+                                             : tsm_calculator_wanted(k->calculator, formula);
+    int code = tsm_row_reader_start(k->reader, u, s, wanted, field, tmin, tmax, k->err);
     while (!code) {
         code = tsm_row_reader_next(k->reader, &b, k->err);
         if (code || b.n == 0)
             break;
-        code = fn(k, b.t, b.columns[field].v.p, b.n);
+        const void *values = b.columns[field].v.p;
+        if (formula != SIZE_MAX)
+            code = tsm_calculate(k->calculator, formula, &b, &values, k->err);
+        if (!code)
+            code = fn(k, b.t, values, b.n);
     }
     return code;
 }
@@ -495,7 +569,8 @@ static bool only_counts(const struct tsm_agg_wave *w, const struct tsm_unit *u, 
                         uint32_t first)
 {
     const struct tsm_agg *a = w->a;
-    if (a->r->c->interval || u->series[s].filter != TSM_NO_FILTER)
+    if (a->r->c->interval || tsm_has_formulas_or_parts(a->r) ||
+        u->series[s].filter != TSM_NO_FILTER)
         return false;
     for (uint32_t c = first; c != UINT32_MAX; c = w->next[c])
         if (a->calls[c].fn != TSM_FN_COUNT || a->calls[c].method != TSM_AGG_FOLD)
@@ -515,7 +590,8 @@ static int count_only(struct worker *k, const struct tsm_unit *u, size_t s, size
                           a->r->c->tmin, a->r->c->tmax, &n, k->err);
     for (uint32_t c = k->first; c != UINT32_MAX && !code && n; c = k->w->next[c])
         if (a->calls[c].method == TSM_AGG_FOLD)
-            code = add_run(k, c, TSM_TIME_MIN, NULL, NULL, (size_t)n);
+            code = add_run(k, c, &(struct piece){.window.start = TSM_TIME_MIN}, NULL, NULL,
+                           (size_t)n);
     return code;
 }
 
@@ -543,7 +619,7 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             code = add_ends(k, m, s, c);
         if (code || !k->w->leads[c] || !needs_batches(k->w, (uint32_t)c))
             continue;
-        k->first = (uint32_t)c;
+        begin_reading(k, u, s, (uint32_t)c);
         if (only_counts(k->w, u, s, k->first)) {
             code = count_only(k, u, s, field);
             continue;
@@ -551,7 +627,7 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
         struct tsm_agg_span read = tsm_agg_span_of(a, &a->calls[c], m->group);
         struct tsm_skim skim = {feed_summary, is_summary_enough, k,
                                 a->calls[c].method == TSM_AGG_FOLD ? feed_regular : NULL};
-        tsm_scan_skim(k->cursor->scan, may_skim(k->w, u, s, k->first) ? &skim : NULL);
+        tsm_scan_skim(k->cursor->scan, may_skim(k, u, s) ? &skim : NULL);
         if (a->r->c->descending)
             code = add_all_beyond(k, u, s);
         if (!code)
@@ -623,6 +699,7 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
                        .thread = thread,
                        .cursor = &a->cursors[thread],
                        .reader = a->readers[thread],
+                       .calculator = a->calculators[thread],
                        .err = err};
     k.starts = tsm_calloc(a->ncalls, sizeof *k.starts);
     k.sieves = tsm_calloc(a->ncalls, sizeof *k.sieves);
@@ -650,49 +727,6 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
     return code;
 }
 
-struct reading { /* what a call reads */
-    size_t field;
-    int64_t tmin, tmax;
-    uint32_t call;
-};
-
-static int compare_readings(const void *x, const void *y)
-{
-    const struct reading *a = x, *b = y;
-    if (a->field != b->field)
-        return a->field < b->field ? -1 : 1;
-    if (a->tmin != b->tmin)
-        return a->tmin < b->tmin ? -1 : 1;
-    if (a->tmax != b->tmax)
-        return a->tmax < b->tmax ? -1 : 1;
-    return a->call < b->call ? -1 : a->call > b->call;
-}
-
-/* Finds the calls that read the same values. */
-static void join_calls(struct tsm_agg_wave *w)
-{
-    const struct tsm_agg *a = w->a;
-    struct reading *all = tsm_realloc_array(NULL, a->ncalls + 1, sizeof *all);
-    size_t n = 0;
-    w->next = tsm_realloc_array(NULL, a->ncalls + 1, sizeof *w->next);
-    w->leads = tsm_calloc(a->ncalls + 1, sizeof *w->leads);
-    for (size_t c = 0; c < a->ncalls; c++) {
-        w->next[c] = UINT32_MAX;
-        if (a->calls[c].method != TSM_AGG_NONE)
-            all[n++] = (struct reading){a->calls[c].field, a->calls[c].tmin, a->calls[c].tmax,
-                                        (uint32_t)c};
-    }
-    tsm_sort(all, n, sizeof *all, compare_readings);
-    for (size_t i = 0; i < n; i++) {
-        bool same = i && all[i].field == all[i - 1].field && all[i].tmin == all[i - 1].tmin &&
-                    all[i].tmax == all[i - 1].tmax;
-        w->leads[all[i].call] = !same;
-        if (same)
-            w->next[all[i - 1].call] = all[i].call;
-    }
-    tsm_free(all);
-}
-
 /* Fetches the blocks that read_series() will read. The first series that has the field stands for
  * all. first() and last() read too little for this. */
 static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_t field,
@@ -710,13 +744,15 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
         while (s < span->to && u->keys[s * p->nfields + call->field] == TSM_NO_KEY)
             s++;
         if (s == span->to ||
-            (call->field != field && !tsm_filter_reads(p, u->series[s].filter, field)))
+            (call->field != field && !tsm_filter_reads(p, u->series[s].filter, field) &&
+             !tsm_formula_reads(w->a->r, call->formula, field)))
             continue;
-        struct worker k = {.w = w, .first = c};
+        struct worker k = {.w = w};
+        begin_reading(&k, u, s, c);
         struct tsm_ahead a = *ahead;
         a.tmin = call->tmin > a.tmin ? call->tmin : a.tmin;
         a.tmax = call->tmax < a.tmax ? call->tmax : a.tmax;
-        a.is_enough = only_counts(w, u, s, c) || may_skim(w, u, s, c) ? is_summary_enough : NULL;
+        a.is_enough = only_counts(w, u, s, c) || may_skim(&k, u, s) ? is_summary_enough : NULL;
         a.ctx = &k;
         if (a.tmin <= a.tmax)
             code = tsm_ahead_fetch(&a, err);
@@ -727,7 +763,7 @@ static int prefetch_field(void *ctx, const struct tsm_prefetch_span *span, size_
 int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
 {
     struct tsm_prefetch p = {.plan = w->a->r->plan, .fetch = prefetch_field, .ctx = w};
-    join_calls(w);
+    tsm_agg_chain_calls(w);
     for (size_t i = 0; i < w->nmembers; i++) {
         const struct tsm_agg_member *m = &w->members[i];
         for (size_t c = 0; c < w->a->ncalls && m->unit->evicted; c++) {
@@ -743,7 +779,9 @@ int tsm_agg_prefetch(struct tsm_agg_wave *w, struct tsm_err *err)
 
 int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
 {
-    tsm_agg_find_windows(w);
+    int code = tsm_agg_find_windows(w, err);
+    if (code)
+        return code;
     /* does not depend on the number of threads, so the result never does */
     w->per = w->nseries / TASKS + 1;
     if (w->per > MOST_PER_TASK)
@@ -755,6 +793,6 @@ int tsm_agg_load(struct tsm_agg_wave *w, struct tsm_err *err)
                              .ahead = w->ntasks + 1,
                              .ctx = w,
                              .work = run_task};
-    int code = tsm_agg_prefetch(w, err);
+    code = tsm_agg_prefetch(w, err);
     return code ? code : tsm_parallel_run(&p, err);
 }

@@ -2,6 +2,7 @@
 #include "query/exec/shards_fold.h"
 
 #include "base/alloc.h"
+#include "base/sort.h"
 #include "base/time.h"
 #include "store/read/key_facts.h"
 #include "base/banned.h"
@@ -71,30 +72,38 @@ bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int
     return *tmin <= *tmax;
 }
 
-/* From the first to the last interval in which a member's keys may have values for dense arrays.
- * Both times are starts of intervals. start > end: there is none. */
-static struct tsm_window member_windows(const struct tsm_agg_wave *w, struct tsm_agg_member *m)
+static void widen(struct tsm_agg_span *s, struct tsm_agg_span by)
 {
+    if (by.min > by.max)
+        return;
+    s->min = by.min < s->min ? by.min : s->min;
+    s->max = by.max > s->max ? by.max : s->max;
+}
+
+/* A range with all values that a member folds. The keys are not asked if the calls read only a few
+ * steps of time anyway. */
+static struct tsm_agg_span member_span(const struct tsm_agg_wave *w, struct tsm_agg_member *m,
+                                       int64_t step)
+{
+    enum { FEW_STEPS = 16 };
     struct tsm_agg_wave one = {.a = w->a, .members = m, .nmembers = 1};
-    int64_t tmin = INT64_MAX, tmax = INT64_MIN, lo, hi;
+    struct tsm_agg_span all = {INT64_MAX, INT64_MIN};
     for (size_t c = 0; c < w->a->ncalls; c++) {
-        if (!w->a->calls[c].dense || w->a->calls[c].method != TSM_AGG_FOLD ||
-            !tsm_agg_range(&one, c, &lo, &hi))
+        if (w->a->calls[c].method != TSM_AGG_FOLD)
             continue;
-        tmin = lo < tmin ? lo : tmin;
-        tmax = hi > tmax ? hi : tmax;
+        struct tsm_agg_span s = tsm_agg_span_of(w->a, &w->a->calls[c], m->group);
+        if ((__int128)s.max - s.min <= (__int128)FEW_STEPS * step ||
+            tsm_agg_range(&one, c, &s.min, &s.max))
+            widen(&all, s);
     }
-    if (tmin > tmax)
-        return (struct tsm_window){tmin, tmax};
-    return (struct tsm_window){tsm_window_at(w->a->r->c, tmin).start,
-                               tsm_window_at(w->a->r->c, tmax).start};
+    return all;
 }
 
 /* Whether dense arrays would only be in the way, as there is nothing to join. */
 static bool are_all_alone(const struct tsm_agg_wave *w)
 {
     for (size_t c = 0; c < w->a->ncalls; c++)
-        if (w->a->calls[c].tight)
+        if (w->a->calls[c].tight || w->a->r->c->nparts)
             return false;
     for (size_t i = 0; i < w->nmembers; i++)
         if (!tsm_agg_is_alone(w, &w->members[i]))
@@ -102,45 +111,178 @@ static bool are_all_alone(const struct tsm_agg_wave *w)
     return true;
 }
 
-void tsm_agg_find_windows(struct tsm_agg_wave *w)
+/* Whether the blocks promise several values for each of so many pieces of time. */
+static bool has_values_for(const struct tsm_agg_wave *w, uint64_t pieces, struct tsm_agg_span s)
+{
+    enum { FEW = 4096, PER_BLOCK = 256 };
+    size_t nfields = w->a->r->plan->nfields, worth = FEW;
+    for (size_t c = 0; c < w->a->ncalls; c++) {
+        size_t field = w->a->calls[c].field;
+        for (size_t i = 0; i < w->nmembers && w->a->calls[c].method == TSM_AGG_FOLD; i++) {
+            const struct tsm_agg_member *m = &w->members[i];
+            for (size_t at = m->from; at < m->from + m->n && worth < pieces; at++) {
+                uint32_t key = m->unit->keys[at * nfields + field];
+                if (key != TSM_NO_KEY)
+                    worth += PER_BLOCK * tsm_key_blocks(m->unit->shard, key, s.min, s.max);
+            }
+        }
+    }
+    return worth >= pieces;
+}
+
+static uint64_t count_steps(struct tsm_agg_span s, int64_t step)
+{
+    return s.min > s.max ? 0 : ((uint64_t)s.max - (uint64_t)s.min) / (uint64_t)step;
+}
+
+/* Under max-select-point everything is read the plain way. */
+static bool table_pays(const struct tsm_agg_wave *w, uint64_t pieces, struct tsm_agg_span s)
+{
+    enum { PIECE_BYTES = 256 }; /* with room for the rest */
+    const struct tsm_query_control *control = w->a->r->plan->control;
+    return pieces <= w->most / PIECE_BYTES && !(control && control->max_points) &&
+           has_values_for(w, pieces, s);
+}
+
+/* A point costs an outer SELECT more than a row. */
+static bool are_rows_cheaper(const struct tsm_agg_wave *w, const struct tsm_agg_span *spans,
+                             struct tsm_agg_span all)
+{
+    const struct tsm_run *r = w->a->r;
+    uint64_t points = 0;
+    if (!r->formulas || !r->c->interval)
+        return false;
+    for (size_t i = 0; i < w->nmembers; i++)
+        points += count_steps(spans[i], r->c->interval);
+    return !has_values_for(w, points, all);
+}
+
+static int make_table(struct tsm_agg_wave *w, struct tsm_agg_span s, int64_t step,
+                      struct tsm_err *err)
+{
+    const struct tsm_run *r = w->a->r;
+    struct tsm_borders *b = &w->borders;
+    if (!tsm_windows_tile(r->c, s.min, s.max))
+        return r->formulas ? tsm_needs_rows(err) : TSM_OK;
+    int code = table_pays(w, count_steps(s, step), s) ? tsm_borders_make(b, r, s.min, s.max, err)
+                                                      : TSM_OK;
+    atomic_fetch_add(&w->bytes, b->cap * sizeof *b->pieces + b->capslots * sizeof *b->times);
+    /* The values of a date part come again and again, so only dense arrays bound its points. */
+    return !code && r->c->nparts && (!b->pieces || b->nslots > MOST_WINDOWS) ? tsm_needs_rows(err)
+                                                                             : code;
+}
+
+/* The first and the last element of the dense arrays that a range of time needs. */
+static struct tsm_agg_span find_slots(const struct tsm_agg_wave *w, struct tsm_agg_span s)
 {
     const struct tsm_compiled *c = w->a->r->c;
-    if (are_all_alone(w)) {
-        w->nwindows = SIZE_MAX;
-        return;
-    }
-    w->nwindows = c->interval ? 0 : 1;
-    for (size_t i = 0; i < w->nmembers; i++)
-        w->members[i].nwindows = (uint32_t)w->nwindows;
-    if (c->interval == 0)
-        return;
-    struct tsm_window *all = tsm_realloc_array(NULL, w->nmembers + 1, sizeof *all);
-    w->base = INT64_MAX;
-    for (size_t i = 0; i < w->nmembers; i++) {
-        all[i] = member_windows(w, &w->members[i]);
-        w->base = all[i].start < w->base ? all[i].start : w->base;
-    }
-    for (size_t i = 0; i < w->nmembers; i++) {
-        if (all[i].start > all[i].end)
-            continue;
-        __int128 first = ((__int128)all[i].start - w->base) / c->interval,
-                 end = ((__int128)all[i].end - w->base) / c->interval + 2;
-        /* the very first interval is cut short */
-        if (end > MOST_WINDOWS || tsm_windows_vary(c) || w->base == TSM_TIME_MIN) {
-            w->nwindows = SIZE_MAX;
-            break;
+    const struct tsm_borders *b = &w->borders;
+    if (b->pieces) {
+        size_t from = tsm_borders_find(b, s.min), to = tsm_borders_find(b, s.max);
+        struct tsm_agg_span slots = {INT64_MAX, INT64_MIN};
+        for (size_t i = from; i <= to && i < b->n; i++) {
+            widen(&slots, (struct tsm_agg_span){b->pieces[i].slot, b->pieces[i].slot});
+            i = !c->nparts && i + 2 < to ? to - 2 : i; /* then the slots ascend */
         }
-        w->members[i].first_window = (uint32_t)first;
-        w->members[i].nwindows = (uint32_t)(end - first);
-        w->nwindows = (size_t)end > w->nwindows ? (size_t)end : w->nwindows;
+        return slots;
     }
-    tsm_free(all);
+    if (c->interval == 0)
+        return (struct tsm_agg_span){0, 0};
+    __int128 first = ((__int128)s.min - w->base) / c->interval,
+             last = ((__int128)s.max - w->base) / c->interval;
+    /* the very first interval is cut short */
+    if (last >= MOST_WINDOWS || tsm_windows_vary(c) || w->base == TSM_TIME_MIN)
+        return (struct tsm_agg_span){0, MOST_WINDOWS};
+    return (struct tsm_agg_span){(int64_t)first, (int64_t)last};
+}
+
+static void place_members(struct tsm_agg_wave *w, const struct tsm_agg_span *spans)
+{
+    w->nwindows = 0;
+    for (size_t i = 0; i < w->nmembers && w->nwindows <= MOST_WINDOWS; i++) {
+        struct tsm_agg_span s = spans[i].min <= spans[i].max ? find_slots(w, spans[i]) : spans[i];
+        w->members[i].nwindows = 0;
+        if (s.min > s.max)
+            continue;
+        w->members[i].first_window = (uint32_t)s.min;
+        w->members[i].nwindows = (uint32_t)(s.max - s.min + 1);
+        w->nwindows = (size_t)s.max >= w->nwindows ? (size_t)s.max + 1 : w->nwindows;
+    }
+}
+
+int tsm_agg_find_windows(struct tsm_agg_wave *w, struct tsm_err *err)
+{
+    const struct tsm_compiled *c = w->a->r->c;
+    int64_t step = tsm_borders_step(w->a->r);
+    bool alone = are_all_alone(w);
+    w->nwindows = SIZE_MAX;
+    if (alone && !step && !w->a->r->formulas)
+        return TSM_OK;
+    struct tsm_agg_span all = {INT64_MAX, INT64_MIN},
+                        *spans = tsm_calloc(w->nmembers + 1, sizeof *spans);
+    for (size_t i = 0; i < w->nmembers && (step || c->interval); i++) {
+        spans[i] = member_span(w, &w->members[i], step ? step : c->interval);
+        widen(&all, spans[i]);
+    }
+    int code = are_rows_cheaper(w, spans, all) ? tsm_needs_rows(err) : TSM_OK;
+    if (!code && step && all.min <= all.max)
+        code = make_table(w, all, step, err);
+    if (all.min <= all.max)
+        w->base = tsm_window_at(c, all.min).start;
+    if (!code && !alone)
+        place_members(w, spans);
+    tsm_free(spans);
+    return code;
 }
 
 bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k)
 {
     return k->method == TSM_AGG_FOLD && k->dense && w->nwindows <= MOST_WINDOWS &&
-           (k->tight || w->nwindows <= 4 || w->nseries >= 4 * w->nmembers);
+           (k->tight || w->a->r->c->nparts || w->nwindows < 4 || w->nseries >= 4 * w->nmembers);
+}
+
+struct reading { /* what a call reads */
+    size_t field, formula;
+    int64_t tmin, tmax;
+    uint32_t call;
+};
+
+static int compare_readings(const void *x, const void *y)
+{
+    const struct reading *a = x, *b = y;
+    if (a->field != b->field)
+        return a->field < b->field ? -1 : 1;
+    if (a->formula != b->formula)
+        return a->formula < b->formula ? -1 : 1;
+    if (a->tmin != b->tmin)
+        return a->tmin < b->tmin ? -1 : 1;
+    if (a->tmax != b->tmax)
+        return a->tmax < b->tmax ? -1 : 1;
+    return a->call < b->call ? -1 : a->call > b->call;
+}
+
+void tsm_agg_chain_calls(struct tsm_agg_wave *w)
+{
+    const struct tsm_agg *a = w->a;
+    struct reading *all = tsm_realloc_array(NULL, a->ncalls + 1, sizeof *all);
+    size_t n = 0;
+    w->next = tsm_realloc_array(NULL, a->ncalls + 1, sizeof *w->next);
+    w->leads = tsm_calloc(a->ncalls + 1, sizeof *w->leads);
+    for (size_t c = 0; c < a->ncalls; c++) {
+        w->next[c] = UINT32_MAX;
+        if (a->calls[c].method != TSM_AGG_NONE)
+            all[n++] = (struct reading){a->calls[c].field, a->calls[c].formula, a->calls[c].tmin,
+                                        a->calls[c].tmax, (uint32_t)c};
+    }
+    tsm_sort(all, n, sizeof *all, compare_readings);
+    for (size_t i = 0; i < n; i++) {
+        bool same = i && all[i].field == all[i - 1].field && all[i].formula == all[i - 1].formula &&
+                    all[i].tmin == all[i - 1].tmin && all[i].tmax == all[i - 1].tmax;
+        w->leads[all[i].call] = !same;
+        if (same)
+            w->next[all[i - 1].call] = all[i].call;
+    }
+    tsm_free(all);
 }
 
 size_t tsm_agg_per_task(const struct tsm_agg_wave *w, size_t n)
@@ -176,6 +318,7 @@ void tsm_agg_wave_release(struct tsm_agg_wave *w)
     }
     for (size_t i = 0; w->levels && i < w->nmembers * w->a->ncalls; i++)
         tsm_agg_level_release(&w->levels[i]);
+    tsm_borders_release(&w->borders);
     tsm_free(w->next);
     tsm_free(w->leads);
     tsm_free(w->families);

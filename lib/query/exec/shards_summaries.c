@@ -16,6 +16,7 @@
 #include "base/time.h"
 #include "format/series_key.h"
 #include "format/summary_record.h"
+#include "query/exec/formulas.h"
 #include "query/exec/state.h"
 #include "store/read/tag_groups.h"
 #include "base/banned.h"
@@ -87,7 +88,8 @@ static bool is_simple(const struct tsm_run *r)
 {
     const struct tsm_query_control *control = r->plan->control;
     if (r->nested || r->nsources > 1 || r->shape->condition || r->shape->naux || r->slimit ||
-        r->soffset || r->c->interval || (control && (control->max_points || control->max_series)))
+        r->soffset || r->c->interval || tsm_has_formulas_or_parts(r) ||
+        (control && (control->max_points || control->max_series)))
         return false;
     for (size_t i = 0; i < r->shape->ncalls; i++) {
         const struct tsm_call *c = &r->shape->calls[i];

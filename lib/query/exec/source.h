@@ -29,8 +29,8 @@ struct tsm_select_source {
                 struct tsm_err *err);
     /* Computes the functions of a SELECT and gives their results to its output. */
     int (*fold)(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_err *err);
-    /* For another machine, in place of fold(): gives the states of the functions to next, group by
-     * group, as batches with `state` set. */
+    /* For another machine or an outer SELECT, in place of fold(): gives the states of the functions
+     * to next, group by group, as batches with `state` set. */
     int (*states)(const struct tsm_select_source *s, struct tsm_run *r, struct tsm_operator *next,
                   struct tsm_err *err);
     /* Is called once for a statement, before all others; may be NULL. */
@@ -52,7 +52,7 @@ struct tsm_remote_source {
     int (*ask)(void *ctx, struct tsm_str question, struct tsm_sink *answer, struct tsm_err *err);
 };
 
-/* Sets the functions in s->source, but for states(). The caller sets ctx and ask. */
+/* Sets the functions in s->source. The caller sets ctx and ask. */
 void tsm_remote_source_init(struct tsm_remote_source *s);
 
 /* ---- several machines (machines.c) ----------------------------------------------------------- */

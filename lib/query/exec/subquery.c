@@ -176,7 +176,7 @@ static struct tsm_cells cast(struct input *in, const struct tsm_cells *c, size_t
 {
     enum tsm_type have = c->type;
     struct tsm_cells v = {.type = in->type};
-    if (have != in->type && (!tsm_type_is_number(have) || !tsm_type_is_number(in->type)))
+    if (!tsm_type_converts(have, in->type))
         return nothing(in, n);
     bool shown = have == TSM_FLOAT && (strict || (in->type != TSM_FLOAT && !in->counts));
     v.nulls = shown ? shown_nulls(in, c, n) : real_nulls(in, c, n);
@@ -184,17 +184,7 @@ static struct tsm_cells cast(struct input *in, const struct tsm_cells *c, size_t
     if (have == in->type || (have != TSM_FLOAT && in->type != TSM_FLOAT))
         return v;
     make_room(in, n);
-    double *f = in->values;
-    int64_t *s = in->values;
-    uint64_t *u = in->values;
-    for (size_t i = 0; i < n; i++) {
-        if (in->type == TSM_INTEGER)
-            s[i] = tsm_float_to_int(c->v.f[i]);
-        else if (in->type == TSM_UNSIGNED)
-            u[i] = tsm_float_to_unsigned(c->v.f[i]);
-        else
-            f[i] = have == TSM_INTEGER ? (double)c->v.i[i] : (double)c->v.u[i];
-    }
+    tsm_convert_numbers(have, c->v.p, n, in->type, in->values);
     v.v.p = in->values;
     return v;
 }

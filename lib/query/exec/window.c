@@ -107,3 +107,40 @@ struct tsm_window tsm_window_at(const struct tsm_compiled *c, int64_t t)
     return (struct tsm_window){start < TSM_TIME_MIN ? TSM_TIME_MIN : (int64_t)start,
                                end > INT64_MAX ? INT64_MAX : (int64_t)end};
 }
+
+static bool is_window_of(const struct tsm_compiled *c, struct tsm_window w, int64_t t)
+{
+    struct tsm_window own = own_window(c, t);
+    return t < w.start || t >= w.end || (own.start == w.start && own.end == w.end);
+}
+
+/* margin: how far from the change intervals may be affected. */
+static bool tiles_around(const struct tsm_compiled *c, int64_t change, __int128 margin)
+{
+    int64_t t = own_window(c, clamped(change - margin)).start;
+    while (t < clamped(change + margin)) {
+        struct tsm_window w = own_window(c, t);
+        if (w.start != t || w.end <= t || !is_window_of(c, w, w.end - 1) ||
+            !is_window_of(c, w, change - 1) || !is_window_of(c, w, change))
+            return false;
+        t = w.end;
+    }
+    return true;
+}
+
+bool tsm_windows_tile(const struct tsm_compiled *c, int64_t tmin, int64_t tmax)
+{
+    const struct tsm_zone *z = c->stmt->location;
+    if (!z || !c->interval || c->months.length || tsm_is_local_days(z, c->interval) ||
+        tsm_windows_are_strict(c))
+        return true;
+    __int128 margin = 3 * (__int128)c->interval;
+    for (int64_t from, change = clamped(tmin - margin) / TSM_SEC - 1;;) {
+        int64_t offset = tsm_zone_lookup(z, change, &from, &change) * TSM_SEC;
+        if (change > clamped(tmax + margin) / TSM_SEC)
+            return true;
+        if (tsm_zone_offset(z, change * TSM_SEC) != offset &&
+            !tiles_around(c, change * TSM_SEC, margin))
+            return false;
+    }
+}

@@ -27,21 +27,14 @@ static inline bool tsm_windows_are_strict(const struct tsm_compiled *c)
            c->interval % TSM_DAY;
 }
 
+/* Whether the intervals that touch [tmin, tmax] have no gaps and do not overlap. Then they depend
+ * neither on the range nor on the order. */
+bool tsm_windows_tile(const struct tsm_compiled *c, int64_t tmin, int64_t tmax);
+
 /* How many intervals there are from the start of one to that of a later one. */
 static inline __int128 tsm_windows_between(const struct tsm_compiled *c, int64_t from, int64_t to)
 {
     return ((__int128)to - from + (c->months.length ? c->interval / 2 : 0)) / c->interval;
-}
-
-/* The same as tsm_window_at() for a time that is not before the end of the interval w. It needs no
- * division if that is in the next one. */
-static inline struct tsm_window tsm_window_after(const struct tsm_compiled *c, struct tsm_window w,
-                                                 int64_t t)
-{
-    int64_t end;
-    if (tsm_windows_vary(c) || __builtin_add_overflow(w.end, c->interval, &end) || t >= end)
-        return tsm_window_at(c, t);
-    return (struct tsm_window){w.end, end};
 }
 
 #endif

@@ -264,13 +264,29 @@ static int add_matching(struct tsm_plan *p, struct tsm_shard *const *shards, siz
     return code;
 }
 
-int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_compiled *c,
-                  struct tsm_err *err)
+static void begin_plan(struct tsm_plan *p, struct tsm_query_control *control)
 {
-    p->control = q->opt->control;
+    p->control = control;
     p->capfilters = 8;
     p->filters = tsm_arena_calloc(&p->arena, p->capfilters * sizeof *p->filters);
     p->nfilters = 1; /* TSM_NO_FILTER */
+}
+
+void tsm_plan_copy(struct tsm_plan *p, const struct tsm_plan *from)
+{
+    begin_plan(p, from->control);
+    p->regex_source = from->regex_source;
+    TSM_GROW(p->units, from->nunits, p->capunits);
+    for (; p->nunits < from->nunits; p->nunits++)
+        p->units[p->nunits] = from->units[p->nunits];
+    for (size_t i = 0; i < from->nfields; i++)
+        tsm_plan_field(p, from->fields[i].name, from->fields[i].type);
+}
+
+int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_compiled *c,
+                  struct tsm_err *err)
+{
+    begin_plan(p, q->opt->control);
     for (size_t i = 0; i < c->stmt->nsources; i++) {
         const struct tsm_source *s = &c->stmt->sources[i];
         struct tsm_str db;

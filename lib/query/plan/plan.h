@@ -135,6 +135,10 @@ void tsm_plan_release(struct tsm_plan *p);
 int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_compiled *c,
                   struct tsm_err *err);
 
+/* In place of that: takes the units and fields of a plan that has not listed its series. `from`
+ * must outlive p. */
+void tsm_plan_copy(struct tsm_plan *p, const struct tsm_plan *from);
+
 /* The type of a field or tag over all units, by influxd's rules. */
 enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name);
 /* When shards have different types for a field, one type wins. Returns whether y wins over x. */

@@ -403,6 +403,7 @@ static int make_columns(struct tsm_shaper *k)
         struct tsm_out_column *col = &s->columns[i + 1];
         const struct tsm_expr *e = tsm_expr_bare(k->fields[i].expr);
         col->input = SIZE_MAX;
+        col->expr = k->fields[i].expr;
         col->name = tsm_field_name(k->a, &k->fields[i]);
         code = code ? code : tsm_shape_check_type(k, k->fields[i].expr, &col->data);
         if (code)

@@ -82,6 +82,7 @@ struct tsm_out_column {
     enum tsm_type type;
     size_t input;                      /* SIZE_MAX: see program */
     const struct tsm_program *program; /* arithmetic, or NULL */
+    struct tsm_expr *expr;             /* with types */
 };
 
 /* The programs of HAVING and ORDER BY. Their inputs are the columns, then these tags. */
