@@ -180,17 +180,22 @@ static void plan_now(const struct tsm_plan_options *opt, struct tsm_compactions 
     }
 }
 
-static void expect_plan(const char *shard, struct tsm_plan_options opt, const char *expected)
+static void check_plan(const char *shard, struct tsm_plan_options opt, const char *expected)
 {
     struct tsm_compactions plan;
     struct tsm_buf text = {0};
-    make_shard(shard);
     plan_now(&opt, &plan);
     print_plan(&text, &plan);
     if (strcmp(tsm_buf_cstr(&text), expected) != 0)
         fail_msg("shard:\n%s\nexpected:\n%s\nplanned:\n%s", shard, expected, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
     tsm_compactions_release(&plan);
+}
+
+static void expect_plan(const char *shard, struct tsm_plan_options opt, const char *expected)
+{
+    make_shard(shard);
+    check_plan(shard, opt, expected);
 }
 
 #define HOT ((struct tsm_plan_options){.now = 1000, .cold = 1000000})
@@ -340,6 +345,22 @@ static void test_tombstones(void **state)
     expect_plan("1-2 a:0-9\n4-2 a:20-29\nL1-2 a:10-19", HOT, "move L1-2 > 3-2\n");
     expect_plan("1-2 a:0-9\n4-2 a:20-29\nL1-1 a:10-19 !b:0-9", HOT, "");
     expect_plan("1-2 a:0-9\n4-2 a:20-29\nL1-1 a:10-19 !b:0-9", COLD, "merge L1-1 > L1-3\n");
+}
+
+static void expect_with_holes(const char *shard, int holes, const char *plan)
+{
+    make_shard(shard);
+    for (int i = 1; i <= holes; i++)
+        make_tombstone(temp_dir, "000000001-000000002.tsm", "a", 2 * i, 2 * i);
+    check_plan(shard, HOT, plan);
+}
+
+static void test_many_tombstones(void **state)
+{
+    (void)state;
+    expect_with_holes("1-2 a:0-999 #100000", 259, "");
+    expect_with_holes("1-2 a:0-999 #100000", 260, "merge 1-2 > 1-3\n");
+    expect_with_holes("1-2 a:0-999 #2000000", 260, "");
 }
 
 static void test_damage(void **state)
@@ -762,6 +783,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_large, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_moves, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_tombstones, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_many_tombstones, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_damage, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_influxd, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_coldness, make_temp, remove_temp),

@@ -523,13 +523,23 @@ static void plan_level_1(struct planning *p)
 
 /* ---- 7: tombstones --------------------------------------------------------------------------- */
 
+/* Each delete, and the query after it, reads all tombstones of a file. A rewrite pays once they
+ * outweigh the index, unless the file is so large that it takes longer than many such reads. */
+static bool has_many_tombstones(const struct planning *p, size_t i)
+{
+    enum { LEAST = 256, PER_KEY = 4, BYTES_EACH = 4096 };
+    const struct tsm_reader *r = p->v.readers[i];
+    return r && r->tombstones.entries >= LEAST + PER_KEY * r->nkeys &&
+           r->tombstones.entries >= file_at(p, i)->size / BYTES_EACH;
+}
+
 static void plan_tombstones(struct planning *p)
 {
     for (size_t i = 0; i < p->v.set.n; i++) {
         const struct tsm_dead_blocks *d = &p->dead[i];
         bool enough = p->out->cold ? d->dead + d->cut > 0
                                    : d->dead > 0 && d->dead_bytes >= file_at(p, i)->size / 10;
-        if (!is_usable(p, i) || !enough)
+        if (!is_usable(p, i) || !(enough || has_many_tombstones(p, i)))
             continue;
         struct tsm_merge_set m = {.in = new_set(p)};
         struct weight w;

@@ -23,7 +23,7 @@
  * 6. Neighbouring small ordered files of about the same size become one: 16 of them, or 8 in a cold
  *    shard.
  * 7. A file is rewritten when tombstones delete blocks with a tenth of its bytes; in a cold shard
- *    when they delete anything.
+ *    when they delete anything; and when there are 256, plus 4 for each key, and one per 4 KiB.
  * 8. A file in the wrong format is rewritten: a TSM file of a cold shard, when those are to be
  *    dense; a dense file, when none are.
  * 9. With tsm_plan_options.inherited, a file without summaries is rewritten. Every output has them.
