@@ -264,6 +264,11 @@ static int open_up(struct tsm_key_merger *m, bool join, struct tsm_err *err)
 
 /* ---- what comes in ---- */
 
+bool tsm_block_is_small(size_t points, size_t bytes)
+{
+    return points < SMALL && bytes < TSM_BLOCK_TEXT / 2;
+}
+
 /* A whole block. */
 static int take_block(struct tsm_key_merger *m, const struct tsm_piece *piece, struct tsm_err *err)
 {
@@ -271,7 +276,7 @@ static int take_block(struct tsm_key_merger *m, const struct tsm_piece *piece, s
     int rc = tsm_reader_count(piece->file, &piece->entry, &points, err);
     if (rc != TSM_OK)
         return rc;
-    if (points >= SMALL || piece->entry.size >= TSM_BLOCK_TEXT / 2) {
+    if (!tsm_block_is_small(points, piece->entry.size)) {
         rc = flush(m, err);
         return rc == TSM_OK ? copy_block(m, piece, points, err) : rc;
     }

@@ -66,4 +66,7 @@ void tsm_key_merger_begin(struct tsm_key_merger *m, size_t from, size_t to);
 int tsm_key_merger_run(struct tsm_key_merger *m, struct tsm_out_blocks *out, size_t limit,
                        bool *done, struct tsm_err *err);
 
+/* Whether a merge joins such a block with its small neighbours. */
+bool tsm_block_is_small(size_t points, size_t bytes);
+
 #endif

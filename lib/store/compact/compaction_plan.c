@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "store/compact/compaction_check.h"
+#include "store/compact/merge_gain.h"
 #include "store/compact/size_as.h"
 #include "store/disk/data_dir.h"
 #include "base/banned.h"
@@ -24,6 +25,10 @@ enum {
     /* a merge of level 1 takes along files of influxd's that overlap it up to so many times its
      * bytes */
     DRAG = 4,
+    GAIN_GENERATIONS = 4,
+    GAIN_PRICE = 2,
+    GAIN_PRICE_COLD = 16,
+    GAIN_INPUTS = 16, /* times the largest file: this bounds a merge's time, and its room on disk */
 };
 #define LEVEL_1_BYTES (64ull << 20)
 
@@ -340,6 +345,56 @@ static void plan_small(struct planning *p, size_t from, size_t to, uint32_t leve
     tsm_free(run);
 }
 
+/* ---- files with the same keys ---------------------------------------------------------------- */
+
+static bool may_rise(const struct planning *p, size_t i)
+{
+    return is_usable(p, i) && (!p->opt->max_level || file_at(p, i)->name.level < p->opt->max_level);
+}
+
+static void merge_neighbours(struct planning *p, size_t from, size_t to)
+{
+    struct tsm_merge_set m = {.in = new_set(p)};
+    struct weight w;
+    for (size_t i = from; i < to; i++)
+        tsm_file_bit_set(m.in, i);
+    uint64_t bytes = weigh(p, m.in).bytes;
+    if (propose(p, &m, &w) && w.bytes <= DRAG * bytes)
+        add_merge(p, &m);
+    tsm_free(m.in);
+}
+
+static void plan_gains(struct planning *p, size_t from, size_t to)
+{
+    const struct tsm_gain_rule rule = {
+        .generations = p->out->cold ? 2 : GAIN_GENERATIONS,
+        .price = p->out->cold ? GAIN_PRICE_COLD : GAIN_PRICE,
+        .max_files = TSM_PLAN_INPUTS,
+        .max_bytes = GAIN_INPUTS * p->max_size,
+    };
+    size_t *ends = tsm_calloc(to + 1, sizeof *ends);
+    for (size_t first = from, i = from; i <= to; i++) {
+        if (i < to && may_rise(p, i))
+            continue;
+        tsm_merges_by_gain(&p->v, first, i, &rule, ends);
+        first = i + 1;
+    }
+    for (size_t i = from; i < to; i++)
+        if (ends[i])
+            merge_neighbours(p, i, ends[i]);
+    tsm_free(ends);
+}
+
+/* The number of ordered files before the newest ones of level 1, if those are left to rule 5. */
+static size_t settled_end(const struct planning *p)
+{
+    size_t end = p->v.set.nordered;
+    uint64_t bytes = 0;
+    while (end > 0 && file_at(p, end - 1)->name.level == 1)
+        bytes += file_at(p, --end)->size;
+    return p->out->cold || bytes > p->max_size ? p->v.set.nordered : end;
+}
+
 /* ---- 3 and 4: out-of-order files, and what is merged with them ------------------------------- */
 
 /* The number behind the out-of-order files that may be merged: as far as all before can be read. */
@@ -451,8 +506,10 @@ static void plan_late(struct planning *p)
         }
         done = merge_late(p, seed, left);
     }
-    if (!done)
+    if (!done) {
         plan_small(p, from, to, 0, LATE_FILES);
+        plan_gains(p, from, to);
+    }
     tsm_free(seed);
     tsm_free(more);
 }
@@ -677,6 +734,8 @@ static void plan(struct planning *p)
         plan_late(p);
         plan_overlapping(p);
     }
+    if (!p->out->cold || p->out->n == 0) /* else the next plan takes their outputs, too */
+        plan_gains(p, 0, settled_end(p));
     plan_level_1(p);
     plan_small(p, 0, p->v.set.nordered, p->out->cold ? 1 : 2,
                p->out->cold ? SMALL_FILES_COLD : SMALL_FILES);

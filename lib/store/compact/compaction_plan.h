@@ -1,5 +1,6 @@
 /*
- * store/compact/compaction_plan.h: decides what to compact in a shard. Reads indexes only.
+ * store/compact/compaction_plan.h: decides what to compact in a shard. Reads indexes, and the
+ * heads of some blocks.
  *
  * A plan is made by the rules below, in their order. Each file is in at most one compaction. A
  * compaction that needs the result of another one waits for the next plan. A shard is cold when its
@@ -16,7 +17,7 @@
  *    same size become one.
  * 4. In a cold shard the same merge also takes all files of level 1, and ordered files that overlap
  *    each other; those are influxd's. Its output has level 3 or above. Ordered files of level 2 and
- *    above that overlap nothing stay as they are.
+ *    above that overlap nothing are left out.
  * 5. Neighbouring ordered files of level 1 become one of level 2 (3 in a cold shard) when there are
  *    4 of them, or together they have 64 MiB; in a cold shard when there are 2. Not more at a time
  *    than fit into one file.
@@ -28,6 +29,10 @@
  *    dense; a dense file, when none are.
  * 9. With tsm_plan_options.inherited, a file without summaries is rewritten. Every output has them.
  *
+ * Neighbouring generations of any size are also merged for their gain (store/compact/merge_gain.h):
+ * 4 or more if it is half of the output's weight; in a cold shard 2 or more if it is a sixteenth.
+ * This comes before rule 5, to which a hot shard leaves its newest files while they fit into one.
+ *
  * The outputs of a merge are dense when all files are to be. When those of cold shards are, so are
  * the outputs there, and those that have a dense input.
  *
@@ -36,11 +41,13 @@
  *
  * So a byte is written once by the flush, once by rule 3, 4 or 5, and once more by rule 6 each time
  * that files grow by a factor of 8 to 16. An ordered byte is written once more for each quarter of
- * its file's size that comes late.
+ * its file's size that comes late. Weight is gained only once, so all merges by gain in a hot shard
+ * write at most twice the weight that its keys and blocks had without their values.
  *
  * Planning and running come to an end: every plan leaves fewer files, or fewer that are out of
  * order or overlap, or fewer tombstones. A merge may make several files, but these do not overlap.
- * No merge is planned that would only make as many files again.
+ * A merge by gain moves values to a lower generation, however wrong its estimate is. No other merge
+ * is planned that would only make as many files again.
  *
  * Nothing is merged or moved past an unreadable file. While an ordered file is unreadable, no
  * out-of-order file becomes ordered.

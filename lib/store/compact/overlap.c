@@ -220,6 +220,10 @@ static void find_in_key(struct finding *f)
         uint32_t *most = &f->o->most[s->items[i].file];
         if (s->items[i].entries > *most)
             *most = (uint32_t)s->items[i].entries;
+        f->o->blocks[s->items[i].file] += s->items[i].entries;
+        uint32_t distance = i ? s->items[i].file - s->items[i - 1].file : 0;
+        if (distance && distance <= TSM_SHARED_REACH)
+            f->o->shared[s->items[i - 1].file][distance - 1]++;
     }
     if (s->n < 2)
         return;
@@ -236,6 +240,8 @@ void tsm_overlaps_find(struct tsm_overlaps *o, struct tsm_reader *const *files, 
     *o = (struct tsm_overlaps){.n = n, .words = (n + 63) / 64};
     o->bits = tsm_calloc(n * o->words + 1, sizeof *o->bits);
     o->most = tsm_calloc(n + 1, sizeof *o->most);
+    o->blocks = tsm_calloc(n + 1, sizeof *o->blocks);
+    o->shared = tsm_calloc(n + 1, sizeof *o->shared);
     struct finding f = {.o = o};
     struct tsm_key_walk w;
     start_spans(&f.spans, n);
@@ -256,6 +262,8 @@ void tsm_overlaps_release(struct tsm_overlaps *o)
 {
     tsm_free(o->bits);
     tsm_free(o->most);
+    tsm_free(o->blocks);
+    tsm_free(o->shared);
     *o = (struct tsm_overlaps){0};
 }
 

@@ -7,11 +7,16 @@
 
 #include "format/tsm_reader.h"
 
+enum { TSM_SHARED_REACH = 64 };
+
 /* A zeroed struct is valid: no files. */
 struct tsm_overlaps {
     size_t n, words;
-    uint64_t *bits; /* n rows of `words` words */
-    uint32_t *most; /* for each file: the largest number of entries that a key has */
+    uint64_t *bits;   /* n rows of `words` words */
+    uint32_t *most;   /* for each file: the largest number of entries that a key has */
+    uint64_t *blocks; /* of each file */
+    /* shared[i][d]: the keys of file i for which the next file with that key is i + 1 + d */
+    uint32_t (*shared)[TSM_SHARED_REACH];
 };
 
 /* files may contain NULL, which overlaps nothing. Deleted blocks count as well. */

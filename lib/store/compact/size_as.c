@@ -66,11 +66,17 @@ static uint64_t series_bytes(struct tsm_str series, bool dense)
     return LISTED * (2 + tags) + (dense ? DENSE_SERIES + DENSE_TAG * tags : 0);
 }
 
-static uint64_t index_bytes(size_t key_length, enum tsm_type type, size_t blocks, bool dense)
+uint64_t tsm_block_overhead(enum tsm_type type, bool dense)
 {
     if (dense)
-        return DENSE_KEY + blocks * (DENSE_BLOCK + (type == TSM_FLOAT ? DENSE_FLOATS : 0));
-    return 5 + key_length + TSM_KEY_PLACE + blocks * (TSM_ENTRY_SIZE + TSM_SUMMARY_RECORD);
+        return DENSE_BLOCK + (type == TSM_FLOAT ? DENSE_FLOATS : 0);
+    return TSM_ENTRY_SIZE + TSM_SUMMARY_RECORD;
+}
+
+static uint64_t index_bytes(size_t key_length, enum tsm_type type, size_t blocks, bool dense)
+{
+    uint64_t key = dense ? DENSE_KEY : 5 + key_length + TSM_KEY_PLACE;
+    return key + blocks * tsm_block_overhead(type, dense);
 }
 
 uint64_t tsm_size_as(const struct tsm_reader *r, bool dense)
@@ -97,8 +103,7 @@ uint64_t tsm_size_as(const struct tsm_reader *r, bool dense)
         for (size_t i = 0; i < n; i++) {
             struct tsm_entry e = tsm_reader_entry(r, key, i);
             blocks += e.size;
-            /* By a hash: every nth block might always be of the same field. */
-            if ((number++ * UINT64_C(0x9e3779b97f4a7c15) >> 32) % (nblocks / SAMPLE + 1) == 0)
+            if (tsm_sample_place(number++, nblocks / SAMPLE + 1) == 0)
                 convert(&s, key, &e, same);
         }
     }

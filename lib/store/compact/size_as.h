@@ -8,4 +8,13 @@
  * blocks. Its keys have been checked. Damaged and evicted blocks count with their present size. */
 uint64_t tsm_size_as(const struct tsm_reader *r, bool dense);
 
+/* The usual bytes of a block's index entry and summary. */
+uint64_t tsm_block_overhead(enum tsm_type type, bool dense);
+
+/* A place below n for sample i. By a hash: every nth key might always be of the same field. */
+static inline uint64_t tsm_sample_place(uint64_t i, uint64_t n)
+{
+    return (i * UINT64_C(0x9e3779b97f4a7c15) >> 32) % n;
+}
+
 #endif
