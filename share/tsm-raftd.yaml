@@ -1,6 +1,6 @@
 # The configuration of tsm-raftd: a key for every option, with its default. See tsm-raftd(1).
 # Sizes: 25000000, 512M, 1G. Intervals: 500ms, 10s, 30m. An empty string leaves an option unset.
-# Commented-out keys get a lower default in a small cgroup, unless you set them.
+# Commented-out keys have a default that follows the machine or the load, unless you set them.
 
 data: ./tsm-data
 # InfluxDB's three folders, wherever they are.
@@ -70,7 +70,7 @@ quiet: false
 
 # ---- memory and disk ----
 #memory: 512M
-flush-interval: 10m
+#flush-interval: 10m
 retention-interval: 30m
 continuous-interval: 1s
 continuous-catch-up: 1d

@@ -154,15 +154,19 @@ static int find_login(struct tsm_data_node_options *o, struct tsm_err *err)
 
 static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
 {
-    size_t pending = opt.common.memory / PENDING_SHARE;
+    /* A large machine holds more series. Longer queues would only make writes wait longer. */
+    size_t base = options_base_memory(), pending = base / PENDING_SHARE;
+    size_t rest = pending + ((size_t)REST_MB << 20);
     struct addresses own = own_addresses();
     return (struct tsm_data_node_options){
         .fs = &away.fs,
         .dir = opt.common.data,
-        .memory = opt.common.memory - pending - ((size_t)REST_MB << 20),
+        .memory = opt.common.memory - rest,
+        .least_memory = base - rest,
         .pending = pending,
         .yields = folders.home && !has_group() && !tsm_given(opt.map),
         .flush_interval = opt.flush_interval,
+        .flush_patient = !options_has("flush-interval"),
         .retention_interval = opt.retention_interval,
         .continuous_interval = opt.continuous_interval,
         .continuous_catch_up = opt.continuous_catch_up,
@@ -172,7 +176,7 @@ static struct tsm_data_node_options node_options(struct tsm_tasks *tasks)
         .future_limit = opt.future_limit,
         .max_series = opt.database_series,
         .no_subscribers = strcmp(opt.subscriptions, "no") == 0,
-        .subscriber_memory = opt.common.memory / SUBSCRIBER_SHARE,
+        .subscriber_memory = base / SUBSCRIBER_SHARE,
         .subscriber_timeout = opt.subscriber_timeout,
         .ingress = tsm_dialect_of(opt.common.influxdb_version) == TSM_DIALECT_1_12,
         .compact_io_limit = opt.compact_io_limit,

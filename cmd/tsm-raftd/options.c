@@ -16,11 +16,13 @@
 #include "sys/machine.h"
 #include "base/banned.h"
 
+enum { MEMORY_MB = 512, MEMORY_MOST_MB = 4096, MEMORY_PARTS = 4 };
+
 /* options_read() fits those for memory to the machine. */
 static struct values defaults = {
     .common = {.influxdb_version = "1.8",
                .data = "./tsm-data",
-               .memory = (uint64_t)512 << 20,
+               .memory = (uint64_t)MEMORY_MB << 20,
                .pool_cache = TSM_POOL_CACHE_DEFAULT},
     .role = "data",
     .index_version = "inmem",
@@ -178,7 +180,8 @@ static const struct tsm_option options[] = {
      "log queries that take longer; 0: none (default 0)", NULL, NULL, &opt.log_queries_after},
     {0, "log-requests", TSM_OPT_FLAG, NULL, "log every request", NULL, NULL, &opt.log_requests},
     {0, "flush-interval", TSM_OPT_DURATION, "INTERVAL",
-     "how long points may wait until they are in TSM files (default 10m; 0s: no limit)",
+     "how long points may wait until they are in TSM files (default 10m; up to 1h with very "
+     "many series; 0s: no limit)",
      "0, 100ms..", NULL, &opt.flush_interval},
     {0, "retention-interval", TSM_OPT_DURATION, "INTERVAL",
      "how often to remove expired shards (default 30m; 0s: never)", "0, 100ms..", NULL,
@@ -264,7 +267,9 @@ static const struct tsm_option options[] = {
     {0, "flush", TSM_OPT_FLAG, NULL, "write all points of the log to TSM files, and exit", NULL,
      NULL, &opt.flush},
     TSM_OPT_JOBS(&opt.common),
-    TSM_OPT_MEMORY(&opt.common, "64M.."),
+    {0, "memory", TSM_OPT_SIZE, "SIZE",
+     "memory limit (default 512M; up to 4G on a large machine, less in a small cgroup)", "64M..",
+     NULL, &opt.common.memory},
     TSM_OPT_QUIET(&opt.common),
 };
 
@@ -405,10 +410,24 @@ int options_print(const struct folders *chosen)
     return tsm_exit_status(rc);
 }
 
+bool options_has(const char *name)
+{
+    return opt.common.given[tsm_option_find(&program, name) - options];
+}
+
+uint64_t options_base_memory(void)
+{
+    uint64_t base = (uint64_t)MEMORY_MB << 20;
+    return options_has("memory") || opt.common.memory < base ? opt.common.memory : base;
+}
+
 bool options_read(int argc, char **argv)
 {
     /* Requests may hold three times the memory of a query: a quarter of the cgroup stays free. */
-    bool tight = tsm_memory_fit(&defaults.common.memory, 4, 64);
+    bool tight = tsm_memory_fit(&defaults.common.memory, MEMORY_PARTS, 64);
+    uint64_t mb = tsm_usable_memory() / MEMORY_PARTS >> 20;
+    if (mb > MEMORY_MB)
+        defaults.common.memory = (mb < MEMORY_MOST_MB ? mb : MEMORY_MOST_MB) << 20;
     tight |= tsm_memory_fit(&defaults.query_memory, 6, 16);
     opt = defaults;
     int first = tsm_options_parse(&program, argc, argv);

@@ -34,6 +34,11 @@ extern const struct tsm_program program;
 /* Fills opt, or exits with a usage error. True: a small cgroup has lowered the memory defaults. */
 bool options_read(int argc, char **argv);
 
+/* Whether the user has set an option, in any way. */
+bool options_has(const char *name);
+/* --memory, without what a large machine has added to its default. */
+uint64_t options_base_memory(void);
+
 /* --print-config. Returns the exit status. */
 int options_print(const struct folders *chosen);
 

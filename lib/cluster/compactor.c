@@ -404,9 +404,11 @@ void tsm_compactor_flushed(struct tsm_compactor *c)
     struct tsm_engine_stats stats;
     tsm_engine_stats(c->node->engine, &stats);
     pthread_mutex_lock(&c->mutex);
-    if (++c->flushes >= MANY_FLUSHES ||
-        (stats.files - c->then.files >= PILE_FILES &&
-         stats.file_bytes - c->then.file_bytes >= (uint64_t)PILE_MB << 20)) {
+    /* Dense files with many keys are small, but slow queries down no less. */
+    uint64_t pile = (uint64_t)PILE_MB << 20;
+    bool large = stats.file_bytes - c->then.file_bytes >= pile ||
+                 stats.overhead - c->then.overhead >= pile;
+    if (++c->flushes >= MANY_FLUSHES || (stats.files - c->then.files >= PILE_FILES && large)) {
         c->flushes = 0;
         c->then = stats;
         c->due = true;

@@ -334,6 +334,7 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
         .checkpoint_bytes = log_bytes / 4 * 3, /* flush_policy.c asks for a flush before */
         .log_bytes = log_bytes,
         .level = tsm_entry_level_known(),
+        .memory = opt->memory,
         .identity = opt->identity,
         .join = opt->join,
         .bind = opt->raft_bind,
@@ -363,7 +364,10 @@ static int open_log(struct tsm_data_node *n, const struct tsm_data_node_options 
     n->order = tsm_node_order;
     n->dismiss = dismiss;
     n->guard = tsm_replay_guard;
-    n->policy = (struct tsm_flush_policy){.least = log_bytes / 2, .fixed = opt->log_bytes};
+    n->policy = (struct tsm_flush_policy){.least = log_bytes / 2,
+                                          .fixed = opt->log_bytes,
+                                          .patient = opt->flush_patient,
+                                          .least_memory = opt->least_memory};
     n->files = tsm_files_new(n);
     n->compactor = tsm_compactor_new(n, &compact);
     n->deleted = tsm_compactor_deleted;

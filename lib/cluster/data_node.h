@@ -80,6 +80,9 @@ struct tsm_data_node_options {
     size_t entry_max;       /* bytes of an entry: 0: 5 MiB; a larger write becomes several */
     int64_t future_limit;   /* points that are further ahead are rejected; 0: none are */
     int64_t flush_interval; /* points go to files after so long at the latest; 0: by size alone */
+    bool flush_patient;     /* but later, if a flush would write mostly keys */
+    /* As a leader it fills more of `memory` than this only if all members have it. 0: always. */
+    size_t least_memory;
     int64_t
         retention_interval; /* what has fallen out of its policy is looked for so often; 0: never */
     int64_t continuous_interval; /* continuous queries are looked at so often; 0: never */

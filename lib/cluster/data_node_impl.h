@@ -42,6 +42,10 @@ struct tsm_flush_policy {
     bool proposed;        /* a flush, which is not applied yet */
     uint64_t crowded;     /* as of the last entry */
     int64_t next_warning; /* monotonic */
+    /* Other threads read these: */
+    bool patient;          /* the option flush_patient */
+    size_t least_memory;   /* the option */
+    atomic_uint intervals; /* for which the points in memory may wait */
 };
 
 /* A snapshot that is being taken. */
@@ -246,6 +250,10 @@ int tsm_node_order(struct tsm_data_node *n, uint64_t index, const struct tsm_raf
 /* After an entry of so many bytes. Points wait in memory until they have come to enough bytes of
  * the log, or to much of the memory: then the leader proposes a flush. */
 void tsm_node_look_at_size(struct tsm_data_node *n, size_t more);
+/* By the keeper: whether points have waited long enough for a flush. now is monotonic. */
+bool tsm_node_flush_is_due(struct tsm_data_node *n, int64_t now);
+/* By the keeper: lets flushes come before the memory of another member is full. */
+void tsm_node_fit_memory(struct tsm_data_node *n);
 
 /* ---- moment.c ---- */
 

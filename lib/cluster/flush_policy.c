@@ -1,26 +1,16 @@
-/*
- * cluster/flush_policy.c: when the points in memory are worth a flush.
- *
- * A flush writes the key, an entry and a summary of each column, however few values it has. So the
- * log may grow with that overhead. The bounds do not depend on options: members of a group must
- * agree, or a follower would flush by itself and get other files.
- */
+/* cluster/flush_policy.c: when the points in memory are worth a flush. */
 #include "base/time.h"
 #include "cluster/data_node_impl.h"
+#include "cluster/flush_bounds.h"
+#include "cluster/health.h"
 #include "base/banned.h"
-
-enum {
-    LOG_PER_OVERHEAD = 16,
-    LOG_MOST_MB = 512, /* between two flushes; it bounds the time of a start after a kill */
-};
 
 static size_t worth_a_flush(const struct tsm_data_node *n, uint64_t overhead)
 {
     const struct tsm_flush_policy *p = &n->policy;
-    uint64_t bytes = overhead * LOG_PER_OVERHEAD, most = (uint64_t)LOG_MOST_MB << 20;
-    if (p->fixed || bytes < p->least || (n->grouped && atomic_load(&n->level) < TSM_LEVEL_LIMITS))
-        return p->least;
-    return bytes < most ? bytes : most;
+    uint64_t level = n->grouped ? atomic_load(&n->level) : tsm_entry_level_known();
+    uint64_t bytes = tsm_flush_log_bytes(overhead, level);
+    return p->fixed || bytes < p->least ? p->least : bytes;
 }
 
 /* The log keeps its room while the memtable before this one is written. */
@@ -50,6 +40,7 @@ void tsm_node_look_at_size(struct tsm_data_node *n, size_t more)
     struct tsm_flush_policy *p = &n->policy;
     struct tsm_engine_shapes shapes = tsm_engine_shapes(n->engine);
     warn_of_crowding(n, shapes.crowded);
+    atomic_store(&p->intervals, p->patient ? tsm_flush_intervals(shapes.active) : 1);
     fit_log(n, shapes.active.overhead, shapes.frozen.overhead);
     size_t due = worth_a_flush(n, shapes.active.overhead);
     bool full = tsm_engine_fills_up(n->engine);
@@ -74,4 +65,32 @@ void tsm_node_look_at_size(struct tsm_data_node *n, size_t more)
         p->proposed = true;
         p->unflushed = 0;
     }
+}
+
+/* A flush frees the room of the log. */
+static bool lacks_room(struct tsm_data_node *n)
+{
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
+    for (size_t i = 0; i < count && i < TSM_RAFT_MEMBERS_MOST; i++)
+        if (members[i].report.full)
+            return true;
+    return tsm_node_check_room(n, NULL) != TSM_OK;
+}
+
+bool tsm_node_flush_is_due(struct tsm_data_node *n, int64_t now)
+{
+    int64_t dirty = atomic_load(&n->dirty_since);
+    int64_t intervals = dirty && n->flush_interval > 0 ? (now - dirty) / n->flush_interval : 0;
+    return intervals > 0 && (intervals >= atomic_load(&n->policy.intervals) || lacks_room(n));
+}
+
+void tsm_node_fit_memory(struct tsm_data_node *n)
+{
+    struct tsm_raft_group_member members[TSM_RAFT_MEMBERS_MOST];
+    if (!n->policy.least_memory)
+        return;
+    size_t count = tsm_raft_group(n->raft, members, TSM_RAFT_MEMBERS_MOST);
+    count = count < TSM_RAFT_MEMBERS_MOST ? count : TSM_RAFT_MEMBERS_MOST;
+    tsm_engine_fill_as(n->engine, tsm_flush_memory(members, count, n->policy.least_memory));
 }

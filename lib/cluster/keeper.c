@@ -149,8 +149,8 @@ void *tsm_node_keeper_main(void *arg)
     struct tsm_sweeping sweeping = {0};
     int64_t retention_at = tsm_monotonic(), neighbour_at = retention_at, stopped_at = 0;
     while (tsm_job_wait(&n->keeper_thread, LOOK_MS * TSM_MSEC)) {
-        int64_t now = tsm_monotonic(), dirty = atomic_load(&n->dirty_since);
-        if (n->flush_interval > 0 && dirty && now - dirty >= n->flush_interval)
+        int64_t now = tsm_monotonic();
+        if (tsm_node_flush_is_due(n, now))
             flush(n);
         catch_up(n);
         tsm_node_raise_level(n);
@@ -163,6 +163,7 @@ void *tsm_node_keeper_main(void *arg)
             tsm_raft_set_stalled(n->raft, stall.msg[0] != 0);
             tsm_raft_set_full(n->raft, tsm_node_check_room(n, NULL) != TSM_OK);
             tsm_node_reclaim(n, &reclaiming);
+            tsm_node_fit_memory(n);
         }
         if (now >= neighbour_at) {
             look_for_neighbour(n, &told);

@@ -16,6 +16,7 @@ enum {
     TSM_LEVEL_DROPS = 5,       /* a dropped name is free when its groups have confirmed the drop */
     TSM_LEVEL_REPLAY = 5,      /* logs follow cluster/replay.h */
     TSM_LEVEL_METERS = 5,      /* increase(), round(x, n) and others in continuous queries */
+    TSM_LEVEL_LONG_LOG = 5,    /* with very many keys, more than 512 MiB between two flushes */
 };
 
 #endif

@@ -647,6 +647,7 @@ static struct tsm_raft_node *node_new(const struct tsm_raft_options *opt)
     n->dir = tsm_strdup(opt->dir);
     n->address = tsm_strdup(opt->address);
     n->level = opt->level;
+    n->memory = opt->memory;
     n->checkpoint_bytes = opt->checkpoint_bytes;
     n->log_bytes = opt->log_bytes;
     n->machine = opt->machine;

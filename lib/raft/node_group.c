@@ -115,6 +115,7 @@ static struct tsm_raft_report make_report(struct tsm_raft_node *n, int64_t now)
                                 .damaged = atomic_load(&n->damaged),
                                 .stalled = atomic_load(&n->work_stalled),
                                 .full = tsm_raft_is_full(n),
+                                .memory = n->memory,
                                 .level = n->level};
     r.durable_ms = (uint64_t)((now - (log.durable_at ? log.durable_at : n->opened_at)) / TSM_MSEC);
     snprintf(r.version, sizeof r.version, "%s", TSM_VERSION_TEXT);

@@ -97,6 +97,7 @@ struct tsm_raft_node {
     size_t nthreads;
     int64_t opened_at; /* monotonic */
     uint64_t level;    /* for reports */
+    uint64_t memory;   /* the same */
 
     /* Of the node's thread. */
     struct tsm_replica *replica; /* NULL: it failed */

@@ -6,15 +6,17 @@
 #include "base/bytes.h"
 #include "base/banned.h"
 
-enum { INTEGERS = 18, FIRST_INTEGERS = 11 /* of version 0.1 */ };
+enum { INTEGERS = 19, FIRST_INTEGERS = 11 /* of version 0.1 */ };
 
 static void list_integers(struct tsm_raft_report *r, uint64_t *list[INTEGERS])
 {
-    uint64_t *const all[INTEGERS] = {
-        &r->term,         &r->leader,    &r->last,       &r->committed,         &r->applied,
-        &r->behind_bytes, &r->behind_ms, &r->durable_ms, (uint64_t *)&r->clock, &r->free_bytes,
-        &r->lacks,        &r->level,     &r->undone_ms,  &r->failing_ms,        &r->full,
-        &r->damaged,      &r->lease_ms,  &r->stalled};
+    uint64_t *const all[INTEGERS] = {&r->term,       &r->leader,     &r->last,
+                                     &r->committed,  &r->applied,    &r->behind_bytes,
+                                     &r->behind_ms,  &r->durable_ms, (uint64_t *)&r->clock,
+                                     &r->free_bytes, &r->lacks,      &r->level,
+                                     &r->undone_ms,  &r->failing_ms, &r->full,
+                                     &r->damaged,    &r->lease_ms,   &r->stalled,
+                                     &r->memory};
     memcpy(list, all, sizeof all);
 }
 

@@ -25,6 +25,7 @@ struct tsm_raft_report {
     uint64_t damaged;    /* files that are not as its inventory says */
     uint64_t lease_ms;   /* for which others may still use what they have read from it */
     uint64_t stalled;    /* 1: some of its work keeps failing, while the rest goes on */
+    uint64_t memory;     /* bytes for points that are not in files */
     char version[32];    /* of its program */
 };
 

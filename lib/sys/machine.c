@@ -197,6 +197,12 @@ unsigned tsm_cpu_count(void)
     return n > 1 ? (unsigned)least((uint64_t)n, tsm_cgroup_cpus("")) : 1;
 }
 
+uint64_t tsm_usable_memory(void)
+{
+    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return least(memory, tsm_cgroup_memory(""));
+}
+
 bool tsm_memory_fit(uint64_t *bytes, unsigned parts, unsigned least_mb)
 {
     uint64_t mb = tsm_cgroup_memory("") / parts >> 20;
@@ -211,7 +217,6 @@ void tsm_limit_mappings(void)
 {
     enum { KERNEL_DEFAULT = 65530 }; /* /proc/sys may be hidden */
     uint64_t mappings = read_number(TSM_STR("/proc/sys/vm"), "max_map_count", 0);
-    uint64_t memory = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     tsm_process_map_budget.max_mappings = mappings == NO_LIMIT ? KERNEL_DEFAULT : mappings;
-    tsm_process_map_budget.max_copied = least(memory, tsm_cgroup_memory("")) / 4;
+    tsm_process_map_budget.max_copied = tsm_usable_memory() / 4;
 }

@@ -17,6 +17,9 @@ uint64_t tsm_cgroup_memory(const char *root); /* bytes, beyond which it is throt
 /* The CPUs of the process's affinity, or its quota if that is less. At least 1. */
 unsigned tsm_cpu_count(void);
 
+/* The bytes of the machine, or the limit of the cgroup if that is less. */
+uint64_t tsm_usable_memory(void);
+
 /* Lowers *bytes, a default, to one of `parts` equal parts of the cgroup's memory, in whole MiB and
  * not below least_mb. Returns whether it is lower than it was. */
 bool tsm_memory_fit(uint64_t *bytes, unsigned parts, unsigned least_mb);

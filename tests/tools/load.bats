@@ -132,6 +132,30 @@ has_file() {
     [ "$(value 'SELECT count(f0) FROM cpu')" = 60000 ]
 }
 
+@test "a leader on a large machine flushes before a smaller member's memory is full" {
+    start 0
+    start 1 --join "$(raft 0)" --memory 512M
+    ready 0 1
+    ask_all 0 'CREATE DATABASE x'
+    # 320 MB in memory, and little in the log.
+    python3 -c 'for i in range(5000): print("m,n=%d s=\"%s\" 1" % (i, "x" * 64000))' |
+        split -l 50 --filter "curl -sf --data-binary @- '$(url 0)/write?db=x'"
+    wait_until has_file '*.tsm'
+    local file=data/x/autogen/1/000000001-000000001.tsm
+    wait_until cmp "node0/$file" "node1/$file"
+}
+
+@test "small dense files with many keys are soon compacted" {
+    alone --dense all --flush-interval 100ms
+    fleet 6000 1
+    for time in 1 2 3 4; do
+        sed -i "s/[0-9]*\$/$time/" batch-aa
+        [ "$(send 1)" = "1 204" ]
+        [ "$time" = 4 ] || wait_until has_file "*$time-000000001.tsm"
+    done
+    wait_until has_file '*-000000002.tsm'
+}
+
 @test "the log grows with the number of series before a flush" {
     # strings SERIES: 80 MB that do not compress.
     strings() {

@@ -87,6 +87,9 @@ serve() {
     run -1 grep 'needs a restart' log
     serve tsm-raftd --backup-bind none --memory 512M
     logs '--memory is 512M, --query-memory 100M'
+    cgroup max $((2400 << 20))
+    serve tsm-raftd --backup-bind none
+    logs '--memory is 600M, --query-memory 400M'
     cgroup max $((3 << 30))
     serve tsm-raftd --backup-bind none
     run -1 grep cgroup log

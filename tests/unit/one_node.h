@@ -13,6 +13,7 @@ static struct tsm_data_node *node;
 static struct tsm_service *service;
 static size_t entry_max, pending, log_bytes;
 static int64_t retention_interval, flush_interval, compact_interval, future_limit;
+static bool flush_patient;
 static char told[8192];
 static pthread_mutex_t telling = PTHREAD_MUTEX_INITIALIZER;
 
@@ -36,6 +37,7 @@ static int open_node(struct tsm_err *err)
         .entry_max = entry_max,
         .retention_interval = retention_interval,
         .flush_interval = flush_interval,
+        .flush_patient = flush_patient,
         .compact_interval = compact_interval,
         .future_limit = future_limit,
         .jobs = 1,
@@ -67,6 +69,7 @@ static int setup(void **state)
 {
     entry_max = pending = log_bytes = 0;
     retention_interval = flush_interval = compact_interval = future_limit = 0;
+    flush_patient = false;
     return make_temp(state);
 }
 

@@ -15,7 +15,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/time.h"
-#include "cluster/data_node.h"
+#include "cluster/data_node_impl.h"
 #include "cluster/group.h"
 #include "meta/agreed_types.h"
 #include "query/change/change.h"
@@ -602,6 +602,38 @@ static void expired_shards_are_removed(void **state)
     stop();
 }
 
+static bool is_due_in(int64_t hours)
+{
+    do_write("db", "m f=1 1"); /* the applier has then looked at all earlier entries */
+    return tsm_node_flush_is_due(node, tsm_monotonic() + hours * TSM_HOUR);
+}
+
+static void many_keys_wait_longer_unless_the_interval_is_given(void **state)
+{
+    (void)state;
+    flush_interval = TSM_HOUR;
+    struct tsm_buf lines = {0};
+    for (int i = 0; i < 200; i++) {
+        tsm_buf_printf(&lines, "m,t=%04000d f=1", i / 2);
+        for (int k = 0; k < 45; k++)
+            tsm_buf_printf(&lines, ",f%d=1", k);
+        tsm_buf_printf(&lines, " %d\n", i);
+    }
+    for (int patient = 0; patient < 2; patient++) {
+        flush_patient = patient;
+        start();
+        do_change("CREATE DATABASE db");
+        assert_false(is_due_in(0));
+        assert_true(is_due_in(1));
+        do_write("db", tsm_buf_cstr(&lines));
+        assert_int_equal(is_due_in(1), !patient);
+        assert_int_equal(is_due_in(5), !patient);
+        assert_true(is_due_in(6));
+        stop();
+    }
+    tsm_buf_release(&lines);
+}
+
 static void points_go_to_files_after_a_while(void **state)
 {
     (void)state;
@@ -802,6 +834,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_drop_is_done_again_after_a_kill, setup, teardown),
         cmocka_unit_test_setup_teardown(expired_shards_are_removed, setup, teardown),
         cmocka_unit_test_setup_teardown(points_go_to_files_after_a_while, setup, teardown),
+        cmocka_unit_test_setup_teardown(many_keys_wait_longer_unless_the_interval_is_given, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(files_are_compacted_after_a_while, setup, teardown),
         cmocka_unit_test_setup_teardown(a_drop_of_a_name_that_is_too_long_does_no_harm, setup,
                                         teardown),

@@ -239,13 +239,20 @@ int tsm_engine_check_names(struct tsm_engine *e, struct tsm_err *err)
 }
 
 /* What both memtables may take together. */
+static size_t budget_of(size_t memory, size_t lasting)
+{
+    size_t index = 2 * (memory / INDEX_SHARE); /* of the blocks, and of the series */
+    return memory - (lasting > memory / 2 ? memory / 2 : lasting) - index;
+}
+
 static int find_budget(struct tsm_engine *e, size_t *budget, struct tsm_err *err)
 {
     size_t lasting = lasting_bytes(e);
-    size_t index = 2 * (e->memory / INDEX_SHARE); /* of the blocks, and of the series */
+    size_t other = atomic_load(&e->fill_as);
     bool many = lasting > e->memory / 2;
     atomic_store_explicit(&e->many_names, many, memory_order_relaxed);
-    *budget = e->memory - (many ? e->memory / 2 : lasting) - index;
+    *budget = budget_of(e->memory, lasting);
+    atomic_store(&e->budget, other && other < e->memory ? budget_of(other, lasting) : *budget);
     /* A daemon refuses before its log: a member or an earlier run with more memory may have
      * acknowledged these points. */
     return e->daemon ? TSM_OK : tsm_engine_check_names(e, err);
@@ -263,9 +270,10 @@ static size_t memtable_share(size_t budget, struct tsm_memtable_shape shape)
 static int keep_budget(struct tsm_engine *e, size_t budget, struct tsm_err *err)
 {
     size_t bytes = tsm_memtable_bytes(e->active, e->jobs);
-    size_t share = memtable_share(budget, tsm_memtable_shape(e->active));
+    struct tsm_memtable_shape shape = tsm_memtable_shape(e->active);
+    size_t share = memtable_share(budget, shape), fill = atomic_load(&e->budget);
     /* One batch may pass this mark and the share. */
-    atomic_store(&e->filling, bytes >= share - budget / 24);
+    atomic_store(&e->filling, bytes >= memtable_share(fill, shape) - fill / 24);
     if (bytes < budget - memtable_share(budget, e->frozen_shape))
         return TSM_OK;
     if (bytes + tsm_engine_frozen_bytes(e) >= budget && tsm_engine_frees_memory(e)) {
@@ -289,7 +297,6 @@ int tsm_engine_keep_limit(struct tsm_engine *e, struct tsm_err *err)
     int rc = find_budget(e, &budget, err);
     if (rc != TSM_OK)
         return rc;
-    atomic_store(&e->budget, budget);
     return keep_budget(e, budget, err);
 }
 
@@ -414,8 +421,6 @@ int tsm_engine_write_to(struct tsm_engine *e, struct tsm_engine_policy *policy, 
         rc = find_room(e, err);
     if (rc == TSM_OK)
         rc = find_budget(e, &budget, err);
-    if (rc == TSM_OK)
-        atomic_store(&e->budget, budget);
     if (batch->n)
         w.limits = tsm_engine_limits(e, policy);
     if (batch->n && policy->retention > 0)
@@ -450,6 +455,11 @@ int tsm_engine_use(struct tsm_engine *e, struct tsm_str database, struct tsm_str
 bool tsm_engine_fills_up(const struct tsm_engine *e)
 {
     return atomic_load(&e->overflowed) || atomic_load(&e->filling);
+}
+
+void tsm_engine_fill_as(struct tsm_engine *e, size_t memory)
+{
+    atomic_store(&e->fill_as, memory);
 }
 
 struct tsm_engine_shapes tsm_engine_shapes(const struct tsm_engine *e)

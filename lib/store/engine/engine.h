@@ -67,6 +67,7 @@ struct tsm_engine_stats {
     uint64_t dropped_fields;    /* named "time", which InfluxDB does not store either */
     uint64_t durable_rows;      /* in files or in the fsynced log */
     uint64_t files, file_bytes; /* written */
+    uint64_t overhead;          /* of all frozen memtables: see struct tsm_memtable_shape */
     uint64_t waits;             /* times the writer waited for a flush */
     uint64_t log_records, log_bytes, log_syncs;
     uint64_t replayed; /* rows that an earlier run left in the log */
@@ -155,6 +156,8 @@ int tsm_engine_flush(struct tsm_engine *e, struct tsm_err *err);
 int tsm_engine_wait_flushed(struct tsm_engine *e, uint64_t mark, struct tsm_err *err);
 /* Whether so much is in memory that the engine will soon begin a flush by itself. Any thread. */
 bool tsm_engine_fills_up(const struct tsm_engine *e);
+/* From now on that is also true when it would be with so much memory; 0: never. Any thread. */
+void tsm_engine_fill_as(struct tsm_engine *e, size_t memory);
 struct tsm_engine_shapes {
     struct tsm_memtable_shape active, frozen; /* the latter: the last one that had points */
     /* How many of the last full memtables in a row had few values in each column. */

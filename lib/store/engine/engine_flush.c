@@ -47,6 +47,7 @@ static void freeze(struct tsm_engine *e, bool for_delete)
     struct tsm_memtable *fresh = tsm_engine_new_memtable(e);
     tsm_turn_take(&e->turn);
     pthread_mutex_lock(&e->mutex);
+    e->stats.overhead += e->frozen_shape.overhead;
     w->number = e->number;
     e->active = fresh;
     atomic_store(&e->number, atomic_fetch_add(&e->next_number, 1));

@@ -179,8 +179,9 @@ struct tsm_engine {
     uint64_t mark;                  /* number of batches written and fences made so far */
     struct tsm_frontiers frontiers; /* only the flush uses them, except for their size */
     struct tsm_engine_wal wal;
-    _Atomic size_t budget;                  /* of both memtables */
+    _Atomic size_t budget;                  /* of both memtables, within fill_as */
     atomic_bool filling;                    /* for tsm_engine_fills_up() */
+    _Atomic size_t fill_as;                 /* from tsm_engine_fill_as() */
     struct tsm_memtable_shape frozen_shape; /* for tsm_engine_shapes() */
     uint64_t crowded;
     atomic_bool

@@ -1,0 +1,47 @@
+/* cluster/flush_bounds.c: the bounds of a flush, by the cost of its keys. */
+#include "cluster/flush_bounds.h"
+
+#include "meta/level.h"
+#include "base/banned.h"
+
+enum {
+    LOG_PER_OVERHEAD = 16,
+    LOG_MB = 512,
+    LONG_LOG_PER_OVERHEAD = 4,
+    LONG_LOG_MB = 2048,
+    CHEAP_MB = 16,       /* of overhead, */
+    CHEAP_PER_VALUE = 8, /* or so many bytes for each value */
+    MOST_INTERVALS = 6,
+};
+
+static uint64_t at_most(uint64_t bytes, uint64_t mb)
+{
+    return bytes < mb << 20 ? bytes : mb << 20;
+}
+
+uint64_t tsm_flush_log_bytes(uint64_t overhead, uint64_t level)
+{
+    uint64_t usual = at_most(overhead * LOG_PER_OVERHEAD, LOG_MB);
+    uint64_t longer = at_most(overhead * LONG_LOG_PER_OVERHEAD, LONG_LOG_MB);
+    if (level < TSM_LEVEL_LIMITS)
+        return 0;
+    return level >= TSM_LEVEL_LONG_LOG && longer > usual ? longer : usual;
+}
+
+unsigned tsm_flush_intervals(struct tsm_memtable_shape s)
+{
+    bool cheap = s.overhead < (uint64_t)CHEAP_MB << 20 || s.overhead <= CHEAP_PER_VALUE * s.values;
+    /* Waiting saves nothing for keys that come only once. */
+    return cheap || s.values < s.columns + s.columns / 2 ? 1 : MOST_INTERVALS;
+}
+
+uint64_t tsm_flush_memory(const struct tsm_raft_group_member *members, size_t n, uint64_t least)
+{
+    uint64_t memory = 0;
+    for (size_t i = 0; i < n; i++) {
+        uint64_t has = members[i].report.memory > least ? members[i].report.memory : least;
+        if (members[i].heard_ms >= 0 && (!memory || has < memory))
+            memory = has;
+    }
+    return memory;
+}
