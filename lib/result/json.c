@@ -35,6 +35,11 @@ struct json {
     size_t nmessages;
     struct tsm_row_limit limit;
     struct tsm_json_rows rows;
+    struct tsm_buf columns; /* of the last series, as they were written */
+    struct name {
+        size_t at, n;
+    } * names; /* in that text; none if one of them has escapes */
+    size_t nnames, capnames;
     bool lists;          /* some column of the series has TSM_ROLE_JSON */
     bool cut;            /* rows of the series are missing */
     bool partial;        /* of the statement, at the limit */
@@ -234,6 +239,45 @@ static int statement_begin(struct tsm_sink *s, unsigned id, struct tsm_err *err)
     return TSM_OK;
 }
 
+/* Whether the text of the last series' columns has these names, too. */
+static bool has_same_columns(const struct json *j, const struct tsm_series_head *head)
+{
+    if (head->ncolumns != j->nnames || j->nnames == 0 || j->lists)
+        return false;
+    for (size_t i = 0; i < j->nnames; i++)
+        if (head->columns[i].role == TSM_ROLE_JSON ||
+            !tsm_str_eq(head->columns[i].name,
+                        tsm_str((const char *)j->columns.data + j->names[i].at, j->names[i].n)))
+            return false;
+    return true;
+}
+
+static void write_columns(struct json *j, const struct tsm_series_head *head)
+{
+    struct tsm_buf *out = &j->w.out->buf;
+    if (has_same_columns(j, head)) {
+        tsm_buf_str(out, tsm_buf_view(&j->columns));
+        return;
+    }
+    size_t from = out->len;
+    open_bracket(j, '[');
+    j->lists = false;
+    j->nnames = head->ncolumns;
+    TSM_GROW(j->names, j->nnames, j->capnames);
+    for (size_t i = 0; i < head->ncolumns; i++) {
+        struct tsm_str name = head->columns[i].name;
+        j->lists = j->lists || head->columns[i].role == TSM_ROLE_JSON;
+        next_item(j);
+        j->names[i] = (struct name){out->len + 1 - from, name.n};
+        tsm_json_string(out, name);
+        if (out->len - from != j->names[i].at + name.n + 1)
+            j->nnames = 0;
+    }
+    close_bracket(j, ']');
+    tsm_buf_reset(&j->columns);
+    tsm_buf_add(&j->columns, out->data + from, out->len - from);
+}
+
 static void write_head(struct json *j, const struct tsm_series_head *head)
 {
     struct tsm_buf *out = &j->w.out->buf;
@@ -259,14 +303,7 @@ static void write_head(struct json *j, const struct tsm_series_head *head)
         close_bracket(j, '}');
     }
     member(j, TSM_STR("columns"));
-    open_bracket(j, '[');
-    j->lists = false;
-    for (size_t i = 0; i < head->ncolumns; i++) {
-        j->lists = j->lists || head->columns[i].role == TSM_ROLE_JSON;
-        next_item(j);
-        tsm_json_string(out, head->columns[i].name);
-    }
-    close_bracket(j, ']');
+    write_columns(j, head);
 }
 
 static int series_begin(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *err)
@@ -489,6 +526,8 @@ static int finish(struct tsm_result_writer *w, struct tsm_err *err)
 static void release(struct tsm_result_writer *w)
 {
     tsm_buf_release(&((struct json *)w)->messages);
+    tsm_buf_release(&((struct json *)w)->columns);
+    tsm_free(((struct json *)w)->names);
     tsm_json_rows_release(&((struct json *)w)->rows);
 }
 
