@@ -179,12 +179,13 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
 }
 
 /* Finds or adds a hidden last() for c. A call that looks back has its own: the range may differ. */
-static size_t add_last(struct tsm_shaper *k, struct tsm_call c, size_t first, unsigned before)
+static size_t add_last(struct tsm_shaper *k, struct tsm_call c, size_t *shared, unsigned before)
 {
     struct tsm_shape *s = k->s;
-    for (size_t i = first; i < s->ncalls && !c.before; i++)
-        if (s->calls[i].index == c.index && !s->calls[i].n && s->calls[i].before == before)
-            return i;
+    if (!c.before && *shared)
+        return *shared;
+    if (!c.before)
+        *shared = s->ncalls;
     TSM_GROW(s->calls, s->ncalls + 1, k->capcalls);
     s->calls[s->ncalls] = (struct tsm_call){
         .text = tsm_str_of(tsm_arena_printf(k->a, "last(%.*s)", (int)c.field.n, c.field.p)),
@@ -202,13 +203,16 @@ static size_t add_last(struct tsm_shaper *k, struct tsm_call c, size_t first, un
 
 void tsm_shape_add_carried(struct tsm_shaper *k)
 {
+    struct {
+        size_t carried, lasts;
+    } *shared = tsm_arena_calloc(k->a, (k->p->nfields + 1) * sizeof *shared); /* per field */
     for (size_t i = 0, n = k->s->ncalls; i < n; i++) {
         struct tsm_call c = k->s->calls[i];
         if (c.index == SIZE_MAX || !tsm_call_is_carried(&c) || (c.meter && !k->c->nparts))
             continue;
-        c.carried = add_last(k, c, n, TSM_ALL_BEFORE);
+        c.carried = add_last(k, c, &shared[c.index].carried, TSM_ALL_BEFORE);
         if (!c.meter && (c.fn != TSM_FN_LAST || tsm_compiled_nests(k->c)))
-            c.lasts = add_last(k, c, n, c.before);
+            c.lasts = add_last(k, c, &shared[c.index].lasts, c.before);
         k->s->calls[i] = c;
     }
 }
