@@ -358,7 +358,7 @@ void tsm_column_memory_release(struct tsm_column_memory *m)
 void tsm_column_tail(const struct tsm_column *c, struct tsm_values *out)
 {
     uint64_t slots[SLOTS_MOST];
-    tsm_values_reset(out, c->field->type, TAIL_MOST);
+    tsm_values_reset(out, c->field->type, c->n < TAIL_MOST ? c->n + 1U : TAIL_MOST);
     read_tail(c, out->t, slots);
     set_values(out, slots, c->n);
 }

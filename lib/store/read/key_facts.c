@@ -1,6 +1,7 @@
 /* store/read/key_facts.c: answers from indexes, summaries and the heads of columns. */
 #include "store/read/key_facts.h"
 
+#include "format/tsm_reader_warm.h"
 #include "store/disk/log.h"
 #include "store/read/live.h"
 #include "base/banned.h"
@@ -163,37 +164,77 @@ bool tsm_key_is_cut(const struct tsm_shard *s, size_t key)
     return false;
 }
 
+void tsm_key_warm_last(const struct tsm_shard *s, size_t key)
+{
+    struct tsm_place single;
+    size_t n;
+    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
+    if (n && p[n - 1].file < s->nfiles)
+        tsm_reader_warm_last(s->files[p[n - 1].file], p[n - 1].position);
+}
+
+struct end { /* the outermost value so far */
+    bool last, found;
+    int64_t t;
+};
+
+/* Sources are asked from the newest to the oldest, so of equal times the first one counts. */
+static bool is_beyond(const struct end *e, int64_t t)
+{
+    return !e->found || (e->last ? t > e->t : t < e->t);
+}
+
+/* False: the values have to be read. */
+static bool end_in_memory(const struct tsm_column *c, struct end *e, uint64_t *value)
+{
+    if (!e->last || c->field->type == TSM_STRING ||
+        (c->side && c->side->n && c->side->newest >= c->newest) ||
+        (!c->n && !(c->blocks && c->blocks->summary.n)))
+        return false;
+    int64_t t = c->n ? c->newest : c->blocks->tmax;
+    if (is_beyond(e, t)) {
+        *e = (struct end){true, true, t};
+        *value = c->n ? tsm_chunks_last(c->tail, c->slots) : c->blocks->summary.last;
+        *value = c->field->type == TSM_BOOLEAN ? *value != 0 : *value;
+    }
+    return true;
+}
+
+static bool end_in_file(const struct tsm_reader *r, size_t key, struct end *e, uint64_t *value)
+{
+    struct tsm_summary summary;
+    if (!is_beyond(e, e->last ? r->tmax : r->tmin))
+        return true;
+    size_t entry = e->last ? tsm_reader_entries(r, key) - 1 : 0;
+    struct tsm_entry block = tsm_reader_entry(r, key, entry);
+    int64_t t = e->last ? block.tmax : block.tmin;
+    if (!is_beyond(e, t))
+        return true;
+    if (is_cut(r, key) || tsm_reader_type(r, key) == TSM_STRING ||
+        !tsm_reader_summary(r, key, entry, &summary))
+        return false;
+    *e = (struct end){e->last, true, t};
+    *value = e->last ? summary.last : summary.first;
+    return true;
+}
+
 bool tsm_key_end(const struct tsm_shard *s, size_t key, int64_t tmin, int64_t tmax, bool last,
                  int64_t *t, uint64_t *value)
 {
     struct tsm_place single;
     size_t n;
-    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n), *best = NULL;
+    const struct tsm_place *p = tsm_shard_places(s, key, &single, &n);
     const struct tsm_key_view *v = s->live ? tsm_live_view(s, key) : NULL;
-    if (v && v->n)
+    struct end e = {.last = last};
+    if (v && tsm_live_check(s, NULL) != TSM_OK)
         return false;
-    for (size_t i = 0; i < n; i++) {
-        if (p[i].file == s->nfiles)
+    for (size_t i = v ? v->n : 0; i-- > 0;)
+        if (!end_in_memory(v->columns[i], &e, value))
             return false;
-        const struct tsm_reader *r = s->files[p[i].file];
-        size_t entry = last ? tsm_reader_entries(r, p[i].position) - 1 : 0;
-        struct tsm_entry e = tsm_reader_entry(r, p[i].position, entry);
-        int64_t end = last ? e.tmax : e.tmin;
-        if (end < tmin || end > tmax || (best && end == *t))
-            return false; /* of two values with one time, others decide which one counts */
-        if (best && (last ? end < *t : end > *t))
-            continue;
-        best = &p[i];
-        *t = end;
-    }
-    if (!best || is_cut(s->files[best->file], best->position))
-        return false;
-    const struct tsm_reader *r = s->files[best->file];
-    struct tsm_summary summary;
-    size_t entry = last ? tsm_reader_entries(r, best->position) - 1 : 0;
-    if (tsm_reader_type(r, best->position) == TSM_STRING ||
-        !tsm_reader_summary(r, best->position, entry, &summary))
-        return false;
-    *value = last ? summary.last : summary.first;
-    return true;
+    for (size_t i = n; i-- > 0;)
+        if (p[i].file == s->nfiles ? !s->live
+                                   : !end_in_file(s->files[p[i].file], p[i].position, &e, value))
+            return false;
+    *t = e.t;
+    return e.found && e.t >= tmin && e.t <= tmax;
 }

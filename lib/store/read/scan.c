@@ -741,6 +741,11 @@ int tsm_scan_piece(struct tsm_scan *sc, struct tsm_piece *piece, struct tsm_err 
     return rc < 0 ? rc : TSM_OK;
 }
 
+bool tsm_scan_is_over(const struct tsm_scan *sc)
+{
+    return sc->nactive == 0 && !sc->pending.c;
+}
+
 struct tsm_str tsm_scan_block(const struct tsm_scan *sc)
 {
     return sc->block;

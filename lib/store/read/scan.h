@@ -30,7 +30,9 @@ int tsm_scan_start(struct tsm_scan *sc, const struct tsm_shard *shard, size_t ke
 /* The next batch, cut to [tmin, tmax]. It is never empty, and valid until the next call. *batch is
  * NULL at the end. */
 int tsm_scan_next(struct tsm_scan *sc, const struct tsm_values **batch, struct tsm_err *err);
-/* That batch as its file has it, valid as long. Empty: it is not one whole block of a file. */
+/* Whether it is known that no batch follows. */
+bool tsm_scan_is_over(const struct tsm_scan *sc);
+/* The last batch as its file has it, valid as long. Empty: it is not one whole block of it. */
 struct tsm_str tsm_scan_block(const struct tsm_scan *sc);
 
 /* For evicted files: which keys will probably be scanned after the one that is started next, in the
