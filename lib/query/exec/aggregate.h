@@ -77,7 +77,6 @@ struct tsm_agg { /* the calls of a SELECT */
     struct tsm_row_reader **readers;     /* per thread */
     struct tsm_cursor *cursors;          /* per thread */
     struct tsm_calculator **calculators; /* per thread; only with formulas */
-    bool *none_wanted;                   /* per field of the plan: false */
     /* per group and field of the plan: the last time that LIMIT needs, in the order of the answer;
      * NULL: it needs all */
     int64_t *reach;

@@ -166,7 +166,6 @@ int tsm_agg_init(struct tsm_agg *a, struct tsm_run *r, struct tsm_err *err)
     a->readers = tsm_calloc(r->jobs, sizeof *a->readers);
     a->cursors = tsm_calloc(r->jobs, sizeof *a->cursors);
     a->calculators = tsm_calloc(r->jobs, sizeof *a->calculators);
-    a->none_wanted = tsm_calloc(r->plan->nfields + 1, 1);
     int code = TSM_OK;
     for (size_t i = 0; i < a->ncalls && !code; i++)
         code = init_call(a, i, err);
@@ -220,6 +219,5 @@ void tsm_agg_release(struct tsm_agg *a)
     tsm_free(a->cursors);
     tsm_free(a->calculators);
     tsm_free(a->calls);
-    tsm_free(a->none_wanted);
     tsm_free(a->reach);
 }

@@ -47,7 +47,6 @@ struct scan {
     struct tsm_run *r;
     size_t field, booleans; /* the latter may be SIZE_MAX */
     enum tsm_type type;     /* of the points */
-    bool *none_wanted;
     struct thread *threads; /* per job, then one for joining */
     struct piece *pieces;
     size_t npieces, cappieces;
@@ -123,8 +122,7 @@ static int take(struct scan *k, struct thread *t, struct stretch *s, const struc
 static int read_piece(struct scan *k, struct thread *t, struct stretch *s, const struct piece *p,
                       int64_t tmin, int64_t tmax, struct tsm_err *err)
 {
-    int code = tsm_row_reader_start(t->reader, p->unit, p->series, k->none_wanted, p->field, tmin,
-                                    tmax, err);
+    int code = tsm_row_reader_start(t->reader, p->unit, p->series, NULL, p->field, tmin, tmax, err);
     while (!code) {
         struct tsm_batch b;
         code = tsm_row_reader_next(t->reader, &b, err);
@@ -328,7 +326,6 @@ int tsm_meter_shards(struct tsm_run *r, struct tsm_operator *next, struct tsm_er
                                      ? SIZE_MAX
                                      : tsm_plan_find_field(p, m->field, TSM_DATA_BOOLEAN),
                      .type = m->type == TSM_DATA_BOOLEAN ? TSM_FLOAT : tsm_type_of(m->type),
-                     .none_wanted = tsm_arena_calloc(&r->arena, p->nfields),
                      .threads = tsm_arena_calloc(&r->arena, (r->jobs + 1) * sizeof *k.threads),
                      .out = {.r = r, .next = next}};
     int code = TSM_OK;

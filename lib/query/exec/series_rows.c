@@ -1,42 +1,51 @@
 /*
- * query/exec/series_rows.c: joins fields by time. A batch ends where the current block of any field
- * ends. So all its values, also strings, are in memory at once.
+ * query/exec/series_rows.c: joins fields by time. Some fields give the times of a batch. Those of
+ * the filter are looked up at these times, and all others only at the times that pass. A field of
+ * the plan that is not read costs nothing.
  */
 #include "query/exec/series_rows.h"
 
 #include "base/alloc.h"
 #include "query/exec/filter_spans.h"
+#include "query/exec/series_field.h"
 #include "store/read/live.h"
 #include "base/banned.h"
 
-enum { MOST_ROWS = 4096 }; /* in a batch */
+enum { BATCH_CELLS = 1 << 18, LEAST_ROWS = 16 };
 
-struct column {
-    struct tsm_cursor cursor;
-    bool open;
-    void *values; /* aligned or filtered */
-    uint8_t *nulls;
+struct filter {
+    const struct tsm_program *program;
+    const struct tsm_demand *demand;
+    size_t *fields; /* that it reads */
+    size_t nfields, capfields;
+    bool reads_time;
 };
 
 struct tsm_row_reader {
     const struct tsm_plan *p;
-    const struct tsm_program *const *programs;
     struct tsm_program_space *space;
-    struct column *columns; /* per field of the plan */
-    bool **reads;           /* per filter: the fields that it reads */
+    struct filter *filters; /* of the plan */
     struct tsm_cells *vecs; /* per field, then per tag */
-    int64_t *t;
+    bool *is_open;          /* per field */
+    int64_t *t[2];
     uint8_t *mask;
-    const struct tsm_program *filter;
-    size_t driver;
-    bool *makes_rows; /* per field */
-    uint16_t *kept;   /* the rows of a batch that pass the filter */
+    uint16_t *chosen; /* the rows of a batch that pass the filter */
     struct tsm_arena arena;
-    const struct tsm_demand **demands; /* per filter */
+
+    /* The series at hand. */
     const struct tsm_unit *unit;
     size_t series;
-    struct tsm_spans spans; /* of the series, which are read one after the other */
-    size_t next_span;
+    struct tsm_span range;
+    const struct tsm_program *filter;
+    struct tsm_series_field *open; /* the first ntested are those of the filter */
+    size_t nopen, ntested, nused;
+    struct tsm_series_field **makers; /* those of them that give the times */
+    size_t nmakers;
+    const int64_t *only; /* not NULL: these are the times */
+    size_t left;         /* at most so many more rows are given */
+    struct tsm_spans spans;
+    size_t span;  /* at hand */
+    int64_t from; /* the rows before this time have been given */
 };
 
 /* ---- filters --------------------------------------------------------------------------------- */
@@ -66,31 +75,45 @@ const struct tsm_program **tsm_filter_programs(struct tsm_plan *p)
     return out;
 }
 
-struct mark {
-    const struct tsm_plan *p;
-    bool *reads;
+struct search {
+    const struct tsm_plan_field *field;
+    bool found;
 };
 
-static bool mark_read(void *ctx, const struct tsm_expr *e)
+static bool find_field(void *ctx, const struct tsm_expr *e)
 {
-    struct mark *m = ctx;
-    if (e->kind == TSM_EXPR_VAR) {
-        size_t i = tsm_plan_find_field(m->p, e->u.var.name, e->u.var.type);
-        if (i != SIZE_MAX)
-            m->reads[i] = true;
-    }
-    return true;
+    struct search *s = ctx;
+    s->found |= e->kind == TSM_EXPR_VAR && e->u.var.type == s->field->type &&
+                tsm_str_eq(e->u.var.name, s->field->name);
+    return !s->found;
 }
 
 bool tsm_filter_reads(const struct tsm_plan *p, uint32_t filter, size_t field)
 {
-    if (filter == TSM_NO_FILTER)
-        return false;
-    struct mark m = {p, tsm_calloc(p->nfields, sizeof *m.reads)};
-    tsm_expr_walk(p->filters[filter], mark_read, &m);
-    bool reads = m.reads[field];
-    tsm_free(m.reads);
-    return reads;
+    struct search s = {&p->fields[field], false};
+    if (filter != TSM_NO_FILTER)
+        tsm_expr_walk(p->filters[filter], find_field, &s);
+    return s.found;
+}
+
+struct noting {
+    struct tsm_row_reader *r;
+    struct filter *filter;
+};
+
+static bool note_read(void *ctx, const struct tsm_expr *e)
+{
+    const struct noting *k = ctx;
+    struct filter *f = k->filter;
+    size_t field = e->kind == TSM_EXPR_VAR
+                       ? tsm_plan_find_field(k->r->p, e->u.var.name, e->u.var.type)
+                       : SIZE_MAX;
+    f->reads_time |= e->kind == TSM_EXPR_DATE_PART;
+    if (field != SIZE_MAX) {
+        TSM_GROW(f->fields, f->nfields + 1, f->capfields);
+        f->fields[f->nfields++] = field;
+    }
+    return true;
 }
 
 /* ---- the reader ------------------------------------------------------------------------------ */
@@ -100,25 +123,22 @@ struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
 {
     struct tsm_row_reader *r = tsm_calloc(1, sizeof *r);
     r->p = p;
-    r->programs = programs;
     r->space = tsm_program_space_new();
-    r->columns = tsm_calloc(p->nfields + 1, sizeof *r->columns);
-    for (size_t i = 0; i < p->nfields; i++) {
-        tsm_cursor_init(&r->columns[i].cursor);
-        r->columns[i].cursor.control = p->control;
-    }
+    r->open = tsm_realloc_array(NULL, p->nfields + 1, sizeof *r->open);
+    r->makers = tsm_realloc_array(NULL, p->nfields + 1, sizeof(struct tsm_series_field *));
+    r->is_open = tsm_calloc(p->nfields + 1, sizeof *r->is_open);
     r->vecs = tsm_calloc(p->nfields + p->ntags + 1, sizeof *r->vecs);
-    r->reads = tsm_calloc(p->nfilters, sizeof *r->reads);
-    r->demands = tsm_arena_calloc(&r->arena, (p->nfilters + 1) * sizeof *r->demands);
+    for (size_t f = 0; f < p->nfields; f++)
+        r->vecs[f] = tsm_missing_cells(tsm_type_of(p->fields[f].type));
+    r->filters = tsm_calloc(p->nfilters + 1, sizeof *r->filters);
     for (size_t f = 1; f < p->nfilters; f++) {
-        r->demands[f] = tsm_demand_new(&r->arena, p, p->filters[f]);
-        r->reads[f] = tsm_calloc(p->nfields + 1, sizeof **r->reads);
-        tsm_expr_walk(p->filters[f], mark_read, &(struct mark){p, r->reads[f]});
+        r->filters[f].program = programs[f];
+        r->filters[f].demand = tsm_demand_new(&r->arena, p, p->filters[f]);
+        tsm_expr_walk(p->filters[f], note_read, &(struct noting){r, &r->filters[f]});
     }
-    r->t = tsm_alloc(MOST_ROWS * sizeof *r->t);
-    r->mask = tsm_alloc(MOST_ROWS);
-    r->kept = tsm_alloc((MOST_ROWS + 1) * sizeof *r->kept);
-    r->makes_rows = tsm_calloc(p->nfields + 1, sizeof *r->makes_rows);
+    r->t[0] = tsm_alloc(TSM_BATCH_ROWS * sizeof **r->t);
+    r->mask = tsm_alloc(TSM_BATCH_ROWS);
+    r->chosen = tsm_alloc(TSM_BATCH_ROWS * sizeof *r->chosen);
     return r;
 }
 
@@ -126,45 +146,104 @@ void tsm_row_reader_free(struct tsm_row_reader *r)
 {
     if (!r)
         return;
-    for (size_t i = 0; i < r->p->nfields; i++) {
-        tsm_cursor_release(&r->columns[i].cursor);
-        tsm_free(r->columns[i].values);
-        tsm_free(r->columns[i].nulls);
-    }
+    for (size_t i = 0; i < r->nused; i++)
+        tsm_series_field_release(&r->open[i]);
     for (size_t f = 0; f < r->p->nfilters; f++)
-        tsm_free(r->reads[f]);
-    tsm_free(r->reads);
-    tsm_free(r->columns);
+        tsm_free(r->filters[f].fields);
+    tsm_free(r->filters);
+    tsm_free(r->open);
+    tsm_free(r->makers);
+    tsm_free(r->is_open);
     tsm_free(r->vecs);
-    tsm_free(r->t);
+    tsm_free(r->t[0]);
+    tsm_free(r->t[1]);
     tsm_free(r->mask);
-    tsm_free(r->kept);
+    tsm_free(r->chosen);
     tsm_free(r->spans.items);
     tsm_arena_release(&r->arena);
-    tsm_free(r->makes_rows);
     tsm_program_space_free(r->space);
     tsm_free(r);
 }
 
-static enum tsm_type vec_type(const struct tsm_row_reader *r, size_t f)
+/* ---- a series -------------------------------------------------------------------------------- */
+
+static void enter_series(struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
+                         struct tsm_span range)
 {
-    return tsm_type_of(r->p->fields[f].type);
+    static const uint8_t missing = 1;
+    const struct tsm_plan *p = r->p;
+    if (u == r->unit && s == r->series && range.tmin == r->range.tmin &&
+        range.tmax == r->range.tmax)
+        return;
+    r->unit = u;
+    r->series = s;
+    r->range = range;
+    for (size_t t = 0; t < p->ntags; t++) {
+        const struct tsm_str *v = &u->values[s * p->ntags + t];
+        r->vecs[p->nfields + t] = (struct tsm_cells){
+            .type = TSM_STRING, .constant = true, .v.s = v, .nulls = v->n ? NULL : &missing};
+    }
+    tsm_filter_spans(r->filters[u->series[s].filter].demand, u->shard, &u->keys[s * p->nfields],
+                     range, &r->spans);
 }
 
-static int start_span(struct tsm_row_reader *r, struct tsm_err *err)
+static void close_fields(struct tsm_row_reader *r)
 {
-    const struct tsm_unit *u = r->unit;
-    struct tsm_span span = r->spans.items[r->next_span++];
-    size_t nfields = r->p->nfields;
-    int code = TSM_OK;
-    for (size_t f = 0; f < nfields && !code; f++) {
-        struct tsm_cursor *c = &r->columns[f].cursor;
-        if (!r->columns[f].open)
-            continue;
-        tsm_scan_expect(c->scan, tsm_unit_expected(u, nfields, r->series, f));
-        code = tsm_cursor_start(c, u->shard, u->keys[r->series * nfields + f], vec_type(r, f),
-                                span.tmin, span.tmax, err);
+    for (const struct tsm_series_field *f = r->open; f < r->open + r->nopen; f++) {
+        r->is_open[f->field] = false;
+        r->vecs[f->field] = tsm_missing_cells(f->type);
     }
+    r->nopen = r->ntested = r->nmakers = 0;
+}
+
+static void open_field(struct tsm_row_reader *r, size_t field, bool makes_rows)
+{
+    struct tsm_span range = r->range;
+    if (r->is_open[field] || r->unit->keys[r->series * r->p->nfields + field] == TSM_NO_KEY)
+        return;
+    if (!r->unit->evicted) /* a fetch is for one range of many series */
+        range = (struct tsm_span){r->spans.items->tmin, r->spans.items[r->spans.n - 1].tmax};
+    if (r->nopen == r->nused)
+        r->open[r->nused++] = (struct tsm_series_field){0};
+    r->is_open[field] = true;
+    if (makes_rows)
+        r->makers[r->nmakers++] = &r->open[r->nopen];
+    tsm_series_field_open(&r->open[r->nopen++], r->p, r->unit, r->series, field, range);
+}
+
+static int open_driven(struct tsm_row_reader *r, const struct filter *filter, const bool *wanted,
+                       size_t driver, struct tsm_err *err)
+{
+    int code = TSM_OK;
+    for (size_t i = 0; i < filter->nfields; i++)
+        open_field(r, filter->fields[i], filter->fields[i] == driver);
+    r->ntested = r->nopen;
+    open_field(r, driver, true);
+    for (size_t f = 0; wanted && f < r->p->nfields; f++)
+        if (wanted[f])
+            open_field(r, f, false);
+    for (size_t i = 0; i < r->ntested && !code; i++)
+        if (r->open[i].field != driver)
+            code = tsm_series_field_reuse(&r->open[i], r->ntested, err);
+    return code;
+}
+
+/* If all fields of the filter make rows, and no row passes without one of them, the times of the
+ * other fields do not matter. */
+static int open_wanted(struct tsm_row_reader *r, const struct filter *filter, const bool *wanted,
+                       struct tsm_err *err)
+{
+    size_t empty_passes = 1;
+    int code = TSM_OK;
+    for (size_t i = 0; i < filter->nfields; i++)
+        open_field(r, filter->fields[i], wanted[filter->fields[i]]);
+    r->ntested = r->nopen;
+    if (r->filter && !filter->reads_time && r->nmakers == r->ntested)
+        code = tsm_program_filter(r->filter, r->space, &r->from, r->vecs, 1, r->mask, &empty_passes,
+                                  err);
+    for (size_t f = 0; f < r->p->nfields; f++)
+        if (wanted[f])
+            open_field(r, f, empty_passes != 0);
     return code;
 }
 
@@ -172,257 +251,196 @@ int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, siz
                          const bool *wanted, size_t driver, int64_t tmin, int64_t tmax,
                          struct tsm_err *err)
 {
-    const struct tsm_plan *p = r->p;
-    uint32_t filter = u->series[s].filter;
-    r->filter = r->programs[filter];
-    r->driver = driver;
-    for (size_t f = 0; f < p->nfields; f++) {
-        struct column *c = &r->columns[f];
-        uint32_t key = u->keys[s * p->nfields + f];
-        r->makes_rows[f] = driver == TSM_NO_DRIVER ? wanted[f] : f == driver;
-        c->open = key != TSM_NO_KEY &&
-                  (wanted[f] || f == driver || (r->filter && r->reads[filter][f]));
-        r->vecs[f] = (struct tsm_cells){.type = vec_type(r, f)};
-        tsm_cursor_none(&c->cursor);
-    }
-    for (size_t t = 0; t < p->ntags; t++) {
-        const struct tsm_str *v = &u->values[s * p->ntags + t];
-        static const uint8_t missing = 1;
-        r->vecs[p->nfields + t] = (struct tsm_cells){
-            .type = TSM_STRING, .constant = true, .v.s = v, .nulls = v->n ? NULL : &missing};
-    }
-    struct tsm_span range = {tmin, tmax};
-    r->unit = u;
-    r->series = s;
-    r->next_span = 0;
-    tsm_filter_spans(r->demands[filter], u->shard, &u->keys[s * p->nfields], range, &r->spans);
-    if (r->spans.n == 0) {
-        int code = tsm_live_check(u->shard, err);
-        return code ? code : tsm_control_check(p->control, 0, err);
-    }
-    if (u->evicted) { /* a fetch is for one range of many series; each span would cost a request */
-        r->spans.items[0] = range;
-        r->spans.n = 1;
-    }
-    return start_span(r, err);
+    const struct filter *filter = &r->filters[u->series[s].filter];
+    close_fields(r);
+    enter_series(r, u, s, (struct tsm_span){tmin, tmax});
+    r->filter = filter->program;
+    r->only = NULL;
+    r->left = SIZE_MAX;
+    r->span = 0;
+    r->from = tmin;
+    int code = tsm_live_check(u->shard, err);
+    if (code || r->spans.n == 0)
+        return code ? code : tsm_control_check(r->p->control, 0, err);
+    return driver == TSM_NO_DRIVER ? open_wanted(r, filter, wanted, err)
+                                   : open_driven(r, filter, wanted, driver, err);
 }
 
-/* Loads blocks until each field that still has values has one at or after the next row. *t is the
- * time of this row. *more is false at the end. */
-static int advance(struct tsm_row_reader *r, int64_t *t, bool *more, struct tsm_err *err)
+void tsm_row_reader_limit(struct tsm_row_reader *r, size_t n)
 {
-    *more = false;
-    for (size_t f = 0; f < r->p->nfields; f++) {
-        struct tsm_cursor *c = &r->columns[f].cursor;
-        if (!r->makes_rows[f] || c->n == 0)
-            continue;
-        if (c->pos == c->n) {
-            int code = tsm_cursor_next(c, err);
-            if (code)
-                return code;
-            if (c->n == 0)
-                continue;
-        }
-        if (!*more || c->t[c->pos] < *t)
-            *t = c->t[c->pos];
-        *more = true;
+    r->left = n;
+}
+
+void tsm_row_reader_only(struct tsm_row_reader *r, const int64_t *times, size_t n)
+{
+    r->only = times;
+    r->left = n;
+    r->filter = NULL;
+    r->ntested = 0;
+}
+
+/* ---- times ----------------------------------------------------------------------------------- */
+
+struct times {
+    const int64_t *t; /* ascending */
+    size_t n;
+};
+
+/* The first `most` times of both, or the last ones. `room` holds so many. */
+static inline struct times unite(struct times x, struct times y, size_t most, bool last,
+                                 int64_t *room)
+{
+    size_t n = 0;
+    for (size_t i = 0, k = 0; n < most && (i < x.n || k < y.n); n++) {
+        int64_t none = last ? INT64_MIN : INT64_MAX;
+        int64_t a = i < x.n ? x.t[last ? x.n - 1 - i : i] : none;
+        int64_t b = k < y.n ? y.t[last ? y.n - 1 - k : k] : none;
+        int64_t t = room[last ? most - 1 - n : n] = (last ? a > b : a < b) ? a : b;
+        i += a == t;
+        k += b == t;
     }
-    if (!*more)
-        return TSM_OK;
-    for (size_t f = 0; f < r->p->nfields; f++) {
-        struct tsm_cursor *c = &r->columns[f].cursor;
-        while (c->n && (c->pos == c->n || c->t[c->n - 1] < *t)) {
-            int code = tsm_cursor_next(c, err);
-            if (code)
-                return code;
+    return (struct times){last ? room + most - n : room, n};
+}
+
+/* The same of the batches that the makers have, up to `end`. They may point into one of these. */
+static struct times unite_makers(struct tsm_row_reader *r, int64_t end, size_t most, bool last)
+{
+    struct times all = {0};
+    for (size_t i = 0, turn = 0; i < r->nmakers; i++) {
+        const struct tsm_cursor *c = &r->makers[i]->cursor;
+        if (c->pos == c->n || c->t[c->pos] > end)
+            continue;
+        struct times own = {c->t + c->pos, c->n - c->pos};
+        if (c->t[c->n - 1] > end)
+            own.n = tsm_times_before(own.t, own.n, end + 1);
+        if (own.n > most)
+            own = (struct times){last ? own.t + own.n - most : own.t, most};
+        if (all.n == most && last && own.t[own.n - 1] <= all.t[0])
+            continue;
+        if (all.n == 0) {
+            all = own;
+        } else if (own.n > all.n || memcmp(own.t, all.t, own.n * sizeof *own.t) != 0) {
+            if (!r->t[turn])
+                r->t[turn] = tsm_alloc(TSM_BATCH_ROWS * sizeof **r->t);
+            all = last ? unite(all, own, most, true, r->t[turn])
+                       : unite(all, own, most, false, r->t[turn]);
+            turn = !turn;
         }
+        if (all.n == most && !last)
+            end = all.t[most - 1];
+    }
+    return all;
+}
+
+/* Moves the makers to the rest of the span. Their batches have all its times up to *end. */
+static int seek_makers(struct tsm_row_reader *r, int64_t *end, struct tsm_err *err)
+{
+    struct tsm_span span = r->spans.items[r->span];
+    r->from = r->from < span.tmin ? span.tmin : r->from;
+    *end = span.tmax;
+    for (size_t i = 0; i < r->nmakers; i++) {
+        struct tsm_series_field *f = r->makers[i];
+        int code = tsm_series_field_seek(f, r->from, err);
+        if (code)
+            return code;
+        if (!f->over && f->cursor.t[f->cursor.n - 1] < *end)
+            *end = f->cursor.t[f->cursor.n - 1];
     }
     return TSM_OK;
 }
 
-/* Collects times up to the end of the first block that ends. Returns how many there are. *t may
- * point into a block. */
-static size_t take_times(struct tsm_row_reader *r, const int64_t **t)
+int tsm_row_reader_tail(struct tsm_row_reader *r, size_t n, int64_t *from, struct tsm_err *err)
 {
-    int64_t horizon = INT64_MAX;
-    size_t active = 0, one = 0;
-    for (size_t f = 0; f < r->p->nfields; f++) {
-        const struct tsm_cursor *c = &r->columns[f].cursor;
-        if (c->n == 0)
-            continue;
-        if (c->t[c->n - 1] < horizon)
-            horizon = c->t[c->n - 1];
-        if (r->makes_rows[f]) {
-            active++;
-            one = f;
-        }
-    }
-    const struct tsm_cursor *c = &r->columns[one].cursor;
-    size_t n = c->n - c->pos;
-    if (n > MOST_ROWS)
-        n = MOST_ROWS;
-    *t = c->t + c->pos;
-    bool same = true; /* usually all fields have the same times */
-    for (size_t f = 0; f < r->p->nfields && same && active > 1; f++) {
-        const struct tsm_cursor *o = &r->columns[f].cursor;
-        if (f == one || !r->makes_rows[f] || o->n == 0)
-            continue;
-        if (o->n - o->pos < n)
-            n = o->n - o->pos;
-        same = memcmp(o->t + o->pos, *t, n * sizeof **t) == 0;
-    }
-    if (same) {
-        while (n && (*t)[n - 1] > horizon) /* a field of the filter ends earlier */
-            n--;
-        return n;
-    }
-    *t = r->t;
-    size_t at[64], *next = r->p->nfields > 64 ? tsm_alloc(r->p->nfields * sizeof *next) : at;
-    for (size_t f = 0; f < r->p->nfields; f++)
-        next[f] = r->columns[f].cursor.pos;
-    for (n = 0; n < MOST_ROWS; n++) {
-        int64_t least = INT64_MAX;
-        bool any = false;
-        for (size_t f = 0; f < r->p->nfields; f++) {
-            const struct tsm_cursor *o = &r->columns[f].cursor;
-            if (r->makes_rows[f] && next[f] < o->n && o->t[next[f]] <= horizon &&
-                (!any || o->t[next[f]] < least)) {
-                least = o->t[next[f]];
-                any = true;
-            }
-        }
-        if (!any)
-            break;
-        for (size_t f = 0; f < r->p->nfields; f++) {
-            const struct tsm_cursor *o = &r->columns[f].cursor;
-            next[f] += r->makes_rows[f] && next[f] < o->n && o->t[next[f]] == least;
-        }
-        r->t[n] = least;
-    }
-    if (next != at)
-        tsm_free(next);
-    return n;
+    int64_t end;
+    *from = r->range.tmin;
+    if (r->spans.n == 0 || n >= TSM_BATCH_ROWS)
+        return TSM_OK;
+    r->span = r->spans.n - 1;
+    int code = seek_makers(r, &end, err);
+    if (code)
+        return code;
+    struct times last = unite_makers(r, r->spans.items[r->span].tmax, n + 1, true);
+    if (last.n > n)
+        r->from = last.t[0] + 1;
+    if (last.n > n || r->span)
+        *from = r->from;
+    return TSM_OK;
 }
 
-static void make_room(struct column *c, enum tsm_type type)
+/* The times of the next batch, before the filter; none at the end. */
+static int next_times(struct tsm_row_reader *r, struct times *next, struct tsm_err *err)
 {
-    if (c->values)
-        return;
-    c->values = tsm_alloc(MOST_ROWS * tsm_value_size(type));
-    c->nulls = tsm_alloc(MOST_ROWS);
-}
-
-/* The field's values at n ascending times. */
-static struct tsm_cells align(struct column *col, enum tsm_type type, const int64_t *t, size_t n)
-{
-    struct tsm_cursor *c = &col->cursor;
-    struct tsm_cells out = {.type = type};
-    size_t size = tsm_value_size(type), left = c->n - c->pos;
-    while (left && c->t[c->pos] < t[0]) { /* behind the driver */
-        c->pos++;
-        left--;
-    }
-    if (left >= n && memcmp(c->t + c->pos, t, n * sizeof *t) == 0) {
-        out.v.p = c->v.p + c->pos * size;
-        c->pos += n;
-        return out;
-    }
-    make_room(col, type);
-    char *to = col->values;
-    size_t missing = 0;
-    for (size_t i = 0; i < n; i++) {
-        while (c->pos < c->n && c->t[c->pos] < t[i])
-            c->pos++;
-        bool found = c->pos < c->n && c->t[c->pos] == t[i];
-        col->nulls[i] = !found;
-        missing += !found;
-        if (found)
-            memcpy(to + i * size, c->v.p + c->pos++ * size, size);
+    size_t most = BATCH_CELLS / (r->nopen + 1) + LEAST_ROWS;
+    most = most < TSM_BATCH_ROWS ? most : TSM_BATCH_ROWS;
+    most = most < r->left || r->filter ? most : r->left;
+    *next = (struct times){r->only, r->only ? most : 0};
+    if (r->only)
+        r->only += most;
+    while (next->n == 0 && r->span < r->spans.n) {
+        int64_t end;
+        int code = seek_makers(r, &end, err);
+        if (code)
+            return code;
+        *next = unite_makers(r, end, most, false);
+        end = next->n == most ? next->t[most - 1] : end;
+        if (end == r->spans.items[r->span].tmax)
+            r->span++;
         else
-            memset(to + i * size, 0, size);
+            r->from = end + 1;
     }
-    out.v.p = to;
-    out.nulls = missing ? col->nulls : NULL;
-    return out;
+    return TSM_OK;
 }
 
-/* Copies the cells at `kept`, which ascend. `to` may be `from`. */
-static void keep_cells(void *to, const void *from, size_t size, const uint16_t *kept, size_t n)
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+static int read_cells(struct tsm_row_reader *r, size_t from, size_t to, struct tsm_row_times at,
+                      struct tsm_err *err)
 {
-    char *out = to;
-    const char *in = from;
-    if (size == 8) {
-        for (size_t i = 0; i < n; i++)
-            memmove(out + i * 8, in + (size_t)kept[i] * 8, 8);
-        return;
-    }
-    for (size_t i = 0; i < n; i++)
-        memmove(out + i * size, in + kept[i] * size, size);
+    int code = TSM_OK;
+    for (struct tsm_series_field *f = r->open + from; f < r->open + to && !code; f++)
+        code = tsm_series_field_cells(f, at, &r->vecs[f->field], err);
+    return code;
 }
 
-/* Removes those of n rows whose mask is not set. */
-static void compact(struct tsm_row_reader *r, const int64_t **t, size_t n)
+/* Chooses the rows that pass, which may be none, and sets the cells of the filter's fields. */
+static int apply_filter(struct tsm_row_reader *r, struct tsm_row_times *at, struct tsm_err *err)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < n; i++) {
-        r->kept[count] = (uint16_t)i;
-        count += r->mask[i] != 0;
+    size_t all = at->n, count = 0;
+    int code = read_cells(r, 0, r->ntested, *at, err);
+    if (!code)
+        code = tsm_program_filter(r->filter, r->space, at->t, r->vecs, all, r->mask, &count, err);
+    at->n = count < r->left ? count : r->left;
+    if (code || count == 0 || count == all)
+        return code;
+    for (size_t i = 0, n = 0; n < at->n; i++) {
+        r->chosen[n] = (uint16_t)i;
+        n += r->mask[i] != 0;
     }
-    keep_cells(r->t, *t, sizeof **t, r->kept, count);
-    *t = r->t;
-    for (size_t f = 0; f < r->p->nfields; f++) {
-        struct column *c = &r->columns[f];
-        struct tsm_cells *v = &r->vecs[f];
-        if (!c->open || !v->v.p)
-            continue;
-        make_room(c, v->type);
-        keep_cells(c->values, v->v.p, tsm_value_size(v->type), r->kept, count);
-        v->v.p = c->values;
-        if (v->nulls) {
-            keep_cells(c->nulls, v->nulls, 1, r->kept, count);
-            v->nulls = c->nulls;
-        }
-    }
+    at->chosen = r->chosen;
+    for (struct tsm_series_field *f = r->open; f < r->open + r->ntested; f++)
+        tsm_series_field_choose(f, at->chosen, at->n, &r->vecs[f->field]);
+    return TSM_OK;
 }
-
-static const uint8_t all_null[MOST_ROWS] = {[0 ... MOST_ROWS - 1] = 1};
-static const struct tsm_str no_values[MOST_ROWS];
 
 int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struct tsm_err *err)
 {
-    for (;;) {
-        int64_t first = 0;
-        bool more;
-        batch->n = 0;
-        int code = advance(r, &first, &more, err);
-        if (!code && !more && r->next_span < r->spans.n) {
-            code = start_span(r, err);
-            if (!code)
-                continue;
-        }
-        if (code || !more)
+    struct tsm_row_times at = {0};
+    int code = TSM_OK;
+    batch->n = 0;
+    while (at.n == 0 && !code) {
+        struct times next = {0};
+        code = r->left ? next_times(r, &next, err) : TSM_OK;
+        if (code || next.n == 0)
             return code;
-        const int64_t *t;
-        size_t n = take_times(r, &t);
-        for (size_t f = 0; f < r->p->nfields; f++) {
-            enum tsm_type type = vec_type(r, f);
-            if (r->columns[f].open && r->columns[f].cursor.n)
-                r->vecs[f] = align(&r->columns[f], type, t, n);
-            else
-                r->vecs[f] = (struct tsm_cells){.type = type, .v.p = no_values, .nulls = all_null};
-        }
-        if (r->filter) {
-            size_t count;
-            code = tsm_program_filter(r->filter, r->space, t, r->vecs, n, r->mask, &count, err);
-            if (code)
-                return code;
-            if (count == 0)
-                continue;
-            if (count < n)
-                compact(r, &t, n);
-            n = count;
-        }
-        *batch = (struct tsm_batch){.n = n, .t = t, .columns = r->vecs};
-        return TSM_OK;
+        at = (struct tsm_row_times){next.t, NULL, next.n};
+        code = r->filter ? apply_filter(r, &at, err) : TSM_OK;
     }
+    code = code ? code : read_cells(r, r->ntested, r->nopen, at, err);
+    if (code)
+        return code;
+    for (size_t i = 0; at.chosen && i < at.n; i++)
+        r->t[0][i] = at.t[at.chosen[i]];
+    r->left -= at.n;
+    *batch = (struct tsm_batch){.n = at.n, .t = at.chosen ? r->t[0] : at.t, .columns = r->vecs};
+    return TSM_OK;
 }

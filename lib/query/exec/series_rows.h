@@ -15,19 +15,27 @@
 
 #define TSM_NO_DRIVER SIZE_MAX
 
-struct tsm_row_reader; /* one per thread */
+struct tsm_row_reader; /* one per thread; the units that it has read must not change */
 
-/* wanted: per field of the plan, whether it makes rows and its values are given. Fields that only
- * filters need are read, too. programs: those of the plan's filters, NULL for TSM_NO_FILTER. Their
- * inputs are the columns of a batch. */
+/* programs: those of the plan's filters, NULL for TSM_NO_FILTER. Their inputs are the columns of a
+ * batch. */
 struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
                                           const struct tsm_program *const *programs);
 void tsm_row_reader_free(struct tsm_row_reader *r); /* NULL is allowed */
 
-/* Begins with series s, an index in u->series. */
+/* Begins with series s, an index in u->series. wanted: per field of the plan, whether its values
+ * are given; it may be NULL beside a driver. Fields that only the filter needs are read, too. */
 int tsm_row_reader_start(struct tsm_row_reader *r, const struct tsm_unit *u, size_t s,
                          const bool *wanted, size_t driver, int64_t tmin, int64_t tmax,
                          struct tsm_err *err);
+
+/* One of these three may follow the start. n is at least 1. */
+void tsm_row_reader_limit(struct tsm_row_reader *r, size_t n); /* only the first n rows are given */
+/* Only the rows at these ascending times of the range are given. They must pass the filter. */
+void tsm_row_reader_only(struct tsm_row_reader *r, const int64_t *times, size_t n);
+/* Skips to about the last n rows, counted before the filter. All rows from *from on are given. */
+int tsm_row_reader_tail(struct tsm_row_reader *r, size_t n, int64_t *from, struct tsm_err *err);
+
 /* Gives the next batch; n is 0 at the end, and only then. It is valid until the next call. Its
  * columns are the fields of the plan, then the tags, which are constant. */
 int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struct tsm_err *err);

@@ -407,8 +407,7 @@ static int for_each_batch(struct worker *k, const struct tsm_unit *u, size_t s, 
     }
     struct tsm_batch b;
     size_t formula = k->w->a->calls[k->first].formula;
-    const bool *wanted = formula == SIZE_MAX ? k->w->a->none_wanted
-                                             : tsm_calculator_wanted(k->calculator, formula);
+    const bool *wanted = formula == SIZE_MAX ? NULL : tsm_calculator_wanted(k->calculator, formula);
     int code = tsm_row_reader_start(k->reader, u, s, wanted, field, tmin, tmax, k->err);
     while (!code) {
         code = tsm_row_reader_next(k->reader, &b, k->err);
@@ -454,8 +453,7 @@ static int find_ends(struct worker *k, const struct tsm_unit *u, size_t s, size_
     e->n = 0;
     tsm_scan_expect(k->cursor->scan, tsm_unit_expected(u, p->nfields, s, field));
     if (filtered)
-        code = tsm_row_reader_start(k->reader, u, s, k->w->a->none_wanted, field, tmin, tmax,
-                                    k->err);
+        code = tsm_row_reader_start(k->reader, u, s, NULL, field, tmin, tmax, k->err);
     else
         code = tsm_cursor_start(k->cursor, u->shard, u->keys[s * p->nfields + field], e->type, tmin,
                                 tmax, k->err);

@@ -96,8 +96,8 @@ static int read_times(struct probe *p, const struct tsm_unit *u, size_t s, const
                                 p->err);
         b = (struct tsm_batch){.n = p->cursor->n, .t = p->cursor->t};
     } else {
-        code = tsm_row_reader_start(p->reader, u, s, p->group.a->none_wanted, p->field, p->rest.min,
-                                    p->rest.max, p->err);
+        code = tsm_row_reader_start(p->reader, u, s, NULL, p->field, p->rest.min, p->rest.max,
+                                    p->err);
         if (!code)
             code = tsm_row_reader_next(p->reader, &b, p->err);
     }

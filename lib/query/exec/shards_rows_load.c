@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/parallel.h"
 #include "query/exec/prefetch.h"
+#include "query/exec/series_field.h"
 #include "query/exec/ties.h"
 #include "store/read/key_blocks.h"
 #include "store/read/key_facts.h"
@@ -16,6 +17,8 @@ enum {
     TASK_INPUTS = 256, /* a task has at most so many series */
     FIRST_ROWS = 1024, /* a store begins with room for so many rows */
     MOST_STEPS = 64,   /* blocks that are read at a time, from the end of a series */
+    MANY_FIELDS = 32,  /* then it pays to find the last rows before they are made */
+    TAIL_GROWTH = 8,
 };
 
 void tsm_raw_loader_init(struct tsm_raw_loader *l, struct tsm_run *r)
@@ -32,7 +35,8 @@ void tsm_raw_loader_init(struct tsm_raw_loader *l, struct tsm_run *r)
         if (a->type == TSM_DATA_TAG || a->index == SIZE_MAX)
             continue;
         l->wanted[a->index] = true;
-        l->row_bytes += tsm_value_size(a->vec) + (a->vec == TSM_STRING ? 32 : 0);
+        l->nwanted++;
+        l->row_bytes += tsm_value_size(a->vec) + 1 + (a->vec == TSM_STRING ? 32 : 0);
     }
     for (size_t i = 0, n = tsm_tie_strings(r->shape); i < n; i++)
         l->compares_fields = l->compares_fields || r->shape->aux[i].type != TSM_DATA_TAG;
@@ -59,7 +63,7 @@ struct loading {
     struct tsm_raw_segment *segments;
     size_t nsegments, per;        /* per: so many are put in order by one task */
     struct tsm_raw_segment **due; /* those that are being loaded */
-    size_t ndue;
+    size_t ndue, per_task;        /* per_task: inputs */
     struct task *tasks;
     struct tsm_raw_store **stores; /* per task */
     atomic_size_t rows;
@@ -90,64 +94,56 @@ static void reserve(const struct loading *g, struct tsm_raw_store *st, size_t n)
         return;
     size_t cap = st->cap ? 2 * st->cap
                          : tsm_run_batch_rows(g->l->r, g->l->r->plan->nfields, FIRST_ROWS);
+    if (!st->cap && g->l->most && g->l->most < cap / g->per_task)
+        cap = g->l->most * g->per_task;
     size_t rows = atomic_load(&g->rows), left = rows < g->most ? g->most - rows : 0;
     if (cap > n + left)
         cap = n + left;
     resize(g, st, cap < n ? n : cap);
 }
 
-static void append(struct loading *g, struct tsm_raw_store *st, const struct tsm_batch *b)
+/* Sets the nulls of n new rows; NULL: they have none. */
+static void append_nulls(const struct tsm_raw_store *st, struct tsm_raw_column *c,
+                         const uint8_t *nulls, size_t n)
 {
-    const struct tsm_plan *p = g->l->r->plan;
-    reserve(g, st, st->n + b->n);
-    memcpy(st->t + st->n, b->t, b->n * sizeof *st->t);
-    for (size_t f = 0; f < p->nfields; f++) {
-        if (!g->l->wanted[f])
-            continue;
-        struct tsm_raw_column *c = &st->columns[f];
-        const struct tsm_cells *v = &b->columns[f];
-        size_t size = tsm_value_size(v->type);
-        if (v->type == TSM_STRING) {
-            struct tsm_str *to = (struct tsm_str *)c->values + st->n;
-            for (size_t i = 0; i < b->n; i++)
-                to[i] = v->nulls && v->nulls[i] ? tsm_str(NULL, 0)
-                                                : tsm_arena_str(&st->text, v->v.s[i]);
-        } else {
-            memcpy((char *)c->values + st->n * size, v->v.p, b->n * size);
-        }
-        if (v->nulls && !c->nulls) {
-            c->nulls = tsm_alloc(st->cap);
-            memset(c->nulls, 0, st->n);
-        }
-        if (c->nulls) {
-            if (v->nulls)
-                memcpy(c->nulls + st->n, v->nulls, b->n);
-            else
-                memset(c->nulls + st->n, 0, b->n);
-        }
-    }
-    st->n += b->n;
+    if (nulls && !c->nulls)
+        c->nulls = memset(tsm_alloc(st->cap), 0, st->n);
+    if (nulls)
+        memcpy(c->nulls + st->n, nulls, n);
+    else if (c->nulls)
+        memset(c->nulls + st->n, 0, n);
+}
+
+static int count_rows(struct loading *g, struct tsm_raw_store *st, size_t n)
+{
+    st->n += n;
+    return atomic_fetch_add(&g->rows, n) + n > g->most ? TSM_ESTOP : TSM_OK;
 }
 
 /* Appends rows [from, to) of a batch. */
 static int append_part(struct loading *g, struct tsm_raw_store *st, const struct tsm_batch *b,
                        size_t from, size_t to)
 {
-    const struct tsm_plan *p = g->l->r->plan;
-    struct tsm_cells cut[64],
-        *columns = p->nfields > 64 ? tsm_calloc(p->nfields, sizeof *columns) : cut;
-    for (size_t f = 0; f < p->nfields; f++) {
-        columns[f] = b->columns[f];
-        if (columns[f].v.p)
-            columns[f].v.p = (const char *)columns[f].v.p + from * tsm_value_size(columns[f].type);
-        if (columns[f].nulls)
-            columns[f].nulls += from;
+    size_t n = to - from;
+    reserve(g, st, st->n + n);
+    memcpy(st->t + st->n, b->t + from, n * sizeof *st->t);
+    for (size_t f = 0; f < g->l->r->plan->nfields; f++) {
+        if (!g->l->wanted[f])
+            continue;
+        struct tsm_raw_column *c = &st->columns[f];
+        struct tsm_cells v = tsm_cells_from(b->columns[f], from);
+        size_t size = tsm_value_size(v.type);
+        if (v.type == TSM_STRING) {
+            struct tsm_str *s = (struct tsm_str *)c->values + st->n;
+            for (size_t i = 0; i < n; i++)
+                s[i] = v.nulls && v.nulls[i] ? tsm_str(NULL, 0)
+                                             : tsm_arena_str(&st->text, v.v.s[i]);
+        } else {
+            memcpy((char *)c->values + st->n * size, v.v.p, n * size);
+        }
+        append_nulls(st, c, v.nulls, n);
     }
-    struct tsm_batch part = {.n = to - from, .t = b->t + from, .columns = columns};
-    append(g, st, &part);
-    if (columns != cut)
-        tsm_free(columns);
-    return atomic_fetch_add(&g->rows, to - from) + to - from > g->most ? TSM_ESTOP : TSM_OK;
+    return count_rows(g, st, n);
 }
 
 /* Moves n rows within a store. */
@@ -168,23 +164,42 @@ static void move_rows(const struct loading *g, struct tsm_raw_store *st, size_t 
     }
 }
 
+static int append_all(struct loading *g, struct tsm_row_reader *reader, struct tsm_raw_store *st,
+                      struct tsm_err *err)
+{
+    for (struct tsm_batch b;;) {
+        int code = tsm_row_reader_next(reader, &b, err);
+        if (!code && b.n)
+            code = append_part(g, st, &b, 0, b.n);
+        if (code || b.n == 0)
+            return code;
+    }
+}
+
 /* Appends the first rows of a range, `most` of them if there are so many. */
 static int load_first(struct loading *g, struct tsm_row_reader *reader,
                       const struct tsm_raw_input *in, struct tsm_raw_store *st,
                       struct tsm_span range, size_t most, struct tsm_err *err)
 {
-    struct tsm_batch b;
     int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
                                     range.tmin, range.tmax, err);
-    while (!code && most) {
-        code = tsm_row_reader_next(reader, &b, err);
-        if (code || b.n == 0)
-            break;
-        size_t n = b.n < most ? b.n : most;
-        code = append_part(g, st, &b, 0, n);
-        most -= n;
-    }
-    return code;
+    tsm_row_reader_limit(reader, most);
+    return code ? code : append_all(g, reader, st, err);
+}
+
+static int load_only(struct loading *g, struct tsm_row_reader *reader,
+                     const struct tsm_raw_input *in, struct tsm_raw_store *st,
+                     struct tsm_span range, struct tsm_err *err)
+{
+    size_t from = tsm_times_before(in->only, in->nonly, range.tmin), to = from;
+    while (to < in->nonly && in->only[to] <= range.tmax)
+        to++;
+    if (from == to)
+        return TSM_OK;
+    int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
+                                    in->only[from], in->only[to - 1], err);
+    tsm_row_reader_only(reader, in->only + from, to - from);
+    return code ? code : append_all(g, reader, st, err);
 }
 
 /* Of the rows from `first` on, keeps the last `most`. */
@@ -197,15 +212,18 @@ static void keep_last(struct loading *g, struct tsm_raw_store *st, size_t first,
     st->n = first + most;
 }
 
-/* Appends the last rows of a range. All of it is read. */
+/* Appends the last rows of a range. Of wide rows only about the last `tail` are read, and the range
+ * shrinks to those. */
 static int load_end(struct loading *g, struct tsm_row_reader *reader,
-                    const struct tsm_raw_input *in, struct tsm_raw_store *st, struct tsm_span range,
-                    size_t most, struct tsm_err *err)
+                    const struct tsm_raw_input *in, struct tsm_raw_store *st,
+                    struct tsm_span *range, size_t most, size_t tail, struct tsm_err *err)
 {
     struct tsm_batch b;
     size_t first = st->n;
     int code = tsm_row_reader_start(reader, in->unit, in->series, g->l->wanted, TSM_NO_DRIVER,
-                                    range.tmin, range.tmax, err);
+                                    range->tmin, range->tmax, err);
+    if (!code && g->l->nwanted >= MANY_FIELDS)
+        code = tsm_row_reader_tail(reader, tail, &range->tmin, err);
     while (!code) {
         code = tsm_row_reader_next(reader, &b, err);
         if (code || b.n == 0)
@@ -250,7 +268,7 @@ static int load_last(struct loading *g, struct tsm_row_reader *reader,
                      const struct tsm_raw_input *in, struct tsm_raw_store *st,
                      struct tsm_span range, size_t most, struct tsm_err *err)
 {
-    size_t first = st->n;
+    size_t first = st->n, tail = most;
     for (size_t steps = 0;; steps = steps < MOST_STEPS ? steps + steps / 2 + 1 : steps) {
         struct tsm_span last = last_block(g->l, in, range.tmax), part = range;
         if (last.tmin > last.tmax || last.tmax < range.tmin)
@@ -260,9 +278,11 @@ static int load_last(struct loading *g, struct tsm_row_reader *reader,
         else
             part.tmin = step_back(g->l, in, range, last, steps ? steps : 1);
         size_t later = st->n - first;
-        int code = load_end(g, reader, in, st, part, most - later, err);
+        int64_t asked = part.tmin;
+        int code = load_end(g, reader, in, st, &part, most - later, tail, err);
         if (code)
             return code;
+        tail *= part.tmin > asked ? TAIL_GROWTH : 1;
         if (later && st->n > first + later) { /* the new rows belong in front */
             reserve(g, st, st->n + later);
             move_rows(g, st, st->n, first, later);
@@ -291,6 +311,37 @@ static int load_one(struct loading *g, struct tsm_row_reader *reader,
     return load_first(g, reader, in, st, range, 1, err);
 }
 
+/* Puts the first row in the order of the answer behind those of the store, without a scan. False:
+ * the fields end at different times, or their summaries do not tell. */
+static bool find_edge(struct loading *g, const struct tsm_raw_input *in, struct tsm_raw_store *st,
+                      struct tsm_span range)
+{
+    const struct tsm_plan *p = g->l->r->plan;
+    const struct tsm_unit *u = in->unit;
+    const uint32_t *keys = &u->keys[(size_t)in->series * p->nfields];
+    if (u->series[in->series].filter != TSM_NO_FILTER)
+        return false;
+    reserve(g, st, st->n + 1);
+    for (size_t f = 0; f < p->nfields; f++) {
+        struct tsm_raw_column *c = &st->columns[f];
+        enum tsm_type type = tsm_type_of(p->fields[f].type);
+        uint64_t value;
+        if (!g->l->wanted[f])
+            continue;
+        if (keys[f] == TSM_NO_KEY || tsm_shard_key_type(u->shard, keys[f]) != type ||
+            !tsm_key_end(u->shard, keys[f], range.tmin, range.tmax, g->l->r->c->descending,
+                         &st->t[st->n], &value))
+            return false;
+        range.tmin = range.tmax = st->t[st->n];
+        if (type == TSM_BOOLEAN)
+            ((uint8_t *)c->values)[st->n] = value != 0;
+        else
+            ((uint64_t *)c->values)[st->n] = value;
+        append_nulls(st, c, NULL, 1);
+    }
+    return g->l->nwanted != 0;
+}
+
 static int load_input(struct loading *g, struct tsm_row_reader *reader,
                       const struct tsm_raw_segment *seg, struct tsm_raw_input *in,
                       struct tsm_raw_store *st, struct tsm_err *err)
@@ -299,9 +350,18 @@ static int load_input(struct loading *g, struct tsm_row_reader *reader,
     size_t most = g->l->most;
     in->store = st;
     in->first = st->n;
-    int code = most && g->l->r->c->descending ? load_last(g, reader, in, st, range, most, err)
-               : most == 1                    ? load_one(g, reader, in, st, range, err)
-                           : load_first(g, reader, in, st, range, most ? most : SIZE_MAX, err);
+    int code;
+    if (in->only) {
+        code = load_only(g, reader, in, st, range, err);
+    } else if (most == 1 && find_edge(g, in, st, range)) {
+        code = tsm_control_check(g->l->r->plan->control, g->l->nwanted, err);
+        code = code ? code : count_rows(g, st, 1);
+    } else if (most && g->l->r->c->descending) {
+        code = load_last(g, reader, in, st, range, most, err);
+    } else {
+        code = most == 1 ? load_one(g, reader, in, st, range, err)
+                         : load_first(g, reader, in, st, range, most ? most : SIZE_MAX, err);
+    }
     in->n = st->n - in->first;
     return code;
 }
@@ -379,6 +439,16 @@ static int load_merged(struct loading *g, struct tsm_row_reader *reader,
     return code;
 }
 
+/* The series of successive groups are scattered over the index, so each would wait for memory. */
+static void warm_last(const struct tsm_raw_loader *l, const struct tsm_raw_input *in)
+{
+    size_t nfields = l->r->plan->nfields;
+    const uint32_t *keys = &in->unit->keys[(size_t)in->series * nfields];
+    for (size_t f = 0; f < nfields && f < MANY_FIELDS; f++)
+        if (keys[f] != TSM_NO_KEY)
+            tsm_key_warm_last(in->unit->shard, keys[f]);
+}
+
 static int load_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct loading *g = ctx;
@@ -395,6 +465,8 @@ static int load_task(void *ctx, size_t number, unsigned thread, void **slot, str
             task.input = 0;
             continue;
         }
+        if (l->most && l->r->c->descending && task.count > 1 && task.input + 1 == seg->ninputs)
+            warm_last(l, g->due[task.segment + 1]->inputs);
         if (seg->merge)
             code = load_merged(g, l->readers[thread], seg, task.input, g->stores[number], err);
         else
@@ -612,6 +684,7 @@ static size_t make_tasks(struct loading *g)
     size_t per = inputs / (g->l->r->jobs * 8) + 1;
     if (per > TASK_INPUTS)
         per = TASK_INPUTS;
+    g->per_task = per;
     struct task next = {0};
     for (size_t i = 0; i < n; i++) {
         for (size_t k = 0; k < g->due[i]->ninputs; k++) {

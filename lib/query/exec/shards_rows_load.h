@@ -32,6 +32,8 @@ struct tsm_raw_merge {
 struct tsm_raw_input { /* the rows of one series */
     const struct tsm_unit *unit;
     uint32_t series; /* in the unit */
+    uint32_t nonly;
+    const int64_t *only; /* only its rows at these times are needed; NULL: all */
     const struct tsm_raw_store *store;
     size_t first, n; /* in the store */
 };
@@ -53,7 +55,7 @@ struct tsm_raw_loader { /* kept over all loads of a query */
     struct tsm_run *r;
     bool *wanted;                    /* per field of the plan */
     struct tsm_row_reader **readers; /* per thread */
-    size_t row_bytes;
+    size_t nwanted, row_bytes;
     bool compares_fields; /* influxd's merge compares string fields */
     /* only this many rows of each series and shard are needed, the first ones in the order of the
      * answer; 0: all */
