@@ -35,12 +35,26 @@ static long long time_at(int step)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+/* Releases the text. */
+static void write_lines(struct tsm_buf text)
+{
+    struct rejected rejected = {0};
+    struct tsm_points points = {0};
+    struct tsm_engine_policy *policy;
+    tsm_line_parse(tsm_buf_view(&text), &(struct tsm_line_options){.unit = 1}, &points,
+                   count_rejected, &rejected);
+    must(tsm_engine_policy(engine, DB, TSM_STR(""), &policy, &err));
+    must(tsm_engine_write_to(engine, policy, START, &points, count_rejected, &rejected, &err));
+    tsm_points_release(&points);
+    assert_int_equal(rejected.n, 0);
+    tsm_buf_release(&text);
+}
+
 /* Waves that are longer than a block, so that some blocks lack the high values, and some the low.
  * ragged: rows and fields are missing, and some fields end early. */
 static void write_steps(int from, int to, int shift, bool ragged)
 {
     struct tsm_buf text = {0};
-    struct rejected rejected = {0};
     for (int step = from; step < to; step++)
         for (int host = 0; host < HOSTS; host++) {
             int phase = (step + shift + 900 * host) % 4000, v = abs(phase - 2000) / 20;
@@ -53,15 +67,7 @@ static void write_steps(int from, int to, int shift, bool ragged)
                 tsm_buf_printf(&text, ",s=\"%d\"", below(3));
             tsm_buf_printf(&text, " %lld\n", time_at(step));
         }
-    struct tsm_points points = {0};
-    struct tsm_engine_policy *policy;
-    tsm_line_parse(tsm_buf_view(&text), &(struct tsm_line_options){.unit = 1}, &points,
-                   count_rejected, &rejected);
-    must(tsm_engine_policy(engine, DB, TSM_STR(""), &policy, &err));
-    must(tsm_engine_write_to(engine, policy, START, &points, count_rejected, &rejected, &err));
-    tsm_points_release(&points);
-    assert_int_equal(rejected.n, 0);
-    tsm_buf_release(&text);
+    write_lines(text);
 }
 
 static void flush(void)
@@ -111,9 +117,10 @@ struct answer {
     uint64_t row;
     const struct tsm_series_head *head;
     struct tsm_buf text;
-    bool counts;     /* as under max-select-point: */
-    uint64_t points; /* values that were read */
-    bool fails;      /* an error is expected; it becomes the text */
+    bool counts;       /* as under max-select-point: */
+    uint64_t points;   /* values that were read */
+    size_t most_bytes; /* that the query may hold; 0: any number */
+    bool fails;        /* an error is expected; it becomes the text */
 };
 
 static int begin_statement(struct tsm_sink *s, unsigned id, struct tsm_err *e)
@@ -176,11 +183,11 @@ static void ask(const char *query, size_t memory, struct answer *a)
                                   .jobs = 2,
                                   .memory = memory,
                                   .control = &control};
-    struct tsm_account unlimited; /* `memory` only makes waves small */
+    struct tsm_account account; /* `memory` only makes waves small */
     a->sink = (struct tsm_sink){begin_statement, begin_series, take_rows, end_series,
                                 .statement_end = end_statement};
-    tsm_account_init(&unlimited, NULL, 0);
-    tsm_account_enter(&unlimited);
+    tsm_account_init(&account, NULL, a->most_bytes);
+    tsm_account_enter(&account);
     int rc = tsm_query_run(&o, tsm_str_of(query), &a->sink, NULL, &err);
     tsm_account_enter(NULL);
     must(a->fails ? TSM_OK : rc);
@@ -223,6 +230,16 @@ static long long any_time(void)
     return (below(2) ? time_at(ANY(edges)) : time_at(below(STEPS))) + below(5) / 4;
 }
 
+/* Releases both answers. */
+static void expect_same(const char *query, struct answer *got, struct answer *due)
+{
+    if (!tsm_str_eq(tsm_buf_view(&got->text), tsm_buf_view(&due->text)))
+        fail_msg("%s gives\n%.300s\ninstead of\n%.300s", query, tsm_buf_cstr(&got->text),
+                 tsm_buf_cstr(&due->text));
+    tsm_buf_release(&got->text);
+    tsm_buf_release(&due->text);
+}
+
 static void compare_one(void)
 {
     static const char *const lists[] = {"*", "f", "s", "i, host", "b, u", "s, f"};
@@ -255,18 +272,58 @@ static void compare_one(void)
                    condition.len ? tsm_buf_cstr(&condition) : "i < 99", tsm_buf_cstr(&tail));
     ask(tsm_buf_cstr(&fast), raw && below(4) == 0 ? 300 << 10 : 64 << 20, &got);
     ask(tsm_buf_cstr(&plain), 64 << 20, &due);
-    if (!tsm_str_eq(tsm_buf_view(&got.text), tsm_buf_view(&due.text)))
-        fail_msg("%s gives\n%.300s\ninstead of\n%.300s", tsm_buf_cstr(&fast),
-                 tsm_buf_cstr(&got.text), tsm_buf_cstr(&due.text));
-    struct tsm_buf all[] = {head, condition, tail, fast, plain, got.text, due.text};
+    expect_same(tsm_buf_cstr(&fast), &got, &due);
+    struct tsm_buf all[] = {head, condition, tail, fast, plain};
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         tsm_buf_release(&all[i]);
+}
+
+/* Under max-select-point all rows are sorted. */
+static void compare_with_counted(const char *query, size_t memory)
+{
+    struct answer got = {0}, due = {.counts = true};
+    ask(query, memory, &got);
+    ask(query, 64 << 20, &due);
+    expect_same(query, &got, &due);
+}
+
+static void compare_sorted(void)
+{
+    static const char *const lists[] = {"f AS k",       "i AS k",          "u AS k, i",
+                                        "i AS k, host", "f AS k, *",       "i::float AS k, s",
+                                        "u AS k, rack", "f::integer AS k", "-i AS k"};
+    static const char *const groups[] = {
+        "", "", "GROUP BY host", "GROUP BY rack", "fill(1000)", "HAVING k < 9"};
+    static const char *const keys[] = {"k", "k DESC", "k DESC", "k, time DESC",
+                                       "k DESC, host DESC"};
+    static const char *const limits[] = {"1", "2", "7", "50", "300", "3 OFFSET 90", "2 SLIMIT 1"};
+    static const char *const outer[] = {")", ") GROUP BY rack", ") ORDER BY time DESC"};
+    struct tsm_buf query = {0};
+    bool nested = below(4) == 0;
+    tsm_buf_printf(&query, "%sSELECT %s", nested ? "SELECT * FROM (" : "", ANY(lists));
+    tsm_buf_puts(&query, below(8) ? " FROM m WHERE " : " FROM m, m WHERE ");
+    if (below(3) == 0)
+        tsm_buf_printf(&query, "time >= %lld AND ", any_time());
+    if (below(3) == 0)
+        tsm_buf_printf(&query, "time <= %lld AND ", any_time());
+    if (below(3) == 0)
+        put_condition(&query, below(2));
+    else
+        tsm_buf_puts(&query, "true");
+    tsm_buf_printf(&query, " %s", ANY(groups));
+    tsm_buf_printf(&query, " ORDER BY %s", ANY(keys));
+    tsm_buf_printf(&query, " LIMIT %s", ANY(limits));
+    tsm_buf_puts(&query, nested ? ANY(outer) : "");
+    compare_with_counted(tsm_buf_cstr(&query), 64 << 20);
+    tsm_buf_release(&query);
 }
 
 static void compare_some(void)
 {
     for (int i = 0; i < 100; i++)
         compare_one();
+    for (int i = 0; i < 50; i++)
+        compare_sorted();
 }
 
 static void answers_are_those_of_the_plain_way(void **state)
@@ -286,6 +343,161 @@ static void answers_are_those_of_the_plain_way(void **state)
     delete_steps("m,host=1", 0, 1100);
     delete_steps("m,host=2", 2200, 3500);
     compare_some();
+}
+
+/* Many series have the same value at the same time. In the second shard `f` is an integer. */
+static void equal_values_keep_their_order(void **state)
+{
+    static const char *const floats[] = {"0", "-0", "-1.5"}, *const integers[] = {"-2i", "-1i"};
+    struct tsm_buf text = {0};
+    (void)state;
+    for (int step = 2300; step < 2500; step++)
+        for (int host = 0; host < 12; host++) {
+            if (below(6) == 0)
+                continue;
+            tsm_buf_printf(&text, "m,host=%d,rack=%d i=%di", host, host % 2, below(40) - 20);
+            tsm_buf_printf(&text, ",u=%du", below(3));
+            if (below(4))
+                tsm_buf_printf(&text, ",f=%s", step < 2400 ? ANY(floats) : ANY(integers));
+            tsm_buf_printf(&text, " %lld\n", time_at(step));
+        }
+    write_lines(text);
+    for (int i = 0; i < 400; i++) {
+        if (i == 100)
+            flush();
+        compare_sorted();
+    }
+    /* in slices of time, and with more equal rows than the search keeps */
+    for (size_t memory = 50 << 10; memory < 400 << 10; memory *= 2) {
+        compare_with_counted("SELECT i, u, f FROM m ORDER BY i LIMIT 40", memory);
+        compare_with_counted("SELECT i, u FROM m ORDER BY u, i LIMIT 5", memory);
+    }
+}
+
+/* ---- many fields ----------------------------------------------------------------------------- */
+
+enum { SIGNALS = 40, MISSING = -1 };
+
+/* Per step: the fields a (a string) and c, which most rows have, then the rare signals. */
+static int wide[STEPS][2 + SIGNALS];
+
+static void write_wide(int from, int to)
+{
+    struct tsm_buf text = {0};
+    for (int step = from; step < to; step++)
+        for (int f = 0; f < 2 + SIGNALS; f++) {
+            if (f < 2 ? below(4) == 0 : below(SIGNALS) != 0)
+                continue;
+            int v = wide[step][f] = below(f == 1 && step / 1400 % 2 ? 5 : 10);
+            if (f < 2)
+                tsm_buf_printf(&text, f ? "w c=%di" : "w a=\"%d\"", v);
+            else
+                tsm_buf_printf(&text, "w s%02d=%di", f, v);
+            tsm_buf_printf(&text, " %lld\n", time_at(step));
+        }
+    write_lines(text);
+}
+
+static const char *const wide_conditions[] = {"true",
+                                              "c > 7",
+                                              "a = '3'",
+                                              "s05 > 2",
+                                              "(s05 > 2 OR s09 > 2)",
+                                              "(c > 1) = false",
+                                              "(s05 > 2 OR date_part('minute', time) = 3)"};
+
+static bool wide_passes(int condition, int step)
+{
+    const int *v = wide[step];
+    return (bool[]){true,
+                    v[1] > 7,
+                    v[0] == 3,
+                    v[5] > 2,
+                    v[5] > 2 || v[9] > 2,
+                    v[1] <= 1,
+                    v[5] > 2 || step % 20 == 1}[condition];
+}
+
+/* False: it has none of the fields from `first` on. */
+static bool put_wide_row(struct tsm_buf *out, long long t, const int *v, int first)
+{
+    size_t before = out->len;
+    bool any = false;
+    tsm_buf_printf(out, "%lld", t);
+    for (int f = first; f < 2 + SIGNALS; f++) {
+        any |= v[f] != MISSING;
+        if (v[f] == MISSING)
+            tsm_buf_puts(out, " null");
+        else
+            tsm_buf_printf(out, f ? " %d" : " \"%d\"", v[f]);
+    }
+    tsm_buf_byte(out, '\n');
+    out->len = any ? out->len : before;
+    return any;
+}
+
+static void compare_wide_rows(int condition)
+{
+    static const int limits[] = {1, 2, 30, 700, STEPS};
+    int first = 2 * below(2), limit = ANY(limits), end = STEPS - below(2) * 2000;
+    bool down = below(3);
+    struct answer got = {0}, due = {0};
+    char query[200];
+    snprintf(query, sizeof query,
+             "SELECT %s FROM w WHERE %s AND time < %lld ORDER BY time %s LIMIT %d",
+             first ? "/s/" : "*", wide_conditions[condition], time_at(end), down ? "DESC" : "ASC",
+             limit);
+    for (int i = 0; i < end && limit; i++) {
+        int step = down ? end - 1 - i : i;
+        if (wide_passes(condition, step))
+            limit -= put_wide_row(&due.text, time_at(step), wide[step], first);
+    }
+    ask(query, 64 << 20, &got);
+    expect_same(query, &got, &due);
+}
+
+static void compare_wide_calls(int condition, bool last)
+{
+    struct answer got = {0}, due = {0};
+    int results[2 + SIGNALS];
+    char query[200];
+    snprintf(query, sizeof query, "SELECT %s(/s/) FROM w WHERE %s", last ? "last" : "sum",
+             wide_conditions[condition]);
+    memset(results, MISSING, sizeof results);
+    for (int step = 0; step < STEPS; step++)
+        for (int f = 2; f < 2 + SIGNALS; f++)
+            if (wide[step][f] != MISSING && wide_passes(condition, step))
+                results[f] = wide[step][f] + (last || results[f] == MISSING ? 0 : results[f]);
+    put_wide_row(&due.text, 0, results, 2);
+    ask(query, 64 << 20, &got);
+    expect_same(query, &got, &due);
+}
+
+static void compare_wide(void)
+{
+    for (int c = 0; c < (int)(sizeof wide_conditions / sizeof *wide_conditions); c++) {
+        for (int i = 0; i < 8; i++)
+            compare_wide_rows(c);
+        compare_wide_calls(c, false);
+        compare_wide_calls(c, true);
+    }
+}
+
+static void sparse_rows_are_those_that_were_written(void **state)
+{
+    (void)state;
+    memset(wide, MISSING, sizeof wide);
+    write_wide(0, STEPS);
+    compare_wide();
+    flush();
+    compare_wide();
+    write_wide(3500, 5900);
+    flush();
+    write_wide(2000, 3800);
+    compare_wide();
+    delete_steps("w", 3900, 5800);
+    memset(wide + 3900, MISSING, 1901 * sizeof *wide);
+    compare_wide();
 }
 
 /* ---- less is read ---------------------------------------------------------------------------- */
@@ -325,6 +537,33 @@ static void only_what_is_needed_is_read(void **state)
     }
 }
 
+static void functions_share_the_fields_of_their_condition(void **state)
+{
+    (void)state;
+    write_wide(0, STEPS);
+    expect_points("SELECT sum(/s/) FROM w WHERE c > 1", 6 * STEPS);
+    expect_points("SELECT sum(/s/) FROM w WHERE a = '1'", 6 * STEPS);
+}
+
+/* All rows of 1,000 signals have 72 MB of cells. */
+static void only_the_wide_rows_of_the_answer_are_made(void **state)
+{
+    static const char *const queries[] = {
+        "SELECT * FROM w LIMIT 10", "SELECT * FROM w ORDER BY time DESC LIMIT 10",
+        "SELECT * FROM w WHERE s7 > 0", "SELECT * FROM w ORDER BY s7 DESC LIMIT 3"};
+    struct tsm_buf text = {0};
+    (void)state;
+    for (int i = 0; i < 8000; i++)
+        tsm_buf_printf(&text, "w s%d=%d %lld\n", i % 1000, i, time_at(0) + i);
+    write_lines(text);
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        struct answer a = {.most_bytes = 6 << 20};
+        ask(queries[i], 64 << 20, &a);
+        assert_true(a.text.len > 3000);
+        tsm_buf_release(&a.text);
+    }
+}
+
 /* Damages the third block of a key in the second shard. */
 static void damage_block(const char *key)
 {
@@ -344,15 +583,18 @@ static void damage_block(const char *key)
 static void top_and_bottom_pass_over_worse_blocks(void **state)
 {
     static const char *const queries[] = {"SELECT top(i, 3) FROM m", "SELECT bottom(i, 3) FROM m",
-                                          "SELECT median(i) FROM m"};
-    struct answer before[3] = {0}, after[3] = {[2].fails = true};
+                                          "SELECT median(i) FROM m",
+                                          "SELECT * FROM m ORDER BY i DESC LIMIT 3",
+                                          "SELECT i FROM m GROUP BY host ORDER BY i LIMIT 3"};
+    enum { N = sizeof queries / sizeof *queries };
+    struct answer before[N] = {0}, after[N] = {[2].fails = true};
     (void)state;
     write_steps(0, STEPS, 0, false);
     flush();
-    for (size_t i = 0; i < 3; i++)
+    for (size_t i = 0; i < N; i++)
         ask(queries[i], 64 << 20, &before[i]);
     damage_block("m,host=0,rack=0#!~#i");
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < N; i++) {
         ask(queries[i], 64 << 20, &after[i]);
         if (after[i].fails)
             assert_non_null(strstr(tsm_buf_cstr(&after[i].text), "checksum mismatch"));
@@ -393,6 +635,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(answers_are_those_of_the_plain_way, setup, teardown),
         cmocka_unit_test_setup_teardown(only_what_is_needed_is_read, setup, teardown),
         cmocka_unit_test_setup_teardown(top_and_bottom_pass_over_worse_blocks, setup, teardown),
+        cmocka_unit_test_setup_teardown(equal_values_keep_their_order, setup, teardown),
+        cmocka_unit_test_setup_teardown(sparse_rows_are_those_that_were_written, setup, teardown),
+        cmocka_unit_test_setup_teardown(functions_share_the_fields_of_their_condition, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(only_the_wide_rows_of_the_answer_are_made, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

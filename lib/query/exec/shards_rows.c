@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "query/exec/row_fill.h"
 #include "query/exec/run.h"
+#include "query/exec/shards_rows_best.h"
 #include "query/exec/shards_rows_load.h"
 #include "base/banned.h"
 
@@ -23,9 +24,10 @@ enum {
     GROWTH = 16,        /* of the slices behind it; each reads the blocks at its borders again */
     LEAST_ROWS = 16,    /* in a wave */
     MOST_ROWS_IN_WAVE = 1 << 24,
-    SAMPLES = 8,      /* an estimate counts the values of so many series in each set */
-    FEW_ROWS = 16,    /* if LIMIT needs no more of each series, its rows are not estimated */
-    OUT_PIECES = 128, /* at most so many batches are made by one task */
+    SAMPLES = 8,        /* an estimate counts the values of so many series in each set */
+    FEW_ROWS = 16,      /* if LIMIT needs no more of each series, its rows are not estimated */
+    FEW_IN_WAVE = 8192, /* such rows, so that their series are still in the cache when given */
+    OUT_PIECES = 128,   /* at most so many batches are made by one task */
 };
 
 struct unit_count {
@@ -41,8 +43,10 @@ struct raw {
     size_t most;                      /* rows in a wave */
     struct tsm_raw_segment *segments; /* of the wave */
     size_t nsegments, capsegments;
-    size_t estimate; /* of its rows */
-    bool overflow;   /* the wave did not fit into memory */
+    size_t estimate;            /* of its rows */
+    bool overflow;              /* the wave did not fit into memory */
+    struct tsm_best_rows *best; /* NULL: any row may be needed */
+    struct tsm_arena times;     /* of the wave's inputs that need only some rows */
 
     /* What the next operator has got so far. */
     uint32_t group;      /* UINT32_MAX: none yet */
@@ -171,6 +175,13 @@ static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
         v->nulls = c->nulls && any_set(c->nulls + row, piece->n) ? c->nulls + row : NULL;
         return;
     }
+    if (a->type == TSM_DATA_TAG && piece->n == 1) {
+        static const uint8_t missing = 1;
+        v->v.s = &g->origins->tags[a->index];
+        v->nulls = v->v.s->n ? NULL : &missing;
+        __builtin_prefetch(v->v.s->p);
+        return;
+    }
     char *values = take_bytes(g, piece->n * size);
     uint8_t *nulls = take_bytes(g, piece->n);
     if (a->type == TSM_DATA_TAG)
@@ -222,7 +233,7 @@ static size_t piece_bytes(const struct raw *k, const struct piece *piece)
     size_t bytes = aligned(count_columns(k) * sizeof(struct tsm_cells)) +
                    (in_place ? 0 : piece->n * sizeof(int64_t)) +
                    (k->r->nested || k->series_before ? aligned(piece->n * sizeof(uint32_t)) : 0);
-    for (size_t i = 0; i < k->r->shape->naux; i++) {
+    for (size_t i = 0; i < k->r->shape->naux && !(in_place && piece->n == 1); i++) {
         const struct tsm_aux *a = &k->r->shape->aux[i];
         if (a->index != SIZE_MAX && (a->type == TSM_DATA_TAG || !in_place))
             bytes += aligned(piece->n * tsm_value_size(a->vec)) + aligned(piece->n);
@@ -432,12 +443,13 @@ struct series_list { /* in influxd's order */
     uint32_t group;
     struct tsm_raw_input *inputs;
     size_t n;
+    struct tsm_span needed; /* no row outside is needed */
 };
 
 static struct series_list list_series(const struct raw *k, uint32_t group, const struct part *parts,
                                       size_t nparts)
 {
-    struct series_list l = {.group = group};
+    struct series_list l = {.group = group, .needed = {INT64_MIN, INT64_MAX}};
     for (size_t i = 0; i < nparts; i++)
         l.n += parts[i].set->to - parts[i].set->from;
     l.inputs = tsm_calloc(l.n, sizeof *l.inputs);
@@ -554,7 +566,8 @@ static int run_slices_of(struct raw *k, const struct series_list *l, double rows
             aim /= 4;
             continue;
         }
-        if (code || last || satisfied(k, l->group) || are_spent(k, l))
+        if (code || last || satisfied(k, l->group) || are_spent(k, l) ||
+            (down ? from <= l->needed.tmin : to >= l->needed.tmax))
             return code;
         if (down)
             tmax = from - 1;
@@ -585,6 +598,7 @@ static int flush_wave(struct raw *k, struct tsm_err *err)
     int code = run_wave(k, err);
     if (!k->overflow) {
         clear_wave(k);
+        tsm_arena_release(&k->times);
         return code;
     }
     struct tsm_raw_segment *segments = k->segments;
@@ -593,7 +607,8 @@ static int flush_wave(struct raw *k, struct tsm_err *err)
     k->nsegments = k->capsegments = k->estimate = 0;
     code = TSM_OK;
     for (size_t i = 0; i < n; i++) {
-        struct series_list l = {segments[i].group, segments[i].inputs, segments[i].ninputs};
+        struct series_list l = {
+            segments[i].group, segments[i].inputs, segments[i].ninputs, {INT64_MIN, INT64_MAX}};
         if (!code && !satisfied(k, l.group))
             code = run_slices(k, &l, 2.0 * (double)k->most, err);
         tsm_free(l.inputs);
@@ -602,9 +617,21 @@ static int flush_wave(struct raw *k, struct tsm_err *err)
     return code;
 }
 
+/* Adds only the best rows of these series to the wave. */
+static int add_best(struct raw *k, struct series_list l, size_t rows, struct tsm_err *err)
+{
+    size_t small = k->most < FIRST_ROWS ? k->most : FIRST_ROWS;
+    int code = k->estimate + rows > small ? flush_wave(k, err) : TSM_OK;
+    l.n = tsm_best_rows_keep(k->best, l.inputs, l.n, &k->times);
+    l.inputs = tsm_realloc_array(l.inputs, l.n, sizeof *l.inputs);
+    add_segment(k, l, k->r->c->tmin, k->r->c->tmax);
+    k->estimate += rows;
+    return code;
+}
+
 /* Reads one segment of a group. A small one is added to the wave. */
-static int run_parts(struct raw *k, uint32_t group, const struct part *parts, size_t nparts,
-                     struct tsm_err *err)
+static int run_whole(struct raw *k, uint32_t group, const struct part *parts, size_t nparts,
+                     const struct tsm_span *times, struct tsm_err *err)
 {
     const struct tsm_select *s = k->r->c->stmt;
     double rows = 0, needed = 0;
@@ -618,16 +645,19 @@ static int run_parts(struct raw *k, uint32_t group, const struct part *parts, si
     }
     double loaded = few || (k->loader.most && needed < rows) ? needed : rows;
     size_t small = k->most;
-    bool begins = k->group == UINT32_MAX && /* nothing has been given yet */
-                  parts[0].unit->run == parts[nparts - 1].unit->run;
-    if ((s->limit || s->offset || begins) && small > 4 * FIRST_ROWS)
+    bool soon = (k->group == UINT32_MAX || times) && /* the answer is to begin, or may end */
+                parts[0].unit->run == parts[nparts - 1].unit->run;
+    if ((s->limit || s->offset || soon) && small > 4 * FIRST_ROWS)
         small = 4 * FIRST_ROWS;
+    if (few && !k->r->q->remote && small > FEW_IN_WAVE)
+        small = FEW_IN_WAVE;
     if (k->nsegments && (double)k->estimate + loaded > (double)small) {
         int code = flush_wave(k, err);
         if (code || satisfied(k, group))
             return code;
     }
     struct series_list l = list_series(k, group, parts, nparts);
+    l.needed = times ? *times : l.needed;
     if (loaded > (double)small && !few) {
         int code = run_slices(k, &l, k->per_series ? loaded : rows, err);
         tsm_free(l.inputs);
@@ -636,6 +666,24 @@ static int run_parts(struct raw *k, uint32_t group, const struct part *parts, si
     k->estimate += (size_t)loaded + 1;
     add_segment(k, l, k->r->c->tmin, k->r->c->tmax)->ends_early = few || rows > (double)small;
     return TSM_OK;
+}
+
+/* The same, but only what ORDER BY and LIMIT will keep. Where the heap of a merge orders equal
+ * times, it needs all rows before them. */
+static int run_parts(struct raw *k, uint32_t group, const struct part *parts, size_t nparts,
+                     struct tsm_err *err)
+{
+    if (!k->best || !tsm_best_rows_known(k->best))
+        return run_whole(k, group, parts, nparts, NULL, err);
+    struct tsm_best_part best = tsm_best_rows_in(k->best, parts[0].unit, parts[nparts - 1].unit);
+    if (best.rows == 0)
+        return TSM_OK;
+    struct series_list l = list_series(k, group, parts, nparts);
+    struct tsm_raw_segment all = {.inputs = l.inputs, .ninputs = l.n};
+    if (!best.tied || !tsm_raw_needs_merge(k->r, &all))
+        return add_best(k, l, best.rows, err);
+    tsm_free(l.inputs);
+    return run_whole(k, group, parts, nparts, &best.times, err);
 }
 
 /* Reads the parts run by run, until LIMIT is satisfied. That shows only when a wave has run. */
@@ -663,7 +711,9 @@ static int run_group(struct raw *k, uint32_t number, struct tsm_err *err)
         parts[i] = (struct part){u, &u->sets[p->members[m].set]};
         several = several || u->source != parts[0].unit->source;
     }
-    int code = several ? run_parts(k, number, parts, g->nsets, err)
+    int code = k->best ? tsm_best_rows_find(k->best, g, err) : TSM_OK;
+    if (!code)
+        code = several ? run_parts(k, number, parts, g->nsets, err)
                        : run_each_part(k, number, parts, g->nsets, err);
     tsm_free(parts);
     return code;
@@ -689,6 +739,7 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
 {
     struct raw k = {.r = r, .next = next, .group = UINT32_MAX, .scan = tsm_scan_new()};
     tsm_raw_loader_init(&k.loader, r);
+    k.best = tsm_best_rows_new(r);
     k.series_before = count_series_before(r);
     if (tsm_limits_each_series(r)) {
         k.loader.most = needed_rows(r->c->stmt) + 1;
@@ -716,6 +767,8 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
     tsm_free(k.per_unit);
     tsm_free(k.series_before);
     tsm_free(k.segments);
+    tsm_best_rows_free(k.best);
+    tsm_arena_release(&k.times);
     tsm_scan_free(k.scan);
     tsm_raw_loader_release(&k.loader);
     return code;

@@ -89,6 +89,7 @@ struct tsm_out_column {
 struct tsm_shape_result {
     const struct tsm_program *having; /* or NULL */
     const struct tsm_program **keys;
+    size_t first_key; /* the column that it names; 0: it is the time, a tag or computed */
     struct tsm_str *tags;
     size_t ntags;
 };

@@ -208,6 +208,11 @@ int tsm_shape_make_result(struct tsm_shaper *k)
         code = tsm_err_set(k->err, TSM_EQUERY, TSM_BETWEEN_NEEDS_ORDER);
     for (size_t i = 0; i < c->nkeys && !code; i++)
         code = make_program(&r, c->keys[i].expr, &out->keys[i]);
+    if (!code && c->nkeys && c->keys[0].expr->kind == TSM_EXPR_VAR) {
+        enum tsm_type type;
+        size_t input = input_of(&r, c->keys[0].expr, &type);
+        out->first_key = input < k->s->ncolumns ? input : 0;
+    }
     tsm_name_set_release(&r.columns);
     return code;
 }
