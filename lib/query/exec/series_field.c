@@ -13,6 +13,7 @@ enum {
 
 struct tsm_decoded_field {
     const struct tsm_unit *unit;
+    const struct tsm_measurement *measurement; /* which the unit had */
     size_t series, field;
     struct tsm_span asked, has;
     bool too_large;
@@ -183,9 +184,15 @@ static bool is_worth_keeping(const struct tsm_series_field *f)
 int tsm_series_field_reuse(struct tsm_series_field *f, size_t sharers, struct tsm_err *err)
 {
     struct tsm_decoded_field *k = f->kept = f->kept ? f->kept : tsm_calloc(1, sizeof *k);
-    if (k->unit != f->unit || k->series != f->series || k->field != f->field) {
-        *k = (struct tsm_decoded_field){
-            f->unit, f->series, f->field, f->range, {INT64_MAX, INT64_MIN}, false, k->values};
+    if (k->unit != f->unit || k->measurement != f->unit->measurement || k->series != f->series ||
+        k->field != f->field) {
+        *k = (struct tsm_decoded_field){.unit = f->unit,
+                                        .measurement = f->unit->measurement,
+                                        .series = f->series,
+                                        .field = f->field,
+                                        .asked = f->range,
+                                        .has = {INT64_MAX, INT64_MIN},
+                                        .values = k->values};
         f->decoded = 0;
     }
     k->asked.tmin = f->range.tmin < k->asked.tmin ? f->range.tmin : k->asked.tmin;

@@ -34,6 +34,7 @@ struct tsm_row_reader {
 
     /* The series at hand. */
     const struct tsm_unit *unit;
+    const struct tsm_measurement *measurement; /* a plan that is being made reuses its units */
     size_t series;
     struct tsm_span range;
     const struct tsm_program *filter;
@@ -172,9 +173,9 @@ static void enter_series(struct tsm_row_reader *r, const struct tsm_unit *u, siz
 {
     static const uint8_t missing = 1;
     const struct tsm_plan *p = r->p;
-    if (u == r->unit && s == r->series && range.tmin == r->range.tmin &&
-        range.tmax == r->range.tmax)
-        return;
+    bool again = u == r->unit && u->measurement == r->measurement && s == r->series &&
+                 range.tmin == r->range.tmin && range.tmax == r->range.tmax;
+    r->measurement = u->measurement;
     r->unit = u;
     r->series = s;
     r->range = range;
@@ -183,8 +184,9 @@ static void enter_series(struct tsm_row_reader *r, const struct tsm_unit *u, siz
         r->vecs[p->nfields + t] = (struct tsm_cells){
             .type = TSM_STRING, .constant = true, .v.s = v, .nulls = v->n ? NULL : &missing};
     }
-    tsm_filter_spans(r->filters[u->series[s].filter].demand, u->shard, &u->keys[s * p->nfields],
-                     range, &r->spans);
+    if (!again)
+        tsm_filter_spans(r->filters[u->series[s].filter].demand, u->shard, &u->keys[s * p->nfields],
+                         range, &r->spans);
 }
 
 static void close_fields(struct tsm_row_reader *r)

@@ -15,7 +15,7 @@
 
 #define TSM_NO_DRIVER SIZE_MAX
 
-struct tsm_row_reader; /* one per thread; the units that it has read must not change */
+struct tsm_row_reader; /* one per thread */
 
 /* programs: those of the plan's filters, NULL for TSM_NO_FILTER. Their inputs are the columns of a
  * batch. */
