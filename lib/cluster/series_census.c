@@ -187,11 +187,8 @@ static void hand_over(struct count *t)
     t->n = 0;
 }
 
-static void add_key(struct count *t, struct tsm_str key)
+static void count_series(struct count *t, struct tsm_str series)
 {
-    struct tsm_str series, field;
-    if (!tsm_key_split(key, &series, &field))
-        return;
     uint64_t hash = tsm_hash(series);
     if (t->n && t->hashes[t->n - 1] == hash)
         return;
@@ -200,7 +197,14 @@ static void add_key(struct count *t, struct tsm_str key)
         hand_over(t);
 }
 
-/* Files without tombstones are read one by one: merging their keys would take memory. */
+static void add_key(struct count *t, struct tsm_str key)
+{
+    struct tsm_str series, field;
+    if (tsm_key_split(key, &series, &field))
+        count_series(t, series);
+}
+
+/* Files are read one by one: merging their keys would take memory. */
 static int count_keys(struct count *t, const struct tsm_shard *s, struct tsm_err *err)
 {
     if (!s->unread) {
@@ -208,15 +212,19 @@ static int count_keys(struct count *t, const struct tsm_shard *s, struct tsm_err
             add_key(t, tsm_shard_key_in(s, i, &t->room));
         return TSM_OK;
     }
-    for (size_t i = 0; s->live && i < s->live->nextras; i++)
-        add_key(t, s->live->extras[i].key);
+    struct tsm_arrivals all = {0};
+    tsm_memory_arrivals(tsm_live_memory(s), (struct tsm_str){0}, NULL, &all);
+    for (size_t i = 0; i < all.n; i++)
+        count_series(t, tsm_arrival_series(&all.items[i]));
+    tsm_free(all.items);
     for (size_t f = 0; f < s->nfiles; f++) {
         const struct tsm_reader *r = s->files[f];
         int rc = tsm_reader_check_keys(r, 0, r->nkeys, err);
         if (rc != TSM_OK)
             return rc;
         for (size_t i = 0; i < r->nkeys; i++)
-            add_key(t, tsm_reader_key_in(r, i, &t->room));
+            if (!tsm_reader_key_is_deleted(r, i))
+                add_key(t, tsm_reader_key_in(r, i, &t->room));
         tsm_reader_forget(r, 0, r->nkeys, false);
     }
     return TSM_OK;

@@ -15,6 +15,7 @@
 #include "base/arena.h"
 #include "codec/block.h"
 #include "codec/varints.h"
+#include "format/dense_kept.h"
 #include "format/series_key.h"
 #include "format/tsm_file.h"
 #include "base/banned.h"
@@ -32,7 +33,7 @@ struct kept_group {
 
 struct tsm_dense_kept {
     pthread_mutex_t mutex; /* for adding */
-    struct tsm_arena arena;
+    struct tsm_arena of_series, of_keys;
     _Atomic(struct kept_group *) *series, *keys;
 };
 
@@ -217,7 +218,8 @@ void tsm_dense_index_close(struct tsm_dense_index *x)
         return;
     if (x->kept) {
         struct tsm_account *before = tsm_account_enter(NULL);
-        tsm_arena_release(&x->kept->arena);
+        tsm_arena_release(&x->kept->of_series);
+        tsm_arena_release(&x->kept->of_keys);
         tsm_account_enter(before);
         pthread_mutex_destroy(&x->kept->mutex);
         tsm_free((void *)x->kept->series);
@@ -337,17 +339,18 @@ static struct tsm_str keep(const struct tsm_dense_index *x, _Atomic(struct kept_
     if (text)
         return tsm_str(text + LENGTH, tsm_get_be32((const uint8_t *)text));
     struct tsm_account *before = tsm_account_enter(NULL);
+    struct tsm_arena *arena = groups == x->kept->keys ? &x->kept->of_keys : &x->kept->of_series;
     pthread_mutex_lock(&x->kept->mutex);
     g = atomic_load_explicit(place, memory_order_relaxed);
     if (!g) {
-        g = tsm_arena_calloc(&x->kept->arena, sizeof *g);
+        g = tsm_arena_calloc(arena, sizeof *g);
         atomic_store_explicit(place, g, memory_order_release);
     }
     text = atomic_load_explicit(&g->texts[at], memory_order_relaxed);
     if (!text) {
         struct tsm_table_row row = tsm_dense_row(x, TSM_SERIES, series);
         size_t n = length_of(row);
-        char *to = tsm_arena_bytes(&x->kept->arena, LENGTH + n + suffix.n + 1);
+        char *to = tsm_arena_bytes(arena, LENGTH + n + suffix.n + 1);
         tsm_put_be32((uint8_t *)to, (uint32_t)(n + suffix.n));
         write_series(x, row, to + LENGTH, n);
         memcpy(to + LENGTH + n, suffix.p, suffix.n);
@@ -368,6 +371,23 @@ struct tsm_str tsm_dense_series(const struct tsm_dense_index *x, size_t key)
 struct tsm_str tsm_dense_key(const struct tsm_dense_index *x, size_t key)
 {
     return keep(x, x->kept->keys, key, series_of(x, key), tsm_dense_suffix(x, key));
+}
+
+size_t tsm_dense_kept_bytes(const struct tsm_dense_index *x)
+{
+    pthread_mutex_lock(&x->kept->mutex);
+    size_t bytes = x->kept->of_series.bytes + x->kept->of_keys.bytes;
+    pthread_mutex_unlock(&x->kept->mutex);
+    return bytes + (groups_of(x, TSM_SERIES) + groups_of(x, TSM_KEYS)) * sizeof *x->kept->keys;
+}
+
+void tsm_dense_forget_series(struct tsm_dense_index *x)
+{
+    for (size_t i = 0; x->kept->of_series.bytes && i < groups_of(x, TSM_SERIES); i++)
+        atomic_store_explicit(&x->kept->series[i], NULL, memory_order_relaxed);
+    struct tsm_account *before = tsm_account_enter(NULL);
+    tsm_arena_release(&x->kept->of_series);
+    tsm_account_enter(before);
 }
 
 /* ---- checking -------------------------------------------------------------------------------- */

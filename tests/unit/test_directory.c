@@ -66,7 +66,8 @@ static int keys(struct tsm_directory *d)
     assert_int_equal(s->id, 1);
     size_t n = s->nkeys;
     for (size_t i = 0; s->unread && i < s->nfiles; i++) /* none is in two of them */
-        n += s->files[i]->nkeys;
+        for (size_t k = 0; k < s->files[i]->nkeys; k++)
+            n += !tsm_reader_key_is_deleted(s->files[i], k);
     b->close_shard(b->ctx, s);
     return (int)n;
 }

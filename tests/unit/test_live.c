@@ -114,17 +114,15 @@ static void test_reads_memory_and_files(void **state)
     tsm_engine_close(e);
 }
 
-/* Values of field a of the chosen series: "key time value". `all` (or NULL) comes first: the
- * series in memory get their index only when an open shard has been asked twice. */
-static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *all,
-                          const char *expected)
+/* Values of field a of the chosen series: "key time value". */
+static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, const char *expected)
 {
     const struct tsm_measurement *m;
     struct tsm_shard *s;
     struct tsm_choice *c;
     struct tsm_err err;
     struct tsm_buf out = {0};
-    for (int i = 0; i < (all ? 2 : 1); i++) {
+    for (int i = 0; i < 2; i++) { /* the second time a list may be kept */
         tsm_buf_reset(&out);
         must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
         assert_true(s->unread);
@@ -135,7 +133,7 @@ static void expect_choice(struct tsm_engine *e, const struct tsm_wanted *w, cons
             print_keys(&c->shard, x->first, x->first + x->nkeys, &out);
         tsm_choice_free(c);
         tsm_engine_release_shard(e, s);
-        assert_string_equal(tsm_buf_cstr(&out), all && i == 0 ? all : expected);
+        assert_string_equal(tsm_buf_cstr(&out), expected);
     }
     tsm_buf_release(&out);
 }
@@ -156,11 +154,11 @@ static void test_series_by_index(void **state)
         put(e, "db", line);
     }
     flush(e);
-    expect_choice(e, &five, NULL, "m,h=5 a 1 5\n");
+    expect_choice(e, &five, "m,h=5 a 1 5\n");
     put(e, "db", "m,h=5 a=6 " AT(2));
-    expect_choice(e, &five, NULL, "m,h=5 a 1 5\nm,h=5 a 2 6\n");
+    expect_choice(e, &five, "m,h=5 a 1 5\nm,h=5 a 2 6\n");
     put(e, "db", "m,h=5,new=x a=7 " AT(3) "other,h=5 a=8 " AT(3));
-    expect_choice(e, &five, NULL, "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\n");
+    expect_choice(e, &five, "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\n");
     must(tsm_engine_read_series(e, TSM_STR("db"), RP, 1, NULL, &s, &err), &err);
     struct tsm_name_set names = {0};
     struct tsm_arena a = {0};
@@ -177,12 +175,11 @@ static void test_series_by_index(void **state)
     assert_int_equal(s->nkeys, 302);
     tsm_engine_release_shard(e, s);
     /* Those numbers are not for who chooses series. */
-    expect_choice(e, &five, NULL,
-                  "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\nm,h=5,new=x a 4 9\n");
+    expect_choice(e, &five, "m,h=5 a 1 5\nm,h=5 a 2 6\nm,h=5,new=x a 3 7\nm,h=5,new=x a 4 9\n");
     tsm_engine_close(e);
 }
 
-/* From the second use of a tag on, the series that only memory has are chosen by it, too. */
+/* The series that only memory has are chosen by their tags, too. */
 static void test_series_in_memory_by_index(void **state)
 {
     (void)state;
@@ -197,11 +194,9 @@ static void test_series_in_memory_by_index(void **state)
     }
     flush(e);
     put(e, "db", "m,h=x a=1,b=2 " AT(5) "m,h=y a=3,b=4 " AT(5));
-    expect_choice(e, &y, "m,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
-                  "m,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_choice(e, &y, "m,h=y a 5 3\nm,h=y b 5 4\n");
     put(e, "db", "m,g=1,h=y a=5 " AT(6));
-    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=x a 5 1\nm,h=x b 5 2\nm,h=y a 5 3\nm,h=y b 5 4\n",
-                  "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
+    expect_choice(e, &y, "m,g=1,h=y a 6 5\nm,h=y a 5 3\nm,h=y b 5 4\n");
     tsm_engine_close(e);
 }
 

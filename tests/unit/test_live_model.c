@@ -33,6 +33,7 @@
 #include "store/disk/data_dir.h"
 #include "store/disk/shard_lock.h"
 #include "store/engine/engine.h"
+#include "store/read/choice.h"
 #include "store/read/scan.h"
 #include "temp_dir.h"
 
@@ -119,13 +120,13 @@ static void note_values(struct seen *seen, int series, int field, const struct t
     }
 }
 
-static void note_shard(struct seen *seen, const struct tsm_shard *s)
+static void note_keys(struct seen *seen, const struct tsm_shard *s, size_t from, size_t nkeys)
 {
     struct tsm_scan *sc = tsm_scan_new();
     struct tsm_err err;
-    size_t first = s->nkeys ? (size_t)below((int)s->nkeys) : 0; /* not always in order */
-    for (size_t k = 0; k < s->nkeys; k++) {
-        size_t key = (first + k) % s->nkeys;
+    size_t first = nkeys ? (size_t)below((int)nkeys) : 0; /* not always in order */
+    for (size_t k = 0; k < nkeys; k++) {
+        size_t key = from + (first + k) % nkeys;
         struct tsm_str series, field;
         const struct tsm_values *v;
         MUST(tsm_key_split(tsm_shard_key(s, key), &series, &field));
@@ -148,6 +149,35 @@ static void note_shard(struct seen *seen, const struct tsm_shard *s)
         MUST(count == 0 || count == n);
     }
     tsm_scan_free(sc);
+}
+
+static void note_chosen(struct seen *seen, const struct tsm_shard *s, struct tsm_wanted w)
+{
+    const struct tsm_measurement *m;
+    struct tsm_choice *c = NULL;
+    struct tsm_err err;
+    must(tsm_measurement_find(s, TSM_STR("m"), &m, &err), &err);
+    if (m)
+        must(tsm_choose_series(s, m, &w, &c, &err), &err);
+    for (size_t i = 0; c && i < c->nseries; i++)
+        note_keys(seen, &c->shard, c->series[i].first, c->series[i].nkeys);
+    tsm_choice_free(c);
+}
+
+/* By the numbers of all keys, or by the indexes as a query does. */
+static void note_shard(struct seen *seen, struct tsm_shard *s)
+{
+    char host = (char)('0' + below(SERIES));
+    struct tsm_wanted w = {TSM_WANT_EQUAL, TSM_STR("h"), .value = tsm_str(&host, 1)};
+    struct tsm_err err;
+    if (below(2)) {
+        must(tsm_shard_number(s, &err), &err);
+        note_keys(seen, s, 0, s->nkeys);
+        return;
+    }
+    note_chosen(seen, s, w);
+    w.kind = TSM_WANT_UNEQUAL;
+    note_chosen(seen, s, w);
 }
 
 /* A row is there with all of its fields, or not at all. */
@@ -184,8 +214,8 @@ static struct seen *read_database(int db)
     const struct tsm_rp *rp = d ? tsm_meta_rp(d, TSM_STR("autogen")) : NULL;
     for (size_t i = 0; rp && i < rp->ngroups; i++) {
         struct tsm_shard *s;
-        int rc = tsm_engine_read_shard(world.engine, name, rp->name, rp->groups[i].shards[0], NULL,
-                                       &s, &err);
+        int rc = tsm_engine_read_series(world.engine, name, rp->name, rp->groups[i].shards[0], NULL,
+                                        &s, &err);
         if (rc == TSM_ENOTFOUND)
             continue;
         must(rc, &err);

@@ -46,15 +46,25 @@ static struct tsm_shard *make_shard(void)
     return s;
 }
 
-struct values { /* of a tag, as they come */
-    char text[200];
-    size_t n;
-};
-
-static void take_value(void *ctx, struct tsm_str value)
+static void take_value(void *set, struct tsm_str value)
 {
-    struct values *v = ctx;
-    v->n += (size_t)snprintf(v->text + v->n, sizeof v->text - v->n, "%.*s|", (int)value.n, value.p);
+    size_t n = ((struct tsm_name_set *)set)->n;
+    assert_int_equal(tsm_name_set_add(set, value, 0), n);
+}
+
+static void expect_values(const struct tsm_shard *s, const struct tsm_measurement *m, size_t tag,
+                          const char *expected)
+{
+    struct tsm_name_set set = {0};
+    struct tsm_arena a = {0};
+    const char *text = "";
+    size_t n;
+    assert_true(tsm_measurement_values(s, m, tag, take_value, &set, &a));
+    for (const struct tsm_str *v = tsm_name_set_list(&set, &a, &n); n--; v++)
+        text = tsm_arena_printf(&a, "%s%.*s|", text, (int)v->n, v->p);
+    assert_string_equal(text, expected);
+    tsm_name_set_release(&set);
+    tsm_arena_release(&a);
 }
 
 /* False: all series have to be looked at. */
@@ -83,8 +93,6 @@ static void a_tag_finds_its_series(void **state)
     static const char *const tags[] = {"a", "b", "c", "d"};
     static const char *const values[] = {"x1", "x 0", "x", "1", "10", "007", "zzz", "!"};
     struct tsm_series_numbers found;
-    for (size_t t = 0; t < 3; t++) /* the first question looks at all series */
-        assert_false(select_equal(s, m, tags[t], "1", &found));
     for (size_t t = 0; t < 4; t++)
         for (size_t v = 0; v < sizeof values / sizeof *values; v++) {
             struct tsm_tag_list l = {0};
@@ -106,14 +114,8 @@ static void a_tag_finds_its_series(void **state)
             tsm_tag_list_release(&l);
             tsm_arena_release(&a);
         }
-    struct values all = {0};
-    struct tsm_arena texts = {0};
-    assert_true(tsm_measurement_values(s, m, 0, take_value, &all, &texts));
-    assert_string_equal(all.text, "x 0|x 1|x 2|x 3|x 4|x 5|x 6|x0|x1|x2|x3|x4|x5|x6|");
-    all.n = 0;
-    assert_true(tsm_measurement_values(s, m, 1, take_value, &all, &texts));
-    assert_string_equal(all.text, "0|1|10|2|3|4|5|6|7|8|9|");
-    tsm_arena_release(&texts);
+    expect_values(s, m, 0, "x 0|x 1|x 2|x 3|x 4|x 5|x 6|x0|x1|x2|x3|x4|x5|x6|");
+    expect_values(s, m, 1, "0|1|10|2|3|4|5|6|7|8|9|");
     tsm_shard_close(s);
 }
 
@@ -327,8 +329,10 @@ static void every_condition_uses_the_orders(void **state)
     tsm_measurements_free(s->measurements);
     s->measurements = tsm_measurements_new(true);
     assert_int_equal(tsm_measurement_find(s, TSM_STR("cpu"), &m, NULL), TSM_OK);
-    for (size_t t = 0; t < m->ntags; t++)
-        assert_false(select_equal(s, m, (const char[]){m->tags[t].p[0], 0}, "1", &found));
+    for (size_t t = 0; t < m->ntags; t++) {
+        assert_true(select_equal(s, m, (const char[]){m->tags[t].p[0], 0}, "1", &found));
+        tsm_series_numbers_release(&found);
+    }
     compare_drawn(s, s, 1);
     count_tests(s);
     tsm_shard_close(s);

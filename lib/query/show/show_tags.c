@@ -273,7 +273,9 @@ static int add_indexed(struct lister *l, const struct tsm_shard *s, struct tsm_s
 {
     const struct tsm_measurement *m;
     int rc = tsm_measurement_find(s, name, &m, l->s->err);
-    *known = rc == TSM_OK && m && m->indexed && !l->value && (!s->live || !s->live->nextras);
+    *known = rc == TSM_OK && m && m->indexed && !l->value && m->stored == m;
+    for (size_t i = 0; i < s->nfiles; i++)
+        *known = *known && s->files[i]->tombstones.n == 0;
     struct tsm_buf escaped = {0};
     tsm_escape_measurement(&escaped, name);
     for (size_t i = 0; i < s->nfiles && *known && rc == TSM_OK; i++)

@@ -7,8 +7,8 @@
  * would see only in part. While a memtable is being written to files, readers use the files from
  * before. The flush opens the new files itself, so that no reader waits for that.
  *
- * The keys of a shard are those of its files and those that only memory has. Each memtable notes
- * the new columns of its series, so that only the columns since the last reader are looked at.
+ * Each memtable notes the new columns of its series. A reader adds those since the last reader to
+ * the memtable's index (store/read/memory_index.h).
  */
 #include "store/engine/engine_impl.h"
 
@@ -24,7 +24,6 @@
 enum {
     MAX_TRIES = 10, /* when memtables are frozen all the time */
     TURN = 4096,    /* columns whose names are copied while holding the fair lock once */
-    MANY = 32, /* if memory has so many times fewer keys than the files, each key is searched for */
 };
 
 /* A shard that was given out. */
@@ -38,8 +37,7 @@ struct given {
 struct table {
     struct tsm_memtable *memtable; /* shared */
     uint64_t number;
-    size_t read;    /* so many of the new columns of its series are known */
-    size_t n;       /* so many there were when it was taken */
+    size_t n;       /* new columns of its series when it was taken */
     size_t cleared; /* tsm_memtable_cleared() then */
     /* It is held from then on, as a delete may clear the shard in it: */
     unsigned epoch;
@@ -59,11 +57,6 @@ struct reading {
     size_t cleared;  /* of the shard in that one */
     struct table *tables;
     size_t ntables, captables;
-    struct tsm_made_column *made; /* copied while holding the fair lock once */
-    size_t nmade;
-    struct tsm_extra_key *fresh;
-    size_t nfresh, capfresh;
-    struct tsm_buf key;
 };
 
 /* ---- memtables and files --------------------------------------------------------------------- */
@@ -148,7 +141,7 @@ static int look_at_files(struct tsm_engine *e, struct tsm_cached_shard *c,
 }
 
 /* Opens the new files of a shard, if somebody may ask for it. */
-static void prepare_shard(struct tsm_engine *e, const char *dir, size_t ncolumns)
+static void prepare_shard(struct tsm_engine *e, const char *dir)
 {
     struct tsm_cached_shard *c = tsm_shard_cache_find(e->cache, dir);
     if (!c)
@@ -159,8 +152,6 @@ static void prepare_shard(struct tsm_engine *e, const char *dir, size_t ncolumns
     pthread_mutex_unlock(&c->mutex);
     if (old)
         tsm_open_files_open(e->fs, dir, old, &now, NULL); /* the next reader reports a failure */
-    if (now && ncolumns > now->all / MANY)
-        tsm_open_files_index(now);
     pthread_mutex_lock(&c->mutex);
     if (now) {
         tsm_open_files_close(c->next);
@@ -176,7 +167,7 @@ void tsm_engine_prepare_files(struct tsm_engine *e, const struct tsm_engine_work
     size_t n;
     tsm_memtable_made(w->table, shard, &n);
     if (n && !w->shards[shard]->dropped)
-        prepare_shard(e, w->shards[shard]->files->dir, n);
+        prepare_shard(e, w->shards[shard]->files->dir);
 }
 
 struct tsm_cached_shard *tsm_engine_keep_files(struct tsm_engine *e, const char *dir)
@@ -220,136 +211,56 @@ static int take_all(struct reading *r, uint64_t id, struct tsm_err *err)
 
 /* ---- the keys -------------------------------------------------------------------------------- */
 
-/* Whether what is known of the keys in memory still is. */
-static bool is_valid(const struct reading *r)
+/* The index of a memtable as the last reader has left it, or a new one. */
+static struct tsm_memory_part take_index(const struct tsm_key_table *old, const struct table *t)
 {
-    const struct tsm_cached_shard *c = r->cached;
-    if (!c->table || c->table->files != r->files)
-        return false;
-    /* When a memtable has been written to files, its keys are no longer extra. */
-    for (size_t i = 0; i < c->nread; i++) {
-        bool found = false;
-        for (size_t k = 0; k < r->ntables && !found; k++)
-            found = r->tables[k].number == c->read[i].table &&
-                    r->tables[k].cleared == c->read[i].cleared;
-        if (!found)
-            return false;
+    for (size_t i = 0; old && i < old->memory.n; i++) {
+        struct tsm_memory_part p = old->memory.parts[i];
+        if (p.table == t->number && p.cleared == t->cleared) {
+            tsm_memory_index_share(p.index);
+            return p;
+        }
     }
-    return true;
+    return (struct tsm_memory_part){
+        .table = t->number, .cleared = t->cleared, .index = tsm_memory_index_new()};
 }
 
-static void forget_keys(struct tsm_cached_shard *c)
+/* Adds the columns that the reader sees, and that the index lacks. */
+static void update_index(const struct reading *r, const struct table *t, struct tsm_memory_part *p)
 {
-    tsm_key_table_free(c->table);
-    c->table = NULL;
-    tsm_extra_texts_free(c->texts);
-    c->texts = tsm_extra_texts_new();
-    tsm_map_release(&c->extra_map);
-    c->nread = 0;
-}
-
-static void find_start(struct reading *r)
-{
-    const struct tsm_cached_shard *c = r->cached;
-    size_t fresh = 0;
-    for (size_t i = 0; i < r->ntables; i++) {
-        struct table *t = &r->tables[i];
-        for (size_t k = 0; k < c->nread; k++)
-            if (c->read[k].table == t->number)
-                t->read = c->read[k].n;
-        fresh += t->n - t->read;
-    }
-    if (fresh > r->files->all / MANY)
-        tsm_open_files_index(r->files);
-}
-
-static void add_key(struct reading *r, const struct tsm_made_column *m)
-{
-    struct tsm_cached_shard *c = r->cached;
-    tsm_buf_reset(&r->key);
-    tsm_buf_str(&r->key, tsm_mem_series_key(m->series));
-    tsm_buf_str(&r->key, TSM_FIELD_SEPARATOR);
-    tsm_buf_str(&r->key, m->field->name);
-    struct tsm_str key = tsm_buf_view(&r->key);
-    if (tsm_open_files_has(r->files, key))
-        return;
-    uint64_t hash = tsm_hash(key);
-    if (tsm_map_get(&c->extra_map, key, hash) != TSM_MAP_NONE)
-        return;
-    struct tsm_extra_key extra = {tsm_arena_str(&c->texts->arena, key), m->field->type,
-                                  (uint32_t)tsm_mem_series_key(m->series).n};
-    tsm_map_put(&c->extra_map, extra.key, hash, 0);
-    TSM_GROW(r->fresh, r->nfresh + 1, r->capfresh);
-    r->fresh[r->nfresh++] = extra;
-}
-
-/* The caller holds the fair lock. True when nothing is left to be copied. */
-static bool take_some(struct reading *r)
-{
-    r->nmade = 0;
-    for (size_t i = 0; i < r->ntables; i++) {
-        struct table *t = &r->tables[i];
-        const struct tsm_made_column *made = tsm_memtable_made_then(t->memtable, r->shard,
-                                                                    t->cleared);
-        for (; t->read < t->n && r->nmade < TURN; t->read++)
-            r->made[r->nmade++] = made[t->read];
-        if (t->read < t->n)
-            return false;
-    }
-    return true;
-}
-
-static void pass_tables(struct reading *r, struct tsm_live *l)
-{
-    l->ntables = r->ntables;
-    l->tables = tsm_calloc(r->ntables, sizeof *l->tables);
-    for (size_t i = 0; i < r->ntables; i++) {
-        const struct table *t = &r->tables[i];
-        l->tables[i] = (struct tsm_live_table){t->memtable, t->number, t->epoch, t->limit};
-    }
-}
-
-/* Copies the keys of all columns that the reader sees. */
-static void find_keys(struct reading *r, struct tsm_live *l)
-{
-    bool done;
-    r->made = tsm_realloc_array(r->made, TURN, sizeof *r->made);
-    do {
+    while (p->columns < t->n) {
+        size_t n = t->n - p->columns < TURN ? t->n - p->columns : TURN;
+        struct tsm_made_column *made = tsm_realloc_array(NULL, n, sizeof *made);
         tsm_turn_take(&r->e->turn);
-        done = take_some(r);
+        memcpy(made, tsm_memtable_made_then(t->memtable, r->shard, t->cleared) + p->columns,
+               n * sizeof *made);
         tsm_turn_give(&r->e->turn);
-        for (size_t i = 0; i < r->nmade; i++)
-            add_key(r, &r->made[i]);
-    } while (!done);
-    pass_tables(r, l);
-}
-
-static void note_read(struct reading *r)
-{
-    struct tsm_cached_shard *c = r->cached;
-    c->read = tsm_realloc_array(c->read, r->ntables, sizeof *c->read);
-    c->nread = r->ntables;
-    for (size_t i = 0; i < r->ntables; i++)
-        c->read[i] = (struct tsm_table_read){r->tables[i].number, r->tables[i].read,
-                                             r->tables[i].cleared};
-    c->looked = c->kept ? UINT64_MAX : r->installed;
+        tsm_memory_index_add(p->index, made, n);
+        p->columns += n;
+        tsm_free(made);
+    }
 }
 
 /* Brings the table of keys up to date; the memtables are held by l then. */
 static void update_keys(struct reading *r, struct tsm_live *l)
 {
     struct tsm_cached_shard *c = r->cached;
-    if (!is_valid(r))
-        forget_keys(c);
-    find_start(r);
-    if (r->ntables)
-        find_keys(r, l);
-    note_read(r);
-    if (c->table && r->nfresh == 0)
-        return;
     struct tsm_key_table *old = c->table;
-    c->table = tsm_key_table_new(r->files, c->texts, old, r->fresh, r->nfresh);
+    struct tsm_memory_view memory = {tsm_calloc(r->ntables, sizeof *memory.parts), r->ntables};
+    l->ntables = r->ntables;
+    l->tables = r->ntables ? tsm_calloc(r->ntables, sizeof *l->tables) : NULL;
+    for (size_t i = 0; i < r->ntables; i++) {
+        const struct table *t = &r->tables[i];
+        memory.parts[i] = take_index(old, t);
+        update_index(r, t, &memory.parts[i]);
+        l->tables[i] = (struct tsm_live_table){t->memtable, t->number, t->epoch, t->limit};
+    }
+    c->table = tsm_key_table_next(old, r->files, &memory);
+    c->looked = c->kept ? UINT64_MAX : r->installed;
     tsm_key_table_free(old);
+    for (size_t i = 0; i < memory.n; i++)
+        tsm_memory_index_free(memory.parts[i].index);
+    tsm_free(memory.parts);
 }
 
 /* ---- giving out ------------------------------------------------------------------------------ */
@@ -365,27 +276,19 @@ static struct given *give(struct reading *r, uint64_t id, const struct tsm_damag
         .end = INT64_MAX,
         .files = t->files->files,
         .nfiles = t->files->nfiles,
-        .unread = t->unread,
+        .unread = true,
         .measurements = t->measurements,
         .table = t,
         .damage = damage,
         .reported = tsm_reported_new(),
     };
-    if (!t->unread) { /* else another reader may be numbering them now */
-        g->shard.nkeys = t->nkeys;
-        g->shard.places = t->places;
-        g->shard.first = t->first;
-    }
     if (l->ntables == 0)
         return g;
     g->live = *l;
     g->live.turn = &r->e->turn;
     g->live.shard = r->shard;
-    g->live.extras = t->extras;
-    g->live.nextras = t->nextras;
+    g->live.memory = t->memory;
     g->shard.live = &g->live;
-    if (!t->unread)
-        g->shard.views = tsm_live_views_new(t->nkeys);
     tsm_turn_take(&r->e->turn);
     g->live.behind = r->e->lives;
     if (r->e->lives)
@@ -512,10 +415,8 @@ static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *d
 {
     struct tsm_live l = {0};
     int rc = tsm_engine_stopped(r->e, id, err);
-    bool unread = false;
     if (rc == TSM_OK) {
         rc = take_all(r, id, err);
-        unread = rc == TSM_OK && atomic_load(&r->files->unread);
         rc = admit(r, id, damage, rc, err);
     }
     if (rc != TSM_OK) {
@@ -523,15 +424,14 @@ static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *d
         return rc;
     }
     update_keys(r, &l);
-    if (r->files->missing && !r->cached->table->nextras)
+    if (r->files->missing && !r->ntables)
         rc = tsm_err_set(err, TSM_ENOTFOUND, "open %s: No such file or directory", r->cached->dir);
     tsm_account_enter(r->account);
     struct given *g = give(r, id, damage, &l);
-    tsm_account_enter(NULL);
     *s = &g->shard;
-    /* The indexes have been read only now, and a damaged one was left out. */
-    if (rc == TSM_OK && unread && !atomic_load(&r->files->unread) && r->files->faults.len)
-        rc = admit(r, id, damage, rc, err);
+    if (rc == TSM_OK && !r->files->indexed)
+        rc = tsm_shard_number(*s, err);
+    tsm_account_enter(NULL);
     if (rc == TSM_OK)
         return TSM_OK;
     tsm_engine_release_shard(r->e, *s);
@@ -566,9 +466,6 @@ int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_s
     pthread_mutex_unlock(&r.cached->mutex);
     tsm_open_files_close(r.files);
     tsm_free(r.tables);
-    tsm_free(r.made);
-    tsm_free(r.fresh);
-    tsm_buf_release(&r.key);
     tsm_shard_cache_count(e->cache, r.cached);
     if (*s)
         ((struct given *)*s)->cached = r.cached;

@@ -1,153 +1,224 @@
-/* store/read/choice.c: choosing series by the indexes of the files, or among all of them. */
+/* store/read/choice.c: choosing series by the indexes, from a kept list, or among all keys. */
 #include "store/read/choice.h"
 
 #include "base/account.h"
 #include "base/alloc.h"
-#include "format/series_key.h"
-#include "store/read/live.h"
-#include "store/read/shard_keys.h"
+#include "store/read/measurement_impl.h"
+#include "store/read/shard_cache.h"
 #include "base/banned.h"
 
-enum { ROUNDS = 1024 }; /* series between two questions whether the work may go on */
+enum { FEW = 32 }; /* a search in the indexes pays for less than one series in so many */
+
+struct request {
+    const struct tsm_shard *s;
+    const struct tsm_measurement *m;
+    const struct tsm_wanted *wanted;
+    struct tsm_period period;
+    struct tsm_err *err;
+};
 
 void tsm_choice_free(struct tsm_choice *c)
 {
     if (!c)
         return;
-    if (c->numbered) {
-        tsm_free(c->shard.places);
-        tsm_free(c->shard.first);
-    }
+    tsm_series_list_free(c->list);
     if (c->viewed)
         tsm_live_views_free(c->shard.views);
     tsm_free(c->own);
     tsm_free(c);
 }
 
-/* ---- by the indexes of the files ------------------------------------------------------------- */
+/* ---- a list for one query -------------------------------------------------------------------- */
 
-static int add_ranges(const struct tsm_reader *r, const struct tsm_index_measurement *m,
-                      const struct tsm_series_numbers *found, struct tsm_key_ranges *to,
-                      struct tsm_err *err)
+static int search(const struct request *q, struct tsm_series_list **l)
 {
-    size_t n = found->others ? m->nseries : found->n;
-    int rc = tsm_account_fits_array(n, sizeof *to->items, err);
+    const struct tsm_measurement *m = q->m;
+    struct tsm_series_search search = {m->escaped, q->wanted, .period = q->period};
+    struct tsm_arrivals fresh = {0};
+    int rc = tsm_series_list_search(q->s, search, NULL, l, q->err);
+    if (rc != TSM_OK || !q->s->live)
+        return rc;
+    rc = tsm_memory_select(tsm_live_memory(q->s), m->escaped, m->tags, m->ntags, q->wanted, &fresh,
+                           q->err);
+    if (rc == TSM_OK)
+        tsm_series_list_add(l, q->s, &fresh);
+    tsm_free(fresh.items);
+    return rc;
+}
+
+/* ---- kept lists ------------------------------------------------------------------------------ */
+
+static size_t count_values(const struct request *q, struct tsm_str tag)
+{
+    const struct tsm_measurement *m = q->m, *stored = m->stored;
+    if (tsm_names_find(m->tags, m->ntags, tag) == SIZE_MAX)
+        return SIZE_MAX; /* so any of them has no series */
+    size_t at = tsm_names_find(stored->tags, stored->ntags, tag),
+           in_files = at == SIZE_MAX ? 1 : stored->derived->tags[at].most,
+           in_memory = tsm_memory_values(tsm_live_memory(q->s), m->escaped, tag, NULL, NULL);
+    return in_files > in_memory ? in_files : in_memory;
+}
+
+/* Estimates the part of all series that a search would find, or whose values it would test. */
+static double part_of(const struct request *q, const struct tsm_wanted *w)
+{
+    switch (w->kind) {
+    case TSM_WANT_EQUAL:
+        return 1 / (double)count_values(q, w->tag);
+    case TSM_WANT_MATCH:
+        return w->words && !tsm_wanted_untagged(w)
+                   ? (double)w->nwords / (double)count_values(q, w->tag)
+                   : 1;
+    case TSM_WANT_AND:
+        return part_of(q, w->lhs) * part_of(q, w->rhs);
+    case TSM_WANT_OR:
+        return part_of(q, w->lhs) + part_of(q, w->rhs);
+    default:
+        return 1;
+    }
+}
+
+/* For a part of the series, a list of all only pays if it is used again. */
+static bool needs_list(const struct request *q)
+{
+    struct tsm_derived *d = q->m->stored->derived;
+    bool tight = q->s->table && q->s->table->base->tight;
+    return d && (tsm_wanted_untagged(q->wanted) ||
+                 (!tight && part_of(q, q->wanted) * FEW >= 1 && atomic_exchange(&d->asked, true)));
+}
+
+static bool has_all_files(const struct request *q)
+{
+    for (size_t i = 0; i < q->s->nfiles; i++)
+        if (!tsm_period_has(q->period,
+                            (struct tsm_period){q->s->files[i]->tmin, q->s->files[i]->tmax}))
+            return false;
+    return true;
+}
+
+static bool covers(const struct tsm_series_list *l, struct tsm_period period)
+{
+    return l && tsm_period_has(l->covered, period);
+}
+
+/* The new list also covers what the old one did, so that two dashboards do not take turns. */
+static int renew(const struct request *q, struct tsm_derived *d, struct tsm_series_list **kept)
+{
+    static const struct tsm_wanted all = {.kind = TSM_WANT_ALL};
+    struct tsm_series_search search = {q->m->escaped, &all, .period = q->period};
+    if (*kept)
+        search.period = tsm_period_hull(q->period, (*kept)->covered);
+    tsm_series_list_free(*kept);
+    int rc = tsm_series_list_search(q->s, search, d->account, kept, q->err);
     if (rc != TSM_OK)
         return rc;
-    TSM_GROW(to->items, to->n + n, to->cap);
-    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
-        struct tsm_key_range x;
-        uint32_t series = found->others ? (uint32_t)i : tsm_get_be32(found->p + 4 * i);
-        if (!tsm_tag_index_keys(&r->series, m, series, &x.from, &x.to))
-            return tsm_err_set(err, TSM_ECORRUPT, "%s: the index of series is damaged", r->path);
-        rc = tsm_reader_check_keys(r, x.from, x.to, err);
-        to->items[to->n++] = x;
-        if (rc == TSM_OK && i % ROUNDS == 0)
-            rc = tsm_account_step(err);
-    }
+    (*kept)->postings = tsm_postings_new(d->account);
+    if (kept == &d->bounded)
+        tsm_series_list_find_periods(*kept, q->s);
+    return TSM_OK;
+}
+
+/* *l stays NULL if a later reader has added series to the list. */
+static int take_kept(const struct request *q, struct tsm_series_list **l)
+{
+    struct tsm_derived *d = q->m->stored->derived;
+    pthread_mutex_lock(&d->mutex);
+    struct tsm_series_list **kept = has_all_files(q) && !covers(d->bounded, q->period)
+                                        ? &d->all
+                                        : &d->bounded;
+    int rc = covers(*kept, q->period) ? TSM_OK : renew(q, d, kept);
+    if (rc == TSM_OK && tsm_series_list_update(kept, q->s, q->m->escaped))
+        *l = tsm_series_list_share(*kept);
+    pthread_mutex_unlock(&d->mutex);
     return rc;
 }
 
-/* The keys of the wanted series in one file. */
-static int look_up(const struct tsm_reader *r, struct tsm_str name, const struct tsm_wanted *wanted,
-                   struct tsm_key_ranges *to, struct tsm_err *err)
+/* ---- the series of a list -------------------------------------------------------------------- */
+
+static size_t position_of(const struct tsm_series_list *l, size_t posted)
 {
-    int rc = TSM_OK;
-    for (int tagged = 0; tagged < 2 && rc == TSM_OK; tagged++) {
-        struct tsm_index_measurement m;
-        struct tsm_series_numbers found;
-        if (!tsm_tag_index_find(&r->series, name, tagged, &m))
-            return tsm_err_set(err, TSM_ECORRUPT, "%s: the index of series is damaged", r->path);
-        if (m.nseries == 0)
-            continue;
-        rc = tsm_tag_lookup(r, &m, wanted, &found, err);
-        if (rc == TSM_OK)
-            rc = add_ranges(r, &m, &found, to, err);
-        tsm_series_numbers_release(&found);
-    }
-    return rc;
+    return l->positions ? l->positions[posted] : posted;
 }
 
-/* The keys of the wanted series that only memory has. */
-static int look_up_extras(const struct tsm_shard *s, const struct tsm_measurement *m,
-                          const struct tsm_wanted *wanted, struct tsm_key_ranges *to,
-                          struct tsm_err *err)
+struct posting {
+    const struct tsm_choice *c;
+    struct tsm_key_room *room; /* so a dense file need not keep every series */
+};
+
+static struct tsm_str posted_key(const void *posting, size_t i)
 {
+    const struct posting *p = posting;
+    const struct tsm_shard_series *x = &p->c->list->series[position_of(p->c->list, i)];
+    struct tsm_str key = tsm_shard_key_in(&p->c->shard, x->first, p->room);
+    return tsm_str(key.p, x->key_len < key.n ? x->key_len : key.n);
+}
+
+/* *marks: for each series whether it may be wanted; stays NULL for all. */
+static int mark_wanted(const struct tsm_choice *c, const struct request *q, bool **marks)
+{
+    struct tsm_key_room room = {0};
+    struct posting keys = {c, &room};
+    struct tsm_posted p = {c->list->postings, (uint32_t)c->nseries, posted_key, &keys,
+                           q->m->tags,        q->m->ntags};
     struct tsm_series_numbers found;
-    int rc = tsm_measurement_select(s, m, wanted, &found, err);
-    size_t n = found.others ? m->nextras : found.n;
-    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
-        const struct tsm_shard_series *x =
-            &m->extras[found.others ? i : tsm_get_be32(found.p + 4 * i)];
-        TSM_GROW(to->items, to->n + 1, to->cap);
-        to->items[to->n++] = (struct tsm_key_range){x->first, x->first + x->nkeys};
+    int rc = tsm_postings_select(&p, q->wanted, &found, q->err);
+    if (rc == TSM_OK && !found.others) {
+        *marks = tsm_calloc(c->nseries + 1, sizeof **marks);
+        for (size_t i = 0; i < found.n; i++)
+            (*marks)[position_of(c->list, tsm_get_be32(found.p + 4 * i))] = true;
     }
+    tsm_key_room_release(&room);
     tsm_series_numbers_release(&found);
     return rc;
 }
 
-/* The shard has one file: its numbers stay. */
-static void take_ranges(struct tsm_choice *c, const struct tsm_key_ranges *ranges)
+/* Counts the marked series that may have values in the period, and puts them into c->own if that is
+ * there. */
+static size_t sift(struct tsm_choice *c, const bool *marks, struct tsm_period period)
 {
-    const struct tsm_reader *r = c->shard.files[0];
-    c->shard.nkeys = r->nkeys;
-    c->own = tsm_realloc_array(NULL, ranges->n + 1, sizeof *c->own);
-    for (size_t i = 0; i < ranges->n; i++) {
-        struct tsm_key_range x = ranges->items[i];
-        struct tsm_str series = {0}, field;
-        tsm_reader_split(r, x.from, &series, &field);
-        c->own[c->nseries++] = (struct tsm_shard_series){x.from, x.to - x.from, (uint32_t)series.n};
-    }
-}
-
-/* The keys have been numbered. */
-static void list_series(struct tsm_choice *c)
-{
-    struct tsm_str last = {0}, field; /* the series before */
-    struct tsm_key_room room = {0};
-    size_t cap = 0;
-    for (size_t i = 0; i < c->shard.nkeys; i++) {
-        if (tsm_key_is_of(tsm_shard_key_in(&c->shard, i, &room), last)) {
-            c->own[c->nseries - 1].nkeys++;
+    const struct tsm_series_list *l = c->list;
+    size_t n = 0;
+    for (size_t i = 0; i < l->nseries; i++) {
+        if (marks && !marks[i])
             continue;
-        }
-        last = (struct tsm_str){0};
-        tsm_shard_split(&c->shard, i, &last, &field);
-        TSM_GROW(c->own, c->nseries + 1, cap);
-        c->own[c->nseries++] = (struct tsm_shard_series){(uint32_t)i, 1, (uint32_t)last.n};
+        bool dead = l->periods && !tsm_periods_meet(l->periods[i], period);
+        if (!dead && c->own)
+            c->own[n] = l->series[i];
+        c->partial |= dead;
+        n += !dead;
     }
-    tsm_key_room_release(&room);
+    return n;
 }
 
-static int choose_by_index(struct tsm_choice *c, const struct tsm_measurement *m,
-                           const struct tsm_wanted *wanted, struct tsm_err *err)
+static int choose_in_list(struct tsm_choice *c, const struct request *q)
 {
-    struct tsm_shard *s = &c->shard;
-    struct tsm_key_ranges *ranges = tsm_calloc(s->nfiles + 1, sizeof *ranges);
-    struct tsm_buf escaped = {0};
-    int rc = TSM_OK;
-    tsm_escape_measurement(&escaped, m->name);
-    for (size_t i = 0; i < s->nfiles && rc == TSM_OK; i++)
-        rc = look_up(s->files[i], tsm_buf_view(&escaped), wanted, &ranges[i], err);
-    if (rc == TSM_OK && m->nextras)
-        rc = look_up_extras(s, m, wanted, &ranges[s->nfiles], err);
-    if (rc == TSM_OK && s->nfiles == 1 && !s->live) {
-        take_ranges(c, ranges);
-    } else if (rc == TSM_OK) {
-        c->numbered = true;
-        rc = tsm_shard_unite_keys(s, ranges, err);
-        if (rc == TSM_OK)
-            list_series(c);
+    const struct tsm_series_list *l = c->list;
+    bool *marks = NULL;
+    c->shard = tsm_series_list_shard(l, q->s);
+    c->series = l->series;
+    c->nseries = l->nseries;
+    c->partial = !covers(l, TSM_ALWAYS);
+    int rc = l->postings ? mark_wanted(c, q, &marks) : TSM_OK;
+    c->nseries = sift(c, marks, q->period);
+    bool copy = c->nseries < l->nseries || l->unsorted;
+    if (rc == TSM_OK && copy)
+        rc = tsm_account_fits_array(c->nseries, sizeof *c->own, q->err);
+    if (rc == TSM_OK && copy) {
+        c->series = c->own = tsm_realloc_array(NULL, c->nseries + 1, sizeof *c->own);
+        sift(c, marks, q->period);
+        if (l->unsorted)
+            tsm_shard_series_sort(&c->shard, c->own, c->nseries);
     }
-    for (size_t i = 0; i <= s->nfiles; i++)
-        tsm_free(ranges[i].items);
-    tsm_free(ranges);
-    tsm_buf_release(&escaped);
-    s->unread = false;
-    if (c->own)
-        tsm_shard_series_sort(s, c->own, c->nseries);
-    c->series = c->own;
+    tsm_free(marks);
     return rc;
+}
+
+static int choose_by_index(struct tsm_choice *c, const struct request *q)
+{
+    int rc = needs_list(q) ? take_kept(q, &c->list) : TSM_OK;
+    if (rc == TSM_OK && !c->list)
+        rc = search(q, &c->list);
+    return rc == TSM_OK ? choose_in_list(c, q) : rc;
 }
 
 /* ---- among all series ------------------------------------------------------------------------ */
@@ -173,25 +244,28 @@ static int choose_among(struct tsm_choice *c, const struct tsm_measurement *m,
 }
 
 int tsm_choose_series(const struct tsm_shard *s, const struct tsm_measurement *m,
-                      const struct tsm_wanted *wanted, struct tsm_choice **out, struct tsm_err *err)
+                      const struct tsm_wanted *wanted, struct tsm_choice **c, struct tsm_err *err)
+{
+    return tsm_choose_series_in(s, m, wanted, TSM_ALWAYS, c, err);
+}
+
+int tsm_choose_series_in(const struct tsm_shard *s, const struct tsm_measurement *m,
+                         const struct tsm_wanted *wanted, struct tsm_period period,
+                         struct tsm_choice **out, struct tsm_err *err)
 {
     struct tsm_choice *c = tsm_calloc(1, sizeof *c);
-    c->shard = *s;
-    /* Who keeps a shard open keeps the list of all its series, too. */
-    bool list = !m->indexed ||
-                (tsm_measurements_last(s->measurements) && tsm_wanted_untagged(wanted));
-    int rc = list ? TSM_OK : choose_by_index(c, m, wanted, err);
+    int rc = m->indexed ? choose_by_index(c, &(struct request){s, m, wanted, period, err}) : TSM_OK;
     if (rc == TSM_ECORRUPT) { /* what is damaged, the keys will tell */
         tsm_choice_free(c);
         c = tsm_calloc(1, sizeof *c);
     }
-    if (rc == TSM_ECORRUPT || list) {
+    if (rc == TSM_ECORRUPT || !m->indexed) {
         const struct tsm_measurement *all;
         rc = tsm_measurement_list(s, m->name, &c->shard, &all, err);
         if (rc == TSM_OK && all)
             rc = choose_among(c, all, wanted, err);
     }
-    if (rc == TSM_OK && s->live && s->unread) {
+    if (rc == TSM_OK && s->live && !c->shard.views) {
         c->shard.views = tsm_live_views_new(c->shard.nkeys);
         c->viewed = true;
     }

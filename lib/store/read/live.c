@@ -179,8 +179,14 @@ static struct keys make_keys(struct tsm_str series, size_t from, size_t to)
     return (struct keys){series, tsm_hash(series), from, to, {0}};
 }
 
-static bool is_of_series(struct tsm_str key, struct tsm_str series)
+static bool is_of_series(const struct tsm_shard *s, size_t i, struct tsm_str series,
+                         struct tsm_key_room *room)
 {
+    const struct tsm_place *p = s->places ? &s->places[s->first[i]] : NULL;
+    const struct tsm_extra_key *x = p && p->file == s->nfiles ? &s->extras[p->position] : NULL;
+    if (x && !memchr(x->field->name.p, TSM_FIELD_SEPARATOR.p[0], x->field->name.n))
+        return tsm_str_eq(x->series, series); /* its text need not be put together */
+    struct tsm_str key = tsm_shard_key_in(s, i, room);
     return tsm_key_is_of(key, series) && find_separator(key, series.n + 1) == key.n;
 }
 
@@ -191,9 +197,9 @@ static struct keys find_series(const struct tsm_shard *s, size_t key, size_t at,
 {
     struct tsm_str series = tsm_shard_key_series(s, key, at);
     size_t from = key, to = key + 1;
-    while (from > 0 && is_of_series(tsm_shard_key_in(s, from - 1, room), series))
+    while (from > 0 && is_of_series(s, from - 1, series, room))
         from--;
-    while (to < s->nkeys && is_of_series(tsm_shard_key_in(s, to, room), series))
+    while (to < s->nkeys && is_of_series(s, to, series, room))
         to++;
     return make_keys(series, from, to);
 }

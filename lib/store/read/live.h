@@ -20,6 +20,7 @@
 #include <stdatomic.h>
 
 #include "store/memory/memtable.h"
+#include "store/read/memory_index.h"
 #include "store/read/shard.h"
 #include "store/memory/turn.h"
 
@@ -30,11 +31,10 @@ struct tsm_key_view {
     const struct tsm_column *columns[];
 };
 
-/* A key that no file has. */
+/* A key without a place in a file. */
 struct tsm_extra_key {
-    struct tsm_str key;
-    enum tsm_type type;
-    uint32_t series; /* bytes of its series key */
+    struct tsm_str series;
+    const struct tsm_field_def *field;
 };
 
 struct tsm_live_table {
@@ -63,11 +63,16 @@ struct tsm_live {
     uint32_t shard; /* its number in the memtables */
     struct tsm_live_table *tables;
     size_t ntables;
-    const struct tsm_extra_key *extras; /* ascending */
-    size_t nextras;
+    struct tsm_memory_view memory;    /* the series of these tables */
     struct tsm_live *before, *behind; /* in the engine's list, under the fair lock */
     atomic_bool outdated;             /* the reader has to give up */
 };
+
+static inline const struct tsm_memory_view *tsm_live_memory(const struct tsm_shard *s)
+{
+    static const struct tsm_memory_view none;
+    return s->live ? &s->live->memory : &none;
+}
 
 /* Whether memory has never had anything of the shard since its points were last put into files. */
 bool tsm_live_is_empty(const struct tsm_shard *s);

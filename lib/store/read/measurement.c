@@ -11,29 +11,28 @@
 #include "base/names.h"
 #include "base/sort.h"
 #include "format/tag_list.h"
+#include "store/read/measurement_impl.h"
 #include "store/read/shard_cache.h"
-#include "store/read/shard_keys.h"
-#include "store/read/tag_lookup.h"
-#include "store/read/tag_order.h"
 #include "base/banned.h"
 
-enum {
-    ROUNDS = 1024, /* keys between two questions whether the work may go on */
-    OFTEN = 2,     /* questions for a tag after which its order is worth its making */
-};
+enum { ROUNDS = 1024 }; /* keys between two questions whether the work may go on */
 
-struct tsm_kept_order {
-    struct tsm_tag_order *order; /* NULL: not made yet */
-    unsigned asked;
+/* How a measurement was found. With the first two, one that is not `indexed` stands for the fact
+ * that the indexes are not enough. */
+enum way { BY_FILES, BY_FILES_AND_MEMORY, BY_KEYS };
+
+struct item {
+    struct tsm_measurement *m;
+    enum way way;
 };
 
 struct tsm_measurements {
-    pthread_mutex_t mutex; /* for the members below, and for all orders */
-    struct tsm_measurement **items;
+    pthread_mutex_t mutex; /* for the members below */
+    struct item *items;
     size_t n, cap;
     struct tsm_finder finder; /* of the items, by name */
-    size_t bytes;
     bool lasts;
+    struct tsm_account account; /* counts the items, if they last */
     /* Of an unread shard whose keys had to be numbered after all; only the numbers count. */
     struct tsm_shard numbers;
     bool numbered;
@@ -44,16 +43,23 @@ struct tsm_measurements *tsm_measurements_new(bool lasts)
     struct tsm_measurements *all = tsm_calloc(1, sizeof *all);
     pthread_mutex_init(&all->mutex, NULL);
     all->lasts = lasts;
+    tsm_account_init(&all->account, NULL, 0);
     return all;
 }
 
 static void free_measurement(struct tsm_measurement *m)
 {
-    for (size_t i = 0; m->orders && i < m->ntags; i++)
-        tsm_tag_order_free(m->orders[i].order);
-    tsm_free(m->orders);
+    struct tsm_derived *d = m->derived;
+    if (d) {
+        tsm_postings_free(d->postings);
+        tsm_series_list_free(d->all);
+        tsm_series_list_free(d->bounded);
+        for (size_t i = 0; i < m->ntags; i++)
+            tsm_arena_release(&d->tags[i].arena);
+        pthread_mutex_destroy(&d->mutex);
+    }
+    tsm_free(d);
     tsm_free(m->series);
-    tsm_free(m->extras);
     tsm_arena_release(&m->arena);
     tsm_free(m);
 }
@@ -63,7 +69,7 @@ void tsm_measurements_free(struct tsm_measurements *all)
     if (!all)
         return;
     for (size_t i = 0; i < all->n; i++)
-        free_measurement(all->items[i]);
+        free_measurement(all->items[i].m);
     tsm_free(all->items);
     tsm_finder_release(&all->finder);
     tsm_free(all->numbers.places);
@@ -74,15 +80,7 @@ void tsm_measurements_free(struct tsm_measurements *all)
 
 size_t tsm_measurements_bytes(struct tsm_measurements *all)
 {
-    pthread_mutex_lock(&all->mutex);
-    size_t bytes = all->bytes;
-    pthread_mutex_unlock(&all->mutex);
-    return bytes;
-}
-
-bool tsm_measurements_last(const struct tsm_measurements *all)
-{
-    return all->lasts;
+    return sizeof *all + (size_t)atomic_load(&all->account.held);
 }
 
 /* ---- who asks, and who keeps ----------------------------------------------------------------- */
@@ -90,21 +88,18 @@ bool tsm_measurements_last(const struct tsm_measurements *all)
 /* Work for somebody whose account does not count it, as the result is kept. */
 struct work {
     struct tsm_account *asker;
-    bool lasts;
+    struct tsm_account *keeper; /* NULL: nothing is kept, after all */
     unsigned rounds;
 };
 
-static struct work begin_work(const struct tsm_measurements *all)
+static struct work begin_work(struct tsm_account *keeper)
 {
-    struct work w = {.lasts = all->lasts};
-    if (w.lasts)
-        w.asker = tsm_account_enter(NULL);
-    return w;
+    return (struct work){.asker = keeper ? tsm_account_enter(keeper) : NULL, .keeper = keeper};
 }
 
 static void end_work(struct work *w)
 {
-    if (w->lasts)
+    if (w->keeper)
         tsm_account_enter(w->asker);
 }
 
@@ -115,8 +110,8 @@ static int go_on(struct work *w, struct tsm_err *err)
         return TSM_OK;
     end_work(w);
     int code = tsm_account_step(err);
-    if (w->lasts)
-        tsm_account_enter(NULL);
+    if (w->keeper)
+        tsm_account_enter(w->keeper);
     return code;
 }
 
@@ -155,6 +150,8 @@ struct gather {
     struct tsm_name_set fields, tags;
     struct tsm_shard_field *types; /* by number in fields */
     size_t captypes, capseries;
+    uint32_t *most; /* by number in tags: values in one file; or NULL */
+    size_t capmost;
     struct tsm_tag_list parsed;
 };
 
@@ -221,152 +218,82 @@ static void finish(struct gather *g)
         memcpy(m->fields, g->types, m->nfields * sizeof *m->fields);
     tsm_sort(m->fields, m->nfields, sizeof *m->fields, compare_fields);
     m->tags = tsm_name_set_list(&g->tags, &m->arena, &m->ntags);
-    m->orders = tsm_calloc(m->ntags + 1, sizeof *m->orders);
     if (m->series)
         tsm_shard_series_sort(g->shard, m->series, m->nseries);
 }
 
-static int end_load(struct gather *g, int code, struct tsm_measurement **m, struct tsm_buf *escaped)
+static void add_derived(struct gather *g, struct tsm_account *keeper)
 {
-    if (!code)
-        finish(g);
-    tsm_name_set_release(&g->fields);
-    tsm_name_set_release(&g->tags);
-    tsm_tag_list_release(&g->parsed);
-    tsm_buf_release(escaped);
-    tsm_free(g->types);
-    *m = code ? NULL : g->m;
-    if (code)
-        free_measurement(g->m);
-    return code;
+    struct tsm_measurement *m = g->m;
+    struct tsm_derived *d = m->derived = tsm_calloc(1, sizeof *d + m->ntags * sizeof *d->tags);
+    d->account = keeper;
+    d->postings = m->series ? tsm_postings_new(keeper) : NULL;
+    pthread_mutex_init(&d->mutex, NULL);
+    for (size_t i = 0; g->most && i < m->ntags; i++)
+        d->tags[i].most = g->most[tsm_name_set_find(&g->tags, m->tags[i], 0)];
 }
 
-static int load(const struct tsm_shard *s, struct tsm_str name, struct work *w,
-                struct tsm_measurement **m, struct tsm_err *err)
-{
-    size_t from, to;
-    struct gather g = {
-        .shard = s, .m = tsm_calloc(1, sizeof *g.m), .rule = tsm_share_rule(&s->share, name)};
-    g.m->name = tsm_arena_str(&g.m->arena, name);
-    tsm_shard_measurement(s, name, &from, &to);
-    struct tsm_buf escaped = {0};
-    tsm_escape_measurement(&escaped, name);
-    return end_load(&g, walk(&g, tsm_buf_view(&escaped), from, to, w, err), m, &escaped);
-}
+/* ---- by the indexes -------------------------------------------------------------------------- */
 
-/* ---- by the indexes of the files ------------------------------------------------------------- */
-
-static int damaged(const struct tsm_reader *r, struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_ECORRUPT, "%s: the index of series is damaged", r->path);
-}
-
-/* As for damage, the keys are walked instead. */
-static int has_foreign(struct tsm_err *err)
-{
-    return tsm_err_set(err, TSM_ECORRUPT, "series of another group");
-}
-
-static int add_type(struct gather *g, struct tsm_str field, enum tsm_type type, struct tsm_err *err)
+/* False: the field has several types. Only the keys know which one counts. */
+static bool add_type(struct gather *g, struct tsm_str field, enum tsm_type type)
 {
     size_t n = g->fields.n, f = tsm_name_set_add(&g->fields, field, 0);
     TSM_GROW(g->types, f + 1, g->captypes);
     if (f == n)
         g->types[f] = (struct tsm_shard_field){field, type};
-    else if (g->types[f].type != type)
-        return tsm_err_set(err, TSM_ECORRUPT, "a field with two types");
-    return TSM_OK;
-}
-
-/* Adds what a file has of the measurement, with or without tags. TSM_ECORRUPT, too, when a field
- * has several types: only the keys know which one counts. */
-static int add_indexed(struct gather *g, const struct tsm_reader *r, struct tsm_str escaped,
-                       bool tagged, struct tsm_err *err)
-{
-    struct tsm_index_measurement m;
-    struct tsm_index_field *fields;
-    struct tsm_index_tag *tags;
-    size_t nfields, ntags;
-    if (!tsm_tag_index_find(&r->series, escaped, tagged, &m))
-        return damaged(r, err);
-    if (m.nseries == 0)
-        return TSM_OK;
-    if (!tsm_tag_index_names(&r->series, &m, &g->m->arena, &fields, &nfields, &tags, &ntags))
-        return damaged(r, err);
-    if (!tsm_share_has_all(&g->rule, r, &m, tags, ntags))
-        return has_foreign(err);
-    for (size_t i = 0; i < nfields; i++) {
-        int code = add_type(g, fields[i].name, fields[i].type, err);
-        if (code)
-            return code;
-    }
-    for (size_t i = 0; i < ntags; i++)
-        tsm_name_set_add(&g->tags, tags[i].name, 0);
     g->m->nseries = SIZE_MAX;
-    return TSM_OK;
+    return g->types[f].type == type;
 }
 
-static struct tsm_str extra_key(const struct tsm_shard *s, const struct tsm_shard_series *x)
+/* False, here and below: the keys have to be walked, for damage, types or hidden series. */
+static bool add_file(struct gather *g, const struct tsm_reader *r, bool tagged)
 {
-    return tsm_str(s->live->extras[x->first].key.p, x->key_len);
-}
-
-/* Adds a key that only memory has, if it is one of the measurement. */
-static int add_extra(struct gather *g, uint32_t key, struct tsm_str escaped, struct tsm_err *err)
-{
-    const struct tsm_extra_key *x = &g->shard->live->extras[key];
-    struct tsm_measurement *m = g->m;
-    struct tsm_str series, field;
-    if (!tsm_str_starts(x->key, escaped) || !tsm_key_split(x->key, &series, &field) ||
-        !tsm_str_eq(tsm_series_measurement(series), escaped))
-        return TSM_OK;
-    int code = add_type(g, field, x->type, err);
-    struct tsm_shard_series *last = m->nextras ? &m->extras[m->nextras - 1] : NULL;
-    if (last && last->first + last->nkeys == key && tsm_str_eq(extra_key(g->shard, last), series)) {
-        last->nkeys++;
-        return code;
+    struct tsm_arena a = {0};
+    struct tsm_file_schema x;
+    bool known = tsm_file_schema(r, g->m->escaped, tagged, &a, &x, NULL) == TSM_OK &&
+                 (x.nfields == 0 || tsm_share_has_all(&g->rule, r, &x.m, x.tags, x.ntags));
+    for (size_t i = 0; known && i < x.nfields; i++)
+        known = add_type(g, x.fields[i].name, x.fields[i].type);
+    for (size_t i = 0; known && i < x.ntags; i++) {
+        size_t n = g->tags.n, t = tsm_name_set_add(&g->tags, x.tags[i].name, 0);
+        TSM_GROW(g->most, t + 1, g->capmost);
+        if (t == n || x.tags[i].nvalues > g->most[t])
+            g->most[t] = x.tags[i].nvalues;
     }
-    TSM_GROW(m->extras, m->nextras + 1, g->capseries);
-    m->extras[m->nextras++] = (struct tsm_shard_series){key, 1, (uint32_t)series.n};
-    if (!code)
-        code = tsm_tag_list_parse(&g->parsed, series, &g->m->arena, err);
-    if (!code && tsm_share_hides(&g->rule, &g->parsed))
-        code = has_foreign(err);
-    g->tags.next = 0;
-    for (size_t t = 0; t < g->parsed.n && !code; t++)
-        tsm_name_set_add(&g->tags, g->parsed.items[t].key, 0);
-    g->m->nseries = SIZE_MAX;
-    return code;
+    tsm_arena_release(&a);
+    return known;
 }
 
-static int load_indexed(const struct tsm_shard *s, struct tsm_str name, struct tsm_measurement **m,
-                        struct tsm_err *err)
+static bool add_files(struct gather *g)
 {
-    struct gather g = {
-        .shard = s, .m = tsm_calloc(1, sizeof *g.m), .rule = tsm_share_rule(&s->share, name)};
-    struct tsm_buf escaped = {0};
-    int code = TSM_OK;
-    g.m->indexed = true;
-    g.m->name = tsm_arena_str(&g.m->arena, name);
-    tsm_escape_measurement(&escaped, name);
-    for (size_t i = 0; i < s->nfiles && code == TSM_OK; i++)
-        for (int tagged = 0; tagged < 2 && code == TSM_OK; tagged++)
-            code = add_indexed(&g, s->files[i], tsm_buf_view(&escaped), tagged, err);
-    for (size_t i = 0; s->live && i < s->live->nextras && code == TSM_OK; i++)
-        code = add_extra(&g, (uint32_t)i, tsm_buf_view(&escaped), err);
-    return end_load(&g, code, m, &escaped);
+    for (size_t i = 0; i < 2 * g->shard->nfiles; i++)
+        if (!add_file(g, g->shard->files[i / 2], i % 2))
+            return false;
+    return true;
 }
 
-/* The same shard with numbers for its keys. The caller holds the mutex. */
-static int number_keys(const struct tsm_shard *s, struct tsm_shard *numbered, struct tsm_err *err)
+static bool add_memory(struct gather *g, const struct tsm_measurement *stored)
 {
-    struct tsm_measurements *all = s->measurements;
-    *numbered = *s;
-    if (!s->unread)
-        return TSM_OK;
-    numbered->unread = false;
-    if (s->table)
-        return tsm_key_table_number(s->table, numbered, err);
+    struct tsm_name_set fields = {0};
+    for (size_t i = 0; i < stored->nfields; i++)
+        add_type(g, stored->fields[i].name, stored->fields[i].type);
+    for (size_t i = 0; i < stored->ntags; i++)
+        tsm_name_set_add(&g->tags, stored->tags[i], 0);
+    bool known = tsm_memory_names(tsm_live_memory(g->shard), stored->escaped, &g->rule, &fields,
+                                  &g->tags);
+    for (size_t i = 0; known && i < fields.n; i++)
+        known = add_type(g, fields.items[i].s, fields.items[i].kind);
+    tsm_name_set_release(&fields);
+    return known;
+}
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+/* For a shard that no daemon keeps. The caller holds the mutex. */
+static int number_once(struct tsm_shard *numbered, struct tsm_err *err)
+{
+    struct tsm_measurements *all = numbered->measurements;
     if (!all->numbered) {
         int code = tsm_shard_number_keys(numbered, err);
         if (code) {
@@ -383,47 +310,125 @@ static int number_keys(const struct tsm_shard *s, struct tsm_shard *numbered, st
     return TSM_OK;
 }
 
-/* ---- finding --------------------------------------------------------------------------------- */
-
-/* numbered: NULL: the indexes are enough. *out may have no series. */
-static int find_or_load(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
-                        const struct tsm_measurement **out, struct tsm_err *err)
+/* The same shard with numbers for its keys. */
+static int number_keys(const struct tsm_shard *s, struct tsm_shard *numbered, struct tsm_err *err)
 {
-    struct tsm_measurements *all = s->measurements;
-    struct tsm_measurement *m = NULL;
-    struct tsm_shard local;
-    struct tsm_share_rule rule = tsm_share_rule(&s->share, name);
-    struct tsm_str split = rule.place ? rule.place->tag : TSM_STR("");
+    *numbered = *s;
+    if (!s->unread)
+        return TSM_OK;
+    numbered->unread = false;
+    if (s->table)
+        return tsm_key_table_number(s->table, numbered, err);
+    pthread_mutex_lock(&s->measurements->mutex);
+    int code = number_once(numbered, err);
+    pthread_mutex_unlock(&s->measurements->mutex);
+    return code;
+}
+
+struct question {
+    const struct tsm_shard *shard;
+    struct tsm_str name, split;
+    struct tsm_share_rule rule;
+    const struct tsm_measurement *stored; /* for BY_FILES_AND_MEMORY */
+};
+
+static struct tsm_measurement *new_measurement(const struct question *q)
+{
+    struct tsm_measurement *m = tsm_calloc(1, sizeof *m);
+    struct tsm_buf escaped = {0};
+    tsm_escape_measurement(&escaped, q->name);
+    m->name = tsm_arena_str(&m->arena, q->name);
+    m->escaped = tsm_arena_str(&m->arena, tsm_buf_view(&escaped));
+    m->split = tsm_arena_str(&m->arena, q->split);
+    m->own = q->rule.own;
+    tsm_buf_release(&escaped);
+    return m;
+}
+
+static int load(const struct question *q, enum way way, struct work *w, struct tsm_measurement **m,
+                struct tsm_err *err)
+{
+    struct gather g = {.shard = q->shard, .m = new_measurement(q), .rule = q->rule};
+    int code = TSM_OK;
+    if (way == BY_KEYS) {
+        size_t from, to;
+        tsm_shard_measurement(g.shard, q->name, &from, &to);
+        code = walk(&g, g.m->escaped, from, to, w, err);
+    } else {
+        g.m->stored = way == BY_FILES ? g.m : q->stored;
+        g.m->indexed = way == BY_FILES ? add_files(&g) : add_memory(&g, q->stored);
+    }
+    if (!code)
+        finish(&g);
+    if (!code && w->keeper && way != BY_FILES_AND_MEMORY)
+        add_derived(&g, w->keeper);
+    tsm_name_set_release(&g.fields);
+    tsm_name_set_release(&g.tags);
+    tsm_tag_list_release(&g.parsed);
+    tsm_free(g.types);
+    tsm_free(g.most);
+    *m = code ? NULL : g.m;
+    if (code)
+        free_measurement(g.m);
+    return code;
+}
+
+static struct tsm_measurement *find_item(const struct tsm_measurements *all,
+                                         const struct question *q, enum way way, uint64_t hash)
+{
+    for (uint32_t at = 0, i; (i = tsm_finder_next(&all->finder, hash, &at)) != TSM_FINDER_NONE;) {
+        struct tsm_measurement *m = all->items[i].m;
+        if (all->items[i].way == way && tsm_str_eq(m->name, q->name) && m->own == q->rule.own &&
+            tsm_str_eq(m->split, q->split))
+            return m;
+    }
+    return NULL;
+}
+
+static int answer(const struct question *q, enum way way, const struct tsm_measurement **out,
+                  struct tsm_err *err)
+{
+    const struct tsm_shard *s = q->shard;
+    struct tsm_measurements *all = way == BY_FILES && s->table ? s->table->base->measurements
+                                                               : s->measurements;
+    uint64_t hash = tsm_hash(q->name);
+    int code = TSM_OK;
     pthread_mutex_lock(&all->mutex);
-    int code = numbered ? number_keys(s, numbered, err) : TSM_OK;
-    uint64_t hash = tsm_hash(name);
-    for (uint32_t at = 0, i;
-         !code && !m && (i = tsm_finder_next(&all->finder, hash, &at)) != TSM_FINDER_NONE;)
-        if (tsm_str_eq(all->items[i]->name, name) && (!numbered || !all->items[i]->indexed) &&
-            all->items[i]->own == rule.own && tsm_str_eq(all->items[i]->split, split))
-            m = all->items[i];
-    if (!code && !m) {
-        struct work w = begin_work(all);
-        code = s->unread && !numbered ? load_indexed(s, name, &m, err) : TSM_ECORRUPT;
-        if (code == TSM_ECORRUPT) {
-            code = number_keys(s, &local, err);
-            if (!code)
-                code = load(&local, name, &w, &m, err);
-        }
+    struct tsm_measurement *m = find_item(all, q, way, hash);
+    if (!m) {
+        struct work w = begin_work(all->lasts ? &all->account : NULL);
+        code = load(q, way, &w, &m, err);
         if (!code) {
-            m->own = rule.own;
-            m->split = split.n ? tsm_arena_str(&m->arena, split) : TSM_STR("");
             TSM_GROW(all->items, all->n + 1, all->cap);
             tsm_finder_add(&all->finder, hash, (uint32_t)all->n);
-            all->items[all->n++] = m;
-            all->bytes += sizeof *m + m->arena.bytes;
-            all->bytes += (m->indexed ? m->nextras : m->nseries) * sizeof *m->series;
+            all->items[all->n++] = (struct item){m, way};
         }
         end_work(&w);
     }
     pthread_mutex_unlock(&all->mutex);
     *out = m;
     return code;
+}
+
+/* numbered: NULL: the indexes are enough. *m may have no series. */
+static int find_or_load(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
+                        const struct tsm_measurement **m, struct tsm_err *err)
+{
+    struct question q = {.shard = s, .name = name, .rule = tsm_share_rule(&s->share, name)};
+    struct tsm_shard local;
+    q.split = q.rule.place ? q.rule.place->tag : TSM_STR("");
+    if (s->unread && !numbered) {
+        int code = answer(&q, BY_FILES, m, err);
+        q.stored = *m;
+        if (!code && (*m)->indexed && tsm_memory_has(tsm_live_memory(s), (*m)->escaped))
+            code = answer(&q, BY_FILES_AND_MEMORY, m, err);
+        if (code || (*m)->indexed)
+            return code;
+    }
+    *m = NULL;
+    q.shard = numbered = numbered ? numbered : &local;
+    int code = number_keys(s, numbered, err);
+    return code ? code : answer(&q, BY_KEYS, m, err);
 }
 
 static int find(const struct tsm_shard *s, struct tsm_str name, struct tsm_shard *numbered,
@@ -462,9 +467,7 @@ int tsm_shard_number(struct tsm_shard *s, struct tsm_err *err)
     struct tsm_shard numbered;
     if (!s->unread)
         return TSM_OK;
-    pthread_mutex_lock(&s->measurements->mutex);
     int code = number_keys(s, &numbered, err);
-    pthread_mutex_unlock(&s->measurements->mutex);
     if (code)
         return code;
     *s = numbered;
@@ -475,23 +478,46 @@ int tsm_shard_number(struct tsm_shard *s, struct tsm_err *err)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
+struct naming {
+    struct tsm_name_set *names;
+    struct tsm_arena *arena;
+};
+
+static void add_escaped(void *naming, struct tsm_str name)
+{
+    const struct naming *n = naming;
+    tsm_name_set_add(n->names, tsm_unescape(name, TSM_MEASUREMENT_SPECIALS, n->arena), 0);
+}
+
+/* Adds a measurement of a file, unless tombstones leave nothing of it. */
+static bool add_if_left(const struct tsm_shard *s, const struct tsm_reader *r,
+                        const struct tsm_index_measurement *x, struct naming *n)
+{
+    const struct tsm_measurement *m = NULL;
+    if (r->tombstones.n && (tsm_reader_check_keys(r, x->first_key, x->first_key + 1, NULL) ||
+                            tsm_reader_key_is_deleted(r, x->first_key))) {
+        struct question q = {s, tsm_unescape(x->name, TSM_MEASUREMENT_SPECIALS, n->arena),
+                             TSM_STR(""), .rule.own = UINT64_MAX};
+        if (answer(&q, BY_FILES, &m, NULL) != TSM_OK || !m->indexed ||
+            !tsm_str_eq(m->escaped, x->name))
+            return false;
+    }
+    if (!m || m->nseries)
+        add_escaped(n, x->name);
+    return true;
+}
+
 static bool names_by_index(const struct tsm_shard *s, struct tsm_arena *a,
                            struct tsm_name_set *names)
 {
+    struct naming n = {names, a};
     struct tsm_index_measurement m;
     for (size_t i = 0; i < s->nfiles; i++)
-        for (uint32_t k = 0; k < s->files[i]->series.nmeasurements; k++) {
-            if (!tsm_tag_index_measurement(&s->files[i]->series, k, &m))
+        for (uint32_t k = 0; k < s->files[i]->series.nmeasurements; k++)
+            if (!tsm_tag_index_measurement(&s->files[i]->series, k, &m) ||
+                !add_if_left(s, s->files[i], &m, &n))
                 return false;
-            tsm_name_set_add(names, tsm_unescape(m.name, TSM_MEASUREMENT_SPECIALS, a), 0);
-        }
-    for (size_t i = 0; s->live && i < s->live->nextras; i++) {
-        struct tsm_str series, field;
-        if (tsm_key_split(s->live->extras[i].key, &series, &field))
-            tsm_name_set_add(
-                names, tsm_unescape(tsm_series_measurement(series), TSM_MEASUREMENT_SPECIALS, a),
-                0);
-    }
+    tsm_memory_measurements(tsm_live_memory(s), add_escaped, &n);
     return true;
 }
 
@@ -528,9 +554,7 @@ static int all_names(const struct tsm_shard *s, struct tsm_arena *a, struct tsm_
     if (s->unread && names_by_index(s, a, names))
         return TSM_OK;
     struct tsm_shard numbered;
-    pthread_mutex_lock(&s->measurements->mutex);
     int code = number_keys(s, &numbered, err);
-    pthread_mutex_unlock(&s->measurements->mutex);
     return code == TSM_OK ? names_by_keys(&numbered, a, names, err) : code;
 }
 
@@ -551,106 +575,93 @@ int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
     return code;
 }
 
-/* ---- the order by a tag ---------------------------------------------------------------------- */
+/* ---- tags ------------------------------------------------------------------------------------ */
 
-/* The series that a measurement lists, as an index of tags. */
 struct listed {
-    struct tsm_tag_source source; /* first */
     const struct tsm_shard *shard;
     const struct tsm_measurement *m;
-    const struct tsm_tag_order *order; /* of the tag that is being read */
-    bool *asked;                       /* per tag: a condition counts once, however often it asks */
 };
 
 static struct tsm_str listed_key(const void *ctx, size_t i)
 {
     const struct listed *l = ctx;
-    return l->m->indexed ? extra_key(l->shard, &l->m->extras[i])
-                         : series_key(l->shard, &l->m->series[i]);
+    return series_key(l->shard, &l->m->series[i]);
 }
 
-/* Makes the order when the tag is asked for often, and the result lasts. NULL: there is none. */
-static const struct tsm_tag_order *find_order(const struct listed *l, size_t tag, bool counts)
+static struct tsm_posted posted(const struct listed *l)
 {
     const struct tsm_measurement *m = l->m;
-    struct tsm_measurements *all = l->shard->measurements;
-    struct tsm_kept_order *kept = &m->orders[tag];
-    pthread_mutex_lock(&all->mutex);
-    if (!kept->order && all->lasts && counts && ++kept->asked >= OFTEN) {
-        struct work w = begin_work(all);
-        kept->order = tsm_tag_order_new(m->tags[tag], m->indexed ? m->nextras : m->nseries,
-                                        listed_key, l);
-        all->bytes += tsm_tag_order_bytes(kept->order);
-        end_work(&w);
-    }
-    const struct tsm_tag_order *order = kept->order;
-    pthread_mutex_unlock(&all->mutex);
-    return order;
-}
-
-static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
-{
-    struct listed *l = (struct listed *)s;
-    size_t tag = tsm_names_find(l->m->tags, l->m->ntags, name);
-    if (tag == SIZE_MAX)
-        return 0;
-    l->order = find_order(l, tag, !l->asked[tag]);
-    l->asked[tag] = true;
-    return l->order ? l->order->nvalues : TSM_TAG_UNKNOWN;
-}
-
-static int give_value(struct tsm_tag_source *s, uint32_t v, struct tsm_str *text,
-                      struct tsm_err *err)
-{
-    (void)err;
-    *text = ((struct listed *)s)->order->values[v];
-    return TSM_OK;
-}
-
-static int give_series(struct tsm_tag_source *s, uint32_t v, struct tsm_series_numbers *found,
-                       struct tsm_err *err)
-{
-    (void)err;
-    *found = tsm_tag_order_series(((struct listed *)s)->order, v);
-    return TSM_OK;
+    return (struct tsm_posted){
+        m->derived->postings, (uint32_t)m->nseries, listed_key, l, m->tags, m->ntags};
 }
 
 int tsm_measurement_select(const struct tsm_shard *s, const struct tsm_measurement *m,
                            const struct tsm_wanted *w, struct tsm_series_numbers *found,
                            struct tsm_err *err)
 {
-    uint32_t n = (uint32_t)(m->indexed ? m->nextras : m->nseries);
-    struct listed l = {{n, turn_to_tag, give_value, give_series}, .shard = s, .m = m};
-    l.asked = tsm_calloc(m->ntags + 1, sizeof *l.asked);
-    int code = tsm_tag_select(&l.source, w, found, err);
-    tsm_free(l.asked);
-    return code;
+    struct listed l = {s, m};
+    *found = (struct tsm_series_numbers){.others = true};
+    if (!m->derived)
+        return TSM_OK;
+    struct tsm_posted p = posted(&l);
+    return tsm_postings_select(&p, w, found, err);
 }
 
-/* The values of a tag in one file. */
-static bool indexed_values(const struct tsm_reader *r, struct tsm_str escaped, struct tsm_str tag,
-                           void (*each)(void *ctx, struct tsm_str value), void *ctx,
-                           struct tsm_arena *a)
+/* Adds a copy, as the texts of one file are freed before the next one is read. */
+static void keep_value(void *naming, struct tsm_str value)
 {
-    struct tsm_index_measurement m;
-    struct tsm_index_field *fields;
-    struct tsm_index_tag *tags;
-    size_t nfields, ntags;
-    if (!tsm_tag_index_find(&r->series, escaped, true, &m))
-        return false;
-    if (m.nseries == 0)
+    const struct naming *k = naming;
+    size_t n = k->names->n;
+    if (tsm_name_set_add(k->names, value, 0) == n)
+        k->names->items[n].s = tsm_arena_str(k->arena, value);
+}
+
+/* Leaves the values NULL after an error. The caller holds the mutex of m->derived. */
+static void unite_values(const struct tsm_shard *s, const struct tsm_measurement *m, size_t tag)
+{
+    struct tsm_derived_tag *t = &m->derived->tags[tag];
+    struct work w = begin_work(m->derived->account);
+    struct tsm_name_set values = {0};
+    struct naming keep = {&values, &t->arena};
+    int code = TSM_OK;
+    for (size_t i = 0; i < s->nfiles && !code; i++) {
+        struct tsm_arena texts = {0};
+        code = tsm_file_tag_values(s->files[i], m->escaped, m->tags[tag], keep_value, &keep,
+                                   &texts);
+        tsm_arena_release(&texts);
+        end_work(&w);
+        code = code ? code : tsm_account_check(NULL);
+        w = begin_work(w.keeper);
+    }
+    if (code)
+        tsm_arena_release(&t->arena);
+    else
+        t->values = tsm_name_set_list(&values, &t->arena, &t->nvalues);
+    tsm_name_set_release(&values);
+    end_work(&w);
+}
+
+/* m: of the files. */
+static bool stored_values(const struct tsm_shard *s, const struct tsm_measurement *m, size_t tag,
+                          tsm_text_fn *each, void *ctx, struct tsm_arena *a)
+{
+    struct tsm_derived *d = m->derived;
+    for (size_t i = 0; !d && i < s->nfiles; i++)
+        if (tsm_file_tag_values(s->files[i], m->escaped, m->tags[tag], each, ctx, a) != TSM_OK)
+            return false;
+    if (!d)
         return true;
-    if (!tsm_tag_index_names(&r->series, &m, a, &fields, &nfields, &tags, &ntags))
-        return false;
-    for (size_t t = 0; t < ntags; t++)
-        for (uint32_t v = 0; v < tags[t].nvalues && tsm_str_eq(tags[t].name, tag); v++) {
-            struct tsm_str text;
-            if (tsm_account_step(NULL) != TSM_OK ||
-                tsm_tag_lookup_value(r, &m, &tags[t], v, a, &text, NULL) != TSM_OK)
-                return false;
-            each(ctx, text);
-        }
-    return true;
+    pthread_mutex_lock(&d->mutex);
+    if (!d->tags[tag].values)
+        unite_values(s, m, tag);
+    struct tsm_derived_tag t = d->tags[tag];
+    pthread_mutex_unlock(&d->mutex);
+    for (size_t v = 0; v < t.nvalues; v++) {
+        if (tsm_account_step(NULL) != TSM_OK)
+            return false;
+        each(ctx, t.values[v]);
+    }
+    return t.values != NULL;
 }
 
 bool tsm_measurement_values(const struct tsm_shard *s, const struct tsm_measurement *m, size_t tag,
@@ -658,18 +669,16 @@ bool tsm_measurement_values(const struct tsm_shard *s, const struct tsm_measurem
                             struct tsm_arena *a)
 {
     if (m->indexed) {
-        struct tsm_buf escaped = {0};
-        bool known = !s->live || !s->live->nextras;
-        tsm_escape_measurement(&escaped, m->name);
-        for (size_t i = 0; i < s->nfiles && known; i++)
-            known = indexed_values(s->files[i], tsm_buf_view(&escaped), m->tags[tag], each, ctx, a);
-        tsm_buf_release(&escaped);
-        return known;
+        size_t own = tsm_names_find(m->stored->tags, m->stored->ntags, m->tags[tag]);
+        if (own != SIZE_MAX && !stored_values(s, m->stored, own, each, ctx, a))
+            return false;
+        tsm_memory_values(tsm_live_memory(s), m->escaped, m->tags[tag], each, ctx);
+        return true;
     }
-    if (s->unread)
+    if (s->unread || !m->derived)
         return false;
-    const struct tsm_tag_order *o = find_order(&(struct listed){.shard = s, .m = m}, tag, true);
-    for (uint32_t v = 0; o && v < o->nvalues; v++)
-        each(ctx, o->values[v]);
-    return o != NULL;
+    struct listed l = {s, m};
+    struct tsm_posted p = posted(&l);
+    tsm_postings_values(&p, m->tags[tag], each, ctx);
+    return true;
 }

@@ -1,11 +1,9 @@
 /*
  * store/read/measurement.h: the fields, tags and series that a shard has of a measurement.
  *
- * The indexes of the files tell them, when the shard has not been read (store/read/shard.h). Else
- * they are found by one walk over the keys, and kept with the shard. A daemon keeps its shards
- * between queries, so there the walk is made once for all queries, until the keys change. For tags
- * that are asked for again and again it also keeps an index (store/read/tag_order.h): a
- * condition on the tag then looks at the series that it finds, and at no others.
+ * The indexes of the files and of memory tell them, when the shard has not been read
+ * (store/read/shard.h). Else they are found by one walk over the keys. A daemon keeps them between
+ * queries, and what the files have also outlasts new series in memory.
  */
 #ifndef TSM_STORE_MEASUREMENT_H
 #define TSM_STORE_MEASUREMENT_H
@@ -24,22 +22,21 @@ struct tsm_shard_field {
     enum tsm_type type;
 };
 
-/* Immutable, but for `orders`. */
+/* Immutable, but for `derived`. */
 struct tsm_measurement {
     struct tsm_str name;            /* unescaped */
     struct tsm_shard_field *fields; /* ascending by name */
     size_t nfields;
     struct tsm_str *tags; /* names, ascending */
     size_t ntags;
-    /* The indexes of the files have the series (store/read/choice.h): none are listed here. */
+    /* The indexes have the series (store/read/choice.h): none are listed here. */
     bool indexed;
-    struct tsm_shard_series *series; /* ascending by key */
-    size_t nseries;                  /* SIZE_MAX: not known */
-    /* If indexed: the series with keys that only memory has, and their numbers among those. */
-    struct tsm_shard_series *extras;
-    size_t nextras;
-    struct tsm_kept_order *orders; /* per tag: of `series`; if indexed, of `extras` */
-    struct tsm_arena arena;        /* for texts */
+    struct tsm_shard_series *series;      /* ascending by key */
+    size_t nseries;                       /* SIZE_MAX: not known */
+    struct tsm_str escaped;               /* the name as in keys */
+    const struct tsm_measurement *stored; /* if indexed: what the files have; may be itself */
+    struct tsm_derived *derived;          /* NULL: it does not last, or `stored` has that */
+    struct tsm_arena arena;               /* for texts */
     /* All of the above is of these slots of this tag (store/read/share.h). */
     uint64_t own;
     struct tsm_str split;
@@ -53,7 +50,6 @@ struct tsm_measurements;
 struct tsm_measurements *tsm_measurements_new(bool lasts);
 void tsm_measurements_free(struct tsm_measurements *all); /* NULL is allowed */
 size_t tsm_measurements_bytes(struct tsm_measurements *all);
-bool tsm_measurements_last(const struct tsm_measurements *all);
 
 /* Any thread. *m lives as long as the shard; NULL: the shard has no such measurement. */
 int tsm_measurement_find(const struct tsm_shard *s, struct tsm_str name,
@@ -71,13 +67,12 @@ int tsm_shard_number(struct tsm_shard *s, struct tsm_err *err);
  * */
 int tsm_measurement_names(const struct tsm_shard *s, struct tsm_arena *a,
                           struct tsm_name_set *names, struct tsm_err *err);
-/* As tsm_tag_select(), for numbers in m->series, whose keys s numbers. If m is indexed, they are
- * numbers in m->extras. Any thread. */
+/* As tsm_tag_select(), for numbers in m->series, whose keys s numbers. Any thread. */
 int tsm_measurement_select(const struct tsm_shard *s, const struct tsm_measurement *m,
                            const struct tsm_wanted *w, struct tsm_series_numbers *found,
                            struct tsm_err *err);
 
-/* Calls each() with every value of tag number `tag`: once for each file, ascending there. a is for
+/* Calls each() with every value of tag number `tag`: perhaps repeatedly, in no order. a is for
  * texts. False: they are not known, so all series have to be looked at. Any thread. */
 bool tsm_measurement_values(const struct tsm_shard *s, const struct tsm_measurement *m, size_t tag,
                             void (*each)(void *ctx, struct tsm_str value), void *ctx,

@@ -10,14 +10,14 @@
 #include <stdatomic.h>
 
 #include "base/alloc.h"
-#include "base/map.h"
 #include "base/sort.h"
+#include "format/dense_kept.h"
 #include "format/tombstone.h"
 
 #include "store/disk/data_dir.h"
 #include "store/disk/evict.h"
 #include "store/disk/stamp.h"
-#include "store/read/open_files_impl.h"
+#include "store/read/file_series.h"
 #include "store/read/shard_keys.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
@@ -36,6 +36,7 @@ struct tsm_open_file {
     struct state state;
     struct tsm_reader *reader; /* NULL: it does not check */
     char *fault;               /* why not */
+    struct tsm_series_periods *periods;
 };
 
 static void close_file(struct tsm_open_file *f)
@@ -43,6 +44,7 @@ static void close_file(struct tsm_open_file *f)
     if (!f || atomic_fetch_sub(&f->shares, 1) > 1)
         return;
     tsm_reader_close(f->reader);
+    tsm_series_periods_free(f->periods);
     tsm_free(f->fault);
     tsm_free(f);
 }
@@ -64,7 +66,7 @@ void tsm_open_files_close(struct tsm_open_files *o)
     tsm_free(o->files);
     tsm_free(o->places);
     tsm_free(o->first);
-    tsm_free(o->slots);
+    tsm_free(o->periods);
     tsm_free(o->inventory.lack);
     tsm_buf_release(&o->faults);
     pthread_mutex_destroy(&o->numbering);
@@ -169,6 +171,7 @@ static int open_file(const struct tsm_fs *fs, const char *path, const struct lis
     f->name = l->name;
     f->state = state;
     f->reader = r;
+    f->periods = tsm_series_periods_new();
     f->fault = r ? NULL : tsm_strdup(err->msg);
     *out = f;
     return r ? tsm_map_may_keep(&r->map, path, err) : TSM_OK;
@@ -258,7 +261,7 @@ static int open_folder(const struct tsm_fs *fs, const char *dir, const struct ts
 static bool same_files(const struct tsm_open_files *a, const struct tsm_open_files *b)
 {
     const char *x = a->inventory.lack, *y = b->inventory.lack;
-    bool same = a->missing == b->missing && a->nopened == b->nopened &&
+    bool same = !a->partial && a->missing == b->missing && a->nopened == b->nopened &&
                 (x && y ? strcmp(x, y) == 0 : x == y);
     for (size_t i = 0; same && i < a->nopened; i++)
         same = a->opened[i] == b->opened[i];
@@ -305,60 +308,49 @@ static void take_readers(struct tsm_open_files *o)
 {
     uint64_t indexes = 0;
     o->files = tsm_calloc(o->nopened, sizeof(struct tsm_reader *));
+    o->periods = tsm_calloc(o->nopened, sizeof(struct tsm_series_periods *));
+    o->indexed = true;
     for (size_t i = 0; i < o->nopened; i++) {
         if (!o->opened[i]->reader) {
             keep_message(&o->faults, o->opened[i]->fault);
             continue;
         }
+        o->periods[o->nfiles] = o->opened[i]->periods;
         struct tsm_reader *r = o->files[o->nfiles++] = o->opened[i]->reader;
         indexes += r->index_size;
-        o->all += r->nkeys;
+        o->indexed &= r->indexed;
         o->bytes += sizeof *r + r->own_places.cap + r->tombstones.n * sizeof *r->tombstones.items;
         o->bytes += r->map.copied ? r->map.size : 0;
-        o->bytes += r->dense ? r->dense->text : 0;  /* it keeps the series that queries read */
         if (indexes > TSM_INDEXES_KEPT && !r->seen) /* they have been checked from end to end */
             tsm_reader_forget(r, 0, r->nkeys, false);
     }
 }
 
-static int unite(struct tsm_open_files *o, struct tsm_err *err)
+/* Damage that shows now goes to the faults. */
+static void unite(struct tsm_open_files *o)
 {
     struct tsm_damage damage = {.skip = true, .report = keep_message, .ctx = &o->faults};
     struct tsm_shard s = {.files = o->files, .nfiles = o->nfiles, .damage = &damage};
-    int rc = tsm_shard_number_keys(&s, err);
+    (void)tsm_shard_number_keys(&s, &(struct tsm_err){0});
     o->nkeys = s.nkeys;
     o->places = s.places;
     o->first = s.first;
-    return rc;
-}
-
-static void count_bytes(struct tsm_open_files *o)
-{
     if (o->first)
         o->bytes += o->nkeys * sizeof *o->first + o->first[o->nkeys] * sizeof *o->places;
+    atomic_store(&o->unread, false);
 }
 
-/* Whether the files can find their series. */
-static bool are_indexed(const struct tsm_open_files *o)
-{
-    for (size_t i = 0; i < o->nfiles; i++)
-        if (!o->files[i]->indexed || o->files[i]->tombstones.n)
-            return false;
-    return o->nfiles > 0;
-}
-
-/* Damage that shows now goes to the faults. */
-void tsm_open_files_number(struct tsm_open_files *o)
+bool tsm_open_files_number(struct tsm_open_files *o)
 {
     if (!atomic_load(&o->unread))
-        return;
+        return false;
     pthread_mutex_lock(&o->numbering);
-    if (atomic_load(&o->unread)) {
-        unite(o, &(struct tsm_err){0}); /* the faults get its text */
-        count_bytes(o);
-        atomic_store(&o->unread, false);
-    }
+    size_t before = o->faults.len;
+    if (atomic_load(&o->unread))
+        unite(o);
+    bool damaged = o->faults.len > before;
     pthread_mutex_unlock(&o->numbering);
+    return damaged;
 }
 
 int tsm_open_files_open(const struct tsm_fs *fs, const char *dir, const struct tsm_open_files *old,
@@ -376,20 +368,10 @@ int tsm_open_files_open(const struct tsm_fs *fs, const char *dir, const struct t
         return TSM_OK;
     }
     take_readers(*now);
-    /* Who has asked for all keys once will do so again. */
-    bool asked = old && are_indexed(old) && !atomic_load(&old->unread);
-    if (!asked && are_indexed(*now)) {
-        atomic_store(&(*now)->unread, true);
-        return TSM_OK;
-    }
-    if (!asked || !are_intact(old) || !tsm_open_files_unite_over(old, *now))
-        rc = unite(*now, err);
-    count_bytes(*now);
-    if (rc != TSM_OK) {
-        tsm_open_files_close(*now);
-        *now = NULL;
-    }
-    return rc;
+    atomic_store(&(*now)->unread, true);
+    if (!(*now)->indexed)
+        unite(*now);
+    return TSM_OK;
 }
 
 int tsm_open_files_look(const struct tsm_fs *fs, const char *dir, struct tsm_open_files *old,
@@ -426,84 +408,42 @@ int tsm_open_files_pass(const struct tsm_open_files *o, const struct tsm_damage 
     return rc;
 }
 
-/* ---- finding many keys ---- */
+/* ---- for the cache ---- */
 
-static struct tsm_place place_of(const struct tsm_open_files *o, size_t i)
+struct tsm_open_files *tsm_open_files_unchanged(const struct tsm_fs *fs,
+                                                const struct tsm_open_files *o)
 {
-    return o->places ? o->places[o->first[i]] : (struct tsm_place){0, (uint32_t)i};
+    struct tsm_open_files *rest = new_files();
+    rest->partial = true;
+    rest->opened = tsm_calloc(o->nopened, sizeof(struct tsm_open_file *));
+    for (size_t i = 0; i < o->nopened; i++) {
+        struct tsm_open_file *f = o->opened[i];
+        struct state now = {.edit = f->state.edit};
+        if (f->reader && look_at(fs, f->reader->path, &now, NULL) == TSM_OK &&
+            is_same(&f->state, &now)) {
+            atomic_fetch_add(&f->shares, 1);
+            rest->opened[rest->nopened++] = f;
+        }
+    }
+    take_readers(rest);
+    if (rest->nopened)
+        return rest;
+    tsm_open_files_close(rest);
+    return NULL;
 }
 
-static int compare_key(const struct tsm_open_files *o, size_t i, struct tsm_str key)
+size_t tsm_open_files_bytes(const struct tsm_open_files *o)
 {
-    struct tsm_place p = place_of(o, i);
-    return tsm_reader_compare(o->files[p.file], p.position, key);
+    size_t bytes = o->bytes;
+    for (size_t i = 0; i < o->nfiles; i++)
+        bytes += tsm_series_periods_bytes(o->periods[i]) +
+                 (o->files[i]->dense ? tsm_dense_kept_bytes(o->files[i]->dense) : 0);
+    return bytes;
 }
 
-void tsm_open_files_index(struct tsm_open_files *o)
+void tsm_open_files_shed(struct tsm_open_files *o)
 {
-    if (o->slots)
-        return;
-    tsm_open_files_number(o);
-    size_t n = 64;
-    while (n < o->nkeys + o->nkeys / 2)
-        n *= 2;
-    o->slots = tsm_calloc(n, sizeof *o->slots);
-    o->mask = n - 1;
-    o->bytes += n * sizeof *o->slots;
-    struct tsm_key_room room = {0};
-    for (size_t i = 0; i < o->nkeys; i++) {
-        struct tsm_place p = place_of(o, i);
-        size_t at = tsm_hash(tsm_reader_key_in(o->files[p.file], p.position, &room)) & o->mask;
-        while (o->slots[at])
-            at = (at + 1) & o->mask;
-        o->slots[at] = (uint32_t)i + 1;
-    }
-    tsm_key_room_release(&room);
-}
-
-/* Where it cannot be read, the key counts as one that only memory has. That does no harm. */
-static bool has_unread(const struct tsm_reader *r, struct tsm_str key)
-{
-    size_t from = 0, to = r->nkeys;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        if (tsm_reader_check_keys(r, middle, middle + 1, NULL) != TSM_OK)
-            return false;
-        int c = tsm_reader_compare(r, middle, key);
-        if (c == 0)
-            return true;
-        if (c < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return false;
-}
-
-bool tsm_open_files_has(const struct tsm_open_files *o, struct tsm_str key)
-{
-    if (atomic_load_explicit(&o->unread, memory_order_acquire)) {
-        bool has = false;
-        for (size_t i = 0; i < o->nfiles && !has; i++)
-            has = has_unread(o->files[i], key);
-        return has;
-    }
-    if (o->slots) {
-        for (size_t at = tsm_hash(key) & o->mask; o->slots[at]; at = (at + 1) & o->mask)
-            if (compare_key(o, o->slots[at] - 1, key) == 0)
-                return true;
-        return false;
-    }
-    size_t from = 0, to = o->nkeys;
-    while (from < to) {
-        size_t middle = from + (to - from) / 2;
-        int c = compare_key(o, middle, key);
-        if (c == 0)
-            return true;
-        if (c < 0)
-            from = middle + 1;
-        else
-            to = middle;
-    }
-    return false;
+    for (size_t i = 0; i < o->nfiles; i++)
+        if (o->files[i]->dense)
+            tsm_dense_forget_series(o->files[i]->dense);
 }

@@ -22,8 +22,9 @@ struct tsm_open_files {
     size_t nopened;
     struct tsm_reader **files; /* as in struct tsm_shard */
     size_t nfiles;
-    uint64_t all; /* keys in all files together */
-    /* The keys have no numbers yet: the files find their series (store/read/choice.h). */
+    struct tsm_series_periods **periods; /* per file (store/read/file_series.h) */
+    bool indexed;                        /* all files can find their series (store/read/choice.h) */
+    /* The keys have no numbers yet. */
     atomic_bool unread;
     pthread_mutex_t numbering; /* for the three members below, as long as it is unread */
     size_t nkeys;
@@ -32,15 +33,14 @@ struct tsm_open_files {
     struct tsm_buf faults; /* what was skipped: messages, each terminated */
     bool missing;          /* there is no folder */
     struct tsm_inventory_verdict inventory;
-    atomic_size_t bytes; /* memory, roughly */
+    atomic_size_t bytes; /* memory, without what the single files keep for queries */
     /* for store/read/outline.c, on any thread: */
     _Atomic(struct tsm_outline *) outline; /* set once, or NULL */
     atomic_bool outline_wanted, outline_tried;
 
     /* for the owner alone: */
-    uint64_t stamp;  /* of the shard, before it was listed */
-    uint32_t *slots; /* the numbers of the keys + 1, by hash; NULL: not made yet */
-    size_t mask;
+    uint64_t stamp; /* of the shard, before it was listed */
+    bool partial;   /* of tsm_open_files_unchanged() */
 };
 
 /* Opens the files that are in folder dir now. When they are the same as in `old`, *now is `old`
@@ -59,16 +59,20 @@ void tsm_open_files_close(struct tsm_open_files *o);
 bool tsm_open_files_current(const struct tsm_fs *fs, const char *dir,
                             const struct tsm_open_files *o);
 
-/* Numbers the keys, unless they are. Any thread. */
-void tsm_open_files_number(struct tsm_open_files *o);
+/* Those of the files that are still as they were, or NULL if none is. The result only serves as
+ * `old` above. */
+struct tsm_open_files *tsm_open_files_unchanged(const struct tsm_fs *fs,
+                                                const struct tsm_open_files *o);
+
+size_t tsm_open_files_bytes(const struct tsm_open_files *o); /* any thread */
+/* Frees the series keys that dense files keep. Nobody may be using the files or these texts. */
+void tsm_open_files_shed(struct tsm_open_files *o);
+
+/* Numbers the keys, unless they are. True: that has added faults. Any thread. */
+bool tsm_open_files_number(struct tsm_open_files *o);
 
 /* Reports what was skipped. TSM_OK when damage allows that. */
 int tsm_open_files_pass(const struct tsm_open_files *o, const struct tsm_damage *damage,
                         struct tsm_err *err);
-
-/* Whether a file has the key. For the owner alone. Call tsm_open_files_index() first when there are
- * many questions. */
-void tsm_open_files_index(struct tsm_open_files *o);
-bool tsm_open_files_has(const struct tsm_open_files *o, struct tsm_str key);
 
 #endif

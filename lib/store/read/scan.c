@@ -213,6 +213,8 @@ static bool open_cursor(struct tsm_scan *sc, struct cursor *c, struct tsm_place 
                         upper_bound(c->column, sc->tmax));
     }
     c->r = s->files[p.file];
+    if (c->r->tmax < sc->tmin || c->r->tmin > sc->tmax)
+        return false;
     c->entries = tsm_reader_entries(c->r, c->key);
     c->dead_from = c->dead_to = 0;
     if (c->r->tombstones.n)

@@ -1,9 +1,8 @@
 /*
  * store/read/series_count.c: merges the sorted series of files, and counts them.
  *
- * The keys of a series begin with its own key and the field separator. So its first key stands for
- * it, and these are in the same order in all files. The merge is cut into ranges of keys, for
- * several threads.
+ * The series are in the same order in all files, that of their keys. The merge is cut into ranges
+ * of series, for several threads.
  */
 #include "store/read/series_count.h"
 
@@ -20,11 +19,11 @@ enum {
     KEPT = 8,      /* tasks whose pages stay in memory when the files are large */
 };
 
-/* The series of a file, or those that only memory has. */
+/* The series of a file, or those of memory. */
 struct list {
-    const struct tsm_reader *file; /* NULL: keys */
+    const struct tsm_reader *file; /* NULL: arrivals */
     struct tsm_index_measurement m;
-    const struct tsm_extra_key *keys; /* there may be several of a series */
+    struct tsm_arrival *arrivals; /* there may be several of a series */
     uint32_t n;
 };
 
@@ -38,48 +37,22 @@ struct counting {
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
-static int first_key(const struct list *l, uint32_t i, struct tsm_str *key, struct tsm_err *err)
+static int series_at(const struct list *l, uint32_t i, struct tsm_str *key, struct tsm_err *err)
 {
     uint32_t from, to;
     if (!l->file) {
-        *key = l->keys[i].key;
+        *key = tsm_arrival_series(&l->arrivals[i]);
         return TSM_OK;
     }
     if (!tsm_tag_index_keys(&l->file->series, &l->m, i, &from, &to))
         return tsm_err_set(err, TSM_ENOTFOUND, "%s: the index of series is damaged", l->file->path);
     int code = tsm_reader_check_keys(l->file, from, from + 1, err);
     if (!code)
-        *key = tsm_reader_key(l->file, from);
+        tsm_reader_split(l->file, from, key, &(struct tsm_str){0});
     return code;
 }
 
-/* Whether the first n bytes of a key have the separator: then they have its series. */
-static bool has_series(struct tsm_str key, size_t n)
-{
-    struct tsm_str separator = TSM_FIELD_SEPARATOR, rest = tsm_str(key.p, n);
-    for (const char *p; rest.n && (p = memchr(rest.p, separator.p[0], rest.n));) {
-        rest = tsm_str(p, (size_t)(key.p + n - p));
-        if (tsm_str_starts(rest, separator))
-            return true;
-        rest = tsm_str(rest.p + 1, rest.n - 1);
-    }
-    return false;
-}
-
-/* Compares the series of two keys. */
-static int compare(struct tsm_str x, struct tsm_str y)
-{
-    size_t n = x.n < y.n ? x.n : y.n, same = 0;
-    while (same + 8 <= n && memcmp(x.p + same, y.p + same, 8) == 0)
-        same += 8;
-    while (same < n && x.p[same] == y.p[same])
-        same++;
-    if ((same == x.n && same == y.n) || has_series(x, same))
-        return 0;
-    return same == n ? (x.n > y.n) - (x.n < y.n) : (uint8_t)x.p[same] - (uint8_t)y.p[same];
-}
-
-/* The first series of a list that does not come before that of a key. */
+/* The first series of a list that does not come before this one. */
 static int seek(const struct list *l, struct tsm_str key, uint32_t *at, struct tsm_err *err)
 {
     uint32_t to = l->n;
@@ -87,8 +60,8 @@ static int seek(const struct list *l, struct tsm_str key, uint32_t *at, struct t
     for (*at = 0; *at < to && !code;) {
         uint32_t middle = *at + (to - *at) / 2;
         struct tsm_str x;
-        code = first_key(l, middle, &x, err);
-        if (!code && compare(x, key) < 0)
+        code = series_at(l, middle, &x, err);
+        if (!code && tsm_series_key_order(x, key) < 0)
             *at = middle + 1;
         else
             to = middle;
@@ -110,9 +83,9 @@ static void sift(struct head *h, size_t n)
     struct head moved = h[0];
     size_t at = 0;
     for (size_t child; (child = 2 * at + 1) < n; at = child) {
-        if (child + 1 < n && compare(h[child + 1].key, h[child].key) < 0)
+        if (child + 1 < n && tsm_series_key_order(h[child + 1].key, h[child].key) < 0)
             child++;
-        if (compare(moved.key, h[child].key) <= 0)
+        if (tsm_series_key_order(moved.key, h[child].key) <= 0)
             break;
         h[at] = h[child];
     }
@@ -125,9 +98,9 @@ static int begin(struct counting *c, size_t task, struct head *heads, size_t *n,
 {
     struct tsm_str from = {0}, to = {0};
     bool last = (task + 1) * RANGE >= c->longest->n;
-    int code = first_key(c->longest, (uint32_t)task * RANGE, &from, err);
+    int code = series_at(c->longest, (uint32_t)task * RANGE, &from, err);
     if (!code && !last)
-        code = first_key(c->longest, (uint32_t)(task + 1) * RANGE, &to, err);
+        code = series_at(c->longest, (uint32_t)(task + 1) * RANGE, &to, err);
     for (size_t i = 0; i < c->n && !code; i++) {
         struct head h = {.list = &c->lists[i], .end = c->lists[i].n};
         if (task > 0)
@@ -136,9 +109,9 @@ static int begin(struct counting *c, size_t task, struct head *heads, size_t *n,
             code = seek(h.list, to, &h.end, err);
         if (code || h.at >= h.end)
             continue;
-        code = first_key(h.list, h.at, &h.key, err);
+        code = series_at(h.list, h.at, &h.key, err);
         size_t at = (*n)++;
-        for (; at > 0 && compare(h.key, heads[at - 1].key) < 0; at--)
+        for (; at > 0 && tsm_series_key_order(h.key, heads[at - 1].key) < 0; at--)
             heads[at] = heads[at - 1];
         heads[at] = h;
     }
@@ -157,14 +130,14 @@ static int count_range(void *ctx, size_t task, unsigned thread, void **slot, str
     if (!code)
         code = begin(c, task, heads, &n, err);
     while (n > 0 && !code) {
-        count += before.n == 0 || compare(before, heads[0].key) != 0;
+        count += before.n == 0 || tsm_series_key_order(before, heads[0].key) != 0;
         if (n == 1 && heads[0].list->file) { /* no other list has these */
             count += heads[0].end - heads[0].at - 1;
             break;
         }
         before = heads[0].key;
         if (++heads[0].at < heads[0].end)
-            code = first_key(heads[0].list, heads[0].at, &heads[0].key, err);
+            code = series_at(heads[0].list, heads[0].at, &heads[0].key, err);
         else
             heads[0] = heads[--n];
         if (n > 1)
@@ -186,24 +159,21 @@ static void add_list(struct counting *c, struct list l)
     c->lists[c->n++] = l;
 }
 
-/* Adds the keys of the measurement that only memory has. */
-static void add_extras(struct counting *c, const struct tsm_live *l, struct tsm_str escaped,
+static void add_memory(struct counting *c, const struct tsm_shard *s, struct tsm_str escaped,
                        bool *untagged)
 {
-    size_t from = 0;
-    for (size_t i = 0; i <= l->nextras; i++) {
-        struct tsm_str series, field;
-        bool is = i < l->nextras && tsm_str_starts(l->extras[i].key, escaped) &&
-                  tsm_key_split(l->extras[i].key, &series, &field) &&
-                  tsm_str_eq(tsm_series_measurement(series), escaped);
-        bool tagged = is && series.n > escaped.n;
-        *untagged |= is && !tagged;
-        if (tagged)
-            continue;
-        if (i > from)
-            add_list(c, (struct list){.keys = l->extras + from, .n = (uint32_t)(i - from)});
-        from = i + 1;
-    }
+    struct tsm_arrivals all = {0};
+    uint32_t n = 0;
+    tsm_memory_arrivals(tsm_live_memory(s), escaped, NULL, &all);
+    tsm_arrivals_sort(&all);
+    for (size_t i = 0; i < all.n; i++)
+        if (all.items[i].length > escaped.n)
+            all.items[n++] = all.items[i];
+    *untagged |= n < all.n;
+    if (n)
+        add_list(c, (struct list){.arrivals = all.items, .n = n});
+    else
+        tsm_free(all.items);
 }
 
 static int add_file(struct counting *c, const struct tsm_reader *r, struct tsm_str escaped,
@@ -238,8 +208,8 @@ int tsm_count_series(struct tsm_shard *const *shards, size_t n, struct tsm_str n
             code = TSM_ENOTFOUND;
         for (size_t f = 0; f < shards[i]->nfiles && !code; f++)
             code = add_file(&c, shards[i]->files[f], escaped, &untagged);
-        if (shards[i]->live)
-            add_extras(&c, shards[i]->live, escaped, &untagged);
+        if (!code)
+            add_memory(&c, shards[i], escaped, &untagged);
     }
     for (size_t i = 0; i < c.n; i++)
         if (!c.longest || c.lists[i].n > c.longest->n)
@@ -251,6 +221,8 @@ int tsm_count_series(struct tsm_shard *const *shards, size_t n, struct tsm_str n
     else if (!code && c.n)
         code = tsm_parallel_run(&p, err);
     *count = c.count + untagged;
+    for (size_t i = 0; i < c.n; i++)
+        tsm_free(c.lists[i].arrivals);
     tsm_free(c.lists);
     tsm_buf_release(&buf);
     return code;

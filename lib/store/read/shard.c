@@ -166,7 +166,7 @@ static int finish(struct tsm_shard *s, int rc, struct tsm_shard **out, struct ts
 {
     s->unread = s->unread && s->nfiles > 0 && !s->log;
     for (size_t i = 0; i < s->nfiles; i++)
-        s->unread = s->unread && s->files[i]->indexed && !s->files[i]->tombstones.n;
+        s->unread = s->unread && s->files[i]->indexed;
     if (rc == TSM_OK && !s->unread)
         rc = tsm_shard_number_keys(s, err);
     if (rc) {

@@ -44,6 +44,7 @@ struct tsm_shard {
      * file, and key i is its key i. */
     struct tsm_place *places;
     uint32_t *first;                       /* where the places of each key begin */
+    const struct tsm_extra_key *extras;    /* the keys whose place is in memory */
     struct tsm_measurements *measurements; /* store/read/measurement.h */
     struct tsm_key_table *table;           /* that numbers the keys of a daemon's shard, or NULL */
     const struct tsm_damage *damage;       /* may be NULL: no damage is skipped */
@@ -60,7 +61,7 @@ int tsm_shard_open_files(const struct tsm_fs *fs, char *const *paths, size_t n,
                          const struct tsm_damage *damage, struct tsm_shard **s,
                          struct tsm_err *err);
 /* As the two above, for queries: the keys are not read when the files have indexes of their series,
- * and there are neither tombstones nor logs. Then the shard is `unread`. */
+ * and there are no logs. Then the shard is `unread`. */
 int tsm_shard_open_unread(const struct tsm_fs *fs, const char *path, const char *wal_path,
                           const struct tsm_damage *damage, struct tsm_shard **s,
                           struct tsm_err *err);

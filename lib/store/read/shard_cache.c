@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "store/read/measurement.h"
 #include "sys/map_budget.h"
 #include "base/banned.h"
 
@@ -47,9 +46,6 @@ static void free_shard(struct tsm_cached_shard *s)
     tsm_key_table_free(s->table);
     tsm_open_files_close(s->next);
     tsm_open_files_close(s->kept);
-    tsm_extra_texts_free(s->texts);
-    tsm_map_release(&s->extra_map);
-    tsm_free(s->read);
     pthread_mutex_destroy(&s->mutex);
     tsm_free(s->dir);
     tsm_free(s);
@@ -117,53 +113,93 @@ struct tsm_cached_shard *tsm_shard_cache_find(struct tsm_shard_cache *c, const c
     return take(c, dir, false);
 }
 
-/* What it holds on to, roughly. The caller still uses it. */
-static size_t count_bytes(struct tsm_cached_shard *s)
+static struct tsm_open_files *newest_files(const struct tsm_cached_shard *s)
 {
-    size_t bytes = sizeof *s + 2 * strlen(s->dir);
-    pthread_mutex_lock(&s->mutex);
-    const struct tsm_key_table *t = s->table;
-    if (t)
-        bytes += t->files->bytes + t->nextras * (2 * sizeof *t->places + sizeof *t->extras) +
-                 tsm_measurements_bytes(t->measurements);
-    if (t && t->nextras && t->first)
-        bytes += t->nkeys * sizeof *t->first + t->first[t->nkeys] * sizeof *t->places;
-    if (s->texts)
-        bytes += s->texts->arena.bytes;
-    pthread_mutex_unlock(&s->mutex);
-    return bytes;
+    return s->next ? s->next : s->table ? s->table->files : NULL;
+}
+
+/* The caller holds the shard's mutex, or nobody uses it. */
+static size_t count_bytes(const struct tsm_cached_shard *s)
+{
+    const struct tsm_open_files *files = newest_files(s);
+    return sizeof *s + 2 * strlen(s->dir) + (files ? tsm_open_files_bytes(files) : 0) +
+           (s->table ? tsm_key_table_bytes(s->table) : 0);
+}
+
+static void charge(struct tsm_shard_cache *c, struct tsm_cached_shard *s, size_t bytes)
+{
+    if (!s->dropped)
+        c->bytes += bytes - s->bytes;
+    s->bytes = bytes;
+}
+
+/* Frees what queries have derived from the files of a shard that nobody uses. all: from its memory,
+ * too. */
+static void shed(struct tsm_shard_cache *c, struct tsm_cached_shard *s, bool all)
+{
+    struct tsm_key_table *old = s->table;
+    if (old) {
+        s->table = tsm_key_table_next(NULL, old->files,
+                                      all ? &(struct tsm_memory_view){0} : &old->memory);
+        s->table->base->tight = true;
+    }
+    tsm_key_table_free(old);
+    if (newest_files(s))
+        tsm_open_files_shed(newest_files(s));
+    charge(c, s, count_bytes(s));
+}
+
+/* Makes a shard that nobody uses smaller, until *bytes is within the limit or it is closed. */
+static void shrink(struct tsm_shard_cache *c, struct tsm_cached_shard *s, const size_t *bytes)
+{
+    for (int all = 0; all < 2 && *bytes > c->limit; all++)
+        shed(c, s, all);
+    if (*bytes > c->limit)
+        take_out(c, s);
 }
 
 static void trim(struct tsm_shard_cache *c)
 {
-    for (struct tsm_cached_shard *s = c->oldest, *newer;
-         s && (c->bytes > c->limit || tsm_mappings_are_scarce(c->fs)); s = newer) {
-        newer = s->newer;
-        take_out(c, s);
-    }
+    while (c->oldest && tsm_mappings_are_scarce(c->fs))
+        take_out(c, c->oldest);
+    while (c->oldest && c->bytes > c->limit)
+        shrink(c, c->oldest, &c->bytes);
 }
 
 void tsm_shard_cache_count(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
 {
+    pthread_mutex_lock(&s->mutex);
     size_t bytes = count_bytes(s);
+    pthread_mutex_unlock(&s->mutex);
     pthread_mutex_lock(&c->mutex);
-    if (!s->dropped)
-        c->bytes += bytes - s->bytes;
-    s->bytes = bytes;
+    charge(c, s, bytes);
     trim(c);
     pthread_mutex_unlock(&c->mutex);
 }
 
 void tsm_shard_cache_give(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
 {
+    struct tsm_account *account = tsm_account_enter(NULL);
     pthread_mutex_lock(&c->mutex);
     s->users--;
-    if (s->users == 0 && s->dropped)
+    if (s->users == 0 && s->dropped) {
         free_shard(s);
-    else if (s->users == 0)
+    } else if (s->users == 0) {
         link_newest(c, s);
+        charge(c, s, count_bytes(s));
+        shrink(c, s, &s->bytes); /* if it cannot stay as it is, no other one has to go for it */
+    }
     trim(c);
     pthread_mutex_unlock(&c->mutex);
+    tsm_account_enter(account);
+}
+
+size_t tsm_shard_cache_bytes(struct tsm_shard_cache *c)
+{
+    pthread_mutex_lock(&c->mutex);
+    size_t bytes = c->bytes;
+    pthread_mutex_unlock(&c->mutex);
+    return bytes;
 }
 
 static bool is_below(const char *path, const char *dir)
@@ -192,6 +228,20 @@ void tsm_shard_cache_empty(struct tsm_shard_cache *c)
     pthread_mutex_unlock(&c->mutex);
 }
 
+static void keep_unchanged(struct tsm_shard_cache *c, struct tsm_cached_shard *s)
+{
+    struct tsm_open_files *files = newest_files(s),
+                          *rest = files ? tsm_open_files_unchanged(c->fs, files) : NULL;
+    tsm_key_table_free(s->table);
+    tsm_open_files_close(s->next);
+    s->table = NULL;
+    s->next = rest;
+    if (rest)
+        charge(c, s, count_bytes(s));
+    else
+        take_out(c, s);
+}
+
 void tsm_shard_cache_sweep(struct tsm_shard_cache *c, const char *dir)
 {
     pthread_mutex_lock(&c->mutex);
@@ -200,7 +250,7 @@ void tsm_shard_cache_sweep(struct tsm_shard_cache *c, const char *dir)
         if (dir && strcmp(s->dir, dir) != 0)
             continue;
         if (!s->table || !tsm_open_files_current(c->fs, s->dir, s->table->files))
-            take_out(c, s);
+            keep_unchanged(c, s);
     }
     pthread_mutex_unlock(&c->mutex);
 }

@@ -1,7 +1,7 @@
 /*
- * store/read/shard_cache.h: shards that stay open between queries. The least recently used ones are
- * closed first, when memory or mappings run short. A shard stays while it is read, so that all its
- * readers share its files.
+ * store/read/shard_cache.h: shards that stay open between queries. When memory or mappings run
+ * short, the least recently used one first loses what queries have derived from it, and then is
+ * closed. A shard stays while it is read, so that all its readers share its files.
  */
 #ifndef TSM_STORE_SHARD_CACHE_H
 #define TSM_STORE_SHARD_CACHE_H
@@ -12,36 +12,24 @@
 #include "store/read/live.h"
 #include "store/read/open_files.h"
 
-/* The texts of keys that only memory has. Tables share them. */
-struct tsm_extra_texts {
+/* What tables share as long as the files are the same, and memory only grows. */
+struct tsm_table_base {
     _Atomic unsigned shares;
-    struct tsm_arena arena;
+    struct tsm_measurements *measurements; /* of the files alone */
+    pthread_mutex_t mutex;                 /* for `keys`, also those of the tables */
+    struct tsm_series_list *keys;          /* of the newest table that has any */
+    struct tsm_account account;            /* counts them */
+    bool tight;                            /* the cache had no room for the one before */
 };
 
-/* All keys of a shard, in files and in memory, numbered. A table never changes, and counts its
- * users. */
+/* The files of a shard and the series in its memory, at one moment. It counts its users. */
 struct tsm_key_table {
     _Atomic unsigned shares;
     struct tsm_open_files *files;
-    struct tsm_extra_texts *texts;
-    struct tsm_extra_key *extras; /* ascending */
-    size_t nextras;
-    /* The keys have no numbers, as in struct tsm_shard, until somebody needs them. Then they are
-     * below, under the mutex. */
-    bool unread;
-    pthread_mutex_t mutex;
-    size_t nkeys;
-    /* as in struct tsm_shard; those of the files when there are no extras */
-    struct tsm_place *places;
-    uint32_t *first;
-    struct tsm_measurements *measurements; /* store/read/measurement.h */
-};
-
-/* How far a memtable's list of new columns has been read (tsm_memtable_made()). */
-struct tsm_table_read {
-    uint64_t table; /* number of the memtable */
-    size_t n;
-    size_t cleared; /* tsm_memtable_cleared() */
+    struct tsm_memory_view memory;
+    struct tsm_table_base *base;
+    struct tsm_measurements *measurements; /* those that depend on memory, too */
+    struct tsm_series_list *keys; /* all; NULL: there is no memory, or nobody has needed them */
 };
 
 /* A shard in the cache. */
@@ -56,10 +44,6 @@ struct tsm_cached_shard {
 
     pthread_mutex_t mutex; /* for the members below */
     struct tsm_key_table *table;
-    struct tsm_extra_texts *texts;
-    struct tsm_map extra_map; /* of their keys */
-    struct tsm_table_read *read;
-    size_t nread;
     struct tsm_open_files *next; /* the files after the last flush; NULL: nothing new */
     uint64_t looked;             /* the number of flushes when the folder was last looked at */
     /* While a delete works on the folder, readers use these files. */
@@ -80,24 +64,23 @@ struct tsm_cached_shard *tsm_shard_cache_find(struct tsm_shard_cache *c, const c
 void tsm_shard_cache_give(struct tsm_shard_cache *c, struct tsm_cached_shard *s);
 /* Counts the memory of a taken shard anew. The caller does not hold its mutex. */
 void tsm_shard_cache_count(struct tsm_shard_cache *c, struct tsm_cached_shard *s);
+size_t tsm_shard_cache_bytes(struct tsm_shard_cache *c); /* as counted last */
 /* Removes all shards that nobody uses. */
 void tsm_shard_cache_empty(struct tsm_shard_cache *c);
 /* Removes the shards in dir and below it from the cache. */
 void tsm_shard_cache_drop(struct tsm_shard_cache *c, const char *dir);
-/* Removes shards whose folder has changed: open files that others have removed would keep their
- * room on the disk. dir: only the shard in this folder; NULL: all. */
+/* Closes the files that have changed: open files that others have removed would keep their
+ * room on the disk. dir: only of the shard in this folder; NULL: of all. */
 void tsm_shard_cache_sweep(struct tsm_shard_cache *c, const char *dir);
 
-/* Makes a table of the keys in files and the extra keys: those of `old` and the fresh ones, which
- * may be in any order. Their texts are in `texts`, which is shared. */
-struct tsm_key_table *tsm_key_table_new(struct tsm_open_files *files, struct tsm_extra_texts *texts,
-                                        const struct tsm_key_table *old,
-                                        struct tsm_extra_key *fresh, size_t nfresh);
+/* The table that follows `old`, which may be NULL, and which the caller keeps. It is `old` again if
+ * nothing has changed. It shares the files and the indexes of memory. */
+struct tsm_key_table *tsm_key_table_next(struct tsm_key_table *old, struct tsm_open_files *files,
+                                         const struct tsm_memory_view *memory);
+size_t tsm_key_table_bytes(const struct tsm_key_table *t); /* without its files */
 /* Gives a shard of this table the numbers of its keys. Any thread. */
 int tsm_key_table_number(struct tsm_key_table *t, struct tsm_shard *s, struct tsm_err *err);
 struct tsm_key_table *tsm_key_table_share(struct tsm_key_table *t);
 void tsm_key_table_free(struct tsm_key_table *t); /* gives it up; NULL is allowed */
-struct tsm_extra_texts *tsm_extra_texts_new(void);
-void tsm_extra_texts_free(struct tsm_extra_texts *t);
 
 #endif

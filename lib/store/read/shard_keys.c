@@ -32,16 +32,11 @@ struct merge {
     size_t nplaces, capplaces, capfirst;
 };
 
-static struct tsm_str key_in_memory(const struct tsm_shard *s, uint32_t position)
-{
-    return s->live ? s->live->extras[position].key : s->log->items[position].key;
-}
-
 static enum tsm_type type_at(const struct tsm_shard *s, uint32_t file, uint32_t position)
 {
     if (file < s->nfiles)
         return tsm_reader_type(s->files[file], position);
-    return s->live ? s->live->extras[position].type : s->log->items[position].values.type;
+    return s->live ? s->extras[position].field->type : s->log->items[position].values.type;
 }
 
 /* Whether tombstones leave nothing of the source's key. Keys come in ascending order. */
@@ -68,7 +63,7 @@ static bool load(const struct tsm_shard *s, struct source *src)
             break;
         src->key = src->file < s->nfiles
                        ? tsm_reader_key_in(s->files[src->file], src->position, &src->room)
-                       : key_in_memory(s, src->position);
+                       : s->log->items[src->position].key;
         if (src->file == s->nfiles || s->files[src->file]->tombstones.n == 0 ||
             !is_dead(s->files[src->file], src))
             return true;
@@ -204,7 +199,7 @@ int tsm_shard_unite_keys(struct tsm_shard *s, const struct tsm_key_ranges *range
         s->nkeys = s->files[0]->nkeys;
         return TSM_OK;
     }
-    size_t nsources = s->nfiles + (s->log || (ranges && s->live) ? 1 : 0);
+    size_t nsources = s->nfiles + (s->log ? 1 : 0);
     struct source *sources = tsm_calloc(nsources + 1, sizeof *sources);
     struct merge m = {
         .s = s,
@@ -214,7 +209,7 @@ int tsm_shard_unite_keys(struct tsm_shard *s, const struct tsm_key_ranges *range
     for (size_t i = 0, hint = 0; i < nsources; i++) {
         struct source *src = &sources[i];
         src->file = (uint32_t)i;
-        if (ranges && (i < s->nfiles || s->live)) {
+        if (ranges && i < s->nfiles) {
             src->next = ranges[i].items;
             src->end = ranges[i].n ? src->next + ranges[i].n : src->next;
         } else {
@@ -265,36 +260,66 @@ static inline const struct tsm_reader *find_file(const struct tsm_shard *s, size
     return p->file < s->nfiles ? s->files[p->file] : NULL;
 }
 
+static struct tsm_str key_in_memory(const struct tsm_shard *s, size_t position,
+                                    struct tsm_key_room *room)
+{
+    if (!s->live)
+        return s->log->items[position].key;
+    room->index = NULL;
+    tsm_buf_reset(&room->text);
+    tsm_buf_str(&room->text, s->extras[position].series);
+    tsm_buf_str(&room->text, TSM_FIELD_SEPARATOR);
+    tsm_buf_str(&room->text, s->extras[position].field->name);
+    return tsm_buf_view(&room->text);
+}
+
 struct tsm_str tsm_shard_key(const struct tsm_shard *s, size_t i)
 {
     const struct tsm_reader *r = find_file(s, &i);
-    return r ? tsm_reader_key(r, i) : key_in_memory(s, (uint32_t)i);
+    struct tsm_key_room room = {0};
+    if (r || !s->live)
+        return r ? tsm_reader_key(r, i) : s->log->items[i].key;
+    pthread_mutex_lock(&s->views->mutex);
+    struct tsm_str key = tsm_arena_str(&s->views->arena, key_in_memory(s, i, &room));
+    pthread_mutex_unlock(&s->views->mutex);
+    tsm_key_room_release(&room);
+    return key;
 }
 
 struct tsm_str tsm_shard_key_in(const struct tsm_shard *s, size_t i, struct tsm_key_room *room)
 {
     const struct tsm_reader *r = find_file(s, &i);
-    return r ? tsm_reader_key_in(r, i, room) : key_in_memory(s, (uint32_t)i);
+    return r ? tsm_reader_key_in(r, i, room) : key_in_memory(s, i, room);
 }
 
 int tsm_shard_compare(const struct tsm_shard *s, size_t i, struct tsm_str key)
 {
     const struct tsm_reader *r = find_file(s, &i);
-    return r ? tsm_reader_compare(r, i, key) : tsm_str_cmp(key_in_memory(s, (uint32_t)i), key);
+    struct tsm_key_room room = {0};
+    int c = r ? tsm_reader_compare(r, i, key) : tsm_str_cmp(key_in_memory(s, i, &room), key);
+    tsm_key_room_release(&room);
+    return c;
 }
 
 bool tsm_shard_split(const struct tsm_shard *s, size_t i, struct tsm_str *series,
                      struct tsm_str *field)
 {
     const struct tsm_reader *r = find_file(s, &i);
-    return r ? tsm_reader_split(r, i, series, field)
-             : tsm_key_split(key_in_memory(s, (uint32_t)i), series, field);
+    if (r)
+        return tsm_reader_split(r, i, series, field);
+    if (!s->live)
+        return tsm_key_split(s->log->items[i].key, series, field);
+    *series = s->extras[i].series;
+    *field = s->extras[i].field->name;
+    return true;
 }
 
 struct tsm_str tsm_shard_key_series(const struct tsm_shard *s, size_t i, size_t length)
 {
     const struct tsm_reader *r = find_file(s, &i);
-    return r ? tsm_reader_series(r, i, length) : tsm_str(key_in_memory(s, (uint32_t)i).p, length);
+    if (r)
+        return tsm_reader_series(r, i, length);
+    return s->live ? s->extras[i].series : tsm_str(s->log->items[i].key.p, length);
 }
 
 struct tsm_str tsm_shard_key_field(const struct tsm_shard *s, size_t i, size_t series_length)
@@ -302,7 +327,9 @@ struct tsm_str tsm_shard_key_field(const struct tsm_shard *s, size_t i, size_t s
     const struct tsm_reader *r = find_file(s, &i);
     if (r)
         return tsm_reader_field(r, i, series_length);
-    struct tsm_str key = key_in_memory(s, (uint32_t)i);
+    if (s->live)
+        return s->extras[i].field->name;
+    struct tsm_str key = s->log->items[i].key;
     size_t at = series_length + TSM_FIELD_SEPARATOR.n;
     return tsm_str(key.p + at, key.n - at);
 }

@@ -18,6 +18,7 @@ struct lookup {
     size_t ntags;
     const struct tsm_index_tag *tag; /* that is being read */
     struct tsm_tag_list parsed;
+    struct tsm_key_room room;
     struct tsm_arena names, text; /* text: of the last value */
 };
 
@@ -28,7 +29,8 @@ static int damaged(const struct tsm_reader *r, struct tsm_err *err)
 
 static int read_value(const struct tsm_reader *r, const struct tsm_index_measurement *m,
                       const struct tsm_index_tag *t, uint32_t v, struct tsm_tag_list *l,
-                      struct tsm_arena *a, struct tsm_str *text, struct tsm_err *err)
+                      struct tsm_key_room *room, struct tsm_arena *a, struct tsm_str *text,
+                      struct tsm_err *err)
 {
     uint32_t from, to, key, end;
     const uint8_t *p = tsm_tag_index_value(&r->series, t, v, &from, &to)
@@ -41,7 +43,7 @@ static int read_value(const struct tsm_reader *r, const struct tsm_index_measure
         return rc;
     struct tsm_str series = {0}, field;
     l->n = 0;
-    if (tsm_reader_split(r, key, &series, &field))
+    if (tsm_key_split(tsm_reader_key_in(r, key, room), &series, &field))
         rc = tsm_tag_list_parse(l, series, a, err);
     *text = tsm_tag_value(l->items, l->n, t->name);
     return rc == TSM_OK && text->n == 0 ? damaged(r, err) : rc;
@@ -52,7 +54,11 @@ int tsm_tag_lookup_value(const struct tsm_reader *r, const struct tsm_index_meas
                          struct tsm_str *text, struct tsm_err *err)
 {
     struct tsm_tag_list l = {0};
-    int rc = read_value(r, m, t, v, &l, a, text, err);
+    struct tsm_key_room room = {0};
+    int rc = read_value(r, m, t, v, &l, &room, a, text, err);
+    if (rc == TSM_OK && r->dense)
+        *text = tsm_arena_str(a, *text);
+    tsm_key_room_release(&room);
     tsm_tag_list_release(&l);
     return rc;
 }
@@ -86,7 +92,7 @@ static int give_value(struct tsm_tag_source *s, uint32_t v, struct tsm_str *text
 {
     struct lookup *l = (struct lookup *)s;
     tsm_arena_release(&l->text);
-    return read_value(l->r, l->m, l->tag, v, &l->parsed, &l->text, text, err);
+    return read_value(l->r, l->m, l->tag, v, &l->parsed, &l->room, &l->text, text, err);
 }
 
 static int give_series(struct tsm_tag_source *s, uint32_t v, struct tsm_series_numbers *found,
@@ -105,7 +111,7 @@ int tsm_tag_lookup(const struct tsm_reader *r, const struct tsm_index_measuremen
                    const struct tsm_wanted *w, struct tsm_series_numbers *found,
                    struct tsm_err *err)
 {
-    struct lookup l = {{m->nseries, turn_to_tag, give_value, give_series}, .r = r, .m = m};
+    struct lookup l = {{m->nseries, turn_to_tag, give_value, give_series, NULL}, .r = r, .m = m};
     struct tsm_index_field *fields;
     size_t nfields;
     *found = (struct tsm_series_numbers){.others = true};
@@ -115,6 +121,7 @@ int tsm_tag_lookup(const struct tsm_reader *r, const struct tsm_index_measuremen
                  ? tsm_tag_select(&l.source, w, found, err)
                  : damaged(r, err);
     tsm_tag_list_release(&l.parsed);
+    tsm_key_room_release(&l.room);
     tsm_arena_release(&l.names);
     tsm_arena_release(&l.text);
     return rc;

@@ -187,6 +187,10 @@ static struct tsm_series_numbers gathered(const struct selection *k, struct gath
 static int gather_word(const struct selection *k, struct gathering *g, uint32_t nvalues,
                        struct tsm_str word)
 {
+    if (nvalues && k->source->number) {
+        uint32_t v = k->source->number(k->source, word);
+        return v < nvalues ? gather(k, g, v) : TSM_OK;
+    }
     for (uint32_t from = 0, to = nvalues; from < to;) {
         uint32_t middle = from + (to - from) / 2;
         struct tsm_str text;

@@ -1,6 +1,6 @@
 /*
- * store/read/tag_select.h: selects series by a condition on their tags, in any index that has the
- * values of each tag in order: that of a file (tag_lookup.h), or one in memory (tag_order.h).
+ * store/read/tag_select.h: selects series by a condition on their tags, in the index of a file
+ * (tag_lookup.h) or in one in memory (postings.h).
  */
 #ifndef TSM_STORE_TAG_SELECT_H
 #define TSM_STORE_TAG_SELECT_H
@@ -49,11 +49,13 @@ struct tsm_tag_source {
     uint32_t nseries;
     /* Turns to a tag, and returns how many values it has. TSM_TAG_UNKNOWN: there is no index. */
     uint32_t (*tag)(struct tsm_tag_source *s, struct tsm_str name);
-    /* Its value number v. The values ascend, and none is empty. Valid until the next call. */
+    /* Its value number v. None is empty. Valid until the next call. */
     int (*value)(struct tsm_tag_source *s, uint32_t v, struct tsm_str *text, struct tsm_err *err);
     /* Sets p and n to the series with that value. They live as long as the index. */
     int (*series)(struct tsm_tag_source *s, uint32_t v, struct tsm_series_numbers *found,
                   struct tsm_err *err);
+    /* The number of a value; beyond the tag's count if there is none. NULL: the values ascend. */
+    uint32_t (*number)(struct tsm_tag_source *s, struct tsm_str text);
 };
 
 /* found->others is only set when that is every series: found->n is 0 then. The caller releases
