@@ -42,6 +42,35 @@ def increases(rows, since):
     return totals
 
 
+def check_index(query, model, db, rp, rows):
+    """These statements skip shards by what a daemon remembers of their series."""
+    source = f'FROM "{db}"."{rp}"./.*/'
+    ends, newest, tags, fields = query(
+        f"SELECT first(i), last(i) {source} GROUP BY *;"
+        f"SELECT i {source} GROUP BY * ORDER BY time DESC LIMIT 2;"
+        f'SHOW TAG VALUES FROM "{rp}"./.*/ WITH KEY = host; SHOW FIELD KEYS FROM "{rp}"./.*/',
+        db,
+    )
+    due_ends, due_newest, seen = {}, {}, Counter()
+    for (series, field, time), value in sorted(rows.items(), reverse=True):
+        if field == "i":
+            due_ends[series, "first", 0] = value
+            due_ends.setdefault((series, "last", 0), value)
+            seen[series] += 1
+            if seen[series] <= 2:
+                due_newest[series, field, time] = value
+    compare("first() and last()", cells(ends), due_ends)
+    compare("LIMIT", cells(newest), due_newest)
+    keys = [(*split_series(key.series), key.field) for key in model.points if key[:2] == (db, rp)]
+    # A key whose last values went by several deletes may be listed until it is compacted.
+    for answer, column, due in (
+        (tags, 1, {(name, pairs["host"]) for name, pairs, _ in keys if "host" in pairs}),
+        (fields, 0, {(name, field) for name, _, field in keys if field.isalpha()}),
+    ):
+        shown = {(series["name"], row[column]) for series in answer for row in series["values"]}
+        expect(due <= shown, "SHOW lacks a name", due - shown)
+
+
 def check_queries(query, model, db, rp, extended):
     """Rows need the blocks of evicted files. Aggregates come from their tails.
 
@@ -70,6 +99,7 @@ def check_queries(query, model, db, rp, extended):
         since = WEEKS[1] + SECONDS // 2 * SECOND  # inside a shard, and after another
         text = f'SELECT increase(f::float) FROM "{db}"."{rp}"./.*/ WHERE time >= {since} GROUP BY *'
         compare("increase()", cells(query(text, db)[0]), increases(rows, since))
+        check_index(query, model, db, rp, rows)
 
 
 def check_guard(directory):

@@ -8,10 +8,8 @@ enum { RANGE = 16 }; /* bytes: start and end */
 
 void tsm_conflict_note_shard(struct tsm_buf *shards, const struct tsm_unit *u)
 {
-    const struct tsm_database *db = u->shard ? u->shard->share.db : NULL;
-    const struct tsm_placement *p = db ? tsm_placement_find(db, u->name) : NULL;
     uint8_t range[RANGE];
-    if (!p || !p->tag.n)
+    if (!u->shard || !tsm_share_is_split(&u->shard->share, u->name))
         return;
     tsm_put_be64(range, (uint64_t)u->shard->start);
     tsm_put_be64(range + RANGE / 2, (uint64_t)u->shard->end);

@@ -148,7 +148,7 @@ static void drop_earlier_shards(struct tsm_run *r)
 {
     struct tsm_plan *p = r->plan;
     size_t n = 0;
-    r->c->shard_tmin = range_of_calls(r, NULL).min;
+    p->tmin = r->c->shard_tmin = range_of_calls(r, NULL).min;
     for (size_t i = 0; i < p->nunits; i++)
         if (!p->units[i].shard || p->units[i].shard->end > r->c->shard_tmin)
             p->units[n++] = p->units[i];

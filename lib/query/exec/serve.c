@@ -14,6 +14,7 @@
 #include "query/exec/source.h"
 
 #include "base/alloc.h"
+#include "query/plan/plan_units.h"
 #include "base/banned.h"
 
 /* Batches on their way to a sink. */
@@ -235,6 +236,8 @@ static int answer(const struct tsm_select_source *from, struct tsm_query_ctx *q,
     if (!code)
         code = from->open(from, r, err);
     leave_out_others(r);
+    if (!code && n)
+        code = tsm_plan_complete(r->plan, err);
     leave_out_shards(r->plan, without, n);
     k.heads = tsm_calloc(r->shape->naux + r->series.ndims + 4, sizeof *k.heads);
     if (!code && kind == TSM_ASK_NAMES)

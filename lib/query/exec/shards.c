@@ -7,8 +7,10 @@
 #include "base/alloc.h"
 #include "base/time.h"
 #include "query/exec/meter_rows.h"
+#include "query/exec/shards_needs.h"
 #include "query/exec/shards_summaries.h"
 #include "query/exec/source.h"
+#include "query/plan/plan_units.h"
 #include "base/banned.h"
 
 /* The rows of a subquery are sorted by what the outermost SELECT groups by. */
@@ -49,7 +51,7 @@ static void number_series(struct tsm_run *r)
 /* The plan uses part of the memory. The rest is for the rows. */
 static int find_series(struct tsm_run *r, struct tsm_err *err)
 {
-    int code = tsm_plan_series(r->plan, r->shape->condition, r->slimit, r->soffset, err);
+    int code = tsm_shards_list_needed(r, err);
     if (code)
         return code;
     size_t used = tsm_plan_bytes(r->plan);
@@ -82,7 +84,10 @@ int tsm_shards_find_values(struct tsm_run *r, struct tsm_operator *states, bool 
                            struct tsm_err *err)
 {
     struct tsm_state_fold f = {.op.take = tsm_state_fold_take, .r = r};
-    int code = tsm_shards_summaries(r, states ? states : &f.op, answered, err);
+    int code = tsm_shards_may_skip(r) ? TSM_OK : tsm_plan_complete(r->plan, err);
+    *answered = false;
+    if (!code && !r->plan->partial)
+        code = tsm_shards_summaries(r, states ? states : &f.op, answered, err);
     code = tsm_state_fold_end(&f, code, err);
     return *answered || code ? code : find_series(r, err);
 }

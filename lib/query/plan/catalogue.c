@@ -131,17 +131,11 @@ void tsm_series_sort(struct tsm_str_list *series)
 
 /* ---- measurements ---------------------------------------------------------------------------- */
 
-int tsm_catalogue_names(struct tsm_shard *const *shards, size_t n,
-                        struct tsm_query_control *control, struct tsm_arena *a,
-                        struct tsm_str_list *names, struct tsm_err *err)
+int tsm_catalogue_names(struct tsm_shard_index *index, struct tsm_query_control *control,
+                        struct tsm_arena *a, struct tsm_str_list *names, struct tsm_err *err)
 {
     struct tsm_name_set found = {0};
-    int rc = TSM_OK;
-    for (size_t i = 0; i < n && rc == TSM_OK; i++) {
-        rc = tsm_measurement_names(shards[i], a, &found, err);
-        if (rc == TSM_OK)
-            rc = tsm_control_check(control, 0, err);
-    }
+    int rc = tsm_shard_index_names(index, control, a, &found, err);
     for (size_t i = 0; i < found.n; i++)
         add(names, found.items[i].s);
     tsm_name_set_release(&found);

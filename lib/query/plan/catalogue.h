@@ -11,6 +11,7 @@
 
 #include "format/series_key.h"
 #include "query/context/control.h"
+#include "query/plan/shard_index.h"
 #include "base/names.h"
 #include "store/read/choice.h"
 
@@ -25,9 +26,8 @@ void tsm_str_list_sort(struct tsm_str_list *l);
 
 /* The names of all measurements in the shards: unescaped, ascending, each once. The texts are in
  * the arena or in the shards. */
-int tsm_catalogue_names(struct tsm_shard *const *shards, size_t n,
-                        struct tsm_query_control *control, struct tsm_arena *a,
-                        struct tsm_str_list *names, struct tsm_err *err);
+int tsm_catalogue_names(struct tsm_shard_index *index, struct tsm_query_control *control,
+                        struct tsm_arena *a, struct tsm_str_list *names, struct tsm_err *err);
 
 /* Goes through the series of a measurement in one shard, in the order of their keys. A zeroed
  * struct can be started, and started again. wanted: it finds at least those series; NULL: all. */

@@ -11,14 +11,21 @@
 #include "format/tag_list.h"
 #include "base/banned.h"
 
+void tsm_unit_release(struct tsm_unit *u)
+{
+    tsm_free(u->series);
+    tsm_free(u->keys);
+    tsm_free(u->values);
+    tsm_choice_free(u->choice);
+}
+
 void tsm_plan_release(struct tsm_plan *p)
 {
-    for (size_t i = 0; i < p->nunits; i++) {
-        tsm_free(p->units[i].series);
-        tsm_free(p->units[i].keys);
-        tsm_free(p->units[i].values);
-        tsm_choice_free(p->units[i].choice);
-    }
+    for (size_t i = 0; i < p->nunits; i++)
+        tsm_unit_release(&p->units[i]);
+    for (size_t i = 0; i < p->nindexes; i++)
+        if (p->indexes[i])
+            tsm_shard_index_release(p->indexes[i]);
     tsm_free(p->units);
     tsm_finder_release(&p->field_finder);
     tsm_finder_release(&p->tag_finder);
@@ -108,10 +115,15 @@ static void add_types(struct tsm_plan *p, const struct tsm_unit *u)
     }
 }
 
-enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name)
+void tsm_plan_note_types(struct tsm_plan *p)
 {
     while (p->asked < p->nunits)
         add_types(p, &p->units[p->asked++]);
+}
+
+enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name)
+{
+    tsm_plan_note_types(p);
     size_t i = tsm_name_set_find(&p->known, name, 0);
     return i == SIZE_MAX ? TSM_DATA_UNKNOWN : p->types[i];
 }
@@ -170,17 +182,16 @@ size_t tsm_plan_tag(struct tsm_plan *p, struct tsm_str name)
 
 /* ---- units ----------------------------------------------------------------------------------- */
 
-static int add_unit(struct tsm_plan *p, const struct tsm_shard *shard, unsigned source,
-                    struct tsm_str name, struct tsm_err *err)
+int tsm_unit_init(struct tsm_unit *u, struct tsm_plan *p, const struct tsm_shard *shard,
+                  unsigned source, struct tsm_str name, struct tsm_err *err)
 {
     const struct tsm_measurement *m;
+    *u = (struct tsm_unit){0};
     int code = tsm_measurement_find(shard, name, &m, err);
     if (!code)
         code = tsm_control_check(p->control, 0, err);
     if (code || !m)
         return code;
-    TSM_GROW(p->units, p->nunits + 1, p->capunits);
-    struct tsm_unit *u = &p->units[p->nunits++];
     *u = (struct tsm_unit){.shard = shard,
                            .name = name,
                            .source = source,
@@ -198,9 +209,8 @@ static int add_unit(struct tsm_plan *p, const struct tsm_shard *shard, unsigned 
     return TSM_OK;
 }
 
-/* Divides the units from `first` on into runs. A run ends where all shards so far end before any
- * later one starts. */
-static void find_runs(struct tsm_plan *p, size_t first)
+/* A run ends where all shards so far end before any later one starts. */
+void tsm_plan_find_runs(struct tsm_plan *p, size_t first)
 {
     size_t n = p->nunits - first, run = first;
     int64_t *start = tsm_realloc_array(NULL, n + 1, sizeof *start), end = INT64_MIN;
@@ -221,47 +231,54 @@ static void find_runs(struct tsm_plan *p, size_t first)
     tsm_free(start);
 }
 
-static int add_measurement(struct tsm_plan *p, struct tsm_shard *const *shards, size_t n,
-                           unsigned source, struct tsm_str name, struct tsm_err *err)
+static int add_measurement(struct tsm_plan *p, struct tsm_shard_index *x, unsigned source,
+                           struct tsm_str name, struct tsm_err *err)
 {
-    size_t first = p->nunits;
-    int code = TSM_OK;
-    for (size_t i = 0; i < n && !code; i++)
-        code = add_unit(p, shards[i], source, name, err);
-    find_runs(p, first);
+    int code = tsm_control_round(p->control, &p->rounds, err);
+    tsm_shard_index_cover(x, name);
+    /* The types of a split measurement are compared shard by shard: exec/conflict.h. */
+    bool all = x->n && tsm_share_is_split(&x->shards[0]->share, name);
+    size_t n = all ? x->n : x->ncover;
+    p->partial = p->partial || n < x->n;
+    for (size_t i = 0; i < n && !code; i++) {
+        TSM_GROW(p->units, p->nunits + 1, p->capunits);
+        struct tsm_unit *u = &p->units[p->nunits];
+        code = tsm_unit_init(u, p, all ? x->shards[i] : x->cover[i], source, name, err);
+        p->nunits += u->measurement != NULL;
+    }
     return code;
 }
 
-/* Finds the measurements of a shard that match. */
-static int match_measurements(struct tsm_plan *p, const struct tsm_shard *shard,
-                              const struct tsm_regex *re, struct tsm_name_set *found,
-                              struct tsm_err *err)
+static int add_matching(struct tsm_plan *p, struct tsm_shard_index *x, unsigned source,
+                        const struct tsm_regex *re, struct tsm_err *err)
 {
-    struct tsm_name_set names = {0};
-    int code = tsm_measurement_names(shard, &p->arena, &names, err);
-    for (size_t i = 0; i < names.n && !code; i++) {
-        int m = tsm_regex_match(re, names.items[i].s, err);
+    struct tsm_name_set all = {0}, found = {0};
+    int code = tsm_shard_index_names(x, p->control, &p->arena, &all, err);
+    for (size_t i = 0; i < all.n && !code; i++) {
+        int m = tsm_regex_match(re, all.items[i].s, err);
         if (m > 0)
-            tsm_name_set_add(found, names.items[i].s, 0);
+            tsm_name_set_add(&found, all.items[i].s, 0);
         code = m < 0 ? m : tsm_control_round(p->control, &p->rounds, err);
     }
-    tsm_name_set_release(&names);
-    return code;
-}
-
-static int add_matching(struct tsm_plan *p, struct tsm_shard *const *shards, size_t n,
-                        unsigned source, const struct tsm_regex *re, struct tsm_err *err)
-{
-    struct tsm_name_set found = {0};
-    int code = TSM_OK;
-    for (size_t i = 0; i < n && !code; i++)
-        code = match_measurements(p, shards[i], re, &found, err);
     size_t nnames;
     const struct tsm_str *names = tsm_name_set_list(&found, &p->arena, &nnames);
     for (size_t m = 0; m < nnames && !code; m++)
-        code = add_measurement(p, shards, n, source, names[m], err);
+        code = add_measurement(p, x, source, names[m], err);
+    tsm_name_set_release(&all);
     tsm_name_set_release(&found);
     return code;
+}
+
+/* Neighbouring sources with the same shards share an index. */
+static struct tsm_shard_index *index_of(struct tsm_plan *p, size_t source,
+                                        struct tsm_shard *const *shards, size_t n)
+{
+    struct tsm_shard_index *x = source ? p->indexes[source - 1] : NULL;
+    if (!x || x->n != n || (n && x->shards[0] != shards[0])) {
+        x = tsm_arena_alloc(&p->arena, sizeof *x);
+        tsm_shard_index_init(x, shards, n);
+    }
+    return p->indexes[source] = x;
 }
 
 static void begin_plan(struct tsm_plan *p, struct tsm_query_control *control)
@@ -276,6 +293,9 @@ void tsm_plan_copy(struct tsm_plan *p, const struct tsm_plan *from)
 {
     begin_plan(p, from->control);
     p->regex_source = from->regex_source;
+    p->indexes = from->indexes;
+    p->partial = from->partial;
+    p->tmin = from->tmin;
     TSM_GROW(p->units, from->nunits, p->capunits);
     for (; p->nunits < from->nunits; p->nunits++)
         p->units[p->nunits] = from->units[p->nunits];
@@ -287,6 +307,9 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
                   struct tsm_err *err)
 {
     begin_plan(p, q->opt->control);
+    p->tmin = INT64_MIN;
+    p->nindexes = c->stmt->nsources;
+    p->indexes = tsm_arena_calloc(&p->arena, p->nindexes * sizeof(struct tsm_shard_index *));
     for (size_t i = 0; i < c->stmt->nsources; i++) {
         const struct tsm_source *s = &c->stmt->sources[i];
         struct tsm_str db;
@@ -300,11 +323,12 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
             code = tsm_query_ctx_shards(q, db, rp, c->shard_tmin, c->shard_tmax, &shards, &n, err);
         if (code)
             return code;
+        struct tsm_shard_index *x = index_of(p, i, shards, n);
         if (s->regex) {
             p->regex_source = true;
-            code = add_matching(p, shards, n, (unsigned)i, s->regex->u.regex.re, err);
+            code = add_matching(p, x, (unsigned)i, s->regex->u.regex.re, err);
         } else {
-            code = add_measurement(p, shards, n, (unsigned)i, s->name, err);
+            code = add_measurement(p, x, (unsigned)i, s->name, err);
         }
         tsm_free(shards);
         if (code)

@@ -5,11 +5,12 @@
  * A unit is one measurement in one shard, for one source of the query. The plan is made in steps,
  * because wildcards need the names of fields and tags:
  *
- * - tsm_plan_open() finds the units with their fields and tags.
+ * - tsm_plan_open() finds the units with their fields and tags. It may leave out a shard whose
+ *   series later shards have, too.
  * - The caller registers what it reads, with tsm_plan_field() and tsm_plan_tag(), and sets the
  *   dimensions.
  * - tsm_plan_series() lists the series that pass the conditions on tags. They are in influxd's
- *   order, set by set.
+ *   order, set by set. It adds and removes units (plan_units.h).
  *
  * After that the plan does not change.
  *
@@ -22,6 +23,7 @@
 #define TSM_QUERY_PLAN_H
 
 #include "query/plan/compile.h"
+#include "query/plan/shard_index.h"
 #include "query/context/context.h"
 #include "store/read/ahead.h"
 #include "store/read/choice.h"
@@ -103,6 +105,11 @@ struct tsm_plan {
     struct tsm_arena arena;
     struct tsm_unit *units; /* by source, measurement, shard */
     size_t nunits, capunits;
+    struct tsm_shard_index **indexes; /* per source; NULL for a subquery */
+    size_t nindexes;                  /* 0: another plan owns them */
+    bool partial; /* units are missing: these only have all series, fields and types */
+    int64_t tmin; /* shards that end before it are not missing */
+    struct tsm_plan_needs *needs; /* for tsm_plan_series(); NULL: all units */
     struct tsm_plan_field *fields;
     size_t nfields, capfields;
     struct tsm_str *tags;
@@ -139,6 +146,15 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
  * must outlive p. */
 void tsm_plan_copy(struct tsm_plan *p, const struct tsm_plan *from);
 
+/* u->measurement is NULL if the shard has no such measurement, and after an error. */
+int tsm_unit_init(struct tsm_unit *u, struct tsm_plan *p, const struct tsm_shard *shard,
+                  unsigned source, struct tsm_str name, struct tsm_err *err);
+void tsm_unit_release(struct tsm_unit *u);
+/* Divides the units from `first` on, which are those of one measurement, into runs. */
+void tsm_plan_find_runs(struct tsm_plan *p, size_t first);
+
+/* Keeps the types of all units for tsm_plan_type(). */
+void tsm_plan_note_types(struct tsm_plan *p);
 /* The type of a field or tag over all units, by influxd's rules. */
 enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name);
 /* When shards have different types for a field, one type wins. Returns whether y wins over x. */

@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "base/sort.h"
 #include "query/plan/condition.h"
+#include "query/plan/plan_units.h"
 #include "format/tag_list.h"
 #include "base/banned.h"
 
@@ -45,6 +46,7 @@ struct listing {
     uint32_t *places;
     struct tsm_tag_list parsed;
     struct tsm_buf group_key;
+    int64_t slimit, soffset;
     struct tsm_err *err;
 };
 
@@ -377,8 +379,10 @@ static int arrange(struct listing *l, struct tsm_unit *u, struct set_list *sets,
     return TSM_OK;
 }
 
-static int list_unit(struct listing *l, struct tsm_unit *u, int64_t slimit, int64_t soffset)
+static int list_unit(void *listing, struct tsm_unit *u)
 {
+    struct listing *l = listing;
+    int64_t slimit = l->slimit, soffset = l->soffset;
     struct set_list sets = {0};
     tsm_unit_find_readable(u, l->p);
     int code = select_series(l, u, &sets);
@@ -483,7 +487,7 @@ static int make_groups(struct listing *l)
 int tsm_plan_series(struct tsm_plan *p, const struct tsm_expr *condition, int64_t slimit,
                     int64_t soffset, struct tsm_err *err)
 {
-    struct listing l = {.p = p, .err = err};
+    struct listing l = {.p = p, .slimit = slimit, .soffset = soffset, .err = err};
     l.dimensions = tsm_arena_alloc(&p->arena, p->ndimensions * sizeof *l.dimensions);
     for (size_t d = 0; d < p->ndimensions; d++)
         l.dimensions[d] = tsm_plan_tag(p, p->dimensions[d]);
@@ -501,9 +505,7 @@ int tsm_plan_series(struct tsm_plan *p, const struct tsm_expr *condition, int64_
 
     l.places = tsm_arena_alloc(&p->arena, p->nfields * sizeof *l.places);
 
-    int code = TSM_OK;
-    for (size_t u = 0; u < p->nunits && !code; u++)
-        code = list_unit(&l, &p->units[u], slimit, soffset);
+    int code = tsm_plan_list_units(p, list_unit, &l, err);
     if (!code)
         code = make_groups(&l);
     tsm_tag_list_release(&l.parsed);

@@ -51,6 +51,7 @@ static int show_of_database(struct tsm_query_ctx *q, const struct tsm_statement 
         return tsm_show_policies(q, s.database, sink, err);
     tsm_shower_note_sources(&s);
     rc = show_from_shards(&s, st->kind);
+    tsm_shard_index_release(&s.index);
     tsm_free(s.shards);
     tsm_arena_release(&s.arena);
     return rc;

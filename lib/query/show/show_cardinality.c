@@ -42,29 +42,27 @@ static int list_series(struct tsm_shower *s, struct tsm_shard *const *shards, si
     return rc;
 }
 
-static int count_series(struct tsm_shower *s, struct tsm_shard *const *shards, size_t n,
-                        struct tsm_str name, int64_t *count)
+static int count_series(struct tsm_shower *s, struct tsm_str name, int64_t *count)
 {
+    struct tsm_shard_index *x = &s->index;
     uint64_t found;
-    int rc = tsm_count_series(shards, n, name, s->q->opt->jobs, &found, s->err);
+    tsm_shard_index_cover(x, name);
+    int rc = tsm_count_series(x->cover, x->ncover, name, s->q->opt->jobs, &found, s->err);
     if (rc == TSM_ENOTFOUND)
-        return list_series(s, shards, n, name, count);
+        return list_series(s, x->cover, x->ncover, name, count);
     *count += (int64_t)found;
     return rc;
 }
 
 static int count_all(struct tsm_shower *s, bool series, int64_t *count)
 {
-    struct tsm_shard **shards;
     struct tsm_str_list names;
-    size_t n;
-    int rc = tsm_shower_names(s, &shards, &n, &names);
+    int rc = tsm_shower_names(s, &names);
     if (!series)
         *count = (int64_t)names.n;
     for (size_t i = 0; series && i < names.n && rc == TSM_OK; i++)
-        rc = count_series(s, shards, n, names.items[i], count);
+        rc = count_series(s, names.items[i], count);
     tsm_str_list_release(&names);
-    tsm_free(shards);
     return rc;
 }
 
@@ -81,14 +79,11 @@ static int give_items(struct tsm_shower *s, const struct tsm_series_head *head,
 
 static int list_measurements(struct tsm_shower *s, const struct tsm_series_head *head)
 {
-    struct tsm_shard **shards;
     struct tsm_str_list names;
-    size_t n;
-    int rc = tsm_shower_names(s, &shards, &n, &names);
+    int rc = tsm_shower_names(s, &names);
     if (rc == TSM_OK)
         rc = give_items(s, head, names.items, names.n);
     tsm_str_list_release(&names);
-    tsm_free(shards);
     return rc;
 }
 
@@ -533,6 +528,8 @@ static int count_groups(struct counter *c)
     if (rc != TSM_OK || !c->x.visible)
         return rc;
     c->condition = c->x.compiled.condition;
+    /* A chosen series counts for all fields that its shard has of the measurement. */
+    c->x.all_shards = s->show->subject == TSM_CARDINALITY_FIELD_KEY;
     c->keys_only = !s->show->condition;
     c->lists = s->q->opt->list_items && s->show->subject != TSM_CARDINALITY_SERIES &&
                !c->x.compiled.interval && !s->show->offset;

@@ -22,14 +22,15 @@ static int gather(struct tsm_shower *s, struct tsm_str measurement, struct tsm_n
     struct tsm_series_walk w = {0};
     unsigned rounds = 0;
     int rc = TSM_OK;
-    for (size_t i = 0; i < s->nshards && rc == TSM_OK; i++) {
+    tsm_shard_index_cover(&s->index, measurement);
+    for (size_t i = 0; i < s->index.ncover && rc == TSM_OK; i++) {
         const struct tsm_measurement *m;
-        rc = tsm_measurement_find(s->shards[i], measurement, &m, s->err);
+        rc = tsm_measurement_find(s->index.cover[i], measurement, &m, s->err);
         for (size_t k = 0; rc == TSM_OK && m && m->indexed && k < m->nfields; k++)
             tsm_name_set_add(f, m->fields[k].name, m->fields[k].type);
         if (rc != TSM_OK || !m || m->indexed)
             continue;
-        rc = tsm_series_walk_start(&w, s->shards[i], measurement, NULL, s->err);
+        rc = tsm_series_walk_start(&w, s->index.cover[i], measurement, NULL, s->err);
         while (rc == TSM_OK && tsm_series_walk_next(&w)) {
             rc = tsm_control_round(s->q->opt->control, &rounds, s->err);
             f->next = 0;
@@ -68,9 +69,10 @@ int tsm_show_field_keys(struct tsm_shower *s)
     int rc = tsm_shower_condition(s, NULL);
     if (rc == TSM_OK)
         rc = tsm_shower_source_shards(s);
-    if (rc == TSM_OK)
-        rc = tsm_catalogue_names(s->shards, s->nshards, s->q->opt->control, &s->arena, &names,
-                                 s->err);
+    if (rc == TSM_OK) {
+        tsm_shard_index_init(&s->index, s->shards, s->nshards);
+        rc = tsm_catalogue_names(&s->index, s->q->opt->control, &s->arena, &names, s->err);
+    }
     struct tsm_show_rows *out = tsm_show_rows_new(s->sink, "fieldKey", "fieldType");
     for (size_t i = 0; i < names.n && rc == TSM_OK; i++)
         rc = list_measurement(s, names.items[i], out);

@@ -67,6 +67,7 @@ struct tsm_shower {
     /* those in the time range, of the sources' policies or of all policies */
     struct tsm_shard **shards;
     size_t nshards;
+    struct tsm_shard_index index; /* of the shards whose contents are shown */
 };
 
 /* Sorts the statement's sources into names and regular expressions. Must be called before the
@@ -82,10 +83,9 @@ int tsm_shower_is_source(const struct tsm_shower *s, struct tsm_str name);
 struct tsm_expr *tsm_shower_keys(struct tsm_shower *s);
 /* Finds the shards of each source's policy; without sources, of the default policy. */
 int tsm_shower_source_shards(struct tsm_shower *s);
-/* Finds the shards that the index covers, and their measurements: all of the database, or with tsi1
- * those that were chosen above. The caller frees *all and the names. */
-int tsm_shower_names(struct tsm_shower *s, struct tsm_shard ***all, size_t *n,
-                     struct tsm_str_list *names);
+/* Sets s->index to all shards of the database, or with tsi1 to those that were chosen above. Finds
+ * their measurements, which the caller releases. */
+int tsm_shower_names(struct tsm_shower *s, struct tsm_str_list *names);
 /* Whether the database has a shard in the time range. */
 int tsm_shower_any_shard(struct tsm_shower *s, bool *any);
 
@@ -100,8 +100,9 @@ struct tsm_show_fields {
 
 /* f must stay in place until it is released. */
 void tsm_show_fields_init(struct tsm_show_fields *f, const struct tsm_expr *condition);
+/* s->index must cover the measurement. */
 int tsm_show_fields_enter(struct tsm_show_fields *f, const struct tsm_shower *s,
-                          struct tsm_shard *const *shards, size_t n, struct tsm_str measurement);
+                          struct tsm_str measurement);
 void tsm_show_fields_release(struct tsm_show_fields *f);
 
 /* ---- the statements -------------------------------------------------------------------------- */

@@ -12,8 +12,7 @@ static bool gives_marks(const struct tsm_shower *s)
 }
 
 /* The series of a measurement are only listed when the condition may use their tags. */
-static int list_one(struct tsm_shower *s, const struct tsm_expr *condition,
-                    struct tsm_shard *const *shards, size_t n, struct tsm_str name,
+static int list_one(struct tsm_shower *s, const struct tsm_expr *condition, struct tsm_str name,
                     struct tsm_show_rows *out)
 {
     struct tsm_str_list series = {0};
@@ -21,8 +20,11 @@ static int list_one(struct tsm_shower *s, const struct tsm_expr *condition,
     int rc = tsm_shower_is_source(s, name);
     if (rc <= 0)
         return rc;
-    if (s->show->condition)
-        rc = tsm_catalogue_series(shards, n, name, NULL, s->q->opt->control, &series, s->err);
+    if (s->show->condition) {
+        tsm_shard_index_cover(&s->index, name);
+        rc = tsm_catalogue_series(s->index.cover, s->index.ncover, name, NULL, s->q->opt->control,
+                                  &series, s->err);
+    }
     struct tsm_listed_measurement m = {.name = name, .series = series.items, .nseries = series.n};
     if (rc >= 0 && gives_marks(s)) {
         rc = tsm_filter_mark(s->show->condition, &m, &marks, s->err);
@@ -40,19 +42,16 @@ static int list_one(struct tsm_shower *s, const struct tsm_expr *condition,
 static int list_measurements(struct tsm_shower *s, struct tsm_show_rows *out)
 {
     const struct tsm_expr *condition = tsm_shower_sources(s, s->show->condition);
-    struct tsm_shard **shards;
     struct tsm_str_list names;
-    size_t n;
-    int rc = tsm_shower_names(s, &shards, &n, &names);
+    int rc = tsm_shower_names(s, &names);
     if (rc == TSM_OK)
         rc = tsm_filter_measurement(condition, NULL, s->err);
     tsm_show_rows_series(out, TSM_STR("measurements"), s->show);
     for (size_t i = 0; i < names.n && rc >= 0 && !tsm_show_rows_full(out); i++)
-        rc = list_one(s, condition, shards, n, names.items[i], out);
+        rc = list_one(s, condition, names.items[i], out);
     if (rc >= 0)
         rc = tsm_show_rows_end(out, s->err);
     tsm_str_list_release(&names);
-    tsm_free(shards);
     return rc;
 }
 

@@ -56,8 +56,6 @@ struct lister {
     struct tsm_shower *s;
     const struct tsm_expr *condition;
     struct tsm_show_fields fields; /* of the condition */
-    struct tsm_shard **shards;
-    size_t nshards;
     struct tsm_str_list names;
     struct tsm_tag_list tags;
     struct tsm_show_rows *out;
@@ -91,9 +89,10 @@ static int list_measurement(struct lister *l, struct tsm_str name)
     int rc = tsm_shower_is_source(l->s, name);
     if (rc <= 0)
         return rc;
-    rc = tsm_show_fields_enter(&l->fields, l->s, l->shards, l->nshards, name);
+    tsm_shard_index_cover(&l->s->index, name);
+    rc = tsm_show_fields_enter(&l->fields, l->s, name);
     if (rc == TSM_OK)
-        rc = tsm_catalogue_series(l->shards, l->nshards, name,
+        rc = tsm_catalogue_series(l->s->index.cover, l->s->index.ncover, name,
                                   tsm_filter_wanted(l->s->condition, &l->fields.filter, &a),
                                   l->s->q->opt->control, &series, l->s->err);
     for (size_t i = 0; i < series.n && rc >= 0 && !tsm_show_rows_full(l->out); i++) {
@@ -112,7 +111,7 @@ static int show_series_in_index(struct tsm_shower *s, struct tsm_show_rows *out)
     tsm_show_fields_init(&l.fields, l.condition);
     int rc = tsm_filter_check_operators(l.condition, s->err);
     if (rc == TSM_OK)
-        rc = tsm_shower_names(s, &l.shards, &l.nshards, &l.names);
+        rc = tsm_shower_names(s, &l.names);
     tsm_show_rows_series(out, tsm_str("", 0), s->show);
     for (size_t i = 0; i < l.names.n && rc == TSM_OK && !tsm_show_rows_full(out); i++)
         rc = list_measurement(&l, l.names.items[i]);
@@ -121,7 +120,6 @@ static int show_series_in_index(struct tsm_shower *s, struct tsm_show_rows *out)
     tsm_show_fields_release(&l.fields);
     tsm_str_list_release(&l.names);
     tsm_tag_list_release(&l.tags);
-    tsm_free(l.shards);
     return rc;
 }
 

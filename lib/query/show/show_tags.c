@@ -26,8 +26,6 @@ struct lister {
     const struct tsm_expr *value;          /* the condition on values of tags; NULL: all pass */
     struct tsm_show_fields fields;         /* of the filter */
     bool with_values;
-    struct tsm_shard **shards;
-    size_t nshards;
     struct tsm_show_rows *out;
     struct tsm_tag_list tags;
     struct tsm_arena arena; /* of the measurement */
@@ -294,20 +292,22 @@ static int list_measurement(struct lister *l, struct tsm_str name)
     int rc = tsm_filter_measurement(l->names, &m, l->s->err);
     if (rc <= 0)
         return rc;
+    struct tsm_shard_index *x = &l->s->index;
+    tsm_shard_index_cover(x, name);
     uint8_t none;
     rc = tsm_filter_tag_keys(l->wanted, &m, &none, l->s->err);
     if (rc == TSM_OK)
-        rc = tsm_show_fields_enter(&l->fields, l->s, l->shards, l->nshards, name);
+        rc = tsm_show_fields_enter(&l->fields, l->s, name);
     const struct tsm_wanted *wanted = tsm_filter_wanted(l->filter, &l->fields.filter, &l->arena);
     struct tsm_series_walk w = {0};
-    for (size_t i = 0; i < l->nshards && rc == TSM_OK; i++) {
+    for (size_t i = 0; i < x->ncover && rc == TSM_OK; i++) {
         bool known;
-        rc = add_known(l, l->shards[i], name, &known);
+        rc = add_known(l, x->cover[i], name, &known);
         if (rc == TSM_OK && !known && l->filter && is_broad(wanted))
-            rc = add_indexed(l, l->shards[i], name, &known);
+            rc = add_indexed(l, x->cover[i], name, &known);
         if (rc != TSM_OK || known)
             continue;
-        rc = tsm_series_walk_start(&w, l->shards[i], name, wanted, l->s->err);
+        rc = tsm_series_walk_start(&w, x->cover[i], name, wanted, l->s->err);
         while (rc == TSM_OK && tsm_series_walk_next(&w))
             rc = add_series(l, name, w.series);
     }
@@ -321,7 +321,7 @@ static int list_measurement(struct lister *l, struct tsm_str name)
 static int list_all(struct lister *l)
 {
     struct tsm_str_list names;
-    int rc = tsm_shower_names(l->s, &l->shards, &l->nshards, &names);
+    int rc = tsm_shower_names(l->s, &names);
     if (rc == TSM_OK)
         rc = tsm_filter_measurement(l->names, NULL, l->s->err);
     for (size_t i = 0; i < names.n && rc >= 0; i++)
@@ -329,7 +329,6 @@ static int list_all(struct lister *l)
     tsm_str_list_release(&names);
     tsm_tag_list_release(&l->tags);
     tsm_free(l->keys);
-    tsm_free(l->shards);
     return rc < 0 ? rc : TSM_OK;
 }
 

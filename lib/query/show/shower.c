@@ -163,16 +163,17 @@ static int find_indexed(struct tsm_shower *s, struct tsm_shard ***shards, size_t
     return TSM_OK;
 }
 
-int tsm_shower_names(struct tsm_shower *s, struct tsm_shard ***all, size_t *n,
-                     struct tsm_str_list *names)
+int tsm_shower_names(struct tsm_shower *s, struct tsm_str_list *names)
 {
+    struct tsm_shard **shards;
+    size_t n;
     *names = (struct tsm_str_list){0};
-    int rc = find_indexed(s, all, n);
-    if (rc != TSM_OK) {
-        *all = NULL;
+    int rc = find_indexed(s, &shards, &n);
+    if (rc != TSM_OK)
         return rc;
-    }
-    return tsm_catalogue_names(*all, *n, s->q->opt->control, &s->arena, names, s->err);
+    tsm_shard_index_init(&s->index, shards, n);
+    tsm_free(shards);
+    return tsm_catalogue_names(&s->index, s->q->opt->control, &s->arena, names, s->err);
 }
 
 int tsm_shower_is_source(const struct tsm_shower *s, struct tsm_str name)
@@ -219,10 +220,10 @@ void tsm_show_fields_init(struct tsm_show_fields *f, const struct tsm_expr *cond
 }
 
 int tsm_show_fields_enter(struct tsm_show_fields *f, const struct tsm_shower *s,
-                          struct tsm_shard *const *shards, size_t n, struct tsm_str measurement)
+                          struct tsm_str measurement)
 {
-    return tsm_catalogue_fields(shards, n, measurement, s->q->opt->control, &f->names, &f->fields,
-                                s->err);
+    return tsm_catalogue_fields(s->index.cover, s->index.ncover, measurement, s->q->opt->control,
+                                &f->names, &f->fields, s->err);
 }
 
 void tsm_show_fields_release(struct tsm_show_fields *f)

@@ -167,6 +167,22 @@ static bool sees_zero(const struct tsm_system_select *x, bool aggregate)
            (c->tmin <= 0 || (!aggregate && !c->descending));
 }
 
+static bool find_field(void *found, const struct tsm_expr *e)
+{
+    if (e->kind == TSM_EXPR_VAR && e->u.var.type != TSM_DATA_TAG &&
+        e->u.var.type != TSM_DATA_UNKNOWN)
+        *(bool *)found = true;
+    return true;
+}
+
+/* Whether it may matter in which shards a series is. */
+static bool needs_all_shards(const struct tsm_system_select *x, const struct tsm_expr *condition)
+{
+    bool needs = x->plan.control && x->plan.control->max_series;
+    tsm_expr_walk(condition, find_field, &needs);
+    return needs;
+}
+
 int tsm_system_select_list(struct tsm_system_select *x, struct tsm_err *err)
 {
     struct tsm_plan *p = &x->plan;
@@ -176,6 +192,7 @@ int tsm_system_select_list(struct tsm_system_select *x, struct tsm_err *err)
         pass_tag_keys(condition);
         tsm_expr_walk(condition, set_type, p);
     }
+    p->partial = p->partial && (x->all_shards || needs_all_shards(x, condition));
     int rc = find_dimensions(x, err);
     if (rc == TSM_OK)
         rc = tsm_plan_series(p, condition, 0, 0, err);

@@ -13,6 +13,12 @@ struct tsm_share_rule tsm_share_rule(const struct tsm_share *s, struct tsm_str m
     return (struct tsm_share_rule){p, own};
 }
 
+bool tsm_share_is_split(const struct tsm_share *s, struct tsm_str measurement)
+{
+    const struct tsm_placement *p = s->db ? tsm_placement_find(s->db, measurement) : NULL;
+    return p && p->tag.n;
+}
+
 static uint64_t hides_value(const struct tsm_share_rule *rule, struct tsm_str value)
 {
     return (uint64_t)1 << tsm_placement_slot(rule->place, value) & ~rule->own;

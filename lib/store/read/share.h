@@ -25,6 +25,7 @@ struct tsm_share_rule {
 };
 
 struct tsm_share_rule tsm_share_rule(const struct tsm_share *s, struct tsm_str measurement);
+bool tsm_share_is_split(const struct tsm_share *s, struct tsm_str measurement);
 /* The bit of the slot of a series, if that is not seen; else 0. */
 uint64_t tsm_share_hides(const struct tsm_share_rule *rule, const struct tsm_tag_list *tags);
 /* Whether the index of a file tells that all series of m are seen. tags: those of m. */
