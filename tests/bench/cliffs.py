@@ -91,7 +91,8 @@ def main():
                         help=f"some of: {' '.join(ROWS)} (default: all)")
     parser.add_argument("--scale", type=factor, default=1.0,
                         help="a factor for the size of the data, 0.001 to 10 (default 1)")
-    parser.add_argument("--no-peers", action="store_true", help="only this build and BESIDE")
+    parser.add_argument("--no-peer", action="append", default=[], choices=ROWS, metavar="ROW",
+                        help="leave out the peer of this row; may be repeated")
     options, began, results, wrong = parser.parse_args(), time.monotonic(), Results(), []
     if BESIDE and not os.access(BESIDE + "/tsm-raftd", os.X_OK):
         parser.error("BESIDE has no tsm-raftd")
@@ -99,7 +100,7 @@ def main():
     try:
         fresh("")
         for name, scale in options.rows or map(row, ROWS):
-            measure(name, scale or options.scale, not options.no_peers, results, wrong)
+            measure(name, scale or options.scale, name not in options.no_peer, results, wrong)
     finally:
         shutil.rmtree(WORK, ignore_errors=True)
     return results.finish("cliffs", wrong, time.monotonic() - began)

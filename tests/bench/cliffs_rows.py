@@ -274,7 +274,7 @@ def over_shards(text, goals, memory_goals, who, scale):
         first, _, peaks = watch(driver.pid, lambda: query_cpu(driver, Query(text)))
         yield Line("first after a start, CPU ms", first)
         yield Line("peak memory, MB", peaks[0] / 1e6, goals=memory_goals)
-        yield Line("… with mapped files, MB", peaks[1] / 1e6)
+        yield Line("… with mapped files, MB", peaks[1] / 1e6, goals=memory_goals)
         again = []
         cost = cpu_ms(driver.pid, lambda: again.append(ask(driver, text)))
         yield Line("repeated, CPU ms", cost if cost > 1000 else
