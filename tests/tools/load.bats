@@ -142,6 +142,7 @@ has_file() {
         split -l 50 --filter "curl -sf --data-binary @- '$(url 0)/write?db=x'"
     wait_until has_file '*.tsm'
     local file=data/x/autogen/1/000000001-000000001.tsm
+    [ "$(stat -c %s "node0/$file")" -lt 15000000 ] # it has only a part of the points
     wait_until cmp "node0/$file" "node1/$file"
 }
 
