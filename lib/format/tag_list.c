@@ -3,6 +3,7 @@
 
 #include "base/alloc.h"
 #include "base/sort.h"
+#include "format/scan_bytes.h"
 #include "base/banned.h"
 
 void tsm_tag_list_release(struct tsm_tag_list *l)
@@ -40,24 +41,62 @@ static int parse_escaped(struct tsm_tag_list *l, struct tsm_str key, struct tsm_
     return TSM_OK;
 }
 
+/* The next comma or backslash. */
+static inline const char *find_stop(const char *p, const char *end)
+{
+    return tsm_find_any(p, end, ',', '\\', '\\', '\\', '\\');
+}
+
+/* Reads the tag after the stop at *p, and moves to the next stop. False: the key has an escape or
+ * is damaged, which parse_escaped() knows how to read. */
+static inline bool next_tag(const char **p, const char *end, struct tsm_tag *tag)
+{
+    const char *name = *p + 1, *equals = tsm_find_any(name, end, '=', ',', '\\', '\\', '\\');
+    if (**p != ',' || equals == end || *equals != '=' || equals == name)
+        return false;
+    *p = find_stop(equals + 1, end);
+    *tag = (struct tsm_tag){tsm_str(name, (size_t)(equals - name)),
+                            tsm_str(equals + 1, (size_t)(*p - equals - 1))};
+    return *p == end || **p == ',';
+}
+
 int tsm_tag_list_parse(struct tsm_tag_list *l, struct tsm_str key, struct tsm_arena *a,
                        struct tsm_err *err)
 {
     l->n = 0;
-    if (memchr(key.p, '\\', key.n))
-        return parse_escaped(l, key, a, err);
-    const char *end = key.p + key.n, *p = memchr(key.p, ',', key.n);
-    while (p) {
-        const char *name = p + 1, *equals = memchr(name, '=', (size_t)(end - name));
-        p = memchr(name, ',', (size_t)(end - name));
-        const char *stop = p ? p : end;
-        if (!equals || equals >= stop || equals == name)
-            return parse_escaped(l, key, a, err); /* damaged: it knows how to read that */
-        if (equals + 1 == stop)
-            continue;
+    for (const char *end = key.p + key.n, *p = find_stop(key.p, end); p < end;) {
         TSM_GROW(l->items, l->n + 1, l->cap);
-        l->items[l->n++] = (struct tsm_tag){tsm_str(name, (size_t)(equals - name)),
-                                            tsm_str(equals + 1, (size_t)(stop - equals - 1))};
+        if (!next_tag(&p, end, &l->items[l->n]))
+            return parse_escaped(l, key, a, err);
+        l->n += l->items[l->n].value.n > 0;
     }
     return TSM_OK;
+}
+
+struct tsm_str tsm_tag_value_in(struct tsm_str series, struct tsm_str key, struct tsm_arena *a)
+{
+    struct tsm_tag tag;
+    struct tsm_tag_list all = {0};
+    for (const char *end = series.p + series.n, *p = find_stop(series.p, end); p < end;) {
+        if (!next_tag(&p, end, &tag)) {
+            (void)parse_escaped(&all, series, a, NULL); /* without a measurement it has no tags */
+            break;
+        }
+        if (tag.value.n && tsm_str_eq(tag.key, key))
+            return tag.value;
+    }
+    struct tsm_str value = tsm_tag_value(all.items, all.n, key);
+    tsm_tag_list_release(&all);
+    return value;
+}
+
+bool tsm_tag_list_fits(const struct tsm_tag_list *l, struct tsm_str series)
+{
+    const char *end = series.p + series.n, *p = find_stop(series.p, end);
+    struct tsm_tag tag;
+    for (size_t i = 0; i < l->n; i++)
+        if (p == end || !next_tag(&p, end, &tag) || tag.value.n == 0 ||
+            !tsm_str_eq(tag.key, l->items[i].key))
+            return false;
+    return p == end;
 }

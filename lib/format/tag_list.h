@@ -17,5 +17,9 @@ int tsm_tag_list_parse(struct tsm_tag_list *l, struct tsm_str key, struct tsm_ar
 void tsm_tag_list_release(struct tsm_tag_list *l);
 /* The value of a tag; empty: there is no such tag. tags has n elements, ascending by key. */
 struct tsm_str tsm_tag_value(const struct tsm_tag *tags, size_t n, struct tsm_str key);
+/* The same in a series key, which is read only as far as needed. */
+struct tsm_str tsm_tag_value_in(struct tsm_str series, struct tsm_str key, struct tsm_arena *a);
+/* True only if the series has tags of just these names. May be false if it has escapes. */
+bool tsm_tag_list_fits(const struct tsm_tag_list *l, struct tsm_str series);
 
 #endif

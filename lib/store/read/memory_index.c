@@ -315,14 +315,15 @@ static bool parse_names(const struct measurement *m, struct tsm_tag_list *tags,
 {
     for (struct details *d = m->details; d->parsed < m->n; d->parsed++) {
         const struct tsm_arrival *a = &m->arrivals[d->parsed];
-        if (tsm_tag_list_parse(tags, tsm_arrival_series(a), texts, NULL) != TSM_OK)
-            return false;
-        d->names.next = 0;
-        for (size_t i = 0; i < tags->n; i++)
-            add_name(d, tags->items[i].key, TAG);
         for (size_t i = 0; (d->parsed == 0 || a[-1].group != a->group) && i < a->group->n; i++)
             add_name(d, a->group->fields[i]->name, a->group->fields[i]->type);
+        if (tsm_tag_list_fits(tags, tsm_arrival_series(a)))
+            continue;
         tsm_arena_release(texts);
+        if (tsm_tag_list_parse(tags, tsm_arrival_series(a), texts, NULL) != TSM_OK)
+            return false;
+        for (size_t i = 0; i < tags->n; i++)
+            add_name(d, tags->items[i].key, TAG);
     }
     return true;
 }

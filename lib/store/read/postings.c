@@ -96,19 +96,15 @@ static void post(struct tsm_postings *p, struct tag *t, uint32_t series, struct 
 
 static void catch_up(const struct tsm_posted *l, struct tag *t, struct tsm_str name)
 {
-    struct tsm_tag_list parsed = {0};
     TSM_GROW(t->next, l->n, t->capseries);
     for (; t->nseries < l->n; t->nseries++) {
         struct tsm_arena unescaped = {0};
-        struct tsm_str text = {0};
-        if (tsm_tag_list_parse(&parsed, l->key(l->ctx, t->nseries), &unescaped, NULL) == TSM_OK)
-            text = tsm_tag_value(parsed.items, parsed.n, name);
+        struct tsm_str text = tsm_tag_value_in(l->key(l->ctx, t->nseries), name, &unescaped);
         t->next[t->nseries] = END;
         if (text.n)
             post(l->postings, t, (uint32_t)t->nseries, text);
         tsm_arena_release(&unescaped);
     }
-    tsm_tag_list_release(&parsed);
 }
 
 static struct tag *find_tag(struct tsm_postings *p, struct tsm_str name)
