@@ -16,6 +16,7 @@
 #include "meta/placements.h"
 #include "query_cases.h"
 #include "store/read/measurement.h"
+#include "store/read/shard_cache.h"
 
 enum { WEEKS = 12, HOSTS = 5, LAMPS = 17 };
 #define RP TSM_STR("autogen")
@@ -106,6 +107,15 @@ static int give_meta(void *ctx, const struct tsm_meta **m, struct tsm_err *e)
     return tsm_engine_meta(engine, m, e);
 }
 
+/* Returns whether any had been asked for. */
+static bool renew(struct tsm_measurements **all)
+{
+    size_t bytes = tsm_measurements_bytes(*all);
+    tsm_measurements_free(*all);
+    *all = tsm_measurements_new(true);
+    return bytes > tsm_measurements_bytes(*all);
+}
+
 static int open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t id,
                       const struct tsm_damage *damage, struct tsm_shard **s, struct tsm_err *e)
 {
@@ -114,15 +124,18 @@ static int open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t 
                               : tsm_engine_read_shard(engine, db, rp, id, damage, s, e);
     if (rc != TSM_OK)
         return rc;
-    (*s)->measurements = tsm_measurements_new(false);
+    (*s)->measurements = tsm_measurements_new(true);
     if (a->way != DAEMON)
         (*s)->table = NULL;
+    else
+        renew(&(*s)->table->base->measurements);
     return TSM_OK;
 }
 
 static void close_shard(void *ctx, struct tsm_shard *s)
 {
-    ((struct asker *)ctx)->asked += tsm_measurements_bytes(s->measurements) > 0;
+    ((struct asker *)ctx)->asked += renew(&s->measurements) ||
+                                    (s->table && renew(&s->table->base->measurements));
     tsm_measurements_free(s->measurements);
     tsm_engine_release_shard(engine, s);
 }
