@@ -265,13 +265,25 @@ static int add_file(struct lister *l, const struct tsm_reader *file, struct tsm_
     return rc;
 }
 
-/* Adds what the files know. *known false: the series have to be looked at, too. */
+static int add_memory(struct lister *l, const struct tsm_shard *s, const struct tsm_measurement *m,
+                      const struct tsm_wanted *wanted)
+{
+    struct tsm_arrivals all = {0};
+    int rc = tsm_memory_select(tsm_live_memory(s), m->escaped, m->tags, m->ntags, wanted, &all,
+                               l->s->err);
+    for (size_t i = 0; i < all.n && rc == TSM_OK; i++)
+        rc = add_series(l, m->name, tsm_arrival_series(&all.items[i]));
+    tsm_free(all.items);
+    return rc;
+}
+
+/* Adds what the indexes know. *known false: the series have to be looked at, too. */
 static int add_indexed(struct lister *l, const struct tsm_shard *s, struct tsm_str name,
-                       bool *known)
+                       const struct tsm_wanted *wanted, bool *known)
 {
     const struct tsm_measurement *m;
     int rc = tsm_measurement_find(s, name, &m, l->s->err);
-    *known = rc == TSM_OK && m && m->indexed && !l->value && m->stored == m;
+    *known = rc == TSM_OK && m && m->indexed && !l->value;
     for (size_t i = 0; i < s->nfiles; i++)
         *known = *known && s->files[i]->tombstones.n == 0;
     struct tsm_buf escaped = {0};
@@ -283,7 +295,7 @@ static int add_indexed(struct lister *l, const struct tsm_shard *s, struct tsm_s
         *known = false;
         rc = TSM_OK;
     }
-    return rc;
+    return *known && rc == TSM_OK ? add_memory(l, s, m, wanted) : rc;
 }
 
 static int list_measurement(struct lister *l, struct tsm_str name)
@@ -304,7 +316,7 @@ static int list_measurement(struct lister *l, struct tsm_str name)
         bool known;
         rc = add_known(l, x->cover[i], name, &known);
         if (rc == TSM_OK && !known && l->filter && is_broad(wanted))
-            rc = add_indexed(l, x->cover[i], name, &known);
+            rc = add_indexed(l, x->cover[i], name, wanted, &known);
         if (rc != TSM_OK || known)
             continue;
         rc = tsm_series_walk_start(&w, x->cover[i], name, wanted, l->s->err);
