@@ -120,6 +120,7 @@ struct answer {
     bool counts;       /* as under max-select-point: */
     uint64_t points;   /* values that were read */
     size_t most_bytes; /* that the query may hold; 0: any number */
+    bool all_series;   /* as under max-select-series, which counts the dead ones, too */
     bool fails;        /* an error is expected; it becomes the text */
 };
 
@@ -174,7 +175,8 @@ static int end_statement(struct tsm_sink *s, const char *error, struct tsm_err *
 
 static void ask(const char *query, size_t memory, struct answer *a)
 {
-    struct tsm_query_control control = {.max_points = a->counts ? UINT32_MAX : 0};
+    struct tsm_query_control control = {.max_points = a->counts ? UINT32_MAX : 0,
+                                        .max_series = a->all_series ? UINT32_MAX : 0};
     struct tsm_backend backend = {engine, give_meta, open_shard, .close_shard = close_shard};
     struct tsm_query_options o = {.fs = &tsm_fs_posix,
                                   .backend = &backend,
@@ -605,6 +607,98 @@ static void top_and_bottom_pass_over_worse_blocks(void **state)
     }
 }
 
+/* ---- series that come and go ----------------------------------------------------------------- */
+
+/* Few different values, so the order of equal ones shows. */
+static void write_pods(int from, int to)
+{
+    struct tsm_buf text = {0};
+    for (int step = from; step < to; step += 20)
+        for (int pod = step / 100; pod < step / 100 + 5; pod++)
+            tsm_buf_printf(&text, "m,pod=%d,rack=%d i=%di%s %lld\n", pod % 37, pod % 37 % 3,
+                           below(4), pod % 9 ? "" : ",f=1,s=\"x\"", time_at(step));
+    write_lines(text);
+}
+
+static void compare_with_dead(void)
+{
+    static const char *const rows[] = {"*",
+                                       "i",
+                                       "last(i), pod",
+                                       "first(i), last(f)",
+                                       "max(i), pod",
+                                       "difference(i)",
+                                       "mode(i)",
+                                       "percentile(i, 50), pod"};
+    static const char *const calls[] = {"count(i), count(f)",
+                                        "mean(s)",
+                                        "top(i, 2), pod",
+                                        "first(i)",
+                                        "bottom(i, rack, 2)",
+                                        "derivative(max(i))",
+                                        "moving_average(sum(i), 3)",
+                                        "increase(i)",
+                                        "integral(i)",
+                                        "distinct(i)",
+                                        "last(f), median(i)"};
+    static const char *const sources[] = {"m", "m", "m", "(SELECT * FROM m GROUP BY *)",
+                                          "(SELECT max(i) AS i FROM m GROUP BY time(3h), *)"};
+    static const char *const tags[] = {"true",      "true",       "rack = '1'",
+                                       "pod = '9'", "pod =~ /2/", "i > 1"};
+    static const char *const groups[] = {"none", "rack", "pod"};
+    static const char *const fills[] = {"null", "none", "7", "previous", "linear", "carry"};
+    static const char *const ends[] = {"",        "",         "ORDER BY time DESC",
+                                       "LIMIT 2", "SLIMIT 2", "ORDER BY time DESC LIMIT 1"};
+    struct answer got = {.fails = true}, due = {.fails = true, .all_series = true};
+    struct tsm_buf q = {0};
+    bool intervals = below(3);
+    int from = 20 * below(STEPS / 20);
+    tsm_buf_printf(&q, "SELECT %s FROM %s WHERE %s AND time >= %lld AND time <= %lld GROUP BY %s",
+                   intervals ? ANY(calls) : ANY(rows), ANY(sources), ANY(tags), time_at(from),
+                   time_at(from + 20 * below(below(3) ? 20 : 200)), ANY(groups));
+    if (intervals)
+        tsm_buf_printf(&q, ", time(5h) fill(%s)", ANY(fills));
+    tsm_buf_printf(&q, " %s", ANY(ends));
+    ask(tsm_buf_cstr(&q), 64 << 20, &got);
+    ask(tsm_buf_cstr(&q), 64 << 20, &due);
+    expect_same(tsm_buf_cstr(&q), &got, &due);
+    tsm_buf_release(&q);
+}
+
+static void dead_series_change_no_answer(void **state)
+{
+    const char *more = getenv("MODEL_STEPS");
+    (void)state;
+    for (int step = 0; step < STEPS; step += 1000) {
+        write_pods(step, step + 1000);
+        flush();
+    }
+    for (int round = 0; round < 4; round++) {
+        for (int i = 0; i < (more ? atoi(more) : 150); i++)
+            compare_with_dead();
+        if (round == 1)
+            delete_steps("m,pod=1", 1000, 4500);
+        else
+            write_pods(2000 + 500 * round, 2600 + 500 * round);
+    }
+}
+
+static void dead_series_take_no_memory(void **state)
+{
+    struct tsm_buf text = {0};
+    (void)state;
+    for (int pod = 0; pod < 20000; pod++)
+        tsm_buf_printf(&text, "m,pod=%d i=1i %lld\n", pod, time_at(pod == 7));
+    write_lines(text);
+    flush();
+    for (int all = 0; all < 2; all++) {
+        struct answer a = {.most_bytes = 1 << 20, .all_series = all, .fails = all};
+        ask("SELECT i FROM m WHERE time > '2020-01-01' GROUP BY pod", 64 << 20, &a);
+        assert_non_null(strstr(tsm_buf_cstr(&a.text), all ? "memory limit" : "\"7\""));
+        tsm_buf_release(&a.text);
+    }
+}
+
 static int create_database(void *ctx, struct tsm_meta *m, struct tsm_err *e)
 {
     (void)ctx;
@@ -640,6 +734,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(functions_share_the_fields_of_their_condition, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(only_the_wide_rows_of_the_answer_are_made, setup, teardown),
+        cmocka_unit_test_setup_teardown(dead_series_change_no_answer, setup, teardown),
+        cmocka_unit_test_setup_teardown(dead_series_take_no_memory, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

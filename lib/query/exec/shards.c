@@ -48,10 +48,27 @@ static void number_series(struct tsm_run *r)
     }
 }
 
+/* The times in which a series needs values to matter. Limits on series count the dead ones, too,
+ * and a meter reads the last value before its range. */
+static struct tsm_period period_of(const struct tsm_run *r)
+{
+    const struct tsm_compiled *c = r->c;
+    struct tsm_period own = {c->tmin, c->tmax};
+    if (r->slimit || r->soffset || c->meter || (r->plan->control && r->plan->control->max_series))
+        return TSM_ALWAYS;
+    for (size_t i = 0; i < r->shape->ncalls; i++)
+        if (r->shape->calls[i].before || r->shape->calls[i].has_from)
+            return tsm_period_hull(own, (struct tsm_period){c->shard_tmin, c->shard_tmax});
+    return own;
+}
+
 /* The plan uses part of the memory. The rest is for the rows. */
 static int find_series(struct tsm_run *r, struct tsm_err *err)
 {
+    struct tsm_period period = period_of(r);
+    r->plan->period = &period;
     int code = tsm_shards_list_needed(r, err);
+    r->plan->period = NULL;
     if (code)
         return code;
     size_t used = tsm_plan_bytes(r->plan);

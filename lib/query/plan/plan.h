@@ -110,6 +110,8 @@ struct tsm_plan {
     bool partial; /* units are missing: these only have all series, fields and types */
     int64_t tmin; /* shards that end before it are not missing */
     struct tsm_plan_needs *needs; /* for tsm_plan_series(); NULL: all units */
+    /* for tsm_plan_series(): no other times are read, so dead series are left out; NULL: all */
+    const struct tsm_period *period;
     struct tsm_plan_field *fields;
     size_t nfields, capfields;
     struct tsm_str *tags;

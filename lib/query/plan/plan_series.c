@@ -215,25 +215,26 @@ static int have_room(const struct tsm_plan *p, uint64_t n, struct tsm_err *err)
 }
 
 /* Finds the series that may pass the condition. */
-static int choose(const struct listing *l, struct tsm_unit *u)
+static int choose(const struct listing *l, struct tsm_unit *u, struct tsm_period period)
 {
     static const struct tsm_wanted all = {.kind = TSM_WANT_ALL};
     if (!u->measurement)
         return TSM_OK;
-    int code = tsm_choose_series(u->shard, u->measurement,
-                                 l->condition ? tsm_condition_wanted(l->condition, l->p) : &all,
-                                 &u->choice, l->err);
+    int code = tsm_choose_series_in(u->shard, u->measurement,
+                                    l->condition ? tsm_condition_wanted(l->condition, l->p) : &all,
+                                    period, &u->choice, l->err);
     if (!code)
         u->shard = &u->choice->shard;
     return code;
 }
 
 /* Lists the series that pass the condition, in the order of their keys, and finds their sets. */
-static int select_series(struct listing *l, struct tsm_unit *u, struct set_list *sets)
+static int select_series(struct listing *l, struct tsm_unit *u, struct tsm_period period,
+                         struct set_list *sets)
 {
     struct tsm_plan *p = l->p;
     size_t nt = p->ntags, nf = p->nfields;
-    int stop = choose(l, u);
+    int stop = choose(l, u, period);
     if (stop)
         return stop;
     size_t most = u->choice ? u->choice->nseries : 0;
@@ -279,6 +280,21 @@ static int select_series(struct listing *l, struct tsm_unit *u, struct set_list 
             return stop;
     }
     return TSM_OK;
+}
+
+/* As in influxd, it matters whether any series passes the condition, dead or not: only then are the
+ * types of functions checked, and their columns filled. */
+static int select_living(struct listing *l, struct tsm_unit *u, struct set_list *sets)
+{
+    struct tsm_unit unlisted = *u;
+    int code = select_series(l, u, l->p->period ? *l->p->period : TSM_ALWAYS, sets);
+    if (code || u->nseries || !u->choice || !u->choice->partial)
+        return code;
+    tsm_unit_release(u);
+    *u = unlisted;
+    tsm_free(sets->of);
+    sets->of = NULL;
+    return select_series(l, u, TSM_ALWAYS, sets);
 }
 
 struct ordered_set {
@@ -385,7 +401,7 @@ static int list_unit(void *listing, struct tsm_unit *u)
     int64_t slimit = l->slimit, soffset = l->soffset;
     struct set_list sets = {0};
     tsm_unit_find_readable(u, l->p);
-    int code = select_series(l, u, &sets);
+    int code = select_living(l, u, &sets);
     if (!code) {
         struct ordered_set *order = tsm_realloc_array(NULL, sets.n + 1, sizeof *order);
         size_t n = sets.n;
