@@ -382,7 +382,7 @@ last_segment() {
         value=$(sed -n "s/^#\?${name#--}: *\"\{0,1\}\([^\"]*\)\"\{0,1\}\$/\1/p" "$root/share/tsm-raftd.yaml")
         echo "$name: $default: $value"
         case $name in
-        --reserve) [ -z "$value" ] ;;
+        --reserve | --meta-dir | --data-dir | --wal-dir) [ -z "$value" ] ;;
         --tls-min-version) [ "$default $value" = "1.0 1.2" ] ;;
         *) [ "${value%s}" = "${default%s}" ] ;;
         esac
