@@ -141,14 +141,15 @@ static int add_if_seen(struct tsm_shard_index *x, struct tsm_str name, struct ts
 static bool add_names(const struct tsm_outline *o, struct tsm_digest_set *seen,
                       struct tsm_name_set *names)
 {
-    enum { FEW = 1024 }; /* series; more are only compared for a measurement that is asked for */
+    /* Series of one measurement, and of all. Others are compared when they are asked for. */
+    enum { FEW = 1024, MOST = 16384 };
     bool repeats = true;
     for (const struct tsm_outlined *m = o->measurements; m < o->measurements + o->n; m++) {
         if (tsm_digest_set_has_series(seen, m))
             continue;
         repeats = false;
         tsm_name_set_add(names, m->name, 0);
-        if (m->nseries <= FEW && seen->n < 16 * FEW)
+        if (m->nseries <= FEW && seen->n < MOST)
             tsm_digest_set_add_series(seen, m);
     }
     return repeats;
