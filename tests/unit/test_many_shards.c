@@ -328,7 +328,7 @@ static void a_group_sees_only_its_share(void **state)
 
 /* ---- few shards are asked -------------------------------------------------------------------- */
 
-/* Sensor "old" ends in week 3, and measurement "gone" in week 5. No two weeks in a row are equal. */
+/* Sensor "old" ends in week 3, and measurement "gone" in week 5. Neighbouring weeks differ. */
 static void write_house(int sensors)
 {
     struct tsm_buf text = {0};
@@ -377,6 +377,19 @@ static void expect(const char *query, const char *part)
     if (!strstr(answer, part))
         fail_msg("%s gives %s", query, answer);
     tsm_free(answer);
+}
+
+static void deleted_values_do_not_count_as_rows(void **state)
+{
+    struct tsm_buf text = {0};
+    (void)state;
+    write_house(5);
+    for (int hour = 0; hour < 3; hour++)
+        tsm_buf_printf(&text, "gone,id=0 v=2 %lld\n", time_at(6, hour));
+    put_text(&text);
+    flush();
+    delete_hours("gone", 6, 1, 2);
+    expect("SELECT v FROM gone ORDER BY time DESC LIMIT 2", ",2],[\"2020-02-05T00:00:00Z\",1]]");
 }
 
 static void path_of_week(int week, char *path, size_t size)
@@ -431,6 +444,7 @@ int main(void)
         TEST(a_group_sees_only_its_share),
         TEST(only_shards_that_matter_are_asked),
         TEST(large_shards_are_outlined_when_they_are_asked_again),
+        TEST(deleted_values_do_not_count_as_rows),
         TEST(changes_by_others_show_in_skipped_shards),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
