@@ -135,6 +135,11 @@ static void rank_in_passes(void **state)
         fill(items, n, &seed);
         for (size_t i = 0; i < n; i++)
             items[i].v = as_type(type, items[i].v.f - 40);
+        union tsm_num sample[100]; /* a poor one, if the values are in order */
+        for (size_t i = 0; i < 100; i++)
+            sample[i] = items[i % n].v;
+        if (rand_r(&seed) % 2)
+            tsm_rank_guess(rank, sample, 100, (double)at / (double)n);
         do {
             pass(rank, items, n);
             assert_true(tsm_rank_narrow(rank, at));

@@ -1,5 +1,6 @@
 /* query/exec/aggregate_values.c: the functions that need all values of an interval. */
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include "base/alloc.h"
 #include "base/time.h"
@@ -22,6 +23,7 @@ struct values { /* of a group */
     /* all values; input is the number of the part. NULL: the parts are read one after the other */
     struct tsm_row_ref *order;
     size_t n;
+    bool roomy;     /* order is of one interval, and has room for its items: see list_items() */
     bool doubtful;  /* see reduce_best() */
     uint64_t *seen; /* per member: see is_beyond_limit() */
 };
@@ -192,18 +194,35 @@ static void reduce_distinct(struct values *g, int64_t t, size_t from, size_t to)
     tsm_free(tv);
 }
 
+/* The values [from, to) with their places; the caller frees them. Fresh memory costs more than
+ * sorting does, so a roomy order is turned into them, from its end. */
+static struct tsm_value_item *list_items(struct values *g, size_t from, size_t to)
+{
+    enum { AHEAD = 32 };
+    const struct tsm_row_ref *order = g->order + from;
+    struct tsm_value_item *a = g->roomy ? (void *)g->order
+                                        : tsm_realloc_array(NULL, to - from, sizeof *a);
+    for (size_t i = to - from; i-- > 0;) {
+        struct tsm_row_ref soon = order[i < AHEAD ? 0 : i - AHEAD];
+        struct tsm_value_item item = {value_at(g, order[i]), order[i]};
+        __builtin_prefetch(g->parts[soon.input].v + soon.row);
+        memcpy(&a[i], &item, sizeof item);
+    }
+    if (g->roomy)
+        g->order = NULL;
+    return a;
+}
+
 /* Sorts the values as influxd does, because the answer shows the time of the chosen one. */
 static void reduce_sorted(struct values *g, int64_t t, size_t from, size_t to, size_t at)
 {
     struct tsm_agg_reducer *k = g->k;
     size_t n = to - from;
-    struct tsm_value_item *a = tsm_realloc_array(NULL, n, sizeof *a);
-    for (size_t i = 0; i < n; i++)
-        a[i] = (struct tsm_value_item){value_at(g, g->order[from + i]), g->order[from + i]};
+    struct tsm_value_item *a = list_items(g, from, to);
     if (k->c->fn == TSM_FN_MODE) {
         tsm_agg_add_result(k, t, mode(g, a, n), NULL);
         if (n == 1) /* influxd gives the point itself then */
-            tsm_agg_place_result(k, time_at(g, g->order[from]));
+            tsm_agg_place_result(k, time_at(g, a[0].ref));
     } else {
         tsm_sort_values_to(a, n, k->c->type, at);
         struct tsm_agg_origin o = origin_at(g, a[at].ref);
@@ -473,16 +492,77 @@ static void order_entered(struct values *g)
                                  first_beside(g, g->order[i - 1].input));
 }
 
+/* Cuts the parts at the borders of intervals. Each gets an input with a row for each piece: the
+ * start of its interval, in `starts`. `ends` has where the piece ends in the part. Returns the
+ * number of pieces; 0: there are more than `most`. */
+static size_t cut_parts(const struct values *g, struct tsm_merge_input *in, int64_t *starts,
+                        uint32_t *ends, size_t most)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < g->nparts; i++) {
+        const struct tsm_agg_part *p = &g->parts[i];
+        in[i] = (struct tsm_merge_input){starts + n, 0};
+        for (uint32_t row = 0; row < p->n; in[i].n++) {
+            struct tsm_window w = tsm_window_at(g->k->r->c, p->t[row++]);
+            if (n == most)
+                return 0;
+            while (row < p->n && p->t[row] < w.end)
+                row++;
+            starts[n] = w.start;
+            ends[n++] = row;
+        }
+    }
+    return n;
+}
+
+/* Orders the values by their intervals alone. False: this would not pay. */
+static bool order_by_interval(struct values *g)
+{
+    enum { PIECE = 8 }; /* values, on average */
+    size_t most = tsm_windows_vary(g->k->r->c) ? 0 : g->n / PIECE;
+    struct tsm_merge_input *in = tsm_realloc_array(NULL, g->nparts, sizeof *in);
+    int64_t *starts = tsm_realloc_array(NULL, most + 1, sizeof *starts);
+    uint32_t *ends = tsm_realloc_array(NULL, most + 1, sizeof *ends);
+    size_t n = cut_parts(g, in, starts, ends, most), at = 0;
+    struct tsm_row_ref *pieces = tsm_realloc_array(NULL, n + 1, sizeof *pieces);
+    if (n)
+        tsm_merge_ranked(in, g->nparts, g->k->descending, pieces, g->k->r->plan->control);
+    bool complete = n && !tsm_control_ended(g->k->r->plan->control);
+    for (size_t i = 0; i < n && complete; i++) {
+        const uint32_t *end = ends + (in[pieces[i].input].t - starts) + pieces[i].row;
+        for (uint32_t row = pieces[i].row ? end[-1] : 0; row < *end && at < g->n; row++)
+            g->order[at++] = (struct tsm_row_ref){pieces[i].input, row};
+    }
+    tsm_free(pieces);
+    tsm_free(ends);
+    tsm_free(starts);
+    tsm_free(in);
+    return at == g->n;
+}
+
+/* For an array that is filled at once: faults of small pages would take longer than that. */
+static void *alloc_in_huge_pages(size_t n, size_t size)
+{
+    const size_t page = 2 << 20;
+    char *p = tsm_realloc_array(NULL, n, size);
+    size_t skipped = -(uintptr_t)p % page;
+    if (n * size >= 4 * page) /* without them it is only slower */
+        (void)madvise(p + skipped, (n * size - skipped) / page * page, MADV_HUGEPAGE);
+    return p;
+}
+
 static void order_values(struct values *g)
 {
     const struct tsm_agg_call *c = g->k->c;
-    g->order = tsm_realloc_array(NULL, g->n + 1, sizeof *g->order);
+    g->order = alloc_in_huge_pages(g->n + 1,
+                                   g->roomy ? sizeof(struct tsm_value_item) : sizeof *g->order);
     if (c->entered) {
         order_entered(g);
     } else if (c->ordered) {
         order_merged(g);
     } else if (g->k->r->c->interval || c->fn == TSM_FN_STDDEV) {
-        tsm_merge_ranked(g->in, g->nparts, g->k->descending, g->order, g->k->r->plan->control);
+        if (c->fn == TSM_FN_STDDEV || tsm_agg_sifts(c) || !order_by_interval(g))
+            tsm_merge_ranked(g->in, g->nparts, g->k->descending, g->order, g->k->r->plan->control);
     } else {
         size_t at = 0;
         for (uint32_t i = 0; i < g->nparts; i++)
@@ -715,6 +795,7 @@ int tsm_agg_reduce_values(struct tsm_agg_reducer *k, struct tsm_err *err)
     if (g.n && !k->c->timed) {
         reduce_untimed(&g);
     } else if (g.n) {
+        g.roomy = k->c->fn == TSM_FN_PERCENTILE && !k->r->c->interval;
         if (!raw || !is_sequential(&g))
             order_values(&g);
         if (raw)

@@ -68,11 +68,9 @@ static size_t pass_loaded(const struct tsm_agg_reducer *k, struct tsm_rank *rank
     return n;
 }
 
-/* Whether a sample of the n values has so many equal ones that the search would be in vain. */
-static bool has_repeats(const struct tsm_agg_reducer *k, size_t n)
+/* Takes some of the n values. Returns how many. */
+static size_t take_sample(const struct tsm_agg_reducer *k, size_t n, union tsm_num v[SAMPLE])
 {
-    union tsm_num v[SAMPLE];
-    int64_t t[SAMPLE] = {0};
     size_t taken = 0, next = 0;
     for (const struct tsm_agg_member *m = &k->w->members[k->from]; m < &k->w->members[k->to]; m++) {
         for (uint32_t s = 0; s < m->n; s++) {
@@ -82,8 +80,16 @@ static bool has_repeats(const struct tsm_agg_reducer *k, size_t n)
             next -= p.n;
         }
     }
-    size_t repeats = taken - tsm_distinct_values(k->c->type, false, t, v, taken, t, v);
-    return repeats * n > taken * taken;
+    return taken;
+}
+
+/* Whether a sample of n values shows that most of them occur several times. */
+static bool has_repeats(enum tsm_type type, const union tsm_num *sample, size_t taken, size_t n)
+{
+    union tsm_num v[SAMPLE];
+    int64_t t[SAMPLE] = {0};
+    size_t repeats = taken - tsm_distinct_values(type, false, t, sample, taken, t, v);
+    return repeats > 1 && repeats * n > taken * taken;
 }
 
 bool tsm_agg_narrow_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state *to,
@@ -91,11 +97,16 @@ bool tsm_agg_narrow_loaded(const struct tsm_agg_reducer *k, struct tsm_agg_state
 {
     const struct tsm_agg_call *c = k->c;
     size_t n = is_ranked(c) && !k->r->c->interval ? pass_loaded(k, NULL) : 0, at;
-    if (n < MANY || !rank_of(c, n, &at) || (c->ordered && has_repeats(k, n)))
+    if (n < MANY || !rank_of(c, n, &at))
+        return false;
+    union tsm_num sample[SAMPLE];
+    size_t taken = take_sample(k, n, sample);
+    if (c->ordered && has_repeats(c->type, sample, taken, n))
         return false;
     struct tsm_rank *rank = tsm_rank_new(c->type, 1, n * sizeof(union tsm_num));
     struct tsm_rank_found f;
     bool good, known;
+    tsm_rank_guess(rank, sample, taken, (double)at / (double)n);
     do {
         pass_loaded(k, rank);
         good = tsm_rank_narrow(rank, at);

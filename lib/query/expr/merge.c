@@ -30,12 +30,25 @@ static inline bool item_less(const struct heap *h, const struct tsm_merge_item *
 
 TSM_HEAP(heap, struct tsm_merge_item, const struct heap *, item_less)
 
-/* These two do most of a merge's work. They are inline, although there are two callers. */
+/* Without ties to compare, the choice between two children needs no branch. */
+static inline bool key_less(const struct heap *h, const struct tsm_merge_item *x,
+                            const struct tsm_merge_item *y)
+{
+    (void)h;
+    return x->key < y->key;
+}
+
+TSM_HEAP(plain, struct tsm_merge_item, const struct heap *, key_less)
+
+/* These two do most of a merge's work. They are inline, although there are several callers. */
 static inline struct tsm_merge_item pop(struct heap *h)
 {
     struct tsm_merge_item top = h->items[0];
     h->items[0] = h->items[--h->n];
-    heap_down(h, h->items, 0, h->n);
+    if (h->less)
+        heap_down(h, h->items, 0, h->n);
+    else
+        plain_down(h, h->items, 0, h->n);
     return top;
 }
 
@@ -52,24 +65,16 @@ static struct tsm_merge_item item_at(const struct tsm_merge_input *in, uint32_t 
 }
 
 /* Moves to the next row of the item's input. False: there is none. */
-static bool step(const struct tsm_merge_input *in, struct tsm_merge_item *x, bool descending)
+static inline bool step(const struct tsm_merge_input *in, struct tsm_merge_item *x, bool descending)
 {
     if (descending ? x->ref.row == 0 : x->ref.row + 1 == in[x->ref.input].n)
         return false;
     *x = item_at(in, x->ref.input, descending ? x->ref.row - 1 : x->ref.row + 1, descending);
+    /* The times of each input lie in a different place, so steps would often wait for memory. */
+    size_t soon = descending ? (size_t)x->ref.row - 2 : (size_t)x->ref.row + 2;
+    if (soon < in[x->ref.input].n)
+        __builtin_prefetch(in[x->ref.input].t + soon);
     return true;
-}
-
-/* Asks the processor to load the rows that will probably be needed soon: those after the rows at
- * the top of the heap. The times of each input lie in a different place, so most steps would wait
- * for memory otherwise. */
-static inline void prefetch(const struct heap *h, const struct tsm_merge_input *in)
-{
-    size_t n = h->n < 7 ? h->n : 7;
-    for (size_t i = 1; i < n; i++) {
-        const struct tsm_row_ref *r = &h->items[i].ref;
-        __builtin_prefetch(in[r->input].t + r->row + 1);
-    }
 }
 
 static void fill_heap(struct heap *h, const struct tsm_merge_input *in, size_t from, size_t to,
@@ -197,7 +202,6 @@ void tsm_merge_rows(const struct tsm_merge_input *in, size_t n, bool descending,
             abandon(&h, in, descending, out);
             break;
         }
-        prefetch(&h, in);
         struct tsm_merge_item x = pop(&h);
         int64_t key = x.key;
         *out++ = x.ref;
@@ -364,8 +368,10 @@ void tsm_merge_places(const struct tsm_merge_input *in, const struct tsm_merge_p
         to = place_end(places, SHARD, from, n);
         tsm_merge_rows(in + from, to - from, descending, less ? relative_less : NULL, &r, out + at,
                        control);
-        for (size_t end = at + count_rows(in, from, to); at < end; at++)
-            out[at].input += (uint32_t)from;
+        size_t end = at + count_rows(in, from, to);
+        for (size_t i = at; i < end && from; i++)
+            out[i].input += (uint32_t)from;
+        at = end;
     }
     for (size_t from = 0, at = 0, to; from < n; from = to) {
         to = place_end(places, RUN, from, n);

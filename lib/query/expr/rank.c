@@ -9,7 +9,7 @@
 
 #define SIGN (UINT64_C(1) << 63)
 
-enum { LEAST_BITS = 4, MOST_BITS = 12, MOST_POINTS = 1 << 16 };
+enum { LEAST_BITS = 4, MOST_BITS = 12, MOST_POINTS = 1 << 16, CHUNK = 256 };
 
 struct bucket {
     uint64_t n;
@@ -23,10 +23,11 @@ struct point {
 };
 
 struct share {              /* what a thread has seen in a pass */
-    struct bucket *buckets; /* the last one takes the keys outside of the range; or NULL */
+    struct bucket *buckets; /* or NULL */
     struct point *points;
     size_t npoints, cap;
-    uint64_t count;
+    uint64_t count, below; /* numbers in and below the range */
+    bool nan;
 };
 
 struct tsm_rank {
@@ -37,7 +38,7 @@ struct tsm_rank {
     uint64_t below, within; /* numbers; both 0 in the first pass */
     uint64_t before;        /* the largest key below the range */
     uint64_t at;
-    bool collects, located, nan;
+    bool guessed, collects, located, nan;
     struct point point;
     unsigned nshares;
     struct share shares[];
@@ -51,11 +52,6 @@ static inline uint64_t key_of(const struct tsm_rank *r, uint64_t bits)
 static union tsm_num number_of(const struct tsm_rank *r, uint64_t key)
 {
     return (union tsm_num){.u = key ^ r->flip ^ (key & SIGN ? 0 : r->flip_negative)};
-}
-
-static bool is_nan(const struct tsm_rank *r, uint64_t key)
-{
-    return r->flip_negative && isnan(number_of(r, key).f);
 }
 
 static void set_range(struct tsm_rank *r, uint64_t lo, uint64_t hi)
@@ -79,6 +75,23 @@ struct tsm_rank *tsm_rank_new(enum tsm_type type, unsigned threads, size_t memor
         r->nbuckets /= 2;
     set_range(r, 0, UINT64_MAX);
     return r;
+}
+
+void tsm_rank_guess(struct tsm_rank *r, union tsm_num *sample, size_t n, double fraction)
+{
+    double at = fraction * (double)n, margin = 3 * sqrt(at * (1 - fraction)) + 3;
+    uint64_t bounds[2] = {0, UINT64_MAX};
+    for (size_t i = 0; i < n; i++)
+        sample[i].u = key_of(r, sample[i].u);
+    for (size_t i = 0; i < 2; i++) {
+        double place = i ? at + margin : at - margin;
+        if (place < 0 || place >= (double)n)
+            continue;
+        tsm_select_value(sample, n, (size_t)place, TSM_UNSIGNED);
+        bounds[i] = sample[(size_t)place].u;
+    }
+    set_range(r, bounds[0], bounds[1]);
+    r->guessed = true;
 }
 
 static void clear_shares(struct tsm_rank *r)
@@ -107,17 +120,29 @@ static inline void join_bucket(struct bucket *to, struct bucket b)
         to->most = b.most;
 }
 
-/* Returns how many numbers were in the range. That is hard to predict, so it is no branch. */
-static size_t count(const struct tsm_rank *restrict r, struct bucket *restrict buckets,
-                    const union tsm_num *v, size_t n)
+/* Lists those of at most CHUNK numbers that are in the range, which a branch would often mispredict.
+ * Returns how many there are. */
+static size_t list_within(const struct tsm_rank *restrict r, struct share *restrict s,
+                          const union tsm_num *v, size_t n, uint16_t *list)
 {
-    buckets[r->nbuckets].n = 0;
+    size_t within = 0, below = 0;
     for (size_t i = 0; i < n; i++) {
-        uint64_t key = key_of(r, v[i].u), outside = 0 - (uint64_t)(key - r->lo > r->hi - r->lo),
-                 at = (key - r->lo) >> r->shift | outside;
-        join_bucket(&buckets[at < r->nbuckets ? at : r->nbuckets], (struct bucket){1, ~key, key});
+        uint64_t key = key_of(r, v[i].u);
+        list[within] = (uint16_t)i;
+        within += key - r->lo <= r->hi - r->lo;
+        below += key < r->lo;
     }
-    return n - buckets[r->nbuckets].n;
+    s->count += within;
+    s->below += below;
+    return within;
+}
+
+static bool has_nan(const union tsm_num *v, size_t n)
+{
+    for (size_t i = 0; 2 * i < n; i++)
+        if (isunordered(v[i].f, v[n - 1 - i].f))
+            return true;
+    return false;
 }
 
 static bool is_earlier(const struct point *x, const struct point *y)
@@ -127,7 +152,6 @@ static bool is_earlier(const struct point *x, const struct point *y)
 
 static void collect(const struct tsm_rank *r, struct share *s, struct point p)
 {
-    s->count++;
     if (r->lo < r->hi || s->npoints == 0) {
         TSM_GROW(s->points, s->npoints + 1, s->cap);
         s->points[s->npoints++] = p;
@@ -140,16 +164,21 @@ void tsm_rank_add(struct tsm_rank *r, unsigned thread, size_t series, const int6
                   const union tsm_num *v, size_t n)
 {
     struct share *s = &r->shares[thread];
-    if (!r->collects) {
-        if (!s->buckets)
-            s->buckets = tsm_calloc(r->nbuckets + 1, sizeof *s->buckets);
-        s->count += count(r, s->buckets, v, n);
-        return;
-    }
-    for (size_t i = 0; i < n; i++) {
-        uint64_t key = key_of(r, v[i].u);
-        if (key - r->lo <= r->hi - r->lo)
-            collect(r, s, (struct point){key, t ? t[i] : 0, series});
+    uint16_t list[CHUNK] = {0};
+    if (!r->collects && !s->buckets)
+        s->buckets = tsm_calloc(r->nbuckets, sizeof *s->buckets);
+    for (size_t from = 0, some; from < n; from += some) {
+        some = n - from < CHUNK ? n - from : CHUNK;
+        size_t within = list_within(r, s, v + from, some, list);
+        s->nan |= r->flip_negative && !r->within && has_nan(v + from, some);
+        for (size_t k = 0; k < within; k++) {
+            size_t i = from + list[k];
+            uint64_t key = key_of(r, v[i].u);
+            if (r->collects)
+                collect(r, s, (struct point){key, t ? t[i] : 0, series});
+            else
+                join_bucket(&s->buckets[(key - r->lo) >> r->shift], (struct bucket){1, ~key, key});
+        }
     }
 }
 
@@ -180,7 +209,6 @@ static void choose_bucket(struct tsm_rank *r)
                 join_bucket(&b, r->shares[k].buckets[i]);
         if (b.n == 0)
             continue;
-        r->nan |= is_nan(r, ~b.not_least) || is_nan(r, b.most);
         if (passed + b.n <= r->at) {
             r->before = b.most;
         } else if (passed <= r->at) {
@@ -228,14 +256,23 @@ static void choose_point(struct tsm_rank *r)
 
 bool tsm_rank_narrow(struct tsm_rank *r, uint64_t at)
 {
-    uint64_t n = tsm_rank_count(r);
-    if (r->within ? n != r->within : at >= n)
+    uint64_t n = tsm_rank_count(r), below = 0;
+    if (r->within ? n != r->within : !r->guessed && at >= n)
         return false;
+    for (unsigned i = 0; i < r->nshares; i++) {
+        below += r->shares[i].below;
+        r->nan |= r->shares[i].nan;
+    }
     r->at = at;
-    if (r->collects)
+    if (r->guessed && (at <= below || at - below >= n)) { /* the rank before is needed, too */
+        set_range(r, 0, UINT64_MAX);
+    } else if (r->collects) {
         choose_point(r);
-    else
+    } else {
+        r->below = r->guessed ? below : r->below;
         choose_bucket(r);
+    }
+    r->guessed = false;
     clear_shares(r);
     return true;
 }

@@ -23,13 +23,16 @@ struct tsm_rank_found {
 /* Takes about `memory` bytes at most. With less, more passes are needed. */
 struct tsm_rank *tsm_rank_new(enum tsm_type type, unsigned threads, size_t memory);
 void tsm_rank_free(struct tsm_rank *r);
+/* May save a pass: takes the first range from a sample, which is changed. fraction: of the numbers
+ * that are below the rank. The first pass must then skip no block. */
+void tsm_rank_guess(struct tsm_rank *r, union tsm_num *sample, size_t n, double fraction);
 
 /* Passes n numbers of a series. t may be NULL. */
 void tsm_rank_add(struct tsm_rank *r, unsigned thread, size_t series, const int64_t *t,
                   const union tsm_num *v, size_t n);
 /* Whether this pass can do without a block. */
 bool tsm_rank_skips(const struct tsm_rank *r, const struct tsm_summary *s);
-/* How many numbers this pass has had in its range. The first range has all. */
+/* How many numbers this pass has had in its range. Without a guess the first range has all. */
 uint64_t tsm_rank_count(const struct tsm_rank *r);
 /* Ends a pass. at: the rank, from 0; the same each time. False: there is no such rank, or the
  * numbers were not those of the pass before. */
