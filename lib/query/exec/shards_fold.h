@@ -31,6 +31,7 @@ struct tsm_agg_task {
     struct tsm_agg_state *states;
     /* per series of the task and call: where the series' part of the state ends */
     size_t *ends;
+    size_t *times; /* likewise: where its times begin, if the state omits some; or NULL */
     size_t first_member, nmembers; /* the members that have series in the task */
     struct tsm_agg_dense *dense;   /* per member of the task and call */
     struct tsm_arena text;

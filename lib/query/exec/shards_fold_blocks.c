@@ -678,6 +678,21 @@ static void shrink(struct tsm_agg_wave *w, const struct tsm_agg_call *c, struct 
                                     (tsm_agg_state_width(s) + tsm_agg_reduction_bytes(c)));
 }
 
+/* Notes where the states have the series that was read last, which has this number in the task. */
+static void note_parts(struct worker *k, size_t series)
+{
+    const struct tsm_agg *a = k->w->a;
+    for (size_t c = 0, at = series * a->ncalls; c < a->ncalls; c++, at++) {
+        struct tsm_agg_state *s = &k->task->states[c];
+        k->task->ends[at] = s->n;
+        if (!s->values || !s->timed || k->w->uncut || tsm_agg_sifts(&a->calls[c]))
+            continue;
+        if (!k->task->times)
+            k->task->times = tsm_calloc(k->w->per * a->ncalls, sizeof *k->task->times);
+        k->task->times[at] = tsm_agg_state_share_times(s, s->n - k->starts[c]);
+    }
+}
+
 static int run_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
 {
     struct tsm_agg_wave *w = ctx;
@@ -713,8 +728,8 @@ static int run_task(void *ctx, size_t number, unsigned thread, void **slot, stru
             code = read_series(&k, mb, mb->from + (i - mb->base));
         if (!code)
             code = close_sieves(&k, i + 1 == to || i + 1 == mb->base + mb->n);
-        for (size_t c = 0; c < a->ncalls; c++)
-            task->ends[(i - from) * a->ncalls + c] = task->states[c].n;
+        if (!code)
+            note_parts(&k, i - from);
     }
     for (size_t c = 0; c < a->ncalls; c++)
         shrink(w, &a->calls[c], &task->states[c]);

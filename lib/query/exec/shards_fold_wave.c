@@ -313,6 +313,7 @@ void tsm_agg_wave_release(struct tsm_agg_wave *w)
         }
         tsm_free(t->states);
         tsm_free(t->ends);
+        tsm_free(t->times);
         tsm_free(t->dense);
         tsm_arena_release(&t->text);
     }
@@ -337,6 +338,7 @@ struct tsm_agg_part tsm_agg_part(const struct tsm_agg_wave *w, const struct tsm_
     size_t local = number % w->per;
     size_t to = t->ends[local * n + call], from = local ? t->ends[(local - 1) * n + call] : 0;
     const struct tsm_agg_state *l = &t->states[call];
-    return (struct tsm_agg_part){l->t ? l->t + from : NULL, l->p ? l->p + from : NULL,
+    size_t times = l->omitted ? t->times[local * n + call] : from;
+    return (struct tsm_agg_part){l->t ? l->t + times : NULL, l->p ? l->p + from : NULL,
                                  l->v ? l->v + from : NULL, to - from};
 }

@@ -12,7 +12,7 @@ static void resize(struct tsm_agg_state *s, size_t cap)
 {
     size_t n = cap ? cap : 1;
     if (!s->values || s->timed)
-        s->t = tsm_realloc_array(s->t, n, sizeof *s->t);
+        s->t = tsm_realloc_array(s->t, n - s->omitted, sizeof *s->t);
     if (s->values)
         s->v = tsm_realloc_array(s->v, n, sizeof *s->v);
     else
@@ -52,13 +52,22 @@ void tsm_agg_state_keep(struct tsm_agg_state *s, const int64_t *t, const void *v
                         struct tsm_arena *text)
 {
     if (s->timed)
-        memcpy(s->t + s->n, t, n * sizeof *t);
+        memcpy(s->t + (s->n - s->omitted), t, n * sizeof *t);
     if (tsm_type_is_number(s->type))
         memcpy(s->v + s->n, v, n * sizeof *s->v);
     else
         for (size_t i = 0; i < n; i++)
             s->v[s->n + i] = tsm_num_at(s->type, v, i, text);
     s->n += n;
+}
+
+size_t tsm_agg_state_share_times(struct tsm_agg_state *s, size_t n)
+{
+    size_t at = s->n - s->omitted - n;
+    if (n == 0 || at < n || memcmp(s->t + at - n, s->t + at, n * sizeof *s->t) != 0)
+        return at;
+    s->omitted += n;
+    return at - n;
 }
 
 /* ---- the state as rows ----------------------------------------------------------------------- */

@@ -32,6 +32,7 @@ struct tsm_agg_state {
     struct tsm_partial *p; /* points; or */
     union tsm_num *v;      /* values */
     size_t n, cap;
+    size_t omitted; /* t lacks so many times: see tsm_agg_state_share_times() */
 };
 
 enum { TSM_STATE_COLUMNS = 3 };
@@ -64,6 +65,10 @@ static inline struct tsm_partial *tsm_agg_state_point(struct tsm_agg_state *s, s
  * strings. */
 void tsm_agg_state_keep(struct tsm_agg_state *s, const int64_t *t, const void *v, size_t n,
                         struct tsm_arena *text);
+
+/* The last n values are those of one series. If the times before theirs are the same, these serve
+ * for both. Returns where the times are in s->t. Only tsm_agg_state_keep() may add to s then. */
+size_t tsm_agg_state_share_times(struct tsm_agg_state *s, size_t n);
 
 /* Turns the state into rows. They are valid as long as the arena and the state's strings. */
 struct tsm_rows tsm_agg_state_save(const struct tsm_agg_state *s, struct tsm_arena *a);
