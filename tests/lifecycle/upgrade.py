@@ -46,6 +46,7 @@ CALLS = "count sum mean min max first last spread median mode stddev integral".s
 QUESTIONS = ";".join(
     [f"SELECT n FROM fixed WHERE {condition}" for condition in CONDITIONS]
     + [f"SELECT {call}(n) FROM fixed" for call in CALLS]
+    + [f"SELECT {call} FROM fixed" for call in ("top(n, 5), host", "bottom(n, 3)", "distinct(n)")]
     + [f"SHOW {what} FROM fixed" for what in ("SERIES", "TAG KEYS", "FIELD KEYS")]
 )
 

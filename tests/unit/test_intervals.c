@@ -439,6 +439,31 @@ static void calendar_and_formulas(void **state)
     second_is_old = false;
 }
 
+/* Over a subquery a function gets each row, and uses no blocks, summaries or narrowing. */
+static void whole_range(void **state)
+{
+    static const char *const lists[] = {
+        "stddev(v), stddev(i)", "top(v, 20)",  "bottom(i, 3)",
+        "distinct(v)",          "distinct(s)", "count(distinct(b)), median(v), percentile(i, 34)"};
+    static const char *const rests[] = {"", " WHERE v > 3 GROUP BY part",
+                                        " GROUP BY time(2d) fill(none)"};
+    char direct[200], plain[200];
+    (void)state;
+    for (size_t i = 0; i < 3 * sizeof lists / sizeof *lists; i++) {
+        snprintf(direct, sizeof direct, "SELECT %s FROM m%s", lists[i / 3], rests[i % 3]);
+        snprintf(plain, sizeof plain, "SELECT %s FROM (SELECT * FROM m)%s", lists[i / 3],
+                 rests[i % 3]);
+        char *want = answer(tsm_str_of(plain), false, true);
+        assert_non_null(strstr(want, "\"values\""));
+        for (int split = 0; split < 2; split++) {
+            char *got = answer(tsm_str_of(direct), split, false);
+            assert_string_equal(got, want);
+            tsm_free(got);
+        }
+        tsm_free(want);
+    }
+}
+
 /* ---- what is read ---------------------------------------------------------------------------- */
 
 static void machines_send_points_not_rows(void **state)
@@ -503,9 +528,11 @@ static void limit_stops_the_scan(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_machine), cmocka_unit_test(split_measurement),
-        cmocka_unit_test(calendar_and_formulas), cmocka_unit_test(machines_send_points_not_rows),
-        cmocka_unit_test(limit_stops_the_scan)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(one_machine),
+                                       cmocka_unit_test(split_measurement),
+                                       cmocka_unit_test(whole_range),
+                                       cmocka_unit_test(calendar_and_formulas),
+                                       cmocka_unit_test(machines_send_points_not_rows),
+                                       cmocka_unit_test(limit_stops_the_scan)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
