@@ -60,7 +60,9 @@ static void known_values(void **state)
     check_integers(TSM_UNSIGNED, UINT64_MAX - 5, 5);
     assert_true(isnan(deviation(TSM_FLOAT, (double[]){1}, 1)));
     assert_true(isnan(deviation(TSM_FLOAT, (double[]){1, 2, INFINITY}, 3)));
-    assert_true(isnan(deviation(TSM_FLOAT, (double[]){1, NAN, 2}, 3)));
+    assert_true(deviation(TSM_FLOAT, (double[]){1, 3, NAN, 5}, 4) == 2);
+    assert_true(isnan(deviation(TSM_FLOAT, (double[]){NAN, 2}, 2)));
+    assert_true(deviation(TSM_FLOAT, (double[]){NAN, NAN}, 2) == 0);
 }
 
 static double in_two_passes(const double *v, size_t n)

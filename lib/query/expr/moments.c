@@ -191,6 +191,20 @@ TSM_VECTOR static bool align_many(const uint64_t *v, size_t n, uint64_t top, uin
     return any;
 }
 
+/* Notes infinities and NaN, and puts 0 in their places. */
+static void drop_special(struct tsm_moments *m, uint64_t *v, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (exponent_of(v[i]) != SPECIAL)
+            continue;
+        if (v[i] << (64 - FRACTION))
+            m->nans++;
+        else
+            m->infinite = true;
+        v[i] = 0;
+    }
+}
+
 /* n is at most CHUNK. */
 static void add_floats(struct tsm_moments *m, const double *values, size_t n, struct tsm_arena *a)
 {
@@ -199,8 +213,8 @@ static void add_floats(struct tsm_moments *m, const double *values, size_t n, st
     for (uint64_t most; (most = largest_magnitude(v, n)) != 0;) {
         uint64_t top = exponent_of(most);
         if (top == SPECIAL) {
-            m->special = true;
-            return;
+            drop_special(m, v, n);
+            continue;
         }
         bool missed = (tsm_vector_pays(n) ? align_many : align)(v, n, top, whole);
         add_integers(m, whole, n, true, ONE + top - BIAS - FRACTION - SPARE, a);
@@ -228,7 +242,8 @@ void tsm_moments_add(struct tsm_moments *m, enum tsm_type type, const void *v, s
 void tsm_moments_join(struct tsm_moments *m, const struct tsm_moments *x, struct tsm_arena *a)
 {
     m->n += x->n;
-    m->special |= x->special;
+    m->nans += x->nans;
+    m->infinite |= x->infinite;
     if (x->size == 0)
         return;
     widen(m, x->low, (size_t)x->low + x->size, a);
@@ -240,8 +255,11 @@ double tsm_moments_deviation(const struct tsm_moments *m)
 {
     uint64_t sum[MOST_WORDS], squared[2 * MOST_WORDS], spread[2 * MOST_WORDS];
     size_t size = m->size;
-    if (m->n < 2 || m->special)
+    uint64_t n = m->n - m->nans;
+    if (m->n < 2 || n == 1 || m->infinite)
         return NAN;
+    if (n == 0)
+        return -0.0;
     if (size == 0)
         return 0;
     memcpy(sum, m->words, size * sizeof *sum);
@@ -252,17 +270,18 @@ double tsm_moments_deviation(const struct tsm_moments *m)
     for (size_t i = 0; i < size; i++)
         add_product(squared + i, sum, size, sum[i]);
     negate(squared, 2 * size);
-    add_product(spread, m->words + size, square_words(m), m->n);
+    add_product(spread, m->words + size, square_words(m), n);
     add_words(spread, 2 * size, squared, 2 * size, 0, 0);
     int exponent;
-    double variance = round_words(spread, 2 * size, &exponent) / (double)((twin)m->n * (m->n - 1));
+    double variance = round_words(spread, 2 * size, &exponent) / (double)((twin)n * (n - 1));
     return ldexp(sqrt(variance), exponent / 2 + 64 * m->low - ONE);
 }
 
 struct tsm_str tsm_moments_pack(const struct tsm_moments *m, struct tsm_arena *a)
 {
     struct tsm_buf b = {0};
-    tsm_pack_number(&b, m->special);
+    tsm_pack_number(&b, m->nans);
+    tsm_pack_number(&b, m->infinite);
     tsm_pack_number(&b, m->size);
     tsm_pack_number(&b, m->low);
     for (size_t i = 0; i < m->size + square_words(m); i++)
@@ -276,11 +295,12 @@ bool tsm_moments_join_packed(struct tsm_moments *m, struct tsm_str packed, uint6
                              struct tsm_arena *a)
 {
     struct tsm_unpacker in = {(const uint8_t *)packed.p, (const uint8_t *)packed.p + packed.n};
-    uint64_t words[3 * MOST_WORDS], special, size, low;
-    if (!tsm_unpack_number(&in, 1, &special) || !tsm_unpack_number(&in, MOST_WORDS, &size) ||
+    uint64_t words[3 * MOST_WORDS], nans, infinite, size, low;
+    if (!tsm_unpack_number(&in, n, &nans) || !tsm_unpack_number(&in, 1, &infinite) ||
+        !tsm_unpack_number(&in, MOST_WORDS, &size) ||
         !tsm_unpack_number(&in, MOST_WORDS - size, &low))
         return false;
-    struct tsm_moments x = {n, words, (uint8_t)low, (uint8_t)size, special != 0};
+    struct tsm_moments x = {n, nans, words, (uint8_t)low, (uint8_t)size, infinite != 0};
     for (size_t i = 0; i < size + square_words(&x); i++)
         if (!tsm_unpack_number(&in, UINT64_MAX, &words[i]))
             return false;

@@ -13,12 +13,12 @@
 
 /* A zeroed struct has no values. The functions keep `words` in the arena that they are given. */
 struct tsm_moments {
-    uint64_t n;
+    uint64_t n, nans; /* all values; those that are NaN, and not in the sums */
     /* The sum in `size` words, in two's complement; then the squares in 2 * size - 1. The lowest
      * words come first. No value reaches into the last word of the sum, so 2^63 of them fit. */
     uint64_t *words;
     uint8_t low, size; /* low: words that are left out below the sum; twice as many for squares */
-    bool special;      /* a value was infinite or NaN */
+    bool infinite;     /* a value was infinite */
 };
 
 enum { TSM_MOMENTS_BYTES = 64 }; /* in the arena, unless the magnitudes are far apart */
@@ -28,7 +28,8 @@ void tsm_moments_add(struct tsm_moments *m, enum tsm_type type, const void *v, s
                      struct tsm_arena *a);
 /* Adds the values of x. m does not refer to x afterwards. */
 void tsm_moments_join(struct tsm_moments *m, const struct tsm_moments *x, struct tsm_arena *a);
-/* The sample standard deviation. NaN: there are fewer than two values, or one is not finite. */
+/* The sample standard deviation. NaN: there are fewer than two values, or one is infinite. As in
+ * influxd, values that are NaN are left out, and several of them alone give -0. */
 double tsm_moments_deviation(const struct tsm_moments *m);
 
 /* The sums as bytes in the arena (docs/format/node-requests.md). */
