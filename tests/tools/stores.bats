@@ -162,12 +162,13 @@ figure() {
         pushed+=("SELECT mean(x), count(x), spread(y), first(x) FROM $m WHERE y > 500 GROUP BY host"
             "SELECT sum(x), min(y) FROM $m WHERE y > 500 GROUP BY time(5d) fill(none) ORDER BY time DESC"
             "SELECT max(x), host FROM $m WHERE y > 500" "SELECT * FROM $m WHERE y = 7" "SELECT x FROM $m WHERE y = 7 GROUP BY host"
+            "SELECT stddev(x), count(distinct(y)) FROM $m WHERE y < 200" "SELECT top(x, 5) FROM $m"
             "SELECT sum(x) FROM (SELECT x FROM $m WHERE y = 7 GROUP BY host)"
             "SELECT max(c) FROM (SELECT count(x) AS c FROM $m WHERE y > 500 GROUP BY host)")
     done
     local fetched='SELECT median(x) FROM s WHERE y > 500 GROUP BY time(1d) fill(none)' # no store has all values of a day
     ask '' "${pushed[@]}" "$fetched" >before
-    [ "$(grep -c '"values"' before)" -eq 16 ]
+    [ "$(grep -c '"values"' before)" -eq 20 ]
     for n in 3 4; do
         curl -sf -X POST --unix-socket "data$n/raftd.sock" http://localhost/flush
         find "data$n" -name '*.tsm' -exec touch -d '3 days ago' {} +

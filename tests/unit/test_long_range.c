@@ -255,8 +255,12 @@ static void whole_range(void **state)
 static void stddev_of_many_intervals(void **state)
 {
     (void)state;
-    for (enum place place = WEEKS; place <= FAR; place++)
-        check_at(place, "SELECT stddev(v) FROM m WHERE time >= 0 GROUP BY time(2h)");
+    for (enum place place = WEEKS; place <= SPLIT; place++) {
+        check_at(place, "SELECT stddev(v) FROM m WHERE time >= 0 GROUP BY time(3h)");
+        check_at(place, "SELECT stddev(v) FROM m WHERE time >= 0 GROUP BY time(40m)");
+    }
+    check_at(WEEKS, "SELECT stddev(v) FROM (SELECT v FROM m) WHERE time >= 0 GROUP BY time(4h)");
+    check_at(WEEKS, "SELECT stddev(v) FROM (SELECT v FROM m) WHERE time >= 0 GROUP BY time(40m)");
 }
 
 static void ranks_in_passes(void **state)

@@ -217,7 +217,7 @@ static int take_state(struct tsm_sink *s, const struct tsm_rows *rows, struct ts
                           .source = k->id / ncalls,
                           .state = k->id % ncalls + 1,
                           .ncolumns = k->ncolumns};
-    if (k->r->shape->calls[b.state - 1].fn == TSM_FN_STDDEV && b.ncolumns == 2)
+    if (k->r->shape->calls[b.state - 1].fn == TSM_FN_STDDEV && b.ncolumns == 2 && !k->r->no_moments)
         return fold_values(k, b, err);
     return k->next->take(k->next, &b, err);
 }

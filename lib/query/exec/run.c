@@ -30,6 +30,21 @@ static bool asks_for_order(const struct tsm_run *r)
     return r->shape->ncalls == 0 && r->in_order;
 }
 
+/* Whether the sums of stddev() may not fit for all intervals. Its values are held for only one.
+ * Over shards the sums are tried first, but other sources cannot start again. */
+static bool has_too_many_moments(const struct tsm_run *r)
+{
+    enum { INTERVAL_BYTES = 512, OPEN_DAYS = 3650 }; /* the days of a range without a start */
+    const struct tsm_compiled *c = r->c;
+    size_t calls = 0;
+    for (size_t i = 0; i < r->shape->ncalls; i++)
+        calls += r->shape->calls[i].fn == TSM_FN_STDDEV;
+    if (!calls || !c->interval || !(r->subqueries || r->q->opt->source))
+        return false;
+    __int128 range = c->tmin > TSM_TIME_MIN ? (__int128)c->tmax - c->tmin : OPEN_DAYS * TSM_DAY;
+    return range / c->interval > r->memory / INTERVAL_BYTES / calls;
+}
+
 static const struct tsm_select_source *source_of(const struct tsm_query_ctx *q)
 {
     return q->opt->source ? q->opt->source : tsm_source_evicted();
@@ -594,6 +609,7 @@ static int run_one(struct tsm_run *r, size_t share, struct tsm_err *err)
     if (code || !reads_something(r))
         return code;
     r->memory = share;
+    r->no_moments = has_too_many_moments(r);
     if (r->c->result)
         r->out = tsm_result_new(r, r->out);
     code = r->subqueries ? run_over_subqueries(r, share, err) : run_over_source(r, err);

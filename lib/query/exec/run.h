@@ -43,7 +43,7 @@ struct tsm_run {
     /* This machine has all values of each interval that it has one of. So whoever asks it only
      * needs those that decide: see tsm_agg_few_decide(). */
     bool whole;
-    bool no_moments; /* the machine that asked needs the values of stddev(), not their sums */
+    bool no_moments; /* the states of stddev() are its values, not their sums */
     /* The input of the functions no longer comes answer by answer, as sorting it would take too
      * much memory. Each group still gets that of a source in order. See tsm_folds_rows(). */
     bool unsorted;

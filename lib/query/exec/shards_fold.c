@@ -349,7 +349,8 @@ static int run_call(struct waves *k, uint32_t group, size_t call, struct tsm_agg
             break;
         c->tight = true;
     }
-    if (c->fn == TSM_FN_STDDEV) { /* the sums of very many intervals are larger than a slice */
+    /* The sums of very many intervals are larger than a slice. Formulas fall back on rows. */
+    if (c->fn == TSM_FN_STDDEV && !k->r->formulas) {
         c->method = TSM_AGG_VALUES;
         c->timed = true;
     }

@@ -41,8 +41,8 @@ static bool qualifies(const struct tsm_run *r)
     const struct tsm_query_control *control = r->q->opt->control;
     const struct tsm_run *b = r->inner[0];
     /* max-select-point counts the values of all columns, and each only once */
-    if (r->nsources != 1 || !b || r->c->meter || r->shape->naux || !gives_plain_rows(b) ||
-        !have_one_calendar(r, b) || (control && control->max_points))
+    if (r->nsources != 1 || r->no_moments || !b || r->c->meter || r->shape->naux ||
+        !gives_plain_rows(b) || !have_one_calendar(r, b) || (control && control->max_points))
         return false;
     for (size_t i = 0; i < r->shape->ncalls; i++)
         if (!folds_all_rows(&r->shape->calls[i], b))
