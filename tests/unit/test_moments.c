@@ -1,4 +1,4 @@
-/* test_moments.c: standard deviations that rounded sums get wrong, and their independence of order. */
+/* test_moments.c: standard deviations that rounded sums get wrong, in any order of values. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -110,7 +110,7 @@ void tsm_agg_sieve_release(struct tsm_agg_sieve *s)
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Lists the best of the values [from, to), in the order of the heap's array: adding them to an empty
+/* Lists the best of the values [from, to), in the order of the heap's array: adding them to a new
  * heap rebuilds this one, so that later ties end alike. NaN spoils a heap, so then all values are
  * listed. Returns how many there are. */
 static size_t list_best(const struct tsm_agg_call *c, const struct tsm_agg_state *s, size_t from,

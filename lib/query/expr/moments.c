@@ -295,7 +295,7 @@ bool tsm_moments_join_packed(struct tsm_moments *m, struct tsm_str packed, uint6
                              struct tsm_arena *a)
 {
     struct tsm_unpacker in = {(const uint8_t *)packed.p, (const uint8_t *)packed.p + packed.n};
-    uint64_t words[3 * MOST_WORDS], nans, infinite, size, low;
+    uint64_t words[3 * MOST_WORDS] = {0}, nans, infinite, size, low;
     if (!tsm_unpack_number(&in, n, &nans) || !tsm_unpack_number(&in, 1, &infinite) ||
         !tsm_unpack_number(&in, MOST_WORDS, &size) ||
         !tsm_unpack_number(&in, MOST_WORDS - size, &low))

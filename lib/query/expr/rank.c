@@ -120,7 +120,7 @@ static inline void join_bucket(struct bucket *to, struct bucket b)
         to->most = b.most;
 }
 
-/* Lists those of at most CHUNK numbers that are in the range, which a branch would often mispredict.
+/* Lists those of at most CHUNK numbers that are in the range, without unpredictable branches.
  * Returns how many there are. */
 static size_t list_within(const struct tsm_rank *restrict r, struct share *restrict s,
                           const union tsm_num *v, size_t n, uint16_t *list)
