@@ -461,7 +461,7 @@ static struct tsm_str first_beside(const struct values *g, uint32_t part)
     const struct tsm_run *r = g->k->r;
     const struct tsm_aux *a = &r->shape->aux[0];
     const struct tsm_agg_origin *o = &g->origins[part];
-    if (a->type != TSM_DATA_TAG)
+    if (a->type != TSM_DATA_TAG || a->index == SIZE_MAX)
         return (struct tsm_str){0};
     return o->unit->values[(size_t)o->series * r->plan->ntags + a->index];
 }

@@ -543,6 +543,18 @@ void tsm_question_write(struct tsm_buf *out, enum tsm_question kind, struct tsm_
     whole(&p, &kind, r);
 }
 
+/* Whether each call without a formula takes the type in which its field is read. */
+static bool calls_fit(const struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->shape->ncalls; i++) {
+        const struct tsm_call *c = &r->shape->calls[i];
+        if (c->index != SIZE_MAX && (!r->formulas || r->formulas->of_call[i] == SIZE_MAX) &&
+            tsm_type_of(c->arg) != tsm_type_of(r->plan->fields[c->index].type))
+            return false;
+    }
+    return true;
+}
+
 /* No marks stand for all. */
 static bool *all_or(struct tsm_arena *a, bool *list, size_t n)
 {
@@ -571,7 +583,7 @@ int tsm_question_read(struct tsm_str bytes, struct tsm_query_ctx *q, enum tsm_qu
     r->groups.ndims = r->plan->ndimensions;
     r->groups.outer = all_or(p.a, r->plan->outer, r->groups.ndims);
     r->series.outer = all_or(p.a, r->series.outer, r->series.ndims);
-    if (p.bad || p.in.p != p.in.end)
+    if (p.bad || p.in.p != p.in.end || !calls_fit(r))
         return tsm_err_set(err, TSM_ECORRUPT, TSM_UNREADABLE_QUESTION);
     return TSM_OK;
 }
