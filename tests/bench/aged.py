@@ -159,7 +159,7 @@ class Life:
                 if self.options.keep:
                     shutil.copytree(server.directory,
                                     f"{self.options.keep}/{self.history.shape}-{self.who}",
-                                    ignore=shutil.ignore_patterns("*.sock"))
+                                    symlinks=True, ignore=shutil.ignore_patterns("*.sock"))
                 self.costs["… compacted, MB"] = self.driver.compact() / 1e6
                 self.measure_at_rest(COMPACTED)
         except FAILURES as error:

@@ -143,7 +143,7 @@ int main(int argc, char **argv)
         for (at.series = 0; at.series < at.nseries; at.series++) {
             p = stpcpy(shape(p, &at), stamp);
             if (++at.line == at.nlines || p - buffer >= BUFFER) {
-                fwrite(buffer, 1, (size_t)(p - buffer), stdout);
+                (void)fwrite(buffer, 1, (size_t)(p - buffer), stdout); /* ferror() tells */
                 p = buffer;
             }
         }
