@@ -169,6 +169,8 @@ struct chosen {
 /* Whether many series may be wanted. */
 static bool is_broad(const struct tsm_wanted *w)
 {
+    if (w->kind == TSM_WANT_MATCH && w->words && w->nwords == 1) /* as in /^$variable$/ */
+        return tsm_wanted_untagged(w);
     if (w->kind == TSM_WANT_AND)
         return is_broad(w->lhs) && is_broad(w->rhs);
     return w->kind == TSM_WANT_OR ? is_broad(w->lhs) || is_broad(w->rhs)
