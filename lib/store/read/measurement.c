@@ -214,7 +214,7 @@ static void finish(struct gather *g)
     struct tsm_measurement *m = g->m;
     m->nfields = g->fields.n;
     m->fields = tsm_arena_alloc(&m->arena, (m->nfields + 1) * sizeof *m->fields);
-    if (m->nfields)
+    if (g->types)
         memcpy(m->fields, g->types, m->nfields * sizeof *m->fields);
     tsm_sort(m->fields, m->nfields, sizeof *m->fields, compare_fields);
     m->tags = tsm_name_set_list(&g->tags, &m->arena, &m->ntags);

@@ -114,7 +114,8 @@ static const struct tsm_field_group *group_of(struct tsm_memory_index *x,
         same = last->fields[i] == made[i].field;
     if (same)
         return last;
-    struct tsm_field_group *g = tsm_arena_alloc(&x->arena, sizeof *g + n * sizeof *g->fields);
+    struct tsm_field_group *g = tsm_arena_alloc(&x->arena,
+                                                sizeof *g + n * sizeof(struct tsm_field_def *));
     for (g->n = 0; g->n < n; g->n++)
         g->fields[g->n] = made[g->n].field;
     return g;
@@ -246,7 +247,7 @@ static struct measurement look_up(const struct tsm_memory_part *p, struct tsm_st
     if (i != SIZE_MAX)
         m = x->measurements[i];
     pthread_mutex_unlock(&x->mutex);
-    m.n = count_before(&m, p->columns);
+    m.n = m.n ? count_before(&m, p->columns) : 0;
     return m;
 }
 
@@ -256,7 +257,7 @@ static bool look_at(const struct tsm_memory_part *p, size_t i, struct measuremen
     pthread_mutex_lock(&p->index->mutex);
     *m = i < p->index->names.n ? p->index->measurements[i] : (struct measurement){0};
     pthread_mutex_unlock(&p->index->mutex);
-    m->n = count_before(m, p->columns);
+    m->n = m->n ? count_before(m, p->columns) : 0;
     return m->n > 0;
 }
 

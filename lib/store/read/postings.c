@@ -30,7 +30,7 @@ struct tsm_postings {
     struct tsm_account *account;
     pthread_mutex_t mutex; /* for the members below; not held while a pattern is matched */
     struct tsm_name_set names;
-    struct tag **tags; /* by number in names */
+    struct tag *tags; /* by number in names */
     size_t captags;
     struct tsm_arena arena;
 };
@@ -58,9 +58,9 @@ void tsm_postings_free(struct tsm_postings *p)
         return;
     struct tsm_account *asker = tsm_account_enter(p->account);
     for (size_t i = 0; i < p->names.n; i++) {
-        tsm_free(p->tags[i]->values);
-        tsm_free(p->tags[i]->next);
-        tsm_finder_release(&p->tags[i]->finder);
+        tsm_free(p->tags[i].values);
+        tsm_free(p->tags[i].next);
+        tsm_finder_release(&p->tags[i].finder);
     }
     tsm_free(p->tags);
     tsm_name_set_release(&p->names);
@@ -107,15 +107,15 @@ static void catch_up(const struct tsm_posted *l, struct tag *t, struct tsm_str n
     }
 }
 
-static struct tag *find_tag(struct tsm_postings *p, struct tsm_str name)
+static size_t find_tag(struct tsm_postings *p, struct tsm_str name)
 {
     size_t i = tsm_name_set_find(&p->names, name, 0);
     if (i == SIZE_MAX) {
         i = tsm_name_set_add(&p->names, tsm_arena_str(&p->arena, name), 0);
         TSM_GROW(p->tags, i + 1, p->captags);
-        p->tags[i] = tsm_arena_calloc(&p->arena, sizeof(struct tag));
+        p->tags[i] = (struct tag){0};
     }
-    return p->tags[i];
+    return i;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -123,9 +123,15 @@ static struct tag *find_tag(struct tsm_postings *p, struct tsm_str name)
 struct reading {
     struct tsm_tag_source source; /* first */
     const struct tsm_posted *l;
-    struct tag *tag;
+    size_t tag;
     struct tsm_arena lists; /* of series */
 };
+
+/* Valid while the mutex is held. */
+static struct tag *tag_of(const struct reading *r)
+{
+    return &r->l->postings->tags[r->tag];
+}
 
 static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
 {
@@ -136,9 +142,9 @@ static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
     struct tsm_account *asker = tsm_account_enter(p->account);
     pthread_mutex_lock(&p->mutex);
     r->tag = find_tag(p, name);
-    catch_up(r->l, r->tag, name);
-    size_t n = r->tag->nvalues;
-    while (n > 0 && r->tag->values[n - 1].first >= r->l->n)
+    catch_up(r->l, tag_of(r), name);
+    size_t n = tag_of(r)->nvalues;
+    while (n > 0 && tag_of(r)->values[n - 1].first >= r->l->n)
         n--;
     pthread_mutex_unlock(&p->mutex);
     tsm_account_enter(asker);
@@ -148,7 +154,7 @@ static uint32_t turn_to_tag(struct tsm_tag_source *s, struct tsm_str name)
 static struct tsm_str text_of(const struct reading *r, uint32_t v)
 {
     pthread_mutex_lock(&r->l->postings->mutex);
-    struct tsm_str text = r->tag->values[v].text;
+    struct tsm_str text = tag_of(r)->values[v].text;
     pthread_mutex_unlock(&r->l->postings->mutex);
     return text;
 }
@@ -165,7 +171,7 @@ static uint32_t give_number(struct tsm_tag_source *s, struct tsm_str text)
 {
     const struct reading *r = (struct reading *)s;
     pthread_mutex_lock(&r->l->postings->mutex);
-    uint32_t v = find_value(r->tag, text, tsm_hash(text));
+    uint32_t v = find_value(tag_of(r), text, tsm_hash(text));
     pthread_mutex_unlock(&r->l->postings->mutex);
     return v;
 }
@@ -174,9 +180,9 @@ static int give_series(struct tsm_tag_source *s, uint32_t v, struct tsm_series_n
                        struct tsm_err *err)
 {
     struct reading *r = (struct reading *)s;
-    const struct tag *t = r->tag;
     (void)err;
     pthread_mutex_lock(&r->l->postings->mutex);
+    const struct tag *t = tag_of(r);
     found->n = 0;
     for (uint32_t i = t->values[v].first; i < s->nseries; i = t->next[i])
         found->n++;
