@@ -281,7 +281,7 @@ static void the_indexes_agree_with_a_table(void **state)
     struct tsm_arena a = {0};
     (void)state;
     make_pods(&a);
-    for (int run = 0; run < (seeds ? atoi(seeds) : 4); run++) {
+    for (int run = 0; run < (seeds ? strtol(seeds, NULL, 10) : 4); run++) {
         seed = 1 + (unsigned)run;
         memset(table, 0, sizeof table);
         start(run % 2, run % 3 ? 0 : 40 << 10);

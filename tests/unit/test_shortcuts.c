@@ -674,7 +674,7 @@ static void dead_series_change_no_answer(void **state)
         flush();
     }
     for (int round = 0; round < 4; round++) {
-        for (int i = 0; i < (more ? atoi(more) : 150); i++)
+        for (int i = 0; i < (more ? strtol(more, NULL, 10) : 150); i++)
             compare_with_dead();
         if (round == 1)
             delete_steps("m,pod=1", 1000, 4500);
@@ -697,6 +697,28 @@ static void dead_series_take_no_memory(void **state)
         assert_non_null(strstr(tsm_buf_cstr(&a.text), all ? "memory limit" : "\"7\""));
         tsm_buf_release(&a.text);
     }
+}
+
+static void expect_pods(const char *condition, const char *expected)
+{
+    struct answer a = {0};
+    char query[100];
+    snprintf(query, sizeof query, "SHOW TAG VALUES WITH KEY = pod WHERE %s", condition);
+    ask(query, 64 << 20, &a);
+    assert_string_equal(tsm_buf_cstr(&a.text), expected);
+    tsm_buf_release(&a.text);
+}
+
+static void tag_values_come_and_go(void **state)
+{
+    (void)state;
+    write_pods(0, 1);
+    flush();
+    write_pods(100, 101);
+    expect_pods("rack =~ /[2-9]/", "\"pod\" \"2\"\n\"pod\" \"5\"\n");
+    expect_pods("rack =~ /^2$/", "\"pod\" \"2\"\n\"pod\" \"5\"\n");
+    delete_steps("m,pod=2", 0, STEPS);
+    expect_pods("rack =~ /[2-9]/", "\"pod\" \"5\"\n");
 }
 
 static int create_database(void *ctx, struct tsm_meta *m, struct tsm_err *e)
@@ -736,6 +758,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_the_wide_rows_of_the_answer_are_made, setup, teardown),
         cmocka_unit_test_setup_teardown(dead_series_change_no_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(dead_series_take_no_memory, setup, teardown),
+        cmocka_unit_test_setup_teardown(tag_values_come_and_go, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
