@@ -174,6 +174,24 @@ static void test_json_without_content(void **state)
             "\"name\"]}]}]}\n");
 }
 
+static void test_json_columns_change_in_place(void **state)
+{
+    static const char *const texts[] = {"a", "a", "b", "\"", "\\"};
+    struct tsm_column_head column = {0};
+    struct fixture f;
+    (void)state;
+    start(&f, TSM_FORMAT_JSON);
+    begin(&f, 0);
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        column.name = tsm_str_of(texts[i]);
+        series(&f, &(struct tsm_series_head){.columns = &column, .ncolumns = 1}, NULL);
+    }
+    end(&f, NULL);
+    assert_output(&f, "{\"results\":[{\"statement_id\":0,\"series\":[{\"columns\":[\"a\"]},"
+                      "{\"columns\":[\"a\"]},{\"columns\":[\"b\"]},{\"columns\":[\"\\\"\"]},"
+                      "{\"columns\":[\"\\\\\"]}]}]}\n");
+}
+
 static void test_json_errors(void **state)
 {
     struct fixture f;
@@ -619,6 +637,7 @@ int main(void)
         cmocka_unit_test(test_json),
         cmocka_unit_test(test_json_pretty),
         cmocka_unit_test(test_json_without_content),
+        cmocka_unit_test(test_json_columns_change_in_place),
         cmocka_unit_test(test_json_errors),
         cmocka_unit_test(test_json_strings),
         cmocka_unit_test(test_json_short_cells),
