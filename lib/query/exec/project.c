@@ -85,22 +85,21 @@ int tsm_run_columns(struct tsm_run_output *o, struct tsm_program_space *space, c
     o->cells[0] = (struct tsm_cells){.type = TSM_TIME, .v.i = time};
     for (size_t i = 1; i < o->shape->ncolumns; i++) {
         const struct tsm_out_column *col = &o->shape->columns[i];
-        struct tsm_cells v = {.type = TSM_NONE, .constant = true};
+        const struct tsm_cells *in = col->program || col->type == TSM_NONE ? NULL
+                                                                           : &o->inputs[col->input];
+        if (in && !in->constant && in->type != TSM_NONE && in->v.p) {
+            o->cells[i] = *in;
+            continue;
+        }
+        struct tsm_cells v = in ? *in : (struct tsm_cells){.type = TSM_NONE, .constant = true};
         if (col->program) {
             int code = tsm_program_run(col->program, space, time, o->inputs, n, &v, err);
             if (code)
                 return code;
-        } else if (col->type != TSM_NONE) {
-            v = o->inputs[col->input];
         }
-        if (col->program || v.constant || v.type == TSM_NONE || !v.v.p) {
-            if (!v.v.p)
-                v.type = TSM_NONE;
-            keep(o, i, &v, n, &o->cells[i]);
-            continue;
-        }
-        o->cells[i] = (struct tsm_cells){.type = v.type, .nulls = v.nulls, .origins = v.origins};
-        o->cells[i].v.s = v.v.s;
+        if (!v.v.p)
+            v.type = TSM_NONE;
+        keep(o, i, &v, n, &o->cells[i]);
     }
     return TSM_OK;
 }

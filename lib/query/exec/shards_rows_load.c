@@ -66,8 +66,9 @@ struct loading {
     size_t ndue, per_task;        /* per_task: inputs */
     struct task *tasks;
     struct tsm_raw_store **stores; /* per task */
-    atomic_size_t rows;
     size_t most;
+    char apart[64]; /* all threads write `rows`, and read what is above */
+    atomic_size_t rows;
 };
 
 static void resize(const struct loading *g, struct tsm_raw_store *st, size_t cap)
