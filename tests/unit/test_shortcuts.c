@@ -566,6 +566,26 @@ static void only_the_wide_rows_of_the_answer_are_made(void **state)
     }
 }
 
+static void meter_functions_hold_no_states_of_each_other(void **state)
+{
+    struct tsm_buf text = {0};
+    struct answer got = {.most_bytes = 16 << 20}, due = {0};
+    (void)state;
+    for (int host = 100; host < 200; host++) {
+        tsm_buf_printf(&due.text, "\"%d\"0", host);
+        for (int f = 10; f < 70; f++) {
+            tsm_buf_printf(&text, "w,host=%d s%d=0 %lld\n", host, f, time_at(0));
+            tsm_buf_printf(&text, "w,host=%d s%d=%d %lld\n", host, f, host * f, time_at(1));
+            tsm_buf_printf(&due.text, " %d", host * f);
+        }
+        tsm_buf_byte(&due.text, '\n');
+    }
+    write_lines(text);
+    flush();
+    ask("SELECT increase(*) FROM w GROUP BY host", 64 << 20, &got);
+    expect_same("increase(*)", &got, &due);
+}
+
 /* Damages the third block of a key in the second shard. */
 static void damage_block(const char *key)
 {
@@ -759,6 +779,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(dead_series_change_no_answer, setup, teardown),
         cmocka_unit_test_setup_teardown(dead_series_take_no_memory, setup, teardown),
         cmocka_unit_test_setup_teardown(tag_values_come_and_go, setup, teardown),
+        cmocka_unit_test_setup_teardown(meter_functions_hold_no_states_of_each_other, setup,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,17 +29,28 @@ struct aggregate {
     struct tsm_run *r;
     struct tsm_agg_rows rows;
     struct tsm_groups groups;
-    size_t bytes; /* that they hold */
+    size_t nsources; /* of each group */
+    size_t bytes;    /* that they hold */
     bool in_pieces;
     struct tsm_agg_pieces pieces;
 };
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
-/* How many sources a group has, counting each machine that gives a part of one. */
+/* How many sources a group has, counting each machine that gives a part of one. The hidden
+ * subqueries of meter functions come last, and count as one: no call reads two of them. */
 static size_t count_sources(const struct tsm_run *r)
 {
-    return r->nsources * (r->parts ? r->parts : 1);
+    size_t n = r->nsources;
+    while (r->subqueries && n > 1 && r->inner[n - 2] && r->inner[n - 2]->c->meter)
+        n--;
+    return n * (r->parts ? r->parts : 1);
+}
+
+static struct tsm_agg_source *source_of(const struct aggregate *k, const struct group *g,
+                                        const struct tsm_batch *b)
+{
+    return &g->sources[b->source < k->nsources ? b->source : k->nsources - 1];
 }
 
 static struct group *group_of(struct aggregate *k, uint32_t series)
@@ -49,8 +60,8 @@ static struct group *group_of(struct aggregate *k, uint32_t series)
     struct group *g = (struct group *)tsm_groups_get(&k->groups, series, sizeof *g, &fresh);
     if (!fresh)
         return g;
-    g->sources = tsm_calloc(count_sources(r), sizeof *g->sources);
-    for (size_t i = 0; i < count_sources(r); i++)
+    g->sources = tsm_calloc(k->nsources, sizeof *g->sources);
+    for (size_t i = 0; i < k->nsources; i++)
         g->sources[i].states = tsm_agg_states_new(&k->rows.agg);
     g->tallies = tsm_calloc(r->shape->ncalls, sizeof *g->tallies);
     for (size_t c = 0; c < r->shape->ncalls; c++)
@@ -63,7 +74,7 @@ static void release_group(void *ctx, struct tsm_group *group)
 {
     struct aggregate *k = ctx;
     struct group *g = (struct group *)group;
-    for (size_t i = 0; i < count_sources(k->r); i++) {
+    for (size_t i = 0; i < k->nsources; i++) {
         struct tsm_agg_source *from = &g->sources[i];
         for (size_t c = 0; c < k->r->shape->ncalls; c++)
             tsm_agg_state_release(&from->states[c]);
@@ -87,7 +98,7 @@ static void drop_groups(struct aggregate *k)
 static int reduce_group(struct aggregate *k, const struct group *g, struct tsm_agg_group *out,
                         struct tsm_err *err)
 {
-    int code = tsm_agg_reduce_sources(&k->rows.agg, g->sources, count_sources(k->r), out, err);
+    int code = tsm_agg_reduce_sources(&k->rows.agg, g->sources, k->nsources, out, err);
     for (size_t c = 0; c < k->r->shape->ncalls && !code; c++) {
         if (!g->tallies[c])
             continue;
@@ -233,7 +244,7 @@ static void fold_rows(struct aggregate *k, struct group *g, size_t call, const s
     const struct tsm_agg_call *c = &k->rows.agg.calls[call];
     const struct tsm_cells *v = &b->columns[c->field];
     tsm_fold_add *add = tsm_fold_adder(c->fn, c->type);
-    struct tsm_agg_source *source = &g->sources[b->source];
+    struct tsm_agg_source *source = source_of(k, g, b);
     bool beside = c->visible && k->r->shape->naux;
     for (size_t i = from; i < to; i++) {
         if (v->nulls && v->nulls[i])
@@ -271,7 +282,7 @@ static void fold_run(struct aggregate *k, struct group *g, size_t call, const st
 {
     const struct tsm_agg_call *c = &k->rows.agg.calls[call];
     const struct tsm_cells *v = &b->columns[c->field];
-    struct tsm_agg_source *source = &g->sources[b->source];
+    struct tsm_agg_source *source = source_of(k, g, b);
     tsm_fold_add *add = tsm_fold_adder(c->fn, c->type);
     for (size_t i = from, end; i < to; i = end) {
         struct tsm_window w = tsm_window_at(k->r->c, b->t[i]);
@@ -390,7 +401,7 @@ static int take_state(struct aggregate *k, const struct tsm_batch *b, struct tsm
         return TSM_OK;
     struct group *g = group_of(k, b->series[0]);
     struct tsm_agg_tally *t = g->tallies[call]; /* values of all sources are already in one order */
-    struct tsm_agg_source *from = &g->sources[b->source];
+    struct tsm_agg_source *from = source_of(k, g, b);
     struct tsm_agg_state *s = t ? &t->values : &from->states[call];
     struct tsm_arena *text = t ? &t->text : &from->text;
     size_t others = t ? k->bytes - tsm_agg_tally_bytes(t) : 0;
@@ -453,6 +464,7 @@ int tsm_fold_new(struct tsm_run *r, struct tsm_operator **o, struct tsm_err *err
     *o = &k->op;
     k->r = r;
     k->groups.r = r;
+    k->nsources = count_sources(r);
     int code = tsm_agg_rows_init(&k->rows, r, err);
     for (size_t c = 0; c < r->shape->ncalls && !code; c++) {
         struct tsm_agg_call *call = &k->rows.agg.calls[c];

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/sort.h"
+#include "query/plan/terms.h"
 #include "base/banned.h"
 
 static int compare_aux(const void *x, const void *y)
@@ -66,6 +67,15 @@ static void collect_names(struct tsm_shaper *k)
     tsm_name_set_release(&dimensions);
     tsm_name_set_release(&l.known);
     tsm_sort(k->names, k->nnames, sizeof *k->names, compare_aux);
+}
+
+static bool has_wildcard(const struct tsm_compiled *c)
+{
+    for (size_t i = 0; i < c->nfields; i++)
+        if (tsm_expr_has(c->fields[i].expr, TSM_EXPR_WILDCARD) ||
+            tsm_expr_has(c->fields[i].expr, TSM_EXPR_REGEX))
+            return true;
+    return false;
 }
 
 static struct tsm_expr *make_var(struct tsm_shaper *k, const struct tsm_aux *name)
@@ -312,10 +322,15 @@ static int register_inputs(struct tsm_shaper *k)
         else if (tsm_shape_is_field(s->aux[i].type))
             s->aux[i].index = tsm_plan_field(k->p, s->aux[i].name, s->aux[i].type);
     }
+    bool only_meters = !k->c->carry; /* then only their hidden subqueries read the fields */
+    for (size_t i = 0; i < s->ncalls; i++)
+        only_meters = only_meters && s->calls[i].meter;
     for (size_t i = 0; i < s->ncalls; i++)
         if (tsm_shape_is_field(s->calls[i].arg) ||
             (s->calls[i].arg == TSM_DATA_TAG && reads_subquery(k->p)))
-            s->calls[i].index = tsm_plan_field(k->p, s->calls[i].field, s->calls[i].arg);
+            s->calls[i].index = only_meters
+                                    ? tsm_plan_field(k->p, TSM_METER_COLUMN, TSM_DATA_FLOAT)
+                                    : tsm_plan_field(k->p, s->calls[i].field, s->calls[i].arg);
     s->selector = s->ncalls == 1 && tsm_function_selects(s->calls[0].outer);
     if (k->c->carry && k->c->tmin <= k->c->tmax)
         tsm_shape_add_carried(k);
@@ -438,7 +453,8 @@ int tsm_shape_make(struct tsm_shape *s, struct tsm_plan *p, const struct tsm_com
         s->condition = tsm_expr_copy(k.a, c->condition);
         tsm_shape_set_types(&k, s->condition);
     }
-    collect_names(&k);
+    if (has_wildcard(c))
+        collect_names(&k);
     int code = tsm_shape_check_between(&k);
     code = code ? code : expand_fields(&k);
     for (size_t i = 0; i < k.n && !code; i++) {
