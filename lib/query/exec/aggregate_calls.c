@@ -2,6 +2,7 @@
 #include "query/exec/aggregate.h"
 
 #include "base/alloc.h"
+#include "query/expr/value_sort.h"
 #include "base/banned.h"
 
 static bool any_series(const struct tsm_plan *p, size_t field)
@@ -187,6 +188,18 @@ bool tsm_agg_can_slice(const struct tsm_run *r, const struct tsm_agg_call *c)
 {
     return c->method == TSM_AGG_VALUES && !r->formulas &&
            (r->c->interval || c->fn == TSM_FN_RAW || tsm_agg_sifts(c));
+}
+
+size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)
+{
+    if (c->method != TSM_AGG_VALUES) /* the sums, and their copies when points are joined */
+        return c->fn == TSM_FN_STDDEV ? 3 * TSM_MOMENTS_BYTES : 0;
+    if (!c->timed)
+        return sizeof(union tsm_num);
+    if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
+        return sizeof(struct tsm_row_ref) + sizeof(int64_t) + sizeof(union tsm_num);
+    return c->fn == TSM_FN_STDDEV ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
+                                  : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
 }
 
 void tsm_agg_keep_all(struct tsm_agg_call *c)

@@ -50,18 +50,6 @@ static struct tsm_agg_origin origin_at(const struct values *g, struct tsm_row_re
     return o;
 }
 
-size_t tsm_agg_reduction_bytes(const struct tsm_agg_call *c)
-{
-    if (c->method != TSM_AGG_VALUES) /* the sums, and their copies when points are joined */
-        return c->fn == TSM_FN_STDDEV ? 3 * TSM_MOMENTS_BYTES : 0;
-    if (!c->timed)
-        return sizeof(union tsm_num);
-    if (c->fn == TSM_FN_RAW) /* for the order, and for the result */
-        return sizeof(struct tsm_row_ref) + sizeof(int64_t) + sizeof(union tsm_num);
-    return c->fn == TSM_FN_STDDEV ? sizeof(struct tsm_row_ref) + sizeof(union tsm_num)
-                                  : sizeof(struct tsm_row_ref) + sizeof(struct tsm_value_item);
-}
-
 /* ---- the functions over the values of an interval -------------------------------------------- */
 
 static double as_float(enum tsm_type type, union tsm_num v)
