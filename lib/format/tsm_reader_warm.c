@@ -20,6 +20,7 @@ void tsm_reader_warm_last(const struct tsm_reader *r, size_t i)
     __builtin_prefetch(index + here.record);
     __builtin_prefetch(index + next.record - behind_key);
     __builtin_prefetch(index + next.record - TSM_ENTRY_SIZE);
+    __builtin_prefetch(index + next.record - 1);
     __builtin_prefetch(summary);
     __builtin_prefetch(summary + TSM_SUMMARY_RECORD - 1);
 }

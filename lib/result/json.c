@@ -88,6 +88,18 @@ static void member(struct json *j, struct tsm_str name)
     tsm_buf_puts(&j->w.out->buf, j->w.opt.pretty ? ": " : ":");
 }
 
+/* The same for a literal without escapes. */
+static inline __attribute__((always_inline)) void known_member(struct json *j, struct tsm_str name)
+{
+    next_item(j);
+    uint8_t *to = tsm_buf_room(&j->w.out->buf, name.n + 4);
+    to[0] = to[name.n + 1] = '"';
+    memcpy(to + 1, name.p, name.n);
+    to[name.n + 2] = ':';
+    to[name.n + 3] = ' ';
+    j->w.out->buf.len += name.n + 3 + j->w.opt.pretty;
+}
+
 /* ---- documents and statements ---------------------------------------------------------------- */
 
 static bool is_chunked(const struct json *j)
@@ -290,11 +302,11 @@ static void write_head(struct json *j, const struct tsm_series_head *head)
     next_item(j);
     open_bracket(j, '{');
     if (head->name.n) {
-        member(j, TSM_STR("name"));
+        known_member(j, TSM_STR("name"));
         tsm_json_string(out, head->name);
     }
     if (head->ntags) {
-        member(j, TSM_STR("tags"));
+        known_member(j, TSM_STR("tags"));
         open_bracket(j, '{');
         for (size_t i = 0; i < head->ntags; i++) {
             member(j, head->tags[i].key);
@@ -302,7 +314,7 @@ static void write_head(struct json *j, const struct tsm_series_head *head)
         }
         close_bracket(j, '}');
     }
-    member(j, TSM_STR("columns"));
+    known_member(j, TSM_STR("columns"));
     write_columns(j, head);
 }
 
@@ -401,7 +413,7 @@ static int make_room(struct json *j, struct tsm_err *err)
         write_head(j, j->w.head);
     }
     if (!j->any_row) {
-        member(j, TSM_STR("values"));
+        known_member(j, TSM_STR("values"));
         open_bracket(j, '[');
         j->any_row = true;
     }

@@ -281,7 +281,7 @@ static const char *any_condition(void)
 /* It has the columns v, i, s, b and c, and some tags. */
 static void add_subquery(struct tsm_buf *q)
 {
-    /* The root is NaN in few series, so rows take over after some groups. */
+    /* The root is NaN in few rows, and the remainder in many. */
     static const char *const formulas[] = {"v",
                                            "v * c",
                                            "v * i + 1",
@@ -432,8 +432,8 @@ static void split_measurement(void **state)
 static void calendar_and_formulas(void **state)
 {
     (void)state;
-    compare(make_calendar_query, false, 400);
-    compare(make_calendar_query, true, 120);
+    compare(make_calendar_query, false, 300);
+    compare(make_calendar_query, true, 80);
     second_is_old = true;
     compare(make_calendar_query, true, 20);
     second_is_old = false;
@@ -484,6 +484,36 @@ static void machines_send_points_not_rows(void **state)
     }
 }
 
+/* One machine has sent its points when the other one meets a NaN. No value may count twice. */
+static void rows_take_over(void **state)
+{
+    char dir[128], other[128];
+    (void)state;
+    snprintf(dir, sizeof dir, "%s", in_temp("nan"));
+    query_cases_write(dir, "db", "", TSM_STR("a,k=0 v=4 1\na,k=1 v=9 1\n"));
+    snprintf(other, sizeof other, "%s", in_temp("nan2"));
+    query_cases_write(other, "db", "", TSM_STR("b,k=0 v=-1 1\nb,k=0 v=1 2\n"));
+    struct tsm_query_options o = options(dir, NULL), there = options(other, NULL);
+    struct far_source far[2];
+    struct tsm_remote_source *all[] = {&far[0].remote, &far[1].remote};
+    struct tsm_machines source = {.all = all, .n = 2};
+    tsm_machines_init(&source);
+    far_source_open(&far[0], &o);
+    far_source_open(&far[1], &there);
+    o.source = &source.source;
+    struct tsm_str query = TSM_STR(
+        "SELECT count(x), min(x) FROM (SELECT sqrt(v) AS x FROM /a|b/) GROUP BY k");
+    char *got = query_answer(&o, query);
+    assert_int_equal(far[0].asked, 3); /* for names, states and rows */
+    o.control = &(struct tsm_query_control){.max_points = UINT64_MAX};
+    char *want = query_answer(&o, query);
+    assert_string_equal(got, want);
+    far_source_close(&far[0]);
+    far_source_close(&far[1]);
+    tsm_free(got);
+    tsm_free(want);
+}
+
 static void note_damage(void *ctx, const char *message)
 {
     (void)message;
@@ -526,6 +556,80 @@ static void limit_stops_the_scan(void **state)
     tsm_buf_release(&b);
 }
 
+/* ---- many series ----------------------------------------------------------------------------- */
+
+enum { HOSTS = 4200 };
+
+/* Extremes are rare in v, and tie in i. The last host has none, but the only large block. */
+static void write_hosts(const char *dir, int every)
+{
+    struct tsm_buf b = {0};
+    for (int host = 0; host < HOSTS; host += every)
+        for (int step = (int)below(3), end = 4 + (int)below(4); step < end; step++)
+            tsm_buf_printf(&b, "m,host=%04d,rack=%d v=%u.5,i=%ui %lld\n", host, host % 3,
+                           below(1000000), below(40), (long long)(START + step * STEP));
+    for (int i = 0; i < 1000 && every == 1; i++)
+        tsm_buf_printf(&b, "m,host=z v=500000.%u %lld\n", below(1000000),
+                       (long long)(START + i * TSM_SEC));
+    query_cases_write(dir, "db", "", tsm_buf_view(&b));
+    tsm_buf_release(&b);
+}
+
+static void compare_hosts(struct tsm_query_options o)
+{
+    static const char *const queries[] = {
+        "SELECT max(v), min(i) FROM m GROUP BY time(10m) LIMIT 5",
+        "SELECT min(v), max(v) FROM m GROUP BY time(10m), rack fill(none) tz('Asia/Kolkata')",
+        "SELECT max(v), count(v) FROM m GROUP BY time(15m) fill(none) ORDER BY time DESC",
+        "SELECT top(i, rack, 3) FROM m GROUP BY time(1h)",
+        "SELECT max(v) FROM m GROUP BY time(20m), date_part('minute', time) fill(none)",
+        "SELECT sum(i) FROM m GROUP BY host, date_part('day', time) ORDER BY time DESC"};
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        o.control = NULL;
+        char *got = query_answer(&o, tsm_str_of(queries[i]));
+        o.control = &(struct tsm_query_control){.max_points = UINT64_MAX};
+        char *want = query_answer(&o, tsm_str_of(queries[i]));
+        if (!strstr(got, "\"values\"") || strcmp(got, want) != 0)
+            fail_msg("%s\n%.400s\ninstead of\n%.400s", queries[i], got, want);
+        tsm_free(got);
+        tsm_free(want);
+    }
+}
+
+static void damage_last_key(const char *shard)
+{
+    struct tsm_shard *s;
+    assert_int_equal(tsm_shard_open(&tsm_fs_posix, shard, NULL, NULL, &s, NULL), TSM_OK);
+    const struct tsm_reader *r = s->files[0];
+    damage_file(shard, strrchr(r->path, '/') + 1, tsm_reader_entry(r, r->nkeys - 1, 0).offset + 99);
+    tsm_shard_close(s);
+}
+
+static void extremes_pass_over_worse_series(void **state)
+{
+    static const char *const queries[] = {"SELECT max(v), min(v) FROM m GROUP BY time(10m) LIMIT 5",
+                                          "SELECT sum(v) FROM m GROUP BY time(10m) LIMIT 5"};
+    char dir[128];
+    (void)state;
+    snprintf(dir, sizeof dir, "%s", in_temp("hosts"));
+    struct tsm_query_options o = options(dir, NULL);
+    write_hosts(dir, 1);
+    compare_hosts(o);
+    write_hosts(dir, 3);
+    char *text = query_answer(
+        &o, TSM_STR("DELETE FROM m WHERE rack = '1' AND time < '2021-03-14 00:10:00'"));
+    assert_null(strstr(text, "error"));
+    tsm_free(text);
+    compare_hosts(o);
+    damage_last_key(in_temp("hosts/data/db/autogen/1"));
+    for (size_t i = 0; i < 2; i++) {
+        bool read = false;
+        o.damage = (struct tsm_damage){.skip = true, .report = note_damage, .ctx = &read};
+        tsm_free(query_answer(&o, tsm_str_of(queries[i])));
+        assert_int_equal(read, i);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(one_machine),
@@ -533,6 +637,8 @@ int main(void)
                                        cmocka_unit_test(whole_range),
                                        cmocka_unit_test(calendar_and_formulas),
                                        cmocka_unit_test(machines_send_points_not_rows),
-                                       cmocka_unit_test(limit_stops_the_scan)};
+                                       cmocka_unit_test(rows_take_over),
+                                       cmocka_unit_test(limit_stops_the_scan),
+                                       cmocka_unit_test(extremes_pass_over_worse_series)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

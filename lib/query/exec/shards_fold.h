@@ -170,5 +170,14 @@ struct tsm_agg_part tsm_agg_part(const struct tsm_agg_wave *w, const struct tsm_
 /* Finds a range that has all times of a call's values. It only looks at the index. False: there are
  * no values. */
 bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax);
+/* The same at a glance, from the ranges of whole files. It may be much wider. */
+struct tsm_agg_span tsm_agg_rough_range(const struct tsm_agg_wave *w, size_t call);
+/* For min() and max(): whether the summaries show that a key of m has nothing better than the
+ * points in d. */
+bool tsm_agg_is_outdone(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, uint32_t key,
+                        const struct tsm_agg_call *c, const struct tsm_agg_dense *d);
+/* Is called for each series that is read, and has the processor load the index of a later one. */
+void tsm_agg_warm(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t series,
+                  size_t field);
 
 #endif

@@ -45,7 +45,8 @@ struct worker {
     struct tsm_agg_sieve *sieves; /* per call */
     size_t series;                /* its number in the wave */
     unsigned thread;
-    unsigned rounds; /* for tsm_control_round() */
+    size_t contests, outdone; /* keys of the task: see is_outdone() */
+    unsigned rounds;          /* for tsm_control_round() */
     struct tsm_err *err;
 };
 
@@ -601,6 +602,22 @@ static bool needs_batches(const struct tsm_agg_wave *w, uint32_t first)
     return false;
 }
 
+/* Among many series, few have an interval's extreme. The search ends if it seldom pays. */
+static bool is_outdone(struct worker *k, const struct tsm_agg_member *m, uint32_t key)
+{
+    enum { MANY = 32 };
+    const struct tsm_agg *a = k->w->a;
+    if (!a->r->c->interval || m->n < MANY || k->w->per < MANY ||
+        k->contests > 2 * k->outdone + MANY * a->ncalls)
+        return false;
+    k->contests++;
+    for (uint32_t c = k->first; c != UINT32_MAX; c = k->w->next[c])
+        if (!tsm_agg_is_outdone(k->w, m, key, &a->calls[c], &k->dense[c]))
+            return false;
+    k->outdone++;
+    return true;
+}
+
 static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t s)
 {
     const struct tsm_unit *u = m->unit;
@@ -613,6 +630,7 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
         if (a->calls[c].method == TSM_AGG_NONE ||
             u->keys[s * a->r->plan->nfields + field] == TSM_NO_KEY)
             continue;
+        tsm_agg_warm(k->w, m, s, field);
         if (a->calls[c].method == TSM_AGG_ENDS)
             code = add_ends(k, m, s, c);
         if (code || !k->w->leads[c] || !needs_batches(k->w, (uint32_t)c))
@@ -622,10 +640,13 @@ static int read_series(struct worker *k, const struct tsm_agg_member *m, size_t 
             code = count_only(k, u, s, field);
             continue;
         }
+        bool skims = may_skim(k, u, s);
+        if (skims && is_outdone(k, m, u->keys[s * a->r->plan->nfields + field]))
+            continue;
         struct tsm_agg_span read = tsm_agg_span_of(a, &a->calls[c], m->group);
         struct tsm_skim skim = {feed_summary, is_summary_enough, k,
                                 a->calls[c].method == TSM_AGG_FOLD ? feed_regular : NULL};
-        tsm_scan_skim(k->cursor->scan, may_skim(k, u, s) ? &skim : NULL);
+        tsm_scan_skim(k->cursor->scan, skims ? &skim : NULL);
         if (a->r->c->descending)
             code = add_all_beyond(k, u, s);
         if (!code)

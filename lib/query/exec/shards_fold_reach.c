@@ -261,18 +261,27 @@ struct search {
     int64_t *reach;
 };
 
+/* Whether much is saved by reading only n intervals of a span. */
+static bool has_more_than(const struct tsm_compiled *c, struct tsm_agg_span s, int64_t n)
+{
+    return n && ((__int128)s.max - s.min) / c->interval / 2 >= n;
+}
+
 /* Moves the reach of a call's field on, as far as the call needs. */
 static int find_for_call(struct probe *p, size_t call, int64_t *reach)
 {
     const struct tsm_compiled *c = p->r->c;
     const struct tsm_agg_call *k = &p->group.a->calls[call];
-    struct tsm_agg_span s;
-    if (k->method == TSM_AGG_NONE || !tsm_agg_range(&p->group, call, &s.min, &s.max))
+    if (k->method == TSM_AGG_NONE)
         return TSM_OK;
+    struct tsm_agg_span s = tsm_agg_rough_range(&p->group, call);
     int64_t n = points_needed(c, k);
+    if (s.min > s.max ||
+        (has_more_than(c, s, n) && !tsm_agg_range(&p->group, call, &s.min, &s.max)))
+        return TSM_OK;
     int code = TSM_OK;
     p->field = k->field;
-    if (n && ((__int128)s.max - s.min) / c->interval / 2 >= n) /* else there is little to save */
+    if (has_more_than(c, s, n))
         code = counts_intervals(c, k) && tsm_window_at(c, s.min).start > TSM_TIME_MIN
                    ? keep_rows(p, k, &s, n)
                    : keep_intervals(p, &s, n);

@@ -5,6 +5,8 @@
 #include "base/sort.h"
 #include "base/time.h"
 #include "store/read/key_facts.h"
+#include "store/read/live.h"
+#include "store/read/key_blocks.h"
 #include "base/banned.h"
 
 enum { MOST_WINDOWS = 1 << 16 }; /* in a dense array */
@@ -46,6 +48,19 @@ size_t tsm_agg_estimate(const struct tsm_agg *a, uint32_t group)
     return n;
 }
 
+void tsm_agg_warm(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, size_t series,
+                  size_t field)
+{
+    enum { AHEAD = 8, CACHED = 1024 }; /* series */
+    const struct tsm_unit *u = m->unit;
+    size_t s = w->a->r->c->descending && m->n == 1 ? series - AHEAD : series + AHEAD;
+    if (u->nseries < CACHED || s >= u->nseries)
+        return;
+    uint32_t key = u->keys[s * w->a->r->plan->nfields + field];
+    if (key != TSM_NO_KEY)
+        tsm_key_warm_last(u->shard, key);
+}
+
 bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int64_t *tmax)
 {
     const struct tsm_agg_call *c = &w->a->calls[call];
@@ -58,6 +73,7 @@ bool tsm_agg_range(const struct tsm_agg_wave *w, size_t call, int64_t *tmin, int
             uint32_t key =
                 mb->unit->keys[(size_t)(mb->from + s) * w->a->r->plan->nfields + c->field];
             int64_t lo, hi;
+            tsm_agg_warm(w, mb, mb->from + s, c->field);
             if (key == TSM_NO_KEY)
                 continue;
             tsm_key_range(mb->unit->shard, key, &lo, &hi);
@@ -80,6 +96,26 @@ static void widen(struct tsm_agg_span *s, struct tsm_agg_span by)
     s->max = by.max > s->max ? by.max : s->max;
 }
 
+static struct tsm_agg_span common(struct tsm_agg_span s, int64_t tmin, int64_t tmax)
+{
+    return (struct tsm_agg_span){tmin > s.min ? tmin : s.min, tmax < s.max ? tmax : s.max};
+}
+
+struct tsm_agg_span tsm_agg_rough_range(const struct tsm_agg_wave *w, size_t call)
+{
+    struct tsm_agg_span all = {INT64_MAX, INT64_MIN};
+    for (size_t m = 0; m < w->nmembers; m++) {
+        const struct tsm_shard *s = w->members[m].unit->shard;
+        struct tsm_agg_span read = tsm_agg_span_of(w->a, &w->a->calls[call], w->members[m].group);
+        if (s->log || !tsm_live_is_empty(s))
+            widen(&all, read);
+        else
+            for (size_t i = 0; i < s->nfiles; i++)
+                widen(&all, common(read, s->files[i]->tmin, s->files[i]->tmax));
+    }
+    return all;
+}
+
 /* A range with all values that a member folds. The keys are not asked if the calls read only a few
  * steps of time anyway. */
 static struct tsm_agg_span member_span(const struct tsm_agg_wave *w, struct tsm_agg_member *m,
@@ -91,7 +127,7 @@ static struct tsm_agg_span member_span(const struct tsm_agg_wave *w, struct tsm_
     for (size_t c = 0; c < w->a->ncalls; c++) {
         if (w->a->calls[c].method != TSM_AGG_FOLD)
             continue;
-        struct tsm_agg_span s = tsm_agg_span_of(w->a, &w->a->calls[c], m->group);
+        struct tsm_agg_span s = tsm_agg_rough_range(&one, c);
         if ((__int128)s.max - s.min <= (__int128)FEW_STEPS * step ||
             tsm_agg_range(&one, c, &s.min, &s.max))
             widen(&all, s);
@@ -188,8 +224,8 @@ static struct tsm_agg_span find_slots(const struct tsm_agg_wave *w, struct tsm_a
     }
     if (c->interval == 0)
         return (struct tsm_agg_span){0, 0};
-    __int128 first = ((__int128)s.min - w->base) / c->interval,
-             last = ((__int128)s.max - w->base) / c->interval;
+    uint64_t first = count_steps((struct tsm_agg_span){w->base, s.min}, c->interval),
+             last = count_steps((struct tsm_agg_span){w->base, s.max}, c->interval);
     /* the very first interval is cut short */
     if (last >= MOST_WINDOWS || tsm_windows_vary(c) || w->base == TSM_TIME_MIN)
         return (struct tsm_agg_span){0, MOST_WINDOWS};
@@ -239,6 +275,51 @@ bool tsm_agg_is_dense(const struct tsm_agg_wave *w, const struct tsm_agg_call *k
 {
     return k->method == TSM_AGG_FOLD && k->dense && w->nwindows <= MOST_WINDOWS &&
            (k->tight || w->a->r->c->nparts || w->nwindows < 4 || w->nseries >= 4 * w->nmembers);
+}
+
+struct contest { /* between the blocks of a key and a dense array */
+    const struct tsm_agg_wave *w;
+    const struct tsm_agg_call *c;
+    const struct tsm_agg_dense *d;
+    struct tsm_agg_span read;
+    bool open; /* some block may win */
+};
+
+/* An equal value can only change the point's time, or the sign of a zero. */
+static bool may_win(const struct contest *k, union tsm_num v, union tsm_num best)
+{
+    const struct tsm_agg_call *c = k->c;
+    if (tsm_num_equal(c->type, v, best))
+        return c->own_time || c->placed || k->w->a->r->formulas ||
+               (c->type == TSM_FLOAT && v.f == 0);
+    return tsm_num_less(c->type, v, best) == (c->fn == TSM_FN_MIN);
+}
+
+static void judge_block(void *ctx, struct tsm_span block, const struct tsm_summary *summary)
+{
+    enum { MOST_SLOTS = 64 };
+    struct contest *k = ctx;
+    k->open = k->open || !summary;
+    if (k->open)
+        return;
+    struct tsm_agg_span slots = find_slots(k->w, common(k->read, block.tmin, block.tmax));
+    union tsm_num v = {.u = k->c->fn == TSM_FN_MIN ? summary->min : summary->max};
+    k->open = slots.min > slots.max || slots.max - slots.min >= MOST_SLOTS;
+    for (int64_t slot = slots.min; slot <= slots.max && !k->open; slot++) {
+        size_t i = (size_t)slot - k->d->first;
+        k->open = i >= k->d->n || !k->d->present[i] || may_win(k, v, k->d->p[i].v);
+    }
+}
+
+bool tsm_agg_is_outdone(const struct tsm_agg_wave *w, const struct tsm_agg_member *m, uint32_t key,
+                        const struct tsm_agg_call *c, const struct tsm_agg_dense *d)
+{
+    struct contest k = {w, c, d, tsm_agg_span_of(w->a, c, m->group), false};
+    if (!d->p || (c->fn != TSM_FN_MIN && c->fn != TSM_FN_MAX) || k.read.min > k.read.max)
+        return false;
+    tsm_key_each_block(m->unit->shard, key, (struct tsm_span){k.read.min, k.read.max}, judge_block,
+                       &k);
+    return !k.open && tsm_live_check(m->unit->shard, NULL) == TSM_OK;
 }
 
 struct reading { /* what a call reads */

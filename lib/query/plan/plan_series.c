@@ -176,8 +176,9 @@ static struct beginning beginning_of(struct tsm_str value)
     return (struct beginning){tsm_get_be64(bytes), tsm_get_be64(bytes + 8)};
 }
 
-/* The number of the set for a series with these values. */
-static uint32_t find_set(struct listing *l, struct set_list *sets, const struct tsm_str *values,
+/* The number of the set for a series with these values. Those of a new set move to the arena, where
+ * they are read much faster than from keys all over a file. */
+static uint32_t find_set(struct listing *l, struct set_list *sets, struct tsm_str *values,
                          uint32_t guess)
 {
     if (sets->n && same_group(l, sets->items[guess].values, values))
@@ -197,7 +198,12 @@ static uint32_t find_set(struct listing *l, struct set_list *sets, const struct 
     sets->items[sets->n++] = (struct local_set){.values = values};
     if (l->p->ndimensions)
         sets->items[at].first = beginning_of(values[l->dimensions[0]]);
-    tsm_map_put(&sets->map, tsm_arena_str(&l->p->arena, key), hash, at);
+    key = tsm_arena_str(&l->p->arena, key);
+    tsm_map_put(&sets->map, key, hash, at);
+    for (size_t d = 0; d < l->p->ndimensions; d++) {
+        values[l->dimensions[d]].p = key.p;
+        key.p += values[l->dimensions[d]].n + 1;
+    }
     return at;
 }
 
