@@ -86,6 +86,7 @@ has_no_spill() {
         'SELECT top(x, 3), y FROM m GROUP BY host'
         'SELECT derivative(x) FROM m GROUP BY host'
         "SELECT max(a) FROM (SELECT mean(x) AS a FROM m WHERE $RANGE GROUP BY time(1h), host)"
+        "SELECT sum(a) FROM (SELECT x * y AS a FROM m) GROUP BY date_part('dow', time)"
         'SELECT count(a) FROM (SELECT x + y AS a FROM m), (SELECT x - y AS a FROM m)'
     )
     for cache in 0 1M 2M 1G; do

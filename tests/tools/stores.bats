@@ -164,11 +164,12 @@ figure() {
             "SELECT max(x), host FROM $m WHERE y > 500" "SELECT * FROM $m WHERE y = 7" "SELECT x FROM $m WHERE y = 7 GROUP BY host"
             "SELECT stddev(x), count(distinct(y)) FROM $m WHERE y < 200" "SELECT top(x, 5) FROM $m"
             "SELECT sum(x) FROM (SELECT x FROM $m WHERE y = 7 GROUP BY host)"
+            "SELECT mean(p), max(x) FROM (SELECT x * y AS p, x FROM $m) GROUP BY date_part('hour', time)"
             "SELECT max(c) FROM (SELECT count(x) AS c FROM $m WHERE y > 500 GROUP BY host)")
     done
     local fetched='SELECT median(x) FROM s WHERE y > 500 GROUP BY time(1d) fill(none)' # no store has all values of a day
     ask '' "${pushed[@]}" "$fetched" >before
-    [ "$(grep -c '"values"' before)" -eq 20 ]
+    [ "$(grep -c '"values"' before)" -eq 22 ]
     for n in 3 4; do
         curl -sf -X POST --unix-socket "data$n/raftd.sock" http://localhost/flush
         find "data$n" -name '*.tsm' -exec touch -d '3 days ago' {} +
