@@ -3,6 +3,7 @@
 import time
 from datetime import UTC, datetime
 
+from checks import check_queries, check_site
 from machine import wait_for
 from model import parse, split_series
 from points import DATABASES, DAY, DAYS, POLICIES, SECOND, WEEKS, batch
@@ -69,6 +70,25 @@ def write_wide(w, rng):
     for part in (rows[:40], rows[52:], rows[40:52]):
         store(w, key.db, key.rp, "".join(part))
     return True
+
+
+@operation(POINTS, modern=True)
+def change_skipped_shards(w, rng):
+    """Shards with the same series are skipped. Then one gains a series, and one loses its own."""
+    db, rp = some_key(w, rng)[:2]
+
+    def check():
+        check_site(w, rng, w.site.dirs)  # an export leaves no points in memory
+        check_queries(w.site.query, w.model, db, rp, w.up_to_date)
+
+    store(w, db, rp, "".join(f"same,host=a i={n}i {week}\n" for n, week in enumerate(WEEKS)))
+    check()
+    store(w, db, rp, f"same,host=late i=7i {rng.choice(WEEKS[:-1])}\n")
+    w.site.query(f"DELETE FROM same WHERE time >= {WEEKS[-1]}", db)
+    w.model.remove(lambda k: k.series.startswith("same,") and k.time >= WEEKS[-1])
+    check()
+    w.site.query("DROP MEASUREMENT same", db)
+    return w.model.remove(lambda k: k.series.startswith("same,"))
 
 
 def write_late(w, rng, key):
