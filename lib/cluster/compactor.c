@@ -30,7 +30,8 @@ enum {
     PILE_FILES = 4,
     PILE_MB = 64,
     MANY_DELETES = 16, /* make their shard due */
-    EARLY_SHARE = 60,  /* of the interval: the wait for the early round */
+    MOST_DELETES = 2 * MANY_DELETES,
+    EARLY_SHARE = 60, /* of the interval: the wait for the early round */
 };
 #define COLD (4 * TSM_HOUR)    /* as tsm-compact */
 #define REST (10 * TSM_MINUTE) /* then a shard may have become cold */
@@ -75,8 +76,10 @@ struct tsm_compactor {
      * costs that one a plan. */
     struct rest rests[RESTING];
     bool found_work;
-    bool early;     /* this round is only for shards with inherited files */
-    bool had_round; /* a whole one, since the node began to lead */
+    bool alone;          /* this round does not go through the log */
+    _Atomic uint64_t at; /* the shard that it compacts in that way; 0: none */
+    bool early;          /* this round is only for shards with inherited files */
+    bool had_round;      /* a whole one, since the node began to lead */
 };
 
 /* ---- running --------------------------------------------------------------------------------- */
@@ -168,6 +171,8 @@ static void *runner_main(void *arg)
             ((struct tsm_compactor_call *)j->own)->figures = figures;
         pthread_mutex_lock(&c->mutex);
         c->first = j->next;
+        if (rc == TSM_OK && !j->own)
+            c->deletes[j->item.shard % RESTING] = 0;
         pthread_mutex_unlock(&c->mutex);
         end_job(j, rc, err.msg);
         tsm_files_look(c->node->files);
@@ -220,7 +225,7 @@ bool tsm_compactor_has(struct tsm_compactor *c, uint64_t shard)
     for (const struct job *j = c->first; j && !has; j = j->next)
         has = j->item.shard == shard;
     pthread_mutex_unlock(&c->mutex);
-    return has;
+    return has || atomic_load(&c->at) == shard;
 }
 
 /* ---- planning -------------------------------------------------------------------------------- */
@@ -295,8 +300,10 @@ static int execute(void *ctx, const struct tsm_compaction *item, struct tsm_err 
     struct tsm_compactor *c = ctx;
     struct tsm_compaction_figures ignored;
     c->found_work = true;
-    int rc = c->node->grouped ? run_in_group(c, item, err)
-                              : run(c, item, is_plain(c), 0, 0, &ignored, err);
+    atomic_store(&c->at, c->alone ? item->shard : 0);
+    int rc = c->node->grouped && !c->alone ? run_in_group(c, item, err)
+                                           : run(c, item, is_plain(c), 0, 0, &ignored, err);
+    atomic_store(&c->at, 0);
     /* The log takes nothing now, and has said why: the next round tries again. */
     bool later = rc == TSM_ECLOSING || rc == TSM_ENOLEADER || rc == TSM_EUNKNOWN || rc == TSM_EBUSY;
     return later ? TSM_ESTOP : rc;
@@ -373,18 +380,23 @@ static int compact_all(struct tsm_compactor *c, const bool *only)
     return rc;
 }
 
-/* Gives up the mutex meanwhile. */
+/* A follower leaves it to the leader, unless that has not helped: its files may have other names.
+ * During a replay the log takes no proposals. Gives up the mutex meanwhile. */
 static void compact_after_deletes(struct tsm_compactor *c)
 {
-    bool due[RESTING];
+    bool due[RESTING], open = atomic_load(&c->node->open);
+    pthread_mutex_unlock(&c->mutex);
+    bool follows = open && !tsm_node_leads(c->node);
+    pthread_mutex_lock(&c->mutex);
     for (size_t i = 0; i < RESTING; i++) {
-        due[i] = c->deletes[i] == MANY_DELETES;
-        c->deletes[i] %= MANY_DELETES;
+        due[i] = c->deletes[i] >= (follows ? MOST_DELETES : MANY_DELETES);
+        c->deletes[i] = due[i] ? 0 : c->deletes[i];
     }
     c->due_by_deletes = c->early = false;
+    c->alone = follows || !open;
     pthread_mutex_unlock(&c->mutex);
-    if (tsm_node_leads(c->node))
-        (void)compact_all(c, due); /* it reports its failures */
+    (void)compact_all(c, due); /* it reports its failures */
+    c->alone = false;
     pthread_mutex_lock(&c->mutex);
 }
 
@@ -392,7 +404,7 @@ void tsm_compactor_deleted(struct tsm_compactor *c, uint64_t shard)
 {
     uint8_t *deletes = &c->deletes[shard % RESTING];
     pthread_mutex_lock(&c->mutex);
-    if (*deletes < MANY_DELETES && ++*deletes == MANY_DELETES) {
+    if (*deletes < MOST_DELETES && ++*deletes % MANY_DELETES == 0) {
         c->due_by_deletes = true;
         pthread_cond_broadcast(&c->changed);
     }
@@ -437,7 +449,7 @@ static void *planner_main(void *arg)
         }
         c->due = false;
         pthread_mutex_unlock(&c->mutex);
-        if (!tsm_node_leads(c->node))
+        if (!atomic_load(&c->node->open) || !tsm_node_leads(c->node))
             c->had_round = false;
         else if (!c->early || !c->had_round)
             c->had_round = compact_all(c, NULL) != TSM_ESTOP;
@@ -463,11 +475,14 @@ struct tsm_compactor *tsm_compactor_new(struct tsm_data_node *n,
     return c;
 }
 
+int tsm_compactor_start_planner(struct tsm_compactor *c, struct tsm_err *err)
+{
+    return c->opt.interval > 0 ? tsm_job_start(&c->planner, planner_main, c, err) : TSM_OK;
+}
+
 int tsm_compactor_start(struct tsm_compactor *c, struct tsm_err *err)
 {
-    int rc = tsm_job_start(&c->runner, runner_main, c, err);
-    return rc == TSM_OK && c->opt.interval > 0 ? tsm_job_start(&c->planner, planner_main, c, err)
-                                               : rc;
+    return tsm_job_start(&c->runner, runner_main, c, err);
 }
 
 void tsm_compactor_stop(struct tsm_compactor *c)

@@ -28,7 +28,9 @@ struct tsm_compactor_options {
 
 struct tsm_compactor *tsm_compactor_new(struct tsm_data_node *n,
                                         const struct tsm_compactor_options *opt);
-int tsm_compactor_start(struct tsm_compactor *c, struct tsm_err *err); /* its threads */
+/* Until the node is open, the planner only takes shards with many deletes. */
+int tsm_compactor_start_planner(struct tsm_compactor *c, struct tsm_err *err);
+int tsm_compactor_start(struct tsm_compactor *c, struct tsm_err *err); /* to run entries */
 /* Abandons what is at work: that changes nothing. NULL is allowed, as below. */
 void tsm_compactor_stop(struct tsm_compactor *c);
 void tsm_compactor_free(struct tsm_compactor *c);

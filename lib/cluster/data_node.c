@@ -488,6 +488,8 @@ int tsm_data_node_open(const struct tsm_data_node_options *opt, struct tsm_data_
     int rc = tsm_node_open_engine(n, opt, err);
     if (rc == TSM_OK)
         rc = open_log(n, opt, err);
+    if (rc == TSM_OK)
+        rc = tsm_compactor_start_planner(n->compactor, err);
     if (rc == TSM_OK) {
         tsm_raft_settle(n->raft);
         tsm_node_settle_removals(n); /* nobody is to see again what was deleted */
