@@ -10,6 +10,7 @@
  * and the log keeps it all. docs/design/replication.md lists the errors.
  */
 #include "base/alloc.h"
+#include "base/map.h"
 #include "base/time.h"
 #include "cluster/continuous.h"
 #include "cluster/data_node_impl.h"
@@ -40,6 +41,11 @@ static int reject_malformed(struct tsm_data_node *n, int rc, struct tsm_err *err
 }
 
 /* ---- points ---- */
+
+struct tsm_last_entries *tsm_node_last_in(struct tsm_data_node *n, struct tsm_str db)
+{
+    return &n->last_entries[tsm_hash(db) % (sizeof n->last_entries / sizeof *n->last_entries)];
+}
 
 /* One try to write points. */
 struct writing {
@@ -159,7 +165,7 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
     if (rc == TSM_OK)
         rc = tsm_engine_write_to(n->engine, policy, entry->now, points, on_reject, &w, err);
     if (w.conflict)
-        atomic_store(&n->conflict, entry->index);
+        atomic_store(&tsm_node_last_in(n, entry->db)->conflict, entry->index);
     if (rc == TSM_OK)
         tsm_taps_written(n->taps, n->engine, entry->db, entry->rp, points, w.rejected);
     if (rc == TSM_OK)
@@ -246,6 +252,8 @@ static int apply_change(struct tsm_data_node *n, const struct tsm_change *c, str
     *later = rc == TSM_OK && run;
     if (run)
         tsm_census_removing(n->census, tsm_change_databases(run));
+    if (run && tsm_change_is_seen(run) && atomic_load(&n->caught_up))
+        atomic_store(&tsm_node_last_in(n, c->database)->deleted, c->index);
     if (!*later)
         tsm_taps_changed(n->taps, c->index, rc);
     if (*later)
@@ -278,7 +286,7 @@ static int apply_portion(struct tsm_data_node *n, const struct tsm_change *c, st
     tsm_taps_changing(n->taps, n->engine, c);
     rc = tsm_engine_import(n->engine, &p, c->records, err);
     if (rc == TSM_ECONFLICT)
-        atomic_store(&n->conflict, c->index);
+        atomic_store(&tsm_node_last_in(n, p.database)->conflict, c->index);
     if (rc == TSM_OK || rc == TSM_ECONFLICT)
         tsm_census_imported(n->census, p.database, c->records);
     return rc;

@@ -102,6 +102,12 @@ struct tsm_node_counts {
     } offered;
 };
 
+/* Indexes of the last entries of some kinds in a database; 0: none. */
+struct tsm_last_entries {
+    atomic_ullong conflict; /* a field type was rejected */
+    atomic_ullong deleted;  /* a delete, other than in a replay */
+};
+
 struct tsm_data_node {
     const struct tsm_fs *fs;
     char *dir;
@@ -159,9 +165,9 @@ struct tsm_data_node {
     struct tsm_node_flush flush; /* at the last entry `flush` */
     struct tsm_node_flush *owed; /* snapshots for which barriers wait, oldest first */
     size_t nowed, capowed;
-    atomic_ullong conflict; /* the last entry in which a field type was rejected */
-    bool newer_catalog;     /* meta.db is kept, as the log cannot rebuild it */
-    atomic_ullong flushed;  /* the last entry `flush` that has been applied */
+    struct tsm_last_entries last_entries[4096]; /* tsm_node_last_in() */
+    bool newer_catalog;                         /* meta.db is kept, as the log cannot rebuild it */
+    atomic_ullong flushed;                      /* the last entry `flush` that has been applied */
     struct tsm_flush_policy policy;
     atomic_ullong stored; /* index of the last snapshot */
     pthread_mutex_t mutex;
@@ -229,6 +235,8 @@ int tsm_node_freeze(struct tsm_data_node *n, uint64_t index, struct tsm_node_flu
 bool tsm_node_retry(struct tsm_data_node *n, int rc, const struct tsm_err *err);
 /* The disk works. */
 void tsm_node_go_on(struct tsm_data_node *n);
+/* Databases may share them, so an index may be too high. Any thread. */
+struct tsm_last_entries *tsm_node_last_in(struct tsm_data_node *n, struct tsm_str db);
 /* Why entries cannot be applied now. TSM_EBUSY: they are tried again. */
 int tsm_node_failure(struct tsm_data_node *n, struct tsm_err *err);
 

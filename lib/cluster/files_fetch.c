@@ -257,6 +257,16 @@ static int read_again(struct tsm_files *f, const struct tsm_files_item *item, st
     return rc;
 }
 
+/* Whether a delete explains why the files differ from the list. The next flush by the clock brings
+ * a new one. Asking for it now would flush all databases. The caller holds the mutex. */
+static bool is_ahead(struct tsm_files *f, const struct tsm_files_item *item)
+{
+    struct tsm_data_node *n = f->node;
+    uint64_t deleted = atomic_load(&tsm_node_last_in(n, tsm_str_of(item->db))->deleted);
+    return n->flush_interval > 0 && deleted > atomic_load(&n->flushed) && tsm_files_have_begun(f) &&
+           tsm_files_descend(f, item);
+}
+
 void tsm_files_heal(struct tsm_files *f, struct tsm_files_item *item)
 {
     struct tsm_inventory v;
@@ -273,9 +283,10 @@ void tsm_files_heal(struct tsm_files *f, struct tsm_files_item *item)
     item->tried_at = tsm_monotonic();
     if (intact && !was_damaged && hash == item->hash && item->base != item->edit)
         tsm_files_note_equal(item);
+    bool differs = item->hash ? hash != item->hash : v.n > 0;
     /* A list that is on its way ends the doubt before it costs anything. */
     if (item->settled || !item->agreed.len)
-        item->doubt |= !intact || item->unsure || (item->hash ? hash != item->hash : v.n > 0);
+        item->doubt |= !intact || item->unsure || (differs && !is_ahead(f, item));
     pthread_mutex_unlock(&f->mutex);
     tsm_inventory_release(&v);
     if (intact && was_damaged && tsm_files_note_result(f, item, read_again(f, item, &err), &err))

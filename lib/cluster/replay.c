@@ -12,7 +12,7 @@ static bool is_barrier(struct tsm_data_node *n, const struct tsm_change *c)
 {
     struct tsm_ast ast = {0};
     bool is = atomic_load(&n->level) >= TSM_LEVEL_REPLAY &&
-              atomic_load(&n->conflict) > atomic_load(&n->stored) &&
+              atomic_load(&tsm_node_last_in(n, c->database)->conflict) > atomic_load(&n->stored) &&
               tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
               tsm_statement_deletes(ast.statements) &&
               ast.statements->kind != TSM_STATEMENT_DROP_MEASUREMENT;

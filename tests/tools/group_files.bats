@@ -97,6 +97,38 @@ lose_all_copies() {
     settles_at 3
 }
 
+# many_deletes COUNT OPTION…: each flushes a point of x. The options are those of the leader.
+many_deletes() {
+    local k all=(--scrub-interval 1s --join "$(raft 0),$(raft 1),$(raft 2)" --bootstrap-expect 3)
+    start 0 "${all[@]}" "${@:2}"
+    start 1 "${all[@]}"
+    start 2 "${all[@]}"
+    formed
+    tsm-cluster -H "$(url 0)" lead "$(raft 0)"
+    ask_all 0 'CREATE DATABASE x; CREATE DATABASE y; DROP FIELD none FROM m'
+    echo 'm value=1 1' | tsm-ingest -q -d node0 -b y
+    write_point 0 1
+    settles_at 1
+    for k in $(seq "$1"); do
+        write_point 0 "$k"
+        ask_all 0 'DELETE FROM m WHERE time = 0'
+    done
+    settles_at "$1"
+}
+
+@test "members flush and compact only the shard of many deletes, and get the same files" {
+    many_deletes 16
+    wait_until all_have 1
+    [ -z "$(find node?/data -name y)" ]
+}
+
+@test "a follower compacts after many deletes if the leader's plans do not help it" {
+    has_few() { [ "$(sums 1 | wc -l)" -lt 16 ]; }
+    many_deletes 32 --compact-interval 0s
+    wait_until has_few
+    settles_at 32
+}
+
 @test "lost tombstones bring no point back" {
     three_files
     curl -sf --data-binary $'m value=4i 4\nm value=5i 5' "$(url 0)/write?db=x"

@@ -169,6 +169,19 @@ hold_drop() {
     done
 }
 
+@test "a delete leaves another database in the log, also after a type conflict there" {
+    ingest y 1
+    serve
+    execute 'CREATE DATABASE x; DROP FIELD none FROM m' # waits for the feature version
+    send 400 $'m value=1i 1\nm value=2.5 2'
+    ingest y 2
+    ingest y 3
+    tsm-query -d node0 -b y 'DELETE FROM m WHERE time < 3'
+    [ ! -e node0/data/x ]
+    replays_alike
+    [ "$(values x) $(values y)" = '1 3' ]
+}
+
 # As long as this is a folder, deletes fail.
 lock=node0/data/x/autogen/1/delete.lock
 

@@ -5,6 +5,7 @@ from urllib.parse import urlencode
 
 from machine import request
 from model import expect
+from points import DATABASES
 from registry import POINTS, SERVERS, operation
 
 from . import data
@@ -16,6 +17,23 @@ def restart(w, rng):
     node.stop(rng.choice((signal.SIGTERM, signal.SIGKILL)))
     node.start()
     return True
+
+
+@operation(POINTS, sites=SERVERS)
+def delete_beside_unflushed(w, rng):
+    """Both databases have points in memory before and after a delete in one. Then a kill comes."""
+    w.wait_for_inventory()
+    for db in DATABASES:
+        data.ensure(w, db, "autogen")
+        data.store_batch(w, db, "autogen", rng)
+    outer, w.focus = w.focus, data.some_key(w, rng)
+    data.write_late(w, rng, w.focus)
+    deleted = data.delete(w, rng)
+    data.write_late(w, rng, w.focus)
+    w.focus = outer
+    w.site.stop(signal.SIGKILL)
+    w.site.start()
+    return deleted
 
 
 @operation(sites=("group",))
