@@ -182,7 +182,7 @@ spoil_entry() {
     serve
     ask_all 0 'DELETE FROM m'
     echo 'm,t=needle value=2i 2' | tsm-ingest -q -d node0 -b x
-    ask_all 0 'DELETE FROM other' # flushes without a snapshot
+    ask_all 0 'DELETE FROM other, m WHERE time = 99' # flushes without a snapshot
     crash 0
     spoil_entry needle
     find node0/data -type f -exec touch -d 2020-01-01 {} + # times prove nothing
