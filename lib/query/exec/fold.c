@@ -367,12 +367,11 @@ static int take_run(struct aggregate *k, const struct tsm_batch *b, size_t from,
     bool ascend = !g->any || g->last_t < b->t[from];
     for (size_t i = from + 1; i < to && ascend; i++)
         ascend = b->t[i - 1] < b->t[i];
-    for (size_t c = 0; c < k->r->shape->ncalls && !code; c++) {
+    const struct tsm_run *source = k->r->inner[b->source];
+    struct tsm_call_range calls = tsm_calls_over(k->r, source);
+    for (size_t c = calls.from; c < calls.to && !code; c++) {
         const struct tsm_agg_call *call = &k->rows.agg.calls[c];
-        if (call->method == TSM_AGG_NONE)
-            continue;
-        const struct tsm_run *source = k->r->inner[b->source];
-        if (!tsm_call_reads(k->r, call->call, source))
+        if (call->method == TSM_AGG_NONE || !tsm_call_reads(k->r, call->call, source))
             continue;
         const struct tsm_cells *v = &b->columns[call->field];
         if (has_other_rows(k->r, source, call->call) || call->call->before == TSM_ALL_BEFORE)

@@ -129,7 +129,8 @@ static struct range range_of_calls(const struct tsm_run *r, const struct tsm_run
 {
     const struct tsm_compiled *c = r->c;
     struct range all = {c->tmin, c->tmax};
-    for (size_t i = 0; i < r->shape->ncalls; i++) {
+    struct tsm_call_range calls = tsm_calls_over(r, b);
+    for (size_t i = calls.from; i < calls.to; i++) {
         const struct tsm_call *call = &r->shape->calls[i];
         if (b && !tsm_call_reads(r, call, b))
             continue;

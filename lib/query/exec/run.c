@@ -12,6 +12,7 @@
 #include "query/exec/source.h"
 #include "query/exec/subquery_fold.h"
 #include "query/exec/window.h"
+#include "query/plan/unit_cache.h"
 #include "base/banned.h"
 
 /* ---- what the outer SELECT asks for ---------------------------------------------------------- */
@@ -52,18 +53,30 @@ static const struct tsm_select_source *source_of(const struct tsm_query_ctx *q)
 
 /* ---- preparing ------------------------------------------------------------------------------- */
 
+static void run_free(struct tsm_run *r);
+
+/* Frees what a SELECT no longer needs when it has given its rows. */
+static void retire(struct tsm_run *r)
+{
+    for (size_t i = 0; i < r->nsources; i++)
+        run_free(r->inner[i]);
+    r->nsources = 0;
+    if (r->out)
+        r->out->free(r->out);
+    r->out = NULL;
+    tsm_plan_release(r->plan);
+    *r->shape = (struct tsm_shape){0}; /* its arrays were in the plan */
+    tsm_series_table_release(&r->series);
+    tsm_series_table_release(&r->groups);
+}
+
 static void run_free(struct tsm_run *r)
 {
     if (!r)
         return;
-    for (size_t i = 0; i < r->nsources; i++)
-        run_free(r->inner[i]);
+    retire(r);
     tsm_free(r->inner);
-    if (r->out)
-        r->out->free(r->out);
-    tsm_plan_release(r->plan);
-    tsm_series_table_release(&r->series);
-    tsm_series_table_release(&r->groups);
+    tsm_unit_cache_free(r->cache);
     tsm_arena_release(&r->arena);
     tsm_free(r);
 }
@@ -191,6 +204,20 @@ static size_t count_selects(const struct tsm_run *r)
     return n;
 }
 
+/* How many SELECTs hold rows at once. Each meter's subquery is retired before the next one runs. */
+static size_t count_shares(const struct tsm_run *r)
+{
+    size_t n = 1, meter = 0;
+    for (size_t i = 0; i < r->nsources; i++) {
+        size_t own = r->inner[i] ? count_shares(r->inner[i]) : 0;
+        if (own && r->inner[i]->call)
+            meter = own > meter ? own : meter;
+        else
+            n += own;
+    }
+    return n + meter;
+}
+
 /* Whether a longer time range only adds rows to the subqueries, and changes none. */
 static bool reads_plain_rows(const struct tsm_run *r)
 {
@@ -203,11 +230,11 @@ static bool reads_plain_rows(const struct tsm_run *r)
     return true;
 }
 
-/* Makes room for n more subqueries. */
-static int add_sources(struct tsm_run *r, size_t n, struct tsm_err *err)
+/* Makes room for n more subqueries. selects: count_selects() of r. */
+static int add_sources(struct tsm_run *r, size_t n, size_t selects, struct tsm_err *err)
 {
     enum { MOST_SELECTS = 10000 }; /* the copies multiply with each level */
-    if (count_selects(r) > MOST_SELECTS)
+    if (selects > MOST_SELECTS)
         return tsm_err_set(err, TSM_EQUERY, "too many subqueries below functions that look back");
     r->inner = tsm_realloc_array(r->inner, r->nsources + n + 1, sizeof *r->inner);
     memset(r->inner + r->nsources, 0, (n + 1) * sizeof *r->inner);
@@ -219,7 +246,7 @@ static int repeat_sources(struct tsm_run *r, uint64_t before, struct tsm_err *er
 {
     size_t first = r->nsources, n = r->c->stmt->nsources;
     r->repeated = true;
-    int code = add_sources(r, n, err);
+    int code = add_sources(r, n, count_selects(r), err);
     for (size_t i = 0; i < n && !code; i++)
         if (r->c->subqueries[i])
             code = prepare(r->q, r->c->subqueries[i], r, &r->inner[first + i], err);
@@ -263,19 +290,24 @@ static size_t count_meters(const struct tsm_shape *s)
     return n;
 }
 
-/* Gives a meter function its hidden subquery, after all others. */
-static int prepare_meter(struct tsm_run *r, struct tsm_call *call, struct tsm_err *err)
+/* Gives a meter function its hidden subquery, after all others, and adds to *selects. */
+static int prepare_meter(struct tsm_run *r, struct tsm_call *call, size_t *selects,
+                         struct tsm_err *err)
 {
     struct tsm_compiled c;
     call->meter->now = r->q->opt->now;
     call->arg = TSM_DATA_FLOAT;
     call->index = tsm_plan_field(r->plan, TSM_METER_COLUMN, TSM_DATA_FLOAT);
     int code = tsm_meter_compile(r->c, call->meter, &c, err);
-    code = code ? code : add_sources(r, 1, err);
+    code = code ? code : add_sources(r, 1, *selects, err);
     code = code ? code : prepare(r->q, &c, r, &r->inner[r->nsources - 1], err);
-    if (!code)
-        r->inner[r->nsources - 1]->filtered = true;
-    return code;
+    if (code)
+        return code;
+    struct tsm_run *b = r->inner[r->nsources - 1];
+    b->filtered = true;
+    b->call = call;
+    *selects += count_selects(b);
+    return TSM_OK;
 }
 
 static int prepare_sources(struct tsm_run *r, struct tsm_err *err)
@@ -294,9 +326,11 @@ static int prepare_sources(struct tsm_run *r, struct tsm_err *err)
         code = read_measurements(r, err);
         code = code ? code : prepare_ranges(r, err);
     }
+    size_t selects = meters ? count_selects(r) : 0;
+    r->cache = meters > 1 ? tsm_unit_cache_new() : NULL;
     for (size_t i = 0; i < r->shape->ncalls && !code; i++)
         if (r->shape->calls[i].meter && r->shape->calls[i].index != SIZE_MAX)
-            code = prepare_meter(r, &r->shape->calls[i], err);
+            code = prepare_meter(r, &r->shape->calls[i], &selects, err);
     return code;
 }
 
@@ -309,6 +343,8 @@ static int prepare(struct tsm_query_ctx *q, const struct tsm_compiled *c, struct
     *r->c = *c;
     r->plan = tsm_arena_calloc(&r->arena, sizeof *r->plan);
     r->shape = tsm_arena_calloc(&r->arena, sizeof *r->shape);
+    if (outer)
+        r->plan->cache = outer->cache ? outer->cache : outer->plan->cache;
     r->outer = outer;
     r->nested = outer != NULL;
     r->rows_min = INT64_MIN;
@@ -524,6 +560,8 @@ static int read_subqueries(struct tsm_run *r, size_t share, struct tsm_series_ta
             continue;
         b->out = tsm_subquery_new(r, b, names, m ? tsm_source_merge_source(m, i) : next);
         code = run_one(b, share, err);
+        if (b->call)
+            retire(b);
     }
     if (m && !code)
         code = tsm_source_merge_run(m, err);
@@ -628,7 +666,7 @@ static int run_outermost(struct tsm_query_ctx *q, const struct tsm_compiled *c,
     code = code ? code : tsm_push_conditions(r, err);
     code = code ? code : tsm_ranges_set(r, run_outermost, err);
     if (!code)
-        code = run_one(r, (q->opt->memory - q->write_memory) / count_selects(r), err);
+        code = run_one(r, (q->opt->memory - q->write_memory) / count_shares(r), err);
     run_free(r);
     return code;
 }

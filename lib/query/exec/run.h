@@ -34,7 +34,9 @@ struct tsm_run {
      * of the subqueries in `inner`. */
     bool repeated;
     uint64_t before; /* of a subquery: it is read with so many more intervals of the outer SELECT */
-    bool *driving;   /* per subquery: it has a field that some function reads */
+    const struct tsm_call *call;  /* of a meter's hidden subquery: the only call that reads it */
+    struct tsm_unit_cache *cache; /* for the plans of several such subqueries; or NULL */
+    bool *driving;                /* per subquery: it has a field that some function reads */
     /* Another machine is only asked for measurements from `first` to `last`. last.p NULL: for all
      * */
     struct tsm_str first, last;
@@ -81,10 +83,22 @@ static inline bool tsm_call_reads(const struct tsm_run *r, const struct tsm_call
     return call->meter == b->c->meter && (call->meter || !r->repeated || call->copy == b->before);
 }
 
+struct tsm_call_range {
+    size_t from, to;
+};
+
+/* The calls of r that may do so. NULL is allowed for b. */
+static inline struct tsm_call_range tsm_calls_over(const struct tsm_run *r, const struct tsm_run *b)
+{
+    size_t from = b && b->call ? (size_t)(b->call - r->shape->calls) : 0;
+    return (struct tsm_call_range){from, b && b->call ? from + 1 : r->shape->ncalls};
+}
+
 /* Whether r takes them at all. NULL is allowed for b. */
 static inline bool tsm_run_reads(const struct tsm_run *r, const struct tsm_run *b)
 {
-    for (size_t i = 0; b && i < r->shape->ncalls; i++)
+    struct tsm_call_range calls = tsm_calls_over(r, b);
+    for (size_t i = calls.from; b && i < calls.to; i++)
         if (tsm_call_reads(r, &r->shape->calls[i], b))
             return true;
     return b && r->shape->ncalls == 0;

@@ -406,7 +406,8 @@ struct tsm_select_output *tsm_subquery_new(struct tsm_run *reads, struct tsm_run
     note_columns(r);
     for (size_t i = 0; i < p->nfields; i++)
         add_read(r, p->fields[i].name, tsm_type_of(p->fields[i].type));
-    for (size_t i = 0; i < reads->shape->ncalls; i++)
+    struct tsm_call_range calls = tsm_calls_over(reads, from);
+    for (size_t i = calls.from; i < calls.to; i++)
         if (reads->shape->calls[i].index != SIZE_MAX)
             r->inputs[reads->shape->calls[i].index].counts = true;
     for (size_t i = 0; i < p->ntags; i++)

@@ -9,6 +9,7 @@
 #include "base/map.h"
 #include "base/sort.h"
 #include "format/tag_list.h"
+#include "query/plan/unit_cache.h"
 #include "base/banned.h"
 
 void tsm_unit_release(struct tsm_unit *u)
@@ -16,7 +17,8 @@ void tsm_unit_release(struct tsm_unit *u)
     tsm_free(u->series);
     tsm_free(u->keys);
     tsm_free(u->values);
-    tsm_choice_free(u->choice);
+    if (!u->cached)
+        tsm_choice_free(u->choice);
 }
 
 void tsm_plan_release(struct tsm_plan *p)
@@ -117,12 +119,28 @@ static void add_types(struct tsm_plan *p, const struct tsm_unit *u)
 
 void tsm_plan_note_types(struct tsm_plan *p)
 {
-    while (p->asked < p->nunits)
+    while (!p->cache && p->asked < p->nunits)
         add_types(p, &p->units[p->asked++]);
+}
+
+static enum tsm_data_type search_type(const struct tsm_plan *p, struct tsm_str name)
+{
+    enum tsm_data_type best = TSM_DATA_UNKNOWN;
+    for (size_t i = 0; i < p->nunits; i++) {
+        const struct tsm_unit *u = &p->units[i];
+        const struct tsm_unit_field *f = tsm_unit_field_find(u, name);
+        enum tsm_data_type type = f ? f->type : TSM_DATA_UNKNOWN;
+        if (type == TSM_DATA_UNKNOWN && tsm_names_find(u->tags, u->ntags, name) != SIZE_MAX)
+            type = TSM_DATA_TAG;
+        best = tsm_data_type_less(best, type) ? type : best;
+    }
+    return best;
 }
 
 enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name)
 {
+    if (p->cache)
+        return search_type(p, name);
     tsm_plan_note_types(p);
     size_t i = tsm_name_set_find(&p->known, name, 0);
     return i == SIZE_MAX ? TSM_DATA_UNKNOWN : p->types[i];
@@ -182,6 +200,16 @@ size_t tsm_plan_tag(struct tsm_plan *p, struct tsm_str name)
 
 /* ---- units ----------------------------------------------------------------------------------- */
 
+static struct tsm_unit_field *list_fields(const struct tsm_measurement *m,
+                                          struct tsm_unit_field *to)
+{
+    for (size_t i = 0; i < m->nfields; i++) {
+        enum tsm_data_type type = tsm_data_type_of(m->fields[i].type);
+        to[i] = (struct tsm_unit_field){.name = m->fields[i].name, .type = type, .wildcard = type};
+    }
+    return to;
+}
+
 int tsm_unit_init(struct tsm_unit *u, struct tsm_plan *p, const struct tsm_shard *shard,
                   unsigned source, struct tsm_str name, struct tsm_err *err)
 {
@@ -200,12 +228,11 @@ int tsm_unit_init(struct tsm_unit *u, struct tsm_plan *p, const struct tsm_shard
                            .tags = m->tags,
                            .ntags = m->ntags,
                            .measurement = m};
-    u->fields = tsm_arena_alloc(&p->arena, (u->nfields + 1) * sizeof *u->fields);
-    for (size_t i = 0; i < u->nfields; i++) {
-        enum tsm_data_type type = tsm_data_type_of(m->fields[i].type);
-        u->fields[i] = (struct tsm_unit_field){
-            .name = m->fields[i].name, .type = type, .wildcard = type};
-    }
+    size_t bytes = (m->nfields + 1) * sizeof *u->fields;
+    struct tsm_unit_field **fields = p->cache ? tsm_unit_cache_fields(p->cache, u) : &u->fields;
+    if (!*fields)
+        *fields = list_fields(m, p->cache ? tsm_alloc(bytes) : tsm_arena_alloc(&p->arena, bytes));
+    u->fields = *fields;
     return TSM_OK;
 }
 

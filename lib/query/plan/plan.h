@@ -76,6 +76,7 @@ struct tsm_unit {
     /* tsm_plan_series() sets the members below. */
 
     struct tsm_choice *choice; /* the series that may pass the condition */
+    bool cached;               /* the cache of the plan owns it */
     /* per field of the plan: whether the shard has it in a type that can be read as the wanted
      * type */
     int8_t *readable;
@@ -112,6 +113,7 @@ struct tsm_plan {
     struct tsm_plan_needs *needs; /* for tsm_plan_series(); NULL: all units */
     /* for tsm_plan_series(): no other times are read, so dead series are left out; NULL: all */
     const struct tsm_period *period;
+    struct tsm_unit_cache *cache; /* shared with other plans (unit_cache.h); or NULL */
     struct tsm_plan_field *fields;
     size_t nfields, capfields;
     struct tsm_str *tags;
@@ -140,7 +142,8 @@ struct tsm_plan {
 
 void tsm_plan_release(struct tsm_plan *p);
 
-/* Finds the units. *p must be zeroed. TSM_EQUERY: the database or policy does not exist. */
+/* Finds the units. *p must be zeroed, except for its cache. TSM_EQUERY: the database or policy does
+ * not exist. */
 int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_compiled *c,
                   struct tsm_err *err);
 
@@ -157,7 +160,8 @@ void tsm_plan_find_runs(struct tsm_plan *p, size_t first);
 
 /* Keeps the types of all units for tsm_plan_type(). */
 void tsm_plan_note_types(struct tsm_plan *p);
-/* The type of a field or tag over all units, by influxd's rules. */
+/* The type of a field or tag over all units, by influxd's rules. A plan with a cache keeps no
+ * types, so it must be asked before its series are listed. */
 enum tsm_data_type tsm_plan_type(struct tsm_plan *p, struct tsm_str name);
 /* When shards have different types for a field, one type wins. Returns whether y wins over x. */
 bool tsm_data_type_less(enum tsm_data_type x, enum tsm_data_type y);

@@ -6,6 +6,7 @@
 #include "base/sort.h"
 #include "query/plan/condition.h"
 #include "query/plan/plan_units.h"
+#include "query/plan/unit_cache.h"
 #include "format/tag_list.h"
 #include "base/banned.h"
 
@@ -39,6 +40,7 @@ struct local_set {                /* a set of the unit, while the sets are being
 struct listing {
     struct tsm_plan *p;
     struct tsm_condition *condition;
+    struct tsm_buf text;           /* of the condition, if the plan has a cache */
     struct by_name *tags, *fields; /* of the plan, by name */
     size_t *dimensions;            /* indexes into plan->tags */
     /* per field of the plan: its place among the keys of a series that has all fields of the
@@ -82,15 +84,28 @@ static void pick_values(struct listing *l, struct tsm_str *values)
 
 static void find_places(struct listing *l, const struct tsm_unit *u)
 {
-    const struct tsm_measurement *m = u->measurement;
-    uint32_t at = 0;
     for (size_t i = 0; i < l->p->nfields; i++) {
-        const struct by_name *want = &l->fields[i];
-        while (at < m->nfields && tsm_str_cmp(m->fields[at].name, want->name) < 0)
-            at++;
-        bool found = at < m->nfields && tsm_str_eq(m->fields[at].name, want->name);
-        l->places[want->index] = found && u->readable[want->index] ? at : TSM_NO_KEY;
+        const struct tsm_unit_field *f = tsm_unit_field_find(u, l->p->fields[i].name);
+        l->places[i] = f && u->readable[i] ? (uint32_t)(f - u->fields) : TSM_NO_KEY;
     }
+}
+
+/* Moves *at on to the first key of the series whose field is not before `name`, in growing steps.
+ * Returns whether it is that field. */
+static bool seek_field(const struct tsm_unit *u, const struct tsm_plan_series *s,
+                       struct tsm_str name, uint32_t *at)
+{
+    for (uint32_t from = *at, end = s->nkeys; *at < end;) {
+        uint32_t i = *at + (*at - from < end - *at ? *at - from : end - *at) / 2;
+        int c = tsm_str_cmp(tsm_shard_key_field(u->shard, s->first + i, s->key_len), name);
+        if (c > 0)
+            end = i;
+        else
+            *at = i + (c < 0);
+        if (c == 0)
+            return true;
+    }
+    return false;
 }
 
 /* Gets the keys of the plan's fields in this series. If it has all fields, no key is read. */
@@ -105,14 +120,7 @@ static void pick_keys(struct listing *l, const struct tsm_unit *u, const struct 
     uint32_t at = 0;
     for (size_t i = 0; i < l->p->nfields; i++) {
         const struct by_name *want = &l->fields[i];
-        int c = -1;
-        while (at < s->nkeys) {
-            c = tsm_str_cmp(tsm_shard_key_field(u->shard, s->first + at, s->key_len), want->name);
-            if (c >= 0)
-                break;
-            at++;
-        }
-        bool found = at < s->nkeys && c == 0 && u->readable[want->index];
+        bool found = seek_field(u, s, want->name, &at) && u->readable[want->index];
         keys[want->index] = found ? s->first + at : TSM_NO_KEY;
     }
 }
@@ -226,9 +234,16 @@ static int choose(const struct listing *l, struct tsm_unit *u, struct tsm_period
     static const struct tsm_wanted all = {.kind = TSM_WANT_ALL};
     if (!u->measurement)
         return TSM_OK;
-    int code = tsm_choose_series_in(u->shard, u->measurement,
+    struct tsm_choice **choice = &u->choice;
+    int code = TSM_OK;
+    u->cached = l->p->cache != NULL;
+    if (u->cached)
+        choice = tsm_unit_cache_choice(l->p->cache, u, tsm_buf_view(&l->text), period);
+    if (!*choice)
+        code = tsm_choose_series_in(u->shard, u->measurement,
                                     l->condition ? tsm_condition_wanted(l->condition, l->p) : &all,
-                                    period, &u->choice, l->err);
+                                    period, choice, l->err);
+    u->choice = *choice;
     if (!code)
         u->shard = &u->choice->shard;
     return code;
@@ -515,6 +530,8 @@ int tsm_plan_series(struct tsm_plan *p, const struct tsm_expr *condition, int64_
         l.dimensions[d] = tsm_plan_tag(p, p->dimensions[d]);
     if (condition)
         l.condition = tsm_condition_new(p, condition);
+    if (condition && p->cache)
+        tsm_expr_print_again(&l.text, condition);
 
     l.tags = tsm_arena_alloc(&p->arena, p->ntags * sizeof *l.tags);
     for (size_t i = 0; i < p->ntags; i++)
@@ -532,5 +549,6 @@ int tsm_plan_series(struct tsm_plan *p, const struct tsm_expr *condition, int64_
         code = make_groups(&l);
     tsm_tag_list_release(&l.parsed);
     tsm_buf_release(&l.group_key);
+    tsm_buf_release(&l.text);
     return code;
 }
