@@ -32,6 +32,8 @@ struct into {
     size_t ncolumns, capnames;
     const struct tsm_tag *tags; /* likewise */
     size_t ntags;
+    size_t *fields; /* the columns that give a field to some of the rows at hand */
+    size_t nfields, capfields;
     /* columns that become tags: top() and bottom() name them beside their field */
     size_t tag_from, tag_to;
     size_t nparts; /* so do the last columns, which are those of GROUP BY date_part() */
@@ -238,9 +240,10 @@ static void add_row(struct into *w, const struct tsm_rows *rows, size_t row)
     if (w->tag_to > w->tag_from || w->nparts)
         enter_row(w, rows, row);
     keep_names(w);
-    for (size_t i = 1; i < w->ncolumns - w->nparts; i++) {
+    for (size_t k = 0; k < w->nfields; k++) {
+        size_t i = w->fields[k];
         const struct tsm_cells *c = &rows->columns[i];
-        if (is_null(c, row) || (i >= w->tag_from && i < w->tag_to))
+        if (is_null(c, row))
             continue;
         TSM_GROW(p->fields, p->nfields + 1, p->capfields);
         struct tsm_field *f = &p->fields[p->nfields++];
@@ -273,10 +276,22 @@ static void add_row(struct into *w, const struct tsm_rows *rows, size_t row)
     w->written++;
 }
 
+static void find_fields(struct into *w, const struct tsm_rows *rows)
+{
+    TSM_GROW(w->fields, w->ncolumns, w->capfields);
+    w->nfields = 0;
+    for (size_t i = 1; rows->n && i < w->ncolumns - w->nparts; i++) {
+        const uint8_t *nulls = rows->columns[i].nulls;
+        if ((i < w->tag_from || i >= w->tag_to) && (!nulls || memchr(nulls, 0, rows->n)))
+            w->fields[w->nfields++] = i;
+    }
+}
+
 static int on_rows(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *err)
 {
     struct into *w = (struct into *)s;
     int rc = tsm_control_check(w->q->opt->control, 0, err);
+    find_fields(w, rows);
     for (size_t i = 0; i < rows->n && rc == TSM_OK; i++) {
         add_row(w, rows, i);
         if (w->points.n >= BATCH_POINTS || w->bytes >= BATCH_BYTES)
@@ -359,6 +374,7 @@ int tsm_into_run(struct tsm_query_ctx *q, const struct tsm_select *s, struct tsm
     tsm_points_release(&w.points);
     tsm_buf_release(&w.key);
     tsm_free(w.names);
+    tsm_free(w.fields);
     tsm_free(w.row_tags);
     return rc;
 }

@@ -1,7 +1,6 @@
 /*
  * query/exec/series_field.h: the values of one field of a series, at the times that rows ask for.
  * Nothing is read before it is asked for, and blocks between these times are mostly skipped.
- * Private to series_rows.c.
  */
 #ifndef TSM_QUERY_SERIES_FIELD_H
 #define TSM_QUERY_SERIES_FIELD_H

@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "query/exec/row_fill.h"
 #include "query/exec/run.h"
+#include "query/exec/series_field.h"
 #include "query/exec/shards_rows_best.h"
 #include "query/exec/shards_rows_load.h"
 #include "base/banned.h"
@@ -157,7 +158,7 @@ static bool any_set(const uint8_t *p, size_t n)
 /* Whether the rows lie in the store in the order of the answer. */
 static bool is_in_place(const struct raw *k, const struct tsm_raw_segment *seg)
 {
-    return !seg->order && (!k->r->c->descending || seg->total == 1);
+    return !seg->order && !seg->sparse && (!k->r->c->descending || seg->total == 1);
 }
 
 /* Sets the column of a field or tag that the select list shows. */
@@ -167,6 +168,8 @@ static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
 {
     size_t size = tsm_value_size(a->vec);
     v->type = a->vec;
+    if (a->type != TSM_DATA_TAG && seg->sparse) /* see scatter_fields() */
+        return;
     if (a->type != TSM_DATA_TAG && is_in_place(k, seg)) {
         const struct tsm_raw_input *in = &seg->inputs[0];
         const struct tsm_raw_column *c = &in->store->columns[a->index];
@@ -190,6 +193,55 @@ static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
         gather_field(g->origins, piece->n, a->index, size, values, nulls);
     v->v.p = values;
     v->nulls = any_set(nulls, piece->n) ? nulls : NULL;
+}
+
+/* Sets one of the n cells of a column, which gets its memory with its first value. */
+static void set_cell(struct gathered *g, struct tsm_cells *v, size_t n, size_t row,
+                     const void *value)
+{
+    size_t size = tsm_value_size(v->type);
+    if (!v->v.p) {
+        v->v.p = memset(take_bytes(g, n * size), 0, n * size);
+        v->nulls = memset(take_bytes(g, n), 1, n);
+    }
+    memcpy((char *)v->v.p + row * size, value, size);
+    ((uint8_t *)v->nulls)[row] = 0;
+}
+
+static void scatter_row(const struct raw *k, struct gathered *g, struct tsm_cells *columns,
+                        size_t n, size_t to)
+{
+    const struct tsm_raw_store *st = g->origins[to].store;
+    size_t row = g->origins[to].row;
+    if (st->sparse.n) {
+        for (size_t i = st->sparse.first[row]; i < st->sparse.first[row + 1]; i++)
+            set_cell(g, &columns[st->sparse.cells[i].field], n, to, &st->sparse.cells[i].value);
+        return;
+    }
+    for (size_t f = 0; f < k->r->plan->nfields; f++) {
+        struct tsm_raw_column c = st->columns[f];
+        if (k->loader.wanted[f] && !(c.nulls && c.nulls[row]))
+            set_cell(g, &columns[f], n, to,
+                     (const char *)c.values + row * tsm_value_size(columns[f].type));
+    }
+}
+
+/* Sets the fields of n rows of a sparse segment. Those without any value share their cells: a
+ * batch of so many columns has fewer rows than TSM_BATCH_ROWS. */
+static void scatter_fields(const struct raw *k, struct gathered *g, struct tsm_cells *columns,
+                           size_t n)
+{
+    struct tsm_cells missing = tsm_missing_cells(TSM_NONE);
+    for (size_t i = 0; i < n; i++)
+        scatter_row(k, g, columns, n, i);
+    for (struct tsm_cells *v = columns; v < columns + k->r->plan->nfields; v++) {
+        if (v->v.p) {
+            v->nulls = any_set(v->nulls, n) ? v->nulls : NULL;
+        } else if (v->type != TSM_NONE) {
+            v->v = missing.v;
+            v->nulls = missing.nulls;
+        }
+    }
 }
 
 static const int64_t *gather_times(struct raw *k, const struct tsm_raw_segment *seg,
@@ -255,6 +307,8 @@ static struct tsm_batch gather_piece(struct raw *k, const struct piece *piece, s
         if (a->index != SIZE_MAX)
             gather_column(k, seg, piece, a, g, &columns[before + a->index]);
     }
+    if (seg->sparse)
+        scatter_fields(k, g, columns, piece->n);
     struct tsm_batch b = {.n = piece->n, .t = gather_times(k, seg, piece, g), .columns = columns};
     b.group = &k->r->plan->groups[seg->group];
     if (k->r->nested)

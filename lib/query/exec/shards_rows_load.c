@@ -121,10 +121,28 @@ static int count_rows(struct loading *g, struct tsm_raw_store *st, size_t n)
     return atomic_fetch_add(&g->rows, n) + n > g->most ? TSM_ESTOP : TSM_OK;
 }
 
-/* Appends rows [from, to) of a batch. */
+static int append_sparse(struct loading *g, struct tsm_raw_store *st, const int64_t *t,
+                         struct tsm_sparse_input in)
+{
+    tsm_sparse_rows_add(&st->sparse, in);
+    TSM_GROW(st->t, st->sparse.n, st->cap);
+    memcpy(st->t + st->n, t + in.from, (in.to - in.from) * sizeof *t);
+    st->n = st->sparse.n;
+    size_t order = 2 * st->cap * (sizeof *t + sizeof(struct tsm_row_ref));
+    size_t more = (tsm_sparse_rows_bytes(&st->sparse) + order) / g->l->row_bytes + 1 - st->weight;
+    st->weight += more;
+    bool full = atomic_fetch_add(&g->rows, more) + more > g->most || st->n > INT32_MAX;
+    return full ? TSM_ESTOP : TSM_OK;
+}
+
+/* Appends rows [from, to) of a batch. The first ones decide whether the store is sparse. */
 static int append_part(struct loading *g, struct tsm_raw_store *st, const struct tsm_batch *b,
                        size_t from, size_t to)
 {
+    struct tsm_sparse_input in = {b->columns, g->l->wanted, g->l->r->plan->nfields, from, to};
+    bool only_appends = !g->l->most && !g->l->r->c->descending;
+    if (st->sparse.n || (st->n == 0 && only_appends && tsm_sparse_rows_pay(in)))
+        return append_sparse(g, st, b->t, in);
     size_t n = to - from;
     reserve(g, st, st->n + n);
     memcpy(st->t + st->n, b->t + from, n * sizeof *st->t);
@@ -476,7 +494,7 @@ static int load_task(void *ctx, size_t number, unsigned thread, void **slot, str
         task.input++;
         task.count--;
     }
-    if (g->stores[number]->n)
+    if (g->stores[number]->n && !g->stores[number]->sparse.n)
         resize(g, g->stores[number], g->stores[number]->n);
     return code;
 }
@@ -502,6 +520,8 @@ static bool tie_string(void *ctx, size_t aux, const void *row_ref, unsigned side
         return s->n != 0;
     }
     size_t row = in->first + ref->row;
+    if (in->store->sparse.n)
+        return tsm_sparse_rows_string(&in->store->sparse, row, a->index, s);
     const struct tsm_raw_column *c = &in->store->columns[a->index];
     *s = ((const struct tsm_str *)c->values)[row];
     return !c->nulls || !c->nulls[row];
@@ -617,6 +637,8 @@ static void order_slice(const struct tsm_run *r, struct tsm_raw_segment *seg)
 
 static void order_segment(const struct tsm_run *r, struct tsm_raw_segment *seg)
 {
+    for (size_t i = 0; i < seg->ninputs && !seg->sparse; i++)
+        seg->sparse = seg->inputs[i].n && seg->inputs[i].store->sparse.n;
     if (seg->merge) {
         order_slice(r, seg);
         return;
@@ -805,6 +827,7 @@ void tsm_raw_load_release(struct tsm_raw_load *load, struct tsm_raw_segment *seg
         }
         tsm_free(st->columns);
         tsm_free(st->t);
+        tsm_sparse_rows_release(&st->sparse);
         tsm_arena_release(&st->text);
         tsm_free(st);
     }

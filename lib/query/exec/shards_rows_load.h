@@ -7,6 +7,7 @@
 
 #include "query/expr/merge.h"
 #include "query/exec/run.h"
+#include "query/exec/sparse_rows.h"
 
 struct tsm_raw_column {
     void *values;
@@ -17,7 +18,9 @@ struct tsm_raw_store { /* rows that one task loaded */
     int64_t *t;
     struct tsm_raw_column *columns; /* per field of the plan that is wanted */
     size_t n, cap;
-    struct tsm_arena text; /* strings */
+    struct tsm_arena text;         /* strings */
+    struct tsm_sparse_rows sparse; /* if it has rows, it has all, and the columns are empty */
+    size_t weight;                 /* then they count as so many rows of columns */
 };
 
 /* A merge that continues from one slice of time to the next. To get influxd's order, each slice
@@ -47,6 +50,7 @@ struct tsm_raw_segment {
     struct tsm_raw_input *inputs; /* in influxd's order of series */
     size_t ninputs;
     bool ends_early;           /* LIMIT needs little of it, so its blocks are not prefetched */
+    bool sparse;               /* the store of some input is */
     size_t total;              /* rows */
     struct tsm_row_ref *order; /* NULL: there is one input, and its rows are in order */
 };

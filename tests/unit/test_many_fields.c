@@ -1,0 +1,249 @@
+/* tests/unit/test_many_fields.c: sparse rows, and meter functions of all fields. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <cmocka.h>
+
+#include "base/alloc.h"
+#include "fenced.h"
+#include "live_engine.h"
+#include "query_cases.h"
+
+enum { WIDTH = 80, HOSTS = 4, STEPS = 400, MUCH = 256 << 20, LITTLE = 150 << 10 };
+
+static struct tsm_engine *engine;
+static struct tsm_err err;
+static struct tsm_buf stored; /* by INTO, in its order */
+static long long most_bytes;  /* that the last query has held */
+
+static long long time_at(int step)
+{
+    return START + step * 30LL * TSM_MINUTE;
+}
+
+static void put_text(struct tsm_buf *text)
+{
+    assert_int_equal(put(engine, "db", tsm_buf_cstr(text)).n, 0);
+    tsm_buf_release(text);
+}
+
+static void flush(void)
+{
+    must(tsm_engine_flush(engine, &err), &err);
+    must(tsm_engine_wait_flushed(engine, tsm_engine_mark(engine), &err), &err);
+}
+
+static int give_meta(void *ctx, const struct tsm_meta **m, struct tsm_err *e)
+{
+    return tsm_engine_meta(ctx, m, e);
+}
+
+static int open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t id,
+                      const struct tsm_damage *damage, struct tsm_shard **s, struct tsm_err *e)
+{
+    return tsm_engine_read_series(ctx, db, rp, id, damage, s, e);
+}
+
+static void close_shard(void *ctx, struct tsm_shard *s)
+{
+    tsm_engine_release_shard(ctx, s);
+}
+
+static int store(void *ctx, struct tsm_str db, struct tsm_str rp, const struct tsm_points *points,
+                 tsm_reject_fn *reject, void *reject_ctx, struct tsm_err *e)
+{
+    (void)ctx, (void)db, (void)rp, (void)reject, (void)reject_ctx, (void)e;
+    for (const struct tsm_point *p = points->points; p < points->points + points->n; p++) {
+        tsm_buf_str(&stored, p->raw_key);
+        for (uint32_t i = 0; i < p->nfields; i++) {
+            const struct tsm_field *f = &points->fields[p->first_field + i];
+            tsm_buf_printf(&stored, "%c%.*s=", i ? ',' : ' ', (int)f->name.n, f->name.p);
+            tsm_line_value(&stored, f->type, f->value);
+        }
+        tsm_buf_printf(&stored, " %lld\n", (long long)p->time);
+    }
+    return TSM_OK;
+}
+
+/* The stored points, then the answer. `memory` only sets the size of waves and shares. */
+static struct tsm_buf ask(const char *query, size_t memory)
+{
+    struct tsm_backend backend = {engine, give_meta, open_shard, close_shard, .write = store};
+    struct tsm_query_options o = {.fs = &tsm_fs_posix,
+                                  .backend = &backend,
+                                  .database = DB,
+                                  .now = time_at(STEPS),
+                                  .jobs = 1,
+                                  .memory = memory};
+    struct tsm_account account;
+    stored = (struct tsm_buf){0};
+    tsm_account_init(&account, NULL, 0);
+    tsm_account_enter(&account);
+    char *answer = query_answer(&o, tsm_str_of(query));
+    tsm_account_enter(NULL);
+    most_bytes = account.most;
+    if (strstr(answer, "\"error\"") || !strstr(answer, "\"values\""))
+        fail_msg("%s gives %.300s", query, answer);
+    tsm_buf_puts(&stored, answer);
+    tsm_free(answer);
+    return stored;
+}
+
+/* ---- the same answers ------------------------------------------------------------------------ */
+
+/* Host 0 has full rows, and host 1 at times. The strings order rows of equal times. */
+static void write_steps(int from, int to)
+{
+    static const char *const after[] = {"\"", "i", "u", ".5"};
+    struct tsm_buf text = {0};
+    for (int i = from * HOSTS; i < to * HOSTS; i++) {
+        int host = i % HOSTS, step = i / HOSTS;
+        for (int n = host == 0 || (host == 1 && step % 90 > 85) ? 30 : below(3); n > 0; n--) {
+            int f = below(4) ? below(WIDTH) : 0, type = f % 5;
+            tsm_buf_printf(&text, "m,host=%d f%02d=%s", host, f, type ? "" : "\"");
+            if (type == 4)
+                tsm_buf_byte(&text, below(2) ? 't' : 'f');
+            else /* integers become floats in the second shard */
+                tsm_buf_printf(&text, "%d%s", below(9), f == 6 && step >= 240 ? "" : after[type]);
+            tsm_buf_printf(&text, " %lld\n", time_at(step));
+        }
+    }
+    put_text(&text);
+}
+
+static void expect_same(const char *query, size_t memory, const char *plain)
+{
+    struct tsm_buf got = ask(query, memory), due = ask(plain, MUCH);
+    if (!tsm_str_eq(tsm_buf_view(&got), tsm_buf_view(&due)))
+        fail_msg("%s differs from %s", query, plain);
+    tsm_buf_release(&got);
+    tsm_buf_release(&due);
+}
+
+/* With LIMIT, rows are always kept in columns. */
+static void compare_rows(void)
+{
+    static const char *const queries[] = {"SELECT * FROM m",
+                                          "SELECT * FROM m WHERE host != '0' fill(previous)",
+                                          "SELECT *, f01 + f03 FROM m, m",
+                                          "SELECT /f.[^1]/ FROM m WHERE f01 > 2 OR f00 != '1'",
+                                          "SELECT * INTO n FROM m",
+                                          "SELECT * INTO n FROM m GROUP BY *"};
+    for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+        char plain[200];
+        snprintf(plain, sizeof plain, "%s LIMIT 100000", queries[i]);
+        expect_same(queries[i], MUCH, plain);
+        expect_same(queries[i], LITTLE, plain);
+    }
+    expect_same("SELECT count(*), mode(f03) FROM (SELECT *::field FROM m)", MUCH,
+                "SELECT count(*), mode(f03) FROM (SELECT *::field FROM m LIMIT 100000)");
+}
+
+/* A single function shares nothing. */
+static void compare_meters(void)
+{
+    static const char *const calls[] = {"increase(f06)", "time_weighted_mean(f78)"};
+    static const char *const sources[] = {
+        "m", "m WHERE host = '0'", "m, m WHERE host =~ /[01]/ AND f00 != '1'",
+        "(SELECT * FROM m WHERE host = '0'), (SELECT * FROM m WHERE host = '1')"};
+    for (size_t i = 0; i < 2 * sizeof sources / sizeof *sources; i++) {
+        char query[300], plain[300];
+        snprintf(query, sizeof query, "SELECT x FROM (SELECT increase(/f1/), %s AS x FROM %s)",
+                 calls[i % 2], sources[i / 2]);
+        snprintf(plain, sizeof plain, "SELECT x FROM (SELECT %s AS x FROM %s)", calls[i % 2],
+                 sources[i / 2]);
+        expect_same(query, MUCH, plain);
+    }
+}
+
+static bool is_any(void *ctx, struct tsm_str series)
+{
+    (void)ctx, (void)series;
+    return true;
+}
+
+static void answers_are_those_of_the_plain_way(void **state)
+{
+    struct tsm_delete d = {
+        .holder = "test", .wanted = is_any, .tmin = time_at(20), .tmax = time_at(120)};
+    (void)state;
+    for (int round = 0; round < 5; round++) {
+        if (round == 4)
+            must(fenced_delete(engine, DB, TSM_STR("autogen"), 1, &d, &err), &err);
+        else if (round % 2)
+            flush();
+        else
+            write_steps(50 * round, STEPS - 50 * round);
+        compare_rows();
+        compare_meters();
+    }
+}
+
+/* ---- memory ---------------------------------------------------------------------------------- */
+
+static struct tsm_buf signals(int fields, int values)
+{
+    struct tsm_buf text = {0};
+    for (int i = 0; i < fields * values; i++)
+        tsm_buf_printf(&text, "w,host=a s%d=%di %lld\n", i % fields, i, time_at(0) + i);
+    return text;
+}
+
+/* As columns, these rows have 72 MB. */
+static void into_holds_only_the_values_of_sparse_rows(void **state)
+{
+    struct tsm_buf text = signals(1000, 8);
+    (void)state;
+    put(engine, "db", tsm_buf_cstr(&text));
+    struct tsm_buf got = ask("SELECT * INTO w FROM w GROUP BY *", MUCH);
+    assert_in_range(most_bytes, 1, 16 << 20);
+    assert_true(tsm_str_starts(tsm_buf_view(&got), tsm_buf_view(&text)));
+    assert_non_null(strstr(tsm_buf_cstr(&got) + text.len, ",8000]]"));
+    tsm_buf_release(&got);
+    tsm_buf_release(&text);
+}
+
+static void meters_hold_the_same_for_each_field(void **state)
+{
+    static const char *const queries[] = {"SELECT increase(*) FROM w",
+                                          "SELECT time_weighted_mean(*) FROM w WHERE host = 'a'"};
+    (void)state;
+    for (int fields = 250; fields <= 1000; fields *= 4) {
+        struct tsm_buf text = signals(fields, 2);
+        put_text(&text);
+        for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
+            struct tsm_buf got = ask(queries[i], 16 << 20);
+            assert_in_range(most_bytes / fields, 1, 16 << 10);
+            tsm_buf_release(&got);
+        }
+    }
+}
+
+static int setup(void **state)
+{
+    seed = 1;
+    if (make_temp(state))
+        return -1;
+    engine = open_live();
+    create_database(engine, "db");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    tsm_engine_close(engine);
+    return remove_temp(state);
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(answers_are_those_of_the_plain_way),
+        TEST(into_holds_only_the_values_of_sparse_rows),
+        TEST(meters_hold_the_same_for_each_field),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
