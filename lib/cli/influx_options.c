@@ -128,7 +128,9 @@ static bool names_a_folder(const struct mapper *m)
 static void set_default_folder(struct mapper *m, const struct tsm_influx_setting *s,
                                const char *name)
 {
-    const struct passwd *user = getpwuid(getuid());
+    struct passwd entry, *user = NULL;
+    char texts[4096];
+    (void)getpwuid_r(getuid(), &entry, texts, sizeof texts, &user);
     const char *home = tsm_given(user ? user->pw_dir : getenv("HOME"));
     if (!home) {
         stop(m, s, "it is not set, and this user has no home directory");
