@@ -182,7 +182,7 @@ int tsm_shape_add_call(struct tsm_shaper *k, const struct tsm_expr *e)
 static size_t add_last(struct tsm_shaper *k, struct tsm_call c, size_t *shared, unsigned before)
 {
     struct tsm_shape *s = k->s;
-    if (!c.before && *shared)
+    if (!c.before && *shared > 0)
         return *shared;
     if (!c.before)
         *shared = s->ncalls;

@@ -415,7 +415,7 @@ static int find_or_load(const struct tsm_shard *s, struct tsm_str name, struct t
                         const struct tsm_measurement **m, struct tsm_err *err)
 {
     struct question q = {.shard = s, .name = name, .rule = tsm_share_rule(&s->share, name)};
-    struct tsm_shard local;
+    struct tsm_shard local = {0};
     q.split = q.rule.place ? q.rule.place->tag : TSM_STR("");
     if (s->unread && !numbered) {
         int code = answer(&q, BY_FILES, m, err);
