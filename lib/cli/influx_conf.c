@@ -349,7 +349,7 @@ static int read_file(const char *path, struct tsm_buf *out, struct tsm_err *err)
         return tsm_err_sys(err, errno, "configuration file %s", path);
     out->len = fread(tsm_buf_room(out, FILE_MAX + 1), 1, FILE_MAX + 1, f);
     int rc = ferror(f) ? tsm_err_sys(err, errno, "configuration file %s", path) : TSM_OK;
-    fclose(f);
+    (void)fclose(f); /* it was only read */
     return out->len > FILE_MAX ? tsm_err_set(err, TSM_EUSAGE, "%s: larger than 1 MiB", path) : rc;
 }
 

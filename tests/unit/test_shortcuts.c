@@ -117,9 +117,9 @@ struct answer {
     uint64_t row;
     const struct tsm_series_head *head;
     struct tsm_buf text;
-    bool counts;       /* as under max-select-point: */
-    uint64_t points;   /* values that were read */
+    uint64_t points;   /* values that were read, if it counts */
     size_t most_bytes; /* that the query may hold; 0: any number */
+    bool counts;       /* as under max-select-point */
     bool all_series;   /* as under max-select-series, which counts the dead ones, too */
     bool fails;        /* an error is expected; it becomes the text */
 };
