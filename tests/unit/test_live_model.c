@@ -34,6 +34,7 @@
 #include "store/disk/shard_lock.h"
 #include "store/engine/engine.h"
 #include "store/read/choice.h"
+#include "store/read/open_files.h"
 #include "store/read/scan.h"
 #include "temp_dir.h"
 
@@ -517,10 +518,53 @@ static void test_all_at_once(void **state)
     assert_true(atomic_load(&world.compactions) > 0);
 }
 
+/* A compaction ends just before a reader looks for tombstones. */
+static int stat_after_removal(void *ctx, const char *path, struct tsm_fs_stat *st)
+{
+    const char *suffix = strstr(path, ".tombstone");
+    if (suffix) {
+        struct tsm_buf data = {0};
+        tsm_buf_printf(&data, "%.*s.tsm", (int)(suffix - path), path);
+        MUST(tsm_fs_remove(&tsm_fs_posix, tsm_buf_cstr(&data), NULL) == TSM_OK);
+        MUST(tsm_fs_remove(&tsm_fs_posix, path, NULL) == TSM_OK);
+        tsm_buf_release(&data);
+    }
+    return tsm_fs_posix.stat(ctx, path, st);
+}
+
+static void test_file_from_before_a_delete_is_not_reused(void **state)
+{
+    const struct tsm_str db = TSM_STR("db0"), rp = TSM_STR("autogen");
+    struct tsm_delete d = {
+        .holder = "test", .tmin = 1, .tmax = 1, .wanted = is_wanted, .ctx = &(int){0}};
+    struct tsm_open_files *old, *now;
+    struct tsm_fs racing = tsm_fs_posix;
+    struct tsm_err err;
+    (void)state;
+    racing.stat = stat_after_removal;
+    assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, temp_dir, NULL), TSM_OK);
+    open_world();
+    must(tsm_engine_change_meta(world.engine, create, database_name(0), &err), &err);
+    write_lines("db0", TSM_STR("m,h=0 a=1i 1\nm,h=0 a=2i 2\n"));
+    must(tsm_engine_sync(world.engine, &err), &err);
+    char *dir = tsm_path_shard(temp_dir, db, rp, 1);
+    must(tsm_open_files_open(&tsm_fs_posix, dir, NULL, &old, &err), &err);
+    assert_int_equal(old->nfiles, 1);
+    must(fenced_delete(world.engine, db, rp, 1, &d, &err), &err);
+    must(tsm_open_files_open(&racing, dir, old, &now, &err), &err);
+    assert_true(now && now->nfiles == 0);
+    tsm_open_files_close(now);
+    tsm_open_files_close(old);
+    tsm_free(dir);
+    tsm_engine_close(world.engine);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_all_at_once, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(test_file_from_before_a_delete_is_not_reused, make_temp,
+                                        remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -97,17 +97,17 @@ static int stamp_data(const struct tsm_fs *fs, const char *path, struct tsm_file
     return e == -ENOENT ? 0 : e; /* opening it tells whether it is gone */
 }
 
+/* Tombstones are removed after their file, so they are looked at first. Otherwise a file that is
+ * being removed could pass for its state before a delete. */
 static int look_at(const struct tsm_fs *fs, const char *path, struct state *state,
                    struct tsm_err *err)
 {
-    int e = stamp_data(fs, path, &state->data);
-    if (e < 0)
-        return tsm_err_sys(err, -e, "open %s", path);
     char *beside = tsm_tombstone_path(path);
-    e = tsm_file_stamp(fs, beside, &state->tombstones);
+    int e = tsm_file_stamp(fs, beside, &state->tombstones);
     int rc = e < 0 && e != -ENOENT ? tsm_err_sys(err, -e, "open %s", beside) : TSM_OK;
     tsm_free(beside);
-    return rc;
+    e = stamp_data(fs, path, &state->data);
+    return e < 0 ? tsm_err_sys(err, -e, "open %s", path) : rc;
 }
 
 static bool is_same(const struct state *a, const struct state *b)
