@@ -28,7 +28,8 @@ cd "$(dirname "$0")/../.."
 : "${BUILD:=$PWD/build}"
 export BUILD
 status=0
-[ $# -gt 0 ] || set -- compare storage daemon tsbs aged cliffs group proxy move evict far years ship idle
+[ $# -gt 0 ] || set -- compare storage daemon tsbs aged cliffs \
+    group proxy move evict far years ship idle
 for part; do
     python3 "tests/bench/$part.py" || status=1
 done

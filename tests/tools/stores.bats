@@ -164,7 +164,8 @@ figure() {
             "SELECT max(x), host FROM $m WHERE y > 500" "SELECT * FROM $m WHERE y = 7" "SELECT x FROM $m WHERE y = 7 GROUP BY host"
             "SELECT stddev(x), count(distinct(y)) FROM $m WHERE y < 200" "SELECT top(x, 5) FROM $m"
             "SELECT sum(x) FROM (SELECT x FROM $m WHERE y = 7 GROUP BY host)"
-            "SELECT mean(p), max(x) FROM (SELECT x * y AS p, x FROM $m) GROUP BY date_part('hour', time)"
+            "SELECT mean(p), max(x) FROM (SELECT x * y AS p, x FROM $m)
+             GROUP BY date_part('hour', time)"
             "SELECT max(c) FROM (SELECT count(x) AS c FROM $m WHERE y > 500 GROUP BY host)")
     done
     local fetched='SELECT median(x) FROM s WHERE y > 500 GROUP BY time(1d) fill(none)' # no store has all values of a day
