@@ -42,16 +42,6 @@ static bool has_column(const struct tsm_run *side, struct tsm_str name)
     return false;
 }
 
-/* Whether the columns of a side depend on the fields that the range has. */
-static bool has_wildcard(const struct tsm_compiled *c)
-{
-    for (size_t i = 0; i < c->nfields; i++)
-        if (tsm_expr_has(c->fields[i].expr, TSM_EXPR_WILDCARD) ||
-            tsm_expr_has(c->fields[i].expr, TSM_EXPR_REGEX))
-            return true;
-    return false;
-}
-
 static bool check_name(void *ctx, const struct tsm_expr *e)
 {
     struct check *k = ctx;
@@ -68,7 +58,8 @@ static bool check_name(void *ctx, const struct tsm_expr *e)
             k->code = tsm_err_set(k->err, TSM_EQUERY,
                                   "the sides of a join share their tags: write %.*s, not %.*s",
                                   (int)rest.n, rest.p, (int)name.n, name.p);
-        else if (named && k->where && !has_column(side, rest) && !has_wildcard(side->c))
+        else if (named && k->where && !has_column(side, rest) &&
+                 !tsm_compiled_has_wildcard(side->c))
             k->code = tsm_err_set(k->err, TSM_EQUERY,
                                   "WHERE names %.*s, which that side does not select: select it, "
                                   "or move the condition into the side",

@@ -426,3 +426,12 @@ struct tsm_compiled tsm_compiled_hidden(const struct tsm_compiled *c, struct tsm
                                  .descending = c->descending,
                                  .subqueries = c->subqueries};
 }
+
+bool tsm_compiled_has_wildcard(const struct tsm_compiled *c)
+{
+    for (size_t i = 0; i < c->nfields; i++)
+        if (tsm_expr_has(c->fields[i].expr, TSM_EXPR_WILDCARD) ||
+            tsm_expr_has(c->fields[i].expr, TSM_EXPR_REGEX))
+            return true;
+    return false;
+}

@@ -73,4 +73,7 @@ bool tsm_compiled_nests(const struct tsm_compiled *c);      /* a source is a sub
 struct tsm_compiled tsm_compiled_hidden(const struct tsm_compiled *c, struct tsm_str field,
                                         enum tsm_data_type type);
 
+/* Whether its columns depend on the fields that the time range has. */
+bool tsm_compiled_has_wildcard(const struct tsm_compiled *c);
+
 #endif

@@ -69,15 +69,6 @@ static void collect_names(struct tsm_shaper *k)
     tsm_sort(k->names, k->nnames, sizeof *k->names, compare_aux);
 }
 
-static bool has_wildcard(const struct tsm_compiled *c)
-{
-    for (size_t i = 0; i < c->nfields; i++)
-        if (tsm_expr_has(c->fields[i].expr, TSM_EXPR_WILDCARD) ||
-            tsm_expr_has(c->fields[i].expr, TSM_EXPR_REGEX))
-            return true;
-    return false;
-}
-
 static struct tsm_expr *make_var(struct tsm_shaper *k, const struct tsm_aux *name)
 {
     struct tsm_expr *e = tsm_expr_new(k->a, TSM_EXPR_VAR);
@@ -453,7 +444,7 @@ int tsm_shape_make(struct tsm_shape *s, struct tsm_plan *p, const struct tsm_com
         s->condition = tsm_expr_copy(k.a, c->condition);
         tsm_shape_set_types(&k, s->condition);
     }
-    if (has_wildcard(c))
+    if (tsm_compiled_has_wildcard(c))
         collect_names(&k);
     int code = tsm_shape_check_between(&k);
     code = code ? code : expand_fields(&k);
