@@ -161,7 +161,7 @@ layers() {
                 "store/memory store/disk store/read store/compact store/engine store/inspect backup " \
                 "query/context query/expr query/plan query/exec query/show query/change query " \
                 "result net/api net/client net/objects net/backup proxy proxy/mirror net/inlet " \
-                "cluster/state cluster/transfer cluster/sharding cluster cluster/routes ship move cli", order, " ")
+                "cluster/state cluster/transfer cluster/sharding cluster cluster/routes ship move edit cli", order, " ")
             for (i = 1; i <= n; i++) rank[order[i]] = i
         }
         {

@@ -17,6 +17,7 @@ enum {
     TSM_LEVEL_REPLAY = 5,      /* logs follow cluster/replay.h */
     TSM_LEVEL_METERS = 5,      /* increase(), round(x, n) and others in continuous queries */
     TSM_LEVEL_LONG_LOG = 5,    /* with very many keys, more than 512 MiB between two flushes */
+    TSM_LEVEL_SPANS = 5,       /* spans of time in exact series can be removed */
 };
 
 #endif

@@ -77,7 +77,7 @@ static bool read_series(struct tsm_row_index *x, struct tsm_unpacker *u)
     int64_t *t = tsm_arena_alloc(&x->arena, n * sizeof *t);
     read_times(u, (int64_t)first, unit, t);
     TSM_GROW(x->times, at + 1, x->captimes);
-    x->times[at] = (struct tsm_delete_times){t, n};
+    x->times[at] = (struct tsm_delete_times){t, t, n};
     x->tmin = t[0] < x->tmin ? t[0] : x->tmin;
     x->tmax = t[n - 1] > x->tmax ? t[n - 1] : x->tmax;
     return true;

@@ -371,7 +371,8 @@ static int delete_from_log(struct tsm_delete *d, struct tsm_wal_guard *guard, st
     struct tsm_delete_choice choice = {0};
     for (size_t i = 0; rc == TSM_OK && i < log->n; i++) {
         struct tsm_str key = log->items[i].key, series, field;
-        struct tsm_delete_times has = {log->items[i].values.t, log->items[i].values.n};
+        const int64_t *t = log->items[i].values.t;
+        struct tsm_delete_times has = {t, t, log->items[i].values.n};
         if (!tsm_key_split(key, &series, &field))
             continue;
         tsm_delete_choose(d, series, &choice);

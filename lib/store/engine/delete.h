@@ -18,18 +18,19 @@
 #include "store/disk/damage.h"
 #include "sys/fs.h"
 
+/* Inclusive spans of time, which ascend and do not overlap. For single times, last is t. */
 struct tsm_delete_times {
-    const int64_t *t; /* ascending, each once */
+    const int64_t *t, *last;
     size_t n;
 };
 
-/* The position of the first time that is not less than t. */
+/* The position of the first span that ends at t or later. */
 static inline size_t tsm_delete_times_from(struct tsm_delete_times times, int64_t t)
 {
     size_t from = 0, to = times.n;
     while (from < to) {
         size_t middle = from + (to - from) / 2;
-        if (times.t[middle] < t)
+        if (times.last[middle] < t)
             from = middle + 1;
         else
             to = middle;
@@ -50,7 +51,7 @@ struct tsm_delete {
      * within a file. Only one thread calls it at a time. */
     bool (*wanted)(void *ctx, struct tsm_str series_key);
     /* NULL: the whole range. Else called after wanted() has said yes: of this series only these
-     * times in the range go, or none. Each gets a tombstone of its own. A longer one would hit
+     * spans in the range go, or none. Each gets a tombstone of its own. A longer one would hit
      * values of other files when a merge passes it on to its output. */
     const struct tsm_delete_times *(*times)(void *ctx, struct tsm_str series_key);
     void *ctx;
