@@ -21,7 +21,7 @@
 struct tsm_compactor;
 struct tsm_files;
 struct tsm_own;
-struct tsm_removal;
+struct tsm_node_removal;
 struct tsm_stores;
 struct tsm_taps;
 
@@ -184,7 +184,7 @@ struct tsm_data_node {
 
     struct tsm_job removals_thread; /* without it, who applies removes, too */
     pthread_cond_t removing;        /* under mutex: something came, or was tried */
-    struct tsm_removal *removals;
+    struct tsm_node_removal *removals;
     bool removals_end, removes_now; /* the thread is to end; it works on a removal */
 
     pthread_mutex_t flow;

@@ -18,8 +18,8 @@
 #define RETRY_FIRST (TSM_SEC / 4)
 #define RETRY_LONGEST (5 * TSM_SEC) /* a disk that works again is of use soon */
 
-struct tsm_removal {
-    struct tsm_removal *next;
+struct tsm_node_removal {
+    struct tsm_node_removal *next;
     uint64_t index; /* of its entry */
     bool held;      /* a barrier that began without its snapshot (cluster/replay.h) */
     bool seen;      /* tsm_change_is_seen() */
@@ -32,14 +32,14 @@ struct tsm_removal {
 
 void tsm_node_remove_later(struct tsm_data_node *n, struct tsm_change_run *run, struct tsm_own *own)
 {
-    struct tsm_removal *r = tsm_calloc(1, sizeof *r);
+    struct tsm_node_removal *r = tsm_calloc(1, sizeof *r);
     r->index = atomic_load(&n->index);
     r->seen = tsm_change_is_seen(run);
     r->held = n->nowed && n->owed[n->nowed - 1].index + 1 == r->index;
     r->run = run;
     r->own = own;
     pthread_mutex_lock(&n->mutex);
-    struct tsm_removal **last = &n->removals;
+    struct tsm_node_removal **last = &n->removals;
     while (*last)
         last = &(*last)->next;
     *last = r;
@@ -53,7 +53,7 @@ static bool is_end(int rc)
     return rc == TSM_OK || rc == TSM_EQUERY;
 }
 
-static void answer(struct tsm_removal *r, int rc, const struct tsm_err *err)
+static void answer(struct tsm_node_removal *r, int rc, const struct tsm_err *err)
 {
     if (r->own)
         r->own->done(r->own, rc, err->msg);
@@ -77,7 +77,7 @@ static int on_incomplete(void *met, const char *message, struct tsm_err *err)
  * cannot tell which fields that file has. So the delete may mean other series here than
  * elsewhere, in any shard. The same holds for a dropped shard that it has skipped, and for a
  * type that it has kept longer than others. */
-static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct tsm_err *err)
+static int remove_values(struct tsm_data_node *n, struct tsm_node_removal *r, struct tsm_err *err)
 {
     atomic_bool met = false;
     const struct tsm_damage pass = {
@@ -96,7 +96,7 @@ static int remove_values(struct tsm_data_node *n, struct tsm_removal *r, struct 
 }
 
 /* A delete leaves small files and tombstones. Only a drop may leave folders. */
-static void ask_for_upkeep(struct tsm_data_node *n, const struct tsm_removal *r)
+static void ask_for_upkeep(struct tsm_data_node *n, const struct tsm_node_removal *r)
 {
     size_t count;
     const uint64_t *shards = tsm_change_shards(r->run, &count);
@@ -107,7 +107,7 @@ static void ask_for_upkeep(struct tsm_data_node *n, const struct tsm_removal *r)
 }
 
 /* Without the mutex. True: it is done. */
-static bool try_removal(struct tsm_data_node *n, struct tsm_removal *r)
+static bool try_removal(struct tsm_data_node *n, struct tsm_node_removal *r)
 {
     struct tsm_err err = {0};
     int rc = remove_values(n, r, &err);
@@ -131,7 +131,7 @@ static bool try_removal(struct tsm_data_node *n, struct tsm_removal *r)
 }
 
 /* With the mutex: other threads read `tries` and `failed_at`. */
-static void plan_retry(struct tsm_removal *r)
+static void plan_retry(struct tsm_node_removal *r)
 {
     int64_t wait = RETRY_FIRST << (r->tries < 8 ? r->tries : 8);
     r->tries++;
@@ -142,11 +142,11 @@ static void plan_retry(struct tsm_removal *r)
 
 /* The first one that can be tried now. NULL: there is none; *wait: nanoseconds until there is
  * one. */
-static struct tsm_removal *choose(const struct tsm_data_node *n, int64_t *wait)
+static struct tsm_node_removal *choose(const struct tsm_data_node *n, int64_t *wait)
 {
     int64_t now = tsm_monotonic();
     *wait = INT64_MAX;
-    for (struct tsm_removal *r = n->removals; r; r = r->next) {
+    for (struct tsm_node_removal *r = n->removals; r; r = r->next) {
         if (r->retry_at <= now)
             return r;
         if (r->retry_at - now < *wait)
@@ -155,16 +155,16 @@ static struct tsm_removal *choose(const struct tsm_data_node *n, int64_t *wait)
     return NULL;
 }
 
-static void take_out(struct tsm_data_node *n, struct tsm_removal *r)
+static void take_out(struct tsm_data_node *n, struct tsm_node_removal *r)
 {
-    struct tsm_removal **at = &n->removals;
+    struct tsm_node_removal **at = &n->removals;
     while (*at != r)
         at = &(*at)->next;
     *at = r->next;
     tsm_free(r);
 }
 
-static void give_up(struct tsm_removal *r)
+static void give_up(struct tsm_node_removal *r)
 {
     struct tsm_err err;
     int rc = tsm_err_set(&err, TSM_ECLOSING, "shutting down; the next start does it");
@@ -178,7 +178,7 @@ void *tsm_node_removals_main(void *node)
     int64_t wait;
     pthread_mutex_lock(&n->mutex);
     for (;;) {
-        struct tsm_removal *r = choose(n, &wait);
+        struct tsm_node_removal *r = choose(n, &wait);
         if (r) {
             n->removes_now = true;
             pthread_mutex_unlock(&n->mutex);
@@ -198,7 +198,7 @@ void *tsm_node_removals_main(void *node)
             tsm_cond_wait_for(&n->removing, &n->mutex, wait);
         }
     }
-    for (struct tsm_removal *r; (r = n->removals);) {
+    for (struct tsm_node_removal *r; (r = n->removals);) {
         n->removals = r->next;
         give_up(r);
         tsm_free(r);
@@ -209,7 +209,7 @@ void *tsm_node_removals_main(void *node)
 
 static bool has_new(const struct tsm_data_node *n)
 {
-    for (const struct tsm_removal *r = n->removals; r; r = r->next)
+    for (const struct tsm_node_removal *r = n->removals; r; r = r->next)
         if (r->tries == 0)
             return true;
     return false;
@@ -229,7 +229,7 @@ void tsm_node_cancel_removals(struct tsm_data_node *n)
     pthread_mutex_lock(&n->mutex);
     while (n->removes_now)
         pthread_cond_wait(&n->removing, &n->mutex);
-    for (struct tsm_removal *r; (r = n->removals);) {
+    for (struct tsm_node_removal *r; (r = n->removals);) {
         n->removals = r->next;
         tsm_change_end(r->run, true);
         answer(r, TSM_EUNKNOWN, &installed);
@@ -243,7 +243,7 @@ int64_t tsm_node_undone_since(struct tsm_data_node *n)
 {
     int64_t since = 0;
     pthread_mutex_lock(&n->mutex);
-    for (const struct tsm_removal *r = n->removals; r; r = r->next)
+    for (const struct tsm_node_removal *r = n->removals; r; r = r->next)
         if (r->failed_at && (!since || r->failed_at < since))
             since = r->failed_at;
     pthread_mutex_unlock(&n->mutex);
@@ -252,7 +252,7 @@ int64_t tsm_node_undone_since(struct tsm_data_node *n)
 
 static bool sees_up_to(const struct tsm_data_node *n, uint64_t index)
 {
-    for (const struct tsm_removal *r = n->removals; r; r = r->next)
+    for (const struct tsm_node_removal *r = n->removals; r; r = r->next)
         if (r->seen && r->index <= index)
             return true;
     return false;
