@@ -340,7 +340,9 @@ static void add_delete(struct tap *tap, const struct tsm_change *c, const struct
                     !tsm_str_eq(spared.tag, tap->portion.tag);
         return;
     }
-    tsm_change_encode(&(struct tsm_change){.text = c->text, .now = c->now, .rows = c->rows}, &body);
+    tsm_change_encode(
+        &(struct tsm_change){.text = c->text, .now = c->now, .rows = c->rows, .spans = c->spans},
+        &body);
     add_record(
         tap, &(struct tsm_portion_record){.kind = TSM_PORTION_DELETE, .body = tsm_buf_view(&body)},
         c->index);

@@ -34,7 +34,8 @@ struct tsm_edit_store {
 };
 
 /* The store of opt->database in opt->dir. It also uses fs, jobs, memory and now. What opt points to
- * must outlive the store. Its writes ignore the write limits of a policy, but not the duration. */
+ * must outlive the store. Its writes ignore the write limits of a policy, but not the duration.
+ * Each of them makes files, so they should be large. */
 int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edit_store *s,
                              struct tsm_err *err);
 

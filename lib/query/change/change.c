@@ -5,6 +5,7 @@
 #include "influxql/extension.h"
 #include "influxql/parser.h"
 #include "meta/used_fields.h"
+#include "query/change/removal.h"
 
 #include "base/banned.h"
 
@@ -57,7 +58,7 @@ bool tsm_change_drops_field(const struct tsm_change *c)
     bool drops = tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1 &&
                  ast.statements[0].kind == TSM_STATEMENT_DROP_FIELD;
     tsm_ast_release(&ast);
-    return drops;
+    return drops || tsm_removal_has_field(c->spans);
 }
 
 /* ---- levels ---------------------------------------------------------------------------------- */
@@ -86,10 +87,11 @@ int tsm_change_check_level(const struct tsm_change *c, uint64_t level, struct ts
     struct tsm_ast ast;
     const char *feature = NULL;
     int needed = TSM_LEVEL_LIMITS;
-    if (c->used_fields.n && level < TSM_LEVEL_USED_FIELDS)
+    int least = c->used_fields.n ? TSM_LEVEL_USED_FIELDS : c->spans.n ? TSM_LEVEL_SPANS : 0;
+    if (level < (uint64_t)least)
         return tsm_err_set(err, TSM_EQUERY,
                            "this needs level %d: upgrade all nodes to a release after 0.4.0 first",
-                           TSM_LEVEL_USED_FIELDS);
+                           least);
     if (level >= TSM_LEVEL_EXTENSIONS || c->map.n)
         return TSM_OK;
     if (tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1)
@@ -152,6 +154,7 @@ enum {
     CHANGE_ROWS = 38,
     CHANGE_USED_FIELDS = 39,
     CHANGE_EXPIRY = 40,
+    CHANGE_SPANS = 41,
 };
 
 void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
@@ -176,6 +179,8 @@ void tsm_change_encode(const struct tsm_change *c, struct tsm_buf *out)
         tsm_pb_put_bytes(out, CHANGE_ROWS, c->rows);
     if (c->used_fields.n)
         tsm_pb_put_bytes(out, CHANGE_USED_FIELDS, c->used_fields);
+    if (c->spans.n)
+        tsm_pb_put_bytes(out, CHANGE_SPANS, c->spans);
     if (!c->shard_db.n)
         return;
     tsm_pb_put_bytes(out, CHANGE_SHARD_DB, c->shard_db);
@@ -195,7 +200,8 @@ int tsm_change_decode(const uint8_t *p, size_t len, struct tsm_change *c, struct
         [CHANGE_SHARD_RP] = &c->shard_rp, [CHANGE_OWNER] = &c->owner,
         [CHANGE_MAP] = &c->map,           [CHANGE_PORTION] = &c->portion,
         [CHANGE_SPARED] = &c->spared,     [CHANGE_RECORDS] = &c->records,
-        [CHANGE_ROWS] = &c->rows,         [CHANGE_USED_FIELDS] = &c->used_fields};
+        [CHANGE_ROWS] = &c->rows,         [CHANGE_USED_FIELDS] = &c->used_fields,
+        [CHANGE_SPANS] = &c->spans};
     int more;
     bool timed = false;
     *c = (struct tsm_change){0};

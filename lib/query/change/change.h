@@ -85,9 +85,9 @@ int tsm_change_of(const struct tsm_statement *st, const struct tsm_meta *m, stru
 /* Sets the text of a change to a statement. TSM_EQUERY: InfluxQL cannot spell it. */
 int tsm_change_set_text(struct tsm_change *c, const struct tsm_statement *st, struct tsm_arena *a,
                         struct tsm_err *err);
-/* Whether it is DROP FIELD, or has spans. Earlier writes must not be repeated after it: they may
- * meet another type of a field than the first time, and their other fields would be refused or
- * stored with it. */
+/* Whether it is DROP FIELD, or has spans of one field. Earlier writes must not be repeated after
+ * it: they may meet another type of the field than the first time, and their other fields would be
+ * refused or stored with it. */
 bool tsm_change_drops_field(const struct tsm_change *c);
 
 /* The change as bytes, and back. Texts of a decoded change point into p. TSM_ECORRUPT: these bytes

@@ -1,9 +1,9 @@
 /*
  * query/change/delete.c: carries out DELETE, DROP SERIES, DROP FIELD and DROP MEASUREMENT.
  *
- * A change either lists its rows (delete_rows.h), or its condition may only use tags and time. A
- * name may have become a field since the change was made, so all shards in the time range are
- * checked before anything is deleted.
+ * A change lists rows (delete_rows.h) or spans (removal.h), or else its condition may only use tags
+ * and time. A name may have become a field since the change was made, so all shards in the time
+ * range are checked before anything is deleted.
  */
 #include "query/change/change_place.h"
 
@@ -51,8 +51,8 @@ struct deletion {
     size_t nregexes;
     struct tsm_expr *condition; /* on tags; NULL: none */
     int64_t tmin, tmax;
-    struct tsm_str field;       /* of DROP FIELD */
-    struct tsm_row_index rows;  /* of the change, if it has some */
+    struct tsm_str field;       /* of DROP FIELD, or of spans */
+    struct tsm_row_index rows;  /* or spans, if the change has some */
     struct tsm_portion portion; /* of the change, if it has one */
     struct tsm_name_set names;  /* names in the condition that may be fields */
     struct tsm_name_set here;   /* those that are fields of the current measurement */
@@ -349,7 +349,8 @@ static int delete_from(struct deletion *d, const struct target *t)
         .damage = d->place->damage,
         .field = d->field,
         .wanted = wanted,
-        .times = d->change->rows.n ? listed_times : NULL,
+        .times = d->rows.series.n ? listed_times : NULL,
+        .reads_evicted = d->change->spans.n > 0,
         .ctx = d,
         .statement = d->encoded,
     };
@@ -405,6 +406,24 @@ static int narrow_to_rows(struct deletion *d, const struct tsm_statement *st)
     return TSM_OK;
 }
 
+static int prepare_spans(struct deletion *d)
+{
+    struct tsm_removal r;
+    int rc = tsm_removal_decode(d->change->spans, &d->arena, &r, d->err);
+    if (rc != TSM_OK)
+        return rc;
+    if (d->change->rows.n || !tsm_row_index_of_spans(&d->rows, &r))
+        return tsm_err_set(d->err, TSM_EQUERY, "the list of spans is malformed");
+    struct tsm_source *source = tsm_arena_alloc(&d->arena, sizeof *source);
+    *source = (struct tsm_source){.rp = r.rp, .name = r.measurement};
+    d->sources = source;
+    d->nsources = 1;
+    d->field = r.field;
+    d->tmin = d->rows.tmin;
+    d->tmax = d->rows.tmax;
+    return TSM_OK;
+}
+
 static int narrow_to_portion(struct deletion *d)
 {
     struct tsm_unpacker u = tsm_portion_bytes(d->change->portion);
@@ -424,7 +443,7 @@ static int run(struct deletion *d, const struct tsm_statement *st)
     const struct tsm_database *db = tsm_meta_database(d->meta, name);
     if (!db)
         return tsm_err_set(d->err, TSM_EQUERY, "database not found: %.*s", (int)name.n, name.p);
-    rc = prepare(d, st);
+    rc = d->change->spans.n ? prepare_spans(d) : prepare(d, st);
     if (rc == TSM_OK && d->change->rows.n)
         rc = narrow_to_rows(d, st);
     if (rc == TSM_OK && d->change->portion.n)

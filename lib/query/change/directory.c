@@ -15,6 +15,7 @@
 #include "base/time.h"
 #include "query/change/change_place.h"
 #include "store/disk/data_dir.h"
+#include "store/disk/data_lock.h"
 #include "store/disk/folder_names.h"
 #include "store/engine/engine.h"
 #include "store/disk/neighbour.h"
@@ -225,6 +226,18 @@ static int place_open_shard(void *ctx, struct tsm_str db, struct tsm_str rp, uin
     return open_shard(d, db, rp, id, false, d->opt.damage, s, err);
 }
 
+/* An edit would write the deleted values again, if it has read them. */
+static int check_no_edit(const struct tsm_directory *d, struct tsm_err *err)
+{
+    char *path = tsm_path_lock(d->opt.dir), holder[TSM_HOLDER_MAX];
+    int rc = TSM_OK;
+    if (tsm_lock_is_held(d->opt.fs, path, holder) &&
+        tsm_str_starts(tsm_str_of(holder), TSM_STR(TSM_HOLDER_EDIT)))
+        rc = tsm_err_set(err, TSM_ELOCKED, "%s: held by %s", path, holder);
+    tsm_free(path);
+    return rc;
+}
+
 static int place_delete(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_t shard,
                         struct tsm_delete *run, struct tsm_err *err)
 {
@@ -234,7 +247,11 @@ static int place_delete(void *ctx, struct tsm_str db, struct tsm_str rp, uint64_
     run->fs = d->opt.fs;
     run->dir = dir;
     run->wal = wal;
-    int rc = tsm_delete_run(run, err);
+    int rc = check_no_edit(d, err);
+    if (rc == TSM_OK)
+        rc = tsm_delete_run(run, err);
+    if (rc == TSM_OK) /* one may have begun meanwhile */
+        rc = check_no_edit(d, err);
     run->dir = run->wal = NULL;
     tsm_free(dir);
     tsm_free(wal);

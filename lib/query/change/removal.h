@@ -26,6 +26,7 @@ size_t tsm_removal_encode(const struct tsm_removal *r, size_t most, struct tsm_b
 /* r borrows from bytes and the arena. TSM_EQUERY: they are malformed, or have no span. */
 int tsm_removal_decode(struct tsm_str bytes, struct tsm_arena *a, struct tsm_removal *r,
                        struct tsm_err *err);
+bool tsm_removal_has_field(struct tsm_str bytes);
 /* The change for an encoded removal, with the same errors. It borrows from all arguments, needs
  * TSM_LEVEL_SPANS, and is routed and carried out like any DELETE. */
 int tsm_removal_change(struct tsm_str bytes, struct tsm_str database, int64_t now,

@@ -3,6 +3,8 @@
 
 #include "base/alloc.h"
 #include "base/pack.h"
+#include "base/sort.h"
+#include "format/tag_list.h"
 #include "base/banned.h"
 
 void tsm_row_list_series(struct tsm_buf *out, const struct tsm_tag *tags, size_t n)
@@ -91,6 +93,70 @@ bool tsm_row_index_read(struct tsm_row_index *x, struct tsm_str list)
         if (!read_series(x, &u))
             return false;
     return true;
+}
+
+struct span {
+    size_t series; /* its place in the index */
+    int64_t first, last;
+};
+
+static int compare_spans(const void *x, const void *y)
+{
+    const struct span *a = x, *b = y;
+    if (a->series != b->series)
+        return a->series < b->series ? -1 : 1;
+    return (a->first > b->first) - (a->first < b->first);
+}
+
+/* Returns its place; SIZE_MAX: the key is malformed. */
+static size_t add_series(struct tsm_row_index *x, struct tsm_str key, struct tsm_tag_list *tags)
+{
+    if (tsm_tag_list_parse(tags, key, &x->arena, NULL) != TSM_OK)
+        return SIZE_MAX;
+    tsm_buf_reset(&x->asked);
+    tsm_row_list_series(&x->asked, tags->items, tags->n);
+    return tsm_name_set_add(&x->series, tsm_arena_str(&x->arena, tsm_buf_view(&x->asked)), 0);
+}
+
+/* Sorts the spans, and joins those that overlap. */
+static void add_spans(struct tsm_row_index *x, struct span *spans, size_t n)
+{
+    int64_t *first = tsm_arena_alloc(&x->arena, 2 * n * sizeof *first), *last = first + n;
+    x->times = tsm_calloc(x->series.n, sizeof *x->times);
+    tsm_sort(spans, n, sizeof *spans, compare_spans);
+    for (const struct span *s = spans; s < spans + n; s++) {
+        struct tsm_delete_times *times = &x->times[s->series];
+        if (!times->n)
+            *times = (struct tsm_delete_times){first, last, 0};
+        if (!times->n || s->first > last[-1]) {
+            *first++ = s->first;
+            *last++ = s->last;
+            times->n++;
+        } else if (s->last > last[-1]) {
+            last[-1] = s->last;
+        }
+        x->tmin = s->first < x->tmin ? s->first : x->tmin;
+        x->tmax = s->last > x->tmax ? s->last : x->tmax;
+    }
+}
+
+bool tsm_row_index_of_spans(struct tsm_row_index *x, const struct tsm_removal *r)
+{
+    struct span *spans = tsm_calloc(r->n, sizeof *spans);
+    struct tsm_tag_list tags = {0};
+    size_t series = 0;
+    *x = (struct tsm_row_index){.tmin = INT64_MAX, .tmax = INT64_MIN};
+    for (size_t i = 0; i < r->n && series != SIZE_MAX; i++) {
+        const struct tsm_series_span *s = &r->spans[i];
+        if (i == 0 || s->series.p != s[-1].series.p)
+            series = add_series(x, s->series, &tags);
+        spans[i] = (struct span){series, s->first, s->last};
+    }
+    if (series != SIZE_MAX)
+        add_spans(x, spans, r->n);
+    tsm_tag_list_release(&tags);
+    tsm_free(spans);
+    return series != SIZE_MAX;
 }
 
 const struct tsm_delete_times *tsm_row_index_find(struct tsm_row_index *x,

@@ -7,6 +7,7 @@
 
 #include "base/names.h"
 #include "format/series_key.h"
+#include "query/change/removal.h"
 #include "store/engine/delete.h"
 
 /* Appends what tells a series from the others of its measurement. tags ascend by key. A series key
@@ -29,6 +30,8 @@ struct tsm_row_index {
 
 /* Borrows from list. False: it is malformed. Release x in any case. */
 bool tsm_row_index_read(struct tsm_row_index *x, struct tsm_str list);
+/* The same for a decoded removal, from which it borrows nothing. */
+bool tsm_row_index_of_spans(struct tsm_row_index *x, const struct tsm_removal *r);
 /* NULL: no row is of this series. */
 const struct tsm_delete_times *tsm_row_index_find(struct tsm_row_index *x,
                                                   const struct tsm_tag *tags, size_t n);

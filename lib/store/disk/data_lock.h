@@ -10,6 +10,9 @@
 
 #include "sys/fs.h"
 
+/* Deletes need no lock, but are refused while this program has it. */
+#define TSM_HOLDER_EDIT "tsm-edit"
+
 bool tsm_holder_is_daemon(const char *holder);
 /* tsm_lock_take(). A tool also gets TSM_ELOCKED while a daemon has reserved the lock. */
 int tsm_data_lock_take(const struct tsm_fs *fs, const char *path, const char *holder,

@@ -4,18 +4,28 @@
 #include "base/banned.h"
 
 static bool has_values(const struct tsm_reader *r, size_t key, const struct tsm_entry *e,
-                       tsm_covers_fn *covers, const void *ctx)
+                       tsm_covers_fn *covers, const void *ctx, struct tsm_err *away)
 {
     struct tsm_values v = {0};
-    bool has = r->away || tsm_reader_decode(r, key, e, &v, NULL) != TSM_OK;
+    struct tsm_buf room = {0};
+    struct tsm_err err;
+    const uint8_t *p = NULL;
+    size_t len = 0;
+    if (r->away && !away)
+        return true;
+    int rc = tsm_reader_load(r, e, NULL, &room, &p, &len, &err);
+    if (r->away && rc != TSM_OK && rc != TSM_ECORRUPT)
+        *away = err;
+    bool has = rc != TSM_OK || tsm_reader_decode_block(r, key, e, p, len, &v, NULL) != TSM_OK;
     for (size_t i = 0; !has && i < v.n; i++)
         has = !covers(ctx, v.t[i], v.t[i]);
     tsm_values_release(&v);
+    tsm_buf_release(&room);
     return has;
 }
 
 enum tsm_remains tsm_remains_of(const struct tsm_reader *r, size_t key, tsm_covers_fn *covers,
-                                const void *ctx)
+                                const void *ctx, struct tsm_err *away)
 {
     enum tsm_remains remains = TSM_REMAINS_NOTHING;
     size_t n = tsm_reader_entries(r, key);
@@ -27,7 +37,8 @@ enum tsm_remains tsm_remains_of(const struct tsm_reader *r, size_t key, tsm_cove
     for (size_t i = 0; i < n && remains != TSM_REMAINS_VALUES; i++) {
         struct tsm_entry e = tsm_reader_entry(r, key, i);
         if (!covers(ctx, e.tmin, e.tmax))
-            remains = has_values(r, key, &e, covers, ctx) ? TSM_REMAINS_VALUES : TSM_REMAINS_GAPS;
+            remains = has_values(r, key, &e, covers, ctx, away) ? TSM_REMAINS_VALUES
+                                                                : TSM_REMAINS_GAPS;
     }
     return remains;
 }

@@ -12,14 +12,15 @@
 enum tsm_remains {
     TSM_REMAINS_NOTHING,
     TSM_REMAINS_GAPS,   /* between the deletes, without a value */
-    TSM_REMAINS_VALUES, /* or a block that would tell is evicted or damaged */
+    TSM_REMAINS_VALUES, /* or a block that would tell is not read */
 };
 
-/* Whether one delete covers this inclusive range. */
+/* Whether deletes cover this inclusive range without a gap. */
 typedef bool tsm_covers_fn(const void *ctx, int64_t tmin, int64_t tmax);
-/* Reads blocks only if both ends of all of them are deleted. */
+/* Reads blocks only if both ends of all of them are deleted. Evicted ones are read unless `away`
+ * is NULL, which gets the error if the pool fails. */
 enum tsm_remains tsm_remains_of(const struct tsm_reader *r, size_t key, tsm_covers_fn *covers,
-                                const void *ctx);
+                                const void *ctx, struct tsm_err *away);
 /* The tombstone over all blocks of a key, which is called `name`. */
 struct tsm_tombstone tsm_remains_cover(const struct tsm_reader *r, size_t key, struct tsm_str name);
 

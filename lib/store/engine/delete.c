@@ -68,6 +68,7 @@ struct steps {
     size_t n, cap;
     struct tsm_inventory inventory; /* from before the delete */
     struct tsm_edit edit;
+    bool locked; /* the delete has the lock of the files */
 };
 
 static void release_steps(const struct tsm_delete *d, struct steps *s)
@@ -231,13 +232,13 @@ static int list_file(void *files, const char *path, struct tsm_err *err)
 static int prepare_files(struct tsm_delete *d, struct steps *steps, bool alone, struct tsm_err *err)
 {
     struct tsm_names names;
-    struct preparing p = {d, steps, alone, 0, {0}};
+    struct preparing p = {d, steps, alone, 0, {.locked = steps->locked}};
     int rc = tsm_tail_list(d->fs, d->dir, &names, err);
     if (rc != TSM_OK)
         return rc == TSM_ENOTFOUND ? TSM_OK : rc;
     rc = remove_orphans(d, &names, &steps->inventory, err);
     /* Otherwise a merge may have an input that is not among these. */
-    bool complete = (alone || d->fenced) && !d->only && !steps->inventory.damaged;
+    bool complete = steps->locked || (d->fenced && !d->only && !steps->inventory.damaged);
     if (rc == TSM_OK && complete && !d->leaves_gaps)
         rc = each_file(d, &names, list_file, &p.all, err);
     if (rc == TSM_OK)
@@ -352,9 +353,10 @@ static void add_key(struct tsm_delete *d, struct records *r, struct tsm_str key,
 static void add_times(struct tsm_delete *d, struct records *r, struct tsm_str key,
                       struct tsm_delete_times has, struct tsm_delete_times times)
 {
-    for (size_t i = tsm_delete_times_from(times, d->tmin); i < times.n && times.t[i] <= d->tmax;
-         i++) {
-        add_key(d, r, key, has, times.t[i], times.t[i]);
+    int64_t first, last;
+    for (size_t i = tsm_delete_times_from(times, d->tmin);
+         tsm_delete_span(d, times, i, &first, &last); i++) {
+        add_key(d, r, key, has, first, last);
         end_record(r);
     }
 }
@@ -418,7 +420,7 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
     int rc = TSM_OK;
     bool exists = tsm_fs_exists(d->fs, d->dir), alone = false;
     if (exists) {
-        rc = take_locks(d, &lock, &alone, err);
+        rc = take_locks(d, &lock, &steps.locked, err);
         /* A killed process may have made changes here that are not durable yet. From now on we rely
          * on them: an existing tombstone is not written again, and a missing file gets none. */
         if (rc == TSM_OK)
@@ -428,7 +430,7 @@ static int try_delete(struct tsm_delete *d, struct tsm_err *err)
         if (rc == TSM_OK)
             rc = tsm_overwritten_check(d->fs, d->dir, 0, &steps.inventory, err);
         /* In a damaged shard no file goes: it may be the last copy that another member can get. */
-        alone = alone && !steps.inventory.unlisted.n &&
+        alone = steps.locked && !steps.inventory.unlisted.n &&
                 !(steps.inventory.damaged &&
                   tsm_inventory_is_replicated(d->fs, steps.inventory.dir));
         if (rc == TSM_OK)

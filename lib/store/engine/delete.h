@@ -62,6 +62,9 @@ struct tsm_delete {
     const char *only; /* for that: the name of one data file; NULL: all */
     bool fenced;      /* no file is flushed meanwhile */
     bool leaves_gaps; /* as release 0.4.0 (store/disk/remains.h) */
+    /* Reads evicted blocks if only they tell whether a key has values left. Without the pool the
+     * delete then fails, as members must agree on the types that are free. */
+    bool reads_evicted;
     /* each call adds: tombstones written; files that got some or were removed; the latter */
     uint64_t keys, files, removed;
 };

@@ -3,7 +3,7 @@
  *
  * A first pass over the keys marks those that get a tombstone, and finds out whether anything is
  * left of the file. Then several threads pack the tombstones, directly from the mapped keys. So a
- * million tombstones need no list in memory. Those of single times are packed in the first pass.
+ * million tombstones need no list in memory. Those of listed spans are packed in the first pass.
  */
 #include "store/engine/delete_file.h"
 
@@ -25,12 +25,13 @@ struct work {
     const struct tsm_reader *r;
     struct tsm_delete_files *all;
     uint64_t *marks; /* a bit per key: it gets a tombstone */
-    size_t nmarks;   /* or of single times: */
+    size_t nmarks;   /* or of listed spans: */
     struct tsm_buf plain, members;
     bool remains;   /* something of the file is left */
     size_t *pieces; /* the first key of each piece of tombstones, and the end */
     size_t npieces, cappieces;
     struct tsm_tombstone_writer writer;
+    struct tsm_err away; /* an evicted block could not be read */
 };
 
 /* ---- what is to be done ---------------------------------------------------------------------- */
@@ -53,6 +54,16 @@ bool tsm_delete_takes(const struct tsm_delete *d, const struct tsm_delete_choice
            (!d->field.n || tsm_str_eq(tsm_str(key.p + field, key.n - field), d->field));
 }
 
+bool tsm_delete_span(const struct tsm_delete *d, struct tsm_delete_times times, size_t i,
+                     int64_t *first, int64_t *last)
+{
+    if (i == times.n || times.t[i] > d->tmax)
+        return false;
+    *first = times.t[i] > d->tmin ? times.t[i] : d->tmin;
+    *last = times.last[i] < d->tmax ? times.last[i] : d->tmax;
+    return true;
+}
+
 struct key {
     const struct tsm_reader *r;
     size_t i;
@@ -60,12 +71,17 @@ struct key {
     size_t nold;
 };
 
-static bool has_tombstone_over(const struct key *k, int64_t tmin, int64_t tmax)
+static struct tsm_key_tombstones tombstones_of(const struct key *k)
 {
     const struct tsm_tombstones *t = &k->r->tombstones;
     size_t from = k->nold ? (size_t)(k->old - t->items) : 0;
-    return tsm_key_tombstones_cover(&(struct tsm_key_tombstones){t, from, from + k->nold}, tmin,
-                                    tmax);
+    return (struct tsm_key_tombstones){t, from, from + k->nold};
+}
+
+static bool has_tombstone_over(const struct key *k, int64_t tmin, int64_t tmax)
+{
+    const struct tsm_key_tombstones old = tombstones_of(k);
+    return tsm_key_tombstones_cover(&old, tmin, tmax);
 }
 
 /* Whether the range touches values that are still there. */
@@ -82,48 +98,6 @@ static bool touches(const struct key *k, int64_t tmin, int64_t tmax)
             return true;
     }
     return false;
-}
-
-/* If *from lies in the range, moves it behind the range. True when it is then behind `last`,
- * too. */
-static bool move_behind(int64_t *from, int64_t last, int64_t tmin, int64_t tmax)
-{
-    if (*from < tmin || *from > tmax)
-        return false;
-    if (tmax >= last)
-        return true;
-    *from = tmax + 1;
-    return false;
-}
-
-/* Whether the old tombstones from `first` on and the new one leave nothing of a block. */
-static bool is_block_gone(const struct key *k, size_t first, const struct tsm_entry *e,
-                          int64_t tmin, int64_t tmax)
-{
-    int64_t from = e->tmin;
-    /* The old tombstones ascend and have gaps between them. So the new one can close at most one of
-     * the gaps in this block. */
-    for (size_t i = first; i < k->nold && k->old[i].tmin <= e->tmax; i++)
-        if (move_behind(&from, e->tmax, tmin, tmax) ||
-            move_behind(&from, e->tmax, k->old[i].tmin, k->old[i].tmax))
-            return true;
-    return move_behind(&from, e->tmax, tmin, tmax);
-}
-
-/* Whether the tombstones and, if there is to be one, the new one leave nothing of the key. */
-static bool is_gone(const struct key *k, bool marked, int64_t tmin, int64_t tmax)
-{
-    if (!marked)
-        return k->nold > 0 && tsm_reader_is_deleted(k->r, k->i, k->old, k->nold);
-    size_t n = tsm_reader_entries(k->r, k->i), first = 0;
-    for (size_t i = 0; i < n; i++) {
-        struct tsm_entry e = tsm_reader_entry(k->r, k->i, i);
-        while (first < k->nold && k->old[first].tmax < e.tmin)
-            first++;
-        if (!is_block_gone(k, first, &e, tmin, tmax))
-            return false;
-    }
-    return true;
 }
 
 /* The tombstones of key i; *next is where they may begin. */
@@ -147,24 +121,24 @@ static int pack_plain(struct work *w, struct tsm_err *err)
     return rc;
 }
 
-/* Packs a tombstone for each time that lies in a block of the key, and has none yet. */
+/* Packs a tombstone for each span that meets a block of the key, and has none yet. */
 static int pack_times(struct work *w, const struct key *k, struct tsm_str key,
                       struct tsm_delete_times times, struct tsm_err *err)
 {
     size_t blocks = tsm_reader_entries(k->r, k->i), block = 0;
     struct tsm_entry e = tsm_reader_entry(k->r, k->i, 0);
+    int64_t first, last;
     int rc = TSM_OK;
     for (size_t i = tsm_delete_times_from(times, e.tmin > w->d->tmin ? e.tmin : w->d->tmin);
-         i < times.n && times.t[i] <= w->d->tmax && rc == TSM_OK; i++) {
-        int64_t t = times.t[i];
-        while (e.tmax < t) {
+         rc == TSM_OK && tsm_delete_span(w->d, times, i, &first, &last); i++) {
+        while (e.tmax < first) {
             if (++block == blocks)
                 return TSM_OK;
             e = tsm_reader_entry(k->r, k->i, block);
         }
-        if (t < e.tmin || has_tombstone_over(k, t, t))
+        if (last < e.tmin || has_tombstone_over(k, first, last))
             continue;
-        tsm_tombstone_entry(&w->plain, key, t, t);
+        tsm_tombstone_entry(&w->plain, key, first, last);
         w->nmarks++;
         if (w->plain.len >= TSM_TOMBSTONE_MEMBER)
             rc = pack_plain(w, err);
@@ -180,23 +154,59 @@ struct outcome {
     struct tsm_key_tombstones old;
 };
 
+/* Whether a tombstone or the delete has this time. *last is the end of that one. */
+static bool is_deleted(const struct outcome *o, int64_t time, int64_t *last)
+{
+    size_t at = tsm_tombstones_reaching(o->old.all, o->old.from, o->old.to, time);
+    if (at < o->old.to && o->old.all->items[at].tmin <= time) {
+        *last = o->old.all->items[at].tmax;
+        return true;
+    }
+    int64_t first = o->d->tmin;
+    *last = o->d->tmax;
+    if (o->times &&
+        !tsm_delete_span(o->d, *o->times, tsm_delete_times_from(*o->times, time), &first, last))
+        return false;
+    return first <= time && time <= *last;
+}
+
+/* Readers join adjacent tombstones. */
 static bool covers(const void *outcome, int64_t tmin, int64_t tmax)
 {
     const struct outcome *o = outcome;
     tmin = tmin > o->within.tmin ? tmin : o->within.tmin;
     tmax = tmax < o->within.tmax ? tmax : o->within.tmax;
-    if (tmin > tmax || tsm_key_tombstones_cover(&o->old, tmin, tmax))
-        return true;
-    size_t at = o->times ? tsm_delete_times_from(*o->times, tmin) : 0;
-    return o->d->tmin <= tmin && tmax <= o->d->tmax &&
-           (!o->times || (tmin == tmax && at < o->times->n && o->times->t[at] == tmin));
+    for (int64_t last; tmin <= tmax; tmin = last + 1) {
+        if (!is_deleted(o, tmin, &last))
+            return false;
+        if (last >= tmax)
+            break;
+    }
+    return true;
 }
 
-static enum tsm_remains find_remains(struct outcome *o, const struct tsm_reader *r, size_t key)
+/* Whether the old tombstones and, if `more`, those of the delete cover all blocks of the key. */
+static bool is_gone(const struct work *w, const struct key *k, bool more,
+                    const struct tsm_delete_times *times)
+{
+    if (!more)
+        return k->nold > 0 && tsm_reader_is_deleted(k->r, k->i, k->old, k->nold);
+    const struct outcome o = {
+        w->d, times, {.tmin = INT64_MIN, .tmax = INT64_MAX}, tombstones_of(k)};
+    for (size_t i = 0, n = tsm_reader_entries(k->r, k->i); i < n; i++) {
+        struct tsm_entry e = tsm_reader_entry(k->r, k->i, i);
+        if (!covers(&o, e.tmin, e.tmax))
+            return false;
+    }
+    return true;
+}
+
+static enum tsm_remains find_remains(struct work *w, struct outcome *o, const struct tsm_reader *r,
+                                     size_t key)
 {
     o->old.all = &r->tombstones;
     tsm_reader_find_tombstones(r, key, &o->old.from, &o->old.to);
-    return tsm_remains_of(r, key, covers, o);
+    return tsm_remains_of(r, key, covers, o, w->d->reads_evicted ? &w->away : NULL);
 }
 
 /* Gives one tombstone to a key of which only gaps remain. A merge would pass it on to its output,
@@ -205,16 +215,19 @@ static bool close_gaps(struct work *w, size_t i, struct tsm_str key,
                        const struct tsm_delete_times *times)
 {
     struct outcome o = {w->d, times, tsm_remains_cover(w->r, i, key), {0}};
-    if (!w->all->n || find_remains(&o, w->r, i) != TSM_REMAINS_GAPS)
+    if (!w->all->n || find_remains(w, &o, w->r, i) != TSM_REMAINS_GAPS)
         return false;
     for (struct tsm_delete_file *f = w->all->items; f < w->all->items + w->all->n; f++) {
         bool found;
         if (strcmp(f->path, w->r->path) == 0)
             continue;
-        if (!f->r && tsm_reader_open(w->d->fs, f->path, &f->r, NULL) != TSM_OK)
+        if (!f->r && tsm_reader_open(w->d->fs, f->path, &f->r, NULL) != TSM_OK) {
+            if (w->all->locked)
+                continue;
             return false; /* its own step reports that */
+        }
         size_t at = tsm_reader_seek(f->r, key, &found);
-        bool has_values = found && find_remains(&o, f->r, at) == TSM_REMAINS_VALUES;
+        bool has_values = found && find_remains(w, &o, f->r, at) == TSM_REMAINS_VALUES;
         if (tsm_map_may_keep(&f->r->map, f->path, NULL) != TSM_OK) {
             tsm_reader_close(f->r);
             f->r = NULL;
@@ -251,14 +264,17 @@ static int mark_keys(struct work *w, struct tsm_err *err)
             rc = w->plain.len >= TSM_TOMBSTONE_MEMBER ? pack_plain(w, err) : TSM_OK;
             continue;
         }
-        if (taken && choice.times && tsm_reader_entries(w->r, i))
+        bool listed = taken && choice.times && tsm_reader_entries(w->r, i);
+        if (w->away.code != TSM_OK)
+            rc = tsm_err_set(err, w->away.code, "%s", w->away.msg);
+        else if (listed)
             rc = pack_times(w, &k, key, *choice.times, err);
         bool marked = taken && !choice.times && touches(&k, d->tmin, d->tmax);
         if (marked)
             w->marks[i / 64] |= 1ull << (i % 64);
         w->nmarks += marked;
         if (!w->remains)
-            w->remains = !is_gone(&k, marked, d->tmin, d->tmax);
+            w->remains = !is_gone(w, &k, marked || (listed && !d->leaves_gaps), choice.times);
     }
     tsm_key_room_release(&room);
     return rc == TSM_OK ? pack_plain(w, err) : rc;

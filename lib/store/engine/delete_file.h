@@ -19,6 +19,10 @@ void tsm_delete_choose(const struct tsm_delete *d, struct tsm_str series,
 bool tsm_delete_takes(const struct tsm_delete *d, const struct tsm_delete_choice *c,
                       struct tsm_str key);
 
+/* Cuts a span to the range of the delete. False: there is no such span, or it is after that. */
+bool tsm_delete_span(const struct tsm_delete *d, struct tsm_delete_times times, size_t i,
+                     int64_t *first, int64_t *last);
+
 /* What a delete does to a file. It is prepared while writers go on. Then they wait for a moment
  * while it is committed. */
 struct tsm_delete_step {
@@ -37,6 +41,7 @@ struct tsm_delete_files {
         struct tsm_reader *r;
     } * items;
     size_t n, cap;
+    bool locked; /* no merge is at work, so those that are missing or damaged do not matter */
 };
 
 /* The caller holds the lock of deletes from here to the commit, so nobody else changes tombstones.
