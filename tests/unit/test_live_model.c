@@ -559,12 +559,41 @@ static void test_file_from_before_a_delete_is_not_reused(void **state)
     tsm_engine_close(world.engine);
 }
 
+/* The files lack what was in memory, and then go one by one. */
+static void test_query_does_not_read_the_rest_of_a_dropped_shard(void **state)
+{
+    const struct tsm_str db = TSM_STR("db0"), rp = TSM_STR("autogen");
+    struct tsm_engine_fence *f;
+    struct tsm_shard *s;
+    struct tsm_err err;
+    (void)state;
+    assert_int_equal(tsm_fs_remove_tree(&tsm_fs_posix, temp_dir, NULL), TSM_OK);
+    open_world();
+    for (int i = 0; i < DATABASES; i++) {
+        must(tsm_engine_change_meta(world.engine, create, database_name(i), &err), &err);
+        write_lines(database_name(i), TSM_STR("m,h=0 a=1i 1\n"));
+    }
+    must(tsm_engine_sync(world.engine, &err), &err);
+    write_lines("db0", TSM_STR("m,h=0 a=2i 1\n"));
+    must(tsm_engine_change_meta(world.engine, drop, database_name(0), &err), &err);
+    must(tsm_engine_drop(world.engine, db, TSM_STR(""), 0, &f, &err), &err);
+    assert_int_equal(tsm_engine_read_series(world.engine, db, rp, 1, NULL, &s, &err),
+                     TSM_ENOTFOUND);
+    must(tsm_engine_read_series(world.engine, TSM_STR("db1"), rp, 2, NULL, &s, &err), &err);
+    tsm_engine_release_shard(world.engine, s);
+    must(tsm_engine_remove(world.engine, f, &err), &err);
+    tsm_engine_lift(world.engine, f);
+    tsm_engine_close(world.engine);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_all_at_once, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(test_file_from_before_a_delete_is_not_reused, make_temp,
                                         remove_temp),
+        cmocka_unit_test_setup_teardown(test_query_does_not_read_the_rest_of_a_dropped_shard,
+                                        make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

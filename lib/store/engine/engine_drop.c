@@ -114,6 +114,7 @@ static int remove_database(struct tsm_engine *e, const struct tsm_engine_fence *
 int tsm_engine_drop(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp, uint64_t shard,
                     struct tsm_engine_fence **f, struct tsm_err *err)
 {
+    atomic_fetch_add(&e->drops_begun, 1);
     drop_from_memory(e, db, rp, shard);
     forget_readers(e, db, rp, shard);
     return tsm_engine_fence(e, db, rp, shard, f, err);
@@ -128,6 +129,7 @@ int tsm_engine_remove(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
     else if (rc == TSM_OK)
         rc = f->rp.n ? remove_policy(e, f, f->rp, &cause) : remove_database(e, f, &cause);
     forget_readers(e, f->db, f->rp, f->shard);
+    atomic_fetch_add(&e->drops_done, rc == TSM_OK && !f->removed);
     tsm_engine_note_removed(e, f, 0, rc, &cause);
     if (rc != TSM_OK && err)
         *err = cause;
@@ -140,15 +142,19 @@ int tsm_engine_clear(struct tsm_engine *e, struct tsm_engine_fence *f, struct ts
     return tsm_engine_remove(e, f, err);
 }
 
-/* A flush expects the folder of a shard to stay, unless the drop has come meanwhile. */
-static int remake_folder(struct tsm_engine *e, uint64_t shard, const char *dir, struct tsm_err *err)
+bool tsm_engine_lists_shard(const struct tsm_engine *e, uint64_t shard)
 {
     struct tsm_database *db;
     struct tsm_rp *rp;
     struct tsm_shard_group *g;
+    return tsm_meta_find_shard(&e->meta, shard, &db, &rp, &g) && !g->deleted_at;
+}
+
+/* A flush expects the folder of a shard to stay, unless the drop has come meanwhile. */
+static int remake_folder(struct tsm_engine *e, uint64_t shard, const char *dir, struct tsm_err *err)
+{
     pthread_mutex_lock(&e->meta_mutex);
-    bool live = tsm_meta_find_shard(&e->meta, shard, &db, &rp, &g) && !g->deleted_at;
-    int rc = live ? tsm_fs_make_dirs(e->fs, dir, err) : TSM_OK;
+    int rc = tsm_engine_lists_shard(e, shard) ? tsm_fs_make_dirs(e->fs, dir, err) : TSM_OK;
     pthread_mutex_unlock(&e->meta_mutex);
     return rc;
 }

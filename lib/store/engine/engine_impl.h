@@ -162,6 +162,8 @@ struct tsm_engine {
     _Atomic uint64_t deletes;       /* counts deletes in the files of a shard */
     struct tsm_finder shard_finder; /* finds the others by their id */
 
+    _Atomic uint64_t drops_begun, drops_done; /* they differ while dropped shards have files */
+
     struct tsm_engine_stop *_Atomic stops; /* only grows, by the writer */
     atomic_bool many_names;                /* of fields: they took too much memory lately */
 
@@ -379,6 +381,8 @@ void tsm_engine_prepare_files(struct tsm_engine *e, const struct tsm_engine_work
 /* When readers hold too much memory whose points are in files, tells those with the oldest
  * memtables to give up. The caller holds the fair lock. */
 void tsm_engine_limit_readers(struct tsm_engine *e);
+/* Whether the catalog has the shard. The caller holds meta_mutex. */
+bool tsm_engine_lists_shard(const struct tsm_engine *e, uint64_t shard);
 
 /* ---- engine_log.c ---------------------------------------------------------------------------- */
 

@@ -49,7 +49,8 @@ struct reading {
     struct tsm_account *account; /* of the reader: what is made for it alone */
     struct tsm_cached_shard *cached;
     struct tsm_open_files *files;
-    bool known; /* the engine has the shard open */
+    bool for_query; /* an earlier delete still reads a dropped shard */
+    bool known;     /* the engine has the shard open */
     uint32_t shard;
     uint64_t installed; /* how often files had taken the place of memory */
     bool flushing;
@@ -410,14 +411,29 @@ static int admit(const struct reading *r, uint64_t id, const struct tsm_damage *
                : rc;
 }
 
+/* Its files may have been removed in part. done: e->drops_done before they were opened. */
+static bool was_dropped(struct tsm_engine *e, uint64_t id, uint64_t done)
+{
+    if (atomic_load(&e->drops_begun) == done)
+        return false;
+    pthread_mutex_lock(&e->meta_mutex);
+    bool listed = tsm_engine_lists_shard(e, id);
+    pthread_mutex_unlock(&e->meta_mutex);
+    return !listed;
+}
+
 static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *damage,
                       struct tsm_shard **s, struct tsm_err *err)
 {
     struct tsm_live l = {0};
     int rc = tsm_engine_stopped(r->e, id, err);
     if (rc == TSM_OK) {
+        uint64_t done = atomic_load(&r->e->drops_done);
         rc = take_all(r, id, err);
-        rc = admit(r, id, damage, rc, err);
+        if (r->for_query && was_dropped(r->e, id, done))
+            rc = tsm_err_set(err, TSM_ENOTFOUND, "%s: the shard was dropped", r->cached->dir);
+        else
+            rc = admit(r, id, damage, rc, err);
     }
     if (rc != TSM_OK) {
         drop_tables(r);
@@ -439,27 +455,16 @@ static int read_shard(struct reading *r, uint64_t id, const struct tsm_damage *d
     return rc;
 }
 
-int tsm_engine_read_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
-                          uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
-                          struct tsm_err *err)
-{
-    int rc = tsm_engine_read_series(e, db, rp, shard, damage, s, err);
-    if (rc == TSM_OK)
-        rc = tsm_shard_number(*s, err);
-    if (rc != TSM_OK) {
-        tsm_engine_release_shard(e, *s);
-        *s = NULL;
-    }
-    return rc;
-}
-
-int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
-                           uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
-                           struct tsm_err *err)
+static int open_shard(struct tsm_engine *e, bool for_query, struct tsm_str db, struct tsm_str rp,
+                      uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
+                      struct tsm_err *err)
 {
     struct tsm_account *account = tsm_account_enter(NULL); /* the cache is not the reader's */
     char *dir = tsm_path_shard(e->dir, db, rp, shard);
-    struct reading r = {.e = e, .account = account, .cached = tsm_shard_cache_take(e->cache, dir)};
+    struct reading r = {.e = e,
+                        .account = account,
+                        .for_query = for_query,
+                        .cached = tsm_shard_cache_take(e->cache, dir)};
     *s = NULL;
     pthread_mutex_lock(&r.cached->mutex);
     int rc = read_shard(&r, shard, damage, s, err);
@@ -474,4 +479,25 @@ int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_s
     tsm_free(dir);
     tsm_account_enter(account);
     return rc;
+}
+
+int tsm_engine_read_shard(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
+                          uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
+                          struct tsm_err *err)
+{
+    int rc = open_shard(e, false, db, rp, shard, damage, s, err);
+    if (rc == TSM_OK)
+        rc = tsm_shard_number(*s, err);
+    if (rc != TSM_OK) {
+        tsm_engine_release_shard(e, *s);
+        *s = NULL;
+    }
+    return rc;
+}
+
+int tsm_engine_read_series(struct tsm_engine *e, struct tsm_str db, struct tsm_str rp,
+                           uint64_t shard, const struct tsm_damage *damage, struct tsm_shard **s,
+                           struct tsm_err *err)
+{
+    return open_shard(e, true, db, rp, shard, damage, s, err);
 }
