@@ -104,6 +104,8 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
     o->measurement = tsm_str_of(a->measurement ? a->measurement : a->measurement_column);
     o->measurement_column = a->measurement_column != NULL;
     o->tags = tsm_str_of(a->tags);
+    if (a->duplicates)
+        o->duplicates = strcmp(a->duplicates, "keep") == 0 ? TSM_CSV_KEEP_ALL : TSM_CSV_KEEP_LAST;
     o->fields = tsm_str_of(a->fields);
     o->types = tsm_str_of(a->types);
     o->decimal = (char)(a->decimal ? a->decimal[0] : '\0');

@@ -71,6 +71,9 @@ static const struct tsm_option options[] = {
      NULL, NULL, &opt.csv.measurement_column},
     {0, "tags", TSM_OPT_NAMES, "NAMES", "csv: columns that are tags, separated by commas", NULL,
      NULL, &opt.csv.tags},
+    {0, "duplicates", TSM_OPT_CHOICE, "HOW",
+     "csv: of rows with the same series and time, keep all (numbered by a tag) or the last",
+     "keep last", NULL, &opt.csv.duplicates},
     {0, "fields", TSM_OPT_NAMES, "NAMES",
      "csv: columns that are fields, each as NAME or NAME:TYPE (default: all others)", NULL, NULL,
      &opt.csv.fields},
@@ -245,6 +248,7 @@ struct run {
     struct tsm_checkpoint *checkpoint; /* NULL: none is kept */
     struct tsm_buf decided;            /* about the CSV file, until it has a rejected row */
     bool like_csv;                     /* the first line of line protocol */
+    bool lost_rows;                    /* of CSV, by a wrong guess */
 };
 
 static void clear_progress(void *ctx)
@@ -296,6 +300,7 @@ static void warn(void *ctx, const char *message)
 static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
 {
     struct run *run = ctx;
+    run->lost_rows |= news == TSM_CSV_FAILURE;
     if (news == TSM_CSV_DECIDED) {
         tsm_buf_reset(&run->decided);
         tsm_buf_puts(&run->decided, message);
@@ -304,7 +309,8 @@ static void tell_of_csv(void *ctx, enum tsm_csv_news news, const char *message)
                                 : news == TSM_CSV_HINT && opt.common.quiet)
         return;
     clear_progress(ctx);
-    tsm_complain(&program, "%s%s", news == TSM_CSV_DECIDED ? "" : "warning: ", message);
+    tsm_complain(&program, "%s%s",
+                 news == TSM_CSV_DECIDED || news == TSM_CSV_FAILURE ? "" : "warning: ", message);
 }
 
 static bool wait_for_room(void *ctx, enum tsm_room_event event, const char *message)
@@ -623,6 +629,8 @@ static int finish(struct run *run, const struct destination *d, struct tsm_load_
     }
     if (status != TSM_EXIT_OK && !opt.dry_run)
         print_durable(&st);
+    if (run->lost_rows && status == TSM_EXIT_OK)
+        status = TSM_EXIT_FAILED;
     if (st.dropped_fields && !opt.common.quiet)
         tsm_complain(&program,
                      "warning: a field named \"time\" was left out of %" PRIu64

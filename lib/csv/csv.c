@@ -1,6 +1,8 @@
 /* csv/csv.c: makes the tables of a file, and settles its pieces. */
+#include <unistd.h>
+
 #include "base/alloc.h"
-#include "csv/table.h"
+#include "csv/series.h"
 #include "base/banned.h"
 
 /* ---- tables ---------------------------------------------------------------------------------- */
@@ -42,6 +44,15 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
     return TSM_OK;
 }
 
+static void release_sample(struct tsm_csv *csv)
+{
+    tsm_buf_release(&csv->header);
+    tsm_buf_release(&csv->sample);
+    if (csv->context.rest.size)
+        close(csv->context.rest.fd);
+    csv->context.rest.size = 0;
+}
+
 static int begin_first_table(struct tsm_csv *csv, struct tsm_err *err)
 {
     struct tsm_str sample = tsm_buf_view(&csv->sample);
@@ -58,8 +69,7 @@ static int begin_first_table(struct tsm_csv *csv, struct tsm_err *err)
         tsm_err_set(err, rc, "%s: %s", csv->context.name, cause.msg);
     if (rc == TSM_OK)
         tsm_csv_tell_decisions(csv);
-    tsm_buf_release(&csv->header);
-    tsm_buf_release(&csv->sample);
+    release_sample(csv);
     return rc;
 }
 
@@ -157,13 +167,11 @@ static void settle_points(struct tsm_csv *csv, struct tsm_csv_part *part, uint64
             csv->told_of_hour = true;
             tsm_csv_hour_settle(&csv->hour, p, notes[i].later);
         }
-        if (!tsm_csv_is_repeat(&csv->repeats, notes[i].series, p->time, notes[i].fields) ||
-            csv->repeated++)
-            continue;
-        csv->first_repeat = line + p->line;
-        if (csv->context.live) /* its end may never come */
-            tsm_csv_tell(csv, TSM_CSV_LOSS, csv->first_repeat,
-                         "this row replaces an earlier one with the same series and time");
+        struct tsm_csv_seen before;
+        enum tsm_csv_repeat is = tsm_csv_note_row(&csv->repeats, notes[i].series, p->time,
+                                                  notes[i].fields, notes[i].values, &before);
+        if (is != TSM_CSV_NEW)
+            tsm_csv_settle_repeat(csv, part, i, is == TSM_CSV_REPEAT ? &before : NULL, line);
     }
 }
 
@@ -198,7 +206,8 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
 
 bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
-    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour;
+    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting &&
+           !csv->clashes.n && !csv->doubt;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */
@@ -226,6 +235,7 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
     csv->context = *context;
     csv->complete = complete;
     csv->repeats.memory = context->memory;
+    csv->repeats.counting = opt->duplicates == TSM_CSV_KEEP_ALL;
     tsm_buf_str(&csv->header, header);
     tsm_buf_str(&csv->sample, sample);
     read_lists(csv);
@@ -237,11 +247,12 @@ void tsm_csv_close(struct tsm_csv *csv)
 {
     if (!csv)
         return;
-    if (csv->table)
+    if (csv->table) {
         tsm_csv_tell_losses(csv);
+        tsm_csv_tell_repeats(csv);
+    }
     free_table(csv->table);
-    tsm_buf_release(&csv->header);
-    tsm_buf_release(&csv->sample);
+    release_sample(csv);
     tsm_buf_release(&csv->preface);
     tsm_map_release(&csv->types);
     tsm_map_release(&csv->kind_places);

@@ -20,6 +20,7 @@ enum tsm_csv_news {
     TSM_CSV_DECIDED, /* the options that say what was decided, quoted for a shell */
     TSM_CSV_HINT,    /* something may not be as the user wants it */
     TSM_CSV_LOSS,    /* something of the file will not be found in the database */
+    TSM_CSV_FAILURE, /* the same, because of a wrong decision: the load has failed */
 };
 
 /* The file, and where its points go. */
@@ -29,6 +30,11 @@ struct tsm_csv_context {
     int64_t now;         /* for rows without a time */
     bool live;           /* they get tsm_csv_part.now instead */
     size_t memory;       /* for finding rows that replace each other */
+    /* The text behind the sample, if pread(2) gives it; else size is 0. fd is taken over. */
+    struct tsm_csv_rest {
+        int fd;
+        uint64_t from, size; /* of the file */
+    } rest;
     struct tsm_csv_known *known;
     void (*tell)(void *ctx, enum tsm_csv_news news, const char *message);
     void *ctx;
@@ -80,7 +86,7 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
  * its last line end. */
 struct tsm_str tsm_csv_header(const struct tsm_csv *csv);
 /* Whether a later run could go on behind the rows that were settled. It would know neither a
- * further header, nor which half of a repeated hour has come. */
+ * further header, nor which half of a repeated hour has come, nor the numbers of duplicates. */
 bool tsm_csv_may_resume(const struct tsm_csv *csv);
 
 #endif

@@ -29,7 +29,7 @@ void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, co
 
 /* ---- options to paste ------------------------------------------------------------------------ */
 
-static void add_option(struct tsm_buf *out, const char *name, struct tsm_str value)
+void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value)
 {
     static const char safe[] = "%+,-./:=@_";
     bool plain = value.n > 0;
@@ -51,10 +51,10 @@ static void add_option(struct tsm_buf *out, const char *name, struct tsm_str val
 static void add_word(struct tsm_buf *out, const char *name, const char *value)
 {
     if (value)
-        add_option(out, name, tsm_str_of(value));
+        tsm_csv_add_option(out, name, tsm_str_of(value));
 }
 
-static void add_name(struct tsm_buf *list, struct tsm_str name)
+void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name)
 {
     tsm_buf_puts(list, list->len ? "," : "");
     for (size_t i = 0; i < name.n; i++) {
@@ -67,7 +67,7 @@ static void add_name(struct tsm_buf *list, struct tsm_str name)
 static void add_list(struct tsm_buf *out, const char *name, struct tsm_buf *list)
 {
     if (list->len)
-        add_option(out, name, tsm_buf_view(list));
+        tsm_csv_add_option(out, name, tsm_buf_view(list));
     tsm_buf_reset(list);
 }
 
@@ -76,11 +76,12 @@ static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
     const struct tsm_csv_layout *l = &csv->layout;
     add_word(out, "encoding", l->wide ? l->wide : l->encoding ? l->encoding : "UTF-8");
     add_word(out, "line-end", l->cr ? "cr" : "lf");
-    add_option(out, "separator",
-               l->shape.separator == '\t' ? TSM_STR("tab") : tsm_str(&l->shape.separator, 1));
+    tsm_csv_add_option(out, "separator",
+                       l->shape.separator == '\t' ? TSM_STR("tab")
+                                                  : tsm_str(&l->shape.separator, 1));
     tsm_buf_printf(out, " --skip %" PRIu64, l->skip);
     if (csv->opt->columns.n)
-        add_option(out, "columns", csv->opt->columns);
+        tsm_csv_add_option(out, "columns", csv->opt->columns);
     if (csv->table->trim || csv->opt->trim)
         add_word(out, "trim", csv->table->trim ? "yes" : "no");
 }
@@ -88,16 +89,18 @@ static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
 static void add_time(const struct tsm_csv_table *t, struct tsm_buf *out, struct tsm_buf *list)
 {
     static const char *const units[] = {"ns", "us", "ms", "s", "m", "h"};
-    add_name(list, t->time == TSM_CSV_NO_COLUMN ? TSM_STR("now") : t->columns[t->time].name);
+    tsm_csv_add_name(list,
+                     t->time == TSM_CSV_NO_COLUMN ? TSM_STR("now") : t->columns[t->time].name);
     if (t->clock != TSM_CSV_NO_COLUMN)
-        add_name(list, t->columns[t->clock].name);
+        tsm_csv_add_name(list, t->columns[t->clock].name);
     add_list(out, "time", list);
     add_word(out, "time-format", t->times.format);
     add_word(out, "date-order", t->times.order ? tsm_csv_order_name(t->times.order) : NULL);
     for (size_t i = 0; i < sizeof units / sizeof *units; i++)
         if (t->times.unit > 1 && t->times.unit == tsm_precision_unit(tsm_str_of(units[i])))
             add_word(out, "precision", units[i]);
-    add_option(out, "time-zone", t->times.zone ? tsm_zone_name(t->times.zone) : TSM_STR("UTC"));
+    tsm_csv_add_option(out, "time-zone",
+                       t->times.zone ? tsm_zone_name(t->times.zone) : TSM_STR("UTC"));
 }
 
 /* TSM_NONE: it has no value yet, or another type in another measurement. */
@@ -119,21 +122,21 @@ static void add_columns(const struct tsm_csv *csv, struct tsm_buf *out, struct t
     const struct tsm_csv_options *opt = csv->opt;
     const struct tsm_csv_table *t = csv->table;
     if (t->measurement.n)
-        add_option(out, "measurement", t->measurement);
+        tsm_csv_add_option(out, "measurement", t->measurement);
     else if (opt->measurement_column)
-        add_option(out, "measurement-column", opt->measurement);
+        tsm_csv_add_option(out, "measurement-column", opt->measurement);
     tsm_buf_str(list, opt->tags);
     for (size_t i = 0; i < t->ntags && !t->maker && !opt->tags.n; i++)
-        add_name(list, t->columns[t->tags[i].column].name);
+        tsm_csv_add_name(list, t->columns[t->tags[i].column].name);
     add_list(out, "tags", list);
     if (opt->fields.n)
-        add_option(out, "fields", opt->fields);
+        tsm_csv_add_option(out, "fields", opt->fields);
     tsm_buf_str(list, t->maker ? opt->types : TSM_STR(""));
     for (size_t i = 0; i < t->ncolumns && !t->maker; i++) {
         enum tsm_type type = t->columns[i].role == TSM_CSV_FIELD ? type_of_column(t, i) : TSM_NONE;
         if (type == TSM_NONE)
             continue;
-        add_name(list, t->columns[i].name);
+        tsm_csv_add_name(list, t->columns[i].name);
         tsm_buf_printf(list, ":%s", tsm_type_name(type));
     }
     add_list(out, "types", list);
@@ -146,13 +149,15 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
     add_layout(csv, &out);
     add_time(csv->table, &out, &list);
     if (csv->opt->decimal)
-        add_option(&out, "decimal", tsm_str(&csv->opt->decimal, 1));
+        tsm_csv_add_option(&out, "decimal", tsm_str(&csv->opt->decimal, 1));
     else if (csv->comma_seen != csv->point_seen)
         add_word(&out, "decimal", csv->comma_seen ? "," : ".");
     tsm_buf_str(&list, csv->opt->nulls);
     tsm_csv_nulls_seen(csv, &list);
     add_list(&out, "null", &list);
     add_columns(csv, &out, &list);
+    if (csv->opt->duplicates)
+        add_word(&out, "duplicates", csv->opt->duplicates == TSM_CSV_KEEP_ALL ? "keep" : "last");
     if (csv->context.tell)
         csv->context.tell(csv->context.ctx, TSM_CSV_DECIDED, tsm_buf_cstr(&out));
     tsm_buf_release(&out);
@@ -161,25 +166,8 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
 
 /* ---- at the end ------------------------------------------------------------------------------ */
 
-/* Text columns are the likely tags. */
-static void add_remedy(const struct tsm_csv_table *t, struct tsm_buf *out)
-{
-    struct tsm_buf list = {0};
-    for (size_t i = 0; i < t->ncolumns && list.len < 200; i++)
-        if (t->columns[i].role == TSM_CSV_FIELD && type_of_column(t, i) == TSM_STRING &&
-            !tsm_csv_time_name(t->columns[i].name))
-            add_name(&list, t->columns[i].name);
-    tsm_buf_puts(out, "to keep all, delete what was loaded, and tell them apart by");
-    tsm_buf_puts(out, list.len ? "" : " --tags");
-    add_list(out, "tags", &list);
-    tsm_buf_puts(out,
-                 t->times.zone ? " or --time DATE,CLOCK" : ", --time DATE,CLOCK or --time-zone");
-    tsm_buf_release(&list);
-}
-
 void tsm_csv_tell_losses(struct tsm_csv *csv)
 {
-    struct tsm_buf remedy = {0};
     if (csv->hints > HINTS) {
         unsigned more = csv->hints - HINTS;
         csv->hints = 0;
@@ -195,12 +183,4 @@ void tsm_csv_tell_losses(struct tsm_csv *csv)
                      "--types NAME:string stores them as text",
                      csv->dropped, csv->dropped == 1 ? "word was" : "words were",
                      csv->dropped == 1 ? "its" : "their");
-    if (!csv->repeated)
-        return;
-    add_remedy(csv->table, &remedy);
-    tsm_csv_tell(csv, TSM_CSV_LOSS, csv->first_repeat,
-                 "this row replaces an earlier one with the same series and time (%s%" PRIu64
-                 " in all); %s",
-                 csv->repeats.forgot ? "at least " : "", csv->repeated, tsm_buf_cstr(&remedy));
-    tsm_buf_release(&remedy);
 }

@@ -22,6 +22,8 @@ struct tsm_csv_options {
     struct tsm_str types;  /* the same, but other columns stay fields */
     char decimal;          /* '.' or ',' */
     struct tsm_str nulls;  /* words for "no value"; beside the usual ones */
+    /* Of rows with the same series and time. Either choice ends the search for tags. */
+    enum { TSM_CSV_KEEP_ALL = 1, TSM_CSV_KEEP_LAST } duplicates;
 
     /* A column; two, for a date and a clock; or "now", unless a column has that name. */
     struct tsm_str time;

@@ -8,9 +8,7 @@ enum { FIRST_SLOTS = 256, PROBES = 8 };
 
 static uint64_t mix(uint64_t series, int64_t time)
 {
-    unsigned __int128 product = (unsigned __int128)((uint64_t)time ^ series) *
-                                UINT64_C(0x9e3779b97f4a7c15);
-    uint64_t row = ((uint64_t)product ^ (uint64_t)(product >> 64)) + series;
+    uint64_t row = tsm_csv_mix(series, (uint64_t)time);
     row = (row ^ row >> 32) * UINT64_C(0xd6e8feb86659fd93);
     return (row ^ row >> 32) | UINT64_C(1) << 63;
 }
@@ -35,7 +33,7 @@ static bool make_room_for_series(struct tsm_csv_repeats *r)
     size_t n = r->span_slots;
     if (2 * r->nspans < n)
         return true;
-    if (!may_double(n, sizeof *old, r->memory / 4))
+    if (!may_double(n, sizeof *old, r->memory / 2))
         return false;
     r->span_slots = n ? 2 * n : FIRST_SLOTS;
     r->spans = tsm_calloc(r->span_slots, sizeof *r->spans);
@@ -46,25 +44,40 @@ static bool make_room_for_series(struct tsm_csv_repeats *r)
     return true;
 }
 
-/* Whether the time is outside those of the series so far. */
-static bool extends_span(struct tsm_csv_repeats *r, uint64_t series, int64_t time)
+/* NULL: there is no room for a further series. */
+static struct tsm_csv_span *find_span(struct tsm_csv_repeats *r, uint64_t series)
 {
-    if (!make_room_for_series(r))
-        return false;
+    bool room = make_room_for_series(r);
     struct tsm_csv_span *s = span_of(r, series);
-    if (!s->series) {
-        *s = (struct tsm_csv_span){series, time, time};
+    if (!s->series && room) {
+        *s = (struct tsm_csv_span){.series = series, .first = INT64_MAX, .last = INT64_MIN};
         r->nspans++;
+    }
+    return s->series ? s : NULL;
+}
+
+/* Whether the time is outside those of the series so far. */
+static bool extends_span(struct tsm_csv_span *s, int64_t time)
+{
+    if (s->first > s->last) {
+        s->first = s->last = time;
     } else if (time > s->last) {
-        s->last = time;
+        s->from = s->last;
+        s->to = s->last = time;
+        s->rising = false;
     } else if (time < s->first) {
-        s->first = time;
+        s->to = s->first;
+        s->from = s->first = time;
+        s->rising = true;
+    } else if (time > s->from && time < s->to) { /* it is filled from the end that it began at */
+        *(s->rising ? &s->from : &s->to) = time;
     } else {
         return false;
     }
     return true;
 }
 
+/* A full list keeps its first half, and the second half is a ring. */
 static void list_row(struct tsm_csv_repeats *r, struct tsm_csv_seen seen)
 {
     if (r->nrows == r->row_slots && may_double(2 * r->row_slots, sizeof seen, r->memory)) {
@@ -72,25 +85,28 @@ static void list_row(struct tsm_csv_repeats *r, struct tsm_csv_seen seen)
         r->rows = tsm_realloc(r->rows, r->row_slots * sizeof seen);
     }
     r->forgot |= r->nrows >= r->row_slots;
-    r->rows[r->nrows++ & (r->row_slots - 1)] = seen;
+    size_t ring = r->forgot ? r->row_slots / 2 : 0;
+    r->rows[(r->nrows++ & (r->row_slots - 1)) | ring] = seen;
 }
 
-/* Returns the fields that the row had before. A full table gives up another row for it. */
-static uint64_t put_row(struct tsm_csv_repeats *r, struct tsm_csv_seen seen)
+/* The slot of a row; that of a new one has no fields. A full table gives up the highest hash, so
+ * that rows of every age stay. */
+static struct tsm_csv_seen *slot_of(struct tsm_csv_repeats *r, uint64_t row)
 {
     size_t mask = r->row_slots - 1;
+    struct tsm_csv_seen *highest = &r->rows[row & mask];
     for (size_t i = 0; i < PROBES || 2 * r->nrows <= r->row_slots; i++) {
-        struct tsm_csv_seen *s = &r->rows[(seen.row + i) & mask];
-        if (s->row && s->row != seen.row)
-            continue;
-        uint64_t before = s->fields;
-        r->nrows += !s->row;
-        *s = (struct tsm_csv_seen){seen.row, before | seen.fields};
-        return before;
+        struct tsm_csv_seen *s = &r->rows[(row + i) & mask];
+        if (!s->row || s->row == row) {
+            r->nrows += !s->row;
+            s->row = row;
+            return s;
+        }
+        highest = s->row > highest->row ? s : highest;
     }
-    r->rows[(seen.row + (seen.row >> 40) % PROBES) & mask] = seen;
     r->forgot = true;
-    return 0;
+    *highest = (struct tsm_csv_seen){.row = row};
+    return highest;
 }
 
 /* The first n of the old slots are in use, or free. */
@@ -103,27 +119,40 @@ static void rehash(struct tsm_csv_repeats *r, size_t n)
     r->hashed = true;
     for (size_t i = 0; i < n; i++)
         if (old[i].row)
-            put_row(r, old[i]);
+            *slot_of(r, old[i].row) = old[i];
     tsm_free(old);
 }
 
-bool tsm_csv_is_repeat(struct tsm_csv_repeats *r, uint64_t series, int64_t time, uint64_t fields)
+enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time,
+                                     uint64_t fields, uint32_t values, struct tsm_csv_seen *before)
 {
-    const struct tsm_csv_seen seen = {mix(series, time), fields};
-    if (!r->hashed && extends_span(r, series | 1, time)) {
+    const struct tsm_csv_seen seen = {mix(series, time), fields, r->counting ? 0 : values};
+    struct tsm_csv_span *span = find_span(r, series | 1);
+    const bool outside = span && extends_span(span, time);
+    if (outside && !r->hashed) {
+        span->latest = seen;
         list_row(r, seen);
-        return false;
+        return TSM_CSV_NEW;
     }
     if (!r->hashed)
         rehash(r, r->nrows < r->row_slots ? r->nrows : r->row_slots);
     if (2 * r->nrows >= r->row_slots && may_double(r->row_slots, sizeof seen, r->memory))
         rehash(r, r->row_slots);
-    return put_row(r, seen) & fields;
+    struct tsm_csv_seen *slot = slot_of(r, seen.row);
+    *before = span && span->latest.row == seen.row ? span->latest : *slot;
+    const bool repeat = before->fields & fields;
+    slot->fields = before->fields | fields;
+    slot->values = r->counting ? before->values + repeat : values;
+    if (span)
+        span->latest = *slot;
+    if (repeat)
+        return TSM_CSV_REPEAT;
+    return outside || before->fields || !r->forgot ? TSM_CSV_NEW : TSM_CSV_UNCHECKED;
 }
 
 void tsm_csv_repeats_release(struct tsm_csv_repeats *r)
 {
     tsm_free(r->spans);
     tsm_free(r->rows);
-    *r = (struct tsm_csv_repeats){.memory = r->memory};
+    *r = (struct tsm_csv_repeats){.memory = r->memory, .counting = r->counting};
 }

@@ -1,10 +1,10 @@
 /*
  * csv/roles.c: which columns are the measurement, tags and fields. The options decide first, then
- * the form of the table, then the names that the measurement has already.
+ * the form of the table, then the names that the measurement has already, and last the rows.
  */
 #include "base/num.h"
 #include "base/sort.h"
-#include "csv/table.h"
+#include "csv/series.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
 
@@ -59,6 +59,7 @@ static int assign(struct tsm_csv_column *c, enum tsm_csv_role role, struct tsm_e
         return tsm_err_set(err, TSM_EUSAGE, "csv: column '%.*s' is used twice",
                            TSM_CSV_SHOWN(c->name));
     c->role = role;
+    c->listed = role == TSM_CSV_FIELD;
     return TSM_OK;
 }
 
@@ -218,12 +219,12 @@ static void assign_flux(struct tsm_csv_table *t, bool finds_tags)
     }
 }
 
-static bool is_known_tag(const struct assigning *a, struct tsm_str name)
+static unsigned known_as(const struct assigning *a, struct tsm_str name)
 {
     unsigned bits = tsm_csv_known_get(a->csv->context.known, a->t->measurement, name);
     for (size_t i = 0; i < a->nmeasurements; i++)
         bits |= tsm_csv_known_get(a->csv->context.known, a->measurements[i], name);
-    return bits == TSM_CSV_KNOWN_TAG;
+    return bits;
 }
 
 static void find_tags(struct assigning *a)
@@ -234,8 +235,11 @@ static void find_tags(struct assigning *a)
         look_ahead(a);
     for (size_t i = 0; i < t->ncolumns; i++) {
         struct tsm_csv_column *c = &t->columns[i];
-        if (!c->role && c->type == TSM_NONE &&
-            ((before_time && i < t->time) || is_known_tag(a, c->name)))
+        if (c->role || c->type != TSM_NONE)
+            continue;
+        unsigned known = before_time && i < t->time ? TSM_CSV_KNOWN_TAG : known_as(a, c->name);
+        c->stored = known & ~(unsigned)TSM_CSV_KNOWN_TAG;
+        if (known == TSM_CSV_KNOWN_TAG)
             c->role = TSM_CSV_TAG;
     }
 }
@@ -336,6 +340,21 @@ static void number_fields(struct tsm_csv *csv, struct tsm_csv_table *t)
     }
 }
 
+/* Further tables and files get the same tags, also if they have a single series. */
+static void remember_tags(const struct assigning *a)
+{
+    const struct tsm_csv_table *t = a->t;
+    for (size_t i = 0; i < t->ntags; i++) {
+        struct tsm_str name = t->columns[t->tags[i].column].name;
+        if (!t->columns[t->tags[i].column].promoted)
+            continue;
+        if (t->measurement.n)
+            tsm_csv_known_add(a->csv->context.known, t->measurement, name, TSM_CSV_KNOWN_TAG);
+        for (size_t k = 0; k < a->nmeasurements; k++)
+            tsm_csv_known_add(a->csv->context.known, a->measurements[k], name, TSM_CSV_KNOWN_TAG);
+    }
+}
+
 int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                          struct tsm_err *err)
 {
@@ -353,8 +372,12 @@ int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct ts
     if (rc == TSM_OK)
         rc = check_columns(t, err);
     if (rc == TSM_OK) {
-        order_tags(t);
         number_fields(csv, t);
+        rc = tsm_csv_find_series(csv, t, rows, err);
+    }
+    if (rc == TSM_OK) {
+        order_tags(t);
+        remember_tags(&a);
     }
     return rc;
 }

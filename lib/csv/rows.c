@@ -221,6 +221,14 @@ static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
+static uint32_t hash_value(const struct tsm_field *f, uint64_t bit)
+{
+    uint64_t value = f->type == TSM_STRING    ? tsm_hash(f->value.s)
+                     : f->type == TSM_BOOLEAN ? f->value.b
+                                              : f->value.u;
+    return (uint32_t)tsm_csv_mix(bit * UINT64_C(0xd6e8feb86659fd93), value);
+}
+
 /* Appends the fields behind those of the batch; *n is their number. */
 static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *kinds, size_t *n,
                                 struct tsm_csv_note *note)
@@ -243,6 +251,8 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
         if (p->s.cause.len)
             return WRONG;
         note->fields |= p->t->columns[i].bit;
+        if (p->t->guessed)
+            note->values += hash_value(&out->fields[out->nfields + *n], p->t->columns[i].bit);
         ++*n;
     }
     return *n ? VALUE : NO_VALUE;

@@ -29,9 +29,13 @@ struct tsm_csv_column {
     enum tsm_csv_role role;
     /* What annotations say. */
     enum tsm_csv_role annotated;
-    enum tsm_type type;    /* TSM_NONE: nothing */
-    struct tsm_str preset; /* stands for an empty cell */
-    uint64_t bit;          /* of the name, in sets of fields */
+    enum tsm_type type;      /* TSM_NONE: nothing */
+    struct tsm_str preset;   /* stands for an empty cell */
+    uint64_t bit;            /* of the name, in sets of fields */
+    bool listed, stored;     /* as a field: by --fields; in the measurement */
+    bool promoted;           /* to a tag, because rows would clash */
+    struct tsm_str constant; /* the cell of a field in all rows of the sample, or empty */
+    bool label;              /* that could name a series */
 };
 
 /* How the cells of a field of a measurement are read. What is decided stays so. */
@@ -77,6 +81,11 @@ struct tsm_csv_table {
         size_t column;
     } * tags; /* in the order of a series key */
     size_t ntags;
+    /* For csv/series.h. */
+    bool guessed;    /* nobody has said what a series is */
+    uint64_t shared; /* as in tsm_csv_keys */
+    bool *changed;   /* for each column: a row that clashes has another label than the sample */
+    const char *number_tag; /* for duplicates; NULL: they replace each other */
 
     /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
     struct tsm_map groups;
@@ -92,6 +101,7 @@ struct tsm_csv_note {
     uint64_t series; /* a hash, with the field's name if a column has that */
     uint64_t fields; /* bits */
     int64_t later;   /* as of tsm_csv_time() */
+    uint32_t values; /* a hash, if the series are guessed */
 };
 
 struct tsm_csv {
@@ -122,7 +132,12 @@ struct tsm_csv {
     bool told_of_skipped;
     bool told_of_hour, in_hour; /* the second: the last point is in it */
     struct tsm_csv_repeats repeats;
-    uint64_t repeated, first_repeat, valueless, dropped;
+    struct tsm_csv_count {
+        uint64_t n, line; /* of the first */
+    } repeated, clashes, unchecked;
+    uint64_t doubt;         /* the line of an unchecked row that is likely to clash */
+    const char *clash_zone; /* would explain all clashes */
+    uint64_t valueless, dropped;
 };
 
 void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, const char *fmt, ...)
@@ -208,6 +223,10 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
 
 /* ---- news.c ---- */
 
+/* Appends " --name value", quoted for a shell. */
+void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value);
+/* Appends a name to the list of an option. */
+void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
 void tsm_csv_tell_decisions(struct tsm_csv *csv);
 void tsm_csv_tell_losses(struct tsm_csv *csv);
 

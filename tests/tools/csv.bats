@@ -137,8 +137,8 @@ rows() {
 }
 
 @test "rows that replace each other, and rows without a time, are reported, also with -q" {
-    table 'time,room,v\n2024-03-05,a,1\n2024-03-06,a,1\n2024-03-05,b,2\n2024-03-06,b,2\n,sum,6\n' -q
-    [[ $status -eq 3 && $output == *"m.csv:4: this row replaces"*"(2 in all)"*"--tags room"* ]]
+    table 'time,room,v\n2024-03-05,a,1\n2024-03-06,a,1\n2024-03-05,b,2\n2024-03-06,b,2\n,sum,6\n' -q --fields room,v
+    [[ $status -eq 3 && $output == *"m.csv:4: this row replaces"*"(2 in all)"*"--tags"* ]]
     [[ $output == *"1 line was rejected"* ]]
     table 'time,a,b\n2024-03-07,1,\n2024-03-07,,2\n'
     [[ $status -eq 0 && -z $output ]]

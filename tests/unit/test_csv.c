@@ -43,6 +43,7 @@ static char *convert(const char *header, const char *rows, struct tsm_csv_option
     struct tsm_err err;
     if (!opt.time.n && !strstr(header, "time")) /* most of the tests are about other columns */
         opt.time = TSM_STR("now");
+    opt.duplicates = TSM_CSV_KEEP_LAST;
     opt.nanoseconds = opt.has_skip = true;
     tsm_buf_printf(&text, "%s\n%s", header, rows);
     assert_int_equal(tsm_csv_find_layout(&opt, tsm_buf_view(&text), true, &layout, &err), TSM_OK);
@@ -344,7 +345,9 @@ static void repeats_are_found(void **state)
             int time = ordered ? i / SERIES : rand_r(&random) % TIMES;
             uint8_t fields = (uint8_t)(1 + rand_r(&random) % 3);
             uint64_t hash = tsm_hash(tsm_str((const char *)&series, sizeof series));
-            bool is = had[series][time] & fields, said = tsm_csv_is_repeat(&r, hash, time, fields);
+            struct tsm_csv_seen before;
+            enum tsm_csv_repeat answer = tsm_csv_note_row(&r, hash, time, fields, 0, &before);
+            bool is = had[series][time] & fields, said = answer == TSM_CSV_REPEAT;
             assert_true(said == is || (is && r.forgot));
             had[series][time] |= fields;
             repeats += is;

@@ -350,23 +350,38 @@ static struct tsm_str whole_lines(struct tsm_load_reader *r, bool complete)
     return complete ? text : tsm_str(text.p, last ? (size_t)(last + 1 - text.p) : 0);
 }
 
+/* Only a file that has the sample byte for byte can be looked at further on. */
+static struct tsm_csv_rest rest_of_file(const struct tsm_load_reader *r, struct tsm_str sample)
+{
+    char end[256];
+    struct tsm_fs_stat st;
+    if (!r->regular || sample.n < sizeof end || r->fs->fstat(r->fs->ctx, r->fd, &st) != 0 ||
+        st.size <= sample.n ||
+        pread(r->fd, end, sizeof end, (off_t)(sample.n - sizeof end)) != sizeof end ||
+        memcmp(end, sample.p + sample.n - sizeof end, sizeof end) != 0)
+        return (struct tsm_csv_rest){0};
+    int fd = fcntl(r->fd, F_DUPFD_CLOEXEC, 3);
+    return (struct tsm_csv_rest){fd, sample.n, fd < 0 ? 0 : st.size};
+}
+
 static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool complete,
                      struct tsm_err *err)
 {
     const size_t n = r->layout.rows;
     const int64_t now = tsm_now();
     struct tsm_str rows = tsm_str(text.p + n, text.n - n);
+    rows.n = complete ? rows.n : whole_records(r, rows);
     const struct tsm_csv_context context = {
         .name = r->file->name,
         .stem = r->stem,
         .now = now - now % r->opt->unit,
         .live = !r->regular,
         .memory = r->opt->memory / 2,
+        .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
         .known = &r->known,
         .tell = r->opt->csv_news,
         .ctx = r->opt->ctx,
     };
-    rows.n = complete ? rows.n : whole_records(r, rows);
     r->file->csv = tsm_csv_open(&r->opt->csv_options, &r->layout, tsm_str(text.p, n), rows,
                                 complete, &context);
     if (!r->csv_database.n)

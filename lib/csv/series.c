@@ -1,0 +1,320 @@
+/* csv/series.c: what becomes of rows with the same series and time, in the sample and later. */
+#include "csv/series.h"
+
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/banned.h"
+
+#define NUMBER_TAG "duplicate"
+
+static bool lacks_time(const struct tsm_csv_table *t)
+{
+    return t->time == TSM_CSV_NO_COLUMN || t->arrivals;
+}
+
+/* The option for the tags that the table has, and for further columns. Nothing without those. */
+static void add_tags(const struct tsm_csv_table *t, const bool *further, struct tsm_buf *out)
+{
+    struct tsm_buf list = {0};
+    bool any = false;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        any |= further[i];
+        if (further[i] || t->columns[i].role == TSM_CSV_TAG)
+            tsm_csv_add_name(&list, t->columns[i].name);
+    }
+    if (any)
+        tsm_csv_add_option(out, "tags", tsm_buf_view(&list));
+    tsm_buf_release(&list);
+}
+
+/* ---- the sample ------------------------------------------------------------------------------ */
+
+struct survey {
+    size_t rows;
+    uint32_t lines;
+    int64_t first, last;
+    bool repeats; /* two rows have the same series and time */
+    bool labels;  /* some field could become a tag */
+    bool ended;   /* by a further header */
+};
+
+static void note_constants(struct tsm_csv_table *t, const struct tsm_str *cells, struct survey *v)
+{
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        struct tsm_csv_column *c = &t->columns[i];
+        if (v->rows) {
+            c->constant.n = c->constant.n && tsm_str_eq(c->constant, cells[i]) ? cells[i].n : 0;
+            continue;
+        }
+        struct tsm_str cell = tsm_csv_trim(cells[i]);
+        if (c->role != TSM_CSV_FIELD || c->listed || i == t->value_column || cell.n == 0)
+            continue;
+        c->constant = tsm_arena_str(&t->arena, cells[i]);
+        c->label = tsm_csv_content(c, cell) == TSM_CSV_LABELS;
+        v->labels |= c->label && !c->stored;
+    }
+}
+
+/* A quick pass, which is all that most files need. */
+static struct survey survey(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows)
+{
+    struct tsm_csv_repeats seen = {.memory = csv->context.memory};
+    struct tsm_csv_seen before;
+    struct tsm_arena arena = {0};
+    struct survey v = {0};
+    struct tsm_csv_scan s;
+    enum tsm_csv_step step;
+    tsm_csv_scan_begin(&s, t, rows, &arena);
+    while ((step = tsm_csv_scan_next(&s)) && step != TSM_CSV_HEADER) {
+        if (step != TSM_CSV_ROW)
+            continue;
+        note_constants(t, s.cells, &v);
+        v.last = s.time_text.n ? s.time : 0;
+        v.first = v.rows++ ? v.first : v.last;
+        v.repeats = v.repeats || tsm_csv_note_row(&seen, tsm_csv_series_of(&s), v.last, 1, 0,
+                                                  &before) != TSM_CSV_NEW;
+    }
+    v.ended = step == TSM_CSV_HEADER;
+    v.lines = s.lines;
+    tsm_csv_scan_end(&s);
+    tsm_arena_release(&arena);
+    tsm_csv_repeats_release(&seen);
+    return v;
+}
+
+static void add_cause(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys, uint64_t line,
+                      struct tsm_buf *out)
+{
+    if (lacks_time(t)) {
+        tsm_buf_puts(out, "no column has times, so different rows would replace each other: name "
+                          "one by --time, or take the time of arrival");
+        return;
+    }
+    tsm_buf_puts(out, "different rows have the same time, and would replace each other");
+    if (line)
+        tsm_buf_printf(out, " (line %" PRIu64 ")", line);
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        if (keys->columns[i] && t->columns[i].stored) {
+            tsm_buf_printf(out, "; '%.*s' is stored as a field, so a new measurement is best",
+                           TSM_CSV_SHOWN(t->columns[i].name));
+            break;
+        }
+    }
+    if (keys->zone)
+        tsm_buf_puts(out, "; clocks are put back at that hour, so name the zone of the file");
+}
+
+static int refuse(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys, uint64_t line,
+                  struct tsm_err *err)
+{
+    struct tsm_buf text = {0}, tags = {0};
+    add_cause(t, keys, line, &text);
+    tsm_buf_puts(&text, ": give");
+    if (keys->time != TSM_CSV_NO_COLUMN) {
+        tsm_csv_add_option(&text, "time", t->columns[keys->time].name);
+        tsm_buf_puts(&text, " or");
+    }
+    tsm_buf_puts(&tags, lacks_time(t) ? " --time now" : "");
+    add_tags(t, keys->columns, &tags);
+    const char *given = tsm_buf_cstr(&tags);
+    if (keys->zone)
+        tsm_buf_printf(&text, "%s --time-zone %s or", given, keys->zone);
+    if (keys->verdict == TSM_CSV_TOO_FEW)
+        tsm_buf_printf(&text, "%s --duplicates keep or%s --duplicates last", given, given);
+    else
+        tsm_buf_printf(&text, "%s or --duplicates keep or --duplicates last", given);
+    int rc = tsm_err_set(err, TSM_EUSAGE, "csv: %s", tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    tsm_buf_release(&tags);
+    return rc;
+}
+
+static void make_tags(struct tsm_csv *csv, struct tsm_csv_table *t, const bool *columns)
+{
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        struct tsm_csv_column *c = &t->columns[i];
+        if (!columns[i])
+            continue;
+        c->role = TSM_CSV_TAG;
+        c->promoted = true;
+        c->constant.n = 0;
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0, "'%.*s' tells rows of one time apart, so it is a tag",
+                     TSM_CSV_SHOWN(c->name));
+    }
+}
+
+static bool has_given_roles(const struct tsm_csv_options *opt, const struct tsm_csv_table *t)
+{
+    bool given = opt->tags.n || opt->fields.n;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        given |= t->columns[i].annotated == TSM_CSV_TAG;
+    return given;
+}
+
+static bool has_constants(const struct tsm_csv_table *t, bool labels)
+{
+    bool any = false;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        any |= t->columns[i].constant.n && (t->columns[i].label || !labels);
+    return any;
+}
+
+/* The tag that numbers rows must not be a column. */
+static void name_number_tag(struct tsm_csv_table *t)
+{
+    t->number_tag = NUMBER_TAG;
+    while (tsm_csv_column(t, tsm_str_of(t->number_tag)))
+        t->number_tag = tsm_arena_printf(&t->arena, "%s_", t->number_tag);
+}
+
+int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
+                        struct tsm_err *err)
+{
+    const bool given = has_given_roles(csv->opt, t);
+    struct tsm_csv_keys keys = {0};
+    struct tsm_buf more = {0};
+    int rc = TSM_OK;
+    t->changed = tsm_arena_calloc(&t->arena, t->ncolumns);
+    if (csv->opt->duplicates == TSM_CSV_KEEP_ALL)
+        name_number_tag(t);
+    t->guessed = !csv->opt->duplicates && (lacks_time(t) ? !csv->opt->time.n : !given);
+    if (!t->guessed && (given || csv->opt->duplicates || csv->context.live))
+        return TSM_OK;
+    const struct survey v = survey(csv, t, rows);
+    if (csv->context.rest.size && !v.ended && !t->maker && !lacks_time(t) &&
+        (v.labels || has_constants(t, false))) {
+        tsm_buf_str(&more, rows);
+        rc = tsm_csv_probe(csv, t, v.first, v.last, &more, err);
+    }
+    if (rc == TSM_OK && (v.repeats || more.len > rows.n))
+        tsm_csv_find_keys(csv, t, more.len ? tsm_buf_view(&more) : rows, &keys);
+    tsm_buf_release(&more);
+    t->shared = keys.shared;
+    if (keys.verdict == TSM_CSV_SURE && !(lacks_time(t) && t->guessed))
+        make_tags(csv, t, keys.columns);
+    else if (keys.verdict && t->guessed && !csv->table)
+        rc = refuse(t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
+    return rc;
+}
+
+/* ---- later rows ------------------------------------------------------------------------------ */
+
+/* Notes in which labels the row leaves the one value of the sample. Returns whether it does. */
+static bool note_changes(struct tsm_csv *csv, const struct tsm_point *p, bool clash)
+{
+    struct tsm_csv_table *t = csv->table;
+    struct tsm_arena arena = {0};
+    struct tsm_csv_scan s;
+    bool any = false;
+    tsm_csv_scan_begin(&s, t, p->text, &arena);
+    bool sound = tsm_csv_scan_next(&s) == TSM_CSV_ROW;
+    for (size_t i = 0; sound && i < t->ncolumns; i++) {
+        const struct tsm_csv_column *c = &t->columns[i];
+        if (c->constant.n && c->label && !tsm_str_eq(c->constant, s.cells[i]))
+            any = t->changed[i] = true;
+    }
+    if (sound && clash) {
+        const char *zone = tsm_csv_repeating_zone(&s);
+        csv->clash_zone = !csv->clashes.n || zone == csv->clash_zone ? zone : NULL;
+    }
+    tsm_csv_scan_end(&s);
+    tsm_arena_release(&arena);
+    return any;
+}
+
+static void number_point(const struct tsm_csv_table *t, struct tsm_point *p, uint64_t number,
+                         struct tsm_arena *arena)
+{
+    struct tsm_buf key = {0};
+    tsm_buf_str(&key, p->raw_key);
+    tsm_buf_printf(&key, ",%s=%" PRIu64, t->number_tag, number);
+    p->raw_key = tsm_arena_str(arena, tsm_buf_view(&key));
+    p->hash = tsm_hash(p->raw_key);
+    tsm_buf_release(&key);
+}
+
+/* Returns whether it is the first. */
+static bool count(struct tsm_csv_count *c, uint64_t line)
+{
+    c->line = c->n ? c->line : line;
+    return c->n++ == 0;
+}
+
+/* Only a hash of all values is kept. So rows with different sets of fields are taken to clash,
+ * unless they complete each other as rows of the sample do. */
+static bool is_clash(const struct tsm_csv_table *t, const struct tsm_csv_note *note,
+                     const struct tsm_csv_seen *before)
+{
+    return note->values != before->values &&
+           (note->fields & before->fields & ~t->shared || !(note->fields & ~before->fields));
+}
+
+void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
+                           const struct tsm_csv_seen *before, uint64_t line)
+{
+    const struct tsm_csv_note *note = (const struct tsm_csv_note *)(void *)part->notes.data + point;
+    const struct tsm_csv_table *t = csv->table;
+    struct tsm_point *p = &part->points->points[point];
+    line += p->line;
+    if (!before) {
+        if (t->guessed || t->number_tag)
+            count(&csv->unchecked, line);
+        if (!csv->doubt && (t->number_tag ||
+                            (t->guessed && has_constants(t, true) && note_changes(csv, p, false))))
+            csv->doubt = line;
+        return;
+    }
+    if (t->number_tag) {
+        number_point(t, p, (uint64_t)before->values + 2, &part->points->arena);
+        return;
+    }
+    bool first = count(&csv->repeated, line);
+    if (t->guessed && is_clash(t, note, before)) {
+        note_changes(csv, p, true);
+        first = count(&csv->clashes, line);
+    }
+    if (first && csv->context.live) /* its end may never come */
+        tsm_csv_tell(csv, TSM_CSV_LOSS, line,
+                     "this row replaces an earlier one with the same series and time");
+}
+
+/* Which rows the tags leave together is not known here, so those are numbered. */
+static void add_remedy(const struct tsm_csv *csv, struct tsm_buf *out)
+{
+    const struct tsm_csv_table *t = csv->table;
+    bool field_stays = false;
+    tsm_buf_puts(out, "to keep all, delete what was loaded, and give");
+    if (csv->clash_zone)
+        tsm_buf_printf(out, " the zone of the file, as --time-zone %s or", csv->clash_zone);
+    for (size_t i = 0; i < t->ncolumns; i++)
+        field_stays |= t->columns[i].role == TSM_CSV_FIELD && !t->changed[i];
+    if (field_stays)
+        add_tags(t, t->changed, out);
+    tsm_buf_puts(out, t->number_tag ? " more --memory, or sort the file by time"
+                      : t->guessed  ? " --duplicates keep"
+                                    : " further --tags, or --duplicates keep");
+}
+
+void tsm_csv_tell_repeats(struct tsm_csv *csv)
+{
+    const struct tsm_csv_count *rows = csv->clashes.n ? &csv->clashes : &csv->repeated;
+    struct tsm_buf remedy = {0};
+    add_remedy(csv, &remedy);
+    if (rows->n)
+        tsm_csv_tell(csv, csv->clashes.n ? TSM_CSV_FAILURE : TSM_CSV_LOSS, rows->line,
+                     "this row replaces an earlier one with the same series and time%s (%s%" PRIu64
+                     " in all); %s",
+                     csv->clashes.n ? ", but other values" : "",
+                     csv->repeats.forgot ? "at least " : "", rows->n, tsm_buf_cstr(&remedy));
+    if (csv->doubt && !csv->clashes.n)
+        tsm_csv_tell(csv, TSM_CSV_FAILURE, csv->doubt,
+                     "this row may replace a different one, which is no longer in memory; %s",
+                     tsm_buf_cstr(&remedy));
+    else if (csv->unchecked.n && !csv->clashes.n)
+        tsm_csv_tell(csv, TSM_CSV_HINT, csv->unchecked.line,
+                     "this row is out of order, and was compared with only a part of the earlier "
+                     "ones (%" PRIu64 " in all); more --memory finds all duplicates",
+                     csv->unchecked.n);
+    tsm_buf_release(&remedy);
+}

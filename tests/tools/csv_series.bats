@@ -1,0 +1,130 @@
+#!/usr/bin/env bats
+# tests/tools/csv_series.bats: different rows of one time do not replace each other unnoticed.
+bats_require_minimum_version 1.5.0
+load ../lib/testbed
+
+setup() {
+    enter_test
+    export TSM_DATA=data TSM_DB=db
+}
+
+# table ROW...: loads them as m.csv. T1 to T9 stand for times.
+table() {
+    printf '%s\n' "$@" | sed 's/T\([1-9]\)/2024-03-05 10:0\1/' >m.csv
+    fresh m.csv
+}
+
+fresh() {
+    rm -rf data
+    run tsm-ingest "$@"
+    echo "$status: $output"
+}
+
+stored() {
+    tsm-inspect export -b db data | grep -v '^#'
+}
+
+# has STATUS ROWS SERIES: ROWS counts the values of v.
+has() {
+    [ "$status" -eq "$1" ]
+    stored >points || true
+    [ "$(grep -c '[ ,]v=' points)" -eq "$2" ]
+    [ "$(cut -d' ' -f1 points | LC_ALL=C sort -u | xargs)" = "$3" ]
+}
+
+# advised STATUS OPTIONS: they are the first that the message names. Loads the file with them.
+advised() {
+    [[ $status -eq $1 && "$output or" == *" give $2 or"* ]]
+    [[ $1 -ne 2 || -z $(stored) ]]
+    eval "fresh $2 m.csv"
+}
+
+# series NAME FROM TO: a row for each second.
+series() {
+    seq "$((1600000000 + $2))" "$((1600000000 + $3))" | sed "s/\$/,$1,1/"
+}
+
+@test "the columns that name the series become tags, and no others" {
+    table time,note,state,host,disk,v T1,p,ok,a,x,1 T1,q,ok,a,y,1 T1,r,ok,b,x,1 T2,s,ok,b,x,1
+    has 0 4 'm,disk=x,host=a m,disk=x,host=b m,disk=y,host=a'
+    fresh -n m.csv
+    [[ $output == *' --tags disk,host --types note:string,state:string,v:float'* ]]
+    table time,status,id,v T1,ok,07,1 T1,ok,8,2
+    has 0 2 'm,id=07 m,id=8'
+    table time,room,v T1,a,1 T2,b,2
+    has 0 2 m
+    table time,register,v T1,1.8.0,on T1,2.8.0,off
+    has 0 2 'm,register=1.8.0 m,register=2.8.0'
+}
+
+@test "a second file gets the same tags, but a stored field stays one" {
+    table time,room,v T1,a,1 T1,b,2
+    printf 'time,room,v\n2024-03-06,a,3\n' >n.csv
+    fresh --measurement m m.csv n.csv
+    has 0 3 'm,room=a m,room=b'
+    fresh --measurement m n.csv
+    run tsm-ingest m.csv
+    [[ $output == *"'room' is stored as a field"*'give --tags room or'* ]]
+    has 2 1 m
+}
+
+@test "other rows that differ are refused, with options that keep them all" {
+    table 'time,status,depth,v' T1,ok,5,1 T1,ok,10,2 T2,ok,5,3 T2,ok,10,4
+    advised 2 '--tags depth'
+    has 0 4 'm,depth=10 m,depth=5'
+    table time,v T1,1 T1,2 T2,3 T1,4
+    advised 2 '--duplicates keep'
+    has 0 4 'm m,duplicate=2 m,duplicate=3'
+    table time,room,v T1,a,1.5 T1,b,2 T2,a,3 T2,b,4 T2,b,5
+    advised 2 '--tags room --duplicates keep'
+    has 0 5 'm,duplicate=2,room=b m,room=a m,room=b'
+    table 'time,valid at,v' 'T1,2024-04-01 08:00,1' 'T1,2024-04-01 09:00,2'
+    advised 2 "--time 'valid at'"
+    has 0 2 m
+    table room,v a,1 b,2
+    advised 2 '--time now --tags room'
+    has 0 2 'm,room=a m,room=b'
+    table time,sky,v '2024-10-27 '{00:30,02:30}',fog,1' '2024-10-27 02:30,rain,2'
+    advised 2 '--time-zone Europe/Berlin'
+    has 0 3 m
+}
+
+@test "rows that repeat or complete each other get a warning, and options win" {
+    table time,room,v,w T1,a,1, T1,a,1.0,NaN T2,a,2, T2,a,,3
+    [[ $output == *'warning: m.csv:3: this row replaces'* ]]
+    has 0 2 m
+    table time,site,room,v T1,s,a,1 T1,s,b,2
+    fresh --tags site m.csv
+    has 0 1 m,site=s
+    fresh --fields room,v m.csv
+    has 0 1 m
+    fresh --duplicates last m.csv
+    [[ $output == *'warning: m.csv:3: this row replaces'* ]]
+    has 0 1 m
+}
+
+@test "a file that is sorted by series gets its tags; if it is compressed, the load fails" {
+    { echo timestamp,room,v; series a 1 20000; series b 19001 20000; } >m.csv
+    fresh --memory 32M m.csv
+    has 0 21000 'm,room=a m,room=b'
+    gzip -1k m.csv
+    fresh -q --memory 32M m.csv.gz
+    advised 1 '--tags room --duplicates keep'
+    has 0 21000 'm,room=a m,room=b'
+    { echo timestamp,room,v; series a 30001 60000; series b 1 10000; } >m.csv
+    fresh --memory 32M m.csv
+    has 0 40000 m
+}
+
+@test "the load also fails when the rows that are replaced are no longer in memory" {
+    { echo timestamp,room,v; series a 1 150000; } >first
+    cat first <(series b 70000 70000) | gzip -1 >m.csv.gz
+    fresh -n --memory 32M m.csv.gz
+    [[ $status -eq 1 && $output == *':150002: this row may replace'*'--tags room'* ]]
+    cat first <(series a 1 5 | sed 's/1$/2/') | gzip -1 >m.csv.gz
+    fresh -n --memory 32M m.csv.gz
+    [[ $status -eq 1 && $output == *':150002: this row replaces'*'other values'* ]]
+    cat first <(series a 1 150000) | gzip -1 >m.csv.gz
+    fresh -n --memory 32M m.csv.gz
+    [[ $status -eq 0 && $output == *'compared with only a part'* ]]
+}
