@@ -110,6 +110,34 @@ static int list_tags(const struct tsm_report_view *v, uint64_t top, struct tsm_s
     return tsm_rowset_end(&r, c, err);
 }
 
+#define SIZE_COLUMNS "values:i bytes:i percent:f evicted_bytes:i bytes_per_value:f"
+
+static int list_largest(const struct tsm_report_view *v, bool fields, uint64_t top,
+                        struct tsm_sink *sink, struct tsm_err *err)
+{
+    const struct tsm_report_size *sizes = fields ? v->field_sizes : v->measurement_sizes;
+    size_t n = fields ? v->nfields : v->nmeasurements;
+    const char *name = fields ? "largest_fields" : "largest_measurements";
+    const char *columns = fields ? "database:s measurement:s field:s " SIZE_COLUMNS
+                                 : "database:s measurement:s " SIZE_COLUMNS;
+    struct tsm_rowset r;
+    int c = tsm_rowset_begin(&r, sink, tsm_str_of(name), true, columns, err);
+    for (size_t i = 0; i < n && i < top && c == TSM_OK; i++) {
+        const struct tsm_report_size *s = &sizes[i];
+        tsm_rowset_text(&r, s->db);
+        tsm_rowset_text(&r, s->measurement);
+        if (fields)
+            tsm_rowset_text(&r, s->field);
+        tsm_rowset_int(&r, (int64_t)s->values);
+        tsm_rowset_int(&r, (int64_t)s->bytes);
+        tsm_rowset_float(&r, ratio(100 * s->bytes, v->file_bytes));
+        tsm_rowset_int(&r, (int64_t)s->evicted);
+        tsm_rowset_float(&r, ratio(s->bytes + s->evicted, s->values));
+        c = tsm_rowset_next(&r, err);
+    }
+    return tsm_rowset_end(&r, c, err);
+}
+
 static int print_report(struct tsm_inspect *in, const struct tsm_report_view *v,
                         struct tsm_err *err)
 {
@@ -122,6 +150,10 @@ static int print_report(struct tsm_inspect *in, const struct tsm_report_view *v,
         c = list_measurements(v, top, sink, err);
     if (c == TSM_OK)
         c = list_tags(v, top, sink, err);
+    if (c == TSM_OK)
+        c = list_largest(v, false, top, sink, err);
+    if (c == TSM_OK)
+        c = list_largest(v, true, top, sink, err);
     return tsm_inspect_close_sink(in, sink, "table", c, err);
 }
 

@@ -37,8 +37,8 @@ static const struct tsm_option options[] = {
     {0, "header", TSM_OPT_FLAG, NULL,
      "export and diff: add comments with database and policy, for influx -import", NULL, NULL,
      &in.header},
-    {0, "top", TSM_OPT_COUNT, "N", "report: how many measurements and tags to list (default 20)",
-     "0..1000000", NULL, &in.top},
+    {0, "top", TSM_OPT_COUNT, "N", "report: the length of each ranking (default 20)", "0..1000000",
+     NULL, &in.top},
     {0, "skip-corrupt", TSM_OPT_FLAG, NULL,
      "skip damaged data and report it; the exit status is still 5", NULL, NULL, &in.skip_corrupt},
     {0, "pool", TSM_OPT_STRING, "URL", "verify and repair: current location of the backup's pool",
@@ -75,7 +75,7 @@ static const struct tsm_program program = {
                "  dump      keys of TSM files (with --blocks: their blocks); entries of\n"
                "            tombstones and logs, shards of meta.db\n"
                "  export    all points as line protocol, without overwritten and deleted ones\n"
-               "  report    series, values by measurement and tag, bytes by value and encoding\n"
+               "  report    bytes by measurement, field and encoding; series and tag values\n"
                "  diff A B  what A lacks, as line protocol: points that only B has, and points\n"
                "            with another value in B. Both may also be servers: http://...\n"
                "  repair    rewrite damaged files from their intact parts; keep the old ones\n"

@@ -320,7 +320,9 @@ killed() {
         tsm-inspect dump --blocks -f jsonl "$(first_file)" | jq -c '[.key, .values, .first, .last]'
         tsm-inspect dump --summaries -f jsonl "$(first_file)" | jq -c 'del(.name)'
         tsm-inspect dump --series "$(first_file)"
-        tsm-inspect report -f json data | jq 'del(.encodings, (.. | .bytes?, .bytes_per_value?))'
+        tsm-inspect report -f json data |
+            jq 'del(.encodings, (.. | .bytes?, .bytes_per_value?, .percent?)) |
+                (.largest_measurements, .largest_fields) |= sort'
     }
     facts >before
     [ "$(grep -c 'm,host=h1#!~#u' before)" -ge 7 ]
@@ -329,6 +331,51 @@ killed() {
     facts | diff before -
     tsm-inspect report -f json data |
         jq -e ".total.bytes == $(bytes) and any(.encodings[]; .value_encoding == \"decimal\")"
+}
+
+# Two equal fields with irregular times, a constant, and many series that are mostly index.
+uneven() {
+    awk 'BEGIN {
+        for (i = 0; i < 20000; i++) {
+            v = int(rand() * 100)
+            printf "mains a=%d,b=%d %d%06d\n", v, v, i + 1, rand() * 999999
+            printf "flat v=1 %d\n", i
+        }
+        for (i = 0; i < 50; i++) printf "switch,id=%d v=1 1\n", i }'
+}
+
+@test "report ranks measurements and fields by their part of the disk" {
+    # shellcheck disable=SC2016 # a variable of jq
+    adds_up='.total.bytes as $all | all(.largest_measurements, .largest_fields;
+        (map(.bytes) | add - $all | fabs) < 3 and (map(.percent) | add | round) == 100)'
+    for format in none all; do
+        rm -rf data
+        uneven | put --dense $format
+        tsm-inspect report --top 1 -f json data |
+            jq -e '[.measurements, .largest_measurements, .largest_fields | .[].measurement] ==
+                ["switch", "mains", "mains"]'
+        tsm-inspect report -f json data >here
+        jq -e "$adds_up" here
+        jq -e '.largest_fields[:2] | .[0].bytes == .[1].bytes and
+            map(.field, .values, .evicted_bytes) == ["a", 20000, 0, "b", 20000, 0]' here
+    done
+    folder -q -d data --evict
+    tsm-inspect report -f json data >away
+    jq -e "$adds_up" away
+    jq -es '(.[0].measurements | map(.bytes) | add) ==
+        (.[1].largest_measurements | map(.evicted_bytes) | add)' here away
+}
+
+@test "valueBytes is the size of the files for each value" {
+    for format in none all; do
+        for names in mains flat switch .; do
+            rm -rf data
+            uneven | grep "^$names" | put --dense $format
+            true_figure=$(tsm-inspect report -f json data | jq .total.bytes_per_value)
+            tsm-query -d data -f jsonl "SHOW STATS FOR 'shard'" |
+                jq -e ".valueBytes / $true_figure | debug | . > 0.95 and . < 1.05"
+        done
+    done
 }
 
 @test "a damaged block is found, and repair loses only that one" {

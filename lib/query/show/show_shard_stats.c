@@ -7,27 +7,55 @@
 
 #include "base/banned.h"
 
-enum { SAMPLE = 64 }; /* blocks of a file */
+/* The numbers of values are estimates: asking all blocks would read a large part of the files.
+ * Damage is skipped; it is reported when somebody reads the values. */
+enum {
+    SAMPLE = 64,        /* blocks of a TSM file */
+    DENSE_SAMPLE = 256, /* groups of blocks in a dense index */
+};
 
-/* How many bytes a value takes in the files, on average. This is an estimate: each block says how
- * many values it has, but asking all blocks would mean to read a large part of the files. */
+static double values_in_tsm(const struct tsm_reader *r)
+{
+    double bytes = 0, values = 0;
+    for (size_t key = 0; key < r->nkeys; key += r->nkeys / SAMPLE + 1) {
+        size_t n;
+        if (tsm_reader_check_keys(r, key, key + 1, NULL) != TSM_OK)
+            continue;
+        size_t blocks = tsm_reader_entries(r, key);
+        struct tsm_entry e = tsm_reader_entry(r, key, (blocks - 1) / 2);
+        if (tsm_reader_count(r, &e, &n, NULL) != TSM_OK)
+            continue;
+        bytes += (double)blocks * e.size;
+        values += (double)blocks * (double)n;
+    }
+    return bytes > 0 ? values / bytes * (double)(r->blocks_end - TSM_HEADER_SIZE) : 0;
+}
+
+static double values_in_dense(const struct tsm_dense_index *x)
+{
+    const struct tsm_table *t = &x->tables[TSM_BLOCKS];
+    size_t step = (t->rows / TSM_TABLE_GROUP / DENSE_SAMPLE + 1) * TSM_TABLE_GROUP;
+    uint64_t blocks = 0, values = 0;
+    for (size_t first = 0; first < t->rows; first += step) {
+        if (!tsm_table_check(t, &x->pages, first / TSM_TABLE_GROUP))
+            continue;
+        for (size_t i = first; i < first + TSM_TABLE_GROUP && i < t->rows; i++, blocks++)
+            values += tsm_table_cell(tsm_table_row(t, i), TSM_BLOCK_COUNT);
+    }
+    return blocks ? (double)values / (double)blocks * (double)t->rows : 0;
+}
+
+/* What a value takes in the files on average, with its time and its share of the index. */
 static double value_bytes(const struct tsm_shard *s)
 {
-    uint64_t bytes = 0, values = 0;
+    double bytes = 0, values = 0;
     for (size_t f = 0; f < s->nfiles; f++) {
         const struct tsm_reader *r = s->files[f];
-        for (size_t key = 0; key < r->nkeys; key += r->nkeys / SAMPLE + 1) {
-            size_t n;
-            if (tsm_reader_check_keys(r, key, key + 1, NULL) != TSM_OK)
-                continue;
-            struct tsm_entry e = tsm_reader_entry(r, key, tsm_reader_entries(r, key) / 2);
-            if (tsm_reader_count(r, &e, &n, NULL) != TSM_OK)
-                continue; /* a damaged block is reported when somebody reads its values */
-            bytes += e.size;
-            values += n;
-        }
+        double n = r->dense ? values_in_dense(r->dense) : values_in_tsm(r);
+        bytes += n > 0 ? (double)r->size : 0;
+        values += n;
     }
-    return values ? (double)bytes / (double)values : 0;
+    return values > 0 ? bytes / values : 0;
 }
 
 uint64_t tsm_show_disk_bytes(const struct tsm_shard *s)

@@ -2,6 +2,7 @@
 #include "store/inspect/report.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -65,10 +66,29 @@ struct tag {
     uint64_t series;
 };
 
+/* Bytes of blocks. Fields of a dense file may use the same times, which are stored once. */
+struct block_bytes {
+    uint64_t own, times_used, times_stored;
+};
+
+struct usage {
+    uint64_t blocks, values;
+    struct block_bytes here, away;
+    double index; /* bytes outside the blocks */
+};
+
+struct field {
+    struct tsm_str name;
+    struct usage usage;
+};
+
 struct measurement {
     struct tsm_str db, name;
-    uint64_t series, blocks, values, bytes;
-    struct hash_set fields;
+    uint64_t series;
+    struct usage usage;
+    struct tsm_map by_name; /* fields */
+    struct field *fields;
+    size_t nfields, capfields;
     struct tag *tags;
     size_t ntags, captags;
 };
@@ -110,13 +130,16 @@ void tsm_report_free(struct tsm_report *r)
         for (size_t j = 0; j < r->measurements[i].ntags; j++)
             tsm_free(r->measurements[i].tags[j].values.slots);
         tsm_free(r->measurements[i].tags);
-        tsm_free(r->measurements[i].fields.slots);
+        tsm_free(r->measurements[i].fields);
+        tsm_map_release(&r->measurements[i].by_name);
     }
     tsm_free(r->databases);
     tsm_free(r->measurements);
     tsm_free(r->encodings);
     tsm_free(r->view.measurements);
     tsm_free(r->view.tags);
+    tsm_free(r->view.measurement_sizes);
+    tsm_free(r->view.field_sizes);
     tsm_arena_release(&r->names);
     tsm_free(r);
 }
@@ -144,6 +167,19 @@ static struct measurement *measurement_of(struct tsm_report *r, size_t db, struc
         tsm_map_put(&d->by_name, own, hash, i);
     }
     return &r->measurements[i];
+}
+
+static struct field *field_of(struct tsm_report *r, struct measurement *m, struct tsm_str name)
+{
+    uint64_t hash = tsm_hash(name);
+    uint32_t i = tsm_map_get(&m->by_name, name, hash);
+    if (i == TSM_MAP_NONE) {
+        TSM_GROW(m->fields, m->nfields + 1, m->capfields);
+        i = (uint32_t)m->nfields++;
+        m->fields[i] = (struct field){.name = tsm_arena_str(&r->names, name)};
+        tsm_map_put(&m->by_name, m->fields[i].name, hash, i);
+    }
+    return &m->fields[i];
 }
 
 static struct tag *tag_of(struct tsm_report *r, struct measurement *m, struct tsm_str name)
@@ -197,7 +233,7 @@ static int add_keys(struct tsm_report *r, size_t db, const struct tsm_shard *sha
                          : tsm_err_set(err, TSM_ECORRUPT, "key '%.*s' has no field", n, key.p);
         }
         before = series;
-        add_hash(&m->fields, tsm_hash(field));
+        field_of(r, m, field);
     }
     return TSM_OK;
 }
@@ -208,17 +244,17 @@ static int add_keys(struct tsm_report *r, size_t db, const struct tsm_shard *sha
 struct task {
     const struct tsm_reader *r;
     size_t from, to;
+    double overhead; /* bytes for each block, of those that belong to no key */
 };
 
-/* The blocks of one series that follow each other in a task. */
-struct run_of_series {
-    struct tsm_str series;
-    uint64_t blocks, values, bytes;
+struct key_usage {
+    struct tsm_str series, field;
+    struct usage usage;
 };
 
 struct outcome {
-    struct run_of_series *runs;
-    size_t n, cap;
+    struct key_usage *keys;
+    size_t n;
     struct tsm_report_encoding *encodings;
     size_t nencodings, capencodings;
     uint64_t summaries;
@@ -255,8 +291,8 @@ static void add_encoding(struct tsm_report_encoding **list, size_t *n, size_t *c
     found->value_bytes += e->value_bytes;
 }
 
-static int look_at_block(const struct tsm_reader *r, const struct tsm_entry *e,
-                         struct run_of_series *run, struct outcome *o, struct tsm_err *err)
+static int look_at_block(const struct tsm_reader *r, const struct tsm_entry *e, struct usage *u,
+                         struct outcome *o, struct tsm_err *err)
 {
     const uint8_t *p;
     size_t len;
@@ -271,12 +307,15 @@ static int look_at_block(const struct tsm_reader *r, const struct tsm_entry *e,
     tsm_buf_release(&room);
     if (c != TSM_OK)
         return tsm_err_wrap(err, c, "%s: offset %" PRIu64 ": block", r->path, e->offset);
-    run->blocks++;
-    run->values += info.n;
+    u->blocks++;
+    u->values += info.n;
     /* Times that blocks of a dense file share count for the one that they stand before. */
     struct tsm_range times = tsm_reader_times(r, e);
     bool shared = times.offset + times.size != e->offset;
-    run->bytes += e->size + (shared ? 0 : times.size);
+    struct block_bytes *bytes = r->away ? &u->away : &u->here;
+    bytes->own += e->size;
+    bytes->times_used += times.size;
+    bytes->times_stored += shared ? 0 : times.size;
     info.time_bytes = shared ? 0 : info.time_bytes;
     struct tsm_report_encoding row = {info.type, info.time_encoding, info.value_encoding, 1,
                                       info.n,    info.time_bytes,    info.value_bytes};
@@ -290,9 +329,17 @@ static void drop_outcome(void *ctx, void *slot)
     struct outcome *o = slot;
     if (!o)
         return;
-    tsm_free(o->runs);
+    tsm_free(o->keys);
     tsm_free(o->encodings);
     tsm_free(o);
+}
+
+/* What a key takes in the index of a TSM file. The keys of a dense file share their words. */
+static size_t index_bytes(const struct tsm_reader *r, size_t key)
+{
+    enum { HEAD = 2 + 1 + 2 }; /* length of the key, type, number of entries */
+    return r->dense ? 0
+                    : HEAD + tsm_reader_key(r, key).n + TSM_ENTRY_SIZE * tsm_reader_entries(r, key);
 }
 
 static int look_at_task(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
@@ -302,21 +349,21 @@ static int look_at_task(void *ctx, size_t number, unsigned thread, void **slot, 
     const struct task *t = &run->tasks[number];
     struct outcome *o = tsm_calloc(1, sizeof *o);
     *slot = o;
+    o->keys = tsm_calloc(t->to - t->from, sizeof *o->keys);
     for (size_t i = t->from; i < t->to; i++) {
         struct tsm_str series, field;
         if (!tsm_reader_split(t->r, i, &series, &field))
             continue; /* the keys of the shard have been looked at */
-        if (o->n == 0 || !tsm_str_eq(o->runs[o->n - 1].series, series)) {
-            TSM_GROW(o->runs, o->n + 1, o->cap);
-            o->runs[o->n++] = (struct run_of_series){.series = series};
-        }
         size_t entries = tsm_reader_entries(t->r, i);
+        struct key_usage *key = &o->keys[o->n++];
+        *key = (struct key_usage){.series = series, .field = field};
+        key->usage.index = (double)index_bytes(t->r, i) + (double)entries * t->overhead;
         for (size_t j = 0; j < entries; j++) {
             struct tsm_entry e = tsm_reader_entry(t->r, i, j);
             struct tsm_err local;
             struct tsm_summary summary;
             o->summaries += tsm_reader_summary(t->r, i, j, &summary);
-            int c = look_at_block(t->r, &e, &o->runs[o->n - 1], o, &local);
+            int c = look_at_block(t->r, &e, &key->usage, o, &local);
             if (c != TSM_OK && (!run->damage || !run->damage->skip))
                 return tsm_err_set(err, c, "%s", local.msg);
             if (c != TSM_OK && run->damage->report)
@@ -326,6 +373,22 @@ static int look_at_task(void *ctx, size_t number, unsigned thread, void **slot, 
     return TSM_OK;
 }
 
+static void add_bytes(struct block_bytes *sum, const struct block_bytes *b)
+{
+    sum->own += b->own;
+    sum->times_used += b->times_used;
+    sum->times_stored += b->times_stored;
+}
+
+static void add_usage(struct usage *sum, const struct usage *u)
+{
+    sum->blocks += u->blocks;
+    sum->values += u->values;
+    sum->index += u->index;
+    add_bytes(&sum->here, &u->here);
+    add_bytes(&sum->away, &u->away);
+}
+
 static int add_outcome(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     (void)number;
@@ -333,15 +396,18 @@ static int add_outcome(void *ctx, size_t number, void *slot, struct tsm_err *err
     struct outcome *o = slot;
     struct tsm_arena scratch = {0};
     int r = TSM_OK;
-    for (size_t i = 0; i < o->n && r == TSM_OK; i++) {
-        struct tsm_series s;
-        r = tsm_series_parse(o->runs[i].series, &scratch, &s, err);
-        if (r != TSM_OK)
-            break;
-        struct measurement *m = measurement_of(run->report, run->db, s.measurement);
-        m->blocks += o->runs[i].blocks;
-        m->values += o->runs[i].values;
-        m->bytes += o->runs[i].bytes;
+    struct measurement *m = NULL;
+    for (size_t i = 0; i < o->n; i++) {
+        const struct key_usage *key = &o->keys[i];
+        if (i == 0 || !tsm_str_eq(key->series, key[-1].series)) {
+            struct tsm_series s;
+            r = tsm_series_parse(key->series, &scratch, &s, err);
+            if (r != TSM_OK)
+                break;
+            m = measurement_of(run->report, run->db, s.measurement);
+        }
+        add_usage(&m->usage, &key->usage);
+        add_usage(&field_of(run->report, m, key->field)->usage, &key->usage);
     }
     for (size_t i = 0; i < o->nencodings; i++)
         add_encoding(&run->report->encodings, &run->report->nencodings, &run->report->capencodings,
@@ -352,14 +418,26 @@ static int add_outcome(void *ctx, size_t number, void *slot, struct tsm_err *err
     return r;
 }
 
+static double overhead_of(const struct tsm_reader *r)
+{
+    uint64_t blocks = 0;
+    for (size_t i = 0; i < r->nkeys; i++)
+        blocks += tsm_reader_entries(r, i);
+    uint64_t known = (r->away ? 0 : r->blocks_end - TSM_HEADER_SIZE) +
+                     (r->dense ? 0 : r->index_size);
+    return blocks && known < r->map.size ? (double)(r->map.size - known) / (double)blocks : 0;
+}
+
 static void add_tasks(struct block_run *run, const struct tsm_reader *r)
 {
-    enum { TASK_BYTES = 4 << 20 };
+    enum { TASK_BYTES = 4 << 20, TASK_KEYS = 1 << 14 };
     size_t step = r->nkeys / (r->map.size / TASK_BYTES + 1) + 1;
+    step = step < TASK_KEYS ? step : TASK_KEYS;
+    double overhead = overhead_of(r);
     for (size_t from = 0; from < r->nkeys; from += step) {
         TSM_GROW(run->tasks, run->n + 1, run->cap);
-        run->tasks[run->n++] = (struct task){r, from,
-                                             r->nkeys - from < step ? r->nkeys : from + step};
+        run->tasks[run->n++] = (struct task){
+            r, from, r->nkeys - from < step ? r->nkeys : from + step, overhead};
     }
 }
 
@@ -423,6 +501,52 @@ static int compare_encodings(const void *a, const void *b)
     return 0;
 }
 
+static int compare_sizes(const void *a, const void *b)
+{
+    const struct tsm_report_size *x = a, *y = b;
+    if (x->bytes != y->bytes)
+        return x->bytes > y->bytes ? -1 : 1;
+    int c = tsm_str_cmp(x->db, y->db);
+    c = c ? c : tsm_str_cmp(x->measurement, y->measurement);
+    return c ? c : tsm_str_cmp(x->field, y->field);
+}
+
+/* The times that a measurement stores are divided among its fields by their use. */
+static double share_of(const struct block_bytes *part, const struct block_bytes *whole)
+{
+    double used = whole->times_used ? (double)part->times_used / (double)whole->times_used : 0;
+    return (double)part->own + used * (double)whole->times_stored;
+}
+
+static struct tsm_report_size size_of(const struct measurement *m, struct tsm_str field,
+                                      const struct usage *u)
+{
+    return (struct tsm_report_size){
+        .db = m->db,
+        .measurement = m->name,
+        .field = field,
+        .values = u->values,
+        .bytes = (uint64_t)llround(share_of(&u->here, &m->usage.here) + u->index),
+        .evicted = (uint64_t)llround(share_of(&u->away, &m->usage.away)),
+    };
+}
+
+static void list_sizes(struct tsm_report *r)
+{
+    struct tsm_report_view *v = &r->view;
+    size_t cap = 0;
+    v->measurement_sizes = tsm_calloc(r->nmeasurements + 1, sizeof *v->measurement_sizes);
+    for (size_t i = 0; i < r->nmeasurements; i++) {
+        const struct measurement *m = &r->measurements[i];
+        v->measurement_sizes[i] = size_of(m, TSM_STR(""), &m->usage);
+        TSM_GROW(v->field_sizes, v->nfields + m->nfields, cap);
+        for (size_t j = 0; j < m->nfields; j++)
+            v->field_sizes[v->nfields++] = size_of(m, m->fields[j].name, &m->fields[j].usage);
+    }
+    tsm_sort(v->measurement_sizes, r->nmeasurements, sizeof *v->measurement_sizes, compare_sizes);
+    tsm_sort(v->field_sizes, v->nfields, sizeof *v->field_sizes, compare_sizes);
+}
+
 const struct tsm_report_view *tsm_report_finish(struct tsm_report *r)
 {
     struct tsm_report_view *v = &r->view;
@@ -430,17 +554,20 @@ const struct tsm_report_view *tsm_report_finish(struct tsm_report *r)
     v->measurements = tsm_calloc(r->nmeasurements + 1, sizeof *v->measurements);
     for (size_t i = 0; i < r->nmeasurements; i++) {
         const struct measurement *m = &r->measurements[i];
+        const struct usage *u = &m->usage;
+        uint64_t bytes = u->here.own + u->here.times_stored + u->away.own + u->away.times_stored;
         v->measurements[v->nmeasurements++] = (struct tsm_report_measurement){
-            m->db, m->name, m->series, m->fields.used, m->ntags, m->blocks, m->values, m->bytes};
+            m->db, m->name, m->series, m->nfields, m->ntags, u->blocks, u->values, bytes};
         v->series += m->series;
-        v->blocks += m->blocks;
-        v->values += m->values;
+        v->blocks += u->blocks;
+        v->values += u->values;
         for (size_t j = 0; j < m->ntags; j++) {
             TSM_GROW(v->tags, v->ntags + 1, captags);
             v->tags[v->ntags++] = (struct tsm_report_tag){
                 m->db, m->name, m->tags[j].name, m->tags[j].values.used, m->tags[j].series};
         }
     }
+    list_sizes(r);
     v->encodings = r->encodings;
     v->nencodings = r->nencodings;
     tsm_sort(v->measurements, v->nmeasurements, sizeof *v->measurements, compare_measurements);

@@ -2,7 +2,7 @@
  * store/inspect/report.h: counts what is in a data directory: series and their cardinality, values,
  * bytes, encodings.
  *
- * Series, fields and tag values are counted by the XXH3-64 of their names. Each distinct one needs
+ * Series and tag values are counted by the XXH3-64 of their names. Each distinct one needs
  * 16 to 32 bytes of memory, whatever its length. Deleted values count until a compaction removes
  * them.
  */
@@ -26,6 +26,15 @@ struct tsm_report_measurement {
     uint64_t blocks, values, bytes; /* in TSM files */
 };
 
+/* The part of the files that a measurement or a field takes. What belongs to no single key, such as
+ * summaries, is divided evenly among the blocks of its file. */
+struct tsm_report_size {
+    struct tsm_str db, measurement, field; /* field is empty for a whole measurement */
+    uint64_t values;
+    uint64_t bytes;   /* on this disk; all add up to file_bytes, but for rounding */
+    uint64_t evicted; /* bytes of blocks that are only in a pool */
+};
+
 struct tsm_report_encoding {
     enum tsm_type type;
     const char *time_encoding, *value_encoding;
@@ -44,6 +53,8 @@ struct tsm_report_view {
     size_t ntags;
     struct tsm_report_encoding *encodings; /* by type, then most values first */
     size_t nencodings;
+    struct tsm_report_size *measurement_sizes, *field_sizes; /* most bytes first */
+    size_t nfields;
 };
 
 struct tsm_report *tsm_report_new(void);
