@@ -299,7 +299,7 @@ deps-rootfs: deps-build
 # ---- the main targets ---------------------------------------------------------------------------
 demo: deps-build
 	@$(MAKE) --no-print-directory $(PARALLEL) all $(BUILD)/bench/generate
-	@BUILD=$(BUILD) sh examples/demo.sh
+	@BUILD=$(BUILD) bash examples/demo.sh
 
 test: deps-test $(if $(LINT),deps-lint)
 	@$(MAKE) --no-print-directory $(PARALLEL) all test-programs releases $(if $(SANITIZER),,fuzz-programs)

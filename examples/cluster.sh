@@ -12,7 +12,7 @@ mkdir -p "$1"
 cd "$1"
 port=${2:-7076} scheme=http tls="" auth="" pids=""
 url() { echo "$scheme://127.0.0.1:$((port + $1))"; }
-[ -e key ] || head -c 32 /dev/urandom | base64 >key
+[ -s key ] || head -c 32 /dev/urandom | base64 >key
 if [ -n "${CLUSTER_PASSWORD-}" ]; then
     case $CLUSTER_PASSWORD in *[\'\\]*) echo "$0: the password has ' or \\" >&2 && exit 2 ;; esac
     new="openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365"
@@ -47,12 +47,15 @@ for i in 1 2 3 4 5 6 7 8 9; do store "$i"; done
 tsm-proxy -q -d spool --bind "127.0.0.1:$port" --cluster "$first" $tls $auth 2>>proxy.log &
 pids="$pids $!"
 
+give_up() { echo "$1; see $PWD/*.log" >&2 && exit 1; }
+all_run() { for pid in $pids; do kill -0 "$pid" 2>/dev/null || return; done; }
+
 # until_done COMMAND…: for at most 30 seconds.
 until_done() {
     tries=0
     until "$@" 2>/dev/null; do
         tries=$((tries + 1))
-        [ "$tries" -lt 300 ] || { echo "the cluster does not start; see $PWD/*.log" >&2 && exit 1; }
+        { [ "$tries" -lt 300 ] && all_run; } || give_up "the cluster does not start"
         sleep 0.1
     done
 }
@@ -71,6 +74,8 @@ for group in 4 7; do
         until_done tsm-cluster -q -H "$(url "$group")" store add "$(url $((40 + i)))"
     done
 done
+until_done tsm-cluster -q -H "$(url 0)" wait --timeout 1s
+all_run || give_up "the cluster does not start"
 
 cat <<END
 The cluster is ready. Try in another terminal:
@@ -86,3 +91,4 @@ ${auth:+
 Ctrl-C ends all of it.
 END
 wait
+give_up "all servers have ended"

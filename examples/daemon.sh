@@ -10,14 +10,24 @@ data=$1 port=${2:-8086} url=http://127.0.0.1:${2:-8086}
 tsm-raftd -q -d "$data" --bind "127.0.0.1:$port" &
 daemon=$!
 trap 'kill "$daemon" 2>/dev/null || :' EXIT
-curl -fsS -o /dev/null --retry 60 --retry-delay 1 --retry-connrefused "$url/ping"
+# Asks by the socket: if the port is taken, another server would answer there.
+until tsm-cluster -q -d "$data" wait --timeout 1s 2>/dev/null; do
+    kill -0 "$daemon" 2>/dev/null || { echo "$0: the daemon does not start" >&2 && exit 1; }
+done
+
+# A statement that fails has HTTP status 200, so the answer itself must be checked.
+query() {
+    answer=$(curl -fsS "$@")
+    case $answer in error* | *'"error":'*) printf '%s\n' "$answer" >&2 && exit 1 ;; esac
+    printf '%s\n' "$answer"
+}
 
 # curl: any statement by POST, points as line protocol, an answer as CSV.
-curl -fsS -o /dev/null "$url/query" --data-urlencode 'q=CREATE DATABASE weather'
+query "$url/query" --data-urlencode 'q=CREATE DATABASE weather' >/dev/null
 curl -fsS "$url/write?db=weather&precision=s" --data-binary 'air,town=oslo temp=4.5 1600000000
 air,town=rome temp=24 1600000000'
 # shellcheck disable=SC2016 # $town is a bind parameter
-curl -fsS -H 'Accept: application/csv' -G "$url/query" --data-urlencode db=weather \
+query -H 'Accept: application/csv' -G "$url/query" --data-urlencode db=weather \
     --data-urlencode 'q=SELECT mean(temp) FROM air WHERE town = $town' --data-urlencode 'params={"town": "rome"}'
 
 # The influx shell, when it is there.
@@ -27,7 +37,7 @@ curl -fsS -H 'Accept: application/csv' -G "$url/query" --data-urlencode db=weath
 # The other tools: on the directory, where they find the socket, or over HTTP.
 echo 'air,town=bern temp=9 1600000000000000000' | tsm-ingest -d "$data" -b weather
 tsm-query -H "$url" -b weather -f csv 'SELECT count(temp) FROM air'
-curl -fsS --unix-socket "$data/raftd.sock" http://localhost/query --data-urlencode 'q=SHOW DATABASES'
+query --unix-socket "$data/raftd.sock" http://localhost/query --data-urlencode 'q=SHOW DATABASES'
 
 # A clean stop: everything is in files, which need no daemon.
 kill "$daemon"

@@ -1,8 +1,9 @@
-#!/bin/sh
+#!/usr/bin/env bash
 # examples/demo.sh: the main job, on generated but realistic data: sensors in, InfluxDB files on disk, answers out,
 # and the proof of what is in them. Called by `make demo`. Environment: BUILD (where the programs are), DEVICES
 # and ROWS (the size of the data), KEEP=1 (leaves the data directory and says where it is).
-set -eu
+[ -n "${BASH_VERSION-}" ] || exec bash "$0" # for pipefail
+set -euo pipefail
 cd "$(dirname "$0")/.."
 BUILD=$(cd "${BUILD:-build}" && pwd)
 DEVICES=${DEVICES:-1000} ROWS=${ROWS:-1000}
@@ -42,7 +43,9 @@ awk -v raw="$raw" -v size="$(wc -c <"$work/sensors.lp.gz")" \
     'BEGIN {printf "sensors.lp.gz: %.1f MB (%.1f MB of text)\n", size / 1e6, raw / 1e6}'
 
 title 'Ingest: exit status 3 says that everything else is durable, and some lines were not taken'
-show 'tsm-ingest -q --rejects rejects.lp --summary json <sensors.lp.gz || echo "exit status $?"'
+show 'tsm-ingest -q --rejects rejects.lp --summary json <sensors.lp.gz || echo "exit status $?"' |
+    tee "$work/said"
+grep -qx 'exit status 3' "$work/said"
 printf 'rejects.lp:\n'
 cat "$work/rejects.lp"
 
@@ -51,13 +54,14 @@ show "tsm-query -f table 'SHOW MEASUREMENTS; SHOW FIELD KEYS; SHOW TAG KEYS'"
 show "tsm-query -f table 'SELECT count(humidity), mean(humidity), min(humidity), max(humidity), median(humidity), stddev(humidity) FROM devices'"
 show "tsm-query -f table \"SELECT mean(humidity), max(temperature) FROM devices WHERE devgroup =~ /^4[0-3]/ GROUP BY devgroup\""
 show "tsm-query -f table \"SELECT mean(temperature), spread(humidity) FROM devices WHERE time >= '2020-01-01T00:03:00Z' AND time < '2020-01-01T00:08:00Z' GROUP BY time(1m)\""
-show "tsm-query -f csv --no-header 'SELECT last(temperature) FROM devices GROUP BY devname' | sort -t, -k3 -n -r | head -n 5"
+show "tsm-query -f csv --no-header 'SELECT last(temperature) FROM devices GROUP BY devname' | sort -t, -k3 -n -r | sed -n 1,5p"
 
 title 'A round trip: out as line protocol, into another directory, and the same answers'
 show "tsm-query -f line 'SELECT * FROM devices GROUP BY *' | tsm-ingest -q -d copy"
 question='SELECT count(humidity), sum(temperature), median(humidity), stddev(humidity) FROM devices GROUP BY devgroup'
 tsm-query -f json "$question" >"$work/answer"
-tsm-query -d "$work/copy" -f json "$question" | cmp - "$work/answer" && echo 'the answers are the same, byte for byte'
+tsm-query -d "$work/copy" -f json "$question" | cmp - "$work/answer"
+echo 'the answers are the same, byte for byte'
 
 title 'Trust: every checksum, and what the bytes are'
 show 'tsm-inspect verify data'

@@ -6,6 +6,7 @@ if report=$(tsm-inspect verify -q "$1" 2>&1); then
     exit 0
 else
     status=$?
-    printf '%s: damaged files\n%s\n' "$1" "$report"
+    if [ "$status" -eq 5 ]; then what='damaged files'; else what='the check has failed'; fi
+    printf '%s: %s\n%s\n' "$1" "$what" "$report"
     exit "$status"
 fi

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # tests/tools/examples.bats: the examples of docs/tools.md and examples/ do what they say.
 # shellcheck disable=SC2154 # testbed.bash sets root
+bats_require_minimum_version 1.5.0
 load both_ways
 load ../lib/testbed
 
@@ -217,4 +218,119 @@ run_blocks() {
     run rename-measurement.sh data plant boiler kettle
     [ "$status" -eq 1 ]
     [[ $output == *"there is a measurement kettle"* ]]
+}
+
+# Makes the folder "failing". Of all calls of its programs, number FAIL_AT fails after its work.
+failing_programs() {
+    local name
+    mkdir failing
+    cat >failing/program <<'END'
+#!/bin/sh
+n=1
+until (set -C && : >"call.$n") 2>/dev/null; do n=$((n + 1)); done
+PATH=${PATH#*:}
+"${0##*/}" "$@" && [ $n -ne "$FAIL_AT" ]
+END
+    chmod +x failing/program
+    for name in tsm-{query,ingest,inspect,compact,edit} awk sed sort find jq; do
+        ln -s program "failing/$name"
+    done
+}
+
+@test "a script fails when any one of its steps fails" {
+    PATH=${REAL_BUILD:-$BUILD}:${PATH//"$BUILD:"/} # no daemon for each try
+    tsm-ingest -q -d start -b d <<<'m,t=a v=1 1'
+    printf 'time,t,v\n1600000000000000000,a,1\n' >a.csv
+    failing_programs
+    for command in 'cardinality.sh data d' 'compact-now.sh data' 'copy-database.sh data d to' \
+        'downsample.sh data d m 1w weeks' 'forget.sh data d t a' 'last-values.sh data d m v' \
+        'load-csv.sh data d m t a.csv a.csv' 'nightly-check.sh data'; do
+        for n in {1..30}; do
+            rm -rf data to call.* tsm-edit*
+            cp -a start data
+            status=0
+            PATH=$PWD/failing:$PATH FAIL_AT=$n $command || status=$?
+            echo "$command, call $n: $status"
+            [ -e "call.$n" ] || break
+            [ $status -ne 0 ]
+        done
+        [[ $status -eq 0 && $n -gt 1 ]]
+    done
+}
+
+@test "scripts take odd names, and fields that have had several types" {
+    tsm-ingest -q -d data -b d --precision ms <<'END'
+o"\,m,a"b=x\,y a"b=1i,u=4u 0
+o"\,m,a"b=x\,y a"b=2.5 1600000000500
+o"\,m,a"b=y a"b=3 1600000000000
+o"\,m,a"b=a a"b=5 1600000000000
+o"\,m,a"b=a a"b="two\\
+lines" 1700000000000
+END
+    run -0 cardinality.sh data d
+    [ "$output" = $'3\to",m\ta"b' ]
+    last-values.sh data d 'o",m' 'a"b' >newest
+    diff - newest <<'END'
+"a""b",time,last
+y,2020-09-13T12:26:40Z,3
+"x,y",2020-09-13T12:26:40.5Z,2.5
+a,2023-11-14T22:13:20Z,"two\
+lines"
+END
+    run -2 forget.sh data d other ''
+    run -2 downsample.sh data d 'o",m' 1w autogen
+    downsample.sh data d 'o",m' 1w weeks
+    tsm-inspect export -p weeks data | grep x | sort | diff - <(printf 'o"\\,m,a"b=x\\,y %s\n' \
+        'a\"b=1,u=4 0' 'a\"b=2.5 1599696000000000000')
+    forget.sh data d 'a"b' x,y
+    [ "$(tsm-query -d data -b d --no-header 'SHOW SERIES' | wc -l)" -eq 2 ]
+}
+
+@test "downsample.sh keeps the mean of an interval that has begun to expire" {
+    week=$((($(date +%s) / 604800 - 2) * 604800))
+    printf 'm v=%d %d\n' 1 $week 3 $((week + 600000)) | tsm-ingest -q -d data -b d --precision s
+    downsample.sh data d m 1w weeks
+    tsm-query -d data -b d "DELETE FROM autogen.m WHERE time = ${week}s;
+        ALTER RETENTION POLICY autogen ON d DURATION 13d"
+    tsm-ingest -q -d data -b d --precision s <<<"m v=7 $((week + 1209599))"
+    downsample.sh data d m 1w weeks
+    [ "$(tsm-inspect export -p weeks data | cut -d ' ' -f 2 | xargs)" = 'v=2 v=7' ]
+}
+
+@test "copy-database.sh copies empty policies, odd names and write limits" {
+    tsm-query -d data 'CREATE DATABASE d'
+    tsm-ingest -q -d data -b d -p 'a,"b' <<<$'m s="\n# CONTEXT-DATABASE:d\n" 1'
+    tsm-query -d data 'ALTER RETENTION POLICY "a,\"b" ON d PAST LIMIT 1d'
+    contents() {
+        tsm-query -d "$1" -b "$2" --influxdb-version 1.12 'SHOW RETENTION POLICIES'
+        tsm-inspect export -b "$2" "$1"
+    }
+    for _ in 1 2; do
+        copy-database.sh data d other 'n"ew'
+        diff <(contents data d) <(contents other 'n"ew')
+    done
+    run -1 copy-database.sh data nosuch other
+}
+
+@test "load-csv.sh keeps earlier rejects, and status 3 hides no failure" {
+    printf 'time,t,v\nyesterday,a,1\n1600000000000000000,a,3\n' >a.csv
+    run -1 load-csv.sh data d m t missing.csv a.csv
+    sed -i /yesterday/d a.csv
+    load-csv.sh data d m t a.csv
+    grep yesterday a.csv.rejects.old
+}
+
+@test "daemon.sh and cluster.sh fail if their port is taken, and leave its server alone" {
+    read -r port < <(free_ports 1 50)
+    tsm-raftd -q -d first --bind "127.0.0.1:$port" --backup-bind none 3>&- &
+    pid=$!
+    wait_until curl -sf "http://127.0.0.1:$port/ping"
+    statuses=
+    for script in daemon cluster; do
+        timeout 60 $script.sh $script "$port" 3>&- || statuses+=$?
+    done
+    run tsm-query -d first --no-header 'SHOW DATABASES'
+    kill $pid
+    wait $pid
+    [[ $statuses == 11 && -z $output ]]
 }
