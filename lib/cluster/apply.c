@@ -19,6 +19,7 @@
 #include "cluster/subscriptions.h"
 #include "cluster/tap.h"
 #include "meta/split_fields.h"
+#include "net/api/edit.h"
 #include "query/change/change_place.h"
 #include "store/engine/import.h"
 #include "store/memory/memtable.h"
@@ -174,7 +175,7 @@ static int write_points(struct tsm_data_node *n, const struct tsm_raft_entry *en
         w.outcome.cause = tsm_buf_view(&w.cause);
         tsm_senders_add(n->senders, &entry->id, entry->now, &w.outcome);
     }
-    if (rc == TSM_OK && entry->ours.n)
+    if (rc == TSM_OK && entry->ours.n && !entry->id.watched)
         tsm_subscribers_send(n->subscribers, entry->db, entry->rp, entry->ours, points->n);
     if (rc == TSM_OK && n->ingress)
         count_ingress(n, entry, &w);
@@ -339,6 +340,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
 {
     struct tsm_raft_entry entry;
     struct tsm_own *own = (struct tsm_own *)c->own;
+    if (tsm_entry_guard(c->p, c->len) == TSM_GUARD_VOID)
+        return tsm_err_set(err, TSM_EMOVED, TSM_DISTURBED);
     if (own && own->write) {
         note_dirty(n);
         return apply_own(own, c, err);
@@ -358,6 +361,8 @@ static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed 
         return n->order ? n->order(n, c->index, &entry, own, later, err) : TSM_OK;
     case TSM_ENTRY_LEVEL:
         return apply_level(n, entry.level, err);
+    case TSM_ENTRY_WATCH:
+        return TSM_OK;
     case TSM_ENTRY_RUNS:
         note_dirty(n);
         return reject_malformed(n, tsm_node_runs_apply(n, entry.body, err), err);

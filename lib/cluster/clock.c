@@ -15,18 +15,20 @@
 
 enum { BELIEVED_SECONDS = 60 };
 
-void tsm_node_stamp(void *node, uint8_t *p, size_t len, bool leads)
+void tsm_node_stamp(void *node, uint8_t *p, size_t len, uint64_t term)
 {
     struct tsm_data_node *n = node;
     int64_t now = tsm_now(), last = atomic_load(&n->clock);
-    if (!leads) {
+    if (!term) {
         now = tsm_entry_time(p, len);
         if (now)
             atomic_store(&n->clock, now);
+        tsm_watches_release(&n->watches);
         return;
     }
     if (last >= now && last - now <= BELIEVED_SECONDS * TSM_SEC)
         now = last + 1;
     tsm_entry_stamp(p, len, now);
     atomic_store(&n->clock, now);
+    tsm_watches_judge(&n->watches, term, p, len);
 }

@@ -10,6 +10,7 @@
 #include "cluster/data_node.h"
 #include "cluster/sharding/sharding.h"
 #include "cluster/state/senders.h"
+#include "cluster/state/watches.h"
 #include "backup/snapshot.h"
 #include "net/client/subscribers.h"
 #include "query/last_runs.h"
@@ -130,7 +131,8 @@ struct tsm_data_node {
     atomic_bool caught_up;     /* with its group, since the start */
     atomic_ullong
         complete_from; /* the data is not sound before this entry (cluster/transfer/install.h) */
-    atomic_ullong reclaimed; /* nor before this one (cluster/reclaim.h) */
+    atomic_ullong reclaimed;    /* nor before this one (cluster/reclaim.h) */
+    struct tsm_watches watches; /* of the raft thread */
     struct tsm_sharding sharding;
     struct tsm_service service;
     struct tsm_backend backend;
@@ -290,8 +292,18 @@ int64_t tsm_node_undone_since(struct tsm_data_node *n);
 
 /* ---- clock.c ---- */
 
-/* Puts the time into an entry, as tsm_raft_machine.stamp() wants it. */
-void tsm_node_stamp(void *node, uint8_t *p, size_t len, bool leads);
+/* Puts the time into an entry and shows it to the watches, as tsm_raft_machine.stamp() wants it. */
+void tsm_node_stamp(void *node, uint8_t *p, size_t len, uint64_t term);
+
+/* ---- edits.c ---- */
+
+/* The watch that a request of an edit names, as the log knows it; 0: none. */
+uint64_t tsm_node_watch_of(const struct tsm_edit_request *e);
+/* As edit() of struct tsm_service, for these two steps. */
+int tsm_node_watch(struct tsm_data_node *n, const struct tsm_edit_request *e, struct tsm_buf *token,
+                   struct tsm_err *err);
+int tsm_node_remove_spans(struct tsm_data_node *n, const struct tsm_edit_request *e,
+                          const struct tsm_write_id *id, struct tsm_err *err);
 
 /* ---- service.c ---- */
 

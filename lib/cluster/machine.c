@@ -95,6 +95,7 @@ void tsm_node_free(struct tsm_data_node *n)
     tsm_free(n->owed);
     tsm_engine_close(n->engine);
     tsm_senders_free(n->senders);
+    tsm_watches_release(&n->watches);
     tsm_last_runs_release(&n->last_runs);
     tsm_ingress_free(n->ingress);
     tsm_points_release(&n->points);

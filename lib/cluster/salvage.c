@@ -171,7 +171,7 @@ static bool leave_out(struct saving *s, const struct tsm_raft_log_entry *e)
     struct tsm_raft_entry entry;
     const struct tsm_change *c = &entry.change;
     if (e->index > s->doubted || tsm_entry_decode(e->p, e->len, &entry, NULL) != TSM_OK ||
-        !c->text.n || !removes_points(c))
+        tsm_entry_guard(e->p, e->len) == TSM_GUARD_VOID || !c->text.n || !removes_points(c))
         return false;
     struct tsm_buf text = {0};
     tsm_buf_puts(&text, "not repeated, as files may have newer points: ");

@@ -13,6 +13,7 @@
 #include "cluster/group.h"
 #include "cluster/health.h"
 #include "cluster/series_limit.h"
+#include "net/api/edit.h"
 #include "store/disk/inventory.h"
 #include "base/banned.h"
 
@@ -430,6 +431,27 @@ static int backend_restore(void *node, struct tsm_str db, struct tsm_str rp,
     return write_and_wait(node, &to, points, reject, reject_ctx, err);
 }
 
+static int service_edit(void *node, const struct tsm_edit_request *e, struct tsm_buf *token,
+                        struct tsm_err *err)
+{
+    struct tsm_data_node *n = node;
+    struct tsm_write_to to = e->to;
+    struct tsm_err rejected = {0};
+    if (e->step == TSM_STEP_WATCH)
+        return tsm_node_watch(n, e, token, err);
+    to.id = (struct tsm_write_id){tsm_node_watch_of(e), e->number, e->number, true};
+    if (!to.id.sender || atomic_load(&n->level) < TSM_LEVEL_SPANS)
+        return tsm_err_set(err, TSM_EMOVED, TSM_DISTURBED);
+    if (e->last > latest_time(n)) /* what is removed could not be written back */
+        return tsm_err_set(err, TSM_EQUERY, TSM_BEYOND_FUTURE " of the server cannot be edited");
+    if (e->step == TSM_STEP_REMOVE) { /* nor while writes are refused */
+        int rc = admit(n, to.database, to.rp, &e->points, 0, HAS_WAITED, err);
+        return rc == TSM_OK ? tsm_node_remove_spans(n, e, &to.id, err) : rc;
+    }
+    int rc = write_and_wait(n, &to, &e->points, tsm_edit_request_reject, &rejected, err);
+    return rc == TSM_OK && rejected.code ? tsm_err_set(err, TSM_EQUERY, "%s", rejected.msg) : rc;
+}
+
 /* ---- reading ---- */
 
 static int backend_meta(void *node, const struct tsm_meta **m, struct tsm_err *err)
@@ -488,6 +510,7 @@ void tsm_node_service_init(struct tsm_data_node *n, const struct tsm_data_node_o
         .requests = opt->requests,
         .has_peers = service_has_peers,
         .write = service_write,
+        .edit = service_edit,
         .await_room = service_await_room,
         .pending = n->pending_max,
         .accept = tsm_node_accept,

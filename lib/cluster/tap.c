@@ -318,22 +318,12 @@ static bool meets(const struct tap *tap, struct tsm_str list, struct tsm_portion
     return false;
 }
 
-static bool may_delete(const struct tsm_statement *st, struct tsm_str measurement)
-{
-    if (st->kind == TSM_STATEMENT_DROP_MEASUREMENT)
-        return tsm_str_eq(st->u.ddl.name, measurement);
-    for (size_t i = 0; i < st->u.show.nsources; i++)
-        if (st->u.show.sources[i].regex || tsm_str_eq(st->u.show.sources[i].name, measurement))
-            return true;
-    return !st->u.show.nsources;
-}
-
 static void add_delete(struct tap *tap, const struct tsm_change *c, const struct tsm_statement *st)
 {
     struct tsm_portion spared;
     struct tsm_buf body = {0};
     if (!tsm_str_eq(c->database, tap->portion.database) ||
-        !may_delete(st, tap->portion.measurement))
+        !tsm_statement_may_delete(st, tap->portion.measurement))
         return;
     if (meets(tap, c->spared, &spared)) {
         tap->lost = (tap->portion.slots & ~spared.slots) ||

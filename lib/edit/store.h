@@ -8,6 +8,7 @@
 #ifndef TSM_EDIT_STORE_H
 #define TSM_EDIT_STORE_H
 
+#include "format/line.h"
 #include "query/change/removal.h"
 #include "query/context/options.h"
 
@@ -32,6 +33,17 @@ struct tsm_edit_store {
     /* Frees the store, also after an error. */
     int (*close)(void *ctx, struct tsm_err *err);
 };
+
+/* For stores: the length of the first whole lines within `most` bytes; more for a long line. */
+static inline size_t tsm_edit_batch_length(struct tsm_str lines, size_t most)
+{
+    for (; most < lines.n; most *= 2) {
+        size_t n = tsm_line_records(tsm_str(lines.p, most));
+        if (n)
+            return n;
+    }
+    return lines.n;
+}
 
 /* The store of opt->database in opt->dir. It also uses fs, jobs, memory and now. What opt points to
  * must outlive the store. Its writes ignore the write limits of a policy, but not the duration.

@@ -70,16 +70,6 @@ static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char 
         tsm_err_set(first, TSM_EQUERY, "%s", cause);
 }
 
-static size_t batch_length(struct tsm_str lines)
-{
-    for (size_t most = BATCH_BYTES; most < lines.n; most *= 2) {
-        size_t n = tsm_line_records(tsm_str(lines.p, most));
-        if (n)
-            return n;
-    }
-    return lines.n;
-}
-
 static int write_lines(void *ctx, struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
 {
     const struct directory *d = ctx;
@@ -89,7 +79,7 @@ static int write_lines(void *ctx, struct tsm_str rp, struct tsm_str lines, struc
     struct tsm_account *account = tsm_account_enter(NULL); /* the engine has its own limit */
     int rc = enter_policy(d, rp, err);
     while (rc == TSM_OK && lines.n) {
-        size_t n = batch_length(lines);
+        size_t n = tsm_edit_batch_length(lines, BATCH_BYTES);
         tsm_points_reset(&points);
         tsm_line_parse(tsm_str(lines.p, n), &opt, &points, on_reject, &rejected);
         rc = tsm_engine_write(d->engine, &points, on_reject, &rejected, err);

@@ -26,6 +26,7 @@ bool tsm_write_id_parse(struct tsm_str text, struct tsm_write_id *o)
 {
     uint64_t *parts[] = {&o->sender, &o->number, &o->first};
     bool good = true;
+    o->watched = false;
     for (size_t i = 0; i < 3; i++) {
         const char *dot = i < 2 && text.n ? memchr(text.p, '.', text.n) : NULL;
         size_t n = dot ? (size_t)(dot - text.p) : text.n;

@@ -17,6 +17,7 @@ struct tsm_write_id {
     uint64_t sender; /* a random number; 0: not known, and the rest means nothing */
     uint64_t number; /* from 1 */
     uint64_t first;  /* his numbers below this one have ended: they never come again */
+    bool watched;    /* sender is the watch of an edit (cluster/state/watches.h) */
 };
 
 /* A new sender. */

@@ -103,7 +103,7 @@ static ssize_t read_done(struct tsm_backlog *b, unsigned slot, bool *found)
     if (done > b->state.done || (done == b->state.done && sent >= b->sent)) {
         b->state.done = done;
         b->sent = sent;
-        b->id = (struct tsm_write_id){tsm_get_be64(bytes + 16), tsm_get_be64(bytes + 24), 0};
+        b->id = (struct tsm_write_id){tsm_get_be64(bytes + 16), tsm_get_be64(bytes + 24), 0, false};
         b->slot = !slot;
     }
     *found = true;

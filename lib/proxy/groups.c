@@ -10,6 +10,7 @@
 #include "base/wait.h"
 #include "format/reason.h"
 #include "influxql/parser.h"
+#include "proxy/edits.h"
 #include "proxy/placer.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"
@@ -647,6 +648,19 @@ int tsm_proxy_groups_change(struct tsm_proxy_groups *g, const struct tsm_change 
     int changed = tsm_scope_change(g->lanes.first->target, NULL, c, err);
     int known = tsm_catalog_refresh(g->lanes.catalog, changed == TSM_OK ? err : NULL);
     return changed == TSM_OK ? known : changed;
+}
+
+/* An edit must read what this proxy has acknowledged, so a watch waits as a delete does. */
+int tsm_proxy_groups_edit(struct tsm_proxy_groups *g, const struct tsm_edit_request *e,
+                          struct tsm_buf *token, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < e->nmeasurements && rc == TSM_OK; i++) {
+        const struct tsm_statement st = {.kind = TSM_STATEMENT_DROP_MEASUREMENT,
+                                         .u.ddl.name = e->measurements[i]};
+        rc = tsm_proxy_groups_await_spools(g, &st, e->to.database, err);
+    }
+    return rc == TSM_OK ? tsm_proxy_edit(&g->lanes, g->placer, e, token, err) : rc;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */

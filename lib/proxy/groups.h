@@ -33,6 +33,10 @@ int tsm_proxy_groups_store(struct tsm_proxy_groups *g, const struct tsm_write_to
                            const struct tsm_points *points, tsm_reject_fn *reject, void *reject_ctx,
                            struct tsm_err *err);
 
+/* As edit() of struct tsm_service. */
+int tsm_proxy_groups_edit(struct tsm_proxy_groups *g, const struct tsm_edit_request *e,
+                          struct tsm_buf *token, struct tsm_err *err);
+
 /* Waits until no spool has earlier writes that the statement would remove. TSM_EBUSY: one still
  * has, and the statement must not run. */
 int tsm_proxy_groups_await_spools(struct tsm_proxy_groups *g, const struct tsm_statement *st,

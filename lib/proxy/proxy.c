@@ -57,6 +57,12 @@ static void service_write_any(void *proxy, const struct tsm_write_to *to, struct
     tsm_proxy_groups_write(tsm_proxy_groups_of(proxy), to, points, text, true, done, done_ctx);
 }
 
+static int service_edit(void *proxy, const struct tsm_edit_request *e, struct tsm_buf *token,
+                        struct tsm_err *err)
+{
+    return tsm_proxy_groups_edit(tsm_proxy_groups_of(proxy), e, token, err);
+}
+
 static int service_relay(void *proxy, struct tsm_request *r, const struct tsm_relayed *what,
                          struct tsm_output *out, struct tsm_err *err)
 {
@@ -178,6 +184,7 @@ int tsm_proxy_open(const struct tsm_proxy_options *opt, struct tsm_proxy **out, 
     p->service = (struct tsm_service){.write = service_write,
                                       .await_room = service_await_room,
                                       .write_any = service_write_any,
+                                      .edit = service_edit,
                                       .relay = service_relay,
                                       .begin_query = service_begin_query,
                                       .end_query = service_end_query,

@@ -191,7 +191,7 @@ static void write_batch(struct tsm_raft_node *n, size_t count)
     pthread_mutex_unlock(&n->mutex);
 }
 
-static void on_stamp(void *ctx, uint8_t *p, size_t len, bool leads);
+static void on_stamp(void *ctx, uint8_t *p, size_t len, uint64_t term);
 
 /* To the log, or to who leads. The group may have changed since the batch was taken: then it has to
  * wait. The watch may have answered it already. */
@@ -205,7 +205,7 @@ static void propose_batch(struct tsm_raft_node *n, size_t count)
         tsm_raft_pending_forward(&n->pending, n->replica, &n->writing);
     bool writes = n->writing.first != NULL;
     for (struct tsm_raft_proposal *p = n->writing.first; p; p = p->next)
-        on_stamp(n, p->bytes, p->len, true);
+        on_stamp(n, p->bytes, p->len, st.term);
     if (writes)
         tsm_raft_pending_lead(&n->pending, &st);
     if (writes && n->peers)
@@ -320,11 +320,11 @@ static int open_log(struct tsm_raft_node *n, struct tsm_err *err)
     return TSM_OK;
 }
 
-static void on_stamp(void *ctx, uint8_t *p, size_t len, bool leads)
+static void on_stamp(void *ctx, uint8_t *p, size_t len, uint64_t term)
 {
     struct tsm_raft_node *n = ctx;
     if (n->machine.stamp)
-        n->machine.stamp(n->machine.ctx, p, len, leads);
+        n->machine.stamp(n->machine.ctx, p, len, term);
 }
 
 static void on_rolled_back(void *ctx, const char *address)

@@ -62,10 +62,10 @@ struct tsm_raft_machine {
     bool (*asked)(void *ctx, struct tsm_str question, struct tsm_raft_answer *answer);
     /* Something the administrator should know. By any thread. */
     void (*log)(void *ctx, const char *message);
-    /* An entry comes into the log. The leader puts its time into it: leads is true then, and the
-     * machine may change the bytes, not their number. Quick; by the node's thread. NULL: it does
-     * not want to know. */
-    void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
+    /* An entry comes into the log. term: in which this member leads, or 0. The leader sees all
+     * entries of its term in their order, and may change the bytes, not their number. Quick; by the
+     * node's thread. NULL: it does not want to know. */
+    void (*stamp)(void *ctx, uint8_t *p, size_t len, uint64_t term);
     /* After install(): no start needs what was fetched any more. By the applier. May be NULL. */
     void (*installed)(void *ctx);
     /* Free bytes beyond the reserve of the disk. Any thread. NULL: there always is room. */

@@ -577,7 +577,7 @@ void tsm_replica_stamp(struct tsm_replica *r, const struct tsm_raft_log_entry *e
     for (size_t i = 0; r->stamp && i < n; i++) {
         struct tsm_raft_log_entry e = entries[i];
         if (tsm_raft_to_command(&e))
-            r->stamp(r->ctx, (uint8_t *)e.p, e.len, leads);
+            r->stamp(r->ctx, (uint8_t *)e.p, e.len, leads ? raft_current_term(&r->core) : 0);
     }
 }
 

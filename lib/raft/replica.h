@@ -32,9 +32,9 @@ struct tsm_replica_options {
     /* A message for a member (raft/message.h). It may be lost, come late, twice or in another
      * order. to: 0, when only the address is known. */
     void (*send)(void *ctx, uint64_t to, const char *address, struct tsm_str message);
-    /* Another member's entry comes into the log. leads: this one leads, and may change the bytes of
-     * the proposal. NULL: nobody wants to know. */
-    void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
+    /* Another member's entry comes into the log. term: in which this one leads, or 0. The leader
+     * may change the bytes of the proposal. NULL: nobody wants to know. */
+    void (*stamp)(void *ctx, uint8_t *p, size_t len, uint64_t term);
     /* How many of these entries of the leader the disk has room for. If not for all, the leader
      * pauses until tsm_replica_resume(). NULL: all. */
     size_t (*fit)(void *ctx, const struct tsm_raft_log_entry *entries, size_t n);

@@ -25,7 +25,7 @@ struct tsm_replica {
     struct tsm_buf sender; /* address of who sent the present message */
     uint64_t now;
     void (*send)(void *ctx, uint64_t to, const char *address, struct tsm_str message);
-    void (*stamp)(void *ctx, uint8_t *p, size_t len, bool leads);
+    void (*stamp)(void *ctx, uint8_t *p, size_t len, uint64_t term);
     size_t (*fit)(void *ctx, const struct tsm_raft_log_entry *entries, size_t n);
     void (*rolled_back)(void *ctx, const char *address);
     void *ctx;

@@ -131,7 +131,7 @@ static void test_what_was_sent(void **state)
     assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
     add(b, "one", 3, 6);
     assert_int_equal(tsm_backlog_next(b, 100, &batch, NULL), TSM_OK);
-    batch.id = (struct tsm_write_id){7, 3, 1};
+    batch.id = (struct tsm_write_id){7, 3, 1, false};
     assert_int_equal(tsm_backlog_send(b, &batch, NULL), TSM_OK);
     add(b, "one", 6, 8);
     tsm_backlog_close(b);
@@ -158,7 +158,7 @@ static void test_vanished(void **state)
     snprintf(path, sizeof path, "%s/000000001.log", in_temp("b"));
     add(b, "one", 1, 3);
     assert_int_equal(tsm_backlog_next(b, 100, &batch, NULL), TSM_OK);
-    batch.id = (struct tsm_write_id){7, 3, 1};
+    batch.id = (struct tsm_write_id){7, 3, 1, false};
     assert_int_equal(tsm_backlog_send(b, &batch, NULL), TSM_OK);
     tsm_backlog_close(b);
     assert_int_equal(unlink(path), 0);
@@ -269,7 +269,7 @@ static struct tsm_backlog *fill_for_sifting(const struct tsm_backlog_options *op
     assert_int_equal(tsm_backlog_next(b, 4, &batch, NULL), TSM_OK);
     assert_int_equal(tsm_backlog_leave(b, &batch, NULL), TSM_OK);
     assert_int_equal(tsm_backlog_next(b, 6, &batch, NULL), TSM_OK);
-    batch.id = (struct tsm_write_id){7, 8, 0};
+    batch.id = (struct tsm_write_id){7, 8, 0, false};
     assert_int_equal(tsm_backlog_send(b, &batch, NULL), TSM_OK);
     tsm_backlog_batch_release(&batch);
     return b;

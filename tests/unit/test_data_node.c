@@ -222,7 +222,7 @@ static void a_write_with_an_id_counts_once(void **state)
     tsm_node_raise_level(node);
     do_change("CREATE DATABASE db");
     for (int round = 0; round < 3; round++) {
-        own = (struct tsm_write_id){7, 1, 1};
+        own = (struct tsm_write_id){7, 1, 1, false};
         struct answer a = write_lines("db", "", "m f=1,s=\"a\nb\" 1000\nm f=1i 2000\nn f=3 1000\n");
         assert_int_equal(a.code, TSM_OK);
         assert_int_equal(a.rejected, 1);
@@ -232,7 +232,7 @@ static void a_write_with_an_id_counts_once(void **state)
         assert_int_equal(count_keys("db"), round == 0 ? 3 : 2);
         struct tsm_change c = {
             .text = TSM_STR("DROP MEASUREMENT n"), .database = TSM_STR("db"), .now = tsm_now()};
-        c.id = (struct tsm_write_id){7, 2, 1};
+        c.id = (struct tsm_write_id){7, 2, 1, false};
         assert_int_equal(service->backend->change(service->backend->ctx, &c, &err), TSM_OK);
         assert_int_equal(count_keys("db"), 2);
         if (round == 0)
@@ -242,7 +242,7 @@ static void a_write_with_an_id_counts_once(void **state)
     }
     do_write("db", "n f=3 1000\n");
     struct tsm_change late = {
-        .text = TSM_STR("DROP MEASUREMENT n"), .database = TSM_STR("db"), .id = {7, 2, 1}};
+        .text = TSM_STR("DROP MEASUREMENT n"), .database = TSM_STR("db"), .id = {7, 2, 1, false}};
     assert_int_equal(service->backend->change(service->backend->ctx, &late, &err), TSM_OK);
     assert_int_equal(count_keys("db"), 3);
     stop();
@@ -342,7 +342,7 @@ static void the_first_answer_counts(void **state)
     struct tsm_err err = {0};
     struct tsm_change c = {.text = TSM_STR("CREATE RETENTION POLICY p ON later DURATION 1h "
                                            "REPLICATION 1"),
-                           .id = {7, 2, 1}};
+                           .id = {7, 2, 1, false}};
     (void)state;
     future_limit = TSM_HOUR;
     start();
@@ -351,7 +351,7 @@ static void the_first_answer_counts(void **state)
     assert_int_equal(service->backend->change(service->backend->ctx, &c, &err), TSM_EQUERY);
     do_change("CREATE DATABASE later");
     for (int round = 0; round < 2; round++) {
-        own = (struct tsm_write_id){7, 1, 1};
+        own = (struct tsm_write_id){7, 1, 1, false};
         struct answer a = write_lines("db", "", lines);
         own = (struct tsm_write_id){0};
         assert_true(a.code == TSM_OK && a.rejected == 1);

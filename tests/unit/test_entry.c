@@ -122,17 +122,17 @@ static void the_leader_puts_its_time_into_entries(void **state)
     struct tsm_raft_entry entry;
     struct tsm_buf unpacked = {0};
     struct tsm_change c = {
-        .text = TSM_STR("DELETE FROM m WHERE time < now()"), .now = 5, .id = {2, 300, 1}};
+        .text = TSM_STR("DELETE FROM m WHERE time < now()"), .now = 5, .id = {2, 300, 1, false}};
     size_t len;
     tsm_line_parse(TSM_STR("m f=1 10\nm f=2\n"), &opt, &points, NULL, NULL);
     struct tsm_raft_entry head = {
-        .now = 5, .id = {1, 9, 7}, .map = {true, 2, 300}, .db = TSM_STR("db")};
+        .now = 5, .id = {1, 9, 7, false}, .map = {true, 2, 300}, .db = TSM_STR("db")};
     uint8_t *p = tsm_entry_batch(e, 2, &head, &points, 0, 2, &len);
     assert_int_equal(tsm_entry_time(p, len), 5);
     tsm_entry_stamp(p, len, NOW);
     assert_true(tsm_entry_time(p, len) == NOW);
     assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_OK);
-    assert_memory_equal(&entry.id, &head.id, sizeof head.id);
+    assert_memory_equal(&entry.id, &head.id, offsetof(struct tsm_write_id, watched) + 1);
     assert_true(entry.map.known);
     assert_int_equal(entry.map.epoch, 2);
     assert_int_equal(entry.map.version, 300);
@@ -144,7 +144,7 @@ static void the_leader_puts_its_time_into_entries(void **state)
     tsm_entry_stamp(p, len, NOW);
     assert_int_equal(tsm_entry_decode(p, len, &entry, NULL), TSM_OK);
     assert_true(entry.change.now == NOW && tsm_str_eq(entry.change.text, c.text));
-    assert_memory_equal(&entry.id, &c.id, sizeof c.id);
+    assert_memory_equal(&entry.id, &c.id, offsetof(struct tsm_write_id, watched) + 1);
     tsm_free(p);
     p = tsm_entry_level(7, &len); /* has none */
     tsm_entry_stamp(p, len, NOW);

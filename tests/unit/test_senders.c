@@ -14,14 +14,14 @@ static const struct tsm_outcome stored = {0};
 
 static void add(struct tsm_senders *s, uint64_t sender, uint64_t number, uint64_t first)
 {
-    const struct tsm_write_id id = {sender, number, first};
+    const struct tsm_write_id id = {sender, number, first, false};
     assert_null(tsm_senders_find(s, &id));
     tsm_senders_add(s, &id, 1, &stored);
 }
 
 static bool has(const struct tsm_senders *s, uint64_t sender, uint64_t number)
 {
-    return tsm_senders_find(s, &(struct tsm_write_id){sender, number, 0}) != NULL;
+    return tsm_senders_find(s, &(struct tsm_write_id){sender, number, 0, false}) != NULL;
 }
 
 static void a_number_counts_once(void **state)
@@ -38,7 +38,7 @@ static void a_number_counts_once(void **state)
     assert_true(has(s, 7, 3) && has(s, 7, 4) && has(s, 7, 6));
     assert_false(has(s, 7, 5));
     /* Without a sender nothing is known. */
-    tsm_senders_add(s, &(struct tsm_write_id){0, 9, 9}, 1, &stored);
+    tsm_senders_add(s, &(struct tsm_write_id){0, 9, 9, false}, 1, &stored);
     assert_false(has(s, 0, 9));
     tsm_senders_free(s);
 }
@@ -46,7 +46,7 @@ static void a_number_counts_once(void **state)
 static void the_first_answer_stays(void **state)
 {
     struct tsm_senders *s = tsm_senders_new(), *copy = tsm_senders_new();
-    const struct tsm_write_id id = {7, 300, 2};
+    const struct tsm_write_id id = {7, 300, 2, false};
     struct tsm_buf bytes = {0}, again = {0};
     char cause[] = "field type conflict";
     (void)state;
@@ -83,19 +83,19 @@ static void who_is_silent_for_a_day_is_forgotten(void **state)
     struct tsm_senders *s = tsm_senders_new();
     const int64_t day = 24 * TSM_HOUR;
     (void)state;
-    tsm_senders_add(s, &(struct tsm_write_id){1, 1, 1}, 0, &stored);
-    tsm_senders_add(s, &(struct tsm_write_id){2, 1, 1}, 1, &stored);
-    tsm_senders_add(s, &(struct tsm_write_id){3, 1, 1}, day, &stored);
+    tsm_senders_add(s, &(struct tsm_write_id){1, 1, 1, false}, 0, &stored);
+    tsm_senders_add(s, &(struct tsm_write_id){2, 1, 1, false}, 1, &stored);
+    tsm_senders_add(s, &(struct tsm_write_id){3, 1, 1, false}, day, &stored);
     assert_true(has(s, 1, 1) && has(s, 2, 1));
-    tsm_senders_add(s, &(struct tsm_write_id){4, 1, 1}, day + 1, &stored);
+    tsm_senders_add(s, &(struct tsm_write_id){4, 1, 1, false}, day + 1, &stored);
     assert_true(!has(s, 1, 1) && has(s, 2, 1) && has(s, 3, 1));
     /* However many there are, the newest are known. */
     for (uint64_t i = 5; i < 12000; i++)
-        tsm_senders_add(s, &(struct tsm_write_id){i, 1, 1}, day + (int64_t)i, &stored);
+        tsm_senders_add(s, &(struct tsm_write_id){i, 1, 1, false}, day + (int64_t)i, &stored);
     assert_true(!has(s, 3, 1) && has(s, 11999, 1));
     /* What has not come is never taken for something that has. */
     for (uint64_t i = 3; i < 12000; i++)
-        tsm_senders_add(s, &(struct tsm_write_id){11999, i, 1}, 2 * day, &stored);
+        tsm_senders_add(s, &(struct tsm_write_id){11999, i, 1, false}, 2 * day, &stored);
     assert_true(!has(s, 11999, 2) && has(s, 11999, 11999) && !has(s, 11999, 12000));
     tsm_senders_free(s);
 }
@@ -104,12 +104,12 @@ static void ids_as_text(void **state)
 {
     static const char *const wrong[] = {"",      "1",      "1.2",   "1.2.",   "1.2.3", "0.2.1",
                                         "1.0.0", "1.2.1.", "a.2.1", "1.2.1 ", ".."};
-    struct tsm_write_id id = {UINT64_MAX, UINT64_MAX, UINT64_MAX}, back;
+    struct tsm_write_id id = {UINT64_MAX, UINT64_MAX, UINT64_MAX, false}, back;
     char text[TSM_WRITE_ID_SIZE];
     (void)state;
     tsm_write_id_print(&id, text);
     assert_true(tsm_write_id_parse(tsm_str_of(text), &back));
-    assert_memory_equal(&id, &back, sizeof id);
+    assert_memory_equal(&id, &back, offsetof(struct tsm_write_id, watched) + 1);
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         assert_false(tsm_write_id_parse(tsm_str_of(wrong[i]), &back));
         assert_true(!back.sender && !back.number && !back.first);

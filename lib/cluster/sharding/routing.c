@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/group_id.h"
 #include "base/time.h"
+#include "net/api/edit.h"
 #include "proxy/groups.h"
 #include "proxy/router.h"
 #include "proxy/scope.h"
@@ -194,6 +195,24 @@ static int backend_restore(void *node, struct tsm_str db, struct tsm_str rp,
                      : n->backend->restore(n->node, db, rp, points, reject, reject_ctx, err);
 }
 
+static int service_edit(void *node, const struct tsm_edit_request *e, struct tsm_buf *token,
+                        struct tsm_err *err)
+{
+    struct tsm_sharding *n = tsm_node_sharding(node);
+    const struct tsm_group_map *map = &e->meta->map;
+    uint64_t id = tsm_node_group_id(n->node);
+    const struct tsm_group_entry *own = tsm_group_by_id(map, id);
+    struct tsm_edit_request here = *e;
+    if (!e->to.map.known && has_others(map, id))
+        return tsm_proxy_groups_edit(groups_of(n), e, token, err);
+    if (!e->to.map.known && can_be_fenced(n, map, id))
+        here.to.map = (struct tsm_map_version){true, map->epoch, map->version};
+    int rc = own && has_others(map, id)
+                 ? check_owner(e->meta, e->db, own->number, &e->to.map, &e->points, err)
+                 : TSM_OK;
+    return rc == TSM_OK ? n->routing->group.edit(node, &here, token, err) : rc;
+}
+
 /* ---- queries --------------------------------------------------------------------------------- */
 
 static int backend_change(void *node, const struct tsm_change *c, struct tsm_err *err)
@@ -257,6 +276,7 @@ int tsm_node_routing_open(struct tsm_sharding *n, const char *url, struct tsm_er
     r->cluster.catch_up = backend_catch_up;
     n->service->backend = &r->local;
     n->service->write = service_write;
+    n->service->edit = service_edit;
     n->service->await_room = service_await_room;
     n->service->begin_query = begin_query;
     n->service->end_query = end_query;

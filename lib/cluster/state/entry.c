@@ -118,6 +118,7 @@ uint8_t *tsm_entry_batch(struct tsm_entry_encoder *e, uint64_t level,
                                      (int)e->points.len, bound, LZ4_SPEED);
     p = finish(p, version_at(level), TSM_ENTRY_BATCH, (size_t)(at - p) - HEAD, len);
     p[2] = (uint8_t)head->limited;
+    p[3] = head->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE;
     return p;
 }
 
@@ -132,7 +133,9 @@ uint8_t *tsm_entry_change(uint64_t level, const struct tsm_change *c, size_t *le
     tsm_change_encode(c, &out);
     size_t body = out.len - HEAD;
     tsm_buf_room(&out, TSM_ENTRY_ALIGN);
-    return finish(out.data, version_at(level), TSM_ENTRY_CHANGE, body, len);
+    p = finish(out.data, version_at(level), TSM_ENTRY_CHANGE, body, len);
+    p[3] = c->id.watched ? TSM_GUARD_WATCHED : TSM_GUARD_NONE;
+    return p;
 }
 
 uint8_t *tsm_entry_body(enum tsm_entry_kind kind, struct tsm_str body, size_t *len)
@@ -156,6 +159,24 @@ void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now)
 {
     if (len >= HEAD + TIME && p[0] == STAMPED)
         tsm_put_be64(p + HEAD, (uint64_t)now);
+}
+
+/* ---- edits ---- */
+
+enum tsm_entry_guard tsm_entry_guard(const uint8_t *p, size_t len)
+{
+    bool has = len >= HEAD && p[0] == STAMPED && p[3] <= TSM_GUARD_VOID;
+    return has ? (enum tsm_entry_guard)p[3] : TSM_GUARD_NONE;
+}
+
+bool tsm_entry_is_watch(const uint8_t *p, size_t len)
+{
+    return len >= HEAD && p[1] == TSM_ENTRY_WATCH;
+}
+
+void tsm_entry_make_void(uint8_t *p)
+{
+    p[3] = TSM_GUARD_VOID;
 }
 
 /* ---- levels ---- */
@@ -284,7 +305,8 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
         return corrupt(err, "cut");
     if (p[0] < TIMELESS || p[0] > STAMPED)
         return tsm_err_set(err, TSM_ECORRUPT, "entry of the log: unknown version %u", p[0]);
-    if (p[2] > (p[0] == STAMPED && p[1] == TSM_ENTRY_BATCH ? TSM_LIMITS_GIVEN : 0) || p[3])
+    if (p[2] > (p[0] == STAMPED && p[1] == TSM_ENTRY_BATCH ? TSM_LIMITS_GIVEN : 0) ||
+        p[3] != tsm_entry_guard(p, len))
         return corrupt(err, "a bad head");
     size_t body = tsm_get_be32(p + 4);
     if (body > len - HEAD || len - HEAD - body >= TSM_ENTRY_ALIGN)
@@ -294,6 +316,7 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
             return corrupt(err, "bytes behind its end");
     entry->kind = (enum tsm_entry_kind)p[1];
     entry->limited = (enum tsm_entry_limits)p[2];
+    entry->id.watched = p[3] != TSM_GUARD_NONE;
     if (p[0] == STAMPED && entry->kind != TSM_ENTRY_BATCH && entry->kind != TSM_ENTRY_CHANGE)
         return corrupt(err, "a time where none belongs");
     switch (p[1]) {
@@ -305,6 +328,7 @@ int tsm_entry_decode(const uint8_t *p, size_t len, struct tsm_raft_entry *entry,
     case TSM_ENTRY_FILES:
     case TSM_ENTRY_COMPACT:
     case TSM_ENTRY_RUNS:
+    case TSM_ENTRY_WATCH:
         entry->body = tsm_str((const char *)p + HEAD, body);
         return TSM_OK;
     case TSM_ENTRY_LEVEL:

@@ -5,7 +5,7 @@
  *             batches that have no time
  *   byte      kind
  *   byte      of a batch, from level 3 on: enum tsm_entry_limits; else 0
- *   byte      0
+ *   byte      of a batch or a change, from level 5 on: enum tsm_entry_guard; else 0
  *   4 bytes   length of what follows, big-endian; behind it zeros up to a multiple of 8
  *
  *   batch     8 bytes, big-endian: when it was taken in
@@ -25,6 +25,7 @@
  *   compact   compactions (cluster/compactor.h)
  *   level     8 bytes, big-endian: what entries do from here on
  *   runs      last runs of continuous queries (query/last_runs.h)
+ *   watch     only for the leader that logs it (cluster/state/watches.h)
  *
  *   id        of a write or a change (format/write_id.h): uvarint number; 0: it has none, and
  *             nothing follows. uvarint number minus first; 8 bytes sender, big-endian
@@ -55,7 +56,11 @@ enum tsm_entry_kind {
     TSM_ENTRY_COMPACT = 5,
     TSM_ENTRY_LEVEL = 6,
     TSM_ENTRY_RUNS = 7,
+    TSM_ENTRY_WATCH = 8,
 };
+
+/* Whether an entry is part of an edit. One that the leader has made void has no effect. */
+enum tsm_entry_guard { TSM_GUARD_NONE, TSM_GUARD_WATCHED, TSM_GUARD_VOID };
 
 /* The write limits that hold for a batch. Only single nodes up to release 0.4.0 gave them in the
  * entry. */
@@ -99,6 +104,12 @@ uint8_t *tsm_entry_level(uint64_t level, size_t *len);
 int64_t tsm_entry_time(const uint8_t *p, size_t len);
 /* Replaces the time in an entry of version 3; any other stays as it is. */
 void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now);
+
+/* These read only the head. Any bytes may be given. */
+enum tsm_entry_guard tsm_entry_guard(const uint8_t *p, size_t len);
+bool tsm_entry_is_watch(const uint8_t *p, size_t len);
+/* For an entry with TSM_GUARD_WATCHED. */
+void tsm_entry_make_void(uint8_t *p);
 
 /* The highest level that this program knows. */
 uint64_t tsm_entry_level_known(void);

@@ -89,7 +89,7 @@ const struct tsm_outcome *tsm_senders_find(const struct tsm_senders *s,
                                            const struct tsm_write_id *o)
 {
     static const struct tsm_outcome ended = {.points = UINT64_MAX}; /* nobody waits for it */
-    const struct sender *from = o->sender ? find_sender(s, o->sender) : NULL;
+    const struct sender *from = o->sender && !o->watched ? find_sender(s, o->sender) : NULL;
     if (!from)
         return NULL;
     if (o->number < from->first)
@@ -130,7 +130,7 @@ static void add_number(struct sender *s, uint64_t number, const struct tsm_outco
 void tsm_senders_add(struct tsm_senders *s, const struct tsm_write_id *o, int64_t now,
                      const struct tsm_outcome *outcome)
 {
-    if (!o->sender)
+    if (!o->sender || o->watched) /* a watch keeps its own count */
         return;
     struct sender *from = find_sender(s, o->sender);
     if (!from)

@@ -36,6 +36,7 @@ static const struct tsm_route routes[] = {
     {"POST", "/api/v1/prom/write", LOGIN | BODY | WAITS, tsm_api_prometheus_write},
     {"POST", "/api/v1/prom/read", LOGIN | BODY | WAITS, tsm_api_prometheus_read},
     {"POST", "/api/v2/query", 0, tsm_api_flux},
+    {"POST", "/edit", LOGIN | BODY | WAITS, tsm_api_edit},
     {"POST", "/flush", WAITS, tsm_api_flush},
     {"GET", "/ping", PING, tsm_api_ping},
     {"GET", "/status", PING, tsm_api_status},

@@ -44,6 +44,7 @@ typedef void tsm_written_fn(void *ctx, const struct tsm_write_result *r);
 
 enum { TSM_INDEX_TEXT = 64 };
 
+struct tsm_edit_request;
 struct tsm_request;
 struct tsm_output;
 struct tsm_sink;
@@ -103,6 +104,10 @@ struct tsm_service {
     /* As write(), with consistency=any. NULL: no difference. */
     void (*write_any)(void *ctx, const struct tsm_write_to *to, struct tsm_points *points,
                       struct tsm_buf *text, tsm_written_fn *done, void *done_ctx);
+    /* Carries out a step of an edit (net/api/edit.h), and waits for it. A new watch appends its
+     * token. TSM_EMOVED: the edit is disturbed. TSM_EQUERY: it is refused. May be NULL. */
+    int (*edit)(void *ctx, const struct tsm_edit_request *e, struct tsm_buf *token,
+                struct tsm_err *err);
     /* For a proxy: has another server answer the query of r, which was parsed, and which the caller
      * may ask. The bytes of the answer go to out, and r->type is their type. TSM_EACCESS: an answer
      * has been set. NULL: the query runs here, over the backend. */

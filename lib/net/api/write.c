@@ -234,8 +234,6 @@ static bool is_consistency(struct tsm_str level)
     return false;
 }
 
-static enum tsm_ignored ignores_limits(const struct tsm_request *r);
-
 /* Parses the body. False: there is nothing to write, and an answer has been set. */
 static bool parse(struct write *w, int64_t unit)
 {
@@ -245,7 +243,7 @@ static bool parse(struct write *w, int64_t unit)
     TSM_API_COUNT(call->api, write_bytes, r->body.len);
     if (r->body.len >= TSM_SPARES_BODY)
         tsm_spares_take_points(call->api->spares, &w->points);
-    bool spooled = ignores_limits(r) == TSM_IGNORE_SPOOLED;
+    bool spooled = tsm_write_ignores(r) == TSM_IGNORE_SPOOLED;
     if (!(spooled ? tsm_line_parse_accepted : tsm_line_parse)(tsm_buf_view(&r->body), &opt,
                                                               &w->points, on_reject, w)) {
         struct tsm_err err = {0};
@@ -461,7 +459,7 @@ static void limit_times(struct tsm_request *r, const struct tsm_write_to *to,
 
 /* Only who could remove the limits may pass them. A proxy writes as an administrator, so without
  * a login of its own it hands this on only while the cluster has none. */
-static enum tsm_ignored ignores_limits(const struct tsm_request *r)
+enum tsm_ignored tsm_write_ignores(const struct tsm_request *r)
 {
     struct tsm_str asked = tsm_parameter(&r->url, TSM_STR("limits"));
     const struct tsm_call *call = tsm_call(r);
@@ -484,7 +482,7 @@ static void hand_to_service(struct tsm_request *r, struct tsm_str database, stru
     struct tsm_write_to to = {.database = database,
                               .rp = rp,
                               .map = tsm_call_map(r),
-                              .ignore_limits = ignores_limits(r),
+                              .ignore_limits = tsm_write_ignores(r),
                               .all = wants_all(r),
                               .parsed = tsm_call(r)->parsed,
                               .has_room = tsm_call(r)->has_room};

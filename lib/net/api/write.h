@@ -10,6 +10,7 @@
 #define TSM_NET_API_WRITE_H
 
 #include "format/line.h"
+#include "net/api/rejected.h"
 
 struct tsm_request;
 
@@ -19,6 +20,8 @@ bool tsm_write_waits(struct tsm_request *r, struct tsm_str database, struct tsm_
 void tsm_write_begin(struct tsm_request *r);
 /* Whether there is such a database, and the caller may write to it. */
 bool tsm_write_allowed(struct tsm_request *r, struct tsm_str database);
+/* The limits that the caller asks to pass, and may pass. */
+enum tsm_ignored tsm_write_ignores(const struct tsm_request *r);
 /* Gives the points to the service, together with the body from which they borrow; the answer comes
  * when they are durable. rp empty: the default policy. */
 void tsm_write_points(struct tsm_request *r, struct tsm_str database, struct tsm_str rp,

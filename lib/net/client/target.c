@@ -471,7 +471,7 @@ struct tsm_write_id tsm_target_take_id(struct tsm_target *t)
     pthread_mutex_lock(&t->mutex);
     TSM_GROW(t->ids, t->nids + 1, t->capids);
     t->ids[t->nids++] = ++t->number;
-    struct tsm_write_id id = {t->sender, t->number, t->ids[0]};
+    struct tsm_write_id id = {t->sender, t->number, t->ids[0], false};
     pthread_mutex_unlock(&t->mutex);
     return id;
 }

@@ -283,7 +283,7 @@ static struct tsm_write_id take_id(struct tsm_inlet *in, struct tsm_inlet_part *
             in->parts[i]->number = 0;
     if (!p->number)
         p->number = ++in->number;
-    return (struct tsm_write_id){(in->sender + 2 * p->group) | 1, p->number, p->number};
+    return (struct tsm_write_id){(in->sender + 2 * p->group) | 1, p->number, p->number, false};
 }
 
 /* The service takes the points and their text, so each try has its own. */

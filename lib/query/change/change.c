@@ -43,6 +43,16 @@ bool tsm_statement_deletes(const struct tsm_statement *st)
            st->kind == TSM_STATEMENT_DROP_FIELD || st->kind == TSM_STATEMENT_DROP_MEASUREMENT;
 }
 
+bool tsm_statement_may_delete(const struct tsm_statement *st, struct tsm_str measurement)
+{
+    if (st->kind == TSM_STATEMENT_DROP_MEASUREMENT)
+        return tsm_str_eq(st->u.ddl.name, measurement);
+    for (size_t i = 0; i < st->u.show.nsources; i++)
+        if (st->u.show.sources[i].regex || tsm_str_eq(st->u.show.sources[i].name, measurement))
+            return true;
+    return !st->u.show.nsources;
+}
+
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st)
 {
     bool may = st->kind == TSM_STATEMENT_DELETE || st->kind == TSM_STATEMENT_DROP_FIELD;

@@ -62,6 +62,8 @@ int tsm_statement_check_free(const struct tsm_statement *st, const struct tsm_me
                              struct tsm_err *err);
 /* Whether it deletes values: DELETE, DROP SERIES, DROP FIELD, DROP MEASUREMENT. */
 bool tsm_statement_deletes(const struct tsm_statement *st);
+/* Whether such a statement may reach a measurement. Any regular expression counts. */
+bool tsm_statement_may_delete(const struct tsm_statement *st, struct tsm_str measurement);
 /* Whether it is a DELETE or DROP FIELD with a source that names a retention policy. */
 bool tsm_statement_deletes_in_policy(const struct tsm_statement *st);
 

@@ -1,0 +1,65 @@
+/* cluster/edits.c: proposes the watches and removals of an edit. Its writes are in service.c. */
+#include <inttypes.h>
+
+#include "base/num.h"
+#include "cluster/data_node_impl.h"
+#include "cluster/group.h"
+#include "net/api/edit.h"
+#include "base/banned.h"
+
+enum { WAIT_MS = 5000 };
+
+/* A token is the id of its watch plus this. So it ends with the database or a policy, also in a
+ * group that learns of drops from the catalog, and not from a statement. */
+static uint64_t identity_of(const struct tsm_database *db)
+{
+    uint64_t sum = db->created;
+    for (size_t i = 0; i < db->nrps; i++)
+        sum += db->rps[i].created;
+    return sum;
+}
+
+uint64_t tsm_node_watch_of(const struct tsm_edit_request *e)
+{
+    uint64_t token;
+    return tsm_parse_uint(e->token, &token) ? token - identity_of(e->db) : 0;
+}
+
+int tsm_node_watch(struct tsm_data_node *n, const struct tsm_edit_request *e, struct tsm_buf *token,
+                   struct tsm_err *err)
+{
+    uint64_t id = tsm_write_id_sender();
+    size_t len;
+    tsm_node_raise_level(n);
+    if (atomic_load(&n->level) < TSM_LEVEL_SPANS)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "an edit needs level %d: upgrade all nodes to a release after 0.4.0",
+                           TSM_LEVEL_SPANS);
+    uint8_t *bytes = tsm_watches_entry(tsm_node_watch_of(e), id, e->to.database, e->measurements,
+                                       e->nmeasurements, &len);
+    int rc = tsm_node_propose(n, bytes, len, err);
+    if (rc != TSM_OK || !e->nmeasurements)
+        return rc;
+    tsm_buf_printf(token, "%" PRIu64, id + identity_of(e->db));
+    /* The edit must not read what an earlier delete is still removing. */
+    return tsm_node_wait_removed(n, atomic_load(&n->index), WAIT_MS, err);
+}
+
+int tsm_node_remove_spans(struct tsm_data_node *n, const struct tsm_edit_request *e,
+                          const struct tsm_write_id *id, struct tsm_err *err)
+{
+    const struct tsm_meta *m = NULL;
+    struct tsm_arena arena = {0};
+    struct tsm_change c = {0};
+    int rc = tsm_removal_change(e->body, e->to.database, tsm_now(), &arena, &c, err);
+    c.id = *id;
+    if (rc == TSM_OK)
+        rc = tsm_node_propose_change(n, &c, err);
+    if (rc == TSM_OK)
+        rc = tsm_engine_meta(n->engine, &m, err);
+    if (rc == TSM_OK && e->to.map.known && tsm_map_version_is_old(&m->map, &e->to.map))
+        rc = tsm_err_set(err, TSM_EMOVED, "another group may have this by now");
+    tsm_meta_unref(m);
+    tsm_arena_release(&arena);
+    return rc;
+}

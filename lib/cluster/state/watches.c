@@ -1,0 +1,291 @@
+/*
+ * cluster/state/watches.c: a watch has a few ranges of time for each series that others have
+ * written. Its size is fixed: ranges are joined, and surplus series share theirs. Both can only
+ * cause false alarms, and so can equal hashes.
+ */
+#include "cluster/state/watches.h"
+
+#include "base/alloc.h"
+#include "base/map.h"
+#include "base/names.h"
+#include "influxql/parser.h"
+#include "meta/portion.h"
+#include "query/change/removal.h"
+#include "base/banned.h"
+
+enum { SERIES = 8192, PROBES = 8, RANGES = 4 };
+
+struct marks {
+    uint64_t series;
+    size_t n; /* 0: the place is free */
+    struct range {
+        int64_t first, last;
+    } ranges[RANGES + 1]; /* ascending, and apart */
+};
+
+struct tsm_series_watch {
+    uint64_t id, number; /* of the last request */
+    int64_t used;        /* monotonic */
+    struct tsm_str database;
+    struct tsm_name_set measurements;
+    struct tsm_arena arena;
+    struct marks surplus, series[SERIES];
+};
+
+/* ---- marks ---- */
+
+/* The same for all spellings of a key: neither the order of tags nor escapes count. */
+static uint64_t hash_series(struct tsm_str key)
+{
+    uint64_t sum = 0, part = 0;
+    for (size_t i = 0; i <= key.n; i++) {
+        if (i == key.n || key.p[i] == ',') {
+            sum += tsm_hash(tsm_str((const char *)&part, sizeof part));
+            part = 0;
+        } else if (key.p[i] != '\\') {
+            part = part * 1000003 + (uint8_t)key.p[i];
+        }
+    }
+    return sum;
+}
+
+/* NULL: the measurement is not watched. */
+static struct marks *find_marks(struct tsm_series_watch *w, struct tsm_str key, struct tsm_arena *a)
+{
+    if (tsm_name_set_find(&w->measurements, tsm_line_measurement(key, a), 0) == SIZE_MAX)
+        return NULL;
+    uint64_t series = hash_series(key);
+    for (size_t i = 0; i < PROBES; i++) {
+        struct marks *m = &w->series[(series + i) % SERIES];
+        if (!m->n || m->series == series) {
+            m->series = series;
+            return m;
+        }
+    }
+    return &w->surplus;
+}
+
+/* Between range i and the next. */
+static uint64_t gap_after(const struct marks *m, size_t i)
+{
+    int64_t from = m->ranges[i].last, to = m->ranges[i + 1].first;
+    return to > from ? (uint64_t)to - (uint64_t)from : 0;
+}
+
+static void add_range(struct marks *m, struct range r)
+{
+    size_t at = m->n++;
+    for (; at && m->ranges[at - 1].first > r.first; at--)
+        m->ranges[at] = m->ranges[at - 1];
+    m->ranges[at] = r;
+    while (m->n > 1) {
+        size_t nearest = 0;
+        for (size_t i = 1; i + 1 < m->n; i++)
+            nearest = gap_after(m, i) < gap_after(m, nearest) ? i : nearest;
+        if (m->n <= RANGES && gap_after(m, nearest))
+            return;
+        struct range *p = &m->ranges[nearest];
+        p->last = p[1].last > p->last ? p[1].last : p->last;
+        m->n--;
+        memmove(p + 1, p + 2, (m->n - nearest - 1) * sizeof *p);
+    }
+}
+
+/* ---- what an entry reaches ---- */
+
+struct reach {
+    const struct tsm_series_span *spans; /* NULL: they are not known */
+    size_t n;
+    struct tsm_buf unpacked;
+    struct tsm_points points;
+    struct tsm_arena arena;
+};
+
+static void find_reach(const struct tsm_raft_entry *e, struct reach *r)
+{
+    struct tsm_removal removal;
+    if (e->kind == TSM_ENTRY_BATCH) {
+        if (tsm_entry_points(e, &r->unpacked, &r->points, NULL) != TSM_OK)
+            return;
+        struct tsm_series_span *s = tsm_arena_alloc(&r->arena, (r->points.n + 1) * sizeof *s);
+        tsm_points_settle(&r->points, e->now);
+        for (r->spans = s; r->n < r->points.n; r->n++) {
+            const struct tsm_point *p = &r->points.points[r->n];
+            s[r->n] = (struct tsm_series_span){p->raw_key, p->time, p->time};
+        }
+    } else if (e->change.spans.n &&
+               tsm_removal_decode(e->change.spans, &r->arena, &removal, NULL) == TSM_OK) {
+        r->spans = removal.spans;
+        r->n = removal.n;
+    }
+}
+
+static bool begins_series(const struct reach *r, size_t i)
+{
+    return !i || !tsm_str_eq(r->spans[i].series, r->spans[i - 1].series);
+}
+
+static void mark(struct tsm_series_watch *w, struct reach *r)
+{
+    struct marks *m = NULL;
+    for (size_t i = 0; i < r->n; i++) {
+        m = begins_series(r, i) ? find_marks(w, r->spans[i].series, &r->arena) : m;
+        if (m)
+            add_range(m, (struct range){r->spans[i].first, r->spans[i].last});
+    }
+}
+
+static bool is_unmarked(struct tsm_series_watch *w, struct reach *r)
+{
+    const struct marks *m = NULL;
+    for (size_t i = 0; i < r->n; i++) {
+        m = begins_series(r, i) ? find_marks(w, r->spans[i].series, &r->arena) : m;
+        if (!m)
+            return false;
+        for (size_t k = 0; k < m->n; k++)
+            if (m->ranges[k].first <= r->spans[i].last && r->spans[i].first <= m->ranges[k].last)
+                return false;
+    }
+    return r->spans != NULL;
+}
+
+/* Whether a change may move or remove any watched value. st is its statement, or NULL. */
+static bool may_reach(const struct tsm_series_watch *w, const struct tsm_change *c,
+                      const struct tsm_statement *st)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(c->portion);
+    struct tsm_portion p;
+    if (c->portion.n && tsm_portion_unpack(&u, &p))
+        return tsm_str_eq(p.database, w->database) &&
+               tsm_name_set_find(&w->measurements, p.measurement, 0) != SIZE_MAX;
+    if (!st)
+        return false;
+    if (st->kind == TSM_STATEMENT_DROP_SHARD)
+        return !c->shard_db.n || tsm_str_eq(c->shard_db, w->database);
+    if (st->kind == TSM_STATEMENT_DROP_DATABASE || st->kind == TSM_STATEMENT_DROP_RETENTION_POLICY)
+        return tsm_str_eq(st->u.ddl.database, w->database);
+    if (!tsm_statement_deletes(st) || !tsm_str_eq(c->database, w->database))
+        return false;
+    for (size_t i = 0; i < w->measurements.n; i++)
+        if (tsm_statement_may_delete(st, w->measurements.items[i].s))
+            return true;
+    return false;
+}
+
+/* ---- watches ---- */
+
+/* The last one takes its place. */
+static void end_watch(struct tsm_watches *ws, size_t i)
+{
+    tsm_name_set_release(&ws->all[i]->measurements);
+    tsm_arena_release(&ws->all[i]->arena);
+    tsm_free(ws->all[i]);
+    ws->all[i] = ws->all[--ws->n];
+}
+
+void tsm_watches_release(struct tsm_watches *ws)
+{
+    while (ws->n)
+        end_watch(ws, ws->n - 1);
+}
+
+uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_str database,
+                           const struct tsm_str *measurements, size_t n, size_t *len)
+{
+    struct tsm_buf body = {0};
+    tsm_pack_number(&body, ends);
+    tsm_pack_number(&body, id);
+    tsm_pack_text(&body, database);
+    for (size_t i = 0; i < n; i++)
+        tsm_pack_text(&body, measurements[i]);
+    uint8_t *p = tsm_entry_body(TSM_ENTRY_WATCH, tsm_buf_view(&body), len);
+    tsm_buf_release(&body);
+    return p;
+}
+
+static void replace_watch(struct tsm_watches *ws, struct tsm_str body)
+{
+    struct tsm_unpacker u = tsm_portion_bytes(body);
+    struct tsm_str name;
+    uint64_t ends, id;
+    size_t oldest = 0;
+    if (!tsm_unpack_number(&u, UINT64_MAX, &ends) || !tsm_unpack_number(&u, UINT64_MAX, &id) ||
+        !tsm_unpack_text(&u, &name))
+        return;
+    for (size_t i = ws->n; i--;)
+        if (ws->all[i]->id == ends)
+            end_watch(ws, i);
+    if (u.p == u.end)
+        return;
+    for (size_t i = 1; i < ws->n; i++)
+        oldest = ws->all[i]->used < ws->all[oldest]->used ? i : oldest;
+    if (ws->n == TSM_WATCHES_MOST)
+        end_watch(ws, oldest);
+    struct tsm_series_watch *w = ws->all[ws->n++] = tsm_calloc(1, sizeof *w);
+    w->id = id;
+    w->used = tsm_monotonic();
+    w->database = tsm_arena_str(&w->arena, name);
+    while (tsm_unpack_text(&u, &name))
+        tsm_name_set_add(&w->measurements, tsm_arena_str(&w->arena, name), 0);
+}
+
+static void end_reached(struct tsm_watches *ws, const struct tsm_change *c)
+{
+    struct tsm_ast ast = {0};
+    bool one = c->text.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1;
+    for (size_t i = ws->n; i--;)
+        if (may_reach(ws->all[i], c, one ? ast.statements : NULL))
+            end_watch(ws, i);
+    tsm_ast_release(&ast);
+}
+
+/* A batch or spans. Returns whether the entry is to take effect, and then marks other watches. */
+static bool admit(struct tsm_watches *ws, const struct tsm_raft_entry *e)
+{
+    struct tsm_str database = e->kind == TSM_ENTRY_BATCH ? e->db : e->change.database;
+    struct tsm_series_watch *own = NULL, *others[TSM_WATCHES_MOST];
+    struct reach r = {0};
+    size_t n = 0;
+    for (size_t i = 0; i < ws->n; i++) {
+        if (!tsm_str_eq(ws->all[i]->database, database))
+            continue;
+        if (e->id.watched && ws->all[i]->id == e->id.sender)
+            own = ws->all[i];
+        else
+            others[n++] = ws->all[i];
+    }
+    if (own || n)
+        find_reach(e, &r);
+    bool passes = !e->id.watched;
+    if (own && e->id.number > own->number) {
+        own->number = e->id.number;
+        own->used = tsm_monotonic();
+        passes = is_unmarked(own, &r);
+    }
+    for (size_t i = 0; passes && i < n; i++)
+        mark(others[i], &r);
+    tsm_points_release(&r.points);
+    tsm_buf_release(&r.unpacked);
+    tsm_arena_release(&r.arena);
+    return passes;
+}
+
+void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len)
+{
+    enum tsm_entry_guard guard = tsm_entry_guard(p, len);
+    struct tsm_raft_entry e;
+    for (size_t i = ws->n; i--;)
+        if (term != ws->term || tsm_monotonic() - ws->all[i]->used > TSM_WATCH_IDLE)
+            end_watch(ws, i);
+    ws->term = term;
+    if ((!ws->n && guard == TSM_GUARD_NONE && !tsm_entry_is_watch(p, len)) ||
+        guard == TSM_GUARD_VOID || tsm_entry_decode(p, len, &e, NULL) != TSM_OK)
+        return;
+    bool exact = e.kind == TSM_ENTRY_BATCH || (e.change.spans.n && !e.change.portion.n);
+    if (e.kind == TSM_ENTRY_WATCH)
+        replace_watch(ws, e.body);
+    else if (!exact && guard == TSM_GUARD_NONE)
+        end_reached(ws, &e.change);
+    else if (!admit(ws, &e))
+        tsm_entry_make_void(p);
+}

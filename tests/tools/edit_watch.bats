@@ -1,0 +1,181 @@
+#!/usr/bin/env bats
+# tests/tools/edit_watch.bats: POST /edit refuses a step if others have come between it and its read.
+# shellcheck disable=SC2154,SC2030,SC2031,SC2034 # nodes.bash sets and uses them
+bats_require_minimum_version 1.5.0
+load nodes
+
+byte() {
+    printf '%b' "\\0$(printf %o "$1")"
+}
+
+texts() {
+    local text
+    for text; do
+        byte ${#text} && printf %s "$text"
+    done
+}
+
+# step STATUS N STEP: sends the file `request`.
+step() {
+    number=$((${number:-0} + 1))
+    gives "$1" "$2" "edit?db=x&step=$3&watch=${token:-}&number=$number&limits=ignore" \
+        --data-binary @request
+}
+
+# watch N MEASUREMENT…
+watch() {
+    texts "${@:2}" >request
+    step 200 "$1" watch && token=$(<body)
+}
+
+# edit STATUS N LINE…
+edit() {
+    printf '%s\n' "${@:3}" >request
+    step "$1" "$2" write
+}
+
+# remove STATUS N FIRST LAST SERIES…: times are below 128.
+remove() {
+    local series
+    texts autogen "${5%%,*}" '' >request
+    for series in "${@:5}"; do
+        texts "$series" && byte "$3" && byte $(($4 - $3))
+    done >>request
+    step "$1" "$2" remove
+}
+
+# other N LINE…: another client writes.
+other() {
+    gives 204 "$1" 'write?db=x' --data-binary "$(printf '%s\n' "${@:2}")"
+}
+
+# race EDITOR WRITER: leaves the values 2 and 30.
+race() {
+    other "$2" 'm v=1 1' 'm v=3 3'
+    watch "$1" m
+    other "$2" 'm v=2 2'
+    remove 409 "$1" 1 3 m
+    edit 409 "$1" 'm v=10 1' 'm v=20 2'
+    holds "$2" m '1 2 3'
+    remove 204 "$1" 1 1 m
+    edit 204 "$1" 'm v=30 3'
+    holds "$2" m '2 30'
+}
+
+@test "a daemon refuses disturbed, late and repeated steps, and a replay does not apply them" {
+    node 0 --udp-bind "127.0.0.1:${ports[1]}" --udp-database x
+    must 0 'CREATE DATABASE x'
+    race 0 0
+    number=$((number - 1))
+    edit 409 0 'm v=31 3'
+    other 0 'source v=4 4'
+    must 0 'SELECT v INTO m FROM source'
+    remove 409 0 4 4 m
+    echo 'm v=5 5' >"/dev/udp/127.0.0.1/${ports[1]}"
+    wait_until holds 0 m '2 30 4 5'
+    edit 409 0 'm v=50 5'
+    local before=$token
+    watch 0 m
+    token=$before edit 409 0 'm v=6 6'
+    for line in 'm v="text" 6' 'm v=6' 'm,a v=6 6' m ''; do
+        edit 400 0 "$line"
+    done
+    step 400 0 remove
+    step 400 0 watch
+    step 400 0 other
+    crash 0
+    node 0
+    ready 0
+    edit 409 0 'm v=6 6'
+    holds 0 m '2 30 4 5'
+}
+
+@test "subscribers get no point of an edit, also through a proxy; one with --backend refuses" {
+    python3 "$root/tests/tools/subscriber.py" "${ports[3]}" got 3>&- &
+    pids[3]=$!
+    wait_until test -e got
+    node 0
+    must 0 "CREATE DATABASE x; CREATE SUBSCRIPTION s ON x.autogen DESTINATIONS ALL '$(at 3)'"
+    serve 1 tsm-proxy --cluster "$(at 0)"
+    ready 1
+    race 1 0
+    other 0 'm v=9 9'
+    wait_until grep -q v=9 got
+    [ "$(grep -o 'v=[0-9]*' got | xargs)" = 'v=1 v=3 v=2 v=9' ]
+    serve 2 tsm-proxy --backend "$(at 0)"
+    edit 400 2 'm v=1 1'
+    grep -q -e --backend body
+}
+
+@test "an edit needs READ and WRITE, and only an administrator passes write limits" {
+    node 0 --auth
+    must 0 "CREATE USER admin WITH PASSWORD 'a' WITH ALL PRIVILEGES"
+    texts m >request
+    step 401 0 watch
+    login=admin:a must 0 "CREATE DATABASE x; CREATE USER u WITH PASSWORD 'u'"
+    login=u:u
+    for right in READ WRITE; do
+        login=admin:a must 0 "GRANT $right ON x TO u"
+        step 403 0 watch
+    done
+    login=admin:a must 0 'GRANT ALL ON x TO u'
+    race 0 0
+    login=admin:a must 0 'ALTER RETENTION POLICY autogen ON x PAST LIMIT 1h'
+    remove 403 0 3 3 m
+    edit 403 0 'm v=4 4'
+    login=admin:a edit 204 0 'm v=4 4'
+    holds 0 m '2 30 4'
+}
+
+@test "any member takes an edit, and a watch ends with its leader's term" {
+    local n raft=("${ports[@]/#/127.0.0.1:}")
+    head -c 32 /dev/urandom | base64 >key
+    node 0 --cluster-key key --raft-address "${raft[3]}"
+    for n in 1 2; do
+        node $n --cluster-key key --raft-address "${raft[n + 3]}" --join "${raft[3]}"
+    done
+    ready 0 1 2 --voters 3
+    must 0 'CREATE DATABASE x'
+    race 1 2
+    tsm-cluster -H "$(at 0)" lead "${raft[4]}"
+    edit 409 2 'm v=40 4'
+    other 1 'm v=4 4'
+    tsm-cluster -H "$(at 0)" lead "${raft[3]}"
+    remove 409 0 4 4 m
+    watch 2 m
+    edit 204 0 'm v=5 5'
+    for n in 0 1 2; do
+        holds $n m '2 30 4 5'
+    done
+}
+
+@test "a proxy and a node divide an edit among groups; a move or a drop disturbs it" {
+    local n series=(s,host={a..h})
+    two_groups
+    tsm-cluster -H "$(at 0)" place x.s --by host
+    race 2 1
+    for n in 2 0; do
+        other 2 "${series[@]/%/ v=1 1}"
+        watch $n s new$n
+        edit 204 $n "${series[@]/%/ v=2 2}" "new$n v=7 7"
+        holds 1 new$n 7
+        remove 204 $n 1 1 "${series[@]}"
+        holds 1 s '2 2 2 2 2 2 2 2'
+        other 1 "${series[@]/%/ v=3 2}"
+        for one in "${series[@]}"; do
+            remove 409 $n 2 2 "$one"
+        done
+    done
+    for n in 0 1; do
+        gives 200 $n 'query?db=x&local=true&q=SELECT+v+FROM+s'
+        grep -q values body
+    done
+    watch 2 m s
+    tsm-cluster -H "$(at 0)" move x.m 1
+    remove 409 2 1 9 m
+    holds 2 m '2 30'
+    watch 2 m s
+    must 0 'DROP DATABASE x; CREATE DATABASE x'
+    tsm-cluster -H "$(at 0)" place x.m 2
+    edit 409 2 'm v=1 1'
+}
