@@ -52,6 +52,8 @@ struct run {
     bool expressed; /* the key */
     struct tsm_field *fields;
     size_t capfields;
+    struct tsm_copier_shards *shards; /* NULL: they are copied, not listed */
+    uint64_t last_count;              /* of shards at the end of that list */
 };
 
 static int leave_out(struct run *r, const char *cause, struct tsm_err *err)
@@ -155,8 +157,8 @@ static int list(struct run *r, tsm_row_fn *take, void *ctx, struct tsm_err *err)
     return rc;
 }
 
-static struct tsm_str cell(const struct tsm_series_head *h, const struct tsm_cells *c, size_t i,
-                           size_t row)
+struct tsm_str tsm_copier_cell(const struct tsm_series_head *h, const struct tsm_cells *c, size_t i,
+                               size_t row)
 {
     return i < h->ncolumns && c[i].type == TSM_STRING ? c[i].v.s[row] : TSM_STR("");
 }
@@ -200,16 +202,16 @@ static void put_pattern(struct tsm_buf *out, struct tsm_str name)
     tsm_buf_puts(out, "$/");
 }
 
-/* k NULL: all fields. Names such as _tags are only read by a regular expression. */
-static void put_select(const struct run *r, struct tsm_buf *out, const struct key *k, int64_t from,
-                       int64_t to)
+/* Names such as _tags are only read by a regular expression. */
+void tsm_copier_source(struct tsm_buf *out, const struct tsm_copier_part *p)
 {
-    struct tsm_str name = r->name;
-    tsm_buf_puts(out, k ? "SELECT " : "SELECT *");
-    if (k)
-        tsm_quote_ident(out, k->field);
-    tsm_buf_printf(out, "::%s FROM ", k && needs_types(r) ? k->type.p : "field");
-    tsm_buf_str(out, tsm_buf_view(&r->policy));
+    struct tsm_buf clean = {0};
+    tsm_utf8_clean(&clean, p->measurement);
+    struct tsm_str name = tsm_str(tsm_buf_cstr(&clean), clean.len);
+    tsm_quote_ident(out, p->database);
+    tsm_buf_byte(out, '.');
+    tsm_quote_ident(out, p->rp);
+    tsm_buf_byte(out, '.');
     size_t letters = tsm_str_starts(name, TSM_STR("_"));
     while (letters && letters < name.n && isalpha((unsigned char)name.p[letters]))
         letters++;
@@ -217,7 +219,28 @@ static void put_select(const struct run *r, struct tsm_buf *out, const struct ke
         put_pattern(out, name);
     else
         tsm_quote_ident(out, name);
-    tsm_buf_printf(out, " WHERE time >= %" PRId64 " AND time <= %" PRId64 " GROUP BY *", from, to);
+    tsm_buf_release(&clean);
+}
+
+static void put_from(struct tsm_buf *out, const struct tsm_copier_part *p)
+{
+    tsm_buf_puts(out, " FROM ");
+    tsm_copier_source(out, p);
+    tsm_buf_printf(out, " WHERE time >= %" PRId64 " AND time <= %" PRId64, p->from, p->to);
+    if (p->condition.n)
+        tsm_buf_printf(out, " AND (%.*s)", (int)p->condition.n, p->condition.p);
+    tsm_buf_puts(out, " GROUP BY *");
+}
+
+/* k NULL: all fields. */
+static void put_select(const struct run *r, struct tsm_buf *out, const struct key *k, int64_t from,
+                       int64_t to)
+{
+    tsm_buf_puts(out, k ? "SELECT " : "SELECT *");
+    if (k)
+        tsm_quote_ident(out, k->field);
+    tsm_buf_printf(out, "::%s", k && needs_types(r) ? k->type.p : "field");
+    put_from(out, &(struct tsm_copier_part){r->database, r->rp, r->name, .from = from, .to = to});
 }
 
 struct plan {
@@ -229,7 +252,7 @@ static void take_plan(void *plan, const struct tsm_series_head *h, const struct 
                       size_t row)
 {
     const struct tsm_str count = TSM_STR("NUMBER OF SHARDS: "), type = TSM_STR("::unsigned");
-    struct tsm_str s = cell(h, c, 0, row);
+    struct tsm_str s = tsm_copier_cell(h, c, 0, row);
     struct plan *p = plan;
     uint64_t n;
     p->is_unsigned |= s.n > type.n && tsm_str_eq(tsm_str(s.p + s.n - type.n, type.n), type);
@@ -254,7 +277,7 @@ static void take_tag(void *run, const struct tsm_series_head *h, const struct ts
 {
     struct run *r = run;
     tsm_buf_byte(&r->tags, ',');
-    tsm_quote_ident(&r->tags, cell(h, c, 0, row));
+    tsm_quote_ident(&r->tags, tsm_copier_cell(h, c, 0, row));
 }
 
 /* Each field has one type in [from, to]. */
@@ -291,13 +314,34 @@ static int copy_range(struct run *r, const struct key *keys, size_t n, int64_t f
 }
 
 /* The time in (from, to] where a shard most likely begins, near the middle. */
-static int64_t middle(int64_t from, int64_t to)
+static int64_t middle(const struct run *r, int64_t from, int64_t to)
 {
     static const int64_t units[] = {24 * TSM_HOUR, TSM_HOUR, TSM_SEC, 1};
     int64_t half = to - (int64_t)(((uint64_t)to - (uint64_t)from) / 2);
+    int64_t usual = r->shard_duration > 0 ? tsm_time_truncate(half, r->shard_duration) : from;
+    if (usual > from)
+        return usual;
     for (const int64_t *unit = units;; unit++)
         if (half - half % *unit > from && half - half % *unit <= to)
             return half - half % *unit;
+}
+
+/* Each shard of p covers [from, to]. Some may also cover the range before. */
+static int list_shard(struct run *r, int64_t from, int64_t to, const struct plan *p,
+                      struct tsm_err *err)
+{
+    struct tsm_copier_shards *l = r->shards;
+    struct plan both = {0};
+    bool adjacent = l->n && l->items[l->n - 1].to == from - 1;
+    int rc = adjacent ? explain(r, NULL, from - 1, from, &both, err) : TSM_OK;
+    if (!adjacent || both.shards >= r->last_count + p->shards) {
+        TSM_GROW(l->items, l->n + 1, l->cap);
+        l->items[l->n++] = (struct tsm_copier_shard){.from = from};
+    }
+    l->items[l->n - 1].to = to;
+    l->items[l->n - 1].overlaps |= p->most > 1;
+    r->last_count = p->shards;
+    return rc;
 }
 
 static int copy_shards(struct run *r, const struct key *keys, size_t n, int64_t from, int64_t to,
@@ -305,19 +349,22 @@ static int copy_shards(struct run *r, const struct key *keys, size_t n, int64_t 
 {
     struct plan all = {0}, first = {0}, last = {0};
     struct tsm_err cause;
+    const uint64_t few = r->shards ? 0 : 1; /* a copy needs no exact ends */
     if (needs_types(r))
         return leave_measurement(r, "a field has several types", err);
     int rc = explain(r, NULL, from, to, &all, err);
-    if (rc == TSM_OK && all.shards > 1)
+    if (rc == TSM_OK && all.shards > few)
         rc = explain(r, NULL, from, from, &first, err);
-    if (rc == TSM_OK && first.shards > 1)
+    if (rc == TSM_OK && first.shards > few && first.shards >= all.shards)
         rc = explain(r, NULL, to, to, &last, err);
     if (rc != TSM_OK)
         return rc;
-    if (all.shards > 1 && from < to && (first.shards < all.shards || last.shards < all.shards)) {
-        rc = copy_shards(r, keys, n, from, middle(from, to) - 1, err);
-        return rc == TSM_OK ? copy_shards(r, keys, n, middle(from, to), to, err) : rc;
+    if (all.shards > few && from < to && (first.shards < all.shards || last.shards < all.shards)) {
+        rc = copy_shards(r, keys, n, from, middle(r, from, to) - 1, err);
+        return rc == TSM_OK ? copy_shards(r, keys, n, middle(r, from, to), to, err) : rc;
     }
+    if (r->shards)
+        return all.shards ? list_shard(r, from, to, &all, err) : TSM_OK;
     if (all.most <= 1) /* groups agree on the types of a shard */
         return copy_range(r, keys, n, from, to, err);
     tsm_err_set(&cause, TSM_EQUERY,
@@ -370,8 +417,8 @@ static void take_key(void *run, const struct tsm_series_head *h, const struct ts
     tsm_utf8_clean(&r->key, h->name);
     TSM_GROW(r->keys, r->nkeys + 1, r->capkeys);
     r->keys[r->nkeys++] = (struct key){tsm_arena_str(&r->texts, h->name),
-                                       tsm_arena_str(&r->texts, cell(h, c, 0, row)),
-                                       tsm_arena_str(&r->texts, cell(h, c, 1, row)),
+                                       tsm_arena_str(&r->texts, tsm_copier_cell(h, c, 0, row)),
+                                       tsm_arena_str(&r->texts, tsm_copier_cell(h, c, 1, row)),
                                        tsm_arena_str(&r->texts, tsm_buf_view(&r->key))};
 }
 
@@ -381,10 +428,11 @@ static void take_group(void *run, const struct tsm_series_head *h, const struct 
     struct run *r = run;
     TSM_GROW(r->groups, r->ngroups + 1, r->capgroups);
     struct group *g = &r->groups[r->ngroups];
-    if (!tsm_parse_time(cell(h, c, 3, row), &g->start))
+    if (!tsm_parse_time(tsm_copier_cell(h, c, 3, row), &g->start))
         g->start = TSM_TIME_MIN;
-    if (tsm_str_eq(cell(h, c, 1, row), r->database) && tsm_str_eq(cell(h, c, 2, row), r->rp))
-        r->ngroups += tsm_parse_time(cell(h, c, 4, row), &g->end);
+    if (tsm_str_eq(tsm_copier_cell(h, c, 1, row), r->database) &&
+        tsm_str_eq(tsm_copier_cell(h, c, 2, row), r->rp))
+        r->ngroups += tsm_parse_time(tsm_copier_cell(h, c, 4, row), &g->end);
 }
 
 static int compare_groups(const void *x, const void *y)
@@ -484,5 +532,49 @@ int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str
     tsm_buf_release(&r.key);
     tsm_buf_release(&r.lines);
     tsm_free(r.fields);
+    return rc;
+}
+
+/* ---- a part of a measurement ----------------------------------------------------------------- */
+
+int tsm_copier_shards(struct tsm_copier *c, const struct tsm_copier_part *p,
+                      struct tsm_copier_shards *out, struct tsm_err *err)
+{
+    struct run r = {.c = c, .database = p->database, .rp = p->rp, .name = p->measurement};
+    r.shard_duration = c->shard_duration;
+    r.shards = out;
+    int rc = copy_shards(&r, NULL, 0, TSM_TIME_MIN, TSM_TIME_MAX, err);
+    tsm_buf_release(&r.text);
+    return rc;
+}
+
+bool tsm_copier_can_name(struct tsm_str name)
+{
+    struct tsm_expr e = {.kind = TSM_EXPR_VAR, .u.var.name = name};
+    return name.n && *name.p != '_' && can_quote(name) && !tsm_expr_is_time(&e);
+}
+
+static int refuse_gap(struct tsm_sink *s, const char *level, const char *text, struct tsm_err *err)
+{
+    (void)s, (void)level;
+    return tsm_err_set(err, TSM_EQUERY, "%s", text);
+}
+
+int tsm_copier_read(struct tsm_copier *c, const struct tsm_copier_part *p, struct tsm_sink *sink,
+                    struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    bool named = p->nfields;
+    for (size_t i = 0; i < p->nfields; i++)
+        named &= tsm_copier_can_name(p->fields[i]);
+    tsm_buf_puts(&text, named ? "SELECT " : "SELECT *::field");
+    for (size_t i = 0; named && i < p->nfields; i++) {
+        tsm_quote_ident(&text, p->fields[i]);
+        tsm_buf_puts(&text, i + 1 < p->nfields ? "::field," : "::field");
+    }
+    put_from(&text, p);
+    sink->message = refuse_gap;
+    int rc = c->ask(c->ctx, tsm_buf_view(&text), sink, err);
+    tsm_buf_release(&text);
     return rc;
 }

@@ -25,4 +25,37 @@ struct tsm_copier {
 int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str rp,
                    struct tsm_err *err);
 
+/* ---- a part of a measurement, as typed rows. `ours` must be true, and `damage` NULL. ---------- */
+
+struct tsm_copier_part {
+    struct tsm_str database, rp, measurement;
+    const struct tsm_str *fields;
+    size_t nfields;           /* 0: all */
+    struct tsm_str condition; /* on tags; empty: none */
+    int64_t from, to;         /* inclusive */
+};
+
+struct tsm_copier_shards {
+    struct tsm_copier_shard {
+        int64_t from, to; /* inclusive */
+        bool overlaps;    /* these are several shards of one server, whose types may differ */
+    } * items;            /* ascending; for tsm_free(), also after an error */
+    size_t n, cap;
+};
+
+/* Lists the shards of all times that have the measurement. */
+int tsm_copier_shards(struct tsm_copier *c, const struct tsm_copier_part *p,
+                      struct tsm_copier_shards *out, struct tsm_err *err);
+/* Reads a part that lies in one shard. Sets sink->message, as a warning is an error. For a name that
+ * InfluxQL cannot express, the sink also gets other measurements or fields. */
+int tsm_copier_read(struct tsm_copier *c, const struct tsm_copier_part *p, struct tsm_sink *sink,
+                    struct tsm_err *err);
+/* The text in column i of an answer; empty if there is none. */
+struct tsm_str tsm_copier_cell(const struct tsm_series_head *h, const struct tsm_cells *c, size_t i,
+                               size_t row);
+/* Appends what follows FROM. */
+void tsm_copier_source(struct tsm_buf *out, const struct tsm_copier_part *p);
+/* Whether this text in quotes means just itself, as a tag, its value, or a field. */
+bool tsm_copier_can_name(struct tsm_str name);
+
 #endif
