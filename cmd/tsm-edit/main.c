@@ -1,0 +1,311 @@
+/* cmd/tsm-edit/main.c: renames, retags and converts stored points. */
+#include <inttypes.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/time.h"
+#include "cli/away.h"
+#include "cli/foreign.h"
+#include "cli/progress.h"
+#include "cli/server.h"
+#include "edit/edit.h"
+#include "edit/store_server.h"
+#include "sys/output.h"
+#include "base/banned.h"
+
+static struct tsm_common common = {.data = "tsm-data", .pool_cache = TSM_POOL_CACHE_DEFAULT};
+static struct tsm_edit_request request;
+static struct tsm_edit_options settings = {.fs = &tsm_fs_posix, .now = tsm_now};
+static struct tsm_progress progress;
+
+static const struct tsm_option options[] = {
+    TSM_OPT_DATA(&common),
+    TSM_OPT_DB(&common),
+    {'p', "rp", TSM_OPT_STRING, "NAME", "only this retention policy (default: all)", NULL, NULL,
+     &common.rp},
+    TSM_OPT_HOST(&common),
+    TSM_OPT_USER(&common),
+    TSM_OPT_CA_FILE(&common),
+    TSM_OPT_INSECURE(&common),
+    {0, "where", TSM_OPT_STRING, "CONDITION", "only points with these tags and times", NULL, NULL,
+     &request.where},
+    {'n', "dry-run", TSM_OPT_FLAG, NULL, "print counts and sample lines, and change nothing", NULL,
+     NULL, &settings.dry_run},
+    {0, "save", TSM_OPT_STRING, "FILE", "file for the old points (default: in the current folder)",
+     NULL, NULL, &settings.file},
+    {0, "on-conflict", TSM_OPT_CHOICE, "WORD", "which of two values wins (default: refuse)",
+     "refuse source target", NULL, &request.on_conflict},
+    {0, "on-invalid", TSM_OPT_CHOICE, "WORD",
+     "for values that do not convert or get no result (default: refuse)", "refuse drop keep", NULL,
+     &request.on_invalid},
+    {0, "skip-expired", TSM_OPT_FLAG, NULL,
+     "leave values alone that are older than their policy allows", NULL, NULL,
+     &settings.skip_expired},
+    TSM_OPT_POOL_CACHE(&common),
+    TSM_OPT_JOBS(&common),
+    TSM_OPT_MEMORY(&common, "32M.."),
+    TSM_OPT_CONFIG(&common),
+    TSM_OPT_SUMMARY(&common),
+    TSM_OPT_QUIET(&common),
+};
+
+static const struct tsm_program program = {
+    .name = "tsm-edit",
+    .synopsis = "[OPTION]... COMMAND OPERAND...",
+    .summary = "Rename, retag and convert stored points, or take that back.",
+    .details = "commands:\n"
+               "  rename-measurement OLD NEW\n"
+               "  rename-field MEASUREMENT OLD NEW\n"
+               "  rename-tag MEASUREMENT OLD NEW\n"
+               "  set-tag MEASUREMENT KEY=VALUE        an empty value removes the tag\n"
+               "  convert MEASUREMENT FIELD TYPE       float, integer, unsigned, string, boolean\n"
+               "  set-field MEASUREMENT 'FIELD = EXPRESSION'\n"
+               "  undo FILE\n"
+               "\n"
+               "The old points are saved in a file first. If an edit is interrupted, run the\n"
+               "same command again in the same folder.\n"
+               "\n"
+               "examples:\n"
+               "  tsm-edit -b db -n rename-measurement temp temperature\n"
+               "  tsm-edit -b db --where \"room = 'kichen'\" set-tag temperature room=kitchen\n"
+               "  tsm-edit -b db --where \"time < '2026-01-01'\" set-field power 'v = v / 1000'\n"
+               "\n"
+               "exit status: 0 done, 1 refused or failed, 2 usage error, 3 done except for some\n"
+               "values, 4 no value matches, 5 damage found, 75 try again later\n",
+    .options = options,
+    .noptions = sizeof options / sizeof *options,
+    .common = &common,
+};
+
+static void tell(void *ctx, const char *text)
+{
+    (void)ctx;
+    tsm_progress_clear(&progress);
+    if (!common.quiet)
+        tsm_complain(&program, "%s", text);
+}
+
+static void show_progress(void *ctx, const char *work, uint64_t values, uint64_t total)
+{
+    char done[TSM_AMOUNT_MAX], all[TSM_AMOUNT_MAX];
+    (void)ctx;
+    if (common.quiet || !tsm_progress_due(&progress))
+        return;
+    tsm_amount(done, (double)values);
+    tsm_amount(all, (double)total);
+    tsm_progress_show(&progress, "%s: %s%s%s values, %.0f s", work, done, total ? " of " : "",
+                      total ? all : "", tsm_progress_seconds(&progress));
+}
+
+/* ---- the command line ------------------------------------------------------------------------ */
+
+static bool is_undo(void)
+{
+    return request.words[0] && strcmp(request.words[0], "undo") == 0;
+}
+
+/* Not only by the configuration file, whose keys may be meant for other programs. */
+static bool is_named(const void *value)
+{
+    size_t i = 0;
+    while (options[i].value != value)
+        i++;
+    return common.named[i];
+}
+
+static int take_undo(struct tsm_err *err)
+{
+    struct tsm_buf name = {0};
+    if (!request.words[1] || request.words[2])
+        tsm_usage(&program, "undo takes FILE");
+    if (request.rp || is_named(&request.where) || is_named(&settings.file))
+        tsm_usage(&program, "undo takes back a whole edit, so it has no --rp, --where or --save");
+    tsm_option_idle(&program, "on-conflict", "undo keeps newer values");
+    tsm_option_idle(&program, "on-invalid", "undo converts nothing");
+    settings.file = request.words[1];
+    int rc = tsm_edit_database(&settings, &name, err);
+    const char *own = tsm_arena_str(&common.texts, tsm_buf_view(&name)).p;
+    tsm_buf_release(&name);
+    if (rc == TSM_OK && request.database && is_named(&common.database) &&
+        strcmp(own, request.database) != 0)
+        tsm_usage(&program, "%s belongs to the database '%s'", settings.file, own);
+    request.database = own;
+    return rc;
+}
+
+static int take_request(char **operands, struct tsm_err *err)
+{
+    for (size_t i = 0; operands[i]; i++) {
+        if (i == TSM_EDIT_WORDS)
+            tsm_usage(&program, "too many operands; an expression or a condition needs quotes");
+        request.words[i] = operands[i];
+    }
+    request.database = tsm_given(common.database);
+    request.rp = is_named(&common.rp) ? common.rp : NULL;
+    settings.file = tsm_given(settings.file);
+    if (is_undo())
+        return take_undo(err);
+    if (tsm_edit_check(&request, err) != TSM_OK)
+        tsm_usage(&program, "%s", err->msg);
+    if (!request.database)
+        tsm_usage(&program, "no database given: use -b NAME");
+    return TSM_OK;
+}
+
+/* ---- the edit -------------------------------------------------------------------------------- */
+
+/* A directory is the same place with and without its daemon. */
+static const char *place_of(const struct tsm_client *client)
+{
+    if (client && tsm_given(common.host))
+        return tsm_client_name(client);
+    char *real = realpath(common.data, NULL);
+    const char *place = tsm_arena_printf(&common.texts, "%s", real ? real : common.data);
+    free(real);
+    return place;
+}
+
+/* Half of the memory is for a chunk, and half for the queries and writes of a directory. */
+static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct tsm_err *err)
+{
+    const struct tsm_client_options patient = {.patience = 30 * TSM_SEC};
+    const struct tsm_query_options directory = {
+        .fs = fs,
+        .dir = common.data,
+        .database = tsm_str_of(request.database),
+        .now = tsm_now(),
+        .jobs = tsm_jobs(&program),
+        .memory = common.memory ? common.memory : tsm_tool_memory(),
+    };
+    struct tsm_client *client = NULL;
+    struct tsm_edit_store store;
+    int rc = tsm_server_client(&common, &patient, &client, err);
+    if (rc == TSM_OK)
+        rc = client ? tsm_edit_store_server(client, directory.database, &store, err)
+                    : tsm_edit_store_directory(&directory, &store, err);
+    if (rc == TSM_OK) {
+        settings.place = place_of(client);
+        settings.shared = client != NULL;
+        settings.memory = directory.memory / 2;
+        rc = is_undo() ? tsm_edit_undo(&store, &settings, result, err)
+                       : tsm_edit_run(&store, &request, &settings, result, err);
+        int closed = store.close(store.ctx, rc == TSM_OK ? err : NULL);
+        rc = rc == TSM_OK ? closed : rc;
+    }
+    tsm_client_free(client);
+    return rc;
+}
+
+/* ---- the report ------------------------------------------------------------------------------ */
+
+static void add_counts(struct tsm_buf *out, const char *verb, const struct tsm_edit_result *r)
+{
+    tsm_add_count(out, verb, r->values, "value");
+    if (r->conflicts)
+        tsm_add_count(out, ", ", r->conflicts, "conflict");
+    if (r->invalid)
+        tsm_add_count(out, ", ", r->invalid, "invalid value");
+}
+
+static int print_plan(const struct tsm_edit_result *r, struct tsm_err *err)
+{
+    struct tsm_output out;
+    tsm_output_init(&out, STDOUT_FILENO);
+    tsm_buf_str(&out.buf, tsm_buf_view(&r->samples));
+    add_counts(&out.buf,
+               is_undo()       ? "would restore "
+               : r->unfinished ? "would finish the edit of "
+                               : "would edit ",
+               r);
+    if (r->expired)
+        tsm_add_count(&out.buf, ", ", r->expired, "expired value");
+    tsm_buf_byte(&out.buf, '\n');
+    int rc = tsm_output_close(&out, err);
+    tsm_output_release(&out);
+    return rc;
+}
+
+static void warn(uint64_t n, const char *what)
+{
+    if (n)
+        tsm_complain(&program, "%" PRIu64 " value%s %s", n, n == 1 ? "" : "s", what);
+}
+
+static int report(struct tsm_edit_result *r)
+{
+    struct tsm_buf text = {0};
+    if (r->repeated && !r->values && r->file.len) {
+        tsm_complain(&program, "this was done before, as %s shows%s", tsm_buf_cstr(&r->file),
+                     is_undo() ? "" : "; to do it again, give --save a new name");
+        return TSM_EXIT_OK;
+    }
+    if (!r->matched && !r->repeated && !is_undo()) {
+        tsm_complain(&program, "no value matches: check the names%s",
+                     request.where ? " and --where" : "");
+        return TSM_EXIT_NOTHING;
+    }
+    if (settings.dry_run)
+        return TSM_EXIT_OK;
+    add_counts(&text, is_undo() ? "restored " : "edited ", r);
+    tell(NULL, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+    warn(r->overwritten, "left alone that somebody else has changed meanwhile");
+    warn(settings.skip_expired && common.quiet ? 0 : r->expired, "left alone as expired");
+    warn(r->left > r->expired ? r->left - r->expired : 0,
+         "arrived meanwhile in the old form: run the same command again");
+    return r->overwritten || (r->expired && !settings.skip_expired) ? TSM_EXIT_REJECTED
+                                                                    : TSM_EXIT_OK;
+}
+
+static int report_failure(struct tsm_edit_result *r, int rc, const struct tsm_err *err)
+{
+    tsm_complain(&program, "%s", err->msg);
+    if (r->unfinished)
+        tsm_complain(&program, "the work is unfinished: keep %s, and run the same command again%s",
+                     tsm_buf_cstr(&r->file), is_undo() ? "" : ", or undo");
+    return tsm_exit_status(rc);
+}
+
+static void print_summary(const struct tsm_edit_result *r)
+{
+    fprintf(stderr,
+            "{\"values\":%" PRIu64 ",\"conflicts\":%" PRIu64 ",\"invalid\":%" PRIu64
+            ",\"expired\":%" PRIu64 ",\"overwritten\":%" PRIu64 ",\"left\":%" PRIu64
+            ",\"seconds\":%.3f}\n",
+            r->values, r->conflicts, r->invalid, r->expired, r->overwritten, r->left,
+            tsm_progress_seconds(&progress));
+}
+
+int main(int argc, char **argv)
+{
+    struct tsm_edit_result result = {0};
+    struct tsm_err err = {0};
+    struct tsm_away away;
+    tsm_program_start();
+    signal(SIGXFSZ, SIG_IGN);
+    int rc = take_request(argv + tsm_options_parse(&program, argc, argv), &err);
+    if (!common.host) {
+        common.data = tsm_foreign_follow(&program, common.data);
+        tsm_foreign_refuse(&program, common.data);
+    }
+    settings.tell = tell;
+    settings.progress = show_progress;
+    tsm_progress_start(&progress, program.name);
+    tsm_away_start(&away, common.data, common.pool_cache);
+    if (rc == TSM_OK)
+        rc = run(&away.fs, &result, &err);
+    tsm_progress_clear(&progress);
+    if (settings.dry_run && (rc == TSM_OK || result.values || result.invalid)) {
+        int printed = print_plan(&result, rc == TSM_OK ? &err : NULL);
+        rc = rc == TSM_OK ? printed : rc;
+    }
+    int status = rc == TSM_OK ? report(&result) : report_failure(&result, rc, &err);
+    if (common.summary)
+        print_summary(&result);
+    tsm_edit_result_release(&result);
+    tsm_away_end(&away);
+    return status;
+}

@@ -1,0 +1,516 @@
+/*
+ * edit/apply.c: the half of an edit that changes the database.
+ *
+ * Each change begins with a new watch, and compares the database with the saved chunk. A value that
+ * is already right is done, one that is as expected gets changed, and any other is somebody else's
+ * and stays. So a step can be repeated. An undo swaps the sides, and takes the steps backwards.
+ */
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "edit/impl.h"
+#include "edit/rule.h"
+#include "base/banned.h"
+
+enum { TRIES = 20 }; /* in a row that change nothing */
+
+/* The marks of a cell. */
+enum {
+    SAME = 1,  /* the database has this value */
+    OTHER = 2, /* it has another one at this time */
+    GAP = 4,   /* it has one between this cell and the one before */
+    DUE = 8,   /* to be written or removed */
+};
+
+enum action { WRITE, REMOVE, PROBE };
+
+struct step {
+    struct tsm_edit *e;
+    enum tsm_edit_side from, to;
+    size_t begin, end;                  /* its chunks: one, or for convert those of a shard */
+    int64_t first, last;                /* of their values */
+    int64_t oldest;                     /* earlier values are left alone */
+    const struct tsm_edit_entry *entry; /* of the loaded chunk */
+    struct tsm_edit_chunk chunk;
+    enum action action;
+    uint64_t due, overwritten, expired; /* of the last comparison */
+    uint64_t all_overwritten;
+    struct tsm_buf lines;
+};
+
+static int load(struct step *s, size_t i, struct tsm_err *err)
+{
+    struct tsm_name_set types = {0};
+    struct tsm_edit_rule rule = {.command = &s->e->command, .types = &types};
+    if (s->entry == &s->e->saved.entries[i])
+        return TSM_OK;
+    tsm_edit_chunk_release(&s->chunk);
+    int rc = tsm_edit_saved_load(&s->e->saved, i, &types, &s->chunk, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_derive(&rule, &s->chunk, err);
+    if (rc == TSM_OK)
+        tsm_edit_resolve(&rule, &s->chunk);
+    s->entry = rc == TSM_OK ? &s->e->saved.entries[i] : NULL;
+    tsm_name_set_release(&types);
+    return rc;
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static void mark_run(struct tsm_edit_run *r, const struct tsm_edit_values *v)
+{
+    for (size_t i = 0, at = tsm_edit_run_find(r, *v->times); i < v->n && at < r->n; i++) {
+        if (tsm_edit_seek(r, &at, v->times[i]))
+            r->marks[at] |= tsm_edit_equals(r, at, v->cells.type, tsm_edit_row_value(&v->cells, i))
+                                ? SAME
+                                : OTHER;
+        else if (at < r->n)
+            r->marks[at] |= GAP;
+    }
+}
+
+static void mark_column(void *step, struct tsm_edit_column *k, const struct tsm_edit_values *v)
+{
+    (void)step;
+    mark_run(&k->side[TSM_BEFORE], v);
+    mark_run(&k->side[TSM_AFTER], v);
+}
+
+/* Whether a new value takes the place of cell i, so that it needs no removal. */
+static bool is_replaced(const struct tsm_edit_run *from, size_t i, const struct tsm_edit_run *to,
+                        size_t *at)
+{
+    return from->type == to->type && tsm_edit_seek(to, at, from->cells[i].time);
+}
+
+static bool is_concerned(void *step, const struct tsm_edit_column *k)
+{
+    const struct step *s = step;
+    const struct tsm_edit_command *c = &s->e->command;
+    const struct tsm_edit_run *from = &k->side[s->from], *to = &k->side[s->to];
+    if (c->in_place && !tsm_str_eq(k->field, c->field[TSM_AFTER]))
+        return false;
+    if (s->action == WRITE)
+        return to->n;
+    for (size_t i = 0, at = 0; i < from->n; i++)
+        if (!is_replaced(from, i, to, &at))
+            return true;
+    return false;
+}
+
+static void choose(struct step *s, struct tsm_edit_run *r, size_t i)
+{
+    r->marks[i] |= DUE;
+    s->due++;
+}
+
+/* A value that is missing is written, unless set-field would undo a delete by that. */
+static void choose_writes(struct step *s, const struct tsm_edit_run *from, struct tsm_edit_run *to)
+{
+    bool moves = s->to == TSM_AFTER && !s->e->command.in_place;
+    for (size_t i = 0, at = 0; i < to->n; i++) {
+        if (to->marks[i] & SAME)
+            continue;
+        bool replaces = tsm_edit_seek(from, &at, to->cells[i].time);
+        if (replaces && !moves && tsm_edit_equals(from, at, to->type, tsm_edit_value(to, i)))
+            continue;
+        if (to->cells[i].time < s->oldest)
+            s->expired++;
+        else if (to->marks[i] & OTHER ? replaces && (from->marks[at] & SAME)
+                                      : !replaces || !s->e->command.expression)
+            choose(s, to, i);
+        else
+            s->overwritten++;
+    }
+}
+
+static void choose_removals(struct step *s, struct tsm_edit_run *from,
+                            const struct tsm_edit_run *to)
+{
+    bool all = s->e->command.verb == TSM_EDIT_CONVERT; /* or the old type would stay */
+    for (size_t i = 0, at = 0; i < from->n; i++) {
+        if (is_replaced(from, i, to, &at) || (!all && from->cells[i].time < s->oldest))
+            continue;
+        if (from->marks[i] & SAME)
+            choose(s, from, i);
+        else if (from->marks[i] & OTHER)
+            s->overwritten += !tsm_edit_seek(to, &at, from->cells[i].time);
+    }
+}
+
+/* If the oldest and the newest value can be written again, no limit on their age is in the way. */
+static void choose_probes(struct step *s, struct tsm_edit_run *r)
+{
+    size_t first = tsm_edit_run_find(r, s->oldest), end = r->n;
+    while (first < end && !(r->marks[first] & SAME))
+        first++;
+    while (first < end && !(r->marks[end - 1] & SAME))
+        end--;
+    if (first < end) {
+        choose(s, r, first);
+        choose(s, r, end - 1);
+    }
+}
+
+static void clear_marks(struct tsm_edit_chunk *c)
+{
+    for (size_t i = 0; i < c->fields.n; i++) {
+        for (struct tsm_edit_run *r = c->columns[i]->side, *end = r + 2; r < end; r++) {
+            r->marks = r->marks ? r->marks : tsm_arena_bytes(&c->arena, r->n);
+            memset(r->marks, 0, r->n);
+        }
+    }
+}
+
+static int compare(struct step *s, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &s->e->command;
+    const struct tsm_edit_entry *x = s->entry;
+    const struct tsm_edit_match m = {&s->chunk, is_concerned, mark_column, s};
+    int rc = TSM_OK;
+    clear_marks(&s->chunk);
+    s->due = s->overwritten = s->expired = 0;
+    enum tsm_edit_side side = c->in_place || c->tag[TSM_AFTER].n ? TSM_AFTER : TSM_BEFORE;
+    for (; side <= TSM_AFTER && rc == TSM_OK; side++)
+        rc = tsm_edit_match(&s->e->reader, tsm_edit_part(c, side, x->rp, x->first, x->last), &m,
+                            err);
+    for (size_t i = 0; i < s->chunk.fields.n && rc == TSM_OK; i++) {
+        struct tsm_edit_column *k = s->chunk.columns[i];
+        if (!is_concerned(s, k))
+            continue;
+        if (s->action == WRITE)
+            choose_writes(s, &k->side[s->from], &k->side[s->to]);
+        else if (s->action == REMOVE)
+            choose_removals(s, &k->side[s->from], &k->side[s->to]);
+        else
+            choose_probes(s, &k->side[s->from]);
+    }
+    return rc;
+}
+
+/* ---- writing and removing -------------------------------------------------------------------- */
+
+static int send_lines(struct step *s, struct tsm_err *err)
+{
+    const struct tsm_edit_store *store = s->e->store;
+    int rc = store->write(store->ctx, s->entry->rp, tsm_buf_view(&s->lines), err);
+    s->e->rejected = rc == TSM_EQUERY || rc == TSM_ECONFLICT || rc == TSM_ELIMIT ||
+                     rc == TSM_EPARSE || rc == TSM_EACCESS;
+    tsm_buf_reset(&s->lines);
+    return rc == TSM_EPARSE ? TSM_EQUERY : rc;
+}
+
+static int after_line(void *step, struct tsm_err *err)
+{
+    struct step *s = step;
+    return s->lines.len < s->e->opt->memory / 2 ? TSM_OK : send_lines(s, err);
+}
+
+static int write_due(struct step *s, struct tsm_err *err)
+{
+    const struct tsm_edit_lines l = {s->action == WRITE ? s->to : s->from, DUE, &s->lines,
+                                     after_line, s};
+    int rc = tsm_edit_chunk_print(&s->chunk, &l, err);
+    if (rc == TSM_OK && s->lines.len)
+        rc = send_lines(s, err);
+    tsm_buf_release(&s->lines);
+    return rc;
+}
+
+/* The spans of each field. The empty name stands for all fields. */
+struct removals {
+    struct tsm_name_set fields;
+    struct spans {
+        struct tsm_series_span *items;
+        size_t n, cap;
+    } * lists;
+    size_t cap;
+};
+
+static struct tsm_series_span *add_span(struct removals *r, struct tsm_str field,
+                                        struct tsm_series_span span)
+{
+    size_t known = r->fields.n, i = tsm_name_set_add(&r->fields, field, 0);
+    TSM_GROW(r->lists, i + 1, r->cap);
+    struct spans *l = &r->lists[i];
+    if (i == known)
+        *l = (struct spans){0};
+    TSM_GROW(l->items, l->n + 1, l->cap);
+    l->items[l->n] = span;
+    return &l->items[l->n++];
+}
+
+/* One span does for all fields, if the series has nothing else in the chunk's time. */
+static bool add_whole(const struct step *s, const struct tsm_edit_series *series,
+                      struct removals *r)
+{
+    struct tsm_series_span all = {series->key, INT64_MAX, INT64_MIN};
+    size_t due = 0;
+    for (const struct tsm_edit_column *k = series->first; k; k = k->next) {
+        const struct tsm_edit_run *run = &k->side[s->from];
+        for (size_t i = 0; i < run->n; i++) {
+            if (!(run->marks[i] & DUE))
+                continue;
+            all.first = run->cells[i].time < all.first ? run->cells[i].time : all.first;
+            all.last = run->cells[i].time > all.last ? run->cells[i].time : all.last;
+            due++;
+        }
+    }
+    if (due && due == series->stored)
+        add_span(r, TSM_STR(""), all);
+    return !due || due == series->stored;
+}
+
+static void add_spans(const struct step *s, const struct tsm_edit_series *series,
+                      struct removals *r)
+{
+    for (const struct tsm_edit_column *k = series->first; k; k = k->next) {
+        const struct tsm_edit_run *run = &k->side[s->from];
+        struct tsm_series_span *open = NULL;
+        for (size_t i = 0; i < run->n; i++) {
+            int64_t time = run->cells[i].time;
+            if (!(run->marks[i] & DUE))
+                open = NULL;
+            else if (open && !(run->marks[i] & GAP))
+                open->last = time;
+            else
+                open = add_span(r, k->field, (struct tsm_series_span){series->key, time, time});
+        }
+    }
+}
+
+static int remove_due(const struct step *s, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &s->e->command;
+    struct removals r = {0};
+    int rc = TSM_OK;
+    for (size_t i = 0; i < s->chunk.keys.n; i++)
+        if (c->field[s->from].n || !add_whole(s, s->chunk.series[i], &r))
+            add_spans(s, s->chunk.series[i], &r);
+    for (size_t i = 0; i < r.fields.n; i++) {
+        const struct tsm_removal removal = {s->entry->rp, c->measurement[s->from],
+                                            r.fields.items[i].s, r.lists[i].items, r.lists[i].n};
+        if (rc == TSM_OK)
+            rc = s->e->store->remove(s->e->store->ctx, &removal, err);
+        tsm_free(r.lists[i].items);
+    }
+    tsm_free(r.lists);
+    tsm_name_set_release(&r.fields);
+    return rc;
+}
+
+/* Reads back what was written. In place, a value that is old again was written by somebody else. */
+static int confirm(struct step *s, struct tsm_err *err)
+{
+    int rc = compare(s, err);
+    if (rc != TSM_OK || !s->due)
+        return rc;
+    s->overwritten += s->due;
+    if (s->e->command.in_place && s->e->opt->shared)
+        return TSM_OK;
+    return tsm_err_set(err, s->e->opt->shared ? TSM_EDIT_DISTURBED : TSM_EIO,
+                       "values that were written are not read back");
+}
+
+static int act(struct step *s, struct tsm_err *err)
+{
+    uint64_t least = UINT64_MAX;
+    int rc = TSM_EDIT_DISTURBED;
+    for (int tries = 0; rc == TSM_EDIT_DISTURBED && tries < TRIES; tries++) {
+        if ((rc = tsm_edit_watch(s->e, err)) != TSM_OK || (rc = compare(s, err)) != TSM_OK ||
+            !s->due)
+            continue;
+        tries = s->due < least ? 0 : tries;
+        least = s->due < least ? s->due : least;
+        rc = s->action == REMOVE ? remove_due(s, err) : write_due(s, err);
+        if (rc == TSM_OK && s->action == WRITE)
+            rc = confirm(s, err);
+    }
+    s->all_overwritten += s->overwritten;
+    s->e->result->expired += s->expired;
+    return rc == TSM_EDIT_DISTURBED ? tsm_err_wrap(err, TSM_EBUSY, "gave up after %d tries", TRIES)
+                                    : rc;
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static int act_on_all(struct step *s, enum action action, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    s->action = action;
+    for (size_t i = s->begin; i < s->end && rc == TSM_OK; i++) {
+        const struct tsm_edit_entry *x = &s->e->saved.entries[i];
+        if ((action != PROBE || x->first == s->first || x->last == s->last) &&
+            (rc = load(s, i, err)) == TSM_OK)
+            rc = act(s, err);
+    }
+    return rc;
+}
+
+/* A shard takes a new type only when the last value of the old one is gone. */
+static int carry_out(struct step *s, struct tsm_err *err)
+{
+    bool converts = s->e->command.verb == TSM_EDIT_CONVERT;
+    int rc = converts && s->e->opt->shared ? act_on_all(s, PROBE, err) : TSM_OK;
+    if (rc == TSM_OK)
+        rc = act_on_all(s, converts ? REMOVE : WRITE, err);
+    return rc == TSM_OK ? act_on_all(s, converts ? WRITE : REMOVE, err) : rc;
+}
+
+static bool share_shard(const struct tsm_edit_entry *a, const struct tsm_edit_entry *b)
+{
+    return a->shard_from == b->shard_from && tsm_str_eq(a->rp, b->rp);
+}
+
+static struct step step_of(struct tsm_edit *e, size_t i, bool shard, enum tsm_edit_side to)
+{
+    const struct tsm_edit_entry *x = e->saved.entries;
+    struct step s = {e,         to == TSM_AFTER ? TSM_BEFORE : TSM_AFTER,
+                     to,        i,
+                     i + 1,     x[i].first,
+                     x[i].last, .oldest = INT64_MAX}; /* if the policy was dropped */
+    while (shard && s.begin > 0 && share_shard(&x[s.begin - 1], &x[i]))
+        s.begin--;
+    while (shard && s.end < e->saved.n && share_shard(&x[s.end], &x[i]))
+        s.end++;
+    for (size_t k = s.begin; k < s.end; k++) {
+        s.first = x[k].first < s.first ? x[k].first : s.first;
+        s.last = x[k].last > s.last ? x[k].last : s.last;
+    }
+    for (size_t k = 0; k < e->reader.npolicies; k++)
+        if (tsm_str_eq(e->reader.policies[k].name, x[i].rp))
+            s.oldest = tsm_edit_oldest(e, &e->reader.policies[k], TSM_MINUTE);
+    return s;
+}
+
+/* convert does not begin a shard that it cannot write again in full. */
+static bool has_expired(const struct step *s)
+{
+    const struct tsm_edit_saved *f = &s->e->saved;
+    bool begun = f->done == s->begin && f->reach == s->end;
+    return (s->e->command.verb == TSM_EDIT_CONVERT && !begun ? s->first : s->last) < s->oldest;
+}
+
+uint64_t tsm_edit_count(const struct tsm_edit *e, size_t begin, size_t end)
+{
+    uint64_t n = 0;
+    while (begin < end)
+        n += e->saved.entries[begin++].values;
+    return n;
+}
+
+/* An undo of convert that cannot write the old type puts the new values back. */
+static int turn_round(struct step *s, int rc, struct tsm_err *err)
+{
+    struct tsm_err second;
+    s->from = TSM_BEFORE;
+    s->to = TSM_AFTER;
+    return carry_out(s, &second) == TSM_OK
+               ? rc
+               : tsm_err_wrap(err, rc, "%.400s; before that", second.msg);
+}
+
+static int take_step(struct step *s, struct tsm_err *err)
+{
+    struct tsm_edit_saved *f = &s->e->saved;
+    if (has_expired(s)) {
+        s->e->result->expired += tsm_edit_count(s->e, s->begin, s->end);
+        return TSM_OK;
+    }
+    f->done = s->begin;
+    f->reach = s->end;
+    int rc = tsm_edit_saved_note(f, err);
+    if (rc == TSM_OK)
+        rc = carry_out(s, err);
+    if (s->e->rejected && s->to == TSM_BEFORE && s->e->command.verb == TSM_EDIT_CONVERT)
+        rc = turn_round(s, rc, err);
+    f->overwritten += s->all_overwritten;
+    tsm_edit_chunk_release(&s->chunk);
+    return rc;
+}
+
+int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *err)
+{
+    struct tsm_edit_saved *f = &e->saved;
+    bool forward = to == TSM_AFTER;
+    enum tsm_edit_phase phase = forward ? TSM_EDIT_EDITING : TSM_EDIT_UNDOING;
+    uint64_t done = forward ? tsm_edit_count(e, 0, f->done) : 0;
+    f->overwritten = f->phase == phase ? f->overwritten : 0;
+    f->phase = phase;
+    e->rejected = false;
+    e->result->unfinished = true;
+    while (forward ? f->done < f->n : f->reach > 0) {
+        struct step s = step_of(e, forward ? f->done : f->reach - 1,
+                                e->command.verb == TSM_EDIT_CONVERT, to);
+        e->opt->progress(e->opt->ctx, forward ? "editing" : "undoing", done, e->result->values);
+        int rc = take_step(&s, err);
+        if (rc != TSM_OK)
+            return rc;
+        f->done = f->reach = forward ? s.end : s.begin;
+        done += tsm_edit_count(e, s.begin, s.end);
+    }
+    f->phase = forward ? TSM_EDIT_EDITED : TSM_EDIT_UNDONE;
+    int rc = tsm_edit_saved_note(f, err);
+    e->result->overwritten = f->overwritten;
+    e->result->unfinished = rc != TSM_OK;
+    return rc;
+}
+
+/* ---- the types for an undo ------------------------------------------------------------------- */
+
+static void tally_sources(const struct step *s, struct tsm_edit_tally *t)
+{
+    const struct tsm_edit_command *c = &s->e->command;
+    for (size_t i = 0; i < s->chunk.keys.n; i++) {
+        const struct tsm_edit_series *series = s->chunk.series[i];
+        for (const struct tsm_edit_column *k = series->first; k; k = k->next)
+            if (k->side[TSM_BEFORE].n &&
+                tsm_str_eq(series->names.measurement, c->measurement[TSM_BEFORE]))
+                tsm_edit_tally_add(t, k->field, k->side[TSM_BEFORE].type, 0);
+    }
+}
+
+static int check_shard(struct step *s, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &s->e->command;
+    const struct tsm_edit_entry *x = &s->e->saved.entries[s->begin];
+    struct tsm_edit_tally now = {0}, old = {0};
+    uint64_t removed = 0;
+    s->action = REMOVE;
+    int rc = tsm_edit_tally(
+        &s->e->reader, tsm_edit_part(c, TSM_BEFORE, x->rp, x->shard_from, x->shard_to), &now, err);
+    for (size_t i = s->begin; i < s->end && now.types.n && rc == TSM_OK; i++) {
+        if ((rc = load(s, i, err)) == TSM_OK && c->verb == TSM_EDIT_CONVERT)
+            rc = compare(s, err);
+        tally_sources(s, &old);
+        removed += s->due;
+    }
+    for (size_t i = 0; i < now.types.n && rc == TSM_OK; i++) {
+        const struct tsm_name *field = &now.types.items[i];
+        enum tsm_type type = tsm_edit_type_in(&old.types, field->s);
+        char from[TSM_TIME_TEXT_MAX] = {0};
+        tsm_format_rfc3339(from, x->shard_from);
+        if (type != TSM_NONE && type != field->kind && now.counts[i] > removed)
+            rc = tsm_err_set(err, TSM_ECONFLICT,
+                             "field %.200s has newer values of type %s in the shard of policy %s "
+                             "that begins at %s: first convert it to %s, or undo later edits",
+                             field->s.p, tsm_type_name(field->kind), x->rp.p, from,
+                             tsm_type_name(type));
+    }
+    tsm_edit_tally_release(&now);
+    tsm_edit_tally_release(&old);
+    tsm_edit_chunk_release(&s->chunk);
+    return rc;
+}
+
+int tsm_edit_check_undo(struct tsm_edit *e, struct tsm_err *err)
+{
+    int rc = TSM_OK;
+    for (size_t i = 0; i < e->saved.reach && rc == TSM_OK;) {
+        struct step s = step_of(e, i, true, TSM_BEFORE);
+        e->opt->progress(e->opt->ctx, "checking", tsm_edit_count(e, 0, i), e->result->values);
+        rc = has_expired(&s) ? TSM_OK : check_shard(&s, err);
+        i = s.end;
+    }
+    return rc;
+}

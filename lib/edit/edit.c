@@ -1,0 +1,339 @@
+/*
+ * edit/edit.c: finds the saved file of a command, and goes on from its state.
+ *
+ * A command that is carried out several times has the files NAME, NAME.2, NAME.3 and so on. Only the
+ * last one can be unfinished.
+ */
+#include <fcntl.h>
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/map.h"
+#include "base/num.h"
+#include "edit/impl.h"
+#include "base/banned.h"
+
+static const char *const word_names[TSM_EDIT_WORDS] = {"command", "measurement", "first", "second"};
+
+void tsm_edit_result_release(struct tsm_edit_result *r)
+{
+    tsm_buf_release(&r->file);
+    tsm_buf_release(&r->samples);
+}
+
+int tsm_edit_check(const struct tsm_edit_request *request, struct tsm_err *err)
+{
+    struct tsm_edit_command c;
+    int rc = tsm_edit_command_parse(&c, request, tsm_now(), err);
+    tsm_edit_command_release(&c);
+    return rc;
+}
+
+static int finish(struct tsm_edit *e, int rc)
+{
+    if (e->saved.fs && e->saved.phase != TSM_EDIT_SAVING)
+        tsm_buf_puts(&e->result->file, e->saved.path);
+    tsm_edit_command_release(&e->command);
+    tsm_edit_reader_release(&e->reader);
+    tsm_edit_saved_close(&e->saved);
+    return rc;
+}
+
+/* ---- the request in the file ----------------------------------------------------------------- */
+
+static void put(struct tsm_buf *out, const char *name, const char *value)
+{
+    if (value)
+        tsm_edit_saved_put(out, name, tsm_str_of(value));
+}
+
+/* What makes two commands the same. */
+static void put_identity(struct tsm_buf *out, const struct tsm_edit_request *r)
+{
+    put(out, "database", r->database);
+    put(out, "rp", r->rp);
+    for (size_t i = 0; i < TSM_EDIT_WORDS; i++)
+        put(out, word_names[i], r->words[i]);
+    put(out, "where", r->where);
+}
+
+static uint64_t identity_of(const struct tsm_edit_request *r)
+{
+    struct tsm_buf text = {0};
+    put_identity(&text, r);
+    uint64_t hash = tsm_hash(tsm_buf_view(&text));
+    tsm_buf_release(&text);
+    return hash;
+}
+
+static int begin_file(struct tsm_edit *e, const struct tsm_edit_request *r, int64_t now,
+                      struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    put_identity(&text, r);
+    put(&text, "on-conflict", r->on_conflict);
+    put(&text, "on-invalid", r->on_invalid);
+    put(&text, "condition", e->command.condition.p);
+    put(&text, "assignment", e->command.assignment.p);
+    put(&text, "place", e->opt->place);
+    tsm_buf_printf(&text, "&now=%" PRId64, now);
+    int rc = tsm_edit_saved_begin(&e->saved, tsm_buf_view(&text), e->reader.database, err);
+    tsm_buf_release(&text);
+    return rc;
+}
+
+static struct tsm_edit_request saved_request(struct tsm_edit_saved *s)
+{
+    struct tsm_edit_request r = {
+        .database = tsm_edit_saved_get(s, "database"),
+        .rp = tsm_edit_saved_get(s, "rp"),
+        .where = tsm_edit_saved_get(s, "where"),
+        .on_conflict = tsm_edit_saved_get(s, "on-conflict"),
+        .on_invalid = tsm_edit_saved_get(s, "on-invalid"),
+    };
+    for (size_t i = 0; i < TSM_EDIT_WORDS; i++)
+        r.words[i] = tsm_edit_saved_get(s, word_names[i]);
+    return r;
+}
+
+/* From here on only the file counts, whether it is new or not. */
+static int adopt_file(struct tsm_edit *e, struct tsm_err *err)
+{
+    int64_t now;
+    int rc = tsm_edit_saved_verify(&e->saved, err);
+    if (rc != TSM_OK)
+        return rc;
+    struct tsm_edit_request r = saved_request(&e->saved);
+    const char *assignment = tsm_edit_saved_get(&e->saved, "assignment");
+    r.words[2] = assignment ? assignment : r.words[2];
+    if (!tsm_parse_int(tsm_str_of(tsm_edit_saved_get(&e->saved, "now")), &now))
+        return tsm_err_set(err, TSM_ECORRUPT, "%s has no time", e->saved.path);
+    tsm_edit_command_release(&e->command);
+    rc = tsm_edit_command_parse(&e->command, &r, now, err);
+    e->command.condition = tsm_str_of(tsm_edit_saved_get(&e->saved, "condition"));
+    return rc;
+}
+
+/* ---- the file of a command ------------------------------------------------------------------- */
+
+struct files {
+    struct tsm_buf path; /* without a number */
+    size_t folder;       /* its bytes up to the name */
+    size_t command;      /* of a default name: its bytes that do not depend on the place */
+    uint64_t last;       /* the highest number that is there, at least 1 */
+};
+
+static int open_numbered(struct tsm_edit *e, struct files *f, struct tsm_err *err)
+{
+    size_t n = f->path.len;
+    if (f->last > 1)
+        tsm_buf_printf(&f->path, ".%" PRIu64, f->last);
+    tsm_edit_saved_close(&e->saved);
+    int rc = tsm_edit_saved_open(&e->saved, e->opt->fs, tsm_buf_cstr(&f->path),
+                                 e->opt->dry_run ? O_RDONLY : O_RDWR | O_CREAT, err);
+    f->path.len = n;
+    if (rc == TSM_ENOTFOUND && e->opt->dry_run)
+        return TSM_OK;
+    return rc != TSM_OK && !e->saved.fs
+               ? tsm_err_wrap(err, rc, "the old points need a file (--save)")
+               : rc;
+}
+
+/* Another address may lead to the same data, as after the loss of a node. */
+static int check_other_place(const struct tsm_edit *e, const char *path, struct tsm_err *err)
+{
+    struct tsm_edit_saved s;
+    int rc = TSM_OK;
+    if (tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK &&
+        s.phase == TSM_EDIT_EDITING)
+        rc = tsm_err_set(err, TSM_EEXISTS,
+                         "the same edit is unfinished at another address or directory: if that has "
+                         "the same data, go on with --save %s; else give --save a new name",
+                         path);
+    tsm_edit_saved_close(&s);
+    return rc;
+}
+
+static int list_files(const struct tsm_edit *e, struct files *f, struct tsm_err *err)
+{
+    struct tsm_names list = {0};
+    struct tsm_str name = tsm_str_of(tsm_buf_cstr(&f->path) + f->folder);
+    char *folder = f->folder ? tsm_strndup(tsm_buf_cstr(&f->path), f->folder) : tsm_strdup(".");
+    int rc = tsm_fs_list(e->opt->fs, folder, &list, err);
+    for (size_t i = 0; i < list.n && rc == TSM_OK; i++) {
+        struct tsm_str s = tsm_str_of(list.names[i]);
+        uint64_t n;
+        if (!tsm_str_starts(s, name) && f->command &&
+            tsm_str_starts(s, tsm_str(name.p, f->command)))
+            rc = check_other_place(e, s.p, err);
+        else if (tsm_str_starts(s, name) && s.p[name.n] == '.' && s.p[name.n + 1] != '0' &&
+                 tsm_parse_uint(tsm_str_of(s.p + name.n + 1), &n) && n > f->last && n < UINT32_MAX)
+            f->last = n;
+    }
+    tsm_names_release(&list);
+    tsm_free(folder);
+    return rc;
+}
+
+static int check_owner(struct tsm_edit *e, const struct tsm_edit_request *r, struct tsm_err *err)
+{
+    struct tsm_edit_saved *s = &e->saved;
+    const struct tsm_edit_request own = saved_request(s);
+    if (identity_of(&own) != identity_of(r))
+        return tsm_err_set(err, TSM_EEXISTS, "%s belongs to another edit: give --save a new name",
+                           s->path);
+    if (s->phase == TSM_EDIT_UNDOING)
+        return tsm_err_set(err, TSM_EEXISTS,
+                           "this edit is partly undone: first run the command undo %s", s->path);
+    e->result->repeated = s->phase == TSM_EDIT_EDITED;
+    return TSM_OK;
+}
+
+/* Leaves a file open that is new or unfinished, or that of a finished set-field. */
+static int open_file(struct tsm_edit *e, const struct tsm_edit_request *r, struct tsm_err *err)
+{
+    struct files f = {.last = 1};
+    if (e->opt->file) {
+        const char *slash = strrchr(e->opt->file, '/');
+        tsm_buf_puts(&f.path, e->opt->file);
+        f.folder = slash ? (size_t)(slash - e->opt->file) + 1 : 0;
+    } else {
+        tsm_buf_printf(&f.path, "tsm-edit-%s-%08" PRIx32, r->words[0], (uint32_t)identity_of(r));
+        f.command = f.path.len;
+        tsm_buf_printf(&f.path, "%08" PRIx32 ".lp", (uint32_t)tsm_hash(tsm_str_of(e->opt->place)));
+    }
+    int rc = list_files(e, &f, err);
+    for (bool over = true; over && rc == TSM_OK; f.last++) {
+        rc = open_numbered(e, &f, err);
+        if (rc == TSM_OK && e->saved.phase != TSM_EDIT_SAVING)
+            rc = check_owner(e, r, err);
+        over = e->saved.phase == TSM_EDIT_UNDONE ||
+               (e->saved.phase == TSM_EDIT_EDITED && !e->command.expression);
+    }
+    e->result->repeated |= rc == TSM_OK && f.last > 2 && !e->command.expression;
+    tsm_buf_release(&f.path);
+    return rc;
+}
+
+/* ---- an edit --------------------------------------------------------------------------------- */
+
+/* A file stays only if the edit goes ahead. */
+static int save(struct tsm_edit *e, const struct tsm_edit_request *r, int64_t now,
+                struct tsm_err *err)
+{
+    int rc = tsm_edit_reader_bind(&e->reader, &e->command, err);
+    if (rc == TSM_OK && !e->opt->dry_run)
+        rc = begin_file(e, r, now, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_gather(e, err);
+    if (rc == TSM_OK && e->result->values)
+        rc = tsm_edit_tell_continuous(e, err);
+    if (e->opt->dry_run ||
+        (rc == TSM_OK && e->result->values && (rc = adopt_file(e, err)) == TSM_OK))
+        return rc;
+    int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
+    return rc == TSM_OK ? removed : rc;
+}
+
+static int resume(struct tsm_edit *e, struct tsm_err *err)
+{
+    int rc = adopt_file(e, err);
+    if (rc != TSM_OK)
+        return rc;
+    e->result->matched = e->result->values = tsm_edit_count(e, 0, e->saved.n);
+    return tsm_edit_tell_continuous(e, err);
+}
+
+static int take_back(struct tsm_edit *e, int rc, struct tsm_err *err)
+{
+    struct tsm_err second;
+    if (tsm_edit_apply(e, TSM_BEFORE, &second) == TSM_OK)
+        return tsm_err_wrap(err, rc, "the edit was taken back");
+    return tsm_err_wrap(err, rc, "the edit cannot be taken back (%.400s), nor finished",
+                        second.msg);
+}
+
+static int change(struct tsm_edit *e, bool fresh, struct tsm_err *err)
+{
+    const struct tsm_edit_result *r = e->result;
+    e->opt->tell(e->opt->ctx, tsm_arena_printf(&e->saved.arena, "%s %s",
+                                               fresh ? "the old points are saved in"
+                                                     : "going on with the edit in",
+                                               e->saved.path));
+    int rc = tsm_edit_apply(e, TSM_AFTER, err);
+    if (e->rejected)
+        return take_back(e, rc, err);
+    if (rc != TSM_OK || e->command.expression)
+        return rc;
+    rc = tsm_edit_count_left(e, err);
+    if (rc == TSM_OK && r->left && fresh && !e->opt->shared && !r->expired)
+        return tsm_err_set(err, TSM_EIO, "some old values could not be removed");
+    return rc == TSM_OK
+               ? rc
+               : tsm_err_wrap(err, rc, "the edit is done, but what is left cannot be counted");
+}
+
+int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_request *request,
+                 const struct tsm_edit_options *opt, struct tsm_edit_result *result,
+                 struct tsm_err *err)
+{
+    struct tsm_edit e = {.store = store, .opt = opt, .result = result};
+    int64_t now = opt->now();
+    *result = (struct tsm_edit_result){0};
+    int rc = tsm_edit_command_parse(&e.command, request, now, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_reader_open(&e.reader, store, request->database, request->rp, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_watch(&e, err);
+    if (rc == TSM_OK)
+        rc = open_file(&e, request, err);
+    if (rc != TSM_OK || e.saved.phase == TSM_EDIT_EDITED)
+        return finish(&e, rc);
+    bool fresh = e.saved.phase == TSM_EDIT_SAVING;
+    result->unfinished = !fresh;
+    rc = fresh ? save(&e, request, now, err) : resume(&e, err);
+    if (rc == TSM_OK && result->values && !opt->dry_run)
+        rc = change(&e, fresh, err);
+    return finish(&e, rc);
+}
+
+/* ---- its undo -------------------------------------------------------------------------------- */
+
+static int open_complete(struct tsm_edit_saved *s, const struct tsm_edit_options *opt, int flags,
+                         struct tsm_err *err)
+{
+    int rc = tsm_edit_saved_open(s, opt->fs, opt->file, flags, err);
+    if (rc != TSM_OK || s->phase != TSM_EDIT_SAVING)
+        return rc;
+    return tsm_err_set(err, TSM_ENOTFOUND, "%s is incomplete: its edit has not begun", opt->file);
+}
+
+int tsm_edit_database(const struct tsm_edit_options *opt, struct tsm_buf *name, struct tsm_err *err)
+{
+    struct tsm_edit_saved s;
+    int rc = open_complete(&s, opt, O_RDONLY, err);
+    tsm_buf_str(name, tsm_str_of(tsm_edit_saved_get(&s, "database")));
+    tsm_edit_saved_close(&s);
+    return rc;
+}
+
+int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_options *opt,
+                  struct tsm_edit_result *result, struct tsm_err *err)
+{
+    struct tsm_edit e = {.store = store, .opt = opt, .result = result};
+    *result = (struct tsm_edit_result){0};
+    int rc = open_complete(&e.saved, opt, opt->dry_run ? O_RDONLY : O_RDWR, err);
+    result->repeated = rc == TSM_OK && e.saved.phase == TSM_EDIT_UNDONE;
+    if (rc != TSM_OK || result->repeated || (rc = adopt_file(&e, err)) != TSM_OK)
+        return finish(&e, rc);
+    result->matched = result->values = tsm_edit_count(&e, 0, e.saved.reach);
+    rc = tsm_edit_reader_open(&e.reader, store, tsm_edit_saved_get(&e.saved, "database"), NULL,
+                              err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_watch(&e, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_check_undo(&e, err);
+    if (rc == TSM_OK && !opt->dry_run)
+        rc = tsm_edit_apply(&e, TSM_BEFORE, err);
+    return finish(&e, rc);
+}

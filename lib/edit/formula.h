@@ -1,0 +1,16 @@
+/* edit/formula.h: computes the expression of set-field for one series. */
+#ifndef TSM_EDIT_FORMULA_H
+#define TSM_EDIT_FORMULA_H
+
+#include "edit/chunk.h"
+#include "influxql/ast.h"
+
+/* Gives take() a result for each time at which all fields of e have a value; if e names no field,
+ * for each time of `field`. Its type is TSM_NONE where a query would give null, divide by zero or
+ * let an integer overflow. A string is valid during the call. */
+typedef void tsm_edit_result_fn(void *ctx, int64_t time, enum tsm_type type, union tsm_value v);
+int tsm_edit_formula(const struct tsm_expr *e, const struct tsm_edit_chunk *c,
+                     const struct tsm_edit_series *s, struct tsm_str field,
+                     tsm_edit_result_fn *take, void *ctx, struct tsm_err *err);
+
+#endif

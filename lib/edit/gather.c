@@ -1,0 +1,427 @@
+/*
+ * edit/gather.c: the half of an edit that only reads.
+ *
+ * A shard is first read as one piece. If that does not fit in memory, the rest is only measured, and
+ * the piece is cut: by time, or by the hash of the target series. Values that can collide stay
+ * together either way.
+ */
+#include <inttypes.h>
+
+#include "base/alloc.h"
+#include "base/map.h"
+#include "base/wait.h"
+#include "edit/impl.h"
+#include "edit/rule.h"
+#include "format/line_fit.h"
+#include "base/banned.h"
+
+/* Estimates of memory, for both sides and their lines. */
+enum { SERIES_BYTES = 500, COLUMN_BYTES = 500, VALUE_BYTES = 80, TEXT_BYTES = 64, COPIES = 3 };
+enum { SAMPLE_LINES = 3 };
+
+#define EXPIRY_MARGIN (5 * TSM_MINUTE)
+#define WRITER_PAUSE (12 * TSM_SEC) /* collectors write every 10 seconds by default */
+
+struct piece {
+    int64_t from, to;
+    uint64_t part, parts; /* the series whose hash % parts is part */
+};
+
+struct gather {
+    struct tsm_edit *e;
+    bool counts_only;
+    struct tsm_edit_rule rule;
+    uint64_t taken, digest; /* of all values */
+    int64_t due;            /* by then a writer would have written again */
+    const struct tsm_edit_policy *policy, *expiring;
+    /* of the shard */
+    struct tsm_copier_shard shard;
+    struct tsm_edit_tally target;
+    bool tallied;
+};
+
+/* One reading of a piece. */
+struct reading {
+    struct gather *g;
+    struct piece piece;
+    struct tsm_edit_chunk chunk;
+    uint64_t name_bytes, value_bytes;
+    uint64_t matched, taken, expired, digest;
+    int64_t first, last;
+    bool several; /* target series */
+    /* of the present series */
+    struct tsm_buf key, target;
+    uint64_t hash;
+    bool gives;
+    int64_t earliest, latest; /* of its first values, and of all */
+};
+
+static bool fits(const struct reading *r)
+{
+    return !r->g->counts_only && r->name_bytes + r->value_bytes <= r->g->e->opt->memory;
+}
+
+static int on_series(void *reading, const struct tsm_series *s, struct tsm_str key,
+                     struct tsm_err *err)
+{
+    struct reading *r = reading;
+    struct tsm_err cause;
+    bool clash;
+    r->gives = tsm_edit_command_target(&r->g->e->command, s, &r->target, &clash);
+    uint64_t hash = tsm_hash(r->gives ? tsm_buf_view(&r->target) : key);
+    if (hash % r->piece.parts != r->piece.part)
+        return 0;
+    if (!r->gives)
+        return 1;
+    r->several |= r->name_bytes && hash != r->hash;
+    r->hash = hash;
+    r->name_bytes += SERIES_BYTES + COPIES * (key.n + s->ntags * sizeof *s->tags);
+    r->earliest = r->latest = INT64_MIN;
+    tsm_buf_reset(&r->key);
+    tsm_buf_str(&r->key, key);
+    if (!fits(r) || (key.n && tsm_edit_series_add(&r->chunk, key)))
+        return 1;
+    tsm_buf_reset(&r->key);
+    tsm_series_make(&r->key, s);
+    return tsm_err_set(err, TSM_EQUERY, "%s", tsm_line_misfit(tsm_buf_view(&r->key), &cause));
+}
+
+static void measure(struct reading *r, const struct tsm_edit_values *v)
+{
+    int64_t first = v->times[0], last = v->times[v->n - 1];
+    int64_t oldest = tsm_edit_oldest(r->g->e, r->g->policy, EXPIRY_MARGIN);
+    if (r->earliest == INT64_MIN || v->n < COLUMN_BYTES / VALUE_BYTES || first <= r->earliest)
+        r->name_bytes += COLUMN_BYTES;
+    r->earliest = r->earliest == INT64_MIN ? last : r->earliest;
+    r->value_bytes += v->n * (VALUE_BYTES + v->field.n + (last != r->latest ? r->key.len : 0));
+    r->latest = last;
+    for (size_t i = 0; v->cells.type == TSM_STRING && i < v->n; i++)
+        r->value_bytes += TEXT_BYTES + COPIES * v->cells.v.s[i].n;
+    for (size_t i = 0; i < v->n && v->times[i] < oldest; i++)
+        r->expired++;
+    r->first = first < r->first ? first : r->first;
+    r->last = last > r->last ? last : r->last;
+    r->taken += v->n;
+}
+
+/* The digest is a sum, so it does not depend on the pieces. */
+static void trace_writers(struct reading *r, const struct tsm_edit_values *v)
+{
+    uint64_t words[4] = {r->hash, tsm_hash(v->field) + v->cells.type};
+    for (size_t i = 0; i < v->n; i++) {
+        union tsm_value value = tsm_edit_row_value(&v->cells, i);
+        words[2] = (uint64_t)v->times[i];
+        words[3] = v->cells.type == TSM_STRING    ? tsm_hash(value.s)
+                   : v->cells.type == TSM_BOOLEAN ? value.b
+                                                  : value.u;
+        r->digest += tsm_hash(tsm_str((const char *)words, sizeof words));
+    }
+    int64_t last = v->times[v->n - 1], now = r->g->e->opt->now();
+    if (v->n < 2 || last > now || last < now - WRITER_PAUSE || r->g->e->command.to <= now ||
+        v->times[v->n - 2] < last - WRITER_PAUSE)
+        return;
+    int64_t pause = 2 * (last - v->times[v->n - 2]) + TSM_SEC;
+    int64_t due = last + (pause < WRITER_PAUSE ? pause : WRITER_PAUSE);
+    r->g->due = due > r->g->due ? due : r->g->due;
+}
+
+static void on_values(void *reading, const struct tsm_edit_values *v)
+{
+    struct reading *r = reading;
+    const struct tsm_edit *e = r->g->e;
+    r->matched += v->n;
+    if (!r->gives || v->cells.type == e->command.type)
+        return;
+    measure(r, v);
+    if (e->command.in_place && e->opt->shared)
+        trace_writers(r, v);
+    e->opt->progress(e->opt->ctx, r->g->counts_only ? "checking" : "reading", r->g->taken, 0);
+    if (!fits(r))
+        return;
+    struct tsm_edit_series *s = tsm_edit_series_find(&r->chunk, tsm_buf_view(&r->key));
+    struct tsm_edit_run *run = &tsm_edit_column_add(&r->chunk, s, v->field)->side[TSM_BEFORE];
+    tsm_edit_run_reserve(run, v->n);
+    for (size_t i = 0; i < v->n; i++)
+        tsm_edit_run_add(&r->chunk, run, v->times[i], v->cells.type,
+                         tsm_edit_row_value(&v->cells, i));
+}
+
+/* ---- a piece that fits ----------------------------------------------------------------------- */
+
+static struct tsm_copier_part target_part(const struct gather *g, int64_t from, int64_t to)
+{
+    return tsm_edit_part(&g->e->command, TSM_AFTER, g->policy->name, from, to);
+}
+
+/* Types hold for a whole shard, whatever --where says. Tags do not touch them. */
+static int tally_target(struct gather *g, const struct tsm_edit_chunk *chunk, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &g->e->command;
+    if (g->tallied || c->tag[TSM_AFTER].n || c->verb == TSM_EDIT_CONVERT)
+        return TSM_OK;
+    g->tallied = true;
+    for (size_t i = 0; c->in_place && i < chunk->fields.n; i++) {
+        const struct tsm_edit_column *k = chunk->columns[i];
+        if (tsm_str_eq(k->field, c->field[TSM_AFTER])) {
+            tsm_edit_tally_add(&g->target, k->field, k->side[TSM_BEFORE].type, 0);
+            return TSM_OK;
+        }
+    }
+    return tsm_edit_tally(&g->e->reader, target_part(g, g->shard.from, g->shard.to), &g->target,
+                          err);
+}
+
+static bool is_target(void *chunk, const struct tsm_edit_column *k)
+{
+    (void)chunk;
+    return k->side[TSM_AFTER].n;
+}
+
+static void keep_standing(void *chunk, struct tsm_edit_column *k, const struct tsm_edit_values *v)
+{
+    const struct tsm_edit_run *after = &k->side[TSM_AFTER];
+    for (size_t i = 0, at = tsm_edit_run_find(after, *v->times); i < v->n && at < after->n; i++)
+        if (tsm_edit_seek(after, &at, v->times[i]))
+            tsm_edit_run_add(chunk, &k->side[TSM_BEFORE], v->times[i], v->cells.type,
+                             tsm_edit_row_value(&v->cells, i));
+}
+
+struct sampler {
+    struct tsm_buf line, *out;
+    const char *sign;
+    unsigned lines;
+};
+
+static int add_sample(void *sampler, struct tsm_err *err)
+{
+    struct sampler *s = sampler;
+    (void)err;
+    tsm_buf_puts(s->out, s->sign);
+    tsm_buf_str(s->out, tsm_buf_view(&s->line));
+    tsm_buf_reset(&s->line);
+    return ++s->lines < SAMPLE_LINES ? TSM_OK : TSM_ESTOP;
+}
+
+static void sample(const struct tsm_edit_chunk *c, struct tsm_buf *out)
+{
+    for (enum tsm_edit_side side = TSM_BEFORE; side <= TSM_AFTER; side++) {
+        struct sampler s = {.out = out, .sign = side == TSM_BEFORE ? "- " : "+ "};
+        (void)tsm_edit_chunk_print(c, &(struct tsm_edit_lines){side, 0, &s.line, add_sample, &s},
+                                   NULL);
+        tsm_buf_release(&s.line);
+    }
+}
+
+static int judge(const struct gather *g, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &g->e->command;
+    const struct tsm_edit_rule *r = &g->rule;
+    if (r->conflicts.count && c->on_conflict == TSM_EDIT_REFUSE)
+        return tsm_err_set(err, TSM_ECONFLICT,
+                           "%s (conflicts: %" PRIu64 "): say which value wins, with "
+                           "--on-conflict source or --on-conflict target",
+                           r->conflicts.first.msg, r->conflicts.count);
+    if (r->invalid.count && c->on_invalid == TSM_EDIT_REFUSE)
+        return tsm_err_set(err, TSM_ECONFLICT, "%s (invalid values: %" PRIu64 "): %s",
+                           r->invalid.first.msg, r->invalid.count,
+                           c->expression ? "convert the field first, change the expression, or use "
+                                           "--on-invalid keep or --on-invalid drop"
+                                         : "correct them with set-field, or use --on-invalid drop");
+    if (g->expiring && !g->e->opt->skip_expired)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "retention policy %s has values that have expired or are about to, and "
+                           "cannot be written again: --skip-expired leaves them as they are",
+                           g->expiring->name.p);
+    return TSM_OK;
+}
+
+static int save_chunk(struct reading *r, struct tsm_err *err)
+{
+    struct gather *g = r->g;
+    struct tsm_edit *e = g->e;
+    const struct tsm_edit_match standing = {&r->chunk, is_target, keep_standing, &r->chunk};
+    uint64_t before = g->rule.values;
+    int rc = tally_target(g, &r->chunk, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_derive(&g->rule, &r->chunk, err);
+    if (rc == TSM_OK && !e->command.in_place && (!g->tallied || g->target.types.n))
+        rc = tsm_edit_match(&e->reader, target_part(g, r->first, r->last), &standing, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_chunk_check(&r->chunk, err);
+    if (rc != TSM_OK || g->rule.values == before)
+        return rc;
+    tsm_edit_resolve(&g->rule, &r->chunk);
+    g->expiring = r->expired ? g->policy : g->expiring;
+    e->result->expired += e->opt->dry_run ? r->expired : 0;
+    if (e->opt->dry_run && !e->result->samples.len)
+        sample(&r->chunk, &e->result->samples);
+    if (e->opt->dry_run || judge(g, NULL) != TSM_OK) /* then the rest is only counted */
+        return TSM_OK;
+    const struct tsm_edit_entry entry = {g->policy->name, g->shard.from,
+                                         g->shard.to,     r->first,
+                                         r->last,         .values = g->rule.values - before};
+    return tsm_edit_saved_add(&e->saved, &entry, g->rule.types, &r->chunk, err);
+}
+
+/* ---- pieces, shards and policies ------------------------------------------------------------- */
+
+static int read_piece(struct gather *g, struct piece piece, struct tsm_err *err);
+
+static int cut_piece(const struct reading *r, struct tsm_err *err)
+{
+    const uint64_t room = r->g->e->opt->memory / 8 * 7;
+    const unsigned __int128 span = (uint64_t)r->last - (uint64_t)r->first + 1;
+    bool by_series = r->several && (r->name_bytes > room / 2 || span == 1) &&
+                     r->piece.parts < UINT32_MAX;
+    uint64_t n = (by_series ? r->name_bytes + r->value_bytes : r->value_bytes) /
+                 (by_series || r->name_bytes > room / 2 ? room : room - r->name_bytes);
+    if (by_series && n > 2 * r->name_bytes / room) /* each part makes the server read all series */
+        n = 2 * r->name_bytes / room;
+    n = n ? n + 1 : 2;
+    if (!by_series && span == 1)
+        return tsm_err_set(err, TSM_ELIMIT, "the values for one point need more than --memory");
+    int rc = TSM_OK;
+    for (uint64_t i = 0; i < n && rc == TSM_OK; i++) {
+        struct piece p = {r->first, r->last, r->piece.part, r->piece.parts};
+        if (by_series) {
+            p.part += i * p.parts;
+            p.parts *= n;
+        } else {
+            p.from = (int64_t)(r->first + (__int128)(span * i / n));
+            p.to = (int64_t)(r->first + (__int128)(span * (i + 1) / n) - 1);
+        }
+        rc = read_piece(r->g, p, err);
+    }
+    return rc;
+}
+
+static int read_piece(struct gather *g, struct piece piece, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &g->e->command;
+    struct reading r = {.g = g, .piece = piece, .first = INT64_MAX, .last = INT64_MIN};
+    struct tsm_copier_part part = tsm_edit_part(c, TSM_BEFORE, g->policy->name, piece.from,
+                                                piece.to);
+    if (piece.from > piece.to)
+        return TSM_OK;
+    part.condition = c->condition;
+    part.fields = c->ninputs ? c->inputs : part.fields;
+    part.nfields = c->ninputs ? c->ninputs : part.nfields;
+    int rc = tsm_edit_scan(&g->e->reader, part, &(struct tsm_edit_scan){on_series, on_values, &r},
+                           err);
+    bool whole = g->counts_only || !r.taken || fits(&r);
+    if (rc == TSM_OK && r.taken && fits(&r))
+        rc = save_chunk(&r, err);
+    tsm_edit_chunk_release(&r.chunk);
+    tsm_buf_release(&r.key);
+    tsm_buf_release(&r.target);
+    if (rc == TSM_OK && !whole)
+        return cut_piece(&r, err);
+    g->taken += r.taken;
+    g->digest += r.digest;
+    g->e->result->matched += g->counts_only ? 0 : r.matched;
+    return rc;
+}
+
+static int refuse_shard(const struct gather *g, const char *why, struct tsm_err *err)
+{
+    char from[TSM_TIME_TEXT_MAX] = {0}, to[TSM_TIME_TEXT_MAX] = {0};
+    tsm_format_rfc3339(from, g->shard.from);
+    tsm_format_rfc3339(to, g->shard.to + 1);
+    return tsm_err_set(err, TSM_ECONFLICT, "retention policy %s, time >= '%s' AND time < '%s': %s",
+                       g->policy->name.p, from, to, why);
+}
+
+static int check_rest(struct gather *g, uint64_t taken, struct tsm_err *err)
+{
+    int rc = tsm_edit_tally(&g->e->reader, target_part(g, g->shard.from, g->shard.to), &g->target,
+                            err);
+    if (rc != TSM_OK || !g->target.types.n || *g->target.counts <= taken)
+        return rc;
+    return refuse_shard(g,
+                        "a field has one type in a shard, so --where must take all its values "
+                        "there, or none",
+                        err);
+}
+
+static int read_shard(struct gather *g, struct tsm_err *err)
+{
+    const struct tsm_edit_command *c = &g->e->command;
+    const struct piece all = {c->from > g->shard.from ? c->from : g->shard.from,
+                              c->to < g->shard.to ? c->to : g->shard.to, 0, 1};
+    bool partly = c->condition.n || all.from > g->shard.from || all.to < g->shard.to;
+    uint64_t before = g->taken;
+    if (all.from <= all.to && g->shard.overlaps && !g->counts_only &&
+        (g->policy->mixed || c->in_place))
+        return refuse_shard(g, "shards overlap; leave this time out with --where", err);
+    g->tallied = false;
+    int rc = read_piece(g, all, err);
+    if (rc == TSM_OK && c->verb == TSM_EDIT_CONVERT && partly && g->taken > before &&
+        !g->counts_only)
+        rc = check_rest(g, g->taken - before, err);
+    tsm_edit_tally_release(&g->target);
+    return rc;
+}
+
+static int read_all(struct gather *g, struct tsm_err *err)
+{
+    struct tsm_edit_reader *r = &g->e->reader;
+    int rc = TSM_OK;
+    for (size_t p = 0; p < r->npolicies && rc == TSM_OK; p++) {
+        struct tsm_copier_shards shards = {0};
+        g->policy = &r->policies[p];
+        struct tsm_copier_part part = tsm_edit_part(&g->e->command, TSM_BEFORE, g->policy->name, 0,
+                                                    0);
+        part.database = r->database;
+        r->copier.shard_duration = g->policy->shard_duration;
+        rc = tsm_copier_shards(&r->copier, &part, &shards, err);
+        for (size_t i = 0; i < shards.n && rc == TSM_OK; i++) {
+            g->shard = shards.items[i];
+            rc = read_shard(g, err);
+        }
+        tsm_free(shards.items);
+    }
+    return rc;
+}
+
+/* Afterwards nobody could tell a writer's values from edited ones. */
+static int check_writers(const struct gather *g, struct tsm_err *err)
+{
+    struct gather again = {.e = g->e, .counts_only = true};
+    int64_t now = g->e->opt->now();
+    char text[TSM_TIME_TEXT_MAX] = {0};
+    if (g->due > now)
+        tsm_sleep(g->due - now, NULL);
+    int rc = read_all(&again, err);
+    if (rc != TSM_OK || again.digest == g->digest)
+        return rc;
+    int64_t before = tsm_time_truncate(now - TSM_MINUTE, TSM_MINUTE);
+    tsm_format_rfc3339(text, g->e->command.verb == TSM_EDIT_CONVERT ? g->shard.from : before);
+    return tsm_err_set(
+        err, TSM_EBUSY,
+        "somebody writes to the range of this edit: stop the writer, or edit earlier "
+        "points, as with --where \"time < '%s'\"",
+        text);
+}
+
+int tsm_edit_gather(struct tsm_edit *e, struct tsm_err *err)
+{
+    struct gather g = {.e = e, .rule.command = &e->command};
+    g.rule.types = &g.target.types;
+    int rc = read_all(&g, err);
+    if (rc != TSM_OK)
+        return rc;
+    e->result->values = g.rule.values;
+    e->result->conflicts = g.rule.conflicts.count;
+    e->result->invalid = g.rule.invalid.count;
+    rc = judge(&g, err);
+    bool exposed = e->command.in_place && e->opt->shared && !e->opt->dry_run && g.rule.values;
+    return rc == TSM_OK && exposed ? check_writers(&g, err) : rc;
+}
+
+int tsm_edit_count_left(struct tsm_edit *e, struct tsm_err *err)
+{
+    struct gather g = {.e = e, .counts_only = true};
+    int rc = read_all(&g, err);
+    e->result->left = g.taken;
+    return rc;
+}

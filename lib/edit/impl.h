@@ -1,0 +1,48 @@
+/* edit/impl.h: what the two halves of an edit share. */
+#ifndef TSM_EDIT_IMPL_H
+#define TSM_EDIT_IMPL_H
+
+#include "base/time.h"
+#include "edit/reader.h"
+#include "edit/saved.h"
+
+struct tsm_edit {
+    const struct tsm_edit_store *store;
+    const struct tsm_edit_options *opt;
+    struct tsm_edit_result *result;
+    struct tsm_edit_command command;
+    struct tsm_edit_reader reader;
+    struct tsm_edit_saved saved;
+    bool rejected; /* the database has refused a write for good */
+};
+
+/* Older points might expire before they are written. */
+static inline int64_t tsm_edit_oldest(const struct tsm_edit *e, const struct tsm_edit_policy *p,
+                                      int64_t margin)
+{
+    return p->duration ? e->opt->now() - p->duration + margin : INT64_MIN;
+}
+
+static inline int tsm_edit_watch(const struct tsm_edit *e, struct tsm_err *err)
+{
+    size_t n = e->command.verb == TSM_EDIT_RENAME_MEASUREMENT ? 2 : 1;
+    return e->opt->dry_run ? TSM_OK
+                           : e->store->watch(e->store->ctx, e->command.measurement, n, err);
+}
+
+/* gather.c: reads and checks everything. Adds it to the saved file, unless this is a dry run. */
+int tsm_edit_gather(struct tsm_edit *e, struct tsm_err *err);
+/* Sets result->left. */
+int tsm_edit_count_left(struct tsm_edit *e, struct tsm_err *err);
+
+/* apply.c: brings all chunks of the verified file to one side. */
+int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *err);
+/* The values that these chunks change. */
+uint64_t tsm_edit_count(const struct tsm_edit *e, size_t begin, size_t end);
+/* TSM_ECONFLICT: newer values keep a field from getting its old type back. */
+int tsm_edit_check_undo(struct tsm_edit *e, struct tsm_err *err);
+
+/* continuous.c: tells of the continuous queries that use what the command changes. */
+int tsm_edit_tell_continuous(struct tsm_edit *e, struct tsm_err *err);
+
+#endif
