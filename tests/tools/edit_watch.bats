@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/edit_watch.bats: POST /edit refuses a step if others have come between it and its read.
+# tests/tools/edit_watch.bats: POST /edit refuses a step if others have written since the read.
 # shellcheck disable=SC2154,SC2030,SC2031,SC2034 # nodes.bash sets and uses them
 bats_require_minimum_version 1.5.0
 load nodes
@@ -150,7 +150,7 @@ race() {
 }
 
 @test "a proxy and a node divide an edit among groups; a move or a drop disturbs it" {
-    local n series=(s,host={a..h})
+    local n series=('s,host='{a..h})
     two_groups
     tsm-cluster -H "$(at 0)" place x.s --by host
     race 2 1

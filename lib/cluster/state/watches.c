@@ -213,7 +213,7 @@ static void replace_watch(struct tsm_watches *ws, struct tsm_str body)
         !tsm_unpack_text(&u, &name))
         return;
     for (size_t i = ws->n; i--;)
-        if (ws->all[i]->id == ends)
+        if (ws->all[i]->id == ends || ws->all[i]->id == id) /* the log may have refused it before */
             end_watch(ws, i);
     if (u.p == u.end)
         return;

@@ -61,7 +61,7 @@ static int read_points(struct tsm_edit_request *e, struct tsm_err *err)
 
 static int read_spans(struct tsm_edit_request *e, struct tsm_arena *a, struct tsm_err *err)
 {
-    if (e->body.n > 2 * TSM_REMOVAL_BYTES)
+    if (e->body.n > (size_t)2 * TSM_REMOVAL_BYTES)
         return tsm_err_set(err, TSM_ELIMIT, "too many spans for one request");
     int rc = tsm_removal_decode(e->body, a, &e->removal, err);
     for (size_t i = 0; rc == TSM_OK && i < e->removal.n; i++)
