@@ -7,7 +7,6 @@
 #include "base/num.h"
 #include "format/recode.h"
 #include "influxql/ast.h"
-#include "sys/zone_file.h"
 #include "base/banned.h"
 
 /* ---- options --------------------------------------------------------------------------------- */
@@ -54,6 +53,25 @@ static void check_types(const struct tsm_program *p, struct tsm_str list)
     tsm_arena_release(&arena);
 }
 
+static struct tsm_csv_zone zone_of(const struct tsm_program *p, const char *text)
+{
+    static struct tsm_csv_zones *zones; /* live as long as the program */
+    struct tsm_csv_zone zone = {0};
+    struct tsm_err err;
+    zones = zones ? zones : tsm_csv_zones_new();
+    if (text && tsm_csv_zone_option(zones, text, &zone, &err) != TSM_OK)
+        tsm_usage(p, "option --time-zone: %s", err.msg);
+    return zone;
+}
+
+static int year_of(const struct tsm_program *p, const char *text)
+{
+    uint64_t year = 0;
+    if (text && (!tsm_parse_uint(tsm_str_of(text), &year) || year < 1678 || year > 2261))
+        tsm_usage(p, "option --first-year: '%s' is not a year from 1678 to 2261", text);
+    return (int)year;
+}
+
 /* Whether some input may be CSV. */
 static bool check_inputs(const struct tsm_program *p, const struct tsm_load_options *load)
 {
@@ -80,7 +98,6 @@ static void check_unused(const struct tsm_program *p, const struct tsm_csv_argum
 void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_arguments *a,
                              struct tsm_load_options *load)
 {
-    static struct tsm_zone *zone; /* lives as long as the program */
     struct tsm_csv_options *o = &load->csv_options;
     if (!check_inputs(p, load))
         check_unused(p, a);
@@ -88,9 +105,6 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
         tsm_usage(p, "csv needs one of the options --measurement and --measurement-column");
     if (a->decimal && strcmp(a->decimal, ".") != 0 && strcmp(a->decimal, ",") != 0)
         tsm_usage(p, "option --decimal: '%s' is neither '.' nor ','", a->decimal);
-    if (a->time_zone && tsm_zone_load(&tsm_fs_posix, tsm_str_of(a->time_zone), &zone) != TSM_OK)
-        tsm_usage(p, "option --time-zone: there is no time zone '%s'%s", a->time_zone,
-                  tsm_zone_advice(&tsm_fs_posix));
     if (a->skip && !tsm_parse_uint(tsm_str_of(a->skip), &o->skip))
         tsm_usage(p, "option --skip: '%s' is not a number of lines", a->skip);
     check_encoding(p, a->encoding);
@@ -112,7 +126,9 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
     o->nulls = tsm_str_of(a->null);
     o->time = tsm_str_of(a->time);
     o->times.format = a->time_format;
-    o->times.zone = zone;
+    o->times.zone = zone_of(p, a->time_zone);
+    o->times.first_year = year_of(p, a->first_year);
+    o->zone_column = tsm_str_of(a->time_zone_column);
     o->nanoseconds = load->csv;
     for (unsigned order = 1; a->date_order && order <= TSM_CSV_YMD; order *= 2)
         if (strcmp(a->date_order, tsm_csv_order_name(order)) == 0)

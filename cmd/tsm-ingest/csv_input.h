@@ -9,8 +9,8 @@
 /* As they were given; NULL: not at all. */
 struct tsm_csv_arguments {
     const char *measurement, *measurement_column, *tags, *duplicates, *fields, *types, *time,
-        *time_format, *date_order, *time_zone, *decimal, *null, *separator, *trim, *skip, *columns,
-        *encoding, *line_end;
+        *time_format, *date_order, *first_year, *time_zone, *time_zone_column, *decimal, *null,
+        *separator, *trim, *skip, *columns, *encoding, *line_end;
 };
 
 /* Completes load->csv_options, or ends the program. The rest of `load` says what is read. */

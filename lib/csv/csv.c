@@ -25,7 +25,7 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
     struct tsm_csv_table *t = tsm_calloc(1, sizeof *t);
     t->shape = csv->layout.shape;
     t->encoding = csv->layout.encoding;
-    t->time = t->clock = t->measurement_column = TSM_CSV_NO_COLUMN;
+    t->time = t->zone_column = t->measurement_column = TSM_CSV_NO_COLUMN;
     t->tags_column = t->name_column = t->value_column = TSM_CSV_NO_COLUMN;
     int rc = tsm_csv_read_header(csv, t, text, at, err);
     if (rc == TSM_OK)
@@ -238,6 +238,7 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
     csv->repeats.counting = opt->duplicates == TSM_CSV_KEEP_ALL;
     tsm_buf_str(&csv->header, header);
     tsm_buf_str(&csv->sample, sample);
+    csv->zones = tsm_csv_zones_new();
     read_lists(csv);
     pthread_rwlock_init(&csv->lock, NULL);
     return csv;
@@ -258,6 +259,7 @@ void tsm_csv_close(struct tsm_csv *csv)
     tsm_map_release(&csv->kind_places);
     tsm_map_release(&csv->field_bits);
     tsm_free(csv->kinds);
+    tsm_csv_zones_free(csv->zones);
     tsm_csv_hour_release(&csv->hour);
     tsm_csv_repeats_release(&csv->repeats);
     tsm_arena_release(&csv->arena);

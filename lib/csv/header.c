@@ -20,19 +20,6 @@ static struct tsm_str *split_all(struct tsm_csv_table *t, struct tsm_str record,
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
-static bool is_listed(struct tsm_str list, struct tsm_str name)
-{
-    struct tsm_arena arena = {0};
-    bool found = false;
-    for (struct tsm_str item; !found && tsm_csv_take_name(&list, &arena, &item);) {
-        found = tsm_str_eq(item, name);
-        tsm_csv_split_type(&item);
-        found |= tsm_str_eq(item, name);
-    }
-    tsm_arena_release(&arena);
-    return found;
-}
-
 /* Blanks around a name are meant when an option or the measurement has them, too. */
 static bool keeps_blanks(struct tsm_csv *csv, struct tsm_str name)
 {
@@ -40,8 +27,8 @@ static bool keeps_blanks(struct tsm_csv *csv, struct tsm_str name)
     struct tsm_str measurement = opt->measurement.n ? opt->measurement : csv->context.stem;
     if (opt->trim)
         return opt->trim == 'n';
-    return is_listed(opt->tags, name) || is_listed(opt->fields, name) ||
-           is_listed(opt->types, name) ||
+    return tsm_csv_is_listed(opt->tags, name) || tsm_csv_is_listed(opt->fields, name) ||
+           tsm_csv_is_listed(opt->types, name) ||
            (!opt->measurement_column && tsm_csv_known_get(csv->context.known, measurement, name));
 }
 
@@ -140,8 +127,7 @@ static void take_annotation(struct tsm_csv *csv, struct tsm_csv_table *t, struct
     const char *space = memchr(cells[0].p, ' ', cells[0].n);
     struct tsm_str name = tsm_str(cells[0].p, space ? (size_t)(space - cells[0].p) : cells[0].n);
     cells[0] = space ? tsm_str(space + 1, cells[0].n - name.n - 1) : TSM_STR("");
-    if (tsm_csv_is_word(name, "#constant") || tsm_csv_is_word(name, "#timezone") ||
-        tsm_csv_is_word(name, "#concat"))
+    if (tsm_csv_is_word(name, "#constant") || tsm_csv_is_word(name, "#concat"))
         tsm_csv_tell(csv, TSM_CSV_LOSS, 0, "the annotation %.*s is not followed",
                      TSM_CSV_SHOWN(name));
     for (size_t i = 0; i < n && n == t->ncolumns; i++) {

@@ -11,6 +11,9 @@ void tsm_csv_hour_settle(struct tsm_csv_hour *h, struct tsm_point *p, int64_t la
         at = (uint32_t)h->n++;
         TSM_GROW(h->last, h->n, h->cap);
         tsm_map_put(&h->series, tsm_arena_str(&h->keys, p->raw_key), p->hash, at);
+        p->time += h->descending ? later : 0;
+    } else if (h->descending) {
+        p->time += h->last[at] >= p->time && h->last[at] <= p->time + later ? 0 : later;
     } else if (h->last[at] >= p->time && h->last[at] <= p->time + later) {
         p->time += later;
     }

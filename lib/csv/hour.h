@@ -3,7 +3,8 @@
  *
  * A local time of that hour does not say which of the two it is, but the order of the rows does.
  * The parser takes the first one. Here a row gets the second one when its series has a row before
- * it that is not earlier. So the rows of a series have to come in order of time.
+ * it that is not earlier. So the rows of a series have to come in order of time, or all
+ * in the reverse order.
  */
 #ifndef TSM_CSV_HOUR_H
 #define TSM_CSV_HOUR_H
@@ -13,6 +14,7 @@
 
 /* A zeroed struct is ready. */
 struct tsm_csv_hour {
+    bool descending; /* the newest row is first */
     struct tsm_map series;
     int64_t *last; /* time of the last row of each */
     size_t n, cap;

@@ -22,11 +22,6 @@ enum {
 
 /* ---- cells ----------------------------------------------------------------------------------- */
 
-static bool is_letter(char c)
-{
-    return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
-}
-
 /* "id", "sensor_id", "deviceId", "Meter No.", "station"; but not "humid", or "NO" the gas. */
 static bool names_id(struct tsm_str name)
 {
@@ -40,9 +35,9 @@ static bool names_id(struct tsm_str name)
     if (name.n < 4)
         return false;
     const char *end = name.p + name.n - 2;
-    if (!is_letter(name.p[2]) && tsm_csv_is_word(tsm_str(name.p, 2), "id"))
+    if (!tsm_csv_is_letter(name.p[2]) && tsm_csv_is_word(tsm_str(name.p, 2), "id"))
         return true;
-    return (!is_letter(end[-1]) || (end[-1] >= 'a' && end[0] < 'a')) &&
+    return (!tsm_csv_is_letter(end[-1]) || (end[-1] >= 'a' && end[0] < 'a')) &&
            (tsm_csv_is_word(tsm_str(end, 2), "id") || memcmp(end, "No", 2) == 0 ||
             tsm_csv_is_word(tsm_str(end, 2), "nr"));
 }
@@ -100,7 +95,7 @@ const char *tsm_csv_repeating_zone(const struct tsm_csv_scan *s)
                    {4, 1, 2, "Australia/Sydney"}};
     const struct tsm_str text = s->time_text;
     int year, month, day;
-    if (s->table->times.zone || !text.n || s->time / TSM_DAY % 7 != 3 ||
+    if (!tsm_csv_zone_is_utc(&s->table->times.zone) || !text.n || s->time / TSM_DAY % 7 != 3 ||
         text.p[text.n - 1] == 'Z' || memchr(text.p, '+', text.n) ||
         (!s->table->times.format && tsm_csv_number_form(text)))
         return NULL;

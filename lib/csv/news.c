@@ -86,21 +86,34 @@ static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
         add_word(out, "trim", csv->table->trim ? "yes" : "no");
 }
 
-static void add_time(const struct tsm_csv_table *t, struct tsm_buf *out, struct tsm_buf *list)
+void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out)
+{
+    struct tsm_buf list = {0};
+    tsm_csv_add_name(&list,
+                     t->time == TSM_CSV_NO_COLUMN ? TSM_STR("now") : t->columns[t->time].name);
+    for (size_t i = 0; i < t->nparts; i++)
+        tsm_csv_add_name(&list, t->columns[t->parts[i]].name);
+    add_list(out, "time", &list);
+    tsm_buf_release(&list);
+}
+
+static void add_time(const struct tsm_csv *csv, struct tsm_buf *out)
 {
     static const char *const units[] = {"ns", "us", "ms", "s", "m", "h"};
-    tsm_csv_add_name(list,
-                     t->time == TSM_CSV_NO_COLUMN ? TSM_STR("now") : t->columns[t->time].name);
-    if (t->clock != TSM_CSV_NO_COLUMN)
-        tsm_csv_add_name(list, t->columns[t->clock].name);
-    add_list(out, "time", list);
+    const struct tsm_csv_table *t = csv->table;
+    tsm_csv_add_time_columns(t, out);
     add_word(out, "time-format", t->times.format);
     add_word(out, "date-order", t->times.order ? tsm_csv_order_name(t->times.order) : NULL);
     for (size_t i = 0; i < sizeof units / sizeof *units; i++)
-        if (t->times.unit > 1 && t->times.unit == tsm_precision_unit(tsm_str_of(units[i])))
+        if ((t->times.unit > 1 || csv->opt->times.unit) &&
+            t->times.unit == tsm_precision_unit(tsm_str_of(units[i])))
             add_word(out, "precision", units[i]);
-    tsm_csv_add_option(out, "time-zone",
-                       t->times.zone ? tsm_zone_name(t->times.zone) : TSM_STR("UTC"));
+    if (t->times.first_year)
+        tsm_buf_printf(out, " --first-year %d", t->times.first_year);
+    if (t->zone_column != TSM_CSV_NO_COLUMN)
+        tsm_csv_add_option(out, "time-zone-column", t->columns[t->zone_column].name);
+    if (t->zone_column == TSM_CSV_NO_COLUMN || t->times.zone.name)
+        add_word(out, "time-zone", t->times.zone.name ? t->times.zone.name : "UTC");
 }
 
 /* TSM_NONE: it has no value yet, or another type in another measurement. */
@@ -147,7 +160,7 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
     struct tsm_buf out = {0}, list = {0};
     tsm_buf_printf(&out, "%s: --format csv", csv->context.name);
     add_layout(csv, &out);
-    add_time(csv->table, &out, &list);
+    add_time(csv, &out);
     if (csv->opt->decimal)
         tsm_csv_add_option(&out, "decimal", tsm_str(&csv->opt->decimal, 1));
     else if (csv->comma_seen != csv->point_seen)

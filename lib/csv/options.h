@@ -25,8 +25,9 @@ struct tsm_csv_options {
     /* Of rows with the same series and time. Either choice ends the search for tags. */
     enum { TSM_CSV_KEEP_ALL = 1, TSM_CSV_KEEP_LAST } duplicates;
 
-    /* A column; two, for a date and a clock; or "now", unless a column has that name. */
+    /* A column; several, as a date and a clock; or "now", unless a column has that name. */
     struct tsm_str time;
+    struct tsm_str zone_column;
     struct tsm_csv_time times;
     /* Numbers in the column "time", or in that of `time`, are nanoseconds whatever their size. */
     bool nanoseconds;

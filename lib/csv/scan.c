@@ -82,11 +82,15 @@ static bool read_time(struct tsm_csv_scan *s)
     struct tsm_str cell = s->cells[t->time];
     bool bare = cell.n && (signed char)cell.p[0] > ' ' && (signed char)cell.p[cell.n - 1] > ' ';
     s->time_text = bare ? cell : tsm_csv_trim(cell);
-    if (t->clock != TSM_CSV_NO_COLUMN && s->time_text.n) {
+    if (t->nparts && s->time_text.n) {
         tsm_buf_reset(&s->text);
         tsm_buf_str(&s->text, s->time_text);
-        tsm_buf_byte(&s->text, ' ');
-        tsm_buf_str(&s->text, tsm_csv_trim(s->cells[t->clock]));
+        for (size_t i = 0; i < t->nparts; i++) {
+            struct tsm_str part = tsm_csv_trim(s->cells[t->parts[i]]);
+            tsm_buf_byte(&s->text, ' ');
+            tsm_buf_str(&s->text,
+                        part.n || t->nparts == 1 ? part : TSM_STR("?")); /* no part moves up */
+        }
         s->time_text = tsm_buf_view(&s->text);
     }
     if (!t->times_known)
@@ -94,6 +98,10 @@ static bool read_time(struct tsm_csv_scan *s)
     s->later = 0;
     if (t->arrivals && s->time_text.n == 0)
         return true;
+    if (t->zone_column != TSM_CSV_NO_COLUMN)
+        return tsm_csv_time_in(&t->times, s->time_text, tsm_csv_trim(s->cells[t->zone_column]),
+                               &s->time, &s->later, &cause) ||
+               fault(s, cause, s->time_text);
     return tsm_csv_time(&t->times, s->time_text, &s->time, &s->later, &cause) ||
            fault(s, cause, s->time_text);
 }

@@ -111,6 +111,8 @@ static int refuse(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys
     struct tsm_buf text = {0}, tags = {0};
     add_cause(t, keys, line, &text);
     tsm_buf_puts(&text, ": give");
+    if (t->time_guess.n)
+        tsm_buf_printf(&text, "%s or", t->time_guess.p);
     if (keys->time != TSM_CSV_NO_COLUMN) {
         tsm_csv_add_option(&text, "time", t->columns[keys->time].name);
         tsm_buf_puts(&text, " or");

@@ -57,6 +57,8 @@ struct tsm_csv_kind {
 /* Who has written the table. The last three tell their measurements and tags. */
 enum tsm_csv_maker { TSM_CSV_ANYBODY, TSM_CSV_INFLUXD, TSM_CSV_TSM_QUERY, TSM_CSV_FLUX };
 
+enum { TSM_CSV_TIME_PARTS = 7 };
+
 struct tsm_csv_table {
     struct tsm_csv_shape shape;
     const char *encoding;
@@ -70,8 +72,10 @@ struct tsm_csv_table {
     bool guarded;    /* text that a spreadsheet would run has an apostrophe before it */
     bool empty_text; /* "" is an empty string; else it is no value */
 
-    size_t time, clock; /* TSM_CSV_NO_COLUMN, as the following: there is none */
+    size_t parts[TSM_CSV_TIME_PARTS], nparts; /* columns that continue the text of the time */
+    size_t time, zone_column; /* TSM_CSV_NO_COLUMN, as the following: there is none */
     struct tsm_csv_time times;
+    struct tsm_str time_guess; /* without a column: options that would make one the time */
     bool times_known;
     bool arrivals; /* a row may have an empty time, and gets that of its arrival */
     size_t measurement_column, tags_column, name_column, value_column;
@@ -113,6 +117,7 @@ struct tsm_csv {
     struct tsm_str *nulls; /* of the options, as types */
     size_t nnulls;
     struct tsm_map types;
+    struct tsm_csv_zones *zones;
     struct tsm_arena arena;
 
     pthread_rwlock_t lock;       /* parsers read these three, and the kinds */
@@ -158,7 +163,7 @@ struct tsm_csv_scan {
     struct tsm_str record;
     uint32_t line;
     struct tsm_str *cells;    /* one for each column, in UTF-8 */
-    struct tsm_str time_text; /* of one or two of them */
+    struct tsm_str time_text; /* of one or more of them */
     int64_t time, later;      /* if the table's times are known */
     struct tsm_buf cause;     /* of a bad row */
 
@@ -227,6 +232,7 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part);
 void tsm_csv_add_option(struct tsm_buf *out, const char *name, struct tsm_str value);
 /* Appends a name to the list of an option. */
 void tsm_csv_add_name(struct tsm_buf *list, struct tsm_str name);
+void tsm_csv_add_time_columns(const struct tsm_csv_table *t, struct tsm_buf *out); /* --time */
 void tsm_csv_tell_decisions(struct tsm_csv *csv);
 void tsm_csv_tell_losses(struct tsm_csv *csv);
 

@@ -62,3 +62,16 @@ bool tsm_csv_is_word(struct tsm_str s, const char *word)
             return false;
     return i == s.n && !word[i];
 }
+
+bool tsm_csv_is_listed(struct tsm_str list, struct tsm_str name)
+{
+    struct tsm_arena arena = {0};
+    bool found = false;
+    for (struct tsm_str item; !found && tsm_csv_take_name(&list, &arena, &item);) {
+        found = tsm_str_eq(item, name);
+        tsm_csv_split_type(&item);
+        found |= tsm_str_eq(item, name);
+    }
+    tsm_arena_release(&arena);
+    return found;
+}

@@ -16,5 +16,12 @@ bool tsm_csv_take_name(struct tsm_str *list, struct tsm_arena *a, struct tsm_str
 enum tsm_type tsm_csv_split_type(struct tsm_str *name);
 /* Compares without regard to the case of ASCII letters. word is in lower case. */
 bool tsm_csv_is_word(struct tsm_str s, const char *word);
+/* Whether a list of the options has the name, with or without a type. */
+bool tsm_csv_is_listed(struct tsm_str list, struct tsm_str name);
+
+static inline bool tsm_csv_is_letter(char c)
+{
+    return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
+}
 
 #endif

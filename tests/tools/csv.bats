@@ -91,8 +91,8 @@ rows() {
     table 'TOA5,x\nTIMESTAMP,BattV\nTS,Volts\n,Avg\n2024-03-05 08:15,12.5\n'
     [[ $status -eq 0 && $output == *"m.csv:4: the words between"* ]]
     table 'installed,timestamp,v\n2020-01-01,1709626501,1\n' --fields v
-    table '"Date Time, GMT-05:00",v\n2024-03-05 08:15:02,2\n'
-    [[ $output == *"taken for UTC"*--time-zone* ]]
+    table '"Date Time, GMT-05:00",v\n2024-03-05 03:15:02,2\n'
+    [[ $output == *"read with --time-zone -05:00"* ]]
     table ',0\n2024-03-05 08:15:03,3\n'
     [ "$(stored | cut -d' ' -f2- | xargs)" = '0=3 1709626503000000000 BattV=12.5 1709626500000000000 v=1 1709626501000000000 v=2 1709626502000000000' ]
     table '#YY,v\n2024,1\n' -n

@@ -251,7 +251,7 @@ static void times_have_many_forms(void **state)
           "1 m v=1 1712102400000000000\n2 m v=1 1712966400000000000\n", M);
     CHECK("time,v", "04/13/2024,1\n13/04/2024,1\n",
           "csv: the dates, as 04/13/2024, disagree on whether the day or the month is first: say "
-          "it with --date-order dmy, mdy or ymd, or with --time-format",
+          "it with --time-format, or with --date-order dmy or --date-order mdy",
           M);
 }
 

@@ -1,0 +1,240 @@
+/*
+ * csv/time_dates.c: decides the order of day, month and year, and the century of short years.
+ *
+ * An order has to make days of all dates. Of several, the right one puts the rows next to each
+ * other: 23:00 is followed by the next day, not by the next month or year.
+ */
+#include <stdlib.h>
+
+#include "base/time.h"
+#include "csv/time_sample.h"
+#include "base/banned.h"
+
+enum { DMY, MDY, YMD, ORDERS, DAY = 86400, WEEK = 7 };
+
+struct reading {
+    size_t misses;
+    size_t near;     /* changes of the date by a week at most */
+    bool new_month;  /* one of them leads into another month */
+    int64_t night;   /* the shortest step of them, in seconds */
+    bool later_day;  /* some date is not the first of its month */
+    bool inner_day;  /* nor near its end */
+    int least, most; /* years */
+};
+
+struct dates {
+    struct reading by[ORDERS];
+    size_t n, changes; /* that need an order */
+    int64_t step;      /* the longest within one date, in seconds */
+    bool differ, dotted, short_years, halved;
+    struct tsm_str example;
+};
+
+static void note_reading(struct reading *r, int order, const struct tsm_csv_moment *m,
+                         const struct tsm_csv_moment *before)
+{
+    int year, month, day;
+    tsm_date_of_days(m->days[order], &year, &month, &day);
+    r->later_day |= day > 1;
+    r->inner_day |= day > 1 && day < 28;
+    r->least = !r->least || year < r->least ? year : r->least;
+    r->most = year > r->most ? year : r->most;
+    int64_t days = m->days[order] - before->days[order];
+    if (!(before->orders >> order & 1) || !days || llabs(days) > WEEK)
+        return;
+    int64_t step = llabs(days * DAY + m->seconds - before->seconds);
+    int month_before;
+    tsm_date_of_days(before->days[order], &year, &month_before, &day);
+    r->night = !r->near++ || step < r->night ? step : r->night;
+    r->new_month |= month != month_before;
+}
+
+static void note_date(struct dates *d, struct tsm_str text, const struct tsm_csv_moment *m,
+                      const struct tsm_csv_moment *before)
+{
+    bool differ = false, same = m->orders == before->orders;
+    for (int i = 0, other = -1; i < ORDERS; i++) {
+        if (!(m->orders >> i & 1)) {
+            d->by[i].misses += !m->plain;
+            continue;
+        }
+        note_reading(&d->by[i], i, m, before);
+        differ |= other >= 0 && m->days[i] != m->days[other];
+        same &= m->days[i] == before->days[i];
+        other = i;
+    }
+    if (same && llabs(m->seconds - before->seconds) > d->step)
+        d->step = llabs(m->seconds - before->seconds);
+    d->changes += before->orders && !same;
+    d->example = !d->example.n || (differ && !d->differ) ? text : d->example;
+    d->dotted = m->dotted && (d->dotted || !d->n);
+    d->n += !m->plain;
+    d->differ |= differ;
+    d->short_years |= m->short_year;
+    d->halved |= m->halved;
+}
+
+/* ---- the order ------------------------------------------------------------------------------- */
+
+/* A bit for each order with the fewest misses; a few typing errors do not count against one. */
+static unsigned fitting(const struct dates *d)
+{
+    size_t least = d->n;
+    unsigned orders = 0;
+    for (int i = 0; i < ORDERS; i++)
+        least = d->by[i].misses < least ? d->by[i].misses : least;
+    for (int i = 0; i < ORDERS; i++)
+        orders |= (unsigned)(d->by[i].misses <= 20 * least && d->by[i].misses < d->n) << i;
+    return orders;
+}
+
+/* "Date (MM/DD/YYYY)", in the name or in the units below it. */
+static unsigned stated_order(struct tsm_csv_time_sample *s)
+{
+    static const char *const patterns[] = {"d?m?y", "m?d?y", "y?m?d", "t?m?j"};
+    const struct tsm_csv_table *t = s->t;
+    struct tsm_buf text = {0};
+    unsigned orders = 0;
+    for (const char *p = t->header.p; t->header.n && p < t->text.p + t->text.n; p++) {
+        uint8_t c = (uint8_t)(strchr("./-", *p) ? '?' : *p | 0x20);
+        if (!text.len || text.data[text.len - 1] != c)
+            tsm_buf_byte(&text, c);
+    }
+    for (int i = 0; i < 4; i++)
+        orders |= (unsigned)(strstr(tsm_buf_cstr(&text), patterns[i]) != NULL) << i % ORDERS;
+    tsm_buf_release(&text);
+    return orders;
+}
+
+static bool is_one(unsigned orders)
+{
+    return orders && !(orders & (orders - 1));
+}
+
+/* The order that alone puts most dates near the one before, or -1. */
+static int closest(const struct dates *d, unsigned orders)
+{
+    for (int i = 0; i < ORDERS; i++) {
+        bool best = orders >> i & 1 && d->by[i].near && 2 * d->by[i].near >= d->changes;
+        for (int k = 0; k < ORDERS; k++)
+            best &= k == i || !(orders >> k & 1) || d->by[i].near > 2 * d->by[k].near;
+        if (best)
+            return i;
+    }
+    return -1;
+}
+
+/* The firsts of twelve months look like twelve days of January, so these prove nothing. */
+static bool is_proven(const struct dates *d, unsigned orders, int order)
+{
+    const struct reading *r = &d->by[order];
+    for (int i = 0; i < ORDERS; i++)
+        if (orders >> i & 1 && !d->by[i].later_day)
+            return false;
+    return !r->misses && ((d->step && r->night <= 2 * d->step) || (r->new_month && r->near >= 3));
+}
+
+/* Dots mean the day first, unless the sample speaks against that. */
+static bool keeps_day_first(const struct dates *d, unsigned orders, int near, int this_year)
+{
+    const struct reading *r = &d->by[DMY];
+    if (!(orders & TSM_CSV_DMY))
+        return near < 0 && 2 * r->misses <= d->n && d->by[MDY].misses;
+    if (near > DMY)
+        return !d->short_years || (!d->step && (near == MDY || !r->inner_day));
+    return near == DMY || !(orders & TSM_CSV_YMD) || r->most <= this_year + 1 ||
+           d->by[YMD].most > this_year;
+}
+
+static int likeliest(const struct dates *d, unsigned orders, int near, int this_year)
+{
+    for (int i = DMY; i <= MDY && !d->step && d->changes > 1; i++)
+        if (orders >> i & 1 && !d->by[i].later_day)
+            return i;
+    if (near >= 0)
+        return near;
+    if (orders & TSM_CSV_YMD && d->by[DMY].most > this_year + 1)
+        return YMD;
+    if (orders & TSM_CSV_MDY && d->halved)
+        return MDY;
+    return orders & TSM_CSV_DMY ? DMY : orders & TSM_CSV_MDY ? MDY : YMD;
+}
+
+static int ask_order(struct tsm_csv_time_sample *s, const struct dates *d, unsigned orders,
+                     int first, struct tsm_err *err)
+{
+    const char *options = tsm_csv_order_name(1u << first);
+    for (int i = 0; i < ORDERS; i++)
+        if (i != first && orders >> i & 1)
+            options = tsm_arena_printf(&s->arena, "%s or --date-order %s", options,
+                                       tsm_csv_order_name(1u << i));
+    return tsm_err_set(
+        err, TSM_EUSAGE,
+        "csv: the dates, as %.*s, %s whether the day or the %s is first: say it with "
+        "--time-format, or with --date-order %s",
+        TSM_CSV_SHOWN(d->example), d->by[first].misses ? "disagree on" : "do not tell",
+        first == YMD || !(orders & TSM_CSV_MDY) ? "year" : "month", options);
+}
+
+static int decide_order(struct tsm_csv_time_sample *s, const struct dates *d, int this_year,
+                        struct tsm_err *err)
+{
+    unsigned orders = fitting(d), stated = stated_order(s) & orders, *order = &s->t->times.order;
+    int near = closest(d, orders), first = likeliest(d, orders, near, this_year);
+    if (is_one(stated)) {
+        *order = stated;
+    } else if (near >= 0 && is_proven(d, orders, near)) {
+        *order = 1u << near;
+    } else if (d->dotted && keeps_day_first(d, orders, near, this_year)) {
+        if (near != DMY && orders & TSM_CSV_YMD && d->differ)
+            tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,
+                         "dates as %.*s are read with the day first; if it is the year, give "
+                         "--date-order ymd",
+                         TSM_CSV_SHOWN(d->example));
+        *order = TSM_CSV_DMY;
+    } else if (is_one(orders) && (d->dotted || 20 * d->by[first].misses < d->n)) {
+        *order = orders;
+    } else if (d->differ || d->by[first].misses) {
+        return ask_order(s, d, orders, first, err);
+    }
+    return TSM_OK;
+}
+
+/* ---- the century ----------------------------------------------------------------------------- */
+
+/* Years from the present on may be a forecast. Those that leap from 2068 to 1969 are none. */
+static int decide_century(struct tsm_csv_time_sample *s, const struct dates *d, int this_year,
+                          struct tsm_err *err)
+{
+    unsigned order = s->t->times.order;
+    const struct reading *r = &d->by[d->n && order ? order / 2 : d->by[DMY].most ? DMY : YMD];
+    int far = this_year + 10, first = this_year - 98;
+    if (r->most <= far || (r->least >= 2000 && r->least <= far))
+        return TSM_OK;
+    if (r->least == 1969 && r->most == 2068) {
+        s->t->times.first_year = first;
+        return TSM_OK;
+    }
+    return tsm_err_set(err, TSM_EUSAGE,
+                       "csv: the years of two digits, as in %.*s, would reach %d: say where their "
+                       "hundred years begin, with --first-year %d or --first-year 1969",
+                       TSM_CSV_SHOWN(d->example), r->most, first);
+}
+
+int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
+                         struct tsm_err *err)
+{
+    const struct tsm_csv_time *how = &s->t->times;
+    int this_year = tsm_csv_this_year(s);
+    struct tsm_csv_moment m, before = {0};
+    struct dates d = {0};
+    for (size_t i = 0; i < times.n; i++) {
+        if (!tsm_csv_take_apart(how, times.text[i], &m) || (m.plain && !m.short_year))
+            continue;
+        note_date(&d, times.text[i], &m, &before);
+        before = m;
+    }
+    int rc = d.n && !how->order ? decide_order(s, &d, this_year, err) : TSM_OK;
+    return rc == TSM_OK && d.short_years && !how->first_year ? decide_century(s, &d, this_year, err)
+                                                             : rc;
+}

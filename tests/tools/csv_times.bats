@@ -1,0 +1,185 @@
+#!/usr/bin/env bats
+# tests/tools/csv_times.bats: how tsm-ingest finds the times of a table, and their zone.
+bats_require_minimum_version 1.5.0
+load ../lib/testbed
+
+setup() {
+    enter_test
+    export TSM_DATA=data TSM_DB=db
+}
+
+ingest() {
+    rm -rf data
+    status=0
+    output=$(tsm-ingest "$@" m.csv 2>&1) || status=$?
+    echo "$* $(head -n 3 m.csv): $status: $output"
+}
+
+# The times in UTC, without zeros at their ends.
+has_times() {
+    local got
+    got=$(tsm-query -f csv --no-header 'SELECT v FROM m' | sed -E 's/Z,.*//; s/:00$//; s/T00:00$//')
+    echo "stored: $got"
+    [[ $status -eq 0 && ${got//$'\n'/ } == "$1" ]]
+}
+
+paste_options() {
+    eval "ingest $1"
+}
+
+# reads TEXT TIMES [OPTION...]: also with the options that are shown.
+reads() {
+    printf '%b\n' "$1" >m.csv
+    ingest -v "${@:3}"
+    has_times "$2"
+    paste_options "$(sed -n 's/.*m.csv: --format/--format/p' <<<"$output")"
+    has_times "$2"
+}
+
+# asks TEXT OPTIONS TIMES: nothing is stored until the options of the message are given.
+asks() {
+    printf '%b\n' "$1" >m.csv
+    ingest
+    [[ $status -eq 2 && $output == *" $2"* && $output != *" or $2"* ]]
+    [ -z "$(find . -name '*.tsm')" ]
+    paste_options "$2"
+    has_times "$3"
+}
+
+@test "years, quarters, months, weeks and days of digits" {
+    reads 'Year,v\n1749,1\n2024,2' '1749-01-01 2024-01-01'
+    reads 'time,v\n1990,1\n1991,2' '1990-01-01 1991-01-01'
+    for month in 2023-10 10/2023 'Oct 2023' 2023M10 202310 2023Q4 10.2023; do
+        reads "Month,v\n$month,1" 2023-10-01
+    done
+    reads 'w,v\n2020-W53,1\n2025-W01,2' '2020-12-28 2024-12-30'
+    reads 'id,YYYYMMDD,v\n7,20230410,1' 2023-04-10 -f csv --time YYYYMMDD
+    reads 'time,v\n2024030523,1\n2024030524,2' '2024-03-05T23:00 2024-03-06'
+}
+
+@test "other ways to write a date with a clock" {
+    for time in 20240305:0815 'Tue Mar  5 08:15:00 2024' '05/Mar/2024:09:15:00 +0100' \
+        '5.3.2024 8.15.00' '"Mar 5, 2024 @ 08:15:00.000"' '2024-03-05 03:15 America/Lima' \
+        '2024-03-05T09:15+01:00[Europe/Paris]' 'Tue Mar 05 2024 09:15:00 GMT+0100 (Any Time)'; do
+        reads "x,v\n$time,1" 2024-03-05T08:15
+    done
+}
+
+@test "a time in several columns" {
+    reads 'day,month,year,hour,v\n5,3,2024,1,1\n5,3,2024,24,2' '2024-03-05T01:00 2024-03-06'
+    reads 'YY,MM,DD,hh,mm,v\n98,03,05,08,10,1' 1998-03-05T08:10
+    reads 'Year,DOY,Time,v\n2024,366,5,1\n2024,366,130,2' '2024-12-31T00:05 2024-12-31T01:30'
+    reads 'date,time,v\n20240305,0,1\n20240305,93001,2' '2024-03-05 2024-03-05T09:30:01'
+    reads 'Date,Hour,v\n3/15/2024,1,1\n3/15/2024,2,2' '2024-03-15T01:00 2024-03-15T02:00'
+    reads 'Date,Time,AM/PM,v\n2024-03-05,12:10,AM,1\n2024-03-05,1:10,PM,2' \
+        '2024-03-05T00:10 2024-03-05T13:10'
+    reads 'a,b,c,d,v\n2024,3,5,8,1' 2024-03-05T08:00 --time a,b,c,d
+    printf 'y,d,h,v\n2023,366,1,1\n2023,,1001,2\n2023,1,25,3\n' >m.csv
+    ingest --time y,d,h --time-format '%Y %j %H'
+    [[ $status -eq 3 && $output == *"3 lines were rejected"* ]]
+}
+
+@test "columns that only resemble a part of the time stay values" {
+    reads 'Date,Hour,v\n2024-03-05,7,1\n2024-03-06,8,2' '2024-03-05 2024-03-06'
+    reads 'Date,Hour,v\n2024-03-05,7,1\n2024-03-05,8,2' '2024-03-05 2024-03-05' --tags Hour
+    reads 'year,month,day,hour,min,max,v\n2024,3,5,8,2,9,1' 2024-03-05T08:00
+    reads 'Year,Date,v\n1999,2024-03-05,1' 2024-03-05
+}
+
+@test "a range counts by its start" {
+    for range in '5.3.2024 10:00 - 5.3.2024 11:00' '2024-03-05 10:00 to 11:00' \
+        2024-03-05T10:00:00/2024-03-05T11:00:00 '5.3.2024 11:00 - 5.3.2024 12:00 (CET/CEST)'; do
+        reads "x,v\n$range,1" 2024-03-05T10:00
+    done
+    reads 'Date,Time,v\n2024-03-05,04:00-05:00,1\n2024-03-05,05:00-06:00,2' \
+        '2024-03-05T04:00 2024-03-05T05:00'
+    reads 'time,v\n2024-03-05 04:00-05:00,1\n2024-03-05 05:00-05:00,2' \
+        '2024-03-05T09:00 2024-03-05T10:00'
+}
+
+@test "the order of a date follows from the rows or the header, or is asked for" {
+    for days in 24.03.05,24.03.06 03.05.24,03.06.24 05.03.24,06.03.24 03/05/24,03/06/24; do
+        reads "time,v\n${days%,*} 22:00,1\n${days%,*} 23:00,2\n${days#*,} 00:00,3" \
+            '2024-03-05T22:00 2024-03-05T23:00 2024-03-06'
+    done
+    reads 'Date (MM/DD/YYYY),v\n03/05/2024,1' 2024-03-05
+    reads 'Date,v\n03.25.2024,1' 2024-03-25
+    reads 'Date,v\n01.01.24,1\n01.02.24,2' '2024-01-01 2024-02-01'
+    reads 'Date,v\n31.12.19,1\n31.12.20,2' '2019-12-31 2020-12-31'
+    asks 'Date,v\n24.03.05,1\n24.03.06,2' '--date-order ymd' '2024-03-05 2024-03-06'
+    asks 'Date,v\n1/1/2024,1\n2/1/2024,2\n3/1/2024,3' '--date-order mdy' \
+        '2024-01-01 2024-02-01 2024-03-01'
+}
+
+@test "years of two digits, and dates without a year" {
+    reads 'Date,v\n12/31/68,1\n1/1/69,2' '1968-12-31 1969-01-01'
+    asks 'Date,v\n12/31/67,1' "--first-year $(($(date -u +%Y) - 98))" 1967-12-31
+    asks 'Month,v\nJan-20,1\nFeb-20,2' '--time Month --time-format %b-%y' '2020-01-01 2020-02-01'
+    asks '# of 2019\nMonth,Day,v\n1,2,1\n1,3,2' \
+        "--time Month,Day --time-format '%m %d' --first-year 2019" '2019-01-02 2019-01-03'
+}
+
+@test "numbers that speak against their usual reading are asked about" {
+    asks 'time,v\n0,1\n1709596800,2' '--precision s' '1970-01-01 2024-03-05'
+    asks 'time,v\n0.25,1' '--precision s' 1970-01-01T00:00:00.25
+    asks 'time,v\n45356,1' '--time-format spreadsheet' 2024-03-05
+    asks 'time,v\n2024.5,1' '--time-format decimal-year' 2024-07-02
+    asks 'time,v\n2403050815,1' '--time time --time-format %y%m%d%H%M' 2024-03-05T08:15
+    asks 'x,v\n1709596800,1\n1709596860,2' '--time x --precision s' '2024-03-05 2024-03-05T00:01'
+}
+
+@test "a stated zone is followed, unless one is given" {
+    for header in '"Time, GMT-04:00",v' 'time_edt,v' '(Log) (Any Time)(240),v' 'Time,v\nEDT,W' \
+        '# Time zone: America/New_York\ntime,v' 'Timezone,-4\n\ntime,v' '#timezone -0400\ntime,v' \
+        'lat,utc_offset_seconds,x\n1,-14400,2\n\ntime,v' '# All times are in UTC-4.\ntime,v' \
+        '# Timezone: (UTC-05:00) Eastern Time (US & Canada)\ntime,v'; do
+        reads "$header\n2024-07-15 12:00:00,1" 2024-07-15T16:00
+    done
+    reads 'Date,MST,v\n2024-07-15,09:00,1' 2024-07-15T16:00
+    reads 'Time (EDT),v\n2024-07-15 12:00,1' 2024-07-15T12:00 --time-zone UTC
+    reads 'Time (CET),v\n2024-01-15 12:00,1' 2024-01-15T11:00
+    reads 'Local time,Time (GMT),v\n2024-07-15 12:00,2024-07-15 16:00,1' 2024-07-15T16:00
+}
+
+@test "a column of zones counts for each row, and stays a column" {
+    reads 'time,tz,v\n2024-11-03 01:00,EDT,1\n2024-11-03 01:00,EST,2\n2024-11-03 18:00,Asia/Tokyo,3' \
+        '2024-11-03T05:00 2024-11-03T06:00 2024-11-03T09:00'
+    [[ $(tsm-query 'SELECT last(tz) FROM m') == *Asia/Tokyo* ]]
+    echo '2024-11-04 00:00,Local,4' >>m.csv
+    ingest
+    [[ $status -eq 3 && $output == *"zone is empty or not known"* ]]
+}
+
+@test "a zone in doubt is asked for" {
+    row='\n2024-07-15 12:00,1'
+    asks "Time (CET),v$row" '--time-zone Europe/Brussels' 2024-07-15T10:00
+    asks "Time (IST),v$row" '--time-zone Asia/Kolkata' 2024-07-15T06:30
+    asks "# Exported at 10:15 PDT\ntime,v$row" '--time-zone -07:00' 2024-07-15T19:00
+    asks "17,Hill,-5,41.5,-73.5\ntime,v$row" '--time-zone -05:00' 2024-07-15T17:00
+    TZ=UTC asks "# Time zone: ship\ntime,v$row" '--time-zone Local' 2024-07-15T12:00
+    asks 'time,v\n2024-01-15 12:00 CST,1' '--time-zone America/Chicago' 2024-01-15T18:00
+}
+
+@test "what only resembles a zone changes nothing" {
+    reads '# Ozone in Hartford, CT\ntime,tz,zone,v\n2024-07-15 12:00,-3,WEST,1' 2024-07-15T12:00
+    reads 'Time (UTC),timezone,v\n2024-07-15 12:00,Asia/Tokyo,1' 2024-07-15T12:00
+    reads '# Time zone: ship\ntime,v\n2024-07-15T12:00Z,1' 2024-07-15T12:00
+}
+
+@test "--time-zone takes what files state" {
+    printf 'time,v\n2024-07-15 12:00:00,1\n' >m.csv
+    for zone in -04:00 -0400 -4 -4.0 -14400 UTC-4 GMT-04:00 EDT EST/EDT 'Eastern Daylight Time'; do
+        ingest --time-zone "$zone"
+        has_times 2024-07-15T16:00
+    done
+    for zone in CST +25 UTC+99 240 +01:61 Europe/Nowhere; do
+        ingest --time-zone $zone
+        [[ $status -eq 2 && ! -e data ]]
+    done
+}
+
+@test "the hour that comes twice, with the newest row first" {
+    { echo 'Time (CET/CEST),v' && printf '2024-10-27 %s\n' 03:00,6 02:30,5 02:00,4 02:30,3 02:00,2 01:30,1; } >m.csv
+    ingest
+    [ "$(tsm-query -f csv --no-header 'SELECT v FROM m' | cut -d, -f2 | xargs)" = '1 2 3 4 5 6' ]
+}
