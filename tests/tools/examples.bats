@@ -244,9 +244,10 @@ END
     failing_programs
     for command in 'cardinality.sh data d' 'compact-now.sh data' 'copy-database.sh data d to' \
         'downsample.sh data d m 1w weeks' 'forget.sh data d t a' 'last-values.sh data d m v' \
-        'load-csv.sh data d m t a.csv a.csv' 'nightly-check.sh data'; do
+        'load-csv.sh data d m t a.csv a.csv' 'nightly-check.sh data' \
+        'rename-measurement.sh data d m new'; do
         for n in {1..30}; do
-            rm -rf data to call.* tsm-edit*
+            rm -rf data to call.*
             cp -a start data
             status=0
             PATH=$PWD/failing:$PATH FAIL_AT=$n $command || status=$?
@@ -256,6 +257,18 @@ END
         done
         [[ $status -eq 0 && $n -gt 1 ]]
     done
+}
+
+@test "rename-measurement.sh keeps values of all types, and goes on after a failure" {
+    tsm-ingest -q -d data -b d -p other <<<$'m v=true 1\nm v=1i 1600000000000000000'
+    tsm-inspect export data | sed 's/^m/-n"/' | sort >expected
+    failing_programs
+    PATH=$PWD/failing:$PATH FAIL_AT=3 run -1 rename-measurement.sh data d m '-n"'
+    grep v=true data/rename-*/points
+    rename-measurement.sh data d m '-n"'
+    tsm-inspect export data | sort | diff expected -
+    run -4 rename-measurement.sh data d nosuch new
+    run -1 compgen -G 'data/rename-*'
 }
 
 @test "scripts take odd names, and fields that have had several types" {
