@@ -48,7 +48,8 @@ serves() {
     booted 'systemctl enable --now tsm-raftd &&
         tsm-query -H http://127.0.0.1:8086 "CREATE DATABASE plant" &&
         echo "boiler,site=north temperature=81.5 1600000000000000000" | tsm-ingest -H http://127.0.0.1:8086 -b plant &&
-        tsm-query -H http://127.0.0.1:8086 -b plant "SELECT temperature FROM boiler" | grep -x ".*,81.5"'
+        tsm-query -H http://127.0.0.1:8086 -b plant "SELECT temperature FROM boiler" | grep -x ".*,81.5" &&
+        tsm-edit -H http://127.0.0.1:8086 -b plant --save /tmp/old.lp set-tag boiler site=south'
 }
 
 runs_jobs() {

@@ -336,6 +336,12 @@ tsm_files() {
     [ "$(grep -c '^```sql' "$root/docs/extensions.md")" -eq "$(find output.* | wc -l)" ]
 }
 
+@test "docs/editing.md: each step works, and gives the output below it" {
+    alone
+    open_page editing.md
+    compare as_written
+}
+
 @test "docs/getting-started.md: each step works, and gives the output below it" {
     alone
     export TSM_QUERY_FORMAT=table LC_ALL=C.UTF-8 # as on a terminal

@@ -245,6 +245,7 @@ use_service() {
     inside db bash -eo pipefail <<'END'
 echo 'm v=1 0' | gzip | tsm-ingest -q -b plant
 tsm-query -b plant "SELECT v FROM m tz('Asia/Tokyo')" | grep -F 09:00:00+09:00
+tsm-edit -b plant --save /tmp/old.lp rename-field m v w
 influxd backup -portable /tmp/backup
 tsm-inspect restore /tmp/backup /tmp/restored
 tsm-inspect verify /tmp/restored

@@ -91,6 +91,14 @@ complete_words() {
         printf "%s\n" "${COMPREPLY[@]}"' - "$root" "$@"
 }
 
+@test "completion offers the commands of tsm-edit, its types, and files to undo" {
+    diff <("$BUILD/tsm-edit" --help | sed -n '/^commands:/,/^$/ s/^  \([a-z-]\+\).*/\1/p') \
+        <(complete_words tsm-edit -b db '')
+    [ "$(complete_words tsm-edit convert m v in)" = integer ]
+    [ -z "$(complete_words tsm-edit set-tag re)" ]
+    [ "$(complete_words tsm-edit undo "$root/LIC")" = "$root/LICENSE" ]
+}
+
 @test "completion offers every option" {
     for p in "${programs[@]}"; do
         missing=$(comm -23 <(table "$p" | awk -F'\t' '{print "--" $1}' | sort) <(complete_words "$p" -- | sort))
