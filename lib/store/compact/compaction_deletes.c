@@ -78,8 +78,7 @@ static int close_gaps(const struct tsm_fs *fs, const char *path, struct tsm_tomb
         while (of.to < n && tsm_str_eq(t->items[of.to].key, key))
             of.to++;
         size_t i = of.to - of.from > 1 ? tsm_reader_seek(r, key, &found) : 0;
-        if (found &&
-            tsm_remains_of(r, i, tsm_key_tombstones_cover, &of, NULL) == TSM_REMAINS_GAPS) {
+        if (found && !tsm_remains_any(r, i, tsm_key_tombstones_cover, &of, NULL)) {
             struct tsm_tombstone all = tsm_remains_cover(r, i, key);
             tsm_tombstones_add(t, key, all.tmin, all.tmax);
         }

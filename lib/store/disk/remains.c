@@ -24,23 +24,21 @@ static bool has_values(const struct tsm_reader *r, size_t key, const struct tsm_
     return has;
 }
 
-enum tsm_remains tsm_remains_of(const struct tsm_reader *r, size_t key, tsm_covers_fn *covers,
-                                const void *ctx, struct tsm_err *away)
+bool tsm_remains_any(const struct tsm_reader *r, size_t key, tsm_covers_fn *covers, const void *ctx,
+                     struct tsm_err *away)
 {
-    enum tsm_remains remains = TSM_REMAINS_NOTHING;
     size_t n = tsm_reader_entries(r, key);
     for (size_t i = 0; i < n; i++) {
         struct tsm_entry e = tsm_reader_entry(r, key, i);
         if (!covers(ctx, e.tmin, e.tmin) || !covers(ctx, e.tmax, e.tmax))
-            return TSM_REMAINS_VALUES;
+            return true;
     }
-    for (size_t i = 0; i < n && remains != TSM_REMAINS_VALUES; i++) {
+    for (size_t i = 0; i < n; i++) {
         struct tsm_entry e = tsm_reader_entry(r, key, i);
-        if (!covers(ctx, e.tmin, e.tmax))
-            remains = has_values(r, key, &e, covers, ctx, away) ? TSM_REMAINS_VALUES
-                                                                : TSM_REMAINS_GAPS;
+        if (!covers(ctx, e.tmin, e.tmax) && has_values(r, key, &e, covers, ctx, away))
+            return true;
     }
-    return remains;
+    return false;
 }
 
 struct tsm_tombstone tsm_remains_cover(const struct tsm_reader *r, size_t key, struct tsm_str name)

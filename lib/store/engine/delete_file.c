@@ -154,20 +154,25 @@ struct outcome {
     struct tsm_key_tombstones old;
 };
 
-/* Whether a tombstone or the delete has this time. *last is the end of that one. */
-static bool is_deleted(const struct outcome *o, int64_t time, int64_t *last)
+/* Whether the range of the delete, or one of its spans, has this time. *last is its end. */
+static bool is_in_delete(const struct outcome *o, int64_t time, int64_t *last)
 {
-    size_t at = tsm_tombstones_reaching(o->old.all, o->old.from, o->old.to, time);
-    if (at < o->old.to && o->old.all->items[at].tmin <= time) {
-        *last = o->old.all->items[at].tmax;
-        return true;
-    }
     int64_t first = o->d->tmin;
     *last = o->d->tmax;
     if (o->times &&
         !tsm_delete_span(o->d, *o->times, tsm_delete_times_from(*o->times, time), &first, last))
         return false;
     return first <= time && time <= *last;
+}
+
+/* The same with the old tombstones. */
+static bool is_deleted(const struct outcome *o, int64_t time, int64_t *last)
+{
+    size_t at = tsm_tombstones_reaching(o->old.all, o->old.from, o->old.to, time);
+    if (at == o->old.to || o->old.all->items[at].tmin > time)
+        return is_in_delete(o, time, last);
+    *last = o->old.all->items[at].tmax;
+    return true;
 }
 
 /* Readers join adjacent tombstones. */
@@ -201,21 +206,24 @@ static bool is_gone(const struct work *w, const struct key *k, bool more,
     return true;
 }
 
-static enum tsm_remains find_remains(struct work *w, struct outcome *o, const struct tsm_reader *r,
-                                     size_t key)
+static bool has_values(struct work *w, struct outcome *o, const struct tsm_reader *r, size_t key)
 {
     o->old.all = &r->tombstones;
     tsm_reader_find_tombstones(r, key, &o->old.from, &o->old.to);
-    return tsm_remains_of(r, key, covers, o, w->d->reads_evicted ? &w->away : NULL);
+    return tsm_remains_any(r, key, covers, o, w->d->reads_evicted ? &w->away : NULL);
 }
 
-/* Gives one tombstone to a key of which only gaps remain. A merge would pass it on to its output,
+/* Gives one tombstone to a key that has no value left. A merge would pass it on to its output,
  * so no other file may have a value there. The delete of that value comes here again. */
 static bool close_gaps(struct work *w, size_t i, struct tsm_str key,
                        const struct tsm_delete_times *times)
 {
     struct outcome o = {w->d, times, tsm_remains_cover(w->r, i, key), {0}};
-    if (!w->all->n || find_remains(w, &o, w->r, i) != TSM_REMAINS_GAPS)
+    int64_t last;
+    if (!w->all->n || (is_in_delete(&o, o.within.tmin, &last) && last >= o.within.tmax))
+        return false;
+    if (has_values(w, &o, w->r, i) ||
+        tsm_key_tombstones_cover(&o.old, o.within.tmin, o.within.tmax))
         return false;
     for (struct tsm_delete_file *f = w->all->items; f < w->all->items + w->all->n; f++) {
         bool found;
@@ -227,12 +235,12 @@ static bool close_gaps(struct work *w, size_t i, struct tsm_str key,
             return false; /* its own step reports that */
         }
         size_t at = tsm_reader_seek(f->r, key, &found);
-        bool has_values = found && find_remains(w, &o, f->r, at) == TSM_REMAINS_VALUES;
+        bool in_use = found && has_values(w, &o, f->r, at);
         if (tsm_map_may_keep(&f->r->map, f->path, NULL) != TSM_OK) {
             tsm_reader_close(f->r);
             f->r = NULL;
         }
-        if (has_values)
+        if (in_use)
             return false;
     }
     tsm_tombstone_entry(&w->plain, key, o.within.tmin, o.within.tmax);
