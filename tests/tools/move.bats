@@ -233,6 +233,23 @@ drop_first_shard() {
     holds 2 'm WHERE time > 5w' "$(jq '.results[0].series[]?.values[][1]' body)"
 }
 
+@test "spans that are removed during a move go on both sides, and free their type" {
+    twins
+    fill
+    both ',host=h0 s=1,w=1 0' ',host=h0 s=2 1'
+    begin move x.m 1
+    midway
+    for name in m r; do # s of host h0, in the first 2^31 nanoseconds
+        printf '\n\15DELETE FROM %s\22\1x\30\0\312\2\34' $name >change
+        printf '\7autogen\1%s\1s\11%s,host=h0\0\200\200\200\200\10' $name $name >>change
+        gives 204 1 cluster/change --data-binary @change
+    done
+    both ',host=h0 s="new" 0'
+    ends 0
+    run ! says again
+    arrived
+}
+
 @test "pages of one shard are equal at once, with writes and deletes between them" {
     twins
     rewrite() { # VALUE

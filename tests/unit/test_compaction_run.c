@@ -516,6 +516,7 @@ struct meanwhile {
     int64_t tmin, tmax;
     size_t key; /* of key_names; KEYS: all */
     bool late, done;
+    const struct tsm_delete_times *spans; /* NULL: the whole range */
 };
 
 static bool is_meant(void *ctx, struct tsm_str series)
@@ -523,6 +524,12 @@ static bool is_meant(void *ctx, struct tsm_str series)
     const struct meanwhile *m = ctx;
     const char *key = m->key < KEYS ? key_names[m->key] : NULL;
     return !key || tsm_str_eq(series, tsm_str(key, (size_t)(strstr(key, "#!~#") - key)));
+}
+
+static const struct tsm_delete_times *spans_of(void *meanwhile, struct tsm_str series)
+{
+    (void)series;
+    return ((const struct meanwhile *)meanwhile)->spans;
 }
 
 static void delete_now(struct meanwhile *m)
@@ -534,6 +541,7 @@ static void delete_now(struct meanwhile *m)
                            .tmin = m->tmin,
                            .tmax = m->tmax,
                            .wanted = is_meant,
+                           .times = m->spans ? spans_of : NULL,
                            .ctx = m,
                            .fenced = true};
     if (tsm_delete_run(&d, &err) != TSM_OK)
@@ -564,7 +572,7 @@ static int delete_late(void *ctx, const char *path, int flags, unsigned mode)
 static void deletes_that_come_meanwhile_count(void **state)
 {
     (void)state;
-    for (int i = 0; i < 200; i++) {
+    for (int i = 0; i < 260; i++) {
         char inputs[500];
         struct tsm_buf want = {0};
         struct tsm_lock lock;
@@ -573,9 +581,14 @@ static void deletes_that_come_meanwhile_count(void **state)
         seed = (uint64_t)i + 5000;
         random_shard(inputs, sizeof inputs, i % 2);
         int64_t from = (int64_t)rnd(i % 2 ? 20000 : 3000000);
-        struct meanwhile m = {from, from + (int64_t)rnd(10000), rnd(KEYS + 1), i % 4 > 1, false};
+        struct meanwhile m = {from, from + (int64_t)rnd(10000), rnd(KEYS + 1), i % 4 > 1, false,
+                              NULL};
         if (rnd(4) == 0)
             m.tmin = INT64_MIN, m.tmax = INT64_MAX;
+        const int64_t first[] = {INT64_MIN, from + 1000, from + 3000};
+        const int64_t last[] = {from + (int64_t)rnd(1000), from + 2990, INT64_MAX};
+        const struct tsm_delete_times spans = {first, last, 3};
+        m.spans = i < 200 ? NULL : &spans;
         save_files(temp_dir, &before);
         delete_now(&m);
         read_content(temp_dir, &want);
@@ -605,7 +618,7 @@ static void deletes_that_come_meanwhile_count(void **state)
 /* Deletes all from `tmin` on during a merge. Returns whether the key is gone from the output. */
 static bool merge_beside_delete(int64_t tmin, const char *inputs, const char *output)
 {
-    struct meanwhile m = {tmin, INT64_MAX, KEYS, false, false};
+    struct meanwhile m = {tmin, INT64_MAX, KEYS, false, false, NULL};
     struct tsm_compaction_run run = new_run(1);
     struct tsm_lock lock;
     struct tsm_err err;
@@ -628,9 +641,9 @@ static void a_key_goes_with_its_last_value(void **state)
     (void)state;
     one_block("000000001-000000001", "m#!~#v", 0, 100, 2, 1);
     one_block("000000002-000000001", "m#!~#v", 10, 10, 3, 1);
-    delete_now(&(struct meanwhile){0, 0, KEYS, false, false});
+    delete_now(&(struct meanwhile){0, 0, KEYS, false, false, NULL});
     assert_false(merge_beside_delete(100, "1-1,2-1", "000000001-000000002"));
-    delete_now(&(struct meanwhile){20, 20, KEYS, false, false});
+    delete_now(&(struct meanwhile){20, 20, KEYS, false, false, NULL});
     assert_true(merge_beside_delete(0, "1-2", "000000001-000000003"));
 }
 
