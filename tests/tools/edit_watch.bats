@@ -179,3 +179,13 @@ race() {
     tsm-cluster -H "$(at 0)" place x.m 2
     edit 409 2 'm v=1 1'
 }
+
+@test "tsm-edit fits its requests to --max-body-size" {
+    node 0 --max-body-size 4K
+    must 0 'CREATE DATABASE x'
+    for n in {1..6}; do
+        other 0 "m,host=number-$n-"{1..100}' v=1 1'
+    done
+    tsm-edit -H "$(at 0)" -b x convert m v integer
+    [ "$(tsm-query -H "$(at 0)" -b x -f line 'SELECT sum(v) FROM m')" = 'm sum=600i 0' ]
+}
