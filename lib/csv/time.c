@@ -1,6 +1,7 @@
 /* csv/time.c: takes a text apart into a day, a clock and a zone, and puts them together. */
 #include "csv/time.h"
 
+#include <math.h>
 #include <string.h>
 #include <time.h>
 
@@ -106,12 +107,39 @@ static int take_name(struct cursor *c, const char *const *names, int n)
     return 0;
 }
 
+/* In English, German, Dutch, French, Spanish, Italian and Portuguese. A name may be cut short, as
+ * long as it means one month. */
 static int take_month(struct cursor *c)
 {
-    static const char *const months[] = {"january",   "february", "march",    "april",
-                                         "may",       "june",     "july",     "august",
-                                         "september", "october",  "november", "december"};
-    return take_name(c, months, 12);
+    static const char *const months[] = {"january januari jänner janvier enero gennaio janeiro",
+                                         "february februari février febrero febbraio fevereiro",
+                                         "march märz mrz maart mrt mars marzo março",
+                                         "april avril abril aprile",
+                                         "mayo maio mei maggio",
+                                         "june junio juin giugno junho",
+                                         "july julio juillet luglio julho",
+                                         "augustus août agosto",
+                                         "september septembre septiembre settembre setembro",
+                                         "october oktober octobre octubre ottobre outubro",
+                                         "november novembre noviembre novembro",
+                                         "december dezember décembre diciembre dicembre dezembro"};
+    struct cursor after = *c;
+    for (take_word(&after); after.end - after.p >= 2 && *after.p == '\xc3'; take_word(&after))
+        after.p += 2; /* a letter with an accent */
+    size_t n = (size_t)(after.p - c->p);
+    if (n < 3 || memchr(c->p, '\0', n) || tsm_csv_is_word(tsm_str(c->p, n), "jui"))
+        return 0;
+    for (int i = 0; i < 2 * 12; i++) { /* English first, which is the commonest */
+        for (const char *name = months[i % 12]; name; name = i < 12 ? NULL : strchr(name, ' ')) {
+            name += *name == ' ';
+            if (strncasecmp(c->p, name, n) == 0) {
+                *c = after;
+                take(c, '.');
+                return i % 12 + 1;
+            }
+        }
+    }
+    return 0;
 }
 
 static void take_weekday(struct cursor *c)
@@ -144,6 +172,9 @@ static void try_order(struct tsm_csv_moment *m, unsigned order, int year, int di
 
 static bool take_gap(struct cursor *c)
 {
+    if (c->p < c->end && *c->p >= 'n' && !take_text(c, "st") && !take_text(c, "nd") &&
+        !take_text(c, "rd"))
+        take_text(c, "th");
     bool mark = take(c, '-') || take(c, '/') || take(c, ',') || take(c, '.');
     return take_spaces(c) || mark;
 }
@@ -472,6 +503,17 @@ static bool take_formatted(const char *format, struct tsm_str s, struct tsm_csv_
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
+/* 1.7095968e+09 */
+static bool read_with_exponent(struct tsm_str s, int64_t unit, __int128 *t)
+{
+    double v;
+    if (!tsm_parse_float(s, &v) || v < -9e18 || v > 9e18)
+        return false;
+    int64_t whole = (int64_t)v;
+    *t = (__int128)whole * unit + llround((v - (double)whole) * (double)unit);
+    return true;
+}
+
 static bool read_number(struct tsm_str s, int64_t unit, __int128 *t)
 {
     int64_t whole, part = 0;
@@ -483,9 +525,11 @@ static bool read_number(struct tsm_str s, int64_t unit, __int128 *t)
     while (at_digit(&c))
         c.p++;
     struct tsm_str digits = tsm_str(s.p, (size_t)(c.p - s.p));
-    if ((!take(&c, '.') && !take(&c, ',')) || !take_fraction(&c, unit, &part) || c.p != c.end ||
+    if ((!take(&c, '.') && !take(&c, ',')) || !take_fraction(&c, unit, &part) ||
         !tsm_parse_int(digits, &whole))
         return false;
+    if (c.p != c.end) /* A spreadsheet's 1.71E+09 has lost digits. */
+        return *c.p == 'e' && read_with_exponent(s, unit, t);
     *t = (__int128)whole * unit + (s.p[0] == '-' ? -part : part);
     return true;
 }

@@ -105,6 +105,14 @@ static void prefer_utc(struct tsm_csv_time_sample *s)
     }
 }
 
+/* One date in all rows, which tells when the table was made. */
+static bool is_edition(const struct tsm_csv_time_sample *s, size_t column)
+{
+    return s->nrows > 1 && tsm_str_eq(s->all[column].first, s->all[column].last) &&
+           tsm_csv_has_word(s->t->columns[column].name,
+                            "update updated modified published release extracted exported");
+}
+
 static void choose(struct tsm_csv_time_sample *s)
 {
     struct tsm_csv_table *t = s->t;
@@ -115,7 +123,8 @@ static void choose(struct tsm_csv_time_sample *s)
         found = m > best ? i : found;
         best = m > best ? m : best;
     }
-    if (best >= CONVINCING || t->times.format || !tsm_csv_choose_by_format(s))
+    if ((best >= CONVINCING && !is_edition(s, found)) || t->times.format ||
+        !tsm_csv_choose_by_format(s))
         t->time = found;
     if (best >= CONVINCING)
         prefer_utc(s);

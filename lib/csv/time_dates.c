@@ -10,7 +10,7 @@
 #include "csv/time_sample.h"
 #include "base/banned.h"
 
-enum { DMY, MDY, YMD, ORDERS, DAY = 86400, WEEK = 7 };
+enum { DMY, MDY, YMD, ORDERS, HOUR = 3600, DAY = 24 * HOUR, WEEK = 7 };
 
 struct reading {
     size_t misses;
@@ -26,6 +26,7 @@ struct dates {
     struct reading by[ORDERS];
     size_t n, changes; /* that need an order */
     int64_t step;      /* the longest within one date, in seconds */
+    bool late_start;   /* the first row is not at the start of its day */
     bool differ, dotted, short_years, halved;
     struct tsm_str example;
 };
@@ -65,6 +66,7 @@ static void note_date(struct dates *d, struct tsm_str text, const struct tsm_csv
     }
     if (same && llabs(m->seconds - before->seconds) > d->step)
         d->step = llabs(m->seconds - before->seconds);
+    d->late_start |= !before->orders && m->seconds > HOUR;
     d->changes += before->orders && !same;
     d->example = !d->example.n || (differ && !d->differ) ? text : d->example;
     d->dotted = m->dotted && (d->dotted || !d->n);
@@ -124,14 +126,25 @@ static int closest(const struct dates *d, unsigned orders)
     return -1;
 }
 
-/* The firsts of twelve months look like twelve days of January, so these prove nothing. */
+/* The firsts of twelve months look like twelve days of January, so these prove nothing. Nor do
+ * their hours, which may be those of a typical day of each month. */
 static bool is_proven(const struct dates *d, unsigned orders, int order)
 {
     const struct reading *r = &d->by[order];
-    for (int i = 0; i < ORDERS; i++)
+    bool recorded = !d->dotted && d->changes < 11 &&
+                    (d->step < HOUR / 4 || (d->late_start && d->step <= HOUR));
+    for (int i = 0; i < ORDERS && !recorded; i++)
         if (orders >> i & 1 && !d->by[i].later_day)
             return false;
     return !r->misses && ((d->step && r->night <= 2 * d->step) || (r->new_month && r->near >= 3));
+}
+
+/* Over several years, nobody records just the first twelve days of each January. */
+static bool is_monthly(const struct dates *d, int order, int near)
+{
+    const struct reading *r = &d->by[order];
+    return !r->misses && !r->later_day && !d->step && r->most > r->least && near >= 0 &&
+           near != YMD && d->by[near].near >= 12;
 }
 
 /* Dots mean the day first, unless the sample speaks against that. */
@@ -155,7 +168,7 @@ static int likeliest(const struct dates *d, unsigned orders, int near, int this_
         return near;
     if (orders & TSM_CSV_YMD && d->by[DMY].most > this_year + 1)
         return YMD;
-    if (orders & TSM_CSV_MDY && d->halved)
+    if (orders & TSM_CSV_MDY && (d->halved || d->example.p[1] == '/')) /* habits of the US */
         return MDY;
     return orders & TSM_CSV_DMY ? DMY : orders & TSM_CSV_MDY ? MDY : YMD;
 }
@@ -185,6 +198,8 @@ static int decide_order(struct tsm_csv_time_sample *s, const struct dates *d, in
         *order = stated;
     } else if (near >= 0 && is_proven(d, orders, near)) {
         *order = 1u << near;
+    } else if (is_monthly(d, first, near)) {
+        *order = 1u << first;
     } else if (d->dotted && keeps_day_first(d, orders, near, this_year)) {
         if (near != DMY && orders & TSM_CSV_YMD && d->differ)
             tsm_csv_tell(s->csv, TSM_CSV_HINT, 0,

@@ -15,7 +15,8 @@ enum level { NOTHING, YEAR, MONTH, DAY, HOUR, MINUTE, SECOND, ALL };
 #define MONTHS "month mon mo mm mnth monat maand mois mes mês mese 月"
 #define DAYS "day dd dy da date tag dag jour dia día giorno 日"
 #define HOURS "hour hr hh he stunde uur heure hora ora 時"
-#define CLOCKS "time zeit uhrzeit tijd hhmm hrmn hhmmss utc gmt lst est cst mst pst cet mez"
+#define CLOCK_WORDS "time zeit uhrzeit tijd tijdstip tid klo aika ora czas cas saat 时间 時刻"
+#define CLOCKS CLOCK_WORDS " hhmm hrmn hhmmss utc gmt lst est cst mst pst cet mez"
 #define PERIODS "time date datum period periode timestamp yyyymm yearmonth ym " YEARS " " MONTHS
 #define FILLERS "of the local utc gmt lst obs start ending beginning end calendar number num no"
 
@@ -45,6 +46,7 @@ static const struct form {
     {"%v %H %p", ALL, 0, NULL},
     {"%v %H%M", MINUTE, 0, NULL},
     {"%v %H%M%S", SECOND, 0, NULL},
+    {"%v %H:%M:%S", SECOND, 0, NULL},
     {"%v %H.%M.%S", SECOND, 0, NULL},
     {"%v %H.%M", MINUTE, 0, NULL},
     {"%v %Hh%M", MINUTE, 0, NULL},
@@ -89,6 +91,7 @@ static const struct form {
     {"%Y.%m", MONTH, 7, PERIODS},
     {"%Y%j", DAY, 7, "date doy yyyyddd"},
     {"%Y", YEAR, 4, PERIODS},
+    {"%Y.0", YEAR, 6, YEARS},
     {"%y", YEAR, 2, "yy"},
 };
 
@@ -126,8 +129,8 @@ static const struct form guesses[] = {
     {"%v %H:%M:%S%*", ALL, 0, NULL},
     {"%v %H:%M%*", ALL, 0, NULL},
     {"%v%*", ALL, 0, NULL},
-    {"%Y-%*", ALL, 0, YEARS},
-    {"%Y/%*", ALL, 0, YEARS},
+    {"%Y-%*", ALL, 0, PERIODS " season"},
+    {"%Y/%*", ALL, 0, PERIODS " season"},
 };
 
 static const struct part {
@@ -135,6 +138,7 @@ static const struct part {
     const char *format, *names;
 } parts[] = {
     {YEAR, MONTH, "%m", MONTHS},
+    {YEAR, MONTH, "%m.0", MONTHS},
     {YEAR, MONTH, "%b", MONTHS " name period"},
     {YEAR, MONTH, "M%m", MONTHS " period"},
     {YEAR, DAY, "%j", "doy yday jday jd julian dayofyear day year"},
@@ -142,15 +146,19 @@ static const struct part {
     {YEAR, ALL, "Q%q", "quarter qtr quartal period"},
     {YEAR, ALL, "%V", "week wk woche kw"},
     {MONTH, DAY, "%d", DAYS " dayof month"},
+    {MONTH, DAY, "%d.0", DAYS},
     {DAY, HOUR, "%H", HOURS " " CLOCKS},
+    {DAY, HOUR, "%H.0", HOURS},
     {DAY, MINUTE, "%H%M", HOURS " " CLOCKS " minute"},
     {DAY, SECOND, "%H%M%S", CLOCKS},
+    {DAY, SECOND, "%H:%M:%S", CLOCKS},
     {DAY, SECOND, "%H.%M.%S", HOURS " " CLOCKS},
     {DAY, MINUTE, "%H.%M", HOURS " " CLOCKS},
     {DAY, ALL, "%H %p", HOURS " " CLOCKS},
     {DAY, ALL, "%H:%M:%S:%f", CLOCKS},
     {DAY, HOUR, "%H -%*", HOURS " hours " CLOCKS},
     {HOUR, MINUTE, "%M", "minute minutes min mn mi mm minuto minuut 分"},
+    {HOUR, MINUTE, "%M.0", "minute min"},
     {MINUTE, SECOND, "%S", "second sec ss sekunde 秒"},
 };
 
@@ -174,10 +182,11 @@ static bool reads(const char *format, size_t width, struct tsm_str cell)
     struct tsm_csv_moment m;
     if ((width && cell.n != width) || !tsm_csv_take_apart(&how, cell, &m))
         return false;
+    if (strstr(format, ":%f") && memchr(cell.p + cell.n - 3, ':', 3)) /* :5 may be 5 ms */
+        return false;
     if (strstr(format, "%v") || strstr(format, "%K"))
         return !m.nanos || strpbrk(format, "SK");
-    if (count(cell.p, cell.n, '.') > count(format, strlen(format), '.') && !strchr(format, 'S') &&
-        (m.nanos || width))
+    if (count(cell.p, cell.n, '.') > count(format, strlen(format), '.') && !strchr(format, 'S'))
         return false;
     if (strcmp(format, "%H.%M") == 0 && cell.p[cell.n - 2] == '.') /* 10.5 is half past ten */
         return false;
@@ -203,7 +212,7 @@ static bool fits(struct tsm_csv_time_sample *s, size_t column, const char *forma
         bad += !read && cells.text[i].p[0] >= '0' && cells.text[i].p[0] <= '9';
     }
     tsm_arena_release(&trial.arena);
-    return 2 * good > cells.n && 50 * bad <= good;
+    return 2 * good > cells.n && (50 * bad <= good || (width >= 8 && format[1] == 'Y'));
 }
 
 static bool has_form(const struct tsm_csv_candidate *c, enum tsm_csv_time_form form)
@@ -227,11 +236,26 @@ static bool may_be_count(const struct tsm_csv_time_sample *s, size_t column, con
            (number < 1900000000 || number < s->csv->context.now / TSM_SEC + 86400);
 }
 
+/* 2001-02 and 2009-10 are no months. */
+static bool is_season(struct tsm_str cell)
+{
+    int64_t year, next;
+    return cell.n == 7 && !tsm_csv_time_form(cell, NULL) &&
+           tsm_parse_int(tsm_str(cell.p, 4), &year) &&
+           tsm_parse_int(tsm_str(cell.p + 5, 2), &next) && next == (year + 1) % 100;
+}
+
+static bool has_seasons(const struct tsm_csv_candidate *c)
+{
+    return is_season(c->first) && is_season(c->second) && is_season(c->last) &&
+           !tsm_str_eq(c->first, c->last);
+}
+
 static const struct form *form_of(struct tsm_csv_time_sample *s, size_t column)
 {
     const struct tsm_csv_column *c = &s->t->columns[column];
     bool numbers = has_form(&s->all[column], TSM_CSV_TIME_NUMBER), several = s->t->nparts > 0;
-    if (numbers && !several && (s->t->times.unit || s->t->maker))
+    if (numbers ? !several && (s->t->times.unit || s->t->maker) : has_seasons(&s->all[column]))
         return NULL;
     for (const struct form *f = forms; f < END(forms); f++) {
         bool named = !f->names || tsm_csv_has_word(c->name, f->names) ||
@@ -249,7 +273,7 @@ bool tsm_csv_choose_by_format(struct tsm_csv_time_sample *s)
     size_t found = s->t->time;
     for (size_t i = 0; i < s->t->ncolumns; i++) {
         struct tsm_str name = s->t->columns[i].name;
-        const struct form *f = form_of(s, i);
+        const struct form *f = has_dates(&s->all[i]) ? NULL : form_of(s, i);
         if (!f || tsm_csv_is_taken(s, i))
             continue;
         bool named = tsm_csv_has_only(name, PERIODS, FILLERS " ref fiscal report reporting");
@@ -284,6 +308,18 @@ static size_t last_part(const struct tsm_csv_table *t)
     return t->nparts ? t->parts[t->nparts - 1] : t->time;
 }
 
+/* Beside "trade_date", "trade_hour" is "hour". */
+static struct tsm_str without_prefix(struct tsm_str name, struct tsm_str other)
+{
+    size_t n = 0;
+    for (size_t i = 0; i + 1 < name.n && i < other.n && name.p[i] == other.p[i]; i++)
+        if (!tsm_csv_is_letter(name.p[i])
+                ? (uint8_t)name.p[i] < 0x80
+                : name.p[i] >= 'a' && name.p[i + 1] >= 'A' && name.p[i + 1] <= 'Z')
+            n = i + 1;
+    return tsm_str(name.p + n, name.n - n);
+}
+
 static bool is_named(const struct tsm_csv_time_sample *s, size_t column, const struct part *p)
 {
     const struct tsm_csv_table *t = s->t;
@@ -297,7 +333,13 @@ static bool is_named(const struct tsm_csv_time_sample *s, size_t column, const s
          (tsm_csv_has_word(name, "s ms sec seconds") || tsm_csv_is_word(name, "minute"))) ||
         (p->to == DAY && tsm_csv_has_only(name, "year month", FILLERS)))
         return false;
-    return tsm_csv_has_only(name, p->names, p->from == DAY ? FILLERS " day" : FILLERS);
+    if (name.n == 1)
+        return column && column == last_part(t) + 1 &&
+               (name.p[0] | 0x20) == (p->format[1] | 0x20) && s->all[column - 1].repeats &&
+               strchr("md", p->format[1]);
+    struct tsm_str rest = without_prefix(
+        name, t->time == TSM_CSV_NO_COLUMN ? TSM_STR("") : t->columns[t->time].name);
+    return tsm_csv_has_only(rest, p->names, p->from == DAY ? FILLERS " day" : FILLERS);
 }
 
 /* A column of clocks belongs to the dates if its name says so, or if rows need it to differ. */
@@ -311,7 +353,8 @@ static size_t find_clock(struct tsm_csv_time_sample *s)
         if (i == t->time || !has_form(&s->all[i], TSM_CSV_CLOCK))
             continue;
         int name = (int)tsm_csv_time_name(t->columns[i].name);
-        if (!name && tsm_csv_zone_find(t->times.zones, t->columns[i].name, &zone))
+        if (!name && (tsm_csv_has_only(t->columns[i].name, CLOCK_WORDS, "") ||
+                      tsm_csv_zone_find(t->times.zones, t->columns[i].name, &zone)))
             name = TSM_CSV_MENTIONS_TIME;
         if (name > best || (name && name == best && i == t->time + 1)) {
             found = i;
@@ -330,6 +373,8 @@ static bool may_continue(const struct tsm_csv_time_sample *s, const struct chain
     if (c->level > DAY)
         return beside || tsm_csv_has_word(t->columns[column].name, "minute second");
     if (!c->whole || !has_form(cells, TSM_CSV_TIME_NUMBER))
+        return true;
+    if (beside && (cells->padded || tsm_csv_has_word(t->columns[column].name, "hhmm hhmmss")))
         return true;
     if (!tsm_csv_has_word(t->columns[column].name, HOURS " hhmm hrmn hhmmss"))
         return beside && s->all[t->time].repeats;
@@ -450,7 +495,34 @@ static bool has_ends_as_offsets(struct tsm_csv_time_sample *s)
         before = m;
     }
     int64_t length = -before.offset - before.seconds;
-    return steps ? 2 * joined > steps : s->t->nparts && length > 0 && length <= 3600;
+    bool unusual = before.offset % 1800 || before.offset < -12 * 3600;
+    return steps ? 2 * joined > steps : (s->t->nparts || unusual) && length > 0 && length <= 3600;
+}
+
+/* A spreadsheet may give each date a midnight, and keep the clock in the next column. */
+static bool has_idle_midnight(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_table *t = s->t;
+    size_t clock = t->nparts ? t->parts[0] : t->time + 1;
+    if (!t->nparts && (s->csv->opt->time.n || clock == t->ncolumns ||
+                       tsm_str_eq(t->columns[t->time].name, TSM_STR("time")) ||
+                       !tsm_csv_has_only(t->columns[clock].name, CLOCK_WORDS, FILLERS) ||
+                       tsm_csv_is_taken(s, clock)))
+        return false;
+    return has_form(&s->all[clock], TSM_CSV_CLOCK) &&
+           !tsm_str_eq(s->all[clock].first, s->all[clock].last) &&
+           fits(s, t->time, "%v 00:00:00", 0);
+}
+
+/* A date with a clock needs a format only for 10:00-10:15, and for 10:5:3. */
+static const char *format_of_clocks(struct tsm_csv_time_sample *s)
+{
+    const struct tsm_csv_candidate *c = &s->all[last_part(s->t)];
+    if (has_ends_as_offsets(s))
+        return count(c->first.p, c->first.n, ':') > 2 ? "%v %H:%M:%S-%*" : "%v %H:%M-%*";
+    bool unpadded = c->forms[TSM_CSV_NO_TIME] > 1 + c->filled / 20 && s->t->nparts <= 1 &&
+                    fits(s, last_part(s->t), s->t->nparts ? "%H:%M:%S" : "%v %H:%M:%S", 0);
+    return unpadded ? "%v %H:%M:%S" : NULL;
 }
 
 int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
@@ -470,7 +542,8 @@ int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
     if (f)
         c = (struct chain){f->format, f->level, f->level == DAY};
     else if (first->forms[TSM_CSV_INSTANT])
-        c = (struct chain){"%v %K", ALL, false};
+        c = has_idle_midnight(s) ? (struct chain){"%v 00:00:00", DAY, true}
+                                 : (struct chain){"%v %K", ALL, false};
     else if (has_form(first, TSM_CSV_TIME_NUMBER) && (t->nparts || first->longest > 8))
         c.level = NOTHING;
     while (taken < t->nparts && take_part(s, &c, t->parts[taken]))
@@ -482,12 +555,8 @@ int tsm_csv_complete_time(struct tsm_csv_time_sample *s, struct tsm_err *err)
             "say how they are written, with spaces between them, as --time-format '%%d %%m %%Y'");
     if (!s->csv->opt->time.n)
         add_parts(s, &c);
-    if (strcmp(c.format, "%v %K") == 0 && has_ends_as_offsets(s))
-        c.format = count(s->all[last_part(t)].first.p, s->all[last_part(t)].first.n, ':') > 2
-                       ? "%v %H:%M:%S-%*"
-                       : "%v %H:%M-%*";
-    if ((f || has_dates(first)) && strcmp(c.format, "%v") != 0 && strcmp(c.format, "%v %K") != 0)
-        t->times.format = c.format;
+    if ((f || has_dates(first)) && strcmp(c.format, "%v") != 0)
+        t->times.format = strcmp(c.format, "%v %K") == 0 ? format_of_clocks(s) : c.format;
     return TSM_OK;
 }
 

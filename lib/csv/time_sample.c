@@ -26,6 +26,7 @@ static void note_cell(const struct tsm_csv_table *t, struct tsm_csv_candidate *c
     c->resembling += tsm_csv_resembles_time(cell) || (cell.n == 8 && tsm_parse_int(cell, &number));
     c->formatted += t->times.format && tsm_csv_take_apart(&t->times, cell, &m);
     c->repeats |= tsm_str_eq(cell, c->last);
+    c->padded |= cell.n >= 4 && cell.p[0] == '0' && tsm_parse_int(cell, &number);
     c->longest = cell.n > c->longest ? cell.n : c->longest;
     c->last = cell;
 }

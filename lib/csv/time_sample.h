@@ -11,6 +11,7 @@
 struct tsm_csv_candidate {
     size_t forms[TSM_CSV_TIME_FORMS];
     size_t filled, resembling, formatted, ranges, longest;
+    bool padded;                        /* some number is as 0930 */
     bool repeats;                       /* it has the cell of the row before somewhere */
     struct tsm_str first, second, last; /* that are not empty */
 };

@@ -51,20 +51,30 @@ static bool names_zone(struct tsm_str name)
 /* ---- at the columns of the time -------------------------------------------------------------- */
 
 /* "time_pst" ends in a zone, but "time_est" may be an estimate. */
-static struct statement in_name(struct tsm_csv_zones *zones, struct tsm_str name)
+static struct statement in_name(struct tsm_csv_time_sample *s, struct tsm_str name)
 {
-    struct statement found = {STATED, name, {{0}, {0}}};
+    struct tsm_csv_zones *zones = s->t->times.zones;
+    struct statement found = {.weight = STATED, .text = name};
     int32_t offset;
-    if (tsm_csv_zone_find(zones, name, &found.meaning))
+    if (tsm_csv_zone_find(zones, name, &found.meaning) ||
+        tsm_csv_has_word(name, "utc gmt")) /* with an offset that is not understood */
         return found;
-    size_t end = name.n - (name.n && name.p[name.n - 1] == ')'), from = end;
-    while (from && tsm_csv_is_letter(name.p[from - 1]))
+    size_t end = name.n - (name.n && strchr(")]", name.p[name.n - 1])), from = end;
+    while (from && !strchr(" _,([", name.p[from - 1]))
         from--;
-    struct tsm_str word = end - from > 2 ? tsm_str(name.p + from, end - from) : TSM_STR("");
-    if (tsm_csv_zone_abbreviation(word, &offset) && tsm_csv_zone_read(zones, word, &found.meaning))
-        found.weight = tsm_csv_has_word(word, "est west wet") ? MENTIONED : STATED;
-    else if (!tsm_csv_has_word(name, "utc gmt")) /* else its offset is not understood */
-        found.weight = UNSAID;
+    if (end - from < 3)
+        return (struct statement){0};
+    struct tsm_str word = tsm_str(name.p + from, end - from);
+    if (tsm_csv_has_only(word, "eastern central mountain pacific", ""))
+        tsm_csv_zone_read(zones,
+                          tsm_str_of(tsm_arena_printf(&s->arena, "%.*s Time", TSM_CSV_SHOWN(word))),
+                          &found.meaning);
+    else if (tsm_csv_zone_abbreviation(word, &offset) || strchr("+-", word.p[0]))
+        tsm_csv_zone_read(zones, word, &found.meaning);
+    bool unknown = end < name.n && word.n <= 4 && word.p[word.n - 1] == 'T' &&
+                   !tsm_csv_has_word(word, "lst text int");
+    if (!found.meaning.first.name || tsm_csv_has_word(word, "est west wet"))
+        found.weight = found.meaning.first.name || unknown ? MENTIONED : UNSAID;
     return found;
 }
 
@@ -74,7 +84,7 @@ static struct statement at_columns(struct tsm_csv_time_sample *s)
     struct statement found = {0};
     struct line l;
     for (size_t i = t->nparts + 1; i-- > 0 && !found.weight;)
-        found = in_name(t->times.zones, t->columns[i ? t->parts[i - 1] : t->time].name);
+        found = in_name(s, t->columns[i ? t->parts[i - 1] : t->time].name);
     if (!t->header.n)
         return found;
     const char *end = t->header.p + t->header.n;
@@ -82,7 +92,7 @@ static struct statement at_columns(struct tsm_csv_time_sample *s)
         take_line(s, &units, &l);
         for (size_t i = 0; i < l.n && !found.weight; i++)
             if (tsm_csv_is_time_part(t, i))
-                found = in_name(t->times.zones, l.cells[i]);
+                found = in_name(s, l.cells[i]);
     }
     return found;
 }
@@ -96,7 +106,7 @@ static struct statement in_column(struct tsm_csv_time_sample *s, size_t column)
     struct statement found = {.text = cell};
     double v = 0;
     bool named = names_zone(name);
-    if (!cell.n || (!named && !tsm_csv_has_only(name, "zone offset", "")))
+    if (!cell.n || (!named && !tsm_csv_has_word(name, "zone offset")))
         return found;
     bool known = tsm_csv_zone_read(s->t->times.zones, cell, &found.meaning);
     bool number = tsm_parse_float(cell, &v) &&
@@ -106,12 +116,20 @@ static struct statement in_column(struct tsm_csv_time_sample *s, size_t column)
         return found;
     found.weight = number && v > 0 && v < 15 && !tsm_csv_has_word(name, "offset") ? MENTIONED
                                                                                   : STATED;
+    if (!named && !tsm_csv_has_only(name, "zone offset", ""))
+        found.weight = tsm_csv_has_word(name, "time") ? MENTIONED : UNSAID;
     if (number && !known && fabs(v) <= 840) { /* minutes, to the east or to the west */
         found.weight = MENTIONED;
         tsm_csv_zone_read(s->t->times.zones, tsm_str_of(tsm_arena_printf(&s->arena, "%g", v / 60)),
                           &found.meaning);
     }
     return found;
+}
+
+/* The times of tsm-query -f sheet do not depend on its fields. */
+static bool is_own_sheet(const struct tsm_csv_time_sample *s)
+{
+    return s->csv->layout.excel && tsm_str_eq(s->t->columns[0].name, TSM_STR("name"));
 }
 
 static struct statement in_columns(struct tsm_csv_time_sample *s)
@@ -137,37 +155,43 @@ static struct statement in_columns(struct tsm_csv_time_sample *s)
 
 /* ---- above the header ------------------------------------------------------------------------ */
 
+/* Splits "label: value" or "label -5". */
+static struct tsm_str split_value(struct tsm_str *cell)
+{
+    for (size_t n = 1; n < cell->n; n++) {
+        bool mark = strchr(":=", cell->p[n]) && !strchr("0123456789", cell->p[n - 1]);
+        if (mark || (cell->p[n - 1] == ' ' && strchr("+-0123456789", cell->p[n]))) {
+            struct tsm_str value = tsm_str(cell->p + n + mark, cell->n - n - mark);
+            cell->n = n;
+            return tsm_csv_trim(value);
+        }
+    }
+    return TSM_STR("");
+}
+
 /* "Time zone: X" or "#timezone X", or a label with its value beside or below it. */
 static struct statement by_label(struct tsm_csv_zones *zones, struct tsm_str cell,
                                  struct tsm_str beside, struct tsm_str below)
 {
     enum { LONGEST_LABEL = 40 };
-    struct statement found = {0};
-    size_t n = 1;
+    struct statement found = {.text = cell};
+    struct tsm_str label = cell, value = split_value(&label);
     if (!names_zone(cell))
         return found;
-    while (n < cell.n && !strchr(":=", cell.p[n]) &&
-           !(cell.p[n - 1] == ' ' && strchr("+-0123456789", cell.p[n])))
-        n++;
-    if (tsm_csv_has_word(tsm_str(cell.p, n), "offset") ||
-        !tsm_csv_zone_find(zones, cell, &found.meaning)) {
-        size_t from = n + (n < cell.n && strchr(":=", cell.p[n]));
-        struct tsm_str value = tsm_csv_trim(tsm_str(cell.p + from, cell.n - from));
-        if (n > LONGEST_LABEL || !names_zone(tsm_str(cell.p, n)))
-            return found;
-        value = value.n || names_zone(beside) ? value : beside;
-        if (!tsm_csv_zone_read(zones, value, &found.meaning) && n == cell.n &&
-            tsm_csv_zone_read(zones, below, &found.meaning))
-            value = below;
-        if (value.n == 0)
-            return found;
-        found.text = value;
+    bool labels = label.n <= LONGEST_LABEL && names_zone(label);
+    bool inside = !(labels && (value.n || tsm_csv_has_word(label, "offset from hours"))) &&
+                  tsm_csv_zone_find(zones, cell, &found.meaning);
+    if (!inside) {
+        found.text = value.n || names_zone(beside) ? value : beside;
+        if (!tsm_csv_zone_read(zones, found.text, &found.meaning) && label.n == cell.n &&
+            (tsm_csv_zone_read(zones, below, &found.meaning) || !found.text.n))
+            found.text = below;
+        if (!labels || !found.text.n)
+            return (struct statement){0};
     }
-    found.text = found.text.n ? found.text : cell;
     /* The zone of the place need not be that of the times. */
-    found.weight = tsm_csv_has_word(tsm_str(cell.p, n), "local") || !found.meaning.first.name
-                       ? MENTIONED
-                       : STATED;
+    found.weight = tsm_csv_has_word(label, "local") || !found.meaning.first.name ? MENTIONED
+                                                                                 : STATED;
     return found;
 }
 
@@ -193,12 +217,12 @@ static struct statement in_prose(struct tsm_csv_zones *zones, struct tsm_str cel
     return found;
 }
 
-/* The line of a station may have, without labels, hours that fit the longitude beside them. */
+/* The first line of a station may have, without labels, hours that fit the longitude beside them. */
 static struct statement by_place(struct tsm_csv_zones *zones, const struct line *l, size_t i)
 {
     struct statement found = {.text = l->cells[i]};
     double hours, latitude, longitude;
-    if (!found.text.n || !tsm_parse_float(found.text, &hours) || hours == 0)
+    if (!found.text.n || !tsm_parse_float(found.text, &hours) || hours == 0 || l->n > 10)
         return found;
     for (size_t at = i >= 2 ? i - 2 : i + 1; at <= i + 1 && at + 1 < l->n; at += 3)
         if (tsm_csv_has_mark(l->cells[at]) && tsm_parse_float(l->cells[at], &latitude) &&
@@ -217,14 +241,15 @@ static struct statement above_header(struct tsm_csv_time_sample *s)
         tsm_str(t->text.p, t->header.n ? (size_t)(t->header.p - t->text.p) : t->text.n));
     struct statement best = {0};
     struct line l, next;
-    for (take_line(s, &text, &l); l.n && best.weight < STATED; l = next) {
+    take_line(s, &text, &l);
+    for (bool first = true; l.n && best.weight < STATED; l = next, first = false) {
         take_line(s, &text, &next);
         for (size_t i = 0; i < l.n; i++) {
             struct statement found = by_label(t->times.zones, l.cells[i], l.cells[i + 1],
-                                              l.n > 1 && next.n == l.n ? next.cells[i]
+                                              l.n > 1 && next.n >= l.n ? next.cells[i]
                                                                        : TSM_STR(""));
             found = found.weight ? found : in_prose(t->times.zones, l.cells[i]);
-            found = found.weight ? found : by_place(t->times.zones, &l, i);
+            found = found.weight || !first ? found : by_place(t->times.zones, &l, i);
             best = found.weight > best.weight ? found : best;
         }
     }
@@ -312,7 +337,7 @@ int tsm_csv_decide_zone(struct tsm_csv_time_sample *s, struct tsm_csv_texts time
         !look_at(&t->times, times, &clocks, &in_cell))
         return TSM_OK;
     struct statement found = at_columns(s);
-    if (found.weight < STATED && clocks && !tsm_str_eq(t->columns[0].name, TSM_STR("name"))) {
+    if (found.weight < STATED && clocks && !is_own_sheet(s)) {
         struct statement other = in_columns(s);
         found = other.weight > found.weight ? other : found;
     }

@@ -291,6 +291,8 @@ static void take_place(struct tsm_csv_zones *zones, struct tsm_str s, struct tsm
 static bool take_offset(struct tsm_csv_zones *zones, struct tsm_str s, struct tsm_csv_meaning *m)
 {
     int32_t offset = 0;
+    if (span(s, false, "123456789").n)
+        return false;
     s = tsm_csv_trim(s);
     bool minus = tsm_str_starts(s, TSM_STR("\xe2\x88\x92"));
     size_t sign = minus ? 3 : span(s, false, "+- ").n;

@@ -52,6 +52,8 @@ asks() {
     for month in 2023-10 10/2023 'Oct 2023' 2023M10 202310 2023Q4 10.2023; do
         reads "Month,v\n$month,1" 2023-10-01
     done
+    reads 'Updated,Year,v\n2024-03-05,1990,1\n2024-03-05,1991,2' '1990-01-01 1991-01-01'
+    asks 'Year,v\n2001-02,1\n2002-03,2' "--time Year --time-format '%Y-%*'" '2001-01-01 2002-01-01'
     reads 'w,v\n2020-W53,1\n2025-W01,2' '2020-12-28 2024-12-30'
     reads 'id,YYYYMMDD,v\n7,20230410,1' 2023-04-10 -f csv --time YYYYMMDD
     reads 'time,v\n2024030523,1\n2024030524,2' '2024-03-05T23:00 2024-03-06'
@@ -59,6 +61,7 @@ asks() {
 
 @test "other ways to write a date with a clock" {
     for time in 20240305:0815 'Tue Mar  5 08:15:00 2024' '05/Mar/2024:09:15:00 +0100' \
+        '5. März 2024 8:15' 'March 5th 2024 8:15' '2024-3-5 8:15:0' \
         '5.3.2024 8.15.00' '"Mar 5, 2024 @ 08:15:00.000"' '2024-03-05 03:15 America/Lima' \
         '2024-03-05T09:15+01:00[Europe/Paris]' 'Tue Mar 05 2024 09:15:00 GMT+0100 (Any Time)'; do
         reads "x,v\n$time,1" 2024-03-05T08:15
@@ -73,6 +76,11 @@ asks() {
     reads 'Date,Hour,v\n3/15/2024,1,1\n3/15/2024,2,2' '2024-03-15T01:00 2024-03-15T02:00'
     reads 'Date,Time,AM/PM,v\n2024-03-05,12:10,AM,1\n2024-03-05,1:10,PM,2' \
         '2024-03-05T00:10 2024-03-05T13:10'
+    reads 'Year,m,d,v\n2024.0,3.0,5.0,1\n2024.0,3.0,6.0,2' '2024-03-05 2024-03-06'
+    reads 'x_dt,x_hr,v\n2024-03-05,0,1\n2024-03-05,2,2' '2024-03-05 2024-03-05T02:00'
+    reads 'Date,Time,v\n2024-03-05,0930,1' 2024-03-05T09:30
+    reads 'Date,Time,v\n2024-03-05 00:00:00,0:00,1\n2024-03-06 00:00:00,9:30,2' \
+        '2024-03-05 2024-03-06T09:30'
     reads 'a,b,c,d,v\n2024,3,5,8,1' 2024-03-05T08:00 --time a,b,c,d
     printf 'y,d,h,v\n2023,366,1,1\n2023,,1001,2\n2023,1,25,3\n' >m.csv
     ingest --time y,d,h --time-format '%Y %j %H'
@@ -103,6 +111,8 @@ asks() {
             '2024-03-05T22:00 2024-03-05T23:00 2024-03-06'
     done
     reads 'Date (MM/DD/YYYY),v\n03/05/2024,1' 2024-03-05
+    reads "Date,v\n$(printf '%s,1\n' {1..12}/1/2023 {1,2}/1/2024)" \
+        "$(echo 2023-{01..12}-01 2024-0{1,2}-01)"
     reads 'Date,v\n03.25.2024,1' 2024-03-25
     reads 'Date,v\n01.01.24,1\n01.02.24,2' '2024-01-01 2024-02-01'
     reads 'Date,v\n31.12.19,1\n31.12.20,2' '2019-12-31 2020-12-31'
@@ -121,6 +131,7 @@ asks() {
 
 @test "numbers that speak against their usual reading are asked about" {
     asks 'time,v\n0,1\n1709596800,2' '--precision s' '1970-01-01 2024-03-05'
+    reads 'time,v\n1.7095968e+09,1' 2024-03-05
     asks 'time,v\n0.25,1' '--precision s' 1970-01-01T00:00:00.25
     asks 'time,v\n45356,1' '--time-format spreadsheet' 2024-03-05
     asks 'time,v\n2024.5,1' '--time-format decimal-year' 2024-07-02
@@ -132,6 +143,8 @@ asks() {
     for header in '"Time, GMT-04:00",v' 'time_edt,v' '(Log) (Any Time)(240),v' 'Time,v\nEDT,W' \
         '# Time zone: America/New_York\ntime,v' 'Timezone,-4\n\ntime,v' '#timezone -0400\ntime,v' \
         'lat,utc_offset_seconds,x\n1,-14400,2\n\ntime,v' '# All times are in UTC-4.\ntime,v' \
+        'Time (Eastern),v' 'Time -0400,v' \
+        '# Time zone (hours from UTC): -4\ntime,v' '# Timezone UTC-04:00\ntime,v' \
         '# Timezone: (UTC-05:00) Eastern Time (US & Canada)\ntime,v'; do
         reads "$header\n2024-07-15 12:00:00,1" 2024-07-15T16:00
     done
@@ -142,9 +155,9 @@ asks() {
 }
 
 @test "a column of zones counts for each row, and stays a column" {
-    reads 'time,tz,v\n2024-11-03 01:00,EDT,1\n2024-11-03 01:00,EST,2\n2024-11-03 18:00,Asia/Tokyo,3' \
+    reads 'time,tz,v\n2024-11-03 01:00,EDT,1\n2024-11-03 1:00,EST,2\n2024-11-03 18:00,Japan,3' \
         '2024-11-03T05:00 2024-11-03T06:00 2024-11-03T09:00'
-    [[ $(tsm-query 'SELECT last(tz) FROM m') == *Asia/Tokyo* ]]
+    [[ $(tsm-query 'SELECT last(tz) FROM m') == *Japan* ]]
     echo '2024-11-04 00:00,Local,4' >>m.csv
     ingest
     [[ $status -eq 3 && $output == *"zone is empty or not known"* ]]
@@ -156,6 +169,7 @@ asks() {
     asks "Time (IST),v$row" '--time-zone Asia/Kolkata' 2024-07-15T06:30
     asks "# Exported at 10:15 PDT\ntime,v$row" '--time-zone -07:00' 2024-07-15T19:00
     asks "17,Hill,-5,41.5,-73.5\ntime,v$row" '--time-zone -05:00' 2024-07-15T17:00
+    TZ=UTC asks "Time (XYT),v$row" '--time-zone Local' 2024-07-15T12:00
     TZ=UTC asks "# Time zone: ship\ntime,v$row" '--time-zone Local' 2024-07-15T12:00
     asks 'time,v\n2024-01-15 12:00 CST,1' '--time-zone America/Chicago' 2024-01-15T18:00
 }
@@ -172,14 +186,15 @@ asks() {
         ingest --time-zone "$zone"
         has_times 2024-07-15T16:00
     done
-    for zone in CST +25 UTC+99 240 +01:61 Europe/Nowhere; do
+    for zone in CST +25 UTC+99 UTC2 240 +01:61 Europe/Nowhere; do
         ingest --time-zone $zone
         [[ $status -eq 2 && ! -e data ]]
     done
 }
 
 @test "the hour that comes twice, with the newest row first" {
-    { echo 'Time (CET/CEST),v' && printf '2024-10-27 %s\n' 03:00,6 02:30,5 02:00,4 02:30,3 02:00,2 01:30,1; } >m.csv
+    echo 'Time (CET/CEST),v' >m.csv
+    printf '2024-10-27 %s\n' 03:00,6 02:30,5 02:00,4 02:30,3 02:00,2 01:30,1 >>m.csv
     ingest
     [ "$(tsm-query -f csv --no-header 'SELECT v FROM m' | cut -d, -f2 | xargs)" = '1 2 3 4 5 6' ]
 }
