@@ -17,6 +17,8 @@ static char separator_of(const struct tsm_program *p, const char *text)
         return '\0';
     if (strcmp(text, "\\t") == 0 || strcmp(text, "tab") == 0)
         return '\t';
+    if (strcmp(text, "blanks") == 0)
+        return TSM_CSV_BLANKS;
     if (strlen(text) != 1 || strchr("\"\r\n", text[0]))
         tsm_usage(p, "option --separator: '%s' is not a character that can separate cells", text);
     return text[0];
@@ -72,6 +74,23 @@ static int year_of(const struct tsm_program *p, const char *text)
     return (int)year;
 }
 
+static void take_cell_options(const struct tsm_program *p, const struct tsm_csv_arguments *a,
+                              struct tsm_csv_options *o)
+{
+    struct tsm_arena arena = {0};
+    o->units = tsm_str_of(a->units);
+    for (struct tsm_str list = o->units, name; tsm_csv_take_name(&list, &arena, &name);)
+        if (!tsm_csv_split_unit(&name).n)
+            tsm_usage(p, "option --units: '%.*s' does not end in a unit, as :kWh", (int)name.n,
+                      name.p);
+    tsm_arena_release(&arena);
+    o->short_rows = (char)(a->short_rows ? a->short_rows[0] : '\0');
+    o->long_rows = (char)(a->long_rows ? a->long_rows[0] : '\0');
+    for (enum tsm_csv_odd kind = TSM_CSV_EMPTY; a->skip_rows && kind <= TSM_CSV_UNTIMED; kind++)
+        if (strcmp(a->skip_rows, tsm_csv_skip_name(kind)) == 0)
+            o->skip_rows = kind;
+}
+
 /* Whether some input may be CSV. */
 static bool check_inputs(const struct tsm_program *p, const struct tsm_load_options *load)
 {
@@ -109,6 +128,7 @@ void tsm_csv_arguments_check(const struct tsm_program *p, const struct tsm_csv_a
         tsm_usage(p, "option --skip: '%s' is not a number of lines", a->skip);
     check_encoding(p, a->encoding);
     check_types(p, tsm_str_of(a->types));
+    take_cell_options(p, a, o);
     o->encoding = a->encoding;
     o->line_end = (char)(!a->line_end ? '\0' : a->line_end[0] == 'c' ? '\r' : '\n');
     o->separator = separator_of(p, a->separator);

@@ -27,7 +27,7 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
     t->encoding = csv->layout.encoding;
     t->time = t->zone_column = t->measurement_column = TSM_CSV_NO_COLUMN;
     t->tags_column = t->name_column = t->value_column = TSM_CSV_NO_COLUMN;
-    int rc = tsm_csv_read_header(csv, t, text, at, err);
+    int rc = tsm_csv_read_header(csv, t, text, at, rows, err);
     if (rc == TSM_OK)
         rc = tsm_csv_find_time(csv, t, rows, err);
     if (rc == TSM_OK)
@@ -192,6 +192,12 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
     }
     csv->valueless += o->valueless;
     csv->dropped += o->dropped;
+    for (size_t i = 0; i < TSM_CSV_ODD_KINDS; i++) {
+        csv->odd[i].passed += o->odd[i].passed;
+        csv->odd[i].rejected += o->odd[i].rejected;
+        if (!csv->odd[i].first && o->odd[i].first)
+            csv->odd[i].first = line + o->odd[i].first;
+    }
     csv->awaits_header |= o->used < part->text.n;
     part->text = o->used ? tsm_str(part->text.p + o->used, part->text.n - o->used) : part->text;
     part->lines = o->lines;
@@ -251,6 +257,7 @@ void tsm_csv_close(struct tsm_csv *csv)
     if (csv->table) {
         tsm_csv_tell_losses(csv);
         tsm_csv_tell_repeats(csv);
+        tsm_csv_tell_of_odd_lines(csv);
     }
     free_table(csv->table);
     release_sample(csv);

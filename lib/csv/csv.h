@@ -50,6 +50,11 @@ struct tsm_csv *tsm_csv_open(const struct tsm_csv_options *opt, const struct tsm
 /* Tells what concerns the whole file, unless nothing was settled. NULL is allowed. */
 void tsm_csv_close(struct tsm_csv *csv);
 
+struct tsm_csv_odd_lines {
+    uint64_t passed, rejected;
+    uint64_t first; /* its number; 0: there is none */
+};
+
 /* A piece of whole records on its way into points. */
 struct tsm_csv_part {
     /* The caller sets these, and zeroes the rest; `notes` may keep its memory. */
@@ -69,6 +74,7 @@ struct tsm_csv_part {
         size_t used;               /* of text: up to a further header */
         uint32_t lines;            /* the same */
         uint64_t valueless, dropped;
+        struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
         struct tsm_csv_kind *hasty; /* a string field that has got a number */
     } outcome;
 };

@@ -1,22 +1,6 @@
-/*
- * csv/header.c: the names of the columns, and what InfluxDB 2's annotations say about them.
- *
- * An annotation has a cell for each column. In answers of Flux the first column has only the
- * annotations' names. In files for `influx write` a space follows the name: "#datatype tag,double".
- */
+/* csv/header.c: makes the columns of a table, from its header and the annotations above it. */
 #include "csv/table.h"
 #include "base/banned.h"
-
-static struct tsm_str *split_all(struct tsm_csv_table *t, struct tsm_str record, bool trim,
-                                 size_t *n)
-{
-    size_t most = 1;
-    for (size_t i = 0; i < record.n; i++)
-        most += record.p[i] == t->shape.separator;
-    struct tsm_str *cells = tsm_arena_alloc(&t->arena, most * sizeof *cells);
-    *n = tsm_csv_split(record, t->shape.separator, trim, &t->arena, cells, most);
-    return cells;
-}
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
@@ -45,8 +29,11 @@ static bool is_of_a_database(const struct tsm_str *names, size_t n)
 static struct tsm_str *names_of_header(struct tsm_csv *csv, struct tsm_csv_table *t,
                                        struct tsm_str record)
 {
-    struct tsm_str *names = split_all(t, record, false, &t->ncolumns);
-    const struct tsm_str *trimmed = split_all(t, record, true, &t->ncolumns);
+    struct tsm_str *names = tsm_csv_split_all(&t->shape, record, false, &t->arena, &t->ncolumns);
+    const struct tsm_str *trimmed = tsm_csv_split_all(&t->shape, record, true, &t->arena,
+                                                      &t->ncolumns);
+    if (!names || !trimmed)
+        return NULL;
     bool exact = !csv->opt->trim && is_of_a_database(names, t->ncolumns);
     size_t padded = 0, kept = 0;
     for (size_t i = 0; i < t->ncolumns && !exact; i++) {
@@ -62,6 +49,51 @@ static struct tsm_str *names_of_header(struct tsm_csv *csv, struct tsm_csv_table
     return names;
 }
 
+/* Where the header lacks a name, as the first row shows: one name may stand above a date and a
+ * clock, and R has none above the names of its rows. */
+static size_t find_gap(struct tsm_csv_table *t, const struct tsm_str *names, struct tsm_str rows,
+                       struct tsm_str *name)
+{
+    uint32_t lines;
+    size_t n, i = 0;
+    while (i < t->ncolumns && tsm_csv_time_name(names[i]) != TSM_CSV_NAMES_TIME)
+        i++;
+    if (i == t->ncolumns || !rows.n)
+        return TSM_CSV_NO_COLUMN;
+    struct tsm_str row = tsm_csv_take_record(&t->shape, &rows, &lines);
+    const struct tsm_str *cells = tsm_csv_split_all(&t->shape, row, true, &t->arena, &n);
+    if (!cells || n != t->ncolumns + 1 || !cells[n - 1].n ||
+        (i + 1 < t->ncolumns && tsm_csv_time_name(names[i + 1])))
+        return TSM_CSV_NO_COLUMN;
+    enum tsm_csv_time_form here = tsm_csv_time_form(cells[i], NULL);
+    enum tsm_csv_time_form next = tsm_csv_time_form(cells[i + 1], NULL);
+    if (here == TSM_CSV_DATE && next == TSM_CSV_CLOCK) {
+        bool clock = tsm_csv_is_word(names[i], "time");
+        *name = clock ? TSM_STR("Date") : TSM_STR("Time");
+        return i + !clock;
+    }
+    return here < TSM_CSV_DATE && next >= TSM_CSV_DATE && row.p[0] == '"' &&
+                   tsm_str_eq(cells[0], TSM_STR("1"))
+               ? 0
+               : TSM_CSV_NO_COLUMN;
+}
+
+static const struct tsm_str *fill_gap(struct tsm_csv *csv, struct tsm_csv_table *t,
+                                      const struct tsm_str *names, struct tsm_str rows)
+{
+    struct tsm_str name = TSM_STR("");
+    size_t gap = csv->opt->columns.n || csv->opt->long_rows ? TSM_CSV_NO_COLUMN
+                                                            : find_gap(t, names, rows, &name);
+    if (gap == TSM_CSV_NO_COLUMN)
+        return names;
+    struct tsm_str *all = tsm_arena_alloc(&t->arena, ++t->ncolumns * sizeof *all);
+    for (size_t i = 0; i < t->ncolumns; i++)
+        all[i] = i == gap ? name : names[i - (i > gap)];
+    tsm_csv_tell(csv, TSM_CSV_HINT, 0, "the header is taken to lack the name of column %zu",
+                 gap + 1);
+    return all;
+}
+
 static struct tsm_str *names_of_option(struct tsm_csv_table *t, struct tsm_str list)
 {
     struct tsm_str *names = tsm_arena_alloc(&t->arena, (list.n + 1) * sizeof *names);
@@ -70,78 +102,123 @@ static struct tsm_str *names_of_option(struct tsm_csv_table *t, struct tsm_str l
     return names;
 }
 
-/* Of two columns with one name the first is found; roles.c refuses to read the second. */
-static void make_columns(struct tsm_csv_table *t, const struct tsm_str *names)
+static bool enter_name(struct tsm_csv_table *t, size_t i)
 {
-    t->columns = tsm_arena_calloc(&t->arena, t->ncolumns * sizeof *t->columns);
+    struct tsm_str name = t->columns[i].name;
+    bool fresh = tsm_map_get(&t->names, name, tsm_hash(name)) == TSM_MAP_NONE;
+    if (fresh)
+        tsm_map_put(&t->names, name, tsm_hash(name), (uint32_t)i);
+    return fresh;
+}
+
+/* The second "power" becomes "power_2". But a second time may begin another table beside the first:
+ * it keeps its name, and roles.c refuses to read it. */
+static void rename_repeated(struct tsm_csv *csv, struct tsm_csv_table *t)
+{
+    size_t *repeats = tsm_arena_calloc(&t->arena, t->ncolumns * sizeof *repeats);
+    bool told = csv->opt->fields.n > 0;
     for (size_t i = 0; i < t->ncolumns; i++) {
         struct tsm_csv_column *c = &t->columns[i];
-        *c = (struct tsm_csv_column){.name = names[i], .unnamed = !names[i].n, .type = TSM_NONE};
+        const struct tsm_str name = c->name;
+        size_t first = tsm_map_get(&t->names, name, tsm_hash(name));
+        if (first == i || (t->shape.width && first == t->shape.time) ||
+            tsm_csv_time_name(name) == TSM_CSV_NAMES_TIME)
+            continue;
+        do
+            c->name = tsm_str_of(
+                tsm_arena_printf(&t->arena, "%.*s_%zu", (int)name.n, name.p, ++repeats[first] + 1));
+        while (!enter_name(t, i));
+        if (!told)
+            tsm_csv_tell(csv, TSM_CSV_HINT, 0, "repeated names get a number: column %zu is '%.*s'",
+                         i + 1, TSM_CSV_SHOWN(c->name));
+        told = true;
+    }
+}
+
+static void enter_names(struct tsm_csv *csv, struct tsm_csv_table *t)
+{
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        struct tsm_csv_column *c = &t->columns[i];
+        c->unnamed = !c->name.n;
         if (c->unnamed)
             c->name = tsm_str_of(tsm_arena_printf(&t->arena, "column%zu", i + 1));
-        else
-            t->nneeded = i + 1;
-        if (tsm_map_get(&t->names, c->name, tsm_hash(c->name)) == TSM_MAP_NONE)
-            tsm_map_put(&t->names, c->name, tsm_hash(c->name), (uint32_t)i);
+        enter_name(t, i);
+    }
+    if (!csv->opt->columns.n)
+        rename_repeated(csv, t);
+}
+
+/* An option that has the whole name shows that no type is meant. */
+static bool has_type(const struct tsm_csv_options *opt, struct tsm_str name)
+{
+    return tsm_csv_is_typed(name) && !tsm_csv_is_listed(opt->tags, name) &&
+           !tsm_csv_is_listed(opt->fields, name) && !tsm_csv_is_listed(opt->types, name) &&
+           !tsm_csv_is_listed(opt->time, name) && !tsm_str_eq(opt->measurement, name);
+}
+
+static void make_columns(struct tsm_csv *csv, struct tsm_csv_table *t, const struct tsm_str *names,
+                         struct tsm_str rows, size_t spare)
+{
+    const size_t n = t->width = t->ncolumns;
+    for (size_t i = 0; i < n; i++)
+        t->nneeded = names[i].n ? i + 1 : t->nneeded;
+    tsm_csv_measure_rows(csv, t, rows);
+    if (t->fills && !csv->opt->short_rows)
+        tsm_csv_tell(csv, TSM_CSV_HINT, 0,
+                     "some rows are shorter than the header: their last cells are taken for empty");
+    t->ncolumns = t->width;
+    t->columns = tsm_arena_calloc(&t->arena, (t->width + spare) * sizeof *t->columns);
+    for (size_t i = 0; i < t->width; i++) {
+        struct tsm_csv_column *c = &t->columns[i];
+        *c = (struct tsm_csv_column){.name = i < n ? names[i] : TSM_STR(""), .type = TSM_NONE};
+        if (has_type(csv->opt, c->name))
+            tsm_csv_take_typed(t, c);
     }
 }
 
 /* ---- annotations ----------------------------------------------------------------------------- */
 
-static void take_datatype(struct tsm_csv_column *c, struct tsm_str word)
+/* Takes records off the text up to the next annotation. */
+static bool next_annotation(const struct tsm_csv_table *t, struct tsm_str *text,
+                            struct tsm_str *record)
 {
-    static const struct {
-        const char *word;
-        enum tsm_csv_role role;
-        enum tsm_type type;
-    } types[] = {
-        {"double", TSM_CSV_FREE, TSM_FLOAT},
-        {"long", TSM_CSV_FREE, TSM_INTEGER},
-        {"unsignedlong", TSM_CSV_FREE, TSM_UNSIGNED},
-        {"boolean", TSM_CSV_FREE, TSM_BOOLEAN},
-        {"string", TSM_CSV_FREE, TSM_STRING},
-        {"field", TSM_CSV_FIELD, TSM_NONE},
-        {"tag", TSM_CSV_TAG, TSM_NONE},
-        {"ignored", TSM_CSV_IGNORED, TSM_NONE},
-        {"ignore", TSM_CSV_IGNORED, TSM_NONE},
-        {"datetime", TSM_CSV_TIME, TSM_NONE},
-        {"time", TSM_CSV_TIME, TSM_NONE},
-        {"measurement", TSM_CSV_MEASUREMENT, TSM_NONE},
-    };
-    const char *colon = word.n ? memchr(word.p, ':', word.n) : NULL; /* a format follows */
-    word.n = colon ? (size_t)(colon - word.p) : word.n;
-    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
-        if (tsm_csv_is_word(word, types[i].word)) {
-            c->annotated = types[i].role ? types[i].role : c->annotated;
-            c->type = types[i].type;
-        }
+    for (uint32_t lines; text->n;) {
+        *record = tsm_csv_take_record(&t->shape, text, &lines);
+        if (tsm_csv_is_annotation(*record))
+            return true;
     }
+    return false;
 }
 
-static void take_annotation(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str line)
+static int read_columns(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_csv_scan *s,
+                        struct tsm_str before, struct tsm_str rows, struct tsm_err *err)
 {
-    size_t n;
-    struct tsm_str *cells = split_all(t, line, false, &n);
-    if (n == 0)
-        return;
-    const char *space = memchr(cells[0].p, ' ', cells[0].n);
-    struct tsm_str name = tsm_str(cells[0].p, space ? (size_t)(space - cells[0].p) : cells[0].n);
-    cells[0] = space ? tsm_str(space + 1, cells[0].n - name.n - 1) : TSM_STR("");
-    if (tsm_csv_is_word(name, "#constant") || tsm_csv_is_word(name, "#concat"))
-        tsm_csv_tell(csv, TSM_CSV_LOSS, 0, "the annotation %.*s is not followed",
-                     TSM_CSV_SHOWN(name));
-    for (size_t i = 0; i < n && n == t->ncolumns; i++) {
-        struct tsm_csv_column *c = &t->columns[i];
-        if (tsm_csv_is_word(name, "#datatype")) {
-            take_datatype(c, cells[i]);
-            t->maker = TSM_CSV_FLUX;
-        } else if (tsm_csv_is_word(name, "#group") && tsm_csv_is_word(cells[i], "true")) {
-            c->annotated = c->annotated ? c->annotated : TSM_CSV_TAG;
-        } else if (tsm_csv_is_word(name, "#default")) {
-            c->preset = cells[i];
-            t->presets |= cells[i].n > 0;
-        }
+    struct tsm_str record = t->header;
+    size_t spare = 0, n;
+    if (!tsm_csv_scan_decode(s, &record))
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "csv: the header is not %s: name the encoding by --encoding%s",
+                           t->encoding ? t->encoding : "UTF-8", t->encoding ? "" : " WINDOWS-1252");
+    const struct tsm_str *names = csv->opt->columns.n ? names_of_option(t, csv->opt->columns)
+                                                      : names_of_header(csv, t, record);
+    for (struct tsm_str text = before; next_annotation(t, &text, &record);)
+        spare++;
+    if (!names || (t->shape.most && spare > t->shape.most))
+        return tsm_csv_refuse_width(t->shape.most, err);
+    if (t->ncolumns == 0)
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "csv: wrong quotes in the header line: give the names by --columns, and "
+                           "--skip the header");
+    make_columns(csv, t, fill_gap(csv, t, names, rows), rows, spare);
+    while (next_annotation(t, &before, &record)) {
+        if (!tsm_csv_scan_decode(s, &record))
+            continue;
+        struct tsm_str *cells = tsm_csv_split_all(&t->shape, record, false, &t->arena, &n);
+        if (cells && n)
+            tsm_csv_take_annotation(t, cells, n);
     }
+    enter_names(csv, t);
+    return TSM_OK;
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
@@ -152,7 +229,7 @@ static bool has(const struct tsm_csv_table *t, const char *name)
 }
 
 int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str text,
-                        size_t at, struct tsm_err *err)
+                        size_t at, struct tsm_str rows, struct tsm_err *err)
 {
     struct tsm_csv_scan s = {.table = t, .arena = &t->arena};
     uint32_t lines;
@@ -160,25 +237,9 @@ int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
     t->text = tsm_str(text.p, text.n - (text.n && text.p[text.n - 1] == '\n'));
     struct tsm_str rest = tsm_str(text.p + at, text.n - at);
     struct tsm_str before = tsm_csv_after_mark(tsm_str(text.p, at));
-    struct tsm_str record = t->header = tsm_csv_after_mark(
-        tsm_csv_take_record(&t->shape, &rest, &lines));
-    int rc = TSM_OK;
+    t->header = tsm_csv_after_mark(tsm_csv_take_record(&t->shape, &rest, &lines));
     t->trim = csv->opt->trim == 'y';
-    if (!tsm_csv_scan_decode(&s, &record))
-        rc = tsm_err_set(err, TSM_EUSAGE,
-                         "csv: the header is not %s: name the encoding by "
-                         "--encoding",
-                         t->encoding ? t->encoding : "UTF-8");
-    else
-        make_columns(t, csv->opt->columns.n ? names_of_option(t, csv->opt->columns)
-                                            : names_of_header(csv, t, record));
-    if (rc == TSM_OK && t->ncolumns == 0)
-        rc = tsm_err_set(err, TSM_EUSAGE, "csv: wrong quotes in the header line");
-    while (rc == TSM_OK && before.n) {
-        record = tsm_csv_take_record(&t->shape, &before, &lines);
-        if (record.n && record.p[0] == '#' && tsm_csv_scan_decode(&s, &record))
-            take_annotation(csv, t, record);
-    }
+    int rc = read_columns(csv, t, &s, before, rows, err);
     if (rc == TSM_OK && has(t, "_time") &&
         ((has(t, "_field") && has(t, "_value")) || (has(t, "result") && has(t, "table"))))
         t->maker = TSM_CSV_FLUX;

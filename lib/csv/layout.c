@@ -9,9 +9,15 @@
 
 #include "base/alloc.h"
 #include "base/utf8.h"
+#include "csv/number.h"
+#include "csv/table.h"
 #include "base/banned.h"
 
-enum { RECORDS = 300 };
+enum {
+    RECORDS = 300,         /* that are looked at together */
+    RUN = 8,               /* records of data in a row, which no preamble has */
+    LONG_TEXT = 128 << 10, /* more than a live pipe brings at once */
+};
 
 /* What a record has, when it is cut by one separator. */
 struct look {
@@ -19,11 +25,14 @@ struct look {
     uint64_t line, lines;
     size_t width, filled; /* cells: all, and up to the last that is not empty */
     size_t words;         /* cells that are neither empty, nor numbers, nor times */
+    size_t distinct;      /* words that are not one of the cells just before them */
     size_t values;        /* numbers and times */
     size_t date;          /* the first cell with a date */
     size_t number;        /* the first with a number as long as a time */
     size_t name;          /* the first that names the time */
     bool comment;
+    uint64_t first;         /* a hash of that cell */
+    bool annotation, typed; /* "#datatype tag"; "room|tag" */
 };
 
 /* The better a header is known, the higher. */
@@ -34,7 +43,11 @@ struct survey {
     struct tsm_csv_shape shape;
     struct look looks[RECORDS];
     size_t n;
-    size_t header; /* among the looks */
+    size_t header;  /* among the looks */
+    size_t body;    /* where a run of data begins; n: nowhere */
+    size_t crowded; /* the end of the first record with too many cells; 0: none */
+    bool second;    /* the header has rows above it */
+    bool annotated;
     enum proof proof;
     size_t fitting;  /* rows as wide as the header */
     bool headerless; /* the rows have dates, and nothing above them names their columns */
@@ -113,14 +126,23 @@ static bool names_time(const struct tsm_csv_options *opt, struct tsm_str cell)
     return names;
 }
 
-static void look_at(const struct survey *s, struct tsm_str record, struct look *l)
+static bool is_repeated(const struct tsm_str *cells, size_t i)
+{
+    for (size_t k = i > RUN ? i - RUN : 0; k < i; k++)
+        if (tsm_str_eq(cells[k], cells[i]))
+            return true;
+    return false;
+}
+
+/* False: it has too many cells. */
+static bool look_at(const struct survey *s, struct tsm_str record, struct look *l)
 {
     struct tsm_arena arena = {0};
-    size_t most = 1;
-    for (size_t i = 0; i < record.n; i++)
-        most += record.p[i] == s->shape.separator;
-    struct tsm_str *cells = tsm_arena_alloc(&arena, most * sizeof *cells);
-    l->width = tsm_csv_split(record, s->shape.separator, false, &arena, cells, most);
+    const struct tsm_str *cells = tsm_csv_split_all(&s->shape, record, false, &arena, &l->width);
+    const bool split = cells != NULL;
+    l->width = split ? l->width : 0;
+    l->first = l->width ? tsm_hash(cells[0]) : 0;
+    l->annotation = tsm_csv_is_annotation(record);
     l->date = l->number = l->name = TSM_CSV_NO_COLUMN;
     l->comment = record.n && record.p[0] == '#';
     for (size_t i = l->width; i-- > 0;) {
@@ -128,8 +150,11 @@ static void look_at(const struct survey *s, struct tsm_str record, struct look *
         if (tsm_csv_trim(cells[i]).n == 0)
             continue;
         l->filled = l->filled ? l->filled : i + 1;
-        l->words += form == TSM_CSV_NO_TIME;
-        l->values += form != TSM_CSV_NO_TIME;
+        bool word = form == TSM_CSV_NO_TIME && !tsm_csv_number_form(tsm_csv_trim(cells[i]));
+        l->words += word;
+        l->values += !word;
+        l->distinct += word && !is_repeated(cells, i);
+        l->typed |= word && tsm_csv_is_typed(cells[i]);
         if (form >= TSM_CSV_DATE)
             l->date = i;
         else if (form == TSM_CSV_TIME_NUMBER && tsm_csv_resembles_time(cells[i]))
@@ -138,6 +163,7 @@ static void look_at(const struct survey *s, struct tsm_str record, struct look *
             l->name = i;
     }
     tsm_arena_release(&arena);
+    return split;
 }
 
 /* Records that have only empty cells are left out. */
@@ -148,12 +174,42 @@ static void look_at_all(struct survey *s, struct tsm_str text, size_t offset, ui
         uint32_t lines;
         struct look *l = &s->looks[s->n];
         *l = (struct look){.offset = text.n - rest.n, .line = line};
-        look_at(s, tsm_csv_take_record(&s->shape, &rest, &lines), l);
+        if (!look_at(s, tsm_csv_take_record(&s->shape, &rest, &lines), l) && !s->crowded)
+            s->crowded = text.n - rest.n;
         l->end = text.n - rest.n;
         l->lines = lines;
         line += lines;
         s->n += l->filled || !l->width;
     }
+}
+
+static bool is_timed(const struct look *l)
+{
+    return l->date != TSM_CSV_NO_COLUMN || l->number != TSM_CSV_NO_COLUMN;
+}
+
+static bool is_data(const struct look *l)
+{
+    return !l->comment && (l->values >= 2 || (is_timed(l) && l->filled >= 2));
+}
+
+static bool is_alike(const struct look *a, const struct look *b)
+{
+    return is_data(a) && is_data(b) && a->date == b->date &&
+           (a->width == b->width || (a->date != TSM_CSV_NO_COLUMN && a->words == b->words));
+}
+
+/* The first run of data that is long, or ends the text. */
+static void find_body(struct survey *s)
+{
+    for (size_t i = 0, end; i < s->n; i = end) {
+        for (end = i + 1; end < s->n && is_alike(&s->looks[end - 1], &s->looks[end]);)
+            end++;
+        s->body = i;
+        if (end - i >= RUN || (end - i >= 2 && end == s->n))
+            return;
+    }
+    s->body = s->n;
 }
 
 /* ---- the header ------------------------------------------------------------------------------ */
@@ -191,7 +247,10 @@ static bool find_by_name(struct survey *s, bool comments)
             (l->date != TSM_CSV_NO_COLUMN && l->date == l->name + 1 && l->filled == l->date + 1))
             continue;
         size_t fitting = count_fitting(s, i, &rows);
-        if (fitting ? 2 * fitting < rows && i + 1 < s->n && !fits(l, l + 1) : s->n > i + 1)
+        bool heads = i + 1 < s->n && !l->values && !comments && is_data(l + 1) &&
+                     l[1].date == l->name && i + 1 >= s->body;
+        if (!heads &&
+            (fitting ? 2 * fitting < rows && i + 1 < s->n && !fits(l, l + 1) : s->n > i + 1))
             continue;
         s->header = i;
         s->proof = NAMES_TIME;
@@ -231,12 +290,15 @@ static const struct look *first_row(const struct survey *s, const struct look *r
     return row;
 }
 
-/* Of the records just above the rows the one with most words; "Temp" wins over a unit below it. */
+/* Of the records just above the rows the one with most names; "Temp" wins over a unit below it. */
 static bool find_above_dates(struct survey *s)
 {
     const struct look *row = typical(s, true), *best = NULL;
     if (!row || row->width < 2)
         return false;
+    if (s->body < s->n && row < &s->looks[s->body] && s->looks[s->body].date == TSM_CSV_NO_COLUMN &&
+        row[1].date != row->date)
+        return false; /* the date is in a title */
     row = first_row(s, row);
     for (size_t i = (size_t)(row - s->looks); i-- > 0;) {
         const struct look *l = &s->looks[i];
@@ -245,8 +307,8 @@ static bool find_above_dates(struct survey *s)
                          (2 * l->filled > row->filled || l->width == row->width);
         if (best && (!candidate || l->comment || l->line + l->lines < l[1].line))
             break;
-        if (candidate &&
-            (!best || l->words > best->words || (l->words == best->words && l->width > 2)))
+        if (candidate && (!best || l->distinct > best->distinct ||
+                          (l->distinct == best->distinct && l->width > 2)))
             best = l;
     }
     s->header = (size_t)((best ? best : row) - s->looks);
@@ -289,11 +351,99 @@ static void fall_back(struct survey *s)
     s->proof = s->proof == FIRST_LINE ? SAME_WIDTH : s->proof;
 }
 
+static bool find_annotated(struct survey *s)
+{
+    size_t i = 0;
+    bool annotated = false;
+    for (; i + 1 < s->n && s->looks[i].comment; i++)
+        annotated |= s->looks[i].annotation && s->looks[i].width >= 2;
+    const struct look *l = &s->looks[i];
+    s->annotated = (annotated || l->typed) && !is_data(l) && (i + 1 == s->n || fits(l, l + 1));
+    s->header = s->annotated ? i : 0;
+    s->proof = l->width >= 2 ? NAMES_TIME : FIRST_LINE;
+    return s->annotated;
+}
+
+/* Of the lines of names just above the body the one with most. NULL: there is none. */
+static const struct look *names_above_body(const struct survey *s)
+{
+    const struct look *row = &s->looks[s->body], *best = NULL;
+    for (size_t i = s->body; i-- > 0;) {
+        const struct look *l = &s->looks[i];
+        bool wide = l->width == row->width ||
+                    (!l->comment && !best && 3 * l->filled >= 2 * row->filled);
+        if (l->filled == 1 && !best && i + 2 >= s->body) /* a rule */
+            continue;
+        if (is_timed(l) || 4 * l->values > l->words || l->words <= row->words || l->filled < 2 ||
+            !(wide || fits(l, row)) || (best && l->comment && !best->comment))
+            break;
+        best = !best || l->distinct >= best->distinct ? l : best;
+    }
+    return best && 2 * best->distinct > row->filled ? best : NULL;
+}
+
+/* One row without a date above other names only describes the file. */
+static bool has_rows_above_body(const struct survey *s, const struct look *names)
+{
+    const struct look *h = &s->looks[s->header], *row = &s->looks[s->body];
+    size_t rows = 0;
+    for (const struct look *l = h + !s->headerless; l < row; l++) {
+        if (!is_data(l) || !fits(h, l) || 2 * l->filled < row->filled ||
+            (s->headerless && l->date != row->date))
+            continue;
+        if (is_timed(l) || s->proof == NAMES_TIME)
+            return true;
+        rows += l->values > l->words && fits(h, row);
+    }
+    return rows > (names != NULL);
+}
+
+/* A preamble may look like a small table, and a row of numbers like a header. */
+static void check_with_body(struct survey *s)
+{
+    if (s->body == s->n || (s->header > s->body && s->proof >= ABOVE_DATES && !s->headerless))
+        return;
+    const struct look *h = &s->looks[s->header], *row = &s->looks[s->body];
+    const struct look *names = names_above_body(s);
+
+    bool weak = s->headerless ||
+                (s->proof < ABOVE_DATES ? h->name == TSM_CSV_NO_COLUMN
+                                        : names && names > h && 2 * h->filled <= names->distinct);
+    if (!weak || has_rows_above_body(s, names) ||
+        (tsm_str_eq(s->opt->time, TSM_STR("now")) && fits(h, row)))
+        return;
+    bool is_row = h >= row && h->words <= row[1].words;
+    if (!names && !s->headerless && !is_row && fits(h, row))
+        return;
+    s->header = (size_t)((names ? names : row) - s->looks);
+    s->headerless = !names;
+    s->proof = row->date != TSM_CSV_NO_COLUMN ? ABOVE_DATES : SAME_WIDTH;
+}
+
+/* Rows above the header are no preamble. If their own header begins alike, it is the first of
+ * several. */
+static void find_earlier_table(struct survey *s)
+{
+    const struct look *h = &s->looks[s->header];
+    if (s->headerless || s->header + 1 >= s->n || h[1].date == TSM_CSV_NO_COLUMN)
+        return;
+    for (const struct look *l = s->looks; l + 1 < h; l++) {
+        if (l->first == h->first && !l->values && l->distinct >= 2 && is_data(l + 1) &&
+            l[1].date == h[1].date && fits(l, l + 1)) {
+            s->header = (size_t)(l - s->looks);
+            return;
+        }
+    }
+    s->second = s->body < s->header && s->looks[s->body].date == h[1].date &&
+                s->looks[s->body].values > s->looks[s->body].words;
+}
+
 static void find_header(struct survey *s)
 {
     size_t rows;
     if (s->n == 0)
         return;
+    find_body(s);
     if (s->opt->has_skip || s->opt->columns.n) {
         const struct look *l = &s->looks[0];
         s->proof = l->width < 2                   ? FIRST_LINE
@@ -301,23 +451,116 @@ static void find_header(struct survey *s)
                                                   : SAME_WIDTH;
         if (l->date != TSM_CSV_NO_COLUMN && l->width >= 2 && s->opt->columns.n)
             s->proof = NAMES_TIME;
-    } else if (!find_by_name(s, false) && !find_by_name(s, true)) {
-        if (!find_above_dates(s))
-            find_by_width(s);
-        fall_back(s);
+    } else if (!find_annotated(s)) {
+        if (!find_by_name(s, false) && !find_by_name(s, true)) {
+            if (!find_above_dates(s))
+                find_by_width(s);
+            fall_back(s);
+        }
+        check_with_body(s);
+        find_earlier_table(s);
     }
     s->fitting = count_fitting(s, s->header, &rows);
 }
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
+/* The values of a row, if it has more of them than words. */
+static size_t body_values(const struct survey *s)
+{
+    const struct look *row = s->body < s->n ? &s->looks[s->body + 1] : NULL;
+    return row && row->values > row->words ? row->values : 0;
+}
+
+/* Whether a header is known, and most records below it are its rows. */
+static bool is_table(const struct survey *s)
+{
+    bool above_body = s->body == s->header + 1 && s->body < s->n && s->proof >= ABOVE_DATES;
+    return s->proof >= SAME_WIDTH && (above_body || 2 * s->fitting + s->header + 1 >= s->n) &&
+           (s->proof == NAMES_TIME || s->header + 1 < s->n);
+}
+
+/* A separator that only cuts the preamble, or the numbers of a table without a header, loses. */
+static bool outdoes(const struct survey *a, const struct survey *b)
+{
+    return body_values(a) > body_values(b) && is_table(a) && b->proof != NAMES_TIME &&
+           (!is_table(b) || (b->proof == SAME_WIDTH && b->looks[b->header].values));
+}
+
+/* Prose has blanks, too, and so has a single column of times or of numbers as 1 234. */
+static bool is_aligned(const struct survey *s, const struct survey *other)
+{
+    if (s->body == s->n || !is_table(s) ||
+        (tsm_str_eq(s->opt->time, TSM_STR("now")) && !s->opt->columns.n))
+        return false;
+    const struct look *row = &s->looks[s->body + 1];
+    for (size_t i = 0; i < other->n; i++)
+        if (other->looks[i].offset == row->offset && other->looks[i].values &&
+            (!other->looks[i].words || other->looks[i].values >= row->values))
+            return false;
+    return !is_table(other) && (other->proof != NAMES_TIME || !other->fitting) &&
+           (row->values > row->words || s->proof == NAMES_TIME);
+}
+
 static bool is_better(const struct survey *a, const struct survey *b)
 {
+    if (a->shape.separator == TSM_CSV_BLANKS)
+        return is_aligned(a, b);
+    if (outdoes(a, b) || outdoes(b, a))
+        return outdoes(a, b);
     if (a->proof != b->proof)
         return a->proof > b->proof;
     if (a->headerless != b->headerless)
         return b->headerless;
     return a->fitting > b->fitting;
+}
+
+static void survey_all(struct survey *best, const char *separators, struct tsm_str text,
+                       size_t offset, uint64_t line)
+{
+    struct survey *s = tsm_alloc(sizeof *s);
+    size_t crowded = 0;
+    for (size_t i = 0; separators[i]; i++) {
+        if (i && separators[i] == TSM_CSV_BLANKS && is_table(best))
+            break;
+        *s = (struct survey){.opt = best->opt,
+                             .shape = {.separator = separators[i], .most = best->shape.most}};
+        look_at_all(s, text, offset, line);
+        find_header(s);
+        crowded = crowded ? crowded : s->crowded;
+        if (i == 0 || is_better(s, best))
+            *best = *s;
+    }
+    best->crowded = best->proof == FIRST_LINE ? crowded : best->crowded;
+    tsm_free(s);
+}
+
+/* Whether all that was looked at may be a preamble. */
+static bool lacks_rows(const struct survey *s)
+{
+    if (s->n < RECORDS || s->opt->has_skip || s->opt->columns.n || s->annotated ||
+        tsm_str_eq(s->opt->time, TSM_STR("now")))
+        return false;
+    return s->body + RUN > s->n && !(s->proof >= ABOVE_DATES && is_table(s) && s->fitting >= RUN);
+}
+
+/* Looks further down for data with a header of its own. False: the text has no data. */
+static bool pass_preamble(struct survey *best, const char *separators, struct tsm_str text)
+{
+    struct survey *s = tsm_alloc(sizeof *s);
+    *s = *best;
+    while (lacks_rows(s)) {
+        const struct look *next = &s->looks[RECORDS - 4 * RUN];
+        survey_all(s, separators, text, next->offset, next->line);
+    }
+    const struct look *h = &s->looks[s->header];
+    bool found = s->body < s->n || (s->proof >= ABOVE_DATES && s->fitting);
+    if (found && (!is_table(best) ||
+                  (!s->headerless && h->words == h->filled &&
+                   (s->proof == NAMES_TIME || h->width != best->looks[best->header].width))))
+        *best = *s;
+    tsm_free(s);
+    return found;
 }
 
 /* Passes over the lines that --skip names, and over "sep=;", by which a file tells a spreadsheet
@@ -346,7 +589,7 @@ static bool is_settled(const struct survey *s)
 {
     if (s->opt->columns.n || s->headerless)
         return s->n > (s->opt->columns.n ? 0 : 1);
-    if (s->header + 1 >= s->n)
+    if (s->header + 1 >= s->n || (s->looks[s->n - 1].comment && !s->fitting && !s->opt->has_skip))
         return false;
     return s->proof >= ABOVE_DATES || s->fitting || s->opt->has_skip || s->n == RECORDS;
 }
@@ -369,11 +612,18 @@ static void take_shape(const struct survey *s, struct tsm_csv_layout *layout)
 static const struct look *pass_units(const struct survey *s)
 {
     const struct look *h = &s->looks[s->header], *l = h + 1, *end = s->looks + s->n;
-    while (l < end && l <= h + 3 && !l->values && fits(h, l))
+    while (l < end && l <= h + RUN && 2 * l->values <= l->words && l->words && !is_timed(l) &&
+           (fits(h, l) || !l->values))
         l++;
-    bool numbers = l < end && l->values >= 2 &&
-                   (l->date != TSM_CSV_NO_COLUMN || l->number != TSM_CSV_NO_COLUMN);
-    return numbers && fits(h, l) ? l - 1 : h;
+    if (l == end || l->values < 2 || (!is_timed(l) && l->words >= l->values) ||
+        l->filled > h->width)
+        return h;
+    for (const struct look *unit = h + 1; unit < l; unit++)
+        if ((unit->values && (unit->words < l->words + 2 || !is_timed(l) ||
+                              unit->words + unit->values < unit->filled)) ||
+            (!fits(h, unit) && 2 * unit->filled <= h->filled))
+            return unit - 1;
+    return l - 1;
 }
 
 static void take_header(const struct survey *s, struct tsm_str text, size_t offset, uint64_t line,
@@ -393,6 +643,94 @@ static void take_header(const struct survey *s, struct tsm_str text, size_t offs
         layout->titles |= !s->looks[i].comment;
     take_shape(s, layout);
 }
+
+/* ---- refusals -------------------------------------------------------------------------------- */
+
+int tsm_csv_refuse_width(size_t most, struct tsm_err *err)
+{
+    return tsm_err_set(err, TSM_EUSAGE,
+                       "csv: a line has more than %zu cells: check --line-end and --separator, or "
+                       "give more --memory",
+                       most);
+}
+
+static bool is_between(struct tsm_str cell, int64_t least, int64_t most)
+{
+    int64_t v;
+    return tsm_parse_int(cell, &v) && v >= least && v <= most;
+}
+
+/* How many cells are a year, a month and so on, up to the first in which two rows differ. */
+static size_t count_parts(const struct tsm_str *a, const struct tsm_str *b, size_t n)
+{
+    static const int64_t least[] = {1700, 1, 1, 0, 0}, most[] = {2100, 12, 31, 24, 59};
+    for (size_t i = 0; i < 5 && i + 1 < n; i++) {
+        if (!is_between(a[i], least[i], most[i]) || !is_between(b[i], least[i], most[i]))
+            break;
+        if (!tsm_str_eq(a[i], b[i]))
+            return i + 1;
+    }
+    return 0;
+}
+
+/* Names the cells that seem to have the time, by the first two rows. */
+static void suggest_time(const struct look *l, const struct tsm_str *a, const struct tsm_str *b,
+                         size_t n, const char **names)
+{
+    static const char *const parts[] = {"year", "month", "day", "hour", "minute"};
+    size_t at = l->date;
+    for (size_t i = 0; i < n && at >= n; i++)
+        at = i == l->number || is_between(a[i], 17000101, 21001231) ? i : at;
+    if (at >= n) {
+        memcpy((void *)names, (const void *)parts, count_parts(a, b, n) * sizeof *names);
+        return;
+    }
+    bool day = at != l->number && tsm_csv_time_form(a[at], NULL) != TSM_CSV_INSTANT;
+    names[at] = day ? "date" : "timestamp";
+    if (day && at + 2 < n &&
+        (tsm_csv_time_form(a[at + 1], NULL) == TSM_CSV_CLOCK ||
+         (tsm_str_eq(a[at], b[at]) && a[at + 1].n == 4 && is_between(a[at + 1], 0, 2400))))
+        names[at + 1] = "time";
+}
+
+static int refuse_headerless(const struct survey *s, struct tsm_str text, struct tsm_err *err)
+{
+    enum { NAMES = 100 }; /* that fit a message */
+    const struct look *l = &s->looks[s->header];
+    const char *names[NAMES] = {0};
+    struct tsm_arena arena = {0};
+    struct tsm_buf list = {0};
+    uint32_t lines;
+    size_t n, next, widest = 0;
+    for (size_t i = s->header; i-- > 0;) { /* rows of another width */
+        const struct look *above = &s->looks[i];
+        if (is_data(above) && is_timed(l) && above->date == l->date && above->words <= l->words)
+            l = above;
+    }
+    for (const struct look *row = l; row < s->looks + s->n; row++)
+        widest = is_data(row) && row->filled > widest ? row->filled : widest;
+    struct tsm_str rest = tsm_str(text.p + l->offset, text.n - l->offset);
+    const struct tsm_str *a = tsm_csv_split_all(
+        &s->shape, tsm_csv_take_record(&s->shape, &rest, &lines), true, &arena, &n);
+    const struct tsm_str *b = tsm_csv_split_all(
+        &s->shape, tsm_csv_take_record(&s->shape, &rest, &lines), true, &arena, &next);
+    if (a)
+        suggest_time(l, a, b && next >= n ? b : a, n < NAMES ? n : NAMES, names);
+    if (l->line)
+        tsm_buf_printf(&list, "--skip %llu ", (unsigned long long)l->line);
+    for (size_t i = 0; i < NAMES && (i < widest || i < l->filled); i++)
+        tsm_buf_printf(&list, "%s%s", i ? "," : "--columns ",
+                       names[i] ? names[i] : tsm_arena_printf(&arena, "c%zu", i + 1));
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "csv: there is no header above the rows (if there is one, --skip says "
+                         "where): name the columns, as %s%s",
+                         tsm_buf_cstr(&list), widest > NAMES ? " --long-rows keep" : "");
+    tsm_buf_release(&list);
+    tsm_arena_release(&arena);
+    return rc;
+}
+
+/* ---- the options ----------------------------------------------------------------------------- */
 
 /* A name of the options as the file writes it. */
 static struct tsm_str as_written(struct tsm_str name, const char *encoding, struct tsm_buf *out)
@@ -419,7 +757,7 @@ int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text
 {
     struct tsm_csv_options opt = *given;
     struct tsm_buf name = {0};
-    char separators[] = ",;\t|", separator = opt.separator;
+    char separators[] = {',', ';', '\t', '|', TSM_CSV_BLANKS, '\0'}, separator = opt.separator;
     size_t offset;
     uint64_t line;
     if (!pass_preface(&opt, text, &offset, &line, &separator) && !complete)
@@ -434,24 +772,26 @@ int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text
         separators[0] = separator;
         separators[1] = '\0';
     }
-    struct survey *best = tsm_alloc(sizeof *best), *s = tsm_alloc(sizeof *s);
-    for (size_t i = 0; i == 0 || separators[i]; i++) {
-        *s = (struct survey){.opt = &opt, .shape.separator = separators[i]};
-        look_at_all(s, text, offset, line);
-        find_header(s);
-        if (i == 0 || is_better(s, best))
-            *best = *s;
-    }
-    if (!complete && !is_settled(best))
+    struct survey *best = tsm_alloc(sizeof *best);
+    *best = (struct survey){.opt = &opt, .shape.most = layout->most};
+    survey_all(best, separators, text, offset, line);
+    bool waits = lacks_rows(best) && !pass_preamble(best, separators, text) &&
+                 text.n >= LONG_TEXT && !is_table(best);
+    if (best->crowded && !opt.columns.n && best->crowded <= best->looks[best->header].end)
+        rc = tsm_csv_refuse_width(layout->most, err);
+    else if (!complete && (waits || !is_settled(best)))
         rc = TSM_EBUSY;
-    else if (best->headerless)
+    else if (best->second)
         rc = tsm_err_set(err, TSM_EUSAGE,
-                         "csv: there is no header above the rows: name the columns, as --columns "
-                         "time,a,b; or say by --skip how many lines are before it");
+                         "csv: there are rows above the header, from line %llu on: load them from "
+                         "a file of their own, and pass over them here by --skip %llu",
+                         (unsigned long long)best->looks[best->body].line + 1,
+                         (unsigned long long)best->looks[best->header].line);
+    else if (best->headerless)
+        rc = refuse_headerless(best, text, err);
     else
         take_header(best, text, offset, line, layout);
     tsm_free(best);
-    tsm_free(s);
     tsm_buf_release(&name);
     return rc;
 }

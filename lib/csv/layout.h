@@ -10,6 +10,7 @@ struct tsm_csv_layout {
     /* What the reader of the file has converted; the caller sets them. */
     const char *wide; /* UTF-16; NULL: none */
     bool cr;          /* line ends */
+    size_t most;      /* columns that there is memory for; 0: any number */
 
     const char *encoding; /* of the text; NULL: UTF-8 */
     struct tsm_csv_shape shape;
@@ -28,5 +29,8 @@ char tsm_csv_line_end(struct tsm_str text, bool complete);
  * TSM_EBUSY: more is needed, as no row has come. TSM_EUSAGE: an option is. */
 int tsm_csv_find_layout(const struct tsm_csv_options *opt, struct tsm_str text, bool complete,
                         struct tsm_csv_layout *layout, struct tsm_err *err);
+
+/* The error for a header with more columns than `most`. */
+int tsm_csv_refuse_width(size_t most, struct tsm_err *err);
 
 #endif

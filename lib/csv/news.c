@@ -77,11 +77,18 @@ static void add_layout(const struct tsm_csv *csv, struct tsm_buf *out)
     add_word(out, "encoding", l->wide ? l->wide : l->encoding ? l->encoding : "UTF-8");
     add_word(out, "line-end", l->cr ? "cr" : "lf");
     tsm_csv_add_option(out, "separator",
-                       l->shape.separator == '\t' ? TSM_STR("tab")
-                                                  : tsm_str(&l->shape.separator, 1));
+                       l->shape.separator == '\t'             ? TSM_STR("tab")
+                       : l->shape.separator == TSM_CSV_BLANKS ? TSM_STR("blanks")
+                                                              : tsm_str(&l->shape.separator, 1));
     tsm_buf_printf(out, " --skip %" PRIu64, l->skip);
     if (csv->opt->columns.n)
         tsm_csv_add_option(out, "columns", csv->opt->columns);
+    if (csv->opt->skip_rows || csv->table->skips != TSM_CSV_FOOTER)
+        add_word(out, "skip-rows", tsm_csv_skip_name(csv->table->skips));
+    if (csv->opt->short_rows || csv->table->fills || csv->table->has_short)
+        add_word(out, "short-rows", csv->table->fills ? "keep" : "reject");
+    if (csv->opt->long_rows)
+        add_word(out, "long-rows", csv->opt->long_rows == 'k' ? "keep" : "reject");
     if (csv->table->trim || csv->opt->trim)
         add_word(out, "trim", csv->table->trim ? "yes" : "no");
 }
@@ -155,6 +162,21 @@ static void add_columns(const struct tsm_csv *csv, struct tsm_buf *out, struct t
     add_list(out, "types", list);
 }
 
+static void add_units(const struct tsm_csv *csv, struct tsm_buf *out, struct tsm_buf *list)
+{
+    const struct tsm_csv_table *t = csv->table;
+    tsm_buf_str(list, csv->opt->units);
+    /* With several measurements each may have its own. */
+    for (size_t i = 0; t->ngroups == 1 && i < t->ncolumns; i++) {
+        const struct tsm_csv_kind *k = t->group[0].kinds[i];
+        if (!k || !k->unit_found)
+            continue;
+        tsm_csv_add_name(list, k->name);
+        tsm_buf_printf(list, ":%.*s", TSM_CSV_SHOWN(k->unit));
+    }
+    add_list(out, "units", list);
+}
+
 void tsm_csv_tell_decisions(struct tsm_csv *csv)
 {
     struct tsm_buf out = {0}, list = {0};
@@ -168,6 +190,7 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
     tsm_buf_str(&list, csv->opt->nulls);
     tsm_csv_nulls_seen(csv, &list);
     add_list(&out, "null", &list);
+    add_units(csv, &out, &list);
     add_columns(csv, &out, &list);
     if (csv->opt->duplicates)
         add_word(&out, "duplicates", csv->opt->duplicates == TSM_CSV_KEEP_ALL ? "keep" : "last");

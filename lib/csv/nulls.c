@@ -4,11 +4,20 @@
 #include "csv/table.h"
 #include "base/banned.h"
 
-/* The usual words for "no value". Those from PLAIN_WORDS on are also ordinary text. */
-static const char *const null_words[] = {
-    "NaN", "-NaN", "NULL",    "N/A",  "#N/A", "#NV",     "<NA>", "NaT", "\\N", "unavailable",
-    "NA",  "None", "unknown", "n.a.", "nil",  "missing", "-",    "--",  "---", "?"};
-enum { PLAIN_WORDS = 10, NULL_WORDS = sizeof null_words / sizeof *null_words };
+/* Those from "NA" to "missing" are TSM_CSV_PLAIN_NULLS. */
+static const char *const null_words[] = {"NaN",         "-NaN",      "NULL",
+                                         "N/A",         "#N/A",      "#NV",
+                                         "<NA>",        "NaT",       "\\N",
+                                         "unavailable", "NA",        "None",
+                                         "unknown",     "n.a.",      "nil",
+                                         "missing",     "-",         "--",
+                                         "---",         "?",         "----",
+                                         "--.-",        ".",         "..",
+                                         "***",         "[N/A]",     "[Not Supported]",
+                                         "n/e",         "undefined", "#DIV/0!",
+                                         "#VALUE!"};
+enum { NULL_WORDS = sizeof null_words / sizeof *null_words };
+_Static_assert(NULL_WORDS <= 32, "each has a bit");
 
 static int usual_null(struct tsm_str cell)
 {
@@ -39,10 +48,9 @@ bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell)
     return is_given_null(csv, cell) || usual_null(cell) >= 0;
 }
 
-unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell, bool *plain)
+unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell)
 {
     int word = is_given_null(csv, cell) ? -1 : usual_null(cell);
-    *plain = word >= PLAIN_WORDS;
     return word >= 0 ? 1u << word : 0;
 }
 

@@ -146,8 +146,10 @@ size_t tsm_csv_records(const struct tsm_csv_shape *shape, struct tsm_str text)
 /* ---- cells ----------------------------------------------------------------------------------- */
 
 /* p is behind the opening quote. Returns what is after the cell, or NULL when quotes are wrong. */
-static const char *quoted_cell(const char *p, const char *end, char separator, struct tsm_arena *a,
-                               struct tsm_str *cell)
+__attribute__((always_inline)) static inline const char *quoted_cell(const char *p, const char *end,
+                                                                     char separator,
+                                                                     struct tsm_arena *a,
+                                                                     struct tsm_str *cell)
 {
     const char *start = p;
     bool doubled = false;
@@ -172,9 +174,36 @@ static const char *quoted_cell(const char *p, const char *end, char separator, s
     return p == end || *p == separator ? p : NULL;
 }
 
+static const char *skip_blanks(const char *p, const char *end)
+{
+    while (p < end && (*p == ' ' || *p == '\t'))
+        p++;
+    return p;
+}
+
+static size_t split_at_blanks(struct tsm_str record, struct tsm_arena *a, struct tsm_str *cells,
+                              size_t max)
+{
+    const char *p = record.p, *end = p + record.n;
+    size_t n = 0;
+    cells[0] = tsm_str(p, 0);
+    for (; (p = skip_blanks(p, end)) < end; n++) {
+        const char *stop = tsm_find_any(p, end, ' ', '\t', ' ', ' ', ' ');
+        if (n == max)
+            return max + 1;
+        cells[n] = tsm_str(p, (size_t)(stop - p));
+        p = *p == '"' ? quoted_cell(p + 1, end, ' ', a, &cells[n]) : stop;
+        if (!p)
+            return 0;
+    }
+    return n ? n : 1;
+}
+
 size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct tsm_arena *a,
                      struct tsm_str *cells, size_t max)
 {
+    if (separator == TSM_CSV_BLANKS)
+        return split_at_blanks(record, a, cells, max);
     const char *p = record.p, *end = p + record.n;
     for (size_t n = 0;; p++) {
         struct tsm_str cell;
@@ -196,6 +225,21 @@ size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct ts
         if (p == end)
             return n;
     }
+}
+
+struct tsm_str *tsm_csv_split_all(const struct tsm_csv_shape *shape, struct tsm_str record,
+                                  bool trim, struct tsm_arena *a, size_t *n)
+{
+    const bool blanks = shape->separator == TSM_CSV_BLANKS;
+    size_t most = blanks ? record.n / 2 + 1 : 1;
+    if (blanks && tsm_str_starts(record, TSM_STR("# "))) /* a header as a comment */
+        record = tsm_str(record.p + 1, record.n - 1);
+    for (size_t i = 0; i < record.n; i++)
+        most += record.p[i] == shape->separator;
+    most = shape->most && most > shape->most ? shape->most : most;
+    struct tsm_str *cells = tsm_arena_alloc(a, most * sizeof *cells);
+    *n = tsm_csv_split(record, shape->separator, trim, a, cells, most);
+    return *n > most ? NULL : cells;
 }
 
 bool tsm_csv_is_empty_text(struct tsm_str cell)

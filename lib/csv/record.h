@@ -14,10 +14,14 @@
 
 #define TSM_CSV_NO_COLUMN SIZE_MAX
 
+/* As a separator: any run of spaces and tabs. */
+enum { TSM_CSV_BLANKS = '\n' };
+
 struct tsm_csv_shape {
     char separator;
     /* What a row looks like: its number of cells, and the one with its time. Width 0: unknown. */
     size_t width, time;
+    size_t most; /* cells of a record that there is memory for; 0: any number */
 };
 
 /* Takes the next record off text, which has only whole ones. Its line end is not part of it.
@@ -32,6 +36,9 @@ size_t tsm_csv_records(const struct tsm_csv_shape *shape, struct tsm_str text);
  * blanks around them. Cells point into the record, or into the arena. */
 size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct tsm_arena *a,
                      struct tsm_str *cells, size_t max);
+/* The same for all cells, into the arena. NULL: there are more than shape->most. */
+struct tsm_str *tsm_csv_split_all(const struct tsm_csv_shape *shape, struct tsm_str record,
+                                  bool trim, struct tsm_arena *a, size_t *n);
 /* Whether the cell was written as two quotes. */
 bool tsm_csv_is_empty_text(struct tsm_str cell);
 

@@ -281,7 +281,28 @@ static void assign_others(struct assigning *a)
 
 /* ---- the whole ------------------------------------------------------------------------------- */
 
-static int check_columns(const struct tsm_csv_table *t, struct tsm_err *err)
+static int refuse_twins(const struct tsm_csv *csv, const struct tsm_csv_table *t,
+                        struct tsm_str name, struct tsm_err *err)
+{
+    struct tsm_buf list = {0}, option = {0};
+    for (size_t i = 0; i < t->width; i++) {
+        tsm_csv_add_name(&list, t->columns[i].name);
+        if (tsm_csv_column(t, t->columns[i].name) != &t->columns[i])
+            tsm_buf_printf(&list, "_%zu", i + 1);
+    }
+    tsm_csv_add_option(&option, "columns", list.len < 600 ? tsm_buf_view(&list) : TSM_STR("NAMES"));
+    int rc = tsm_err_set(
+        err, TSM_EUSAGE,
+        "csv: two columns are named '%.*s'; if each has the times of a table of its own, load one "
+        "at a time by --time and --fields; other names are given by --skip %llu%s",
+        TSM_CSV_SHOWN(name), (unsigned long long)csv->layout.lines, tsm_buf_cstr(&option));
+    tsm_buf_release(&list);
+    tsm_buf_release(&option);
+    return rc;
+}
+
+static int check_columns(const struct tsm_csv *csv, const struct tsm_csv_table *t,
+                         struct tsm_err *err)
 {
     for (size_t i = 0; i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
@@ -289,10 +310,7 @@ static int check_columns(const struct tsm_csv_table *t, struct tsm_err *err)
             return tsm_err_set(err, TSM_EUSAGE, "csv: column '%.*s' cannot be a tag's name",
                                TSM_CSV_SHOWN(c->name));
         if (c->role > TSM_CSV_IGNORED && tsm_csv_column(t, c->name) != c)
-            return tsm_err_set(err, TSM_EUSAGE,
-                               "csv: two columns are named '%.*s': give other names by --columns, "
-                               "and --skip the header",
-                               TSM_CSV_SHOWN(c->name));
+            return refuse_twins(csv, t, c->name, err);
     }
     return TSM_OK;
 }
@@ -370,7 +388,7 @@ int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct ts
     if (rc == TSM_OK && !csv->opt->fields.n)
         assign_others(&a);
     if (rc == TSM_OK)
-        rc = check_columns(t, err);
+        rc = check_columns(csv, t, err);
     if (rc == TSM_OK) {
         number_fields(csv, t);
         rc = tsm_csv_find_series(csv, t, rows, err);

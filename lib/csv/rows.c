@@ -3,6 +3,7 @@
 #include "base/alloc.h"
 #include "csv/number.h"
 #include "csv/table.h"
+#include "csv/unit.h"
 #include "format/line_exact.h"
 #include "format/line_fit.h"
 #include "format/scan_bytes.h"
@@ -167,10 +168,32 @@ static bool make_plain(struct parsing *p, const struct tsm_csv_kind *k, struct t
     return tsm_csv_plain(cell, mark, number);
 }
 
+/* A number with the unit of its field, or with another prefix. */
+static enum reading read_amount(struct parsing *p, const struct tsm_csv_kind *k,
+                                const struct tsm_csv_amount *amount, struct tsm_field *f)
+{
+    struct tsm_csv_plain number;
+    struct tsm_csv_scale scale;
+    if (!tsm_csv_unit_scale(amount->unit, k->unit, &scale)) {
+        fault(p, "the unit of the column is ", k->unit);
+        fault(p, ", not ", amount->unit);
+        return WRONG;
+    }
+    if (!make_plain(p, k, tsm_str(amount->number, amount->n), &number))
+        return WRONG;
+    struct tsm_str plain = tsm_str(number.text, number.n);
+    if (scale.tens || scale.twos)
+        return f->type == TSM_FLOAT && tsm_csv_scaled(plain, scale, &f->value.f) ? VALUE : WRONG;
+    return read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f)
+               ? check_digits(p, k, plain, f)
+               : WRONG;
+}
+
 static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k,
                                  struct tsm_str cell, struct tsm_field *f)
 {
     struct tsm_csv_plain number;
+    struct tsm_csv_amount amount;
     cell = tsm_csv_trim(cell);
     if (cell.n == 0 || (p->csv->nnulls && tsm_csv_is_null(p->csv, cell)))
         return NO_VALUE;
@@ -182,6 +205,9 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
         return VALUE;
     } else if (tsm_csv_is_null(p->csv, cell)) {
         return NO_VALUE;
+    } else if (k->unit.n && !p->s.cause.len && tsm_csv_amount(cell, &amount) &&
+               read_amount(p, k, &amount, f) == VALUE) {
+        return VALUE;
     }
     if (p->s.cause.len == 0) {
         tsm_buf_printf(&p->s.cause, "invalid %s: ", tsm_type_name(f->type));
@@ -332,6 +358,7 @@ void tsm_csv_parse_rows(const struct tsm_csv *csv, struct tsm_csv_part *part)
     }
     part->outcome.used = part->text.n - p.s.rest.n;
     part->outcome.lines = p.s.lines;
+    memcpy(part->outcome.odd, p.s.odds, sizeof p.s.odds);
     tsm_buf_release(&message);
     tsm_buf_release(&p.key);
     tsm_csv_scan_end(&p.s);

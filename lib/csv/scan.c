@@ -106,6 +106,22 @@ static bool read_time(struct tsm_csv_scan *s)
            fault(s, cause, s->time_text);
 }
 
+/* Whether a row may have n cells, although the header has another number. */
+static bool may_differ(struct tsm_csv_scan *s, size_t n)
+{
+    const struct tsm_csv_table *t = s->table;
+    bool ended = s->rest.p[-1] == '\n';
+    s->odd = n > t->width ? TSM_CSV_LONG : ended ? TSM_CSV_SHORT : TSM_CSV_CUT;
+    if (t->fills && n < t->width && (ended || n >= t->nlast) &&
+        (t->times_known || tsm_csv_line_kind(s) >= TSM_CSV_UNTIMED)) {
+        s->odd = TSM_CSV_ODD_KINDS;
+        return true;
+    }
+    tsm_buf_printf(&s->cause, "%s columns than the header's %zu", n < t->width ? "fewer" : "more",
+                   t->width);
+    return false;
+}
+
 static bool read_row(struct tsm_csv_scan *s, struct tsm_str *text)
 {
     const struct tsm_csv_table *t = s->table;
@@ -114,29 +130,16 @@ static bool read_row(struct tsm_csv_scan *s, struct tsm_str *text)
                        t->encoding ? t->encoding : "UTF-8", t->encoding ? "" : ", as WINDOWS-1252");
         return false;
     }
-    size_t n = tsm_csv_split(*text, t->shape.separator, t->trim, s->arena, s->cells, t->ncolumns);
+    size_t n = tsm_csv_split(*text, t->shape.separator, t->trim, s->arena, s->cells, t->width);
     if (n == 0)
         return fault(s, "wrong quotes", TSM_STR(""));
-    if (n < t->nneeded || n > t->ncolumns) {
-        tsm_buf_printf(&s->cause, "%s columns than the header's %zu",
-                       n < t->ncolumns ? "fewer" : "more", t->ncolumns);
+    if ((n < t->nneeded || n > t->width) && !may_differ(s, n))
         return false;
-    }
     for (; n < t->ncolumns; n++)
         s->cells[n] = tsm_str(text->p, 0);
-    for (size_t i = 0; (t->presets || t->guarded) && i < n; i++) {
-        if (t->guarded)
-            s->cells[i] = tsm_csv_unguard(s->cells[i]);
-        if (s->cells[i].n == 0 && t->columns[i].preset.n)
-            s->cells[i] = t->columns[i].preset;
-    }
-    return read_time(s);
-}
-
-static bool is_annotation(struct tsm_str record)
-{
-    return tsm_str_starts(record, TSM_STR("#datatype")) ||
-           tsm_str_starts(record, TSM_STR("#group")) || tsm_str_starts(record, TSM_STR("#default"));
+    for (size_t i = 0; t->guarded && i < n; i++)
+        s->cells[i] = tsm_csv_unguard(s->cells[i]);
+    return (!t->presets || tsm_csv_follow_annotations(s)) && read_time(s);
 }
 
 static bool is_blank(struct tsm_str record, char separator)
@@ -158,15 +161,31 @@ static bool is_header(struct tsm_csv_scan *s, struct tsm_str text)
     if (!memmem(text.p, text.n, name.p, name.n))
         return false;
     struct tsm_arena arena = {0};
-    struct tsm_str *cells = tsm_arena_alloc(&arena, (text.n + 1) * sizeof *cells);
-    size_t n = tsm_csv_split(text, t->shape.separator, true, &arena, cells, text.n + 1);
+    size_t n;
+    const struct tsm_str *cells = tsm_csv_split_all(&t->shape, text, true, &arena, &n);
+    n = cells ? n : 0;
     bool named = false, other = n < 2 || (n == t->ncolumns && cells[t->time].n == 0);
     for (size_t i = 0; i < n; i++) {
-        named |= tsm_str_eq(cells[i], name);
+        struct tsm_str cell = cells[i];
+        named |= tsm_str_eq(tsm_csv_is_typed(cell) ? tsm_csv_take_until(&cell, '|') : cell, name);
         other |= tsm_csv_resembles_time(cells[i]);
     }
     tsm_arena_release(&arena);
     return named && !other;
+}
+
+/* Counts a record that is no row. */
+static bool passes_over(struct tsm_csv_scan *s)
+{
+    enum tsm_csv_odd kind = tsm_csv_line_kind(s);
+    bool passes = kind <= s->table->skips;
+    kind = kind == TSM_CSV_ODD_KINDS ? s->odd : kind;
+    if (kind != TSM_CSV_ODD_KINDS) {
+        struct tsm_csv_odd_lines *odd = &s->odds[kind];
+        ++*(passes ? &odd->passed : &odd->rejected);
+        odd->first = odd->first ? odd->first : s->line;
+    }
+    return passes;
 }
 
 enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
@@ -181,14 +200,18 @@ enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
         tsm_buf_reset(&s->cause);
         if (text.n == 0)
             continue;
+        s->odd = TSM_CSV_ODD_KINDS;
         if (read_row(s, &text))
             return TSM_CSV_ROW;
         text = tsm_csv_after_mark(text);
         if (is_blank(text, t->shape.separator) ||
             (t->maker != TSM_CSV_FLUX && tsm_str_eq(tsm_csv_after_mark(s->record), t->header)))
             continue;
-        if (!is_annotation(text) && !is_header(s, text))
+        if (!tsm_csv_is_annotation(text) && !is_header(s, text)) {
+            if (passes_over(s))
+                continue;
             return TSM_CSV_BAD;
+        }
         s->rest = before;
         s->lines -= lines;
         return TSM_CSV_HEADER;

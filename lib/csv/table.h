@@ -31,6 +31,11 @@ struct tsm_csv_column {
     enum tsm_csv_role annotated;
     enum tsm_type type;      /* TSM_NONE: nothing */
     struct tsm_str preset;   /* stands for an empty cell */
+    struct tsm_str template; /* makes the cell from others */
+    enum { TSM_CSV_AS_USUAL, TSM_CSV_MARKED, TSM_CSV_TRUTH, TSM_CSV_DURATION } spelling;
+    struct tsm_str format;   /* of that spelling */
+    const char *time_format; /* as for strptime(3), or NULL */
+
     uint64_t bit;            /* of the name, in sets of fields */
     bool listed, stored;     /* as a field: by --fields; in the measurement */
     bool promoted;           /* to a tag, because rows would clash */
@@ -47,7 +52,10 @@ struct tsm_csv_kind {
     unsigned known; /* bits of csv/known.h */
     /* The decimal mark by which 1.234 is read, and 1,234; 0: such a cell is ambiguous. */
     char point_by, comma_by;
-    bool takes_commas; /* 1,5 is a number */
+    bool takes_commas;   /* 1,5 is a number */
+    struct tsm_str unit; /* that its numbers may have */
+    bool unit_found;     /* in the cells; else it was given */
+    bool dropped;        /* while the type was open, many plain words were taken for no value */
     bool unmarked; /* no cell had either mark so far: the three above are decided by the first */
     bool hasty;    /* it has strings because of its first few cells */
     bool told;     /* of that; only for the thread that settles */
@@ -66,6 +74,11 @@ struct tsm_csv_table {
     struct tsm_str header; /* its record; empty: the options name the columns */
     struct tsm_csv_column *columns;
     size_t ncolumns, nneeded; /* a row may lack the unnamed columns at the end */
+    size_t width;             /* the columns that have cells; annotations make the others */
+    bool has_short;           /* rows, in the sample */
+    bool fills;               /* a row may lack named columns, too */
+    size_t nlast;             /* then a row without a line end needs so many cells */
+    enum tsm_csv_odd skips;   /* lines up to this kind are passed over */
     struct tsm_map names;
     enum tsm_csv_maker maker;
     bool trim, presets;
@@ -129,7 +142,10 @@ struct tsm_csv {
     struct tsm_csv_kind **kinds;
     size_t nkinds, capkinds;
     bool point_seen, comma_seen; /* as the decimal mark of some column */
+    bool quoted_commas;          /* also although commas separate the cells */
     unsigned nulls_seen;         /* a bit for each of the usual words */
+    struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
+    bool told_of_sentinel;
     bool awaits_header;
     struct tsm_buf preface; /* annotations of the header that is awaited */
     unsigned hints;
@@ -167,6 +183,9 @@ struct tsm_csv_scan {
     int64_t time, later;      /* if the table's times are known */
     struct tsm_buf cause;     /* of a bad row */
 
+    enum tsm_csv_odd odd;                             /* what its number of cells makes it */
+    struct tsm_csv_odd_lines odds[TSM_CSV_ODD_KINDS]; /* so far, passed over or bad */
+
     struct tsm_buf text, key;
     struct tsm_recoder recoder;
 };
@@ -184,11 +203,30 @@ struct tsm_str tsm_csv_unguard(struct tsm_str text);
 /* NULL: there is none. Blanks around the name do not count unless they tell columns apart. */
 struct tsm_csv_column *tsm_csv_column(const struct tsm_csv_table *t, struct tsm_str name);
 
+/* ---- odd.c ---- */
+
+/* What the record is, if it is no row: up to TSM_CSV_UNTIMED, or none of the kinds. */
+enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s);
+/* Decides what happens to odd lines. It needs t->width and t->nneeded, and may raise the first. */
+void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
+void tsm_csv_tell_of_odd_lines(struct tsm_csv *csv);
+
+/* ---- annotation.c ---- */
+
+bool tsm_csv_is_annotation(struct tsm_str record);
+/* Whether a name has a type, as "room|tag"; takes that off the column's name. */
+bool tsm_csv_is_typed(struct tsm_str name);
+void tsm_csv_take_typed(struct tsm_csv_table *t, struct tsm_csv_column *c);
+/* The cells of a comment. t->columns has room for one more. */
+void tsm_csv_take_annotation(struct tsm_csv_table *t, struct tsm_str *cells, size_t n);
+/* Fills in and rewrites the cells of a row. False: it is bad. */
+bool tsm_csv_follow_annotations(struct tsm_csv_scan *s);
+
 /* ---- header.c, time_column.c, roles.c: make a table, in this order ---- */
 
 /* `at` is where the header's record begins in text. */
 int tsm_csv_read_header(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str text,
-                        size_t at, struct tsm_err *err);
+                        size_t at, struct tsm_str rows, struct tsm_err *err);
 /* rows: a sample. csv->table is the table before. */
 int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                       struct tsm_err *err);
@@ -216,8 +254,11 @@ static inline bool tsm_csv_has_mark(struct tsm_str cell)
 
 /* Whether a cell without blanks around it is a word for "no value". */
 bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell);
-/* The bit of a usual word, else 0. *plain: the word is also ordinary text, as "none". */
-unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell, bool *plain);
+enum {
+    TSM_CSV_PLAIN_NULLS = 0xfc00
+}; /* the bits of those that are also ordinary text, as "none" */
+/* The bit of a usual word, else 0. */
+unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell);
 /* Appends the usual words that were met, separated by commas. */
 void tsm_csv_nulls_seen(const struct tsm_csv *csv, struct tsm_buf *out);
 

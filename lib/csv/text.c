@@ -39,15 +39,38 @@ bool tsm_csv_take_name(struct tsm_str *list, struct tsm_arena *a, struct tsm_str
     return true;
 }
 
+struct tsm_str tsm_csv_take_until(struct tsm_str *text, char c)
+{
+    const struct tsm_str all = *text;
+    const char *at = all.n ? memchr(all.p, c, all.n) : NULL;
+    *text = at ? tsm_str(at + 1, (size_t)(all.p + all.n - at - 1)) : TSM_STR("");
+    return at ? tsm_str(all.p, (size_t)(at - all.p)) : all;
+}
+
+bool tsm_csv_is_among(struct tsm_str word, struct tsm_str list, char separator)
+{
+    while (list.n)
+        if (tsm_str_eq(tsm_csv_take_until(&list, separator), word))
+            return true;
+    return false;
+}
+
+struct tsm_str tsm_csv_split_unit(struct tsm_str *name)
+{
+    const struct tsm_str all = *name;
+    const char *colon = all.n ? memrchr(all.p, ':', all.n) : NULL;
+    if (!colon)
+        return TSM_STR("");
+    name->n = (size_t)(colon - all.p);
+    return tsm_str(colon + 1, all.n - name->n - 1);
+}
+
 enum tsm_type tsm_csv_split_type(struct tsm_str *name)
 {
-    const char *colon = name->n ? memrchr(name->p, ':', name->n) : NULL;
-    if (!colon)
-        return TSM_NONE;
-    struct tsm_str word = tsm_str(colon + 1, (size_t)(name->p + name->n - colon - 1));
+    struct tsm_str before = *name, word = tsm_csv_split_unit(&before);
     for (enum tsm_type t = TSM_FLOAT; t < TSM_TYPES; t++) {
         if (tsm_str_eq(word, tsm_str_of(tsm_type_name(t)))) {
-            name->n = (size_t)(colon - name->p);
+            *name = before;
             return t;
         }
     }

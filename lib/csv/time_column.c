@@ -275,7 +275,11 @@ int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_s
     struct tsm_csv_time_sample s = {.csv = csv, .t = t, .rows = rows};
     t->times = csv->opt->times;
     t->times.zones = csv->zones;
-    int rc = inherit(t, csv->table) ? TSM_OK : find(&s, err);
+    for (size_t i = 0; i < t->ncolumns && !t->times.format; i++)
+        if (!csv->opt->time.n || tsm_csv_is_listed(csv->opt->time, t->columns[i].name))
+            t->times.format = t->columns[i].time_format;
+    bool stated = t->times.format != csv->opt->times.format;
+    int rc = !stated && inherit(t, csv->table) ? TSM_OK : find(&s, err);
     tsm_arena_release(&s.arena);
     t->times.unit = t->times.unit ? t->times.unit : 1;
     t->times_known = true;

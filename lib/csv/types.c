@@ -5,17 +5,23 @@
  * better than a string field that no function can use. Words for "no value" count for neither side,
  * and in a column of text they are text.
  */
+#include <math.h>
+
 #include "base/alloc.h"
 #include "csv/number.h"
 #include "csv/table.h"
+#include "csv/unit.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
 
-enum { ENOUGH = 100 }; /* plain words and nothing else: the column has text */
+enum {
+    ENOUGH = 100, /* cells, for a hint */
+    WORDS = 4,    /* different ones among numbers, which may all mean "no value" */
+};
 
 struct tsm_csv_tally {
     size_t forms[TSM_CSV_NUMBER_FORMS];
-    size_t numbers, booleans, letters, texts, nulls, plain_words, empty_texts;
+    size_t numbers, booleans, letters, texts, nulls, empty_texts;
     size_t integers, unsigneds; /* with the suffix of line protocol */
     size_t fractions[2];        /* by the decimal point, and by the comma */
     size_t marked;              /* these, and 3.0 */
@@ -25,6 +31,17 @@ struct tsm_csv_tally {
     struct tsm_str example[TSM_CSV_NUMBER_FORMS], rounded, zeros;
     unsigned words;
     bool any_mark;
+    struct tsm_str text[WORDS];
+    size_t ntexts;                       /* different ones, up to WORDS + 1 */
+    size_t nonzero, hundreds, thousands; /* the last two have no mark: 950, 1200 */
+    size_t comma_fractions;              /* 1,5 but not 1.234.567 */
+    bool padded;                         /* 1,05 is no list */
+    struct tsm_str sentinel;             /* -9999 */
+    struct {
+        size_t n; /* texts that have the unit of the first, but for its prefix */
+        struct tsm_str first, unit, scaled; /* the last: a cell with another prefix */
+        bool measured;                      /* one of them is unlike a name, as 15min and 3A are */
+    } amounts;
 };
 
 /* ---- counting -------------------------------------------------------------------------------- */
@@ -64,6 +81,20 @@ static bool has_fraction(struct tsm_str plain)
            memchr(plain.p, 'E', plain.n);
 }
 
+/* What may speak against a reading of the column. */
+static void count_signs(struct tsm_csv_tally *n, struct tsm_str cell, enum tsm_csv_number_form form,
+                        double v)
+{
+    const char *comma = form == TSM_CSV_COMMA ? memchr(cell.p, ',', cell.n) : NULL;
+    n->nonzero += v != 0;
+    n->hundreds += form == TSM_CSV_UNMARKED && fabs(v) >= 100 && fabs(v) < 1000;
+    n->thousands += form == TSM_CSV_UNMARKED && fabs(v) >= 1000;
+    n->comma_fractions += comma != NULL;
+    n->padded |= comma && cell.p + cell.n - comma > 2 && comma[1] == '0';
+    if (v == -999 || v == -9999 || v == -99999 || v == -999.9 || v == -9999.9)
+        n->sentinel = cell;
+}
+
 static bool count_number(struct tsm_csv_tally *n, struct tsm_str cell)
 {
     struct tsm_csv_plain number;
@@ -78,6 +109,7 @@ static bool count_number(struct tsm_csv_tally *n, struct tsm_str cell)
     if (!tsm_parse_float(plain, &v) || (s.n < cell.n && (marked || number.groups)))
         return false;
     n->numbers++;
+    count_signs(n, cell, form, v);
     n->integers += suffix == 'i';
     n->unsigneds += suffix == 'u';
     n->negative += v < 0;
@@ -99,8 +131,50 @@ static bool count_number(struct tsm_csv_tally *n, struct tsm_str cell)
     return true;
 }
 
-static void count(const struct tsm_csv *csv, struct tsm_csv_tally *n, struct tsm_str cell)
+static void count_amount(struct tsm_csv_tally *n, struct tsm_str cell)
 {
+    struct tsm_csv_amount a;
+    struct tsm_csv_scale scale;
+    if (n->texts > 2 * n->amounts.n + ENOUGH || !tsm_csv_amount(cell, &a))
+        return;
+    if (a.joined && tsm_csv_unit_scale(a.unit, TSM_CSV_ONE, &scale))
+        a.unit = TSM_CSV_ONE;
+    if (!n->amounts.n) {
+        n->amounts.first = cell;
+        n->amounts.unit = a.unit;
+    }
+    if (!tsm_csv_unit_scale(a.unit, n->amounts.unit, &scale))
+        return;
+    n->amounts.n++;
+    n->amounts.scaled = scale.tens || scale.twos ? cell : n->amounts.scaled;
+    n->amounts.measured |= !a.joined || tsm_csv_has_mark(cell) ||
+                           (n->ntexts > WORDS && (a.unit.n > 1 || strchr("WV", a.unit.p[0])));
+}
+
+static void note_text(struct tsm_csv_tally *n, struct tsm_str cell)
+{
+    size_t i = 0;
+    if (n->ntexts > WORDS)
+        return;
+    while (i < n->ntexts && !tsm_str_eq(n->text[i], cell))
+        i++;
+    if (i == n->ntexts && n->ntexts++ < WORDS)
+        n->text[i] = cell;
+}
+
+static struct tsm_str without_unit(const struct tsm_csv_kind *k, struct tsm_str cell,
+                                   struct tsm_arena *arena)
+{
+    struct tsm_csv_amount a;
+    struct tsm_csv_scale scale;
+    bool has = k->unit.n && tsm_csv_amount(cell, &a) && tsm_csv_unit_scale(a.unit, k->unit, &scale);
+    return has ? tsm_arena_str(arena, tsm_str(a.number, a.n)) : cell;
+}
+
+static void count(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str cell,
+                  struct tsm_arena *arena)
+{
+    struct tsm_csv_tally *n = k->tally;
     bool truth;
     n->any_mark |= tsm_csv_has_mark(cell);
     n->empty_texts += csv->table->empty_text && tsm_csv_is_empty_text(cell);
@@ -109,13 +183,14 @@ static void count(const struct tsm_csv *csv, struct tsm_csv_tally *n, struct tsm
     if (cell.n == 0)
         return;
     if (tsm_csv_is_null(csv, cell)) {
-        bool plain;
         n->nulls++;
-        n->words |= tsm_csv_null_bit(csv, cell, &plain);
-        n->plain_words += plain;
+        n->words |= tsm_csv_null_bit(csv, cell);
     } else if (tsm_line_boolean(cell, &truth)) {
         ++*(cell.n > 1 ? &n->booleans : &n->letters);
-    } else if (!count_number(n, cell)) {
+        note_text(n, cell);
+    } else if (!count_number(n, without_unit(k, cell, arena))) {
+        note_text(n, cell);
+        count_amount(n, cell);
         n->units += n->texts++ < ENOUGH && is_number_and_more(cell);
         if (!n->example[TSM_CSV_NO_NUMBER].n)
             n->example[TSM_CSV_NO_NUMBER] = cell;
@@ -151,14 +226,15 @@ static bool has_numbers(const struct tsm_csv *csv, const struct tsm_csv_kind *k)
         return tsm_type_is_number(k->type);
     if (!n->numbers || knows_only(k, TSM_STRING) || (knows(k, TSM_STRING) && others(n)))
         return false;
-    return knows_numbers(k) ||
-           (n->numbers >= others(n) && (n->lists < n->numbers || csv->opt->decimal == ','));
+    return knows_numbers(k) || (n->numbers >= others(n) &&
+                                (n->lists < n->numbers || k->unit.n || csv->opt->decimal == ','));
 }
 
 /* Where commas separate cells, "1,2" may well be a list. */
 static bool refuses_commas(const struct tsm_csv *csv)
 {
-    return csv->opt->decimal == '.' || (!csv->opt->decimal && csv->table->shape.separator == ',');
+    return csv->opt->decimal == '.' ||
+           (!csv->opt->decimal && !csv->quoted_commas && csv->table->shape.separator == ',');
 }
 
 static bool has_commas(const struct tsm_csv_tally *n)
@@ -213,11 +289,84 @@ static enum tsm_type type_of_others(const struct tsm_csv_kind *k)
     return boolean && !knows_only(k, TSM_STRING) ? TSM_BOOLEAN : TSM_STRING;
 }
 
+/* Appends " --option LIST", with one more item than the user has given. */
+static void add_item(struct tsm_buf *out, const char *option, struct tsm_str given,
+                     struct tsm_str name, struct tsm_str value)
+{
+    struct tsm_buf list = {0};
+    tsm_buf_str(&list, given);
+    tsm_csv_add_name(&list, name);
+    tsm_buf_byte(&list, ':');
+    tsm_buf_str(&list, value);
+    tsm_csv_add_option(out, option, tsm_buf_view(&list));
+    tsm_buf_release(&list);
+}
+
+static void add_nulls(const struct tsm_csv *csv, struct tsm_buf *out, const struct tsm_str *words,
+                      size_t n)
+{
+    struct tsm_buf list = {0};
+    tsm_buf_str(&list, csv->opt->nulls);
+    for (size_t i = 0; i < n && i < WORDS; i++)
+        tsm_csv_add_name(&list, words[i]);
+    tsm_csv_add_option(out, "null", tsm_buf_view(&list));
+    tsm_buf_release(&list);
+}
+
+static void begin_message(struct tsm_buf *out, const struct tsm_csv_kind *k, struct tsm_str cell,
+                          const char *what)
+{
+    tsm_buf_printf(out, "'%.*s' has cells as '%.*s'%s", TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(cell),
+                   what);
+}
+
 static void hint(struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str cell,
                  const char *what, const char *type)
 {
-    tsm_csv_tell(csv, TSM_CSV_HINT, 0, "'%.*s' has cells as '%.*s'%s --types '%.*s:%s'",
-                 TSM_CSV_SHOWN(k->name), TSM_CSV_SHOWN(cell), what, TSM_CSV_SHOWN(k->name), type);
+    struct tsm_buf text = {0};
+    begin_message(&text, k, cell, what);
+    if (type)
+        add_item(&text, "types", csv->opt->types, k->name, tsm_str_of(type));
+    tsm_csv_tell(csv, TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
+static bool has_amounts(const struct tsm_csv_tally *n)
+{
+    return n->amounts.n && 10 * n->amounts.n >= 9 * others(n);
+}
+
+/* Tells how the texts of a column become numbers, or no values. False: there is nothing to say. */
+static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    const struct tsm_csv_tally *n = k->tally;
+    struct tsm_buf what = {0};
+    bool amounts = has_amounts(n) && !k->unit.n && !knows(k, TSM_STRING);
+    if (!amounts && (k->given || k->type == TSM_STRING || !n->ntexts ||
+                     !(n->texts || tsm_type_is_number(k->type))))
+        return false;
+    if (amounts) {
+        tsm_buf_puts(&what, ", which are no plain numbers; for numbers give");
+        add_item(&what, "units", csv->opt->units, k->name, n->amounts.unit);
+    } else {
+        tsm_buf_puts(&what, " among its numbers; if they mean no value, give");
+        add_nulls(csv, &what, n->text, n->ntexts);
+    }
+    tsm_buf_puts(&what, k->given ? "" : "; for text give");
+    hint(csv, k, amounts ? n->amounts.first : n->text[0], tsm_buf_cstr(&what),
+         k->given ? NULL : "string");
+    tsm_buf_release(&what);
+    return true;
+}
+
+static void tell_of_sentinel(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    struct tsm_buf what = {0};
+    tsm_buf_puts(&what, ", which are stored as numbers; if they mean no value, give");
+    add_nulls(csv, &what, &k->tally->sentinel, 1);
+    hint(csv, k, k->tally->sentinel, tsm_buf_cstr(&what), NULL);
+    tsm_buf_release(&what);
+    csv->told_of_sentinel = true;
 }
 
 static struct tsm_str some_number(const struct tsm_csv_tally *n)
@@ -257,28 +406,92 @@ static void tell_doubts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
         hint(csv, k, n->example[TSM_CSV_NO_NUMBER],
              ", which are no plain numbers, and is stored as strings; if that is right, give",
              "string");
-    else if (k->type != TSM_STRING && n->texts)
-        hint(csv, k, n->example[TSM_CSV_NO_NUMBER],
-             " among its numbers; name such words by --null, or store text by", "string");
     else if (k->type == TSM_FLOAT && n->rounded.n)
         hint(csv, k, n->rounded, ", which a float rounds; all digits are kept by", "string");
     else if (k->type != TSM_STRING && n->zeros.n)
         hint(csv, k, n->zeros, "; the zeros before them are kept by", "string");
-    if (k->type == TSM_FLOAT)
-        tell_of_points(csv, k);
+    else if (k->type != TSM_STRING && n->sentinel.n && !csv->told_of_sentinel)
+        tell_of_sentinel(csv, k);
 }
 
-static int check_marks(const struct tsm_csv_kind *k, struct tsm_err *err)
+/* 950 beside 1.200, and neither 1200 nor 1.2 */
+static bool suggests_thousands(const struct tsm_csv *csv, const struct tsm_csv_tally *n)
+{
+    return n->forms[TSM_CSV_EITHER_POINT] && n->hundreds && !n->thousands && !csv->point_seen &&
+           !csv->comma_seen && !csv->opt->decimal &&
+           (csv->table->shape.separator != ',' || n->forms[TSM_CSV_EITHER_POINT] >= ENOUGH / 5);
+}
+
+/* Says what the sample has against the usual reading of a column. True: it may also be text. */
+static bool find_objection(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                           struct tsm_buf *out)
+{
+    const struct tsm_csv_tally *n = k->tally;
+    const bool numbers = has_numbers(csv, k);
+    if (numbers && suggests_thousands(csv, n)) {
+        begin_message(out, k, n->example[TSM_CSV_EITHER_POINT],
+                      " among whole numbers below 1000, so the point may mark thousands: say which "
+                      "mark is before a fraction, by --decimal , or --decimal .");
+    } else if (numbers && refuses_commas(csv) && !csv->opt->decimal && !n->forms[TSM_CSV_POINT] &&
+               n->comma_fractions >= (n->forms[TSM_CSV_EITHER_COMMA] ? 1 : 3) && !n->texts) {
+        begin_message(out, k, n->example[TSM_CSV_COMMA], ": for numbers give --decimal ,");
+        return true;
+    } else if (has_amounts(n) && n->amounts.scaled.n && n->amounts.measured && !k->unit.n &&
+               !numbers) {
+        begin_message(out, k, n->amounts.first, "");
+        tsm_buf_printf(out, " and '%.*s': to convert them to one unit give",
+                       TSM_CSV_SHOWN(n->amounts.scaled));
+        add_item(out, "units", csv->opt->units, k->name, tsm_csv_base_unit(n->amounts.unit));
+        return true;
+    } else if (!numbers && n->marked + n->forms[TSM_CSV_EITHER_POINT] >= 5 && n->ntexts &&
+               n->ntexts <= 2) {
+        begin_message(out, k, n->text[0], " among its numbers: if they mean no value, give");
+        add_nulls(csv, out, n->text, n->ntexts);
+        return true;
+    }
+    return false;
+}
+
+static int check_reading(const struct tsm_csv *csv, const struct tsm_csv_kind *k,
+                         struct tsm_err *err)
+{
+    struct tsm_buf text = {0};
+    if (!err || knows(k, TSM_STRING) || csv->table->maker)
+        return TSM_OK;
+    if (find_objection(csv, k, &text) && !k->given) {
+        tsm_buf_puts(&text, " or for text");
+        add_item(&text, "types", csv->opt->types, k->name, TSM_STR("string"));
+    }
+    int rc = text.len ? tsm_err_set(err, TSM_EUSAGE, "csv: %s", tsm_buf_cstr(&text)) : TSM_OK;
+    tsm_buf_release(&text);
+    return rc;
+}
+
+static int check_marks(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_err *err)
 {
     const struct tsm_csv_tally *n = k->tally;
     struct tsm_str cell = !k->comma_by ? n->example[TSM_CSV_EITHER_COMMA] : TSM_STR("");
     cell = !cell.n && !k->point_by ? n->example[TSM_CSV_EITHER_POINT] : cell;
     if (!cell.n || !err || (n->forms[TSM_CSV_POINT] && n->forms[TSM_CSV_COMMA]))
         return TSM_OK;
+    bool comma = csv->table->shape.separator != ',' &&
+                 (csv->comma_seen ? !csv->point_seen : !n->hundreds);
     return tsm_err_set(err, TSM_EUSAGE,
                        "csv: %.*s in '%.*s' may have a fraction or thousands: say which mark is "
-                       "before a fraction, by --decimal . or --decimal ,",
-                       TSM_CSV_SHOWN(cell), TSM_CSV_SHOWN(k->name));
+                       "before a fraction, by --decimal %c or --decimal %c",
+                       TSM_CSV_SHOWN(cell), TSM_CSV_SHOWN(k->name), comma ? ',' : '.',
+                       comma ? '.' : ',');
+}
+
+static void tell_of_dropped(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    struct tsm_buf option = {0};
+    add_item(&option, "types", csv->opt->types, k->name, TSM_STR("string"));
+    tsm_csv_tell(csv, TSM_CSV_FAILURE, 0,
+                 "'%.*s' turns out to have text, but its first words were taken for \"no value\"; "
+                 "to store them, load the file again with%s",
+                 TSM_CSV_SHOWN(k->name), tsm_buf_cstr(&option));
+    tsm_buf_release(&option);
 }
 
 static int decide(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete, struct tsm_err *err)
@@ -292,23 +505,27 @@ static int decide(struct tsm_csv *csv, struct tsm_csv_kind *k, bool complete, st
         }
         return TSM_OK;
     }
-    if (!n->numbers && !others(n)) {
-        bool words = n->nulls && n->plain_words == n->nulls && (complete || n->nulls >= ENOUGH) &&
-                     !(k->known & ~(unsigned)TSM_CSV_KNOWN_TAG);
-        if (k->given || !(words || (knows_only(k, TSM_STRING) && n->nulls + n->empty_texts))) {
-            csv->nulls_seen |= n->words;
-            return TSM_OK;
-        }
+    if (!n->numbers && !others(n) && !(knows_only(k, TSM_STRING) && n->nulls + n->empty_texts)) {
+        csv->nulls_seen |= n->words;
+        k->dropped |= n->nulls >= ENOUGH && (n->words & TSM_CSV_PLAIN_NULLS);
+        return TSM_OK;
     }
+    int rc = check_reading(csv, k, err);
+    if (rc != TSM_OK)
+        return rc;
     if (numbers)
         decide_marks(csv, k);
     if (numbers && !k->given && !k->takes_commas && 2 * n->forms[TSM_CSV_COMMA] > n->numbers)
         numbers = false;
-    int rc = numbers ? check_marks(k, err) : TSM_OK;
+    rc = numbers ? check_marks(csv, k, err) : TSM_OK;
     if (!k->given)
         k->type = numbers ? type_of_numbers(k) : type_of_others(k);
-    if (!k->given && rc == TSM_OK)
+    if (rc == TSM_OK && !tell_of_texts(csv, k) && !k->given)
         tell_doubts(csv, k);
+    if (rc == TSM_OK && k->type == TSM_FLOAT && !k->given)
+        tell_of_points(csv, k);
+    if (k->dropped && k->type == TSM_STRING)
+        tell_of_dropped(csv, k);
     csv->nulls_seen |= k->type == TSM_STRING ? 0 : n->words;
     k->hasty = k->type == TSM_STRING && !k->known && !complete && !n->numbers && others(n) < 5;
     tsm_csv_known_add(csv->context.known, k->measurement, k->name, 1u << k->type);
@@ -323,8 +540,56 @@ static void note_marks(struct tsm_csv *csv, struct tsm_csv_kind *const *kinds, s
     for (size_t i = 0; i < n; i++)
         csv->point_seen |= has_numbers(csv, kinds[i]) && kinds[i]->tally->forms[TSM_CSV_POINT] &&
                            !has_commas(kinds[i]->tally);
+    for (size_t i = 0; i < n && !csv->point_seen && !csv->decisions && !csv->table->maker; i++) {
+        const struct tsm_csv_tally *tally = kinds[i]->tally;
+        csv->quoted_commas |= has_numbers(csv, kinds[i]) && tally->comma_fractions &&
+                              (kinds[i]->unit.n || (tally->padded && tally->numbers > 1));
+    }
     for (size_t i = 0; i < n && !refuses_commas(csv); i++)
         csv->comma_seen |= has_numbers(csv, kinds[i]) && has_commas(kinds[i]->tally);
+}
+
+/* ---- units ----------------------------------------------------------------------------------- */
+
+/* Takes the unit that all numbers of a column have; 0 needs none. A database writes no units. */
+static bool decide_unit(struct tsm_csv *csv, struct tsm_csv_kind *k)
+{
+    const struct tsm_csv_tally *n = k->tally;
+    bool wanted = k->given || knows_numbers(k);
+    if (k->decided || k->unit.n || !has_amounts(n) || n->nonzero || n->amounts.scaled.n ||
+        !tsm_csv_base_unit(n->amounts.unit).n)
+        return false;
+    if (!wanted && (!n->amounts.measured || knows(k, TSM_STRING) || csv->table->maker))
+        return false;
+    k->unit_found = true;
+    k->unit = tsm_arena_str(&csv->arena, n->amounts.unit);
+    hint(csv, k, n->amounts.first, ": the numbers are stored without the unit", NULL);
+    return true;
+}
+
+static struct tsm_str given_unit(struct tsm_csv *csv, struct tsm_str field)
+{
+    struct tsm_arena arena = {0};
+    struct tsm_str found = {0};
+    for (struct tsm_str list = csv->opt->units, name; tsm_csv_take_name(&list, &arena, &name);) {
+        struct tsm_str unit = tsm_csv_split_unit(&name);
+        if (tsm_str_eq(name, field))
+            found = tsm_arena_str(&csv->arena, tsm_csv_trim(unit));
+    }
+    tsm_arena_release(&arena);
+    return found;
+}
+
+static int check_given_units(struct tsm_csv *csv, struct tsm_err *err)
+{
+    for (struct tsm_str list = csv->opt->units, name;
+         tsm_csv_take_name(&list, &csv->arena, &name);) {
+        tsm_csv_split_unit(&name);
+        if (!csv->table->maker && !tsm_csv_column(csv->table, name))
+            return tsm_err_set(err, TSM_EUSAGE, "csv: no column '%.*s' for --units",
+                               TSM_CSV_SHOWN(name));
+    }
+    return TSM_OK;
 }
 
 /* ---- kinds ----------------------------------------------------------------------------------- */
@@ -346,6 +611,7 @@ static struct tsm_csv_kind *kind_of(struct tsm_csv *csv, struct tsm_str measurem
             .measurement = tsm_str(kept.p + kept.n - name.n - measurement.n, measurement.n),
             .name = tsm_str(kept.p + kept.n - name.n, name.n),
             .type = type,
+            .unit = given_unit(csv, name),
             .given = type != TSM_NONE,
             .decided = type == TSM_STRING || type == TSM_BOOLEAN,
         };
@@ -386,14 +652,15 @@ static struct tsm_csv_kind **kinds_of_row(struct tsm_csv *csv, struct tsm_csv_sc
     return kinds;
 }
 
-int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err)
+/* Returns the kinds that have got a tally, which is in the arena. The caller frees the array. */
+static struct tsm_csv_kind **count_rows(struct tsm_csv *csv, struct tsm_str rows,
+                                        struct tsm_arena *arena, size_t *n)
 {
-    struct tsm_arena arena = {0};
     struct tsm_csv_kind **open = NULL;
-    size_t n = 0, cap = 0;
+    size_t cap = 0;
     struct tsm_csv_scan s;
-    int rc = TSM_OK;
-    tsm_csv_scan_begin(&s, csv->table, rows, &arena);
+    *n = 0;
+    tsm_csv_scan_begin(&s, csv->table, rows, arena);
     for (enum tsm_csv_step step; (step = tsm_csv_scan_next(&s)) && step != TSM_CSV_HEADER;) {
         struct tsm_csv_kind **kinds = step == TSM_CSV_ROW ? kinds_of_row(csv, &s) : NULL;
         for (size_t i = 0; kinds && i < csv->table->ncolumns; i++) {
@@ -402,13 +669,33 @@ int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struc
                 (s.cells[i].n == 0 && !tsm_csv_is_empty_text(s.cells[i])))
                 continue;
             if (!k->tally) {
-                k->tally = tsm_arena_calloc(&arena, sizeof *k->tally);
+                k->tally = tsm_arena_calloc(arena, sizeof *k->tally);
                 /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
-                TSM_GROW(open, n + 1, cap);
-                open[n++] = k;
+                TSM_GROW(open, *n + 1, cap);
+                open[(*n)++] = k;
             }
-            count(csv, k->tally, s.cells[i]);
+            count(csv, k, s.cells[i], arena);
         }
+    }
+    tsm_csv_scan_end(&s);
+    return open;
+}
+
+int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struct tsm_err *err)
+{
+    struct tsm_arena arena = {0};
+    size_t n;
+    bool units = false;
+    int rc = err ? check_given_units(csv, err) : TSM_OK;
+    struct tsm_csv_kind **open = count_rows(csv, rows, &arena, &n);
+    for (size_t i = 0; i < n; i++)
+        units |= decide_unit(csv, open[i]);
+    if (units) { /* some texts are numbers now */
+        for (size_t i = 0; i < n; i++)
+            open[i]->tally = NULL;
+        tsm_free(open);
+        tsm_arena_release(&arena);
+        open = count_rows(csv, rows, &arena, &n);
     }
     note_marks(csv, open, n);
     for (size_t i = 0; i < n; i++) {
@@ -416,7 +703,6 @@ int tsm_csv_learn(struct tsm_csv *csv, struct tsm_str rows, bool complete, struc
         open[i]->tally = NULL;
     }
     tsm_free(open);
-    tsm_csv_scan_end(&s);
     tsm_arena_release(&arena);
     return rc;
 }

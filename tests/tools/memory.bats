@@ -94,3 +94,12 @@ daemon_peak() {
     start_daemon --query-memory 1M --request-memory 4M --memory 64M
     grep -q 'at most 16 connections at a time, as the limit on the memory of requests is low' log
 }
+
+@test "a CSV line of millions of cells is refused within --memory" {
+    python3 -c 'print("time" + ",1" * 3000000 + "\n2024-03-16,1")' >header.csv
+    printf 'time,a\n2024-03-15,1\n' | cat - header.csv >row.csv
+    run -2 peak tsm-ingest -d data -b db --memory 64M header.csv
+    [[ $output == *'more than 32768 cells'* && $(cat peak) -le 64 ]]
+    run -3 peak tsm-ingest -d data -b db --memory 64M row.csv
+    [[ $output == *'1 line was rejected'* && $(cat peak) -le 64 ]]
+}

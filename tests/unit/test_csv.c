@@ -136,7 +136,8 @@ static void types_come_from_the_column(void **state)
           "!4 unable to parse 'broken,1': invalid float: broken\n",
           M);
     CHECK("v,w", "-999.0,1\n5,NA\n", "1 m w=1 42\n2 m v=5 42\n", M, .nulls = TSM_STR("-999"));
-    CHECK("region,ip", "NA,10.100.200.100\n", "1 m region=\"NA\",ip=\"10.100.200.100\" 42\n", M);
+    CHECK("region,ip", "NA,10.100.200.100\nEU,\n",
+          "1 m region=\"NA\",ip=\"10.100.200.100\" 42\n2 m region=\"EU\" 42\n", M);
     /* each measurement has its own */
     CHECK("k,v", "a,1\nb,x\nb,y\n", "1 a v=1 42\n2 b v=\"x\" 42\n3 b v=\"y\" 42\n",
           .measurement = TSM_STR("k"), .measurement_column = true);
@@ -289,10 +290,15 @@ static void wrong_options_are_named(void **state)
     CHECK("a,b", "", "csv: no column 'c'", .measurement = TSM_STR("c"), .measurement_column = true);
     CHECK("a,b", "", "csv: column 'a' is used twice", .measurement = TSM_STR("m"),
           .tags = TSM_STR("a"), .fields = TSM_STR("a"));
-    CHECK("a,a", "",
-          "csv: two columns are named 'a': give other names by --columns, and --skip the header",
+    CHECK("date,a,date", "",
+          "csv: two columns are named 'date'; if each has the times of a table of its own, load "
+          "one at a time by --time and --fields; other names are given by --skip 1 --columns "
+          "date,a,date_3",
           .measurement = TSM_STR("m"));
-    CHECK("a,\"b", "", "csv: wrong quotes in the header line", .measurement = TSM_STR("m"));
+    CHECK(
+        "a,\"b", "",
+        "csv: wrong quotes in the header line: give the names by --columns, and --skip the header",
+        .measurement = TSM_STR("m"));
     CHECK("a", "", "csv: 'm\\' cannot be a measurement's name", .measurement = TSM_STR("m\\"));
     CHECK("a,b\\", "", "csv: column 'b\\' cannot be a tag's name", .measurement = TSM_STR("m"),
           .tags = TSM_STR("b\\"));

@@ -18,10 +18,11 @@
 
 enum {
     LONGEST_LINE = 32 << 20,
-    SAMPLE = 1 << 20, /* of a CSV file, from which its options are decided */
-    WAIT_MS = 100,    /* of a silent pipe, after which an empty piece is handed out */
-    SILENCE_MS = 10,  /* of a pipe, after which what has come is taken */
-    PATIENCE_MS = 50, /* with a pipe that is never silent so long, but slow */
+    SAMPLE = 1 << 20,   /* of a CSV file, from which its options are decided */
+    COLUMN_BYTES = 256, /* of our memory, for each column that a CSV file may have */
+    WAIT_MS = 100,      /* of a silent pipe, after which an empty piece is handed out */
+    SILENCE_MS = 10,    /* of a pipe, after which what has come is taken */
+    PATIENCE_MS = 50,   /* with a pipe that is never silent so long, but slow */
 };
 
 static bool is_stdin(const char *path)
@@ -418,8 +419,10 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
                                        complete || r->carry.len > r->longest, &r->layout, &cause)
                  : TSM_EBUSY;
     if (rc == TSM_EBUSY && r->carry.len > r->longest)
-        return tsm_err_set(err, TSM_EPARSE, "%s:1: the header is longer than %zu bytes",
-                           r->file->name, r->longest);
+        return tsm_err_set(
+            err, TSM_EPARSE,
+            "%s:1: the header is longer than %zu bytes: check --line-end, or give more --memory",
+            r->file->name, r->longest);
     if (rc == TSM_EBUSY && !eof)
         return read;
     if (rc != TSM_OK && rc != TSM_EBUSY)
@@ -428,7 +431,8 @@ static int read_header(struct tsm_load_reader *r, struct tsm_err *err)
     if (rc == TSM_OK && (r->layout.rows > r->layout.header || r->opt->csv_options.columns.n))
         return begin_csv(r, text, complete, err); /* a fault of reading comes again */
     if (r->opt->csv_options.skip && complete && r->layout.skip)
-        return tsm_err_set(err, TSM_EUSAGE, "%s: csv: no header follows the lines of --skip",
+        return tsm_err_set(err, TSM_EUSAGE,
+                           "%s: csv: no header follows the lines of --skip: give a lower number",
                            r->file->name);
     tsm_buf_reset(&r->carry); /* it is empty, or was stopped */
     return TSM_OK;
@@ -460,7 +464,7 @@ static int open_next(struct tsm_load_reader *r, bool *opened, struct tsm_err *er
     f->next = r->files;
     r->files = r->file = f;
     r->before_header = (tsm_load_names_csv(path, &r->stem) && r->opt->csv_by_name) || r->opt->csv;
-    r->layout = (struct tsm_csv_layout){0};
+    r->layout = (struct tsm_csv_layout){.most = r->opt->memory / COLUMN_BYTES};
     r->text = r->whole = r->nhead = 0;
     r->from = (struct tsm_checkpoint_place){0};
     if (!r->opt->checkpoint)

@@ -1,0 +1,184 @@
+#!/usr/bin/env bats
+# tests/tools/csv_cells.bats: the cells and rows of CSV files: units, odd lines, preambles, annotations.
+# shellcheck disable=SC2016 # tables have dollar signs
+bats_require_minimum_version 1.5.0
+load ../lib/testbed
+
+setup() {
+    enter_test
+    export TSM_DATA=data TSM_DB=db
+}
+
+# again OPTION...: loads m.csv into an empty directory.
+again() {
+    rm -rf data
+    run tsm-ingest "$@" m.csv
+    echo "$status: $output"
+}
+
+# table TEXT OPTION...: the same for TEXT, in which each @ is the next minute.
+table() {
+    printf %b "$1" | perl -pe 's/@/sprintf "2024-03-15T10:%02d:00Z", $n++/ge' >m.csv
+    again "${@:2}"
+}
+
+points() {
+    [ ! -d data/data/db ] || tsm-inspect export -b db data | grep -v '^#'
+}
+
+# gave STATUS FIELDS: the fields of all rows.
+gave() {
+    local got
+    got=$(points | sed -E 's/^m //; s/ [0-9]+$//' | paste -sd' ')
+    echo "stored: $got"
+    [[ $status -eq $1 && $got == "$2" ]]
+}
+
+# reads TEXT FIELDS OPTION...: the options that -v shows give the same.
+reads() {
+    table "$1" -v "${@:3}"
+    gave 0 "$2"
+    eval "again $(sed -n 's/.*m.csv: --format csv//p' <<<"$output")"
+    gave 0 "$2"
+}
+
+# names OPTIONS FIELDS: the last message has the options, and they load the file.
+names() {
+    [[ $output == *" $1"* ]]
+    eval "again $1"
+    gave 0 "$2"
+}
+
+@test "a unit that all numbers of a column have is taken off" {
+    reads 'time,p\n@,31.25 W\n@,[N/A]\n@,0\n@,-4 W\n' 'p=31.25 p=0 p=-4'
+    reads 'time;p\n@;1.234,5°C\n@;1.240°C\n' 'p=1234.5 p=1240'
+    reads 'time,p\n@,"$1,200.50"\n@,-$3\n@,($4)\n' 'p=1200.5 p=-3 p=-4'
+    reads 'time,p\n@,"1,5%"\n' 'p=1.5'
+    reads 'time,p\n@,15min\n' 'p=15i' --types p:integer
+    for name in 15min 3A 1.2M 1.5B '7 Main'; do
+        table "time,p\n@,$name\n"
+        gave 0 "p=\"$name\""
+    done
+    names '--units p:Main' p=7
+}
+
+@test "another unit is converted or rejected, and a string field keeps its units" {
+    table 'time,p\n@,900 W\n@,1.001 kW\n@,2.5 MW\n'
+    gave 2 ''
+    names '--units p:W' 'p=900 p=1001 p=2500000'
+    table 'time,p\n@,512 MiB\n@,1.5 GiB\n@,3 V\n' --units p:MiB
+    gave 3 'p=512 p=1536'
+    again --units q:W
+    gave 2 ''
+    table 'time,p\n@,1.5K\n@,2M\n'
+    names '--units p:1' 'p=1500 p=2000000'
+    table 'time,p\n@,5 W\n' --types p:string
+    run tsm-ingest m.csv
+    gave 0 'p="5 W"'
+}
+
+@test "words for no value leave the type open; it is a failure if they were text" {
+    table 'time,a,b\n@,1,---\n@,2,NA\n'
+    gave 0 'a=1 a=2'
+    { echo time,a,b && seq -f %.0f,1,none 1600000000 1600050000 && echo 1600050001,1,rain; } >m.csv
+    again --memory 32M
+    [[ $status -ne 0 && $output == *'again with --types b:string'* ]]
+}
+
+@test "a sample that speaks against the usual reading of numbers stores nothing" {
+    table 'time;v\n@;950\n@;1.200\n'
+    gave 2 ''
+    names '--decimal ,' 'v=950 v=1200'
+    table 'time,a,v\n@,0.5,"0,125"\n@,0.5,"1,250"\n'
+    gave 2 ''
+    names '--decimal ,' 'a=0.5,v=0.125 a=0.5,v=1.25'
+    table "time,v\n@,M\n$(printf '@,M\\n@,%s.5\\n' 1 2 3 4 5)"
+    gave 2 ''
+    names '--null M' 'v=1.5 v=2.5 v=3.5 v=4.5 v=5.5'
+    reads 'time,v\n@,"1,05"\n@,"2,5"\n' 'v=1.05 v=2.5'
+}
+
+@test "rows may lack their last empty cells, but one that was cut is rejected" {
+    reads 'time,a,b\n@,1,\n@,2\n@,3,4\n' 'a=1 a=2 a=3,b=4'
+    reads 'time,a,b\n@,1\n@,2\n@,3' 'a=1 a=2 a=3'
+    table 'time,a,b\n@,1\n@,2\n@,3,4\n@,5'
+    gave 3 'a=1 a=2 a=3,b=4'
+    [[ $output == *'seems to be cut off'* ]]
+    table 'room,time,a\nhall,@,1\nthe room at the end of the'
+    [ "$status" -eq 3 ]
+    table 'time,a,b\n@,1,2\n@,3\n@,5,6\n'
+    gave 3 'a=1,b=2 a=5,b=6'
+    names '--short-rows keep' 'a=1,b=2 a=3 a=5,b=6'
+    table 'time,a\n@,1\n@,2,3\n'
+    gave 3 a=1
+    names '--long-rows keep' 'a=1 a=2,column3=3'
+}
+
+@test "totals, comments and a footer are passed over with a warning, other lines on request" {
+    reads 'time,a\n@,1\n# restart\n@,2\n-----\nTotal:,3\n\nAll values are provisional\n' 'a=1 a=2'
+    again -q
+    [[ $output == *'m.csv:3: totals and comments are passed over (3 in all)'*m.csv:8:* ]]
+    again --skip-rows empty
+    gave 3 'a=1 a=2'
+    for line in 'sensor lost' '#VALUE!,5' ',5'; do
+        table "time,a\n@,1\n$line\n@,2\n"
+        gave 3 'a=1 a=2'
+        names '--skip-rows untimed' 'a=1 a=2'
+    done
+    table 'time,a\n@,1\n2024-02-31,2\n' --skip-rows untimed
+    gave 3 a=1
+}
+
+@test "a preamble may have any length, also beyond the sample" {
+    for lines in 298 299 300 1000; do
+        for form in '# note %g' 'key%g,5' 'Some words, and no. %g'; do
+            table "$(seq -f "$form" $lines)\nwhen;a\n@;1\n@;2\n"
+            gave 0 'a=1 a=2'
+        done
+    done
+    table "$(seq -f 'This is the line %g of a long preamble' 10000)\ntime,a\n@,1\n" --memory 32M
+    gave 0 a=1
+}
+
+@test "the header is told from a small table above it, and from units below it" {
+    reads 'Site,Height,Owner\nHill,12,us\nYear,a,b\n2001,1,2\n2002,3,4\n' 'a=1,b=2 a=3,b=4'
+    reads ',box,box,box\n,a,b,c\n,Avg,Avg,Avg\nYYYY,[W],[W],[W]\n@,1,2,3\n@,4,5,6\n' 'a=1,b=2,c=3 a=4,b=5,c=6'
+    reads 'time,a\n2024-03-15,10:00,1\n2024-03-15,10:01,2\n' 'a=1 a=2'
+    reads '"time","a"\n"1",@,5\n"2",@,6\n' 'a=5 a=6'
+    reads 'time,a,b\nUTC,m,1\n@,1,2\n' 'a=1,b=2'
+    reads 'time,a,a,a_2\n@,1,2,3\n' 'a=1,a_2=3,a_3=2'
+    table 'time,a,time,b\n@,1,@,2\n'
+    gave 2 ''
+}
+
+@test "rows above the largest table are not taken for a preamble" {
+    reads 'when,a\n@,1\nwhen,a,b\n@,2,3\n@,4,5\n' 'a=1 a=2,b=3 a=4,b=5'
+    table "$(seq -f @,%g 9)\ntime,a\n@,10\n"
+    gave 2 ''
+    names '--skip 9' a=10
+}
+
+@test "a file without a header gets options that load all its rows" {
+    table 'Logger 7\n1;@;1,5\n2;@;2,5\n'
+    gave 2 ''
+    names '--skip 1 --columns c1,timestamp,c3' 'c1=1,c3=1.5 c1=2,c3=2.5'
+    table '20240315,7\n20240316,8\n'
+    names '--columns date,c2' 'c2=7 c2=8'
+}
+
+@test "columns may be aligned by blanks" {
+    reads 'Station 7, hill\n# time    a   b\n @   1.5  "x y"\n @\t-2    z \n' 'a=1.5,b="x y" a=-2,b="z"'
+    table 'time a b\n@ 1 2\n@   4\n@   5\n@   6\n' --separator blanks
+    gave 3 'a=1,b=2'
+}
+
+@test "the headers of influx write: types, defaults, formats and further columns" {
+    table 'k|measurement,room|tag|hall,n|long|7,x|ignored,t|dateTime:number\nair,,,1,5\n'
+    [ "$(points)" = 'air,room=hall n=7i 5' ]
+    reads 't|dateTime;a|double:,.;b|boolean:on:off;d|duration\n@;1.234;on;-1m2.5s\n@;1,234;off;3ms\n' \
+        'a=1234,b=true,d=-62500000000i a=1.234,b=false,d=3000000i'
+    table '#constant measurement,air\n#constant,tag,site,x\n#timezone +0100
+#concat,dateTime:02/01/2006 15h04,${d} ${c}\nd|ignored,c|ignored,v\n02/01/1970,01h01,1\n'
+    [ "$(points)" = 'air,site=x v=1 86460000000000' ]
+    reads 'time|tag|long\n@|a|1\n' 'long=1,tag="a"'
+}
