@@ -34,6 +34,7 @@
 enum {
     REST = 16 << 20, /* of the memory: what the program itself takes */
     SHOWN_REJECTS = 10,
+    MANY_SHARDS = 32, /* worth a sync of the disk, which also waits for what others wrote */
 };
 
 static struct {
@@ -456,6 +457,7 @@ static int open_directory(struct destination *d, const struct tsm_load_options *
         .holder = program.name,
         .memory = opt.common.memory - opt.common.memory / 8 - REST,
         .jobs = load->jobs,
+        .batch_from = MANY_SHARDS,
         .dry_run = opt.dry_run,
         .wal = strcmp(opt.wal, "on") == 0 ||
                (strcmp(opt.wal, "auto") == 0 && has_pipe(load->paths, (int)load->npaths)),

@@ -79,6 +79,11 @@ struct tsm_fs {
     struct tsm_remote *remote;
     /* Makes a symbolic link. NULL: there are none, and no other program can reach these files. */
     int (*symlink)(void *ctx, const char *target, const char *path);
+    /* A number for the file system of fd, if syncfs is as good there as an fsync of each file and
+     * folder; else 0. NULL: it is so nowhere. */
+    uint64_t (*disk)(void *ctx, int fd);
+    /* Reports the failed writes since fd was opened, also those of other programs. */
+    int (*syncfs)(void *ctx, int fd);
 };
 
 /* A link in DIR/data that leads to itself (meta/dense_guard.h). Whoever lists that folder must not

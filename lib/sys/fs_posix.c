@@ -6,11 +6,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "base/time.h"
@@ -282,6 +285,30 @@ static int posix_space(void *ctx, const char *path, uint64_t *free_bytes, uint64
     return 0;
 }
 
+/* FUSE and network file systems need not pass a syncfs on, and overlays may hide its errors. So
+ * may Linux before 5.17. */
+static uint64_t posix_disk(void *ctx, int fd)
+{
+    (void)ctx;
+    struct utsname kernel;
+    struct statfs f;
+    struct stat s;
+    if (uname(&kernel) != 0 || strverscmp(kernel.release, "5.17") < 0 || fstatfs(fd, &f) != 0 ||
+        fstat(fd, &s) != 0)
+        return 0;
+    unsigned type = (unsigned)f.f_type;
+    bool known = type == EXT4_SUPER_MAGIC || type == XFS_SUPER_MAGIC || type == BTRFS_SUPER_MAGIC ||
+                 type == TMPFS_MAGIC;
+    return known ? s.st_dev : 0;
+}
+
+/* ext4 without a journal writes its last blocks after it has flushed the drive's cache. The fsync
+ * flushes that again, and fails on a file system that was shut down. */
+static int posix_syncfs(void *ctx, int fd)
+{
+    return syncfs(fd) == 0 ? posix_fsync(ctx, fd) : -errno;
+}
+
 const struct tsm_fs tsm_fs_posix = {
     .open = posix_open,
     .close = posix_close,
@@ -290,6 +317,8 @@ const struct tsm_fs tsm_fs_posix = {
     .pwrite = posix_pwrite,
     .fsync = posix_fsync,
     .fdatasync = posix_fdatasync,
+    .disk = posix_disk,
+    .syncfs = posix_syncfs,
     .allocate = posix_allocate,
     .ftruncate = posix_ftruncate,
     .fstat = posix_fstat,

@@ -324,3 +324,22 @@ bool power_disk_export(const struct power_disk *d, const char *dir)
 {
     return export_node(d->root, dir);
 }
+
+/* Pages whose writing failed are clean afterwards, but not on the disk. */
+void power_lose_pages(struct power_disk *d, struct power_node *n)
+{
+    uint64_t random = (uint64_t)d->calls;
+    for (size_t i = 0; i < n->capdirty; i++)
+        if (n->dirty[i] && power_below(&random, 2))
+            n->dirty[i] = 0;
+}
+
+void power_sync_tree(struct power_disk *d, struct power_node *n, bool fails)
+{
+    for (size_t i = 0; i < n->now.n; i++)
+        power_sync_tree(d, n->now.items[i].node, fails);
+    if (fails)
+        power_lose_pages(d, n);
+    else
+        power_node_sync(n);
+}

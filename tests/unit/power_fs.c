@@ -451,15 +451,6 @@ static int power_allocate(void *ctx, int fd, off_t size)
     return (int)leave(d, last, e, "allocate %s %lld", h ? h->path : "", (long long)size);
 }
 
-/* Pages whose writing failed are clean afterwards, but not on the disk. */
-static void lose_pages(struct power_disk *d, struct power_node *n)
-{
-    uint64_t random = (uint64_t)d->calls;
-    for (size_t i = 0; i < n->capdirty; i++)
-        if (n->dirty[i] && power_below(&random, 2))
-            n->dirty[i] = 0;
-}
-
 void power_node_sync(struct power_node *n)
 {
     if (n->dir) {
@@ -493,10 +484,27 @@ static int power_fsync(void *ctx, int fd)
     int e = enter(d, SYNCS, &last);
     struct power_handle *h = find_handle(d, fd);
     if (e && h && !d->off && !h->node->dir)
-        lose_pages(d, h->node);
+        power_lose_pages(d, h->node);
     if (!e && h && !d->lies)
         power_node_sync(h->node);
     return (int)leave(d, last, e ? e : h ? 0 : -EBADF, "fsync %s", h ? h->path : "");
+}
+
+static uint64_t power_disk_of(void *ctx, int fd)
+{
+    (void)ctx, (void)fd;
+    return 1;
+}
+
+static int power_syncfs(void *ctx, int fd)
+{
+    struct power_disk *d = ctx;
+    bool last;
+    int e = enter(d, SYNCS, &last);
+    const struct power_handle *h = find_handle(d, fd);
+    if (h && !d->off && !d->lies)
+        power_sync_tree(d, d->root, e);
+    return (int)leave(d, last, e ? e : h ? 0 : -EBADF, "syncfs");
 }
 
 static int power_ftruncate(void *ctx, int fd, off_t size)
@@ -790,6 +798,8 @@ struct power_disk *power_disk_new(void)
         .pwrite = power_pwrite,
         .fsync = power_fsync,
         .fdatasync = power_fsync,
+        .disk = power_disk_of,
+        .syncfs = power_syncfs,
         .allocate = power_allocate,
         .ftruncate = power_ftruncate,
         .fstat = power_fstat,

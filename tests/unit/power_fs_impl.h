@@ -90,5 +90,7 @@ void power_entries_clear(struct power_entries *l);
 void power_change_apply(struct power_entries *l, const struct power_change *c);
 void power_changes_clear(struct power_node *dir, size_t keep);
 uint64_t power_used(const struct power_node *n); /* bytes of all files from n down */
+void power_lose_pages(struct power_disk *d, struct power_node *n);
+void power_sync_tree(struct power_disk *d, struct power_node *n, bool fails);
 
 #endif

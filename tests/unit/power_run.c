@@ -203,6 +203,7 @@ static bool open_engine(struct run *r)
     r->served = !r->wal && below(r, 2);
     if (r->served)
         opt.database = TSM_STR("");
+    opt.batch_from = r->opt->seed >> 3 & 1;
     opt.sync_interval = intervals[below(r, 4)];
     r->sync_always = r->wal && opt.sync_interval == 0;
     opt.flush_interval = below(r, 3) ? 0 : 1;

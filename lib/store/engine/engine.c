@@ -135,6 +135,7 @@ int tsm_engine_open(const struct tsm_fs *fs, const struct tsm_engine_options *op
     e->holder = tsm_strdup(opt->holder ? opt->holder : "tsmkit");
     e->memory = opt->memory > MEMORY_MIN ? opt->memory : MEMORY_MIN;
     e->jobs = opt->jobs ? opt->jobs : 1;
+    e->batch_from = opt->batch_from;
     e->dry_run = opt->dry_run;
     e->wal.on = opt->wal && !opt->dry_run;
     e->wal.sync_interval = opt->sync_interval;

@@ -34,7 +34,10 @@ struct tsm_engine_options {
     size_t memory;      /* limit for all memtables, in bytes */
     size_t cache;       /* memory for shards that stay open for readers, in bytes; 0: a default */
     unsigned jobs;      /* threads for encoding during a flush */
-    bool dry_run;       /* only check the points, write nothing */
+    /* A flush of so many small shards syncs the whole disk instead of each file, where that is as
+     * safe. 0: never. It has no effect with a log or with readers. */
+    size_t batch_from;
+    bool dry_run; /* only check the points, write nothing */
     /* Keeps a log. Points are then visible to readers at once. They are durable after each batch
      * (sync_interval 0), or after so many nanoseconds. For that, batches must keep coming; they may
      * be empty. */

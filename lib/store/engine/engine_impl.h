@@ -128,6 +128,7 @@ struct tsm_engine {
     char *dir;
     char *holder;
     size_t memory;
+    size_t batch_from;
     unsigned jobs;
     bool dry_run;
     bool plain;           /* the next files; only the writer uses it */

@@ -289,6 +289,17 @@ static void settle(struct tsm_engine *e, struct tsm_engine_work *w, const uint8_
         free_work(w);
 }
 
+/* A log, or a reader, needs the files of a shard as soon as that is written. For large files the
+ * fsyncs hardly count. */
+static size_t batch_from(const struct tsm_engine *e, const struct tsm_engine_work *w)
+{
+    enum { LARGE = 1 << 20 };
+    bool may = e->batch_from && !e->read && !e->wal.on;
+    for (uint32_t i = 0; i < w->nshards && may; i++)
+        may = !w->due[i] || !tsm_engine_shard_of(w->shards[i])->log_frozen;
+    return !may ? 0 : w->bytes / LARGE > e->batch_from ? w->bytes / LARGE : e->batch_from;
+}
+
 /* Writes the shards of `now`; frees that. */
 static void write_out(struct tsm_engine *e, struct tsm_engine_work *w, uint8_t *now)
 {
@@ -307,6 +318,7 @@ static void write_out(struct tsm_engine *e, struct tsm_engine_work *w, uint8_t *
         .plain = w->plain,
         .dense = w->dense,
         .guarded = e->dir,
+        .batch_from = batch_from(e, w),
         .damage = tsm_engine_warn,
         .leave = e->read ? tsm_engine_leave_shard : NULL,
         .begin = begin_shard,

@@ -16,11 +16,13 @@
 #include "meta/dense_guard.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/inventory.h"
+#include "store/engine/flush_batch.h"
 #include "base/banned.h"
 
 enum {
     TASK_COLUMNS = 64,
     TASK_BYTES = 512 << 10, /* raw values of one task, roughly */
+    BATCH_SHARDS = 256,
 };
 
 struct runs {
@@ -371,8 +373,9 @@ static int make_folder(struct tsm_flush *f, const char *dir, struct tsm_err *err
     struct tsm_str policy = tsm_str(dir, slash ? (size_t)(slash - dir) : 0);
     int rc;
     if (f->policy && tsm_str_eq(policy, tsm_str_of(f->policy))) {
-        rc = tsm_fs_make_dirs(f->fs, dir, err);
-        return rc == TSM_OK ? tsm_fs_sync_parent(f->fs, dir, err) : rc;
+        const struct tsm_fs *fs = f->batch ? &f->batch->unsynced : f->fs;
+        rc = tsm_fs_make_dirs(fs, dir, err);
+        return rc == TSM_OK ? tsm_fs_sync_parent(fs, dir, err) : rc;
     }
     rc = tsm_data_make_shard(f->fs, dir, err);
     tsm_free(f->policy);
@@ -428,6 +431,8 @@ static int flush_as(bool dense, struct tsm_flush *f, struct tsm_run *runs, size_
         .plain = f->plain,
         .dense = dense,
         .guarded = f->guarded,
+        .unsynced = f->batch ? &f->batch->unsynced : NULL,
+        .waiting = f->batch ? &f->batch->files : NULL,
     };
     s.late = s.ordered;
     s.late.late = true;
@@ -464,7 +469,9 @@ static int flush_guarded(struct tsm_flush *f, struct tsm_run *runs, size_t n, st
     if (!f->shards[shard]->dropped) /* the folder of a dropped shard may be being removed */
         rc = flush_shard(f, runs, n, err);
     /* also when end() fails: if the values were written again, all would be late */
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && f->batch)
+        f->batch->members[f->batch->n - 1].whole = true;
+    else if (rc == TSM_OK)
         f->left[shard] = 0;
     int ended = f->end ? f->end(f->ctx, shard, rc == TSM_OK, rc == TSM_OK ? err : NULL) : TSM_OK;
     return rc == TSM_OK ? ended : rc;
@@ -486,19 +493,46 @@ static int flush_or_leave(struct tsm_flush *f, struct tsm_run *runs, size_t n, u
     return rc;
 }
 
+static size_t count_shards(const struct runs *r)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < r->n; i++)
+        n += i == 0 || r->runs[i].shard != r->runs[i - 1].shard;
+    return n;
+}
+
+static int flush_all(struct tsm_flush *f, const struct runs *r, bool together, uint8_t *stays,
+                     struct tsm_err *err)
+{
+    struct tsm_flush_batch batch = {0};
+    int rc = TSM_OK;
+    for (size_t from = 0, to; from < r->n && rc == TSM_OK; from = to) {
+        uint32_t shard = r->runs[from].shard;
+        for (to = from + 1; to < r->n && r->runs[to].shard == shard; to++)
+            ;
+        if (!f->left[shard] || f->shards[shard]->dropped)
+            continue;
+        f->batch = together && tsm_flush_batch_join(&batch, f, shard) ? &batch : NULL;
+        rc = flush_or_leave(f, r->runs + from, to - from, stays, err);
+        f->batch = NULL;
+        if (rc == TSM_OK && batch.n == BATCH_SHARDS)
+            rc = tsm_flush_batch_commit(&batch, f, err);
+    }
+    int committed = tsm_flush_batch_commit(&batch, f, err);
+    return committed == TSM_OK ? rc : committed;
+}
+
 int tsm_flush_run(struct tsm_flush *f, struct tsm_err *err)
 {
     struct runs r = {.turn = f->turn};
     uint8_t *stays = tsm_calloc(f->nshards, 1);
     collect(f->table, &r);
-    int rc = TSM_OK;
-    for (size_t from = 0, to; from < r.n && rc == TSM_OK; from = to) {
-        uint32_t shard = r.runs[from].shard;
-        for (to = from + 1; to < r.n && r.runs[to].shard == shard; to++)
-            ;
-        if (f->left[shard] && !f->shards[shard]->dropped)
-            rc = flush_or_leave(f, r.runs + from, to - from, stays, err);
-    }
+    const bool together = f->batch_from && count_shards(&r) >= f->batch_from;
+    int rc = flush_all(f, &r, together, stays, err);
+    if (together && f->dense && rc == TSM_ENOTFOUND) /* as in flush_shard() */
+        rc = flush_all(f, &r, false, stays, err);
+    if (rc == TSM_ENOSPC) /* one by one, little room is enough to get on */
+        f->batch_from = 0;
     if (rc == TSM_OK)
         memcpy(f->left, stays, f->nshards);
     tsm_free(f->policy);

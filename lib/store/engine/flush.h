@@ -38,6 +38,9 @@ struct tsm_flush {
     /* The data directory; files are TSM while it has no guard (meta/dense_guard.h). NULL: no guard
      * is needed. */
     const char *guarded;
+    /* From so many shards with points on, they share syncs (flush_batch.h); 0: never. end() then
+     * comes before the files are installed. Not with `leave`. */
+    size_t batch_from;
     tsm_shard_damage_fn *damage;
     /* Called when a shard could not be written. True: it stays in `left`, and the others are
      * written. False, or NULL: the flush ends. */
@@ -51,10 +54,12 @@ struct tsm_flush {
     uint64_t late;
     uint64_t files, file_bytes;
     char *policy; /* private: the last folder of a policy that this run has made durable */
+    struct tsm_flush_batch *batch; /* private: that of the shard at hand, or NULL */
 };
 
 /* After a failure the finished files stay, and there is no unfinished one. The same call again goes
- * on with the shard that failed; if only its end() failed, with the next shard. */
+ * on with the shard that failed; if only its end() failed, with the next shard. If a batch
+ * failed, all its shards are written again. */
 int tsm_flush_run(struct tsm_flush *f, struct tsm_err *err);
 
 #endif

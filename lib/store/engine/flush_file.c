@@ -4,7 +4,6 @@
 
 #include "base/alloc.h"
 #include "meta/dense_guard.h"
-#include "store/disk/inventory.h"
 #include "base/banned.h"
 
 enum {
@@ -32,7 +31,7 @@ static int start(struct tsm_flush_file *f, struct tsm_err *err)
         return tsm_err_set(err, TSM_ELIMIT, "%s: no free generation for a file", f->files->dir);
     f->name = (struct tsm_file_name){*next, LEVEL};
     char *path = tsm_shard_files_path(f->files, f->name);
-    int rc = tsm_writer_open_as(f->dense, f->fs, path, &f->writer, err);
+    int rc = tsm_writer_open_as(f->dense, f->waiting ? f->unsynced : f->fs, path, &f->writer, err);
     tsm_free(path);
     if (rc != TSM_OK)
         return rc;
@@ -76,33 +75,49 @@ int tsm_flush_file_block(struct tsm_flush_file *f, struct tsm_str key, enum tsm_
     return rc;
 }
 
-int tsm_flush_file_finish(struct tsm_flush_file *f, struct tsm_err *err)
+int tsm_flush_file_rename(struct tsm_flush_file *f, struct tsm_err *err)
 {
-    if (!f->writer)
-        return TSM_OK;
-    char *path = tsm_shard_files_path(f->files, f->name);
-    const char *paths[] = {path};
-    struct tsm_edit edit = {
-        .fs = f->fs, .reason = "flush", .verb = TSM_EDIT_FLUSH, .paths = paths, .n = 1};
-    int rc = tsm_writer_finish(f->writer, &edit.source, err);
-    if (rc == TSM_OK)
-        rc = tsm_edit_announce(&edit, err);
-    uint64_t size = tsm_writer_size(f->writer);
+    f->path = tsm_shard_files_path(f->files, f->name);
+    f->edit.paths = (const char *const *)&f->path;
+    int rc = tsm_edit_announce(&f->edit, err);
     if (rc == TSM_OK && f->dense && f->guarded)
         rc = tsm_guard_check(f->fs, f->guarded, err);
-    if (rc == TSM_OK)
-        rc = tsm_writer_install(f->writer, err);
-    else
-        tsm_writer_abandon(f->writer);
+    if (rc != TSM_OK)
+        return rc;
+    rc = tsm_writer_install(f->writer, err);
     f->writer = NULL;
-    rc = tsm_edit_record(&edit, rc, err);
-    tsm_free(path);
+    return rc;
+}
+
+int tsm_flush_file_record(struct tsm_flush_file *f, int rc, struct tsm_err *err)
+{
+    tsm_writer_abandon(f->writer);
+    f->writer = NULL;
+    rc = tsm_edit_record(&f->edit, rc, err);
+    tsm_free(f->path);
+    f->path = NULL;
     if (rc != TSM_OK)
         return rc;
     tsm_shard_files_add(f->files, f->name, f->tmin, f->tmax, tsm_buf_view(&f->first),
                         tsm_buf_view(&f->last));
     f->count++;
-    f->bytes += size;
+    f->bytes += f->size;
+    return TSM_OK;
+}
+
+int tsm_flush_file_finish(struct tsm_flush_file *f, struct tsm_err *err)
+{
+    if (!f->writer)
+        return TSM_OK;
+    f->edit = (struct tsm_edit){.fs = f->fs, .reason = "flush", .verb = TSM_EDIT_FLUSH, .n = 1};
+    int rc = tsm_writer_finish(f->writer, &f->edit.source, err);
+    f->size = tsm_writer_size(f->writer);
+    if (rc != TSM_OK || !f->waiting)
+        return tsm_flush_file_record(f, rc == TSM_OK ? tsm_flush_file_rename(f, err) : rc, err);
+    TSM_GROW(f->waiting->items, f->waiting->n + 1, f->waiting->cap);
+    f->waiting->items[f->waiting->n++] = *f;
+    f->writer = NULL;
+    f->first = f->last = (struct tsm_buf){0};
     return TSM_OK;
 }
 
