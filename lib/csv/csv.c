@@ -190,6 +190,7 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
                      TSM_CSV_SHOWN(o->hasty->name));
         o->hasty->told = true;
     }
+    csv->points += part->points->n;
     csv->valueless += o->valueless;
     csv->dropped += o->dropped;
     for (size_t i = 0; i < TSM_CSV_ODD_KINDS; i++) {
@@ -213,7 +214,7 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
 bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
     return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting &&
-           !csv->clashes.n && !csv->doubt;
+           !tsm_csv_has_clashed(csv) && !csv->doubt;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */

@@ -17,6 +17,7 @@ enum {
     CANDIDATES = 24, /* columns; each costs a pass over the sample */
     LONGEST_TAG = 1024,
     FEW_SERIES = 100,
+    FEW_IDS = 16,
     LEAST_CELLS = 1 << 16,
 };
 
@@ -66,6 +67,11 @@ enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_
                                       : TSM_CSV_WHOLE;
     if (cell.n > 1 && tsm_line_boolean(cell, &truth))
         return TSM_CSV_WHOLE;
+    const char *colon = cell.n >= 5 ? memchr(cell.p + 1, ':', 2) : NULL;
+    uint64_t digit;
+    if (tsm_parse_uint(tsm_str(cell.p, 1), &digit) &&
+        (tsm_csv_time_name(c->name) || (colon && cell.n < 17)))
+        return TSM_CSV_TIMES; /* in a form that is not recognised; a MAC address is longer */
     /* 1.8.0 is a register rather than a date */
     bool timely = cell.n >= 8 || memchr(cell.p, ':', cell.n);
     return timely && tsm_csv_time_form(cell, NULL) ? TSM_CSV_TIMES : TSM_CSV_LABELS;
@@ -118,9 +124,10 @@ struct field {
     size_t column, place; /* in the table, and among the cells of a row */
     size_t contents[TSM_CSV_TIMES + 1], numbers, distinct;
     enum tsm_csv_content content;
-    bool numeric; /* its words are not stored */
-    bool unfit;   /* for a tag */
-    bool dated;   /* its times are more than clocks */
+    bool numeric;  /* its words are not stored */
+    bool unfit;    /* for a tag */
+    bool dated;    /* its times are more than clocks */
+    bool measured; /* nothing suggests that it names a series, or a time */
     bool key;
 };
 
@@ -234,6 +241,9 @@ static void classify(struct grid *g, struct field *f)
     f->unfit |= !tsm_csv_fits_key(c->name) || f->column == g->t->value_column ||
                 tsm_str_eq(c->name, TSM_STR("time")) || tsm_csv_is_word(c->name, "value");
     f->distinct = count_distinct(g, f);
+    f->measured = f->content == TSM_CSV_FRACTIONS ||
+                  (f->content == TSM_CSV_WHOLE &&
+                   (f->place + 1 == g->nfields || f->distinct > FEW_IDS));
 }
 
 /* The likeliest key first. Of numbers, keys stand to the left of values. */
@@ -252,33 +262,36 @@ static int compare_fields(const void *a, const void *b)
 /* ---- clashes --------------------------------------------------------------------------------- */
 
 struct clashes {
-    size_t n;
-    size_t zoned;  /* further ones, which a zone would explain */
-    size_t widest; /* the most rows of one series and time */
+    size_t n;        /* without those that the zone explains; 0 if times only repeat now and then */
+    size_t replaced; /* the most that merge_row() has said of those in n */
+    size_t widest;   /* the most rows of one series and time */
     const char *zone;
     uint32_t line;
     uint64_t shared;
 };
 
-/* Adds the values of a row to those of its group. True: one of them replaces another. */
-static bool merge_row(struct grid *g, size_t row, const struct group *group, uint64_t *shared)
+/* Adds the values of a row to those of its group. Returns how many replace another;
+ * SIZE_MAX if one of them is not measured. */
+static size_t merge_row(struct grid *g, size_t row, const struct group *group, uint64_t *shared)
 {
     uint32_t *had = &g->values[group->first * g->nfields];
     uint64_t common = 0;
-    bool clash = false, completes = false;
+    size_t replaced = 0;
+    bool named = false, completes = false;
     for (size_t i = 0; i < g->nfields; i++) {
         const struct field *f = &g->fields[i];
         uint32_t value = g->cells[row * g->nfields + f->place].value;
         had[i] = group->n == 1 ? 0 : had[i];
         if (!value || f->key || (f->numeric && value & 1))
             continue;
-        clash |= had[i] && had[i] != value;
+        replaced += had[i] && had[i] != value;
+        named |= had[i] && had[i] != value && !f->measured;
         completes |= !had[i];
         common |= had[i] ? g->t->columns[f->column].bit : 0;
         had[i] = value;
     }
     *shared |= completes ? common : 0;
-    return clash;
+    return named ? SIZE_MAX : replaced;
 }
 
 /* time: the field that stands in for the time, or NULL. */
@@ -291,13 +304,21 @@ static struct clashes count_clashes(struct grid *g, const struct field *time)
         uint64_t at = time ? g->cells[i * g->nfields + time->place].text : r->time;
         const struct group *group = join_group(g, tsm_csv_mix(r->series, at), i);
         c.widest = group->n > c.widest ? group->n : c.widest;
-        if (!merge_row(g, i, group, &c.shared))
+        size_t replaced = merge_row(g, i, group, &c.shared);
+        if (!replaced)
             continue;
         c.line = c.line ? c.line : r->line;
         bool zoned = r->zone && group->n == 2 && (!c.zone || c.zone == r->zone);
         c.zone = zoned ? r->zone : c.zone;
-        ++*(zoned && g->zoned < g->nrows ? &c.zoned : &c.n);
+        if (zoned && g->zoned < g->nrows)
+            continue;
+        c.n++;
+        c.replaced = replaced > c.replaced ? replaced : c.replaced;
     }
+    if (c.replaced < SIZE_MAX && c.n <= g->nrows / TSM_CSV_RARE + (c.replaced == 1) &&
+        !tsm_csv_lacks_time(g->t))
+        c.n = 0;
+    c.line = c.n || c.zone ? c.line : 0;
     return c;
 }
 
@@ -328,7 +349,8 @@ static bool is_candidate(const struct grid *g, const struct field *f, const stru
                (is_modest(g, all, f->distinct) || (!f->numbers && f->distinct <= FEW_SERIES));
     /* Measured values differ, too. A key has few values, and is needed by many rows. */
     return search == ALL_COLUMNS && 10 * all->n >= g->nrows && f->distinct <= 2 * all->widest &&
-           (f->content != TSM_CSV_FRACTIONS || 2 * f->distinct <= g->nrows);
+           (2 * f->distinct <= g->nrows ||
+            (f->content != TSM_CSV_FRACTIONS && f->distinct <= all->widest));
 }
 
 /* True: the keys leave no clash. MAIN_LABELS keeps those that many rows need, in any case. */
@@ -405,6 +427,7 @@ void tsm_csv_find_keys(const struct tsm_csv *csv, struct tsm_csv_table *t, struc
     for (size_t i = 0; i < g.nfields; i++)
         classify(&g, &g.fields[i]);
     tsm_sort(g.fields, g.nfields, sizeof *g.fields, compare_fields);
+    keys->lines = g.nrows ? g.rows[g.nrows - 1].line : 0;
     judge(&g, keys);
     tsm_free(g.values);
     tsm_free(g.groups);

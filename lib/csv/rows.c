@@ -247,12 +247,13 @@ static enum reading read_value(struct parsing *p, struct tsm_csv_kind *k, struct
 
 /* ---- rows ------------------------------------------------------------------------------------ */
 
-static uint32_t hash_value(const struct tsm_field *f, uint64_t bit)
+static uint32_t hash_value(const struct tsm_field *f, const struct tsm_csv_column *c)
 {
     uint64_t value = f->type == TSM_STRING    ? tsm_hash(f->value.s)
                      : f->type == TSM_BOOLEAN ? f->value.b
                                               : f->value.u;
-    return (uint32_t)tsm_csv_mix(bit * UINT64_C(0xd6e8feb86659fd93), value);
+    uint32_t hash = (uint32_t)tsm_csv_mix(c->bit * UINT64_C(0xd6e8feb86659fd93), value);
+    return f->type == TSM_STRING || c->label ? hash : hash & ~(uint32_t)TSM_CSV_LABEL_BITS;
 }
 
 /* Appends the fields behind those of the batch; *n is their number. */
@@ -278,7 +279,7 @@ static enum reading read_fields(struct parsing *p, struct tsm_csv_kind *const *k
             return WRONG;
         note->fields |= p->t->columns[i].bit;
         if (p->t->guessed)
-            note->values += hash_value(&out->fields[out->nfields + *n], p->t->columns[i].bit);
+            note->values += hash_value(&out->fields[out->nfields + *n], &p->t->columns[i]);
         ++*n;
     }
     return *n ? VALUE : NO_VALUE;

@@ -8,11 +8,6 @@
 
 #define NUMBER_TAG "duplicate"
 
-static bool lacks_time(const struct tsm_csv_table *t)
-{
-    return t->time == TSM_CSV_NO_COLUMN || t->arrivals;
-}
-
 /* The option for the tags that the table has, and for further columns. Nothing without those. */
 static void add_tags(const struct tsm_csv_table *t, const bool *further, struct tsm_buf *out)
 {
@@ -75,6 +70,9 @@ static struct survey survey(const struct tsm_csv *csv, struct tsm_csv_table *t, 
         v.repeats = v.repeats || tsm_csv_note_row(&seen, tsm_csv_series_of(&s), v.last, 1, 0,
                                                   &before) != TSM_CSV_NEW;
     }
+    for (size_t i = 0; i < t->ncolumns && v.rows < TSM_CSV_RARE; i++)
+        if (!t->columns[i].label) /* a number may be constant by chance */
+            t->columns[i].constant.n = 0;
     v.ended = step == TSM_CSV_HEADER;
     v.lines = s.lines;
     tsm_csv_scan_end(&s);
@@ -86,7 +84,7 @@ static struct survey survey(const struct tsm_csv *csv, struct tsm_csv_table *t, 
 static void add_cause(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys, uint64_t line,
                       struct tsm_buf *out)
 {
-    if (lacks_time(t)) {
+    if (tsm_csv_lacks_time(t)) {
         tsm_buf_puts(out, "no column has times, so different rows would replace each other: name "
                           "one by --time, or take the time of arrival");
         return;
@@ -117,7 +115,7 @@ static int refuse(const struct tsm_csv_table *t, const struct tsm_csv_keys *keys
         tsm_csv_add_option(&text, "time", t->columns[keys->time].name);
         tsm_buf_puts(&text, " or");
     }
-    tsm_buf_puts(&tags, lacks_time(t) ? " --time now" : "");
+    tsm_buf_puts(&tags, tsm_csv_lacks_time(t) ? " --time now" : "");
     add_tags(t, keys->columns, &tags);
     const char *given = tsm_buf_cstr(&tags);
     if (keys->zone)
@@ -180,11 +178,11 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
     t->changed = tsm_arena_calloc(&t->arena, t->ncolumns);
     if (csv->opt->duplicates == TSM_CSV_KEEP_ALL)
         name_number_tag(t);
-    t->guessed = !csv->opt->duplicates && (lacks_time(t) ? !csv->opt->time.n : !given);
+    t->guessed = !csv->opt->duplicates && (tsm_csv_lacks_time(t) ? !csv->opt->time.n : !given);
     if (!t->guessed && (given || csv->opt->duplicates || csv->context.live))
         return TSM_OK;
     const struct survey v = survey(csv, t, rows);
-    if (csv->context.rest.size && !v.ended && !t->maker && !lacks_time(t) &&
+    if (csv->context.rest.size && !v.ended && !t->maker && !tsm_csv_lacks_time(t) &&
         (v.labels || has_constants(t, false))) {
         tsm_buf_str(&more, rows);
         rc = tsm_csv_probe(csv, t, v.first, v.last, &more, err);
@@ -193,7 +191,8 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
         tsm_csv_find_keys(csv, t, more.len ? tsm_buf_view(&more) : rows, &keys);
     tsm_buf_release(&more);
     t->shared = keys.shared;
-    if (keys.verdict == TSM_CSV_SURE && !(lacks_time(t) && t->guessed))
+    t->cleared = csv->table ? 0 : csv->layout.lines + (keys.lines < v.lines ? keys.lines : v.lines);
+    if (keys.verdict == TSM_CSV_SURE && !(tsm_csv_lacks_time(t) && t->guessed))
         make_tags(csv, t, keys.columns);
     else if (keys.verdict && t->guessed && !csv->table)
         rc = refuse(t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
@@ -202,7 +201,8 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
 
 /* ---- later rows ------------------------------------------------------------------------------ */
 
-/* Notes in which labels the row leaves the one value of the sample. Returns whether it does. */
+/* Notes in which labels the row leaves the one value of the sample. Returns whether it does; of a
+ * clash, also whether another such column, or a zone, would explain it. */
 static bool note_changes(struct tsm_csv *csv, const struct tsm_point *p, bool clash)
 {
     struct tsm_csv_table *t = csv->table;
@@ -213,12 +213,15 @@ static bool note_changes(struct tsm_csv *csv, const struct tsm_point *p, bool cl
     bool sound = tsm_csv_scan_next(&s) == TSM_CSV_ROW;
     for (size_t i = 0; sound && i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
-        if (c->constant.n && c->label && !tsm_str_eq(c->constant, s.cells[i]))
-            any = t->changed[i] = true;
+        if (!c->constant.n || tsm_str_eq(c->constant, s.cells[i]))
+            continue;
+        t->changed[i] |= c->label;
+        any |= c->label || clash;
     }
     if (sound && clash) {
         const char *zone = tsm_csv_repeating_zone(&s);
         csv->clash_zone = !csv->clashes.n || zone == csv->clash_zone ? zone : NULL;
+        any |= zone != NULL;
     }
     tsm_csv_scan_end(&s);
     tsm_arena_release(&arena);
@@ -272,8 +275,10 @@ void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_
         return;
     }
     bool first = count(&csv->repeated, line);
-    if (t->guessed && is_clash(t, note, before)) {
-        note_changes(csv, p, true);
+    if (t->guessed && line > t->cleared && is_clash(t, note, before)) {
+        csv->misread |= note_changes(csv, p, true) || tsm_csv_lacks_time(t) ||
+                        (note->fields == before->fields &&
+                         (note->values ^ before->values) & TSM_CSV_LABEL_BITS);
         first = count(&csv->clashes, line);
     }
     if (first && csv->context.live) /* its end may never come */
@@ -298,22 +303,28 @@ static void add_remedy(const struct tsm_csv *csv, struct tsm_buf *out)
                                     : " further --tags, or --duplicates keep");
 }
 
+bool tsm_csv_has_clashed(const struct tsm_csv *csv)
+{
+    return csv->misread || csv->clashes.n > csv->points / TSM_CSV_RARE + 1;
+}
+
 void tsm_csv_tell_repeats(struct tsm_csv *csv)
 {
-    const struct tsm_csv_count *rows = csv->clashes.n ? &csv->clashes : &csv->repeated;
+    const bool failed = tsm_csv_has_clashed(csv);
+    const struct tsm_csv_count *rows = failed ? &csv->clashes : &csv->repeated;
     struct tsm_buf remedy = {0};
     add_remedy(csv, &remedy);
     if (rows->n)
-        tsm_csv_tell(csv, csv->clashes.n ? TSM_CSV_FAILURE : TSM_CSV_LOSS, rows->line,
+        tsm_csv_tell(csv, failed ? TSM_CSV_FAILURE : TSM_CSV_LOSS, rows->line,
                      "this row replaces an earlier one with the same series and time%s (%s%" PRIu64
                      " in all); %s",
-                     csv->clashes.n ? ", but other values" : "",
-                     csv->repeats.forgot ? "at least " : "", rows->n, tsm_buf_cstr(&remedy));
-    if (csv->doubt && !csv->clashes.n)
+                     failed ? ", but other values" : "", csv->repeats.forgot ? "at least " : "",
+                     rows->n, tsm_buf_cstr(&remedy));
+    if (csv->doubt && !failed)
         tsm_csv_tell(csv, TSM_CSV_FAILURE, csv->doubt,
                      "this row may replace a different one, which is no longer in memory; %s",
                      tsm_buf_cstr(&remedy));
-    else if (csv->unchecked.n && !csv->clashes.n)
+    else if (csv->unchecked.n && !failed)
         tsm_csv_tell(csv, TSM_CSV_HINT, csv->unchecked.line,
                      "this row is out of order, and was compared with only a part of the earlier "
                      "ones (%" PRIu64 " in all); more --memory finds all duplicates",

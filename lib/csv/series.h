@@ -4,11 +4,21 @@
  *
  * Clashes in the sample make tags of the columns that name the series, or else stop the load. Later
  * ones make it fail at its end. Neither happens where options or annotations define the series.
+ *
+ * A source may also repeat a time now and then, with a new measured value. No reading of the file
+ * keeps both rows, so these only get a warning.
  */
 #ifndef TSM_CSV_SERIES_H
 #define TSM_CSV_SERIES_H
 
 #include "csv/table.h"
+
+enum { TSM_CSV_RARE = 50 }; /* at most one row in so many repeats a time "now and then" */
+
+static inline bool tsm_csv_lacks_time(const struct tsm_csv_table *t)
+{
+    return t->time == TSM_CSV_NO_COLUMN || t->arrivals;
+}
 
 /* ---- keys.c: which columns tell the rows of a sample apart ---- */
 
@@ -21,6 +31,7 @@ struct tsm_csv_keys {
     size_t time;      /* a column that would do as the time, or TSM_CSV_NO_COLUMN */
     const char *zone; /* one that explains the clashes that the columns leave, or NULL */
     uint32_t line;    /* of the first row that clashes, in the sample */
+    uint32_t lines;   /* up to here all rows were compared */
     uint64_t shared;  /* fields that rows have in common when they complete each other */
 };
 
@@ -49,6 +60,8 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
  * tsm_csv_settle(). */
 void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_t point,
                            const struct tsm_csv_seen *before, uint64_t line);
+/* Whether the clashes so far make the load fail. */
+bool tsm_csv_has_clashed(const struct tsm_csv *csv);
 void tsm_csv_tell_repeats(struct tsm_csv *csv);
 
 #endif

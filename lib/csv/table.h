@@ -99,9 +99,10 @@ struct tsm_csv_table {
     } * tags; /* in the order of a series key */
     size_t ntags;
     /* For csv/series.h. */
-    bool guessed;    /* nobody has said what a series is */
-    uint64_t shared; /* as in tsm_csv_keys */
-    bool *changed;   /* for each column: a row that clashes has another label than the sample */
+    bool guessed;     /* nobody has said what a series is */
+    uint64_t shared;  /* as in tsm_csv_keys */
+    uint64_t cleared; /* the last line of the rows that were compared cell by cell */
+    bool *changed;    /* for each column: a row that clashes has another label than the sample */
     const char *number_tag; /* for duplicates; NULL: they replace each other */
 
     /* For each measurement (and field name) that was met: the kind of each column, or NULL. */
@@ -112,6 +113,8 @@ struct tsm_csv_table {
     size_t ngroups, capgroups;
     struct tsm_arena arena;
 };
+
+enum { TSM_CSV_LABEL_BITS = 0xfff }; /* of tsm_csv_note.values: measured numbers leave them alone */
 
 /* What settling needs to know about a point. */
 struct tsm_csv_note {
@@ -156,6 +159,8 @@ struct tsm_csv {
     struct tsm_csv_count {
         uint64_t n, line; /* of the first */
     } repeated, clashes, unchecked;
+    uint64_t points;
+    bool misread;           /* another reading would have avoided some clash */
     uint64_t doubt;         /* the line of an unchecked row that is likely to clash */
     const char *clash_zone; /* would explain all clashes */
     uint64_t valueless, dropped;

@@ -75,9 +75,9 @@ series() {
     table time,v T1,1 T1,2 T2,3 T1,4
     advised 2 '--duplicates keep'
     has 0 4 'm m,duplicate=2 m,duplicate=3'
-    table time,room,v T1,a,1.5 T1,b,2 T2,a,3 T2,b,4 T2,b,5
+    table time,room,v T1,a,1.5 T1,b,2 T2,a,3 T2,b,4 T2,b,5 T1,b,6 T3,a,1 T3,b,2
     advised 2 '--tags room --duplicates keep'
-    has 0 5 'm,duplicate=2,room=b m,room=a m,room=b'
+    has 0 8 'm,duplicate=2,room=b m,room=a m,room=b'
     table 'time,valid at,v' 'T1,2024-04-01 08:00,1' 'T1,2024-04-01 09:00,2'
     advised 2 "--time 'valid at'"
     has 0 2 m
@@ -93,6 +93,9 @@ series() {
     table time,room,v,w T1,a,1, T1,a,1.0,NaN T2,a,2, T2,a,,3
     [[ $output == *'warning: m.csv:3: this row replaces'* ]]
     has 0 2 m
+    table time,room,v T1,a,1 T1,b,2 T1,b,3
+    [[ $output == *'warning: m.csv:4: this row replaces'* ]]
+    has 0 2 'm,room=a m,room=b'
     table time,site,room,v T1,s,a,1 T1,s,b,2
     fresh --tags site m.csv
     has 0 1 m,site=s
@@ -114,6 +117,16 @@ series() {
     { echo timestamp,room,v; series a 30001 60000; series b 1 10000; } >m.csv
     fresh --memory 32M m.csv
     has 0 40000 m
+}
+
+@test "after the sample, one row with another label fails, and one with another value does not" {
+    { echo timestamp,room,v; echo 1600000000,b,2; series a 1 20000; } >first
+    cat first <(series b 20000 20000) >m.csv
+    fresh -n --memory 32M m.csv
+    [ "$status" -eq 1 ]
+    cat first - <<<1600020000,a,7 >m.csv
+    fresh -n --memory 32M m.csv
+    [[ $status -eq 0 && $output == *'warning: m.csv:20003: this row replaces'* ]]
 }
 
 @test "the load also fails when the rows that are replaced are no longer in memory" {
