@@ -141,3 +141,16 @@ series() {
     fresh -n --memory 32M m.csv.gz
     [[ $status -eq 0 && $output == *'compared with only a part'* ]]
 }
+
+@test "line protocol that lands in 1970 gets a hint at the precision, as CSV does" {
+    for pair in s: ms:000 us:000000; do
+        fresh -n <<<"m v=1 1700000000${pair#*:}"
+        [[ $status -eq 0 && $output == *"are in 1970"*"--precision ${pair%:*}" ]]
+    done
+    fresh -n --precision ms <<<'m v=1 700000001'
+    [[ $output == *'--precision s' ]]
+    for time in '' 5 1000000000 1700000000000000000; do
+        fresh -n <<<"m v=1 $time"
+        [ -z "$output" ]
+    done
+}

@@ -72,6 +72,7 @@ struct load {
     bool moved;                  /* the target does not know these yet */
     bool named;                  /* by the file */
     struct tsm_buf header;       /* the comments that name them, once a file has named some */
+    bool timed;                  /* the first times of the file were looked at */
     bool statements;             /* the lines are no points */
     int64_t saved;               /* when the checkpoint was: monotonic */
 };
@@ -317,7 +318,7 @@ static void begin_file(struct load *l, struct tsm_load_file *f)
     }
     l->file = f;
     l->lines = f->lines;
-    l->statements = false;
+    l->statements = l->timed = false;
     l->named = f->database.n > 0;
     set_name(l, &l->database, f->database.n ? f->database : l->opt->database);
     set_name(l, &l->rp, f->database.n ? f->rp : l->opt->rp);
@@ -430,6 +431,41 @@ static int write_parts(struct load *l, struct batch *b, struct tsm_err *err)
     return rc;
 }
 
+/* The precision that moves a time from 1970 to between 1980 and 2100, or NULL. Whole seconds may
+ * well be meant as they are, so they have to land between 2010 and now. */
+static const char *likely_precision(int64_t time, int64_t unit, int64_t now)
+{
+    static const char *const names[] = {"us", "ms", "s"};
+    const bool round = time % TSM_SEC == 0;
+    const int64_t year = 365 * TSM_DAY, number = time / unit;
+    const int64_t from = (round ? 40 : 10) * year, to = round ? now + TSM_DAY : 130 * year;
+    for (size_t i = 0; i < sizeof names / sizeof *names && time < year; i++) {
+        int64_t other = tsm_precision_unit(tsm_str_of(names[i]));
+        if (number >= from / other && number <= to / other)
+            return names[i];
+    }
+    return NULL;
+}
+
+/* By the last point of the first piece of line protocol. An export always has nanoseconds, and
+ * times that count from 0 are no dates. */
+static void hint_at_precision(struct load *l, const struct batch *b)
+{
+    if (l->timed || b->piece.csv || !b->points.n || !l->opt->csv_news)
+        return;
+    const struct tsm_point *p = &b->points.points[b->points.n - 1];
+    const char *name = likely_precision(p->time, l->opt->unit, b->piece.now);
+    struct tsm_buf text = {0};
+    l->timed = true;
+    if (!name || b->nmarks || l->named || b->points.points[0].time < p->time / 100)
+        return;
+    tsm_buf_printf(&text,
+                   "%s: times as %lld are in 1970; if they mean others, say so with --precision %s",
+                   l->file->name, (long long)(p->time / l->opt->unit), name);
+    l->opt->csv_news(l->opt->ctx, TSM_CSV_HINT, tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
 /* Writes the piece, and reports its rejected lines. Of CSV it takes what has one header. */
 static int write_and_report(struct load *l, struct batch *b, struct tsm_err *err)
 {
@@ -449,6 +485,7 @@ static int write_batch(struct load *l, struct batch *b, struct tsm_err *err)
     int rc;
     if (b->piece.first && b->piece.file)
         begin_file(l, b->piece.file);
+    hint_at_precision(l, b);
     do
         rc = write_and_report(l, b, err);
     while (rc == TSM_OK && b->piece.csv && b->csv.text.n);

@@ -60,6 +60,7 @@ struct tsm_load_options {
      * thread that writes calls it. May be NULL. */
     void (*describe)(void *ctx, struct tsm_str database, struct tsm_str measurement,
                      struct tsm_csv_known *known);
+    /* Also gets the hint at the precision of line protocol. */
     void (*csv_news)(void *ctx, enum tsm_csv_news news, const char *message); /* may be NULL */
     bool limit_strings; /* format/string_limit.h */
     /* Of timestamps in line protocol: tsm_precision_unit(). Lines without a timestamp get the time
