@@ -191,6 +191,11 @@ int tsm_csv_settle(struct tsm_csv *csv, struct tsm_csv_part *part, uint64_t line
         o->hasty->told = true;
     }
     csv->points += part->points->n;
+    if (o->rounded_line && !csv->told_of_rounding)
+        tsm_csv_tell(csv, TSM_CSV_LOSS, line + o->rounded_line,
+                     "a whole number loses its last digits, as its field is stored as floats; "
+                     "so may those of later rows");
+    csv->told_of_rounding |= o->rounded_line > 0;
     csv->valueless += o->valueless;
     csv->dropped += o->dropped;
     for (size_t i = 0; i < TSM_CSV_ODD_KINDS; i++) {

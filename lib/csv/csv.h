@@ -75,6 +75,7 @@ struct tsm_csv_part {
         uint32_t lines;            /* the same */
         uint64_t valueless, dropped;
         struct tsm_csv_odd_lines odd[TSM_CSV_ODD_KINDS];
+        uint32_t rounded_line;      /* the first with a whole number that a float has rounded */
         struct tsm_csv_kind *hasty; /* a string field that has got a number */
     } outcome;
 };

@@ -139,6 +139,11 @@ static enum reading check_digits(struct parsing *p, const struct tsm_csv_kind *k
     if (plain.n < 16 || f->type != TSM_FLOAT || k->given ||
         !tsm_csv_loses_digits(plain, f->value.f))
         return VALUE;
+    if (k->known >> TSM_FLOAT & 1) { /* no other type could be stored */
+        struct tsm_csv_outcome *o = &p->part->outcome;
+        o->rounded_line = o->rounded_line ? o->rounded_line : p->s.line;
+        return VALUE;
+    }
     tsm_buf_printf(&p->s.cause,
                    "a float would lose digits; give --types '%.*s:float' to round, or integer: ",
                    TSM_CSV_SHOWN(k->name));

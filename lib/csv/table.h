@@ -153,7 +153,7 @@ struct tsm_csv {
     struct tsm_buf preface; /* annotations of the header that is awaited */
     unsigned hints;
     struct tsm_csv_hour hour;
-    bool told_of_skipped;
+    bool told_of_rounding, told_of_skipped;
     bool told_of_hour, in_hour; /* the second: the last point is in it */
     struct tsm_csv_repeats repeats;
     struct tsm_csv_count {

@@ -154,3 +154,11 @@ series() {
         [ -z "$output" ]
     done
 }
+
+@test "a long whole number for a stored float field is rounded, with a warning" {
+    table time,v T1,1.5
+    printf 'time,v\n2024-03-06,2\n2024-03-07,1234567890123456789\n' >m.csv
+    run -0 tsm-ingest -q m.csv
+    [[ $output == *'warning: m.csv:3: a whole number loses'* ]]
+    [[ $(stored) == *'m v=1234567890123456800 '* ]]
+}
