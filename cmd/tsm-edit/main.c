@@ -188,6 +188,7 @@ static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct t
                     : tsm_edit_store_directory(&directory, &store, err);
     if (rc == TSM_OK) {
         settings.place = place_of(client);
+        settings.jobs = directory.jobs;
         settings.shared = client != NULL;
         settings.memory = directory.memory / 2;
         rc = is_undo() ? tsm_edit_undo(&store, &settings, result, err)
@@ -286,6 +287,9 @@ int main(int argc, char **argv)
     struct tsm_away away;
     tsm_program_start();
     signal(SIGXFSZ, SIG_IGN);
+    /* Each chunk uses the memory of the last one, which saves page faults. */
+    mallopt(M_MMAP_THRESHOLD, 4 << 20);
+    mallopt(M_TRIM_THRESHOLD, 64 << 20);
     int rc = take_request(argv + tsm_options_parse(&program, argc, argv), &err);
     if (!common.host) {
         common.data = tsm_foreign_follow(&program, common.data);

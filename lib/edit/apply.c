@@ -22,7 +22,7 @@ enum {
     DUE = 8,   /* to be written or removed */
 };
 
-enum action { WRITE, REMOVE, PROBE };
+enum action { WRITE, REMOVE, FIND };
 
 struct step {
     struct tsm_edit *e;
@@ -35,7 +35,6 @@ struct step {
     enum action action;
     uint64_t due, overwritten, expired; /* of the last comparison */
     uint64_t all_overwritten;
-    struct tsm_buf lines;
 };
 
 static int load(struct step *s, size_t i, struct tsm_err *err)
@@ -45,7 +44,7 @@ static int load(struct step *s, size_t i, struct tsm_err *err)
     if (s->entry == &s->e->saved.entries[i])
         return TSM_OK;
     tsm_edit_chunk_release(&s->chunk);
-    int rc = tsm_edit_saved_load(&s->e->saved, i, &types, &s->chunk, err);
+    int rc = tsm_edit_saved_load(&s->e->saved, i, &types, &s->chunk, s->e->opt->jobs, err);
     if (rc == TSM_OK)
         rc = tsm_edit_derive(&rule, &s->chunk, err);
     if (rc == TSM_OK)
@@ -90,7 +89,7 @@ static bool is_concerned(void *step, const struct tsm_edit_column *k)
     const struct tsm_edit_run *from = &k->side[s->from], *to = &k->side[s->to];
     if (c->in_place && !tsm_str_eq(k->field, c->field[TSM_AFTER]))
         return false;
-    if (s->action == WRITE)
+    if (s->action != REMOVE)
         return to->n;
     for (size_t i = 0, at = 0; i < from->n; i++)
         if (!is_replaced(from, i, to, &at))
@@ -138,18 +137,14 @@ static void choose_removals(struct step *s, struct tsm_edit_run *from,
     }
 }
 
-/* If the oldest and the newest value can be written again, no limit on their age is in the way. */
-static void choose_probes(struct step *s, struct tsm_edit_run *r)
+/* Whether the database has a value of r that the other run lacks. */
+static bool has_own_value(const struct tsm_edit_run *r, const struct tsm_edit_run *other)
 {
-    size_t first = tsm_edit_run_find(r, s->oldest), end = r->n;
-    while (first < end && !(r->marks[first] & SAME))
-        first++;
-    while (first < end && !(r->marks[end - 1] & SAME))
-        end--;
-    if (first < end) {
-        choose(s, r, first);
-        choose(s, r, end - 1);
-    }
+    for (size_t i = 0, at = 0; i < r->n; i++)
+        if ((r->marks[i] & SAME) &&
+            !(tsm_edit_seek(other, &at, r->cells[i].time) && (other->marks[at] & SAME)))
+            return true;
+    return false;
 }
 
 static void clear_marks(struct tsm_edit_chunk *c)
@@ -183,38 +178,23 @@ static int compare(struct step *s, struct tsm_err *err)
         else if (s->action == REMOVE)
             choose_removals(s, &k->side[s->from], &k->side[s->to]);
         else
-            choose_probes(s, &k->side[s->from]);
+            s->due += has_own_value(&k->side[s->to], s->e->command.in_place
+                                                         ? &k->side[s->from]
+                                                         : &(struct tsm_edit_run){0});
     }
     return rc;
 }
 
 /* ---- writing and removing -------------------------------------------------------------------- */
 
-static int send_lines(struct step *s, struct tsm_err *err)
+static int write_due(const struct step *s, struct tsm_err *err)
 {
     const struct tsm_edit_store *store = s->e->store;
-    int rc = store->write(store->ctx, s->entry->rp, tsm_buf_view(&s->lines), err);
-    s->e->rejected = rc == TSM_EQUERY || rc == TSM_ECONFLICT || rc == TSM_ELIMIT ||
-                     rc == TSM_EPARSE || rc == TSM_EACCESS;
-    tsm_buf_reset(&s->lines);
-    return rc == TSM_EPARSE ? TSM_EQUERY : rc;
-}
-
-static int after_line(void *step, struct tsm_err *err)
-{
-    struct step *s = step;
-    return s->lines.len < s->e->opt->memory / 2 ? TSM_OK : send_lines(s, err);
-}
-
-static int write_due(struct step *s, struct tsm_err *err)
-{
-    const struct tsm_edit_lines l = {s->action == WRITE ? s->to : s->from, DUE, &s->lines,
-                                     after_line, s};
-    int rc = tsm_edit_chunk_print(&s->chunk, &l, err);
-    if (rc == TSM_OK && s->lines.len)
-        rc = send_lines(s, err);
-    tsm_buf_release(&s->lines);
-    return rc;
+    const struct tsm_edit_lines due = {s->to, DUE, s->e->opt->jobs, NULL};
+    struct tsm_buf *lines = &s->e->saved.text;
+    tsm_buf_reset(lines);
+    int rc = tsm_edit_chunk_print(&s->chunk, due, lines, err);
+    return rc == TSM_OK ? store->write(store->ctx, s->entry->rp, tsm_buf_view(lines), err) : rc;
 }
 
 /* The spans of each field. The empty name stands for all fields. */
@@ -323,6 +303,8 @@ static int act(struct step *s, struct tsm_err *err)
         tries = s->due < least ? 0 : tries;
         least = s->due < least ? s->due : least;
         rc = s->action == REMOVE ? remove_due(s, err) : write_due(s, err);
+        s->e->rejected = rc == TSM_EQUERY || rc == TSM_ECONFLICT || rc == TSM_ELIMIT ||
+                         rc == TSM_EACCESS;
         if (rc == TSM_OK && s->action == WRITE)
             rc = confirm(s, err);
     }
@@ -338,22 +320,18 @@ static int act_on_all(struct step *s, enum action action, struct tsm_err *err)
 {
     int rc = TSM_OK;
     s->action = action;
-    for (size_t i = s->begin; i < s->end && rc == TSM_OK; i++) {
-        const struct tsm_edit_entry *x = &s->e->saved.entries[i];
-        if ((action != PROBE || x->first == s->first || x->last == s->last) &&
-            (rc = load(s, i, err)) == TSM_OK)
+    for (size_t i = s->begin; i < s->end && rc == TSM_OK; i++)
+        if ((rc = load(s, i, err)) == TSM_OK)
             rc = act(s, err);
-    }
     return rc;
 }
 
-/* A shard takes a new type only when the last value of the old one is gone. */
+/* A shard takes a new type only when the last value of the old one is gone. A server refuses
+ * to remove what the write limits would not let the user write again. */
 static int carry_out(struct step *s, struct tsm_err *err)
 {
     bool converts = s->e->command.verb == TSM_EDIT_CONVERT;
-    int rc = converts && s->e->opt->shared ? act_on_all(s, PROBE, err) : TSM_OK;
-    if (rc == TSM_OK)
-        rc = act_on_all(s, converts ? REMOVE : WRITE, err);
+    int rc = act_on_all(s, converts ? REMOVE : WRITE, err);
     return rc == TSM_OK ? act_on_all(s, converts ? WRITE : REMOVE, err) : rc;
 }
 
@@ -453,6 +431,20 @@ int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *er
     int rc = tsm_edit_saved_note(f, err);
     e->result->overwritten = f->overwritten;
     e->result->unfinished = rc != TSM_OK;
+    return rc;
+}
+
+int tsm_edit_find(struct tsm_edit *e, enum tsm_edit_side side, struct tsm_err *err)
+{
+    int rc = 0;
+    for (size_t i = e->saved.n; i-- && rc == 0;) {
+        struct step s = step_of(e, i, false, side);
+        s.action = FIND;
+        if (s.last >= s.oldest && (rc = load(&s, i, err)) == TSM_OK &&
+            (rc = compare(&s, err)) == TSM_OK)
+            rc = s.due > 0;
+        tsm_edit_chunk_release(&s.chunk);
+    }
     return rc;
 }
 

@@ -45,7 +45,7 @@ static enum tsm_type read_text(struct tsm_str s, enum tsm_type to, union tsm_val
         return TSM_INTEGER;
     if (tsm_parse_uint(s, &v->u))
         return TSM_UNSIGNED;
-    if (is_word(s, "true") || is_word(s, "false")) {
+    if (to == TSM_BOOLEAN && (is_word(s, "true") || is_word(s, "false"))) {
         v->b = is_word(s, "true");
         return TSM_BOOLEAN;
     }

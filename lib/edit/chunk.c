@@ -5,11 +5,12 @@
 
 #include "base/alloc.h"
 #include "base/num.h"
-#include "edit/store.h"
+#include "base/parallel.h"
+#include "edit/lines.h"
 #include "format/line_fit.h"
 #include "base/banned.h"
 
-enum { LONG_LINE = 64 << 10, PARSED_BYTES = 64 << 10 };
+enum { LONG_LINE = 64 << 10, TASK_VALUES = 8 << 10, SAMPLE_LINES = 3 };
 
 void tsm_edit_chunk_release(struct tsm_edit_chunk *c)
 {
@@ -154,6 +155,7 @@ struct cursor {
 
 struct printer {
     const struct tsm_edit_lines *l;
+    struct tsm_buf out;
     struct cursor *cursors;
     size_t n, cap;
     struct tsm_buf names;
@@ -194,7 +196,7 @@ static int64_t begin_series(struct printer *p, const struct tsm_edit_series *s)
 /* Returns the time of the next line. */
 static int64_t print_line(struct printer *p, struct tsm_str key, int64_t time)
 {
-    struct tsm_buf *out = p->l->out;
+    struct tsm_buf *out = &p->out;
     int64_t next = INT64_MAX;
     tsm_line_begin(out, key);
     size_t start = out->len;
@@ -214,29 +216,69 @@ static int64_t print_line(struct printer *p, struct tsm_str key, int64_t time)
     return next;
 }
 
-int tsm_edit_chunk_print(const struct tsm_edit_chunk *c, const struct tsm_edit_lines *l,
-                         struct tsm_err *err)
+struct tasks {
+    const struct tsm_edit_chunk *chunk;
+    struct tsm_edit_lines l;
+    size_t *ends; /* of each task's series */
+    struct tsm_buf *out;
+};
+
+static int print_task(void *tasks, size_t task, unsigned thread, void **slot, struct tsm_err *err)
 {
-    struct printer p = {.l = l};
-    int rc = TSM_OK;
-    for (size_t i = 0; i < c->keys.n && rc == TSM_OK; i++) {
-        for (int64_t time = begin_series(&p, c->series[i]); time != INT64_MAX && rc == TSM_OK;) {
-            time = print_line(&p, c->series[i]->key, time);
-            rc = l->after_line ? l->after_line(l->ctx, err) : TSM_OK;
+    const struct tasks *t = tasks;
+    struct printer p = {.l = &t->l};
+    size_t lines = t->l.sign ? SAMPLE_LINES : SIZE_MAX;
+    (void)thread, (void)err;
+    for (size_t i = task ? t->ends[task - 1] : 0; i < t->ends[task] && lines; i++) {
+        const struct tsm_edit_series *s = t->chunk->series[i];
+        for (int64_t time = begin_series(&p, s); time != INT64_MAX && lines; lines--) {
+            if (t->l.sign)
+                tsm_buf_puts(&p.out, t->l.sign);
+            time = print_line(&p, s->key, time);
         }
     }
+    *slot = memcpy(tsm_alloc(sizeof p.out), &p.out, sizeof p.out);
     tsm_free(p.cursors);
     tsm_buf_release(&p.names);
+    return TSM_OK;
+}
+
+static void drop_text(void *tasks, void *text)
+{
+    (void)tasks;
+    if (text)
+        tsm_buf_release(text);
+    tsm_free(text);
+}
+
+static int append_text(void *tasks, size_t task, void *text, struct tsm_err *err)
+{
+    (void)task, (void)err;
+    tsm_buf_str(((struct tasks *)tasks)->out, tsm_buf_view(text));
+    drop_text(tasks, text);
+    return TSM_OK;
+}
+
+int tsm_edit_chunk_print(const struct tsm_edit_chunk *c, struct tsm_edit_lines l,
+                         struct tsm_buf *out, struct tsm_err *err)
+{
+    struct tasks t = {c, l, NULL, out};
+    struct tsm_parallel run = {l.jobs, 0, 0, &t, print_task, append_text, drop_text};
+    for (size_t i = 0, cap = 0, values = 0; i < c->keys.n; i++) {
+        for (const struct tsm_edit_column *k = c->series[i]->first; k && !l.sign; k = k->next)
+            values += k->side[l.side].n;
+        if (values < TASK_VALUES && i + 1 < c->keys.n)
+            continue;
+        TSM_GROW(t.ends, run.tasks + 1, cap);
+        t.ends[run.tasks++] = i + 1;
+        values = 0;
+    }
+    int rc = tsm_parallel_run(&run, err);
+    tsm_free(t.ends);
     return rc;
 }
 
 /* ---- from lines ------------------------------------------------------------------------------ */
-
-static void reject(void *good, uint32_t line, struct tsm_str text, const char *cause)
-{
-    (void)line, (void)text, (void)cause;
-    *(bool *)good = false;
-}
 
 static bool add_points(struct tsm_edit_chunk *c, const struct tsm_points *points)
 {
@@ -259,19 +301,15 @@ static bool add_points(struct tsm_edit_chunk *c, const struct tsm_points *points
     return true;
 }
 
-int tsm_edit_chunk_parse(struct tsm_edit_chunk *c, struct tsm_str lines, struct tsm_err *err)
+static int take_points(void *chunk, struct tsm_points *points, struct tsm_err *err)
 {
-    const struct tsm_line_options opt = {.unit = 1};
-    struct tsm_points points = {0};
-    bool good = true;
-    while (good && lines.n) {
-        size_t n = tsm_edit_batch_length(lines, PARSED_BYTES);
-        tsm_points_reset(&points);
-        if (!tsm_line_parse(tsm_str(lines.p, n), &opt, &points, reject, &good) ||
-            !add_points(c, &points))
-            good = false;
-        lines = tsm_str(lines.p + n, lines.n - n);
-    }
-    tsm_points_release(&points);
-    return good ? TSM_OK : tsm_err_set(err, TSM_ECORRUPT, "the saved points cannot be read");
+    return add_points(chunk, points) ? TSM_OK
+                                     : tsm_err_set(err, TSM_EQUERY, "wrong key, type or order");
+}
+
+int tsm_edit_chunk_parse(struct tsm_edit_chunk *c, struct tsm_str lines, unsigned jobs,
+                         struct tsm_err *err)
+{
+    int rc = tsm_edit_parse(lines, 0, jobs, take_points, c, err);
+    return rc == TSM_EQUERY ? tsm_err_wrap(err, TSM_ECORRUPT, "the saved points") : rc;
 }

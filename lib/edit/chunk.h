@@ -102,19 +102,18 @@ static inline bool tsm_edit_equals(const struct tsm_edit_run *r, size_t i, enum 
 
 struct tsm_edit_lines {
     enum tsm_edit_side side;
-    uint8_t mark; /* only cells that have it; 0: all */
-    struct tsm_buf *out;
-    /* Called after each line, and may empty out. May be NULL. */
-    int (*after_line)(void *ctx, struct tsm_err *err);
-    void *ctx;
+    uint8_t mark;  /* only cells that have it; 0: all */
+    unsigned jobs; /* threads, at least 1 */
+    /* For a sample: begins each line, and there are only a few. Else NULL. */
+    const char *sign;
 };
 
 /* TSM_EQUERY: some value of the chunk would not be read back from its line. */
 int tsm_edit_chunk_check(const struct tsm_edit_chunk *c, struct tsm_err *err);
-/* Appends lines. Fails only if after_line() does. */
-int tsm_edit_chunk_print(const struct tsm_edit_chunk *c, const struct tsm_edit_lines *l,
-                         struct tsm_err *err);
+int tsm_edit_chunk_print(const struct tsm_edit_chunk *c, struct tsm_edit_lines l,
+                         struct tsm_buf *out, struct tsm_err *err);
 /* Reads such lines as TSM_BEFORE. TSM_ECORRUPT. */
-int tsm_edit_chunk_parse(struct tsm_edit_chunk *c, struct tsm_str lines, struct tsm_err *err);
+int tsm_edit_chunk_parse(struct tsm_edit_chunk *c, struct tsm_str lines, unsigned jobs,
+                         struct tsm_err *err);
 
 #endif

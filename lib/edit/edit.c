@@ -1,8 +1,8 @@
 /*
  * edit/edit.c: finds the saved file of a command, and goes on from its state.
  *
- * A command that is carried out several times has the files NAME, NAME.2, NAME.3 and so on. Only the
- * last one can be unfinished.
+ * A command that is carried out several times has the files NAME, NAME.2, NAME.3 and so on. Only
+ * the last one can be unfinished.
  */
 #include <fcntl.h>
 #include <inttypes.h>
@@ -235,10 +235,38 @@ static int save(struct tsm_edit *e, const struct tsm_edit_request *r, int64_t no
     return rc == TSM_OK ? removed : rc;
 }
 
+/* The file may meet other data: by a wrong -d or -H, or after a restore. Then it must neither write
+ * its points there, nor say that the work is done. Some edits may leave no trace. */
+static int check_data(struct tsm_edit *e, struct tsm_err *err)
+{
+    struct tsm_edit_saved *s = &e->saved;
+    const char *place = tsm_edit_saved_get(s, "place");
+    bool repeats = e->result->repeated && s->phase == TSM_EDIT_EDITED;
+    bool traceless = e->command.on_invalid == TSM_EDIT_DROP ||
+                     (e->command.verb == TSM_EDIT_CONVERT && s->done < s->reach);
+    bool elsewhere = place && strcmp(place, e->opt->place) != 0 && !traceless;
+    int edited = repeats || elsewhere ? tsm_edit_find(e, TSM_AFTER, err) : 1;
+    int old = edited ? edited : tsm_edit_find(e, TSM_BEFORE, err);
+    if (edited || old < 0)
+        return old < 0 ? old : TSM_OK;
+    if (repeats && (old || !traceless))
+        return tsm_err_set(err, TSM_EEXISTS,
+                           "%s shows that this was done before, but its results are not there: to "
+                           "do it again, give --save a new name",
+                           s->path);
+    if (elsewhere && !old)
+        return tsm_err_set(err, TSM_ENOTFOUND,
+                           "%s was saved from %s, and %s has none of its values", s->path, place,
+                           e->opt->place);
+    return TSM_OK;
+}
+
 static int resume(struct tsm_edit *e, struct tsm_err *err)
 {
     int rc = adopt_file(e, err);
-    if (rc != TSM_OK)
+    if (rc == TSM_OK)
+        rc = check_data(e, err);
+    if (rc != TSM_OK || e->saved.phase == TSM_EDIT_EDITED)
         return rc;
     e->result->matched = e->result->values = tsm_edit_count(e, 0, e->saved.n);
     return tsm_edit_tell_continuous(e, err);
@@ -287,10 +315,10 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_reque
         rc = tsm_edit_watch(&e, err);
     if (rc == TSM_OK)
         rc = open_file(&e, request, err);
-    if (rc != TSM_OK || e.saved.phase == TSM_EDIT_EDITED)
+    if (rc != TSM_OK)
         return finish(&e, rc);
     bool fresh = e.saved.phase == TSM_EDIT_SAVING;
-    result->unfinished = !fresh;
+    result->unfinished = e.saved.phase == TSM_EDIT_EDITING;
     rc = fresh ? save(&e, request, now, err) : resume(&e, err);
     if (rc == TSM_OK && result->values && !opt->dry_run)
         rc = change(&e, fresh, err);
@@ -331,6 +359,8 @@ int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_opti
                               err);
     if (rc == TSM_OK)
         rc = tsm_edit_watch(&e, err);
+    if (rc == TSM_OK)
+        rc = check_data(&e, err);
     if (rc == TSM_OK)
         rc = tsm_edit_check_undo(&e, err);
     if (rc == TSM_OK && !opt->dry_run)

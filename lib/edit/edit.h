@@ -26,6 +26,7 @@ struct tsm_edit_options {
     bool shared;       /* others can write meanwhile */
     bool dry_run, skip_expired;
     uint64_t memory;      /* bytes for a chunk */
+    unsigned jobs;        /* threads, at least 1 */
     int64_t (*now)(void); /* tsm_now */
     void *ctx;
     void (*tell)(void *ctx, const char *text);

@@ -1,8 +1,8 @@
 /*
  * edit/gather.c: the half of an edit that only reads.
  *
- * A shard is first read as one piece. If that does not fit in memory, the rest is only measured, and
- * the piece is cut: by time, or by the hash of the target series. Values that can collide stay
+ * A shard is first read as one piece. If that does not fit in memory, the rest is only measured,
+ * and the piece is cut: by time, or by the hash of the target series. Values that can collide stay
  * together either way.
  */
 #include <inttypes.h>
@@ -17,7 +17,6 @@
 
 /* Estimates of memory, for both sides and their lines. */
 enum { SERIES_BYTES = 500, COLUMN_BYTES = 500, VALUE_BYTES = 80, TEXT_BYTES = 64, COPIES = 3 };
-enum { SAMPLE_LINES = 3 };
 
 #define EXPIRY_MARGIN (5 * TSM_MINUTE)
 #define WRITER_PAUSE (12 * TSM_SEC) /* collectors write every 10 seconds by default */
@@ -33,6 +32,7 @@ struct gather {
     struct tsm_edit_rule rule;
     uint64_t taken, digest; /* of all values */
     int64_t due;            /* by then a writer would have written again */
+    int64_t live;           /* where the newest shard begins */
     const struct tsm_edit_policy *policy, *expiring;
     /* of the shard */
     struct tsm_copier_shard shard;
@@ -53,7 +53,7 @@ struct reading {
     struct tsm_buf key, target;
     uint64_t hash;
     bool gives;
-    int64_t earliest, latest; /* of its first values, and of all */
+    int64_t earliest, latest; /* the last time of its first values, and of the last ones */
 };
 
 static bool fits(const struct reading *r)
@@ -71,8 +71,8 @@ static int on_series(void *reading, const struct tsm_series *s, struct tsm_str k
     uint64_t hash = tsm_hash(r->gives ? tsm_buf_view(&r->target) : key);
     if (hash % r->piece.parts != r->piece.part)
         return 0;
-    if (!r->gives)
-        return 1;
+    if (!r->gives) /* one that has the tag of set-tag already counts as a match */
+        return r->g->e->command.tag_value.n && !r->g->counts_only;
     r->several |= r->name_bytes && hash != r->hash;
     r->hash = hash;
     r->name_bytes += SERIES_BYTES + COPIES * (key.n + s->ntags * sizeof *s->tags);
@@ -88,12 +88,15 @@ static int on_series(void *reading, const struct tsm_series *s, struct tsm_str k
 
 static void measure(struct reading *r, const struct tsm_edit_values *v)
 {
+    const struct tsm_edit_command *c = &r->g->e->command;
     int64_t first = v->times[0], last = v->times[v->n - 1];
     int64_t oldest = tsm_edit_oldest(r->g->e, r->g->policy, EXPIRY_MARGIN);
     if (r->earliest == INT64_MIN || v->n < COLUMN_BYTES / VALUE_BYTES || first <= r->earliest)
         r->name_bytes += COLUMN_BYTES;
     r->earliest = r->earliest == INT64_MIN ? last : r->earliest;
-    r->value_bytes += v->n * (VALUE_BYTES + v->field.n + (last != r->latest ? r->key.len : 0));
+    r->value_bytes += v->n * (VALUE_BYTES + v->field.n + c->field[TSM_AFTER].n + c->assignment.n);
+    if (last != r->latest) /* else these values mostly share their lines with the last ones */
+        r->value_bytes += v->n * (r->key.len > r->target.len ? r->key.len : r->target.len);
     r->latest = last;
     for (size_t i = 0; v->cells.type == TSM_STRING && i < v->n; i++)
         r->value_bytes += TEXT_BYTES + COPIES * v->cells.v.s[i].n;
@@ -186,30 +189,11 @@ static void keep_standing(void *chunk, struct tsm_edit_column *k, const struct t
                              tsm_edit_row_value(&v->cells, i));
 }
 
-struct sampler {
-    struct tsm_buf line, *out;
-    const char *sign;
-    unsigned lines;
-};
-
-static int add_sample(void *sampler, struct tsm_err *err)
+static int sample(const struct tsm_edit_chunk *c, struct tsm_buf *out, struct tsm_err *err)
 {
-    struct sampler *s = sampler;
-    (void)err;
-    tsm_buf_puts(s->out, s->sign);
-    tsm_buf_str(s->out, tsm_buf_view(&s->line));
-    tsm_buf_reset(&s->line);
-    return ++s->lines < SAMPLE_LINES ? TSM_OK : TSM_ESTOP;
-}
-
-static void sample(const struct tsm_edit_chunk *c, struct tsm_buf *out)
-{
-    for (enum tsm_edit_side side = TSM_BEFORE; side <= TSM_AFTER; side++) {
-        struct sampler s = {.out = out, .sign = side == TSM_BEFORE ? "- " : "+ "};
-        (void)tsm_edit_chunk_print(c, &(struct tsm_edit_lines){side, 0, &s.line, add_sample, &s},
-                                   NULL);
-        tsm_buf_release(&s.line);
-    }
+    int rc = tsm_edit_chunk_print(c, (struct tsm_edit_lines){TSM_BEFORE, 0, 1, "- "}, out, err);
+    return rc ? rc
+              : tsm_edit_chunk_print(c, (struct tsm_edit_lines){TSM_AFTER, 0, 1, "+ "}, out, err);
 }
 
 static int judge(const struct gather *g, struct tsm_err *err)
@@ -254,13 +238,13 @@ static int save_chunk(struct reading *r, struct tsm_err *err)
     g->expiring = r->expired ? g->policy : g->expiring;
     e->result->expired += e->opt->dry_run ? r->expired : 0;
     if (e->opt->dry_run && !e->result->samples.len)
-        sample(&r->chunk, &e->result->samples);
+        return sample(&r->chunk, &e->result->samples, err);
     if (e->opt->dry_run || judge(g, NULL) != TSM_OK) /* then the rest is only counted */
         return TSM_OK;
     const struct tsm_edit_entry entry = {g->policy->name, g->shard.from,
                                          g->shard.to,     r->first,
                                          r->last,         .values = g->rule.values - before};
-    return tsm_edit_saved_add(&e->saved, &entry, g->rule.types, &r->chunk, err);
+    return tsm_edit_saved_add(&e->saved, &entry, g->rule.types, &r->chunk, e->opt->jobs, err);
 }
 
 /* ---- pieces, shards and policies ------------------------------------------------------------- */
@@ -349,14 +333,16 @@ static int read_shard(struct gather *g, struct tsm_err *err)
     const struct piece all = {c->from > g->shard.from ? c->from : g->shard.from,
                               c->to < g->shard.to ? c->to : g->shard.to, 0, 1};
     bool partly = c->condition.n || all.from > g->shard.from || all.to < g->shard.to;
-    uint64_t before = g->taken;
-    if (all.from <= all.to && g->shard.overlaps && !g->counts_only &&
-        (g->policy->mixed || c->in_place))
-        return refuse_shard(g, "shards overlap; leave this time out with --where", err);
+    uint64_t before = g->taken, matched = g->e->result->matched;
     g->tallied = false;
     int rc = read_piece(g, all, err);
-    if (rc == TSM_OK && c->verb == TSM_EDIT_CONVERT && partly && g->taken > before &&
-        !g->counts_only)
+    bool edits = rc == TSM_OK && g->taken > before && !g->counts_only;
+    if (edits && g->shard.from <= g->e->opt->now() && g->shard.from > g->live)
+        g->live = g->shard.from;
+    if (rc == TSM_OK && g->e->result->matched > matched && g->shard.overlaps &&
+        (g->policy->mixed || c->in_place))
+        rc = refuse_shard(g, "shards overlap; leave this time out with --where", err);
+    else if (edits && c->verb == TSM_EDIT_CONVERT && partly)
         rc = check_rest(g, g->taken - before, err);
     tsm_edit_tally_release(&g->target);
     return rc;
@@ -364,6 +350,7 @@ static int read_shard(struct gather *g, struct tsm_err *err)
 
 static int read_all(struct gather *g, struct tsm_err *err)
 {
+    const struct tsm_edit_store *store = g->e->store;
     struct tsm_edit_reader *r = &g->e->reader;
     int rc = TSM_OK;
     for (size_t p = 0; p < r->npolicies && rc == TSM_OK; p++) {
@@ -373,7 +360,8 @@ static int read_all(struct gather *g, struct tsm_err *err)
                                                     0);
         part.database = r->database;
         r->copier.shard_duration = g->policy->shard_duration;
-        rc = tsm_copier_shards(&r->copier, &part, &shards, err);
+        rc = store->shards ? store->shards(store->ctx, part.rp, &shards, err)
+                           : tsm_copier_shards(&r->copier, &part, &shards, err);
         for (size_t i = 0; i < shards.n && rc == TSM_OK; i++) {
             g->shard = shards.items[i];
             rc = read_shard(g, err);
@@ -395,7 +383,7 @@ static int check_writers(const struct gather *g, struct tsm_err *err)
     if (rc != TSM_OK || again.digest == g->digest)
         return rc;
     int64_t before = tsm_time_truncate(now - TSM_MINUTE, TSM_MINUTE);
-    tsm_format_rfc3339(text, g->e->command.verb == TSM_EDIT_CONVERT ? g->shard.from : before);
+    tsm_format_rfc3339(text, g->e->command.verb == TSM_EDIT_CONVERT ? g->live : before);
     return tsm_err_set(
         err, TSM_EBUSY,
         "somebody writes to the range of this edit: stop the writer, or edit earlier "

@@ -13,7 +13,7 @@ struct tsm_edit {
     struct tsm_edit_command command;
     struct tsm_edit_reader reader;
     struct tsm_edit_saved saved;
-    bool rejected; /* the database has refused a write for good */
+    bool rejected; /* the database has refused a change for good */
 };
 
 /* Older points might expire before they are written. */
@@ -37,6 +37,8 @@ int tsm_edit_count_left(struct tsm_edit *e, struct tsm_err *err);
 
 /* apply.c: brings all chunks of the verified file to one side. */
 int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *err);
+/* 1 if the database has some value of this side of the edit; else 0 or an error. */
+int tsm_edit_find(struct tsm_edit *e, enum tsm_edit_side side, struct tsm_err *err);
 /* The values that these chunks change. */
 uint64_t tsm_edit_count(const struct tsm_edit *e, size_t begin, size_t end);
 /* TSM_ECONFLICT: newer values keep a field from getting its old type back. */

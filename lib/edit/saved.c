@@ -100,7 +100,6 @@ static int read_state(struct tsm_edit_saved *s, uint64_t size, struct tsm_err *e
 /* ---- records --------------------------------------------------------------------------------- */
 
 struct record {
-    struct tsm_buf text;
     struct tsm_str head, lines;
 };
 
@@ -109,21 +108,19 @@ static void print_frame(char frame[FRAME_BYTES + 1], struct tsm_str text, uint64
     snprintf(frame, FRAME_BYTES + 1, "# " NUMBER NUMBER, tsm_hash(text) + at, (uint64_t)text.n);
 }
 
-/* Releases the text. */
-static int write_record(struct tsm_edit_saved *s, struct tsm_buf *text, struct tsm_err *err)
+static int write_record(struct tsm_edit_saved *s, struct tsm_err *err)
 {
+    const struct tsm_buf *text = &s->text;
     char frame[FRAME_BYTES + 1];
     print_frame(frame, tsm_buf_view(text), s->size);
     int rc = transfer(s, true, frame, FRAME_BYTES, s->size, err);
     if (rc == TSM_OK)
         rc = transfer(s, true, text->data, text->len, s->size + FRAME_BYTES, err);
     s->size += FRAME_BYTES + text->len;
-    tsm_buf_release(text);
     return rc;
 }
 
-static int read_record(const struct tsm_edit_saved *s, uint64_t at, struct record *r,
-                       struct tsm_err *err)
+static int read_record(struct tsm_edit_saved *s, uint64_t at, struct record *r, struct tsm_err *err)
 {
     char frame[FRAME_BYTES], again[FRAME_BYTES + 1];
     int rc = transfer(s, false, frame, FRAME_BYTES, at, err);
@@ -132,9 +129,9 @@ static int read_record(const struct tsm_edit_saved *s, uint64_t at, struct recor
     uint64_t n = number_at(frame + 2, 1);
     if (!n || at + FRAME_BYTES > s->size || n > s->size - at - FRAME_BYTES)
         return damaged(s, at, err);
-    tsm_buf_reset(&r->text);
-    char *p = (char *)tsm_buf_room(&r->text, n);
-    r->text.len = n;
+    tsm_buf_reset(&s->text);
+    char *p = (char *)tsm_buf_room(&s->text, n);
+    s->text.len = n;
     rc = transfer(s, false, p, n, at + FRAME_BYTES, err);
     if (rc != TSM_OK)
         return rc;
@@ -165,8 +162,7 @@ static int read_request(struct tsm_edit_saved *s, struct tsm_err *err)
     int rc = read_record(s, STATE_BYTES, &r, err);
     if (rc == TSM_OK)
         tsm_form_urlencoded(&s->request, tsm_arena_str(&s->arena, r.head), &s->arena);
-    s->first_chunk = STATE_BYTES + FRAME_BYTES + r.text.len;
-    tsm_buf_release(&r.text);
+    s->first_chunk = STATE_BYTES + FRAME_BYTES + s->text.len;
     return rc;
 }
 
@@ -210,6 +206,7 @@ void tsm_edit_saved_close(struct tsm_edit_saved *s)
     if (s->fs)
         (void)s->fs->close(s->fs->ctx, s->fd); /* all that counts is synced */
     tsm_free(s->entries);
+    tsm_buf_release(&s->text);
     tsm_arena_release(&s->arena);
     *s = (struct tsm_edit_saved){0};
 }
@@ -217,33 +214,34 @@ void tsm_edit_saved_close(struct tsm_edit_saved *s)
 int tsm_edit_saved_begin(struct tsm_edit_saved *s, struct tsm_str request, struct tsm_str database,
                          struct tsm_err *err)
 {
-    struct tsm_buf text = {0};
+    tsm_buf_reset(&s->text);
     int e = s->fs->ftruncate(s->fs->ctx, s->fd, 0);
     s->size = STATE_BYTES;
     int rc = e < 0 ? tsm_err_sys(err, -e, "truncate %s", s->path) : tsm_edit_saved_note(s, err);
     if (rc != TSM_OK)
         return rc;
-    tsm_buf_str(&text, request);
-    tsm_buf_puts(&text, "\n# DML\n");
-    tsm_import_line_add(&text, TSM_IMPORT_DATABASE, " ", database);
-    return write_record(s, &text, err);
+    tsm_buf_str(&s->text, request);
+    tsm_buf_puts(&s->text, "\n# DML\n");
+    tsm_import_line_add(&s->text, TSM_IMPORT_DATABASE, " ", database);
+    return write_record(s, err);
 }
 
 int tsm_edit_saved_add(struct tsm_edit_saved *s, const struct tsm_edit_entry *e,
                        const struct tsm_name_set *types, const struct tsm_edit_chunk *c,
-                       struct tsm_err *err)
+                       unsigned jobs, struct tsm_err *err)
 {
-    struct tsm_buf text = {0};
-    tsm_edit_saved_put(&text, "rp", e->rp);
-    tsm_buf_printf(&text, "&from=%" PRId64 "&to=%" PRId64 "&first=%" PRId64 "&last=%" PRId64,
+    tsm_buf_reset(&s->text);
+    tsm_edit_saved_put(&s->text, "rp", e->rp);
+    tsm_buf_printf(&s->text, "&from=%" PRId64 "&to=%" PRId64 "&first=%" PRId64 "&last=%" PRId64,
                    e->shard_from, e->shard_to, e->first, e->last);
-    tsm_buf_printf(&text, "&values=%" PRIu64, e->values);
+    tsm_buf_printf(&s->text, "&values=%" PRIu64, e->values);
     for (size_t i = 0; i < types->n; i++)
-        tsm_edit_saved_put(&text, tsm_type_name(types->items[i].kind), types->items[i].s);
-    tsm_buf_byte(&text, '\n');
-    tsm_import_line_add(&text, TSM_IMPORT_POLICY, " ", e->rp);
-    (void)tsm_edit_chunk_print(c, &(struct tsm_edit_lines){TSM_BEFORE, .out = &text}, NULL);
-    return write_record(s, &text, err);
+        tsm_edit_saved_put(&s->text, tsm_type_name(types->items[i].kind), types->items[i].s);
+    tsm_buf_byte(&s->text, '\n');
+    tsm_import_line_add(&s->text, TSM_IMPORT_POLICY, " ", e->rp);
+    int rc = tsm_edit_chunk_print(c, (struct tsm_edit_lines){TSM_BEFORE, .jobs = jobs}, &s->text,
+                                  err);
+    return rc == TSM_OK ? write_record(s, err) : rc;
 }
 
 static int add_entry(struct tsm_edit_saved *s, struct tsm_str head, uint64_t at,
@@ -272,26 +270,25 @@ int tsm_edit_saved_verify(struct tsm_edit_saved *s, struct tsm_err *err)
     if (s->phase == TSM_EDIT_SAVING && (rc = tsm_edit_saved_note(s, err)) == TSM_OK &&
         (rc = tsm_fs_sync_parent(s->fs, s->path, err)) == TSM_OK)
         rc = read_request(s, err);
-    for (uint64_t at = s->first_chunk; at < s->size && rc == TSM_OK; at += FRAME_BYTES + r.text.len)
+    for (uint64_t at = s->first_chunk; at < s->size && rc == TSM_OK;
+         at += FRAME_BYTES + s->text.len)
         if ((rc = read_record(s, at, &r, err)) == TSM_OK)
             rc = add_entry(s, r.head, at, err);
-    tsm_buf_release(&r.text);
     return rc == TSM_OK && (s->done > s->reach || s->reach > s->n) ? damaged(s, 0, err) : rc;
 }
 
-int tsm_edit_saved_load(const struct tsm_edit_saved *s, size_t i, struct tsm_name_set *types,
-                        struct tsm_edit_chunk *c, struct tsm_err *err)
+int tsm_edit_saved_load(struct tsm_edit_saved *s, size_t i, struct tsm_name_set *types,
+                        struct tsm_edit_chunk *c, unsigned jobs, struct tsm_err *err)
 {
     struct record r = {0};
     struct tsm_parameters p = {0};
     int rc = read_record(s, s->entries[i].offset, &r, err);
     if (rc == TSM_OK) {
         tsm_form_urlencoded(&p, tsm_arena_str(&c->arena, r.head), &c->arena);
-        rc = tsm_edit_chunk_parse(c, r.lines, err);
+        rc = tsm_edit_chunk_parse(c, r.lines, jobs, err);
     }
     for (size_t k = 0; k < p.n; k++)
         if (tsm_edit_type_named(p.items[k].name) != TSM_NONE)
             tsm_name_set_add(types, p.items[k].value, tsm_edit_type_named(p.items[k].name));
-    tsm_buf_release(&r.text);
     return rc;
 }

@@ -37,7 +37,7 @@ struct tsm_edit_saved {
     int fd;
     enum tsm_edit_phase phase;
     uint64_t size;
-    /* Chunks before `done` are edited, those from `reach` on are not, and the rest may be in part. */
+    /* Chunks before `done` are edited, those from `reach` on are not, and the rest in part. */
     uint64_t done, reach;
     uint64_t overwritten; /* as in struct tsm_edit_result, since the phase began */
     struct tsm_parameters request;
@@ -45,6 +45,7 @@ struct tsm_edit_saved {
     struct tsm_edit_entry *entries; /* after tsm_edit_saved_verify() */
     size_t n, cap;
     struct tsm_arena arena;
+    struct tsm_buf text; /* of the last record; between calls anybody may use it */
 };
 
 /* flags: O_RDONLY, or O_RDWR, which locks, and maybe O_CREAT. Reads the state, and the request
@@ -66,11 +67,11 @@ int tsm_edit_saved_begin(struct tsm_edit_saved *s, struct tsm_str request, struc
 /* types: as in struct tsm_edit_rule. */
 int tsm_edit_saved_add(struct tsm_edit_saved *s, const struct tsm_edit_entry *e,
                        const struct tsm_name_set *types, const struct tsm_edit_chunk *c,
-                       struct tsm_err *err);
+                       unsigned jobs, struct tsm_err *err);
 /* Reads all records, after it has synced new ones. TSM_ECORRUPT. */
 int tsm_edit_saved_verify(struct tsm_edit_saved *s, struct tsm_err *err);
 /* Fills an empty chunk and set. The names of the types are in the chunk's arena. */
-int tsm_edit_saved_load(const struct tsm_edit_saved *s, size_t i, struct tsm_name_set *types,
-                        struct tsm_edit_chunk *c, struct tsm_err *err);
+int tsm_edit_saved_load(struct tsm_edit_saved *s, size_t i, struct tsm_name_set *types,
+                        struct tsm_edit_chunk *c, unsigned jobs, struct tsm_err *err);
 
 #endif

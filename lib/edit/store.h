@@ -9,6 +9,7 @@
 #define TSM_EDIT_STORE_H
 
 #include "format/line.h"
+#include "net/client/copier.h"
 #include "query/change/removal.h"
 #include "query/context/options.h"
 
@@ -32,18 +33,9 @@ struct tsm_edit_store {
     int (*remove)(void *ctx, const struct tsm_removal *r, struct tsm_err *err);
     /* Frees the store, also after an error. */
     int (*close)(void *ctx, struct tsm_err *err);
+    /* A quicker tsm_copier_shards(), for all measurements of a policy. May be NULL. */
+    int (*shards)(void *ctx, struct tsm_str rp, struct tsm_copier_shards *out, struct tsm_err *err);
 };
-
-/* For stores: the length of the first whole lines within `most` bytes; more for a long line. */
-static inline size_t tsm_edit_batch_length(struct tsm_str lines, size_t most)
-{
-    for (; most < lines.n; most *= 2) {
-        size_t n = tsm_line_records(tsm_str(lines.p, most));
-        if (n)
-            return n;
-    }
-    return lines.n;
-}
 
 /* The store of opt->database in opt->dir. It also uses fs, jobs, memory and now. What opt points to
  * must outlive the store. Its writes ignore the write limits of a policy, but not the duration.

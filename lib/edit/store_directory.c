@@ -7,6 +7,9 @@
 
 #include "base/account.h"
 #include "base/alloc.h"
+#include "base/sort.h"
+#include "base/time.h"
+#include "edit/lines.h"
 #include "query/query.h"
 #include "store/disk/data_dir.h"
 #include "store/disk/data_lock.h"
@@ -14,14 +17,12 @@
 #include "store/engine/engine.h"
 #include "base/banned.h"
 
-enum {
-    WRITE_SHARE = 4,         /* the engine gets this part of the memory */
-    BATCH_BYTES = 128 << 10, /* of lines that are parsed at once */
-};
+enum { WRITE_SHARE = 4 }; /* the engine gets this part of the memory */
 
 struct directory {
     struct tsm_query_options opt;
     struct tsm_engine *engine; /* from the first watch on */
+    struct tsm_err rejected;   /* the first point of a write that was */
 };
 
 static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err)
@@ -62,34 +63,26 @@ static int enter_policy(const struct directory *d, struct tsm_str rp, struct tsm
     return rc == TSM_OK ? tsm_engine_use(d->engine, d->opt.database, rp, err) : rc;
 }
 
-static void on_reject(void *ctx, uint32_t line, struct tsm_str text, const char *cause)
+static int write_points(void *ctx, struct tsm_points *points, struct tsm_err *err)
 {
-    struct tsm_err *first = ctx;
-    (void)line, (void)text;
-    if (first->code == TSM_OK)
-        tsm_err_set(first, TSM_EQUERY, "%s", cause);
+    struct directory *d = ctx;
+    return tsm_engine_write(d->engine, points, tsm_edit_reject, &d->rejected, err);
 }
 
 static int write_lines(void *ctx, struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
 {
-    const struct directory *d = ctx;
-    const struct tsm_line_options opt = {.unit = 1, .now = d->opt.now};
-    struct tsm_points points = {0};
-    struct tsm_err rejected = {0};
+    struct directory *d = ctx;
     struct tsm_account *account = tsm_account_enter(NULL); /* the engine has its own limit */
+    d->rejected.code = TSM_OK;
     int rc = enter_policy(d, rp, err);
-    while (rc == TSM_OK && lines.n) {
-        size_t n = tsm_edit_batch_length(lines, BATCH_BYTES);
-        tsm_points_reset(&points);
-        tsm_line_parse(tsm_str(lines.p, n), &opt, &points, on_reject, &rejected);
-        rc = tsm_engine_write(d->engine, &points, on_reject, &rejected, err);
-        lines = tsm_str(lines.p + n, lines.n - n);
+    if (rc == TSM_OK) {
+        rc = tsm_edit_parse(lines, d->opt.now, d->opt.jobs, write_points, d, err);
+        int synced = tsm_engine_sync(d->engine, rc == TSM_OK ? err : &(struct tsm_err){0});
+        rc = rc == TSM_OK ? synced : rc;
     }
-    tsm_points_release(&points);
-    if (rc == TSM_OK)
-        rc = tsm_engine_sync(d->engine, err);
     tsm_account_enter(account);
-    return rc == TSM_OK && rejected.code ? tsm_err_set(err, rejected.code, "%s", rejected.msg) : rc;
+    return rc == TSM_OK && d->rejected.code ? tsm_err_set(err, TSM_EQUERY, "%s", d->rejected.msg)
+                                            : rc;
 }
 
 /* As one change, since each reads the indexes and tombstones of its shards. */
@@ -111,6 +104,35 @@ static int remove_spans(void *ctx, const struct tsm_removal *r, struct tsm_err *
     tsm_arena_release(&arena);
     tsm_buf_release(&bytes);
     tsm_account_enter(account);
+    return rc;
+}
+
+static int compare_starts(const void *x, const void *y)
+{
+    const struct tsm_shard_group *a = x, *b = y;
+    return (a->start > b->start) - (a->start < b->start);
+}
+
+static int list_shards(void *ctx, struct tsm_str name, struct tsm_copier_shards *out,
+                       struct tsm_err *err)
+{
+    const struct directory *d = ctx;
+    struct tsm_meta m;
+    int rc = tsm_meta_load(d->opt.fs, d->opt.dir, &m, err);
+    const struct tsm_database *db = tsm_meta_database(&m, d->opt.database);
+    struct tsm_rp *rp = db ? tsm_meta_rp(db, name) : NULL;
+    if (rp)
+        tsm_sort(rp->groups, rp->ngroups, sizeof *rp->groups, compare_starts);
+    for (size_t i = 0; rp && i < rp->ngroups; i++) {
+        const struct tsm_shard_group *g = &rp->groups[i];
+        if (g->deleted_at || g->end <= g->start)
+            continue;
+        bool joins = out->n && g->start <= out->items[out->n - 1].to;
+        int64_t from = g->start < TSM_TIME_MIN ? TSM_TIME_MIN : g->start;
+        tsm_copier_shards_add(
+            out, (struct tsm_copier_shard){from, g->end - 1, joins || g->nshards > 1}, joins);
+    }
+    tsm_meta_release(&m);
     return rc;
 }
 
@@ -142,6 +164,7 @@ int tsm_edit_store_directory(const struct tsm_query_options *opt, struct tsm_edi
                                  .watch = watch,
                                  .write = write_lines,
                                  .remove = remove_spans,
-                                 .close = close_store};
+                                 .close = close_store,
+                                 .shards = list_shards};
     return TSM_OK;
 }

@@ -8,6 +8,7 @@
 #include "base/pack.h"
 #include "base/time.h"
 #include "base/wait.h"
+#include "edit/lines.h"
 #include "net/api/edit.h"
 #include "net/client/remote_query.h"
 #include "base/banned.h"
@@ -167,6 +168,6 @@ int tsm_edit_store_server(struct tsm_client *client, struct tsm_str database,
                            tsm_client_name(client));
     struct server *own = tsm_alloc(sizeof *own);
     *own = (struct server){.client = client, .database = database, .most = TSM_REMOVAL_BYTES};
-    *s = (struct tsm_edit_store){own, ask, watch, write_lines, remove_spans, close_store};
+    *s = (struct tsm_edit_store){own, ask, watch, write_lines, remove_spans, close_store, NULL};
     return TSM_OK;
 }

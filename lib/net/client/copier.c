@@ -240,7 +240,10 @@ static void put_select(const struct run *r, struct tsm_buf *out, const struct ke
     if (k)
         tsm_quote_ident(out, k->field);
     tsm_buf_printf(out, "::%s", k && needs_types(r) ? k->type.p : "field");
-    put_from(out, &(struct tsm_copier_part){r->database, r->rp, r->name, .from = from, .to = to});
+    struct tsm_copier_part p = {r->database, r->rp, r->name, .from = from, .to = to};
+    if (r->shards) /* spares the server a list of all series */
+        p.condition = TSM_STR("\"\"::tag = 'none'");
+    put_from(out, &p);
 }
 
 struct plan {
@@ -326,6 +329,16 @@ static int64_t middle(const struct run *r, int64_t from, int64_t to)
             return half - half % *unit;
 }
 
+void tsm_copier_shards_add(struct tsm_copier_shards *l, struct tsm_copier_shard s, bool joins)
+{
+    TSM_GROW(l->items, l->n + 1, l->cap);
+    if (!joins)
+        l->items[l->n++] = s;
+    struct tsm_copier_shard *last = &l->items[l->n - 1];
+    last->to = s.to > last->to ? s.to : last->to;
+    last->overlaps |= s.overlaps;
+}
+
 /* Each shard of p covers [from, to]. Some may also cover the range before. */
 static int list_shard(struct run *r, int64_t from, int64_t to, const struct plan *p,
                       struct tsm_err *err)
@@ -334,12 +347,9 @@ static int list_shard(struct run *r, int64_t from, int64_t to, const struct plan
     struct plan both = {0};
     bool adjacent = l->n && l->items[l->n - 1].to == from - 1;
     int rc = adjacent ? explain(r, NULL, from - 1, from, &both, err) : TSM_OK;
-    if (!adjacent || both.shards >= r->last_count + p->shards) {
-        TSM_GROW(l->items, l->n + 1, l->cap);
-        l->items[l->n++] = (struct tsm_copier_shard){.from = from};
-    }
-    l->items[l->n - 1].to = to;
-    l->items[l->n - 1].overlaps |= p->most > 1;
+    bool joins = adjacent && both.shards < r->last_count + p->shards;
+    bool others = joins && (both.shards > r->last_count || both.shards > p->shards);
+    tsm_copier_shards_add(l, (struct tsm_copier_shard){from, to, others || p->most > 1}, joins);
     r->last_count = p->shards;
     return rc;
 }

@@ -25,7 +25,7 @@ struct tsm_copier {
 int tsm_copier_run(struct tsm_copier *c, struct tsm_str database, struct tsm_str rp,
                    struct tsm_err *err);
 
-/* ---- a part of a measurement, as typed rows. `ours` must be true, and `damage` NULL. ---------- */
+/* ---- a part of a measurement, as typed rows. `ours` must be true, and `damage` NULL. --------- */
 
 struct tsm_copier_part {
     struct tsm_str database, rp, measurement;
@@ -38,16 +38,18 @@ struct tsm_copier_part {
 struct tsm_copier_shards {
     struct tsm_copier_shard {
         int64_t from, to; /* inclusive */
-        bool overlaps;    /* these are several shards of one server, whose types may differ */
+        bool overlaps;    /* these are several shards, whose types may differ */
     } * items;            /* ascending; for tsm_free(), also after an error */
     size_t n, cap;
 };
 
+/* Appends a shard, or joins it to the last one. */
+void tsm_copier_shards_add(struct tsm_copier_shards *l, struct tsm_copier_shard s, bool joins);
 /* Lists the shards of all times that have the measurement. */
 int tsm_copier_shards(struct tsm_copier *c, const struct tsm_copier_part *p,
                       struct tsm_copier_shards *out, struct tsm_err *err);
-/* Reads a part that lies in one shard. Sets sink->message, as a warning is an error. For a name that
- * InfluxQL cannot express, the sink also gets other measurements or fields. */
+/* Reads a part that lies in one shard. Sets sink->message, as a warning is an error. For a name
+ * that InfluxQL cannot express, the sink also gets other measurements or fields. */
 int tsm_copier_read(struct tsm_copier *c, const struct tsm_copier_part *p, struct tsm_sink *sink,
                     struct tsm_err *err);
 /* The text in column i of an answer; empty if there is none. */
