@@ -130,7 +130,6 @@ static struct tsm_change_place place_of(struct tsm_change_run *run)
     return (struct tsm_change_place){
         .ctx = run,
         .damage = run->damage,
-        .holder = "tsm-raftd",
         .meta = engine_meta,
         .change_meta = engine_change_meta,
         .grow_meta = engine_grow_meta,

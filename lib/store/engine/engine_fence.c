@@ -380,6 +380,7 @@ int tsm_engine_delete(struct tsm_engine *e, struct tsm_engine_fence *f, struct t
         run->fs = e->fs;
         run->dir = dir;
         run->wal = wal;
+        run->holder = e->holder;
         run->fenced = true;
         run->leaves_gaps = f->old_types;
         struct tsm_cached_shard *c = tsm_engine_keep_files(e, dir);
