@@ -14,6 +14,7 @@
 
 #include "csv/known.h"
 #include "csv/layout.h"
+#include "csv/repeats.h"
 #include "format/line.h"
 
 enum tsm_csv_news {
@@ -35,6 +36,7 @@ struct tsm_csv_context {
         int fd;
         uint64_t from, size; /* of the file */
     } rest;
+    struct tsm_csv_repeats *samples; /* shared by the files of a load; NULL: there is only one */
     struct tsm_csv_known *known;
     void (*tell)(void *ctx, enum tsm_csv_news news, const char *message);
     void *ctx;

@@ -10,6 +10,7 @@
 #include "base/time.h"
 #include "csv/number.h"
 #include "csv/series.h"
+#include "csv/unit.h"
 #include "format/line_exact.h"
 #include "base/banned.h"
 
@@ -43,19 +44,12 @@ static bool names_id(struct tsm_str name)
             tsm_csv_is_word(tsm_str(end, 2), "nr"));
 }
 
-/* "21.5 °C", "$12": one run of digits and marks, and little else. */
+/* "21.5 °C" or "$12", but not the room "2b". */
 static bool is_amount(struct tsm_str s)
 {
-    size_t at = 0, digits = 0;
-    while (at < s.n && strchr("$(<>-+ \xc2\xa3\xe2\x82\xac", s.p[at]))
-        at++;
-    for (; at < s.n && strchr("0123456789.,", s.p[at]); at++)
-        digits += s.p[at] >= '0';
-    for (size_t i = at; i < s.n; i++)
-        if (s.p[i] >= '0' && s.p[i] <= '9')
-            return false;
-    const char *point = memchr(s.p, '.', at); /* an address or a version has several */
-    return digits && s.n - at <= 6 && point == memrchr(s.p, '.', at);
+    struct tsm_csv_amount a;
+    return tsm_csv_amount(s, &a) &&
+           (!a.joined || tsm_csv_has_mark(s) || tsm_csv_base_unit(a.unit).n);
 }
 
 enum tsm_csv_content tsm_csv_content(const struct tsm_csv_column *c, struct tsm_str cell)

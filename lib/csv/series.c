@@ -160,6 +160,58 @@ static bool has_constants(const struct tsm_csv_table *t, bool labels)
     return any;
 }
 
+/* Notes the constant labels of a row among those of other samples. True: one replaces another. */
+static bool note_labels(struct tsm_csv_repeats *samples, const struct tsm_csv_scan *s, bool *differ)
+{
+    const struct tsm_csv_table *t = s->table;
+    const uint64_t series = tsm_csv_mix(tsm_hash(t->measurement), tsm_csv_series_of(s));
+    struct tsm_csv_seen before;
+    bool any = false;
+    for (size_t i = 0; i < t->ncolumns; i++) {
+        const struct tsm_csv_column *c = &t->columns[i];
+        if (!c->constant.n || !c->label)
+            continue;
+        uint32_t value = (uint32_t)tsm_hash(c->constant);
+        if (tsm_csv_note_row(samples, tsm_csv_mix(series, tsm_hash(c->name)), s->time, 1, value,
+                             &before) == TSM_CSV_REPEAT &&
+            before.values != value)
+            any = differ[i] = true;
+    }
+    return any;
+}
+
+static bool leaves_field(const struct tsm_csv_table *t, const bool *tags)
+{
+    bool any = false;
+    for (size_t i = 0; i < t->ncolumns; i++)
+        any |= t->columns[i].role == TSM_CSV_FIELD && !tags[i];
+    return any;
+}
+
+/* With a file for each series, no single sample shows the clash. */
+static int compare_with_earlier_files(const struct tsm_csv *csv, struct tsm_csv_table *t,
+                                      struct tsm_str rows, struct tsm_err *err)
+{
+    bool *differ = tsm_arena_calloc(&t->arena, t->ncolumns), any = false;
+    struct tsm_arena arena = {0};
+    struct tsm_buf tags = {0};
+    struct tsm_csv_scan s;
+    tsm_csv_scan_begin(&s, t, rows, &arena);
+    for (enum tsm_csv_step step; !any && (step = tsm_csv_scan_next(&s)) && step != TSM_CSV_HEADER;)
+        any = step == TSM_CSV_ROW && s.time_text.n && note_labels(csv->context.samples, &s, differ);
+    tsm_csv_scan_end(&s);
+    tsm_arena_release(&arena);
+    if (!any || !leaves_field(t, differ))
+        return TSM_OK;
+    add_tags(t, differ, &tags);
+    int rc = tsm_err_set(err, TSM_EUSAGE,
+                         "csv: the rows would replace different ones of an earlier file: delete "
+                         "what was loaded, and give%s or --duplicates last",
+                         tsm_buf_cstr(&tags));
+    tsm_buf_release(&tags);
+    return rc;
+}
+
 /* The tag that numbers rows must not be a column. */
 static void name_number_tag(struct tsm_csv_table *t)
 {
@@ -196,6 +248,8 @@ int tsm_csv_find_series(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm
         make_tags(csv, t, keys.columns);
     else if (keys.verdict && t->guessed && !csv->table)
         rc = refuse(t, &keys, keys.line <= v.lines ? csv->layout.lines + keys.line : 0, err);
+    if (rc == TSM_OK && csv->context.samples && t->guessed && !csv->table && has_constants(t, true))
+        rc = compare_with_earlier_files(csv, t, rows, err);
     return rc;
 }
 
@@ -209,7 +263,10 @@ static bool note_changes(struct tsm_csv *csv, const struct tsm_point *p, bool cl
     struct tsm_arena arena = {0};
     struct tsm_csv_scan s;
     bool any = false;
-    tsm_csv_scan_begin(&s, t, p->text, &arena);
+    char *row = tsm_arena_alloc(&arena, p->text.n + 1);
+    memcpy(row, p->text.p, p->text.n);
+    row[p->text.n] = '\n'; /* or a short row would count as cut off */
+    tsm_csv_scan_begin(&s, t, tsm_str(row, p->text.n + 1), &arena);
     bool sound = tsm_csv_scan_next(&s) == TSM_CSV_ROW;
     for (size_t i = 0; sound && i < t->ncolumns; i++) {
         const struct tsm_csv_column *c = &t->columns[i];
@@ -290,13 +347,10 @@ void tsm_csv_settle_repeat(struct tsm_csv *csv, struct tsm_csv_part *part, size_
 static void add_remedy(const struct tsm_csv *csv, struct tsm_buf *out)
 {
     const struct tsm_csv_table *t = csv->table;
-    bool field_stays = false;
     tsm_buf_puts(out, "to keep all, delete what was loaded, and give");
     if (csv->clash_zone)
         tsm_buf_printf(out, " the zone of the file, as --time-zone %s or", csv->clash_zone);
-    for (size_t i = 0; i < t->ncolumns; i++)
-        field_stays |= t->columns[i].role == TSM_CSV_FIELD && !t->changed[i];
-    if (field_stays)
+    if (leaves_field(t, t->changed))
         add_tags(t, t->changed, out);
     tsm_buf_puts(out, t->number_tag ? " more --memory, or sort the file by time"
                       : t->guessed  ? " --duplicates keep"

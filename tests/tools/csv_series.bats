@@ -68,6 +68,16 @@ series() {
     has 2 1 m
 }
 
+@test "files that have a series each do not replace each other" {
+    table time,room,v T1,a,1 T2,a,2
+    sed 2d\;s/,a,/,b,/ m.csv >n.csv
+    fresh --measurement m m.csv n.csv
+    [[ $output == *'n.csv:1: '*'an earlier file'*'give --tags room or'* ]]
+    has 2 2 m
+    fresh m.csv n.csv m.csv
+    has 0 3 'm n'
+}
+
 @test "other rows that differ are refused, with options that keep them all" {
     table 'time,status,depth,v' T1,ok,5,1 T1,ok,10,2 T2,ok,5,3 T2,ok,10,4
     advised 2 '--tags depth'

@@ -93,6 +93,7 @@ int tsm_load_reader_init(struct tsm_load_reader *r, const struct tsm_fs *fs,
     r->longest = opt->memory < LONGEST_LINE ? opt->memory : LONGEST_LINE;
     r->csv_database = opt->database;
     r->known = (struct tsm_csv_known){.ask = opt->describe ? describe : NULL, .ctx = r};
+    r->samples.memory = opt->memory / 8;
     return check_paths(r, err);
 }
 
@@ -379,6 +380,7 @@ static int begin_csv(struct tsm_load_reader *r, struct tsm_str text, bool comple
         .live = !r->regular,
         .memory = r->opt->memory / 2,
         .rest = rest_of_file(r, tsm_str(text.p, n + rows.n)),
+        .samples = r->opt->npaths > 1 ? &r->samples : NULL,
         .known = &r->known,
         .tell = r->opt->csv_news,
         .ctx = r->opt->ctx,
@@ -601,6 +603,7 @@ void tsm_load_reader_release(struct tsm_load_reader *r)
     for (struct tsm_load_file *f = r->files; f; f = f->next)
         tsm_csv_close(f->csv);
     tsm_recoder_release(&r->wide);
+    tsm_csv_repeats_release(&r->samples);
     tsm_csv_known_release(&r->known);
     tsm_buf_release(&r->carry);
     tsm_arena_release(&r->arena);
