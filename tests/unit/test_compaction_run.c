@@ -568,6 +568,23 @@ static int delete_late(void *ctx, const char *path, int flags, unsigned mode)
     return tsm_fs_posix.open(tsm_fs_posix.ctx, path, flags, mode);
 }
 
+static void merge_during(struct meanwhile *m, const char *inputs, const char *output)
+{
+    struct tsm_compaction_run run = new_run(1);
+    struct tsm_fs fs = tsm_fs_posix;
+    struct tsm_lock lock;
+    struct tsm_err err;
+    assert_int_equal(tsm_lock_take(&tsm_fs_posix, in_temp("lock"), "test", &lock, &err), TSM_OK);
+    fs.ctx = run.ctx = m;
+    fs.open = delete_late;
+    run.fs = &fs;
+    run.stop = delete_early;
+    if (execute(&run, TSM_COMPACTION_MERGE, inputs, output, &err))
+        fail_msg("%s", err.msg);
+    assert_true(m->done);
+    tsm_lock_release(&lock);
+}
+
 /* The shard holds what it would hold had nobody compacted. */
 static void deletes_that_come_meanwhile_count(void **state)
 {
@@ -575,8 +592,6 @@ static void deletes_that_come_meanwhile_count(void **state)
     for (int i = 0; i < 260; i++) {
         char inputs[500];
         struct tsm_buf want = {0};
-        struct tsm_lock lock;
-        struct tsm_err err;
         struct saved_files before;
         seed = (uint64_t)i + 5000;
         random_shard(inputs, sizeof inputs, i % 2);
@@ -593,21 +608,8 @@ static void deletes_that_come_meanwhile_count(void **state)
         delete_now(&m);
         read_content(temp_dir, &want);
         restore_files(temp_dir, &before);
-        char *path = tsm_path_shard_lock(temp_dir);
-        assert_int_equal(tsm_lock_take(&tsm_fs_posix, path, "test", &lock, &err), TSM_OK);
-        struct tsm_compaction_run run = new_run(1);
-        struct tsm_fs fs = tsm_fs_posix;
-        fs.ctx = &m;
-        fs.open = delete_late;
-        run.fs = &fs;
-        run.stop = delete_early;
-        run.ctx = &m;
-        if (execute(&run, TSM_COMPACTION_MERGE, inputs, "000000001-000000002", &err))
-            fail_msg("%s", err.msg);
-        assert_true(m.done);
+        merge_during(&m, inputs, "000000001-000000002");
         assert_content(temp_dir, &want);
-        tsm_lock_release(&lock);
-        tsm_free(path);
         tsm_buf_release(&want);
         release_files(&before);
         assert_int_equal(remove_temp(state), 0);
@@ -618,21 +620,12 @@ static void deletes_that_come_meanwhile_count(void **state)
 /* Deletes all from `tmin` on during a merge. Returns whether the key is gone from the output. */
 static bool merge_beside_delete(int64_t tmin, const char *inputs, const char *output)
 {
-    struct meanwhile m = {tmin, INT64_MAX, KEYS, false, false, NULL};
-    struct tsm_compaction_run run = new_run(1);
-    struct tsm_lock lock;
     struct tsm_err err;
-    char *path = tsm_path_shard_lock(temp_dir);
-    assert_int_equal(tsm_lock_take(&tsm_fs_posix, path, "test", &lock, &err), TSM_OK);
-    run.stop = delete_early;
-    run.ctx = &m;
-    assert_int_equal(execute(&run, TSM_COMPACTION_MERGE, inputs, output, &err), TSM_OK);
+    merge_during(&(struct meanwhile){tmin, INT64_MAX, KEYS, false, false, NULL}, inputs, output);
     struct tsm_reader *r = open_output(output);
     assert_int_equal(tsm_reader_tombstones(&tsm_fs_posix, r, &r->tombstones, &err), TSM_OK);
     bool gone = tsm_reader_key_is_deleted(r, 0);
     tsm_reader_close(r);
-    tsm_lock_release(&lock);
-    tsm_free(path);
     return gone;
 }
 
