@@ -375,7 +375,7 @@ static size_t other_time(struct grid *g)
     for (size_t i = 0; i < g->nfields && i < CANDIDATES; i++)
         if (g->fields[i].content == TSM_CSV_TIMES && !g->fields[i].key &&
             g->fields[i].contents[TSM_CSV_TIMES] == g->nrows && g->fields[i].dated &&
-            !count_clashes(g, &g->fields[i]).n)
+            !count_clashes(g, &g->fields[i]).replaced)
             return g->fields[i].column;
     return TSM_CSV_NO_COLUMN;
 }

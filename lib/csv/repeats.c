@@ -45,15 +45,21 @@ static bool make_room_for_series(struct tsm_csv_repeats *r)
 }
 
 /* NULL: there is no room for a further series. */
-static struct tsm_csv_span *find_span(struct tsm_csv_repeats *r, uint64_t series)
+static struct tsm_csv_span *add_span(struct tsm_csv_repeats *r, uint64_t series)
 {
-    bool room = make_room_for_series(r);
+    if (!make_room_for_series(r))
+        return NULL;
     struct tsm_csv_span *s = span_of(r, series);
-    if (!s->series && room) {
-        *s = (struct tsm_csv_span){.series = series, .first = INT64_MAX, .last = INT64_MIN};
-        r->nspans++;
-    }
-    return s->series ? s : NULL;
+    *s = (struct tsm_csv_span){.series = series, .first = INT64_MAX, .last = INT64_MIN};
+    r->nspans++;
+    return s;
+}
+
+static void append(struct tsm_csv_span *s, int64_t time)
+{
+    s->from = s->last;
+    s->to = s->last = time;
+    s->rising = false;
 }
 
 /* Whether the time is outside those of the series so far. */
@@ -62,9 +68,7 @@ static bool extends_span(struct tsm_csv_span *s, int64_t time)
     if (s->first > s->last) {
         s->first = s->last = time;
     } else if (time > s->last) {
-        s->from = s->last;
-        s->to = s->last = time;
-        s->rising = false;
+        append(s, time);
     } else if (time < s->first) {
         s->to = s->first;
         s->from = s->first = time;
@@ -77,7 +81,12 @@ static bool extends_span(struct tsm_csv_span *s, int64_t time)
     return true;
 }
 
-/* A full list keeps its first half, and the second half is a ring. */
+/* The next place in the list. A full one keeps its first half, and the second half is a ring. */
+static struct tsm_csv_seen *next_listed(struct tsm_csv_repeats *r)
+{
+    return &r->rows[(r->nrows++ & (r->row_slots - 1)) | (r->forgot ? r->row_slots / 2 : 0)];
+}
+
 static void list_row(struct tsm_csv_repeats *r, struct tsm_csv_seen seen)
 {
     if (r->nrows == r->row_slots && may_double(2 * r->row_slots, sizeof seen, r->memory)) {
@@ -85,8 +94,7 @@ static void list_row(struct tsm_csv_repeats *r, struct tsm_csv_seen seen)
         r->rows = tsm_realloc(r->rows, r->row_slots * sizeof seen);
     }
     r->forgot |= r->nrows >= r->row_slots;
-    size_t ring = r->forgot ? r->row_slots / 2 : 0;
-    r->rows[(r->nrows++ & (r->row_slots - 1)) | ring] = seen;
+    *next_listed(r) = seen;
 }
 
 /* The slot of a row; that of a new one has no fields. A full table gives up the highest hash, so
@@ -123,14 +131,16 @@ static void rehash(struct tsm_csv_repeats *r, size_t n)
     tsm_free(old);
 }
 
-enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time,
-                                     uint64_t fields, uint32_t values, struct tsm_csv_seen *before)
+__attribute__((noinline)) static enum tsm_csv_repeat note_any_row(struct tsm_csv_repeats *r,
+                                                                  uint64_t series, int64_t time,
+                                                                  uint64_t fields, uint32_t values,
+                                                                  struct tsm_csv_seen *before)
 {
     const struct tsm_csv_seen seen = {mix(series, time), fields, r->counting ? 0 : values};
-    struct tsm_csv_span *span = find_span(r, series | 1);
+    struct tsm_csv_span *span = r->nspans ? span_of(r, series | 1) : NULL;
+    span = span && span->series ? span : add_span(r, series | 1);
     const bool outside = span && extends_span(span, time);
     if (outside && !r->hashed) {
-        span->latest = seen;
         list_row(r, seen);
         return TSM_CSV_NEW;
     }
@@ -148,6 +158,19 @@ enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series,
     if (repeat)
         return TSM_CSV_REPEAT;
     return outside || before->fields || !r->forgot ? TSM_CSV_NEW : TSM_CSV_UNCHECKED;
+}
+
+/* Most rows continue a known series, and need no call. */
+enum tsm_csv_repeat tsm_csv_note_row(struct tsm_csv_repeats *r, uint64_t series, int64_t time,
+                                     uint64_t fields, uint32_t values, struct tsm_csv_seen *before)
+{
+    struct tsm_csv_span *span = r->hashed || r->nrows == r->row_slots ? NULL
+                                                                      : span_of(r, series | 1);
+    if (!span || !span->series || time <= span->last)
+        return note_any_row(r, series, time, fields, values, before);
+    append(span, time);
+    *next_listed(r) = (struct tsm_csv_seen){mix(series, time), fields, r->counting ? 0 : values};
+    return TSM_CSV_NEW;
 }
 
 void tsm_csv_repeats_release(struct tsm_csv_repeats *r)

@@ -5,8 +5,7 @@
  * A row that is later or earlier than all others of its series repeats none, nor does one in the
  * gap that such a row has left. As long as all are so, rows are only listed. The first other one
  * turns the list into a hash table. When the memory is used up, rows are forgotten. Some from the
- * beginning stay, where the second series of a sorted file begins, and so does the latest row of
- * each series.
+ * beginning stay, where the second series of a sorted file begins, and so do the latest rows.
  */
 #ifndef TSM_CSV_REPEATS_H
 #define TSM_CSV_REPEATS_H
@@ -31,8 +30,8 @@ struct tsm_csv_repeats {
     struct tsm_csv_span {
         uint64_t series; /* 0: free */
         int64_t first, last;
-        int64_t from, to; /* no row is between these */
-        struct tsm_csv_seen latest;
+        int64_t from, to;           /* no row is between these */
+        struct tsm_csv_seen latest; /* once the rows are hashed */
         bool rising;
     } * spans;
     size_t nspans, span_slots;
