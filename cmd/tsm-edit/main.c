@@ -17,7 +17,7 @@
 #include "base/banned.h"
 
 static struct tsm_common common = {.data = "tsm-data", .pool_cache = TSM_POOL_CACHE_DEFAULT};
-static struct tsm_edit_request request;
+static struct tsm_edit_arguments request;
 static struct tsm_edit_options settings = {.fs = &tsm_fs_posix, .now = tsm_now};
 static struct tsm_progress progress;
 
@@ -168,7 +168,7 @@ static const char *place_of(const struct tsm_client *client)
     return place;
 }
 
-/* Half of the memory is for a chunk, and half for the queries and writes of a directory. */
+/* A chunk gets half of the memory, as the queries and writes of a directory need some too. */
 static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct tsm_err *err)
 {
     const struct tsm_client_options patient = {.patience = 30 * TSM_SEC};
@@ -182,6 +182,10 @@ static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct t
     };
     struct tsm_client *client = NULL;
     struct tsm_edit_store store;
+    /* Each chunk uses the memory of the last one, which saves page faults. */
+    mallopt(M_MMAP_THRESHOLD, 1 << 20);
+    mallopt(M_TRIM_THRESHOLD,
+            directory.memory < 512 << 20 ? (int)(directory.memory / 8) : 64 << 20);
     int rc = tsm_server_client(&common, &patient, &client, err);
     if (rc == TSM_OK)
         rc = client ? tsm_edit_store_server(client, directory.database, &store, err)
@@ -287,9 +291,6 @@ int main(int argc, char **argv)
     struct tsm_away away;
     tsm_program_start();
     signal(SIGXFSZ, SIG_IGN);
-    /* Each chunk uses the memory of the last one, which saves page faults. */
-    mallopt(M_MMAP_THRESHOLD, 4 << 20);
-    mallopt(M_TRIM_THRESHOLD, 64 << 20);
     int rc = take_request(argv + tsm_options_parse(&program, argc, argv), &err);
     if (!common.host) {
         common.data = tsm_foreign_follow(&program, common.data);

@@ -25,7 +25,7 @@ enum {
 enum action { WRITE, REMOVE, FIND };
 
 struct step {
-    struct tsm_edit *e;
+    struct tsm_editor *e;
     enum tsm_edit_side from, to;
     size_t begin, end;                  /* its chunks: one, or for convert those of a shard */
     int64_t first, last;                /* of their values */
@@ -35,13 +35,14 @@ struct step {
     enum action action;
     uint64_t due, overwritten, expired; /* of the last comparison */
     uint64_t all_overwritten;
+    uint64_t halves; /* for the progress: each value counts when written, and when removed */
 };
 
 static int load(struct step *s, size_t i, struct tsm_err *err)
 {
     struct tsm_name_set types = {0};
     struct tsm_edit_rule rule = {.command = &s->e->command, .types = &types};
-    if (s->entry == &s->e->saved.entries[i])
+    if (s->entry && s->entry == &s->e->saved.entries[i])
         return TSM_OK;
     tsm_edit_chunk_release(&s->chunk);
     int rc = tsm_edit_saved_load(&s->e->saved, i, &types, &s->chunk, s->e->opt->jobs, err);
@@ -137,12 +138,13 @@ static void choose_removals(struct step *s, struct tsm_edit_run *from,
     }
 }
 
-/* Whether the database has a value of r that the other run lacks. */
-static bool has_own_value(const struct tsm_edit_run *r, const struct tsm_edit_run *other)
+/* Whether the database has a value of r. In place, one that does not change tells nothing. */
+static bool has_own_value(const struct tsm_edit_run *r, const struct tsm_edit_run *other,
+                          bool in_place)
 {
     for (size_t i = 0, at = 0; i < r->n; i++)
         if ((r->marks[i] & SAME) &&
-            !(tsm_edit_seek(other, &at, r->cells[i].time) && (other->marks[at] & SAME)))
+            !(in_place && tsm_edit_seek(other, &at, r->cells[i].time) && (other->marks[at] & SAME)))
             return true;
     return false;
 }
@@ -178,9 +180,7 @@ static int compare(struct step *s, struct tsm_err *err)
         else if (s->action == REMOVE)
             choose_removals(s, &k->side[s->from], &k->side[s->to]);
         else
-            s->due += has_own_value(&k->side[s->to], s->e->command.in_place
-                                                         ? &k->side[s->from]
-                                                         : &(struct tsm_edit_run){0});
+            s->due += has_own_value(&k->side[s->to], &k->side[s->from], c->in_place);
     }
     return rc;
 }
@@ -320,9 +320,14 @@ static int act_on_all(struct step *s, enum action action, struct tsm_err *err)
 {
     int rc = TSM_OK;
     s->action = action;
-    for (size_t i = s->begin; i < s->end && rc == TSM_OK; i++)
+    for (size_t i = s->begin; i < s->end && rc == TSM_OK; i++) {
+        uint64_t total = s->e->result->values, done = s->halves / 2;
+        s->e->opt->progress(s->e->opt->ctx, s->to == TSM_AFTER ? "editing" : "undoing",
+                            done < total ? done : total, total);
         if ((rc = load(s, i, err)) == TSM_OK)
             rc = act(s, err);
+        s->halves += s->e->saved.entries[i].values;
+    }
     return rc;
 }
 
@@ -340,7 +345,7 @@ static bool share_shard(const struct tsm_edit_entry *a, const struct tsm_edit_en
     return a->shard_from == b->shard_from && tsm_str_eq(a->rp, b->rp);
 }
 
-static struct step step_of(struct tsm_edit *e, size_t i, bool shard, enum tsm_edit_side to)
+static struct step step_of(struct tsm_editor *e, size_t i, bool shard, enum tsm_edit_side to)
 {
     const struct tsm_edit_entry *x = e->saved.entries;
     struct step s = {e,         to == TSM_AFTER ? TSM_BEFORE : TSM_AFTER,
@@ -369,7 +374,7 @@ static bool has_expired(const struct step *s)
     return (s->e->command.verb == TSM_EDIT_CONVERT && !begun ? s->first : s->last) < s->oldest;
 }
 
-uint64_t tsm_edit_count(const struct tsm_edit *e, size_t begin, size_t end)
+uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end)
 {
     uint64_t n = 0;
     while (begin < end)
@@ -407,7 +412,7 @@ static int take_step(struct step *s, struct tsm_err *err)
     return rc;
 }
 
-int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *err)
+int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err)
 {
     struct tsm_edit_saved *f = &e->saved;
     bool forward = to == TSM_AFTER;
@@ -420,7 +425,7 @@ int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *er
     while (forward ? f->done < f->n : f->reach > 0) {
         struct step s = step_of(e, forward ? f->done : f->reach - 1,
                                 e->command.verb == TSM_EDIT_CONVERT, to);
-        e->opt->progress(e->opt->ctx, forward ? "editing" : "undoing", done, e->result->values);
+        s.halves = 2 * done;
         int rc = take_step(&s, err);
         if (rc != TSM_OK)
             return rc;
@@ -434,7 +439,7 @@ int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *er
     return rc;
 }
 
-int tsm_edit_find(struct tsm_edit *e, enum tsm_edit_side side, struct tsm_err *err)
+int tsm_edit_find(struct tsm_editor *e, enum tsm_edit_side side, struct tsm_err *err)
 {
     int rc = 0;
     for (size_t i = e->saved.n; i-- && rc == 0;) {
@@ -495,7 +500,7 @@ static int check_shard(struct step *s, struct tsm_err *err)
     return rc;
 }
 
-int tsm_edit_check_undo(struct tsm_edit *e, struct tsm_err *err)
+int tsm_edit_check_undo(struct tsm_editor *e, struct tsm_err *err)
 {
     int rc = TSM_OK;
     for (size_t i = 0; i < e->saved.reach && rc == TSM_OK;) {

@@ -55,6 +55,7 @@ struct tsm_edit_series *tsm_edit_series_add(struct tsm_edit_chunk *c, struct tsm
     if (!valid)
         return NULL;
     s->names.measurement = tsm_line_measurement(s->key, &c->arena);
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     TSM_GROW(c->series, c->keys.n + 1, c->capseries);
     return c->series[tsm_name_set_add(&c->keys, s->key, 0)] = s;
 }
@@ -69,6 +70,7 @@ struct tsm_edit_column *tsm_edit_column_add(struct tsm_edit_chunk *c, struct tsm
     k->field = tsm_arena_str(&c->arena, field);
     *(s->last ? &s->last->next : &s->first) = k;
     s->last = k;
+    /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     TSM_GROW(c->columns, c->fields.n + 1, c->capcolumns);
     return c->columns[tsm_name_set_add(&c->fields, k->field, s->kind)] = k;
 }

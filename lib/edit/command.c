@@ -224,7 +224,7 @@ static int parse_verb(struct tsm_edit_command *c, const char *const *words, stru
     for (size_t i = 1; i < TSM_EDIT_WORDS; i++)
         if (i < verbs[verb].words ? !words[i] || !*words[i] : words[i] != NULL)
             return tsm_err_set(err, TSM_EUSAGE, "%s takes %s", words[0], verbs[verb].operands);
-    c->verb = (enum tsm_edit_verb)verb;
+    c->verb = (enum tsm_edit_command_kind)verb;
     c->in_place = verb == TSM_EDIT_CONVERT || verb == TSM_EDIT_SET_FIELD;
     return parse_operands(c, words, err);
 }
@@ -238,7 +238,7 @@ static enum tsm_edit_choice choice_of(const char *word)
     return TSM_EDIT_REFUSE;
 }
 
-int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_request *r,
+int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arguments *r,
                            int64_t now, struct tsm_err *err)
 {
     *c = (struct tsm_edit_command){.type = TSM_NONE, .from = TSM_TIME_MIN, .to = TSM_TIME_MAX};

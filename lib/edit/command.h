@@ -5,7 +5,7 @@
 #include "edit/edit.h"
 #include "query/change/delete_slip.h"
 
-enum tsm_edit_verb {
+enum tsm_edit_command_kind {
     TSM_EDIT_RENAME_MEASUREMENT,
     TSM_EDIT_RENAME_FIELD,
     TSM_EDIT_RENAME_TAG,
@@ -24,7 +24,7 @@ enum tsm_edit_choice {
 
 /* Pairs are indexed by enum tsm_edit_side. All names are terminated. */
 struct tsm_edit_command {
-    enum tsm_edit_verb verb;
+    enum tsm_edit_command_kind verb;
     bool in_place; /* no name changes */
     enum tsm_edit_choice on_conflict, on_invalid;
     struct tsm_str measurement[2];
@@ -44,7 +44,7 @@ struct tsm_edit_command {
 };
 
 /* c borrows from the request, and is to be released in any case. TSM_EUSAGE. */
-int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_request *r,
+int tsm_edit_command_parse(struct tsm_edit_command *c, const struct tsm_edit_arguments *r,
                            int64_t now, struct tsm_err *err);
 /* Decides which names are tags and which are fields. TSM_EUSAGE or TSM_EQUERY for wrong ones. */
 int tsm_edit_command_bind(struct tsm_edit_command *c, const struct tsm_slip_schema *schema,

@@ -5,7 +5,7 @@
 #include "base/banned.h"
 
 struct search {
-    const struct tsm_edit *e;
+    const struct tsm_editor *e;
     struct tsm_str database; /* of the query */
     struct tsm_str name;     /* of the field or tag; empty: the whole measurement */
     bool named;
@@ -56,7 +56,7 @@ static bool uses(struct search *s, const struct tsm_select *q, struct tsm_arena 
 static void take_query(void *edit, const struct tsm_series_head *h, const struct tsm_cells *cells,
                        size_t row)
 {
-    const struct tsm_edit *e = edit;
+    const struct tsm_editor *e = edit;
     const struct tsm_edit_command *c = &e->command;
     struct search s = {e, h->name, c->tag->n ? *c->tag : *c->field, false};
     struct tsm_str name = tsm_copier_cell(h, cells, 0, row);
@@ -73,7 +73,7 @@ static void take_query(void *edit, const struct tsm_series_head *h, const struct
     tsm_ast_release(&ast);
 }
 
-int tsm_edit_tell_continuous(struct tsm_edit *e, struct tsm_err *err)
+int tsm_edit_tell_continuous(struct tsm_editor *e, struct tsm_err *err)
 {
     return tsm_edit_ask(&e->reader, TSM_STR("SHOW CONTINUOUS QUERIES"), take_query, e, err);
 }

@@ -21,7 +21,7 @@ void tsm_edit_result_release(struct tsm_edit_result *r)
     tsm_buf_release(&r->samples);
 }
 
-int tsm_edit_check(const struct tsm_edit_request *request, struct tsm_err *err)
+int tsm_edit_check(const struct tsm_edit_arguments *request, struct tsm_err *err)
 {
     struct tsm_edit_command c;
     int rc = tsm_edit_command_parse(&c, request, tsm_now(), err);
@@ -29,7 +29,7 @@ int tsm_edit_check(const struct tsm_edit_request *request, struct tsm_err *err)
     return rc;
 }
 
-static int finish(struct tsm_edit *e, int rc)
+static int finish(struct tsm_editor *e, int rc)
 {
     if (e->saved.fs && e->saved.phase != TSM_EDIT_SAVING)
         tsm_buf_puts(&e->result->file, e->saved.path);
@@ -48,7 +48,7 @@ static void put(struct tsm_buf *out, const char *name, const char *value)
 }
 
 /* What makes two commands the same. */
-static void put_identity(struct tsm_buf *out, const struct tsm_edit_request *r)
+static void put_identity(struct tsm_buf *out, const struct tsm_edit_arguments *r)
 {
     put(out, "database", r->database);
     put(out, "rp", r->rp);
@@ -57,7 +57,7 @@ static void put_identity(struct tsm_buf *out, const struct tsm_edit_request *r)
     put(out, "where", r->where);
 }
 
-static uint64_t identity_of(const struct tsm_edit_request *r)
+static uint64_t identity_of(const struct tsm_edit_arguments *r)
 {
     struct tsm_buf text = {0};
     put_identity(&text, r);
@@ -66,7 +66,7 @@ static uint64_t identity_of(const struct tsm_edit_request *r)
     return hash;
 }
 
-static int begin_file(struct tsm_edit *e, const struct tsm_edit_request *r, int64_t now,
+static int begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, int64_t now,
                       struct tsm_err *err)
 {
     struct tsm_buf text = {0};
@@ -82,9 +82,9 @@ static int begin_file(struct tsm_edit *e, const struct tsm_edit_request *r, int6
     return rc;
 }
 
-static struct tsm_edit_request saved_request(struct tsm_edit_saved *s)
+static struct tsm_edit_arguments saved_request(struct tsm_edit_saved *s)
 {
-    struct tsm_edit_request r = {
+    struct tsm_edit_arguments r = {
         .database = tsm_edit_saved_get(s, "database"),
         .rp = tsm_edit_saved_get(s, "rp"),
         .where = tsm_edit_saved_get(s, "where"),
@@ -97,13 +97,13 @@ static struct tsm_edit_request saved_request(struct tsm_edit_saved *s)
 }
 
 /* From here on only the file counts, whether it is new or not. */
-static int adopt_file(struct tsm_edit *e, struct tsm_err *err)
+static int adopt_file(struct tsm_editor *e, struct tsm_err *err)
 {
     int64_t now;
     int rc = tsm_edit_saved_verify(&e->saved, err);
     if (rc != TSM_OK)
         return rc;
-    struct tsm_edit_request r = saved_request(&e->saved);
+    struct tsm_edit_arguments r = saved_request(&e->saved);
     const char *assignment = tsm_edit_saved_get(&e->saved, "assignment");
     r.words[2] = assignment ? assignment : r.words[2];
     if (!tsm_parse_int(tsm_str_of(tsm_edit_saved_get(&e->saved, "now")), &now))
@@ -119,11 +119,10 @@ static int adopt_file(struct tsm_edit *e, struct tsm_err *err)
 struct files {
     struct tsm_buf path; /* without a number */
     size_t folder;       /* its bytes up to the name */
-    size_t command;      /* of a default name: its bytes that do not depend on the place */
     uint64_t last;       /* the highest number that is there, at least 1 */
 };
 
-static int open_numbered(struct tsm_edit *e, struct files *f, struct tsm_err *err)
+static int open_numbered(struct tsm_editor *e, struct files *f, struct tsm_err *err)
 {
     size_t n = f->path.len;
     if (f->last > 1)
@@ -139,22 +138,26 @@ static int open_numbered(struct tsm_edit *e, struct files *f, struct tsm_err *er
                : rc;
 }
 
-/* Another address may lead to the same data, as after the loss of a node. */
-static int check_other_place(const struct tsm_edit *e, const char *path, struct tsm_err *err)
+/* The same edit may be typed in another way, or sent to another node. That must not apply an
+ * expression twice, and no other edit may meet half of the points. */
+static int check_other(const struct tsm_editor *e, const char *path, struct tsm_err *err)
 {
     struct tsm_edit_saved s;
-    int rc = TSM_OK;
-    if (tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK &&
-        s.phase == TSM_EDIT_EDITING)
-        rc = tsm_err_set(err, TSM_EEXISTS,
-                         "the same edit is unfinished at another address or directory: if that has "
-                         "the same data, go on with --save %s; else give --save a new name",
-                         path);
+    bool open = tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK &&
+                (s.phase == TSM_EDIT_EDITING || s.phase == TSM_EDIT_UNDOING);
+    const struct tsm_edit_arguments r = saved_request(&s);
+    bool meets = open && tsm_str_eq(tsm_str_of(r.database), e->reader.database) &&
+                 tsm_str_eq(tsm_str_of(r.words[1]), e->command.measurement[TSM_BEFORE]);
     tsm_edit_saved_close(&s);
-    return rc;
+    if (!meets)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EEXISTS,
+                       "an edit of this measurement is unfinished: repeat its command with --save "
+                       "%s, or undo it; if it is for other data, give --save a new name",
+                       path);
 }
 
-static int list_files(const struct tsm_edit *e, struct files *f, struct tsm_err *err)
+static int list_files(const struct tsm_editor *e, struct files *f, struct tsm_err *err)
 {
     struct tsm_names list = {0};
     struct tsm_str name = tsm_str_of(tsm_buf_cstr(&f->path) + f->folder);
@@ -163,9 +166,8 @@ static int list_files(const struct tsm_edit *e, struct files *f, struct tsm_err 
     for (size_t i = 0; i < list.n && rc == TSM_OK; i++) {
         struct tsm_str s = tsm_str_of(list.names[i]);
         uint64_t n;
-        if (!tsm_str_starts(s, name) && f->command &&
-            tsm_str_starts(s, tsm_str(name.p, f->command)))
-            rc = check_other_place(e, s.p, err);
+        if (!tsm_str_starts(s, name) && !e->opt->file && tsm_str_starts(s, TSM_STR("tsm-edit-")))
+            rc = check_other(e, s.p, err);
         else if (tsm_str_starts(s, name) && s.p[name.n] == '.' && s.p[name.n + 1] != '0' &&
                  tsm_parse_uint(tsm_str_of(s.p + name.n + 1), &n) && n > f->last && n < UINT32_MAX)
             f->last = n;
@@ -175,10 +177,11 @@ static int list_files(const struct tsm_edit *e, struct files *f, struct tsm_err 
     return rc;
 }
 
-static int check_owner(struct tsm_edit *e, const struct tsm_edit_request *r, struct tsm_err *err)
+static int check_owner(struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                       struct tsm_err *err)
 {
     struct tsm_edit_saved *s = &e->saved;
-    const struct tsm_edit_request own = saved_request(s);
+    const struct tsm_edit_arguments own = saved_request(s);
     if (identity_of(&own) != identity_of(r))
         return tsm_err_set(err, TSM_EEXISTS, "%s belongs to another edit: give --save a new name",
                            s->path);
@@ -190,7 +193,7 @@ static int check_owner(struct tsm_edit *e, const struct tsm_edit_request *r, str
 }
 
 /* Leaves a file open that is new or unfinished, or that of a finished set-field. */
-static int open_file(struct tsm_edit *e, const struct tsm_edit_request *r, struct tsm_err *err)
+static int open_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct tsm_err *err)
 {
     struct files f = {.last = 1};
     if (e->opt->file) {
@@ -199,7 +202,6 @@ static int open_file(struct tsm_edit *e, const struct tsm_edit_request *r, struc
         f.folder = slash ? (size_t)(slash - e->opt->file) + 1 : 0;
     } else {
         tsm_buf_printf(&f.path, "tsm-edit-%s-%08" PRIx32, r->words[0], (uint32_t)identity_of(r));
-        f.command = f.path.len;
         tsm_buf_printf(&f.path, "%08" PRIx32 ".lp", (uint32_t)tsm_hash(tsm_str_of(e->opt->place)));
     }
     int rc = list_files(e, &f, err);
@@ -218,7 +220,7 @@ static int open_file(struct tsm_edit *e, const struct tsm_edit_request *r, struc
 /* ---- an edit --------------------------------------------------------------------------------- */
 
 /* A file stays only if the edit goes ahead. */
-static int save(struct tsm_edit *e, const struct tsm_edit_request *r, int64_t now,
+static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, int64_t now,
                 struct tsm_err *err)
 {
     int rc = tsm_edit_reader_bind(&e->reader, &e->command, err);
@@ -237,7 +239,7 @@ static int save(struct tsm_edit *e, const struct tsm_edit_request *r, int64_t no
 
 /* The file may meet other data: by a wrong -d or -H, or after a restore. Then it must neither write
  * its points there, nor say that the work is done. Some edits may leave no trace. */
-static int check_data(struct tsm_edit *e, struct tsm_err *err)
+static int check_data(struct tsm_editor *e, struct tsm_err *err)
 {
     struct tsm_edit_saved *s = &e->saved;
     const char *place = tsm_edit_saved_get(s, "place");
@@ -261,7 +263,7 @@ static int check_data(struct tsm_edit *e, struct tsm_err *err)
     return TSM_OK;
 }
 
-static int resume(struct tsm_edit *e, struct tsm_err *err)
+static int resume(struct tsm_editor *e, struct tsm_err *err)
 {
     int rc = adopt_file(e, err);
     if (rc == TSM_OK)
@@ -272,7 +274,7 @@ static int resume(struct tsm_edit *e, struct tsm_err *err)
     return tsm_edit_tell_continuous(e, err);
 }
 
-static int take_back(struct tsm_edit *e, int rc, struct tsm_err *err)
+static int take_back(struct tsm_editor *e, int rc, struct tsm_err *err)
 {
     struct tsm_err second;
     if (tsm_edit_apply(e, TSM_BEFORE, &second) == TSM_OK)
@@ -281,7 +283,7 @@ static int take_back(struct tsm_edit *e, int rc, struct tsm_err *err)
                         second.msg);
 }
 
-static int change(struct tsm_edit *e, bool fresh, struct tsm_err *err)
+static int change(struct tsm_editor *e, bool fresh, struct tsm_err *err)
 {
     const struct tsm_edit_result *r = e->result;
     e->opt->tell(e->opt->ctx, tsm_arena_printf(&e->saved.arena, "%s %s",
@@ -301,11 +303,11 @@ static int change(struct tsm_edit *e, bool fresh, struct tsm_err *err)
                : tsm_err_wrap(err, rc, "the edit is done, but what is left cannot be counted");
 }
 
-int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_request *request,
+int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_arguments *request,
                  const struct tsm_edit_options *opt, struct tsm_edit_result *result,
                  struct tsm_err *err)
 {
-    struct tsm_edit e = {.store = store, .opt = opt, .result = result};
+    struct tsm_editor e = {.store = store, .opt = opt, .result = result};
     int64_t now = opt->now();
     *result = (struct tsm_edit_result){0};
     int rc = tsm_edit_command_parse(&e.command, request, now, err);
@@ -348,7 +350,7 @@ int tsm_edit_database(const struct tsm_edit_options *opt, struct tsm_buf *name, 
 int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_options *opt,
                   struct tsm_edit_result *result, struct tsm_err *err)
 {
-    struct tsm_edit e = {.store = store, .opt = opt, .result = result};
+    struct tsm_editor e = {.store = store, .opt = opt, .result = result};
     *result = (struct tsm_edit_result){0};
     int rc = open_complete(&e.saved, opt, opt->dry_run ? O_RDONLY : O_RDWR, err);
     result->repeated = rc == TSM_OK && e.saved.phase == TSM_EDIT_UNDONE;

@@ -13,7 +13,7 @@
 enum { TSM_EDIT_WORDS = 4 };
 
 /* As on the command line of tsm-edit(1). A text that is not given is NULL. */
-struct tsm_edit_request {
+struct tsm_edit_arguments {
     const char *database, *rp, *where;
     const char *words[TSM_EDIT_WORDS]; /* the command and its operands */
     const char *on_conflict, *on_invalid;
@@ -50,9 +50,9 @@ struct tsm_edit_result {
 void tsm_edit_result_release(struct tsm_edit_result *r);
 
 /* TSM_EUSAGE: the request is wrong for any database. */
-int tsm_edit_check(const struct tsm_edit_request *request, struct tsm_err *err);
+int tsm_edit_check(const struct tsm_edit_arguments *request, struct tsm_err *err);
 /* Carries out the request, or goes on with it. *result is to be released in any case. */
-int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_request *request,
+int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_arguments *request,
                  const struct tsm_edit_options *opt, struct tsm_edit_result *result,
                  struct tsm_err *err);
 /* Takes back the edit of opt->file, also an unfinished one. */

@@ -27,7 +27,7 @@ struct piece {
 };
 
 struct gather {
-    struct tsm_edit *e;
+    struct tsm_editor *e;
     bool counts_only;
     struct tsm_edit_rule rule;
     uint64_t taken, digest; /* of all values */
@@ -131,14 +131,15 @@ static void trace_writers(struct reading *r, const struct tsm_edit_values *v)
 static void on_values(void *reading, const struct tsm_edit_values *v)
 {
     struct reading *r = reading;
-    const struct tsm_edit *e = r->g->e;
+    const struct tsm_editor *e = r->g->e;
     r->matched += v->n;
     if (!r->gives || v->cells.type == e->command.type)
         return;
     measure(r, v);
     if (e->command.in_place && e->opt->shared)
         trace_writers(r, v);
-    e->opt->progress(e->opt->ctx, r->g->counts_only ? "checking" : "reading", r->g->taken, 0);
+    e->opt->progress(e->opt->ctx, r->g->counts_only ? "checking" : "reading",
+                     r->g->taken + (fits(r) ? r->taken : 0), 0);
     if (!fits(r))
         return;
     struct tsm_edit_series *s = tsm_edit_series_find(&r->chunk, tsm_buf_view(&r->key));
@@ -222,7 +223,7 @@ static int judge(const struct gather *g, struct tsm_err *err)
 static int save_chunk(struct reading *r, struct tsm_err *err)
 {
     struct gather *g = r->g;
-    struct tsm_edit *e = g->e;
+    struct tsm_editor *e = g->e;
     const struct tsm_edit_match standing = {&r->chunk, is_target, keep_standing, &r->chunk};
     uint64_t before = g->rule.values;
     int rc = tally_target(g, &r->chunk, err);
@@ -391,7 +392,7 @@ static int check_writers(const struct gather *g, struct tsm_err *err)
         text);
 }
 
-int tsm_edit_gather(struct tsm_edit *e, struct tsm_err *err)
+int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err)
 {
     struct gather g = {.e = e, .rule.command = &e->command};
     g.rule.types = &g.target.types;
@@ -406,7 +407,7 @@ int tsm_edit_gather(struct tsm_edit *e, struct tsm_err *err)
     return rc == TSM_OK && exposed ? check_writers(&g, err) : rc;
 }
 
-int tsm_edit_count_left(struct tsm_edit *e, struct tsm_err *err)
+int tsm_edit_count_left(struct tsm_editor *e, struct tsm_err *err)
 {
     struct gather g = {.e = e, .counts_only = true};
     int rc = read_all(&g, err);

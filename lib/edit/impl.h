@@ -6,7 +6,7 @@
 #include "edit/reader.h"
 #include "edit/saved.h"
 
-struct tsm_edit {
+struct tsm_editor {
     const struct tsm_edit_store *store;
     const struct tsm_edit_options *opt;
     struct tsm_edit_result *result;
@@ -17,13 +17,13 @@ struct tsm_edit {
 };
 
 /* Older points might expire before they are written. */
-static inline int64_t tsm_edit_oldest(const struct tsm_edit *e, const struct tsm_edit_policy *p,
+static inline int64_t tsm_edit_oldest(const struct tsm_editor *e, const struct tsm_edit_policy *p,
                                       int64_t margin)
 {
     return p->duration ? e->opt->now() - p->duration + margin : INT64_MIN;
 }
 
-static inline int tsm_edit_watch(const struct tsm_edit *e, struct tsm_err *err)
+static inline int tsm_edit_watch(const struct tsm_editor *e, struct tsm_err *err)
 {
     size_t n = e->command.verb == TSM_EDIT_RENAME_MEASUREMENT ? 2 : 1;
     return e->opt->dry_run ? TSM_OK
@@ -31,20 +31,20 @@ static inline int tsm_edit_watch(const struct tsm_edit *e, struct tsm_err *err)
 }
 
 /* gather.c: reads and checks everything. Adds it to the saved file, unless this is a dry run. */
-int tsm_edit_gather(struct tsm_edit *e, struct tsm_err *err);
+int tsm_edit_gather(struct tsm_editor *e, struct tsm_err *err);
 /* Sets result->left. */
-int tsm_edit_count_left(struct tsm_edit *e, struct tsm_err *err);
+int tsm_edit_count_left(struct tsm_editor *e, struct tsm_err *err);
 
 /* apply.c: brings all chunks of the verified file to one side. */
-int tsm_edit_apply(struct tsm_edit *e, enum tsm_edit_side to, struct tsm_err *err);
+int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err);
 /* 1 if the database has some value of this side of the edit; else 0 or an error. */
-int tsm_edit_find(struct tsm_edit *e, enum tsm_edit_side side, struct tsm_err *err);
+int tsm_edit_find(struct tsm_editor *e, enum tsm_edit_side side, struct tsm_err *err);
 /* The values that these chunks change. */
-uint64_t tsm_edit_count(const struct tsm_edit *e, size_t begin, size_t end);
+uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end);
 /* TSM_ECONFLICT: newer values keep a field from getting its old type back. */
-int tsm_edit_check_undo(struct tsm_edit *e, struct tsm_err *err);
+int tsm_edit_check_undo(struct tsm_editor *e, struct tsm_err *err);
 
 /* continuous.c: tells of the continuous queries that use what the command changes. */
-int tsm_edit_tell_continuous(struct tsm_edit *e, struct tsm_err *err);
+int tsm_edit_tell_continuous(struct tsm_editor *e, struct tsm_err *err);
 
 #endif

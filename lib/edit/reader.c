@@ -280,6 +280,7 @@ static void find_wanted(struct matcher *k, const struct tsm_copier_part *p)
         while (c && !((!p->nfields || tsm_str_eq(c->field, *p->fields)) && m->wanted(m->ctx, c)))
             c = c->next;
         s->stored = 0;
+        /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
         TSM_GROW(k->wanted, k->n + 1, k->cap);
         k->wanted[k->n] = s;
         k->n += c != NULL;
