@@ -318,7 +318,8 @@ test-programs: $(UNIT_TESTS:%=$(BUILD)/unit/%) $(BUILD)/unit/test_world $(INTERO
 	$(BUILD)/bench/load $(BUILD)/bench/tsbs torture-programs
 
 torture: deps-torture
-	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world releases
+	@$(MAKE) --no-print-directory $(PARALLEL) all torture-programs $(BUILD)/unit/test_raft_group $(BUILD)/unit/test_world \
+	    $(BUILD)/unit/test_edit releases
 	@BUILD=$(abspath $(BUILD)) SANITIZER=$(SANITIZER) TORTURE_CUTS=$(TORTURE_CUTS) TORTURE_SECONDS=$(TORTURE_SECONDS) \
 	    TORTURE_REQUESTS=$(TORTURE_REQUESTS) TORTURE_RUNS=$(TORTURE_RUNS) bash tests/torture/run.sh
 

@@ -37,6 +37,8 @@ trap 'kill "${!simulations[@]}"; exit 1' INT TERM
 step "loss of power" "$BUILD/torture/cuts" "$TORTURE_CUTS"
 step "failures of calls by chance" "$BUILD/torture/cuts" --faults "$TORTURE_CUTS"
 step "failures of every call" "$BUILD/torture/cuts" --every 1 4
+step "edits that are stopped or disturbed" env EDIT_SEEDS=$((TORTURE_CUTS / 1000 + 1)) \
+    "$BUILD/unit/test_edit"
 step "kill -9" python3 tests/torture/kill.py "$TORTURE_SECONDS"
 step "kill -9 of the daemon" python3 tests/torture/raftd.py "$TORTURE_SECONDS"
 step "a group under writers" python3 tests/torture/group.py "$TORTURE_SECONDS"

@@ -1,0 +1,250 @@
+#!/usr/bin/env bats
+# tests/tools/edit.bats: tsm-edit. tests/unit/test_edit.c has interruptions and races.
+# shellcheck disable=SC2154,SC2030,SC2031,SC2034 # nodes.bash sets and uses them
+bats_require_minimum_version 1.5.0
+load nodes
+
+W=604800000000000 # a time in the next shard
+
+store() {
+    export TSM_DB=x
+    printf '%s\n' "$@" | tsm-ingest -q
+}
+
+points() {
+    if [ "${TSM_HOST:-}" ]; then
+        tsm-query -f line "SELECT *::field FROM /./ WHERE time < 4d GROUP BY *;
+            SELECT *::field FROM /./ WHERE time >= 4d GROUP BY *"
+    else
+        tsm-inspect export -q --header tsm-data
+    fi | LC_ALL=C sort | LC_ALL=C grep -av '^# [A-Z]\|^CREATE'
+}
+
+has() {
+    diff -a <(printf '%s\n' "$@" | LC_ALL=C sort) <(points)
+}
+
+# makes ARGUMENT… -- LINE…: the edit leaves these points, and its undo the old ones.
+makes() {
+    local arguments=()
+    while [ "$1" != -- ]; do
+        arguments+=("$1") && shift
+    done
+    points >before
+    tsm-edit --save saved "${arguments[@]}"
+    has "${@:2}"
+    tsm-edit undo saved
+    points | diff -a before -
+    rm saved
+}
+
+# refuses STATUS TEXT ARGUMENT…
+refuses() {
+    local got=0
+    points >before
+    output=$(tsm-edit "${@:3}" 2>&1) || got=$?
+    echo "$got: $output"
+    [[ $got == "$1" && $output == *"$2"* ]]
+    points | diff -a before -
+}
+
+# The field v has another type in each shard, and is also a tag.
+each_command() {
+    local a='m,h=a,v=x u=1u,v=9007199254740993i 1' b="m,h=b v=\"2.5\" $W"
+    store "$a" "$b"
+    makes rename-measurement m n -- "n${a#m}" "n${b#m}"
+    makes rename-field m v w --where "v = 'x'" -- "${a/v=9/w=9}" "$b"
+    makes rename-tag m h g -- "${a/h/g}" "${b/h/g}"
+    makes set-tag m h= --where "v != 'x'" -- "$a" "${b/,h=b/}"
+    makes convert m v float --where 'time > 5' -- "$a" "${b//\"/}"
+    makes set-field m 'v = v + 1' --on-invalid keep -- "${a/3i/4i}" "$b"
+}
+
+@test "each command and its undo keep names and types, in a directory" {
+    each_command
+}
+
+@test "the same through a proxy, for a measurement in two groups" {
+    two_groups
+    tsm-cluster -H "$(at 0)" place x.m --by h
+    TSM_HOST=$(at 2) each_command
+}
+
+@test "all policies are edited unless -p names one, and tsm-ingest loads the saved file" {
+    store 'm v=1 1'
+    tsm-query 'CREATE RETENTION POLICY "a b" ON x DURATION INF REPLICATION 1'
+    tsm-ingest -q -p 'a b' <<<'m v=2i 1'
+    makes -p 'a b' rename-measurement m n -- 'm v=1 1' 'n v=2i 1'
+    refuses 1 'not found' -p none rename-measurement m n
+    echo 'rp: autogen' >config
+    tsm-edit -c config rename-measurement m n
+    has 'n v=1 1' 'n v=2i 1'
+    [ "$(stat -c %a tsm-edit-*)" = 600 ]
+    env -u TSM_DB tsm-ingest tsm-edit-*
+    has {m,n}' v=1 1' {m,n}' v=2i 1'
+}
+
+@test "odd names, values and times stay as they are" {
+    local fields=$'Time=-0,_name="a\\"\n# b\\\\",f\\ \\=\xff=1e-300'
+    local tags=$',_k=\'\xfe,a\\ b=\\,,a0=\\='
+    store "_series$tags $fields "{-9223372036854775806,9223372036854775806}
+    node 0
+    for TSM_HOST in "$(at 0)" ''; do
+        if [ "$TSM_HOST" ]; then
+            tsm-inspect export -q tsm-data | tsm-ingest -q -H "$TSM_HOST"
+            export TSM_HOST
+        else
+            unset TSM_HOST
+        fi
+        points >first
+        tsm-edit rename-measurement _series $'a "b",\\=\xff'
+        tsm-edit rename-field $'a "b",\\=\xff' Time 'x"y'
+        tsm-edit rename-tag $'a "b",\\=\xff' 'a b' 'z='
+        tsm-edit rename-measurement $'a "b",\\=\xff' _series
+        tsm-edit set-tag _series 'z\==' --where '_k =~ /./'
+        tsm-edit set-tag _series 'a b=,'
+        tsm-edit rename-field _series 'x"y' Time
+        points | diff -a first -
+    done
+    refuses 1 'cannot express' rename-measurement _series '#m'
+    refuses 1 'cannot express' set-tag _series $'k=a\\'
+    refuses 1 'cannot express' rename-field _series Time $'a\nb'
+    refuses 2 "named 'time'" rename-field _series Time time
+}
+
+@test "conflicts of values, tags and types are refused, or decided by an option" {
+    store 'm,h=a v=1i 1' 'm,h=b v=2i 1' 'm,g=c,h=b v=3i 2' 'n v=0.5 9'
+    refuses 1 'm,h=b v=2i at 1970-01-01T00:00:00.000000001Z would be overwritten' set-tag m h=b
+    refuses 1 'another series' set-tag m h=
+    refuses 1 'already has the tag g' rename-tag m h g
+    refuses 1 'type float' rename-measurement m n --where 'time < 5'
+    refuses 1 'convert exactly to integer' rename-measurement n m --on-conflict source
+    refuses 1 'must take all' convert m v float --where "h = 'b'"
+    refuses 1 'must take all' convert m v float --where 'time > 1'
+    run ! compgen -G 'tsm-edit-*'
+    makes rename-measurement m n --on-conflict target -- \
+        'n,h=a v=1 1' 'n,h=b v=2 1' 'n,g=c,h=b v=3 2' 'n v=0.5 9'
+    makes convert n v integer --on-invalid drop -- 'm,h=a v=1i 1' 'm,h=b v=2i 1' 'm,g=c,h=b v=3i 2'
+    tsm-edit --save saved convert m v float
+    store 'm v=1.5 7'
+    refuses 1 'newer values of type float' undo saved
+}
+
+@test "a slip does not widen an edit" {
+    store 'm,host=a s="ok" 1' 'm,host=b s="ok" 1'
+    refuses 1 'write host' rename-measurement m n --where "hots != 'a'"
+    refuses 1 'all rows would match' rename-measurement m n --where "a != 'host'"
+    for where in '' "s != 'ok'" 'host != "a"' "'host' != 'a'" 'v > 1' 'time > 2026-12-07' \
+        'time > 7d' "host = 'a' OR time > 5" 'time != 1'; do
+        refuses 2 --where rename-measurement m n --where "$where"
+    done
+    refuses 4 'no value matches' rename-measurement M n
+    refuses 4 'no value matches' rename-tag m hots h
+    refuses 0 'edited 0 values' convert m s string
+}
+
+@test "set-field keeps the field's type, and stores no made-up result" {
+    store 'm,h=a d=0,v=1500i 1' 'm,h=a v=2000i 2'
+    refuses 1 'v=1.5 at' set-field m 'v = v / 1000'
+    refuses 1 'lacks a field' set-field m 'v = v + d'
+    for wrong in 'v * 9223372036854775807' 'v / d' 'v % 0' 'sqrt(-v)' 'h + v'; do
+        refuses 1 'no result' set-field m "w = $wrong"
+    done
+    for wrong in 'v = mean(v)' 'v = vv' 'v + 1' 'v = v::float' 'v = pow(v)'; do
+        refuses 2 '' set-field m "$wrong"
+    done
+    makes set-field m 'v = round(v / 1000)' -- 'm,h=a d=0,v=2i 1' 'm,h=a v=2i 2'
+    makes set-field m 'v = v / 1000' --on-invalid drop -- 'm,h=a d=0 1' 'm,h=a v=2i 2'
+    makes set-field m 'd = v' --where 'time = 2' -- 'm,h=a d=0,v=1500i 1' 'm,h=a d=2000,v=2000i 2'
+    makes set-field m "w = v > 1600 AND h = 'a'" -- \
+        'm,h=a d=0,v=1500i,w=false 1' 'm,h=a v=2000i,w=true 2'
+}
+
+@test "the saved file keeps an expression from being applied twice, and is never overwritten" {
+    store 'm v=1 1' 'm v=3 2'
+    cp -a tsm-data backup
+    tsm-edit --save saved set-field m 'v = v * 2'
+    refuses 0 'done before' --save saved set-field m 'v = v * 2'
+    refuses 1 'results are not there' -d backup --save saved set-field m 'v = v * 2'
+    refuses 1 'another edit' --save saved set-field m 'v = v * 3'
+    refuses 1 'not a file that' --save before rename-measurement m n
+    refuses 2 "database 'x'" -b y undo saved
+    sed s/v=3/v=4/ saved >changed
+    refuses 5 damaged undo changed
+    head -n -1 saved >changed
+    refuses 5 damaged undo changed
+    tsm-ingest -q -d other <<<'o v=1 1'
+    refuses 1 'none of its values' -d other undo saved
+    store 'm v=9 2'
+    run -3 tsm-edit undo saved
+    tsm-edit --save moved rename-measurement m n
+    refuses 0 'edited 0' --save moved rename-measurement m n
+    store 'm v=5 3'
+    tsm-edit --save moved rename-measurement m n
+    tsm-edit undo moved.2
+    has 'n v=1 1' 'n v=9 2' 'm v=5 3'
+}
+
+@test "after a kill the same command goes on, and another spelling of it is refused" {
+    strace -o /dev/null true || skip "strace does not work here"
+    store 'm v=1 1' "m v=3 $W"
+    tsm-edit set-field m 'v = v * 2'
+    local file=(tsm-edit-*)
+    tsm-edit undo "${file[0]}" && rm "${file[0]}"
+    # The fourth sync of the saved file announces the second shard.
+    run -137 strace -o trace -P "$PWD/${file[0]}" -e inject=fdatasync:signal=KILL:when=4 \
+        tsm-edit set-field m 'v = v * 2'
+    has 'm v=2 1' "m v=3 $W"
+    refuses 1 unfinished set-field m 'v=v*2'
+    tsm-edit set-field m 'v = v * 2'
+    has 'm v=2 1' "m v=6 $W"
+}
+
+@test "-n prints samples and counts, and names continuous queries" {
+    store 'm v=1 1'
+    for field in v w; do
+        tsm-query "CREATE CONTINUOUS QUERY of_$field ON x BEGIN
+            SELECT max($field) INTO o FROM m GROUP BY time(1h) END"
+    done
+    refuses 0 $'- m v=1 1\n+ m u=1 1\nwould edit 1 value' -n rename-field m v u
+    [[ $output == *'query of_v on x uses v'* && $output != *of_w* ]]
+    run ! compgen -G 'tsm-edit-*'
+}
+
+@test "expired points in a live shard are refused or left, and never removed" {
+    local new=${now}000000000 old=$((now - 7200))000000000
+    tsm-query 'CREATE DATABASE x WITH SHARD DURATION 5200w'
+    store "m v=1i $old" "m v=2i $new"
+    tsm-query 'ALTER RETENTION POLICY autogen ON x DURATION 1h SHARD DURATION 1h'
+    refuses 1 --skip-expired convert m v float
+    refuses 0 '2 values left alone' --skip-expired convert m v float
+    tsm-edit --skip-expired rename-measurement m n
+    has "m v=1i $old" "n v=2i $new"
+}
+
+@test "READ and WRITE suffice to find a shard's ends; a write limit takes the edit back" {
+    local later=$((now + 10000000))000000000
+    node 0 --auth
+    must 0 "CREATE USER admin WITH PASSWORD 'a' WITH ALL PRIVILEGES"
+    login=admin:a
+    must 0 "CREATE DATABASE x; CREATE USER u WITH PASSWORD 'u'; GRANT ALL ON x TO u"
+    export TSM_HOST=http://u:u@127.0.0.1:${ports[0]}
+    store 'm v=1i -200000000000000' 'm v=2i 300000000000000' "m v=3i $later"
+    must 0 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 5h'
+    refuses 1 "time >= '1969-12-29T00:00:00Z' AND time < '1970-01-05T00:00:00Z'" \
+        convert m v float --where 'time > 0'
+    must 0 'ALTER RETENTION POLICY autogen ON x FUTURE LIMIT 1h'
+    refuses 1 'was taken back' convert m v float
+    refuses 1 'was taken back' rename-measurement m n
+    run ! grep 'u%3Au' tsm-edit-*
+}
+
+@test "dense and evicted files are edited" {
+    local lines
+    lines=$(awk 'BEGIN { while (++t < 3000) printf "m v=%di %d\n", rand() * 1e9, t }')
+    store "$lines"
+    tsm-compact -q --cold 0 --dense all
+    tsm-ship -q -d tsm-data --to "file://$PWD/pool" --evict
+    [ "$(find tsm-data/data -name '*.tsm')" = '' ]
+    makes convert m v float -- "$(tr -d i <<<"$lines")"
+}
