@@ -21,6 +21,7 @@
 #   extensions months, joins, fill(carry) and date_part() beside plain InfluxQL; only printed
 #   release    loading and starting beside the programs in BESIDE=FOLDER
 #   files      100,000 files in queries, tools and a daemon; only printed
+#   edit       each command of tsm-edit beside an export piped into tsm-ingest
 # The whole data (10,000 devices x 1,000 rows) takes about 20 minutes each and 8 GB of disk; DEVICES
 # and ROWS shrink it. GIB shrinks the large shard.
 set -eu

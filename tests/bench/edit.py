@@ -1,0 +1,85 @@
+"""tests/bench/edit.py: each edit at two sizes, beside an export piped into tsm-ingest.
+
+Called by run.sh. Environment: BUILD; DEVICES and ROWS, of which the small size has a quarter.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+import time
+
+from measure import Failed, run, watch
+from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh
+
+DATA, SAVED = f"{WORK}/edited", f"{WORK}/saved/points"
+# With each edit, a query that counts all rows only afterwards.
+EDITS = {
+    ("rename-measurement", "devices", "new"): "count(humidity) FROM new",
+    ("rename-field", "devices", "humidity", "new"): "count(new) FROM devices",
+    ("rename-tag", "devices", "devname", "new"): "count(humidity) FROM devices WHERE new =~ /./",
+    ("set-tag", "devices", "new=a"): "count(humidity) FROM devices WHERE new = 'a'",
+    ("convert", "devices", "temperature", "string"): "count(temperature::string) FROM devices",
+    ("set-field", "devices", "humidity = humidity + 1000"): (
+        "count(humidity) FROM devices WHERE humidity > 900"
+    ),
+}
+
+
+def load(target, *source):
+    script = '"${@:2}" | "$0" -q -b bench -d "$1"'
+    return run(["bash", "-o", "pipefail", "-c", script, f"{BUILD}/tsm-ingest", target, *source])
+
+
+def edit(*words):
+    """Returns seconds, CPU seconds, and the peak memory without and with mapped files."""
+    before = sum(os.times()[2:4])
+    with subprocess.Popen([f"{BUILD}/tsm-edit", "-q", "-d", DATA, "-b", "bench", *words]) as p:
+        _, wall, peaks = watch(p.pid, lambda: os.waitid(os.P_PID, p.pid, os.WEXITED | os.WNOWAIT))
+    if p.returncode:
+        raise Failed(f"tsm-edit {' '.join(words)}: exit status {p.returncode}")
+    return wall, sum(os.times()[2:4]) - before, peaks
+
+
+def check(query, rows):
+    out = run([f"{BUILD}/tsm-query", "-d", DATA, "-b", "bench", f"SELECT {query}"]).out
+    if int(out.split(b",")[-1] or 0) != rows:
+        raise Failed(f"{query}: {out} instead of {rows}")
+
+
+def measure(results, each):
+    source, rows, ratios = fresh("unedited"), DEVICES * each, []
+    load(source, f"{BENCH}/generate", "--devices", str(DEVICES), "--rows", str(each))
+    pipe = load(fresh("edited"), f"{BUILD}/tsm-inspect", "export", source)
+    head = ["", "s", "CPU s", "times the pipe", "MB", "MB with mapped files"]
+    results.table(f"Edits of {rows:,} rows", head)
+    cells = [f"{pipe.wall:.2f}", f"{pipe.cpu:.2f}", "1.0", None, f"{pipe.memory / 1e6:.0f}"]
+    results.row("export into tsm-ingest", cells)
+
+    def row(name, wall, cpu, peaks):
+        cells = [f"{wall:.2f}", f"{cpu:.2f}", f"{wall / pipe.wall:.1f}"]
+        results.row(name, cells + [f"{peak / 1e6:.0f}" for peak in peaks])
+        return wall / pipe.wall
+
+    for words, query in EDITS.items():
+        shutil.copytree(source, fresh("edited"), dirs_exist_ok=True)
+        fresh("saved")
+        ratios.append(row(words[0], *edit("--save", SAVED, *words)))
+        check(query, rows)
+        row("its undo", *edit("undo", SAVED))
+        check(query, 0)
+    slowest = max(ratios)
+    results.goal(f"{rows:,} rows: at most twice the pipe's time", f"{slowest:.1f}", slowest <= 2)
+    for folder in source, DATA, os.path.dirname(SAVED):
+        shutil.rmtree(folder)
+
+
+def main():
+    results, began = Results(), time.monotonic()
+    for each in ROWS // 4, ROWS:
+        measure(results, each)
+    return results.finish("edit", [], time.monotonic() - began)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
