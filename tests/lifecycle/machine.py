@@ -180,16 +180,17 @@ class Machine(contextlib.ExitStack):
         options = self.env.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": options}
 
-    def pause(self, library, calls, *command, again=False):
+    def pause(self, library, calls, *command, again=False, ok=(0,)):
         """Runs a command up to its n-th change (torture/pause.c). None: it has ended before.
 
-        With `again` it pauses after as many more, until release().
+        With `again` it pauses after as many more, until release(). `ok` is as for finish().
         """
         env = self.preloading(library) | {"PAUSE_AT": str(calls)}
         if again:
             env["PAUSE_WHILE"] = str(self.root / "pausing")
             (self.root / "pausing").touch()
         process = self.start(*command, env=env)
+        process.ok = ok
         self.note(f"(pauses at call {calls})")
         return self.paused(process)
 
@@ -205,6 +206,6 @@ class Machine(contextlib.ExitStack):
         flags = os.WEXITED | os.WSTOPPED | os.WNOWAIT | os.WNOHANG
         event = wait_for("a pause", lambda: os.waitid(os.P_PID, process.pid, flags))
         if event.si_code != os.CLD_STOPPED:
-            self.finish(process)
+            self.finish(process, process.ok)
             return None
         return process

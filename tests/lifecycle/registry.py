@@ -43,6 +43,7 @@ class Operation:
     early: bool = False  # the last release does it right, so it may come before the upgrade
     cluster: bool = False  # it also runs on clusters
     disks: bool = False  # it is drawn only with --disks
+    dealt: bool = True  # --each-once has time for it
 
     @property
     def name(self):

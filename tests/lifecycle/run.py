@@ -146,6 +146,7 @@ def explore(args, setup, tap):
     usable = [op for op in usable if any(map(op.fits, scenes))]
     if args.each_once or not args.disks:
         usable = [op for op in usable if op.disks == args.disks]
+    usable = [op for op in usable if op.dealt or not args.each_once]
     reasons = pairs.classify([op for op in usable if op.name not in args.without], scenes)
     if args.disks:
         reasons = {p: why for p, why in reasons.items() if any(OPERATIONS[n].disks for n in p)}

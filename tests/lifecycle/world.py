@@ -30,6 +30,7 @@ class World:
         self.backups = {}  # by name
         self.went_back, self.renewed = False, set()  # names of the backups made since
         self.waiting = []
+        self.edits = []  # that can be undone, oldest first
         self.released_elsewhere = set()  # objects whose tails another member took away on purpose
         self.had_dense = False  # the site, or a backup of it, may be closed to influxd
         self.damaged = False  # daemons have had a reason for an alarm

@@ -107,7 +107,7 @@ def load_csv(w, rng):
     key = some_key(w, rng)
     write_late(w, rng, key)
     name, tags = split_series(key.series)
-    if "f" in tags:  # also the name of a field
+    if len(tags) > 1:  # the table has only the host
         return False
     n = rng.randrange(99)
     path = w.machine.path("table").with_suffix(".csv")
