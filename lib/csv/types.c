@@ -34,6 +34,7 @@ struct tsm_csv_tally {
     struct tsm_str text[WORDS];
     size_t ntexts;                       /* different ones, up to WORDS + 1 */
     size_t nonzero, hundreds, thousands; /* the last two have no mark: 950, 1200 */
+    bool bare, zero_ended;               /* 20; 1.500 */
     size_t comma_fractions;              /* 1,5 but not 1.234.567 */
     bool padded;                         /* 1,05 is no list */
     struct tsm_str sentinel;             /* -9999 */
@@ -89,6 +90,8 @@ static void count_signs(struct tsm_csv_tally *n, struct tsm_str cell, enum tsm_c
     n->nonzero += v != 0;
     n->hundreds += form == TSM_CSV_UNMARKED && fabs(v) >= 100 && fabs(v) < 1000;
     n->thousands += form == TSM_CSV_UNMARKED && fabs(v) >= 1000;
+    n->bare |= form == TSM_CSV_UNMARKED && v != 0;
+    n->zero_ended |= form == TSM_CSV_EITHER_POINT && cell.p[cell.n - 1] == '0';
     n->comma_fractions += comma != NULL;
     n->padded |= comma && cell.p + cell.n - comma > 2 && comma[1] == '0';
     if (v == -999 || v == -9999 || v == -99999 || v == -999.9 || v == -9999.9)
@@ -414,11 +417,11 @@ static void tell_doubts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
         tell_of_sentinel(csv, k);
 }
 
-/* 950 beside 1.200, and neither 1200 nor 1.2 */
+/* 950 beside 1.200, and neither 1200 nor 1.2. Who writes the fraction 1.500 also writes 20.000. */
 static bool suggests_thousands(const struct tsm_csv *csv, const struct tsm_csv_tally *n)
 {
-    return n->forms[TSM_CSV_EITHER_POINT] && n->hundreds && !n->thousands && !csv->point_seen &&
-           !csv->comma_seen && !csv->opt->decimal &&
+    return n->forms[TSM_CSV_EITHER_POINT] && (n->hundreds || (n->bare && n->zero_ended)) &&
+           !n->thousands && !csv->point_seen && !csv->comma_seen && !csv->opt->decimal &&
            (csv->table->shape.separator != ',' || n->forms[TSM_CSV_EITHER_POINT] >= ENOUGH / 5);
 }
 

@@ -172,3 +172,10 @@ series() {
     [[ $output == *'warning: m.csv:3: a whole number loses'* ]]
     [[ $(stored) == *'m v=1234567890123456800 '* ]]
 }
+
+@test "1.500 beside 20 is not taken for a fraction" {
+    table 'time;v' 'T1;1.500' 'T2;20'
+    [[ $status -eq 2 && $output == *'--decimal ,'* ]]
+    table 'time;v' 'T1;1.501' 'T2;20'
+    has 0 2 m
+}
