@@ -351,7 +351,8 @@ static bool take_clock(struct cursor *c, bool compact, struct tsm_csv_moment *m)
     return minute < 60 && second < 60 && (hour < 24 || (m->seconds == DAY && !m->nanos));
 }
 
-static bool take_usual(struct tsm_str s, struct tsm_csv_moment *m)
+/* Inlined as a whole, since it runs for each row. */
+__attribute__((flatten)) static bool take_usual(struct tsm_str s, struct tsm_csv_moment *m)
 {
     struct cursor c = {s.p, s.p + s.n};
     take_date(&c, m);
@@ -554,7 +555,7 @@ static bool take_year_number(struct tsm_str s, struct tsm_csv_moment *m)
 {
     __int128 t;
     int64_t next;
-    if (!read_number(s, TSM_SEC, &t) || t < 0 || t > 9000 * TSM_SEC)
+    if (!read_number(s, TSM_SEC, &t) || t < 0 || t > (__int128)TSM_SEC * 9000)
         return false;
     m->plain = true;
     try_order(m, TSM_CSV_DMY, (int)(t / TSM_SEC), 4, 1, 1);

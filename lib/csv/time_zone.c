@@ -2,7 +2,7 @@
  * csv/time_zone.c: finds the zone that a file states for times without an offset.
  *
  * The nearest statement wins: the name of a time's column or the unit below it, a column of zones,
- * the lines above the header. One that cannot be read, or may be about something else, is asked for.
+ * the lines above the header. One that cannot be read, or only mentions a zone, is asked about.
  */
 #include <math.h>
 
@@ -217,7 +217,7 @@ static struct statement in_prose(struct tsm_csv_zones *zones, struct tsm_str cel
     return found;
 }
 
-/* The first line of a station may have, without labels, hours that fit the longitude beside them. */
+/* A line about a station may have, without labels, hours that fit the longitude beside them. */
 static struct statement by_place(struct tsm_csv_zones *zones, const struct line *l, size_t i)
 {
     struct statement found = {.text = l->cells[i]};
