@@ -236,11 +236,10 @@ static int decide_century(struct tsm_csv_time_sample *s, const struct dates *d, 
                        TSM_CSV_SHOWN(d->example), r->most, first);
 }
 
-int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
-                         struct tsm_err *err)
+/* ---- the whole ------------------------------------------------------------------------------- */
+
+static struct dates look_at(const struct tsm_csv_time *how, struct tsm_csv_texts times)
 {
-    const struct tsm_csv_time *how = &s->t->times;
-    int this_year = tsm_csv_this_year(s);
     struct tsm_csv_moment m, before = {0};
     struct dates d = {0};
     for (size_t i = 0; i < times.n; i++) {
@@ -249,7 +248,35 @@ int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts tim
         note_date(&d, times.text[i], &m, &before);
         before = m;
     }
-    int rc = d.n && !how->order ? decide_order(s, &d, this_year, err) : TSM_OK;
-    return rc == TSM_OK && d.short_years && !how->first_year ? decide_century(s, &d, this_year, err)
-                                                             : rc;
+    return d;
+}
+
+/* 24-Mar-05 has the day first, unless that makes years of what would be days. */
+static int check_named_months(const struct dates *d, struct tsm_csv_texts times,
+                              struct tsm_err *err)
+{
+    bool clocks = tsm_csv_time_form(d->example, NULL) == TSM_CSV_INSTANT;
+    const struct tsm_csv_time other = {.format = clocks ? "%y-%b-%d %K" : "%y-%b-%d"};
+    if (d->by[DMY].near || (!d->step && !d->by[DMY].inner_day) ||
+        2 * look_at(&other, times).by[YMD].near <= d->changes)
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EUSAGE,
+                       "csv: the dates, as %.*s, do not tell whether the day or the year is first: "
+                       "say it with --time-format '%s' or --date-order dmy",
+                       TSM_CSV_SHOWN(d->example), other.format);
+}
+
+int tsm_csv_decide_dates(struct tsm_csv_time_sample *s, struct tsm_csv_texts times,
+                         struct tsm_err *err)
+{
+    const struct tsm_csv_time *how = &s->t->times;
+    const struct dates d = look_at(how, times);
+    int this_year = tsm_csv_this_year(s), rc = TSM_OK;
+    if (d.n && !how->order)
+        rc = decide_order(s, &d, this_year, err);
+    else if (d.short_years && !how->order && !how->format)
+        rc = check_named_months(&d, times, err);
+    if (rc == TSM_OK && d.short_years && !how->first_year)
+        rc = decide_century(s, &d, this_year, err);
+    return rc;
 }

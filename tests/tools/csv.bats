@@ -96,7 +96,7 @@ rows() {
     table ',0\n2024-03-05 08:15:03,3\n'
     [ "$(stored | cut -d' ' -f2- | xargs)" = '0=3 1709626503000000000 BattV=12.5 1709626500000000000 v=1 1709626501000000000 v=2 1709626502000000000' ]
     table '#YY,v\n2024,1\n' -n
-    [[ $output == *"--types '#YY:float,v:float'"* ]]
+    [[ $output == *"--time '#YY' --time-format %Y "*"--types v:float"* ]]
 }
 
 @test "a decimal mark that first comes after the sample is decided then" {
