@@ -19,12 +19,6 @@ struct assigning {
     size_t nmeasurements;
 };
 
-bool tsm_csv_fits_key(struct tsm_str s)
-{
-    /* a backslash at its end would escape what follows */
-    return s.n > 0 && s.p[s.n - 1] != '\\' && !memchr(s.p, '\n', s.n);
-}
-
 void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name)
 {
     size_t from = key->len;

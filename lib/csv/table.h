@@ -237,8 +237,6 @@ int tsm_csv_find_time(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_s
                       struct tsm_err *err);
 int tsm_csv_assign_roles(struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows,
                          struct tsm_err *err);
-/* Whether a name or tag value can stand in a key. */
-bool tsm_csv_fits_key(struct tsm_str s);
 void tsm_csv_add_measurement(struct tsm_buf *key, struct tsm_str name);
 
 /* ---- types.c ---- */

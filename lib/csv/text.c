@@ -98,3 +98,9 @@ bool tsm_csv_is_listed(struct tsm_str list, struct tsm_str name)
     tsm_arena_release(&arena);
     return found;
 }
+
+bool tsm_csv_fits_key(struct tsm_str s)
+{
+    /* a backslash at its end would escape what follows */
+    return s.n > 0 && s.p[s.n - 1] != '\\' && !memchr(s.p, '\n', s.n);
+}

@@ -28,5 +28,7 @@ static inline bool tsm_csv_is_letter(char c)
 {
     return (c | 0x20) >= 'a' && (c | 0x20) <= 'z';
 }
+/* Whether a name or tag value can stand in a key. */
+bool tsm_csv_fits_key(struct tsm_str s);
 
 #endif
