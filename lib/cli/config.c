@@ -47,8 +47,9 @@ static bool is_shared(const char *key)
 /* Programs, which may have sections of their own. */
 static bool is_program(const char *key)
 {
-    static const char *const names[] = {"tsm-compact", "tsm-ingest",  "tsm-inspect", "tsm-query",
-                                        "tsm-raftd",   "tsm-cluster", "tsm-ship",    "tsm-proxy"};
+    static const char *const names[] = {"tsm-compact", "tsm-ingest", "tsm-inspect",
+                                        "tsm-query",   "tsm-raftd",  "tsm-cluster",
+                                        "tsm-ship",    "tsm-proxy",  "tsm-edit"};
     return is_among(names, sizeof names / sizeof *names, key);
 }
 

@@ -462,6 +462,15 @@ without_example() {
     compacts
 }
 
+@test "tsm-edit(1): the examples" {
+    alone
+    export TSM_DATA=edited
+    tsm-ingest -q -b db <<<$'temp,room=kichen v=1 1\npower v=1500i 1'
+    open_page man/tsm-edit.1 EXAMPLES
+    follow
+    [ "$(tsm-inspect export edited)" = $'power v=1500 1\ntemp,room=kitchen v=1 1' ]
+}
+
 @test "tsm-ingest(1): the examples" {
     alone
     echo 'm v=1 1' | tee app.lp sensors.lp | gzip >2024-05-01.lp.gz
