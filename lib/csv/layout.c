@@ -377,12 +377,14 @@ static const struct look *names_above_body(const struct survey *s)
         if (is_timed(l) || 4 * l->values > l->words || l->words <= row->words || l->filled < 2 ||
             !(wide || fits(l, row)) || (best && l->comment && !best->comment))
             break;
+        if (best && best->distinct >= row->filled && (l->values || l->filled > best->filled))
+            break;
         best = !best || l->distinct >= best->distinct ? l : best;
     }
     return best && 2 * best->distinct > row->filled ? best : NULL;
 }
 
-/* One row without a date above other names only describes the file. */
+/* One row of another kind above other names only describes the file. */
 static bool has_rows_above_body(const struct survey *s, const struct look *names)
 {
     const struct look *h = &s->looks[s->header], *row = &s->looks[s->body];
@@ -391,9 +393,9 @@ static bool has_rows_above_body(const struct survey *s, const struct look *names
         if (!is_data(l) || !fits(h, l) || 2 * l->filled < row->filled ||
             (s->headerless && l->date != row->date))
             continue;
-        if (is_timed(l) || s->proof == NAMES_TIME)
+        if ((is_timed(l) && l->date == row->date) || s->proof == NAMES_TIME)
             return true;
-        rows += l->values > l->words && fits(h, row);
+        rows += is_timed(l) || (l->values > l->words && fits(h, row));
     }
     return rows > (names != NULL);
 }
@@ -679,10 +681,14 @@ static void suggest_time(const struct look *l, const struct tsm_str *a, const st
 {
     static const char *const parts[] = {"year", "month", "day", "hour", "minute"};
     size_t at = l->date;
+    if (at >= n && count_parts(a, b, n) > 1) {
+        memcpy((void *)names, (const void *)parts, count_parts(a, b, n) * sizeof *names);
+        return;
+    }
     for (size_t i = 0; i < n && at >= n; i++)
         at = i == l->number || is_between(a[i], 17000101, 21001231) ? i : at;
     if (at >= n) {
-        memcpy((void *)names, (const void *)parts, count_parts(a, b, n) * sizeof *names);
+        names[0] = count_parts(a, b, n) ? parts[0] : NULL;
         return;
     }
     bool day = at != l->number && tsm_csv_time_form(a[at], NULL) != TSM_CSV_INSTANT;
@@ -704,7 +710,8 @@ static int refuse_headerless(const struct survey *s, struct tsm_str text, struct
     size_t n, next, widest = 0;
     for (size_t i = s->header; i-- > 0;) { /* rows of another width */
         const struct look *above = &s->looks[i];
-        if (is_data(above) && is_timed(l) && above->date == l->date && above->words <= l->words)
+        if (is_data(above) && is_timed(l) && above->date == l->date && above->number == l->number &&
+            above->words <= l->words)
             l = above;
     }
     for (const struct look *row = l; row < s->looks + s->n; row++)
@@ -776,7 +783,8 @@ int tsm_csv_find_layout(const struct tsm_csv_options *given, struct tsm_str text
     *best = (struct survey){.opt = &opt, .shape.most = layout->most};
     survey_all(best, separators, text, offset, line);
     bool waits = lacks_rows(best) && !pass_preamble(best, separators, text) &&
-                 text.n >= LONG_TEXT && !is_table(best);
+                 text.n >= LONG_TEXT &&
+                 (!is_table(best) || (best->looks[best->header].values && !opt.time.n));
     if (best->crowded && !opt.columns.n && best->crowded <= best->looks[best->header].end)
         rc = tsm_csv_refuse_width(layout->most, err);
     else if (!complete && (waits || !is_settled(best)))

@@ -21,6 +21,8 @@ _Static_assert(NULL_WORDS <= 32, "each has a bit");
 
 static int usual_null(struct tsm_str cell)
 {
+    if (cell.n && cell.p[cell.n - 1] >= '0' && cell.p[cell.n - 1] <= '9')
+        return -1;
     for (int i = 0; i < NULL_WORDS && cell.n; i++)
         if ((cell.p[0] | 0x20) == (null_words[i][0] | 0x20) && strlen(null_words[i]) == cell.n &&
             strncasecmp(cell.p, null_words[i], cell.n) == 0)

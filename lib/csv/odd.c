@@ -166,8 +166,8 @@ static void measure_row(const struct tsm_csv_table *t, struct tsm_str record, bo
     }
 }
 
-/* Short rows are a habit if there are many, or if they lack only what most rows leave empty. Between
- * blanks any cell may be the missing one. */
+/* Short rows are a habit if there are many, or if they lack only what most rows leave empty.
+ * Between blanks any cell may be the missing one. */
 static bool omits_cells(const struct tsm_csv_table *t, const struct widths *w)
 {
     size_t alike = 0;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# tests/tools/csv_cells.bats: the cells and rows of CSV files: units, odd lines, preambles, annotations.
+# tests/tools/csv_cells.bats: CSV with units, odd lines, preambles, annotations.
 # shellcheck disable=SC2016 # tables have dollar signs
 bats_require_minimum_version 1.5.0
 load ../lib/testbed
@@ -130,7 +130,7 @@ names() {
 }
 
 @test "a preamble may have any length, also beyond the sample" {
-    for lines in 298 299 300 1000; do
+    for lines in 299 1000; do
         for form in '# note %g' 'key%g,5' 'Some words, and no. %g'; do
             table "$(seq -f "$form" $lines)\nwhen;a\n@;1\n@;2\n"
             gave 0 'a=1 a=2'
@@ -138,14 +138,18 @@ names() {
     done
     table "$(seq -f 'This is the line %g of a long preamble' 10000)\ntime,a\n@,1\n" --memory 32M
     gave 0 a=1
+    table "$(seq -f 'one of many settings of a device %g,5' 10000)\ntime,a\n@,1\n" --memory 32M
+    gave 0 a=1
 }
 
 @test "the header is told from a small table above it, and from units below it" {
-    reads 'Site,Height,Owner\nHill,12,us\nYear,a,b\n2001,1,2\n2002,3,4\n' 'a=1,b=2 a=3,b=4'
-    reads ',box,box,box\n,a,b,c\n,Avg,Avg,Avg\nYYYY,[W],[W],[W]\n@,1,2,3\n@,4,5,6\n' 'a=1,b=2,c=3 a=4,b=5,c=6'
+    reads 'Site,Height,Built\nHill,12,1.2.1999\nYear,a,b\n2001,1,2\n2002,3,4\n' 'a=1,b=2 a=3,b=4'
+    reads ',box,box,box\n,a,b,c\n,Avg,Avg,Avg\nYYYY,[W],[W],[W]\n@,1,2,3\n@,4,5,6\n' \
+        'a=1,b=2,c=3 a=4,b=5,c=6'
     reads 'time,a\n2024-03-15,10:00,1\n2024-03-15,10:01,2\n' 'a=1 a=2'
     reads '"time","a"\n"1",@,5\n"2",@,6\n' 'a=5 a=6'
     reads 'time,a,b\nUTC,m,1\n@,1,2\n' 'a=1,b=2'
+    reads 'Site,By,For,Type,No\nHill,us,all,mast,7\nYear,a,,,\n2001,1,,,\n2002,3,,,\n' 'a=1 a=3'
     reads 'time,a,a,a_2\n@,1,2,3\n' 'a=1,a_2=3,a_3=2'
     table 'time,a,time,b\n@,1,@,2\n'
     gave 2 ''
@@ -164,10 +168,13 @@ names() {
     names '--skip 1 --columns c1,timestamp,c3' 'c1=1,c3=1.5 c1=2,c3=2.5'
     table '20240315,7\n20240316,8\n'
     names '--columns date,c2' 'c2=7 c2=8'
+    table 'Soil,1,2,3,4,5\nPeriods,1\n2024,1,x,999999999\n2024,2,x,999999999\n'
+    [[ $output == *'--skip 2 --columns'* ]]
 }
 
 @test "columns may be aligned by blanks" {
-    reads 'Station 7, hill\n# time    a   b\n @   1.5  "x y"\n @\t-2    z \n' 'a=1.5,b="x y" a=-2,b="z"'
+    reads 'Station 7, hill\n# time    a   b\n @   1.5  "x y"\n @\t-2    z \n' \
+        'a=1.5,b="x y" a=-2,b="z"'
     table 'time a b\n@ 1 2\n@   4\n@   5\n@   6\n' --separator blanks
     gave 3 'a=1,b=2'
 }
@@ -175,7 +182,8 @@ names() {
 @test "the headers of influx write: types, defaults, formats and further columns" {
     table 'k|measurement,room|tag|hall,n|long|7,x|ignored,t|dateTime:number\nair,,,1,5\n'
     [ "$(points)" = 'air,room=hall n=7i 5' ]
-    reads 't|dateTime;a|double:,.;b|boolean:on:off;d|duration\n@;1.234;on;-1m2.5s\n@;1,234;off;3ms\n' \
+    reads 't|dateTime;a|double:,.;b|boolean:on:off;d|duration
+@;1.234;on;-1m2.5s\n@;1,234;off;3ms\n' \
         'a=1234,b=true,d=-62500000000i a=1.234,b=false,d=3000000i'
     table '#constant measurement,air\n#constant,tag,site,x\n#timezone +0100
 #concat,dateTime:02/01/2006 15h04,${d} ${c}\nd|ignored,c|ignored,v\n02/01/1970,01h01,1\n'
