@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # tests/tools/examples.bats: the examples of docs/tools.md and examples/ do what they say.
-# shellcheck disable=SC2154 # testbed.bash sets root
+# shellcheck disable=SC2030,SC2031,SC2154 # each test has its own PATH; testbed.bash sets root
 bats_require_minimum_version 1.5.0
 load both_ways
 load ../lib/testbed
