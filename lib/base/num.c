@@ -23,14 +23,17 @@ bool tsm_parse_uint(struct tsm_str s, uint64_t *v)
     uint64_t x = 0;
     if (s.n == 0)
         return false;
-    for (size_t i = 0; i < s.n; i++) {
+    size_t i = 0;
+    for (size_t safe = s.n < 19 ? s.n : 19; i < safe; i++) { /* these cannot overflow */
         unsigned digit = (unsigned char)(s.p[i] - '0');
         if (digit > 9)
             return false;
-        if (i >= 19 && (__builtin_mul_overflow(x, 10, &x) || __builtin_add_overflow(x, digit, &x)))
+        x = 10 * x + digit;
+    }
+    for (; i < s.n; i++) {
+        unsigned digit = (unsigned char)(s.p[i] - '0');
+        if (digit > 9 || __builtin_mul_overflow(x, 10, &x) || __builtin_add_overflow(x, digit, &x))
             return false;
-        if (i < 19)
-            x = 10 * x + digit;
     }
     *v = x;
     return true;

@@ -199,11 +199,37 @@ static size_t split_at_blanks(struct tsm_str record, struct tsm_arena *a, struct
     return n ? n : 1;
 }
 
+/* The usual record: it has no quote, and at most max cells. Returns 0 for any other. */
+static size_t split_plain(struct tsm_str record, char separator, struct tsm_str *cells, size_t max)
+{
+    size_t n = 0, start = 0;
+    if (record.n < 16 || max == 0)
+        return 0;
+    for (size_t at = 0; at < record.n; at += 16) {
+        size_t from = at + 16 <= record.n ? at : record.n - 16; /* the last two may overlap */
+        if (tsm_bits_of_byte(record.p + from, '"'))
+            return 0;
+        for (unsigned bits = tsm_bits_of_byte(record.p + from, separator) >> (at - from); bits;
+             bits &= bits - 1) {
+            size_t stop = at + (size_t)__builtin_ctz(bits);
+            cells[n++] = tsm_str(record.p + start, stop - start);
+            start = stop + 1;
+            if (n == max)
+                return 0;
+        }
+    }
+    cells[n] = tsm_str(record.p + start, record.n - start);
+    return n + 1;
+}
+
 size_t tsm_csv_split(struct tsm_str record, char separator, bool trim, struct tsm_arena *a,
                      struct tsm_str *cells, size_t max)
 {
     if (separator == TSM_CSV_BLANKS)
         return split_at_blanks(record, a, cells, max);
+    size_t plain = trim ? 0 : split_plain(record, separator, cells, max);
+    if (plain)
+        return plain;
     const char *p = record.p, *end = p + record.n;
     for (size_t n = 0;; p++) {
         struct tsm_str cell;

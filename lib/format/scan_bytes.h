@@ -34,4 +34,18 @@ tsm_find_any(const char *p, const char *end, char a, char b, char c, char d, cha
     return p;
 }
 
+/* A bit for each of the 16 bytes at p that is c; the first byte has the lowest. */
+static inline unsigned tsm_bits_of_byte(const char *p, char c)
+{
+#ifdef __SSE2__
+    __m128i v = _mm_loadu_si128((const __m128i *)(const void *)p);
+    return (unsigned)_mm_movemask_epi8(_mm_cmpeq_epi8(v, _mm_set1_epi8(c)));
+#else
+    unsigned bits = 0;
+    for (unsigned i = 0; i < 16; i++)
+        bits |= (unsigned)(p[i] == c) << i;
+    return bits;
+#endif
+}
+
 #endif
