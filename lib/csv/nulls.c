@@ -4,18 +4,13 @@
 #include "csv/table.h"
 #include "base/banned.h"
 
-/* Those from "NA" to "missing" are TSM_CSV_PLAIN_NULLS. */
-static const char *const null_words[] = {"NaN",         "-NaN",      "NULL",
-                                         "N/A",         "#N/A",      "#NV",
-                                         "<NA>",        "NaT",       "\\N",
-                                         "unavailable", "NA",        "None",
-                                         "unknown",     "n.a.",      "nil",
-                                         "missing",     "-",         "--",
-                                         "---",         "?",         "----",
-                                         "--.-",        ".",         "..",
-                                         "***",         "[N/A]",     "[Not Supported]",
-                                         "n/e",         "undefined", "#DIV/0!",
-                                         "#VALUE!"};
+/* Those from "NA" to "no data" are TSM_CSV_PLAIN_NULLS. */
+static const char *const null_words[] = {
+    "NaN",  "-NaN",      "NULL",        "N/A",    "#N/A", "#NV",     "<NA>",
+    "NaT",  "\\N",       "unavailable", "NA",     "None", "unknown", "n.a.",
+    "nil",  "missing",   "no data",     "-",      "--",   "---",     "?",
+    "----", "--.-",      ".",           "..",     "***",  "[N/A]",   "[Not Supported]",
+    "n/e",  "undefined", "#DIV/0!",     "#VALUE!"};
 enum { NULL_WORDS = sizeof null_words / sizeof *null_words };
 _Static_assert(NULL_WORDS <= 32, "each has a bit");
 

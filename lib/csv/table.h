@@ -258,7 +258,7 @@ static inline bool tsm_csv_has_mark(struct tsm_str cell)
 /* Whether a cell without blanks around it is a word for "no value". */
 bool tsm_csv_is_null(const struct tsm_csv *csv, struct tsm_str cell);
 enum {
-    TSM_CSV_PLAIN_NULLS = 0xfc00
+    TSM_CSV_PLAIN_NULLS = 0x1fc00
 }; /* the bits of those that are also ordinary text, as "none" */
 /* The bit of a usual word, else 0. */
 unsigned tsm_csv_null_bit(const struct tsm_csv *csv, struct tsm_str cell);

@@ -342,6 +342,15 @@ static bool is_named(const struct tsm_csv_time_sample *s, size_t column, const s
     return tsm_csv_has_only(rest, p->names, p->from == DAY ? FILLERS " day" : FILLERS);
 }
 
+/* Compound words with one stem, as Messdatum and Messzeit. */
+static bool is_clock_of(struct tsm_str dates, struct tsm_str name)
+{
+    for (size_t n = 1; n < dates.n && n < name.n && dates.p[n - 1] == name.p[n - 1]; n++)
+        if (n >= 3 && tsm_csv_has_only(tsm_str(name.p + n, name.n - n), CLOCK_WORDS, ""))
+            return true;
+    return false;
+}
+
 /* A column of clocks belongs to the dates if its name says so, or if rows need it to differ. */
 static size_t find_clock(struct tsm_csv_time_sample *s)
 {
@@ -354,6 +363,7 @@ static size_t find_clock(struct tsm_csv_time_sample *s)
             continue;
         int name = (int)tsm_csv_time_name(t->columns[i].name);
         if (!name && (tsm_csv_has_only(t->columns[i].name, CLOCK_WORDS, "") ||
+                      is_clock_of(t->columns[t->time].name, t->columns[i].name) ||
                       tsm_csv_zone_find(t->times.zones, t->columns[i].name, &zone)))
             name = TSM_CSV_MENTIONS_TIME;
         if (name > best || (name && name == best && i == t->time + 1)) {

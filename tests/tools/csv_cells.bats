@@ -78,8 +78,8 @@ names() {
 }
 
 @test "words for no value leave the type open; it is a failure if they were text" {
-    table 'time,a,b\n@,1,---\n@,2,NA\n'
-    gave 0 'a=1 a=2'
+    table 'time,a,b\n@,1,---\n@,2,NA\n@,3,No Data\n'
+    gave 0 'a=1 a=2 a=3'
     { echo time,a,b && seq -f %.0f,1,none 1600000000 1600050000 && echo 1600050001,1,rain; } >m.csv
     again --memory 32M
     [[ $status -ne 0 && $output == *'again with --types b:string'* ]]
