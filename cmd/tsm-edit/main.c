@@ -66,7 +66,7 @@ static const struct tsm_program program = {
                "  undo FILE\n"
                "\n"
                "The old points are saved in a file first. If an edit is interrupted, run the\n"
-               "same command again in the same folder.\n"
+               "same command again.\n"
                "\n"
                "examples:\n"
                "  tsm-edit -b db -n rename-measurement temp temperature\n"
@@ -168,6 +168,14 @@ static const char *place_of(const struct tsm_client *client)
     return place;
 }
 
+static const char *links_folder(void)
+{
+    const char *state = getenv("XDG_STATE_HOME"), *home = tsm_given(getenv("HOME"));
+    if (state && *state == '/')
+        return tsm_arena_printf(&common.texts, "%s/tsmkit", state);
+    return home ? tsm_arena_printf(&common.texts, "%s/.local/state/tsmkit", home) : NULL;
+}
+
 /* A chunk gets half of the memory, as the queries and writes of a directory need some too. */
 static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct tsm_err *err)
 {
@@ -192,6 +200,7 @@ static int run(const struct tsm_fs *fs, struct tsm_edit_result *result, struct t
                     : tsm_edit_store_directory(&directory, &store, err);
     if (rc == TSM_OK) {
         settings.place = place_of(client);
+        settings.links = links_folder();
         settings.jobs = directory.jobs;
         settings.shared = client != NULL;
         settings.memory = directory.memory / 2;
@@ -239,6 +248,15 @@ static void warn(uint64_t n, const char *what)
         tsm_complain(&program, "%" PRIu64 " value%s %s", n, n == 1 ? "" : "s", what);
 }
 
+static const char *hint_for(const char *command)
+{
+    if (strcmp(command, "set-field") == 0)
+        return "; an expression without fields adds no field";
+    if (strcmp(command, "rename-field") == 0)
+        return "; a tag needs rename-tag";
+    return strcmp(command, "rename-tag") == 0 ? "; a field needs rename-field" : "";
+}
+
 static int report(struct tsm_edit_result *r)
 {
     struct tsm_buf text = {0};
@@ -248,19 +266,23 @@ static int report(struct tsm_edit_result *r)
         return TSM_EXIT_OK;
     }
     if (!r->matched && !r->repeated && !is_undo()) {
-        tsm_complain(&program, "no value matches: check the names%s",
-                     request.where ? " and --where" : "");
+        tsm_complain(&program, "no value matches: check the names%s%s",
+                     request.where ? " and --where" : "", hint_for(request.words[0]));
         return TSM_EXIT_NOTHING;
     }
     if (settings.dry_run)
         return TSM_EXIT_OK;
     add_counts(&text, is_undo() ? "restored " : "edited ", r);
+    tsm_buf_puts(&text, r->overwritten || r->expired ? ", except for:" : "");
     tell(NULL, tsm_buf_cstr(&text));
     tsm_buf_release(&text);
-    warn(r->overwritten, "left alone that somebody else has changed meanwhile");
+    warn(r->overwritten, "left alone that somebody else has changed or deleted meanwhile");
     warn(settings.skip_expired && common.quiet ? 0 : r->expired, "left alone as expired");
     warn(r->left > r->expired ? r->left - r->expired : 0,
          "arrived meanwhile in the old form: run the same command again");
+    warn(r->revived, "restored that somebody had deleted or moved");
+    if (is_undo() && (r->overwritten || r->revived))
+        tell(NULL, "if a later edit did that, undo it, and then repeat this undo");
     return r->overwritten || (r->expired && !settings.skip_expired) ? TSM_EXIT_REJECTED
                                                                     : TSM_EXIT_OK;
 }

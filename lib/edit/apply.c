@@ -16,13 +16,22 @@ enum { TRIES = 20 }; /* in a row that change nothing */
 
 /* The marks of a cell. */
 enum {
-    SAME = 1,  /* the database has this value */
-    OTHER = 2, /* it has another one at this time */
-    GAP = 4,   /* it has one between this cell and the one before */
-    DUE = 8,   /* to be written or removed */
+    SAME = 1,    /* the database has this value */
+    OTHER = 2,   /* it has another one at this time */
+    GAP = 4,     /* it has one between this cell and the one before */
+    DUE = 8,     /* to be written or removed */
+    BACKED = 16, /* its source is still there */
+    SPARED = 32, /* left alone for the rest of the step, as a source was deleted */
 };
 
 enum action { WRITE, REMOVE, FIND };
+
+/* Neighbouring values that were gone before convert removed any. */
+struct hole {
+    const struct tsm_edit_entry *entry;
+    size_t column;
+    int64_t first, last;
+};
 
 struct step {
     struct tsm_editor *e;
@@ -33,6 +42,10 @@ struct step {
     const struct tsm_edit_entry *entry; /* of the loaded chunk */
     struct tsm_edit_chunk chunk;
     enum action action;
+    bool begun;        /* by an earlier run */
+    bool with_sources; /* the comparison also reads the values that move */
+    struct hole *holes;
+    size_t nholes, capholes;
     uint64_t due, overwritten, expired; /* of the last comparison */
     uint64_t all_overwritten;
     uint64_t halves; /* for the progress: each value counts when written, and when removed */
@@ -91,7 +104,7 @@ static bool is_concerned(void *step, const struct tsm_edit_column *k)
     if (c->in_place && !tsm_str_eq(k->field, c->field[TSM_AFTER]))
         return false;
     if (s->action != REMOVE)
-        return to->n;
+        return to->n || s->with_sources;
     for (size_t i = 0, at = 0; i < from->n; i++)
         if (!is_replaced(from, i, to, &at))
             return true;
@@ -104,7 +117,7 @@ static void choose(struct step *s, struct tsm_edit_run *r, size_t i)
     s->due++;
 }
 
-/* A value that is missing is written, unless set-field would undo a delete by that. */
+/* A value that is missing is written, unless it is spared, or set-field would undo a delete. */
 static void choose_writes(struct step *s, const struct tsm_edit_run *from, struct tsm_edit_run *to)
 {
     bool moves = s->to == TSM_AFTER && !s->e->command.in_place;
@@ -114,10 +127,11 @@ static void choose_writes(struct step *s, const struct tsm_edit_run *from, struc
         bool replaces = tsm_edit_seek(from, &at, to->cells[i].time);
         if (replaces && !moves && tsm_edit_equals(from, at, to->type, tsm_edit_value(to, i)))
             continue;
+        bool expected = to->marks[i] & OTHER ? replaces && (from->marks[at] & SAME)
+                                             : !replaces || !s->e->command.expression;
         if (to->cells[i].time < s->oldest)
             s->expired++;
-        else if (to->marks[i] & OTHER ? replaces && (from->marks[at] & SAME)
-                                      : !replaces || !s->e->command.expression)
+        else if (expected && !(to->marks[i] & SPARED))
             choose(s, to, i);
         else
             s->overwritten++;
@@ -129,7 +143,8 @@ static void choose_removals(struct step *s, struct tsm_edit_run *from,
 {
     bool all = s->e->command.verb == TSM_EDIT_CONVERT; /* or the old type would stay */
     for (size_t i = 0, at = 0; i < from->n; i++) {
-        if (is_replaced(from, i, to, &at) || (!all && from->cells[i].time < s->oldest))
+        if ((from->marks[i] & SPARED) || is_replaced(from, i, to, &at) ||
+            (!all && from->cells[i].time < s->oldest))
             continue;
         if (from->marks[i] & SAME)
             choose(s, from, i);
@@ -138,13 +153,13 @@ static void choose_removals(struct step *s, struct tsm_edit_run *from,
     }
 }
 
-/* Whether the database has a value of r. In place, one that does not change tells nothing. */
+/* Whether the database has a value of r; with `changed`, one that the other side lacks. */
 static bool has_own_value(const struct tsm_edit_run *r, const struct tsm_edit_run *other,
-                          bool in_place)
+                          bool changed)
 {
     for (size_t i = 0, at = 0; i < r->n; i++)
         if ((r->marks[i] & SAME) &&
-            !(in_place && tsm_edit_seek(other, &at, r->cells[i].time) && (other->marks[at] & SAME)))
+            !(changed && tsm_edit_seek(other, &at, r->cells[i].time) && (other->marks[at] & SAME)))
             return true;
     return false;
 }
@@ -153,8 +168,9 @@ static void clear_marks(struct tsm_edit_chunk *c)
 {
     for (size_t i = 0; i < c->fields.n; i++) {
         for (struct tsm_edit_run *r = c->columns[i]->side, *end = r + 2; r < end; r++) {
-            r->marks = r->marks ? r->marks : tsm_arena_bytes(&c->arena, r->n);
-            memset(r->marks, 0, r->n);
+            r->marks = r->marks ? r->marks : tsm_arena_calloc(&c->arena, r->n);
+            for (uint8_t *mark = r->marks, *last = mark + r->n; mark < last; mark++)
+                *mark &= SPARED;
         }
     }
 }
@@ -180,9 +196,90 @@ static int compare(struct step *s, struct tsm_err *err)
         else if (s->action == REMOVE)
             choose_removals(s, &k->side[s->from], &k->side[s->to]);
         else
-            s->due += has_own_value(&k->side[s->to], &k->side[s->from], c->in_place);
+            s->due += has_own_value(&k->side[s->to], &k->side[s->from],
+                                    c->in_place || s->e->saved.phase == TSM_EDIT_UNDONE);
     }
     return rc;
+}
+
+/* ---- values that somebody has deleted -------------------------------------------------------- */
+
+static void spare(struct step *s, uint8_t *mark)
+{
+    if ((*mark & (DUE | BACKED)) != DUE)
+        return;
+    *mark ^= DUE | SPARED;
+    s->due--;
+    s->overwritten++;
+}
+
+/* The first source of a time decides, as it has given the value. If that is not written, no source
+ * of its time may be removed: neither one that has lost against it, nor one that comes back. */
+static void follow_source(struct step *s, struct tsm_edit_run *from, struct tsm_edit_run *to)
+{
+    size_t at = from->n ? tsm_edit_run_find(to, from->cells->time) : 0;
+    for (size_t i = 0; i < from->n; i++) {
+        if (!tsm_edit_seek(to, &at, from->cells[i].time))
+            continue;
+        to->marks[at] |= from->marks[i] & (SAME | OTHER) ? BACKED : 0;
+        spare(s, &to->marks[at]);
+        from->marks[i] |= to->marks[at] & SPARED;
+    }
+}
+
+/* A rename writes before it removes. So a value that has neither name was deleted. */
+static void follow_sources(struct step *s)
+{
+    for (size_t i = 0; i < s->chunk.keys.n; i++)
+        for (struct tsm_edit_column *k = s->chunk.series[i]->first; k; k = k->next)
+            if (k->target)
+                follow_source(s, &k->side[TSM_BEFORE], &k->target->side[TSM_AFTER]);
+}
+
+/* Notes what is missing before the first removal from a chunk. */
+static void find_holes(struct step *s, size_t column)
+{
+    const struct tsm_edit_column *k = s->chunk.columns[column];
+    const struct tsm_edit_run *r = &k->side[s->from];
+    for (size_t i = 0, at = 0; i < r->n; i++) {
+        int64_t time = r->cells[i].time;
+        if ((r->marks[i] & (SAME | OTHER)) || is_replaced(r, i, &k->side[s->to], &at))
+            continue;
+        s->e->result->revived += s->to == TSM_BEFORE && time >= s->oldest;
+        if (s->e->command.verb != TSM_EDIT_CONVERT)
+            continue;
+        if (!i || !s->nholes || (r->marks[i - 1] & (SAME | OTHER))) {
+            TSM_GROW(s->holes, s->nholes + 1, s->capholes);
+            s->holes[s->nholes++] = (struct hole){s->entry, column, time, time};
+        }
+        s->holes[s->nholes - 1].last = time;
+    }
+}
+
+static void spare_hole(struct step *s, const struct hole *h)
+{
+    struct tsm_edit_run *r = &s->chunk.columns[h->column]->side[TSM_AFTER];
+    for (size_t i = tsm_edit_run_find(r, h->first); i < r->n && r->cells[i].time <= h->last; i++)
+        spare(s, &r->marks[i]);
+}
+
+/* Compares, and lets the deletes of others hold. first: this action has changed nothing yet. */
+static int plan(struct step *s, bool first, struct tsm_err *err)
+{
+    bool edits = s->action == WRITE && s->to == TSM_AFTER;
+    s->with_sources = edits && !s->e->command.in_place && !s->e->alone;
+    int rc = compare(s, err);
+    if (rc == TSM_OK && s->with_sources)
+        follow_sources(s);
+    s->with_sources = false;
+    if (rc != TSM_OK || s->begun || s->e->alone || s->e->command.expression)
+        return rc;
+    for (size_t i = 0; first && s->action == REMOVE && i < s->chunk.fields.n; i++)
+        find_holes(s, i);
+    for (size_t i = 0; edits && i < s->nholes; i++)
+        if (s->holes[i].entry == s->entry)
+            spare_hole(s, &s->holes[i]);
+    return TSM_OK;
 }
 
 /* ---- writing and removing -------------------------------------------------------------------- */
@@ -297,8 +394,8 @@ static int act(struct step *s, struct tsm_err *err)
     uint64_t least = UINT64_MAX;
     int rc = TSM_EDIT_DISTURBED;
     for (int tries = 0; rc == TSM_EDIT_DISTURBED && tries < TRIES; tries++) {
-        if ((rc = tsm_edit_watch(s->e, err)) != TSM_OK || (rc = compare(s, err)) != TSM_OK ||
-            !s->due)
+        if ((rc = tsm_edit_watch(s->e, err)) != TSM_OK ||
+            (rc = plan(s, least == UINT64_MAX, err)) != TSM_OK || !s->due)
             continue;
         tries = s->due < least ? 0 : tries;
         least = s->due < least ? s->due : least;
@@ -363,15 +460,14 @@ static struct step step_of(struct tsm_editor *e, size_t i, bool shard, enum tsm_
     for (size_t k = 0; k < e->reader.npolicies; k++)
         if (tsm_str_eq(e->reader.policies[k].name, x[i].rp))
             s.oldest = tsm_edit_oldest(e, &e->reader.policies[k], TSM_MINUTE);
+    s.begun = e->saved.done == s.begin && e->saved.reach == s.end;
     return s;
 }
 
 /* convert does not begin a shard that it cannot write again in full. */
 static bool has_expired(const struct step *s)
 {
-    const struct tsm_edit_saved *f = &s->e->saved;
-    bool begun = f->done == s->begin && f->reach == s->end;
-    return (s->e->command.verb == TSM_EDIT_CONVERT && !begun ? s->first : s->last) < s->oldest;
+    return (s->e->command.verb == TSM_EDIT_CONVERT && !s->begun ? s->first : s->last) < s->oldest;
 }
 
 uint64_t tsm_edit_count(const struct tsm_editor *e, size_t begin, size_t end)
@@ -408,6 +504,7 @@ static int take_step(struct step *s, struct tsm_err *err)
     if (s->e->rejected && s->to == TSM_BEFORE && s->e->command.verb == TSM_EDIT_CONVERT)
         rc = turn_round(s, rc, err);
     f->overwritten += s->all_overwritten;
+    tsm_free(s->holes);
     tsm_edit_chunk_release(&s->chunk);
     return rc;
 }

@@ -2,10 +2,13 @@
  * edit/edit.c: finds the saved file of a command, and goes on from its state.
  *
  * A command that is carried out several times has the files NAME, NAME.2, NAME.3 and so on. Only
- * the last one can be unfinished.
+ * the last one can be unfinished. Symbolic links lead runs in other folders to a file.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
 
 #include "base/alloc.h"
 #include "base/map.h"
@@ -76,6 +79,7 @@ static int begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, 
     put(&text, "condition", e->command.condition.p);
     put(&text, "assignment", e->command.assignment.p);
     put(&text, "place", e->opt->place);
+    put(&text, "save", e->opt->file);
     tsm_buf_printf(&text, "&now=%" PRId64, now);
     int rc = tsm_edit_saved_begin(&e->saved, tsm_buf_view(&text), e->reader.database, err);
     tsm_buf_release(&text);
@@ -138,25 +142,6 @@ static int open_numbered(struct tsm_editor *e, struct files *f, struct tsm_err *
                : rc;
 }
 
-/* The same edit may be typed in another way, or sent to another node. That must not apply an
- * expression twice, and no other edit may meet half of the points. */
-static int check_other(const struct tsm_editor *e, const char *path, struct tsm_err *err)
-{
-    struct tsm_edit_saved s;
-    bool open = tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK &&
-                (s.phase == TSM_EDIT_EDITING || s.phase == TSM_EDIT_UNDOING);
-    const struct tsm_edit_arguments r = saved_request(&s);
-    bool meets = open && tsm_str_eq(tsm_str_of(r.database), e->reader.database) &&
-                 tsm_str_eq(tsm_str_of(r.words[1]), e->command.measurement[TSM_BEFORE]);
-    tsm_edit_saved_close(&s);
-    if (!meets)
-        return TSM_OK;
-    return tsm_err_set(err, TSM_EEXISTS,
-                       "an edit of this measurement is unfinished: repeat its command with --save "
-                       "%s, or undo it; if it is for other data, give --save a new name",
-                       path);
-}
-
 static int list_files(const struct tsm_editor *e, struct files *f, struct tsm_err *err)
 {
     struct tsm_names list = {0};
@@ -166,10 +151,8 @@ static int list_files(const struct tsm_editor *e, struct files *f, struct tsm_er
     for (size_t i = 0; i < list.n && rc == TSM_OK; i++) {
         struct tsm_str s = tsm_str_of(list.names[i]);
         uint64_t n;
-        if (!tsm_str_starts(s, name) && !e->opt->file && tsm_str_starts(s, TSM_STR("tsm-edit-")))
-            rc = check_other(e, s.p, err);
-        else if (tsm_str_starts(s, name) && s.p[name.n] == '.' && s.p[name.n + 1] != '0' &&
-                 tsm_parse_uint(tsm_str_of(s.p + name.n + 1), &n) && n > f->last && n < UINT32_MAX)
+        if (tsm_str_starts(s, name) && s.p[name.n] == '.' && s.p[name.n + 1] != '0' &&
+            tsm_parse_uint(tsm_str_of(s.p + name.n + 1), &n) && n > f->last && n < UINT32_MAX)
             f->last = n;
     }
     tsm_names_release(&list);
@@ -214,6 +197,114 @@ static int open_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, s
     }
     e->result->repeated |= rc == TSM_OK && f.last > 2 && !e->command.expression;
     tsm_buf_release(&f.path);
+    return rc;
+}
+
+/* ---- the files of other runs ----------------------------------------------------------------- */
+
+static bool same(const char *a, const char *b)
+{
+    return tsm_str_eq(tsm_str_of(a), tsm_str_of(b));
+}
+
+/* The same edit may be typed in another way or folder, or sent to another node. That must not apply
+ * an expression twice, and no other edit may meet half of the points. Only converting back is
+ * allowed, as an undo may need it. Sets `own` to the path if the file is this command's. */
+static int check_other(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                       struct tsm_edit_saved *s, struct tsm_buf *own, struct tsm_err *err)
+{
+    const struct tsm_edit_arguments other = saved_request(s);
+    bool open = s->phase == TSM_EDIT_EDITING || s->phase == TSM_EDIT_UNDOING;
+    bool here = same(tsm_edit_saved_get(s, "place"), e->opt->place);
+    bool new_name = e->opt->file && !same(tsm_edit_saved_get(s, "save"), e->opt->file);
+    if (here && !new_name && identity_of(&other) == identity_of(r) &&
+        (open || (s->phase == TSM_EDIT_EDITED && e->command.expression && !own->len))) {
+        tsm_buf_reset(own);
+        tsm_buf_puts(own, s->path);
+        return TSM_OK;
+    }
+    bool back = e->command.verb == TSM_EDIT_CONVERT && same(other.words[0], r->words[0]) &&
+                !same(other.words[3], r->words[3]);
+    if (!open || back || (new_name && !here) || !same(other.database, r->database) ||
+        !same(other.words[1], r->words[1]))
+        return TSM_OK;
+    return tsm_err_set(err, TSM_EEXISTS,
+                       "an edit of this measurement is unfinished: repeat its command with --save "
+                       "%s, or undo it%s",
+                       s->path, here ? "" : "; if it is for other data, give --save a new name");
+}
+
+static int check_folder(struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                        const char *folder, struct tsm_buf *own, struct tsm_err *err)
+{
+    struct tsm_names list = {0};
+    char path[PATH_MAX];
+    int rc = folder && tsm_fs_exists(e->opt->fs, folder)
+                 ? tsm_fs_list(e->opt->fs, folder, &list, err)
+                 : TSM_OK;
+    for (size_t i = 0; i < list.n && rc == TSM_OK; i++) {
+        struct tsm_edit_saved s = {0};
+        if (tsm_str_starts(tsm_str_of(list.names[i]), TSM_STR("tsm-edit-")) &&
+            realpath(tsm_arena_printf(&e->saved.arena, "%s/%s", folder, list.names[i]), path) &&
+            tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK)
+            rc = check_other(e, r, &s, own, err);
+        tsm_edit_saved_close(&s);
+    }
+    tsm_names_release(&list);
+    return rc;
+}
+
+/* Gives up the new file if another one is in the way, or takes its place. */
+static int check_others(struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                        struct tsm_err *err)
+{
+    struct files own = {.last = 1};
+    int rc = check_folder(e, r, e->opt->links, &own.path, err);
+    if (rc == TSM_OK && !e->opt->file)
+        rc = check_folder(e, r, ".", &own.path, err);
+    if ((rc != TSM_OK || own.path.len) && !e->opt->dry_run) {
+        int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
+        rc = rc == TSM_OK ? removed : rc;
+    }
+    if (rc == TSM_OK && own.path.len && (rc = open_numbered(e, &own, err)) == TSM_OK)
+        rc = check_owner(e, r, err);
+    tsm_buf_release(&own.path);
+    return rc;
+}
+
+static int make_link(struct tsm_editor *e, const char **link, struct tsm_err *err)
+{
+    const struct tsm_fs *fs = e->opt->fs;
+    char path[PATH_MAX];
+    if (!e->opt->links)
+        return tsm_err_set(err, TSM_ENOTFOUND, "HOME is not set");
+    if (!realpath(e->saved.path, path))
+        return tsm_err_sys(err, errno, "resolve %s", e->saved.path);
+    *link = tsm_arena_printf(&e->saved.arena, "%s/tsm-edit-%016" PRIx64, e->opt->links,
+                             tsm_hash(tsm_str_of(path)));
+    int rc = tsm_fs_make_dirs(fs, e->opt->links, err);
+    if (rc != TSM_OK)
+        return rc;
+    int made = fs->symlink(fs->ctx, path, *link);
+    return made < 0 && made != -EEXIST ? tsm_err_sys(err, -made, "link %s", *link)
+                                       : tsm_fs_sync_dir(fs, e->opt->links, err);
+}
+
+/* The link stays while a new start would do harm. A user without a home can still edit. */
+static int apply_linked(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *err)
+{
+    const char *link = NULL;
+    struct tsm_err cause;
+    bool linked = make_link(e, &link, &cause) == TSM_OK;
+    if (!linked)
+        e->opt->tell(e->opt->ctx,
+                     tsm_arena_printf(&e->saved.arena,
+                                      "if this is interrupted, repeat it only in this folder: %s",
+                                      cause.msg));
+    int rc = tsm_edit_apply(e, to, err);
+    if (rc == TSM_OK && linked && (to == TSM_BEFORE || !e->command.expression) &&
+        tsm_fs_remove(e->opt->fs, link, &cause) != TSM_OK)
+        e->opt->tell(e->opt->ctx, cause.msg);
     return rc;
 }
 
@@ -277,7 +368,7 @@ static int resume(struct tsm_editor *e, struct tsm_err *err)
 static int take_back(struct tsm_editor *e, int rc, struct tsm_err *err)
 {
     struct tsm_err second;
-    if (tsm_edit_apply(e, TSM_BEFORE, &second) == TSM_OK)
+    if (apply_linked(e, TSM_BEFORE, &second) == TSM_OK)
         return tsm_err_wrap(err, rc, "the edit was taken back");
     return tsm_err_wrap(err, rc, "the edit cannot be taken back (%.400s), nor finished",
                         second.msg);
@@ -290,13 +381,14 @@ static int change(struct tsm_editor *e, bool fresh, struct tsm_err *err)
                                                fresh ? "the old points are saved in"
                                                      : "going on with the edit in",
                                                e->saved.path));
-    int rc = tsm_edit_apply(e, TSM_AFTER, err);
+    e->alone = fresh && !e->opt->shared;
+    int rc = apply_linked(e, TSM_AFTER, err);
     if (e->rejected)
         return take_back(e, rc, err);
     if (rc != TSM_OK || e->command.expression)
         return rc;
     rc = tsm_edit_count_left(e, err);
-    if (rc == TSM_OK && r->left && fresh && !e->opt->shared && !r->expired)
+    if (rc == TSM_OK && r->left && e->alone && !r->expired)
         return tsm_err_set(err, TSM_EIO, "some old values could not be removed");
     return rc == TSM_OK
                ? rc
@@ -317,6 +409,8 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_argum
         rc = tsm_edit_watch(&e, err);
     if (rc == TSM_OK)
         rc = open_file(&e, request, err);
+    if (rc == TSM_OK && e.saved.phase == TSM_EDIT_SAVING)
+        rc = check_others(&e, request, err);
     if (rc != TSM_OK)
         return finish(&e, rc);
     bool fresh = e.saved.phase == TSM_EDIT_SAVING;
@@ -347,25 +441,34 @@ int tsm_edit_database(const struct tsm_edit_options *opt, struct tsm_buf *name, 
     return rc;
 }
 
+/* The results of an undone edit may be back: by a restore, or by the undo of a later edit. */
+static int check_undone(struct tsm_editor *e, struct tsm_err *err)
+{
+    int found = tsm_edit_find(e, TSM_AFTER, err);
+    e->result->repeated = found == 0;
+    e->saved.done = e->saved.reach = found > 0 ? e->saved.n : 0;
+    return found < 0 ? found : TSM_OK;
+}
+
 int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_options *opt,
                   struct tsm_edit_result *result, struct tsm_err *err)
 {
     struct tsm_editor e = {.store = store, .opt = opt, .result = result};
     *result = (struct tsm_edit_result){0};
     int rc = open_complete(&e.saved, opt, opt->dry_run ? O_RDONLY : O_RDWR, err);
-    result->repeated = rc == TSM_OK && e.saved.phase == TSM_EDIT_UNDONE;
-    if (rc != TSM_OK || result->repeated || (rc = adopt_file(&e, err)) != TSM_OK)
+    if (rc != TSM_OK || (rc = adopt_file(&e, err)) != TSM_OK)
         return finish(&e, rc);
-    result->matched = result->values = tsm_edit_count(&e, 0, e.saved.reach);
     rc = tsm_edit_reader_open(&e.reader, store, tsm_edit_saved_get(&e.saved, "database"), NULL,
                               err);
     if (rc == TSM_OK)
         rc = tsm_edit_watch(&e, err);
     if (rc == TSM_OK)
-        rc = check_data(&e, err);
-    if (rc == TSM_OK)
-        rc = tsm_edit_check_undo(&e, err);
+        rc = e.saved.phase == TSM_EDIT_UNDONE ? check_undone(&e, err) : check_data(&e, err);
+    if (rc != TSM_OK || result->repeated)
+        return finish(&e, rc);
+    result->matched = result->values = tsm_edit_count(&e, 0, e.saved.reach);
+    rc = tsm_edit_check_undo(&e, err);
     if (rc == TSM_OK && !opt->dry_run)
-        rc = tsm_edit_apply(&e, TSM_BEFORE, err);
+        rc = apply_linked(&e, TSM_BEFORE, err);
     return finish(&e, rc);
 }

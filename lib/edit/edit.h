@@ -23,6 +23,7 @@ struct tsm_edit_options {
     const struct tsm_fs *fs;
     const char *file;  /* for the old points; NULL: one in the current folder */
     const char *place; /* the directory or server, for the name of that file */
+    const char *links; /* a folder that leads to the files of other runs; or NULL */
     bool shared;       /* others can write meanwhile */
     bool dry_run, skip_expired;
     uint64_t memory;      /* bytes for a chunk */
@@ -39,7 +40,8 @@ struct tsm_edit_result {
     uint64_t values;  /* that the edit changes */
     uint64_t conflicts, invalid;
     uint64_t expired;       /* left alone, as the policy would reject them */
-    uint64_t overwritten;   /* left alone, as somebody else has changed them */
+    uint64_t overwritten;   /* left alone, as somebody else has changed or deleted them */
+    uint64_t revived;       /* that an undo has restored though their edited form was gone */
     uint64_t left;          /* that still have the old name or type afterwards */
     bool repeated;          /* an earlier run has finished the same command */
     bool unfinished;        /* after an error: the database is partly changed */

@@ -13,6 +13,7 @@ struct tsm_editor {
     struct tsm_edit_command command;
     struct tsm_edit_reader reader;
     struct tsm_edit_saved saved;
+    bool alone;    /* nobody else can have changed the database since it was read */
     bool rejected; /* the database has refused a change for good */
 };
 

@@ -132,7 +132,8 @@ static void move_column(struct work *w, struct tsm_edit_series *target, bool cla
     const struct tsm_edit_command *c = w->rule->command;
     const struct tsm_edit_run *from = &w->column->side[TSM_BEFORE];
     struct tsm_str field = c->field[TSM_AFTER].n ? c->field[TSM_AFTER] : w->column->field;
-    struct tsm_edit_run *to = &tsm_edit_column_add(w->chunk, target, field)->side[TSM_AFTER];
+    w->column->target = tsm_edit_column_add(w->chunk, target, field);
+    struct tsm_edit_run *to = &w->column->target->side[TSM_AFTER];
     enum tsm_type type = c->in_place ? c->type : tsm_edit_type_in(w->rule->types, field);
     if (type == TSM_NONE)
         type = to->n ? to->type : from->type;

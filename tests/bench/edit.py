@@ -13,6 +13,7 @@ from measure import Failed, run, watch
 from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh
 
 DATA, SAVED = f"{WORK}/edited", f"{WORK}/saved/points"
+os.environ["XDG_STATE_HOME"] = os.path.abspath(f"{WORK}/saved")
 # With each edit, a query that counts all rows only afterwards.
 EDITS = {
     ("rename-measurement", "devices", "new"): "count(humidity) FROM new",

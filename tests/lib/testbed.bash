@@ -11,6 +11,7 @@ export TEST_PATIENCE=$((90 * ${TEST_SLOWDOWN:-1})) # seconds; only a failing tes
 enter_test() {
     PATH=$BUILD:$PATH
     unset TSM_{DATA,DB,HOST,POOL,USER,PASSWORD,JWT_SECRET,HISTORY} NOTIFY_SOCKET JOURNAL_STREAM
+    export XDG_STATE_HOME=$BATS_TEST_TMPDIR/.state
     cd "$BATS_TEST_TMPDIR" || exit 1
     pids=()
     [ $# -eq 0 ] || read -ra ports < <(free_ports "$1")

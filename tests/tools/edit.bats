@@ -200,6 +200,66 @@ each_command() {
     has 'm v=2 1' "m v=6 $W"
 }
 
+# killed ARGUMENT…: with --save saved, as it is about to begin the second shard.
+killed() {
+    strace -o /dev/null true || skip "strace does not work here"
+    run -137 strace -o trace -P "$PWD/saved" -e inject=fdatasync:signal=KILL:when=4 \
+        tsm-edit --save saved "$@"
+}
+
+@test "a killed edit is found from another folder" {
+    store 'm v=1 1' "m v=3 $W"
+    killed set-field m 'v = v * 2'
+    mkdir other && cd other && ln -s ../tsm-data .
+    refuses 1 unfinished set-field m 'v=v*2'
+    refuses 1 unfinished --save new set-field m 'v = v * 2'
+    tsm-edit --save saved set-field m 'v = v * 2'
+    has 'm v=2 1' "m v=6 $W"
+    refuses 0 'done before' set-field m 'v = v * 2'
+    [ "$(echo *)" = 'before tsm-data' ]
+    tsm-edit undo ../saved
+    rmdir "$XDG_STATE_HOME/tsmkit"
+    XDG_STATE_HOME='' HOME=$PWD/before run -0 tsm-edit set-field m 'v = v * 2'
+    [[ $output == *'only in this folder'* ]]
+}
+
+@test "a value that is deleted during an interruption stays deleted" {
+    local words
+    for words in 'rename-measurement m n' 'rename-field m v w' 'rename-tag m h g' \
+        'set-tag m k=1' 'convert m v string'; do
+        rm -rf tsm-data saved
+        store 'm,h=a v=1 '{1,"$W","${W}"1,"${W}"4} 'm,h=a v=7 '"$W"{0,2,3} "m,h=b v=1 ${W}2"
+        # shellcheck disable=SC2086 # they are words
+        set -- $words
+        killed "$@"
+        tsm-query 'DELETE FROM m WHERE v = 7'
+        run -3 tsm-edit --save saved "$@"
+        [[ $output == *'3 values left alone'* ]]
+        [[ $(points | wc -l) == 5 && $(points) != *7* ]]
+    done
+}
+
+@test "a value that has lost against a deleted one is kept" {
+    store 'm,h=a v=1 1' "m,h=a v=2 $W" "m,h=b v=3 $W"
+    killed --on-conflict source set-tag m h=c
+    tsm-query "DELETE FROM m WHERE h = 'a'"
+    run -3 tsm-edit --save saved set-tag m h=c
+    has 'm,h=c v=1 1' "m,h=b v=3 $W"
+}
+
+@test "an undo in the wrong order says so, and can be repeated" {
+    store 'm v=1 1'
+    tsm-edit --save 1 set-field m 'v = v * 2'
+    tsm-edit --save 2 rename-measurement m n
+    tsm-edit --save 3 rename-measurement n o
+    refuses 3 'repeat this undo' undo 1
+    run -0 tsm-edit undo 2
+    [[ $output == *'1 value restored that somebody had deleted or moved'* ]]
+    for file in 3 2 1; do tsm-edit undo $file; done
+    has 'm v=1 1'
+    refuses 0 'done before' undo 1
+}
+
 @test "-n prints samples and counts, and names continuous queries" {
     store 'm v=1 1'
     for field in v w; do

@@ -49,6 +49,7 @@ static struct {
     int changes, stop_at; /* -1: never */
     int calls, write_at, cell;
     bool stopped, saved;
+    bool deletes; /* somebody deletes a time of m once it is saved */
     bool written, after_saving, unwatched, read_since; /* the other writer's value */
 } w;
 
@@ -242,10 +243,24 @@ static int remove_spans(void *ctx, const struct tsm_removal *r, struct tsm_err *
     return w.stopped ? tsm_err_set(err, TSM_ESTOP, "stopped") : rc;
 }
 
+static void delete_cell(int cell)
+{
+    struct tsm_buf key = {0};
+    put_key(&key, cell);
+    const struct tsm_series_span span = {tsm_buf_view(&key), time_of(cell), time_of(cell)};
+    const struct tsm_removal r = {TSM_STR("autogen"), TSM_STR("m"), TSM_STR(""), &span, 1};
+    MUST(w.real.remove(w.real.ctx, &r, &err));
+    tsm_buf_release(&key);
+}
+
 static void tell(void *ctx, const char *text)
 {
     (void)ctx;
-    w.saved |= strstr(text, "are saved") != NULL;
+    if (!strstr(text, "are saved"))
+        return;
+    w.saved = true;
+    for (int i = w.cell; w.deletes && i < MEASUREMENT; i += TAG_V)
+        delete_cell(i);
 }
 
 static void progress(void *ctx, const char *work, uint64_t values, uint64_t total)
@@ -270,7 +285,10 @@ static int run(bool undo, int stop_at, struct tsm_err *err)
     int rc = undo ? tsm_edit_undo(&store, &opt, &result, err)
                   : tsm_edit_run(&store, &request, &opt, &result, err);
     assert_int_equal(result.unfinished, w.stopped);
-    assert_in_range(result.overwritten + result.left, 0, w.written ? 2 : 0);
+    assert_in_range(result.overwritten + result.left, w.deletes,
+                    w.deletes   ? CELLS
+                    : w.written ? 2
+                                : 0);
     tsm_edit_result_release(&result);
     w.write_at = -1;
     return w.stopped && rc == TSM_ESTOP ? TSM_OK : rc;
@@ -366,6 +384,25 @@ static void another_writer_loses_nothing(void **state)
 {
     (void)state;
     each_edit(write_at_each_call);
+}
+
+static void delete_after_saving(void)
+{
+    struct grid rest = begin();
+    w.cell = 1 + draw(TIMES - 1);
+    for (int i = w.cell; i < MEASUREMENT; i += TIMES)
+        rest.v[i] = 0;
+    w.deletes = true;
+    MUST(run(false, -1, &err));
+    w.deletes = false;
+    assert_true(holds(edited(rest)));
+    end();
+}
+
+static void a_delete_holds(void **state)
+{
+    (void)state;
+    each_edit(delete_after_saving);
 }
 
 /* Runs the edit with a write just before call number `at`, or so many before the end. */
@@ -485,6 +522,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_edit_in_place_gives_way_to_a_writer, make_temp,
                                         remove_temp),
         cmocka_unit_test_setup_teardown(an_undo_keeps_newer_values, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(a_delete_holds, make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
