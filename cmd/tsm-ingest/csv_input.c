@@ -84,6 +84,7 @@ static void take_cell_options(const struct tsm_program *p, const struct tsm_csv_
             tsm_usage(p, "option --units: '%.*s' does not end in a unit, as :kWh", (int)name.n,
                       name.p);
     tsm_arena_release(&arena);
+    o->accounting = a->negative && strcmp(a->negative, "accounting") == 0;
     o->short_rows = (char)(a->short_rows ? a->short_rows[0] : '\0');
     o->long_rows = (char)(a->long_rows ? a->long_rows[0] : '\0');
     for (enum tsm_csv_odd kind = TSM_CSV_EMPTY; a->skip_rows && kind <= TSM_CSV_UNTIMED; kind++)

@@ -11,7 +11,7 @@ struct tsm_csv_arguments {
     const char *measurement, *measurement_column, *tags, *duplicates, *fields, *types, *time,
         *time_format, *date_order, *first_year, *time_zone, *time_zone_column, *decimal, *null,
         *separator, *trim, *skip, *columns, *encoding, *line_end, *units, *short_rows, *long_rows,
-        *skip_rows;
+        *skip_rows, *negative;
 };
 
 /* Completes load->csv_options, or ends the program. The rest of `load` says what is read. */

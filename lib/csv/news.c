@@ -187,6 +187,7 @@ void tsm_csv_tell_decisions(struct tsm_csv *csv)
         tsm_csv_add_option(&out, "decimal", tsm_str(&csv->opt->decimal, 1));
     else if (csv->comma_seen != csv->point_seen)
         add_word(&out, "decimal", csv->comma_seen ? "," : ".");
+    add_word(&out, "negative", csv->opt->accounting ? "accounting" : NULL);
     tsm_buf_str(&list, csv->opt->nulls);
     tsm_csv_nulls_seen(csv, &list);
     add_list(&out, "null", &list);

@@ -43,6 +43,7 @@ struct tsm_csv_options {
     struct tsm_str types;  /* the same, but other columns stay fields */
     struct tsm_str units;  /* of the numbers in some columns: power:W */
     char decimal;          /* '.' or ',' */
+    bool accounting;       /* (30) and 30- are -30 */
     struct tsm_str nulls;  /* words for "no value"; beside the usual ones */
     /* Of rows with the same series and time. Either choice ends the search for tags. */
     enum { TSM_CSV_KEEP_ALL = 1, TSM_CSV_KEEP_LAST } duplicates;

@@ -199,9 +199,14 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
 {
     struct tsm_csv_plain number;
     struct tsm_csv_amount amount;
+    char text[TSM_NUM_MAX];
     cell = tsm_csv_trim(cell);
     if (cell.n == 0 || (p->csv->nnulls && tsm_csv_is_null(p->csv, cell)))
         return NO_VALUE;
+    if (p->csv->opt->accounting) {
+        struct tsm_str debit = tsm_csv_debit(cell, text);
+        cell = debit.n ? debit : cell;
+    }
     if (f->type != TSM_BOOLEAN && make_plain(p, k, cell, &number)) {
         struct tsm_str plain = tsm_str(number.text, number.n);
         if (read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
@@ -217,6 +222,8 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
     if (p->s.cause.len == 0) {
         tsm_buf_printf(&p->s.cause, "invalid %s: ", tsm_type_name(f->type));
         fault(p, "", cell);
+        if (f->type != TSM_BOOLEAN && tsm_csv_debit(cell, text).n)
+            tsm_buf_puts(&p->s.cause, "; if it is negative, give --negative accounting");
     }
     return WRONG;
 }

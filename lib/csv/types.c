@@ -38,6 +38,8 @@ struct tsm_csv_tally {
     size_t comma_fractions;              /* 1,5 but not 1.234.567 */
     bool padded;                         /* 1,05 is no list */
     struct tsm_str sentinel;             /* -9999 */
+    size_t debits;                       /* texts as (30) and 30- */
+    struct tsm_str debit;
     struct {
         size_t n; /* texts that have the unit of the first, but for its prefix */
         struct tsm_str first, unit, scaled; /* the last: a cell with another prefix */
@@ -174,6 +176,23 @@ static struct tsm_str without_unit(const struct tsm_csv_kind *k, struct tsm_str 
     return has ? tsm_arena_str(arena, tsm_str(a.number, a.n)) : cell;
 }
 
+/* Returns the cell as it is read. Parentheses also mark estimates and footnotes, so without a
+ * currency they need the option. */
+static struct tsm_str count_debit(const struct tsm_csv *csv, struct tsm_csv_tally *n,
+                                  struct tsm_str cell, struct tsm_arena *arena)
+{
+    char text[TSM_NUM_MAX];
+    struct tsm_csv_amount a;
+    struct tsm_str debit = tsm_csv_debit(cell, text);
+    if (!debit.n)
+        return cell;
+    if (csv->opt->accounting)
+        return tsm_arena_str(arena, debit);
+    if (!tsm_csv_amount(cell, &a) && !n->debits++)
+        n->debit = cell;
+    return cell;
+}
+
 static void count(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struct tsm_str cell,
                   struct tsm_arena *arena)
 {
@@ -188,7 +207,10 @@ static void count(const struct tsm_csv *csv, const struct tsm_csv_kind *k, struc
     if (tsm_csv_is_null(csv, cell)) {
         n->nulls++;
         n->words |= tsm_csv_null_bit(csv, cell);
-    } else if (tsm_line_boolean(cell, &truth)) {
+        return;
+    }
+    cell = count_debit(csv, n, cell, arena);
+    if (tsm_line_boolean(cell, &truth)) {
         ++*(cell.n > 1 ? &n->booleans : &n->letters);
         note_text(n, cell);
     } else if (!count_number(n, without_unit(k, cell, arena))) {
@@ -339,12 +361,34 @@ static bool has_amounts(const struct tsm_csv_tally *n)
     return n->amounts.n && 10 * n->amounts.n >= 9 * others(n);
 }
 
+static bool has_debits(const struct tsm_csv_tally *n)
+{
+    return n->debits && 2 * (n->numbers + n->debits + n->amounts.n) > n->numbers + others(n);
+}
+
+/* Texts such as <0.5 and 12* are values, so the offer says what --null does to them. */
+static void offer_nulls(const struct tsm_csv *csv, const struct tsm_csv_tally *n,
+                        struct tsm_buf *out)
+{
+    bool digits = false;
+    for (size_t i = 0; i < n->ntexts && i < WORDS; i++)
+        for (size_t at = 0; at < n->text[i].n; at++)
+            digits |= is_digit(n->text[i].p[at]);
+    tsm_buf_puts(out, digits ? " to discard these values, give" : " if they mean no value, give");
+    add_nulls(csv, out, n->text, n->ntexts);
+}
+
 /* Tells how the texts of a column become numbers, or no values. False: there is nothing to say. */
 static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
 {
     const struct tsm_csv_tally *n = k->tally;
     struct tsm_buf what = {0};
-    bool amounts = has_amounts(n) && !k->unit.n && !knows(k, TSM_STRING);
+    if (has_debits(n) && !knows(k, TSM_STRING)) {
+        hint(csv, k, n->debit, "; if they are negative, give --negative accounting", NULL);
+        return true;
+    }
+    bool mostly = 2 * n->amounts.n > others(n) && tsm_csv_base_unit(n->amounts.unit).n;
+    bool amounts = (has_amounts(n) || mostly) && !k->unit.n && !knows(k, TSM_STRING);
     if (!amounts && (k->given || k->type == TSM_STRING || !n->ntexts ||
                      !(n->texts || tsm_type_is_number(k->type))))
         return false;
@@ -352,8 +396,8 @@ static bool tell_of_texts(struct tsm_csv *csv, const struct tsm_csv_kind *k)
         tsm_buf_puts(&what, ", which are no plain numbers; for numbers give");
         add_item(&what, "units", csv->opt->units, k->name, n->amounts.unit);
     } else {
-        tsm_buf_puts(&what, " among its numbers; if they mean no value, give");
-        add_nulls(csv, &what, n->text, n->ntexts);
+        tsm_buf_puts(&what, " among its numbers;");
+        offer_nulls(csv, n, &what);
     }
     tsm_buf_puts(&what, k->given ? "" : "; for text give");
     hint(csv, k, amounts ? n->amounts.first : n->text[0], tsm_buf_cstr(&what),
@@ -439,6 +483,9 @@ static bool find_objection(const struct tsm_csv *csv, const struct tsm_csv_kind 
                n->comma_fractions >= (n->forms[TSM_CSV_EITHER_COMMA] ? 1 : 3) && !n->texts) {
         begin_message(out, k, n->example[TSM_CSV_COMMA], ": for numbers give --decimal ,");
         return true;
+    } else if (!numbers && has_debits(n) && (n->numbers || n->amounts.n || n->any_mark)) {
+        begin_message(out, k, n->debit, ": if they are negative, give --negative accounting");
+        return true;
     } else if (has_amounts(n) && n->amounts.scaled.n && n->amounts.measured && !k->unit.n &&
                !numbers) {
         begin_message(out, k, n->amounts.first, "");
@@ -448,8 +495,8 @@ static bool find_objection(const struct tsm_csv *csv, const struct tsm_csv_kind 
         return true;
     } else if (!numbers && n->marked + n->forms[TSM_CSV_EITHER_POINT] >= 5 && n->ntexts &&
                n->ntexts <= 2) {
-        begin_message(out, k, n->text[0], " among its numbers: if they mean no value, give");
-        add_nulls(csv, out, n->text, n->ntexts);
+        begin_message(out, k, n->text[0], " among its numbers:");
+        offer_nulls(csv, n, out);
         return true;
     }
     return false;

@@ -92,6 +92,23 @@ struct tsm_str tsm_csv_base_unit(struct tsm_str unit)
     return usual ? unit : TSM_STR("");
 }
 
+struct tsm_str tsm_csv_debit(struct tsm_str cell, char text[TSM_NUM_MAX])
+{
+    struct tsm_csv_amount a;
+    if (cell.n < 2 || cell.n > TSM_NUM_MAX)
+        return TSM_STR("");
+    const char *last = cell.p + cell.n - 1;
+    const bool enclosed = cell.p[0] == '(' && *last == ')';
+    if (!enclosed && (*last != '-' || last[-1] < '0' || last[-1] > '9')) /* 30,- is a price */
+        return TSM_STR("");
+    struct tsm_str debit = tsm_str(text, cell.n - enclosed);
+    text[0] = '-';
+    memcpy(text + 1, cell.p + enclosed, debit.n - 1);
+    bool sound = tsm_csv_number_form(debit) ||
+                 (tsm_csv_amount(debit, &a) && tsm_csv_base_unit(a.unit).n);
+    return sound ? debit : TSM_STR("");
+}
+
 bool tsm_csv_unit_scale(struct tsm_str from, struct tsm_str to, struct tsm_csv_scale *scale)
 {
     struct tsm_csv_scale a = {0}, b = {0};

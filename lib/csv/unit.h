@@ -21,6 +21,8 @@ struct tsm_csv_scale {
 
 /* cell has no blanks around it. Any short word counts as a unit here. */
 bool tsm_csv_amount(struct tsm_str cell, struct tsm_csv_amount *out);
+/* Rewrites (30), 30- or (5%) with a leading minus, into text. Empty: the cell is none of these. */
+struct tsm_str tsm_csv_debit(struct tsm_str cell, char text[TSM_NUM_MAX]);
 /* A usual unit without its prefix: W of kW. Empty: the word is no usual unit. */
 struct tsm_str tsm_csv_base_unit(struct tsm_str unit);
 /* What turns a number in `from` into one in `to`. False: they differ by more than a prefix. */

@@ -190,3 +190,21 @@ names() {
     [ "$(points)" = 'air,site=x v=1 86460000000000' ]
     reads 'time|tag|long\n@|a|1\n' 'long=1,tag="a"'
 }
+
+@test "negative numbers of accountants get an option that keeps them" {
+    table 'time,v\n@,10\n@,(30)\n@,5\n@,2.5-\n'
+    [[ $status -eq 3 && $output != *--null* ]]
+    names '--negative accounting' 'v=10 v=-30 v=5 v=-2.5'
+    table 'time;v\n@;(1.200,5)\n@;3-\n@;5\n'
+    gave 2 ''
+    names '--negative accounting' 'v=-1200.5 v=-3 v=5'
+    reads 'time,v,s\n@,(5%),(1)\n@,3%,a\n@,-,b\n' 's="(1)",v=-5 s="a",v=3 s="b"' \
+        --negative accounting
+    table 'time;v\n@;30,-\n@;(-1)\n@;()\n@;(2)\n' --negative accounting --types v:integer
+    gave 3 v=-2i
+    reads 'time,note\n@,(1)\n' 'note="(1)"'
+    table 'time,v\n@,1\n@,<0.5\n'
+    [[ $output == *'to discard these values, give --null'* ]]
+    table 'time,p\n@,1 W\n@,x\n@,2 W\n'
+    [[ $output == *'--units p:W'* ]]
+}
