@@ -299,7 +299,14 @@ static int reject(void *ctx, const struct tsm_load_reject *r, struct tsm_err *er
                      (memchr(r->text.p, ',', r->text.n) || memchr(r->text.p, ';', r->text.n) ||
                       memchr(r->text.p, '\t', r->text.n));
     int rc = tsm_rejects_add(&run->rejects, r, err);
-    if (r->csv && opt.rejects && run->decided.len && !opt.common.quiet)
+    const bool advise = r->csv && opt.rejects && run->decided.len && !opt.common.quiet;
+    if (advise && opt.csv.duplicates && strcmp(opt.csv.duplicates, "keep") == 0)
+        tsm_complain(
+            &program,
+            "the rows of %s would replace stored ones of their time, as duplicates are numbered "
+            "within a file: correct them in %s, delete what was loaded, and load that again",
+            opt.rejects, r->file);
+    else if (advise)
         tsm_complain(&program, "to load %s again, give the options of %s", opt.rejects,
                      tsm_buf_cstr(&run->decided));
     tsm_buf_reset(&run->decided);

@@ -218,8 +218,12 @@ struct tsm_str tsm_csv_header(const struct tsm_csv *csv)
 
 bool tsm_csv_may_resume(const struct tsm_csv *csv)
 {
-    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting &&
-           !tsm_csv_has_clashed(csv) && !csv->doubt;
+    return csv->tables <= 1 && !csv->awaits_header && !csv->in_hour && !csv->repeats.counting;
+}
+
+bool tsm_csv_has_failed(const struct tsm_csv *csv)
+{
+    return csv->failed || tsm_csv_has_clashed(csv) || csv->doubt;
 }
 
 /* ---- opening and closing --------------------------------------------------------------------- */

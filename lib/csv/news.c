@@ -14,6 +14,7 @@ void tsm_csv_tell(struct tsm_csv *csv, enum tsm_csv_news news, uint64_t line, co
     char text[1000], place[32] = "";
     struct tsm_buf message = {0};
     va_list ap;
+    csv->failed |= news == TSM_CSV_FAILURE;
     csv->hints += news == TSM_CSV_HINT;
     if (!csv->context.tell || (news == TSM_CSV_HINT && csv->hints > HINTS))
         return;

@@ -152,6 +152,7 @@ struct tsm_csv {
     bool awaits_header;
     struct tsm_buf preface; /* annotations of the header that is awaited */
     unsigned hints;
+    bool failed; /* TSM_CSV_FAILURE was told */
     struct tsm_csv_hour hour;
     bool told_of_rounding, told_of_skipped;
     bool told_of_hour, in_hour; /* the second: the last point is in it */

@@ -208,3 +208,21 @@ names() {
     table 'time,p\n@,1 W\n@,x\n@,2 W\n'
     [[ $output == *'--units p:W'* ]]
 }
+
+@test "a checkpoint does not pass over the rows that a failed load has lost" {
+    { echo timestamp,room,v && seq -f %.0f,a,1 1600000000 1600050000; } >m.csv
+    echo 1600000000,b,2 | cat m.csv - | gzip -1 >m.csv.gz
+    run -1 tsm-ingest --memory 32M --checkpoint place m.csv.gz
+    run -1 tsm-ingest --memory 32M --checkpoint place m.csv.gz
+    run -0 tsm-ingest --memory 32M --checkpoint place --tags room m.csv.gz
+    [ "$(points | grep -c ^m,room=)" -eq 50002 ]
+    { echo timestamp,b && seq -f %.0f,none 1600000000 1600050000 && echo 1600050001,rain; } >n.csv
+    run -1 tsm-ingest --memory 32M --checkpoint place n.csv
+    run -0 tsm-ingest --memory 32M --checkpoint place --types b:string n.csv
+    [ "$(points | grep -c '^n ')" -eq 50002 ]
+}
+
+@test "rejected duplicates are not offered for a load that would replace stored rows" {
+    table 'time,v\n2024-01-01,1\n2024-01-01,x\n' --duplicates keep --rejects bad.csv
+    [[ $status -eq 3 && $output == *'correct them in m.csv'* && $output != *'to load bad.csv'* ]]
+}

@@ -268,8 +268,11 @@ static int keep_checkpoint(struct load *l, const struct batch *b, struct tsm_err
 {
     struct tsm_checkpoint *c = l->opt->checkpoint;
     /* statements are run again by the next run */
-    if (b->piece.text.len && !b->piece.too_long && !l->statements &&
-        (!b->piece.csv || tsm_csv_may_resume(b->piece.csv))) {
+    const bool rows = b->piece.text.len && !b->piece.too_long && !l->statements;
+    if (rows && b->piece.csv && tsm_csv_has_failed(b->piece.csv)) {
+        const struct tsm_checkpoint_place start = {0};
+        tsm_checkpoint_note(c, b->piece.file->path, &start, l->target->mark(l->target->ctx));
+    } else if (rows && (!b->piece.csv || tsm_csv_may_resume(b->piece.csv))) {
         struct tsm_checkpoint_place place = b->piece.place;
         place.lines = l->lines;
         if (l->named) {
