@@ -22,11 +22,11 @@ void tsm_csv_known_add(struct tsm_csv_known *k, struct tsm_str measurement, stru
     if (at == TSM_MAP_NONE) {
         struct tsm_str key = tsm_arena_str(&k->keys, tsm_buf_view(&k->key));
         at = (uint32_t)k->n++;
-        TSM_GROW(k->bits, k->n, k->cap);
-        k->bits[at] = 0;
+        TSM_GROW(k->names, k->n, k->cap);
+        k->names[at] = (struct tsm_csv_name){0};
         tsm_map_put(&k->places, key, tsm_hash(key), at);
     }
-    k->bits[at] |= bits;
+    k->names[at].bits |= bits;
 }
 
 unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement, struct tsm_str name)
@@ -37,13 +37,23 @@ unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement, 
         tsm_csv_known_add(k, measurement, TSM_STR(""), 0);
     }
     uint32_t at = find(k, measurement, name);
-    return at == TSM_MAP_NONE ? 0 : k->bits[at];
+    return at == TSM_MAP_NONE ? 0 : k->names[at].bits;
+}
+
+struct tsm_str tsm_csv_known_unit(struct tsm_csv_known *k, struct tsm_str measurement,
+                                  struct tsm_str name, struct tsm_str unit)
+{
+    tsm_csv_known_add(k, measurement, name, 0);
+    struct tsm_csv_name *known = &k->names[find(k, measurement, name)];
+    if (!known->unit.n)
+        known->unit = tsm_arena_str(&k->keys, unit);
+    return known->unit;
 }
 
 void tsm_csv_known_release(struct tsm_csv_known *k)
 {
     tsm_map_release(&k->places);
-    tsm_free(k->bits);
+    tsm_free(k->names);
     tsm_buf_release(&k->key);
     tsm_arena_release(&k->keys);
     *k = (struct tsm_csv_known){.ask = k->ask, .ctx = k->ctx};

@@ -18,7 +18,10 @@ struct tsm_csv_known {
     void *ctx;
 
     struct tsm_map places;
-    unsigned *bits;
+    struct tsm_csv_name {
+        unsigned bits;
+        struct tsm_str unit;
+    } * names;
     size_t n, cap;
     size_t questions;
     struct tsm_buf key;
@@ -30,6 +33,9 @@ void tsm_csv_known_add(struct tsm_csv_known *k, struct tsm_str measurement, stru
 /* Asks for the measurement, unless that was done. */
 unsigned tsm_csv_known_get(struct tsm_csv_known *k, struct tsm_str measurement,
                            struct tsm_str name);
+/* Notes the unit of a field, unless the load has given it one before. Returns the first. */
+struct tsm_str tsm_csv_known_unit(struct tsm_csv_known *k, struct tsm_str measurement,
+                                  struct tsm_str name, struct tsm_str unit);
 void tsm_csv_known_release(struct tsm_csv_known *k); /* it forgets all, and may be used again */
 
 #endif

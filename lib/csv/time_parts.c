@@ -374,7 +374,8 @@ static size_t find_clock(struct tsm_csv_time_sample *s)
     return found;
 }
 
-/* Numbers beside a date may be values, as a duration. They are its clock if rows need them. */
+/* Numbers beside a date may be values, as a duration. They are its clock if rows need them, or
+ * those of an earlier file did. */
 static bool may_continue(const struct tsm_csv_time_sample *s, const struct chain *c, size_t column)
 {
     const struct tsm_csv_table *t = s->t;
@@ -386,9 +387,10 @@ static bool may_continue(const struct tsm_csv_time_sample *s, const struct chain
         return true;
     if (beside && (cells->padded || tsm_csv_has_word(t->columns[column].name, "hhmm hhmmss")))
         return true;
+    const bool needed = s->all[t->time].repeats || tsm_csv_was_left_out(s, column);
     if (!tsm_csv_has_word(t->columns[column].name, HOURS " hhmm hrmn hhmmss"))
-        return beside && s->all[t->time].repeats;
-    return s->all[t->time].repeats || (s->nrows == 1 && !s->csv->complete);
+        return beside && needed;
+    return needed || (s->nrows == 1 && !s->csv->complete);
 }
 
 static bool add_part(struct tsm_csv_time_sample *s, struct chain *c)

@@ -72,18 +72,36 @@ struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t colu
     return texts;
 }
 
+/* Bits of csv/known.h. */
+static unsigned stored_as(const struct tsm_csv_time_sample *s, size_t column)
+{
+    const struct tsm_csv_options *opt = s->csv->opt;
+    struct tsm_str measurement = opt->measurement.n ? opt->measurement : s->csv->context.stem;
+    if (opt->measurement_column || !measurement.n)
+        return 0;
+    return tsm_csv_known_get(s->csv->context.known, measurement, s->t->columns[column].name);
+}
+
+bool tsm_csv_was_left_out(const struct tsm_csv_time_sample *s, size_t column)
+{
+    if (s->csv->opt->fields.n || stored_as(s, column))
+        return false;
+    for (size_t i = 0; i < s->t->ncolumns; i++)
+        if (stored_as(s, i))
+            return true;
+    return false;
+}
+
 bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column)
 {
     const struct tsm_csv_options *opt = s->csv->opt;
     const struct tsm_csv_column *c = &s->t->columns[column];
-    struct tsm_str measurement = opt->measurement.n ? opt->measurement : s->csv->context.stem;
     if (tsm_csv_is_listed(opt->tags, c->name) || tsm_csv_is_listed(opt->fields, c->name) ||
         tsm_csv_is_listed(opt->types, c->name) || (c->annotated && c->annotated != TSM_CSV_TIME))
         return true;
     if (opt->measurement_column)
-        return tsm_str_eq(measurement, c->name);
-    return measurement.n && !opt->tags.n &&
-           tsm_csv_known_get(s->csv->context.known, measurement, c->name) == TSM_CSV_KNOWN_TAG;
+        return tsm_str_eq(opt->measurement, c->name);
+    return !opt->tags.n && stored_as(s, column) == TSM_CSV_KNOWN_TAG;
 }
 
 bool tsm_csv_is_time_part(const struct tsm_csv_table *t, size_t column)

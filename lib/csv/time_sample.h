@@ -44,6 +44,8 @@ void tsm_csv_look_at_columns(struct tsm_csv_time_sample *s);
 struct tsm_csv_texts tsm_csv_texts_of(struct tsm_csv_time_sample *s, size_t column);
 /* Whether the options, annotations or the measurement's tags have another use for the column. */
 bool tsm_csv_is_taken(struct tsm_csv_time_sample *s, size_t column);
+/* Whether the measurement has other columns of the table already, but not this one. */
+bool tsm_csv_was_left_out(const struct tsm_csv_time_sample *s, size_t column);
 bool tsm_csv_is_time_part(const struct tsm_csv_table *t, size_t column);
 /* Whether some word of the text is one of `words`, which are in lower case, between spaces. */
 bool tsm_csv_has_word(struct tsm_str text, const char *words);

@@ -601,6 +601,19 @@ static void note_marks(struct tsm_csv *csv, struct tsm_csv_kind *const *kinds, s
 
 /* ---- units ----------------------------------------------------------------------------------- */
 
+/* The unit of numbers that an earlier load has stored is not known. */
+static void tell_of_unit(struct tsm_csv *csv, const struct tsm_csv_kind *k)
+{
+    struct tsm_buf text = {0};
+    begin_message(&text, k, k->tally->amounts.first, ": the numbers are stored without the unit");
+    tsm_buf_printf(&text, ", in %.*s; %s", TSM_CSV_SHOWN(k->unit),
+                   knows_numbers(k) ? "if the field has another one so far, name that instead in"
+                                    : "to convert later files to it, give");
+    add_item(&text, "units", csv->opt->units, k->name, k->unit);
+    tsm_csv_tell(csv, knows_numbers(k) ? TSM_CSV_LOSS : TSM_CSV_HINT, 0, "%s", tsm_buf_cstr(&text));
+    tsm_buf_release(&text);
+}
+
 /* Takes the unit that all numbers of a column have; 0 needs none. A database writes no units. */
 static bool decide_unit(struct tsm_csv *csv, struct tsm_csv_kind *k)
 {
@@ -612,8 +625,11 @@ static bool decide_unit(struct tsm_csv *csv, struct tsm_csv_kind *k)
     if (!wanted && (!n->amounts.measured || knows(k, TSM_STRING) || csv->table->maker))
         return false;
     k->unit_found = true;
-    k->unit = tsm_arena_str(&csv->arena, n->amounts.unit);
-    hint(csv, k, n->amounts.first, ": the numbers are stored without the unit", NULL);
+    struct tsm_csv_scale scale;
+    struct tsm_str unit = n->amounts.unit;
+    struct tsm_str first = tsm_csv_known_unit(csv->context.known, k->measurement, k->name, unit);
+    k->unit = tsm_arena_str(&csv->arena, tsm_csv_unit_scale(unit, first, &scale) ? first : unit);
+    tell_of_unit(csv, k);
     return true;
 }
 

@@ -226,3 +226,15 @@ names() {
     table 'time,v\n2024-01-01,1\n2024-01-01,x\n' --duplicates keep --rejects bad.csv
     [[ $status -eq 3 && $output == *'correct them in m.csv'* && $output != *'to load bad.csv'* ]]
 }
+
+@test "a further file has the unit and the hours of the one before" {
+    printf 'time,p\n2024-01-01,900 W\n' >first.csv
+    table 'time,p\n@,1.2 kW\n' --measurement m first.csv
+    gave 0 'p=900 p=1200'
+    run -0 tsm-ingest -q m.csv
+    [[ $output == *'if the field has another one so far'* ]]
+    table 'date,hour,v\n2024-01-01,0,1\n2024-01-01,1,2\n'
+    printf 'date,hour,v\n2024-01-01,2,3\n' >m.csv
+    run tsm-ingest m.csv
+    gave 0 'v=1 v=2 v=3'
+}
