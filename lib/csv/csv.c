@@ -30,8 +30,10 @@ static int begin_table(struct tsm_csv *csv, struct tsm_str text, size_t at, stru
     int rc = tsm_csv_read_header(csv, t, text, at, rows, err);
     if (rc == TSM_OK)
         rc = tsm_csv_find_time(csv, t, rows, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK) {
+        tsm_csv_find_sums(csv, t, rows);
         rc = tsm_csv_assign_roles(csv, t, rows, err);
+    }
     if (rc != TSM_OK) {
         free_table(t);
         return tsm_err_wrap(err, rc, "%s:%llu", csv->context.name, (unsigned long long)line);

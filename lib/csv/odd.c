@@ -64,7 +64,7 @@ static enum tsm_csv_odd line_kind(const struct tsm_csv_table *t, size_t column, 
         filled += cells[i].n > 0;
     }
     struct tsm_str time = column < n ? cells[column] : TSM_STR("");
-    bool totals = n && names_totals(time.n ? time : cells[0]);
+    bool totals = time.n ? names_totals(time) : n && !t->named_as_totals && names_totals(cells[0]);
     data |= n && names_totals(cells[0]);
     timed |= time.n && time.p[0] >= '0' && time.p[0] <= '9' && n >= t->nneeded;
     tsm_arena_release(&arena);
@@ -110,6 +110,8 @@ static bool row_follows(const struct tsm_csv_table *t, struct tsm_str rest)
 enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s)
 {
     const struct tsm_csv_table *t = s->table;
+    if (t->sums.n && tsm_str_eq(s->record, t->sums))
+        return TSM_CSV_NOTE;
     if (t->times_known && t->time == TSM_CSV_NO_COLUMN)
         return TSM_CSV_ODD_KINDS;
     enum tsm_csv_odd kind = line_kind(t, t->time, s->record);
@@ -166,6 +168,16 @@ static void measure_row(const struct tsm_csv_table *t, struct tsm_str record, bo
     }
 }
 
+static bool is_named_as_totals(const struct tsm_csv_table *t, struct tsm_str record)
+{
+    struct tsm_arena arena = {0};
+    struct tsm_str first;
+    bool named = tsm_csv_split(record, t->shape.separator, true, &arena, &first, 1) &&
+                 names_totals(first);
+    tsm_arena_release(&arena);
+    return named && line_kind(t, TSM_CSV_NO_COLUMN, record) == TSM_CSV_ODD_KINDS;
+}
+
 /* Short rows are a habit if there are many, or if they lack only what most rows leave empty.
  * Between blanks any cell may be the missing one. */
 static bool omits_cells(const struct tsm_csv_table *t, const struct widths *w)
@@ -187,6 +199,7 @@ void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, st
         uint32_t lines;
         struct tsm_str record = tsm_csv_take_record(&t->shape, &rows, &lines);
         measure_row(t, record, rows.p[-1] == '\n', &w);
+        t->named_as_totals |= w.rows < NEAR && is_named_as_totals(t, record);
     }
     t->has_short = w.shorts > 0;
     t->fills = opt->short_rows ? opt->short_rows == 'k' : omits_cells(t, &w);

@@ -201,7 +201,7 @@ enum tsm_csv_step tsm_csv_scan_next(struct tsm_csv_scan *s)
         if (text.n == 0)
             continue;
         s->odd = TSM_CSV_ODD_KINDS;
-        if (read_row(s, &text))
+        if (!tsm_str_eq(text, t->sums) && read_row(s, &text))
             return TSM_CSV_ROW;
         text = tsm_csv_after_mark(text);
         if (is_blank(text, t->shape.separator) ||

@@ -79,6 +79,8 @@ struct tsm_csv_table {
     bool fills;               /* a row may lack named columns, too */
     size_t nlast;             /* then a row without a line end needs so many cells */
     enum tsm_csv_odd skips;   /* lines up to this kind are passed over */
+    struct tsm_str sums;      /* a record of totals that has a time */
+    bool named_as_totals;     /* rows begin with a word such as "Max", which is a label then */
     struct tsm_map names;
     enum tsm_csv_maker maker;
     bool trim, presets;
@@ -216,6 +218,11 @@ enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s);
 /* Decides what happens to odd lines. It needs t->width and t->nneeded, and may raise the first. */
 void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
 void tsm_csv_tell_of_odd_lines(struct tsm_csv *csv);
+
+/* ---- sums.c ---- */
+
+/* Sets t->sums, when the times are known. */
+void tsm_csv_find_sums(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
 
 /* ---- annotation.c ---- */
 

@@ -238,3 +238,18 @@ names() {
     run tsm-ingest m.csv
     gave 0 'v=1 v=2 v=3'
 }
+
+@test "totals with a time are known by their sums, and a label is no word for totals" {
+    rows="date;v\n$(printf '2024-01-0%s;1,5\\n' 1 2 3 4 5)"
+    for day in 1 5; do
+        reads "${rows}2024-01-0$day;7,5\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=1.5'
+        [[ $output == *'m.csv:7: totals and comments are passed over'* ]]
+    done
+    again --duplicates last
+    gave 0 'v=1.5 v=1.5 v=1.5 v=1.5 v=7.5'
+    reads "${rows}2024-01-05;7,6\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=7.6'
+    reads "${rows}2024-01-06;7,5\n" 'v=1.5 v=1.5 v=1.5 v=1.5 v=1.5 v=7.5'
+    reads 'who,time,v\nAda,@,1\nMax,,1\n' 'v=1,who="Ada"'
+    table 'who,time,v\nMax,@,1\nMax,,2\n'
+    gave 3 'v=1,who="Max"'
+}
