@@ -656,47 +656,15 @@ int tsm_csv_refuse_width(size_t most, struct tsm_err *err)
                        most);
 }
 
-static bool is_between(struct tsm_str cell, int64_t least, int64_t most)
+/* Where rows with a day and a clock begin, or NULL. A line of numeric codes may be above them. */
+static const struct look *find_clocks(const struct survey *s, const struct look *first,
+                                      struct tsm_str text, const char **names)
 {
-    int64_t v;
-    return tsm_parse_int(cell, &v) && v >= least && v <= most;
-}
-
-/* How many cells are a year, a month and so on, up to the first in which two rows differ. */
-static size_t count_parts(const struct tsm_str *a, const struct tsm_str *b, size_t n)
-{
-    static const int64_t least[] = {1700, 1, 1, 0, 0}, most[] = {2100, 12, 31, 24, 59};
-    for (size_t i = 0; i < 5 && i + 1 < n; i++) {
-        if (!is_between(a[i], least[i], most[i]) || !is_between(b[i], least[i], most[i]))
-            break;
-        if (!tsm_str_eq(a[i], b[i]))
-            return i + 1;
-    }
-    return 0;
-}
-
-/* Names the cells that seem to have the time, by the first two rows. */
-static void suggest_time(const struct look *l, const struct tsm_str *a, const struct tsm_str *b,
-                         size_t n, const char **names)
-{
-    static const char *const parts[] = {"year", "month", "day", "hour", "minute"};
-    size_t at = l->date;
-    if (at >= n && count_parts(a, b, n) > 1) {
-        memcpy((void *)names, (const void *)parts, count_parts(a, b, n) * sizeof *names);
-        return;
-    }
-    for (size_t i = 0; i < n && at >= n; i++)
-        at = i == l->number || is_between(a[i], 17000101, 21001231) ? i : at;
-    if (at >= n) {
-        names[0] = count_parts(a, b, n) ? parts[0] : NULL;
-        return;
-    }
-    bool day = at != l->number && tsm_csv_time_form(a[at], NULL) != TSM_CSV_INSTANT;
-    names[at] = day ? "date" : "timestamp";
-    if (day && at + 2 < n &&
-        (tsm_csv_time_form(a[at + 1], NULL) == TSM_CSV_CLOCK ||
-         (tsm_str_eq(a[at], b[at]) && a[at + 1].n == 4 && is_between(a[at + 1], 0, 2400))))
-        names[at + 1] = "time";
+    for (const struct look *l = first; l <= first + 1 && l < s->looks + s->n; l++)
+        if (tsm_csv_suggest_clock(&s->shape, tsm_str(text.p + l->offset, text.n - l->offset),
+                                  names))
+            return l;
+    return NULL;
 }
 
 static int refuse_headerless(const struct survey *s, struct tsm_str text, struct tsm_err *err)
@@ -721,8 +689,12 @@ static int refuse_headerless(const struct survey *s, struct tsm_str text, struct
         &s->shape, tsm_csv_take_record(&s->shape, &rest, &lines), true, &arena, &n);
     const struct tsm_str *b = tsm_csv_split_all(
         &s->shape, tsm_csv_take_record(&s->shape, &rest, &lines), true, &arena, &next);
-    if (a)
-        suggest_time(l, a, b && next >= n ? b : a, n < NAMES ? n : NAMES, names);
+    const struct look *clocked = is_timed(l) ? NULL : find_clocks(s, l, text, names);
+    if (clocked)
+        l = clocked;
+    else if (a)
+        tsm_csv_suggest_time(a, b && next >= n ? b : a, n < NAMES ? n : NAMES, l->date, l->number,
+                             names);
     if (l->line)
         tsm_buf_printf(&list, "--skip %llu ", (unsigned long long)l->line);
     for (size_t i = 0; i < NAMES && (i < widest || i < l->filled); i++)

@@ -219,6 +219,16 @@ enum tsm_csv_odd tsm_csv_line_kind(const struct tsm_csv_scan *s);
 void tsm_csv_measure_rows(const struct tsm_csv *csv, struct tsm_csv_table *t, struct tsm_str rows);
 void tsm_csv_tell_of_odd_lines(struct tsm_csv *csv);
 
+/* ---- headerless.c ---- */
+
+/* Names those of n columns that seem to have the time, by two rows. date, number: the first cell
+ * with a date, and with a number as long as a time; or TSM_CSV_NO_COLUMN. */
+void tsm_csv_suggest_time(const struct tsm_str *a, const struct tsm_str *b, size_t n, size_t date,
+                          size_t number, const char **names);
+/* Names the first two columns if they are a day of the year and a clock of digits. */
+bool tsm_csv_suggest_clock(const struct tsm_csv_shape *shape, struct tsm_str rows,
+                           const char **names);
+
 /* ---- sums.c ---- */
 
 /* Sets t->sums, when the times are known. */

@@ -253,3 +253,18 @@ names() {
     table 'who,time,v\nMax,@,1\nMax,,2\n'
     gave 3 'v=1,who="Max"'
 }
+
+@test "names are proposed for a day of the year in a file without a header" {
+    table '2023,41,2,10,0,58,7\n2023,41,2,10,0,59,8\n'
+    names '--columns year,c2,month,day,hour,minute,c7' 'c2=41,c7=7 c2=41,c7=8'
+    [[ $(points) == *'=8 1675990740000000000' ]]
+    table '2023,41,58,7\n2023,41,59,8\n'
+    names '--columns year,doy,hhmm,c4' 'c4=7 c4=8'
+    [[ $(points) == *'=8 1675990740000000000' ]]
+    table '777,2023,50\n41,58,7\n41,59,8\n41,100,9\n'
+    [[ $output == *'--skip 1 --columns doy,hhmm,c3' ]]
+    again --skip 1 --columns doy,hhmm,c3
+    [[ $output == *"--time doy,hhmm --time-format '%j %H%M' --first-year 2023"* ]]
+    table '41,58,7\n41,59,8\n41,60,9\n'
+    [[ $output == *'--columns c1,c2,c3' ]]
+}
