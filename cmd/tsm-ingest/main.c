@@ -529,7 +529,9 @@ static void describe(void *ctx, struct tsm_str database, struct tsm_str measurem
         return;
     int rc = tsm_csv_describe(&asker, measurement, !opt.csv.tags && !opt.csv.fields, known, &err);
     if (rc != TSM_OK && rc != TSM_ENOTFOUND && !opt.common.quiet)
-        tsm_complain(&program, "warning: csv: the tags and types that exist are not known: %s",
+        tsm_complain(&program,
+                     "warning: csv: the tags and types that exist are not known: %s; to store all "
+                     "files alike, give --tags and --types",
                      err.msg);
 }
 
