@@ -291,8 +291,9 @@ static int report_failure(struct tsm_edit_result *r, int rc, const struct tsm_er
 {
     tsm_complain(&program, "%s", err->msg);
     if (r->unfinished)
-        tsm_complain(&program, "the work is unfinished: keep %s, and run the same command again%s",
-                     tsm_buf_cstr(&r->file), is_undo() ? "" : ", or undo");
+        tsm_complain(&program, "the work is unfinished: keep %s, and run %s",
+                     tsm_buf_cstr(&r->file),
+                     is_undo() || r->undoing ? "undo with it" : "the same command again, or undo");
     return tsm_exit_status(rc);
 }
 

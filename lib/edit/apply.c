@@ -21,7 +21,7 @@ enum {
     GAP = 4,     /* it has one between this cell and the one before */
     DUE = 8,     /* to be written or removed */
     BACKED = 16, /* its source is still there */
-    SPARED = 32, /* left alone for the rest of the step, as a source was deleted */
+    SPARED = 32, /* left alone for the rest of the step, as its counterpart was deleted */
 };
 
 enum action { WRITE, REMOVE, FIND };
@@ -42,8 +42,8 @@ struct step {
     const struct tsm_edit_entry *entry; /* of the loaded chunk */
     struct tsm_edit_chunk chunk;
     enum action action;
-    bool begun;        /* by an earlier run */
-    bool with_sources; /* the comparison also reads the values that move */
+    bool begun;      /* by an earlier run */
+    bool both_names; /* the comparison reads the sources and their targets */
     struct hole *holes;
     size_t nholes, capholes;
     uint64_t due, overwritten, expired; /* of the last comparison */
@@ -103,8 +103,8 @@ static bool is_concerned(void *step, const struct tsm_edit_column *k)
     const struct tsm_edit_run *from = &k->side[s->from], *to = &k->side[s->to];
     if (c->in_place && !tsm_str_eq(k->field, c->field[TSM_AFTER]))
         return false;
-    if (s->action != REMOVE)
-        return to->n || s->with_sources;
+    if (s->action != REMOVE || s->both_names)
+        return to->n || s->both_names;
     for (size_t i = 0, at = 0; i < from->n; i++)
         if (!is_replaced(from, i, to, &at))
             return true;
@@ -227,13 +227,33 @@ static void follow_source(struct step *s, struct tsm_edit_run *from, struct tsm_
     }
 }
 
+/* A value stays if its copy is gone: an opposite rename may have removed that. */
+static void follow_copy(struct step *s, struct tsm_edit_run *from, const struct tsm_edit_run *copy)
+{
+    if (!from->n || !copy->n)
+        return;
+    size_t at = tsm_edit_run_find(copy, from->cells->time);
+    for (size_t i = tsm_edit_run_find(from, copy->cells->time); i < from->n && at < copy->n; i++)
+        if (tsm_edit_seek(copy, &at, from->cells[i].time) && !(copy->marks[at] & (SAME | OTHER)))
+            spare(s, &from->marks[i]);
+}
+
 /* A rename writes before it removes. So a value that has neither name was deleted. */
-static void follow_sources(struct step *s)
+static void follow_move(struct step *s, struct tsm_edit_column *k)
+{
+    struct tsm_edit_run *sides[] = {&k->side[TSM_BEFORE], &k->target->side[TSM_AFTER]};
+    if (s->action == WRITE)
+        follow_source(s, sides[s->from], sides[s->to]);
+    else
+        follow_copy(s, sides[s->from], sides[s->to]);
+}
+
+static void follow_moves(struct step *s)
 {
     for (size_t i = 0; i < s->chunk.keys.n; i++)
         for (struct tsm_edit_column *k = s->chunk.series[i]->first; k; k = k->next)
             if (k->target)
-                follow_source(s, &k->side[TSM_BEFORE], &k->target->side[TSM_AFTER]);
+                follow_move(s, k);
 }
 
 /* Notes what is missing before the first removal from a chunk. */
@@ -267,11 +287,12 @@ static void spare_hole(struct step *s, const struct hole *h)
 static int plan(struct step *s, bool first, struct tsm_err *err)
 {
     bool edits = s->action == WRITE && s->to == TSM_AFTER;
-    s->with_sources = edits && !s->e->command.in_place && !s->e->alone;
+    s->both_names = !s->e->command.in_place &&
+                    (s->action == REMOVE ? s->e->opt->shared : edits && !s->e->alone);
     int rc = compare(s, err);
-    if (rc == TSM_OK && s->with_sources)
-        follow_sources(s);
-    s->with_sources = false;
+    if (rc == TSM_OK && s->both_names)
+        follow_moves(s);
+    s->both_names = false;
     if (rc != TSM_OK || s->begun || s->e->alone || s->e->command.expression)
         return rc;
     for (size_t i = 0; first && s->action == REMOVE && i < s->chunk.fields.n; i++)

@@ -36,6 +36,7 @@ static int finish(struct tsm_editor *e, int rc)
 {
     if (e->saved.fs && e->saved.phase != TSM_EDIT_SAVING)
         tsm_buf_puts(&e->result->file, e->saved.path);
+    e->result->undoing = e->saved.phase == TSM_EDIT_UNDOING;
     tsm_edit_command_release(&e->command);
     tsm_edit_reader_release(&e->reader);
     tsm_edit_saved_close(&e->saved);
@@ -207,6 +208,12 @@ static bool same(const char *a, const char *b)
     return tsm_str_eq(tsm_str_of(a), tsm_str_of(b));
 }
 
+static bool edits_measurement(const struct tsm_edit_arguments *r, struct tsm_str name)
+{
+    return tsm_str_eq(tsm_str_of(r->words[1]), name) ||
+           (same(r->words[0], "rename-measurement") && tsm_str_eq(tsm_str_of(r->words[2]), name));
+}
+
 /* The same edit may be typed in another way or folder, or sent to another node. That must not apply
  * an expression twice, and no other edit may meet half of the points. Only converting back is
  * allowed, as an undo may need it. Sets `own` to the path if the file is this command's. */
@@ -226,7 +233,8 @@ static int check_other(const struct tsm_editor *e, const struct tsm_edit_argumen
     bool back = e->command.verb == TSM_EDIT_CONVERT && same(other.words[0], r->words[0]) &&
                 !same(other.words[3], r->words[3]);
     if (!open || back || (new_name && !here) || !same(other.database, r->database) ||
-        !same(other.words[1], r->words[1]))
+        !(edits_measurement(&other, e->command.measurement[TSM_BEFORE]) ||
+          edits_measurement(&other, e->command.measurement[TSM_AFTER])))
         return TSM_OK;
     return tsm_err_set(err, TSM_EEXISTS,
                        "an edit of this measurement is unfinished: repeat its command with --save "
@@ -467,6 +475,7 @@ int tsm_edit_undo(const struct tsm_edit_store *store, const struct tsm_edit_opti
     if (rc != TSM_OK || result->repeated)
         return finish(&e, rc);
     result->matched = result->values = tsm_edit_count(&e, 0, e.saved.reach);
+    result->unfinished = e.saved.phase == TSM_EDIT_EDITING || e.saved.phase == TSM_EDIT_UNDOING;
     rc = tsm_edit_check_undo(&e, err);
     if (rc == TSM_OK && !opt->dry_run)
         rc = apply_linked(&e, TSM_BEFORE, err);

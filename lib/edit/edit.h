@@ -45,6 +45,7 @@ struct tsm_edit_result {
     uint64_t left;          /* that still have the old name or type afterwards */
     bool repeated;          /* an earlier run has finished the same command */
     bool unfinished;        /* after an error: the database is partly changed */
+    bool undoing;           /* then only an undo can go on */
     struct tsm_buf file;    /* that has the old points; empty: none */
     struct tsm_buf samples; /* of a dry run: old lines after "- ", new ones after "+ " */
 };

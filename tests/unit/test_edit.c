@@ -50,6 +50,7 @@ static struct {
     int calls, write_at, cell;
     bool stopped, saved;
     bool deletes; /* somebody deletes a time of m once it is saved */
+    int robs;     /* somebody deletes a time of this measurement after the first write */
     bool written, after_saving, unwatched, read_since; /* the other writer's value */
 } w;
 
@@ -217,9 +218,13 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
     return w.real.ask(ctx, text, sink, err);
 }
 
+static void delete_cell(int cell);
+
 static int watch(void *ctx, const struct tsm_str *names, size_t n, struct tsm_err *err)
 {
     w.unwatched = false;
+    for (int i = 0; w.robs && w.changes == 1 && i < MEASUREMENT; i += TAG_V)
+        delete_cell(i + w.cell + (w.robs - 'm') * MEASUREMENT);
     return w.real.watch(ctx, names, n, err);
 }
 
@@ -248,7 +253,8 @@ static void delete_cell(int cell)
     struct tsm_buf key = {0};
     put_key(&key, cell);
     const struct tsm_series_span span = {tsm_buf_view(&key), time_of(cell), time_of(cell)};
-    const struct tsm_removal r = {TSM_STR("autogen"), TSM_STR("m"), TSM_STR(""), &span, 1};
+    const struct tsm_removal r = {TSM_STR("autogen"), tsm_str(span.series.p, 1), TSM_STR(""), &span,
+                                  1};
     MUST(w.real.remove(w.real.ctx, &r, &err));
     tsm_buf_release(&key);
 }
@@ -285,10 +291,10 @@ static int run(bool undo, int stop_at, struct tsm_err *err)
     int rc = undo ? tsm_edit_undo(&store, &opt, &result, err)
                   : tsm_edit_run(&store, &request, &opt, &result, err);
     assert_int_equal(result.unfinished, w.stopped);
-    assert_in_range(result.overwritten + result.left, w.deletes,
-                    w.deletes   ? CELLS
-                    : w.written ? 2
-                                : 0);
+    assert_in_range(result.overwritten + result.left, w.deletes || w.robs,
+                    w.deletes || w.robs ? CELLS
+                    : w.written         ? 2
+                                        : 0);
     tsm_edit_result_release(&result);
     w.write_at = -1;
     return w.stopped && rc == TSM_ESTOP ? TSM_OK : rc;
@@ -403,6 +409,33 @@ static void a_delete_holds(void **state)
 {
     (void)state;
     each_edit(delete_after_saving);
+}
+
+/* As an opposite rename does it, which counts on the values under the other name. */
+static void a_value_stays_if_its_copy_is_gone(void **state)
+{
+    (void)state;
+    w.edit = RENAME_MEASUREMENT;
+    for (int undo = 0; undo < 2; undo++) {
+        const struct grid old = begin();
+        w.memory = 1 << 20;
+        w.source_wins = true;
+        w.cell = undo * SLOTS; /* in the shard that comes first */
+        const struct grid done = edited(old);
+        struct grid expected = undo ? old : done;
+        for (int i = w.cell; i < MEASUREMENT; i += TIMES) {
+            expected.v[i] = undo ? 0 : old.v[i];
+            if (!undo || !old.v[i + MEASUREMENT])
+                expected.v[i + MEASUREMENT] = undo ? done.v[i + MEASUREMENT] : 0;
+        }
+        if (undo)
+            MUST(run(false, -1, &err));
+        w.robs = undo ? 'm' : 'n';
+        MUST(run(undo, -1, &err));
+        w.robs = 0;
+        assert_true(holds(expected));
+        end();
+    }
 }
 
 /* Runs the edit with a write just before call number `at`, or so many before the end. */
@@ -522,6 +555,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_edit_in_place_gives_way_to_a_writer, make_temp,
                                         remove_temp),
         cmocka_unit_test_setup_teardown(an_undo_keeps_newer_values, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(a_value_stays_if_its_copy_is_gone, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(a_delete_holds, make_temp, remove_temp),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

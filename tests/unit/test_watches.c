@@ -41,11 +41,15 @@ static bool passes(struct leader *l, uint8_t *p, const size_t *len)
     return does;
 }
 
-static void watch(struct leader *l, uint64_t ends, uint64_t id)
+static void watch_of(struct leader *l, uint64_t ends, uint64_t id, struct tsm_str m)
 {
-    const struct tsm_str m = TSM_STR("m");
     size_t len;
     assert_true(passes(l, tsm_watches_entry(ends, id, TSM_STR("db"), &m, id != 0, &len), &len));
+}
+
+static void watch(struct leader *l, uint64_t ends, uint64_t id)
+{
+    watch_of(l, ends, id, TSM_STR("m"));
 }
 
 static struct tsm_write_id next_id(struct leader *l, uint64_t watch_id)
@@ -123,14 +127,15 @@ static void no_mark_is_lost_among_many(void **state)
     tsm_buf_release(&b);
 }
 
-static void edits_disturb_each_other_unless_void(void **state)
+static void a_measurement_has_only_its_newest_watch(void **state)
 {
     struct leader *l = *state;
     watch(l, 0, 1);
     watch(l, 0, 2);
-    assert_true(removes(l, 1, "m", 1, 9));
-    assert_false(writes(l, 2, "m v=1 5"));
-    assert_true(writes(l, 1, "m v=1 5"));
+    watch_of(l, 0, 3, TSM_STR("n"));
+    assert_false(removes(l, 1, "m", 1, 9));
+    assert_true(writes(l, 2, "m v=1 5"));
+    assert_true(writes(l, 3, "n v=1 5"));
 }
 
 static void a_watch_ends_with_its_successor_its_term_or_too_many_others(void **state)
@@ -146,9 +151,9 @@ static void a_watch_ends_with_its_successor_its_term_or_too_many_others(void **s
     watch(l, 3, 0);
     assert_int_equal(l->watches.n, 0);
     for (uint64_t i = 0; i <= TSM_WATCHES_MOST; i++)
-        watch(l, 0, 10 + i);
-    assert_false(writes(l, 10, "m v=1 1"));
-    assert_true(writes(l, 11, "m v=1 1"));
+        watch_of(l, 0, 10 + i, tsm_str(&(char){(char)('A' + i)}, 1));
+    assert_false(writes(l, 10, "A v=1 1"));
+    assert_true(writes(l, 11, "B v=1 1"));
 }
 
 static bool survives(struct leader *l, struct tsm_change c)
@@ -186,7 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_same_series_and_times_disturb, begin, end),
         cmocka_unit_test_setup_teardown(no_mark_is_lost_among_many, begin, end),
-        cmocka_unit_test_setup_teardown(edits_disturb_each_other_unless_void, begin, end),
+        cmocka_unit_test_setup_teardown(a_measurement_has_only_its_newest_watch, begin, end),
         cmocka_unit_test_setup_teardown(a_watch_ends_with_its_successor_its_term_or_too_many_others,
                                         begin, end),
         cmocka_unit_test_setup_teardown(deletes_drops_and_moves_end_a_watch, begin, end),

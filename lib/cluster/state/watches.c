@@ -203,6 +203,15 @@ uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_str database,
     return p;
 }
 
+static bool share_measurement(const struct tsm_series_watch *a, const struct tsm_series_watch *b)
+{
+    for (size_t i = 0; i < a->measurements.n; i++)
+        if (tsm_name_set_find(&b->measurements, a->measurements.items[i].s, 0) != SIZE_MAX)
+            return tsm_str_eq(a->database, b->database);
+    return false;
+}
+
+/* A measurement has one watch. Else opposite renames could each remove the other's copy. */
 static void replace_watch(struct tsm_watches *ws, struct tsm_str body)
 {
     struct tsm_unpacker u = tsm_portion_bytes(body);
@@ -227,6 +236,9 @@ static void replace_watch(struct tsm_watches *ws, struct tsm_str body)
     w->database = tsm_arena_str(&w->arena, name);
     while (tsm_unpack_text(&u, &name))
         tsm_name_set_add(&w->measurements, tsm_arena_str(&w->arena, name), 0);
+    for (size_t i = ws->n - 1; i--;)
+        if (share_measurement(ws->all[i], w))
+            end_watch(ws, i);
 }
 
 static void end_reached(struct tsm_watches *ws, const struct tsm_change *c)
