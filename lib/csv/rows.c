@@ -211,12 +211,11 @@ static enum reading read_unusual(struct parsing *p, const struct tsm_csv_kind *k
         struct tsm_str plain = tsm_str(number.text, number.n);
         if (read_plain(f->type == TSM_FLOAT ? plain : tsm_csv_whole_part(plain), f))
             return check_digits(p, k, plain, f);
-    } else if (f->type != TSM_FLOAT && read_plain(cell, f)) {
-        return VALUE;
     } else if (tsm_csv_is_null(p->csv, cell)) {
         return NO_VALUE;
-    } else if (k->unit.n && !p->s.cause.len && tsm_csv_amount(cell, &amount) &&
-               read_amount(p, k, &amount, f) == VALUE) {
+    } else if ((f->type != TSM_FLOAT && read_plain(cell, f)) ||
+               (k->unit.n && !p->s.cause.len && tsm_csv_amount(cell, &amount) &&
+                read_amount(p, k, &amount, f) == VALUE)) {
         return VALUE;
     }
     if (p->s.cause.len == 0) {
