@@ -106,12 +106,16 @@ static void finish(struct tsm_queue *q, struct list *l, const struct tsm_deliver
     uint64_t bytes = 0;
     if (!l->first)
         return;
+    for (const struct item *i = l->first; i; i = i->next)
+        bytes += i->parcel->content.len;
     pthread_mutex_lock(&q->mutex);
     land(q, l);
+    q->state.pending_bytes -= bytes; /* before a client hears of it, and sends more */
+    if (bytes && d->code == TSM_OK && !d->spooled)
+        q->moved_at = tsm_monotonic();
     pthread_mutex_unlock(&q->mutex);
     while (l->first) {
         struct item *i = pop(l);
-        bytes += i->parcel->content.len;
         struct tsm_delivered own = *d;
         own.parcel = i->parcel;
         if (i->unsure && tsm_is_passing(own.code))
@@ -120,11 +124,6 @@ static void finish(struct tsm_queue *q, struct list *l, const struct tsm_deliver
         tsm_parcel_unref(i->parcel);
         tsm_free(i);
     }
-    pthread_mutex_lock(&q->mutex);
-    q->state.pending_bytes -= bytes;
-    if (bytes && d->code == TSM_OK && !d->spooled)
-        q->moved_at = tsm_monotonic();
-    pthread_mutex_unlock(&q->mutex);
 }
 
 static void fail(struct tsm_queue *q, struct list *l, int code, const char *message)
