@@ -51,6 +51,7 @@ files() {
     inherit younger
     launch 0 tsm-raftd -d node0 --backup-bind none --compact-interval 100ms
     wait_until summarized 0 younger
+    stop 0 # each try on the damaged file has a temporary output
     [ "$(files 0 evicted damaged whole)" = "$before" ]
 }
 
