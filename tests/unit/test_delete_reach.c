@@ -130,17 +130,22 @@ static void older_groups_flush_all_shards(void **state)
     assert_int_equal(run("DROP MEASUREMENT absent"), 2);
 }
 
-static void a_large_shard_is_not_copied(void **state)
+/* More than a delete copies. */
+static void put_ballast(const char *db)
 {
-    (void)state;
     struct tsm_buf lines = {0};
     for (int i = 0; i < 2000; i++)
-        tsm_buf_printf(&lines, "m,t=%09000d v=1 1\n", i);
-    put(e, "db", tsm_buf_cstr(&lines));
-    put(e, "other", "m v=5 1");
-    assert_int_equal(run("DROP MEASUREMENT m"), 2);
-    assert_string_equal(values_of(NULL), "m#!~#v=5@1 ");
+        tsm_buf_printf(&lines, "ballast,t=%09000d v=1 1\n", i);
+    put(e, db, tsm_buf_cstr(&lines));
     tsm_buf_release(&lines);
+}
+
+static void two_large_parts_are_not_copied(void **state)
+{
+    (void)state;
+    put_ballast("db");
+    put_ballast("other");
+    assert_int_equal(run("DROP MEASUREMENT ballast"), 2);
 }
 
 static long calls_among(int databases, bool flushed)
@@ -205,6 +210,26 @@ static void readers_keep_their_rows(void **state)
     assert_string_equal(values_of(first), "m#!~#v=1@1 m#!~#v=2@2 n#!~#a=1@2 ");
 }
 
+static void a_large_shard_leaves_the_others_in_memory(void **state)
+{
+    (void)state;
+    struct tsm_shard *early;
+    put_ballast("db");
+    put(e, "other", "m v=5 1\nm v=6 2");
+    put(e, "db", "n v=1 1\nn v=2" LATER);
+    must(tsm_engine_read_shard(e, TSM_STR("other"), RP, 2, NULL, &early, &err), &err);
+    assert_int_equal(run("DROP MEASUREMENT ballast"), 1);
+    assert_int_equal(tsm_engine_durable(e), 0);
+    assert_int_equal(put(e, "other", "m v=7 2\nm v=8i 3").n, 1);
+    assert_string_equal(values_of(early), "m#!~#v=5@1 m#!~#v=6@2 ");
+    const char *all = "n#!~#v=1@1 n#!~#v=2@0 m#!~#v=5@1 m#!~#v=7@2 ";
+    assert_string_equal(values_of(NULL), all);
+    must(tsm_engine_sync(e, &err), &err);
+    tsm_engine_close(e);
+    start();
+    assert_string_equal(values_of(NULL), all);
+}
+
 /* Narrow, staged and wide rows, with changing names and types. Returns the number of rejected. */
 static int put_drawn(void)
 {
@@ -241,6 +266,10 @@ static void play_drawn(uint64_t number, bool flushes, struct tsm_buf *out)
             tsm_buf_printf(out, "%d rejected ", put_drawn());
         if (flushes)
             must(tsm_engine_sync(e, &err), &err);
+        if (!flushes && step == 4 * (int)number) {
+            put_ballast("db");
+            run("DROP MEASUREMENT ballast");
+        }
         const char *const *form = forms[below(sizeof forms / sizeof *forms)];
         run(tsm_arena_printf(&texts, "%s m%d %s", form[0], below(4), form[1]));
         if (step % 5 == 0)
@@ -300,7 +329,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_shards_with_its_points_are_flushed),
         TEST(older_groups_flush_all_shards),
-        TEST(a_large_shard_is_not_copied),
+        TEST(a_large_shard_leaves_the_others_in_memory),
+        TEST(two_large_parts_are_not_copied),
         TEST(other_databases_cost_no_disk_access),
         TEST(other_shards_can_still_be_listed),
         TEST(readers_keep_their_rows),

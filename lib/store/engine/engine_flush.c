@@ -8,15 +8,20 @@
 /* The most that a delete copies, in bytes. Not by options, or members would flush differently. */
 enum { PART_MOST = 16 << 20 };
 
+static bool has_shard(const struct tsm_memtable *m, uint32_t shard)
+{
+    size_t n;
+    tsm_memtable_made(m, shard, &n);
+    return n;
+}
+
 /* Marks the shards that the active memtable has points of. Only an engine that is read knows them;
- * any other marks all. */
-static void find_due(const struct tsm_engine *e, struct tsm_engine_work *w)
+ * any other marks all. Those that the next memtable has taken over are left out. */
+static void find_due(const struct tsm_engine *e, const struct tsm_memtable *next,
+                     struct tsm_engine_work *w)
 {
     for (uint32_t i = 0; i < e->nshards; i++) {
-        size_t n = 1;
-        if (e->read)
-            tsm_memtable_made(e->active, i, &n);
-        if (!e->shards[i] || n == 0)
+        if (!e->shards[i] || (e->read && !has_shard(e->active, i)) || has_shard(next, i))
             continue;
         w->shards[i] = &e->shards[i]->flush;
         w->due[i] = 1;
@@ -38,13 +43,14 @@ static struct tsm_engine_work *new_work(const struct tsm_engine *e, struct tsm_m
     return w;
 }
 
-static void freeze(struct tsm_engine *e, bool for_delete)
+/* fresh becomes the active memtable. It is empty, or a copy of the shards that stay in memory. */
+static void freeze(struct tsm_engine *e, struct tsm_memtable *fresh, bool for_delete)
 {
     tsm_engine_free_shards(e, false);
     struct tsm_engine_work *w = new_work(e, e->active, for_delete);
-    w->rows = e->counts.rows;
-    find_due(e, w);
-    struct tsm_memtable *fresh = tsm_engine_new_memtable(e);
+    w->partial = !tsm_memtable_empty(fresh);
+    w->rows = w->partial ? 0 : e->counts.rows;
+    find_due(e, fresh, w);
     tsm_turn_take(&e->turn);
     pthread_mutex_lock(&e->mutex);
     e->stats.overhead += e->frozen_shape.overhead;
@@ -78,6 +84,14 @@ static void note_shape(struct tsm_engine *e)
         e->crowded = s.values < FEW_VALUES * s.columns ? e->crowded + 1 : 0;
 }
 
+static void settle_active(struct tsm_engine *e)
+{
+    tsm_turn_take(&e->turn);
+    tsm_memtable_settle(e->active);
+    tsm_turn_give(&e->turn);
+    note_shape(e);
+}
+
 static int freeze_all(struct tsm_engine *e, bool for_delete, struct tsm_err *err)
 {
     int rc = e->wal.on ? tsm_engine_wait(e, err) : tsm_engine_failure(e, err);
@@ -88,14 +102,11 @@ static int freeze_all(struct tsm_engine *e, bool for_delete, struct tsm_err *err
     rc = tsm_engine_wal_freeze(e, err);
     if (rc != TSM_OK)
         return rc;
-    tsm_turn_take(&e->turn);
-    tsm_memtable_settle(e->active);
-    tsm_turn_give(&e->turn);
-    note_shape(e);
+    settle_active(e);
     if (e->dry_run)
         discard(e);
     else
-        freeze(e, for_delete);
+        freeze(e, tsm_engine_new_memtable(e), for_delete);
     return tsm_engine_failure(e, err);
 }
 
@@ -106,11 +117,28 @@ int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err)
 
 static bool has_other_shards(const struct tsm_engine *e, const uint8_t *due)
 {
-    size_t n = 0;
-    for (uint32_t i = 0; i < e->nshards && !n; i++)
-        if (e->shards[i] && !due[i])
-            tsm_memtable_made(e->active, i, &n);
-    return n;
+    for (uint32_t i = 0; i < e->nshards; i++)
+        if (e->shards[i] && !due[i] && has_shard(e->active, i))
+            return true;
+    return false;
+}
+
+/* NULL: they are too large. */
+static struct tsm_memtable *copy_shards(struct tsm_engine *e, const uint8_t *chosen)
+{
+    const struct tsm_memtable_choice choice = {chosen, e->nshards, PART_MOST, &e->turn};
+    return tsm_memtable_part(e->active, &choice);
+}
+
+/* Without dropped shards, whose numbers are given out again after this memtable. */
+static struct tsm_memtable *copy_other_shards(struct tsm_engine *e, const uint8_t *due)
+{
+    uint8_t *others = tsm_alloc(e->nshards);
+    for (uint32_t i = 0; i < e->nshards; i++)
+        others[i] = !due[i] && e->shards[i] && !e->shards[i]->flush.dropped;
+    struct tsm_memtable *copy = copy_shards(e, others);
+    tsm_free(others);
+    return copy;
 }
 
 /* The points leave the active memtable and enter the list in one step for readers. */
@@ -136,13 +164,19 @@ static void hand_over(struct tsm_engine *e, const uint8_t *due, struct tsm_memta
 
 int tsm_engine_freeze_shards(struct tsm_engine *e, const uint8_t *due, struct tsm_err *err)
 {
-    const struct tsm_memtable_choice choice = {due, e->nshards, PART_MOST, &e->turn};
     /* Some shard must stay: a memtable without any would never leave the list. */
-    struct tsm_memtable *part = has_other_shards(e, due) ? tsm_memtable_part(e->active, &choice)
-                                                         : NULL;
-    if (!part)
+    if (!has_other_shards(e, due))
         return freeze_all(e, true, err);
-    hand_over(e, due, part);
+    struct tsm_memtable *copy = copy_shards(e, due);
+    if (copy) {
+        hand_over(e, due, copy);
+        return TSM_OK;
+    }
+    copy = copy_other_shards(e, due);
+    if (!copy)
+        return freeze_all(e, true, err);
+    settle_active(e);
+    freeze(e, copy, true);
     return TSM_OK;
 }
 

@@ -298,7 +298,7 @@ struct tsm_engine_policy *tsm_engine_take_policy(struct tsm_engine *e, struct ts
  * waits for the flush before. */
 int tsm_engine_freeze(struct tsm_engine *e, struct tsm_err *err);
 /* For a daemon's delete: the same for the shards that `due` marks by their numbers, all of which
- * have points there. The other shards stay in memory, unless these have too much to be copied. */
+ * have points there. The other shards stay in memory, unless both parts are too large to copy. */
 int tsm_engine_freeze_shards(struct tsm_engine *e, const uint8_t *due, struct tsm_err *err);
 
 /* ---- engine_work.c --------------------------------------------------------------------------- */

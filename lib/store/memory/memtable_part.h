@@ -13,8 +13,8 @@ struct tsm_memtable_choice {
 };
 
 /* Copies shards of a watched memtable. The copy has the same shard numbers and the same types, but
- * not the values that were overwritten. It is watched and frozen. NULL: it would be too large, or a
- * field has two types. */
+ * not the values that were overwritten. It is watched, and may be flushed or written to. NULL: it
+ * would be too large, or a field has two types. */
 struct tsm_memtable *tsm_memtable_part(struct tsm_memtable *m,
                                        const struct tsm_memtable_choice *choice);
 
