@@ -165,6 +165,7 @@ int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err)
     if (c != TSM_OK)
         return c;
     struct tsm_report *r = tsm_report_new();
+    size_t logs = 0;
     for (size_t i = 0; i < s.n && c == TSM_OK; i++) {
         struct tsm_shard *shard;
         if (in->common.verbose)
@@ -172,6 +173,7 @@ int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err)
         c = tsm_source_open(in->fs, &s.items[i], &in->damage, &shard, err);
         if (c == TSM_OK) {
             c = tsm_report_add(r, s.items[i].db, shard, in->jobs, err);
+            logs += shard->log != NULL;
             c = tsm_shard_check(shard, c, err);
             tsm_shard_close(shard);
         }
@@ -179,6 +181,11 @@ int tsm_inspect_report(struct tsm_inspect *in, int *status, struct tsm_err *err)
     if (c == TSM_OK) {
         const struct tsm_report_view *v = tsm_report_finish(r);
         c = print_report(in, v, err);
+        if (c == TSM_OK && logs && !in->common.summary) /* that is read as JSON */
+            tsm_inspect_say(in,
+                            "note: points in the write-ahead log of %zu shard%s are not counted "
+                            "in values and bytes",
+                            logs, logs == 1 ? "" : "s");
         if (c == TSM_OK && in->common.summary)
             fprintf(stderr,
                     "{\"shards\":%" PRIu64 ",\"files\":%" PRIu64 ",\"bytes\":%" PRIu64

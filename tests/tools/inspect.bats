@@ -336,6 +336,7 @@ END
     [ "${lines[1]}" = 'all,a=2,z=1 b=true,f=-0.5,i=-9223372036854775808i 1' ]
     run --separate-stderr tsm-inspect report -f json data
     [ "$(jq -r '.measurements[0].series' <<<"$output")" = 1 ]
+    [[ $stderr == *'write-ahead log of 1 shard are not counted'* ]]
 
     cp "$golden/log/deletes.log" 000000007.log
     run tsm-inspect dump 000000007.log
@@ -489,7 +490,8 @@ tsm-inspect: exporting data/data/one/autogen/10" ]
 @test "report: series, cardinality, values, bytes; --top" {
     no_daemon "a daemon makes one more TSM file of influxd's log"
     influxd_data
-    tsm-inspect report -f json data >report.json
+    tsm-inspect report -f json data >report.json 2>notes
+    grep -q write-ahead notes
     jq . report.json
     [ "$(jq -r '[.total.shards, .total.files] | @tsv' report.json)" = $'1\t2' ]
     [ "$(jq '.total.bytes' report.json)" -eq "$(cat data/data/db/autogen/1/*.tsm | wc -c)" ]
@@ -501,6 +503,8 @@ tsm-inspect: exporting data/data/one/autogen/10" ]
     run tsm-inspect report data
     [[ $output == *"name: total"*"name: encodings"*"name: measurements"*"name: tags"* ]]
     [ "$(tsm-inspect report -f jsonl data | jq -s length)" -gt 3 ]
+    : >data/wal/db/autogen/1/_00001.wal
+    [[ $(tsm-inspect report data 2>&1) != *write-ahead* ]]
 }
 
 @test "an output that is closed or full is a failure, one that nobody reads ends quietly" {
