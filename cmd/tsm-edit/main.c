@@ -280,6 +280,8 @@ static int report(struct tsm_edit_result *r)
     warn(settings.skip_expired && common.quiet ? 0 : r->expired, "left alone as expired");
     warn(r->left > r->expired ? r->left - r->expired : 0,
          "arrived meanwhile in the old form: run the same command again");
+    warn(r->blind, "written from the file after the interruption: if a delete of them has "
+                   "succeeded since the edit began, repeat it");
     warn(r->revived, "restored that somebody had deleted or moved");
     if (is_undo() && (r->overwritten || r->revived))
         tell(NULL, "if a later edit did that, undo it, and then repeat this undo");

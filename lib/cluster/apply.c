@@ -335,13 +335,29 @@ static int apply_level(struct tsm_data_node *n, uint64_t level, struct tsm_err *
     return rc;
 }
 
+/* A claim gives no error that clients retry: a second set-field would follow the first. */
+static int refuse_void(const struct tsm_raft_committed *c, struct tsm_err *err)
+{
+    struct tsm_raft_entry e;
+    if (tsm_entry_is_watch(c->p, c->len))
+        return tsm_err_set(err, TSM_EQUERY,
+                           "another edit of this measurement is running, was interrupted, or has "
+                           "just ended: check its result before you repeat this one");
+    if (tsm_entry_decode(c->p, c->len, &e, NULL) == TSM_OK && e.kind == TSM_ENTRY_CHANGE &&
+        !e.change.spans.n)
+        return tsm_err_set(err, TSM_EQUERY,
+                           "tsm-edit is converting a field of this measurement: repeat the delete "
+                           "when that is finished or undone");
+    return tsm_err_set(err, TSM_EMOVED, TSM_DISTURBED);
+}
+
 static int apply_entry(struct tsm_data_node *n, const struct tsm_raft_committed *c, bool *later,
                        struct tsm_err *err)
 {
     struct tsm_raft_entry entry;
     struct tsm_own *own = (struct tsm_own *)c->own;
     if (tsm_entry_guard(c->p, c->len) == TSM_GUARD_VOID)
-        return tsm_err_set(err, TSM_EMOVED, TSM_DISTURBED);
+        return refuse_void(c, err);
     if (own && own->write) {
         note_dirty(n);
         return apply_own(own, c, err);

@@ -35,8 +35,8 @@ int tsm_node_watch(struct tsm_data_node *n, const struct tsm_edit_request *e, st
         return tsm_err_set(err, TSM_EQUERY,
                            "an edit needs level %d: upgrade all nodes to a release after 0.4.0",
                            TSM_LEVEL_SPANS);
-    uint8_t *bytes = tsm_watches_entry(tsm_node_watch_of(e), id, e->to.database, e->measurements,
-                                       e->nmeasurements, &len);
+    uint8_t *bytes = tsm_watches_entry(tsm_node_watch_of(e), id, e->claim, e->to.database,
+                                       e->measurements, e->nmeasurements, &len);
     int rc = tsm_node_propose(n, bytes, len, err);
     if (rc != TSM_OK || !e->nmeasurements)
         return rc;

@@ -410,6 +410,13 @@ static int confirm(struct step *s, struct tsm_err *err)
                        "values that were written are not read back");
 }
 
+/* Whether a missing value may as well have been deleted as removed by an earlier run. */
+static bool is_blind(const struct step *s)
+{
+    return s->begun && s->action == WRITE && s->to == TSM_AFTER &&
+           s->e->command.verb == TSM_EDIT_CONVERT;
+}
+
 static int act(struct step *s, struct tsm_err *err)
 {
     uint64_t least = UINT64_MAX;
@@ -418,6 +425,8 @@ static int act(struct step *s, struct tsm_err *err)
         if ((rc = tsm_edit_watch(s->e, err)) != TSM_OK ||
             (rc = plan(s, least == UINT64_MAX, err)) != TSM_OK || !s->due)
             continue;
+        if (least == UINT64_MAX && is_blind(s))
+            s->e->result->blind += s->due;
         tries = s->due < least ? 0 : tries;
         least = s->due < least ? s->due : least;
         rc = s->action == REMOVE ? remove_due(s, err) : write_due(s, err);
@@ -550,8 +559,12 @@ int tsm_edit_apply(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_err *
         f->done = f->reach = forward ? s.end : s.begin;
         done += tsm_edit_count(e, s.begin, s.end);
     }
+    const struct tsm_edit_claim none = {(uint64_t)e->start, TSM_BARS_NOTHING};
+    int rc = e->store->watch(e->store->ctx, NULL, 0, none, err);
+    if (rc != TSM_OK)
+        return rc;
     f->phase = forward ? TSM_EDIT_EDITED : TSM_EDIT_UNDONE;
-    int rc = tsm_edit_saved_note(f, err);
+    rc = tsm_edit_saved_note(f, err);
     e->result->overwritten = f->overwritten;
     e->result->unfinished = rc != TSM_OK;
     return rc;

@@ -13,6 +13,7 @@
 #include "base/alloc.h"
 #include "base/map.h"
 #include "base/num.h"
+#include "edit/identity.h"
 #include "edit/impl.h"
 #include "base/banned.h"
 
@@ -51,37 +52,21 @@ static void put(struct tsm_buf *out, const char *name, const char *value)
         tsm_edit_saved_put(out, name, tsm_str_of(value));
 }
 
-/* What makes two commands the same. */
-static void put_identity(struct tsm_buf *out, const struct tsm_edit_arguments *r)
+static int begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct tsm_err *err)
 {
-    put(out, "database", r->database);
-    put(out, "rp", r->rp);
+    struct tsm_buf text = {0};
+    put(&text, "database", r->database);
+    put(&text, "rp", r->rp);
     for (size_t i = 0; i < TSM_EDIT_WORDS; i++)
-        put(out, word_names[i], r->words[i]);
-    put(out, "where", r->where);
-}
-
-static uint64_t identity_of(const struct tsm_edit_arguments *r)
-{
-    struct tsm_buf text = {0};
-    put_identity(&text, r);
-    uint64_t hash = tsm_hash(tsm_buf_view(&text));
-    tsm_buf_release(&text);
-    return hash;
-}
-
-static int begin_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, int64_t now,
-                      struct tsm_err *err)
-{
-    struct tsm_buf text = {0};
-    put_identity(&text, r);
+        put(&text, word_names[i], r->words[i]);
+    put(&text, "where", r->where);
     put(&text, "on-conflict", r->on_conflict);
     put(&text, "on-invalid", r->on_invalid);
     put(&text, "condition", e->command.condition.p);
     put(&text, "assignment", e->command.assignment.p);
     put(&text, "place", e->opt->place);
     put(&text, "save", e->opt->file);
-    tsm_buf_printf(&text, "&now=%" PRId64, now);
+    tsm_buf_printf(&text, "&now=%" PRId64, e->start);
     int rc = tsm_edit_saved_begin(&e->saved, tsm_buf_view(&text), e->reader.database, err);
     tsm_buf_release(&text);
     return rc;
@@ -104,17 +89,16 @@ static struct tsm_edit_arguments saved_request(struct tsm_edit_saved *s)
 /* From here on only the file counts, whether it is new or not. */
 static int adopt_file(struct tsm_editor *e, struct tsm_err *err)
 {
-    int64_t now;
     int rc = tsm_edit_saved_verify(&e->saved, err);
     if (rc != TSM_OK)
         return rc;
     struct tsm_edit_arguments r = saved_request(&e->saved);
     const char *assignment = tsm_edit_saved_get(&e->saved, "assignment");
     r.words[2] = assignment ? assignment : r.words[2];
-    if (!tsm_parse_int(tsm_str_of(tsm_edit_saved_get(&e->saved, "now")), &now))
+    if (!tsm_parse_int(tsm_str_of(tsm_edit_saved_get(&e->saved, "now")), &e->start))
         return tsm_err_set(err, TSM_ECORRUPT, "%s has no time", e->saved.path);
     tsm_edit_command_release(&e->command);
-    rc = tsm_edit_command_parse(&e->command, &r, now, err);
+    rc = tsm_edit_command_parse(&e->command, &r, e->start, err);
     e->command.condition = tsm_str_of(tsm_edit_saved_get(&e->saved, "condition"));
     return rc;
 }
@@ -166,7 +150,7 @@ static int check_owner(struct tsm_editor *e, const struct tsm_edit_arguments *r,
 {
     struct tsm_edit_saved *s = &e->saved;
     const struct tsm_edit_arguments own = saved_request(s);
-    if (identity_of(&own) != identity_of(r))
+    if (tsm_edit_identity(&own) != tsm_edit_identity(r))
         return tsm_err_set(err, TSM_EEXISTS, "%s belongs to another edit: give --save a new name",
                            s->path);
     if (s->phase == TSM_EDIT_UNDOING)
@@ -185,7 +169,8 @@ static int open_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, s
         tsm_buf_puts(&f.path, e->opt->file);
         f.folder = slash ? (size_t)(slash - e->opt->file) + 1 : 0;
     } else {
-        tsm_buf_printf(&f.path, "tsm-edit-%s-%08" PRIx32, r->words[0], (uint32_t)identity_of(r));
+        tsm_buf_printf(&f.path, "tsm-edit-%s-%08" PRIx32, r->words[0],
+                       (uint32_t)tsm_edit_identity(r));
         tsm_buf_printf(&f.path, "%08" PRIx32 ".lp", (uint32_t)tsm_hash(tsm_str_of(e->opt->place)));
     }
     int rc = list_files(e, &f, err);
@@ -203,6 +188,12 @@ static int open_file(struct tsm_editor *e, const struct tsm_edit_arguments *r, s
 
 /* ---- the files of other runs ----------------------------------------------------------------- */
 
+struct found {
+    struct files own;          /* the file of this command; or no path */
+    struct tsm_name_set alike; /* paths of finished edits with the same assignment */
+    struct tsm_arena arena;
+};
+
 static bool same(const char *a, const char *b)
 {
     return tsm_str_eq(tsm_str_of(a), tsm_str_of(b));
@@ -214,22 +205,60 @@ static bool edits_measurement(const struct tsm_edit_arguments *r, struct tsm_str
            (same(r->words[0], "rename-measurement") && tsm_str_eq(tsm_str_of(r->words[2]), name));
 }
 
+static bool assigns_alike(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                          struct tsm_edit_saved *s)
+{
+    const struct tsm_edit_arguments other = saved_request(s);
+    struct tsm_edit_command c = {0};
+    int64_t start;
+    bool alike = same(other.database, r->database) &&
+                 (!other.rp || !r->rp || same(other.rp, r->rp)) &&
+                 tsm_parse_int(tsm_str_of(tsm_edit_saved_get(s, "now")), &start) &&
+                 tsm_edit_command_parse(&c, &other, start, &(struct tsm_err){0}) == TSM_OK &&
+                 tsm_edit_assign_alike(&e->command, &c);
+    tsm_edit_command_release(&c);
+    return alike;
+}
+
+/* A database has many addresses, so only its values tell whether a finished edit was made here. */
+static int refuse_results(const struct tsm_editor *e, const char *path, struct tsm_err *err)
+{
+    struct tsm_edit_result unused = {0};
+    struct tsm_editor old = {.store = e->store, .opt = e->opt, .result = &unused};
+    int rc = tsm_edit_saved_open(&old.saved, e->opt->fs, path, O_RDONLY, err);
+    if (rc == TSM_OK)
+        rc = adopt_file(&old, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_reader_open(&old.reader, e->store, tsm_edit_saved_get(&old.saved, "database"),
+                                  NULL, err);
+    rc = finish(&old, rc == TSM_OK ? tsm_edit_find(&old, TSM_AFTER, err) : rc);
+    tsm_edit_result_release(&unused);
+    if (rc <= 0)
+        return rc;
+    return tsm_err_set(err, TSM_EEXISTS,
+                       "%s shows that this expression was applied here before: to do it again, "
+                       "give --save a new name",
+                       path);
+}
+
 /* The same edit may be typed in another way or folder, or sent to another node. That must not apply
  * an expression twice, and no other edit may meet half of the points. Only converting back is
- * allowed, as an undo may need it. Sets `own` to the path if the file is this command's. */
+ * allowed, as an undo may need it. */
 static int check_other(const struct tsm_editor *e, const struct tsm_edit_arguments *r,
-                       struct tsm_edit_saved *s, struct tsm_buf *own, struct tsm_err *err)
+                       struct tsm_edit_saved *s, struct found *found, struct tsm_err *err)
 {
     const struct tsm_edit_arguments other = saved_request(s);
     bool open = s->phase == TSM_EDIT_EDITING || s->phase == TSM_EDIT_UNDOING;
     bool here = same(tsm_edit_saved_get(s, "place"), e->opt->place);
     bool new_name = e->opt->file && !same(tsm_edit_saved_get(s, "save"), e->opt->file);
-    if (here && !new_name && identity_of(&other) == identity_of(r) &&
-        (open || (s->phase == TSM_EDIT_EDITED && e->command.expression && !own->len))) {
-        tsm_buf_reset(own);
-        tsm_buf_puts(own, s->path);
+    if (here && !new_name && tsm_edit_identity(&other) == tsm_edit_identity(r) &&
+        (open || (s->phase == TSM_EDIT_EDITED && e->command.expression && !found->own.path.len))) {
+        tsm_buf_reset(&found->own.path);
+        tsm_buf_puts(&found->own.path, s->path);
         return TSM_OK;
     }
+    if (!new_name && s->phase == TSM_EDIT_EDITED && assigns_alike(e, r, s))
+        tsm_name_set_add(&found->alike, tsm_arena_str(&found->arena, tsm_str_of(s->path)), 0);
     bool back = e->command.verb == TSM_EDIT_CONVERT && same(other.words[0], r->words[0]) &&
                 !same(other.words[3], r->words[3]);
     if (!open || back || (new_name && !here) || !same(other.database, r->database) ||
@@ -243,7 +272,7 @@ static int check_other(const struct tsm_editor *e, const struct tsm_edit_argumen
 }
 
 static int check_folder(struct tsm_editor *e, const struct tsm_edit_arguments *r,
-                        const char *folder, struct tsm_buf *own, struct tsm_err *err)
+                        const char *folder, struct found *found, struct tsm_err *err)
 {
     struct tsm_names list = {0};
     char path[PATH_MAX];
@@ -255,7 +284,7 @@ static int check_folder(struct tsm_editor *e, const struct tsm_edit_arguments *r
         if (tsm_str_starts(tsm_str_of(list.names[i]), TSM_STR("tsm-edit-")) &&
             realpath(tsm_arena_printf(&e->saved.arena, "%s/%s", folder, list.names[i]), path) &&
             tsm_edit_saved_open(&s, e->opt->fs, path, O_RDONLY, NULL) == TSM_OK)
-            rc = check_other(e, r, &s, own, err);
+            rc = check_other(e, r, &s, found, err);
         tsm_edit_saved_close(&s);
     }
     tsm_names_release(&list);
@@ -266,17 +295,21 @@ static int check_folder(struct tsm_editor *e, const struct tsm_edit_arguments *r
 static int check_others(struct tsm_editor *e, const struct tsm_edit_arguments *r,
                         struct tsm_err *err)
 {
-    struct files own = {.last = 1};
-    int rc = check_folder(e, r, e->opt->links, &own.path, err);
+    struct found found = {.own.last = 1};
+    int rc = check_folder(e, r, e->opt->links, &found, err);
     if (rc == TSM_OK && !e->opt->file)
-        rc = check_folder(e, r, ".", &own.path, err);
-    if ((rc != TSM_OK || own.path.len) && !e->opt->dry_run) {
+        rc = check_folder(e, r, ".", &found, err);
+    for (size_t i = 0; i < found.alike.n && !found.own.path.len && rc == TSM_OK; i++)
+        rc = refuse_results(e, found.alike.items[i].s.p, err);
+    if ((rc != TSM_OK || found.own.path.len) && !e->opt->dry_run) {
         int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
         rc = rc == TSM_OK ? removed : rc;
     }
-    if (rc == TSM_OK && own.path.len && (rc = open_numbered(e, &own, err)) == TSM_OK)
+    if (rc == TSM_OK && found.own.path.len && (rc = open_numbered(e, &found.own, err)) == TSM_OK)
         rc = check_owner(e, r, err);
-    tsm_buf_release(&own.path);
+    tsm_buf_release(&found.own.path);
+    tsm_name_set_release(&found.alike);
+    tsm_arena_release(&found.arena);
     return rc;
 }
 
@@ -319,14 +352,17 @@ static int apply_linked(struct tsm_editor *e, enum tsm_edit_side to, struct tsm_
 /* ---- an edit --------------------------------------------------------------------------------- */
 
 /* A file stays only if the edit goes ahead. */
-static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, int64_t now,
-                struct tsm_err *err)
+static int save(struct tsm_editor *e, const struct tsm_edit_arguments *r, struct tsm_err *err)
 {
-    int rc = tsm_edit_reader_bind(&e->reader, &e->command, err);
+    int rc = tsm_edit_watch(e, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_reader_bind(&e->reader, &e->command, err);
     if (rc == TSM_OK && !e->opt->dry_run)
-        rc = begin_file(e, r, now, err);
+        rc = begin_file(e, r, err);
     if (rc == TSM_OK)
         rc = tsm_edit_gather(e, err);
+    if (rc == TSM_OK) /* fails if another edit has changed what was being read */
+        rc = tsm_edit_watch(e, err);
     if (rc == TSM_OK && e->result->values)
         rc = tsm_edit_tell_continuous(e, err);
     if (e->opt->dry_run ||
@@ -365,6 +401,8 @@ static int check_data(struct tsm_editor *e, struct tsm_err *err)
 static int resume(struct tsm_editor *e, struct tsm_err *err)
 {
     int rc = adopt_file(e, err);
+    if (rc == TSM_OK)
+        rc = tsm_edit_watch(e, err);
     if (rc == TSM_OK)
         rc = check_data(e, err);
     if (rc != TSM_OK || e->saved.phase == TSM_EDIT_EDITED)
@@ -407,13 +445,12 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_argum
                  const struct tsm_edit_options *opt, struct tsm_edit_result *result,
                  struct tsm_err *err)
 {
-    struct tsm_editor e = {.store = store, .opt = opt, .result = result};
-    int64_t now = opt->now();
+    struct tsm_editor e = {.store = store, .opt = opt, .result = result, .start = opt->now()};
     *result = (struct tsm_edit_result){0};
-    int rc = tsm_edit_command_parse(&e.command, request, now, err);
+    int rc = tsm_edit_command_parse(&e.command, request, e.start, err);
     if (rc == TSM_OK)
         rc = tsm_edit_reader_open(&e.reader, store, request->database, request->rp, err);
-    if (rc == TSM_OK)
+    if (rc == TSM_OK && !opt->shared) /* for the lock; a server needs the id in the file */
         rc = tsm_edit_watch(&e, err);
     if (rc == TSM_OK)
         rc = open_file(&e, request, err);
@@ -423,7 +460,7 @@ int tsm_edit_run(const struct tsm_edit_store *store, const struct tsm_edit_argum
         return finish(&e, rc);
     bool fresh = e.saved.phase == TSM_EDIT_SAVING;
     result->unfinished = e.saved.phase == TSM_EDIT_EDITING;
-    rc = fresh ? save(&e, request, now, err) : resume(&e, err);
+    rc = fresh ? save(&e, request, err) : resume(&e, err);
     if (rc == TSM_OK && result->values && !opt->dry_run)
         rc = change(&e, fresh, err);
     return finish(&e, rc);

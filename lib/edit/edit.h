@@ -42,6 +42,7 @@ struct tsm_edit_result {
     uint64_t expired;       /* left alone, as the policy would reject them */
     uint64_t overwritten;   /* left alone, as somebody else has changed or deleted them */
     uint64_t revived;       /* that an undo has restored though their edited form was gone */
+    uint64_t blind;         /* that convert has written in the shard where it was interrupted */
     uint64_t left;          /* that still have the old name or type afterwards */
     bool repeated;          /* an earlier run has finished the same command */
     bool unfinished;        /* after an error: the database is partly changed */

@@ -13,6 +13,7 @@ struct tsm_editor {
     struct tsm_edit_command command;
     struct tsm_edit_reader reader;
     struct tsm_edit_saved saved;
+    int64_t start; /* of the first run: now() of the command, and the id of its claim */
     bool alone;    /* nobody else can have changed the database since it was read */
     bool rejected; /* the database has refused a change for good */
 };
@@ -24,11 +25,17 @@ static inline int64_t tsm_edit_oldest(const struct tsm_editor *e, const struct t
     return p->duration ? e->opt->now() - p->duration + margin : INT64_MIN;
 }
 
+/* An edit has a claim only while its file is unfinished, so the next run ends one that a kill has
+ * left. convert bars deletes, as they would miss the values that it has yet to write back. */
 static inline int tsm_edit_watch(const struct tsm_editor *e, struct tsm_err *err)
 {
     size_t n = e->command.verb == TSM_EDIT_RENAME_MEASUREMENT ? 2 : 1;
+    struct tsm_edit_claim claim = {(uint64_t)e->start, TSM_BARS_NOTHING};
+    if (e->saved.phase == TSM_EDIT_EDITING || e->saved.phase == TSM_EDIT_UNDOING)
+        claim.bars = e->command.verb == TSM_EDIT_CONVERT ? TSM_BARS_EDITS_AND_DELETES
+                                                         : TSM_BARS_EDITS;
     return e->opt->dry_run ? TSM_OK
-                           : e->store->watch(e->store->ctx, e->command.measurement, n, err);
+                           : e->store->watch(e->store->ctx, e->command.measurement, n, claim, err);
 }
 
 /* gather.c: reads and checks everything. Adds it to the saved file, unless this is a dry run. */

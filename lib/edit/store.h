@@ -10,6 +10,7 @@
 
 #include "format/line.h"
 #include "net/client/copier.h"
+#include "query/change/claim.h"
 #include "query/change/removal.h"
 #include "query/context/options.h"
 
@@ -23,8 +24,10 @@ struct tsm_edit_store {
      * They see all acknowledged writes, with their exact types. */
     int (*ask)(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm_err *err);
     /* Ends the last watch, and starts one on these measurements (unescaped) in all policies. It is
-     * needed before write() and remove(). A directory is locked from then until close(). */
-    int (*watch)(void *ctx, const struct tsm_str *measurements, size_t n, struct tsm_err *err);
+     * needed before write() and remove(). A directory is locked from then until close().
+     * TSM_EQUERY: another edit claims one of them, or has done so since the last watch. */
+    int (*watch)(void *ctx, const struct tsm_str *measurements, size_t n,
+                 struct tsm_edit_claim claim, struct tsm_err *err);
     /* Stores whole lines with times in nanoseconds durably. Subscribers do not get them. A rejected
      * point is an error, after which the others may be stored. */
     int (*write)(void *ctx, struct tsm_str rp, struct tsm_str lines, struct tsm_err *err);

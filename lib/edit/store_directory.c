@@ -31,7 +31,8 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
     return tsm_query_run(&d->opt, text, sink, NULL, err);
 }
 
-static int watch(void *ctx, const struct tsm_str *measurements, size_t n, struct tsm_err *err)
+static int watch(void *ctx, const struct tsm_str *measurements, size_t n,
+                 struct tsm_edit_claim claim, struct tsm_err *err)
 {
     struct directory *d = ctx;
     const struct tsm_engine_options opt = {.dir = d->opt.dir,
@@ -39,7 +40,7 @@ static int watch(void *ctx, const struct tsm_str *measurements, size_t n, struct
                                            .holder = TSM_HOLDER_EDIT,
                                            .memory = d->opt.memory / WRITE_SHARE,
                                            .jobs = d->opt.jobs};
-    (void)measurements, (void)n;
+    (void)measurements, (void)n, (void)claim;
     if (d->engine)
         return TSM_OK;
     if (tsm_inventory_is_replicated(d->opt.fs, d->opt.dir))

@@ -18,6 +18,7 @@ enum { LEAST_BYTES = 256 };
 struct server {
     struct tsm_client *client;
     struct tsm_str database;
+    struct tsm_edit_claim claim;
     struct tsm_buf token; /* of the watch */
     uint64_t number;      /* of the last request */
     size_t most;          /* bytes of a request */
@@ -47,7 +48,8 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
 static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, struct tsm_str body,
                 struct tsm_buf *token, struct tsm_err *err)
 {
-    char number[24];
+    char number[24], edit[24], bars = (char)('0' + s->claim.bars);
+    snprintf(edit, sizeof edit, "%" PRIu64, s->claim.edit);
     snprintf(number, sizeof number, "%" PRIu64, ++s->number);
     const struct tsm_client_parameter p[] = {
         {"step", tsm_edit_step_name(step)},
@@ -55,6 +57,8 @@ static int post(struct server *s, enum tsm_edit_step step, struct tsm_str rp, st
         {"rp", rp},
         {"watch", tsm_buf_view(&s->token)},
         {"number", tsm_str_of(number)},
+        {"edit", tsm_str_of(edit)},
+        {"claim", tsm_str(&bars, 1)},
         {"limits", TSM_STR("ignore")},
     };
     const struct tsm_client_request r = {
@@ -87,15 +91,18 @@ static int send_step(struct server *s, enum tsm_edit_step step, struct tsm_str r
     }
 }
 
-static int watch(void *ctx, const struct tsm_str *measurements, size_t n, struct tsm_err *err)
+static int watch(void *ctx, const struct tsm_str *measurements, size_t n,
+                 struct tsm_edit_claim claim, struct tsm_err *err)
 {
     struct server *s = ctx;
     struct tsm_buf body = {0}, token = {0};
     for (size_t i = 0; i < n; i++)
         tsm_pack_text(&body, measurements[i]);
+    s->claim = claim;
     int rc = send_step(s, TSM_STEP_WATCH, TSM_STR(""), tsm_buf_view(&body), &token, err);
-    tsm_buf_release(&s->token);
-    s->token = token;
+    tsm_buf_release(rc == TSM_OK ? &s->token : &token);
+    if (rc == TSM_OK) /* else close() needs the old one, to end the claim */
+        s->token = token;
     tsm_buf_release(&body);
     return rc;
 }

@@ -15,6 +15,7 @@ struct step {
     const struct tsm_edit_request *e;
     const struct tsm_meta *meta;
     const struct tsm_database *db;
+    enum tsm_edit_bars bars; /* in the group at hand */
 };
 
 /* Empty: the group has no watch. */
@@ -36,11 +37,12 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
 {
     const struct tsm_edit_request *e = s->e;
     const struct tsm_lane *lane = tsm_group_lane(s->lanes, group);
-    char map[TSM_MAP_VERSION_SIZE] = "", number[24];
+    char map[TSM_MAP_VERSION_SIZE] = "", number[24], edit[24], bars = (char)('0' + s->bars);
     if (!lane)
         return tsm_err_set(err, TSM_EBUSY, "group %" PRIu64 " has no members", group);
     if (group)
         tsm_map_version_print(&s->meta->map, map);
+    snprintf(edit, sizeof edit, "%" PRIu64, e->claim.edit);
     snprintf(number, sizeof number, "%" PRIu64, e->number);
     const struct tsm_client_parameter p[] = {
         {"step", tsm_edit_step_name(e->step)},
@@ -48,6 +50,8 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
         {"rp", e->to.rp},
         {"watch", group ? token_of(e->token, group) : e->token},
         {"number", tsm_str_of(number)},
+        {"edit", tsm_str_of(edit)},
+        {"claim", tsm_str(&bars, 1)},
         {"limits", tsm_str_of(e->to.ignore_limits ? "ignore" : "")},
         {"map", tsm_str_of(map)},
     };
@@ -62,9 +66,9 @@ static int send_to(const struct step *s, uint64_t group, struct tsm_str body, st
     return rc == TSM_OK || !group ? rc : tsm_err_wrap(err, rc, "group %" PRIu64, group);
 }
 
-/* Any group may get a new measurement, unless it is down. */
-static int watch_in(const struct step *s, uint64_t group, struct tsm_buf *token,
-                    struct tsm_err *err)
+/* Any group may get a new measurement, unless it is down. Only owners get the claim: an edit that
+ * goes on after a kill would not find the others to end it. */
+static int watch_in(struct step *s, uint64_t group, struct tsm_buf *token, struct tsm_err *err)
 {
     bool owns = false, concerned = token_of(s->e->token, group).n > 0;
     struct tsm_buf part = {0};
@@ -76,11 +80,12 @@ static int watch_in(const struct step *s, uint64_t group, struct tsm_buf *token,
         owns |= p && tsm_placement_has(p, group);
         concerned |= !p;
     }
+    s->bars = owns ? s->e->claim.bars : TSM_BARS_NOTHING;
     int rc = owns || concerned ? send_to(s, group, s->e->body, &part, err) : TSM_OK;
     if (rc == TSM_OK && part.len)
         tsm_buf_printf(token, GROUP_PREFIX "%s", group, tsm_buf_cstr(&part));
     tsm_buf_release(&part);
-    return !owns && tsm_is_passing(rc) ? TSM_OK : rc;
+    return !owns && rc != TSM_EMOVED && tsm_is_passing(rc) ? TSM_OK : rc;
 }
 
 /* groups: that of each point or span. */
@@ -155,7 +160,7 @@ static int divide(struct step *s, struct tsm_placer *placer, struct tsm_err *err
 int tsm_proxy_edit(struct tsm_group_lanes *lanes, struct tsm_placer *placer,
                    const struct tsm_edit_request *e, struct tsm_buf *token, struct tsm_err *err)
 {
-    struct step s = {.lanes = lanes, .e = e};
+    struct step s = {.lanes = lanes, .e = e, .bars = e->claim.bars};
     int rc = take_map(&s, err);
     if (rc == TSM_OK && !s.meta->map.ngroups)
         rc = send_to(&s, 0, e->body, token, err);

@@ -21,7 +21,7 @@ static int change(const struct tsm_edit_store *s, const char *rp, struct tsm_err
     }
     int rc = rp ? TSM_OK : tsm_removal_decode(tsm_buf_view(&input), &arena, &r, err);
     if (rc == TSM_OK)
-        rc = s->watch(s->ctx, &r.measurement, 1, err);
+        rc = s->watch(s->ctx, &r.measurement, 1, (struct tsm_edit_claim){0}, err);
     if (rc == TSM_OK)
         rc = rp ? s->write(s->ctx, tsm_str_of(rp), tsm_buf_view(&input), err)
                 : s->remove(s->ctx, &r, err);

@@ -185,7 +185,7 @@ each_command() {
     has 'n v=1 1' 'n v=9 2' 'm v=5 3'
 }
 
-@test "after a kill the same command goes on, and another spelling of it is refused" {
+@test "after a kill the same command goes on, also in another spelling" {
     strace -o /dev/null true || skip "strace does not work here"
     store 'm v=1 1' "m v=3 $W"
     tsm-edit set-field m 'v = v * 2'
@@ -195,8 +195,8 @@ each_command() {
     run -137 strace -o trace -P "$PWD/${file[0]}" -e inject=fdatasync:signal=KILL:when=4 \
         tsm-edit set-field m 'v = v * 2'
     has 'm v=2 1' "m v=3 $W"
-    refuses 1 unfinished set-field m 'v=v*2'
-    tsm-edit set-field m 'v = v * 2'
+    refuses 1 unfinished set-field m 'v=v*3'
+    tsm-edit set-field m 'v=v*2'
     has 'm v=2 1' "m v=6 $W"
 }
 
@@ -211,7 +211,7 @@ killed() {
     store 'm v=1 1' "m v=3 $W"
     killed set-field m 'v = v * 2'
     mkdir other && cd other && ln -s ../tsm-data .
-    refuses 1 unfinished set-field m 'v=v*2'
+    refuses 1 unfinished set-field m 'v=v*3'
     refuses 1 unfinished --save new set-field m 'v = v * 2'
     tsm-edit --save saved set-field m 'v = v * 2'
     has 'm v=2 1' "m v=6 $W"
@@ -221,6 +221,65 @@ killed() {
     rmdir "$XDG_STATE_HOME/tsmkit"
     XDG_STATE_HOME='' HOME=$PWD/before run -0 tsm-edit set-field m 'v = v * 2'
     [[ $output == *'only in this folder'* ]]
+}
+
+@test "no other spelling or address applies an expression again" {
+    node 0
+    store 'm,g=b,h=a v=1 1'
+    TSM_HOST=$(at 0) store 'm,g=b,h=a v=1 1' 'm,h=c v=5 1'
+    local edit=(--where "h = 'a' AND g = 'b' AND time < 9" set-field m 'v = abs(v) * 2')
+    tsm-edit "${edit[@]}" # the directory has other data
+    TSM_HOST=$(at 0) && export TSM_HOST
+    tsm-edit "${edit[@]}"
+    refuses 0 'done before' set-field m '"v"=(2.0*ABS(v::field))' \
+        --where "TIME<=8 and ('b'=\"g\") and h::tag='a'"
+    refuses 1 'applied here before' -H "http://localhost:${ports[0]}" "${edit[@]}"
+    TSM_HOST='' run -1 tsm-edit -d dir0 "${edit[@]}"
+    refuses 1 'applied here before' -p autogen "${edit[@]}"
+    refuses 1 'applied here before' "${edit[@]:2}"
+    tsm-edit --where "h = 'c'" "${edit[@]:2}"
+    tsm-edit --save again "${edit[@]}"
+    has 'm,g=b,h=a v=4 1' 'm,h=c v=10 1'
+}
+
+# stranger COMMAND…: as a user who does not see the saved files.
+stranger() {
+    (mkdir -p far && cd far && XDG_STATE_HOME=$PWD "$@")
+}
+
+@test "an unfinished edit bars those of other users in all its groups, and convert bars deletes" {
+    two_groups
+    tsm-cluster -H "$(at 0)" place x.n 1
+    TSM_HOST=$(at 2) && export TSM_HOST
+    store 'm v=1 1' "m v=3 $W"
+    killed rename-measurement m n
+    stranger refuses 1 'another edit' rename-measurement n m
+    stranger refuses 1 'another edit' rename-measurement n o
+    tsm-edit undo saved && rm saved
+    killed set-field m 'v = v * 2'
+    stranger refuses 1 'another edit' set-field m 'v = v * 2'
+    tsm-cluster -H "$(at 0)" move x.m 1
+    tsm-edit --save saved set-field m 'v = v * 2' && rm saved
+    stranger tsm-edit rename-measurement m o
+    killed convert o v integer
+    for text in 'DELETE FROM o'{,' WHERE v = 6'} 'DROP MEASUREMENT o' 'DROP SERIES FROM /o/'; do
+        run -1 tsm-query "$text"
+        [[ $output == *'is converting'* ]]
+    done
+    tsm-query 'DELETE FROM n'
+    crash 0 1 # a replay must not carry them out
+    for n in 0 1; do node $n --map "$(at 0)"; done
+    ready 0 1 2
+    tsm-edit --save saved convert o v integer
+    tsm-query 'DELETE FROM o WHERE time = 1'
+    has "o v=6i $W"
+}
+
+@test "convert says what it has written without knowing whether it was deleted" {
+    store 'm v=1 1' "m v=3 $W"
+    killed convert m v integer
+    run -0 tsm-edit -q --save saved convert m v integer
+    [[ $output == *'1 value written from the file after the interruption'* ]]
 }
 
 @test "a value that is deleted during an interruption stays deleted" {

@@ -220,12 +220,13 @@ static int ask(void *ctx, struct tsm_str text, struct tsm_sink *sink, struct tsm
 
 static void delete_cell(int cell);
 
-static int watch(void *ctx, const struct tsm_str *names, size_t n, struct tsm_err *err)
+static int watch(void *ctx, const struct tsm_str *names, size_t n, struct tsm_edit_claim claim,
+                 struct tsm_err *err)
 {
     w.unwatched = false;
     for (int i = 0; w.robs && w.changes == 1 && i < MEASUREMENT; i += TAG_V)
         delete_cell(i + w.cell + (w.robs - 'm') * MEASUREMENT);
-    return w.real.watch(ctx, names, n, err);
+    return w.real.watch(ctx, names, n, claim, err);
 }
 
 static int write_lines(void *ctx, struct tsm_str rp, struct tsm_str lines, struct tsm_err *err)
@@ -315,7 +316,7 @@ static struct grid begin(void)
     MUST(tsm_fs_make_dirs(&tsm_fs_posix, w.dir, &err));
     MUST(tsm_query_run(&opt, TSM_STR("CREATE DATABASE db"), &none.sink, NULL, &err));
     MUST(tsm_edit_store_directory(&opt, &w.real, &err));
-    MUST(w.real.watch(w.real.ctx, NULL, 0, &err));
+    MUST(w.real.watch(w.real.ctx, NULL, 0, (struct tsm_edit_claim){0}, &err));
     for (int i = 0; i < CELLS; i++)
         g.v[i] = draw(3) ? 1 + draw(8) : 0;
     MUST(write_grid(&g, &err));

@@ -127,7 +127,7 @@ static void open_store(int values)
         tsm_buf_printf(&lines, "m v=\"a\nb\" %d\n", 10 * i);
     assert_int_equal(run("CREATE DATABASE d", NULL), TSM_OK);
     assert_int_equal(tsm_edit_store_directory(&options, &store, &err), TSM_OK);
-    assert_int_equal(store.watch(store.ctx, NULL, 0, &err), TSM_OK);
+    assert_int_equal(store.watch(store.ctx, NULL, 0, (struct tsm_edit_claim){0}, &err), TSM_OK);
     assert_int_equal(store.write(store.ctx, TSM_STR("autogen"), tsm_buf_view(&lines), &err),
                      TSM_OK);
     tsm_buf_release(&lines);

@@ -41,10 +41,16 @@ static bool passes(struct leader *l, uint8_t *p, const size_t *len)
     return does;
 }
 
-static void watch_of(struct leader *l, uint64_t ends, uint64_t id, struct tsm_str m)
+static bool begins(struct leader *l, uint64_t ends, uint64_t id, struct tsm_edit_claim c,
+                   struct tsm_str m)
 {
     size_t len;
-    assert_true(passes(l, tsm_watches_entry(ends, id, TSM_STR("db"), &m, id != 0, &len), &len));
+    return passes(l, tsm_watches_entry(ends, id, c, TSM_STR("db"), &m, id != 0, &len), &len);
+}
+
+static void watch_of(struct leader *l, uint64_t ends, uint64_t id, struct tsm_str m)
+{
+    assert_true(begins(l, ends, id, (struct tsm_edit_claim){0}, m));
 }
 
 static void watch(struct leader *l, uint64_t ends, uint64_t id)
@@ -186,9 +192,31 @@ static void deletes_drops_and_moves_end_a_watch(void **state)
     tsm_buf_release(&b);
 }
 
+static void a_claim_bars_other_edits_and_those_that_were_reading(void **state)
+{
+    const struct tsm_edit_claim first = {7, TSM_BARS_EDITS}, reader = {8, TSM_BARS_NOTHING};
+    const struct tsm_change deletion = {.database = TSM_STR("db"),
+                                        .text = TSM_STR("DELETE FROM m")};
+    const struct tsm_str m = TSM_STR("m");
+    struct leader *l = *state;
+    assert_true(begins(l, 0, 1, reader, m));
+    assert_true(begins(l, 0, 2, first, m));
+    assert_false(begins(l, 1, 3, (struct tsm_edit_claim){8, TSM_BARS_EDITS}, m));
+    assert_true(writes(l, 2, "m v=1 1"));
+    assert_true(changes(l, deletion));
+    assert_false(begins(l, 0, 4, (struct tsm_edit_claim){0}, m));
+    watch_of(l, 0, 5, TSM_STR("n"));
+    assert_true(begins(l, 0, 6, first, m)); /* after a kill */
+    assert_true(begins(l, 0, 0, first, m));
+    assert_false(begins(l, 1, 7, reader, m));
+    watch(l, 0, 8);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_claim_bars_other_edits_and_those_that_were_reading, begin,
+                                        end),
         cmocka_unit_test_setup_teardown(only_the_same_series_and_times_disturb, begin, end),
         cmocka_unit_test_setup_teardown(no_mark_is_lost_among_many, begin, end),
         cmocka_unit_test_setup_teardown(a_measurement_has_only_its_newest_watch, begin, end),

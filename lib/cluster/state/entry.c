@@ -163,9 +163,14 @@ void tsm_entry_stamp(uint8_t *p, size_t len, int64_t now)
 
 /* ---- edits ---- */
 
+static bool has_guard(const uint8_t *p)
+{
+    return p[0] == STAMPED || p[1] == TSM_ENTRY_WATCH;
+}
+
 enum tsm_entry_guard tsm_entry_guard(const uint8_t *p, size_t len)
 {
-    bool has = len >= HEAD && p[0] == STAMPED && p[3] <= TSM_GUARD_VOID;
+    bool has = len >= HEAD && has_guard(p) && p[3] <= TSM_GUARD_VOID;
     return has ? (enum tsm_entry_guard)p[3] : TSM_GUARD_NONE;
 }
 
@@ -176,7 +181,8 @@ bool tsm_entry_is_watch(const uint8_t *p, size_t len)
 
 void tsm_entry_make_void(uint8_t *p)
 {
-    p[3] = TSM_GUARD_VOID;
+    if (has_guard(p))
+        p[3] = TSM_GUARD_VOID;
 }
 
 /* ---- levels ---- */

@@ -26,6 +26,9 @@ struct marks {
 struct tsm_series_watch {
     uint64_t id, number; /* of the last request */
     int64_t used;        /* monotonic */
+    struct tsm_edit_claim claim;
+    bool spoilt;    /* it admits nothing, but its claim holds */
+    bool overtaken; /* another edit has claimed one of its measurements */
     struct tsm_str database;
     struct tsm_name_set measurements;
     struct tsm_arena arena;
@@ -174,12 +177,17 @@ static bool may_reach(const struct tsm_series_watch *w, const struct tsm_change 
 
 /* ---- watches ---- */
 
+static void free_watch(struct tsm_series_watch *w)
+{
+    tsm_name_set_release(&w->measurements);
+    tsm_arena_release(&w->arena);
+    tsm_free(w);
+}
+
 /* The last one takes its place. */
 static void end_watch(struct tsm_watches *ws, size_t i)
 {
-    tsm_name_set_release(&ws->all[i]->measurements);
-    tsm_arena_release(&ws->all[i]->arena);
-    tsm_free(ws->all[i]);
+    free_watch(ws->all[i]);
     ws->all[i] = ws->all[--ws->n];
 }
 
@@ -189,12 +197,15 @@ void tsm_watches_release(struct tsm_watches *ws)
         end_watch(ws, ws->n - 1);
 }
 
-uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_str database,
-                           const struct tsm_str *measurements, size_t n, size_t *len)
+uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim claim,
+                           struct tsm_str database, const struct tsm_str *measurements, size_t n,
+                           size_t *len)
 {
     struct tsm_buf body = {0};
     tsm_pack_number(&body, ends);
     tsm_pack_number(&body, id);
+    tsm_pack_number(&body, claim.edit);
+    tsm_pack_number(&body, claim.bars);
     tsm_pack_text(&body, database);
     for (size_t i = 0; i < n; i++)
         tsm_pack_text(&body, measurements[i]);
@@ -211,44 +222,101 @@ static bool share_measurement(const struct tsm_series_watch *a, const struct tsm
     return false;
 }
 
-/* A measurement has one watch. Else opposite renames could each remove the other's copy. */
-static void replace_watch(struct tsm_watches *ws, struct tsm_str body)
+/* NULL: the body is malformed. */
+static struct tsm_series_watch *read_watch(struct tsm_str body, uint64_t *ends)
 {
     struct tsm_unpacker u = tsm_portion_bytes(body);
     struct tsm_str name;
-    uint64_t ends, id;
-    size_t oldest = 0;
-    if (!tsm_unpack_number(&u, UINT64_MAX, &ends) || !tsm_unpack_number(&u, UINT64_MAX, &id) ||
-        !tsm_unpack_text(&u, &name))
-        return;
-    for (size_t i = ws->n; i--;)
-        if (ws->all[i]->id == ends || ws->all[i]->id == id) /* the log may have refused it before */
-            end_watch(ws, i);
-    if (u.p == u.end)
-        return;
-    for (size_t i = 1; i < ws->n; i++)
-        oldest = ws->all[i]->used < ws->all[oldest]->used ? i : oldest;
-    if (ws->n == TSM_WATCHES_MOST)
-        end_watch(ws, oldest);
-    struct tsm_series_watch *w = ws->all[ws->n++] = tsm_calloc(1, sizeof *w);
+    uint64_t id, edit, bars;
+    if (!tsm_unpack_number(&u, UINT64_MAX, ends) || !tsm_unpack_number(&u, UINT64_MAX, &id) ||
+        !tsm_unpack_number(&u, UINT64_MAX, &edit) ||
+        !tsm_unpack_number(&u, TSM_BARS_EDITS_AND_DELETES, &bars) || !tsm_unpack_text(&u, &name))
+        return NULL;
+    struct tsm_series_watch *w = tsm_calloc(1, sizeof *w);
     w->id = id;
+    w->claim = (struct tsm_edit_claim){edit, (enum tsm_edit_bars)bars};
     w->used = tsm_monotonic();
     w->database = tsm_arena_str(&w->arena, name);
     while (tsm_unpack_text(&u, &name))
         tsm_name_set_add(&w->measurements, tsm_arena_str(&w->arena, name), 0);
-    for (size_t i = ws->n - 1; i--;)
-        if (share_measurement(ws->all[i], w))
-            end_watch(ws, i);
+    return w;
 }
 
-static void end_reached(struct tsm_watches *ws, const struct tsm_change *c)
+/* The ids are equal if the log has refused the entry before. */
+static bool succeeds(const struct tsm_series_watch *w, uint64_t ends,
+                     const struct tsm_series_watch *old)
+{
+    return old->id == ends || old->id == w->id ||
+           (w->claim.edit && old->claim.edit == w->claim.edit);
+}
+
+/* An edit without a claim is still reading. If it is overtaken, it may have read edited values. */
+static bool may_begin(const struct tsm_watches *ws, const struct tsm_series_watch *w, uint64_t ends)
+{
+    for (size_t i = 0; i < ws->n; i++) {
+        const struct tsm_series_watch *old = ws->all[i];
+        bool bars = succeeds(w, ends, old) ? old->id == ends && old->overtaken && !w->claim.bars
+                                           : old->claim.bars != TSM_BARS_NOTHING;
+        if (bars && share_measurement(old, w))
+            return false;
+    }
+    return true;
+}
+
+/* Only the newest watch of a measurement admits anything. */
+static void add_watch(struct tsm_watches *ws, struct tsm_series_watch *w)
+{
+    size_t oldest = 0;
+    for (size_t i = 0; i < ws->n; i++) {
+        struct tsm_series_watch *old = ws->all[i];
+        oldest = old->used < ws->all[oldest]->used ? i : oldest;
+        if (share_measurement(old, w)) {
+            old->spoilt = true;
+            old->overtaken |= w->claim.bars != TSM_BARS_NOTHING;
+        }
+    }
+    if (ws->n == TSM_WATCHES_MOST)
+        end_watch(ws, oldest);
+    ws->all[ws->n++] = w;
+}
+
+static bool admit_watch(struct tsm_watches *ws, struct tsm_str body)
+{
+    uint64_t ends;
+    struct tsm_series_watch *w = read_watch(body, &ends);
+    if (!w)
+        return false;
+    bool passes = may_begin(ws, w, ends);
+    for (size_t i = ws->n; passes && i--;)
+        if (succeeds(w, ends, ws->all[i]))
+            end_watch(ws, i);
+    if (passes && w->measurements.n)
+        add_watch(ws, w);
+    else
+        free_watch(w);
+    return passes;
+}
+
+/* A claim outlives deletes and expiry, but not a move or the drop of a database or policy. */
+static bool admit_change(struct tsm_watches *ws, const struct tsm_change *c)
 {
     struct tsm_ast ast = {0};
     bool one = c->text.n && tsm_parse_query(c->text, &ast, NULL) == TSM_OK && ast.nstatements == 1;
-    for (size_t i = ws->n; i--;)
-        if (may_reach(ws->all[i], c, one ? ast.statements : NULL))
+    const struct tsm_statement *st = one ? ast.statements : NULL;
+    bool deletes = st && !c->portion.n && tsm_statement_deletes(st), passes = true;
+    for (size_t i = 0; deletes && passes && i < ws->n; i++)
+        passes = ws->all[i]->claim.bars != TSM_BARS_EDITS_AND_DELETES ||
+                 !may_reach(ws->all[i], c, st);
+    for (size_t i = ws->n; passes && i--;) {
+        if (!may_reach(ws->all[i], c, st))
+            continue;
+        if (deletes || (st && st->kind == TSM_STATEMENT_DROP_SHARD && !c->portion.n))
+            ws->all[i]->spoilt = true;
+        else
             end_watch(ws, i);
+    }
     tsm_ast_release(&ast);
+    return passes;
 }
 
 /* A batch or spans. Returns whether the entry is to take effect, and then marks other watches. */
@@ -259,7 +327,7 @@ static bool admit(struct tsm_watches *ws, const struct tsm_raft_entry *e)
     struct reach r = {0};
     size_t n = 0;
     for (size_t i = 0; i < ws->n; i++) {
-        if (!tsm_str_eq(ws->all[i]->database, database))
+        if (ws->all[i]->spoilt || !tsm_str_eq(ws->all[i]->database, database))
             continue;
         if (e->id.watched && ws->all[i]->id == e->id.sender)
             own = ws->all[i];
@@ -294,10 +362,9 @@ void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t
         guard == TSM_GUARD_VOID || tsm_entry_decode(p, len, &e, NULL) != TSM_OK)
         return;
     bool exact = e.kind == TSM_ENTRY_BATCH || (e.change.spans.n && !e.change.portion.n);
-    if (e.kind == TSM_ENTRY_WATCH)
-        replace_watch(ws, e.body);
-    else if (!exact && guard == TSM_GUARD_NONE)
-        end_reached(ws, &e.change);
-    else if (!admit(ws, &e))
+    bool passes = e.kind == TSM_ENTRY_WATCH           ? admit_watch(ws, e.body)
+                  : !exact && guard == TSM_GUARD_NONE ? admit_change(ws, &e.change)
+                                                      : admit(ws, &e);
+    if (!passes)
         tsm_entry_make_void(p);
 }

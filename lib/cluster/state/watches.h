@@ -5,12 +5,15 @@
  * enters the log. It makes an entry of an edit void if the watch is missing, has had that number,
  * or has seen another entry for the same series and times. So the verdict is in the log, and
  * neither followers nor replays need a watch. One thread uses them.
+ *
+ * A watch with a claim makes the watches of other edits void, and maybe deletes.
  */
 #ifndef TSM_CLUSTER_WATCHES_H
 #define TSM_CLUSTER_WATCHES_H
 
 #include "base/time.h"
 #include "cluster/state/entry.h"
+#include "query/change/claim.h"
 
 enum { TSM_WATCHES_MOST = 32 };         /* then the one that was idle longest ends */
 #define TSM_WATCH_IDLE (1800 * TSM_SEC) /* then a watch ends */
@@ -21,10 +24,11 @@ struct tsm_watches { /* zeroed: there are none */
     size_t n;
 };
 
-/* An entry that ends the watch `ends` and, if n is not 0, begins the watch `id`. It must be
- * proposed only once, or a lost watch could begin again without its marks. */
-uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_str database,
-                           const struct tsm_str *measurements, size_t n, size_t *len);
+/* An entry that ends the watch `ends` and those of claim.edit. If n is not 0 it begins the watch
+ * `id`. It must be proposed only once, or a lost watch could begin again without its marks. */
+uint8_t *tsm_watches_entry(uint64_t ends, uint64_t id, struct tsm_edit_claim claim,
+                           struct tsm_str database, const struct tsm_str *measurements, size_t n,
+                           size_t *len);
 /* The next entry of the log, with its final time. Any bytes may be given. */
 void tsm_watches_judge(struct tsm_watches *ws, uint64_t term, uint8_t *p, size_t len);
 void tsm_watches_release(struct tsm_watches *ws);

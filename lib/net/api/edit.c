@@ -33,6 +33,18 @@ static int read_measurements(struct tsm_edit_request *e, struct tsm_err *err)
     return TSM_OK;
 }
 
+static int read_claim(const struct tsm_request *r, struct tsm_edit_claim *c, struct tsm_err *err)
+{
+    struct tsm_str edit = tsm_parameter(&r->url, TSM_STR("edit"));
+    struct tsm_str claim = tsm_parameter(&r->url, TSM_STR("claim"));
+    uint64_t bars = TSM_BARS_NOTHING;
+    if ((edit.n && !tsm_parse_uint(edit, &c->edit)) || (claim.n && !tsm_parse_uint(claim, &bars)) ||
+        bars > TSM_BARS_EDITS_AND_DELETES)
+        return tsm_err_set(err, TSM_EQUERY, "edit must be a number, and claim 0, 1 or 2");
+    c->bars = (enum tsm_edit_bars)bars;
+    return TSM_OK;
+}
+
 static void cover(struct tsm_edit_request *e, int64_t first, int64_t last)
 {
     e->first = first < e->first ? first : e->first;
@@ -91,7 +103,7 @@ static int read_step(struct tsm_request *r, struct tsm_edit_request *e, struct t
         if (e->step++ == TSM_STEP_REMOVE)
             return tsm_err_set(err, TSM_EQUERY, "step must be watch, write or remove");
     if (e->step == TSM_STEP_WATCH)
-        return read_measurements(e, err);
+        return read_claim(r, &e->claim, err) == TSM_OK ? read_measurements(e, err) : TSM_EQUERY;
     if (!tsm_parse_uint(tsm_parameter(&r->url, TSM_STR("number")), &e->number) || !e->number)
         return tsm_err_set(err, TSM_EQUERY, "a number above 0 is required");
     int rc = e->step == TSM_STEP_WRITE ? read_points(e, err) : read_spans(e, &r->arena, err);

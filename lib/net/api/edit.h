@@ -3,6 +3,7 @@
 #define TSM_NET_API_EDIT_H
 
 #include "net/api/service.h"
+#include "query/change/claim.h"
 #include "query/change/removal.h"
 
 #define TSM_DISTURBED "another client has changed these points, or the watch on them is lost"
@@ -22,6 +23,7 @@ struct tsm_edit_request {
     /* The body, by the step: */
     struct tsm_str measurements[TSM_WATCH_MEASUREMENTS]; /* none: no watch begins */
     size_t nmeasurements;
+    struct tsm_edit_claim claim; /* from the parameters */
     struct tsm_points points;
     struct tsm_removal removal;
     int64_t first, last; /* of all points or spans */
