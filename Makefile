@@ -143,6 +143,8 @@ $(BUILD)/unit/%: $(BUILD)/tests/unit/%.o $(UNIT_SUPPORT:%.c=$(BUILD)/%.o) $(LIB)
 	$(call brief,LD)$(CC) $(LDFLAGS) -o $@ $^ $(LDLIBS) -lcmocka
 
 $(BUILD)/unit/test_raft_peers: override LDFLAGS += -Wl,--wrap=tsm_monotonic,--wrap=tsm_link_read
+$(BUILD)/unit/test_many_fields: override LDFLAGS += -Wl,--wrap=tsm_series_field_seek \
+	-Wl,--wrap=tsm_series_field_cells,--wrap=tsm_select_run
 $(BUILD)/unit/test_install_again: override LDFLAGS += \
 	-Wl,--wrap=tsm_raft_ask,--wrap=tsm_raft_answer_write,--wrap=tsm_raft_check_room
 

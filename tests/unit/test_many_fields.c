@@ -9,6 +9,8 @@
 #include "base/alloc.h"
 #include "fenced.h"
 #include "live_engine.h"
+#include "query/exec/exec.h"
+#include "query/exec/series_field.h"
 #include "query_cases.h"
 
 enum { WIDTH = 80, HOSTS = 4, STEPS = 400, MUCH = 256 << 20, LITTLE = 150 << 10 };
@@ -129,6 +131,9 @@ static void compare_rows(void)
                                           "SELECT * FROM m WHERE host != '0' fill(previous)",
                                           "SELECT *, f01 + f03 FROM m, m",
                                           "SELECT /f.[^1]/ FROM m WHERE f01 > 2 OR f00 != '1'",
+                                          "SELECT f03 AS z, * INTO n FROM m",
+                                          "SELECT *, f01 + f03 INTO n FROM m",
+                                          "SELECT * INTO n FROM m WHERE f01 > 2 GROUP BY *",
                                           "SELECT * INTO n FROM m",
                                           "SELECT * INTO n FROM m GROUP BY *"};
     for (size_t i = 0; i < sizeof queries / sizeof *queries; i++) {
@@ -221,6 +226,101 @@ static void meters_hold_the_same_for_each_field(void **state)
     }
 }
 
+/* ---- work ------------------------------------------------------------------------------------ */
+
+static size_t visits; /* of a field by the reader of rows, or of a column by INTO */
+static struct tsm_sink into;
+static size_t into_columns;
+
+static int note_columns(struct tsm_sink *s, const struct tsm_series_head *head, struct tsm_err *e)
+{
+    into_columns = head->ncolumns;
+    return into.series_begin(s, head, e);
+}
+
+static int count_columns(struct tsm_sink *s, const struct tsm_rows *rows, struct tsm_err *e)
+{
+    visits += into_columns;
+    return into.rows(s, rows, e);
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
+__typeof__(tsm_series_field_seek) __real_tsm_series_field_seek, __wrap_tsm_series_field_seek;
+__typeof__(tsm_series_field_cells) __real_tsm_series_field_cells, __wrap_tsm_series_field_cells;
+__typeof__(tsm_select_run) __real_tsm_select_run, __wrap_tsm_select_run;
+
+int __wrap_tsm_series_field_seek(struct tsm_series_field *f, int64_t t, struct tsm_err *e)
+{
+    visits++;
+    return __real_tsm_series_field_seek(f, t, e);
+}
+
+int __wrap_tsm_series_field_cells(struct tsm_series_field *f, struct tsm_row_times at,
+                                  struct tsm_cells *cells, struct tsm_err *e)
+{
+    visits++;
+    return __real_tsm_series_field_cells(f, at, cells, e);
+}
+
+int __wrap_tsm_select_run(struct tsm_query_ctx *q, const struct tsm_select *s,
+                          struct tsm_sink *sink, struct tsm_err *e)
+{
+    if (s->target) {
+        into = *sink;
+        sink->series_begin = note_columns;
+        sink->rows = count_columns;
+    }
+    return __real_tsm_select_run(q, s, sink, e);
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+enum { ROWS_A_FIELD = 8 };
+
+/* The rows whose c is below `limit`. The string b comes in bursts, and fills several blocks. */
+static struct tsm_buf events(int fields, int limit, bool tagged)
+{
+    struct tsm_buf text = {0};
+    for (int i = 0; i < fields * ROWS_A_FIELD; i++) {
+        if (i % 97 >= limit)
+            continue;
+        tsm_buf_printf(&text, "e%d%s ", fields, tagged ? ",host=a" : "");
+        if (i % 1500 < 333)
+            tsm_buf_printf(&text, "b=\"%d\",", i);
+        tsm_buf_printf(&text, "c=%di,%ss%d=%di %lld\n", i % 97, tagged ? "" : "host=\"a\",",
+                       i * 7 % fields, i, time_at(0) + i);
+    }
+    return text;
+}
+
+static void expect_linear(int fields, const char *where, int limit, bool grouped)
+{
+    char query[100];
+    snprintf(query, sizeof query, "SELECT * INTO e%d FROM e%d %s %s", fields, fields, where,
+             grouped ? "GROUP BY *" : "");
+    visits = 0;
+    struct tsm_buf got = ask(query, 64 << 20), due = events(fields, limit, grouped);
+    assert_true(tsm_str_starts(tsm_buf_view(&got), tsm_buf_view(&due)));
+    assert_int_not_equal(got.data[due.len], 'e');
+    assert_in_range(visits, fields, 7 * fields * ROWS_A_FIELD);
+    tsm_buf_release(&got);
+    tsm_buf_release(&due);
+}
+
+static void into_visits_a_few_fields_for_each_sparse_row(void **state)
+{
+    (void)state;
+    for (int fields = 250; fields <= 4000; fields *= 4) {
+        struct tsm_buf text = events(fields, 97, true);
+        put_text(&text);
+        flush();
+        for (int grouped = 0; grouped < 2; grouped++) {
+            expect_linear(fields, "", 97, grouped);
+            expect_linear(fields, "WHERE c < 50", 50, grouped);
+            expect_linear(fields, "WHERE c < 1", 1, grouped);
+        }
+    }
+}
+
 static int setup(void **state)
 {
     seed = 1;
@@ -243,6 +343,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(answers_are_those_of_the_plain_way),
         TEST(into_holds_only_the_values_of_sparse_rows),
+        TEST(into_visits_a_few_fields_for_each_sparse_row),
         TEST(meters_hold_the_same_for_each_field),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -22,6 +22,10 @@ struct tsm_batch { /* borrowed: valid until take() returns */
     const uint32_t *series;             /* per row: the number of its series; NULL: see group */
     unsigned source;                    /* of the SELECT: which one the rows are from */
 
+    /* A hint, or NULL: only these fields of the plan, in any order, may have values. */
+    const size_t *present;
+    size_t npresent;
+
     /* 0: these are rows. Otherwise this is what function number (state - 1) keeps of a group's
      * values. The columns are those of state.h; for a selector, columns with what stands beside its
      * points follow. */

@@ -6,6 +6,7 @@
 #include "query/exec/run.h"
 
 #include "base/alloc.h"
+#include "base/sort.h"
 #include "query/exec/limit.h"
 #include "query/exec/row_fill.h"
 #include "base/banned.h"
@@ -194,6 +195,11 @@ struct project {
     struct tsm_str *nothing; /* zeros, followed by nulls that are all set; see nothing() */
     uint8_t *nulls;
     size_t nnothing;
+    /* For give_present(). */
+    size_t *column_of; /* per field of the plan; 0: none. NULL: all columns must be given */
+    size_t *tag_columns, ntag_columns;
+    size_t *given;
+    struct tsm_column_head *heads;
 };
 
 bool tsm_limits_each_series(const struct tsm_run *r)
@@ -299,10 +305,71 @@ static size_t run_end(const struct tsm_batch *b, size_t i)
     return end;
 }
 
+/* INTO needs no empty columns. They can be left out if each column is a tag or another field. */
+static void map_columns(struct project *k)
+{
+    struct tsm_run *r = k->r;
+    const struct tsm_shape *s = r->shape;
+    if (!r->c->stmt->target || r->nested || r->c->result || k->fills || k->nlimits)
+        return;
+    size_t *column_of = tsm_arena_calloc(&r->arena, (r->plan->nfields + 1) * sizeof *column_of);
+    k->tag_columns = tsm_arena_alloc(&r->arena, s->ncolumns * sizeof *k->tag_columns);
+    for (size_t i = 1; i < s->ncolumns; i++) {
+        if (s->columns[i].program || s->columns[i].type == TSM_NONE)
+            return;
+        const struct tsm_aux *a = &s->aux[s->columns[i].input];
+        if (a->index == SIZE_MAX || (a->type != TSM_DATA_TAG && column_of[a->index]))
+            return;
+        if (a->type == TSM_DATA_TAG)
+            k->tag_columns[k->ntag_columns++] = i;
+        else
+            column_of[a->index] = i;
+    }
+    k->given = tsm_arena_alloc(&r->arena, s->ncolumns * sizeof *k->given);
+    k->heads = tsm_arena_alloc(&r->arena, s->ncolumns * sizeof *k->heads);
+    k->column_of = column_of;
+}
+
+static int compare_columns(const void *x, const void *y)
+{
+    size_t a = *(const size_t *)x, b = *(const size_t *)y;
+    return (a > b) - (a < b);
+}
+
+/* Gives a batch as a series of its own, which has only the tags and the fields with values. */
+static int give_present(struct project *k, const struct tsm_batch *b, struct tsm_err *err)
+{
+    struct tsm_run *r = k->r;
+    size_t n = k->ntag_columns;
+    int code = r->out->end_series(r->out, err);
+    memcpy(k->given, k->tag_columns, n * sizeof *k->given);
+    for (size_t i = 0; i < b->npresent; i++)
+        if (k->column_of[b->present[i]])
+            k->given[n++] = k->column_of[b->present[i]];
+    tsm_sort(k->given, n, sizeof *k->given, compare_columns);
+    k->heads[0] = r->shape->heads[0];
+    k->cells[0] = (struct tsm_cells){.type = TSM_TIME, .v.i = b->t};
+    for (size_t i = 0; i < n; i++) {
+        const struct tsm_aux *a = &r->shape->aux[r->shape->columns[k->given[i]].input];
+        k->heads[i + 1] = r->shape->heads[k->given[i]];
+        k->cells[i + 1] = b->columns[(a->type == TSM_DATA_TAG ? r->plan->nfields : 0) + a->index];
+    }
+    struct tsm_series_head head = tsm_group_head(r, b->group);
+    head.columns = k->heads;
+    head.ncolumns = n + 1;
+    r->out->series(r->out, &head);
+    k->group = NULL; /* a batch with all columns must begin its series again */
+    return code ? code : give_cells(r, k->cells, b->n, NULL, err);
+}
+
 static int take(struct tsm_operator *o, const struct tsm_batch *b, struct tsm_err *err)
 {
     struct project *k = (struct project *)o;
     int code = TSM_OK;
+    if (b->present && !k->tag_columns)
+        map_columns(k);
+    if (b->present && !b->series && k->column_of)
+        return give_present(k, b, err);
     if (!k->fills) {
         set_inputs(k, b);
         code = tsm_run_columns(&k->output, k->space, b->t, b->n, err);

@@ -1,17 +1,18 @@
 /*
  * query/exec/series_rows.c: joins fields by time. Some fields give the times of a batch. Those of
  * the filter are looked up at these times, and all others only at the times that pass. A field of
- * the plan that is not read costs nothing.
+ * the plan that is not read costs nothing, nor does one of many in the batches between its values.
  */
 #include "query/exec/series_rows.h"
 
 #include "base/alloc.h"
 #include "query/exec/filter_spans.h"
+#include "query/exec/idle_fields.h"
 #include "query/exec/series_field.h"
 #include "store/read/live.h"
 #include "base/banned.h"
 
-enum { BATCH_CELLS = 1 << 18, LEAST_ROWS = 16 };
+enum { BATCH_CELLS = 1 << 18, LEAST_ROWS = 16, MANY_FIELDS = 64 };
 
 struct filter {
     const struct tsm_program *program;
@@ -42,6 +43,11 @@ struct tsm_row_reader {
     size_t nopen, ntested, nused;
     struct tsm_series_field **makers; /* those of them that give the times */
     size_t nmakers;
+    struct tsm_series_field **busy; /* those of them whose cells are read; the filter's first */
+    size_t *present;                /* their numbers in the plan */
+    size_t nbusy;
+    /* Taken out of `makers` and of `busy`. The cells of the latter stay missing. */
+    struct tsm_idle_fields idle_makers, idle;
     const int64_t *only; /* not NULL: these are the times */
     size_t left;         /* at most so many more rows are given */
     struct tsm_spans spans;
@@ -127,6 +133,8 @@ struct tsm_row_reader *tsm_row_reader_new(const struct tsm_plan *p,
     r->space = tsm_program_space_new();
     r->open = tsm_realloc_array(NULL, p->nfields + 1, sizeof *r->open);
     r->makers = tsm_realloc_array(NULL, p->nfields + 1, sizeof(struct tsm_series_field *));
+    r->busy = tsm_realloc_array(NULL, p->nfields + 1, sizeof(struct tsm_series_field *));
+    r->present = tsm_realloc_array(NULL, p->nfields + 1, sizeof *r->present);
     r->is_open = tsm_calloc(p->nfields + 1, sizeof *r->is_open);
     r->vecs = tsm_calloc(p->nfields + p->ntags + 1, sizeof *r->vecs);
     for (size_t f = 0; f < p->nfields; f++)
@@ -154,6 +162,10 @@ void tsm_row_reader_free(struct tsm_row_reader *r)
     tsm_free(r->filters);
     tsm_free(r->open);
     tsm_free(r->makers);
+    tsm_free(r->busy);
+    tsm_free(r->present);
+    tsm_free(r->idle_makers.heap);
+    tsm_free(r->idle.heap);
     tsm_free(r->is_open);
     tsm_free(r->vecs);
     tsm_free(r->t[0]);
@@ -195,7 +207,7 @@ static void close_fields(struct tsm_row_reader *r)
         r->is_open[f->field] = false;
         r->vecs[f->field] = tsm_missing_cells(f->type);
     }
-    r->nopen = r->ntested = r->nmakers = 0;
+    r->nopen = r->ntested = r->nmakers = r->nbusy = r->idle_makers.n = r->idle.n = 0;
 }
 
 static void open_field(struct tsm_row_reader *r, size_t field, bool makes_rows)
@@ -208,6 +220,7 @@ static void open_field(struct tsm_row_reader *r, size_t field, bool makes_rows)
     if (r->nopen == r->nused)
         r->open[r->nused++] = (struct tsm_series_field){0};
     r->is_open[field] = true;
+    r->busy[r->nbusy++] = &r->open[r->nopen];
     if (makes_rows)
         r->makers[r->nmakers++] = &r->open[r->nopen];
     tsm_series_field_open(&r->open[r->nopen++], r->p, r->unit, r->series, field, range);
@@ -304,11 +317,41 @@ static inline struct times unite(struct times x, struct times y, size_t most, bo
     return (struct times){last ? room + most - n : room, n};
 }
 
-/* The same of the batches that the makers have, up to `end`. They may point into one of these. */
-static struct times unite_makers(struct tsm_row_reader *r, int64_t end, size_t most, bool last)
+/* Adds the first idle maker, if it is due. The times must then end with its batch. */
+static bool wake_maker(struct tsm_row_reader *r, struct times *all, int64_t *end)
+{
+    if (!tsm_idle_fields_due(&r->idle_makers, *end))
+        return false;
+    struct tsm_series_field *f = tsm_idle_fields_take(&r->idle_makers);
+    r->makers[r->nmakers++] = f;
+    if (!f->over && f->cursor.t[f->cursor.n - 1] < *end) {
+        *end = f->cursor.t[f->cursor.n - 1];
+        all->n = tsm_times_before(all->t, all->n, *end + 1);
+    }
+    return true;
+}
+
+/* Sets the makers aside that have no value up to `end`. */
+static void rest_makers(struct tsm_row_reader *r, int64_t end)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < r->nmakers; i++) {
+        const struct tsm_cursor *c = &r->makers[i]->cursor;
+        if (c->pos == c->n || c->t[c->pos] > end)
+            tsm_idle_fields_add(&r->idle_makers, r->makers[i]);
+        else
+            r->makers[kept++] = r->makers[i];
+    }
+    r->nmakers = kept;
+}
+
+/* Unites the batches that the makers have, up to *until. The times may point into one of these. If
+ * they are the first ones, *until shrinks to where they are complete. */
+static struct times unite_makers(struct tsm_row_reader *r, int64_t *until, size_t most, bool last)
 {
     struct times all = {0};
-    for (size_t i = 0, turn = 0; i < r->nmakers; i++) {
+    int64_t end = *until;
+    for (size_t i = 0, turn = 0; i < r->nmakers || wake_maker(r, &all, &end); i++) {
         const struct tsm_cursor *c = &r->makers[i]->cursor;
         if (c->pos == c->n || c->t[c->pos] > end)
             continue;
@@ -331,6 +374,7 @@ static struct times unite_makers(struct tsm_row_reader *r, int64_t end, size_t m
         if (all.n == most && !last)
             end = all.t[most - 1];
     }
+    *until = end;
     return all;
 }
 
@@ -340,6 +384,8 @@ static int seek_makers(struct tsm_row_reader *r, int64_t *end, struct tsm_err *e
     struct tsm_span span = r->spans.items[r->span];
     r->from = r->from < span.tmin ? span.tmin : r->from;
     *end = span.tmax;
+    while (tsm_idle_fields_due(&r->idle_makers, r->from))
+        r->makers[r->nmakers++] = tsm_idle_fields_take(&r->idle_makers);
     for (size_t i = 0; i < r->nmakers; i++) {
         struct tsm_series_field *f = r->makers[i];
         int code = tsm_series_field_seek(f, r->from, err);
@@ -361,7 +407,8 @@ int tsm_row_reader_tail(struct tsm_row_reader *r, size_t n, int64_t *from, struc
     int code = seek_makers(r, &end, err);
     if (code)
         return code;
-    struct times last = unite_makers(r, r->spans.items[r->span].tmax, n + 1, true);
+    end = r->spans.items[r->span].tmax;
+    struct times last = unite_makers(r, &end, n + 1, true);
     if (last.n > n)
         r->from = last.t[0] + 1;
     if (last.n > n || r->span)
@@ -383,8 +430,9 @@ static int next_times(struct tsm_row_reader *r, struct times *next, struct tsm_e
         int code = seek_makers(r, &end, err);
         if (code)
             return code;
-        *next = unite_makers(r, end, most, false);
-        end = next->n == most ? next->t[most - 1] : end;
+        *next = unite_makers(r, &end, most, false);
+        if (r->nopen >= MANY_FIELDS)
+            rest_makers(r, end);
         if (end == r->spans.items[r->span].tmax)
             r->span++;
         else
@@ -399,9 +447,26 @@ static int read_cells(struct tsm_row_reader *r, size_t from, size_t to, struct t
                       struct tsm_err *err)
 {
     int code = TSM_OK;
-    for (struct tsm_series_field *f = r->open + from; f < r->open + to && !code; f++)
-        code = tsm_series_field_cells(f, at, &r->vecs[f->field], err);
+    for (size_t i = from; i < to && !code; i++)
+        code = tsm_series_field_cells(r->busy[i], at, &r->vecs[r->busy[i]->field], err);
     return code;
+}
+
+/* Sets the fields aside that have no value within the batch, and lists the others. */
+static void rest_fields(struct tsm_row_reader *r)
+{
+    const uint8_t *missing = tsm_missing_cells(TSM_NONE).nulls;
+    size_t kept = 0;
+    for (size_t i = 0; i < r->nbusy; i++) {
+        struct tsm_series_field *f = r->busy[i];
+        if (r->nopen >= MANY_FIELDS && i >= r->ntested && r->vecs[f->field].nulls == missing) {
+            tsm_idle_fields_add(&r->idle, f);
+        } else {
+            r->present[kept] = f->field;
+            r->busy[kept++] = f;
+        }
+    }
+    r->nbusy = kept;
 }
 
 /* Chooses the rows that pass, which may be none, and sets the cells of the filter's fields. */
@@ -437,12 +502,17 @@ int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struc
         at = (struct tsm_row_times){next.t, NULL, next.n};
         code = r->filter ? apply_filter(r, &at, err) : TSM_OK;
     }
-    code = code ? code : read_cells(r, r->ntested, r->nopen, at, err);
+    while (!code && tsm_idle_fields_due(&r->idle, at.t[at.chosen ? at.chosen[at.n - 1] : at.n - 1]))
+        r->busy[r->nbusy++] = tsm_idle_fields_take(&r->idle);
+    code = code ? code : read_cells(r, r->ntested, r->nbusy, at, err);
     if (code)
         return code;
+    rest_fields(r);
     for (size_t i = 0; at.chosen && i < at.n; i++)
         r->t[0][i] = at.t[at.chosen[i]];
     r->left -= at.n;
     *batch = (struct tsm_batch){.n = at.n, .t = at.chosen ? r->t[0] : at.t, .columns = r->vecs};
+    batch->present = r->present;
+    batch->npresent = r->nbusy;
     return TSM_OK;
 }

@@ -37,7 +37,7 @@ void tsm_row_reader_only(struct tsm_row_reader *r, const int64_t *times, size_t 
 int tsm_row_reader_tail(struct tsm_row_reader *r, size_t n, int64_t *from, struct tsm_err *err);
 
 /* Gives the next batch; n is 0 at the end, and only then. It is valid until the next call. Its
- * columns are the fields of the plan, then the tags, which are constant. */
+ * columns are the fields of the plan, then the tags, which are constant. It has `present`. */
 int tsm_row_reader_next(struct tsm_row_reader *r, struct tsm_batch *batch, struct tsm_err *err);
 
 /* For programs over such a batch; the context is the plan. */

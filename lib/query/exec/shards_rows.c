@@ -13,7 +13,6 @@
 #include "base/time.h"
 #include "query/exec/row_fill.h"
 #include "query/exec/run.h"
-#include "query/exec/series_field.h"
 #include "query/exec/shards_rows_best.h"
 #include "query/exec/shards_rows_load.h"
 #include "base/banned.h"
@@ -48,6 +47,7 @@ struct raw {
     bool overflow;              /* the wave did not fit into memory */
     struct tsm_best_rows *best; /* NULL: any row may be needed */
     struct tsm_arena times;     /* of the wave's inputs that need only some rows */
+    struct tsm_sparse_batch sparse;
 
     /* What the next operator has got so far. */
     uint32_t group;      /* UINT32_MAX: none yet */
@@ -168,8 +168,6 @@ static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
 {
     size_t size = tsm_value_size(a->vec);
     v->type = a->vec;
-    if (a->type != TSM_DATA_TAG && seg->sparse) /* see scatter_fields() */
-        return;
     if (a->type != TSM_DATA_TAG && is_in_place(k, seg)) {
         const struct tsm_raw_input *in = &seg->inputs[0];
         const struct tsm_raw_column *c = &in->store->columns[a->index];
@@ -193,55 +191,6 @@ static void gather_column(struct raw *k, const struct tsm_raw_segment *seg,
         gather_field(g->origins, piece->n, a->index, size, values, nulls);
     v->v.p = values;
     v->nulls = any_set(nulls, piece->n) ? nulls : NULL;
-}
-
-/* Sets one of the n cells of a column, which gets its memory with its first value. */
-static void set_cell(struct gathered *g, struct tsm_cells *v, size_t n, size_t row,
-                     const void *value)
-{
-    size_t size = tsm_value_size(v->type);
-    if (!v->v.p) {
-        v->v.p = memset(take_bytes(g, n * size), 0, n * size);
-        v->nulls = memset(take_bytes(g, n), 1, n);
-    }
-    memcpy((char *)v->v.p + row * size, value, size);
-    ((uint8_t *)v->nulls)[row] = 0;
-}
-
-static void scatter_row(const struct raw *k, struct gathered *g, struct tsm_cells *columns,
-                        size_t n, size_t to)
-{
-    const struct tsm_raw_store *st = g->origins[to].store;
-    size_t row = g->origins[to].row;
-    if (st->sparse.n) {
-        for (size_t i = st->sparse.first[row]; i < st->sparse.first[row + 1]; i++)
-            set_cell(g, &columns[st->sparse.cells[i].field], n, to, &st->sparse.cells[i].value);
-        return;
-    }
-    for (size_t f = 0; f < k->r->plan->nfields; f++) {
-        struct tsm_raw_column c = st->columns[f];
-        if (k->loader.wanted[f] && !(c.nulls && c.nulls[row]))
-            set_cell(g, &columns[f], n, to,
-                     (const char *)c.values + row * tsm_value_size(columns[f].type));
-    }
-}
-
-/* Sets the fields of n rows of a sparse segment. Those without any value share their cells: a
- * batch of so many columns has fewer rows than TSM_BATCH_ROWS. */
-static void scatter_fields(const struct raw *k, struct gathered *g, struct tsm_cells *columns,
-                           size_t n)
-{
-    struct tsm_cells missing = tsm_missing_cells(TSM_NONE);
-    for (size_t i = 0; i < n; i++)
-        scatter_row(k, g, columns, n, i);
-    for (struct tsm_cells *v = columns; v < columns + k->r->plan->nfields; v++) {
-        if (v->v.p) {
-            v->nulls = any_set(v->nulls, n) ? v->nulls : NULL;
-        } else if (v->type != TSM_NONE) {
-            v->v = missing.v;
-            v->nulls = missing.nulls;
-        }
-    }
 }
 
 static const int64_t *gather_times(struct raw *k, const struct tsm_raw_segment *seg,
@@ -293,6 +242,19 @@ static size_t piece_bytes(const struct raw *k, const struct piece *piece)
     return bytes;
 }
 
+static struct tsm_batch batch_of(struct raw *k, const struct piece *piece, struct gathered *g,
+                                 struct tsm_cells *columns)
+{
+    const struct tsm_raw_segment *seg = &k->segments[piece->segment];
+    struct tsm_batch b = {.n = piece->n, .t = gather_times(k, seg, piece, g), .columns = columns};
+    b.group = &k->r->plan->groups[seg->group];
+    if (k->r->nested)
+        b.series = gather_series(seg, piece, g);
+    else if (k->series_before)
+        gather_origins(k, piece->n, g, columns);
+    return b;
+}
+
 static struct tsm_batch gather_piece(struct raw *k, const struct piece *piece, struct gathered *g)
 {
     const struct tsm_raw_segment *seg = &k->segments[piece->segment];
@@ -307,15 +269,7 @@ static struct tsm_batch gather_piece(struct raw *k, const struct piece *piece, s
         if (a->index != SIZE_MAX)
             gather_column(k, seg, piece, a, g, &columns[before + a->index]);
     }
-    if (seg->sparse)
-        scatter_fields(k, g, columns, piece->n);
-    struct tsm_batch b = {.n = piece->n, .t = gather_times(k, seg, piece, g), .columns = columns};
-    b.group = &k->r->plan->groups[seg->group];
-    if (k->r->nested)
-        b.series = gather_series(seg, piece, g);
-    else if (k->series_before)
-        gather_origins(k, piece->n, g, columns);
-    return b;
+    return batch_of(k, piece, g, columns);
 }
 
 static int gather(void *ctx, size_t number, unsigned thread, void **slot, struct tsm_err *err)
@@ -395,21 +349,25 @@ static int emit_counted(struct raw *k, const struct tsm_raw_segment *seg, size_t
     return code;
 }
 
+static int emit_piece(struct raw *k, const struct piece *piece, const struct tsm_batch *b,
+                      struct tsm_err *err)
+{
+    const struct tsm_raw_segment *seg = &k->segments[piece->segment];
+    if (seg->group != k->group)
+        k->group_rows = 0;
+    k->group = seg->group;
+    k->group_rows += b->n;
+    return k->per_series || k->per_unit ? emit_counted(k, seg, piece->from, b, err)
+                                        : k->next->take(k->next, b, err);
+}
+
 static int emit(void *ctx, size_t number, void *slot, struct tsm_err *err)
 {
     struct emitting *e = ctx;
-    struct raw *k = e->k;
     const struct tsm_batch *b = ((struct gathered *)slot)->batches;
     int code = TSM_OK;
-    for (size_t i = e->tasks[number]; i < e->tasks[number + 1] && !code; i++, b++) {
-        const struct tsm_raw_segment *seg = &k->segments[e->pieces[i].segment];
-        if (seg->group != k->group)
-            k->group_rows = 0;
-        k->group = seg->group;
-        k->group_rows += b->n;
-        code = k->per_series || k->per_unit ? emit_counted(k, seg, e->pieces[i].from, b, err)
-                                            : k->next->take(k->next, b, err);
-    }
+    for (size_t i = e->tasks[number]; i < e->tasks[number + 1] && !code; i++, b++)
+        code = emit_piece(e->k, &e->pieces[i], b, err);
     tsm_free(slot);
     return code;
 }
@@ -418,6 +376,43 @@ static void drop(void *ctx, void *slot)
 {
     (void)ctx;
     tsm_free(slot);
+}
+
+static void scatter_row(struct raw *k, const struct tsm_raw_store *st, size_t row, size_t to)
+{
+    if (st->sparse.n) {
+        tsm_sparse_batch_copy(&k->sparse, to, &st->sparse, row);
+        return;
+    }
+    for (size_t f = 0; f < k->r->plan->nfields; f++) {
+        struct tsm_raw_column c = st->columns[f];
+        size_t size = tsm_value_size(k->sparse.columns[f].type);
+        if (k->loader.wanted[f] && !(c.nulls && c.nulls[row]))
+            tsm_sparse_batch_set(&k->sparse, f, to, (const char *)c.values + row * size);
+    }
+}
+
+/* Sparse pieces share one set of columns, so they are gathered one after the other. */
+static int emit_sparse(struct raw *k, const struct piece *piece, struct tsm_err *err)
+{
+    const struct tsm_raw_segment *seg = &k->segments[piece->segment];
+    const struct tsm_plan *p = k->r->plan;
+    struct tsm_sparse_batch *s = &k->sparse;
+    size_t column = aligned(piece->n * (sizeof(struct tsm_str) + 1)); /* or times and series */
+    tsm_sparse_batch_begin(s, p, k->r->shape, piece->n);
+    struct gathered g = {.origins = tsm_arena_alloc(&s->cells, piece->n * sizeof *g.origins)};
+    g.unused = tsm_arena_alloc(&s->cells, (p->ntags + 1) * column);
+    find_origins(k, seg, piece, g.origins);
+    for (size_t i = 0; i < piece->n; i++)
+        scatter_row(k, g.origins[i].store, g.origins[i].row, i);
+    for (struct tsm_aux a = {.type = TSM_DATA_TAG, .vec = TSM_STRING}; a.index < p->ntags;
+         a.index++)
+        if (s->columns[p->nfields + a.index].type != TSM_NONE)
+            gather_column(k, seg, piece, &a, &g, &s->columns[p->nfields + a.index]);
+    struct tsm_batch b = batch_of(k, piece, &g, s->columns);
+    b.present = s->present;
+    b.npresent = s->npresent;
+    return emit_piece(k, piece, &b, err);
 }
 
 /* ---- waves ----------------------------------------------------------------------------------- */
@@ -431,12 +426,12 @@ static void clear_wave(struct raw *k)
 }
 
 /* Cuts the segments into pieces, and gives a task as many of them as make a batch of full size. */
-static void make_tasks(struct emitting *e)
+static void make_tasks(struct emitting *e, size_t first, size_t end)
 {
     const struct raw *k = e->k;
     size_t naux = k->r->shape->naux, fit = OUT_CELLS / (naux + 1) + OUT_PIECES;
     size_t most = tsm_run_batch_rows(k->r, naux, fit < OUT_ROWS ? fit : OUT_ROWS), rows = most;
-    for (size_t i = 0; i < k->nsegments; i++) {
+    for (size_t i = first; i < end; i++) {
         for (size_t from = 0; from < k->segments[i].total; from += most) {
             size_t left = k->segments[i].total - from, n = left < most ? left : most;
             size_t weight = n + most / OUT_PIECES;
@@ -453,17 +448,19 @@ static void make_tasks(struct emitting *e)
     }
 }
 
-static int emit_wave(struct raw *k, struct tsm_err *err)
+static int emit_segments(struct raw *k, size_t first, size_t end, struct tsm_err *err)
 {
     struct emitting e = {.k = k};
-    make_tasks(&e);
+    make_tasks(&e, first, end);
     struct tsm_parallel p = {.jobs = k->r->jobs,
                              .tasks = e.ntasks,
                              .ctx = &e,
                              .work = gather,
                              .emit = emit,
                              .drop = drop};
-    int code = tsm_parallel_run(&p, err);
+    int code = k->segments[first].sparse ? TSM_OK : tsm_parallel_run(&p, err);
+    for (size_t i = 0; k->segments[first].sparse && i < e.npieces && !code; i++)
+        code = emit_sparse(k, &e.pieces[i], err);
     tsm_free(e.tasks);
     tsm_free(e.pieces);
     return code;
@@ -483,7 +480,12 @@ static int run_wave(struct raw *k, struct tsm_err *err)
         k->overflow = code == TSM_ESTOP;
         return k->overflow ? tsm_memory_error(k->r, err) : code;
     }
-    code = emit_wave(k, err);
+    const struct tsm_raw_segment *all = k->segments;
+    for (size_t i = 0, end = 0; i < k->nsegments && !code; i = end) {
+        while (end < k->nsegments && (all[end].sparse == all[i].sparse || !all[end].total))
+            end++;
+        code = emit_segments(k, i, end, err);
+    }
     tsm_raw_load_release(&load, k->segments, k->nsegments);
     return code;
 }
@@ -627,7 +629,9 @@ static int run_slices_of(struct raw *k, const struct series_list *l, double rows
             tmax = from - 1;
         else
             tmin = to + 1;
-        aim = aim * GROWTH > (double)k->most ? (double)k->most : aim * GROWTH;
+        double weight = (double)k->loader.weight; /* more rows fit if they are sparse */
+        double fit = (double)k->most * (weight > 0 && weight < aim ? aim / weight : 1);
+        aim = aim * GROWTH > fit ? fit : aim * GROWTH;
     }
     return TSM_OK;
 }
@@ -821,6 +825,7 @@ int tsm_shards_rows(struct tsm_run *r, struct tsm_operator *next, struct tsm_err
     tsm_free(k.per_unit);
     tsm_free(k.series_before);
     tsm_free(k.segments);
+    tsm_sparse_batch_release(&k.sparse);
     tsm_best_rows_free(k.best);
     tsm_arena_release(&k.times);
     tsm_scan_free(k.scan);

@@ -139,9 +139,10 @@ static int append_sparse(struct loading *g, struct tsm_raw_store *st, const int6
 static int append_part(struct loading *g, struct tsm_raw_store *st, const struct tsm_batch *b,
                        size_t from, size_t to)
 {
-    struct tsm_sparse_input in = {b->columns, g->l->wanted, g->l->r->plan->nfields, from, to};
+    struct tsm_sparse_input in = {b->columns, g->l->wanted, b->present, b->npresent, from, to};
     bool only_appends = !g->l->most && !g->l->r->c->descending;
-    if (st->sparse.n || (st->n == 0 && only_appends && tsm_sparse_rows_pay(in)))
+    if (st->sparse.n ||
+        (st->n == 0 && only_appends && tsm_sparse_rows_pay(in, g->l->nwanted, g->l->tight)))
         return append_sparse(g, st, b->t, in);
     size_t n = to - from;
     reserve(g, st, st->n + n);
@@ -804,6 +805,10 @@ int tsm_raw_load(struct tsm_raw_loader *l, struct tsm_raw_segment *segments, siz
         code = load_due(&g, from == 0, load, err);
     }
     tsm_free(g.due);
+    l->tight = code == TSM_ESTOP;
+    l->weight = 0;
+    for (size_t i = 0; i < load->nstores && !l->weight; i++)
+        l->weight = load->stores[i]->sparse.n ? atomic_load(&g.rows) : 0;
     g.per = n / ((size_t)l->r->jobs * 64) + 1;
     struct tsm_parallel p = {.jobs = l->r->jobs,
                              .tasks = (n + g.per - 1) / g.per,

@@ -65,6 +65,9 @@ struct tsm_raw_loader { /* kept over all loads of a query */
      * answer; 0: all */
     size_t most;
     bool of_group; /* of each group, too, only `most` rows are needed */
+    /* Of the last load: */
+    bool tight;    /* it did not fit */
+    size_t weight; /* if it had sparse rows, it counted as so many rows of columns; else 0 */
 };
 
 void tsm_raw_loader_init(struct tsm_raw_loader *l, struct tsm_run *r);
