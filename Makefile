@@ -20,7 +20,7 @@
 # Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, DYGRAPHS=FILE: see docs/install.md.
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 
-VERSION = 0.5.0-dev
+VERSION = 0.5.0
 PREFIX ?= /usr/local
 DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc
