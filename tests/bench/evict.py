@@ -52,7 +52,8 @@ def size(directory):
 
 
 def needed(text):
-    """Bytes."""
+    """Bytes. EXPLAIN counts a block for each mention of its field, so only one is left."""
+    text = "SELECT count(x) FROM m" + re.sub(r" WHERE x > \S+", "", text.partition(" FROM m")[2])
     plan = subprocess.check_output([f"{BUILD}/tsm-query", "-d", "data", "-b", "db", "-f", "csv", "EXPLAIN " + text], text=True)
     return sum(int(n) for n in re.findall(r"SIZE OF BLOCKS: (\d+)", plan))
 
@@ -107,7 +108,8 @@ def main():
     os.environ.update(AWS_ACCESS_KEY_ID="plantkey", AWS_SECRET_ACCESS_KEY="plantsecret", AWS_ENDPOINT_URL=f"http://127.0.0.1:{PORT}")
     with tempfile.TemporaryDirectory() as work:
         os.chdir(work)
-        keys = {**os.environ, "MINIO_ROOT_USER": "plantkey", "MINIO_ROOT_PASSWORD": "plantsecret", "MINIO_BROWSER": "off"}
+        keys = {**os.environ, "MINIO_ROOT_USER": "plantkey", "MINIO_ROOT_PASSWORD": "plantsecret", "MINIO_BROWSER": "off",
+                "MINIO_UPDATE": "off"}
         with subprocess.Popen([minio, "server", "--quiet", "--address", f"127.0.0.1:{PORT}", "objects"], env=keys) as server:
             stores = [subprocess.Popen([f"{BUILD}/tsm-raftd", "-q", "--role", "store", "-d", f"s{i}", "--bind", s]) for i, s in enumerate(STORES)]
             try:

@@ -134,7 +134,7 @@ def main():
             size = sum(map(os.path.getsize, files)) / 1e6
             if minio:
                 keys = {**os.environ, "MINIO_ROOT_USER": "plantkey", "MINIO_ROOT_PASSWORD": "plantsecret", "MINIO_BROWSER": "off",
-                        "MINIO_PROMETHEUS_AUTH_TYPE": "public"}
+                        "MINIO_PROMETHEUS_AUTH_TYPE": "public", "MINIO_UPDATE": "off"}
                 processes[0] = subprocess.Popen([minio, "server", "--quiet", "--address", f"127.0.0.1:{PORT}", "objects"], env=keys)
                 bucket(data, files, size)
                 processes[0].kill()
