@@ -17,7 +17,7 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
-from peers import Duck, Victoria  # noqa: E402
+from peers import Duck, Victoria, settle_influxd  # noqa: E402
 from results import (BENCH, BUILD, DEVICES, MEMORY_LIMIT, ROWS, WORK, Results, fresh, megabytes, ratio, say,  # noqa: E402
                      seconds)
 from measure import (Failed, bytes_below, cpu_of, files_below, median_run, peak_memory_of, run, settle)  # noqa: E402
@@ -77,7 +77,7 @@ def ingest_influxd(path, name):
         memory = peak_memory_of(pid)
         early = bytes_below(directory, ".tsm") + bytes_below(directory, ".wal")
         start = time.monotonic()
-        settled = settle(pid, os.path.join(directory, "data"))
+        settled = settle_influxd(server)
         say("   influxd's own compaction: %.0f s%s, %d files" %
             (time.monotonic() - start, "" if settled else ", not finished", len(files_below(directory, ".tsm"))))
         return {"wall": done["seconds"], "cpu": cpu, "memory": memory, "early": early,

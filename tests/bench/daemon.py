@@ -17,7 +17,7 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
-from peers import Victoria  # noqa: E402
+from peers import Victoria, settle_influxd  # noqa: E402
 from raftd import Raftd  # noqa: E402
 from results import BENCH, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, say, seconds  # noqa: E402
 from measure import Failed, cpu_of, peak_memory_of, run, settle  # noqa: E402
@@ -74,7 +74,10 @@ def ingest(name, path, directory):
         before = cpu_of(pid)
         done = load("http://127.0.0.1:%d/write?db=bench" % server.port, path, "--clients", "8", "--batch", "1000")
         figures = {"wall": done["seconds"], "cpu": cpu_of(pid) - before, "memory": peak_memory_of(pid), "writes": done["writes"]}
-        settle(pid, directory, quiet=5, most=300)
+        if name != "influxd":
+            settle(pid, directory, quiet=5, most=300)
+        elif not settle_influxd(server):
+            say("   influxd's compaction has not finished")
         figures["settled_cpu"] = cpu_of(pid) - before
         say("   %s: %s" % (name, json.dumps(figures)))
         return figures

@@ -102,7 +102,8 @@ class Tsmkit(Server):
 
 class Influx(Server):
     def __init__(self, directory):
-        self.server = influxd.Influxd(directory, data='cache-max-memory-size = "8g"')
+        self.server = influxd.Influxd(directory, data='cache-max-memory-size = "8g"',
+                                      coordinator='write-timeout = "600s"')
 
     def compact(self):
         self.server.stop()

@@ -6,11 +6,21 @@ import shutil
 import subprocess
 
 from influxd import Influxd
-from measure import Failed, run
+from measure import Failed, run, settle
 from raftd import Raftd
 from results import BENCH, HERE, say
 
 DUCK_VERSION = "1.5.6-r.1"
+
+
+def settle_influxd(server):
+    """Waits until it has flushed and fully compacted. False if the compaction does not end.
+
+    It is idle before each of the two, for its `cold` and `full`, so silence alone proves nothing.
+    """
+    server.wait_flushed(400)
+    return (server.wait_compacted(400) is None
+            and settle(server.process.pid, server.directory + "/data", quiet=1))
 
 
 class Victoria(Raftd):

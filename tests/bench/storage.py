@@ -20,6 +20,7 @@ sys.path[:0] = [os.path.dirname(os.path.abspath(__file__)),
 sys.dont_write_bytecode = True
 
 import influxd  # noqa: E402
+from peers import settle_influxd  # noqa: E402
 from results import BENCH, BUILD, DEVICES, ROWS, WORK, Results, fresh, megabytes, ratio, say, seconds  # noqa: E402
 from measure import Failed, bytes_below, cpu_of, files_below, median_run, run, settle  # noqa: E402
 
@@ -145,7 +146,8 @@ def late_influxd(path, name):
         pid = server.process.pid
         done = json.loads(run([os.path.join(BENCH, "load"), "http://127.0.0.1:%d/write?db=bench" % server.port, path],
                               timeout=1200).out)
-        settle(pid, os.path.join(directory, "data"))
+        if not settle_influxd(server):
+            say("   influxd's compaction has not finished")
         size = bytes_below(directory, ".tsm")
         result = done["seconds"], cpu_of(pid), written_by(pid) / size, size
     shutil.rmtree(directory, ignore_errors=True)
