@@ -125,7 +125,9 @@ def ask(server, text):
 
 
 def median_ask(server, text, times):
-    ask(server, text)
+    """Like median_run(), it warms up only for several runs."""
+    if times > 1:
+        ask(server, text)
     got = sorted(ask(server, text) for _ in range(times))
     return got[len(got) // 2]
 

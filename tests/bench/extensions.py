@@ -3,7 +3,7 @@
 The data is the house of house.c, compacted. A figure is the median CPU time of tsm-query over
 RUNS runs, in which the two sides of a comparison take turns.
 
-DAYS: 1826 unless given."""
+DAYS: 1826 unless given. RUNS: 9 unless given."""
 
 import os
 import statistics
@@ -13,7 +13,7 @@ import tempfile
 
 BUILD = os.path.abspath(os.environ["BUILD"])
 DAYS = int(os.environ.get("DAYS", "1826"))
-RUNS = 9
+RUNS = int(os.environ.get("RUNS", "9"))
 END = f"'2020-01-01' + {DAYS}d"
 ALL = f"time >= '2020-01-01' AND time < {END}"
 LAST_DAY = f"time >= {END} - 1d AND time < {END}"

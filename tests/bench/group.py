@@ -3,6 +3,7 @@ when the leader dies or freezes, a member that was away, new members, a backup.
 
 Called by run.sh. Environment: BUILD; DEVICES, ROWS (per device), KEEP=1; PARTS (default: all but versions: "ingest pauses absence join
 backup"); OLD: another tsm-raftd, for the part versions; JOIN_MB: files that new members get.
+TROUBLES: how often the leader gets each signal (default 3).
 """
 
 import base64
@@ -28,7 +29,7 @@ from testbed import leader_of, start_group  # noqa: E402
 
 Raftd.patience = 600  # new members get all files
 WRITERS = 8
-TROUBLES = 3  # of each kind
+TROUBLES = int(os.environ.get("TROUBLES", "3"))  # of each kind
 PAIRS = 5  # runs of two versions, one after the other
 
 

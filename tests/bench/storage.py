@@ -3,6 +3,7 @@ while a compaction runs; influxd beside it.
 
 Called by run.sh. Environment: BUILD; DEVICES, ROWS (per device); SECTIONS (names of the functions below without measure_);
 INFLUX=0 leaves the peer out; KEEP=1 leaves the data. Only a failure of our own tools, or a wrong answer, fails the run.
+Sizes of single sections: INDEXED (numbers of series), LIVE_SECONDS, MANY (series).
 """
 
 import hashlib
@@ -74,7 +75,8 @@ def tsm_files(directory):
 def measure_index(results, wrong):
     results.table("Series index", ["series, kind", "bytes per series", "insert ns", "find ns", "find nothing ns",
                                    "prefix scan ms"])
-    out = run([os.path.join(BENCH, "series_index"), "10000", "1000000", "10000000"]).out.decode()
+    sizes = os.environ.get("INDEXED", "10000 1000000 10000000").split()
+    out = run([os.path.join(BENCH, "series_index"), *sizes]).out.decode()
     for line in out.strip().split("\n")[2:]:
         cells = [c.strip() for c in line.strip("|").split("|")]
         results.row(cells[0] + ", " + cells[1], cells[2:])

@@ -5,6 +5,7 @@ mapped files. influxd is started anew for each query, and its start does not cou
 
 BESIDE: a second folder of programs. They get 4G, and must give the same answers.
 ALL=1: influxd gets all queries, not only the first five. It takes most of the time.
+INFLUX=0: it gets none.
 DAYS: 1826 unless given."""
 
 import os
@@ -22,6 +23,7 @@ from measure import cpu_of, watch  # noqa: E402
 BUILD = os.path.abspath(os.environ["BUILD"])
 BESIDE = os.environ.get("BESIDE")
 DAYS = int(os.environ.get("DAYS", "1826"))
+INFLUX = os.environ.get("INFLUX") != "0"
 BY_DAY = f"WHERE time >= '2020-01-01' AND time < '2020-01-01' + {DAYS}d GROUP BY time(1d)"
 QUERIES = [  # before and after BY_DAY
     ("mean(value) FROM power", ""),
@@ -73,7 +75,8 @@ def measure(directory):
     for number, (head, tail) in enumerate(QUERIES):
         text = f"SELECT {head} {BY_DAY}{tail}"
         answer, cells = by_program(BUILD, "64M", directory, text)
-        cells += by_influxd(directory, text) if number < 5 or os.environ.get("ALL") else ["", ""]
+        asked = INFLUX and (number < 5 or os.environ.get("ALL"))
+        cells += by_influxd(directory, text) if asked else ["", ""]
         if BESIDE:
             other, more = by_program(BESIDE, "4G", directory, text)
             if other != answer:
