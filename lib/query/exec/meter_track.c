@@ -93,13 +93,10 @@ static bool end_with_node(void *track, const struct tsm_expr *e)
     return true;
 }
 
-/* Makes the cell of a time in the range the current one. */
-static int enter(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
-                 struct tsm_err *err)
+static int change_cell(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
+                       struct tsm_err *err)
 {
     const struct tsm_compiled *c = w->r->c;
-    if (t >= k->from && t < k->to)
-        return TSM_OK;
     struct tsm_window window = tsm_window_at(c, t);
     k->from = t;
     k->to = window.end <= t ? t + 1 : window.end > c->tmax ? c->tmax + 1 : window.end;
@@ -113,6 +110,13 @@ static int enter(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t 
                        : TSM_OK;
     k->current = !code && counts ? cell_of(c, k, window.start, t) : SIZE_MAX;
     return code ? code : check(w, k, err);
+}
+
+/* Makes the cell of a time in the range the current one. */
+static inline int enter(struct tsm_meter_worker *w, struct tsm_meter_track *k, int64_t t,
+                        struct tsm_err *err)
+{
+    return t >= k->from && t < k->to ? TSM_OK : change_cell(w, k, t, err);
 }
 
 /* ---- increase() ------------------------------------------------------------------------------ */
