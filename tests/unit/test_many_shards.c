@@ -363,6 +363,15 @@ static void only_shards_that_matter_are_asked(void **state)
     assert_int_equal(compare("SELECT sum(v) FROM (SELECT v FROM m)"), WEEKS);
 }
 
+static void whole_aggregates_use_outlines_but_make_none(void **state)
+{
+    (void)state;
+    write_house(5);
+    assert_int_equal(compare("SELECT sum(v) FROM gone"), WEEKS);
+    assert_int_equal(compare("SELECT last(v) FROM gone"), 1);
+    assert_int_equal(compare("SELECT sum(v) FROM gone"), 6);
+}
+
 static void large_shards_are_outlined_when_they_are_asked_again(void **state)
 {
     (void)state;
@@ -443,6 +452,7 @@ int main(void)
         TEST(shards_may_overlap),
         TEST(a_group_sees_only_its_share),
         TEST(only_shards_that_matter_are_asked),
+        TEST(whole_aggregates_use_outlines_but_make_none),
         TEST(large_shards_are_outlined_when_they_are_asked_again),
         TEST(deleted_values_do_not_count_as_rows),
         TEST(changes_by_others_show_in_skipped_shards),

@@ -9,6 +9,7 @@
 #include "base/map.h"
 #include "base/sort.h"
 #include "format/tag_list.h"
+#include "influxql/extension.h"
 #include "query/plan/unit_cache.h"
 #include "base/banned.h"
 
@@ -296,14 +297,29 @@ static int add_matching(struct tsm_plan *p, struct tsm_shard_index *x, unsigned 
     return code;
 }
 
+static bool find_end(void *found, const struct tsm_expr *e)
+{
+    *(bool *)found |= tsm_expr_is_call(e, "first") || tsm_expr_is_call(e, "last");
+    return true;
+}
+
+/* An aggregate of a whole measurement reads all its shards, so new outlines would only cost. */
+static uint64_t outline_budget(const struct tsm_compiled *c)
+{
+    bool skips = !c->ncalls || c->condition || c->stmt->nsources > 1 || c->stmt->sources->regex;
+    for (size_t i = 0; i < c->nfields && !skips; i++)
+        tsm_expr_walk(c->fields[i].expr, find_end, &skips);
+    return skips ? TSM_OUTLINE_BUDGET : 0;
+}
+
 /* Neighbouring sources with the same shards share an index. */
-static struct tsm_shard_index *index_of(struct tsm_plan *p, size_t source,
-                                        struct tsm_shard *const *shards, size_t n)
+static struct tsm_shard_index *index_of(struct tsm_plan *p, const struct tsm_compiled *c,
+                                        size_t source, struct tsm_shard *const *shards, size_t n)
 {
     struct tsm_shard_index *x = source ? p->indexes[source - 1] : NULL;
     if (!x || x->n != n || (n && x->shards[0] != shards[0])) {
         x = tsm_arena_alloc(&p->arena, sizeof *x);
-        tsm_shard_index_init(x, shards, n);
+        tsm_shard_index_init(x, shards, n, outline_budget(c));
     }
     return p->indexes[source] = x;
 }
@@ -350,7 +366,7 @@ int tsm_plan_open(struct tsm_plan *p, struct tsm_query_ctx *q, const struct tsm_
             code = tsm_query_ctx_shards(q, db, rp, c->shard_tmin, c->shard_tmax, &shards, &n, err);
         if (code)
             return code;
-        struct tsm_shard_index *x = index_of(p, i, shards, n);
+        struct tsm_shard_index *x = index_of(p, c, i, shards, n);
         if (s->regex) {
             p->regex_source = true;
             code = add_matching(p, x, (unsigned)i, s->regex->u.regex.re, err);

@@ -41,11 +41,10 @@ static struct tsm_shard_kind outline_shard(const struct tsm_shard_index *x, size
     return k;
 }
 
-static void find_kinds(struct tsm_shard_index *x)
+static void find_kinds(struct tsm_shard_index *x, uint64_t budget)
 {
     struct tsm_digest_set seen = {0};
     size_t *kind_of_digest = tsm_calloc(x->n + 1, sizeof *kind_of_digest);
-    uint64_t budget = TSM_OUTLINE_BUDGET;
     x->nkinds = 0;
     for (size_t i = x->n; i-- > 0;) {
         struct tsm_shard_kind k = outline_shard(x, i, &budget);
@@ -62,7 +61,8 @@ static void find_kinds(struct tsm_shard_index *x)
     tsm_digest_set_release(&seen);
 }
 
-void tsm_shard_index_init(struct tsm_shard_index *x, struct tsm_shard *const *shards, size_t n)
+void tsm_shard_index_init(struct tsm_shard_index *x, struct tsm_shard *const *shards, size_t n,
+                          uint64_t budget)
 {
     *x = (struct tsm_shard_index){.shards = tsm_calloc(2 * n + 1, sizeof(struct tsm_shard *)),
                                   .n = n,
@@ -70,7 +70,7 @@ void tsm_shard_index_init(struct tsm_shard_index *x, struct tsm_shard *const *sh
                                   .kind_of = tsm_calloc(n + 1, sizeof *x->kind_of)};
     for (size_t i = 0; i < n; i++)
         x->shards[i] = shards[i];
-    find_kinds(x);
+    find_kinds(x, budget);
 }
 
 void tsm_shard_index_release(struct tsm_shard_index *x)
@@ -100,7 +100,7 @@ void tsm_shard_index_cover(struct tsm_shard_index *x, struct tsm_str name)
 {
     struct tsm_digest_set seen = {0};
     if (++x->covered == MANY_MEASUREMENTS && x->n && !x->shards[0]->table)
-        find_kinds(x);
+        find_kinds(x, TSM_OUTLINE_BUDGET);
     x->cover = x->shards + 2 * x->n; /* the second half of the array, filled from its end */
     x->ncover = 0;
     for (struct tsm_shard_kind *k = x->kinds; k < x->kinds + x->nkinds; k++) {

@@ -22,8 +22,9 @@ struct tsm_shard_index {
     size_t covered;  /* measurements so far */
 };
 
-/* Copies the array. The shards must outlive x. */
-void tsm_shard_index_init(struct tsm_shard_index *x, struct tsm_shard *const *shards, size_t n);
+/* Copies the array. The shards must outlive x. budget: the keys it may read for new outlines. */
+void tsm_shard_index_init(struct tsm_shard_index *x, struct tsm_shard *const *shards, size_t n,
+                          uint64_t budget);
 void tsm_shard_index_release(struct tsm_shard_index *x); /* it may be zeroed, and is left so */
 
 /* As tsm_measurement_names(), for all shards. */
