@@ -8,9 +8,10 @@
 #include "base/parallel.h"
 #include "edit/lines.h"
 #include "format/line_fit.h"
+#include "query/expr/heap.h"
 #include "base/banned.h"
 
-enum { LONG_LINE = 64 << 10, TASK_VALUES = 8 << 10, SAMPLE_LINES = 3 };
+enum { LONG_LINE = 64 << 10, TASK_VALUES = 8 << 10, SAMPLE_LINES = 3, VISITS_A_VALUE = 16 };
 
 void tsm_edit_chunk_release(struct tsm_edit_chunk *c)
 {
@@ -162,7 +163,16 @@ struct printer {
     size_t n, cap;
     struct tsm_buf names;
     size_t longest; /* a line of so many bytes gets no more fields */
+    size_t visits;  /* of cursors that lines may still make; then the cursors become a heap */
 };
+
+static bool is_earlier(const void *unused, const struct cursor *a, const struct cursor *b)
+{
+    (void)unused;
+    return a->time != b->time ? a->time < b->time : a->name < b->name;
+}
+
+TSM_HEAP(cursor_heap, struct cursor, const void *, is_earlier)
 
 static void advance(struct cursor *k, size_t at, uint8_t mark)
 {
@@ -176,7 +186,7 @@ static void advance(struct cursor *k, size_t at, uint8_t mark)
 static int64_t begin_series(struct printer *p, const struct tsm_edit_series *s)
 {
     int64_t first = INT64_MAX;
-    p->n = p->names.len = 0;
+    p->n = p->names.len = p->visits = 0;
     p->longest = LONG_LINE;
     for (const struct tsm_edit_column *column = s->first; column; column = column->next) {
         struct cursor k = {.run = &column->side[p->l->side], .name = p->names.len};
@@ -188,6 +198,7 @@ static int64_t begin_series(struct printer *p, const struct tsm_edit_series *s)
         k.width = p->names.len - k.name;
         TSM_GROW(p->cursors, p->n + 1, p->cap);
         p->cursors[p->n++] = k;
+        p->visits += VISITS_A_VALUE * k.run->n;
         first = k.time < first ? k.time : first;
         if (!tsm_line_is_plain(s->key, column->field))
             p->longest = 1; /* as check_run() has tried it */
@@ -195,22 +206,45 @@ static int64_t begin_series(struct printer *p, const struct tsm_edit_series *s)
     return first;
 }
 
+/* Prints the cursor's value if it belongs to the line, whose fields begin at `start`. */
+static inline bool print_field(struct printer *p, struct cursor *k, int64_t time, size_t start)
+{
+    struct tsm_buf *out = &p->out;
+    if (k->time != time || out->len - start >= p->longest)
+        return false;
+    tsm_buf_byte(out, out->len > start ? ',' : ' ');
+    tsm_buf_add(out, p->names.data + k->name, k->width);
+    tsm_line_value(out, k->run->type, tsm_edit_value(k->run, k->at));
+    advance(k, k->at + 1, p->l->mark);
+    return true;
+}
+
+/* Returns the time of the next line. A heap only pays if lines have few of the fields. */
+static int64_t print_fields(struct printer *p, int64_t time)
+{
+    size_t start = p->out.len;
+    if (p->visits < p->n) {
+        while (print_field(p, p->cursors, time, start))
+            cursor_heap_down(NULL, p->cursors, 0, p->n);
+        return p->cursors->time;
+    }
+    int64_t next = INT64_MAX;
+    for (struct cursor *k = p->cursors; k < p->cursors + p->n; k++) {
+        print_field(p, k, time, start);
+        next = k->time < next ? k->time : next;
+    }
+    p->visits -= p->n;
+    if (p->visits < p->n)
+        cursor_heap_init(NULL, p->cursors, p->n);
+    return next;
+}
+
 /* Returns the time of the next line. */
 static int64_t print_line(struct printer *p, struct tsm_str key, int64_t time)
 {
     struct tsm_buf *out = &p->out;
-    int64_t next = INT64_MAX;
     tsm_line_begin(out, key);
-    size_t start = out->len;
-    for (struct cursor *k = p->cursors; k < p->cursors + p->n; k++) {
-        if (k->time == time && out->len - start < p->longest) {
-            tsm_buf_byte(out, out->len > start ? ',' : ' ');
-            tsm_buf_add(out, p->names.data + k->name, k->width);
-            tsm_line_value(out, k->run->type, tsm_edit_value(k->run, k->at));
-            advance(k, k->at + 1, p->l->mark);
-        }
-        next = k->time < next ? k->time : next;
-    }
+    int64_t next = print_fields(p, time);
     tsm_buf_byte(out, ' ');
     char *digits = (char *)tsm_buf_room(out, TSM_NUM_MAX);
     out->len += tsm_format_int(digits, time);

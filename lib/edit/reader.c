@@ -185,6 +185,7 @@ struct scanner {
     const struct tsm_series_head *head; /* NULL: the series is not wanted */
     int64_t last;                       /* the time of its last row */
     struct tsm_buf key, times, values;
+    struct tsm_buf begun; /* the key of the last head, if a line can name it */
 };
 
 static int on_series(struct tsm_sink *sink, const struct tsm_series_head *head, struct tsm_err *err)
@@ -194,6 +195,13 @@ static int on_series(struct tsm_sink *sink, const struct tsm_series_head *head, 
     int wanted = tsm_str_eq(head->name, s->part->measurement);
     tsm_buf_reset(&s->key);
     bool named = tsm_line_make_usual_key(&s->key, &names) || tsm_line_make_key(&s->key, &names);
+    if (wanted && named && tsm_str_eq(tsm_buf_view(&s->key), tsm_buf_view(&s->begun))) {
+        s->head = s->head ? head : NULL; /* the series goes on with other columns */
+        return TSM_OK;
+    }
+    tsm_buf_reset(&s->begun);
+    if (wanted && named)
+        tsm_buf_str(&s->begun, tsm_buf_view(&s->key));
     if (wanted && s->scan->series)
         wanted = s->scan->series(s->scan->ctx, &names, named ? tsm_buf_view(&s->key) : TSM_STR(""),
                                  err);
@@ -236,7 +244,7 @@ static int on_rows(struct tsm_sink *sink, const struct tsm_rows *rows, struct ts
                                tsm_buf_cstr(&s->key), (long long)times[row]);
     for (size_t i = 1; i < s->head->ncolumns; i++) {
         struct tsm_edit_values v = {s->head->columns[i].name, times, rows->columns[i], rows->n};
-        if (v.cells.type >= TSM_TYPES ||
+        if (v.cells.type >= TSM_TYPES || (v.cells.nulls && !memchr(v.cells.nulls, 0, v.n)) ||
             (p->nfields && tsm_names_find(p->fields, p->nfields, v.field) == SIZE_MAX))
             continue;
         if (v.cells.nulls)
@@ -255,6 +263,7 @@ int tsm_edit_scan(struct tsm_edit_reader *r, struct tsm_copier_part part,
     part.database = r->database;
     int rc = tsm_copier_read(&r->copier, &part, &s.sink, err);
     tsm_buf_release(&s.key);
+    tsm_buf_release(&s.begun);
     tsm_buf_release(&s.times);
     tsm_buf_release(&s.values);
     return rc;

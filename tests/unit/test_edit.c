@@ -16,6 +16,7 @@
 #include "edit/cast.h"
 #include "edit/edit.h"
 #include "edit/lines.h"
+#include "edit/reader.h"
 #include "query/context/row_reader.h"
 #include "query/query.h"
 #include "temp_dir.h"
@@ -546,6 +547,80 @@ static void a_conversion_is_exact_or_invalid(void **state)
     }
 }
 
+/* ---- sparse rows ----------------------------------------------------------------------------- */
+
+enum { WIDTH = 2000, SPARSE_ROWS = 2 * WIDTH };
+
+static void count_cells(void *cells, const struct tsm_series_head *h, const struct tsm_cells *c,
+                        size_t row)
+{
+    (void)c, (void)row;
+    *(size_t *)cells += h->ncolumns;
+}
+
+struct found {
+    size_t series, values;
+};
+
+static int want_second(void *found, const struct tsm_series *s, struct tsm_str key,
+                       struct tsm_err *err)
+{
+    (void)s, (void)key, (void)err;
+    return ++((struct found *)found)->series == 2;
+}
+
+static void count_values(void *found, const struct tsm_edit_values *v)
+{
+    ((struct found *)found)->values += v->n;
+}
+
+static struct tsm_buf sparse_lines(void)
+{
+    struct tsm_buf lines = {0};
+    for (int i = 0; i < 2 * SPARSE_ROWS; i++)
+        tsm_buf_printf(&lines, "s,h=%d c=\"%d\",f%d=%di %d\n", i / SPARSE_ROWS, i, i * 7 % WIDTH, i,
+                       i);
+    return lines;
+}
+
+static void sparse_rows_are_read_without_empty_columns(void **state)
+{
+    struct tsm_buf lines = sparse_lines();
+    struct tsm_edit_reader reader;
+    struct found found = {0};
+    size_t cells = 0;
+    const struct tsm_copier_part part = {
+        .rp = TSM_STR("autogen"), .measurement = TSM_STR("s"), .to = TSM_SEC};
+    (void)state;
+    begin();
+    MUST(w.real.write(w.real.ctx, part.rp, tsm_buf_view(&lines), &err));
+    MUST(tsm_edit_reader_open(&reader, &w.real, "db", NULL, &err));
+    MUST(tsm_edit_ask(&reader, TSM_STR("SELECT *::field FROM s GROUP BY *"), count_cells, &cells,
+                      &err));
+    assert_in_range(cells / 2 / SPARSE_ROWS, 3, WIDTH / 10);
+    MUST(tsm_edit_scan(&reader, part, &(struct tsm_edit_scan){want_second, count_values, &found},
+                       &err));
+    assert_int_equal(found.series, 2);
+    assert_int_equal(found.values, 2 * SPARSE_ROWS);
+    tsm_edit_reader_release(&reader);
+    tsm_buf_release(&lines);
+    end();
+}
+
+static void sparse_rows_are_printed_in_order(void **state)
+{
+    struct tsm_buf lines = sparse_lines(), printed = {0};
+    struct tsm_edit_chunk chunk = {0};
+    (void)state;
+    MUST(tsm_edit_chunk_parse(&chunk, tsm_buf_view(&lines), 1, &err));
+    MUST(tsm_edit_chunk_print(&chunk, (struct tsm_edit_lines){TSM_BEFORE, 0, 1, NULL}, &printed,
+                              &err));
+    assert_true(tsm_str_eq(tsm_buf_view(&printed), tsm_buf_view(&lines)));
+    tsm_edit_chunk_release(&chunk);
+    tsm_buf_release(&lines);
+    tsm_buf_release(&printed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -558,6 +633,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_undo_keeps_newer_values, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(a_value_stays_if_its_copy_is_gone, make_temp, remove_temp),
         cmocka_unit_test_setup_teardown(a_delete_holds, make_temp, remove_temp),
+        cmocka_unit_test_setup_teardown(sparse_rows_are_read_without_empty_columns, make_temp,
+                                        remove_temp),
+        cmocka_unit_test(sparse_rows_are_printed_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,6 +32,8 @@ struct tsm_query_options {
     bool list_items;
     /* For the plan of a delete: SHOW FIELD KEYS also lists those of meta/used_fields.h. */
     bool used_fields;
+    /* A series of the answer may come in several parts, which leave out their empty columns. */
+    bool omit_empty_columns;
     /* For another machine that asks several groups of a cluster: the number of this one. Only what
      * belongs to it is read. 0: all is. */
     uint64_t group;

@@ -305,12 +305,13 @@ static size_t run_end(const struct tsm_batch *b, size_t i)
     return end;
 }
 
-/* INTO needs no empty columns. They can be left out if each column is a tag or another field. */
+/* Empty columns can be left out if each column is a tag or another field. */
 static void map_columns(struct project *k)
 {
     struct tsm_run *r = k->r;
     const struct tsm_shape *s = r->shape;
-    if (!r->c->stmt->target || r->nested || r->c->result || k->fills || k->nlimits)
+    bool allowed = r->c->stmt->target || r->q->opt->omit_empty_columns;
+    if (!allowed || r->nested || r->c->result || k->fills || k->nlimits)
         return;
     size_t *column_of = tsm_arena_calloc(&r->arena, (r->plan->nfields + 1) * sizeof *column_of);
     k->tag_columns = tsm_arena_alloc(&r->arena, s->ncolumns * sizeof *k->tag_columns);
