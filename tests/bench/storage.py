@@ -55,9 +55,13 @@ def compact(directory, *options):
 
 
 def digest(directory):
-    """Of all points, series by series: the same for equal content, whatever the files."""
+    """The same for equal content, whatever the files and the order in which shards were made."""
+    return sorted(map(shard_digest, {os.path.dirname(path) for path, _ in tsm_files(directory)}))
+
+
+def shard_digest(shard):
     h = hashlib.sha256()
-    with subprocess.Popen([tool("tsm-inspect"), "export", "-q", "-d", directory, "-b", "bench"], stdout=subprocess.PIPE,
+    with subprocess.Popen([tool("tsm-inspect"), "export", "-q", shard], stdout=subprocess.PIPE,
                           stdin=subprocess.DEVNULL) as process:
         for chunk in iter(lambda: process.stdout.read(1 << 20), b""):
             h.update(chunk)
@@ -261,7 +265,8 @@ def measure_live(results, wrong):
     data = os.path.join(WORK, "live.lp")
     generate(data, "--step", str(STEP), "--order", "time", "--late", "20", rows=max(1, ROWS // 4))
     source = fresh("live-source")
-    ingest(data, source, "--memory", "64M")
+    if not ingest(data, source, "--memory", "64M")[1]["late"]:
+        raise Failed("the rows fit into memory, so there is nothing to compact: raise DEVICES")
     results.table("A live pipe of %d batches of 1,000 rows per second, each fsynced before the next" % LIVE_RATE,
                   ["", "p50 ms", "p99 ms", "p99.9 ms", "batches", "compactions beside"])
 
