@@ -21,6 +21,7 @@
 #include "base/bytes.h"
 #include "format/wal.h"
 #include "sys/litter.h"
+#include "sys/unshare.h"
 #include "base/banned.h"
 
 enum {
@@ -114,8 +115,10 @@ static int open_done(struct tsm_backlog *b, struct tsm_err *err)
 {
     char *path = path_of_done(b);
     bool found = false, empty = true;
-    b->done_fd = tsm_fs_open_data(b->opt.fs, path, O_RDWR | O_CREAT);
-    int rc = b->done_fd < 0 ? tsm_err_sys(err, -b->done_fd, "open %s", path) : TSM_OK;
+    int rc = tsm_fs_unshare(b->opt.fs, path, err);
+    b->done_fd = rc == TSM_OK ? tsm_fs_open_data(b->opt.fs, path, O_RDWR | O_CREAT) : -1;
+    if (rc == TSM_OK && b->done_fd < 0)
+        rc = tsm_err_sys(err, -b->done_fd, "open %s", path);
     for (unsigned slot = 0; slot < 2 && rc == TSM_OK; slot++) {
         ssize_t n = read_done(b, slot, &found);
         rc = n < 0 ? tsm_err_sys(err, (int)-n, "read %s", path) : TSM_OK;

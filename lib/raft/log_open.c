@@ -12,6 +12,7 @@
 #include "base/alloc.h"
 #include "base/sort.h"
 #include "raft/log_impl.h"
+#include "sys/unshare.h"
 #include "base/banned.h"
 
 /* ---- making ---- */
@@ -328,6 +329,10 @@ int tsm_raft_log_resume(struct tsm_raft_log *l, struct tsm_err *err)
     int rc = s && s->last >= s->first && s->last > durable
                  ? tsm_raft_segment_renew(s, durable + 1, &l->scratch, err)
                  : TSM_OK;
+    char *path = tsm_raft_path(l->dir, "mark");
+    if (rc == TSM_OK)
+        rc = tsm_fs_unshare(l->fs, path, err);
+    tsm_free(path);
     if (rc != TSM_OK)
         return rc;
     int fd = tsm_raft_mark_open(l->fs, l->dir);

@@ -527,3 +527,30 @@ counts() {
     tsm-inspect repair --from saved data
     counts "$port" 2000
 }
+
+@test "changes in a copy by hard links leave the original whole" {
+    two_files
+    for copy in loaded compacted deleted; do cp -al data $copy; done
+    points 2000 | tsm-ingest -q -d loaded -b db --precision s
+    tsm-compact -q -d compacted --cold 0
+    tsm-query -d deleted -b db 'DELETE FROM m WHERE time < 1500s'
+    whole 2000
+    for copy in loaded:3000 compacted:2000 deleted:500; do
+        rm -r data
+        mv "${copy%:*}" data
+        whole "${copy#*:}"
+    done
+}
+
+@test "a daemon starts on the original after it has run on a copy by hard links" {
+    from=0
+    for dir in data copy data; do
+        [ $dir = data ] || cp -al data copy
+        cluster_node $dir "$http"
+        from=$((from + 1000))
+        points $from | tsm-ingest -q -d $dir -b db --precision s
+        kill "${pids[-1]}"
+        wait "${pids[-1]}"
+    done
+    whole 2000
+}

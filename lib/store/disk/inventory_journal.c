@@ -18,6 +18,7 @@
 #include "base/num.h"
 #include "base/time.h"
 #include "store/disk/data_dir.h"
+#include "sys/unshare.h"
 #include "base/banned.h"
 
 enum { CHECKSUM = 16, JOURNAL_MOST = INT32_MAX };
@@ -156,6 +157,9 @@ static int write_line(struct tsm_inventory *v, const char *reason, struct tsm_st
 {
     const struct tsm_fs *fs = v->fs;
     struct tsm_buf line = {0};
+    int rc = tsm_fs_unshare(fs, v->path, err);
+    if (rc != TSM_OK)
+        return rc;
     int fd = tsm_fs_open_data(fs, v->path, O_WRONLY | O_APPEND | flags), e = 0;
     if (fd < 0)
         return tsm_err_sys(err, -fd, "open %s", v->path);
