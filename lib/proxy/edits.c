@@ -77,7 +77,7 @@ static int watch_in(struct step *s, uint64_t group, struct tsm_buf *token, struc
         if (p && p->move)
             return tsm_err_set(err, TSM_EBUSY, "%.*s is moving to another group: finish that first",
                                (int)p->measurement.n, p->measurement.p);
-        owns |= p && tsm_placement_has(p, group);
+        owns |= p ? tsm_placement_has(p, group) : s->meta->map.ngroups == 1;
         concerned |= !p;
     }
     s->bars = owns ? s->e->claim.bars : TSM_BARS_NOTHING;

@@ -164,7 +164,8 @@ static bool has_match(const struct tsm_database *db, const struct tsm_source *fr
     return false;
 }
 
-/* Whether a group may have something of these sources, or of what their subqueries read. */
+/* Whether a group may have something of these sources, or of what their subqueries read. The nodes
+ * of an only group store a new measurement before the map has it. */
 static bool has_source(const struct scope *s, const struct tsm_source *list, size_t n,
                        struct tsm_str database, uint64_t group)
 {
@@ -173,7 +174,7 @@ static bool has_source(const struct scope *s, const struct tsm_source *list, siz
         const struct tsm_database *db = tsm_meta_database(
             s->meta, list[i].database.n ? list[i].database : database);
         if (inner ? has_source(s, inner->sources, inner->nsources, database, group)
-                  : db && has_match(db, &list[i], group))
+                  : db && (s->meta->map.ngroups == 1 || has_match(db, &list[i], group)))
             return true;
     }
     return false;
@@ -636,7 +637,7 @@ int tsm_scope_delete(const struct tsm_meta *meta, const struct tsm_scope_group *
         return tsm_err_set(err, TSM_EMOVED, "a measurement is moving to another group");
     int rc = tsm_change_check_groups(c, &meta->map, 0, err);
     for (size_t i = 0; i < n && rc == TSM_OK; i++)
-        if (tsm_scope_may_lose(db, st, groups[i].number))
+        if (meta->map.ngroups == 1 || tsm_scope_may_lose(db, st, groups[i].number))
             rc = delete_in(meta, db, &groups[i], st, *c, err);
     return rc;
 }

@@ -40,6 +40,26 @@ figure() {
     curl -s "$(at "$1")/debug/vars" | jq "[.. | .$2? | numbers] | add"
 }
 
+@test "a proxy sees at once what the only group has stored outside the map" {
+    node 0 --map "$(at 0)"
+    ready 0 --groups 1
+    must 0 'CREATE DATABASE x'
+    serve 1 tsm-proxy --cluster "$(at 0)"
+    put 204 0 '' 'a v=1 1'
+    is 1 'SELECT v FROM a' 1
+    put 204 1 consistency=all 'placed v=2 1'
+    put 204 0 '' 'b v=3 1'
+    is 1 'SELECT v FROM /./' '1 3 2'
+    put 204 0 '' 'gone v=4 1'
+    must 1 'DELETE FROM /gone/'
+    is 0 'SELECT v FROM gone' ''
+    put 204 0 '' late{1..4}' v=1 1'
+    node 2 --map "$(at 0)"
+    ready 0 2 --groups 2
+    put 204 2 '' late{1..3}' v=2 2'
+    is 1 'SELECT sum(v) FROM /late/' '3 3 3 1'
+}
+
 @test "writes, queries and deletes at any node are those of the cluster" {
     begin
     put 204 0 '' 'b v=1 1' 'new v=7 1' s,h={1..20}' v=1 1'
