@@ -57,7 +57,7 @@ static int find_first(struct taking *t, struct tsm_err *err)
     if (rc == TSM_ENOTFOUND)
         return tsm_err_set(err, TSM_EUSAGE,
                            "without --map, backup reads the directory of a member on this "
-                           "machine: use -d");
+                           "machine: use -d. With --map, give -H a node, not a proxy");
     if (rc != TSM_OK)
         return rc;
     if (!map->keeper)
