@@ -184,9 +184,11 @@ static int compare(struct step *s, struct tsm_err *err)
     clear_marks(&s->chunk);
     s->due = s->overwritten = s->expired = 0;
     enum tsm_edit_side side = c->in_place || c->tag[TSM_AFTER].n ? TSM_AFTER : TSM_BEFORE;
-    for (; side <= TSM_AFTER && rc == TSM_OK; side++)
-        rc = tsm_edit_match(&s->e->reader, tsm_edit_part(c, side, x->rp, x->first, x->last), &m,
-                            err);
+    for (; side <= TSM_AFTER && rc == TSM_OK; side++) {
+        struct tsm_copier_part part = tsm_edit_part(c, side, x->rp, x->first, x->last);
+        part.condition = s->e->only;
+        rc = tsm_edit_match(&s->e->reader, part, &m, err);
+    }
     for (size_t i = 0; i < s->chunk.fields.n && rc == TSM_OK; i++) {
         struct tsm_edit_column *k = s->chunk.columns[i];
         if (!is_concerned(s, k))

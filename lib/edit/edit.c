@@ -220,9 +220,12 @@ static bool assigns_alike(const struct tsm_editor *e, const struct tsm_edit_argu
     return alike;
 }
 
-/* A database has many addresses, so only its values tell whether a finished edit was made here. */
-static int refuse_results(const struct tsm_editor *e, const char *path, struct tsm_err *err)
+/* A database has many addresses, so only its values tell whether a finished edit was made here,
+ * and in series that the new command selects. */
+static int refuse_results(struct tsm_editor *e, const struct tsm_edit_arguments *r,
+                          const char *path, struct tsm_err *err)
 {
+    struct tsm_edit_command bound = {0};
     struct tsm_edit_result unused = {0};
     struct tsm_editor old = {.store = e->store, .opt = e->opt, .result = &unused};
     int rc = tsm_edit_saved_open(&old.saved, e->opt->fs, path, O_RDONLY, err);
@@ -231,7 +234,11 @@ static int refuse_results(const struct tsm_editor *e, const char *path, struct t
     if (rc == TSM_OK)
         rc = tsm_edit_reader_open(&old.reader, e->store, tsm_edit_saved_get(&old.saved, "database"),
                                   NULL, err);
+    if (rc == TSM_OK && (rc = tsm_edit_command_parse(&bound, r, e->start, err)) == TSM_OK)
+        rc = tsm_edit_reader_bind(&e->reader, &bound, err);
+    old.only = bound.condition;
     rc = finish(&old, rc == TSM_OK ? tsm_edit_find(&old, TSM_AFTER, err) : rc);
+    tsm_edit_command_release(&bound);
     tsm_edit_result_release(&unused);
     if (rc <= 0)
         return rc;
@@ -300,7 +307,7 @@ static int check_others(struct tsm_editor *e, const struct tsm_edit_arguments *r
     if (rc == TSM_OK && !e->opt->file)
         rc = check_folder(e, r, ".", &found, err);
     for (size_t i = 0; i < found.alike.n && !found.own.path.len && rc == TSM_OK; i++)
-        rc = refuse_results(e, found.alike.items[i].s.p, err);
+        rc = refuse_results(e, r, found.alike.items[i].s.p, err);
     if ((rc != TSM_OK || found.own.path.len) && !e->opt->dry_run) {
         int removed = tsm_fs_remove(e->opt->fs, e->saved.path, rc == TSM_OK ? err : NULL);
         rc = rc == TSM_OK ? removed : rc;

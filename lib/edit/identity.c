@@ -101,6 +101,5 @@ uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r)
 bool tsm_edit_assign_alike(const struct tsm_edit_command *a, const struct tsm_edit_command *b)
 {
     return a->expression && hash_operands(a) == hash_operands(b) && a->from <= b->to &&
-           b->from <= a->to &&
-           (!a->tags || !b->tags || hash_expr(a->tags, true) == hash_expr(b->tags, true));
+           b->from <= a->to;
 }

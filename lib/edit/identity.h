@@ -6,7 +6,7 @@
 
 /* The same for all spellings of a request, at any time. 0: it is not valid. */
 uint64_t tsm_edit_identity(const struct tsm_edit_arguments *r);
-/* Whether both make the same assignment, with --where clauses that evidently overlap. */
+/* Whether both make the same assignment, in ranges of time that overlap. */
 bool tsm_edit_assign_alike(const struct tsm_edit_command *a, const struct tsm_edit_command *b);
 
 #endif

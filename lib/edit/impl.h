@@ -13,9 +13,10 @@ struct tsm_editor {
     struct tsm_edit_command command;
     struct tsm_edit_reader reader;
     struct tsm_edit_saved saved;
-    int64_t start; /* of the first run: now() of the command, and the id of its claim */
-    bool alone;    /* nobody else can have changed the database since it was read */
-    bool rejected; /* the database has refused a change for good */
+    struct tsm_str only; /* a condition on tags that limits tsm_edit_find(), or empty */
+    int64_t start;       /* of the first run: now() of the command, and the id of its claim */
+    bool alone;          /* nobody else can have changed the database since it was read */
+    bool rejected;       /* the database has refused a change for good */
 };
 
 /* Older points might expire before they are written. */

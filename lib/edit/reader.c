@@ -336,6 +336,8 @@ int tsm_edit_match(struct tsm_edit_reader *r, struct tsm_copier_part part,
     struct matcher k = {.m = m};
     const struct tsm_edit_scan scan = {match_series, match_values, &k};
     find_wanted(&k, &part);
+    if (part.condition.n)
+        tsm_buf_printf(&k.condition, "(%.*s)", (int)part.condition.n, part.condition.p);
     for (size_t i = 0; k.n && i < k.wanted[0]->names.ntags; i++)
         narrow(&k, k.wanted[0]->names.tags[i].key);
     part.condition = tsm_buf_view(&k.condition);

@@ -237,6 +237,8 @@ killed() {
     TSM_HOST='' run -1 tsm-edit -d dir0 "${edit[@]}"
     refuses 1 'applied here before' -p autogen "${edit[@]}"
     refuses 1 'applied here before' "${edit[@]:2}"
+    refuses 1 'applied here before' --where 'h =~ /^a$/' "${edit[@]:2}"
+    refuses 1 'applied here before' --where "h = 'c' OR h = 'a'" "${edit[@]:2}"
     tsm-edit --where "h = 'c'" "${edit[@]:2}"
     tsm-edit --save again "${edit[@]}"
     has 'm,g=b,h=a v=4 1' 'm,h=c v=10 1'
