@@ -339,8 +339,9 @@ int tsm_lock_wait(const struct tsm_fs *fs, const char *path, const char *holder,
                   unsigned milliseconds, struct tsm_lock *lock, struct tsm_err *err)
 {
     enum { STEP_MS = 10 };
+    int64_t until = tsm_monotonic() + milliseconds * TSM_MSEC;
     int rc = tsm_lock_take(fs, path, holder, lock, err);
-    for (unsigned waited = 0; rc == TSM_ELOCKED && waited < milliseconds; waited += STEP_MS) {
+    while (rc == TSM_ELOCKED && tsm_monotonic() < until) {
         tsm_sleep(STEP_MS * TSM_MSEC, NULL);
         rc = tsm_lock_take(fs, path, holder, lock, err);
     }
