@@ -141,9 +141,8 @@ static bool is_passing(CURLcode done, const char *why)
     case CURLE_HTTP2:
     case CURLE_HTTP2_STREAM:
         return true;
-    case CURLE_SSL_CONNECT_ERROR: /* only the text tells a broken connection from a wrong setup */
-        return strstr(why, "reset by peer") || strstr(why, "SSL_ERROR_SYSCALL") ||
-               strstr(why, "unexpected eof");
+    case CURLE_SSL_CONNECT_ERROR:
+        return tsm_curl_handshake_broke(why);
     default:
         return false;
     }

@@ -119,6 +119,12 @@ CURLcode tsm_curl_perform(const struct tsm_curl *curl, CURL *handle, bool bucket
     return *needs_bundle ? curl->easy_perform(handle) : done;
 }
 
+bool tsm_curl_handshake_broke(const char *why)
+{
+    return strstr(why, "reset by peer") || strstr(why, "SSL_ERROR_SYSCALL") ||
+           strstr(why, "unexpected eof") || strstr(why, "Broken pipe");
+}
+
 bool tsm_curl_header(const char *p, size_t n, const char *name, struct tsm_str *value)
 {
     size_t len = strlen(name);

@@ -68,6 +68,9 @@ void tsm_curl_begin(const struct tsm_curl *curl, CURL *handle, const struct tsm_
 CURLcode tsm_curl_perform(const struct tsm_curl *curl, CURL *handle, bool bucket,
                           bool *needs_bundle);
 
+/* After CURLE_SSL_CONNECT_ERROR only the message tells a broken connection from a wrong setup. */
+bool tsm_curl_handshake_broke(const char *why);
+
 /* Whether a line of n bytes is the header with this name. *value borrows from the line. */
 bool tsm_curl_header(const char *line, size_t n, const char *name, struct tsm_str *value);
 

@@ -95,3 +95,17 @@ tls=(--tls-certificate own.pem --tls-key own.key)
     mv certs/ca-certificates.crt "certs/$(openssl x509 -hash -noout -in own.pem).0"
     list
 }
+
+@test "a connection that breaks in the TLS handshake is a temporary failure" {
+    python3 -c '
+import socket, sys
+server = socket.create_server(("127.0.0.1", int(sys.argv[1])))
+open("listens", "w").close()
+for _ in range(100):
+    with server.accept()[0] as client:
+        client.recv(1)' "$port" 3>&- &
+    pids+=($!)
+    wait_until test -e listens
+    run -75 tsm-query -H "https://127.0.0.1:$port" 'SHOW DATABASES'
+    [[ $output == *'reset by peer'* ]]
+}

@@ -437,10 +437,11 @@ static struct curl_slist *add_header(const struct tsm_client *c, struct curl_sli
 }
 
 /* Nobody is there, or the connection broke when the request was on its way already. */
-static int code_of(const struct tsm_client_request *r, CURLcode code)
+static int code_of(const struct tsm_client_request *r, CURLcode code, const char *why)
 {
     switch (code) {
     case CURLE_SSL_CONNECT_ERROR:
+        return r->of_member || tsm_curl_handshake_broke(why) ? TSM_EBUSY : TSM_EIO;
     case CURLE_PEER_FAILED_VERIFICATION:
         return r->of_member ? TSM_EBUSY : TSM_EIO;
     case CURLE_COULDNT_RESOLVE_HOST:
@@ -510,7 +511,7 @@ int tsm_client_do(struct tsm_client *c, const struct tsm_client_request *r,
     if (done == CURLE_ABORTED_BY_CALLBACK)
         return tsm_err_set(err, TSM_ESTOP, "stopped by a signal");
     if (done != CURLE_OK)
-        return tsm_err_set(err, code_of(r, done), "%s: %s", c->shown,
+        return tsm_err_set(err, code_of(r, done, why), "%s: %s", c->shown,
                            *why ? why : c->curl.easy_strerror(done));
     if (head->code == TSM_OK)
         return TSM_OK;
