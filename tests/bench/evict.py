@@ -108,8 +108,8 @@ def main():
     os.environ.update(AWS_ACCESS_KEY_ID="plantkey", AWS_SECRET_ACCESS_KEY="plantsecret", AWS_ENDPOINT_URL=f"http://127.0.0.1:{PORT}")
     with tempfile.TemporaryDirectory() as work:
         os.chdir(work)
-        keys = {**os.environ, "MINIO_ROOT_USER": "plantkey", "MINIO_ROOT_PASSWORD": "plantsecret", "MINIO_BROWSER": "off",
-                "MINIO_UPDATE": "off"}
+        keys = {**os.environ, "MINIO_ROOT_USER": "plantkey", "MINIO_ROOT_PASSWORD": "plantsecret",
+                "MINIO_BROWSER": "off", "MINIO_UPDATE": "off"}
         with subprocess.Popen([minio, "server", "--quiet", "--address", f"127.0.0.1:{PORT}", "objects"], env=keys) as server:
             stores = [subprocess.Popen([f"{BUILD}/tsm-raftd", "-q", "--role", "store", "-d", f"s{i}", "--bind", s]) for i, s in enumerate(STORES)]
             try:
