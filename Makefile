@@ -20,7 +20,7 @@
 # Only apt installs what is missing; elsewhere the build names it. LIBRAFT=FOLDER, DYGRAPHS=FILE: see docs/install.md.
 # SANITIZER=address,undefined works with every target. V=1 prints whole commands.
 
-VERSION = 0.5.0
+VERSION = 0.6.0-dev
 PREFIX ?= /usr/local
 DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),,$(PREFIX))/etc
@@ -182,29 +182,31 @@ $(BUILD)/torture/next-raftd: $(call objects_of,tsm-raftd) $(BUILD)/tests/torture
 	@mkdir -p $(@D)
 	$(call brief,LD)$(CC) $(LDFLAGS) -Wl,--wrap=tsm_entry_level_known -o $@ $^ $(LDLIBS)
 
-# The programs of the last two releases, for upgrades: $(BUILD)/torture/last and before-last.
-# A clone without their commits has none, and tests say so.
-RELEASES = $(shell sed -n 's/^Commit: //p' CHANGELOG.md)
-releases: $(BUILD)/torture/last $(BUILD)/torture/before-last
-$(BUILD)/torture/last: COMMIT = $(word 1,$(RELEASES))
-$(BUILD)/torture/before-last: COMMIT = $(word 2,$(RELEASES))
-$(BUILD)/torture/last $(BUILD)/torture/before-last: CHANGELOG.md | $(READY)
-	@if git cat-file -e $(COMMIT)^{commit} 2>/dev/null; then \
-	    $(MAKE) --no-print-directory $(@D)/release-$(COMMIT) && ln -sfn release-$(COMMIT) $@ && touch $@; \
+# The programs of earlier releases, in $(BUILD)/torture/VERSION: the last two, which also get the
+# links last and before-last, and those that a test names. Without their commits, tests skip.
+RELEASES := $(shell awk '$$1 == "Commit:" {print version "=" $$2} NF {version = $$2}' CHANGELOG.md)
+LAST_RELEASES = $(foreach r,$(wordlist 1,2,$(RELEASES)),$(firstword $(subst =, ,$(r))))
+TESTED_RELEASES = $(sort 0.3.0 0.4.0 $(LAST_RELEASES))
+releases: $(TESTED_RELEASES:%=$(BUILD)/torture/%)
+	@ln -sfn $(word 1,$(LAST_RELEASES)) $(BUILD)/torture/last
+	@ln -sfn $(word 2,$(LAST_RELEASES)) $(BUILD)/torture/before-last
+
+# Without sanitizers: what they find in a release cannot be changed any more.
+RELEASE = $(BUILD)-release-$(@F)
+COMMIT = $(patsubst $(@F)=%,%,$(filter $(@F)=%,$(RELEASES)))
+$(TESTED_RELEASES:%=$(BUILD)/torture/%): | $(READY)
+	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
+	$(call brief,MK)if git cat-file -e '$(COMMIT)^{commit}' 2>/dev/null; then \
+	    git archive $(COMMIT) | tar -x -C $(RELEASE) && \
+	    CCACHE_BASEDIR='$(CURDIR)' $(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) \
+	        CC='$(CCACHE) $(CC)' CCACHE= BUILD=build OPTIMIZE=-O0 WARNINGS=-w CFLAGS= SANITIZER= \
+	        $(if $(LIBRAFT),LIBRAFT=$(abspath $(LIBRAFT_INCLUDE))) LIBRAFT_A=$(abspath $(LIBRAFT_A)) \
+	        CPPFLAGS='$(if $(LIBRAFT),-isystem $(abspath $(LIBRAFT_INCLUDE))) $(filter -I%,$(MODULE_FLAGS))' \
+	        MSGPACK=$(MSGPACK) SNAPPY='$(SNAPPY)' LDFLAGS='$(filter -L%,$(MODULE_FLAGS))' all && \
+	    mv $(RELEASE)/build/tsm-* $(RELEASE)/programs && mv $(RELEASE)/programs $@; \
 	else \
 	    echo "$@ is not built: there is no git history with the commit $(COMMIT)"; \
 	fi
-
-# Without sanitizers: what they find in a release cannot be changed any more.
-RELEASE = $(BUILD)-release-$*
-$(BUILD)/torture/release-%: | $(READY)
-	@rm -rf $(RELEASE) && mkdir -p $(RELEASE)/programs $(@D)
-	$(call brief,MK)git archive $* | tar -x -C $(RELEASE)
-	@$(MAKE) --no-print-directory $(if $(filter 1,$(V)),,-s) -C $(RELEASE) BUILD=build OPTIMIZE=-O1 WARNINGS=-w CFLAGS= SANITIZER= \
-	    $(if $(LIBRAFT),LIBRAFT=$(abspath $(LIBRAFT_INCLUDE))) LIBRAFT_A=$(abspath $(LIBRAFT_A)) MSGPACK=$(MSGPACK) SNAPPY='$(SNAPPY)' \
-	    CPPFLAGS='$(if $(LIBRAFT),-isystem $(abspath $(LIBRAFT_INCLUDE))) $(filter -I%,$(MODULE_FLAGS))' \
-	    LDFLAGS='$(filter -L%,$(MODULE_FLAGS))' all
-	@mv $(RELEASE)/build/tsm-* $(RELEASE)/programs && mv $(RELEASE)/programs $@
 	@rm -rf $(RELEASE)
 
 $(BUILD)/tests/torture/%.o: override CPPFLAGS += -Itests/unit -Itests/fuzz

@@ -36,6 +36,12 @@ free_ports() {
     python3 -S "$root/tests/lib/testbed.py" "$@"
 }
 
+# need_release VERSION|last|before-last: sets `old` to the folder with that release's programs.
+need_release() {
+    old=$BUILD/torture/$1
+    [ -x "$old/tsm-raftd" ] || skip "needs make releases, and the git history"
+}
+
 give_up() {
     tail -n 8 log* ./*.log 2>/dev/null || true
     echo "waited in vain for: $*"

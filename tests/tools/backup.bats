@@ -302,14 +302,14 @@ all_kinds() {
 }
 
 @test "directories, pools and backups of release 0.3.0 open whole" {
-    need_last before-last
+    need_release 0.3.0
     weeks 0 2 m plant
     points data >all
     find data -name '*.tsm' -exec touch -d '3 days ago' {} +
-    "$last/tsm-ship" --to "file://$PWD/pool" -d data --evict
-    "$last/tsm-ship" --to "file://$PWD/pool" -d data --backup a
-    programs=$last serve
-    "$last/tsm-cluster" -d data backup saved
+    "$old/tsm-ship" --to "file://$PWD/pool" -d data --evict
+    "$old/tsm-ship" --to "file://$PWD/pool" -d data --backup a
+    programs=$old serve
+    "$old/tsm-cluster" -d data backup saved
     tsm-cluster -d data backup beside-old-daemon
     stop_daemon
     run -0 tsm-inspect verify saved pool
@@ -331,7 +331,7 @@ all_kinds() {
     run -75 folder -d copy
     tsm-query -d data 'DROP DATABASE plant'
     folder -d data
-    "$last/tsm-ship" --to "file://$PWD/pool" --forget a
+    "$old/tsm-ship" --to "file://$PWD/pool" --forget a
     folder --restore "$(folder --waiting | cut -f 1 | uniq)" -d five
     has_all five
 }

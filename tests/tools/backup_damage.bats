@@ -99,7 +99,7 @@ shorten() {
 }
 
 @test "a renewal of a backup folder raises no alarm there or in its own backup, also by 0.4.0" {
-    need_last
+    need_release 0.4.0
     for name in m a b; do weeks 0 1 $name; done
     tsm-cluster -d data backup saved
     second -d saved --backup a
@@ -108,7 +108,7 @@ shorten() {
     tsm-cluster -d data backup --take-over saved
     second -d saved --backup a
     tsm-query -d data -b db 'DROP MEASUREMENT b'
-    "$last/tsm-cluster" -d data backup saved
+    "$old/tsm-cluster" -d data backup saved
     [ "$(whole_files saved)" -eq 1 ]
     is_complete saved
     second -d saved --backup a
@@ -303,22 +303,22 @@ has_logged() {
 }
 
 @test "release 0.4.0 restores and renews a backup with lineages" {
-    need_last
+    need_release 0.4.0
     weeks 0 1
     weeks 0 1 other
     points data >all
     serve
     renew 0 ''
-    "$last/tsm-cluster" restore saved one
+    "$old/tsm-cluster" restore saved one
     has_all one
-    "$last/tsm-cluster" -d data backup saved
+    "$old/tsm-cluster" -d data backup saved
     stop_daemon
     tsm-compact -d data --cold 0
     renew 0 ''
     folder -d data --evict
     tsm-cluster -d data backup --references thin
-    "$last/tsm-inspect" verify thin second
-    "$last/tsm-cluster" -d data backup --references thin
+    "$old/tsm-inspect" verify thin second
+    "$old/tsm-cluster" -d data backup --references thin
     [ "$(folder --list | grep -c ^pin)" = 1 ]
 }
 
@@ -376,11 +376,11 @@ has_logged() {
 }
 
 @test "verify reads the blocks of what release 0.4.0 has uploaded" {
-    need_last
+    need_release 0.4.0
     weeks 0 1
     flip $shard/*.tsm 100
     mkdir second
-    "$last/tsm-ship" --to "file://$PWD/second" -d data --backup a
+    "$old/tsm-ship" --to "file://$PWD/second" -d data --backup a
     ends 5 damaged tsm-inspect verify second
 }
 

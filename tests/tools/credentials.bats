@@ -232,11 +232,11 @@ says_fail() {
 }
 
 @test "a group of release 0.3.0 is served by the password, and enrols after its upgrade" {
-    [ -x "$BUILD/torture/before-last/tsm-raftd" ] || skip "release 0.3.0 is not built"
+    need_release 0.3.0
     first_group
     stop 0
     node 0 --auth --map "$(at 0)"
-    PATH=$BUILD/torture/before-last:$PATH node 1 --auth --map "$(at 0)"
+    PATH=$old:$PATH node 1 --auth --map "$(at 0)"
     ready 0 --groups 2
     cluster place x.m 2
     TSM_PASSWORD=word proxy -u boss

@@ -56,8 +56,3 @@ unguarded() {
 sums() {
     (cd "$1" && find data meta ! -name '*lock' -printf '%p %y %l\n' -type f -exec md5sum {} + | sort)
 }
-
-need_0_3_0() {
-    old=$BUILD/torture/before-last
-    [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
-}

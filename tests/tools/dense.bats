@@ -529,7 +529,7 @@ uneven() {
 }
 
 @test "release 0.3.0 restores no backup with dense files, and leaves it sound" {
-    need_0_3_0
+    need_release 0.3.0
     mixed
     folder -q -d data --backup b
     tsm-cluster -q -d data backup backup
@@ -654,7 +654,7 @@ END
 }
 
 prepare_refusals() {
-    need_0_3_0
+    need_release 0.3.0
     mixed
     rows 0 1 >input
     compact --cold 0 --plan >plan
@@ -668,7 +668,7 @@ prepare_refusals() {
 }
 
 @test "a plan that release 0.3.0 understands does not let it merge or drop dense files" {
-    need_0_3_0
+    need_release 0.3.0
     mixed
     compact --cold 0 --dense none --plan | grep -P '^merge\tdb\tautogen\t[12]\t000000001' >plan
     printf 'drop\tdb\tautogen\t1\t000000001-000000003\t-\nexpire\tdb\tautogen\t2\t-\t-\n' >>plan
@@ -679,7 +679,7 @@ prepare_refusals() {
 }
 
 @test "no choice is made under a daemon of release 0.3.0, or under influxd" {
-    need_0_3_0
+    need_release 0.3.0
     rows 0 7000 | put
     PATH=$old:$PATH start_raftd --backup-bind none --compact-interval 0s
     run -1 convert all
@@ -694,7 +694,7 @@ prepare_refusals() {
 }
 
 @test "release 0.3.0 fails on the log of a daemon with dense files" {
-    need_0_3_0
+    need_release 0.3.0
     dense
     start_raftd --backup-bind none
     send 'm,host=h0 f=1 1600050000'
@@ -739,7 +739,7 @@ influxd_is_refused() {
 }
 
 @test "release 0.3.0 reads and changes all after --dense none" {
-    need_0_3_0
+    need_release 0.3.0
     mixed
     compact --dense none
     unguarded data
@@ -770,7 +770,7 @@ on_a_mount_point() {
 }
 
 @test "the guard holds where data is a mount point" {
-    need_0_3_0
+    need_release 0.3.0
     how=(unshare -m --propagation private)
     "${how[@]}" mount --bind pool pool || how=(unshare -rm --propagation private)
     "${how[@]}" mount --bind pool pool || skip "mounting is not allowed here"

@@ -93,7 +93,7 @@ dense_three() {
 }
 
 @test "a member of release 0.3.0 keeps the group from dense files until it is upgraded" {
-    need_0_3_0
+    need_release 0.3.0
     PATH=$old:$PATH member 0
     join 1 --dense all
     join 2
@@ -117,7 +117,7 @@ dense_three() {
 }
 
 @test "a node of release 0.3.0 gets no files from a group with dense files" {
-    need_0_3_0
+    need_release 0.3.0
     dense_three
     PATH=$old:$PATH join 3
     wait_until grep -q 'install a newer one' log3
@@ -127,7 +127,7 @@ dense_three() {
 }
 
 @test "a store of release 0.3.0 and dense files exclude each other until it is upgraded" {
-    need_0_3_0
+    need_release 0.3.0
     store() {
         tsm-raftd --role store -d store --bind "127.0.0.1:${ports[2]}" --cluster-key key 2>>log2 3>&- &
         pids[2]=$!
@@ -196,7 +196,7 @@ dense_three() {
 }
 
 @test "a proxy of release 0.3.0 goes on in front of dense files" {
-    need_0_3_0
+    need_release 0.3.0
     member 0 --map "$(url 0)"
     ready 0
     tsm-query -H "$(url 0)" 'CREATE DATABASE x'

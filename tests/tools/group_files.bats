@@ -299,9 +299,9 @@ many_deletes() {
     run ! grep -E 'damage|are kept in' log?
 }
 
-@test "upgrade: a file that one member has lost under the last release comes back" {
-    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip "the last release is not built"
-    PATH=$BUILD/torture/last:$PATH three_files
+@test "upgrade: a file that one member has lost under release 0.4.0 comes back" {
+    need_release 0.4.0
+    PATH=$old:$PATH three_files
     down 1 2 0
     rm "node0/${file[0]}"
     up 0 1 2

@@ -472,9 +472,8 @@ overwrite_alike() {
     whole 2900
 }
 
-@test "others: the last release drops, compacts and evicts" {
-    old=$BUILD/torture/last
-    [ -x "$old/tsm-compact" ] || skip 'needs make releases'
+@test "others: release 0.4.0 drops, compacts and evicts" {
+    need_release 0.4.0
     two_files
     ingest 0 gone
     "$old/tsm-query" -d data -b db 'DROP MEASUREMENT gone; DELETE FROM m WHERE time < 100s'

@@ -157,8 +157,7 @@ END
 }
 
 @test "the points of overlapping shards are taken in order of time" {
-    local old=$BUILD/torture/before-last
-    [ -x "$old/tsm-ingest" ] || skip 'needs make releases'
+    need_release 0.3.0
     PATH=$old:$PATH put <<<'m v=120 2024-02-01 12:00'
     PATH=$old:$PATH ask 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 500w'
     PATH=$old:$PATH put <<END
@@ -231,9 +230,9 @@ END
     at '2024-02-02 12:00' gives "${query/(v))/(v) * 2)}" '2024-02-01,0 2024-02-02,11 2024-02-03,4'
 }
 
-@test "a group of the last release refuses the functions, and answers the rest" {
-    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip 'needs make releases'
-    cluster "$BUILD/torture/last"
+@test "a group of release 0.4.0 refuses the functions, and answers the rest" {
+    need_release 0.4.0
+    cluster "$old"
     ask() { tsm-query -H "$(url 2)" -b x -f csv --no-header --precision s "$1"; }
     ask 'CREATE DATABASE x'
     tsm-cluster -H "$(url 0)" place x.m 2

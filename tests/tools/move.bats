@@ -178,7 +178,7 @@ drop_first_shard() {
 }
 
 @test "overlapping shards move, unless both have a value for one time" {
-    need_level_2
+    need_release 0.3.0
     echo {m,r}' v=1 1000000000;' | tr ';' '\n' | "$old/tsm-ingest" -q -d dir0 -b x
     "$old/tsm-query" -d dir0 'ALTER RETENTION POLICY autogen ON x SHARD DURATION 520w'
     printf '%s\n' {m,r}" v=2 ${WEEK}000000000" {m,r}' v=3 '{0,1000000000,2000000000} |
@@ -198,7 +198,7 @@ drop_first_shard() {
 }
 
 @test "a move is refused while a group runs release 0.3.0" {
-    need_level_2
+    need_release 0.3.0
     two_groups "$old"
     put 204 2 '' 'm v=1 1'
     run -1 cluster --timeout 1s move x.m 1

@@ -57,11 +57,6 @@ holds() {
         [ "$(jq -r '[.results[0].series[]?.values[][1]] | join(" ")' body)" = "$3" ]
 }
 
-need_level_2() {
-    old=$BUILD/torture/before-last
-    [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
-}
-
 # Groups 1 and 2 are nodes 0 and 1, and number 2 is their proxy. Group 2 has x.m.
 two_groups() {
     node 0 --map "$(at 0)"

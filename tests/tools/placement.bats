@@ -63,7 +63,7 @@ split() {
 }
 
 @test "what a proxy of 0.3.0 has spooled for the wrong group arrives after its upgrade" {
-    need_level_2
+    need_release 0.3.0
     split
     stop 2
     serve 2 "$old/tsm-proxy" --cluster "$(at 0)"
@@ -209,8 +209,8 @@ split() {
 }
 
 @test "a group of 0.4.0 gets short forms spelled out, and refuses round() with digits" {
-    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip 'needs make releases'
-    two_groups "$BUILD/torture/last"
+    need_release 0.4.0
+    two_groups "$old"
     put 204 2 '' 'm,h=a v=1.26 1' 'm,h=b v=2 2' 'm,h=c v=3 3'
     holds 2 "m WHERE h IN ('a', 'b') AND date_part('second', time) =~ /2|3/" 2
     holds 2 '(SELECT round(v, 1) AS v FROM m)' '1.3 2 3'

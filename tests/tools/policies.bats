@@ -41,7 +41,7 @@ corrections_replace() {
 }
 
 @test "a log of level 2 makes its overlapping groups again, and corrections find their shard" {
-    need_level_2
+    need_release 0.3.0
     PATH=$old:$PATH node 0
     grow_shards
     stop 0 KILL
@@ -167,7 +167,7 @@ corrections_replace() {
 }
 
 @test "a group refuses newer statements until its last member is upgraded" {
-    need_level_2
+    need_release 0.3.0
     (umask 077 && head -c 32 /dev/urandom | base64 >key)
     local first=(--cluster-key key --raft-address "127.0.0.1:${ports[3]}")
     local small='CREATE CONTINUOUS QUERY c ON x BEGIN
@@ -194,7 +194,7 @@ corrections_replace() {
 }
 
 @test "a cluster refuses newer statements until its last group is upgraded" {
-    need_level_2
+    need_release 0.3.0
     tsm-query -d dir0 "CREATE DATABASE x WITH $LIMITS"
     two_groups "$old"
     tsm-cluster -H "$(at 0)" place x.n 1
@@ -214,10 +214,7 @@ corrections_replace() {
 }
 
 @test "beside a group of level 4, a delete by fields runs if it is safe to repeat" {
-    old=$BUILD/torture/last
-    [ -x "$old/tsm-raftd" ] || skip 'needs make releases'
-    tsm-ingest -q -d probe -b x <<<'m v=1'
-    "$old/tsm-query" -d probe -b x "DELETE WHERE vv = ''" || skip 'the last release has level 5'
+    need_release 0.4.0
     two_groups "$old"
     wait_until must 2 'DROP FIELD none FROM m' # an old node does not tell that its level is due
     put 204 2 '' 'm v=1 1' 'm v=2,s="ok" 2' 'm v=3,s="bad" 3'

@@ -80,12 +80,6 @@ stop_daemon() {
     wait "$daemon"
 }
 
-# need_last [before-last]: sets `last` to the folder with the programs of that release.
-need_last() {
-    last=$BUILD/torture/${1:-last}
-    [ -x "$last/tsm-ship" ] || skip "the last release is not built"
-}
-
 # Builds odd_disk.so, with the disks of odd_disk.c.
 need_odd_disk() {
     cc -shared -fPIC -o odd_disk.so "$root/tests/tools/odd_disk.c"

@@ -52,8 +52,7 @@ change_catalog() {
 }
 
 @test "the log of a killed older release keeps what tools had added to the catalog" {
-    old=$BUILD/torture/last
-    [ -x "$old/tsm-raftd" ] || skip "the last release is not built"
+    need_release 0.4.0
     for snapshot in '' 1; do
         rm -rf node0
         if [ "$snapshot" ]; then

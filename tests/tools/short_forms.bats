@@ -142,9 +142,9 @@ END
 }
 
 @test "a backend without the short forms gets the long ones" {
-    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip 'needs make releases'
-    PATH=$BUILD/torture/last:$PATH sample
-    launch 0 "$BUILD/torture/last/tsm-raftd" -d data --backup-bind none --reserve 1M
+    need_release 0.4.0
+    PATH=$old:$PATH sample
+    launch 0 "$old/tsm-raftd" -d data --backup-bind none --reserve 1M
     ready 0
     launch 1 tsm-proxy -d spool --backend "$(url 0)"
     ready 1

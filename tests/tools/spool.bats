@@ -243,10 +243,10 @@ move_unseen() {
 }
 
 @test "a spool from before the map, and one of release 0.3.0, reach the groups" {
-    [ -x "$BUILD/torture/before-last/tsm-proxy" ] || skip 'needs make releases'
+    need_release 0.3.0
     node 0
     must 0 'CREATE DATABASE x'
-    PATH=$BUILD/torture/before-last:$PATH proxy
+    PATH=$old:$PATH proxy
     wait_until put 204 2 '' 'm v=0 0'
     stop 0
     spool 'm v=1 1' 'new v=1 1' 'new v=2 2'

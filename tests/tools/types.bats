@@ -203,9 +203,9 @@ restart() {
     holds 2 s '1 1.5'
 }
 
-@test "a group of the last release agrees on types, and is not passed over" {
-    [ -x "$BUILD/torture/last/tsm-raftd" ] || skip 'needs make releases'
-    split "$BUILD/torture/last"
+@test "a group of release 0.4.0 agrees on types, and is not passed over" {
+    need_release 0.4.0
+    split "$old"
     put 204 2 '' "${of[0]} a=1 1" "${of[1]} b=1 1"
     put 400 2 '' "${of[1]} a=true 1"
     put 400 2 '' "${of[0]} b=true 1"

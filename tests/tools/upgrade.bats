@@ -32,8 +32,8 @@ evict() {
 
 # old_group RELEASE OPTION…: has an evicted shard, a local one, and a delete in both.
 old_group() {
-    local PATH=$BUILD/torture/$1:$PATH
-    [ -x "$BUILD/torture/$1/tsm-raftd" ] || skip 'needs make releases'
+    need_release "$1"
+    local PATH=$old:$PATH
     mkdir pool
     member 0 "${@:2}"
     member 1 --join "$(raft 0)"
@@ -83,10 +83,14 @@ starts_after_crash() {
 }
 
 @test "a killed group of 0.3.0 with evicted files opens whole" {
-    starts_after_crash before-last
+    starts_after_crash 0.3.0
 }
 
 @test "a killed group of 0.4.0 with dense and evicted files opens whole" {
+    starts_after_crash 0.4.0 --dense all
+}
+
+@test "a killed group of the last release with dense and evicted files opens whole" {
     starts_after_crash last --dense all
 }
 
@@ -105,9 +109,9 @@ write_on() {
 
 @test "a group of 0.4.0 with dense and evicted files is upgraded under load" {
     progress() { rm -f progress && wait_until test -e progress; }
-    old_group last --dense all
+    old_group 0.4.0 --dense all
     [ "$(head -qc 4 pool/x/*/*/*.tsm)" = TSMD ]
-    "$BUILD/torture/last/tsm-proxy" -d spool --bind "127.0.0.1:${ports[3]}" \
+    "$old/tsm-proxy" -d spool --bind "127.0.0.1:${ports[3]}" \
         --cluster "$(url 0),$(url 1),$(url 2)" 2>>log3 3>&- &
     pids[4]=$!
     wait_until curl -sf "$(url 3)/health"

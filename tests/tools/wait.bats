@@ -62,8 +62,8 @@ node() {
 }
 
 @test "a node and a proxy of the last release" {
-    [ -x "$BUILD/torture/last/tsm-proxy" ] || skip 'needs make releases'
-    PATH=$BUILD/torture/last:$PATH
+    need_release last
+    PATH=$old:$PATH
     node 0 --map "$(url 0)"
     launch 1 tsm-proxy -d spool --cluster "$(url 0)"
     ready 0 1 --groups 1
