@@ -44,7 +44,7 @@ from generator import AgedWorld, World  # noqa: E402
 from harness import Failure, difference, excerpt, must, query, report, tool  # noqa: E402
 from influxd import Influxd, available, go_version  # noqa: E402
 from raftd import Group, Raftd  # noqa: E402
-from testbed import wait_until  # noqa: E402
+from testbed import retry  # noqa: E402
 from tsmproxy import Proxy  # noqa: E402
 
 EPOCHS = ["", "", "ns", "ms", "s"]
@@ -204,7 +204,7 @@ def overlaps(server):
 def make_dense(directory):
     """Returns whether there are files. A daemon that compacts makes the command skip a shard."""
     command = "tsm-compact", "-d", directory, "--cold", "0", "--dense", "all"
-    done = wait_until(lambda: (done := tool(*command))[0] != 75 and done)
+    done = retry(lambda: tool(*command), command[0], status=lambda done: done[0])
     if done[0]:
         raise Failure("tsm-compact --dense all: exit status %d: %r" % (done[0], done[2]))
     magics = set()

@@ -5,8 +5,8 @@ import signal
 import subprocess
 
 import influxd
-from harness import BUILD, tool
-from testbed import free_port, start_group, wait_until
+from harness import BUILD
+from testbed import free_port, retry, start_group
 
 
 class Raftd(influxd.Influxd):
@@ -59,7 +59,9 @@ class Group(Raftd):
 
     def start(self):
         if start_group(self.nodes) is self:
-            wait_until(lambda: tool("tsm-cluster", *self.access(), "lead", self.others[0].raft)[0] == 0)
+            done = retry(lambda: self._ask("lead", self.others[0].raft), "another leader")
+            if done.returncode:
+                raise RuntimeError(f"tsm-cluster lead exits with {done.returncode}: {done.stderr}")
         return self
 
     def stop(self):

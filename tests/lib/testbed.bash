@@ -58,10 +58,25 @@ wait_until() {
 }
 export -f give_up wait_until
 
-# acknowledged STATUS: of a write. wait_until repeats it only after 5xx or without a connection.
+# retry COMMAND…: for a command that changes something. Repeats it only after exit status 75.
+retry() {
+    local _status _end=$((EPOCHSECONDS + TEST_PATIENCE))
+    until "$@"; do
+        _status=$?
+        ((_status == 75)) || return "$_status"
+        ((EPOCHSECONDS < _end)) || give_up "$@" || return
+        sleep 0.05
+    done
+}
+
+# acknowledged STATUS [WANTED]: of a changing request; WANTED defaults to 204. wait_until and retry
+# repeat it only where a client would: after 503, 504 or a lost connection.
 acknowledged() {
-    [[ $1 == 204 || $1 == [05]?? ]] || return 98
-    [ "$1" = 204 ]
+    case $1 in
+    "${2:-204}") ;;
+    000 | 503 | 504) return 75 ;;
+    *) return 98 ;;
+    esac
 }
 export -f acknowledged
 

@@ -80,6 +80,11 @@ def becomes(condition, **how):
         return None
 
 
+def retry(run, what, status=lambda done: done.returncode):
+    """Repeats a changing command only after exit status 75. Returns the first other result."""
+    return wait_until(lambda: status(done := run()) != os.EX_TEMPFAIL and [done], what)[0]
+
+
 def _die_with_parent():
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 

@@ -14,7 +14,7 @@ import time
 from collections import Counter
 from urllib.parse import urlencode
 
-from machine import Server, connect, exchange, wait_for
+from machine import Server, connect, exchange, retry, served, wait_for
 from model import expect, parse
 from sites import healthy_leader, metric, query_parameters, results
 
@@ -63,7 +63,7 @@ class Part(Server):
 
     def query(self, text, db="", user=None, strong=True, **more):
         more |= query_parameters(text, db, strong)
-        return results(self.ask("POST", "/query", user, **more).body)
+        return results(served(self.ask("POST", "/query", user, **more), "a statement fails").body)
 
     metric = metric
 
@@ -184,8 +184,9 @@ class Cluster:
 
     def create_admin(self):
         text = f"CREATE USER {ADMIN} WITH PASSWORD '{self.users[ADMIN]}' WITH ALL PRIVILEGES"
-        command = "tsm-query", "-d", self.first.nodes[0].dir, text
-        wait_for("the first administrator", lambda: self.machine.run(*command))
+        place = "-d", self.first.nodes[0].dir
+        wait_for("a leader", lambda: self.machine.run("tsm-cluster", *place, "status", ok=(0, 3)))
+        retry("the first administrator", lambda: self.machine.run("tsm-query", *place, text))
 
     def stop(self, how=signal.SIGTERM):
         for server in reversed(self.servers):

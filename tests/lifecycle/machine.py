@@ -22,13 +22,31 @@ MEMORY = "/dev/shm"
 DISK, BACKUPS = os.environ.get("LIFECYCLE_DISK"), os.environ.get("LIFECYCLE_BACKUPS")
 
 
-def wait_for(what, condition):
+class Busy(Difference):
+    """A refusal after which a client tries again: exit status 75, or HTTP status 503 or 504."""
+
+
+LOST = ConnectionError, ssl.SSLEOFError
+
+
+def wait_for(what, condition, not_yet=(Difference, FileNotFoundError, *LOST)):
     """Returns the first true result. A Difference counts as "not yet" until the time is up."""
-    not_yet = Difference, ConnectionError, FileNotFoundError, ssl.SSLEOFError
     try:
         return testbed.wait_until(condition, what, ignore=not_yet)
     except testbed.Late as late:
         raise Difference(*str(late).split(": ", 1)) from None
+
+
+def retry(what, change):
+    """Returns the result of a change, which is repeated only where a client would repeat it."""
+    return wait_for(what, lambda: [change()], (Busy, *LOST))[0]
+
+
+def served(response, kind):
+    """Returns the response, unless it asks for another try."""
+    if response.status in (503, 504):
+        raise Busy(kind, response.body)
+    return response
 
 
 def connect(port, tls=None):
@@ -56,7 +74,9 @@ def flush(directory):
         connection.sock = socket.socket(socket.AF_UNIX)
         connection.sock.settimeout(PATIENCE)
         connection.sock.connect(str(directory / "raftd.sock"))
-        return exchange(connection, "POST", "/flush", None, None).status < 300
+        response = exchange(connection, "POST", "/flush", None, None)
+    expect(response.status in (204, 503), "a flush fails", response.body)
+    return response.status == 204
 
 
 def fast_disk():
@@ -100,7 +120,8 @@ class Machine(contextlib.ExitStack):
         self.programs = programs
         self.root, self.other_disk = self.folder_on(DISK or fast_disk()), self.folder_on(None)
         self.backup_disk = self.folder_on(BACKUPS) if BACKUPS else self.root
-        self.env = {k: v for k, v in os.environ.items() if k == "PATH" or "SAN_OPTIONS" in k}
+        kept = "PATH", "LLVM_PROFILE_FILE"
+        self.env = {k: v for k, v in os.environ.items() if k in kept or "SAN_OPTIONS" in k}
         self.env["HOME"] = str(self.root)
         self.numbers = itertools.count(1)
         self.log = []
@@ -160,7 +181,9 @@ class Machine(contextlib.ExitStack):
             raise Difference(f"{name} does not end") from None
         status = process.returncode
         self.note((process.err or "")[-1000:] + (f"(exit status {status})" if status else ""))
-        expect(status in ok, f"{name} exits with {status}, expected {ok}", process.err)
+        if status not in ok:
+            failure = Busy if status == os.EX_TEMPFAIL else Difference
+            raise failure(f"{name} exits with {status}, expected {ok}", process.err)
         return process
 
     def run(self, *command, ok=(0,)):

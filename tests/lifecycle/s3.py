@@ -9,7 +9,8 @@ import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from machine import request, wait_for
+from machine import request, retry, served
+from model import expect
 
 BUCKET, USER, SECRET = "pool", "lifecycle", "lifecycle-secret"
 
@@ -43,7 +44,8 @@ def start_minio(machine, program):
     env |= {"MINIO_BROWSER": "off", "MINIO_UPDATE": "off", "PATH": str(program.parent)}
     options = ["--quiet", "--address", f"127.0.0.1:{port}", machine.path("objects")]
     machine.serve(port, program.name, "server", *options, env=env)
-    wait_for("the bucket", lambda: signed(port, "PUT", f"/{BUCKET}").status == 200)
+    made = retry("the bucket", lambda: served(signed(port, "PUT", f"/{BUCKET}"), "no bucket"))
+    expect(made.status == 200, "no bucket", made.body)
     return port
 
 

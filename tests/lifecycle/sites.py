@@ -11,7 +11,7 @@ import signal
 import time
 from urllib.parse import urlencode
 
-from machine import Server, request, wait_for
+from machine import Server, request, retry, served, wait_for
 from model import expect
 
 
@@ -52,7 +52,7 @@ def http_query(port, text, db="", strong=True):
 
 def http_write(port, db, rp, lines):
     response = request(port, "POST", "/write?" + urlencode({"db": db, "rp": rp}), lines.encode())
-    expect(response.status == 204, "a write fails", response.body)
+    expect(served(response, "a write fails").status == 204, "a write fails", response.body)
 
 
 def files(directory, pattern):
@@ -120,14 +120,7 @@ class Directory:
         """Beside another command, status 75 asks for another try."""
         if not self.machine.crowded:
             return self.machine.run(*command)
-
-        def attempt():
-            done = self.machine.finish(self.machine.start(*command), range(-64, 256))
-            return done.returncode != 75 and done
-
-        done = wait_for(f"the locks of {command[0]}", attempt)
-        expect(done.returncode == 0, f"{command[0]} exits with {done.returncode}", done.err)
-        return done
+        return retry(f"the locks of {command[0]}", lambda: self.machine.run(*command))
 
     def query(self, text, db=""):
         options = ["-d", self.dir, "-f", "json", "--precision", "ns", *(["-b", db] if db else [])]

@@ -5,7 +5,7 @@ import subprocess
 from collections import namedtuple
 
 from cluster import CLUSTERS
-from machine import expect, wait_for
+from machine import expect, retry
 from model import Model
 from pools import POOLS
 from sites import SITES, age_files, files
@@ -105,7 +105,7 @@ class World:
         command = "tsm-compact", "-d", directory or self.site.dir, *options
         ok = (0,) if self.scene.site == "directory" else (0, 75)
         if self.machine.run(*command, ok=ok).returncode:
-            wait_for("a compaction", lambda: self.machine.run(*command))
+            retry("a compaction", lambda: self.machine.run(*command))
 
     def table(self, option):
         """Returns the rows of --list or --waiting."""

@@ -173,7 +173,8 @@ place() {
     place x.a "$(group_of 1)"
     place x.b "$(group_of 0)"
     ask 2 "CREATE CONTINUOUS QUERY q ON x BEGIN SELECT count(v) INTO b FROM a GROUP BY time(1s) END"
-    wait_until eval 'write "a v=1" >/dev/null; [[ $(ask 2 "SELECT count FROM b") == *values* ]]'
+    is_computed() { written 'a v=1' && [[ $(ask 2 "SELECT count FROM b") == *values* ]]; }
+    wait_until is_computed
     [[ $(ask 0 "SELECT count FROM b") == *values* ]]
 }
 
@@ -333,7 +334,12 @@ repair_log() {
         has_groups 2
     done
     [[ $(answer_to "SELECT count(v) FROM a, b") == *',3]'*',3]'* ]]
-    wait_until eval '[[ $(ask 2 "CREATE DATABASE later") != *error* ]]' # after the new epoch
+    create() {
+        acknowledged "$(curl -sS -o answer -w '%{http_code}' "$(url 2)/query" \
+            -d 'q=CREATE DATABASE later')" 200
+    }
+    retry create # after the new epoch
+    run -1 grep error answer
     wait_until knows 1 later
 }
 
@@ -355,7 +361,7 @@ repair_log() {
     has_groups 2
     wait_until written 'a v=2 2'
     [[ $(answer_to "SELECT count(v) FROM a") == *',2]'* ]]
-    wait_until tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 0)"
+    retry tsm-cluster -H "http://127.0.0.1:${ports[0]}" move x.a "$(group_of 0)"
     [[ $(ask 2 "SELECT count(v) FROM a") == *',2]'* ]]
 }
 
@@ -427,7 +433,9 @@ has_leader() {
 }
 
 refuses_writes() {
-    [[ $(curl -sS "127.0.0.1:${ports[$1]}/write?db=x" -d 'a v=1 1') == *'refuses this node'* ]]
+    acknowledged "$(curl -sS -o answer -w '%{http_code}' "$(url "$1")/write?db=x" -d 'a v=1 1')" ||
+        [ $? = 75 ] || return 98
+    grep -q 'refuses this node' answer
 }
 
 @test "a group that came back out of a backup takes the place of the old one" {

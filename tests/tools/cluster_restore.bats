@@ -40,7 +40,8 @@ lose() {
 }
 
 waits_for() {
-    gives 503 "$1" query -d 'q=CREATE DATABASE early' && grep -q "map of group $2" body
+    retry gives 503 "$1" query -d 'q=CREATE DATABASE early' || return 98
+    grep -q "map of group $2" body
 }
 
 is_refused() {
@@ -123,7 +124,7 @@ is_refused() {
     stop 0 KILL
     node 0 --map "$(at 0)"
     node 1 --map "$(at 0)" --backup-bind "127.0.0.1:${ports[5]}"
-    wait_until must 2 'CREATE DATABASE later'
+    retry must 2 'CREATE DATABASE later'
     printf '\3\1{"Type":1}\n' >"/dev/tcp/127.0.0.1/${ports[5]}" # influxd backup begins so
     wait_until grep -q 'only one group' log1
     has_groups 0 '1 2'
@@ -315,15 +316,15 @@ member() {
     put 204 0 '' 'm v=1 1' 'm v=2 2'
     wait_until holds 3 m '1 2'
     stop 3 KILL
-    wait_until order 0 move x.m 2
+    retry order 0 move x.m 2
     wait_until put 204 1 '' 'm v=5 1'
-    wait_until must 1 'DELETE FROM m WHERE time = 2s'
+    retry must 1 'DELETE FROM m WHERE time = 2s'
     lose 0
     tsm-cluster -d dir3 recover
     member 3 5
     wait_until must 3 'SELECT v FROM m'
     [ "$(jq -c '[.results[0].series[0].values[][1]]' body)" = '[5]' ]
-    wait_until must 1 'CREATE DATABASE later'
+    retry must 1 'CREATE DATABASE later'
     has_groups 3 '1 2'
 }
 
@@ -338,7 +339,8 @@ member() {
     tsm-cluster restore saved/group-2 dir3
     node 3 --map "$(at 0)"
     node 1 --map "$(at 0)" # an empty node at the old address is not the old group
-    wait_until order 0 forget 2 3
+    wait_until order 0 --dry-run forget 2 3
+    retry order 0 forget 2 3
     wait_until holds 2 '/./' '1 3 4'
     wait_until holds 3 '/./' '1 3 4'
 }

@@ -152,7 +152,9 @@ says_fail() {
         as '' wait_until gives 200 $((1 - n)) 'query?q=SHOW+USERS' \
             -H "X-Tsm-Credential: $(cat dir$n/credential)"
     done
-    wait_until must 0 'DROP USER ann'
+    ready 0 1
+    wait_until holds 0 'm, n' '1 2'
+    retry must 0 'DROP USER ann'
     for n in 0 1 2; do
         wait_until holds $n 'm, n' '1 2'
         wait_until admits 401 $n ann:a
@@ -226,7 +228,8 @@ says_fail() {
     stop 2
     voter 2 other
     as ann:a wait_until gives 200 2 cluster/status
-    wait_until must 0 "SET PASSWORD FOR ann = 'b'"
+    ready 0
+    retry must 0 "SET PASSWORD FOR ann = 'b'"
     as ann:a wait_until gives 503 2 cluster/status
     grep 'current users are not known' body
 }

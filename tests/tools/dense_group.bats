@@ -80,7 +80,10 @@ dense_three() {
     tsm-compact -q -d node1 --cold 0 --dense all
     wait_until each guarded 0 1 2
     put 2 7000 6000
-    settled() { tsm-compact -q -d node2 --cold 0 && only_dense node0 && same_files 0 1 2; }
+    settled() {
+        retry tsm-compact -q -d node2 --cold 0 || return 98
+        only_dense node0 && same_files 0 1 2
+    }
     wait_until settled
     crash 0 1 2
     for n in 0 1 2; do member $n; done
@@ -137,7 +140,8 @@ dense_three() {
     member 0
     member 1 --dense cold # another group
     PATH=$old:$PATH store
-    wait_until add 0
+    ready 0
+    add 0
     choose 400 0 cold
     grep 'does not know dense files' body
     unguarded node0
@@ -184,7 +188,7 @@ dense_three() {
 @test "the way back lifts the guard of all members, also of one that was down" {
     dense_three
     crash 2
-    wait_until tsm-compact -q -d node1 --dense none
+    retry tsm-compact -q -d node1 --dense none
     wait_until each unguarded 0 1
     wait_until each only_tsm 0 1
     guarded node2
@@ -239,7 +243,8 @@ dense_three() {
 @test "only an administrator chooses, by POST, and the guard stays while files are dense" {
     member 0 --auth
     as() { curl -sSf -u "$1:secret" "$(url 0)/query" --data-urlencode "q=$2"; }
-    wait_until as '' "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
+    ready -d node0
+    as '' "CREATE USER root WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
     as root "CREATE DATABASE x; CREATE USER ann WITH PASSWORD 'secret'; GRANT ALL ON x TO ann"
     choose 401 0 all
     choose 403 0 all -u ann:secret

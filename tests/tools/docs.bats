@@ -65,9 +65,12 @@ tsm-proxy() {
     start "$relay" tsm-proxy --bind "$address:$relay" "$@"
 }
 
-# Retries, since a reader is slower than a new member or group.
+# A reader is slower than a new member or group, so the commands that only look may wait for it.
 tsm-cluster() {
-    wait_until "$BUILD/tsm-cluster" "$@"
+    case ${3-} in
+    status | groups | measurements | credentials) wait_until "$BUILD/tsm-cluster" "$@" ;;
+    *) retry "$BUILD/tsm-cluster" "$@" ;;
+    esac
 }
 
 # Runs the commands on standard input, with hosts, ports and folders of this test.
@@ -150,6 +153,11 @@ shows() {
     as_written <<<"$2 >shown" && grep -- "$1" shown
 }
 
+# writes COMMAND: this call of curl, written as in a page, gets status 204.
+writes() {
+    acknowledged "$(as_written <<<"$1 -o shown -w '%{http_code}'")"
+}
+
 start_group() {
     open_page replication.md
     follow status
@@ -184,6 +192,8 @@ END
     as_written <<<"curl -f 'http://p:7076/write?db=home' --data-binary @rooms"
     follow restore
     stop d KILL
+    follow forget
+    as_written <<<'ready -H http://a:8086 --groups 3'
     follow
     wait_until shows ',330$' "tsm-query -H http://p:7076 -b home 'SELECT sum(watts) FROM power'"
     shows ',[1-9]' "tsm-query -H http://e:8086 -b home 'SELECT count(watts) FROM power'"
@@ -215,10 +225,11 @@ END
     local cluster='tsm-cluster -H https://a:8086'
     wait_until shows '[5]' "$cluster credentials -f json | jq -c '[length]'"
     for pid in "${pids[@]}"; do run -1 grep -Ff root.password "/proc/$pid/cmdline" ./*.log; done
+    as_written <<<'ready -H https://a:8086 --groups 2'
     as_written <<<"$cluster place home.m 2; $cluster place home.copy 2"
     shows 401 "$curl $write"
     shows 403 "$curl $reader $write"
-    wait_until shows 204 "$curl -u root:$TSM_PASSWORD $write"
+    retry writes "$curl -u root:$TSM_PASSWORD $write"
     shows ',4711]' "$curl $reader https://d:8086/query -d 'q=SELECT v FROM home..m'"
     # A move, a continuous query and a store use the authority, too.
     as_written <<<"$cluster move home.m 1"
@@ -227,7 +238,8 @@ END
         RESAMPLE FOR 10m BEGIN SELECT max(v) INTO copy FROM m GROUP BY time(1s) END'"
     wait_until shows ',4711]' "$curl $reader https://p:7076/query -d 'q=SELECT * FROM home..copy'"
     follow new.key
-    wait_until shows 503 "$curl $reader $write"
+    wait_until shows '^503$' "$curl $reader -o body https://p:7076/query -d 'q=SHOW DATABASES'"
+    shows 503 "$curl $reader $write"
     as_written <<<"# on p
         tsm-raftd --role store -d store --cluster-key cluster.key \
             --tls-certificate p.pem --tls-key p.key
@@ -422,11 +434,11 @@ without_example() {
     on p
     open_page man/tsm-proxy.1 EXAMPLES
     follow backend
-    wait_until shows '204 No' "curl -si 'http://p:7076/write?db=plant' -d 'm v=1 1'"
+    retry writes "curl -si 'http://p:7076/write?db=plant' -d 'm v=1 1'"
     stop p
     rm -r p-spool
     follow
-    wait_until shows '204 No' "curl -si 'http://p:7076/write?db=plant' -d 'm v=2 2'"
+    retry writes "curl -si 'http://p:7076/write?db=plant' -d 'm v=2 2'"
     wait_until has 1 independent plant
     wait_until has 2 a-data plant
 

@@ -29,6 +29,7 @@ answers() {
     got=$(curl -sS -m 60 -w 'status %{http_code}' "127.0.0.1:${ports[$1]}/query?db=x" \
         --data-urlencode "q=$2" "${@:4}") || return
     echo "$2: $got"
+    [[ $got == *"$3"* || $got != *'status 503' ]] || return 75
     [[ $got == *"$3"* ]]
 }
 
@@ -48,7 +49,7 @@ refuses_everything() {
     node 1 --map "$first" --auth --ping-auth --metrics-auth
     refuses_everything 1 GET:cluster/{status,meta} POST:cluster/change
     node 0 --map "$first" --auth
-    wait_until answers 1 "$visitor" 'status 401'
+    retry answers 1 "$visitor" 'status 401'
     answers 1 'SHOW USERS' '"values":[["boss",true]]' -u boss:word
 }
 
@@ -56,14 +57,14 @@ refuses_everything() {
     tsm-query -d node0 "$boss"
     tsm-query -d node1 "CREATE USER former WITH PASSWORD 'f' WITH ALL PRIVILEGES"
     node 0 --map "$first" --auth
-    wait_until answers 0 'CREATE DATABASE x' '{"statement_id":0}' -u boss:word
     ready -H "$first"
+    answers 0 'CREATE DATABASE x' '{"statement_id":0}' -u boss:word
     tsm-cluster -H "$first" place x.pump 1
     kill -STOP "${pids[0]}"
     node 1 --map "$first" --auth
     answers 1 "$visitor" 'status 503' -u former:f
     kill -CONT "${pids[0]}"
-    wait_until answers 1 "$visitor" 'status 401' -u former:f
+    retry answers 1 "$visitor" 'status 401' -u former:f
     answers 0 'SHOW USERS' '"values":[["boss",true]]' -u boss:word
 }
 
@@ -79,12 +80,13 @@ refuses_everything() {
     proxy
     wait_until test -s spool/meta.db
     stop 2
-    wait_until answers 0 "$boss" '{"statement_id":0}'
+    ready 0
+    answers 0 "$boss" '{"statement_id":0}'
     stop 0
     proxy --auth --ping-auth --metrics-auth
     refuses_everything 2 GET:proxy/status
     node 0 --map "$first" --auth
-    wait_until answers 2 "$visitor" 'status 401'
+    retry answers 2 "$visitor" 'status 401'
     answers 2 'SHOW USERS' '"values":[["boss",true]]' -u boss:word
 }
 

@@ -34,7 +34,7 @@ load group
     curl -s -XPOST "$(url 0)/query?q=CREATE+DATABASE+x" | grep -v error
     crash 1 2
     wait_until status_is 0 75
-    run -1 write_point 0 1
+    run -75 write_point 0 1
     grep -E '^50[34]$' code
     has_lost_it() { [[ $(curl -s -w '%{http_code}' "$(url 0)/query?db=x&q=SELECT+*+FROM+m") == *"has lost its group"*503 ]]; }
     wait_until has_lost_it # it does not give old data for ever
@@ -59,7 +59,8 @@ load group
     start 1 --auth --join "$(raft 0)"
     start 2 --auth --join "$(raft 0)"
     first_user() { curl -s --fail "$(url 0)/query" --data-urlencode "q=CREATE USER root WITH PASSWORD 'p' WITH ALL PRIVILEGES"; }
-    wait_until first_user
+    ready -d node0 --voters 3
+    first_user
     voters() { [ "$(curl -s -u root:p "$(url 0)/cluster/status" | grep -o '"role": *"voter"' | wc -l)" -eq 3 ]; }
     wait_until voters
     for ((p = 1; p <= 20; p++)); do
@@ -401,8 +402,7 @@ all_are_sound() {
     printf 'm,host=%s value=%s,other=1 %s\n' a 1 1 a 200 2 a 3 3 b 300 1 b 5 2 >lines
     curl -sf --data-binary @lines "$(url 1)/write?db=x"
     wait_until flushed_to 1
-    has_level() { ask_all 1 'DROP FIELD none FROM m' | grep -v error; }
-    wait_until has_level
+    ask_all 1 'DROP FIELD none FROM m' | grep -v error
     for statement in 'DELETE FROM m WHERE value > 100' 'DROP FIELD other FROM m'; do
         before=$(files 1)
         ask_all 1 "$statement" | grep -v error

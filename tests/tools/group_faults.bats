@@ -121,7 +121,8 @@ write_is_taken() {
         [[ $(ask_all $n 'SELECT * FROM m') == *',1]]'* && $(ask_all $n 'SELECT count(*) FROM m') == *',1]]'* ]]
     done
     is_computed() {
-        curl -s -o body --data-binary "m value=1" "$(url 1)/write?db=x"
+        acknowledged "$(curl -s -o body -w '%{http_code}' -d 'm value=1' "$(url 1)/write?db=x")" ||
+            return
         [[ $(ask_all 2 'SELECT * FROM sums') == *values* ]]
     }
     wait_until is_computed

@@ -99,7 +99,11 @@ take_room() { fallocate -l $(($(stat -f -c '%a * %S' "node$1") - 3000000)) "node
 
 fill_majority() {
     leads_no_more() { status_is 1 3 && grep -q "^$(raft 0) .* voter .*its disk is full" table; }
-    is_refused() { ! write_point 2 2 && grep -q 'disks of a majority' body; }
+    is_refused() {
+        write_point 2 2 && return 1
+        [ $? = 75 ] || return 98
+        grep -q 'disks of a majority' body
+    }
     take_room 0
     wait_until leads_no_more
     write_point 2 2

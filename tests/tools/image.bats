@@ -124,7 +124,8 @@ use_service() {
         install -d -m 777 -o "${owners%:*}" db
         touch db/notes.sql
         uid=${owners#*:} create db "${INFLUXDB[@]}"
-        wait_until inside db influx -execute 'CREATE DATABASE plant'
+        wait_until inside db influx -execute 'SHOW DATABASES'
+        inside db influx -execute 'CREATE DATABASE plant'
         rows 'INSERT m v=1 1'
         stop db
         echo false >init/never.sh
@@ -134,7 +135,8 @@ use_service() {
         stop db
         [ "$(stat -c %u db/notes.sql)" = 0 ]
         uid=${owners#*:} create db "${INFLUXDB[@]}"
-        wait_until inside db influx -database plant -execute 'INSERT m v=8 1000000000000001'
+        wait_until inside db influx -execute 'SHOW DATABASES'
+        inside db influx -database plant -execute 'INSERT m v=8 1000000000000001'
         has_rows m,0,15 'SELECT sum(v) FROM m'
         stop db
     done
@@ -293,7 +295,11 @@ END
     inside a tsm-query "CREATE USER admin WITH PASSWORD 'secret' WITH ALL PRIVILEGES"
     inside a tsm-ingest -q -b plant <<<'m v=1 1'
     stop a KILL 137
-    wait_until inside b curl -sf -u admin:secret 'c:8086/write?db=plant' -d 'm v=2 2'
+    written() {
+        acknowledged "$(inside b curl -s -o /dev/null -w '%{http_code}' -u admin:secret \
+            'c:8086/write?db=plant' -d 'm v=2 2')"
+    }
+    retry written
     [ "$(at=b rights admin:wrong)" = '401 401' ]
     start a
     [ "$(inside a tsm-query -b plant -f line 'SELECT sum(v) FROM m')" = 'm sum=3 0' ]

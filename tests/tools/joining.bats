@@ -155,7 +155,7 @@ in_map() {
     start 3 --backup-bind none --join "$(raft 0)"
     wait_until is_at 3
     wait_until is_member 3
-    wait_until tsm-cluster -H "$(url 0)" remove "$(raft 3)"
+    retry tsm-cluster -H "$(url 0)" remove "$(raft 3)"
     logs 1 "the handshake with $(raft 0) fails: it has another cluster key"
     logs 2 '--join names only this node itself'
     logs 3 'it has been removed'

@@ -54,7 +54,7 @@ has_file() {
         n=$((n + 1))
         tsm-proxy -d "proxy$n" --bind "127.0.0.1:${ports[n]}" "$kind" "$(url 0)" --memory 256M 2>>"log$n" 3>&- &
         pids[n]=$!
-        wait_until curl -sf -d 'm v=1 1' "$(url "$n")/write?db=x"
+        retry write_point "$n" 1
         kill -STOP "${pids[0]}"
         send 24 "$n" >statuses 3>&- &
         pids[3]=$!

@@ -615,7 +615,7 @@ drop_first_shard() {
     ready 0 --groups 3
     cluster forget 2 3
     cluster move x.a 2
-    wait_until cluster strays merge
+    retry cluster strays merge
     wait_until holds 0 a 1
 }
 

@@ -25,11 +25,12 @@ node() {
 
 # gives STATUS N PATH OPTION…: the response is in the file `body`.
 gives() {
-    local got
+    local got status=0
     got=$(curl -sS -m 60 -o body -w '%{http_code}' "$(at "$2")/$3" "${@:4}")
     echo "$3: $got $(head -c 400 body)"
-    [[ $1-$got != 204-40[0-4] ]] || return 98
-    [ "$got" = "$1" ]
+    acknowledged "$got" "$1" || status=$?
+    [[ $status != 98 || $3 == *write* ]] || status=1 # a read may be repeated after any response
+    return "$status"
 }
 
 ask() {

@@ -216,7 +216,9 @@ corrections_replace() {
 @test "beside a group of level 4, a delete by fields runs if it is safe to repeat" {
     need_release 0.4.0
     two_groups "$old"
-    wait_until must 2 'DROP FIELD none FROM m' # an old node does not tell that its level is due
+    has_level() { gives 200 1 metrics && grep -qx 'tsmkit_raft_level 4' body; }
+    wait_until has_level # an old node does not tell that its level is due
+    must 2 'DROP FIELD none FROM m'
     put 204 2 '' 'm v=1 1' 'm v=2,s="ok" 2' 'm v=3,s="bad" 3'
     must 2 "DELETE FROM m WHERE s != 'ok'"
     grep 'warning.*needs level 5' body

@@ -168,7 +168,7 @@ move_unseen() {
     hold_up r
     spool 'm v=5 5'
     second
-    wait_until must 2 'DROP SERIES FROM m'
+    retry must 2 'DROP SERIES FROM m'
     is_empty
     holds 0 m ''
     holds 0 r.m ''

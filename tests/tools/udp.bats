@@ -151,7 +151,7 @@ for _ in range(500):
     all_vote() {
         curl -fsS "http://127.0.0.1:$http/cluster/status" | grep -o '"voter"' | grep -c . | grep 3
     }
-    refuses() { [[ $(curl -s -w '%{http_code}' -d 'x v=1' "$1") == *503 ]]; }
+    refuses() { acknowledged "$(curl -s -o body -w '%{http_code}' -d 'x v=1' "$1")" 503; }
     start --udp-bind "$A" --raft-address "${addresses[0]}" "${group[@]}"
     member 1
     member 2
@@ -238,8 +238,10 @@ for sent in range(23, 203):
 
 @test "_internal gets the figures of a group that is up while another is down" {
     two_groups --monitor-interval 1s
-    wait_until cluster move _internal.httpd 2
-    wait_until cluster move _internal.runtime 1
+    wait_until cluster --dry-run move _internal.httpd 2
+    retry cluster move _internal.httpd 2
+    wait_until cluster --dry-run move _internal.runtime 1
+    retry cluster move _internal.runtime 1
     stop
     since=$(date +%s%N)
     goes_on() { (($(own "SELECT * FROM _internal..runtime WHERE time > $since") > 1)); }

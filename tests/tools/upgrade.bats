@@ -25,7 +25,7 @@ evict() {
     local n
     for n in 0 1 2; do
         find "node$n/data" -name '*.tsm' -exec touch -c -d '3 days ago' {} +
-        tsm-ship -q -d "node$n" --to "file://$PWD/pool" --evict
+        tsm-ship -q -d "node$n" --to "file://$PWD/pool" --evict || [ $? = 75 ] || return 98
     done
     all_have '*.tail'
 }

@@ -15,7 +15,7 @@ import time
 import urllib.parse
 import urllib.request
 
-from testbed import BUILD, end_all, free_ports, spawn, wait_until
+from testbed import BUILD, end_all, free_ports, retry, spawn, wait_until
 
 STORES, DIE, BATCH = 9, 6, 20000
 
@@ -36,19 +36,28 @@ class Run:
         self.node = daemon("-d", self.data, "--bind", self.url[7:], "--backup-bind", "none", "--store-timeout", "2s",
                            "--flush-interval", "1s")
         self.batches, self.shipped, self.over = 0, 0, False
+        self.failure = None
 
     def status(self):
         return json.loads(program("tsm-cluster", "-H", self.url, "-f", "json", "status").stdout or "{}")
 
     def add_stores(self):
-        return all(program("tsm-cluster", "-H", self.url, "store", "add", u).returncode == 0 for u in self.urls)
+        for url in self.urls:
+            wait_until(lambda u=url: urllib.request.urlopen(u + "/ping"), url, ignore=OSError)
+            command = "tsm-cluster", "-H", self.url, "store", "add", url
+            done = retry(lambda c=command: program(*c), "the list of stores")
+            if done.returncode:
+                sys.exit("tsm-cluster: %d %s" % (done.returncode, done.stderr))
 
     def write(self):
         while not self.over:
             first = 1500000000 + self.batches * BATCH * 60
             lines = "".join("m,host=h%d x=%r %d\n" % (i % 5, (i * 7919 % BATCH) / 7, (first + i * 60) * 10**9) for i in range(BATCH))
-            if program("tsm-ingest", "-q", "-H", self.url, "-b", "db", input=lines).returncode == 0:
-                self.batches += 1
+            done = program("tsm-ingest", "-q", "-H", self.url, "-b", "db", input=lines)
+            self.batches += done.returncode == 0
+            if done.returncode not in (0, 75):
+                self.failure = "tsm-ingest: %d %s" % (done.returncode, done.stderr)
+                return
 
     def ship(self):
         while not self.over:
@@ -72,7 +81,7 @@ def main():
     work = tempfile.mkdtemp(prefix="stores.")
     run = Run(work)
     try:
-        wait_until(run.add_stores, "the list of stores")
+        run.add_stores()
         threads = [threading.Thread(target=t) for t in (run.write, run.ship)]
         for t in threads:
             t.start()
@@ -87,7 +96,7 @@ def main():
             t.join()
         count, evicted = run.count(), sum(f.endswith(".tail") for _, _, files in os.walk(run.data) for f in files)
         print("%d points written, %d counted, %d files evicted, %d shipments" % (run.batches * BATCH, count, evicted, run.shipped))
-        return count != run.batches * BATCH or not evicted
+        return run.failure or count != run.batches * BATCH or not evicted
     finally:
         run.over = True
         end_all()

@@ -7,7 +7,7 @@ import time
 
 from checks import check_answers, check_groups, held
 from cluster import CLUSTERS, Group
-from machine import wait_for
+from machine import retry
 from model import expect, parse, split_series
 from points import DAY, WEEKS, line
 from registry import POINTS, operation
@@ -226,11 +226,11 @@ def evict_in_group(w, rng):
     def ship(*options):
         group.settle()
         command = "tsm-ship", "-d", group.leader.dir, "--to", group.pool.url(), *options
-        return w.machine.run(*command, ok=(0, 75)).returncode == 0
+        w.machine.run(*command)
 
-    wait_for("an upload", ship)
+    retry("an upload", ship)
     age_files(group.leader.dir)
-    wait_for("an eviction", lambda: ship("--evict"))
+    retry("an eviction", lambda: ship("--evict"))
     return w.tails(group.leader.dir)
 
 

@@ -3,7 +3,7 @@
 import signal
 
 from cluster import CLUSTERS
-from machine import wait_for
+from machine import retry, wait_for
 from model import expect, parse, split_series
 from points import WEEKS
 from registry import operation
@@ -70,7 +70,7 @@ def spool_then_delete(w, rng):
     text = rng.choice((*forms, "DELETE FROM {} WHERE i = 3 OR host != 'spool'")).format(s.name)
     s.maybe_restart()
     s.down.start()
-    wait_for("a delete", lambda: w.site.query(text, "plant", at=s.proxy))
+    retry("a delete", lambda: w.site.query(text, "plant", at=s.proxy))
     w.model.remove(lambda key: key.db == "plant" and split_series(key.series)[0] == s.name)
     return s.arrive()
 

@@ -11,7 +11,7 @@ import time
 
 import disk
 from checks import check_answers, check_queries
-from machine import flush, wait_for
+from machine import LOST, flush, retry, wait_for
 from model import Difference, expect
 from registry import POINTS, REPLICATED, TAILS, operation
 
@@ -61,7 +61,7 @@ class Incident:
 
     def flush(self):
         self.catch_up()
-        wait_for("a flush", lambda: flush(self.group.leader.dir))
+        wait_for("a flush", lambda: flush(self.group.leader.dir), not_yet=LOST)
         self.catch_up()
         self.unflushed = False
 
@@ -324,7 +324,7 @@ def fill_disk(w, rng):
         incident.ask(strong=[False])
         key = data.some_key(w, rng)
         # Clients repeat a write that is refused while a full leader hands over.
-        wait_for("a write", lambda: data.write_late(w, rng, key))
+        retry("a write", lambda: data.write_late(w, rng, key))
         if victim is not w.site.leader:
             flush(w.site.dir)
             rng.choice(CHANGES)(w, rng)

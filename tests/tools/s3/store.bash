@@ -24,6 +24,10 @@ store_request() {
     curl -sSf --aws-sigv4 aws:amz:us-east-1:s3 --user plantkey:plantsecret "http://127.0.0.1:$port/pool$name" "$@"
 }
 
+make_bucket() {
+    acknowledged "$(store_request '' -X PUT -o /dev/null -w '%{http_code}')" 200
+}
+
 start_store() {
     command -v minio >/dev/null || skip "there is no MinIO, and no micromamba to install it"
     mkdir -p objects
@@ -31,7 +35,7 @@ start_store() {
         minio server --quiet --address "127.0.0.1:$port" objects >store.log 2>&1 3>&- &
     pids+=($!)
     wait_until curl -sf -o /dev/null "http://127.0.0.1:$port/minio/health/ready"
-    wait_until store_request '' -X PUT
+    retry make_bucket
     export AWS_ENDPOINT_URL=http://127.0.0.1:$port
 }
 
