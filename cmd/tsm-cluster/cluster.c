@@ -40,6 +40,7 @@ static int send_request(const struct tsm_cluster *c, const struct tsm_client_req
     struct tsm_response head = {0};
     struct tsm_client_request own = *r;
     own.expected[0] = TSM_EBUSY;
+    own.expected[1] = TSM_EUNKNOWN;
     own.otherwise = TSM_EIO;
     own.named = true;
     own.response = &head;

@@ -60,7 +60,8 @@ int tsm_cluster_forget(struct tsm_cluster *c, int *status, struct tsm_err *err);
 /* Prints a line on stdout, unless -q. */
 void tsm_cluster_say(const void *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Asks a member of the group for something to be done, with one parameter; name NULL: only a
- * question. out may be NULL; else it gets the answer. TSM_EBUSY: it cannot be done now. */
+ * question. out may be NULL; else it gets the answer. TSM_EBUSY: it cannot be done now.
+ * TSM_EUNKNOWN: the server does not know whether the change was made. */
 int tsm_cluster_ask(const struct tsm_cluster *c, const char *path, const char *name,
                     const char *value, int64_t timeout, struct tsm_buf *out, struct tsm_err *err);
 /* The same with a body. */

@@ -20,3 +20,13 @@ shows() {
     start 3 --reserve 100%
     wait_until shows 3 ' learner .*its disk is full'
 }
+
+@test "a change exits with 75 if the server is busy or does not know the outcome" {
+    python3 "$BATS_TEST_DIRNAME/subscriber.py" "${ports[0]}" server 3>&- &
+    pids+=($!)
+    wait_until test -e server
+    for pair in 500:1 503:75 504:75; do
+        echo "${pair%:*}" >server.does
+        run "-${pair#*:}" tsm-cluster -H "$(url 0)" store remove "$(url 1)"
+    done
+}
