@@ -5,10 +5,31 @@
 # Packages start and enable their services through commands that they find in PATH. For this one
 # run of apt, scripts/no-services comes first there. A policy-rc.d would not prevent the enabling,
 # and would stay on the machine if this script were killed.
+#
+# Environment: APT_LOCK_SECONDS, how long to wait for another process that uses apt (default 1800).
 set -eu
 
 as_root() {
     if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
+}
+
+# apt_get ARGUMENT...: waits while another process holds one of apt's locks, as unattended upgrades
+# do after a boot. apt's own DPkg::Lock::Timeout does not cover the locks of its lists and downloads.
+apt_get() {
+    limit=${APT_LOCK_SECONDS:-1800} began=$(date +%s) reported=
+    until log=$(as_root env LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
+        apt-get "$@" 2>&1); do
+        lock=$(echo "$log" | sed -n 's/^E: Could not get lock //p')
+        if [ -n "$lock" ] && [ $(($(date +%s) - began)) -lt "$limit" ]; then
+            [ "$lock" = "$reported" ] || echo "waiting up to $limit s for apt's lock $lock" >&2
+            reported=$lock
+            sleep 1
+        else
+            echo "$log" | tail -n 20 >&2
+            return 1
+        fi
+    done
+    echo "$log" | sed -n '/^[WE]: /p' >&2
 }
 
 missing=
@@ -23,7 +44,7 @@ if [ "$(id -u)" != 0 ] && ! command -v sudo >/dev/null; then
     echo "cannot install them: there is no sudo; as root, run: sh $0$missing" >&2
     exit 1
 fi
-as_root apt-get update -qq
+apt_get update -qq
 
 # For a name without a package apt might choose a substitute, such as a snap for chromium.
 # shellcheck disable=SC2086 # words
@@ -48,9 +69,5 @@ if ! as_root sh -c 'for file in "$0"/*; do [ -x "$file" ] || exit 1; done' "${ov
 fi
 
 echo "installing them with apt; no service is started or enabled"
-log=$(as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
-    apt-get install -y -q --no-install-recommends --no-remove \
-    -o DPkg::Path="$overrides:/usr/sbin:/usr/bin:/sbin:/bin" "$@") || {
-    echo "$log" | tail -n 20 >&2
-    exit 1
-}
+apt_get install -y -q --no-install-recommends --no-remove \
+    -o DPkg::Path="$overrides:/usr/sbin:/usr/bin:/sbin:/bin" "$@"
