@@ -62,6 +62,7 @@ static struct {
     struct thread *current;
     jmp_buf scheduler;
     bool over;
+    bool needs_clean_up; /* a thread has ended or was joined, or a process has died */
     void *stacks[256]; /* not in use */
     size_t nstacks;
     struct thread outside; /* whoever calls without a world */
@@ -220,7 +221,7 @@ static void thread_main(void)
     struct thread *t = sim.current;
     tsm_account_thread = (struct tsm_account_thread){0};
     t->result = t->main(t->arg);
-    t->ended = true;
+    t->ended = sim.needs_clean_up = true;
     sim_wake(t);
     for (;;)
         give_turn();
@@ -242,6 +243,7 @@ static struct thread *thread_new(struct sim_process *p, void *(*body)(void *arg)
         sim.threads = sim_heap_resize(sim.threads, sim.cap * sizeof *sim.threads);
     }
     sim.threads[sim.n++] = t;
+    sim.needs_clean_up |= p && p->dead;
     return t;
 }
 
@@ -276,7 +278,7 @@ void sim_spawn(struct sim_process *p, void (*body)(void *arg), void *arg)
 
 void sim_process_kill(struct sim_process *p)
 {
-    p->dead = true;
+    p->dead = sim.needs_clean_up = true;
     if (sim.current && sim.current->process == p) {
         sim.current->ready = true; /* the scheduler looks at once */
         for (;;)
@@ -360,7 +362,9 @@ bool sim_run(uint64_t seed, void (*world)(void *ctx), void *ctx)
     for (struct thread *next; !sim.over && (next = choose());) {
         sim.now += (int64_t)sim_below(TURN_NS);
         take_turn(next);
-        clean_up();
+        if (sim.needs_clean_up)
+            clean_up();
+        sim.needs_clean_up = false;
     }
     while (sim.n) {
         if (sim.threads[0]->process)
@@ -416,7 +420,7 @@ int __wrap_pthread_join(pthread_t thread, void **result)
         wait_for(t, NEVER);
     if (result)
         *result = t->result;
-    t->detached = true;
+    t->detached = sim.needs_clean_up = true;
     return 0;
 }
 
