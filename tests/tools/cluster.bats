@@ -401,6 +401,7 @@ has_members() {
     member 4 3
     member 5 3
     wait_until has_members 5
+    ready 3 4 5 --voters 3
     place x.a "$(group_of 3)"
     [ "$(write 'a v=1 1')" = 204 ]
     [[ $(curl -sS "127.0.0.1:${ports[5]}/query?db=x&consistency=strong" --data-urlencode 'q=SELECT v FROM a') == *',1]'* ]]

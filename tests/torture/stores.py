@@ -65,7 +65,8 @@ class Run:
             done = program("tsm-ship", "-q", "-d", self.data, "--to", self.urls[0] + "," + self.urls[-1], "--evict")
             self.shipped += done.returncode == 0
             if done.returncode not in (0, 75):  # 75: too many stores were silent just then
-                sys.exit("tsm-ship: %d %s" % (done.returncode, done.stderr))
+                self.failure = "tsm-ship: %d %s" % (done.returncode, done.stderr)
+                return
 
     def has_all_copies(self, replaced):
         s = self.status()
@@ -85,7 +86,7 @@ def main():
         threads = [threading.Thread(target=t) for t in (run.write, run.ship)]
         for t in threads:
             t.start()
-        wait_until(lambda: run.shipped > 0, "a shipment")
+        wait_until(lambda: run.shipped > 0 or run.failure, "a shipment")
         for i in range(DIE):
             began = time.monotonic()
             run.stores[i].kill()
