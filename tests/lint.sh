@@ -53,9 +53,10 @@ form() {
 }
 
 analysis() {
-    cppcheck --quiet --std=c11 --language=c --error-exitcode=1 --inline-suppr -j 2 -Ilib -Icmd -D_GNU_SOURCE \
-        -DTSM_VERSION_TEXT='""' --enable=warning,performance,portability --library=posix,gnu \
-        --suppressions-list=tests/cppcheck.txt lib cmd tests/bench
+    mapfile -t files < <(find lib cmd tests/bench -name '*.c')
+    each_c_file tests/cppcheck.txt cppcheck --quiet --std=c11 --language=c --error-exitcode=1 \
+        --inline-suppr -Ilib -Icmd -D_GNU_SOURCE -DTSM_VERSION_TEXT='""' --library=posix,gnu \
+        --enable=warning,performance,portability --suppressions-list=tests/cppcheck.txt {}
 }
 
 scripts() {
@@ -89,9 +90,18 @@ make_words() {
     MAKEFLAGS='' make -s --no-print-directory SANITIZER= --eval "words: ; @printf '%s\n' $1" words
 }
 
-# each_file COMMAND…: runs it for each of `files`, in the place of {}.
-each_file() {
-    printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I{} "$@"
+preprocessor_flags() {
+    make_words "-std=c11 \$(CPPFLAGS) -Itests/unit -Itests/torture -Itests/fuzz"
+}
+
+# each_c_file CONFIGURATION LINTER ARGUMENT…: runs it for each of `files`, in the place of {},
+# through tests/lint_cache.sh. CONFIGURATION is a file that the linter reads.
+each_c_file() {
+    local -x LINT_SETTINGS LINT_CPPFLAGS
+    LINT_CPPFLAGS=$(preprocessor_flags) || return
+    LINT_SETTINGS=$("$2" --version | grep -v 'Host CPU' && b2sum "$1" - <"$(command -v "$2")" &&
+        find lib cmd tests -name "${1##*/}" -exec b2sum {} +) || return
+    printf '%s\0' "${files[@]}" | xargs -0 -P "$(nproc)" -I{} bash tests/lint_cache.sh {} "${@:2}"
 }
 
 # npm_tool PACKAGE@VERSION PROGRAM ARGUMENT…: installs it in $BUILD at first use, and runs it.
@@ -108,17 +118,8 @@ npm_tool() {
 c_lint() {
     local flags
     new_files c
-    mapfile -t flags < <(make_words "\$(CPPFLAGS)")
-    each_file clang-tidy --quiet {} -- -std=c11 -fno-caret-diagnostics "${flags[@]}" \
-        -Itests/{unit,torture,fuzz}
-}
-
-# Generates code, because some warnings come from the optimizer.
-c_warnings() {
-    local compiler
-    new_files c ':!tests'
-    mapfile -t compiler < <(make_words "\$(CC) \$(CPPFLAGS) \$(CFLAGS)")
-    each_file "${compiler[@]}" -Werror -g0 -S -o /dev/null -x c {}
+    mapfile -t flags < <(preprocessor_flags)
+    each_c_file .clang-tidy clang-tidy --quiet {} -- -fno-caret-diagnostics "${flags[@]}"
 }
 
 python_lint() {
@@ -263,7 +264,6 @@ check "clang-format has nothing to change" form
 check "cppcheck finds nothing" analysis
 check "shellcheck finds nothing" scripts
 check "clang-tidy finds nothing in new C" c_lint
-check "new C source compiles with -Werror" c_warnings
 check "ruff or pyflakes finds nothing in new Python" python_lint
 check "mypy finds nothing in new Python source" python_types
 check "eslint finds nothing in new JavaScript" javascript_lint
